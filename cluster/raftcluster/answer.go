@@ -76,7 +76,7 @@ func (m *Member) onLeader(ctx context.Context, request []byte) ([]byte, error) {
 	var last error // that tells more than the end of ctx
 	hungUp := 0
 	for pause := 10 * time.Millisecond; ; pause = min(2*pause, 200*time.Millisecond) {
-		_, changed := m.leadership.watch()
+		changed := m.LeaderChanged()
 		result, err := m.attempt(ctx, request)
 		if hungUp++; !errors.Is(err, errHungUp) {
 			hungUp = 0
@@ -137,7 +137,7 @@ func (m *Member) attempt(ctx context.Context, request []byte) ([]byte, error) {
 		done <- reply{data, err}
 	}()
 	for {
-		_, changed := m.leadership.watch()
+		changed := m.LeaderChanged()
 		if _, now := m.c.Raft.LeaderWithID(); now != leader {
 			return nil, fmt.Errorf("%s led, and has not answered: %w", leader, errAgain)
 		}

@@ -76,3 +76,11 @@ func (l *leadership) watch() (turns uint64, changed <-chan struct{}) {
 	defer l.mu.Unlock()
 	return l.turns, l.changed
 }
+
+// LeaderChanged returns a channel that is closed when raft next names another leader, or
+// none. It is for a host that forwards its own writes to the leader: take the channel
+// before an attempt, and try again as soon as it is closed.
+func (m *Member) LeaderChanged() <-chan struct{} {
+	_, changed := m.leadership.watch()
+	return changed
+}

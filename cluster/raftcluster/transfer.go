@@ -109,7 +109,7 @@ func (m *Member) succeeded(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, electionTime)
 	defer cancel()
 	for {
-		_, changed := m.leadership.watch()
+		changed := m.LeaderChanged()
 		_, leader := m.c.Raft.LeaderWithID()
 		switch {
 		case leader != "" && leader != m.c.Local:

@@ -24,7 +24,7 @@ const (
 	attemptTime = 10 * time.Second
 	// leaderLook is how often an attempt looks whether the leader still leads.
 	leaderLook = 100 * time.Millisecond
-	// retryLeast and retryMost are the pauses while nobody leads.
+	// retryLeast and retryMost are the pauses between attempts. A new leader ends one.
 	retryLeast = 10 * time.Millisecond
 	retryMost  = 250 * time.Millisecond
 )
@@ -101,6 +101,7 @@ func (n *Node) leader(ctx context.Context, kind byte, body []byte) (answer reply
 		if n.port.accepting.Err() != nil {
 			return reply{}, unsure, fmt.Errorf("node %s: %w", n.c.ID, fs.ErrClosed)
 		}
+		changed := n.member.LeaderChanged()
 		r, err := n.attempt(ctx, kind, body)
 		switch {
 		case err != nil:
@@ -115,7 +116,8 @@ func (n *Node) leader(ctx context.Context, kind byte, body []byte) (answer reply
 			last = errors.New("nobody leads")
 		}
 		select {
-		case <-time.After(pause + mathrand.N(pause)):
+		case <-changed:
+		case <-n.after(pause + mathrand.N(pause)):
 		case <-ctx.Done():
 		case <-n.port.ctx.Done():
 		}

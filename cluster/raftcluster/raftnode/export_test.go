@@ -2,6 +2,7 @@ package raftnode
 
 import (
 	"context"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -21,4 +22,10 @@ func (n *Node) Idle() int {
 		idle += len(lines)
 	}
 	return idle
+}
+
+// PauseForEver keeps time from ending the pauses between attempts at the leader. Each
+// pause calls begun.
+func (n *Node) PauseForEver(begun func()) {
+	n.after = func(time.Duration) <-chan time.Time { begun(); return nil }
 }

@@ -22,8 +22,9 @@ import (
 // A Node is a member of a raft cluster, with everything that it needs. All
 // methods may be called concurrently.
 type Node struct {
-	c   Config
-	log hclog.Logger
+	c     Config
+	log   hclog.Logger
+	after func(time.Duration) <-chan time.Time // time.After, but for tests
 
 	fsm       *fsm
 	store     *raftboltdb.BoltStore
@@ -54,7 +55,7 @@ func Open(ctx context.Context, c Config) (*Node, error) {
 	if err != nil {
 		return nil, fmt.Errorf("raftnode: open: %w", err)
 	}
-	n := &Node{c: c, log: c.Logger, opened: make(chan struct{}), closed: make(chan struct{})}
+	n := &Node{c: c, log: c.Logger, after: time.After, opened: make(chan struct{}), closed: make(chan struct{})}
 	i, err := newIdentity(raft.ServerID(c.ID), c.TLS, n.authorise)
 	if err != nil {
 		return nil, fmt.Errorf("raftnode: open %s: %w", c.ID, err)

@@ -56,6 +56,28 @@ func TestCluster(t *testing.T) {
 	}
 }
 
+// A write that waits for a leader goes on when there is one, not when its pause is over.
+func TestApplyWakesAtElection(t *testing.T) {
+	s := prepare(t, nil, "a", "b", "c")
+	first := s.members[0]
+	first.start()
+	paused := make(chan struct{})
+	first.PauseForEver(sync.OnceFunc(func() { close(paused) }))
+	applied := make(chan error, 1)
+	go func() {
+		_, err := first.Apply(limited(t), []byte("x"))
+		applied <- err
+	}()
+	<-paused
+	for _, m := range s.members[1:] {
+		m.start()
+	}
+	if err := <-applied; err != nil {
+		t.Fatal(err)
+	}
+	s.same([]string{"x"})
+}
+
 // A cluster for each clause takes its time.
 func TestRecord(t *testing.T) {
 	t.Parallel()
