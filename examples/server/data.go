@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strconv"
 
+	"github.com/leaderlast/leaderlast/examples/internal/web"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/datacopy"
 )
@@ -91,7 +92,17 @@ func (s *server) openData(ctx context.Context, started *upgrade.Started) (err er
 	if err != nil {
 		return s.unreadable(err, started.UpgradedFrom != "")
 	}
+	if started.UpgradedFrom == "" { // else clients wait, and the program before has seen to it
+		s.compact()
+	}
 	return nil
+}
+
+// compact shortens the next start. If it fails, that takes longer, and nothing is lost.
+func (s *server) compact() {
+	if err := s.store.compact(); err != nil {
+		s.log.Warn("compact the data", "error", err)
+	}
 }
 
 // newCopies are the copies of the data, which this version judges.
@@ -137,7 +148,7 @@ func (s *server) migrate(from int) error {
 	}
 	defer old.close()
 	s.log.Info("brings the data to a newer format", "from", from, "to", s.format)
-	return (&store{path: s.dataPath(), format: s.format, data: old.data}).compact()
+	return web.WriteWhole(s.dataPath(), (&store{format: s.format, data: old.data}).snapshot())
 }
 
 // unreadable is err, which kept the data from being opened, with what to do.

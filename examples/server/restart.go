@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -23,11 +24,26 @@ func (s *server) checkRestart() error {
 func (s *server) method(sockets *restart.Sockets) restart.Method {
 	switch s.restart {
 	case "hand-over":
-		return sockets.HandOver(restart.HandOverConfig{Release: s.release, Reacquire: s.reacquire, Trust: s.supervised})
+		m := sockets.HandOver(restart.HandOverConfig{Release: s.release, Reacquire: s.reacquire, Trust: s.supervised})
+		handOver := m.Restart
+		m.Restart = func(ctx context.Context, path string) error {
+			s.compact() // a hand-over drains by itself
+			return handOver(ctx, path)
+		}
+		return m
 	case "exit":
 		return restart.Exit(restart.ExitConfig{Trust: s.supervised, Sockets: sockets})
 	}
 	return sockets.Exec()
+}
+
+// drain compacts the data while clients are still served, and then lets them leave: they
+// would wait for the next program to read all the history.
+func (s *server) drain(sockets *restart.Sockets) func(context.Context) (func(), error) {
+	return func(ctx context.Context) (func(), error) {
+		s.compact()
+		return sockets.Drain(ctx)
+	}
 }
 
 // watch is whether a new program needs somebody to watch it.

@@ -20,9 +20,10 @@ type store struct {
 	path   string
 	format int // of the file
 
-	mu   sync.RWMutex
-	data map[string]string
-	file *os.File
+	mu    sync.RWMutex
+	data  map[string]string
+	file  *os.File
+	lines int // in the file
 }
 
 // change is one line of the file; a nil Value deletes.
@@ -40,7 +41,7 @@ func openStore(path string, format int) (*store, error) {
 	}
 	s := &store{path: path, format: format, data: map[string]string{}}
 	if err == nil && there == 0 && format > 1 {
-		err = s.compact() // nothing, in that format
+		err = web.WriteWhole(path, header(format))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("open the data in %s: %w", filepath.Base(path), err)
@@ -51,13 +52,7 @@ func openStore(path string, format int) (*store, error) {
 	}
 	s.file = f
 	good, lines, err := s.replay()
-	if err == nil && lines > 1000 && lines > 2*len(s.data) {
-		f.Close()
-		if err := s.compact(); err != nil {
-			return nil, fmt.Errorf("compact the data in %s: %w", filepath.Base(path), err)
-		}
-		return openStore(path, format)
-	}
+	s.lines = lines
 	if err == nil {
 		err = f.Truncate(good)
 	}
@@ -94,19 +89,47 @@ func (s *store) replay() (good int64, lines int, err error) {
 	}
 }
 
-// compact writes one line for each key in place of the history, so that a start
-// stays short.
-func (s *store) compact() error {
+// snapshot is the text of a file with one line for each key.
+func (s *store) snapshot() string {
 	var b strings.Builder
 	b.WriteString(header(s.format))
+	lines := json.NewEncoder(&b)
 	for key, value := range s.data {
-		line, err := json.Marshal(change{key, &value})
-		if err != nil {
-			return err
-		}
-		b.Write(append(line, '\n'))
+		_ = lines.Encode(change{key, &value}) // strings, into memory
 	}
-	return web.WriteWhole(s.path, b.String())
+	return b.String()
+}
+
+// compactAbove is how many lines a start reads in no time.
+const compactAbove = 100
+
+// compact replaces the file by a snapshot if most of it is history, so that the next start
+// is short. The store is as usable after an error as before.
+func (s *store) compact() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.lines <= max(compactAbove, 2*len(s.data)) {
+		return nil
+	}
+	dir, err := os.Open(filepath.Dir(s.path))
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	f, err := os.OpenFile(s.path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteString(s.snapshot())
+	if err = errors.Join(err, f.Sync()); err == nil {
+		err = os.Rename(f.Name(), s.path)
+	}
+	if err != nil {
+		return errors.Join(err, f.Close(), os.Remove(f.Name()))
+	}
+	s.file.Close() // f has all that counts
+	s.file, s.lines = f, len(s.data)
+	return dir.Sync() // or a power cut could bring back a file without the changes to come
 }
 
 func (s *store) apply(c change) {
@@ -141,6 +164,7 @@ func (s *store) put(c change) error {
 		return fmt.Errorf("write the data: %w", err)
 	}
 	s.apply(c)
+	s.lines++
 	return nil
 }
 
@@ -152,7 +176,7 @@ func (s *store) reopen() error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.data, s.file = now.data, now.file
+	s.data, s.file, s.lines = now.data, now.file, now.lines
 	return nil
 }
 
@@ -160,5 +184,6 @@ func (s *store) reopen() error {
 func (s *store) close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.lines = 0 // the file is not ours to compact any more
 	return errors.Join(s.file.Sync(), s.file.Close())
 }

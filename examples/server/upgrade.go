@@ -22,7 +22,7 @@ func (s *server) wire(self *httpserver.Server, mux *http.ServeMux) {
 	self.Upgrade = upgrade.Config{
 		Tracking:   s.record,               // from tracking.NewFile
 		Restart:    s.method(self.Sockets), // Sockets.Exec(), unless a flag says otherwise
-		Drain:      self.Sockets.Drain,
+		Drain:      s.drain(self.Sockets),  // compacts the data, then Sockets.Drain
 		Stop:       s.stop,
 		Ready:      s.ready,
 		Ended:      s.ended, // a webhook, if a flag names one

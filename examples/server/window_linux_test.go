@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -25,11 +26,20 @@ func TestWaitsForTheDisk(t *testing.T) {
 		"trace=fsync,fdatasync,sync_file_range,syncfs,sync,msync,?rename,renameat,?renameat2,openat,execve,write"}
 	h.serve()
 	h.put("color", "blue")
+	for n := range 1001 { // a history that is worth compacting
+		h.put("count", strconv.Itoa(n))
+	}
 	h.stage()
 	calls := h.call()
 	h.run()
 	h.finished()
 	calls()
+	if color, count := h.get("color"), h.get("count"); color != "blue" || count != "1000" {
+		t.Errorf("the new program has color %q and count %q", color, count)
+	}
+	if data, err := os.ReadFile(filepath.Join(h.data, "kv.log")); err != nil || strings.Count(string(data), "\n") != 2 {
+		t.Errorf("the new program had to read %d bytes for two keys: %v", len(data), err)
+	}
 	h.end(h.ended)
 
 	b, err := os.ReadFile(log)
