@@ -88,13 +88,14 @@ func (l *load) write(ctx context.Context, h *hand) {
 	err := h.ask(ctx, &l.writes, http.MethodPut, "/api/v3/kv/"+key, value)
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	now := time.Now()
+	l.gapUntil(now)
 	if err != nil {
 		return
 	}
 	l.acked[key] = value
 	l.order = append(l.order, key)
-	now := time.Now()
-	l.noGapAfter(now)
+	l.lastAck = now
 }
 
 // read asks for something that was acknowledged, by whichever member.
@@ -150,22 +151,22 @@ func (h *hand) ask(ctx context.Context, t *tally, method, path, body string) err
 	}
 }
 
-// end lets every client finish what it has begun.
+// end lets every client finish what it has begun. From then on only a write that is under
+// way lengthens the gap: a reader may take longer, while nobody wants to write.
 func (l *load) end() {
+	l.mu.Lock()
+	l.gapUntil(time.Now())
+	l.mu.Unlock()
 	close(l.stop)
 	l.done.Wait()
 	l.abort()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.noGapAfter(time.Now())
 }
 
-// noGapAfter notes that what was the time without an acknowledged write is over.
-func (l *load) noGapAfter(now time.Time) {
+// gapUntil notes that no write was acknowledged from the last one until now.
+func (l *load) gapUntil(now time.Time) {
 	if d := now.Sub(l.lastAck); d > l.gap {
 		l.gap, l.gapAt = d, l.lastAck
 	}
-	l.lastAck = now
 }
 
 // now says how it is going.

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leaderlast/leaderlast/examples/internal/show"
@@ -124,4 +125,17 @@ func TestLoadMisses(t *testing.T) {
 	if n := fmt.Sprint(len(l.acked)); n != fmt.Sprint(l.writes.Sent-l.writes.Failed) {
 		t.Errorf("%s acknowledged of %+v", n, l.writes)
 	}
+}
+
+// The time in which the last reader finishes is no gap in writes.
+func TestLoadEndsWithSlowReader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := startLoad(t.Context(), "load", nil, nil)
+		l.done.Go(func() { time.Sleep(time.Minute) })
+		time.Sleep(time.Second)
+		l.end()
+		if l.gap != time.Second {
+			t.Errorf("a gap of %v, want the second before the end", l.gap)
+		}
+	})
 }
