@@ -54,7 +54,7 @@ func newKit(b *testing.B) *kit {
 	k := &kit{dir: b.TempDir(), addr: l.Addr().String()}
 	for _, version := range versions {
 		for name, pkg := range map[string]string{"kvd": "./examples/server", "kvctl": "./examples/server/kvctl"} {
-			cmd := exec.CommandContext(b.Context(), "go", "build", "-trimpath", "-buildvcs=false", "-ldflags", "-s -w -X main.version="+version,
+			cmd := exec.CommandContext(b.Context(), "go", "build", "-buildvcs=false", "-ldflags", "-s -w -X main.version="+version,
 				"-o", filepath.Join(k.program(version), name), pkg)
 			cmd.Dir = ".."
 			if out, err := cmd.CombinedOutput(); err != nil {

@@ -61,7 +61,8 @@ func (p *Program) link(path string, values map[string]string) error {
 	for name, value := range values {
 		flags += " -X " + name + "=" + value
 	}
-	cmd := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-ldflags", flags, "-o", path, p.pkg)
+	// Without -trimpath the build cache has the packages, from the build of the tests.
+	cmd := exec.Command("go", "build", "-buildvcs=false", "-ldflags", flags, "-o", path, p.pkg)
 	cmd.Env = append(os.Environ(), p.env...)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("link %s with %v: %w\n%s", p.pkg, values, err, out)

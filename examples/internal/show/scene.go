@@ -45,7 +45,8 @@ func (s *Scene) Build(ctx context.Context, out, pkg string, values ...string) er
 	for _, v := range values {
 		flags += " -X " + v
 	}
-	cmd := exec.CommandContext(ctx, "go", "build", "-mod=readonly", "-trimpath", "-buildvcs=false",
+	// Without -trimpath the build cache has all of it, from the build of this very program.
+	cmd := exec.CommandContext(ctx, "go", "build", "-mod=readonly", "-buildvcs=false",
 		"-ldflags", flags, "-o", out, pkg)
 	cmd.Dir = source
 	// What it leaves when it is interrupted goes with the rest.
