@@ -24,7 +24,7 @@ fuzz:
 demo:
 	go run ./examples/server demo
 
-## bench: the figures of one server, beside their yardsticks, as one table (bench/README.md)
+## bench: the figures of one server and of a cluster, beside their yardsticks, as one table (bench/README.md)
 bench:
 	cd bench && go test -run '^$$' -bench . -benchtime 1x -timeout 60m
 

@@ -101,7 +101,10 @@ func compare(b *testing.B, what, ours, than, yardstick string, prepare func(b *t
 		}
 		ap, aa := peak(a)
 		yp, _ := peak(y)
-		table = append(table, line{what, figure{took: a[3].Elapsed}, than, figure{took: y[3].Elapsed}})
+		table = append(table, line{
+			fmt.Sprintf("%s (%.1f MB of memory)", what, mb(ap)), figure{took: a[3].Elapsed},
+			fmt.Sprintf("%s (%.1f MB)", than, mb(yp)), figure{took: y[3].Elapsed},
+		})
 		b.ReportMetric(float64(a[3].Elapsed.Milliseconds()), "ms")
 		b.ReportMetric(float64(y[3].Elapsed.Milliseconds()), "yardstick-ms")
 		b.ReportMetric(a[3].Elapsed.Seconds()/y[3].Elapsed.Seconds(), "ratio")

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-var upgrades = flag.Int("upgrades", 20, "upgrades, and restarts of the yardstick, for each kind of traffic of BenchmarkOutage")
+var upgrades = flag.Int("upgrades", 20, "upgrades for each kind of traffic of BenchmarkOutage, and rolls of BenchmarkCluster")
 
 // startUps is of how many start-ups the median is taken.
 const startUps = 5

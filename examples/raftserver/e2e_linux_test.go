@@ -36,7 +36,7 @@ var build = sync.OnceValues(func() ([]byte, error) {
 	return os.ReadFile(program)
 })
 
-func built(t *testing.T) []byte {
+func built(t testing.TB) []byte {
 	t.Helper()
 	program, err := build()
 	if err != nil {

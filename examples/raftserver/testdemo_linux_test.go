@@ -10,7 +10,7 @@ import (
 )
 
 // newTestDemo returns a cluster of three that has yet to get its programs.
-func newTestDemo(t *testing.T) *demo {
+func newTestDemo(t testing.TB) *demo {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "raftserver-")
 	if err != nil {
@@ -36,7 +36,7 @@ func (d *demo) order(t *testing.T, program string, n *node, args ...string) ([]b
 }
 
 // lostNothing ends the load of the clients, and fails unless each of them had its way.
-func (d *demo) lostNothing(t *testing.T) {
+func (d *demo) lostNothing(t testing.TB) {
 	t.Helper()
 	if err := d.endLoad(t.Context()); err != nil {
 		t.Fatal(err)

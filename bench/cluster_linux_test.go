@@ -1,0 +1,45 @@
+package bench
+
+import (
+	"fmt"
+	"os/exec"
+	"regexp"
+	"strconv"
+	"testing"
+	"time"
+)
+
+// BenchmarkCluster puts the rolls of a cluster of three into the table. They are measured
+// in examples/raftserver, whose demo has the cluster and its clients.
+func BenchmarkCluster(b *testing.B) {
+	for b.Loop() {
+		cmd := exec.CommandContext(b.Context(), "go", "test", "./examples/raftserver",
+			"-run=^$", "-bench=^BenchmarkRolls$", fmt.Sprintf("-benchtime=%dx", *upgrades))
+		cmd.Dir = ".."
+		out, err := cmd.CombinedOutput()
+		if err != nil {
+			b.Fatalf("%s: %v\n%s", cmd, err, out)
+		}
+		metric := func(unit string) float64 {
+			found := regexp.MustCompile(`(?m)^BenchmarkRolls.*\s(\S+) ` + unit + `\s`).FindSubmatch(out)
+			if found == nil {
+				b.Fatalf("%s reports no %s:\n%s", cmd, unit, out)
+			}
+			value, err := strconv.ParseFloat(string(found[1]), 64)
+			if err != nil {
+				b.Fatal(err)
+			}
+			b.ReportMetric(value, unit)
+			return value
+		}
+		took := func(unit string) time.Duration { return time.Duration(metric(unit) * float64(time.Millisecond)) }
+		gap := figure{took("gap-ms"), int(metric("failed")), int(metric("writes"))}
+		bare := figure{took: took("bare-gap-ms")}
+		table = append(table,
+			line{"Cluster of three: longest gap in writes, median", gap, "plain restarts", bare},
+			line{"Cluster of three: the same while it stages", figure{took: took("stage-gap-ms")}, "plain restarts", bare},
+			line{"Cluster of three: whole roll, median", figure{took: took("roll-ms")},
+				"plain restarts + MinHealthy", figure{took: took("bare-restarts-ms") + took("min-healthy-ms")}})
+	}
+	b.ReportMetric(0, "ns/op")
+}
