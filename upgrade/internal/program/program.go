@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/durable"
@@ -108,6 +109,20 @@ func (p Program) PreviousPath() string { return beside(p, "previous") }
 func JournalPath(p Program) string     { return noted(p, "upgrade.json") }
 func SparePath(p Program) string       { return noted(p, "upgrade.json.spare") }
 func ProbePath(p Program) string       { return noted(p, "probe") }
+
+// Original returns the path of the program beside which a copy at path is kept, or path if
+// that is not the name of such a copy.
+func Original(path string) string {
+	dir, name := filepath.Split(path)
+	if hidden, is := strings.CutPrefix(name, "."); is {
+		for _, what := range []string{".previous", ".previous.next", ".upgrade", ".probe"} {
+			if name, is := strings.CutSuffix(hidden, what); is && name != "" {
+				return filepath.Join(dir, name)
+			}
+		}
+	}
+	return path
+}
 
 // NotesDir is where a server keeps what it writes itself, if somebody has made that
 // directory: one whose programs are put in place by a helper with more rights need not be

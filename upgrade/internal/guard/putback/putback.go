@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
@@ -67,15 +66,7 @@ func Server(path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	dir, name := filepath.Split(path)
-	if hidden, is := strings.CutPrefix(name, "."); is {
-		for _, what := range []string{".previous", ".previous.next", ".upgrade", ".probe"} {
-			if name, is := strings.CutSuffix(hidden, what); is && name != "" {
-				return filepath.Join(dir, name), nil
-			}
-		}
-	}
-	return path, nil
+	return program.Original(path), nil
 }
 
 // Look finds out what is to be done for the server whose program lies at path. It
