@@ -79,7 +79,7 @@
 //
 //	api                requests and answers of operators: only data
 //	internal/decide    who is next, and when: the state machine, without I/O
-//	internal/precheck  every prerequisite, its text and its remedy
+//	internal/precheck  every prerequisite of a machine, its text and its remedy
 //	internal/swap      the new program beside the old one, one rename, the way back
 //	internal/journal   how far this machine is, and what a start does
 //	internal/guard     a program on trial, and putting the previous one back

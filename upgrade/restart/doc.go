@@ -107,6 +107,7 @@
 //
 // # Where to read on in the source
 //
+// sockets.go has Config and its defaults, and drain.go lets clients finish.
 // inherit.go passes files to the next program and takes them over. exec_unix.go,
 // child_unix.go (a hand-over) and lend_unix.go (a watcher) carry them.
 package restart

@@ -41,6 +41,6 @@
 //
 // # Where to read on in the source
 //
-// Each command is in cmd_VERB.go, what it prints in text_*.go, and the end of a watch in
-// text_result.go.
+// Each command is in cmd_VERB.go (resume in cmd_pause.go, keygen and sign in cmd_key.go),
+// what it prints in text_*.go, and the end of a watch in text_result.go.
 package upgradecmd

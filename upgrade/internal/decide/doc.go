@@ -5,8 +5,9 @@
 //
 // Start reading at Next. The member's own part is in member.go, that of the leader
 // in coordinate.go, who gets the next turn in schedule.go, and what must hold before a
-// step in gates.go. To whom a leader hands over is in handover.go, how a run may begin in
-// start.go, and which version a rollback goes back to in history.go.
+// step in gates.go. Whom a leader proposes as its successor is in handover.go (the
+// cluster.Membership has the last word), how a run may begin in start.go, and which version
+// a rollback goes back to in history.go.
 //
 // It imports the record (tracking), the members (cluster) and package api, and
 // nothing that acts.

@@ -3,6 +3,6 @@
 // are in package decide, start.go, and in upgrade/check.go, which joins both.
 //
 // Start reading at Machine.list, the table of all of them; a file has those of one
-// subject. It changes nothing that outlives it. It imports host, for what the system
-// says, journal, for what was put back here, and restart, for how a server starts over.
+// subject. It changes nothing that outlives it. It imports program and host, for what the
+// system says, journal, for what was put back here, and restart, for how a server starts over.
 package precheck
