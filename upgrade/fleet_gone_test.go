@@ -25,6 +25,7 @@ func waitsForTheDead(t *testing.T) *fleet {
 // A run does not wait for ever for a member that died before its turn, and says
 // for how long it does.
 func TestClusterWaitsForTheDeadNoLongerThanATurn(t *testing.T) {
+	Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		f := waitsForTheDead(t)
 		w := f.machines["m1"].run().Waiting

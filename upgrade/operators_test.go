@@ -79,6 +79,9 @@ func TestTwoOperators(t *testing.T) {
 					continue // that is no matter of reverts
 				}
 				t.Run(fmt.Sprintf("%s, %s and %s", c.when, one, other), func(t *testing.T) {
+					if !testing.Short() && (i > 0 || other != c.asks[1]) {
+						Long(t)
+					}
 					t.Parallel()
 					synctest.Test(t, func(t *testing.T) {
 						f := c.fleet(t)

@@ -272,6 +272,9 @@ func TestRoomIsWaitedFor(t *testing.T) {
 	t.Parallel() // it waits most of the time
 	for name, pack := range packs {
 		t.Run("for "+name, func(t *testing.T) {
+			if name == "the archive" {
+				upgrade.Long(t)
+			}
 			t.Parallel()
 			d := newDisk(t, "96m")
 			ctx, gone := context.WithCancel(t.Context())

@@ -216,6 +216,9 @@ func TestWatcherPutsBack(t *testing.T) {
 		"exits, and clients left slowly": "died before it came to serve (exit status 3)",
 	} {
 		t.Run(how, func(t *testing.T) {
+			if how == "stops" {
+				Long(t)
+			}
 			t.Parallel()
 			w := startWatched(t, how)
 			stop := func(string) {}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"net/http"
@@ -20,6 +21,8 @@ import (
 	"github.com/leaderlast/leaderlast/examples/internal/linktest"
 	"github.com/leaderlast/leaderlast/internal/proctest"
 )
+
+var full = flag.Bool("raftkv.full", false, "upgrade a cluster with the default limits")
 
 func TestMain(m *testing.M) {
 	proctest.Guard()
@@ -82,8 +85,8 @@ func write(ctx context.Context, members []*member, key, value string) error {
 // Three members upgrade themselves, the leader last, while clients write, and nothing
 // that was acknowledged is lost.
 func TestRoll(t *testing.T) {
-	if testing.Short() {
-		t.Skip("links a program, and upgrades three members")
+	if !*full {
+		t.Skip("three members have to be well for ten seconds each: try -raftkv.full")
 	}
 	program, err := linktest.Link(".", nil, "main.version")
 	if err != nil {

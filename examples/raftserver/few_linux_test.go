@@ -23,7 +23,6 @@ var few = []string{
 	"TestNoGood/Exec/ends-at-once",
 	"TestDemo/3",
 	"TestOperating/It dies",
-	"TestOperating/The record cannot be read",
 }
 
 // long take too much of a minute for that. Whatever the seed, .ci/run tries them.
@@ -39,6 +38,8 @@ var long = []string{
 	"TestOperating/A certificate has expired",
 	"TestOperating/The way back is gone",
 	"TestOperating/A member is dead",
+	"TestOperating/The record cannot be read",
+	"TestPage",
 	"TestDemoKept",
 	"TestNoGood/Exec/never-ready",
 	"TestDemoBroken/LEADER",
@@ -47,7 +48,7 @@ var long = []string{
 
 // Their names are those of scenarios that there are.
 func TestFew(t *testing.T) {
-	there := map[string]bool{}
+	there := map[string]bool{"TestPage": true}
 	for _, way := range ways {
 		there["TestOperating/"+way.name] = true
 	}

@@ -47,6 +47,7 @@ func recipes(t *testing.T) []string {
 // What "serve --help" prints makes, typed as it stands in an empty directory, certificates
 // that members and clients take, for each of the three.
 func TestRecipe(t *testing.T) {
+	beside(t)
 	hosttest.Tool(t, "openssl")
 	dir := t.TempDir()
 	cmd := exec.CommandContext(t.Context(), "sh", "-ec", recipes(t)[0])

@@ -49,7 +49,7 @@ func TestDemo(t *testing.T) {
 		t.Skip("builds four programs")
 	}
 	t.Parallel()
-	d := startDemo(t, false, "--json")
+	d := startDemo(t, !*full, "--json")
 	if err := d.Wait(); err != nil {
 		t.Fatalf("the demo ends with %v", err)
 	}

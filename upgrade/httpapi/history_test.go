@@ -23,7 +23,6 @@ type historian struct {
 func (h historian) History(context.Context) ([]tracking.Ending, error) { return h.runs, h.fail }
 
 func TestHistory(t *testing.T) {
-	t.Parallel() // the client tries again for a while
 	past := historian{staged(), []tracking.Ending{
 		{ID: "B", Kind: tracking.KindRollback, By: "jane <x>", From: "2", To: "1", Ended: at, Result: tracking.EndFinished, Text: "finished"},
 		{ID: "A", Kind: tracking.KindUpgrade, From: "1", To: "2", Started: at, Ended: at, Result: tracking.EndFailed, Text: "failed: no room in /var/lib/kvd"},
@@ -37,7 +36,7 @@ func TestHistory(t *testing.T) {
 		}
 		return nil
 	}
-	c := client(t, httpapi.ClientConfig{Servers: []string{serve(t, handler(t, cfg)).URL}})
+	c := client(t, httpapi.ClientConfig{Servers: []string{serve(t, handler(t, cfg)).URL}, Retries: -1})
 	ask := func(want ...tracking.Ending) {
 		t.Helper()
 		got, err := c.History(t.Context())

@@ -44,7 +44,10 @@ func archiveReasons(t *testing.T) (all []string) {
 func TestOneReasonOneExitStatus(t *testing.T) {
 	const file = "./provd-4.12.0.zip"
 	reasons := archiveReasons(t)
-	makeArchive(t)
+	t.Chdir(t.TempDir())
+	if err := packZeros(file, 1000, 1000); err != nil { // it is read a hundred times
+		t.Fatal(err)
+	}
 	denied := map[string]bool{}
 	for _, reason := range []string{archive.NoKeys, archive.Unsigned, archive.UnknownKey, archive.BadSignature, archive.ThresholdUnmet,
 		archive.RolledBack, archive.Expired, archive.NotYetValid} {

@@ -257,21 +257,26 @@ var archiveDir = sync.OnceValues(func() (string, error) {
 	if err := os.WriteFile(filepath.Join(dir, "notes.txt"), []byte("no archive"), 0o644); err != nil {
 		return dir, err
 	}
-	f, err := os.Create(filepath.Join(dir, "provd-4.12.0.zip"))
+	return dir, packZeros(filepath.Join(dir, "provd-4.12.0.zip"), 38_000_000, 3_200_000)
+})
+
+// packZeros writes a release whose two programs have these sizes.
+func packZeros(path string, server, tool int64) error {
+	f, err := os.Create(path)
 	if err != nil {
-		return dir, err
+		return err
 	}
 	defer f.Close()
 	_, err = archive.Pack(f, archive.PackConfig{
 		Manifest: archive.Manifest{Product: "provd", Version: "4.12.0", Counter: 57},
 		Stored:   true,
 		Files: []archive.PackFile{
-			{Name: "bin/linux/amd64/provd", Open: zeros(38_000_000)},
-			{Name: "bin/linux/amd64/provctl", Open: zeros(3_200_000)},
+			{Name: "bin/linux/amd64/provd", Open: zeros(server)},
+			{Name: "bin/linux/amd64/provctl", Open: zeros(tool)},
 		},
 	})
-	return dir, err
-})
+	return err
+}
 
 func TestMain(m *testing.M) {
 	code := m.Run()

@@ -2,6 +2,7 @@ package swap
 
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"io/fs"
 	"os"
@@ -15,6 +16,8 @@ import (
 	"github.com/leaderlast/leaderlast/internal/hosttest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/swaptest"
 )
+
+var full = flag.Bool("swap.full", false, "each kind of error in each scenario, not one kind in each")
 
 // running is an installation that was upgraded once, with a capability.
 func running(t testing.TB) *installation {
@@ -158,7 +161,7 @@ func goesBack(t testing.TB, e *Executable) error {
 // TestExecutableFaults fails every operation of every scenario, alone and with
 // all that follow, in every way.
 func TestExecutableFaults(t *testing.T) {
-	for _, sc := range scenarios {
+	for i, sc := range scenarios {
 		t.Run(sc.name, func(t *testing.T) {
 			t.Parallel()
 			in := running(t)
@@ -173,6 +176,9 @@ func TestExecutableFaults(t *testing.T) {
 			errnos := []syscall.Errno{syscall.EIO, syscall.ENOSPC, syscall.EACCES}
 			if strings.HasSuffix(sc.name, "in halves") {
 				errnos = errnos[:1] // each run waits until the clock of the file system has moved on
+			}
+			if !*full {
+				errnos = errnos[i%len(errnos):][:1]
 			}
 			for _, errno := range errnos {
 				for _, forever := range []bool{false, true} {
