@@ -158,6 +158,32 @@ func (s *joiner) start() {
 	s.err = err
 }
 
+// startBehind starts s once the leader tries to send it a snapshot. Until then entries may
+// be on their way that the leader has read before it cut its log: s would catch up by those.
+func (s *joiner) startBehind() {
+	t := s.f.t
+	t.Helper()
+	l, err := net.Listen("tcp", s.addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	limit := time.Now().Add(time.Minute)
+	l.(*net.TCPListener).SetDeadline(limit)
+	const installSnapshot = 2 // the first byte of that request in raft's transport
+	for first := []byte{0}; first[0] != installSnapshot; {
+		c, err := l.Accept()
+		if err != nil {
+			t.Fatalf("%s is sent no snapshot: %v", s.id, err)
+		}
+		c.SetDeadline(limit)
+		c.Read(first)
+		c.Close()
+	}
+	l.Close()
+	s.start()
+}
+
 func (s *joiner) stop() {
 	if s.raft == nil {
 		return // it did not start

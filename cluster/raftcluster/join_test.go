@@ -134,7 +134,7 @@ func TestNothingIsWrittenBefore(t *testing.T) {
 	}
 
 	// It gets that snapshot, since the log before it is gone.
-	away.start()
+	away.startBehind()
 	until(t, "the member without the package has all", func() bool { return maps.Equal(away.kv.all(), want) })
 	if _, index := away.last(); index == 0 {
 		t.Error("no snapshot was installed")
@@ -145,7 +145,7 @@ func TestNothingIsWrittenBefore(t *testing.T) {
 	set(away, "d", "e")
 	away.snapshot()
 	set(away, "f")
-	leader.start()
+	leader.startBehind()
 	until(t, "a member with the package has all", func() bool { return maps.Equal(leader.kv.all(), want) })
 	if data, _ := leader.last(); !bytes.Contains(data, []byte(`"e"`)) {
 		t.Errorf("the last snapshot is %q: that of the other program was not installed", data)
@@ -187,7 +187,7 @@ func TestSyncWithoutACount(t *testing.T) {
 			f.servers[0].set("while", "it was away")
 			barrier(t, f.servers[0])
 			f.servers[0].snapshot()
-			away.start()
+			away.startBehind()
 			until(t, "it has the snapshot", func() bool {
 				all, err := away.snaps.List()
 				return err == nil && len(all) > 0
