@@ -370,6 +370,7 @@ func (n *night) damaged() {
 }
 
 func (n *night) noWayBack() {
+	n.archive(2, spoil.Good) // to go back to
 	n.archive(4, spoil.Good)
 	n.types("m1", "./raftkvd upgrade ../raftkvd-"+versionName(4)+".zip; ./raftkvd upgrade commit", 0)
 	n.up(3)
