@@ -72,8 +72,8 @@ func (s *server) openData(ctx context.Context, started *upgrade.Started) (err er
 	if err := s.copies.Prepare(started); err != nil {
 		return err
 	}
-	if err := os.Remove(s.dataPath() + ".new"); err != nil && !errors.Is(err, fs.ErrNotExist) { // of a start that was cut off
-		return err
+	if err := os.Remove(s.dataPath() + ".new"); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		s.log.Warn("remove what is left of a compaction or migration; the next one fails until it is gone", "error", err)
 	}
 	there, err := formatOf(s.dataPath())
 	older := 0 < there && there < s.format

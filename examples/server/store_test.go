@@ -9,6 +9,9 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/leaderlast/leaderlast/upgrade"
 )
 
 // Changes from before and after a compaction are there at the next start, also if it failed.
@@ -73,4 +76,16 @@ func TestCompactAfterClose(t *testing.T) {
 	if text, _ := os.ReadFile(path); err != nil || string(text) != history {
 		t.Errorf("%v, and the file has %q", err, text)
 	}
+}
+
+// What is left of a compaction and cannot be removed keeps no version from starting.
+func TestOpenBesideLeftover(t *testing.T) {
+	s := &server{dir: t.TempDir(), log: hclog.NewNullLogger()}
+	if err := os.MkdirAll(filepath.Join(s.dataPath()+".new", "x"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.openData(t.Context(), &upgrade.Started{}); err != nil {
+		t.Fatal(err)
+	}
+	s.store.close()
 }
