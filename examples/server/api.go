@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"net/http"
 	"os"
 	"runtime"
@@ -49,7 +50,7 @@ func (a *api) put(w http.ResponseWriter, r *http.Request, _ string) {
 		return
 	}
 	if err := a.store.put(change{r.PathValue("key"), &value}); err != nil {
-		web.Fail(w, r, http.StatusInternalServerError, err.Error())
+		web.Fail(w, r, statusOf(err), err.Error())
 		return
 	}
 	web.Reply(w, http.StatusOK, map[string]string{"key": r.PathValue("key"), "value": value})
@@ -57,8 +58,16 @@ func (a *api) put(w http.ResponseWriter, r *http.Request, _ string) {
 
 func (a *api) delete(w http.ResponseWriter, r *http.Request, _ string) {
 	if err := a.store.put(change{Key: r.PathValue("key")}); err != nil {
-		web.Fail(w, r, http.StatusInternalServerError, err.Error())
+		web.Fail(w, r, statusOf(err), err.Error())
 		return
 	}
 	web.Reply(w, http.StatusNoContent, nil)
+}
+
+// statusOf is the HTTP status for an error of the store.
+func statusOf(err error) int {
+	if errors.Is(err, errNotText) {
+		return http.StatusBadRequest
+	}
+	return http.StatusInternalServerError
 }

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"unicode/utf8"
 
 	"github.com/leaderlast/leaderlast/examples/internal/web"
 )
@@ -153,7 +154,13 @@ func (s *store) len() int {
 	return len(s.data)
 }
 
+// errNotText is for bytes that JSON would replace by others.
+var errNotText = errors.New("keys and values are text in UTF-8: encode other bytes, in base64 for example")
+
 func (s *store) put(c change) error {
+	if !utf8.ValidString(c.Key) || c.Value != nil && !utf8.ValidString(*c.Value) {
+		return errNotText
+	}
 	line, err := json.Marshal(c)
 	if err != nil {
 		return err
