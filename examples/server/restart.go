@@ -37,8 +37,8 @@ func (s *server) method(sockets *restart.Sockets) restart.Method {
 	return sockets.Exec()
 }
 
-// drain compacts the data while clients are still served, and then lets them leave: they
-// would wait for the next program to read all the history.
+// drain compacts the data, and then lets the clients leave. That is a short pause of its
+// own; otherwise they would wait for the next program to read all the history.
 func (s *server) drain(sockets *restart.Sockets) func(context.Context) (func(), error) {
 	return func(ctx context.Context) (func(), error) {
 		s.compact()
