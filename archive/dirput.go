@@ -71,7 +71,13 @@ func (d *Dir) put(ctx context.Context, want Digest, r io.Reader) (got Digest, er
 			d.remove(temp)
 		}
 	}()
-	sum, err := copyHashing(ctx, f, r)
+	var w durable.SyncWriter = f
+	if onDisk, ok := f.(*os.File); ok { // others may not bear a Sync during a Write
+		behind := durable.NewWriteBehind(onDisk)
+		defer behind.Wait()
+		w = behind
+	}
+	sum, err := copyHashing(ctx, w, r)
 	if err != nil {
 		return "", err
 	}
@@ -83,7 +89,7 @@ func (d *Dir) put(ctx context.Context, want Digest, r io.Reader) (got Digest, er
 	}
 	// An error of Sync is said once and then forgotten by the kernel: the file
 	// is thrown away, never synced again.
-	if err := f.Sync(); err != nil {
+	if err := w.Sync(); err != nil {
 		return "", err
 	}
 	if !locked {
@@ -220,9 +226,9 @@ const (
 	copyBuffer  = 256 << 10
 )
 
-// copyHashing copies r to f and returns the SHA-256 of it, hashing one buffer
+// copyHashing copies r to w and returns the SHA-256 of it, hashing one buffer
 // while the next is read and written: each costs about as much as the other.
-func copyHashing(ctx context.Context, f afero.File, r io.Reader) ([]byte, error) {
+func copyHashing(ctx context.Context, w io.Writer, r io.Reader) ([]byte, error) {
 	type chunk struct {
 		b    []byte
 		free chan struct{} // has a value when the hash is done with b
@@ -242,8 +248,6 @@ func copyHashing(ctx context.Context, f afero.File, r io.Reader) ([]byte, error)
 		<-done
 	})
 	defer stop()
-	onDisk, _ := f.(*os.File)
-	var behind durable.WriteBehind
 	var ring [copyBuffers]chunk
 	for i := 0; ; i = (i + 1) % copyBuffers {
 		c := &ring[i]
@@ -258,13 +262,10 @@ func copyHashing(ctx context.Context, f afero.File, r io.Reader) ([]byte, error)
 		}
 		c.b = c.b[:n]
 		full <- *c
-		if m, err := f.Write(c.b); err != nil {
+		if m, err := w.Write(c.b); err != nil {
 			return nil, err
 		} else if m < n {
 			return nil, io.ErrShortWrite
-		}
-		if onDisk != nil {
-			behind.Wrote(onDisk, n)
 		}
 		if end == io.EOF {
 			break

@@ -1,6 +1,7 @@
 package durable
 
 import (
+	"errors"
 	"io/fs"
 	"os"
 	"syscall"
@@ -16,7 +17,7 @@ func (OS) Create(path string) (File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &osFile{f: f}, nil
+	return &osFile{f, NewWriteBehind(f)}, nil
 }
 
 func (OS) Open(path string) (File, error) {
@@ -32,7 +33,7 @@ func (OS) Open(path string) (File, error) {
 		f.Close()
 		return nil, err
 	}
-	return &osFile{f: f}, nil
+	return &osFile{f, NewWriteBehind(f)}, nil
 }
 
 func (OS) Lstat(path string) (Info, error) {
@@ -50,12 +51,12 @@ func (OS) SyncDir(path string) error    { return syncNames(path) }
 
 type osFile struct {
 	f      *os.File // not embedded: its ReadFrom would pass Write by
-	behind WriteBehind
+	behind *WriteBehind
 }
 
 func (f *osFile) Read(p []byte) (int, error)   { return f.f.Read(p) }
-func (f *osFile) Close() error                 { return f.f.Close() }
-func (f *osFile) Sync() error                  { return f.f.Sync() }
+func (f *osFile) Write(p []byte) (int, error)  { return f.behind.Write(p) }
+func (f *osFile) Sync() error                  { return f.behind.Sync() }
 func (f *osFile) Chmod(mode fs.FileMode) error { return f.f.Chmod(mode) }
 func (f *osFile) Chown(uid, gid int) error     { return f.f.Chown(uid, gid) }
 
@@ -67,27 +68,4 @@ func (f *osFile) Stat() (Info, error) {
 	return InfoOf(info), nil
 }
 
-func (f *osFile) Write(p []byte) (int, error) {
-	n, err := f.f.Write(p)
-	f.behind.Wrote(f.f, n)
-	return n, err
-}
-
-// WriteBehind has the kernel write a new file to the disk while that is still being filled, so
-// that a Sync at the end finds little left to do.
-type WriteBehind struct {
-	written int64
-	started int64 // of these bytes, how many are on their way to the disk
-}
-
-// writeBehindStep is how many bytes are gathered before the kernel is asked.
-const writeBehindStep = 8 << 20
-
-// Wrote tells of n more bytes at the end of f.
-func (b *WriteBehind) Wrote(f *os.File, n int) {
-	b.written += int64(n)
-	if b.written-b.started >= writeBehindStep {
-		beginWriting(f, b.started, b.written-b.started)
-		b.started = b.written
-	}
-}
+func (f *osFile) Close() error { return errors.Join(f.behind.Wait(), f.f.Close()) }

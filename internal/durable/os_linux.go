@@ -3,7 +3,6 @@ package durable
 import (
 	"errors"
 	"io/fs"
-	"os"
 	"strings"
 	"syscall"
 	"time"
@@ -12,15 +11,6 @@ import (
 )
 
 func changeTime(st *syscall.Stat_t) time.Time { return time.Unix(st.Ctim.Unix()) }
-
-// beginWriting is a hint: where it fails, Sync writes all.
-func beginWriting(f *os.File, offset, n int64) {
-	if raw, err := f.SyscallConn(); err == nil {
-		raw.Control(func(fd uintptr) {
-			unix.SyncFileRange(int(fd), offset, n, unix.SYNC_FILE_RANGE_WRITE)
-		})
-	}
-}
 
 // control calls do with the descriptor, again when a signal interrupts it.
 func (f *osFile) control(op string, do func(fd int) error) error {

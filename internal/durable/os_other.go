@@ -4,11 +4,8 @@ package durable
 
 import (
 	"errors"
-	"os"
 	"syscall"
 )
-
-func beginWriting(*os.File, int64, int64) {}
 
 func (f *osFile) Allocate(int64) error { return nil }
 
