@@ -97,7 +97,7 @@ func AwaitForks() {
 }
 
 const (
-	chunkSize = 256 << 10
+	chunkSize = 128 << 10
 	chunks    = 4
 )
 

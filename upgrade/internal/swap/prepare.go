@@ -12,6 +12,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/durable"
+	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/upgrade/internal/program"
 )
 
@@ -127,6 +128,10 @@ func (s *swap) prepareAll(ctx context.Context, targets []target, l *List, make f
 	return Prepared{Program: targets[len(targets)-1].file.Digest, Path: s.program.NextPath(), Notes: s.notes}, nil
 }
 
+// slowToRead is the size from which it is cheaper to wait until the stamp of a new file has
+// settled than to have Commit read the file again.
+const slowToRead = 16 << 20
+
 func (s *swap) prepareEach(ctx context.Context, targets []target, l *List, make func(target) (durable.Info, error)) error {
 	l.Format = listFormat
 	for _, t := range targets {
@@ -146,6 +151,9 @@ func (s *swap) prepareEach(ctx context.Context, targets []target, l *List, make 
 	}
 	for i, t := range targets {
 		next, err := make(t)
+		if err == nil && next.Size >= slowToRead {
+			err = wait.For(ctx, program.Settle-max(0, time.Since(next.Changed)))
+		}
 		if err != nil {
 			return fmt.Errorf("copy %s: %w", t.file.Name, err)
 		}
