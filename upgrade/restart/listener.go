@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net"
 	"os"
-	"runtime"
 	"sync"
 	"time"
 )
@@ -40,8 +39,8 @@ type gate struct {
 	opened   time.Time // when those who had waited could come in, the last time
 }
 
-// crowdedFor is ample for who has waited to come in.
-const crowdedFor = time.Second
+// crowdedFor is ample for the first of those who have waited to be answered.
+const crowdedFor = 50 * time.Millisecond
 
 func newGate(s *Sockets, a acceptor) *gate {
 	return &gate{acceptor: a, s: s, change: make(chan struct{}), closed: make(chan struct{})}
@@ -50,7 +49,7 @@ func newGate(s *Sockets, a acceptor) *gate {
 // Accept returns the next connection, watched.
 func (g *gate) Accept() (net.Conn, error) {
 	if g.crowded() {
-		runtime.Gosched()
+		yield()
 	}
 	for {
 		if err := g.enter(); err != nil {

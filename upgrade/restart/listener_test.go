@@ -259,3 +259,41 @@ func TestFreezeComesTooLate(t *testing.T) {
 		t.Errorf("after the thaw %q, %v", b, err)
 	}
 }
+
+// When clients crowd in, one that has spoken again is heard before all the others are
+// accepted: its handshake does not wait for theirs.
+func TestCrowdWaitsForWhoIsBeingServed(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // no core is free to poll the network
+	const crowd = 20
+	g := openGate(t)
+	g.opened = time.Now().Add(time.Hour) // crowded, however slow the machine is
+	kept := func(c net.Conn, err error) net.Conn {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { c.Close() })
+		return c
+	}
+	client, served := kept(net.Dial("tcp", g.Addr().String())), kept(g.Accept())
+	heard := make(chan struct{})
+	go func() {
+		defer close(heard)
+		served.Read(make([]byte, 1))
+	}()
+	for range crowd {
+		kept(net.Dial("tcp", g.Addr().String()))
+	}
+	if _, err := client.Write([]byte{1}); err != nil {
+		t.Fatal(err)
+	}
+	for !isClosed(heard) && !unread(find(served).raw) { // until it has arrived
+		runtime.Gosched()
+	}
+	for range crowd {
+		kept(g.Accept())
+	}
+	if !isClosed(heard) {
+		t.Errorf("%d more clients were accepted, and the first one was not heard", crowd)
+	}
+}
