@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 )
 
@@ -52,6 +53,19 @@ func WriteFile(path string, data []byte, perm fs.FileMode) error {
 		return fmt.Errorf("durable: write %s: %w: %w", path, ErrUnsynced, err)
 	}
 	return nil
+}
+
+// FreeLater takes the wait for the disk out of a rename over the file at path: its blocks
+// are freed in the background once free is called, and not within the rename.
+func FreeLater(path string) (free func()) {
+	if runtime.GOOS == "windows" { // replaces no file that is open
+		return func() {}
+	}
+	f, err := OS{}.Open(path)
+	if err != nil {
+		return func() {}
+	}
+	return func() { go f.Close() }
 }
 
 // ErrUnsynced says that a file was replaced but that its directory was not

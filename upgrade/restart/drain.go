@@ -125,6 +125,7 @@ var errBound = errors.New("bound")
 // await calls done, each time something has changed or the instant it names has
 // come, until it is true, the bound is over (errBound) or ctx ends.
 func (s *Sockets) await(ctx context.Context, bound time.Time, done func() (bool, int64)) error {
+	var rest time.Duration // that is due; a timer for less than a millisecond may take a whole one
 	for {
 		begun := time.Now()
 		ok, next := done()
@@ -141,10 +142,11 @@ func (s *Sockets) await(ctx context.Context, bound time.Time, done func() (bool,
 		}
 		select {
 		case <-s.changed:
-			if rest := lookRest*took - time.Since(begun); rest > 0 {
+			if rest = max(0, rest+lookRest*took-time.Since(begun)); rest >= time.Millisecond {
 				if err := pauseFor(ctx, rest); err != nil {
 					return err
 				}
+				rest = 0
 			}
 		case <-time.After(max(left, lookAgain)):
 		case <-ctx.Done():

@@ -85,16 +85,16 @@ func (k *Link) tellClosed(texts []string) {
 	look := time.NewTicker(LookEvery)
 	defer look.Stop()
 	for len(open) > 0 {
+		select {
+		case <-look.C: // not at once: the program is starting, and its clients wait
+		case <-k.Ended:
+			return
+		}
 		closed, _ := v.Closed(open)
 		for _, inode := range closed {
 			k.Say(WordClosed + Message(slices.Index(all, inode)))
 		}
 		open = slices.DeleteFunc(open, func(inode uint64) bool { return slices.Contains(closed, inode) })
-		select {
-		case <-look.C:
-		case <-k.Ended:
-			return
-		}
 	}
 }
 

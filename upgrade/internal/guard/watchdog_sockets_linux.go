@@ -17,7 +17,7 @@ func (v *SocketView) closed(inodes []uint64) (closed []uint64, known bool) {
 	// have many. Twice, since one may get another number meanwhile.
 	closed = inodes
 	v.at = make(map[uint64]string, len(inodes))
-	for range 2 {
+	for try := 0; try < 2 && len(closed) > 0; try++ {
 		names, err := readNames(dir)
 		if err != nil || len(names) == 0 { // a process that ends has none, not even of its runtime
 			return nil, false

@@ -49,6 +49,7 @@ func (s *Store) Count() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	j, path := s.j.counted(), program.JournalPath(s.program)
+	defer durable.FreeLater(path)()
 	if s.sealed || s.renamed || s.j.Broken != nil || !foreseen(s.program, j) || os.Rename(foreseenPath(s.program), path) != nil {
 		return s.write(func(n *Journal) { *n = j })
 	}
