@@ -37,6 +37,8 @@ func BenchmarkCluster(b *testing.B) {
 		bare := figure{took: took("bare-gap-ms")}
 		table = append(table,
 			line{"Cluster of three: longest gap in writes, median", gap, "plain restarts", bare},
+			line{"Cluster of three: longest gap in writes, median", gap,
+				"as long a time without an upgrade", figure{took: took("idle-gap-ms")}},
 			line{"Cluster of three: the same while it stages", figure{took: took("stage-gap-ms")}, "plain restarts", bare},
 			line{"Cluster of three: whole roll, median", figure{took: took("roll-ms")},
 				"plain restarts + MinHealthy", figure{took: took("bare-restarts-ms") + took("min-healthy-ms")}})

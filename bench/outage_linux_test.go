@@ -13,8 +13,16 @@ import (
 
 var upgrades = flag.Int("upgrades", 20, "upgrades for each kind of traffic of BenchmarkOutage, and rolls of BenchmarkCluster")
 
-// startUps is of how many start-ups the median is taken.
-const startUps = 5
+// The speed of a shared machine drifts within seconds, so a figure and its yardstick are
+// measured in turns.
+const (
+	turn     = 5 // restarts in a row
+	startUps = 3 // after each turn of upgrades
+
+	// handOversFor is the least time that is spent on hand-overs. They are quick, and their
+	// gaps differ little from those that the clients make by themselves.
+	handOversFor = 5 * time.Second
+)
 
 // BenchmarkOutage upgrades the demo's server again and again under load, through
 // its API, from one version to the other and back, and counts what its clients
@@ -34,10 +42,10 @@ func BenchmarkOutage(b *testing.B) {
 						}
 						b.ReportMetric(ms(write), "durable-write-ms")
 						gap, worst, bareStart := outage(b, k, s, "exec")
-						exec := yardstickOutage(b, k, s, "outage-exec")
+						exec := plainOutages(b, k, s, 0, "outage-exec")[0]
 						over, _, _ := outage(b, k, s, "hand-over")
-						beside := yardstickOutage(b, k, s, "outage-beside")
-						flip := yardstickOutage(b, k, s, "outage-tableflip")
+						both := plainOutages(b, k, s, handOversFor, "outage-beside", "outage-tableflip")
+						beside, flip := both[0], both[1]
 						table = append(table,
 							line{s.String() + ": longest gap, median", gap, "start-up + 4 durable writes", figure{took: bareStart + 4*write}},
 							line{s.String() + ": longest gap, worst", worst, "start-up + 10 durable writes", figure{took: bareStart + 10*write}},
@@ -55,23 +63,22 @@ func BenchmarkOutage(b *testing.B) {
 	}
 }
 
-// startUp is how long the server takes from its start until it answers, nothing else going
-// on: the median of some starts, after which it runs again.
-func (v *kvd) startUp(ctx context.Context) (time.Duration, error) {
-	var took []time.Duration
+// startUps returns how long the server takes from its start until it answers, nothing else
+// going on, for some starts. It runs again after them.
+func (v *kvd) startUps(ctx context.Context) (took []time.Duration, err error) {
 	for range startUps {
 		v.stop()
 		one, err := v.start(ctx)
 		if err != nil {
-			return 0, err
+			return nil, err
 		}
 		took = append(took, one)
 	}
-	return median(took), nil
+	return took, nil
 }
 
 // outage returns the longest gap of each upgrade: their median, and the worst; and how long
-// the server takes to start with the data that it has half-way.
+// the server takes to start between the upgrades, at the median.
 func outage(b *testing.B, k *kit, s shape, restart string) (gap, worst figure, bareStart time.Duration) {
 	ctx := b.Context()
 	v, err := k.install(b.TempDir(), s.h2, restart)
@@ -84,16 +91,9 @@ func outage(b *testing.B, k *kit, s shape, restart string) (gap, worst figure, b
 	}
 	l := begin(b, v.caller, s, k)
 	defer l.stop()
-	var gaps, took, waited, away []time.Duration
+	var gaps, took, waited, away, starts []time.Duration
 	var cut, retired int
 	for n := 1; n <= *upgrades; n++ {
-		if n == (*upgrades+1)/2 {
-			l.stop()
-			if bareStart, err = v.startUp(ctx); err != nil {
-				b.Fatal(err)
-			}
-			l.start(v.caller, s, k.roots)
-		}
 		path := filepath.Join(v.dir, "next.zip")
 		if err := k.pack(path, versions[n%2], uint64(n)); err != nil {
 			b.Fatal(err)
@@ -122,8 +122,18 @@ func outage(b *testing.B, k *kit, s shape, restart string) (gap, worst figure, b
 		if err := v.api.Unstage(ctx); err != nil {
 			b.Fatal(err)
 		}
+		if n%turn == 0 || n == *upgrades {
+			l.stop()
+			more, err := v.startUps(ctx)
+			if err != nil {
+				b.Fatal(err)
+			}
+			starts = append(starts, more...)
+			l.start(v.caller, s, k.roots)
+		}
 	}
 	l.stop()
+	bareStart = median(starts)
 	gap, worst = l.figure(b, restart, median(gaps)), l.figure(b, restart, slices.Max(gaps))
 	prefix := restart + "-"
 	b.ReportMetric(ms(l.slowest), prefix+"slowest-ms")
@@ -136,7 +146,25 @@ func outage(b *testing.B, k *kit, s shape, restart string) (gap, worst figure, b
 	return gap, worst, bareStart
 }
 
-func yardstickOutage(b *testing.B, k *kit, s shape, job string) figure {
+// plainOutages lets the plain server restart in each of these ways in turns, as often as
+// -upgrades says and for at least that long. It returns the median gap of each.
+func plainOutages(b *testing.B, k *kit, s shape, least time.Duration, jobs ...string) []figure {
+	figures, gaps := make([]figure, len(jobs)), make([][]time.Duration, len(jobs))
+	for begun := time.Now(); len(gaps[0]) < *upgrades || time.Since(begun) < least; {
+		for i, job := range jobs {
+			more, l := plainTurn(b, k, s, job)
+			if l.first != nil && figures[i].failed == 0 {
+				b.Logf("%s: first failure: %v", job, l.first)
+			}
+			gaps[i] = append(gaps[i], more...)
+			figures[i] = figure{median(gaps[i]), figures[i].failed + l.failed, figures[i].sent + l.sent}
+		}
+	}
+	return figures
+}
+
+// plainTurn returns the longest gap of each restart of one turn, and its clients, stopped.
+func plainTurn(b *testing.B, k *kit, s shape, job string) ([]time.Duration, *load) {
 	ctx := b.Context()
 	y := &yardstick{kit: k, job: job, dir: b.TempDir()}
 	defer y.stop()
@@ -146,15 +174,14 @@ func yardstickOutage(b *testing.B, k *kit, s shape, job string) figure {
 	l := begin(b, y.caller, s, k)
 	defer l.stop()
 	var gaps []time.Duration
-	for n := 1; n <= *upgrades; n++ {
+	for n := 1; n <= turn; n++ {
 		gap, err := l.during(ctx, func() error { return y.restart(ctx) })
 		if err != nil {
 			b.Fatalf("yardstick, restart %d: %v", n, err)
 		}
 		gaps = append(gaps, gap)
 	}
-	l.stop()
-	return l.figure(b, job, median(gaps))
+	return gaps, l
 }
 
 // begin writes the key that the clients read, and starts them.

@@ -11,12 +11,14 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/minio/selfupdate"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
@@ -188,14 +190,51 @@ func BenchmarkStage(b *testing.B) {
 	if err := pack(filepath.Join(release, "app.zip"), stageSize); err != nil {
 		b.Fatal(err)
 	}
-	compare(b, "Staging of 200 MB, verified and unpacked", "stage", "the same bytes written once, with their digest", "stage-copy", func(b *testing.B) string {
+	clean := func(b *testing.B) string {
 		for _, name := range []string{"store", "copy"} {
 			if err := os.RemoveAll(filepath.Join(release, name)); err != nil {
 				b.Fatal(err)
 			}
 		}
 		return release
+	}
+	const yardstick = "the same bytes written once, with their digest"
+	compare(b, "Staging of 200 MB, verified and unpacked", "stage", yardstick, "stage-copy", clean)
+
+	var ours, its []time.Duration
+	for range 3 {
+		ours = append(ours, slowestWriteBeside(b, "stage", clean(b)))
+		its = append(its, slowestWriteBeside(b, "stage-copy", clean(b)))
+	}
+	table = append(table, line{"Staging: slowest durable write of the host meanwhile",
+		figure{took: median(ours)}, yardstick, figure{took: median(its)}})
+}
+
+// slowestWriteBeside keeps a log in dir while a job runs there, as a host would, and returns
+// the longest time that an entry took to be on the disk.
+func slowestWriteBeside(b *testing.B, job, dir string) time.Duration {
+	log, err := os.Create(filepath.Join(dir, "log"))
+	if err != nil {
+		b.Fatal(err)
+	}
+	defer log.Close()
+	ctx, stop := context.WithCancel(b.Context())
+	defer stop()
+	var slowest time.Duration
+	var host sync.WaitGroup
+	host.Go(func() {
+		for err == nil && wait.For(ctx, pauseBetween) == nil {
+			var took time.Duration
+			took, err = appendDurably(log)
+			slowest = max(slowest, took)
+		}
 	})
+	child(b, job, dir)
+	stop()
+	if host.Wait(); err != nil {
+		b.Fatal(err)
+	}
+	return slowest
 }
 
 func stageOurs(dir string) (time.Duration, error) {

@@ -71,14 +71,21 @@ func durableWrite(dir string) (time.Duration, error) {
 	defer f.Close()
 	var took []time.Duration
 	for range 51 {
-		begun := time.Now()
-		if _, err := f.Write(make([]byte, 4<<10)); err != nil {
+		one, err := appendDurably(f)
+		if err != nil {
 			return 0, err
 		}
-		if err := f.Sync(); err != nil {
-			return 0, err
-		}
-		took = append(took, time.Since(begun))
+		took = append(took, one)
 	}
 	return median(took), nil
+}
+
+// appendDurably returns how long 4 KiB more of f took to be on the disk.
+func appendDurably(f *os.File) (time.Duration, error) {
+	begun := time.Now()
+	_, err := f.Write(make([]byte, 4<<10))
+	if err == nil {
+		err = f.Sync()
+	}
+	return time.Since(begun), err
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+	"time"
 
 	"github.com/leaderlast/leaderlast/examples/internal/spoil"
 	"github.com/leaderlast/leaderlast/internal/wait"
@@ -35,7 +36,7 @@ func BenchmarkRolls(b *testing.B) {
 
 	client, err := d.newClient()
 	must(err)
-	var stageGaps, gaps, totals, bareGaps, bareTotals []ms
+	var stageGaps, gaps, idleGaps, totals, bareGaps, bareTotals []ms
 	var writes tally
 	gapDuring := func(n int, verb, arg string) ms {
 		d.load = startLoad(ctx, verb+versionName(n), d.nodes, d.client)
@@ -68,12 +69,20 @@ func BenchmarkRolls(b *testing.B) {
 		totals = append(totals, ms(s.Run.FinishedAt.Sub(*s.Run.StartedAt)))
 		must(client.Unstage(ctx))
 		must(os.Remove(filepath.Join(d.Dir, d.archive)))
+		if n%7 == 1 {
+			d.load = startLoad(ctx, "idle"+versionName(n), d.nodes, d.client)
+			d.load.warm(ctx)
+			must(wait.For(ctx, time.Duration(totals[n-1])))
+			d.lostNothing(b)
+			idleGaps = append(idleGaps, d.sum.Gap)
+		}
 	}
 	b.Logf("longest gap of each roll: %v", gaps)
 	median := func(all []ms) float64 { return float64(slices.Sorted(slices.Values(all))[len(all)/2]) / 1e6 }
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(median(gaps), "gap-ms")
 	b.ReportMetric(median(stageGaps), "stage-gap-ms")
+	b.ReportMetric(median(idleGaps), "idle-gap-ms")
 	b.ReportMetric(median(totals), "roll-ms")
 	b.ReportMetric(median(bareGaps), "bare-gap-ms")
 	b.ReportMetric(median(bareTotals), "bare-restarts-ms")
