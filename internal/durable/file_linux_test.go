@@ -1,0 +1,43 @@
+package durable
+
+import (
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"testing"
+	"time"
+)
+
+// A file that was replaced lives until it is freed, and no longer.
+func TestFreeLater(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // which would close it too
+	dir, err := filepath.EvalSymlinks(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	path := filepath.Join(dir, "journal")
+	lives := func() bool {
+		descriptors, _ := filepath.Glob("/proc/self/fd/*")
+		for _, fd := range descriptors {
+			if to, _ := os.Readlink(fd); to == path+" (deleted)" {
+				return true
+			}
+		}
+		return false
+	}
+	for _, there := range []bool{false, true} {
+		free := FreeLater(path)
+		if err := WriteFile(path, []byte("next"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if lives() != there {
+			t.Fatalf("a replaced file lives: %v, want %v", !there, there)
+		}
+		free()
+	}
+	for begun := time.Now(); lives(); time.Sleep(time.Millisecond) {
+		if time.Since(begun) > time.Minute {
+			t.Fatal("the replaced file is never freed")
+		}
+	}
+}
