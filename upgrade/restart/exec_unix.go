@@ -146,7 +146,8 @@ func (e ending) err(ctx context.Context) error {
 	signal.Notify(c, syscall.SIGCONT)
 	signal.Stop(c)
 	// One may have come before this began: whoever heard it is to run, and needs a pause
-	// for that, however long ago it was.
+	// for that, however long ago it was. Clients wait meanwhile, but the pause cannot come
+	// before the drain: until the host has stopped, a signal must still reach its handler.
 	bound := time.Millisecond
 	if len(e) > 0 {
 		bound = hearing
