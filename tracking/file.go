@@ -140,7 +140,8 @@ func (f *File) swap(key string, old Revision, value []byte) (Revision, error) {
 func (f *File) failed(doc document, cause error) error {
 	if !errors.Is(cause, durable.ErrUnsynced) {
 		now, err := readDocument(f.path)
-		if err == nil && now.equal(doc) {
+		// Without a descriptor the write has not come to its rename, and nobody can look.
+		if err == nil && now.equal(doc) || durable.NoDescriptor(cause) {
 			return fmt.Errorf("nothing has changed: %w", cause)
 		}
 		cause = errors.Join(cause, err)

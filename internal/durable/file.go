@@ -41,16 +41,30 @@ func WriteFile(path string, data []byte, perm fs.FileMode) error {
 		err = e
 	}
 	if err == nil {
-		err = os.Rename(f.Name(), path)
+		err = renameSynced(os.Rename, f.Name(), path)
 	}
+	if err == nil {
+		return nil
+	}
+	if !errors.Is(err, ErrUnsynced) {
+		err = errors.Join(err, os.Remove(f.Name()))
+	}
+	return fmt.Errorf("durable: write %s: %w", path, err)
+}
+
+// renameSynced renames within a directory, durably. It opens the directory first, so that a
+// process without a free descriptor fails before anything has changed.
+func renameSynced(rename func(from, to string) error, from, to string) error {
+	dir, err := os.Open(filepath.Dir(to))
 	if err != nil {
-		if e := os.Remove(f.Name()); e != nil {
-			err = errors.Join(err, e)
-		}
-		return fmt.Errorf("durable: write %s: %w", path, err)
+		return err
 	}
-	if err := SyncDir(filepath.Dir(path)); err != nil {
-		return fmt.Errorf("durable: write %s: %w: %w", path, ErrUnsynced, err)
+	defer dir.Close()
+	if err := rename(from, to); err != nil {
+		return err
+	}
+	if err := syncOpenDir(dir); err != nil {
+		return fmt.Errorf("%w: %w", ErrUnsynced, err)
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime/debug"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -39,5 +40,21 @@ func TestFreeLater(t *testing.T) {
 		if time.Since(begun) > time.Minute {
 			t.Fatal("the replaced file is never freed")
 		}
+	}
+}
+
+// Once a file is renamed, making that durable needs no descriptor: clients may have all.
+func TestRenameSyncedWithoutDescriptors(t *testing.T) {
+	dir := t.TempDir()
+	var limit syscall.Rlimit
+	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
+		t.Fatal(err)
+	}
+	defer syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit)
+	takeAll := func(_, _ string) error {
+		return syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Max: limit.Max})
+	}
+	if err := renameSynced(takeAll, filepath.Join(dir, "a"), filepath.Join(dir, "b")); err != nil {
+		t.Error(err)
 	}
 }

@@ -30,12 +30,17 @@ func syncNames(dir string) error {
 	if err != nil {
 		return err
 	}
-	err = d.Sync()
-	if errors.Is(err, syscall.EINVAL) || errors.Is(err, errors.ErrUnsupported) {
-		err = nil
-	}
+	err = syncOpenDir(d)
 	if e := d.Close(); err == nil {
 		err = e
+	}
+	return err
+}
+
+func syncOpenDir(d *os.File) error {
+	err := d.Sync()
+	if errors.Is(err, syscall.EINVAL) || errors.Is(err, errors.ErrUnsupported) {
+		return nil
 	}
 	return err
 }

@@ -1,6 +1,9 @@
 package durable
 
-import "io/fs"
+import (
+	"io/fs"
+	"os"
+)
 
 const (
 	noFollow = 0
@@ -14,3 +17,5 @@ func InfoOf(i fs.FileInfo) Info {
 
 // syncNames does nothing: the system has no way to make names durable.
 func syncNames(string) error { return nil }
+
+func syncOpenDir(*os.File) error { return nil }

@@ -7,7 +7,6 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"syscall"
 )
 
@@ -29,11 +28,8 @@ func WriteSpare(path, spare string, data []byte) error {
 	if err := fillSpare(path, spare, data); err != nil {
 		return fmt.Errorf("durable: write %s into what is spare: %w", path, err)
 	}
-	if err := exchange(spare, path); err != nil {
+	if err := renameSynced(exchange, spare, path); err != nil {
 		return fmt.Errorf("durable: write %s into what is spare: %w", path, err)
-	}
-	if err := SyncDir(filepath.Dir(path)); err != nil {
-		return fmt.Errorf("durable: write %s into what is spare: %w: %w", path, ErrUnsynced, err)
 	}
 	return nil
 }
@@ -71,4 +67,9 @@ func fillSpare(path, spare string, data []byte) (err error) {
 // NoRoom reports whether err says that a disk, or somebody's share of it, is full.
 func NoRoom(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+}
+
+// NoDescriptor reports whether err says that no more files can be open at this moment.
+func NoDescriptor(err error) bool {
+	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 }
