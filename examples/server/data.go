@@ -53,7 +53,7 @@ func formatOf(path string) (int, error) {
 	h := struct {
 		Format int `json:"format"`
 	}{1}
-	if err := json.Unmarshal(line, &h); err != nil {
+	if err := json.Unmarshal(withoutTorn(line), &h); err != nil {
 		return 0, fmt.Errorf("%w: the first line: %w", errUnreadable, err)
 	}
 	return h.Format, nil

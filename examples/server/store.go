@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -79,7 +80,7 @@ func (s *store) replay() (good int64, lines int, err error) {
 			return good, lines, err
 		}
 		var c change
-		if err := json.Unmarshal(line, &c); err != nil {
+		if err := json.Unmarshal(withoutTorn(line), &c); err != nil {
 			return good, lines, fmt.Errorf("%w: at byte %d: %w", errUnreadable, good, err)
 		}
 		if lines > 0 || s.format == 1 { // else it is the header
@@ -88,6 +89,21 @@ func (s *store) replay() (good int64, lines int, err error) {
 		good += int64(len(line))
 		lines++
 	}
+}
+
+// withoutTorn returns line without the unfinished change at its beginning, if it has one.
+// Earlier versions left that behind when the disk was full; its client got an error.
+func withoutTorn(line []byte) []byte {
+	at := bytes.LastIndex(line, []byte(`{"key":`)) // within a text the quotes would be escaped
+	if at <= 0 {
+		return line
+	}
+	torn := withoutTorn(line[:at])
+	if json.NewDecoder(bytes.NewReader(torn)).Decode(new(change)) == io.ErrUnexpectedEOF ||
+		bytes.HasSuffix(torn, []byte("}")) && json.Valid(torn) {
+		return line[at:]
+	}
+	return line
 }
 
 // snapshot is the text of a file with one line for each key.
@@ -167,7 +183,11 @@ func (s *store) put(c change) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if _, err := s.file.Write(append(line, '\n')); err != nil {
+	if n, err := s.file.Write(append(line, '\n')); err != nil {
+		// A full disk may have taken a part, which must not begin the next line.
+		if end, err := s.file.Seek(-int64(n), io.SeekCurrent); err == nil {
+			_ = s.file.Truncate(end) // or the next line is written over it
+		}
 		return fmt.Errorf("write the data: %w", err)
 	}
 	s.apply(c)

@@ -89,3 +89,29 @@ func TestOpenBesideLeftover(t *testing.T) {
 	}
 	s.store.close()
 }
+
+// What a full disk left of a change under an earlier version is skipped; other damage is not.
+func TestTornChange(t *testing.T) {
+	const refused, taken = `{"key":"a","value":"é{\"key\":"}`, `{"key":"b","value":"2"}` + "\n"
+	path := filepath.Join(t.TempDir(), "kv.log")
+	open := func(text string) (map[string]string, error) {
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		s, err := openStore(path, 1)
+		if err != nil {
+			return nil, err
+		}
+		return s.data, s.file.Close()
+	}
+	for n := range len(refused) + 1 {
+		if data, err := open(refused[:n] + taken); !cmp.Equal(data, map[string]string{"b": "2"}) {
+			t.Errorf("after %q: %v, %v", refused[:n], data, err)
+		}
+	}
+	for _, damage := range []string{refused + " ", refused + "x", refused[:9] + "\x00", "junk"} {
+		if _, err := open(damage + taken); !errors.Is(err, errUnreadable) {
+			t.Errorf("after %q: %v", damage, err)
+		}
+	}
+}
