@@ -80,6 +80,8 @@ type memory struct {
 	lies      program.Stamp // what lay there when that was read last, and was not the file that runs
 	other     bool          // that was another program, too
 
+	shortage *tracking.Waiting // why the last step failed, if the machine lacks something
+
 	restarts bool // the process is being replaced: its end is no end of the server
 
 	undo     func() // of Drain; nil unless drained
@@ -217,6 +219,7 @@ func (o *Orchestrator) Run(ctx context.Context) error {
 			var wait time.Duration
 			if wait, err = o.turnOnce(ctx, seen); err == nil {
 				pause = 0
+				o.noteShortage(nil)
 				o.await(ctx, seen, wait)
 				continue
 			}
@@ -234,6 +237,7 @@ func (o *Orchestrator) Run(ctx context.Context) error {
 		}
 		o.undrain() // clients do not wait for our troubles
 		o.remember(func(m *memory) { m.unreached = true })
+		o.noteShortage(err)
 		o.tendContact(ctx, err)
 		pause = min(max(2*pause, 50*time.Millisecond), 5*time.Second)
 		o.c.Logger.Warn("looks again", "after", pause, "error", err)

@@ -40,6 +40,9 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 	if s.Waiting == nil {
 		s.Waiting = v.Unknown()
 	}
+	if isUnderWay(r.Status) {
+		s.Waiting = o.shortageOr(s.Waiting)
+	}
 	s.Unsigned = o.c.AllowUnsigned && !o.journal().Signed
 	if r.ID != "" {
 		s.Run = v.StatusRun()

@@ -157,3 +157,7 @@ type RestartReport struct {
 	Cut     int           `json:"cut"`       // connections closed with a request in flight
 	Retired int           `json:"retired"`
 }
+
+// ReasonOutOfResources in Status.Waiting says that the member that answers lacks disk space
+// or file descriptors, and tries again. It is not in the record: no other member tells it.
+const ReasonOutOfResources = "OutOfResources"

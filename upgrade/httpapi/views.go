@@ -55,9 +55,16 @@ func (h *Handler) document(may bool, verbs []string) func(context.Context) (repl
 		etag := fmt.Sprintf(`W/"status-%d"`, s.Revision)
 		if s.Stale {
 			etag = fmt.Sprintf(`W/"status-%d-stale"`, s.Revision)
+		} else if outOfResources(&s) {
+			etag = fmt.Sprintf(`W/"status-%d-short"`, s.Revision)
 		}
 		return jsonReply(http.StatusOK, permitted{s, verbs}), etag, nil
 	}
+}
+
+// outOfResources reports a wait that begins and ends without a new revision of the record.
+func outOfResources(s *api.Status) bool {
+	return s.Waiting != nil && s.Waiting.Reason == api.ReasonOutOfResources
 }
 
 func (h *Handler) profiles(c *call) (reply, error) {

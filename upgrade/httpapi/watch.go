@@ -37,7 +37,7 @@ type EventType string
 const (
 	EventLine   EventType = "line"   // Line: a line of the transcript, in order and once
 	EventGap    EventType = "gap"    // From, To: lines that the server no longer has
-	EventStatus EventType = "status" // the record has changed; after the lines of that change
+	EventStatus EventType = "status" // the status has changed; after the lines of that change
 	EventLost   EventType = "lost"   // Server, Err, Planned: no answer any more
 	EventRetry  EventType = "retry"  // Server, Err, Attempt, Next: still none
 	EventBack   EventType = "back"   // Server, Away, Missed: answers again
@@ -209,7 +209,8 @@ func (w *watch) lost(ctx context.Context, server string, err error) error {
 
 // answered is for an answer that came after took.
 func (w *watch) answered(ctx context.Context, server string, s *api.Status, took time.Duration) error {
-	newer := s != nil && (w.status == nil || s.Revision > w.status.Revision)
+	newer := s != nil && (w.status == nil || s.Revision > w.status.Revision ||
+		outOfResources(s) != outOfResources(w.status))
 	if w.run == "" && s != nil && s.Run != nil {
 		w.run = s.Run.ID
 	}
