@@ -1,6 +1,7 @@
 package host
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"syscall"
@@ -82,7 +83,12 @@ func (l *ProgramLock) Shared() (bool, error) {
 // locked reports whether somebody else forbids a lock for writing.
 func locked(f *os.File) (bool, error) {
 	q := unix.Flock_t{Type: unix.F_WRLCK}
-	if err := unix.FcntlFlock(f.Fd(), unix.F_OFD_GETLK, &q); err != nil {
+	conn, err := f.SyscallConn() // unlike Fd, safe beside a Close
+	if err == nil {
+		closed := conn.Control(func(fd uintptr) { err = unix.FcntlFlock(fd, unix.F_OFD_GETLK, &q) })
+		err = errors.Join(err, closed)
+	}
+	if err != nil {
 		return false, fmt.Errorf("upgrade: ask for locks on %s: %w", f.Name(), err)
 	}
 	return q.Type != unix.F_UNLCK, nil
