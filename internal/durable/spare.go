@@ -7,7 +7,6 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"syscall"
 )
 
 // MakeSpare makes a file that WriteSpare can use: one that has room for size bytes
@@ -62,14 +61,4 @@ func fillSpare(path, spare string, data []byte) (err error) {
 		return err
 	}
 	return f.Sync()
-}
-
-// NoRoom reports whether err says that a disk, or somebody's share of it, is full.
-func NoRoom(err error) bool {
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
-}
-
-// NoDescriptor reports whether err says that no more files can be open at this moment.
-func NoDescriptor(err error) bool {
-	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 }
