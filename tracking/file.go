@@ -140,7 +140,7 @@ func (f *File) swap(key string, old Revision, value []byte) (Revision, error) {
 func (f *File) failed(doc document, cause error) error {
 	if !errors.Is(cause, durable.ErrUnsynced) {
 		now, err := readDocument(f.path)
-		// Without a descriptor the write has not come to its rename, and nobody can look.
+		// A write that lacks a descriptor fails before its rename. The read may lack one too.
 		if err == nil && now.equal(doc) || durable.NoDescriptor(cause) {
 			return fmt.Errorf("nothing has changed: %w", cause)
 		}

@@ -186,7 +186,7 @@ func (s *store) put(c change) error {
 	if n, err := s.file.Write(append(line, '\n')); err != nil {
 		// A full disk may have taken a part, which must not begin the next line.
 		if end, err := s.file.Seek(-int64(n), io.SeekCurrent); err == nil {
-			_ = s.file.Truncate(end) // or the next line is written over it
+			_ = s.file.Truncate(end) // if this fails, the next line overwrites that part
 		}
 		return fmt.Errorf("write the data: %w", err)
 	}

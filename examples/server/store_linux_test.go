@@ -11,7 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/hosttest"
 )
 
-// A change that does not fit leaves nothing behind: no version would start on half a line.
+// A change that does not fit leaves nothing behind: earlier versions cannot read half a line.
 func TestStoreOnAFullDisk(t *testing.T) {
 	s, err := openStore(filepath.Join(hosttest.Mount(t, "tmpfs", "tmpfs", 0, "size=64k"), "kv.log"), 1)
 	if err != nil {

@@ -10,8 +10,8 @@ const (
 	minStep   = 1 << 20
 	maxStep   = 16 << 20
 
-	// stepPerMillisecond of latency keeps a disk that is slow to answer writing for most
-	// of the time.
+	// A step has this many bytes for each millisecond of latency, so that a slow disk
+	// spends most of its time writing.
 	stepPerMillisecond = 1 << 20
 )
 
