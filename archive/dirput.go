@@ -20,6 +20,7 @@ import (
 	"github.com/spf13/afero"
 
 	"github.com/leaderlast/leaderlast/internal/durable"
+	"github.com/leaderlast/leaderlast/internal/sched"
 )
 
 const (
@@ -77,7 +78,7 @@ func (d *Dir) put(ctx context.Context, want Digest, r io.Reader) (got Digest, er
 		defer behind.Wait()
 		w = behind
 	}
-	sum, err := copyHashing(ctx, w, r)
+	sum, err := copyHashing(ctx, w, sched.Yielding(r))
 	if err != nil {
 		return "", err
 	}

@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"io"
 	"strings"
+
+	"github.com/leaderlast/leaderlast/internal/sched"
 )
 
 // The tar profile: what GNU tar (its own format, ustar, pax) and archive/tar
@@ -62,7 +64,7 @@ func (t *tarContainer) each(r io.ReaderAt, do visit) error {
 		return gzipError(err)
 	}
 	z.Multistream(false)
-	s := &tarStream{r: &gunzip{z}, in: t.in, sum: total{limit: t.unpacked}}
+	s := &tarStream{r: sched.Yielding(&gunzip{z}), in: t.in, sum: total{limit: t.unpacked}}
 	for {
 		e, dir, err := s.next()
 		if err == io.EOF {

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/sched"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
@@ -119,7 +120,7 @@ func (o *Orchestrator) read(ctx context.Context, r tracking.Run) error {
 		return err
 	}
 	defer src.Close()
-	_, err = io.Copy(io.Discard, src)
+	_, err = io.Copy(io.Discard, sched.Yielding(src))
 	return err
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/sched"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/precheck"
@@ -133,7 +134,8 @@ func (o *Orchestrator) stageable(ctx context.Context, v decide.View, body io.Rea
 	if opt.Digest == "" {
 		// Only the bytes can tell whether it is the same again.
 		h := program.NewHash()
-		if _, err := io.Copy(h, &limited{r: body, left: v.Run.Archive.Size, max: v.Run.Archive.Size, size: opt.Size}); err == nil {
+		upload := &limited{r: body, left: v.Run.Archive.Size, max: v.Run.Archive.Size, size: opt.Size}
+		if _, err := io.Copy(h, sched.Yielding(upload)); err == nil {
 			opt.Digest = h.Digest()
 		}
 	}

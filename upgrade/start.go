@@ -16,6 +16,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/sched"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
@@ -264,7 +265,7 @@ func (o *Orchestrator) probe(ctx context.Context, rel archive.Verified) (version
 		return "", err
 	}
 	defer os.Remove(path)
-	_, err = io.Copy(dst, src)
+	_, err = io.Copy(dst, sched.Yielding(src))
 	if err := errors.Join(err, dst.Close()); err != nil {
 		return "", err
 	}

@@ -47,7 +47,8 @@ var table = []row{
 	{Package: "."},
 
 	// The contracts: none knows another.
-	{Package: "archive", Ours: []string{"internal/durable", "internal/litter", "internal/plaintext"}, Others: []string{afero, minisign, xsys}},
+	{Package: "archive", Ours: []string{"internal/durable", "internal/litter", "internal/plaintext", "internal/sched"},
+		Others: []string{afero, minisign, xsys}},
 	{Package: "cluster"},
 	{Package: "tracking", Ours: []string{"internal/durable"}, Others: []string{xsys}},
 	{Package: "capabilities", Ours: []string{"internal/durable", "internal/subprocess"}, Others: []string{gocap, shellquote, xsys}},
@@ -78,7 +79,7 @@ var table = []row{
 	{Package: "upgrade/metrics", Ours: []string{"tracking", "upgrade"}, Others: []string{prometheus}},
 	{Package: "upgrade/notify", Ours: []string{"upgrade"}},
 	{Package: "upgrade/httpapi", Ours: []string{"upgrade/api", "archive", "cluster", "tracking",
-		"internal/wait", "internal/certfile", "internal/lazy"}, Others: []string{hclog}},
+		"internal/wait", "internal/certfile", "internal/lazy", "internal/sched"}, Others: []string{hclog}},
 	{Package: "upgrade/datacopy", Ours: []string{"upgrade", "internal/durable"}, Others: []string{hclog, xsys}},
 	{Package: "upgrade/httpserver", Ours: []string{"archive", "cluster", "tracking", "internal/certfile", "upgrade", "upgrade/datacopy", "upgrade/restart", "upgrade/httpapi", "upgrade/upgradecmd"}, Others: []string{hclog, cobra}},
 	{Package: "upgrade/upgradecmd", Ours: []string{"upgrade/upgradecmd/internal/term", "upgrade/internal/guard", "upgrade/internal/guard/putback", "upgrade/api", "upgrade/httpapi", "archive", "cluster", "tracking", "capabilities", "internal/..."}, Others: []string{cobra, pflag, xterm, xsys, hclog, shellquote}},

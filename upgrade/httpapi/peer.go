@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/sched"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
@@ -145,7 +146,8 @@ func (h *Handler) stream(w http.ResponseWriter, r *http.Request, s *sending) {
 	if h.c.Draining != nil {
 		draining = h.c.Draining()
 	}
-	n, err := io.Copy(w, &paced{src: io.LimitReader(s.src, s.size), rc: rc, draining: draining})
+	src := sched.Yielding(io.LimitReader(s.src, s.size))
+	n, err := io.Copy(w, &paced{src: src, rc: rc, draining: draining})
 	if err == nil && n < s.size {
 		err = io.ErrUnexpectedEOF
 	}

@@ -7,6 +7,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"github.com/leaderlast/leaderlast/internal/sched"
 )
 
 // acceptor is what a gate needs of the listeners of package net.
@@ -49,7 +51,7 @@ func newGate(s *Sockets, a acceptor) *gate {
 // Accept returns the next connection, watched.
 func (g *gate) Accept() (net.Conn, error) {
 	if g.crowded() {
-		yield()
+		sched.Yield()
 	}
 	for {
 		if err := g.enter(); err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/durable"
+	"github.com/leaderlast/leaderlast/internal/sched"
 )
 
 // A Program is the executable of the running process, as it was when the
@@ -160,7 +161,7 @@ func (s *programSum) get(ctx context.Context) (archive.Digest, error) {
 		return s.d, nil
 	}
 	h := NewHash()
-	if _, err := io.Copy(h, io.NewSectionReader(s.file, 0, s.size)); err != nil {
+	if _, err := io.Copy(h, sched.Yielding(io.NewSectionReader(s.file, 0, s.size))); err != nil {
 		return "", fmt.Errorf("upgrade: digest of the running program: %w", err)
 	}
 	s.d = h.Digest()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/durable"
+	"github.com/leaderlast/leaderlast/internal/sched"
 )
 
 // A copyJob is one file to be made.
@@ -104,6 +105,7 @@ const (
 // pump copies exactly size bytes and returns their digest. Hashing runs beside
 // reading and writing, a few chunks behind.
 func pump(ctx context.Context, dst io.Writer, src io.Reader, size int64) (archive.Digest, error) {
+	src = sched.Yielding(src)
 	free := make(chan []byte, chunks)
 	for range chunks {
 		free <- nil
@@ -174,6 +176,7 @@ func (s *swap) digest(ctx context.Context, path string) (archive.Digest, durable
 // sameBytes reports whether two readers yield the same. It stops at the first
 // difference, which for two builds of one program comes early.
 func sameBytes(ctx context.Context, a, b io.Reader) (bool, error) {
+	a = sched.Yielding(a)
 	pa, pb := make([]byte, 64<<10), make([]byte, 64<<10)
 	for {
 		if ctx.Err() != nil {

@@ -1,6 +1,6 @@
 //go:build unix
 
-package restart
+package sched
 
 import (
 	"os"
@@ -8,15 +8,15 @@ import (
 	"time"
 )
 
-// yieldBound ends a yield on a server whose cores are never free.
+// yieldBound ends a Yield on a server whose cores are never free.
 const yieldBound = 2 * time.Millisecond
 
-// yield lets other goroutines run, also those for which something has arrived from the
+// Yield lets other goroutines run, also those for which something has arrived from the
 // network. It leaves no core idle.
 //
 // Gosched alone does not do that: while any goroutine can run, the runtime polls the
-// network only every 10 ms. So yield waits for the poller itself, on a pipe that is ready.
-func yield() {
+// network only every 10 ms. So Yield waits for the poller itself, on a pipe that is ready.
+func Yield() {
 	defer runtime.Gosched() // to those that were woken with this one
 	r, w, err := os.Pipe()
 	if err != nil {

@@ -1,0 +1,46 @@
+package archive
+
+import (
+	"archive/tar"
+	"bytes"
+	"compress/gzip"
+	"errors"
+	"io"
+	"strconv"
+	"testing"
+
+	"github.com/leaderlast/leaderlast/internal/schedtest"
+)
+
+func TestPutLetsTheHostAnswer(t *testing.T) {
+	store, err := OpenDir(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := store.Put(t.Context(), "", schedtest.NewHost(t)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Also if no single file takes long.
+func TestTarLetsTheHostAnswer(t *testing.T) {
+	var packed bytes.Buffer
+	z := gzip.NewWriter(&packed)
+	w := tar.NewWriter(z)
+	for n := range schedtest.Steps {
+		if err := w.WriteHeader(&tar.Header{Name: strconv.Itoa(n), Mode: 0o644}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := errors.Join(w.Close(), z.Close()); err != nil {
+		t.Fatal(err)
+	}
+	host, c := schedtest.NewHost(t), tarContainer{size: int64(packed.Len()), unpacked: 1 << 20}
+	err := c.each(bytes.NewReader(packed.Bytes()), func(entry, io.Reader) error {
+		host.Step()
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}

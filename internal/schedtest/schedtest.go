@@ -1,0 +1,88 @@
+// Package schedtest tests that a loop leaves room for the host's requests (package sched).
+package schedtest
+
+import (
+	"io"
+	"os"
+	"runtime"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/sched"
+)
+
+// Steps is how many steps a loop has to take at least.
+const Steps = 32
+
+// A Host gets requests while a loop uses its only processor.
+type Host struct {
+	t        *testing.T
+	client   *os.File
+	steps    int
+	sent     int64
+	answered atomic.Int64
+	lastStep time.Time // its end
+}
+
+// NewHost sets GOMAXPROCS to 1 for the test, which must not be parallel. The test fails
+// unless requests are answered after at least half of the steps.
+func NewHost(t *testing.T) *Host {
+	t.Helper()
+	if runtime.GOOS == "windows" {
+		t.Skip("sched.Yield does not poll the network on Windows")
+	}
+	server, client, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	h := &Host{t: t, client: client, lastStep: time.Now()}
+	procs, ended := runtime.GOMAXPROCS(1), make(chan struct{})
+	go func() {
+		defer close(ended)
+		defer server.Close()
+		for request := make([]byte, 1); ; h.answered.Add(1) {
+			if _, err := server.Read(request); err != nil {
+				return
+			}
+		}
+	}()
+	t.Cleanup(func() {
+		client.Close()
+		<-ended
+		runtime.GOMAXPROCS(procs)
+		if h.steps < Steps || h.sent < Steps/2 {
+			t.Errorf("the host answered %d requests in %d steps, want %d in %d",
+				h.sent, h.steps, Steps/2, Steps)
+		}
+	})
+	return h
+}
+
+// Step sends a request if the last one was answered. Then it keeps the processor until any
+// time slice is over, however slow the machine is. After Steps calls it does nothing.
+func (h *Host) Step() {
+	if h.steps == Steps {
+		return
+	}
+	h.steps++
+	if h.answered.Load() == h.sent {
+		h.sent++
+		if _, err := h.client.Write([]byte{0}); err != nil {
+			h.t.Error(err)
+		}
+	}
+	until := time.Now().Add(max(sched.TimeSlice, time.Since(h.lastStep)))
+	for h.lastStep.Before(until) {
+		h.lastStep = time.Now()
+	}
+}
+
+// Read gives Steps zeros, and takes a step for each.
+func (h *Host) Read(p []byte) (int, error) {
+	if h.steps == Steps {
+		return 0, io.EOF
+	}
+	h.Step()
+	return copy(p, "\x00"), nil
+}

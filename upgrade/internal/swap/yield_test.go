@@ -1,0 +1,22 @@
+package swap
+
+import (
+	"bytes"
+	"io"
+	"testing"
+
+	"github.com/leaderlast/leaderlast/internal/schedtest"
+)
+
+func TestCopyLetsTheHostAnswer(t *testing.T) {
+	if _, err := pump(t.Context(), io.Discard, schedtest.NewHost(t), schedtest.Steps); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestComparisonLetsTheHostAnswer(t *testing.T) {
+	zeros := bytes.NewReader(make([]byte, schedtest.Steps))
+	if same, err := sameBytes(t.Context(), schedtest.NewHost(t), zeros); !same || err != nil {
+		t.Fatalf("same: %v, %v", same, err)
+	}
+}

@@ -1,8 +1,0 @@
-//go:build !unix
-
-package restart
-
-import "runtime"
-
-// yield lets other goroutines run.
-func yield() { runtime.Gosched() }
