@@ -5,28 +5,48 @@ import (
 	"time"
 )
 
-// TimeSlice is how long the user of a Yielding reader works before it is the host's turn.
-const TimeSlice = time.Millisecond
+const (
+	// TimeSlice is how long a loop works at least before it is the host's turn.
+	TimeSlice = time.Millisecond
+
+	// A slice is also a multiple of the time that the last Yield took. The least multiple is
+	// small, or loops that yield to each other would lengthen their slices turn by turn.
+	minBackoff = 0.25
+	// MaxBackoff is the largest multiple.
+	MaxBackoff = 16
+
+	// preempted is after how long the runtime interrupts a goroutine.
+	preempted = 10 * time.Millisecond
+)
 
 // Yielding returns r for a loop that may run long: a Read first calls Yield if the time
-// slice is over. After a Yield that took longer, the next slice is as long as that Yield.
-// So the loop keeps half of the time on a host that never rests, and meets its deadlines.
+// slice is over.
+//
+// If the host's own goroutines run until they are preempted, yielding helps no client and
+// only makes the loop miss its deadlines. So slices double while each Yield takes that long.
 func Yielding(r io.Reader) io.Reader { return newReader(r, Yield) }
 
 type reader struct {
-	r     io.Reader
-	yield func()
-	until time.Time // end of the time slice
+	r       io.Reader
+	yield   func()
+	backoff float64
+	until   time.Time // end of the time slice
 }
 
 func newReader(r io.Reader, yield func()) *reader {
-	return &reader{r: r, yield: yield, until: time.Now().Add(TimeSlice)}
+	return &reader{r: r, yield: yield, backoff: minBackoff, until: time.Now().Add(TimeSlice)}
 }
 
 func (r *reader) Read(p []byte) (int, error) {
 	if begun := time.Now(); !begun.Before(r.until) {
 		r.yield()
-		r.until = time.Now().Add(max(TimeSlice, time.Since(begun)))
+		took := time.Since(begun)
+		if took < preempted {
+			r.backoff = minBackoff
+		} else {
+			r.backoff = min(2*r.backoff, MaxBackoff)
+		}
+		r.until = time.Now().Add(max(TimeSlice, time.Duration(r.backoff*float64(took))))
 	}
 	return r.r.Read(p)
 }

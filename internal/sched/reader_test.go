@@ -6,6 +6,8 @@ import (
 	"testing/iotest"
 	"testing/synctest"
 	"time"
+
+	"github.com/google/go-cmp/cmp"
 )
 
 func TestYieldingKeepsTheBytes(t *testing.T) {
@@ -15,29 +17,32 @@ func TestYieldingKeepsTheBytes(t *testing.T) {
 	}
 }
 
-// The host has a turn after each slice, and a busy one at most doubles the time of the loop.
+// How long the loop works after each turn of the others, both in milliseconds.
 func TestYieldingSharesTheTime(t *testing.T) {
-	const step = TimeSlice / 10
-	for name, c := range map[string]struct {
-		work, turn time.Duration
-		yields     int
-	}{
-		"short loop": {TimeSlice, 0, 0},
-		"idle host":  {1000 * TimeSlice, step, 999},
-		"busy host":  {1000 * TimeSlice, 100 * TimeSlice, 10},
+	for name, c := range map[string]struct{ turns, slices []int }{
+		"idle host":       {[]int{0, 0, 0}, []int{1, 1, 1}},
+		"four more loops": {[]int{4, 4, 4}, []int{1, 1, 1}},
+		"many requests":   {[]int{8, 8, 8}, []int{2, 2, 2}},
+		"single stalls":   {[]int{40, 0, 40, 0}, []int{20, 1, 20, 1}},
+		"host that computes, and then rests": {
+			[]int{20, 20, 20, 20, 20, 20, 20, 1},
+			[]int{10, 20, 40, 80, 160, 320, 320, 1}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			yields := 0
+			worked := []int{0} // before the first turn, and after each
 			r := newReader(bytes.NewReader(nil), func() {
-				yields++
-				time.Sleep(c.turn)
+				turn := c.turns[(len(worked)-1)%len(c.turns)]
+				time.Sleep(time.Duration(turn) * time.Millisecond)
+				worked = append(worked, 0)
 			})
-			for range c.work / step {
+			for range 2000 {
 				r.Read(nil)
-				time.Sleep(step)
+				time.Sleep(time.Millisecond)
+				worked[len(worked)-1]++
 			}
-			if yields != c.yields {
-				t.Errorf("%s: %d yields, want %d", name, yields, c.yields)
+			want := append([]int{1}, c.slices...)
+			if diff := cmp.Diff(want, worked[:min(len(want), len(worked))]); diff != "" {
+				t.Errorf("%s (-want +got):\n%s", name, diff)
 			}
 		})
 	}

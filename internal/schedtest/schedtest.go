@@ -72,7 +72,7 @@ func (h *Host) Step() {
 			h.t.Error(err)
 		}
 	}
-	until := time.Now().Add(max(sched.TimeSlice, time.Since(h.lastStep)))
+	until := time.Now().Add(max(sched.TimeSlice, sched.MaxBackoff*time.Since(h.lastStep)))
 	for h.lastStep.Before(until) {
 		h.lastStep = time.Now()
 	}
