@@ -1,13 +1,16 @@
 package upgrade
 
 import (
+	"context"
 	"io"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -64,4 +67,58 @@ func TestUploadEndsWithTheServer(t *testing.T) {
 		}
 		wantRefusal(t, <-ended, Unavailable, "ServerEnds")
 	})
+}
+
+// A stallingStore takes an hour to open a blob while stalls is set.
+type stallingStore struct {
+	archive.Store
+	stalls atomic.Bool
+}
+
+func (s *stallingStore) Open(ctx context.Context, d archive.Digest) (io.ReadSeekCloser, int64, error) {
+	if s.stalls.Load() {
+		if err := wait.For(ctx, time.Hour); err != nil {
+			return nil, 0, err
+		}
+	}
+	return s.Store.Open(ctx, d)
+}
+
+// Nor does a request for which an archive is being verified: that of the upload, or one
+// right after a restart.
+func TestVerifyingEndsWithTheServer(t *testing.T) {
+	for name, staged := range map[string]bool{"stage": false, "start": true} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				m := newMachine(t)
+				store := &stallingStore{Store: m.blobs}
+				m.edit = func(c *Config) { c.Archives = store }
+				if staged {
+					p := m.boot()
+					stage(t, p, "1.1.0")
+					p.end()
+				}
+				store.stalls.Store(true)
+				p, before, began := m.boot(), m.run().Status, time.Now()
+				time.AfterFunc(time.Second, p.end)
+				var err error
+				if staged {
+					_, err = p.Start(t.Context(), StartOptions{})
+				} else {
+					err = upload(t, p, "1.1.0", 1, archive.PrivateKey{})
+				}
+				if took := time.Since(began); took != time.Second {
+					t.Errorf("held up for %v", took-time.Second)
+				}
+				wantRefusal(t, err, Unavailable, "ServerEnds")
+				kept := false
+				for range store.List(t.Context()) {
+					kept = true
+				}
+				if now := m.run().Status; now != before || kept != staged {
+					t.Errorf("the run is %q and was %q; blobs are kept: %v", now, before, kept)
+				}
+			})
+		})
+	}
 }

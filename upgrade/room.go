@@ -109,6 +109,22 @@ func (d disk) verify(ctx context.Context, digest archive.Digest) (archive.Verifi
 	return got, need, ofConfig(err)
 }
 
+// verifyForRequest is verify with a *Refusal for an error. It gives up when the server
+// ends, which waits for its requests: a large archive takes seconds.
+func (d disk) verifyForRequest(ctx context.Context, digest archive.Digest) (archive.Verified, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(d.o.serves, cancel)()
+	got, _, err := d.verify(ctx, digest)
+	switch {
+	case err == nil:
+		return got, nil
+	case d.o.serves.Err() != nil:
+		return got, d.o.serverEnds()
+	}
+	return got, refuseArchive(err)
+}
+
 // orUnstage adds to a refusal for want of room here that a run which failed has some.
 func (o *Orchestrator) orUnstage(err error, was tracking.Run) error {
 	if no := lacksRoom(err); no != nil && no.Member == o.self && was.Status == tracking.Failed {

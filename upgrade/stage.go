@@ -167,9 +167,9 @@ func replaces(run string, r tracking.Run) bool {
 // it is unpacked anywhere every member of v must have room for all of it.
 func (o *Orchestrator) take(ctx context.Context, v decide.View, on disk, d archive.Digest, opt StageOptions) (Staged, error) {
 	on.others = func(ctx context.Context, need int64) error { return o.othersRoom(ctx, v, need) }
-	got, _, err := on.verify(ctx, d)
+	got, err := on.verifyForRequest(ctx, d)
 	if err != nil {
-		return Staged{}, o.orUnstage(refuseArchive(err), v.Run)
+		return Staged{}, o.orUnstage(err, v.Run)
 	}
 	rel := got.Release()
 	o.warnUnsigned(rel, d, opt.By)

@@ -100,9 +100,9 @@ func (o *Orchestrator) release(ctx context.Context, v decide.View) (archive.Veri
 	if !rel.IsZero() && string(rel.Release().Sums) == v.Run.Archive.Sums {
 		return rel, nil
 	}
-	rel, _, err := o.diskFor(v.Run).verify(ctx, archive.Digest(v.Run.Archive.Digest))
+	rel, err := o.diskFor(v.Run).verifyForRequest(ctx, archive.Digest(v.Run.Archive.Digest))
 	if err != nil {
-		return rel, refuseArchive(err)
+		return rel, err
 	}
 	o.remember(func(m *memory) { m.verified = rel })
 	return rel, nil
