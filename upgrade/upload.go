@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
@@ -74,8 +75,12 @@ func refuseUpload(err error) error {
 		return &Refusal{Kind: Short, Reason: "UploadAborted", Err: err, Message: "the upload did not come to its end; nothing of it was kept",
 			Remedy: "send it again"}
 	}
+	remedy := "look at the disk of the archive store on this member"
+	if durable.NoDescriptor(err) {
+		remedy = freeDescriptors + "; then try again"
+	}
 	return &Refusal{Kind: Unavailable, Reason: "StoreFailed", Err: err, Message: "the archive could not be stored; nothing of it was kept",
-		Remedy: "look at the disk of the archive store on this member"}
+		Remedy: remedy}
 }
 
 // refuseArchive names what is wrong with an archive.
