@@ -41,9 +41,9 @@ func BenchmarkOutage(b *testing.B) {
 							b.Fatal(err)
 						}
 						b.ReportMetric(ms(write), "durable-write-ms")
-						gap, worst, bareStart := outage(b, k, s, "exec")
+						gap, worst, bareStart := outage(b, k, s, "exec", *upgrades)
 						exec := plainOutages(b, k, s, 0, "outage-exec")[0]
-						over, _, _ := outage(b, k, s, "hand-over")
+						over, _, _ := outage(b, k, s, "hand-over", (*upgrades+1)/2) // only its median is shown
 						both := plainOutages(b, k, s, handOversFor, "outage-beside", "outage-tableflip")
 						beside, flip := both[0], both[1]
 						table = append(table,
@@ -79,7 +79,7 @@ func (v *kvd) startUps(ctx context.Context) (took []time.Duration, err error) {
 
 // outage returns the longest gap of each upgrade: their median, and the worst; and how long
 // the server takes to start between the upgrades, at the median.
-func outage(b *testing.B, k *kit, s shape, restart string) (gap, worst figure, bareStart time.Duration) {
+func outage(b *testing.B, k *kit, s shape, restart string, times int) (gap, worst figure, bareStart time.Duration) {
 	ctx := b.Context()
 	v, err := k.install(b.TempDir(), s.h2, restart)
 	if err != nil {
@@ -93,7 +93,7 @@ func outage(b *testing.B, k *kit, s shape, restart string) (gap, worst figure, b
 	defer l.stop()
 	var gaps, took, waited, away, starts []time.Duration
 	var cut, retired int
-	for n := 1; n <= *upgrades; n++ {
+	for n := 1; n <= times; n++ {
 		path := filepath.Join(v.dir, "next.zip")
 		if err := k.pack(path, versions[n%2], uint64(n)); err != nil {
 			b.Fatal(err)
@@ -122,7 +122,7 @@ func outage(b *testing.B, k *kit, s shape, restart string) (gap, worst figure, b
 		if err := v.api.Unstage(ctx); err != nil {
 			b.Fatal(err)
 		}
-		if n%turn == 0 || n == *upgrades {
+		if n%turn == 0 || n == times {
 			l.stop()
 			more, err := v.startUps(ctx)
 			if err != nil {
