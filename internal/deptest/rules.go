@@ -79,7 +79,7 @@ var table = []row{
 	{Package: "upgrade/metrics", Ours: []string{"tracking", "upgrade"}, Others: []string{prometheus}},
 	{Package: "upgrade/notify", Ours: []string{"upgrade"}},
 	{Package: "upgrade/httpapi", Ours: []string{"upgrade/api", "archive", "cluster", "tracking",
-		"internal/wait", "internal/certfile", "internal/lazy", "internal/sched"}, Others: []string{hclog}},
+		"internal/wait", "internal/certfile", "internal/lameduck", "internal/lazy", "internal/sched"}, Others: []string{hclog}},
 	{Package: "upgrade/datacopy", Ours: []string{"upgrade", "internal/durable"}, Others: []string{hclog, xsys}},
 	{Package: "upgrade/httpserver", Ours: []string{"archive", "cluster", "tracking", "internal/certfile", "upgrade", "upgrade/datacopy", "upgrade/restart", "upgrade/httpapi", "upgrade/upgradecmd"}, Others: []string{hclog, cobra}},
 	{Package: "upgrade/upgradecmd", Ours: []string{"upgrade/upgradecmd/internal/term", "upgrade/internal/guard", "upgrade/internal/guard/putback", "upgrade/api", "upgrade/httpapi", "archive", "cluster", "tracking", "capabilities", "internal/..."}, Others: []string{cobra, pflag, xterm, xsys, hclog, shellquote}},

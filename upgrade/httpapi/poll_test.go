@@ -125,7 +125,9 @@ func held(t testing.TB, f *fake, url, path string) <-chan *http.Response {
 	f.mu.Lock()
 	f.waiting = make(chan struct{}, 16)
 	f.mu.Unlock()
-	tag := get(`"none"`).Header.Get("ETag")
+	first := get(`"none"`)
+	first.Body.Close()
+	tag := first.Header.Get("ETag")
 	answer := make(chan *http.Response, 1)
 	go func() { answer <- get(tag) }()
 	<-f.waiting

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/lameduck"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -189,8 +190,12 @@ func (h *Handler) read(c *call, show view) (reply, error) {
 			if ctx.Err() == nil && !ends {
 				return reply{}, err
 			}
-			if !c.ours && (ends || errors.Is(context.Cause(ctx), errDraining)) {
+			drains := errors.Is(context.Cause(ctx), errDraining)
+			if !c.ours && (ends || drains) {
 				return askAgain(c.r), nil
+			}
+			if drains && c.r.ProtoMajor < 2 {
+				c.w.Header().Set("Connection", "close")
 			}
 		}
 		rep = reply{status: http.StatusNotModified, header: map[string]string{"ETag": etag}}
@@ -203,11 +208,13 @@ func (h *Handler) untilDraining(ctx context.Context, wait time.Duration) (contex
 	if h.c.Draining == nil {
 		return ctx, cancel
 	}
-	draining := h.c.Draining()
+	draining, awaited := h.c.Draining(), lameduck.Awaited(ctx)
 	ctx, drained := context.WithCancelCause(ctx)
 	go func() {
 		select {
 		case <-draining:
+			drained(errDraining)
+		case <-awaited:
 			drained(errDraining)
 		case <-ctx.Done():
 		}

@@ -10,6 +10,8 @@ import (
 	"reflect"
 	"slices"
 	"time"
+
+	"github.com/leaderlast/leaderlast/internal/lameduck"
 )
 
 // A request is being served. It is an element of a list of its connection.
@@ -67,6 +69,9 @@ func (s *Sockets) Attach(srv *http.Server) error {
 		if t == nil && reflect.TypeOf(c).Comparable() {
 			t = s.track(nil)
 			s.foreign.Store(c, t)
+		}
+		if t != nil {
+			ctx = lameduck.With(ctx, t.awaited)
 		}
 		return context.WithValue(ctx, trackKey{}, t)
 	}
@@ -142,12 +147,25 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	if h.s.lame.Load() && (r.ProtoMajor < 2 || h.s.paused.Load()) {
 		w.Header().Set("Connection", "close")
+		if t != nil {
+			t.asks.Store(true)
+		}
 		if t != nil && !r.Close && !t.told.Load() {
 			t.told.Store(true)
 			h.s.notify()
 		}
 	}
 	h.next.ServeHTTP(w, r)
+}
+
+// awaited is lameduck.Awaited for the request that is being served.
+func (t *track) awaited() <-chan struct{} {
+	if t.asks.Load() || t.proto.Load() == http2Proto {
+		return nil
+	}
+	t.s.mu.Lock()
+	defer t.s.mu.Unlock()
+	return t.s.lameBegun
 }
 
 func (t *track) begin(q *request, major int) {

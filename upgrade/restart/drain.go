@@ -84,6 +84,9 @@ func (s *Sockets) drainTo(ctx context.Context, d *drain, gates []*gate) error {
 	s.watched.Store(true)
 	defer s.watched.Store(false)
 	s.lame.Store(true)
+	s.mu.Lock()
+	close(s.lameBegun)
+	s.mu.Unlock()
 
 	lame := time.Now().Add(max(0, s.c.LameDuck))
 	err := s.await(ctx, lame, func() (bool, int64) {
@@ -201,6 +204,9 @@ func (s *Sockets) undrain(gates []*gate) {
 	case <-s.draining:
 		s.draining = make(chan struct{})
 	default:
+	}
+	if isClosed(s.lameBegun) {
+		s.lameBegun = make(chan struct{})
 	}
 	s.drain = nil
 	s.mu.Unlock()

@@ -88,6 +88,7 @@ type Sockets struct {
 	servers   []*http.Server
 	drain     *drain // in effect, nil if none
 	draining  chan struct{}
+	lameBegun chan struct{} // closed from the lame duck of a drain until that is undone
 	ready     bool
 	last      predecessor
 	parent    *parentProcess // the program before while it lives on beside this one, nil if none
@@ -130,11 +131,12 @@ func New(c Config) (*Sockets, error) {
 		c.Logger = slog.Default()
 	}
 	s := &Sockets{
-		c:        c,
-		epoch:    time.Now(),
-		draining: make(chan struct{}),
-		conns:    make(map[*track]struct{}),
-		changed:  make(chan struct{}, 1),
+		c:         c,
+		epoch:     time.Now(),
+		draining:  make(chan struct{}),
+		lameBegun: make(chan struct{}),
+		conns:     make(map[*track]struct{}),
+		changed:   make(chan struct{}, 1),
 	}
 	s.start = captureStart()
 	s.inherit()
