@@ -214,3 +214,12 @@ func (s *Sockets) undrain(gates []*gate) {
 		g.resume()
 	}
 }
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
