@@ -200,10 +200,8 @@ func (s *Sockets) undrain(gates []*gate) {
 		t.thaw()
 	}
 	s.mu.Lock()
-	select {
-	case <-s.draining:
+	if isClosed(s.draining) {
 		s.draining = make(chan struct{})
-	default:
 	}
 	if isClosed(s.lameBegun) {
 		s.lameBegun = make(chan struct{})
