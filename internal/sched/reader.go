@@ -15,7 +15,7 @@ const (
 	// MaxBackoff is the largest multiple.
 	MaxBackoff = 16
 
-	// preempted is after how long the runtime interrupts a goroutine.
+	// preempted is how long a goroutine runs before the runtime interrupts it.
 	preempted = 10 * time.Millisecond
 )
 

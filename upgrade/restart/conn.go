@@ -37,7 +37,7 @@ type track struct {
 	seen     atomic.Int64 // when it last read a byte or fell idle
 	dirty    atomic.Bool  // bytes were read since it was new or idle
 	told     atomic.Bool  // an answer that asks the client to leave is on its way
-	asks     atomic.Bool  // the same, also if the client leaves by itself
+	asks     atomic.Bool  // like told, but also if the request itself said Connection: close
 
 	closed chan struct{}
 	once   sync.Once
