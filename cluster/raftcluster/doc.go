@@ -5,7 +5,10 @@
 // [Wrap] and [Join] do all of it:
 //
 //	toRaft, toMembers, err := raftcluster.ListenTCP(bind, advertise) // was raft.NewTCPTransport
-//	transport := raft.NewNetworkTransport(toRaft, 3, timeout, os.Stderr)
+//	transport := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+//		Stream: toRaft, MaxPool: 3, Timeout: timeout,
+//		MaxRPCsInFlight: 1, // raft's pipeline can deadlock when the leader changes
+//	})
 //	fsm := raftcluster.Wrap(yours)
 //	r, err := raft.NewRaft(config, fsm, logs, stable, snapshots, transport)
 //	node, err := raftcluster.Join(raftcluster.JoinConfig{Raft: r, FSM: fsm, Logs: logs, Members: toMembers, ...})

@@ -124,13 +124,19 @@ func (f *joined) begin(members int) {
 	})
 }
 
+// transportConfig turns pipelining off, as the package documentation says. With it, raft
+// 1.7.3 can deadlock in a leader that steps down, and Shutdown never returns.
+func transportConfig(stream raft.StreamLayer) *raft.NetworkTransportConfig {
+	return &raft.NetworkTransportConfig{Stream: stream, MaxPool: 3, Timeout: 10 * time.Second, MaxRPCsInFlight: 1}
+}
+
 // start begins a new life of s, with nothing in memory.
 func (s *joiner) start() {
 	t := s.f.t
 	t.Helper()
 	s.kv, s.node = &kv{values: map[string]string{}}, nil
 	if s.plain {
-		transport, err := raft.NewTCPTransport(s.addr, nil, 3, 10*time.Second, io.Discard)
+		transport, err := raft.NewTCPTransportWithConfig(s.addr, nil, transportConfig(nil))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -143,7 +149,7 @@ func (s *joiner) start() {
 	if err != nil {
 		t.Fatal(err)
 	}
-	transport := raft.NewNetworkTransport(toRaft, 3, 10*time.Second, io.Discard)
+	transport := raft.NewNetworkTransportWithConfig(transportConfig(toRaft))
 	fsm := raftcluster.Wrap(s.kv)
 	if s.raft, err = raft.NewRaft(s.conf, fsm, s.logs, s.logs, s.snaps, transport); err != nil {
 		t.Fatal(err)

@@ -75,7 +75,10 @@ func (s *store) open(self *httpserver.Server, id, dir, members string) error {
 	if err != nil {
 		return err
 	}
-	transport := raft.NewNetworkTransport(toRaft, 3, 2*time.Second, os.Stderr)
+	transport := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+		Stream: toRaft, MaxPool: 3, Timeout: 2 * time.Second,
+		MaxRPCsInFlight: 1, // raft's pipeline can deadlock when the leader changes
+	})
 	snapshots, err := raft.NewFileSnapshotStore(dir, 2, os.Stderr)
 	if err != nil {
 		return err
