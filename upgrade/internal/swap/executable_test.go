@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/hosttest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/program"
 	"github.com/leaderlast/leaderlast/upgrade/internal/swaptest"
 )
@@ -216,7 +217,7 @@ func TestExecutableRefuses(t *testing.T) {
 // TestExecutableForeignFiles: names of ours that others have taken.
 func TestExecutableForeignFiles(t *testing.T) {
 	in := install(t, v1)
-	victim := filepath.Join(t.TempDir(), "victim")
+	victim := filepath.Join(hosttest.FastDir(t), "victim") // on the file system of in.dir, for the hard link
 	if err := os.WriteFile(victim, []byte("precious"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -224,7 +225,7 @@ func TestExecutableForeignFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := os.Link(victim, program.KeptPath(in.exe.Program)); err != nil { // a second name of what is not ours
-		t.Skip("needs hard links: ", err)
+		hosttest.Needs(t, false, "hard links: "+err.Error())
 	}
 	p := in.exe.Program
 	for _, path := range []string{p.NextPath(), program.RetiredPath(p), program.ListPath(p), filepath.Join(in.dir, ".tool.previous.next")} {
