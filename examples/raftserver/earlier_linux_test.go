@@ -28,9 +28,13 @@ type told struct {
 // present program, goes back and forward again, by the commands of either. Clients
 // read and write all the time, and no write is lost.
 func TestEarlier(t *testing.T) {
-	if testing.Short() || !chosen(t.Name(), true) {
+	if testing.Short() || isPlain() {
 		t.Skip("builds an earlier version, and upgrades a cluster of it: try -raftserver.full -run TestEarlier")
 	}
+	committest.Each(t, testEarlier)
+}
+
+func testEarlier(t *testing.T, commit string) {
 	ctx := t.Context()
 	must := func(err error) {
 		t.Helper()
@@ -40,7 +44,7 @@ func TestEarlier(t *testing.T) {
 	}
 	d := newTestDemo(t)
 	dir := d.Dir
-	old := committest.Build(t, t.TempDir(), committest.Oldest, "examples/raftserver", "main.version="+demoOld)
+	old := committest.Build(t, t.TempDir(), commit, "examples/raftserver", "main.version="+demoOld)
 	now := filepath.Join(dir, "release", "bin", runtime.GOOS, runtime.GOARCH, product)
 	must(copyFile(old, d.Program))
 	must(d.Build(ctx, now, module, "main.version="+demoNew))
@@ -85,7 +89,7 @@ func TestEarlier(t *testing.T) {
 	}
 
 	// Half-way an upgraded member is asked to go back, while one of the earlier version
-	// coordinates and does not know that wish.
+	// coordinates. The oldest does not know that request.
 	order(now, d.nodes[0], "stage", d.archive)
 	order(now, d.nodes[0], "start")
 	order(now, d.upgraded(ctx, t), "rollback", "--now", "--yes", "--watch")

@@ -31,11 +31,15 @@ func TestEarlier(t *testing.T) {
 		t.Skip("builds an earlier version, and upgrades it")
 	}
 	t.Parallel()
+	committest.Each(t, testEarlier)
+}
+
+func testEarlier(t *testing.T, commit string) {
 	for method, why := range map[string]string{"exec": `exit status 3`, "hand-over": `exited with status 3`} {
 		t.Run(method, func(t *testing.T) {
 			t.Parallel()
-			old := committest.Build(t, builds.dir, committest.Oldest, "examples/server", "main.version=1.0.0")
-			kvctl := committest.Build(t, builds.dir, committest.Oldest, "examples/server/kvctl", "main.version=1.0.0")
+			old := committest.Build(t, builds.dir, commit, "examples/server", "main.version=1.0.0")
+			kvctl := committest.Build(t, builds.dir, commit, "examples/server/kvctl", "main.version=1.0.0")
 			e := &earlier{
 				hosted: install(t, t.TempDir(), os.Getuid(), os.Getgid()), written: map[string]string{},
 				old: old, now: filepath.Join(built(t, "1.1.0"), "kvd"),
@@ -74,7 +78,11 @@ func TestEarlierPutBackByHand(t *testing.T) {
 		t.Skip("builds an earlier version, and upgrades it")
 	}
 	t.Parallel()
-	old := committest.Build(t, builds.dir, committest.Oldest, "examples/server", "main.version=1.0.0")
+	committest.Each(t, testEarlierPutBackByHand)
+}
+
+func testEarlierPutBackByHand(t *testing.T, commit string) {
+	old := committest.Build(t, builds.dir, commit, "examples/server", "main.version=1.0.0")
 	h := install(t, t.TempDir(), os.Getuid(), os.Getgid())
 	copyFile(t, old, h.program)
 	h.env = unsupervised(h.marked())

@@ -10,7 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/committest"
 )
 
-// A rollback has a program of an earlier commit on trial, which knows nothing of the
+// A rollback has a program of an earlier commit on trial, which may know nothing of the
 // sockets that its watcher holds. Who comes right after its death is answered all the
 // same, by the program that is put back; and who stops and starts it finds its port free.
 func TestEarlierWatched(t *testing.T) {
@@ -19,7 +19,11 @@ func TestEarlierWatched(t *testing.T) {
 		t.Skip("builds an earlier version, and upgrades it")
 	}
 	t.Parallel()
-	old := committest.Build(t, builds.dir, committest.Oldest, "examples/server", "main.version=1.0.0")
+	committest.Each(t, testEarlierWatched)
+}
+
+func testEarlierWatched(t *testing.T, commit string) {
+	old := committest.Build(t, builds.dir, commit, "examples/server", "main.version=1.0.0")
 	for name, signal := range map[string]syscall.Signal{"dies": syscall.SIGKILL, "is stopped": syscall.SIGTERM} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

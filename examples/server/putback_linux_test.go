@@ -16,69 +16,84 @@ import (
 
 // TestPutBackCommand: an operator goes back from a version that hangs, with the program
 // that hangs, with the one that is kept, or with another copy. Who starts the old one
-// is who was there for it. The program before and the one that hangs may each be of an
-// earlier commit, which knows nothing of that command.
+// is who was there for it.
 func TestPutBackCommand(t *testing.T) {
 	if testing.Short() {
-		t.Skip("builds versions that hang, and an earlier one")
+		t.Skip("builds versions that hang")
 	}
 	t.Parallel()
-	for name, c := range map[string]struct {
-		before, next bool // is of an earlier commit
-		args         []string
-		unwatched    bool
-		supervised   bool
-		by           string // which program gives the command
-		starts       string
-	}{
-		"watched":                       {by: "kvd", starts: "the process that watched has started it"},
-		"watched by an earlier program": {before: true, by: "kvd", starts: "the process that watched has started it"},
-		"an earlier program hangs":      {next: true, by: ".kvd.previous", starts: "the process that watched has started it"},
-		"nobody watches":                {unwatched: true, by: "copy", starts: "this command has started it"},
-		"supervised":                    {supervised: true, by: ".kvd.previous", starts: "supervisord has started it"},
-		"handed over":                   {args: []string{"--restart", "hand-over"}, by: "kvd", starts: "it has run all the time"},
+	for name, c := range map[string]putBackCase{
+		"watched":        {by: "kvd", starts: startedByWatcher},
+		"nobody watches": {unwatched: true, by: "copy", starts: "this command has started it"},
+		"supervised":     {supervised: true, by: ".kvd.previous", starts: "supervisord has started it"},
+		"handed over":    {args: []string{"--restart", "hand-over"}, by: "kvd", starts: "it has run all the time"},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			h := install(t, t.TempDir(), os.Getuid(), os.Getgid())
-			if c.before {
-				copyFile(t, committest.Build(t, builds.dir, committest.Oldest, "examples/server", "main.version=1.0.0"), h.program)
-			}
-			h.env, h.args = unsupervised(h.marked()), append([]string{"--confirm-timeout", "5m"}, c.args...)
-			if c.supervised {
-				h.env = append(h.env, "SUPERVISOR_ENABLED=1")
-				h.supervise(0)
-			} else {
-				h.serve()
-			}
-			edit := func(p *archive.PackConfig) {
-				if c.next {
-					p.Files[0].Path = committest.Build(t, builds.dir, committest.Oldest, "examples/server", "main.version=1.1.0", "main.spoilt="+string(spoil.Hangs))
-				}
-			}
-			h.upload("system/upgrade/stage", packedAs(t, build{version: "1.1.0", spoilt: spoil.Hangs}, 2, h.key, edit)).ok(t, http.StatusCreated)
-			log := h.logged()
-			h.run()
-			h.await(log, "way=hangs")
-			if c.unwatched {
-				syscall.Kill(h.pidIn(h.await(log, "watches the next one")), syscall.SIGKILL)
-			}
-			by, words := h.beside(c.by), []string{"upgrade", "put-back", "--yes"}
-			if c.by == "copy" {
-				by, words = filepath.Join(t.TempDir(), "kvd"), append(words, "--program", h.program)
-				copyFile(t, filepath.Join(built(t, "1.0.0"), "kvd"), by)
-			}
-			out, err := exec.Command(by, words...).CombinedOutput()
-			if err != nil || !strings.Contains(string(out), c.starts) {
-				t.Fatalf("%v: %s; want %q", err, out, c.starts)
-			}
-			h.failed(log, `1.1.0 (came to nothing: )?.*was ended at the machine by`)
-			if !c.before { // else it is another file
-				h.holds("1.0.0")
-			}
-			if got := h.info().Version; got != "1.0.0" {
-				t.Errorf("%s serves", got)
-			}
-		})
+		t.Run(name, c.run)
+	}
+}
+
+// The program before and the one that hangs may each be of a released commit. The oldest
+// knows nothing of the command put-back.
+func TestEarlierPutBackCommand(t *testing.T) {
+	sampled(t)
+	t.Parallel()
+	committest.Each(t, func(t *testing.T, commit string) {
+		t.Run("watches", putBackCase{before: commit, by: "kvd", starts: startedByWatcher}.run)
+		t.Run("hangs", putBackCase{next: commit, by: ".kvd.previous", starts: startedByWatcher}.run)
+	})
+}
+
+const startedByWatcher = "the process that watched has started it"
+
+type putBackCase struct {
+	before, next string // commits of the two programs; today's source if ""
+	args         []string
+	unwatched    bool
+	supervised   bool
+	by           string // which program gives the command
+	starts       string // what the command says of who started the old program
+}
+
+func (c putBackCase) run(t *testing.T) {
+	t.Parallel()
+	h := install(t, t.TempDir(), os.Getuid(), os.Getgid())
+	if c.before != "" {
+		copyFile(t, committest.Build(t, builds.dir, c.before, "examples/server", "main.version=1.0.0"), h.program)
+	}
+	h.env, h.args = unsupervised(h.marked()), append([]string{"--confirm-timeout", "5m"}, c.args...)
+	if c.supervised {
+		h.env = append(h.env, "SUPERVISOR_ENABLED=1")
+		h.supervise(0)
+	} else {
+		h.serve()
+	}
+	edit := func(p *archive.PackConfig) {
+		if c.next != "" {
+			p.Files[0].Path = committest.Build(t, builds.dir, c.next, "examples/server",
+				"main.version=1.1.0", "main.spoilt="+string(spoil.Hangs))
+		}
+	}
+	h.upload("system/upgrade/stage", packedAs(t, build{version: "1.1.0", spoilt: spoil.Hangs}, 2, h.key, edit)).ok(t, http.StatusCreated)
+	log := h.logged()
+	h.run()
+	h.await(log, "way=hangs")
+	if c.unwatched {
+		syscall.Kill(h.pidIn(h.await(log, "watches the next one")), syscall.SIGKILL)
+	}
+	by, words := h.beside(c.by), []string{"upgrade", "put-back", "--yes"}
+	if c.by == "copy" {
+		by, words = filepath.Join(t.TempDir(), "kvd"), append(words, "--program", h.program)
+		copyFile(t, filepath.Join(built(t, "1.0.0"), "kvd"), by)
+	}
+	out, err := exec.Command(by, words...).CombinedOutput()
+	if err != nil || !strings.Contains(string(out), c.starts) {
+		t.Fatalf("%v: %s; want %q", err, out, c.starts)
+	}
+	h.failed(log, `1.1.0 (came to nothing: )?.*was ended at the machine by`)
+	if c.before == "" { // else it is another file
+		h.holds("1.0.0")
+	}
+	if got := h.info().Version; got != "1.0.0" {
+		t.Errorf("%s serves", got)
 	}
 }

@@ -144,15 +144,18 @@ func TestSystemd(t *testing.T) {
 // and that to the earlier one. Programs that come to nothing, before they serve or after
 // it, leave the one before serving; and whatever is left is systemd's own child.
 func TestSystemdEarlier(t *testing.T) {
-	if !*full {
-		t.Skip("builds an earlier version, and hands over from it and to it: try -server.full -run TestSystemdEarlier")
-	}
+	sampled(t)
 	t.Parallel()
+	committest.Each(t, testSystemdEarlier)
+}
+
+func testSystemdEarlier(t *testing.T, commit string) {
 	ways := []spoil.Way{spoil.EndsAtOnce, spoil.Start}
 	old := func(version string, way spoil.Way) string {
-		return committest.Build(t, builds.dir, committest.Oldest, "examples/server", "main.version="+version, "main.spoilt="+string(way))
+		return committest.Build(t, builds.dir, commit, "examples/server", "main.version="+version, "main.spoilt="+string(way))
 	}
-	u := startUnitOf(t, old("1.0.0", spoil.Good), "kvd-handover.service", "--min-healthy 200ms --confirm-timeout 5s")
+	first := committest.Build(t, builds.dir, commit, "examples/server", "main.version=1.0.0")
+	u := startUnitOf(t, first, "kvd-handover.service", "--min-healthy 200ms --confirm-timeout 5s")
 	for n, way := range ways {
 		u.putsBack(build{version: "1.1.0", spoilt: way}, uint64(2+n), "1.0.0")
 	}

@@ -210,12 +210,19 @@ func TestSystemdSandbox(t *testing.T) {
 	})
 }
 
-// A program of an earlier version hands over to this one as to a child of its own, which
-// systemd does not wait for; once it has ended this one is systemd's. And this one hands
-// over to that as to any other.
+// Programs of the released commits hand over to this one, and this one to them as to any
+// other. The oldest starts it as a child of its own, which systemd does not wait for; once
+// that has ended this one is systemd's.
 func TestSystemdHandOverFromEarlier(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds earlier versions, and boots a systemd")
+	}
 	t.Parallel()
-	earlier := committest.BuildWith(t, t.TempDir(), committest.Oldest, "testdata/unitserver.go")
+	committest.Each(t, testSystemdHandOverFromEarlier)
+}
+
+func testSystemdHandOverFromEarlier(t *testing.T, commit string) {
+	earlier := committest.BuildWith(t, t.TempDir(), commit, "testdata/unitserver.go")
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
@@ -227,28 +234,41 @@ func TestSystemdHandOverFromEarlier(t *testing.T) {
 	for _, user := range users {
 		t.Run(user, func(t *testing.T) {
 			t.Parallel()
-			startUnitOf(t, earlier, user).toAndFro(earlier, self)
+			u := startUnitOf(t, earlier, user)
+			fromEarlier := u.reparented
+			if commit == committest.Oldest {
+				fromEarlier = u.adopted
+			}
+			u.toAndFro(earlier, self, fromEarlier)
 		})
 	}
 }
 
 // toAndFro hands over to a program of this version and back to the earlier one, twice.
-func (u *unit) toAndFro(earlier, now string) {
+// fromEarlier has the earlier one hand over.
+func (u *unit) toAndFro(earlier, now string, fromEarlier func()) {
 	u.t.Helper()
 	u.install(now)
-	u.adopted()
+	fromEarlier()
 	u.install(earlier)
+	u.reparented()
+	u.install(now)
+	u.until("the one before has ended", func() bool { return u.m.Must("pgrep -c kvd") == "1" })
+	fromEarlier()
+	u.stopsGracefully()
+}
+
+// reparented has a program hand over, and expects the next one to be systemd's own child
+// from the start.
+func (u *unit) reparented() {
+	u.t.Helper()
 	main := u.handOver()
 	if parent := u.m.Must("ps -o ppid= -p " + main); strings.TrimSpace(parent) != "1" || u.foreign(main) {
 		u.t.Errorf("the main process is a child of %s", parent)
 	}
-	u.install(now)
-	u.until("the one before has ended", func() bool { return u.m.Must("pgrep -c kvd") == "1" })
-	u.adopted()
-	u.stopsGracefully()
 }
 
-// adopted has a program of an earlier version hand over, and returns once systemd knows
+// adopted has a program of the oldest commit hand over, and returns once systemd knows
 // that the next one is its own child. For a moment the main process is another one then.
 func (u *unit) adopted() {
 	u.t.Helper()
