@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net/http"
 	"strings"
 	"sync"
@@ -56,7 +55,7 @@ func TestGoesOnElsewhere(t *testing.T) {
 		t.Fatal(err)
 	}
 	m := c.join("m3", false)
-	offset := 1 + rand.Int64N(int64(len(p.Bytes)-1))
+	const offset = 1<<20 + 4097 // inside the archive, and at the edge of no buffer
 	var mu sync.Mutex
 	first := ""
 	m.wire.set(func(r *http.Request) error {

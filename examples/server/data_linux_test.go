@@ -59,7 +59,6 @@ func (h *hosted) kept() (names []string) {
 // one before until the commit. A rollback that would lose what was written since
 // is refused; a version that keeps the format goes back with the data as they are.
 func TestFormat(t *testing.T) {
-	sampled(t)
 	t.Parallel()
 	for _, method := range some(t, 1, []string{"exec", "hand-over"}) {
 		t.Run(method, func(t *testing.T) {
@@ -108,7 +107,7 @@ func TestFormat(t *testing.T) {
 // that is no good stays, its member fails by name, and a supervisor that gives up
 // leaves it so.
 func TestNoWayBack(t *testing.T) {
-	sampled(t)
+	long(t)
 	if testing.Short() {
 		t.Skip("waits for starts that do not last")
 	}

@@ -22,7 +22,7 @@ import (
 )
 
 func TestSecondStage(t *testing.T) {
-	sampled(t)
+	long(t)
 	t.Parallel()
 	k := startKVD(t, kvdConfig{args: []string{"--min-healthy", "3s"}})
 	was := k.fresh()

@@ -112,7 +112,7 @@ func TestDemoInterrupted(t *testing.T) {
 }
 
 func TestDemoKept(t *testing.T) {
-	sampled(t)
+	long(t)
 	t.Parallel()
 	d := startDemo(t, true, "--keep")
 	if err := d.Wait(); err != nil {

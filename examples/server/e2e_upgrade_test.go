@@ -128,7 +128,6 @@ func TestUpgrade(t *testing.T) {
 // Three upgrades in one life of the machine: with an unstage between two of them,
 // and over one that has finished.
 func TestThreeUpgrades(t *testing.T) {
-	sampled(t)
 	t.Parallel()
 	k := startKVD(t, kvdConfig{})
 	for i, version := range []string{"1.1.0", "1.2.0", "1.3.0"} {

@@ -26,7 +26,7 @@ type told struct{ Status, Kind, From, To, Runs, Keeps string }
 // reads the data, the record and the journal of the other, and the commands of both
 // say the same of both.
 func TestEarlier(t *testing.T) {
-	sampled(t)
+	long(t)
 	if testing.Short() {
 		t.Skip("builds an earlier version, and upgrades it")
 	}
@@ -73,7 +73,7 @@ func testEarlier(t *testing.T, commit string) {
 // A program of an earlier commit that an operator puts back by hand, because the release
 // hangs, stays: it does not install that once more.
 func TestEarlierPutBackByHand(t *testing.T) {
-	sampled(t)
+	long(t)
 	if testing.Short() {
 		t.Skip("builds an earlier version, and upgrades it")
 	}

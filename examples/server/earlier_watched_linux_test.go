@@ -14,7 +14,7 @@ import (
 // sockets that its watcher holds. Who comes right after its death is answered all the
 // same, by the program that is put back; and who stops and starts it finds its port free.
 func TestEarlierWatched(t *testing.T) {
-	sampled(t)
+	long(t)
 	if testing.Short() {
 		t.Skip("builds an earlier version, and upgrades it")
 	}

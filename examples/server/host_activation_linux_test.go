@@ -13,7 +13,6 @@ import (
 // in its place. The server takes that socket, and so does the next version: it
 // is the same one all along, and nobody who calls is refused.
 func TestActivatedSocket(t *testing.T) {
-	sampled(t)
 	t.Parallel()
 	needsRoot(t)
 	l := proctest.Listen(t)

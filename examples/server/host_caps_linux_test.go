@@ -57,7 +57,7 @@ func (h *hosted) inside(words ...string) *exec.Cmd {
 // proposes it succeeds. It does so too if the program belongs to root, whose
 // files the kernel lets that user neither link to nor give back.
 func TestCapabilitiesBySudo(t *testing.T) {
-	sampled(t)
+	long(t)
 	t.Parallel()
 	needsRoot(t, "sudo", "visudo", "setcap", "getcap", "useradd", "userdel", "unshare", "nsenter", "setpriv")
 	name, uid, gid := systemUser(t)
@@ -186,7 +186,6 @@ func (h *hosted) unchanged(want map[string]fileState) {
 
 // TestCapabilitiesByRoot: root gives capabilities itself, and needs no tool.
 func TestCapabilitiesByRoot(t *testing.T) {
-	sampled(t)
 	t.Parallel()
 	needsRoot(t, "setcap")
 	h := install(t, t.TempDir(), 0, 0)

@@ -17,7 +17,7 @@ import (
 // TestRefusedByTheMachine: what a machine does not permit is found out by check
 // and refused by name at stage, with nothing touched.
 func TestRefusedByTheMachine(t *testing.T) {
-	sampled(t)
+	long(t)
 	t.Parallel()
 	needsRoot(t, "mount", "setcap", "setpriv")
 	mount := func(t *testing.T, kind, options, at string) {

@@ -108,10 +108,10 @@ func TestPowerCutAfterTheEnd(t *testing.T) {
 // TestPowerCuts cuts the power at random moments of upgrades. The path always
 // has a complete program with its capabilities, and the upgrade goes on.
 func TestPowerCuts(t *testing.T) {
-	sampled(t)
+	long(t)
 	t.Parallel()
 	needsRoot(t, "mkfs.ext4", "mount", "setcap", "sync")
-	random := byLot(t)
+	random := seeded(t)
 	key := newKey(t)
 	release := packed(t, "1.1.0", 2, key, nil)
 	moments := []string{"run.staged: ", "run.started: ", "member.claimed: ", "member.prepared: ", "member.restarting: ",

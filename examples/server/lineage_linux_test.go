@@ -71,7 +71,7 @@ func more(now, before []string) (more []string) {
 // replaced, put back by itself, rolled back, or another that it has started comes
 // to nothing.
 func TestLineage(t *testing.T) {
-	sampled(t)
+	long(t)
 	if testing.Short() {
 		t.Skip("upgrades a server again and again")
 	}

@@ -176,7 +176,7 @@ func TestManagers(t *testing.T) {
 // TestContainer: a program that belongs to the image of its container is not upgraded, and
 // check says what to do instead. One on a volume is.
 func TestContainer(t *testing.T) {
-	sampled(t)
+	long(t)
 	t.Parallel()
 	all := managers()
 	m := all[len(all)-1]
@@ -201,7 +201,7 @@ func TestContainer(t *testing.T) {
 // TestPutBackManaged: an operator who ends a version that hangs leaves it to the manager to
 // start the one before, and there is one server then.
 func TestPutBackManaged(t *testing.T) {
-	sampled(t)
+	long(t)
 	t.Parallel()
 	all := managers()
 	m := all[slices.IndexFunc(all, func(m manager) bool { return m.name == "OpenRC" })]

@@ -12,7 +12,7 @@ import (
 // An operator upgrades the server in a browser with the mouse, sees it restart, and goes
 // back with the keyboard alone.
 func TestPage(t *testing.T) {
-	sampled(t)
+	long(t)
 	if testing.Short() {
 		t.Skip("upgrades a server through a browser")
 	}

@@ -35,7 +35,7 @@ func TestPutBackCommand(t *testing.T) {
 // The program before and the one that hangs may each be of a released commit. The oldest
 // knows nothing of the command put-back.
 func TestEarlierPutBackCommand(t *testing.T) {
-	sampled(t)
+	long(t)
 	t.Parallel()
 	committest.Each(t, func(t *testing.T, commit string) {
 		t.Run("watches", putBackCase{before: commit, by: "kvd", starts: startedByWatcher}.run)

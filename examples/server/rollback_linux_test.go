@@ -12,7 +12,7 @@ import (
 // TestRollbackAgain: a program that was gone back to and died on trial is still there to
 // go back to, whoever has put the one from before back.
 func TestRollbackAgain(t *testing.T) {
-	sampled(t)
+	long(t)
 	if testing.Short() {
 		t.Skip("waits for programs to be well")
 	}

@@ -56,7 +56,7 @@ func (h *hosted) begin(w spoil.Way) (log int) {
 // TestSpoiltKilled kills those who put a program back, or would: what comes of it
 // is the same.
 func TestSpoiltKilled(t *testing.T) {
-	sampled(t)
+	long(t)
 	if testing.Short() {
 		t.Skip("waits for starts that do not last")
 	}
@@ -153,7 +153,7 @@ func (h *hosted) next(from int, text string) int {
 // TestRetry: a good version whose starts were ended from outside is put back; the
 // operator tries it again, and once it is confirmed it stays, whatever kills it.
 func TestRetry(t *testing.T) {
-	sampled(t)
+	long(t)
 	t.Parallel()
 	h := install(t, t.TempDir(), os.Getuid(), os.Getgid())
 	h.args = []string{"--supervised", "--start-limit", "1", "--min-healthy", "10s", "--confirm-timeout", "5m"}
@@ -182,7 +182,6 @@ func TestRetry(t *testing.T) {
 // TestSupervisorGivesUp: a supervisor that gives up before the guard would act
 // leaves the count where it was; the next start by hand puts the old one back.
 func TestSupervisorGivesUp(t *testing.T) {
-	sampled(t)
 	t.Parallel()
 	h := install(t, t.TempDir(), os.Getuid(), os.Getgid())
 	h.args = []string{"--supervised", "--start-limit", "2", "--confirm-timeout", "5m"}

@@ -17,7 +17,7 @@ import (
 // seen before anything is touched, and refused with the reason, however the server
 // would be started over.
 func TestSpoiltRefused(t *testing.T) {
-	sampled(t)
+	long(t)
 	t.Parallel()
 	for _, method := range some(t, 1, [][]string{{"exec"}, {"hand-over"}, {"exit", "--supervised"}}) {
 		t.Run(method[0], func(t *testing.T) { t.Parallel(); refusals(t, append([]string{"--restart"}, method...)) })

@@ -12,7 +12,7 @@ import (
 // TestSpoiltSlowly: a version each of whose starts lasts, and none is well for long
 // enough before it ends, or is asked to by a supervisor that sees it, is put back.
 func TestSpoiltSlowly(t *testing.T) {
-	sampled(t)
+	long(t)
 	if testing.Short() {
 		t.Skip("waits for starts that last")
 	}

@@ -91,7 +91,7 @@ func TestWatched(t *testing.T) {
 // TestWatchedEnds: once a version is confirmed nobody watches it, and its death is
 // its own; nor does anybody act when it is asked to end before.
 func TestWatchedEnds(t *testing.T) {
-	sampled(t)
+	long(t)
 	t.Parallel()
 	needsRoot(t, "setcap")
 	t.Run("confirmed", func(t *testing.T) {
@@ -157,7 +157,6 @@ func TestWatchedEnds(t *testing.T) {
 // TestWatchedPanic: a server that panics as it leaves is started again, though nobody else
 // starts anything. Tried often enough, the run fails, and it serves on.
 func TestWatchedPanic(t *testing.T) {
-	sampled(t)
 	t.Parallel()
 	needsRoot(t, "setcap")
 	h := dressed(t, spoil.Good)

@@ -16,7 +16,7 @@ import (
 // one an upgrade waits for the disk three times at most: DESIGN.md names them. The new
 // program is in place for good, and its start counted, before it opens its data.
 func TestWaitsForTheDisk(t *testing.T) {
-	sampled(t)
+	long(t)
 	t.Parallel()
 	needsRoot(t, "strace")
 	h := install(t, t.TempDir(), 0, 0)

@@ -149,6 +149,11 @@ func TestRules(t *testing.T) {
 		{"tracking/x.go", ";func init() {}", "has an init function"},
 		{"tracking/x.go", ";type t int; func (t) init() {}", ""},
 		{"tracking/x_test.go", ";func init() {}", ""},
+		{"tracking/x_test.go", "math/rand/v2;var x = rand.IntN(3)", "a test has a seed"},
+		{"tracking/x_test.go", "alias math/rand;var x = alias.Perm(3)", "a test has a seed"},
+		{"tracking/x_test.go", "math/rand/v2;var x = rand.New(rand.NewPCG(1, 2)).IntN(3)", ""},
+		{"tracking/x_test.go", "crypto/rand;var x = rand.Text()", ""},
+		{"tracking/x.go", "math/rand/v2;var x = rand.IntN(3)", ""},
 
 		// Every package has its place.
 		{"newcomer/x.go", "", "has no row"},

@@ -18,7 +18,7 @@ type File struct {
 	Name    string
 	Test    bool // ends in _test.go
 	Imports []string
-	Uses    []string // "init" and "os.Stderr", where it has them
+	Uses    []string // "init", "os.Stderr" and "unseeded rand", where it has them
 }
 
 // Load reads all Go files of the module in fsys, those of every operating
@@ -66,18 +66,22 @@ func parse(name string, data []byte) (File, error) {
 	if err != nil {
 		return f, err
 	}
-	osName := ""
+	osName, randName := "", ""
 	for _, spec := range syntax.Imports {
 		imported, err := strconv.Unquote(spec.Path.Value)
 		if err != nil {
 			return f, err
 		}
 		f.Imports = append(f.Imports, imported)
-		if imported == "os" {
-			osName = "os"
-			if spec.Name != nil {
-				osName = spec.Name.Name
-			}
+		name := path.Base(strings.TrimSuffix(imported, "/v2"))
+		if spec.Name != nil {
+			name = spec.Name.Name
+		}
+		switch imported {
+		case "os":
+			osName = name
+		case "math/rand", "math/rand/v2":
+			randName = name
 		}
 	}
 	ast.Inspect(syntax, func(n ast.Node) bool {
@@ -85,6 +89,12 @@ func parse(name string, data []byte) (File, error) {
 		case *ast.FuncDecl:
 			if n.Recv == nil && n.Name.Name == "init" {
 				f.Uses = append(f.Uses, "init")
+			}
+		case *ast.CallExpr:
+			if fn, ok := n.Fun.(*ast.SelectorExpr); ok && !strings.HasPrefix(fn.Sel.Name, "New") {
+				if x, ok := fn.X.(*ast.Ident); ok && x.Name == randName {
+					f.Uses = append(f.Uses, "unseeded rand")
+				}
 			}
 		case *ast.SelectorExpr:
 			if x, ok := n.X.(*ast.Ident); ok && x.Name == osName && n.Sel.Name == "Stderr" {

@@ -132,6 +132,9 @@ func check(f File) (broken []string) {
 			broken = append(broken, "imports "+imported+": "+why)
 		}
 	}
+	if f.Test && slices.Contains(f.Uses, "unseeded rand") {
+		broken = append(broken, "uses the global source of math/rand: a test has a seed, so that each run tries the same")
+	}
 	if !f.Test && !isExample(f.Package) {
 		for _, use := range f.Uses {
 			switch use {

@@ -87,10 +87,11 @@ func startLoad(c loadConfig) *load {
 				if c.fresh {
 					break
 				}
+				pauses := rand.New(rand.NewPCG(uint64(len(method)), uint64(ms)))
 				worker(fmt.Sprintf("%s %d ms keep-alive", method, ms), func() (time.Duration, error) {
 					p := time.Duration(0)
 					if pause > 0 {
-						p = time.Duration(rand.IntN(pause)) * time.Millisecond
+						p = time.Duration(pauses.IntN(pause)) * time.Millisecond
 						time.Sleep(p)
 					}
 					d, err := c.ask(&http.Client{Transport: shared}, scheme, method, "/", ms)
@@ -138,12 +139,15 @@ func (l *load) report(t *testing.T, restarts int) {
 	}
 }
 
+// bodies counts the bodies of requests, so that no two are the same.
+var bodies atomic.Int64
+
 func (c loadConfig) ask(client *http.Client, scheme, method, path string, ms int) (time.Duration, error) {
 	took := time.Duration(ms) * time.Millisecond
 	text := ""
 	var body io.Reader
 	if method == "POST" {
-		text = fmt.Sprintf("body %d", rand.Int())
+		text = fmt.Sprintf("body %d", bodies.Add(1))
 		body = strings.NewReader(text)
 		if c.noResend {
 			body = io.MultiReader(body)
