@@ -129,7 +129,7 @@ func summed(t *testing.T, args ...string) summary {
 func TestDemo(t *testing.T) {
 	beside(t)
 	for _, size := range []int{1, 3} {
-		if !chosen(fmt.Sprint(t.Name(), "/", size), true) {
+		if !chosen(fmt.Sprint(t.Name(), "/", size)) {
 			continue
 		}
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
@@ -153,7 +153,7 @@ func TestDemo(t *testing.T) {
 func TestDemoBroken(t *testing.T) {
 	beside(t)
 	for _, name := range breakNames() {
-		if !chosen(t.Name()+"/"+name, true) {
+		if !chosen(t.Name() + "/" + name) {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
@@ -180,7 +180,7 @@ func TestDemoInterrupted(t *testing.T) {
 		"while it serves":     "serving   m2",
 		"while it hands over": "hands over",
 	} {
-		if !chosen(t.Name()+"/"+name, true) {
+		if !chosen(t.Name() + "/" + name) {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
@@ -197,7 +197,7 @@ func TestDemoInterrupted(t *testing.T) {
 }
 
 func TestDemoKept(t *testing.T) {
-	if !chosen(t.Name(), true) {
+	if isPlain() {
 		t.Skip("shows a second demo: try -raftserver.seed=1")
 	}
 	d := shown(t, "--keep")

@@ -2,8 +2,6 @@ package main
 
 import (
 	"flag"
-	"fmt"
-	"hash/fnv"
 	"slices"
 	"strings"
 	"testing"
@@ -12,8 +10,8 @@ import (
 var (
 	full = flag.Bool("raftserver.full", false, "try every scenario on real clusters: "+
 		"each fault in each state of each member's turn, of 1, 3 and 5 members")
-	seed = flag.Uint64("raftserver.seed", 0, "try a third of the usual scenarios, where each fault comes once, "+
-		"and one in 64 of all others: those that this number gives")
+	seed = flag.Uint64("raftserver.seed", 0, "run every test, and a sample of TestProof and TestNoGood that this number "+
+		"chooses: a third of the usual scenarios, where each fault comes once, and one in 64 of all others")
 )
 
 // few are the scenarios that every go test goes through: one or two of each kind.
@@ -25,8 +23,8 @@ var few = []string{
 	"TestOperating/It dies",
 }
 
-// long take too much of a minute for that. Whatever the seed, .ci/run tries them.
-var long = []string{
+// pinned are the scenarios of TestProof and TestNoGood that are in the sample of every seed.
+var pinned = []string{
 	"TestProof/KilledLate3/swapped/turn2",
 	"TestProof/Killed1/restarting/turn1",
 	"TestProof/Cancelled3/prepared/turn2",
@@ -34,37 +32,60 @@ var long = []string{
 	"TestProof/Away3/Joins",
 	"TestNoGood/Exit/start",
 	"TestNoGood/Watched/ends-at-once",
-	"TestOperating/It hangs",
-	"TestOperating/A certificate has expired",
-	"TestOperating/The way back is gone",
-	"TestOperating/A member is dead",
-	"TestOperating/The record cannot be read",
-	"TestPage",
-	"TestDemoKept",
 	"TestNoGood/Exec/never-ready",
-	"TestDemoBroken/LEADER",
-	"TestDemoInterrupted/while it hands over",
 }
 
 // Their names are those of scenarios that there are.
 func TestFew(t *testing.T) {
-	there := map[string]bool{"TestPage": true}
+	there := map[string]bool{}
 	for _, way := range ways {
 		there["TestOperating/"+way.name] = true
 	}
-	for test, groups := range map[string][]*group{"TestProof": proofs(), "TestNoGood": noGoods()} {
-		for _, g := range groups {
-			for _, name := range g.scenarios() {
-				there[test+"/"+g.name+"/"+name] = true
-			}
+	for test, groups := range matrices() {
+		usual, rare := scenariosOf(test, groups)
+		for _, name := range slices.Concat(usual, rare) {
+			there[name] = true
 		}
 	}
 	t.Logf("%d scenarios", len(there))
-	for _, name := range slices.Concat(few, long) {
+	for _, name := range slices.Concat(few, pinned) {
 		if !strings.HasPrefix(name, "TestDemo") && !there[name] {
 			t.Errorf("there is no %s", name)
 		}
 	}
+}
+
+// Every seed has the pinned scenarios and its share of the others, and seeds in a row
+// leave none out.
+func TestSample(t *testing.T) {
+	for test, groups := range matrices() {
+		usual, rare := scenariosOf(test, groups)
+		seen := map[string]bool{}
+		for n := uint64(1); n <= rareStride; n++ {
+			got := sample(usual, rare, 1000+n)
+			others := 0
+			for _, name := range got {
+				if seen[name] = true; !slices.Contains(pinned, name) {
+					others++
+				}
+			}
+			if most := len(usual)/usualStride + len(rare)/rareStride + 2; others > most {
+				t.Errorf("%s: seed %d has %d scenarios besides the pinned ones, want at most %d", test, 1000+n, others, most)
+			}
+			for _, name := range slices.Concat(usual, rare) {
+				if slices.Contains(pinned, name) && !slices.Contains(got, name) {
+					t.Errorf("seed %d lacks %s", 1000+n, name)
+				}
+				if !seen[name] && (n == rareStride || n == usualStride && slices.Contains(usual, name)) {
+					t.Errorf("%d seeds in a row lack %s", n, name)
+				}
+			}
+		}
+	}
+}
+
+func matrices() map[string][]*group {
+	return map[string][]*group{"TestProof": proofs(), "TestNoGood": noGoods()}
 }
 
 // beside lets a test run beside others where it has few scenarios: they wait for most
@@ -77,16 +98,52 @@ func beside(t *testing.T) {
 
 func isPlain() bool { return !*full && *seed == 0 }
 
-// chosen reports whether a scenario is tried. Usual ones are with one seed in three.
-func chosen(name string, usual bool) bool {
-	if isPlain() {
-		return slices.Contains(few, name)
+// chosen reports whether a scenario outside TestProof and TestNoGood is tried.
+func chosen(name string) bool { return !isPlain() || slices.Contains(few, name) }
+
+// chosenOf returns the full names of the scenarios of TestProof or TestNoGood that are tried.
+func chosenOf(t *testing.T, groups []*group) []string {
+	usual, rare := scenariosOf(t.Name(), groups)
+	switch {
+	case *full:
+		return slices.Concat(usual, rare)
+	case isPlain():
+		return few
 	}
-	h := fnv.New64a()
-	fmt.Fprint(h, *seed, name)
-	odds := uint64(64)
-	if usual {
-		odds = 3
+	names := sample(usual, rare, *seed)
+	t.Logf("%d of %d scenarios, by -raftserver.seed=%d", len(names), len(usual)+len(rare), *seed)
+	return names
+}
+
+// scenariosOf returns the full names of all scenarios of a test, sorted.
+func scenariosOf(test string, groups []*group) (usual, rare []string) {
+	for _, g := range groups {
+		for _, name := range g.scenarios() {
+			if path := test + "/" + g.name + "/" + name; g.usual(name) {
+				usual = append(usual, path)
+			} else {
+				rare = append(rare, path)
+			}
+		}
 	}
-	return *full || slices.Contains(long, name) || h.Sum64()%odds == 0
+	slices.Sort(usual)
+	slices.Sort(rare)
+	return usual, rare
+}
+
+// So many seeds in a row cover all usual scenarios, and all rare ones.
+const usualStride, rareStride = 3, 64
+
+// sample takes the pinned scenarios and every n-th of the others, from where the seed says.
+// So all samples are of nearly one size.
+func sample(usual, rare []string, seed uint64) []string {
+	everyNth := func(n uint64, all []string) (taken []string) {
+		for i, name := range all {
+			if (uint64(i)+seed)%n == 0 || slices.Contains(pinned, name) {
+				taken = append(taken, name)
+			}
+		}
+		return taken
+	}
+	return slices.Concat(everyNth(usualStride, usual), everyNth(rareStride, rare))
 }

@@ -33,7 +33,7 @@ func (f *fleet) pins() (pins []string) {
 // The page of one member shows the upgrade of all, also while that member is away: it
 // asks another one then, and its buttons go on working.
 func TestPage(t *testing.T) {
-	if testing.Short() || !chosen(t.Name(), true) {
+	if testing.Short() || isPlain() {
 		t.Skip("upgrades a cluster through a browser: try -raftserver.full -run TestPage")
 	}
 	g := &group{t: t, size: 3, program: built(t), args: []string{"--member-timeout", "10m"}} // a member is held for long

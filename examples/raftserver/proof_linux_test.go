@@ -79,6 +79,7 @@ type group struct {
 
 	t      *testing.T
 	f      *fleet
+	chosen []string  // full names of the scenarios to run
 	listed *[]string // gets the names of all scenarios in the place of running them
 }
 
@@ -100,17 +101,16 @@ func runGroups(t *testing.T, most int, groups []*group) {
 	room := make(chan struct{}, most)
 	var done sync.WaitGroup
 	defer done.Wait()
+	names := chosenOf(t, groups)
 	for _, g := range groups {
-		if !slices.ContainsFunc(g.scenarios(), func(name string) bool {
-			return chosen(t.Name()+"/"+g.name+"/"+name, g.usual(name))
-		}) {
+		if !slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, t.Name()+"/"+g.name+"/") }) {
 			continue
 		}
 		room <- struct{}{}
 		done.Go(func() {
 			defer func() { <-room }()
 			t.Run(g.name, func(t *testing.T) {
-				g.t, g.program = t, program
+				g.t, g.program, g.chosen = t, program, names
 				g.play(g)
 			})
 		})
@@ -130,7 +130,7 @@ func (g *group) run(name string, scenario func(f *fleet)) {
 		return
 	}
 	g.t.Helper()
-	if !chosen(g.t.Name()+"/"+name, g.usual(name)) {
+	if !slices.Contains(g.chosen, g.t.Name()+"/"+name) {
 		return
 	}
 	if g.f == nil {

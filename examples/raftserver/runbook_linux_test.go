@@ -231,7 +231,7 @@ func TestOperating(t *testing.T) {
 	}
 	n.up(3)
 	for _, way := range ways {
-		if !chosen(t.Name()+"/"+way.name, true) {
+		if !chosen(t.Name() + "/" + way.name) {
 			continue
 		}
 		if !t.Run(way.name, func(t *testing.T) {
