@@ -260,6 +260,16 @@ func (k *kvd) await(from int, text string) string {
 	}
 }
 
+// until waits for something to be so that nobody tells of.
+func (k *kvd) until(what string, so func() bool) {
+	k.t.Helper()
+	for limit := time.Now().Add(patience); !so(); time.Sleep(5 * time.Millisecond) {
+		if time.Now().After(limit) {
+			k.t.Fatalf("not so: %s", what)
+		}
+	}
+}
+
 // login is the user that the server made at its first start.
 func (k *kvd) login() (user, password string) {
 	k.t.Helper()

@@ -145,14 +145,13 @@ func TestThreeUpgrades(t *testing.T) {
 	if s.Run.From != "1.2.0" || s.Run.To != "1.3.0" {
 		t.Errorf("the record tells of %s to %s", s.Run.From, s.Run.To)
 	}
-	if n := len(filesIn(t, filepath.Join(k.data, "archives"))); n != 5 {
-		t.Errorf("%d blobs in the store, want those of one archive: itself, its sums, its manifest, two programs", n)
-	}
-	for _, name := range namesIn(t, filepath.Dir(k.program)) {
-		if name != "kvd" && name != "kvctl" && name != ".kvd.previous" && name != ".kvctl.previous" {
-			t.Errorf("%s lies beside the program", name)
-		}
-	}
+	// The server cleans up after it has recorded the end of the run.
+	k.until("the store has the blobs of one archive: itself, its sums, its manifest, two programs", func() bool {
+		return len(filesIn(t, filepath.Join(k.data, "archives"))) == 5
+	})
+	k.until("only the previous programs lie beside the two that are installed", func() bool {
+		return slices.Equal(namesIn(t, filepath.Dir(k.program)), []string{".kvctl.previous", ".kvd.previous", "kvctl", "kvd"})
+	})
 }
 
 // Started through a link, it is the file behind the link that is replaced. The

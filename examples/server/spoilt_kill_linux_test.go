@@ -13,16 +13,6 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
-// until waits for something to be so that nobody tells of.
-func (h *hosted) until(what string, so func() bool) {
-	h.t.Helper()
-	for limit := time.Now().Add(patience); !so(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(limit) {
-			h.t.Fatalf("not so: %s", what)
-		}
-	}
-}
-
 func (h *hosted) awaitClosed(c <-chan struct{}) {
 	h.t.Helper()
 	select {
