@@ -25,6 +25,9 @@ var builds struct {
 	dir  string
 	made map[string]func() error
 
+	key      archive.PrivateKey // trusted by every server, unless its test says otherwise
+	archives map[archiveID]func() ([]byte, error)
+
 	kvd, kvctl, plain func() (*linktest.Program, error) // plain is kvd without cgo
 }
 
@@ -37,7 +40,11 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
-	builds.dir, builds.made = dir, map[string]func() error{}
+	if builds.key, err = archive.GenerateKey(); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+	builds.dir, builds.made, builds.archives = dir, map[string]func() error{}, map[archiveID]func() ([]byte, error){}
 	link := func(pkg string, env []string, variables ...string) func() (*linktest.Program, error) {
 		return sync.OnceValues(func() (*linktest.Program, error) { return linktest.Link(pkg, env, variables...) })
 	}
@@ -125,13 +132,21 @@ func newKey(t testing.TB) archive.PrivateKey {
 }
 
 // packed is an archive of a version, made by package archive. Both programs are
-// in it unless edit says otherwise. A zero key leaves it unsigned.
+// in it unless edit says otherwise. A zero key leaves it unsigned. Tests share the
+// bytes, and must not change them.
 func packed(t testing.TB, version string, counter uint64, key archive.PrivateKey, edit func(*archive.PackConfig)) []byte {
 	t.Helper()
 	return packedAs(t, build{version: version}, counter, key, edit)
 }
 
-// packedAs is packed of a build.
+// An archiveID is all that an archive without edits depends on.
+type archiveID struct {
+	build
+	counter uint64
+	key     string // public; "" if it is unsigned
+}
+
+// packedAs is packed of a build. An archive without edits is made once.
 func packedAs(t testing.TB, b build, counter uint64, key archive.PrivateKey, edit func(*archive.PackConfig)) []byte {
 	t.Helper()
 	dir := builtAs(t, b)
@@ -142,18 +157,37 @@ func packedAs(t testing.TB, b build, counter uint64, key archive.PrivateKey, edi
 	for _, name := range []string{"kvd", "kvctl"} {
 		c.Files = append(c.Files, archive.PackFile{Name: inArchive(name), Path: filepath.Join(dir, name)})
 	}
+	get := sync.OnceValues(func() ([]byte, error) { return pack(c, key, 32<<20) })
 	if edit != nil {
 		edit(&c)
+	} else {
+		id := archiveID{build: b, counter: counter}
+		if !key.IsZero() {
+			id.key = key.Public().Text()
+		}
+		builds.mu.Lock()
+		if builds.archives[id] == nil {
+			builds.archives[id] = get
+		}
+		get = builds.archives[id]
+		builds.mu.Unlock()
 	}
-	var plain bytes.Buffer
-	plain.Grow(24 << 20) // which is more than it comes to
-	if _, err := archive.Pack(&plain, c); err != nil {
+	data, err := get()
+	if err != nil {
 		t.Fatal(err)
 	}
-	if key.IsZero() {
-		return plain.Bytes()
+	return data
+}
+
+// pack makes an archive of about this size at most, and signs it unless the key is zero.
+func pack(c archive.PackConfig, key archive.PrivateKey, size int) ([]byte, error) {
+	plain := bytes.NewBuffer(make([]byte, 0, size))
+	if _, err := archive.Pack(plain, c); err != nil || key.IsZero() {
+		return plain.Bytes(), err
 	}
-	return signed(t, plain.Bytes(), key)
+	signed := bytes.NewBuffer(make([]byte, 0, plain.Len()+4096))
+	err := archive.Sign(signed, bytes.NewReader(plain.Bytes()), int64(plain.Len()), key, "")
+	return signed.Bytes(), err
 }
 
 // mock is a small archive: its programs pass for ones of this machine as far as
@@ -169,28 +203,15 @@ func mock(t testing.TB, version string, counter uint64, key archive.PrivateKey, 
 	if edit != nil {
 		edit(&c)
 	}
-	var plain bytes.Buffer
-	if _, err := archive.Pack(&plain, c); err != nil {
+	data, err := pack(c, key, 1<<18)
+	if err != nil {
 		t.Fatal(err)
 	}
-	if key.IsZero() {
-		return plain.Bytes()
-	}
-	return signed(t, plain.Bytes(), key)
+	return data
 }
 
 func inMemory(name string, b []byte) archive.PackFile {
 	return archive.PackFile{Name: name, Open: func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(b)), nil }}
-}
-
-func signed(t testing.TB, plain []byte, key archive.PrivateKey) []byte {
-	t.Helper()
-	var b bytes.Buffer
-	b.Grow(len(plain) + 4096)
-	if err := archive.Sign(&b, bytes.NewReader(plain), int64(len(plain)), key, ""); err != nil {
-		t.Fatal(err)
-	}
-	return b.Bytes()
 }
 
 // inArchive is where a program for this machine lies in an archive.

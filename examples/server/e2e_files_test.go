@@ -1,8 +1,6 @@
 package main
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"io/fs"
 	"os"
@@ -10,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/leaderlast/leaderlast/examples/internal/show"
 )
 
 // A trace is what an upload could leave behind.
@@ -69,15 +69,14 @@ func namesIn(t testing.TB, dir string) []string {
 
 func digestOf(t testing.TB, path string) string {
 	t.Helper()
-	b, err := os.ReadFile(path)
+	sum, err := show.FileDigest(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return ""
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	sum := sha256.Sum256(b)
-	return hex.EncodeToString(sum[:])
+	return sum
 }
 
 // settled leaves out what goes by itself once a run has ended: programs that a rollback

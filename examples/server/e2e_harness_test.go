@@ -50,7 +50,7 @@ type kvd struct {
 // its companion in a directory of its own.
 type kvdConfig struct {
 	version string             // installed first; 1.0.0 if ""
-	key     archive.PrivateKey // made if zero
+	key     archive.PrivateKey // builds.key if zero
 	args    []string           // for serve, besides the usual ones
 	env     []string           // besides that of the test
 	http    *http.Client       // a plain one if nil
@@ -66,7 +66,7 @@ func startKVD(t testing.TB, c kvdConfig) *kvd {
 		c.version = "1.0.0"
 	}
 	if c.key.IsZero() {
-		c.key = newKey(t)
+		c.key = builds.key
 	}
 	if c.http == nil {
 		c.http = &http.Client{Transport: &http.Transport{}}

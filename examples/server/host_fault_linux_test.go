@@ -18,8 +18,7 @@ import (
 func TestFaults(t *testing.T) {
 	t.Parallel()
 	needsRoot(t, "strace")
-	key := newKey(t)
-	release := packed(t, "1.1.0", 2, key, nil)
+	release := packed(t, "1.1.0", 2, builds.key, nil)
 	sum := archive.DigestOf(release).Hex()
 	const renames = "?rename,renameat,?renameat2"
 	type fault struct {
@@ -50,7 +49,6 @@ func TestFaults(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			h := install(t, t.TempDir(), 0, 0)
-			h.trust(key)
 			h.serve()
 			if !c.stage {
 				h.upload("system/upgrade/stage", release).ok(t, http.StatusCreated)

@@ -15,7 +15,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/capabilities"
 	"github.com/leaderlast/leaderlast/internal/hosttest"
 	"github.com/leaderlast/leaderlast/upgrade"
@@ -42,13 +41,15 @@ func install(t testing.TB, dir string, uid, gid int) *hosted {
 	t.Helper()
 	h := &hosted{uid: uid, gid: gid, addr: freeAddress(t), kvd: &kvd{
 		t: t, dir: dir, program: filepath.Join(dir, "installed", "kvd"), data: filepath.Join(dir, "data"),
-		key: newKey(t), http: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}},
+		key: builds.key, http: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}},
 		more: make(chan struct{}),
 	}}
 	for _, name := range []string{"kvd", "kvctl"} {
 		copyFile(t, filepath.Join(built(t, "1.0.0"), name), filepath.Join(dir, "installed", name))
 	}
-	h.trust(h.key)
+	if err := os.WriteFile(h.pub(), []byte(h.key.Public().Text()), 0o644); err != nil {
+		t.Fatal(err)
+	}
 	if err := os.Mkdir(h.data, 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -58,15 +59,6 @@ func install(t testing.TB, dir string, uid, gid int) *hosted {
 		}
 	}
 	return h
-}
-
-// trust has the server take releases that this key signed.
-func (h *hosted) trust(key archive.PrivateKey) {
-	h.t.Helper()
-	h.key = key
-	if err := os.WriteFile(h.pub(), []byte(key.Public().Text()), 0o644); err != nil {
-		h.t.Fatal(err)
-	}
 }
 
 func (h *hosted) pub() string { return filepath.Join(h.dir, "release.pub") }

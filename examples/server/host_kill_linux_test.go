@@ -120,8 +120,7 @@ func (h *hosted) hold() (release func()) {
 func TestKilled(t *testing.T) {
 	t.Parallel()
 	needsRoot(t, "strace")
-	key := newKey(t)
-	release := packed(t, "1.1.0", 2, key, nil)
+	release := packed(t, "1.1.0", 2, builds.key, nil)
 	sum := archive.DigestOf(release).Hex()
 	type moment struct {
 		name   string
@@ -227,7 +226,6 @@ func TestKilled(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			h := install(t, t.TempDir(), 0, 0)
-			h.trust(key)
 			h.args = []string{"--min-healthy", "1s", "--supervised"} // by this test
 			h.serve()
 			c.kill(h)

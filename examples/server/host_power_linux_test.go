@@ -112,8 +112,7 @@ func TestPowerCuts(t *testing.T) {
 	t.Parallel()
 	needsRoot(t, "mkfs.ext4", "mount", "setcap", "sync")
 	random := seeded(t)
-	key := newKey(t)
-	release := packed(t, "1.1.0", 2, key, nil)
+	release := packed(t, "1.1.0", 2, builds.key, nil)
 	moments := []string{"run.staged: ", "run.started: ", "member.claimed: ", "member.prepared: ", "member.restarting: ",
 		"member.rejoining: ", "member.done: ", "run.finished: "}
 	ends := map[string]int{}
@@ -123,7 +122,6 @@ func TestPowerCuts(t *testing.T) {
 	}
 	for range cuts {
 		p := powerUp(t)
-		p.trust(key)
 		sh(t, "sync", "-f", p.dir)
 		p.serve()
 		p.upload("system/upgrade/stage", release).ok(t, http.StatusCreated)

@@ -48,7 +48,7 @@ func startUnitOf(t *testing.T, program, unit, args string) *installedUnit {
 	}
 	opt, etc, state := t.TempDir(), t.TempDir(), t.TempDir()
 	m := systemdtest.Boot(t, map[string]string{"/opt/kvd": opt, "/etc/kvd": etc, "/var/lib/kvd": state})
-	key := newKey(t)
+	key := builds.key
 	copyFile(t, program, filepath.Join(opt, "kvd"))
 	copyFile(t, filepath.Join(built(t, "1.0.0"), "kvctl"), filepath.Join(opt, "kvctl"))
 	for name, text := range map[string]string{"release.pub": key.Public().Text(), unit: unitOfThePage(t, unit, args)} {
