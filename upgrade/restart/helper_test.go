@@ -338,5 +338,9 @@ func obey(s *Sockets, c serverConfig, st *store, answer func(any)) {
 		dir, _ := os.Getwd()
 		answer(hello{PID: os.Getpid(), Err: text, Last: s.Last(), Dir: dir})
 	}
+	if err := in.Err(); err != nil {
+		fmt.Fprintln(os.Stderr, "read commands:", err)
+		os.Exit(1)
+	}
 	os.Exit(0) // the test has gone
 }
