@@ -70,7 +70,7 @@ func TestTwoOperators(t *testing.T) {
 		{"after all went well", func(t *testing.T) *fleet { return upgraded(t, "m1", "m2", "m3") }, []string{"rollback", "commit", "unstage", "stage"}, false},
 		{"while one is put back", beingPutBack, []string{"retry", "rollback", "unstage", "commit"}, true},
 	} {
-		if testing.Short() { // half an hour of three members each time
+		if testing.Short() {
 			c.asks = c.asks[:2]
 		}
 		for i, one := range c.asks {

@@ -151,6 +151,7 @@ func TestClusterRollbackAfterOneByHand(t *testing.T) {
 // badOn3 makes 1.2.0 a program that never gets well on m3.
 func badOn3(f *fleet) {
 	f.machines["m3"].edit = func(c *Config) {
+		c.ConfirmTimeout = 2 * time.Minute // simulated time is not free: all members poll meanwhile
 		c.Ready = func(context.Context) error {
 			if c.Started.Identity.Version == "1.2.0" {
 				return errors.New("the port is taken")
