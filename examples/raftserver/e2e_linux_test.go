@@ -45,9 +45,41 @@ func built(t testing.TB) []byte {
 	return program
 }
 
+// cachingGo is a directory with a go command for the demos, which links each of their
+// programs only once.
+var cachingGo string
+
+const cachingGoScript = `#!/bin/sh
+set -e
+for arg; do
+	case $last in
+	-o) out=$arg ;;
+	-ldflags) cached=${0%/*}/$(echo "$arg" | cksum | tr ' ' -) ;;
+	esac
+	last=$arg
+done
+if [ -e "$cached" ]; then
+	mkdir -p "${out%/*}"
+	exec cp "$cached" "$out"
+fi
+PATH=${PATH#*:} go "$@"
+cp "$out" "$cached.$$"
+mv "$cached.$$" "$cached"
+`
+
 func TestMain(m *testing.M) {
 	proctest.Guard()
-	os.Exit(m.Run())
+	var err error
+	if cachingGo, err = os.MkdirTemp("", "raftkvd-go-"); err == nil {
+		err = os.WriteFile(filepath.Join(cachingGo, "go"), []byte(cachingGoScript), 0o755)
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+	code := m.Run()
+	os.RemoveAll(cachingGo)
+	os.Exit(code)
 }
 
 // startDemo shows a demo.
@@ -60,7 +92,8 @@ func startDemo(t *testing.T, args ...string) *showtest.Demo {
 	if err := os.WriteFile(program, release(built(t), 0, spoil.Good), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	return showtest.Start(t, program, nil, append([]string{"demo"}, args...)...)
+	path := "PATH=" + cachingGo + ":" + os.Getenv("PATH")
+	return showtest.Start(t, program, []string{path}, append([]string{"demo"}, args...)...)
 }
 
 // shown shows a demo to its end, which is to be good. It is shown again if the machine
