@@ -119,6 +119,9 @@ func ends(t *testing.T, limit time.Duration, n int, end func(*os.Process)) bool 
 	for len(there) < n && lines.Scan() {
 		there = append(there, lines.Text())
 	}
+	if err := lines.Err(); err != nil {
+		t.Errorf("read the roles after %q: %v", there, err)
+	}
 	end(cmd.Process)
 	cmd.Wait()
 	roles.SetReadDeadline(time.Now().Add(20 * time.Second))
