@@ -21,6 +21,9 @@ type form func(t testing.TB, good string) string
 // Files as people, editors, Windows, spreadsheets and archivers make them do what the
 // good ones do, or are refused by what is wrong with them.
 func TestFilesAsPeopleMakeThem(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs many archivers")
+	}
 	d := newDesk(t)
 	for _, kind := range []struct {
 		file  string

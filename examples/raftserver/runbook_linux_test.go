@@ -47,6 +47,9 @@ func recipes(t *testing.T) []string {
 // What "serve --help" prints makes, typed as it stands in an empty directory, certificates
 // that members and clients take, for each of the three.
 func TestRecipe(t *testing.T) {
+	if testing.Short() {
+		t.Skip("has openssl make many keys")
+	}
 	beside(t)
 	hosttest.Tool(t, "openssl")
 	dir := t.TempDir()
