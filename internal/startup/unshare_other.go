@@ -1,0 +1,5 @@
+//go:build unix && !linux
+
+package startup
+
+func unshareUmask() bool { return false }
