@@ -49,6 +49,9 @@ func (s *Sockets) Attach(srv *http.Server) error {
 		next = http.DefaultServeMux
 	}
 	srv.Handler = &handler{s: s, next: next}
+	if isH2CHandler(next) {
+		s.h2c.Store(true)
+	}
 
 	state := srv.ConnState
 	srv.ConnState = func(c net.Conn, st http.ConnState) {
@@ -101,8 +104,11 @@ func (s *Sockets) connState(c net.Conn, st http.ConnState) {
 		}
 	}
 	if t == nil {
-		return
+		if t = s.hijackedTrack(c); t == nil {
+			return
+		}
 	}
+	t.detectH2C(st)
 	if tc, ok := c.(*tls.Conn); ok && (st == http.StateActive || st == http.StateIdle) {
 		if p := t.proto.Load(); p != http1Proto && p != http2Proto {
 			// A connection is active after its handshake only: this does not wait.

@@ -5,17 +5,16 @@ package restart
 import (
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"fmt"
 	"os"
-	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/leaderlast/leaderlast/internal/startup"
 )
 
 const (
@@ -42,13 +41,17 @@ type successor struct {
 // spawn starts the program at path, with everything that lives on: as a child of this
 // process, or of the service manager.
 func (s *Sockets) spawn(ctx context.Context, path string, p predecessor) (*successor, error) {
+	dir, err := s.start.WorkDir()
+	if err != nil {
+		return nil, err
+	}
 	nonce := rand.Text()
 	ours, theirs, err := openLink(nonce)
 	if err != nil {
 		return nil, err
 	}
 	defer unix.Close(theirs)
-	env, files, done, err := s.bequeath(p, theirs, nonce)
+	env, files, done, err := s.bequeath(path, p, theirs, nonce)
 	if err != nil {
 		ours.Close()
 		return nil, err
@@ -66,8 +69,8 @@ func (s *Sockets) spawn(ctx context.Context, path string, p predecessor) (*succe
 	err = whileBusy(ctx, func() (err error) {
 		c.began = time.Now()
 		// Package os would make the sockets block, for both.
-		pid, err = syscall.ForkExec(path, s.start.args, &syscall.ProcAttr{Dir: s.start.dir, Env: env, Files: files, Sys: sys})
-		return os.NewSyscallError("execve", err)
+		pid, err = s.start.ForkExec(path, &syscall.ProcAttr{Dir: dir, Env: env, Files: files, Sys: sys})
+		return err
 	})
 	if err != nil {
 		ours.Close()
@@ -82,7 +85,7 @@ func (s *Sockets) spawn(ctx context.Context, path string, p predecessor) (*succe
 // bequeath returns environment and descriptors of a child: the standard ones, those
 // of the service manager by their numbers, and then the others. done is to be
 // called when it has been started, or not.
-func (s *Sockets) bequeath(p predecessor, theirs int, nonce string) (env []string, files []uintptr, done func(), err error) {
+func (s *Sockets) bequeath(path string, p predecessor, theirs int, nonce string) (env []string, files []uintptr, done func(), err error) {
 	var dups []int
 	done = func() {
 		for _, fd := range dups {
@@ -106,37 +109,21 @@ func (s *Sockets) bequeath(p predecessor, theirs int, nonce string) (env []strin
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, h := range s.activated {
-		l.Manager = append(l.Manager, h.name)
-		give(h.fd)
-	}
-	l.Link = &link{FD: give(theirs), Nonce: nonce}
-	for _, h := range s.held {
-		if h.manager {
-			continue
-		}
-		fd, err := duplicate(h.conn) // the host may close its own meanwhile
+	l.Manager, err = s.passFiles(&l, path, func(fd int) (int, error) {
+		fd, err := unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, firstFD) // the application may close its own before the fork
 		if err != nil {
-			done()
-			return nil, nil, nil, fmt.Errorf("%v: %w", h.key, err)
+			return 0, os.NewSyscallError("dup", err)
 		}
-		if fd >= 0 {
-			dups = append(dups, fd)
-			l.Sockets = append(l.Sockets, handoffFile{give(fd), h.key})
-		}
-	}
-	for _, h := range s.inherited { // Ready was not called yet
-		l.Sockets = append(l.Sockets, handoffFile{give(h.fd), h.key})
-	}
-	l.Counts.Passed = len(l.Manager) + len(l.Sockets)
-	value, err := json.Marshal(l)
+		dups = append(dups, fd)
+		return give(fd), nil
+	})
 	if err != nil {
 		done()
 		return nil, nil, nil, err
 	}
+	l.Link = &link{FD: give(theirs), Nonce: nonce}
 	// Without it whoever asks takes the watchdog for his, as programs of earlier versions do.
-	env = slices.DeleteFunc(environ(), func(kv string) bool { return strings.HasPrefix(kv, watchdogPID+"=") })
-	return append(env, Variable+"="+string(value)), files, done, nil
+	return append(startup.Without(environ(), watchdogPID), l.variable()), files, done, nil
 }
 
 func (c *successor) wait() {

@@ -38,6 +38,7 @@ type track struct {
 	dirty    atomic.Bool  // bytes were read since it was new or idle
 	told     atomic.Bool  // an answer that asks the client to leave is on its way
 	asks     atomic.Bool  // like told, but also if the request itself said Connection: close
+	h2c      atomic.Bool  // it was hijacked to speak HTTP/2
 
 	closed chan struct{}
 	once   sync.Once
@@ -86,6 +87,9 @@ func (t *track) gone() {
 		t.s.connMu.Lock()
 		delete(t.s.conns, t)
 		t.s.connMu.Unlock()
+		if t.raw != nil {
+			t.s.hijacked.Delete(t.raw.LocalAddr())
+		}
 		if t.told.Load() && http.ConnState(t.state.Load()) != http.StateHijacked {
 			t.s.retired.Add(1)
 		}

@@ -61,11 +61,12 @@ func (e *BusyError) Error() string {
 type verdict int
 
 const (
-	hosts   verdict = iota // hijacked, or of a server that is not attached
-	serving                // a request is in a handler
-	between                // part of a request or of an answer is under way
-	recent                 // nothing under way, but not silent for long
-	quiet                  // silent for long enough to be frozen
+	hosts    verdict = iota // hijacked, or of a server that is not attached
+	serving                 // a request is in a handler
+	unlisted                // a request of h2c may be in flight: it is waited for, but fails no drain
+	between                 // part of a request or of an answer is under way
+	recent                  // nothing under way, but not silent for long
+	quiet                   // silent for long enough to be frozen
 	frozen
 )
 
@@ -84,6 +85,10 @@ func (t *track) judge(now int64) (v verdict, seq uint64, at int64) {
 	silent := int64(t.s.c.Quiet)
 	since := max(t.seen.Load(), t.accepted)
 	switch {
+	case t.h2c.Load():
+		if http.ConnState(state) != http.StateIdle {
+			return unlisted, seq, 0
+		}
 	case http.ConnState(state) == http.StateHijacked:
 		return hosts, seq, 0
 	case t.busy():
@@ -147,13 +152,17 @@ func (s *Sockets) connections() []*track {
 
 // settle freezes what may be frozen, and reports how many connections have
 // something under way, how many others have not been silent for long enough, how
-// many of the host's there are, and when to look again.
-func (s *Sockets) settle() (busy, unsettled, hostsOwn int, next int64) {
+// many of the host's there are, and when to look again. Connections of h2c are
+// left out once the drain is overdue.
+func (s *Sockets) settle(overdue bool) (busy, unsettled, hostsOwn int, next int64) {
 	now := s.now()
 	for _, t := range s.connections() {
 		v, seq, at := t.judge(now)
 		if t.raw == nil && (v == quiet || v == recent) {
 			continue // not ours to hold, and nothing under way on it
+		}
+		if overdue && t.h2c.Load() {
+			continue
 		}
 		switch v {
 		case frozen:
@@ -204,7 +213,7 @@ func (s *Sockets) countConns() (idle, cut, hostsOwn int) {
 		switch v, _, _ := t.judge(now); {
 		case v == hosts:
 			hostsOwn++
-		case v == serving, v == between, t.raw != nil && unread(t.raw):
+		case v == serving, v == unlisted, v == between, t.raw != nil && unread(t.raw):
 			cut++
 		default:
 			idle++
@@ -239,7 +248,7 @@ func (s *Sockets) busyError() *BusyError {
 			e.Half++
 		case quiet, recent:
 			switch {
-			case t.raw == nil:
+			case t.raw == nil, t.h2c.Load():
 			case t.state.Load() == noState:
 				e.Unattached++
 			default:

@@ -72,7 +72,8 @@
 //   - Retired: idle connections are closed at the exec. If a client speaks in that very round
 //     trip, its request is lost. Quiet makes that rare.
 //   - Cut: requests that were in flight at the exec, also if only a part of them had arrived.
-//     This happens only with CutRequests, or if a client spoke between Drain and exec.
+//     This happens only with CutRequests, if a client spoke between Drain and exec, or to
+//     requests over golang.org/x/net/http2/h2c that outlast DrainBound.
 //   - Hijacked: WebSockets, and connections of servers that are not attached, are the host's
 //     business. They end at the exec; [Sockets.Draining] tells the host of the restart.
 //
@@ -108,6 +109,7 @@
 // # Where to read on in the source
 //
 // sockets.go has Config and its defaults, and drain.go lets clients finish.
-// inherit.go passes files to the next program and takes them over. exec_unix.go,
-// child_unix.go (a hand-over) and lend_unix.go (a watcher) carry them.
+// pass_unix.go passes files to the next program: exec_unix.go, child_unix.go (a hand-over)
+// and lend_unix.go (a watcher) carry them. inherit.go takes them over, and match.go finds
+// the one that is asked for.
 package restart

@@ -46,6 +46,9 @@ type drain struct {
 // long; if one never is, Drain fails. A connection that becomes idle just before
 // DrainBound gets Quiet beyond it.
 //
+// golang.org/x/net/http2/h2c hijacks its connections too. Its requests are waited for until
+// DrainBound, and fail no drain: the restart cuts and counts what is left.
+//
 // If requests are still in flight at DrainBound, or if ctx ends, everything is undone and
 // nothing is lost. The error says why: a *BusyError names the requests. With CutRequests
 // they stay, and Drain succeeds.
@@ -100,16 +103,17 @@ func (s *Sockets) drainTo(ctx context.Context, d *drain, gates []*gate) error {
 	}
 	bound := time.Now().Add(s.c.DrainBound)
 	patience := time.Now().Add(s.c.Quiet) // with what is the host's
+	overdue := false
 	settled := func() (bool, int64) {
-		busy, unsettled, hosts, next := s.settle()
+		busy, unsettled, hosts, next := s.settle(overdue)
 		if busy+unsettled > 0 {
 			return false, next
 		}
 		return hosts == 0 || !time.Now().Before(patience), int64(patience.Sub(s.epoch))
 	}
 	err = s.await(ctx, bound, settled)
-	if errors.Is(err, errBound) {
-		if busy, _, _, _ := s.settle(); busy == 0 {
+	if overdue = errors.Is(err, errBound); overdue {
+		if busy, _, _, _ := s.settle(overdue); busy == 0 {
 			// Nothing is in flight: what fell idle just now gets its time.
 			err = s.await(ctx, time.Now().Add(s.c.Quiet+lastWord), settled)
 		}

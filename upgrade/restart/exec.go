@@ -13,22 +13,25 @@ import (
 // Restart returns only if it has failed. Then everything is as before, and undo of the
 // drain lets the server serve on. The new program gets the arguments and the directory
 // with which this one was started, even if os.Args or the working directory have changed
-// since, and the present environment. Deferred functions do not run.
+// since, and the present environment. If main begins with upgrade.Probe, it also gets the
+// umask of the start, and the variables that were removed since. Interval timers are
+// stopped, such as that of a CPU profile. Children live on. Deferred functions do not run.
 //
 // On Linux SIGHUP, SIGUSR1 and SIGUSR2 are ignored until the new program calls
 // signal.Notify: each would kill a program that has no handler yet. SIGTERM and SIGINT
 // end it, as they should. On other systems signals act as on any program that starts.
 func (s *Sockets) Exec() Method {
 	return Method{
-		Name:    "exec",
-		Check:   s.checkExec,
-		Restart: s.restartExec,
-		Confirm: s.Confirm, // the program before may have handed over
-		InPlace: true,
-		Lend:    s.lend,
-		Alone:   alone,
-		Policy:  seePolicy,
-		Last:    s.Last,
+		Name:     "exec",
+		Check:    s.checkExec,
+		Warnings: s.warnings,
+		Restart:  s.restartExec,
+		Confirm:  s.Confirm, // the program before may have handed over
+		InPlace:  true,
+		Lend:     s.lend,
+		Alone:    alone,
+		Policy:   seePolicy,
+		Last:     s.Last,
 	}
 }
 

@@ -293,15 +293,6 @@ func TestExecCheck(t *testing.T) {
 			t.Errorf("%s: %q, want %q", path, h.Err, want)
 		}
 	}
-	p.tell("child 60")
-	if h := p.tell("check " + self); !strings.Contains(h.Err, "sleep (") {
-		t.Errorf("a live child: %q, want it named", h.Err)
-	}
-	kept := run(t, serverConfig{KeepChildren: true}, nil)
-	kept.tell("child 60")
-	if h := kept.tell("check " + self); h.Err != "" {
-		t.Errorf("with KeepChildren: %q", h.Err)
-	}
 }
 
 func skip(t *testing.T, why string) {

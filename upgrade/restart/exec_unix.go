@@ -9,16 +9,16 @@ import (
 	"io/fs"
 	"os"
 	"os/signal"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
 	"time"
 
-	"github.com/coreos/go-systemd/v22/daemon"
 	"github.com/kballard/go-shellquote"
 	"golang.org/x/sys/unix"
 
-	"github.com/leaderlast/leaderlast/internal/humanize"
+	"github.com/leaderlast/leaderlast/internal/children"
 )
 
 func (s *Sockets) checkExec(ctx context.Context, path string) error {
@@ -27,20 +27,6 @@ func (s *Sockets) checkExec(ctx context.Context, path string) error {
 	}
 	if err := s.overlapped(); err != nil {
 		return fmt.Errorf("restart: exec: %w", err)
-	}
-	if s.c.KeepChildren {
-		return nil
-	}
-	kids, err := children()
-	if err != nil {
-		return fmt.Errorf("restart: exec: look for child processes, which nobody would wait for any more: %w; end them and set KeepChildren", err)
-	}
-	if len(kids) > 0 {
-		const todo = "end them, set KeepChildren, or let a supervisor restart the server"
-		me := strconv.Itoa(os.Getpid())
-		return fixable{fmt.Errorf("restart: exec: %s alive (%s) and nobody would wait for them any more: %s",
-			humanize.Count(len(kids), "child process is", "child processes are"), strings.Join(kids, ", "), todo),
-			strings.ToUpper(todo[:1]) + todo[1:] + ".", shellquote.Join("ps", "-o", "pid,ppid,stat,args", "--pid", me, "--ppid", me)}
 	}
 	return ctx.Err()
 }
@@ -51,20 +37,20 @@ func (s *Sockets) checkStart(path string) error {
 		return err
 	}
 	const elsewhere = "start the server in a directory that stays"
-	if s.start.err != nil {
-		return fixable{
-			error: fmt.Errorf("the working directory of the start is not known: %w", s.start.err),
-			text:  "Restart it by hand: " + elsewhere + ".",
-		}
-	}
-	err := unix.Access(s.start.dir, unix.X_OK)
+	dir, err := s.start.WorkDir()
 	if err == nil {
 		return nil
 	}
-	f := fixable{error: fmt.Errorf("the new program would start in %s as this one did, and cannot: %w", s.start.dir, err)}
+	if s.start.DirErr != nil {
+		return fixable{
+			error: fmt.Errorf("the working directory of the start is not known: %w", err),
+			text:  "Restart it by hand: " + elsewhere + ".",
+		}
+	}
+	f := fixable{error: fmt.Errorf("the new program would start in %s as this one did, and cannot: %w", dir, err)}
 	f.text = "Let its user enter that directory; or " + elsewhere + "."
 	if errors.Is(err, fs.ErrNotExist) {
-		f.text, f.command = "Make that directory again; or "+elsewhere+".", shellquote.Join("mkdir", "-p", s.start.dir)
+		f.text, f.command = "Make that directory again; or "+elsewhere+".", shellquote.Join("mkdir", "-p", dir)
 	}
 	return f
 }
@@ -74,7 +60,7 @@ func (s *Sockets) checkStart(path string) error {
 // until its own exec, a moment later (golang/go#22315).
 const busyRetries = 50
 
-func (s *Sockets) restartExec(ctx context.Context, path string) (err error) {
+func (s *Sockets) restartExec(ctx context.Context, path string) error {
 	if err := s.begin(ctx, "exec"); err != nil {
 		return err
 	}
@@ -84,26 +70,14 @@ func (s *Sockets) restartExec(ctx context.Context, path string) (err error) {
 	if err := checkProgram(path); err != nil {
 		return fmt.Errorf("restart: exec: %w", err)
 	}
-	if s.start.err != nil {
-		return fmt.Errorf("restart: exec: the working directory of the start is not known: %w", s.start.err)
+	dir, err := s.start.WorkDir()
+	if err != nil {
+		return fmt.Errorf("restart: exec: back to the working directory of the start, %s: %w", dir, err)
 	}
-
-	if told, _ := daemon.SdNotify(false, reloading()); told {
-		defer daemon.SdNotify(false, daemon.SdNotifyReady) // reached only if exec failed
+	if told, _ := sdNotify(reloading()); told {
+		defer sdNotify(notifyReady) // reached only if exec failed
 	}
-	back, wderr := os.Getwd()
-	if err := os.Chdir(s.start.dir); err != nil {
-		return fmt.Errorf("restart: exec: back to the working directory of the start: %w", err)
-	}
-	defer func() {
-		if wderr != nil {
-			return // it was removed under us before, there is no way back
-		}
-		if e := os.Chdir(back); e != nil {
-			err = errors.Join(err, fmt.Errorf("restart: exec: undo: %w", e))
-		}
-	}()
-	err = whileBusy(ctx, func() error { return s.execve(ctx, path, asked) })
+	err = whileBusy(ctx, func() error { return s.execve(ctx, path, dir, asked) })
 	return fmt.Errorf("restart: exec %s: %w; this program goes on", path, err)
 }
 
@@ -122,7 +96,7 @@ func whileBusy(ctx context.Context, start func() error) error {
 
 // reloading is what the service manager is told when a restart begins.
 func reloading() string {
-	return fmt.Sprintf("%s\nMONOTONIC_USEC=%d", daemon.SdNotifyReloading, monotonic()/1000)
+	return fmt.Sprintf("%s\nMONOTONIC_USEC=%d", notifyReloading, monotonic()/1000)
 }
 
 // An ending has the signals that ask the server to end while it restarts. One that the host
@@ -177,7 +151,7 @@ func (e ending) pass() {
 }
 
 // execve replaces the program. When it returns everything is as before.
-func (s *Sockets) execve(ctx context.Context, path string, asked ending) error {
+func (s *Sockets) execve(ctx context.Context, path, dir string, asked ending) error {
 	p := s.account()
 
 	// No child is forked between here and the exec, so that none inherits what
@@ -189,25 +163,42 @@ func (s *Sockets) execve(ctx context.Context, path string, asked ending) error {
 	ignored, restore := ignoreSignals()
 	defer restore()
 	p.Ignored = ignored
+	for _, c := range children.List() {
+		p.Children = append(p.Children, c.PID)
+	}
 	if err := asked.err(ctx); err != nil {
 		return err
 	}
-	env, fds, err := s.passFiles(p)
-	if err != nil {
-		return err
-	}
+	l := inheritedState{Format: stateFormat, PID: os.Getpid(), Started: processStart(), predecessor: p}
+	var fds, copies []int
 	defer func() {
 		for _, fd := range fds {
 			setCloseOnExec(fd, true)
 		}
-	}()
-	for _, fd := range fds {
-		if err := setCloseOnExec(fd, false); err != nil {
-			return os.NewSyscallError("fcntl", err)
+		for _, fd := range copies {
+			unix.Close(fd)
 		}
+	}()
+	s.mu.Lock()
+	l.Lent = s.lent
+	names, err := s.passFiles(&l, path, func(fd int) (there int, err error) {
+		if slices.Contains(fds, fd) { // each spelling needs a number of its own
+			if fd, err = unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, firstFD); err != nil {
+				return 0, os.NewSyscallError("dup", err)
+			}
+			copies = append(copies, fd)
+		}
+		fds = append(fds, fd)
+		return fd, os.NewSyscallError("fcntl", setCloseOnExec(fd, false))
+	})
+	s.mu.Unlock()
+	if err != nil {
+		return err
 	}
-	if err := syscall.Exec(path, s.start.args, env); err != nil {
-		return os.NewSyscallError("execve", err)
+	env := append(environ(), l.variable())
+	if len(names) > 0 {
+		env = append(env, listenPID+"="+strconv.Itoa(os.Getpid()), listenFDs+"="+strconv.Itoa(len(names)),
+			listenNames+"="+strings.Join(names, ":"))
 	}
-	return nil
+	return s.start.Exec(path, dir, env)
 }

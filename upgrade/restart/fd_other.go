@@ -4,6 +4,7 @@ package restart
 
 import (
 	"errors"
+	"io/fs"
 	"net"
 	"os"
 )
@@ -25,3 +26,5 @@ func (h *inheritedFile) describe() {}
 func unread(net.Conn) bool { return false }
 
 func mayExecute(string) error { return nil }
+
+func idOf(fs.FileInfo) fileID { return fileID{} }

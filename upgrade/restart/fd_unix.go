@@ -3,6 +3,7 @@
 package restart
 
 import (
+	"io/fs"
 	"net"
 	"os"
 	"strings"
@@ -30,18 +31,18 @@ func adopt(fd int) *inheritedFile {
 	if setCloseOnExec(fd, true) != nil {
 		return nil
 	}
-	return &inheritedFile{fd: fd}
+	return &inheritedFile{handoffFile: handoffFile{FD: fd}}
 }
 
-func (h *inheritedFile) close() { unix.Close(h.fd) }
+func (h *inheritedFile) close() { unix.Close(h.FD) }
 
 // open returns a file of the descriptor, to be closed. A manager's descriptor
 // keeps its number for the next program; what package net gets is a duplicate.
 func (h *inheritedFile) open() (*os.File, error) {
-	fd := h.fd
+	fd := h.FD
 	if h.manager {
 		var err error
-		if fd, err = unix.FcntlInt(uintptr(h.fd), unix.F_DUPFD_CLOEXEC, firstFD); err != nil {
+		if fd, err = unix.FcntlInt(uintptr(h.FD), unix.F_DUPFD_CLOEXEC, firstFD); err != nil {
 			return nil, os.NewSyscallError("dup", err)
 		}
 	}
@@ -57,19 +58,19 @@ func dupFile(f *os.File, name string) (*os.File, error) {
 	return os.NewFile(uintptr(fd), name), nil
 }
 
-// describe finds out what a service manager's descriptor is.
+// describe finds out what the descriptor is.
 func (h *inheritedFile) describe() {
 	h.Kind = kindFile
-	sotype, err := unix.GetsockoptInt(h.fd, unix.SOL_SOCKET, unix.SO_TYPE)
+	sotype, err := unix.GetsockoptInt(h.FD, unix.SOL_SOCKET, unix.SO_TYPE)
 	if err != nil {
 		return // not a socket
 	}
 	if sotype == unix.SOCK_DGRAM {
 		h.Kind = kindPacket
-	} else if on, err := unix.GetsockoptInt(h.fd, unix.SOL_SOCKET, unix.SO_ACCEPTCONN); err == nil && on != 0 {
+	} else if on, err := unix.GetsockoptInt(h.FD, unix.SOL_SOCKET, unix.SO_ACCEPTCONN); err == nil && on != 0 {
 		h.Kind = kindListener
 	}
-	sa, err := unix.Getsockname(h.fd)
+	sa, err := unix.Getsockname(h.FD)
 	if err != nil {
 		return
 	}
@@ -116,3 +117,8 @@ func unread(c net.Conn) (yes bool) {
 }
 
 func mayExecute(path string) error { return unix.Access(path, unix.X_OK) }
+
+func idOf(info fs.FileInfo) fileID {
+	st := info.Sys().(*syscall.Stat_t)
+	return fileID{uint64(st.Dev), uint64(st.Ino)}
+}

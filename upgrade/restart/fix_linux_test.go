@@ -3,7 +3,6 @@ package restart
 import (
 	"errors"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -25,20 +24,8 @@ func TestExecSaysWhatToDo(t *testing.T) {
 		return f.Fix()
 	}
 	s := &Sockets{}
-	s.start.dir = gone
+	s.start.Dir = gone
 	if text, command := fix(s); !strings.Contains(text, "directory") || command != "mkdir -p '"+gone+"'" {
-		t.Errorf("%s %s", text, command)
-	}
-	if err := os.Mkdir(gone, 0o700); err != nil {
-		t.Fatal(err)
-	}
-	child := exec.Command("sleep", "60")
-	if err := child.Start(); err != nil {
-		t.Fatal(err)
-	}
-	defer child.Wait()
-	defer child.Process.Kill()
-	if text, command := fix(s); !strings.Contains(text, "KeepChildren") || !strings.HasPrefix(command, "ps ") {
 		t.Errorf("%s %s", text, command)
 	}
 }

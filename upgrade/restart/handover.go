@@ -123,6 +123,7 @@ func (s *Sockets) HandOver(c HandOverConfig) Method {
 	return Method{
 		Name:     "hand-over",
 		Check:    func(ctx context.Context, path string) error { return s.checkHandOver(ctx, c.withDefaults(), path) },
+		Warnings: s.warnings,
 		Restart:  func(ctx context.Context, path string) error { return s.restartHandOver(ctx, c.withDefaults(), path) },
 		Overlaps: true,
 		Confirm:  s.Confirm,

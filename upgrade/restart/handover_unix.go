@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/coreos/go-systemd/v22/daemon"
+	"github.com/leaderlast/leaderlast/internal/startup"
 )
 
 const (
@@ -54,6 +54,7 @@ type handOver struct {
 	gates    []*gate
 	child    *successor
 	released bool
+	unshare  func(restore bool) // ends shareFiles
 }
 
 func (s *Sockets) restartHandOver(ctx context.Context, c HandOverConfig, path string) error {
@@ -64,8 +65,8 @@ func (s *Sockets) restartHandOver(ctx context.Context, c HandOverConfig, path st
 	if err := s.checkHandOver(ctx, c, path); err != nil {
 		return err
 	}
-	told, _ := daemon.SdNotify(false, reloading())
-	h := &handOver{s: s, c: c, begun: time.Now()}
+	told, _ := sdNotify(reloading())
+	h := &handOver{s: s, c: c, begun: time.Now(), unshare: func(bool) {}}
 	err := h.advance(ctx, path)
 	if err == nil {
 		h.leave(ctx)
@@ -73,7 +74,7 @@ func (s *Sockets) restartHandOver(ctx context.Context, c HandOverConfig, path st
 	}
 	err = h.back(ctx, err)
 	if told && !errors.Is(err, ErrNotReacquired) {
-		daemon.SdNotify(false, daemon.SdNotifyReady)
+		sdNotify(notifyReady)
 	}
 	return fmt.Errorf("restart: hand-over to %s: %w", path, err)
 }
@@ -100,7 +101,7 @@ func (h *handOver) advance(ctx context.Context, path string) (err error) {
 		}
 		h.undo = sync.OnceFunc(func() { s.undrain(h.gates) })
 	}
-	s.keepFiles(true)
+	h.unshare = s.shareFiles()
 	if h.child, err = s.spawn(ctx, path, p); err != nil {
 		return err
 	}
@@ -162,7 +163,7 @@ func (h *handOver) back(ctx context.Context, err error) error {
 			err = fmt.Errorf("%w; %w", err, e)
 		}
 	}
-	h.s.keepFiles(false)
+	h.unshare(true)
 	if h.released {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), hookBound)
 		defer cancel()
@@ -179,14 +180,15 @@ func (h *handOver) back(ctx context.Context, err error) error {
 // leave ends this process. The successor is on its own from here on.
 func (h *handOver) leave(ctx context.Context) {
 	ctx = context.WithoutCancel(ctx)
+	h.unshare(false)
 	// One message: after it the next one would be of a process that is not the
 	// main one any more.
-	word := fmt.Sprintf("MAINPID=%d\n%s", h.child.process.Pid, daemon.SdNotifyReady)
-	if os.Getenv(watchdogUsec) != "" {
-		word += "\n" + daemon.SdNotifyWatchdog // the successor has a whole interval from here
+	word := fmt.Sprintf("MAINPID=%d\n%s", h.child.process.Pid, notifyReady)
+	if startup.Getenv(watchdogUsec) != "" {
+		word += "\n" + notifyWatchdog // the successor has a whole interval from here
 	}
-	told, _ := daemon.SdNotify(false, word)
-	os.Unsetenv("NOTIFY_SOCKET") // whatever this process says from now on is refused, and logged
+	told, _ := sdNotify(word)
+	startup.Unsetenv(notifySocket) // whatever this process says from now on is refused, and logged
 	for _, g := range h.gates {
 		g.acceptor.Close() // or clients would wait in vain if the successor ended now
 	}
@@ -235,7 +237,7 @@ func (s *Sockets) drainParent(ctx context.Context, linger time.Duration) {
 	err := s.await(ctx, time.Now().Add(linger), func() (bool, int64) { return len(s.connections()) == 0, 0 })
 	if errors.Is(err, errBound) {
 		s.await(ctx, time.Now().Add(s.c.Quiet+lastWord), func() (bool, int64) {
-			_, unsettled, _, next := s.settle()
+			_, unsettled, _, next := s.settle(false)
 			return unsettled == 0, next
 		})
 	}

@@ -10,10 +10,9 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
+	"strconv"
 	"syscall"
 	"time"
-
-	"github.com/coreos/go-systemd/v22/daemon"
 )
 
 // unitVariable makes the test binary the server of a unit.
@@ -83,10 +82,12 @@ func serveUnit() error {
 	if err := s.Ready(); err != nil {
 		return err
 	}
-	if every, _ := daemon.SdWatchdogEnabled(false); every > 0 {
+	// As sd_watchdog_enabled(3) has it.
+	usec, _ := strconv.Atoi(os.Getenv(watchdogUsec))
+	if pid := os.Getenv(watchdogPID); usec > 0 && (pid == "" || pid == strconv.Itoa(os.Getpid())) {
 		go func() {
-			for range time.Tick(every / 4) {
-				daemon.SdNotify(false, daemon.SdNotifyWatchdog)
+			for range time.Tick(time.Duration(usec) * time.Microsecond / 4) {
+				sdNotify(notifyWatchdog)
 			}
 		}()
 	}

@@ -2,13 +2,15 @@ package restart
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
-	"net"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/leaderlast/leaderlast/internal/children"
+	"github.com/leaderlast/leaderlast/internal/startup"
 )
 
 // Variable is the environment variable by which a program tells the next one what it
@@ -43,7 +45,16 @@ type inheritedState struct {
 	Elder   int           `json:"elder,omitempty"`   // the program before, where that is not the parent
 	Manager []string      `json:"manager,omitempty"` // names of its sockets, from firstFD on, where the next PID is not known yet
 	Sockets []handoffFile `json:"sockets,omitempty"`
+	Lent    []lentSocket  `json:"lent,omitempty"`
 	predecessor
+}
+
+// A lentSocket is one that the watcher has a copy of, even if the application has closed its
+// own before the exec.
+type lentSocket struct {
+	Asked   string `json:"asked"` // the network of its key
+	Network string `json:"network"`
+	Addr    string `json:"addr"`
 }
 
 // A link is the end of a socket pair by which a child tells its parent, the
@@ -60,6 +71,8 @@ const stateFormat = 1
 type handoffFile struct {
 	FD int `json:"fd"`
 	key
+	Aliases []key  `json:"socket_aliases,omitempty"` // how programs before the last one have spelled it
+	File    fileID `json:"file,omitzero"`            // of a unix socket
 }
 
 // A predecessor is the word of the program that ran before in this process.
@@ -67,6 +80,8 @@ type predecessor struct {
 	Ignored []int  `json:"ignored,omitempty"` // signals that are ignored for the restart's sake
 	Counts  Report `json:"report"`
 	Paused  mark   `json:"paused,omitzero"`
+
+	Children []int `json:"children,omitempty"` // PIDs that nobody waits for after the exec
 
 	known bool
 }
@@ -88,49 +103,49 @@ func (p *predecessor) report() Report {
 // An inheritedFile is an inherited descriptor. It is not an *os.File, which would be
 // closed as garbage, and its number matters to the service manager's protocol.
 type inheritedFile struct {
-	key
-	fd int
+	handoffFile
+	network, addr string // that it is bound to; "" if package net does not know them
 
 	// of the service manager's only
-	manager       bool
-	taken         bool
-	name          string
-	network, addr string
-}
-
-// start is what the first program of this process was called with.
-type start struct {
-	args []string
-	dir  string
-	err  error // why dir is not known
-}
-
-func captureStart() start {
-	dir, err := os.Getwd()
-	return start{args: append([]string(nil), os.Args...), dir: dir, err: err}
+	manager bool
+	taken   bool
+	name    string
 }
 
 // inherit reads and removes the variables. What holds for another process, or is
 // not as it is said to be, is not touched.
 func (s *Sockets) inherit() {
-	value := os.Getenv(Variable)
-	os.Unsetenv(Variable)
+	value := startup.Getenv(Variable)
+	startup.Unsetenv(Variable)
 	var l inheritedState
 	if value != "" && json.Unmarshal([]byte(value), &l) == nil && l.Format == stateFormat && s.isHeir(&l) {
 		s.last = l.predecessor
 		s.last.known = true
 		for _, b := range l.Sockets {
+			there := passed(b.FD) // else it was closed at the last moment, and the number may be another file's
 			if h := adopt(b.FD); h != nil {
-				h.key = b.key
-				s.inherited = append(s.inherited, h)
+				if h.describe(); there || h.network != "" {
+					h.handoffFile = b
+					s.inherited = append(s.inherited, h)
+				}
 			}
+		}
+		s.received = slices.Clone(s.inherited)
+		for _, b := range l.Lent {
+			h := &inheritedFile{network: b.Network, addr: b.Addr}
+			h.Network = b.Asked
+			s.received = append(s.received, h)
+		}
+		for _, pid := range l.Children {
+			children.Reap(pid)
 		}
 		s.activate(len(l.Manager), l.Manager)
 	}
 
-	pid, fds, names := os.Getenv(listenPID), os.Getenv(listenFDs), os.Getenv(listenNames)
+	pid, fds, names := startup.Getenv(listenPID), startup.Getenv(listenFDs), startup.Getenv(listenNames)
+	removed := os.Getenv(listenFDs) == "" // by the application
 	for _, v := range []string{listenPID, listenPIDFDID, listenFDs, listenNames} {
-		os.Unsetenv(v)
+		startup.Unsetenv(v)
 	}
 	warn := func(what string) { s.c.Logger.Warn("restart: "+what, listenPID, pid, listenFDs, fds) }
 	if fds == "" {
@@ -144,7 +159,11 @@ func (s *Sockets) inherit() {
 	if err == nil {
 		s.activate(n, strings.Split(names, ":"))
 	}
-	if err != nil || len(s.activated) < n {
+	switch {
+	case err == nil && len(s.activated) >= n:
+	case removed:
+		s.activationLost = true
+	default:
 		warn("the service manager has not passed the sockets that it names, and this process opens its own")
 	}
 }
@@ -152,9 +171,10 @@ func (s *Sockets) inherit() {
 // checkWatchdog says so if the watchdog of the service manager is meant for another
 // process: whoever asks whether to feed it is told no.
 func (s *Sockets) checkWatchdog() {
-	if pid := os.Getenv(watchdogPID); os.Getenv(watchdogUsec) != "" && pid != "" && pid != strconv.Itoa(os.Getpid()) {
-		s.c.Logger.Warn("restart: the watchdog of the service manager is for another process, and this one does not feed it; start the server by exec where a script starts it",
-			watchdogPID, pid)
+	pid := startup.Getenv(watchdogPID)
+	if startup.Getenv(watchdogUsec) != "" && pid != "" && pid != strconv.Itoa(os.Getpid()) {
+		s.c.Logger.Warn("restart: the watchdog of the service manager is for another process, and this one does not feed it; "+
+			"start the server by exec where a script starts it", watchdogPID, pid)
 	}
 }
 
@@ -177,11 +197,11 @@ func (s *Sockets) isHeir(l *inheritedState) bool {
 // before name this process: it is the one that is watched from now on.
 func takeOverVariables() {
 	pid := strconv.Itoa(os.Getpid())
-	if os.Getenv(watchdogUsec) != "" {
-		os.Setenv(watchdogPID, pid)
+	if startup.Getenv(watchdogUsec) != "" {
+		startup.Setenv(watchdogPID, pid)
 	}
-	if os.Getenv(execPID) != "" {
-		os.Setenv(execPID, pid)
+	if startup.Getenv(execPID) != "" {
+		startup.Setenv(execPID, pid)
 	}
 }
 
@@ -202,95 +222,6 @@ func (s *Sockets) activate(n int, names []string) {
 		h.describe()
 		s.activated = append(s.activated, h)
 	}
-}
-
-// passFiles returns the environment of the next program and the descriptors that it
-// inherits. Keys are replaced: a program that restarts a hundred times has each
-// once.
-func (s *Sockets) passFiles(p predecessor) (env []string, fds []int, err error) {
-	l := inheritedState{Format: stateFormat, PID: os.Getpid(), Started: processStart(), predecessor: p}
-	s.mu.Lock()
-	for _, h := range s.held {
-		if fd := descriptor(h.conn); fd >= 0 && !h.manager {
-			l.Sockets = append(l.Sockets, handoffFile{fd, h.key})
-			fds = append(fds, fd)
-		}
-	}
-	for _, h := range s.inherited { // Ready was not called yet
-		l.Sockets = append(l.Sockets, handoffFile{h.fd, h.key})
-		fds = append(fds, h.fd)
-	}
-	var names []string
-	for _, h := range s.activated {
-		names = append(names, h.name)
-		fds = append(fds, h.fd)
-	}
-	s.mu.Unlock()
-
-	l.Counts.Passed = len(fds)
-	value, err := json.Marshal(l)
-	if err != nil {
-		return nil, nil, err
-	}
-	env = append(environ(), Variable+"="+string(value))
-	if n := len(names); n > 0 {
-		env = append(env, listenPID+"="+strconv.Itoa(os.Getpid()), listenFDs+"="+strconv.Itoa(n),
-			listenNames+"="+strings.Join(names, ":"))
-	}
-	return env, fds, nil
-}
-
-// environ is the environment without what is said to one process only.
-func environ() (env []string) {
-	ours := map[string]bool{Variable: true, listenPID: true, listenPIDFDID: true, listenFDs: true, listenNames: true}
-	for _, kv := range os.Environ() {
-		if k, _, _ := strings.Cut(kv, "="); !ours[k] {
-			env = append(env, kv)
-		}
-	}
-	return env
-}
-
-// answers reports whether a socket of the service manager is what k asks for.
-func (h *inheritedFile) answers(ctx context.Context, k key) bool {
-	if k.Kind == kindFile || k.Network == FromManager {
-		return h.name == k.Addr && (k.Kind == kindFile || h.Kind == k.Kind)
-	}
-	if h.Kind != k.Kind || strings.TrimRight(k.Network, "46") != h.network {
-		return false
-	}
-	if !strings.HasPrefix(h.network, "tcp") && !strings.HasPrefix(h.network, "udp") {
-		return k.Addr == h.addr
-	}
-	have, err := net.ResolveTCPAddr("tcp", h.addr)
-	if err != nil {
-		return false
-	}
-	host, service, err := net.SplitHostPort(k.Addr)
-	if err != nil {
-		return false
-	}
-	port, err := net.DefaultResolver.LookupPort(ctx, h.network, service)
-	if err != nil || port != have.Port || port == 0 {
-		return false
-	}
-	v4 := have.IP.To4() != nil
-	if strings.HasSuffix(k.Network, "4") && !v4 || strings.HasSuffix(k.Network, "6") && v4 {
-		return false
-	}
-	if host == "" {
-		return have.IP.IsUnspecified()
-	}
-	ips, err := net.DefaultResolver.LookupIP(ctx, "ip", host)
-	if err != nil {
-		return false
-	}
-	for _, ip := range ips {
-		if ip.Equal(have.IP) {
-			return true
-		}
-	}
-	return false
 }
 
 // mark is an instant that another program of the same machine can measure from.

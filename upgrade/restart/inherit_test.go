@@ -47,7 +47,7 @@ func TestForeignLegacy(t *testing.T) {
 	}
 	defer f.Close()
 	fd := descriptor(f)
-	mine := inheritedState{Format: stateFormat, PID: os.Getpid(), Started: processStart(), Sockets: []handoffFile{{fd, key{Kind: kindFile, Addr: "x"}}}}
+	mine := inheritedState{Format: stateFormat, PID: os.Getpid(), Started: processStart(), Sockets: []handoffFile{{FD: fd, key: key{Kind: kindFile, Addr: "x"}}}}
 	mine.Counts = Report{Cut: 3}
 	for name, change := range map[string]func(*inheritedState){
 		"another PID":   func(l *inheritedState) { l.PID++ },
@@ -190,7 +190,7 @@ func TestReadyClosesUnclaimed(t *testing.T) {
 
 func TestAnswers(t *testing.T) {
 	listener := func(network, addr string) *inheritedFile {
-		return &inheritedFile{key: key{Kind: kindListener}, name: "web", network: network, addr: addr}
+		return &inheritedFile{handoffFile: handoffFile{key: key{Kind: kindListener}}, name: "web", network: network, addr: addr}
 	}
 	for _, tt := range []struct {
 		h             *inheritedFile

@@ -3,7 +3,6 @@
 package restart
 
 import (
-	"encoding/json"
 	"fmt"
 
 	"golang.org/x/sys/unix"
@@ -26,6 +25,7 @@ func (s *Sockets) lend(pid, first int, give func(variable string, descriptors []
 		}
 	}()
 	s.mu.Lock()
+	s.lent = nil
 	for _, h := range s.held {
 		fd, err := duplicate(h.conn)
 		if err != nil {
@@ -39,14 +39,16 @@ func (s *Sockets) lend(pid, first int, give func(variable string, descriptors []
 			unix.Close(fd)
 			continue
 		}
-		l.Sockets = append(l.Sockets, handoffFile{first + len(fds), h.key})
+		l.Sockets = append(l.Sockets, h.handoff(first+len(fds)))
 		fds = append(fds, fd)
+		bound := inheritedFile{handoffFile: handoffFile{FD: fd}}
+		bound.describe()
+		s.lent = append(s.lent, lentSocket{h.Network, bound.network, bound.addr})
 	}
 	s.mu.Unlock()
 	l.Counts.Passed = len(fds)
-	value, err := json.Marshal(l)
-	if err != nil || len(fds) == 0 {
-		return err
+	if len(fds) == 0 {
+		return nil
 	}
-	return give(Variable+"="+string(value), fds)
+	return give(l.variable(), fds)
 }

@@ -41,15 +41,27 @@ func (k key) String() string {
 // held is a socket or file that the host has.
 type held struct {
 	key
-	conn    syscall.Conn
-	gate    *gate // nil unless it is a listener
-	manager bool  // passed on by its original number, as the manager's
+	conn syscall.Conn
+	gate *gate       // nil unless it is a listener
+	file *socketFile // nil unless it is a unix socket with a path
+
+	from      *inheritedFile // nil if it was opened anew
+	displaced bool           // it was, after an inherited socket had made way for it
 }
+
+// managed reports whether it is passed on by its original number, as the service manager's.
+func (h *held) managed() bool { return h.from != nil && h.from.manager }
 
 // Listen returns the listener for this network and address. If the previous program or
 // the service manager has passed one on, it is that one; otherwise it is new. A restart
 // never closes it, and keeps the file of a unix socket. If you close it, it is not passed
 // on any more.
+//
+// An inherited socket is found by what it is bound to, however that is spelled:
+// "localhost:http" finds "127.0.0.1:80", but ":80" does not, nor the other way round. One
+// that nobody has asked for is closed if it keeps the new one from binding, and the clients
+// in its queue are lost. So are those of a unix socket whose file was removed, which is
+// bound anew. You need not remove that file first: Listen does, if nobody listens on it.
 //
 // A socket of the service manager is found by the address that it is bound to, or by its
 // name with the network FromManager. If there is no socket of that name, the error wraps
@@ -67,16 +79,10 @@ func (s *Sockets) ListenPeers(ctx context.Context, network, addr string) (net.Li
 }
 
 func (s *Sockets) listen(ctx context.Context, network, addr string, whenReady bool) (net.Listener, error) {
-	k := key{kindListener, network, addr}
-	l, manager, err := take(s, ctx, k, net.FileListener)
+	h := &held{key: key{kindListener, network, addr}}
+	l, err := take(ctx, s, h, net.FileListener, func() (net.Listener, error) { return s.c.ListenConfig.Listen(ctx, network, addr) })
 	if err != nil {
-		return nil, fmt.Errorf("restart: listen: %v: %w", k, err)
-	}
-	inherited := l != nil
-	if l == nil {
-		if l, err = s.c.ListenConfig.Listen(ctx, network, addr); err != nil {
-			return nil, fmt.Errorf("restart: listen: %w", err)
-		}
+		return nil, fmt.Errorf("restart: listen: %w", err)
 	}
 	a, ok := l.(interface {
 		acceptor
@@ -84,36 +90,37 @@ func (s *Sockets) listen(ctx context.Context, network, addr string, whenReady bo
 	})
 	if !ok {
 		l.Close()
-		return nil, fmt.Errorf("restart: listen: %v: a %T cannot pause: %w", k, l, errors.ErrUnsupported)
+		return nil, fmt.Errorf("restart: listen: %v: a %T cannot pause: %w", h.key, l, errors.ErrUnsupported)
 	}
 	g := newGate(s, a)
 	g.shut = whenReady
-	if inherited {
+	if h.from != nil {
 		g.tune = s.tuneConn
 	}
-	s.keep(&held{key: k, conn: a, gate: g, manager: manager})
+	if u, ok := l.(*net.UnixListener); ok && (h.file != nil || h.managed()) {
+		u.SetUnlinkOnClose(false) // it would remove whatever has the name by then
+		g.file = h.file
+	}
+	h.conn, h.gate = a, g
+	s.keep(h)
 	return g, nil
 }
 
 // ListenPacket is Listen for packet connections. Datagrams that arrive during a restart
 // wait in the buffer of the socket. The host has to take care of those that it has read.
 func (s *Sockets) ListenPacket(ctx context.Context, network, addr string) (net.PacketConn, error) {
-	k := key{kindPacket, network, addr}
-	p, manager, err := take(s, ctx, k, net.FilePacketConn)
+	h := &held{key: key{kindPacket, network, addr}}
+	p, err := take(ctx, s, h, net.FilePacketConn, func() (net.PacketConn, error) { return s.c.ListenConfig.ListenPacket(ctx, network, addr) })
 	if err != nil {
-		return nil, fmt.Errorf("restart: listen: %v: %w", k, err)
-	}
-	if p == nil {
-		if p, err = s.c.ListenConfig.ListenPacket(ctx, network, addr); err != nil {
-			return nil, fmt.Errorf("restart: listen: %w", err)
-		}
+		return nil, fmt.Errorf("restart: listen: %w", err)
 	}
 	c, ok := p.(syscall.Conn)
 	if !ok {
 		p.Close()
-		return nil, fmt.Errorf("restart: listen: %v: a %T has no descriptor: %w", k, p, errors.ErrUnsupported)
+		return nil, fmt.Errorf("restart: listen: %v: a %T has no descriptor: %w", h.key, p, errors.ErrUnsupported)
 	}
-	s.keep(&held{key: k, conn: c, manager: manager})
+	h.conn = c
+	s.keep(h)
 	return p, nil
 }
 
@@ -121,15 +128,13 @@ func (s *Sockets) ListenPacket(ctx context.Context, network, addr string) (net.P
 // else what open returns. It is for descriptors that package net does not know: raw
 // sockets, devices, locks. The caller closes it.
 func (s *Sockets) File(name string, open func() (*os.File, error)) (*os.File, error) {
-	k := key{Kind: kindFile, Addr: name}
-	f, manager, err := take(s, context.Background(), k, func(f *os.File) (*os.File, error) { return dupFile(f, name) })
-	if err == nil && f == nil {
-		f, err = open()
-	}
+	h := &held{key: key{Kind: kindFile, Addr: name}}
+	f, err := take(context.Background(), s, h, func(f *os.File) (*os.File, error) { return dupFile(f, name) }, open)
 	if err != nil {
 		return nil, fmt.Errorf("restart: file %s: %w", name, err)
 	}
-	s.keep(&held{key: k, conn: f, manager: manager})
+	h.conn = f
+	s.keep(h)
 	return f, nil
 }
 
@@ -159,7 +164,7 @@ func (s *Sockets) keep(h *held) {
 	// Forget what the host has closed meanwhile.
 	s.held = slices.DeleteFunc(s.held, func(h *held) bool { return descriptor(h.conn) < 0 })
 	s.held = append(s.held, h)
-	h.unlink(s.parent == nil)
+	h.keepFile(s.parent != nil)
 	if h.gate != nil {
 		// Two accept from one queue otherwise, and what this one has accepted is
 		// lost if it comes to nothing.
@@ -167,11 +172,11 @@ func (s *Sockets) keep(h *held) {
 	}
 }
 
-// unlink says whether closing a unix listener removes its file: never where
-// another program listens on it as well.
-func (h *held) unlink(on bool) {
-	if u, ok := h.conn.(*net.UnixListener); ok {
-		u.SetUnlinkOnClose(on && !h.manager)
+// keepFile says whether the file of a unix listener stays when that is closed. The service
+// manager's always does.
+func (h *held) keepFile(on bool) {
+	if h.file != nil {
+		h.file.keep.Store(on || h.managed())
 	}
 }
 
@@ -190,43 +195,59 @@ func (s *Sockets) gates() []*gate {
 	return s.gatesLocked()
 }
 
-// keepFiles says whether the files of unix sockets stay when their listeners are
-// closed.
-func (s *Sockets) keepFiles(on bool) {
+// shareFiles keeps the files of unix sockets for the time of a hand-over. With restore, unshare
+// makes them this program's alone again.
+func (s *Sockets) shareFiles() (unshare func(restore bool)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	releases := map[*held]func(bool){}
 	for _, h := range s.held {
-		h.unlink(!on)
+		if h.file != nil && !h.managed() {
+			h.keepFile(true)
+			releases[h] = h.file.reserve()
+		}
+	}
+	return func(restore bool) {
+		for h, release := range releases {
+			release(restore)
+			h.keepFile(!restore)
+		}
 	}
 }
 
-// take makes of the inherited socket for k what the host wants. It returns the
-// zero T if there is none.
-func take[T any](s *Sockets, ctx context.Context, k key, make func(*os.File) (T, error)) (v T, manager bool, err error) {
-	h, err := s.claim(ctx, k)
-	if h == nil || err != nil {
-		return v, false, err
+// take returns what convert makes of the inherited socket for h, or else what open returns.
+// It notes in h where that came from.
+func take[T any](ctx context.Context, s *Sockets, h *held, convert func(*os.File) (T, error), open func() (T, error)) (v T, err error) {
+	if h.from, err = s.claim(ctx, h.key); err == nil && h.from != nil {
+		var f *os.File
+		if f, err = h.from.open(); err == nil {
+			v, err = convert(f)
+			f.Close()
+			if err != nil && !h.managed() {
+				h.from, err = nil, nil // it is not what it was said to be: a fresh one will do
+			}
+		}
 	}
-	f, err := h.open()
 	if err != nil {
-		return v, false, err
+		return v, fmt.Errorf("%v: %w", h.key, err)
 	}
-	defer f.Close()
-	if v, err = make(f); err != nil && !h.manager {
-		var none T
-		return none, false, nil // not what it is said to be: a fresh one does it
+	if h.from == nil {
+		v, h.displaced, err = bind(ctx, s, open)
 	}
-	return v, h.manager, err
+	h.file = socketFileOf(h.key)
+	return v, err
 }
 
 // claim returns the inherited file for k, nil if there is none.
 func (s *Sockets) claim(ctx context.Context, k key) (*inheritedFile, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for i, h := range s.inherited {
-		if h.key == k {
-			s.inherited = slices.Delete(s.inherited, i, i+1)
-			return h, nil
+	for _, spelled := range []bool{true, false} { // sockets may share an address: then in their order
+		for i, h := range s.inherited {
+			if h.spelled(k) == spelled && h.is(ctx, k) {
+				s.inherited = slices.Delete(s.inherited, i, i+1)
+				return h, nil
+			}
 		}
 	}
 	for _, h := range s.activated {

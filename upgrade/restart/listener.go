@@ -29,6 +29,7 @@ type gate struct {
 	acceptor
 	s    *Sockets
 	tune func(net.Conn) // what a fresh listener would have done to the connection
+	file *socketFile    // that Close removes, or nil
 
 	mu       sync.Mutex
 	paused   bool
@@ -191,6 +192,7 @@ func (g *gate) Close() (err error) {
 	err = net.ErrClosed
 	g.once.Do(func() { // whoever accepts closes as well then, and is not to come first
 		close(g.closed)
+		g.file.remove()
 		err = g.acceptor.Close()
 	})
 	return err

@@ -4,14 +4,13 @@ import (
 	"bufio"
 	"context"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"runtime"
 	"strconv"
 	"time"
 
-	"github.com/coreos/go-systemd/v22/daemon"
+	"github.com/leaderlast/leaderlast/internal/startup"
 )
 
 // systemd waits for the main process of a unit, at a stop for instance, and sees its
@@ -33,7 +32,7 @@ func (e evidence) ofSystemd(parent int) bool {
 
 // managerListens returns an error if nobody can be told of the successor.
 func managerListens() error {
-	c, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: os.Getenv("NOTIFY_SOCKET"), Net: "unixgram"})
+	c, err := dialManager()
 	if err != nil {
 		return fmt.Errorf("systemd cannot be told of the successor: %w; let the unit reach the socket that NOTIFY_SOCKET names", err)
 	}
@@ -46,7 +45,7 @@ func managerListens() error {
 // that is known changes nothing, and the second has to come from the process that the
 // first has named.
 func introduce(before int) {
-	if os.Getenv("NOTIFY_SOCKET") == "" {
+	if startup.Getenv(notifySocket) == "" {
 		return
 	}
 	for end := time.Now().Add(reapBound); os.Getppid() == before; time.Sleep(time.Millisecond) {
@@ -79,7 +78,7 @@ func introduce(before int) {
 	if _, err := bufio.NewReader(out).ReadString('\n'); err != nil {
 		return // there is no systemd-notify
 	}
-	if told, _ := daemon.SdNotify(false, fmt.Sprintf("MAINPID=%d", cmd.Process.Pid)); told {
+	if told, _ := sdNotify(fmt.Sprintf("MAINPID=%d", cmd.Process.Pid)); told {
 		fmt.Fprintln(in)
 	}
 }

@@ -19,6 +19,11 @@ type Method struct {
 	// method Fix() (text, command string), the prerequisites of an upgrade show that.
 	Check func(ctx context.Context, path string) error
 
+	// Warnings returns what a restart would do that the operator should know of before,
+	// though it is no reason to refuse: a child process that may run twice, for example.
+	// Each may have a method Fix, as the error of Check. Nil: there is never anything.
+	Warnings func(ctx context.Context) []error
+
 	// Restart starts the server again. It does not return if the process is replaced or
 	// ended by it. If somebody else ends the process, it returns nil as soon as that is
 	// certain. After an error the process goes on as before, unless the error wraps

@@ -2,12 +2,8 @@ package restart
 
 import (
 	"bytes"
-	"errors"
-	"fmt"
-	"io/fs"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"runtime"
 	"strconv"
 	"strings"
@@ -49,67 +45,6 @@ func monotonic() int64 {
 func noExec(path string) bool {
 	var st unix.Statfs_t
 	return unix.Statfs(path, &st) == nil && st.Flags&unix.ST_NOEXEC != 0
-}
-
-// children names the live children of this process, "name (pid)". Zombies are
-// none: nothing is lost with them.
-func children() (list []string, err error) {
-	tasks, err := filepath.Glob("/proc/self/task/*/children")
-	if err != nil {
-		return nil, err
-	}
-	var pids []string
-	for _, t := range tasks {
-		b, err := os.ReadFile(t)
-		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ESRCH) {
-			continue // that thread has ended
-		}
-		if err != nil {
-			return nil, err
-		}
-		pids = append(pids, strings.Fields(string(b))...)
-	}
-	if len(tasks) == 0 { // the kernel was built without that file
-		if pids, err = childrenByParent(); err != nil {
-			return nil, err
-		}
-	}
-	for _, pid := range pids {
-		name, state, _ := procStat(pid)
-		if name != "" && state != "Z" && state != "X" {
-			list = append(list, fmt.Sprintf("%s (%s)", name, pid))
-		}
-	}
-	return list, nil
-}
-
-func childrenByParent() (pids []string, err error) {
-	all, err := filepath.Glob("/proc/[0-9]*")
-	if err != nil || len(all) == 0 {
-		return nil, fmt.Errorf("/proc is not there: %w", errors.ErrUnsupported)
-	}
-	me := strconv.Itoa(os.Getpid())
-	for _, dir := range all {
-		pid := filepath.Base(dir)
-		if _, _, parent := procStat(pid); parent == me {
-			pids = append(pids, pid)
-		}
-	}
-	return pids, nil
-}
-
-// procStat returns empty strings for a process that is gone.
-func procStat(pid string) (name, state, parent string) {
-	b, err := os.ReadFile("/proc/" + pid + "/stat")
-	i, j := bytes.IndexByte(b, '('), bytes.LastIndexByte(b, ')')
-	if err != nil || i < 0 || j < i {
-		return "", "", ""
-	}
-	f := strings.Fields(string(b[j+1:]))
-	if len(f) < 2 {
-		return "", "", ""
-	}
-	return string(b[i+1 : j]), f[0], f[1]
 }
 
 // passing are the signals that ask a server for something other than its end,

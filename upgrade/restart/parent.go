@@ -41,7 +41,7 @@ func (s *Sockets) awaitParent(e *parentProcess) {
 		c.Waited, c.Retired, c.Cut, c.Hijacked = r.Waited, r.Retired, r.Cut, r.Hijacked
 	}
 	for _, h := range s.held {
-		h.unlink(true)
+		h.keepFile(false)
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/coreos/go-systemd/v22/daemon"
+	"github.com/leaderlast/leaderlast/internal/startup"
 )
 
 // Limits of a drain where Config gives none.
@@ -48,8 +48,9 @@ type Config struct {
 	// counted. Without it the drain is undone, and its error names them.
 	CutRequests bool
 
-	// KeepChildren permits an exec although the process has live children. They survive,
-	// but nobody waits for them any more.
+	// KeepChildren says that the children of this process are meant to outlive a restart, so
+	// that Method.Warnings does not name them. A restart never ends a child. After an exec
+	// the next program reaps those that it has inherited when they end, on Linux and macOS.
 	KeepChildren bool
 
 	// AcceptWhenReady keeps the listeners of Listen from accepting before the host has
@@ -78,10 +79,14 @@ type Config struct {
 // makes. All methods may be called concurrently.
 type Sockets struct {
 	c     Config
-	start start     // of this process
+	start startup.Start
 	epoch time.Time // zero of the instants kept in atomics
 
+	activationLost bool // the application has taken the sockets of LISTEN_FDS before New
+
 	mu        sync.Mutex
+	received  []*inheritedFile // all that the previous program has passed on, or lent to a watcher
+	lent      []lentSocket     // by this one, for the next restart
 	inherited []*inheritedFile // not asked for yet
 	activated []*inheritedFile // of LISTEN_FDS; their numbers stay open for ever
 	held      []*held          // handed to the host
@@ -95,10 +100,12 @@ type Sockets struct {
 
 	restarting bool
 
-	connMu  sync.Mutex
-	conns   map[*track]struct{}
-	foreign sync.Map // net.Conn -> *track, of servers that listen elsewhere
+	connMu   sync.Mutex
+	conns    map[*track]struct{}
+	foreign  sync.Map // net.Conn -> *track, of servers that listen elsewhere
+	hijacked sync.Map // the local net.Addr of a hijacked connection -> *track
 
+	h2c     atomic.Bool   // a server speaks HTTP/2 on hijacked connections
 	lame    atomic.Bool   // answers ask HTTP/1 connections to leave
 	paused  atomic.Bool   // and HTTP/2 connections too
 	watched atomic.Bool   // somebody waits on changed
@@ -109,8 +116,9 @@ type Sockets struct {
 // New takes over the sockets that the previous program has passed on, and those of a
 // service manager (LISTEN_FDS). Call it before anything starts child processes or changes
 // the working directory: it removes the variables that name the sockets from the
-// environment, and notes arguments and directory for the next program. Sockets that were
-// meant for another process, such as the parent, are left alone.
+// environment, and notes arguments and directory for the next program, unless
+// upgrade.Probe has. Sockets that were meant for another process, such as the parent, are
+// left alone.
 //
 // A socket that is not what it should be is dropped, and opened anew when somebody asks
 // for it. So New fails only if the configuration is wrong.
@@ -138,7 +146,7 @@ func New(c Config) (*Sockets, error) {
 		conns:     make(map[*track]struct{}),
 		changed:   make(chan struct{}, 1),
 	}
-	s.start = captureStart()
+	s.start = startup.Get()
 	s.inherit()
 	s.checkWatchdog()
 	if s.parent != nil {
@@ -184,9 +192,9 @@ func (s *Sockets) Ready() error {
 		parent.tell(saysReady)
 		return nil
 	}
-	if _, err := daemon.SdNotify(false, daemon.SdNotifyReady); err != nil {
-		s.c.Logger.Warn("restart: the service manager cannot be told that the server is ready, which serves all the same; unset NOTIFY_SOCKET if none is there",
-			"NOTIFY_SOCKET", os.Getenv("NOTIFY_SOCKET"), "error", err)
+	if _, err := sdNotify(notifyReady); err != nil {
+		s.c.Logger.Warn("restart: the service manager cannot be told that the server is ready, which serves all the same; "+
+			"unset NOTIFY_SOCKET if none is there", notifySocket, startup.Getenv(notifySocket), "error", err)
 	}
 	return nil
 }

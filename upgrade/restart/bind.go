@@ -1,0 +1,86 @@
+package restart
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+	"syscall"
+	"time"
+)
+
+const (
+	// releaseBound is ample for a watcher to close its copy of a socket that was closed here.
+	releaseBound = 5 * time.Second
+	bindAgain    = 5 * time.Millisecond
+)
+
+// bind calls open, and again if what was in its way is a leftover of this server: an inherited
+// socket that nobody uses, or the file of a unix socket on which nobody listens. displaced
+// reports that an inherited socket was in the way.
+func bind[T any](ctx context.Context, s *Sockets, open func() (T, error)) (v T, displaced bool, err error) {
+	v, err = open()
+	var op *net.OpError
+	if !errors.Is(err, syscall.EADDRINUSE) || !errors.As(err, &op) {
+		return v, false, err
+	}
+	switch addr := op.Addr.(type) {
+	case *net.UnixAddr:
+		if isStale(op.Net, addr.Name) && os.Remove(addr.Name) == nil {
+			v, err = open()
+		}
+	case interface{ AddrPort() netip.AddrPort }:
+		var shared error
+		if displaced, shared = s.closeBlocking(op.Net, addr.AddrPort()); shared != nil {
+			return v, false, fmt.Errorf("%w; %w", err, shared)
+		}
+		for end := time.Now().Add(releaseBound); displaced; {
+			v, err = open()
+			if !errors.Is(err, syscall.EADDRINUSE) || time.Now().After(end) || pauseFor(ctx, bindAgain) != nil {
+				break
+			}
+		}
+	}
+	return v, displaced, err
+}
+
+// closeBlocking closes the inherited sockets that keep want from being bound, and reports
+// whether there were any. It closes none if the application uses one of them.
+func (s *Sockets) closeBlocking(network string, want netip.AddrPort) (found bool, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	blocks := func(h *inheritedFile) bool { return h.blocks(network, want) }
+	inUse := func(h *held) bool { return h.from != nil && blocks(h.from) && descriptor(h.conn) >= 0 }
+	i := slices.IndexFunc(s.received, blocks)
+	switch {
+	case i < 0, slices.ContainsFunc(s.held, inUse):
+		return false, nil
+	case s.parent != nil:
+		return false, fmt.Errorf("the previous program still listens on %s, so no hand-over can change that address: "+
+			"restart the server first", s.received[i].addr)
+	}
+	s.inherited = slices.DeleteFunc(s.inherited, func(h *inheritedFile) bool {
+		if blocks(h) {
+			h.close()
+			return true
+		}
+		return false
+	})
+	return true, nil
+}
+
+// isStale reports whether path is the file of a unix socket on which nobody listens any more.
+func isStale(network, path string) bool {
+	if info, err := os.Lstat(path); err != nil || info.Mode()&fs.ModeSocket == 0 {
+		return false
+	}
+	c, err := net.DialTimeout(network, path, time.Second)
+	if err == nil {
+		c.Close()
+	}
+	return errors.Is(err, syscall.ECONNREFUSED)
+}

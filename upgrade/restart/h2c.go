@@ -1,0 +1,50 @@
+package restart
+
+import (
+	"net"
+	"net/http"
+	"reflect"
+)
+
+// Package golang.org/x/net/http2/h2c hijacks each connection, and serves HTTP/2 on it past the
+// handler of Attach. So its requests are not listed, and its clients get no GOAWAY. But it goes
+// on reporting to the server's ConnState whether a connection is active or idle. A drain waits
+// for the active ones until DrainBound, and then leaves them to be cut.
+
+// isH2CHandler reports whether h, or the handler that it says it wraps, is of that package.
+func isH2CHandler(h http.Handler) bool {
+	if w, ok := h.(interface{ Unwrap() http.Handler }); ok {
+		h = w.Unwrap()
+	}
+	return h != nil && reflect.TypeOf(h).PkgPath() == "golang.org/x/net/http2/h2c"
+}
+
+// hijackedTrack returns the track of the hijacked connection that c wraps, or nil. The wrapper
+// of h2c does not give it away, but has the same pointer as its local address.
+func (s *Sockets) hijackedTrack(c net.Conn) *track {
+	switch addr := c.LocalAddr().(type) {
+	case *net.TCPAddr, *net.UnixAddr:
+		if t, ok := s.hijacked.Load(addr); ok {
+			return t.(*track)
+		}
+	}
+	return nil
+}
+
+// detectH2C is called before the state of t becomes next.
+func (t *track) detectH2C(next http.ConnState) {
+	switch was := http.ConnState(t.state.Load()); {
+	case t.raw == nil:
+		return
+	case next == http.StateHijacked:
+		t.s.hijacked.Store(t.raw.LocalAddr(), t)
+		if t.proto.Load() != http2Proto { // unless it began with the preface of HTTP/2
+			return
+		}
+	case was != http.StateHijacked || next != http.StateActive && next != http.StateIdle:
+		return
+	}
+	t.proto.Store(http2Proto) // also after Upgrade: h2c
+	t.h2c.Store(true)
+	t.s.h2c.Store(true)
+}

@@ -1,0 +1,151 @@
+package restart
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+	"time"
+)
+
+// lookupBound is how long a host name may take to resolve while clients wait. After that the
+// name is taken to mean what it meant for the previous program.
+const lookupBound = time.Second
+
+// spelled reports whether the previous program has asked for h with the words of k. JSON has
+// replaced the bytes in them that are not UTF-8, as the conversion to runes does.
+func (h *inheritedFile) spelled(k key) bool {
+	k.Addr = string([]rune(k.Addr))
+	return h.key == k
+}
+
+// is reports whether h is the socket that a fresh bind for k would be. Where the socket itself
+// cannot tell (port 0, a name, a failed lookup), the spelling decides.
+func (h *inheritedFile) is(ctx context.Context, k key) bool {
+	switch {
+	case k.Kind == kindFile, k.Network == FromManager, h.network == "":
+		return h.spelled(k)
+	case h.Kind != k.Kind, strings.TrimRight(k.Network, "46") != h.network:
+		return false
+	case strings.HasPrefix(h.network, "unix"):
+		return h.isAtPath(k)
+	}
+	have, err := netip.ParseAddrPort(h.addr)
+	host, service, malformed := net.SplitHostPort(k.Addr)
+	if err != nil || malformed != nil || strings.Contains(host, "%") {
+		return h.spelled(k)
+	}
+	ctx, cancel := context.WithTimeout(ctx, lookupBound)
+	defer cancel()
+	port, err := net.DefaultResolver.LookupPort(ctx, h.network, service)
+	if err != nil || port == 0 {
+		return h.spelled(k)
+	}
+	if port != int(have.Port()) {
+		return false
+	}
+	ips := []net.IP{net.IPv6unspecified}
+	if host != "" {
+		if ips, err = net.DefaultResolver.LookupIP(ctx, "ip"+k.Network[len(h.network):], host); err != nil {
+			return h.spelled(k)
+		}
+	}
+	if !h.spelled(k) { // of several addresses, package net binds the first one of IPv4
+		ips = ips[max(0, slices.IndexFunc(ips, func(ip net.IP) bool { return ip.To4() != nil })):][:1]
+	}
+	return slices.ContainsFunc(ips, func(ip net.IP) bool {
+		if ip.IsUnspecified() { // the network alone says for which families
+			return have.Addr().IsUnspecified() && h.Network == k.Network
+		}
+		return ip.Equal(have.Addr().AsSlice())
+	})
+}
+
+// isAtPath reports whether clients that connect to the path of k reach the unix socket h.
+func (h *inheritedFile) isAtPath(k key) bool {
+	if isAbstract(k.Addr) {
+		return h.spelled(k) || k.Addr == h.addr
+	}
+	info, err := os.Stat(k.Addr)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return false
+	case err != nil: // the server may have dropped the right to look
+		return h.spelled(k)
+	case h.File != (fileID{}):
+		return h.File == idOf(info)
+	}
+	// An earlier version has not said which file it is.
+	bound, err := os.Stat(h.addr)
+	return info.Mode()&fs.ModeSocket != 0 && (h.spelled(k) || err == nil && os.SameFile(info, bound))
+}
+
+// isAbstract reports whether the address of a unix socket names no file.
+func isAbstract(addr string) bool { return addr == "" || addr[0] == '@' || addr[0] == 0 }
+
+// blocks reports whether h keeps a TCP or UDP socket of this network from binding to want.
+func (h *inheritedFile) blocks(network string, want netip.AddrPort) bool {
+	have, err := netip.ParseAddrPort(h.addr)
+	if err != nil || strings.TrimRight(network, "46") != h.network || have.Port() != want.Port() {
+		return false
+	}
+	a, b := have.Addr().Unmap(), want.Addr().Unmap().WithZone("")
+	if !b.IsValid() || b.IsUnspecified() {
+		if b = netip.IPv6Unspecified(); strings.HasSuffix(network, "4") {
+			b = netip.IPv4Unspecified()
+		}
+	}
+	return a == b || covers(a, h.Network, b) || covers(b, network, a)
+}
+
+// covers reports whether wide is a wildcard that, bound on this network, includes addr.
+func covers(wide netip.Addr, network string, addr netip.Addr) bool {
+	dualStack := wide.Is6() && !strings.HasSuffix(network, "6")
+	return wide.IsUnspecified() && (dualStack || wide.Is4() == addr.Is4())
+}
+
+// answers reports whether a socket of the service manager is what k asks for.
+func (h *inheritedFile) answers(ctx context.Context, k key) bool {
+	if k.Kind == kindFile || k.Network == FromManager {
+		return h.name == k.Addr && (k.Kind == kindFile || h.Kind == k.Kind)
+	}
+	if h.Kind != k.Kind || strings.TrimRight(k.Network, "46") != h.network {
+		return false
+	}
+	if !strings.HasPrefix(h.network, "tcp") && !strings.HasPrefix(h.network, "udp") {
+		return k.Addr == h.addr
+	}
+	have, err := net.ResolveTCPAddr("tcp", h.addr)
+	if err != nil {
+		return false
+	}
+	host, service, err := net.SplitHostPort(k.Addr)
+	if err != nil {
+		return false
+	}
+	port, err := net.DefaultResolver.LookupPort(ctx, h.network, service)
+	if err != nil || port != have.Port || port == 0 {
+		return false
+	}
+	v4 := have.IP.To4() != nil
+	if strings.HasSuffix(k.Network, "4") && !v4 || strings.HasSuffix(k.Network, "6") && v4 {
+		return false
+	}
+	if host == "" {
+		return have.IP.IsUnspecified()
+	}
+	ips, err := net.DefaultResolver.LookupIP(ctx, "ip", host)
+	if err != nil {
+		return false
+	}
+	for _, ip := range ips {
+		if ip.Equal(have.IP) {
+			return true
+		}
+	}
+	return false
+}

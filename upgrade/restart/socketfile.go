@@ -1,0 +1,78 @@
+package restart
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+)
+
+// A socketFile is the file by which clients reach a unix socket.
+type socketFile struct {
+	path string // absolute, and without links in its directory
+	info fs.FileInfo
+	keep atomic.Bool // closing the listener leaves the file: another program listens there too
+}
+
+// A fileID tells the next program which file that is. Nothing else gets its inode number as
+// long as the socket is open.
+type fileID struct {
+	Device uint64 `json:"device"`
+	Inode  uint64 `json:"inode"`
+}
+
+// socketFileOf returns the file of the socket that was just bound or inherited for k, or nil
+// if it has none.
+func socketFileOf(k key) *socketFile {
+	if !strings.HasPrefix(k.Network, "unix") || isAbstract(k.Addr) {
+		return nil
+	}
+	path, err := filepath.Abs(k.Addr)
+	if err == nil {
+		path, err = filepath.EvalSymlinks(path)
+	}
+	if err != nil {
+		return nil
+	}
+	f := &socketFile{path: path}
+	if f.info, err = os.Stat(path); err != nil {
+		return nil
+	}
+	return f
+}
+
+func (f *socketFile) id() fileID {
+	if f == nil {
+		return fileID{}
+	}
+	return idOf(f.info)
+}
+
+// isAt reports whether path leads to f.
+func (f *socketFile) isAt(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && os.SameFile(info, f.info)
+}
+
+// remove removes the file, unless it is to be kept or the path is another socket's by now.
+func (f *socketFile) remove() {
+	if f != nil && !f.keep.Load() && f.isAt(f.path) {
+		os.Remove(f.path)
+	}
+}
+
+// reserve gives the file a second name for the time of a hand-over, in which the successor may
+// remove the path or bind it anew. release removes that name; with restore it becomes the
+// first one again.
+func (f *socketFile) reserve() (release func(restore bool)) {
+	spare := filepath.Join(filepath.Dir(f.path), "."+filepath.Base(f.path)+".hand-over")
+	os.Remove(spare) // of a process that was killed
+	linked := f.isAt(f.path) && os.Link(f.path, spare) == nil
+	return func(restore bool) {
+		if linked && restore {
+			os.Rename(spare, f.path) // does nothing if both are still the same file
+		}
+		os.Remove(spare)
+	}
+}

@@ -1,0 +1,60 @@
+package restart
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/humanize"
+	"github.com/leaderlast/leaderlast/internal/startup"
+)
+
+// childAge is how long a child must stay so that it is worth a warning. Those of a check end
+// sooner.
+const childAge = 200 * time.Millisecond
+
+// warnings is Method.Warnings of an exec and of a hand-over.
+func (s *Sockets) warnings(ctx context.Context) (list []error) {
+	if names := s.lastingChildren(ctx); len(names) > 0 {
+		list = append(list, fixable{
+			error: fmt.Errorf("%s running (%s): a child that Stop does not end outlives the restart, and may then run twice",
+				humanize.Count(len(names), "child process is", "child processes are"), strings.Join(names[:min(len(names), 5)], ", ")),
+			text: "The author of the server ends such children in Stop, or sets KeepChildren if they are meant to stay. " +
+				"Children of requests end by themselves.",
+		})
+	}
+	if s.h2c.Load() {
+		list = append(list, fixable{
+			error: fmt.Errorf("clients of golang.org/x/net/http2/h2c cannot be asked to leave: "+
+				"new clients wait up to %v for their requests, and what is still in flight then is cut", s.c.DrainBound),
+			text: "The author of the server sets http.Server.Protocols in place of h2c.NewHandler.",
+		})
+	}
+	if s.activationLost {
+		list = append(list, fixable{
+			error: errors.New("the server has taken the sockets of its service manager by itself, so the next program starts without them"),
+			text:  "The author of the server takes them with Sockets.Listen.",
+		})
+	}
+	return list
+}
+
+// lastingChildren names the children of the application that stay for childAge.
+func (s *Sockets) lastingChildren(ctx context.Context) (names []string) {
+	if s.c.KeepChildren {
+		return nil
+	}
+	first := startup.Children()
+	if len(first) == 0 || pauseFor(ctx, childAge) != nil {
+		return nil
+	}
+	for _, c := range startup.Children() {
+		if slices.Contains(first, c) {
+			names = append(names, c.String())
+		}
+	}
+	return names
+}
