@@ -88,6 +88,17 @@ type Config struct {
 	// five seconds, and is never called more than once at a time.
 	Ready func(ctx context.Context) error
 
+	// Startable reports whether the server could start again now: whether its settings
+	// would load, and the files that it reads at a start are still there. What stops the new
+	// program at its start stops the previous one too when that is put back. So an error
+	// refuses the upgrade, unless the operator skips the check next-start.
+	//
+	// It is called for check and plan, when a run starts, and in the turn of this member
+	// before anything is stopped. It has ten seconds, and changes nothing. If it is nil,
+	// the check warns of rights that the server has dropped since its start. Otherwise
+	// Startable is taken to know whether the next start needs them.
+	Startable func(ctx context.Context) error
+
 	// Readable reports whether the program of the given version, which ran before, can
 	// read the data of the server as they are now. A rollback asks this on each member
 	// before it changes any, and is refused with the error that Readable returns. If it
@@ -162,6 +173,13 @@ type Config struct {
 	// starts it. If Watch is zero, this is done where nobody is seen who starts the
 	// server again.
 	Watch Watch
+
+	// CleanEnv gives the next program exactly the environment with which this process was
+	// started. Without it, it also gets the variables that the server has set since. Set it
+	// if the server loads an .env file: loaders leave a variable alone that is set, so the
+	// next program would miss every change of that file. It holds for the whole process,
+	// from New on.
+	CleanEnv bool
 
 	// SkipChecks are the IDs of checks that are skipped, as if the operator had said so:
 	// in every upgrade that begins at this member, and on this member in any other. Use

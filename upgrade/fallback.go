@@ -8,6 +8,7 @@ import (
 	"os"
 	"strconv"
 
+	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
@@ -22,8 +23,8 @@ func (o *Orchestrator) announceWait() (end func()) {
 	if next := o.c.Restart.NextParent; next != nil {
 		parent = next()
 	}
-	os.Setenv(guard.WaitsEnv, strconv.Itoa(parent)+":"+o.started.BootID)
-	return func() { os.Unsetenv(guard.WaitsEnv) }
+	startup.Setenv(guard.WaitsEnv, strconv.Itoa(parent)+":"+o.started.BootID)
+	return func() { startup.Unsetenv(guard.WaitsEnv) }
 }
 
 // fallBack is what is left to do when the next program came to nothing while this

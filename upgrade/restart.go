@@ -21,6 +21,11 @@ import (
 // all else is done (leave).
 func (o *Orchestrator) ask(ctx context.Context, v decide.View) error {
 	if !v.Local.Drained {
+		// The checks of the run may be hours old, and nothing is stopped yet.
+		var no *Refusal
+		if errors.As(o.prereqs(nil, v.Run.Overrides).Restartable(ctx), &no) {
+			return o.swapView(ctx, v, v.FailTurn(*v.Run.Turn(o.self), no.Reason, "was not restarted: "+no.Message))
+		}
 		if v.Alone() {
 			o.remember(func(m *memory) { m.drained = true })
 		} else if ok, err := o.drain(ctx, v); !ok {

@@ -222,7 +222,7 @@ func (o *Orchestrator) mayGoBack(ctx context.Context, v decide.View, w journal.R
 	p := o.prereqs(nil, skip)
 	p.Back = w.Old
 	p.Probe = func(ctx context.Context) error {
-		a, err := guard.Ask(ctx, o.started.Program.PreviousPath(), o.c.ProbeTimeout)
+		a, err := guard.AskAsServer(ctx, o.started.Start, o.started.Program.PreviousPath(), o.c.ProbeTimeout)
 		if err != nil {
 			return err
 		}

@@ -239,6 +239,7 @@ func (o *Orchestrator) prereqs(rel *archive.Release, skip []string) precheck.Mac
 		Platform: o.started.Platform(), Companions: o.c.Companions, Own: o.own != nil, Copier: o.c.Capabilities,
 		Method: o.c.Restart, Store: o.c.StoreDir, Release: rel, Skip: union(skip, o.c.SkipChecks),
 	}
+	p.Startable, p.Rights = o.c.Startable, o.started.Start.Rights
 	j := o.journal()
 	p.Journal, p.Failed = j.Broken, j.Failed
 	o.remember(func(m *memory) { p.Lock = m.lock })
@@ -270,7 +271,7 @@ func (o *Orchestrator) probe(ctx context.Context, rel archive.Verified) (version
 		return "", err
 	}
 	swap.AwaitForks()
-	a, err := guard.Ask(ctx, path, o.c.ProbeTimeout)
+	a, err := guard.AskAsServer(ctx, o.started.Start, path, o.c.ProbeTimeout)
 	if err != nil {
 		return "", err
 	}

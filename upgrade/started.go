@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/watchdog"
 )
@@ -18,10 +19,13 @@ type Identity struct {
 
 // Probe must be the first line of main. If the old program has started this one to ask
 // for its version, Probe answers and ends the process. Otherwise it returns at once. It
-// opens nothing, and writes only the answer.
+// leaves nothing open, and writes only the answer.
 //
-// Probe does two more things:
+// Probe does three more things:
 //
+//   - It records how the process was started: arguments, environment, working directory and
+//     umask. The next program, one that is put back and the watcher are started in the same
+//     way, whatever the server changes later. For the one exception see Config.CleanEnv.
 //   - If this process was started to watch the next program (Config.Watch), it does that
 //     here. Then Probe does not return: the process ends, or becomes the previous
 //     program.
@@ -35,6 +39,7 @@ func Probe(id Identity) { ProbeWith(id, nil) }
 // Replacer is used when the previous program is put back. Probe and Boot call own before
 // the host has read any configuration.
 func ProbeWith(id Identity, own func(Program) Replacer) {
+	startup.Record()
 	watchdog.Run(guard.Identity(id), backBy(own))
 	guard.AnswerProbe(guard.Identity(id))
 	guard.Begin(guard.Identity(id), backBy(own))

@@ -128,7 +128,10 @@ func (o *Orchestrator) guard(back bool) *journal.Guard {
 	if back {
 		from = s.Program.PreviousPath()
 	}
-	g.ArgsSum, g.Capabilities, g.Others = journal.SumArgs(s.Args), s.Rights.Expected(from), o.others()
+	g.ArgsSum, g.Capabilities, g.Others = journal.SumArgs(s.Start.Args), s.Rights.Expected(from), o.others()
+	if dir, err := s.Start.WorkDir(); err == nil && s.Start.Umask != nil {
+		g.Dir, g.Umask = []byte(dir), s.Start.Umask
+	}
 	return g
 }
 
@@ -136,7 +139,7 @@ func (o *Orchestrator) guard(back bool) *journal.Guard {
 // version knows them by nothing else.
 func (o *Orchestrator) withArgs(g *journal.Guard) *journal.Guard {
 	full := *g
-	full.Args = o.started.Args
+	full.Args = o.started.Start.Args
 	return &full
 }
 

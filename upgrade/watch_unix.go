@@ -18,9 +18,7 @@ func (o *Orchestrator) watched(ctx context.Context) (unwatch func(), err error) 
 	s := o.started
 	s.Life.Over()                        // there is one at most
 	confirm := o.journal().Guard.Confirm // what the next program keeps to, too
-	k, err := watchdog.Start(ctx, s, watchdog.Config{
-		Program: s.Program.Path, Args: s.Args, Dir: s.Dir, Confirm: confirm, Stop: o.c.DrainTimeout + o.c.StopTimeout,
-	})
+	k, err := watchdog.Start(ctx, s, watchdog.Config{Confirm: confirm, Stop: o.c.DrainTimeout + o.c.StopTimeout})
 	if err != nil {
 		return nil, fmt.Errorf("start the process that watches the next program: %w", err)
 	}

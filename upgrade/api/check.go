@@ -47,6 +47,10 @@ const (
 	CheckCertificate = "member-certificate" // of a member, whether it lasts
 )
 
+// CheckNextStart is the ID of the check whether a server could start again. Where it warns,
+// the commands ask at a terminal before they go on.
+const CheckNextStart = "next-start"
+
 // A Check is one prerequisite, judged on one member.
 type Check struct {
 	ID        string    `json:"id"` // kebab-case; never renamed

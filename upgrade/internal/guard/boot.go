@@ -9,11 +9,11 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"slices"
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/durable"
+	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/upgrade/internal/host"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/program"
@@ -41,10 +41,9 @@ type Started struct {
 	Files   FileLock // held while the files beside the program change
 	Rights  *Rights  // nil if they are not known
 
-	Args  []string // of the process, and the working directory it was started in
-	Dir   string
-	waits string // what the program before said of itself, WaitsEnv
-	begun bool   // Probe has counted this start
+	Start startup.Start // of the process
+	waits string        // what the program before said of itself, WaitsEnv
+	begun bool          // Probe has counted this start
 
 	Lock   *host.ProgramLock // while this process lives; nil if it could not be had
 	passed int               // descriptor of the lock that Probe has taken, or -1
@@ -102,15 +101,14 @@ func Complete(s *Started) *Started {
 }
 
 func NewStarted(id Identity) *Started {
-	dir, _ := os.Getwd() // it may have been removed; then there is none to go back to
-	waits := os.Getenv(WaitsEnv)
-	os.Unsetenv(WaitsEnv)
+	waits := startup.Getenv(WaitsEnv)
+	startup.Unsetenv(WaitsEnv)
 	s := &Started{
 		Identity: id, BootID: NewID(8), At: time.Now(), Ledger: &journal.Store{}, Trial: newTrial(), Files: NewFileLock(),
-		Args: slices.Clone(os.Args), Dir: dir, waits: waits, Exit: os.Exit, Parent: os.Getppid, Dial: dial,
+		Start: startup.Get(), waits: waits, Exit: os.Exit, Parent: os.Getppid, Dial: dial,
 	}
 	s.passed, s.begun = begun()
-	os.Unsetenv(BegunEnv)
+	startup.Unsetenv(BegunEnv)
 	s.Life.inherit()
 	return s
 }
@@ -269,7 +267,7 @@ func (s *Started) StartOver() error {
 	if become := s.Trial.become(); become != nil {
 		err = become(context.Background(), s.Program.Path)
 	}
-	return errors.Join(err, s.ExecAgain()) // that one needs nothing of the host
+	return errors.Join(err, s.ExecAgain(startup.Environ())) // that one needs nothing of the host
 }
 
 // NoWayBack is that of upgrade.Started.

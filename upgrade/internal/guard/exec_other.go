@@ -7,6 +7,6 @@ import (
 	"fmt"
 )
 
-func (s *Started) ExecAgain() error {
+func (s *Started) ExecAgain([]string) error {
 	return fmt.Errorf("a process cannot become %s here: %w", s.Program.Path, errors.ErrUnsupported)
 }

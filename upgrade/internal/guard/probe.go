@@ -1,7 +1,6 @@
 package guard
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -16,6 +15,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/scan"
+	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/internal/subprocess"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -33,13 +34,13 @@ const probeEnv = "LEADERLAST_PROBE"
 // AnswerProbe says who this program is and ends the process, if it was started to be
 // asked that.
 func AnswerProbe(id Identity) {
-	if ask := os.Getenv(probeEnv); ask != "" {
-		os.Exit(answer(id, ask))
+	if question := startup.Getenv(probeEnv); question != "" {
+		os.Exit(answer(id, question))
 	}
 }
 
-func answer(id Identity, ask string) int {
-	fd, nonce, ok := strings.Cut(ask, ":")
+func answer(id Identity, question string) int {
+	fd, nonce, ok := strings.Cut(question, ":")
 	n, err := strconv.Atoi(fd)
 	if !ok || err != nil || n < 3 {
 		return 2
@@ -60,44 +61,49 @@ func answer(id Identity, ask string) int {
 
 // CanAnswer reports whether a program has the question of a probe in it. One that has not
 // would do what it does without arguments, were it asked. A compressed one hides it.
-func CanAnswer(r io.Reader) (bool, error) { return mentions(r, probeEnv) }
+func CanAnswer(r io.Reader) (bool, error) { return scan.Contains(r, probeEnv) }
 
 // KnowsSum reports whether the program at path knows the arguments of its server by their
 // sum. Those of earlier versions do not, and one whose words are hidden is taken for such.
-func KnowsSum(path string) bool {
-	f, err := os.Open(path)
-	if err != nil {
-		return false
+func KnowsSum(path string) bool { return scan.File(path, `json:"args_sum`) }
+
+// AskAsServer is Ask with the environment that the next program gets, so that its loader and
+// its init functions find what they need. The variables of the service manager are left out:
+// a probe does not speak for the server.
+//
+// Only a program that fails in the root directory is started again in that of the server,
+// where its init functions may find their files, but may also write to those of the server.
+func AskAsServer(ctx context.Context, start startup.Start, path string, limit time.Duration) (api.Answer, error) {
+	env := startup.Without(startup.Environ(), probeEnv, LifeEnv, WaitsEnv, BegunEnv,
+		"NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID", "LISTEN_PID", "LISTEN_FDS", "LISTEN_FDNAMES")
+	a, err := ask(ctx, path, rootDir(), env, limit)
+	var exit *exec.ExitError
+	ended := errors.As(err, &exit) || errors.Is(err, syscall.ECHILD)
+	if dir, gone := start.WorkDir(); ended && gone == nil && dir != rootDir() {
+		return ask(ctx, path, dir, env, limit)
 	}
-	defer f.Close()
-	knows, err := mentions(f, `json:"args_sum`)
-	return err == nil && knows
+	return a, err
 }
 
-// mentions reports whether text is among what r has.
-func mentions(r io.Reader, text string) (bool, error) {
-	buf := make([]byte, 256<<10)
-	kept := 0 // of the last piece, which may end in the middle of it
-	for {
-		n, err := r.Read(buf[kept:])
-		if bytes.Contains(buf[:kept+n], []byte(text)) {
-			return true, nil
-		}
-		if err == io.EOF {
-			return false, nil
-		}
-		if err != nil {
-			return false, err
-		}
-		end := buf[:kept+n]
-		kept = copy(buf, end[max(0, len(end)-len(text)+1):])
-	}
-}
-
-// Ask starts the program at path as a probe and returns its answer. The
-// process gets an environment of its own, no arguments, and at most limit; it is
-// gone when Ask returns. The error ends with the last words of the program.
+// Ask starts the program at path as a probe and returns its answer. The process gets no
+// arguments, at most limit, and of the environment only the search paths for programs and
+// libraries; it is gone when Ask returns. The error ends with the last words of the program.
 func Ask(ctx context.Context, path string, limit time.Duration) (api.Answer, error) {
+	env := slices.DeleteFunc(os.Environ(), func(entry string) bool {
+		name, _, _ := strings.Cut(entry, "=")
+		return name != "PATH" && name != "LD_LIBRARY_PATH" && name != "DYLD_LIBRARY_PATH"
+	})
+	return ask(ctx, path, rootDir(), env, limit)
+}
+
+func rootDir() string {
+	if Goos == "windows" {
+		return ""
+	}
+	return "/"
+}
+
+func ask(ctx context.Context, path, dir string, env []string, limit time.Duration) (api.Answer, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("no answer within %v", limit))
 	defer cancel()
 	r, w, err := os.Pipe()
@@ -107,7 +113,7 @@ func Ask(ctx context.Context, path string, limit time.Duration) (api.Answer, err
 	defer r.Close()
 	nonce := NewID(8)
 	words := &lastWords{subprocess.Tail{Max: 4 << 10}}
-	cmd, err := startProbe(ctx, path, probeEnv+"=3:"+nonce, w, words)
+	cmd, err := startProbe(ctx, path, dir, append(slices.Clip(env), probeEnv+"=3:"+nonce), w, words)
 	if err != nil {
 		w.Close()
 		return api.Answer{}, fmt.Errorf("upgrade: probe: the new program does not start: %w", err)
@@ -124,7 +130,7 @@ func Ask(ctx context.Context, path string, limit time.Duration) (api.Answer, err
 	switch {
 	case ctx.Err() != nil:
 		return a, fmt.Errorf("upgrade: probe: the new program hangs: %w%s", context.Cause(ctx), words)
-	case waitErr != nil:
+	case waitErr != nil && (len(data) == 0 || !errors.Is(waitErr, syscall.ECHILD)): // a server may reap every child
 		return a, fmt.Errorf("upgrade: probe: the new program ends with %w%s", waitErr, words)
 	case readErr != nil:
 		return a, fmt.Errorf("upgrade: probe: %w", readErr)
@@ -141,14 +147,10 @@ func Ask(ctx context.Context, path string, limit time.Duration) (api.Answer, err
 // own at that moment, the file may still count as open for writing in one of
 // them: the kernel lets a fork's parent go on before the child has closed what it
 // inherited. That passes.
-func startProbe(ctx context.Context, path, question string, w *os.File, words io.Writer) (*exec.Cmd, error) {
+func startProbe(ctx context.Context, path, dir string, env []string, w *os.File, words io.Writer) (*exec.Cmd, error) {
 	for try := 0; ; try++ {
 		cmd := exec.CommandContext(ctx, path)
-		cmd.Dir = "/"
-		if Goos == "windows" {
-			cmd.Dir = ""
-		}
-		cmd.Env = []string{question, "PATH=" + os.Getenv("PATH")}
+		cmd.Dir, cmd.Env = dir, env
 		cmd.ExtraFiles = []*os.File{w}
 		cmd.Stdout, cmd.Stderr = words, words
 		cmd.WaitDelay = time.Second

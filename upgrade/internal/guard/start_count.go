@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/upgrade/internal/host"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/program"
@@ -21,7 +22,7 @@ const BegunEnv = "LEADERLAST_BEGUN"
 
 // begun reports whether Probe has counted this start; lock is a descriptor, or -1.
 func begun() (lock int, ok bool) {
-	pid, text, _ := strings.Cut(os.Getenv(BegunEnv), ":")
+	pid, text, _ := strings.Cut(startup.Getenv(BegunEnv), ":")
 	lock, err := strconv.Atoi(text)
 	if err != nil || pid != strconv.Itoa(os.Getpid()) {
 		return -1, false
@@ -56,8 +57,8 @@ func Begin(id Identity, back Back) {
 // a process that it watches it. Whatever else the environment has is not meant for
 // this one.
 func SeenFromOutside() bool {
-	waits, _, _ := strings.Cut(os.Getenv(WaitsEnv), ":")
-	life := os.Getenv(LifeEnv)
+	waits, _, _ := strings.Cut(startup.Getenv(WaitsEnv), ":")
+	life := startup.Getenv(LifeEnv)
 	return waits == strconv.Itoa(os.Getppid()) || life[strings.LastIndexByte(life, ':')+1:] == strconv.Itoa(os.Getpid())
 }
 
@@ -99,7 +100,7 @@ func (s *Started) begins() bool {
 		if s.count() != nil {
 			return false
 		}
-		os.Setenv(BegunEnv, fmt.Sprintf("%d:%d", os.Getpid(), s.Lock.Fd()))
+		startup.Setenv(BegunEnv, fmt.Sprintf("%d:%d", os.Getpid(), s.Lock.Fd()))
 		time.AfterFunc(j.Guard.Confirm, func() { s.startupTimeout(j.Guard.Confirm) })
 		return true
 	case journal.StartPutsBack:

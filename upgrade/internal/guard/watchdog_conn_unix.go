@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/leaderlast/leaderlast/internal/startup"
 )
 
 // A WatchdogConn is the link of a server to the process that watches it, if there is
@@ -114,7 +116,7 @@ func (k *Link) end() {
 // inherit takes over what the program before has passed on.
 func (l *WatchdogConn) inherit() {
 	fd, watcher, ok := inheritedLink()
-	os.Unsetenv(LifeEnv)
+	startup.Unsetenv(LifeEnv)
 	if end := heeded.Load(); end != nil {
 		(*end)()
 	}
@@ -127,7 +129,7 @@ func (l *WatchdogConn) inherit() {
 // inheritedLink returns what LifeEnv says, if that is meant for this process.
 func inheritedLink() (fd, watcher int, ok bool) {
 	var n [3]int
-	for i, s := range strings.SplitN(os.Getenv(LifeEnv), ":", len(n)) {
+	for i, s := range strings.SplitN(startup.Getenv(LifeEnv), ":", len(n)) {
 		var err error
 		if n[i], err = strconv.Atoi(s); err != nil {
 			return 0, 0, false
@@ -195,11 +197,11 @@ func (l *WatchdogConn) Hand() (undo func()) {
 		_ = k.Lend(k.Watcher, LentFrom, k.lend) // else clients are refused while nobody listens
 	}
 	k.Say(WordGoes)
-	os.Setenv(LifeEnv, strings.Join([]string{strconv.Itoa(k.fd), strconv.Itoa(k.Watcher), strconv.Itoa(os.Getpid())}, ":"))
+	startup.Setenv(LifeEnv, strings.Join([]string{strconv.Itoa(k.fd), strconv.Itoa(k.Watcher), strconv.Itoa(os.Getpid())}, ":"))
 	unix.FcntlInt(uintptr(k.fd), unix.F_SETFD, 0)
 	return func() {
 		unix.CloseOnExec(k.fd)
-		os.Unsetenv(LifeEnv)
+		startup.Unsetenv(LifeEnv)
 	}
 }
 

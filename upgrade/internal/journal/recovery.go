@@ -23,6 +23,11 @@ type Guard struct {
 	ArgsSum string   `json:"args_sum,omitempty"`
 	Args    []string `json:"args,omitempty"`
 
+	// Dir and Umask are those of the start of the server, for who starts it again from
+	// outside: the process shows only what it has made of them since.
+	Dir   []byte `json:"dir,omitempty"`
+	Umask *int   `json:"umask,omitempty"`
+
 	// Capabilities are those that its process has to have from its file.
 	Capabilities capabilities.Set `json:"capabilities,omitempty"`
 

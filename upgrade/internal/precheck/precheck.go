@@ -10,6 +10,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/capabilities"
+	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/host"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
@@ -45,6 +46,9 @@ type Machine struct {
 	Journal    error                   // why the journal could not be read when the server was started
 	Failed     []journal.FailedProgram // that were put back on this machine
 	Back       archive.Digest          // of the kept program, if that is to be put in place and no release
+
+	Startable func(context.Context) error // asks the server whether it could start again; nil if it cannot say
+	Rights    *startup.Rights             // of the process at its start; nil if they are not known
 
 	Ready func(context.Context) error // asks the server whether it is well; nil where that is not asked
 	Probe func(context.Context) error // starts the new program once; nil where nothing may be started
@@ -136,6 +140,10 @@ func (p Machine) list() []prereq {
 			why: "its next upgrade puts its own version back", judge: p.binaryInPackage},
 		{id: "restart-method", severity: api.Blocker, skippable: true, title: "The server can be started over.",
 			why: "the new program runs only after a restart", judge: p.restartMethod},
+		{id: "restart-effects", severity: api.Warning, skippable: true, title: "No side effect of the restart was seen.",
+			why: "a restart ends no child process, and cannot ask every client to leave", judge: p.restartEffects},
+		{id: api.CheckNextStart, severity: api.Blocker, skippable: true, title: "The server says that it could start again.",
+			why: "what stops the new program at its start also stops the old one when that is put back", judge: p.nextStart},
 		{id: "restart-policy", severity: api.Blocker, skippable: true, title: "The server is started again when it ends.",
 			why: "a new program that dies is put back at its next start", judge: p.restartPolicy},
 		{id: ServerReady, severity: api.Blocker, skippable: true, limit: -1, title: "The server is ready.",

@@ -77,15 +77,14 @@ func pids(all []int) string {
 	return strings.Join(s, ", ")
 }
 
-// A method may find fault with a child process that is about to end, perhaps one
-// that another check started; only a fault that lasts is one.
+// A method may find fault with something that is about to pass, such as a previous program
+// that has not ended yet. Only a fault that lasts is one.
 const (
 	restartTries = 4
 	restartPause = 200 * time.Millisecond
 )
 
-// restartMethod: the method itself expects to work. Live children under exec in
-// place are among what it finds; therefore it can be skipped.
+// restartMethod: the method itself expects to work.
 func (p Machine) restartMethod(ctx context.Context) finding {
 	if p.Method.Restart == nil {
 		return fails("The server cannot be started over.", "no way to restart is configured",

@@ -37,8 +37,8 @@ func (w *watcher) end(signals <-chan os.Signal) int {
 func (w *watcher) look() (*guard.Started, journal.Found, error) {
 	s := guard.NewStarted(w.id)
 	s.Back = w.back
-	s.Args, s.Dir = w.Args, w.Dir
-	p, err := program.At(w.Program)
+	s.Start = w.start
+	p, err := program.At(w.program)
 	if err != nil {
 		return s, journal.Found{}, err
 	}
@@ -85,8 +85,8 @@ func (w *watcher) act(why string, signals <-chan os.Signal, killed bool) int {
 			w.complain(fmt.Errorf("it %s, and the program from before could not be put back: %w", why, err))
 		}
 	}
-	w.lent.pass()
-	return w.complain(fmt.Errorf("it %s, and %s could not be started again: %w; start it", why, w.Program, s.ExecAgain()))
+	err = s.ExecAgain(append(w.env, w.lent.pass()...))
+	return w.complain(fmt.Errorf("it %s, and %s could not be started again: %w; start it", why, w.program, err))
 }
 
 // killBound is ample for a process to die that was killed.

@@ -115,18 +115,18 @@ func (s *reserve) name(server *os.File) {
 	_, _ = io.WriteString(server, b.String()+"\n")
 }
 
-// pass has the program that replaces this one find the sockets.
-func (s *reserve) pass() {
+// pass has the program that replaces this one find the sockets, by the entries of the
+// environment that it returns.
+func (s *reserve) pass() []string {
 	if s == nil {
-		return
+		return nil
 	}
 	for _, lent := range s.sockets {
 		if lent.fd >= 0 {
 			unix.FcntlInt(uintptr(lent.fd), unix.F_SETFD, 0)
 		}
 	}
-	name, value, _ := strings.Cut(s.variable, "=")
-	os.Setenv(name, value)
+	return []string{s.variable}
 }
 
 // maxUnseen is how many looks may show nothing before it is clear that they never will:

@@ -1,17 +1,38 @@
 package watchdog
 
-import "time"
+import (
+	"strings"
+	"time"
+)
 
 // watchReady is ample for a process to start and to say that it watches.
 const watchReady = 30 * time.Second
 
 // A Config is what a watcher has to know.
 type Config struct {
-	Program string        `json:"program"` // path
-	Args    []string      `json:"args"`    // of the server, and the directory it was started in
-	Dir     string        `json:"dir"`
-	Confirm time.Duration `json:"confirm"` // from a start to its confirmation
-	Stop    time.Duration `json:"stop"`    // until the next program takes the place of this one
+	Confirm time.Duration // from a start to its confirmation
+	Stop    time.Duration // until the next program takes the place of this one
+}
+
+// A charge is the first line that a watcher reads. What comes from the operating system is in
+// bytes, since JSON would replace those of a string that are not UTF-8.
+type charge struct {
+	Config
+	Program, Dir []byte
+	Args, Env    []byte // each word ends with a zero byte
+	Umask        *int
+}
+
+func joinWords(words []string) (b []byte) {
+	for _, word := range words {
+		b = append(append(b, word...), 0)
+	}
+	return b
+}
+
+func splitWords(b []byte) []string {
+	words := strings.Split(string(b), "\x00")
+	return words[:len(words)-1]
 }
 
 // margin is what a program that watches itself gets on top, to do so.

@@ -17,6 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/program"
 )
@@ -30,7 +31,14 @@ const CanWatch = true
 
 // Start starts the program of s, which is this very one, once more, and returns when it watches.
 func Start(ctx context.Context, s *guard.Started, c Config) (*guard.Link, error) {
-	charge, err := json.Marshal(c)
+	dir, err := s.Start.WorkDir()
+	if err != nil {
+		dir = "" // the present one
+	}
+	env := startup.Environ()
+	line, err := json.Marshal(charge{
+		Config: c, Program: []byte(s.Program.Path), Dir: []byte(dir), Args: joinWords(s.Start.Args), Env: joinWords(env), Umask: s.Start.Umask,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -45,20 +53,23 @@ func Start(ctx context.Context, s *guard.Started, c Config) (*guard.Link, error)
 	if err != nil {
 		return nil, os.NewSyscallError("socketpair", err)
 	}
-	watcher, err := syscall.ForkExec(selfPath(s.Program), []string{s.Args[0], "(watches process " + pid + " until its upgrade is confirmed)"}, &syscall.ProcAttr{
-		Dir: s.Dir,
-		Env: append(os.Environ(), WatchEnv+"=3:"+pid),
+	start := s.Start
+	start.Args = []string{start.Args[0], "(watches process " + pid + " until its upgrade is confirmed)"}
+	watcher, err := start.ForkExec(selfPath(s.Program), &syscall.ProcAttr{
+		Dir: dir,
+		Env: append(env, WatchEnv+"=3:"+pid),
 		// It becomes the server, should it come to that: what that writes goes where it went.
 		Files: []uintptr{0, 1, 2, uintptr(ends[1])},
 	})
 	unix.Close(ends[1])
 	if err != nil {
 		unix.Close(ends[0])
-		return nil, os.NewSyscallError("fork/exec", err)
+		return nil, err
 	}
+	startup.AddChild(watcher)
 	k := guard.NewLink(ends[0], watcher)
 	k.File.SetWriteDeadline(time.Now().Add(watchReady))
-	_, err = k.File.Write(append(charge, '\n'))
+	_, err = k.File.Write(append(line, '\n'))
 	t := time.NewTimer(watchReady)
 	defer t.Stop()
 	select {
@@ -81,12 +92,12 @@ func Start(ctx context.Context, s *guard.Started, c Config) (*guard.Link, error)
 
 // Run makes this process a watcher, if it was started as one, and does not return then.
 func Run(id guard.Identity, back guard.Back) {
-	ask := os.Getenv(WatchEnv)
+	ask := startup.Getenv(WatchEnv)
 	if ask == "" {
 		guard.HeedSignals()
 		return
 	}
-	os.Unsetenv(WatchEnv)
+	startup.Unsetenv(WatchEnv)
 	os.Exit(watch(id, back, ask))
 }
 
@@ -94,11 +105,14 @@ func Run(id guard.Identity, back guard.Back) {
 // is not confirmed.
 type watcher struct {
 	Config
-	id     guard.Identity
-	back   guard.Back
-	pid    int // that is watched
-	link   *os.File
-	server *parent
+	program string        // its path
+	start   startup.Start // of the server
+	env     []string
+	id      guard.Identity
+	back    guard.Back
+	pid     int // that is watched
+	link    *os.File
+	server  *parent
 
 	went   bool // the next program has taken the place of this one
 	booted bool // and has come to Boot
@@ -138,16 +152,19 @@ func watch(id guard.Identity, back guard.Back, ask string) int {
 	if err != nil {
 		return 2 // the server has died before it was watched
 	}
-	if err := json.Unmarshal(line, &w.Config); err != nil || len(w.Args) == 0 {
+	var c charge
+	if err := json.Unmarshal(line, &c); err != nil || len(c.Args) == 0 {
 		return 2
 	}
-	if !runsFrom(w.Program) {
+	w.Config, w.program, w.env = c.Config, string(c.Program), splitWords(c.Env)
+	w.start = startup.Start{Args: splitWords(c.Args), Dir: string(c.Dir), Umask: c.Umask}
+	if !runsFrom(w.program) {
 		return 2 // whoever asks, it is not the server: this process becomes nothing else
 	}
 	if w.server = watchParent(pid); w.server == nil {
 		return 0
 	}
-	_ = os.WriteFile("/proc/self/comm", []byte(filepath.Base(w.Program)), 0) // it was started by another name
+	_ = os.WriteFile("/proc/self/comm", []byte(filepath.Base(w.program)), 0) // it was started by another name
 	if _, err := file.Write([]byte{'.'}); err != nil {
 		return 2
 	}
@@ -327,5 +344,5 @@ func (w *watcher) complain(err error) int {
 
 // say writes to the log of the server, as far as that is what it has for stderr.
 func (w *watcher) say(text string) {
-	fmt.Fprintf(os.Stderr, "upgrade: the process %d that watched %s (%d): %s\n", os.Getpid(), w.Program, w.pid, text)
+	fmt.Fprintf(os.Stderr, "upgrade: the process %d that watched %s (%d): %s\n", os.Getpid(), w.program, w.pid, text)
 }

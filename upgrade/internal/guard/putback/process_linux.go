@@ -32,6 +32,7 @@ type process struct {
 	args   []string
 	env    []string // as it was started
 	dir    string
+	umask  *int
 	output [2]*os.File // its standard output and error; nil if they cannot be had
 }
 
@@ -57,6 +58,9 @@ func find(path string, j journal.Journal) (*process, error) {
 	}
 	p := &process{pid: pid, fd: fd, args: words(pid, "cmdline"), env: words(pid, "environ")}
 	p.dir, _ = os.Readlink(proc(pid, "cwd"))
+	if g := j.Guard; g != nil && g.Dir != nil {
+		p.dir, p.umask = string(g.Dir), g.Umask
+	}
 	for i := range p.output {
 		p.output[i], _ = os.OpenFile(proc(pid, "fd", strconv.Itoa(i+1)), os.O_WRONLY|os.O_APPEND|unix.O_NOCTTY|unix.O_NONBLOCK, 0)
 	}
@@ -303,6 +307,9 @@ func (p *process) startAgain(path string, args []string) (pid int, err error) {
 		cmd.Stderr = out
 	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	if p.umask != nil {
+		defer unix.Umask(unix.Umask(*p.umask))
+	}
 	if err := cmd.Start(); err != nil {
 		return 0, err
 	}

@@ -1,0 +1,96 @@
+package precheck
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/leaderlast/leaderlast/internal/startup"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/host"
+)
+
+// Restartable judges once more whether the server can start again, right before it is stopped.
+// It returns nil, or a *api.Refusal.
+func (p Machine) Restartable(ctx context.Context) error {
+	var checks []api.Check
+	for _, id := range []string{"restart-method", api.CheckNextStart} {
+		if !slices.Contains(p.Skip, id) {
+			checks = append(checks, p.RunOne(ctx, id))
+		}
+	}
+	return Refuse(checks)
+}
+
+// nextStart asks the server whether it could start again. One that cannot say gets a warning
+// if it has dropped rights: its start may need them, though many do not.
+func (p Machine) nextStart(ctx context.Context) finding {
+	if p.Startable != nil {
+		if err := p.Startable(ctx); err != nil {
+			return fails("The server could not start again.", err.Error(),
+				"Mend that first: neither the new program nor the old one would start. The server runs on meanwhile.", "")
+		}
+		return passes("its Startable hook says so")
+	}
+	dropped := ""
+	if p.Rights != nil && (p.Method.InPlace || p.Method.Overlaps) { // else the supervisor starts the next program
+		dropped = rightsDropped(p.Rights, startup.CurrentRights())
+	}
+	if dropped == "" {
+		return unjudged("the server has no Startable hook that says whether its settings would load")
+	}
+	then := "The supervisor then has to start the server again, with the rights of its first start."
+	switch {
+	case p.Method.Overlaps:
+		then = "This process then serves on."
+	case p.Method.Alone != nil && p.Method.Alone():
+		then = "Nobody starts the server again then: you would have to."
+	}
+	f := fails("The server has dropped rights since its start, and the next program starts without them.", dropped,
+		"If a start needs those rights, to read a key for example, the new program fails, and so would the old one. "+then+
+			" Go on only if a start works without them.", "")
+	f.Warns = true
+	return f
+}
+
+// rightsDropped says how the rights have changed, "" if they have not.
+func rightsDropped(was, now *startup.Rights) string {
+	var changes []string
+	note := func(changed bool, format string, args ...any) {
+		if changed {
+			changes = append(changes, fmt.Sprintf(format, args...))
+		}
+	}
+	if was.UID != now.UID || was.GID != now.GID {
+		note(true, "started as %s:%s, runs as %s:%s",
+			host.UserName(was.UID), host.GroupName(was.GID), host.UserName(now.UID), host.GroupName(now.GID))
+	}
+	left := slices.DeleteFunc(slices.Clone(was.Groups), func(gid int) bool { return slices.Contains(now.Groups, gid) })
+	note(len(left) > 0, "has left the groups %v", left)
+	note(was.Bounding != now.Bounding || was.Ambient != now.Ambient, "has dropped capabilities that an exec does not give back")
+	note(was.Seccomp != now.Seccomp, "has installed a seccomp filter")
+	return strings.Join(changes, "; ")
+}
+
+// restartEffects reports the warnings of the restart method.
+func (p Machine) restartEffects(ctx context.Context) finding {
+	if p.Method.Warnings == nil {
+		return unjudged("%s cannot tell", p.Method.Name)
+	}
+	var seen, todo []string
+	for _, err := range p.Method.Warnings(ctx) {
+		seen = append(seen, err.Error())
+		text := "See whether that does harm here."
+		var knows interface{ Fix() (text, command string) }
+		if errors.As(err, &knows) {
+			text, _ = knows.Fix()
+		}
+		todo = append(todo, text)
+	}
+	if len(seen) == 0 {
+		return passes("%s knows of none", p.Method.Name)
+	}
+	return fails("The restart may have side effects.", strings.Join(seen, "; "), strings.Join(todo, " "), "")
+}
