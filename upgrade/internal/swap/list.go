@@ -79,6 +79,9 @@ func (s *swap) readList(path string) (*List, error) {
 	if json.Unmarshal(data, &l) != nil || l.Format != listFormat || len(l.Files) == 0 {
 		return nil, nil
 	}
+	if server := &l.Files[len(l.Files)-1].Name; *server == string([]rune(s.program.Base())) {
+		*server = s.program.Base() // JSON has replaced the bytes that are not UTF-8
+	}
 	for _, name := range l.names() {
 		if name != s.program.Base() && !plainName(name) {
 			return nil, nil
