@@ -34,6 +34,9 @@ func runRetry(ctx context.Context, s *session, args []string) error {
 	if err := s.confirmReplaced(ctx, before); err != nil {
 		return err
 	}
+	if err := s.checkNextStart(ctx, c, tracking.Failed); err != nil {
+		return err
+	}
 	return s.follow(ctx, c, before, successor{
 		begin: func(ctx context.Context, c client) (string, error) {
 			return c.Retry(ctx, api.RetryOptions{

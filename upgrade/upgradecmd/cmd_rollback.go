@@ -48,6 +48,9 @@ func runRollback(ctx context.Context, s *session, args []string) error {
 		if err := s.confirmRollback(ctx, before); err != nil {
 			return err
 		}
+		if err := s.checkNextStart(ctx, c, tracking.Status(before.Status)); err != nil {
+			return err
+		}
 	}
 	return s.follow(ctx, c, before, successor{
 		way: backOf(before).back,

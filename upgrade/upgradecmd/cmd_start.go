@@ -42,6 +42,9 @@ func runStart(ctx context.Context, s *session, args []string) error {
 	if err := s.confirmStaged(ctx, c); err != nil {
 		return err
 	}
+	if err := s.checkNextStart(ctx, c, tracking.Staged); err != nil {
+		return err
+	}
 	if flagBool(s.cmd, "watch") {
 		return s.startAndWatch(ctx, c)
 	}

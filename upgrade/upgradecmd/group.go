@@ -211,7 +211,10 @@ func (s *session) checkFirst(ctx context.Context, c client, file *archiveFile) e
 	if report.Ready {
 		text, warned := readyText(report)
 		s.reporter.done(step{"checked", text, map[string]any{"warnings": warned}})
-		return s.confirmOlder(ctx, report.Checks)
+		if err := s.confirmOlder(ctx, report.Checks); err != nil {
+			return err
+		}
+		return s.confirmNextStart(ctx, report.Checks)
 	}
 	s.reporter.doing("")
 	no := refusalOf(report.Checks)

@@ -1,0 +1,44 @@
+package upgradecmd
+
+import (
+	"context"
+	"slices"
+
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
+)
+
+// confirmNextStart shows the warnings that a server may not be able to start again, and asks
+// whether to go on. Without a terminal it only shows them: many such servers do start.
+func (s *session) confirmNextStart(ctx context.Context, checks []api.Check) error {
+	warned := slices.DeleteFunc(slices.Clone(checks), func(c api.Check) bool {
+		return c.ID != api.CheckNextStart || c.Result != api.Fail || c.Severity != api.Warning
+	})
+	if len(warned) == 0 {
+		return nil
+	}
+	s.stay(func(v term.View) []string { return problemLines(v, warned)[1:] })
+	if !s.asks() {
+		return nil
+	}
+	return s.confirm(ctx, consent{question: "Restart it all the same? [y/N] ", stays: "to go on unasked:  " + s.withYes()})
+}
+
+// checkNextStart is confirmNextStart for a command that runs no checks of its own. It runs
+// them only if somebody can be asked, and if the status is that from which the command begins a
+// run. What they refuse is left to the start of that run.
+func (s *session) checkNextStart(ctx context.Context, c client, from tracking.Status) error {
+	if s.yes || !s.asks() {
+		return nil
+	}
+	if now, err := c.Status(ctx); err != nil || now.Status != string(from) {
+		return err
+	}
+	s.reporter.doing("checking")
+	report, err := c.Check(ctx, api.CheckOptions{Skip: flagList(s.cmd, "skip-check"), Forget: flagList(s.cmd, "forget")})
+	if err != nil {
+		return context.Cause(ctx)
+	}
+	return s.confirmNextStart(ctx, report.Checks)
+}
