@@ -116,6 +116,10 @@ func (d *Dir) create() (f afero.File, temp string, locked bool, err error) {
 		rand.Read(random[:])
 		temp = filepath.Join(d.tmp(), tempPrefix+hex.EncodeToString(random[:]))
 		f, err = d.fsys.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+		if try == 0 && errors.Is(err, fs.ErrNotExist) {
+			_ = d.fsys.Mkdir(d.tmp(), 0o700) // cleaners of old files remove empty directories
+			continue
+		}
 		if err != nil {
 			return nil, "", false, err
 		}
@@ -139,14 +143,18 @@ func (d *Dir) publish(temp string, digest Digest) error {
 	dir, name := d.blob(digest)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if err := d.fsys.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+	err := d.fsys.Mkdir(dir, 0o700)
+	if errors.Is(err, fs.ErrNotExist) { // as in create
+		err = d.fsys.MkdirAll(dir, 0o700)
+	}
+	if err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
 	_, missing := d.fsys.Stat(name)
 	if err := d.fsys.Rename(temp, name); err != nil {
 		return err
 	}
-	err := d.syncDir(dir)
+	err = d.syncDir(dir)
 	if err == nil {
 		// Somebody else may have made dir a moment ago without having synced.
 		err = d.syncDir(d.blobs())
