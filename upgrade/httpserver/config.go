@@ -101,24 +101,23 @@ func (c *Config) dir() string {
 	return cmp.Or(c.Dir, os.Getenv(c.variable()), c.Product+"-upgrades")
 }
 
-// openDir makes the directory, for this user alone.
-func (c *Config) openDir() (string, error) {
-	dir, err := filepath.Abs(c.dir())
-	if err != nil {
-		return "", fmt.Errorf("httpserver: %w", err)
-	}
+// archivesName is that of the archive store in Dir.
+const archivesName = "archives"
+
+// makeDir makes the directory, for this user alone.
+func (c *Config) makeDir(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return "", fmt.Errorf("httpserver: make the directory for upgrades: %w", err)
+		return fmt.Errorf("httpserver: make the directory for upgrades: %w", err)
 	}
 	info, err := os.Stat(dir)
 	if err != nil {
-		return "", fmt.Errorf("httpserver: %w", err)
+		return fmt.Errorf("httpserver: %w", err)
 	}
 	if !c.NoSocket && info.Mode().Perm()&0o077 != 0 && os.PathSeparator == '/' {
-		return "", fmt.Errorf("httpserver: others may enter %s, and who does can upgrade this server: "+
+		return fmt.Errorf("httpserver: others may enter %s, and who does can upgrade this server: "+
 			"give it a directory of its own, or: chmod 700 %[1]s", dir)
 	}
-	return dir, nil
+	return nil
 }
 
 // keys reads those that may sign.
@@ -146,7 +145,7 @@ func (s *Server) complete(url, dir string) (c upgrade.Config, err error) {
 		return c, err
 	}
 	if c.Archives == nil {
-		archives, err := archive.OpenDir(filepath.Join(dir, "archives"))
+		archives, err := archive.OpenDir(filepath.Join(dir, archivesName))
 		if err != nil {
 			return c, err
 		}

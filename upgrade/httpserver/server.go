@@ -4,14 +4,11 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"net"
 	"net/http"
 	"os"
 	"os/signal"
-	"path/filepath"
-	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -20,7 +17,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/certfile"
-	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/datacopy"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
@@ -36,9 +33,10 @@ type Server struct {
 	Started *upgrade.Started // from Boot on
 	Sockets *restart.Sockets // from Boot on: what listens by its Listen lives on
 
-	data   *datacopy.Data                       // from Boot on, if there are any
-	engine atomic.Pointer[upgrade.Orchestrator] // once it serves
-	peers  atomic.Pointer[httpapi.Handler]      // likewise
+	data     *datacopy.Data                       // from Boot on, if there are any
+	engine   atomic.Pointer[upgrade.Orchestrator] // once it serves
+	peers    atomic.Pointer[httpapi.Handler]      // likewise
+	restarts restarts
 }
 
 // Peers answers what the other members of a cluster ask of this one for upgrades, and
@@ -64,7 +62,8 @@ func (s *Server) Snapshot() upgrade.Snapshot {
 	return upgrade.Snapshot{Product: s.Product, Version: s.Version}
 }
 
-// New must be the first line of main. In two cases it does not return, but ends the
+// New must be the first line of main. It records how the process was started: see
+// [upgrade.Probe]. In two cases it does not return, but ends the
 // process: if the old program has started this one to ask for its version, and if the
 // program was started as "PROGRAM upgrade ...", which is a command of the operator.
 //
@@ -72,6 +71,7 @@ func (s *Server) Snapshot() upgrade.Snapshot {
 // [upgrade.Probe] in place of New.
 func New(c Config) *Server {
 	s := &Server{Config: c}
+	s.cleanEnv()
 	upgrade.Probe(c.identity())
 	if len(os.Args) > 1 && os.Args[1] == "upgrade" {
 		ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -80,6 +80,14 @@ func New(c Config) *Server {
 		os.Exit(code)
 	}
 	return s
+}
+
+// cleanEnv applies that setting before the engine does: New and Boot may put the previous
+// program back.
+func (s *Server) cleanEnv() {
+	if s.Upgrade.CleanEnv {
+		startup.Clean()
+	}
 }
 
 // Boot must be called before you open anything that the next program, or the previous
@@ -93,6 +101,7 @@ func (s *Server) Boot() error {
 	if s.Upgrade.Logger == nil {
 		s.Upgrade.Logger = hclog.Default().Named("upgrade")
 	}
+	s.cleanEnv()
 	var err error
 	if s.Started, err = upgrade.Boot(s.identity()); err != nil {
 		s.Upgrade.Logger.Warn("serves, but cannot upgrade itself", "error", err)
@@ -127,7 +136,8 @@ func (s *Server) prepareData() error {
 }
 
 // ListenAndServe serves srv on srv.Addr. It returns nil when SIGTERM, SIGINT or an
-// upgrade has ended the server. Its listening socket stays open when the program is
+// upgrade has ended the server. It also does as soon as you call Shutdown or Close of srv,
+// unless that is a part of a restart. Its listening socket stays open when the program is
 // replaced: clients wait for a moment, and lose nothing. A member of a cluster opens its
 // port at once, and lets clients in when it has what the others have: see SyncTimeout.
 func (s *Server) ListenAndServe(srv *http.Server) error {
@@ -155,9 +165,10 @@ func (s *Server) listen(addr string, serve func(context.Context, net.Listener) e
 	return serve(ctx, l)
 }
 
-// Serve serves srv on l, which is from Sockets.Listen, until ctx is done.
+// Serve serves srv on l, which is from Sockets.Listen, until ctx is done or srv is shut
+// down.
 func (s *Server) Serve(ctx context.Context, srv *http.Server, l net.Listener) error {
-	return s.serve(ctx, server{srv, func() error { return srv.Serve(l) }}, "http://"+hostOf(l))
+	return s.serve(ctx, srv, func() error { return srv.Serve(l) }, "http://"+hostOf(l))
 }
 
 // ServeTLS is Serve with TLS. The files are PEM or DER. Their names may be "" if
@@ -166,6 +177,7 @@ func (s *Server) ServeTLS(ctx context.Context, srv *http.Server, l net.Listener,
 	if err := s.booted(); err != nil {
 		return err
 	}
+	var reads []func() error
 	if certFile != "" || keyFile != "" {
 		pair, err := certfile.Pair(certFile, keyFile)
 		if err != nil {
@@ -177,8 +189,10 @@ func (s *Server) ServeTLS(ctx context.Context, srv *http.Server, l net.Listener,
 		}
 		c.Certificates = []tls.Certificate{pair}
 		srv.TLSConfig = c
+		cert, key := absolute(certFile), absolute(keyFile)
+		reads = append(reads, func() error { _, err := certfile.Pair(cert, key); return err })
 	}
-	return s.serve(ctx, server{srv, func() error { return srv.ServeTLS(l, "", "") }}, "https://"+hostOf(l))
+	return s.serve(ctx, srv, func() error { return srv.ServeTLS(l, "", "") }, "https://"+hostOf(l), reads...)
 }
 
 // hostOf is how others reach l, as far as its address tells.
@@ -200,48 +214,48 @@ func (s *Server) booted() error {
 	return s.Boot()
 }
 
-func (s *Server) serve(ctx context.Context, public server, url string) error {
+// serve serves srv by accept. reads repeat what the caller has read from files.
+func (s *Server) serve(ctx context.Context, srv *http.Server, accept func() error, url string, reads ...func() error) error {
 	if err := s.booted(); err != nil {
 		return err
 	}
 	defer s.Started.AskedToEndBy(ctx)()
-	dir, err := s.openDir()
-	if err != nil {
+	dir := absolute(s.dir())
+	if err := s.makeDir(dir); err != nil {
 		return err
 	}
 	c, err := s.complete(url, dir)
 	if err != nil {
 		return err
 	}
+	s.reread(&c, dir, reads)
+	s.restarts.track(&c)
 	o, err := upgrade.New(c)
 	if err != nil {
 		return err
 	}
-	servers := []server{public}
+	r := running{s: s, engine: o, public: srv, accept: accept}
 	if !s.NoSocket {
-		local, err := s.local(ctx, o, filepath.Join(dir, socketName))
-		if err != nil {
+		if r.commands, err = s.commandSocket(o, dir); err != nil {
 			return err
 		}
-		servers = append(servers, local)
+		r.commands.listen(ctx)
 	}
 	s.catchUp(ctx, c.Cluster) // before members are answered: they would take this one for ready
 	s.engine.Store(o)
-	if err := s.mount(public.Server, o); err != nil {
+	if err := s.mount(srv, o); err != nil {
 		return err
 	}
-	for _, one := range servers {
-		if err := s.Sockets.Attach(one.Server); err != nil {
-			return fmt.Errorf("httpserver: %w", err)
-		}
+	if err := s.Sockets.Attach(srv); err != nil {
+		return fmt.Errorf("httpserver: %w", err)
 	}
-	return s.run(ctx, o, func() error {
+	return r.run(ctx, func() error {
 		s.Upgrade.Logger.Info("serving", "url", url, "version", s.Version, "pid", os.Getpid(), "upgrades", dir)
 		if s.Serving == nil {
 			return nil
 		}
 		return s.Serving()
-	}, servers...)
+	})
 }
 
 // catchUp waits until this member has what the others have. The port is open by then, and
@@ -258,112 +272,4 @@ func (s *Server) catchUp(ctx context.Context, members cluster.Membership) {
 	}
 }
 
-// mount puts the API beside the handler of the host, if anybody may use it there.
-func (s *Server) mount(srv *http.Server, o *upgrade.Orchestrator) error {
-	c := s.API
-	c.Upgrader = o
-	if c.Draining == nil {
-		c.Draining = s.Sockets.Draining
-	}
-	if c.Logger == nil {
-		c.Logger = s.Upgrade.Logger
-	}
-	prefix := strings.TrimRight(cmp.Or(c.Prefix, httpapi.DefaultPrefix), "/")
-	members := c
-	members.Authorize = peersOnly
-	peers, err := httpapi.New(members)
-	if err != nil {
-		return err
-	}
-	s.peers.Store(peers)
-	may := c.Authorize
-	if may == nil && s.Admin != nil {
-		may = func(r *http.Request, _ httpapi.Right) error { return s.Admin(r) }
-	}
-	if may == nil {
-		return nil
-	}
-	c.Authorize = func(r *http.Request, right httpapi.Right) error {
-		if right == httpapi.RightPeer {
-			return errors.New("only members ask this, on a port of their own")
-		}
-		return may(r, right)
-	}
-	api, err := httpapi.New(c)
-	if err != nil {
-		return err
-	}
-	if s.Mux != nil {
-		s.Mux.Handle(prefix+"/", api)
-		return nil
-	}
-	host := srv.Handler
-	if host == nil {
-		host = http.DefaultServeMux
-	}
-	mux := http.NewServeMux()
-	mux.Handle("/", host)
-	for _, path := range []string{"/system/upgrade", "/system/upgrade/", "/profiles/" + tracking.ProfileName, "/profiles/" + tracking.ProfileName + "/"} {
-		mux.Handle(prefix+path, api)
-	}
-	srv.Handler = mux
-	return nil
-}
-
-// peersOnly is for a port that only members reach.
-func peersOnly(_ *http.Request, right httpapi.Right) error {
-	if right != httpapi.RightPeer {
-		return errors.New("members ask nothing else of each other")
-	}
-	return nil
-}
-
-const (
-	shutdownTimeout = 10 * time.Second
-	syncTimeout     = 10 * time.Second
-)
-
-// A server is one of the two that a process has: for everybody, and for who may enter
-// its directory.
-type server struct {
-	*http.Server
-	accept func() error
-}
-
-// run serves until ctx is done or something ends that must not. It calls begun once
-// clients are let in.
-func (s *Server) run(asked context.Context, o *upgrade.Orchestrator, begun func() error, servers ...server) error {
-	ctx, cancel := context.WithCancelCause(asked)
-	defer cancel(nil)
-	for _, one := range servers {
-		go func() {
-			if err := one.accept(); !errors.Is(err, http.ErrServerClosed) {
-				cancel(fmt.Errorf("httpserver: serve: %w", err))
-			}
-		}()
-	}
-	if err := s.Sockets.Ready(); err != nil {
-		s.Upgrade.Logger.Warn("the service manager was not told that the server serves", "error", err)
-	}
-	if err := begun(); err != nil {
-		cancel(err)
-	}
-	if err := o.Run(ctx); err != nil {
-		return err
-	}
-	last, stop := context.WithTimeout(context.WithoutCancel(ctx), cmp.Or(s.ShutdownTimeout, shutdownTimeout))
-	defer stop()
-	var failed []error
-	if asked.Err() == nil { // a server has ended by itself
-		failed = append(failed, context.Cause(ctx))
-	}
-	for _, one := range servers {
-		err := one.Shutdown(last)
-		if errors.Is(err, context.DeadlineExceeded) {
-			s.Upgrade.Logger.Warn("requests did not end in time, and are cut off", "after", cmp.Or(s.ShutdownTimeout, shutdownTimeout))
-			err = one.Close()
-		}
-		failed = append(failed, err)
-	}
-	return errors.Join(failed...)
-}
+const syncTimeout = 10 * time.Second

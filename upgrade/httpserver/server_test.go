@@ -212,7 +212,7 @@ func TestCommandsElsewhere(t *testing.T) {
 // login. The socket of a server that was killed is in nobody's way.
 func TestCommands(t *testing.T) {
 	s := config(t)
-	if code, text := command(t, s, "status"); code == 0 || !strings.Contains(text, "no server runs with "+s.Dir) {
+	if code, text := command(t, s, "status"); code == 0 || !strings.Contains(text, "no server was found with "+s.Dir) {
 		t.Errorf("nobody serves: %d %s", code, text)
 	}
 	if err := os.Mkdir(s.Dir, 0o700); err != nil {
@@ -277,7 +277,8 @@ func TestSettings(t *testing.T) {
 		t.Fatal(err)
 	}
 	open := t.TempDir()
-	if err := os.Chmod(open, 0o755); err != nil {
+	group := t.TempDir()
+	if err := errors.Join(os.Chmod(open, 0o705), os.Chmod(group, 0o750)); err != nil {
 		t.Fatal(err)
 	}
 	for name, c := range map[string]struct {
@@ -290,16 +291,14 @@ func TestSettings(t *testing.T) {
 		"no key":          {func(s *Server) { s.Keys = []string{os.Args[0]} }, "public key"},
 		"no keys":         {func(s *Server) { s.Upgrade.AllowUnsigned = false }, "Keys is empty"},
 		"others may":      {func(s *Server) { s.Dir = open }, "chmod 700"},
-		"a long path":     {func(s *Server) { s.Dir = filepath.Join(t.TempDir(), strings.Repeat("x", 100)) }, "shorter Dir"},
+		"the group may":   {func(s *Server) { s.Dir = group }, "chmod 700"},
 		"no directory":    {func(s *Server) { s.Dir = filepath.Join(file, "x") }, "not a directory"},
 		"a limit of ours": {func(s *Server) { s.Upgrade.MinHealthy, s.Upgrade.ConfirmTimeout = time.Hour, time.Minute }, "ConfirmTimeout"},
 	} {
 		s := config(t)
 		c.change(s)
 		ctx, cancel := context.WithCancel(t.Context())
-		if c.want == "" {
-			cancel()
-		}
+		s.Serving = func() error { cancel(); return nil }
 		l := proctest.Listen(t)
 		err := s.Serve(ctx, &http.Server{}, l)
 		cancel()

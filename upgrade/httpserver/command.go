@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"net"
 	"net/http"
@@ -13,65 +12,18 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
-// socketName is that of the socket in Dir at which the operator's commands find the
-// server. Who can enter Dir is let in: its user, and root.
-const socketName = "socket"
-
-// maxSocket is how long the path of a socket may be: 107 bytes on Linux, 103 on the BSDs.
-const maxSocket = 103
-
 // operatorHeader says who types a command at this machine.
 const operatorHeader = "Upgrade-Operator"
-
-// local is the server for the commands of operators at this machine.
-func (s *Server) local(ctx context.Context, o *upgrade.Orchestrator, path string) (server, error) {
-	if len(path) > maxSocket {
-		return server{}, fmt.Errorf("httpserver: the path of the socket for the operator's commands has %d bytes, and systems take %d: give a shorter Dir than %s",
-			len(path), maxSocket, filepath.Dir(path))
-	}
-	l, err := s.Sockets.Listen(ctx, "unix", path)
-	if errors.Is(err, syscall.EADDRINUSE) && deserted(path) {
-		if err := os.Remove(path); err != nil {
-			return server{}, fmt.Errorf("httpserver: remove the socket of a server that has ended: %w", err)
-		}
-		l, err = s.Sockets.Listen(ctx, "unix", path)
-	}
-	if err != nil {
-		return server{}, err
-	}
-	api, err := httpapi.New(httpapi.Config{
-		Upgrader:  o,
-		Authorize: func(*http.Request, httpapi.Right) error { return nil },
-		Principal: func(r *http.Request) string { return cmp.Or(r.Header.Get(operatorHeader), "local") },
-		Draining:  s.Sockets.Draining,
-		Logger:    s.Upgrade.Logger,
-	})
-	if err != nil {
-		return server{}, err
-	}
-	srv := &http.Server{Handler: api, ReadHeaderTimeout: 5 * time.Second}
-	return server{srv, func() error { return srv.Serve(l) }}, nil
-}
-
-// deserted reports whether nobody listens at path any more.
-func deserted(path string) bool {
-	conn, err := net.DialTimeout("unix", path, time.Second)
-	if err != nil {
-		return errors.Is(err, syscall.ECONNREFUSED)
-	}
-	conn.Close()
-	return false
-}
 
 // Command returns the operator's commands, for a program that has commands of its own.
 // Mount them in your tree with AddCommand.
@@ -83,7 +35,7 @@ func (s *Server) Command() *cobra.Command {
 		Product:   s.Product,
 		Endpoints: []string{here},
 		EnvPrefix: s.variable()[:len(s.variable())-len("DIR")],
-		Connect: func(_ context.Context, t upgradecmd.Target) (httpapi.ClientConfig, error) {
+		Connect: func(ctx context.Context, t upgradecmd.Target) (httpapi.ClientConfig, error) {
 			c := httpapi.ClientConfig{Servers: t.Endpoints}
 			if t.Token != "" {
 				c.Auth = httpapi.BearerAuth(t.Token)
@@ -91,7 +43,7 @@ func (s *Server) Command() *cobra.Command {
 			if len(t.Endpoints) != 1 || t.Endpoints[0] != here {
 				return c, nil
 			}
-			if _, err := os.Stat(socket); err != nil {
+			if err := awaitSocket(ctx, socket); err != nil {
 				return c, s.noServer(dir, err)
 			}
 			c.OnlyServers = true
@@ -101,13 +53,25 @@ func (s *Server) Command() *cobra.Command {
 			}
 			c.HTTP = &http.Client{Transport: &http.Transport{
 				DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-					return new(net.Dialer).DialContext(ctx, "unix", socket)
+					return dialSocket(ctx, socket)
 				},
 				ExpectContinueTimeout: 5 * time.Second, // a refusal of an upload comes before the body
 			}}
 			return c, nil
 		},
 	})
+}
+
+// awaitSocket returns an error if there is no socket at path. In a directory that exists, it
+// waits for as long as a running server takes to make one again.
+func awaitSocket(ctx context.Context, path string) error {
+	for end := time.Now().Add(socketCheck * 3 / 2); ; {
+		_, err := os.Stat(path)
+		_, noDir := os.Stat(filepath.Dir(path))
+		if !errors.Is(err, fs.ErrNotExist) || noDir != nil || time.Now().After(end) || wait.For(ctx, socketCheck/20) != nil {
+			return err
+		}
+	}
 }
 
 // noServer says why no server is found by the directory dir, and how to name the right one.
@@ -121,15 +85,17 @@ func (s *Server) noServer(dir string, err error) error {
 			Remedy:  "give the command as one of them, with sudo for example"}
 	}
 	lacks := "there is no " + socketName + " in it"
+	todo := "start the server; if it runs, name its directory, which it logs as upgrades=DIR:  export " + s.variable() + "=DIR"
 	if _, err := os.Stat(dir); err != nil {
 		lacks = "there is no such directory"
+	} else {
+		todo += " ; if this is that directory, its log says why it has no socket"
 	}
-	todo := "start the server; if it runs, name its directory, which it logs as upgrades=DIR:  export " + s.variable() + "=DIR"
 	if others := s.others(dir); len(others) > 0 {
 		todo = "name the directory of the server that runs here:  export " + s.variable() + "=" + strings.Join(others, "  or  "+s.variable()+"=")
 	}
 	return &upgrade.Refusal{Kind: upgrade.Unavailable, Reason: "NoServer",
-		Message: "no server runs with " + dir + " as its directory for upgrades: " + lacks, Remedy: todo}
+		Message: "no server was found with " + dir + " as its directory for upgrades: " + lacks, Remedy: todo}
 }
 
 // others are directories for upgrades in which a server answers, near dir and where the
@@ -151,7 +117,10 @@ func (s *Server) others(dir string) (found []string) {
 			if err != nil || info.Mode()&fs.ModeSocket == 0 || slices.Contains(found, other) {
 				continue
 			}
-			if conn, err := net.DialTimeout("unix", filepath.Join(other, socketName), time.Second); err == nil {
+			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+			conn, err := dialSocket(ctx, filepath.Join(other, socketName))
+			cancel()
+			if err == nil {
 				conn.Close()
 				found = append(found, other)
 			}

@@ -1,0 +1,64 @@
+package httpserver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/startup"
+	"github.com/leaderlast/leaderlast/upgrade"
+)
+
+// reread makes the Check of the restart method repeat what this package has read at the start:
+// the keys, the directory, and what more has. If the next program failed there, so would this
+// one when it is put back.
+func (s *Server) reread(c *upgrade.Config, dir string, more []func() error) {
+	reads := slices.Clone(more)
+	for _, text := range s.Keys {
+		if _, err := archive.ParsePublicKey(text); err != nil {
+			file := absolute(text)
+			reads = append(reads, func() error { _, err := archive.ReadPublicKey(file); return err })
+		}
+	}
+	reads = append(reads, func() error { return s.makeDir(dir) })
+	if s.Upgrade.Archives == nil {
+		reads = append(reads, func() error { _, err := archive.OpenDir(filepath.Join(dir, archivesName)); return err })
+	}
+	method, start := c.Restart, startup.Get()
+	// A supervisor starts the next program with the rights that this one may have dropped.
+	regains := func() bool {
+		return !method.InPlace && !method.Overlaps && start.Rights != nil && start.Rights.UID != startup.CurrentRights().UID
+	}
+	c.Restart.Check = func(ctx context.Context, path string) error {
+		for _, read := range reads {
+			if err := read(); err != nil && !(errors.Is(err, fs.ErrPermission) && regains()) {
+				return unstartable{fmt.Errorf("the next start would fail: %w", err)}
+			}
+		}
+		if method.Check == nil {
+			return nil
+		}
+		return method.Check(ctx, path)
+	}
+}
+
+// absolute names the file that path names now, wherever the working directory is later.
+func absolute(path string) string {
+	if whole, err := filepath.Abs(path); err == nil {
+		return whole
+	}
+	return path
+}
+
+// An unstartable is an error of restart.Method.Check that says what to do.
+type unstartable struct{ error }
+
+func (e unstartable) Unwrap() error { return e.error }
+
+func (unstartable) Fix() (text, command string) {
+	return "Mend that first: neither the new program nor the old one would start. The server runs on meanwhile.", ""
+}
