@@ -1,0 +1,278 @@
+//go:build linux
+
+package main
+
+import (
+	"cmp"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+
+	gocmp "github.com/google/go-cmp/cmp"
+
+	"github.com/leaderlast/leaderlast/internal/hosttest"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
+)
+
+// A life is that of a server with one habit: it is started, checked and upgraded. Then it gets
+// a release that is no good, and is put back.
+type life struct {
+	name   string
+	habit  string                      // of the program; the name if ""
+	setup  func(s *site)               // before the program is installed
+	root   bool                        // it is started as root, and its files belong to nobody
+	warns  string                      // the one check that warns
+	before func(s *site)               // the upgrade
+	then   func(s *site, all []answer) // of the first program, the upgraded one, and the one put back
+	own    func(s *start)              // takes out what differs from start to start
+}
+
+var lives = []life{
+	{name: "none"},
+
+	{name: "unsets a secret"},
+	{name: "empties a secret"},
+	{name: "clears its environment"},
+	{name: "unsets a secret in init"},
+	{name: "needs a variable in init", setup: func(s *site) { s.write("needs-secret", "") }},
+	{name: "reads a file in init"},
+	{name: "loads an env file", setup: setting("old"), before: setting("new"), then: values("old", "new", "new")},
+	{name: "counts in a variable",
+		then: func(s *site, all []answer) { values("I", "II")(s, all[:2]) },
+		own: func(s *start) {
+			s.Env = slices.DeleteFunc(s.Env, func(entry string) bool { return strings.HasPrefix(entry, `"SETTING=`) })
+		}},
+	{name: "hides its arguments"},
+	{name: "changes its directory", setup: func(s *site) { s.write("data/notes", "") }},
+	{name: "sets its umask"},
+	{name: "profiles itself"},
+	{name: "sets an alarm"},
+	{name: "logs to a file"},
+	{name: "locks a PID file"},
+	{name: "drops root", root: true, warns: "next-start"},
+	{name: "leaves the home of root", root: true, warns: "next-start",
+		setup: func(s *site) { s.home = s.TempDir(); s.must(os.Chmod(s.home, 0o700)) },
+		own:   func(s *start) { s.Dir = "" }},
+
+	{name: "lies in a deep directory", setup: func(s *site) { s.dir = filepath.Join(s.dir, strings.Repeat("deep/", 30)) }},
+	{name: "lies in a directory in Latin-1", setup: func(s *site) { s.dir = filepath.Join(s.dir, "b\xfcro") }},
+	{name: "has a name in Latin-1", setup: func(s *site) { s.name = "b\xfcro" }},
+	{name: "runs in a terminal of macOS", setup: func(s *site) { s.env = []string{"XPC_SERVICE_NAME=0"} }},
+	{name: "has a cleaner of old files", before: func(s *site) {
+		for _, name := range []string{"socket", "archives/tmp", "archives/sha256"} {
+			s.must(os.Remove(s.path("app-upgrades/" + name)))
+		}
+	}},
+	{name: "loses its directory", before: func(s *site) {
+		s.must(os.Rename(s.path("app-upgrades"), s.path("lost")))
+		s.until("the socket is back", func() bool { return exists(s.path("app-upgrades/socket")) })
+	}},
+
+	{name: "widens its address", habit: "reads its address from a file",
+		setup:  func(s *site) { ownPort(s, 0); s.write("setting", s.addr) },
+		before: func(s *site) { s.write("setting", portOf(s)) },
+		then:   reachedElsewhere(true)},
+	{name: "narrows its address", habit: "reads its address from a file",
+		setup:  func(s *site) { ownPort(s, 1); s.write("setting", portOf(s)) },
+		before: func(s *site) { s.write("setting", s.addr) },
+		then:   reachedElsewhere(false)},
+	{name: "spells its address otherwise", habit: "reads its address from a file",
+		setup:  func(s *site) { s.write("setting", s.addr) },
+		before: func(s *site) { s.write("setting", "[::ffff:"+strings.Replace(s.addr, ":", "]:", 1)) }},
+	{name: "removes its socket file", setup: unixSocket},
+	{name: "leaves its socket file", setup: func(s *site) {
+		unixSocket(s)
+		s.write("app.sock", "")
+		s.must(errors.Join(os.Remove(s.addr), syscall.Mknod(s.addr, syscall.S_IFSOCK|0o600, 0))) // as a crash leaves it
+	}},
+	{name: "has administrators", then: func(s *site, _ []answer) {
+		if a, err := s.get(s.addr, "/bucket//a/../b"); a.Path != "/bucket//a/../b" {
+			s.Errorf("its handler gets the path %q, %v", a.Path, err)
+		}
+	}},
+
+	{name: "loses its key", before: refusedWithout("release.pub")},
+	{name: "loses its certificate", habit: "serves TLS", setup: certificate, before: refusedWithout("key.pem")},
+	{name: "has its directory opened", before: func(s *site) {
+		s.must(os.Chmod(s.path("app-upgrades"), 0o750))
+		refused(s, "chmod 700")
+		s.must(os.Chmod(s.path("app-upgrades"), 0o700))
+	}},
+	{name: "checks its settings", setup: setting("1"), before: func(s *site) {
+		s.write("setting", "one")
+		refused(s, `parsing \"one\"`)
+		s.write("setting", "2")
+	}},
+
+	{name: "shuts down in Stop"},
+	{name: "shuts down when it drains"},
+	{name: "shuts down at SIGUSR1", then: func(s *site, all []answer) {
+		s.must(syscall.Kill(all[2].PID, syscall.SIGUSR1))
+		s.until("the server has ended", func() bool { return !s.runs() })
+	}},
+
+	{name: "runs commands", warns: "restart-effects or none"},
+	{name: "ends its worker in Stop", warns: "restart-effects"},
+	{name: "leaves its worker running", warns: "restart-effects"},
+	{name: "reaps every child"},
+	{name: "has a log pipe", setup: func(s *site) { s.script = `mkfifo pipe; cat pipe & exec "$@" >pipe 2>&1` }},
+}
+
+// Whatever habit a server has, it serves after an upgrade and after a release that is no good,
+// and each of its programs starts as the first one did.
+func TestHabits(t *testing.T) {
+	if testing.Short() {
+		t.Skip("links a program, and upgrades it")
+	}
+	for _, l := range lives {
+		t.Run(l.name, func(t *testing.T) {
+			t.Parallel()
+			l.live(newSite(t))
+		})
+	}
+}
+
+func (l life) live(s *site) {
+	if l.setup != nil {
+		l.setup(s)
+	}
+	s.install()
+	if l.root {
+		giveToNobody(s)
+	}
+	s.start(cmp.Or(l.habit, l.name))
+	s.until("the server answers", func() bool { _, err := s.get(s.addr, "/"); return err == nil })
+	all := []answer{serves(s, "1.0.0")}
+	if l.before != nil {
+		l.before(s)
+	}
+	out := s.upgrade(0, "1.1.0.zip", "--yes")
+	_, warned, _ := strings.Cut(out, "warning (app: ")
+	warned, _, _ = strings.Cut(warned, ")")
+	if !slices.Contains(strings.Split(cmp.Or(l.warns, "none"), " or "), cmp.Or(warned, "none")) || strings.Contains(out, "warnings") {
+		s.Errorf("want the warning %q:\n%s", l.warns, out)
+	}
+	if all = append(all, serves(s, "1.1.0")); all[1].PID != all[0].PID {
+		s.Errorf("process %d has become %d", all[0].PID, all[1].PID)
+	}
+	if l.name == "leaves its worker running" { // the next program reaps it
+		worker, _ := strconv.Atoi(all[0].Value)
+		s.must(syscall.Kill(worker, syscall.SIGTERM))
+		s.until("the worker is gone", func() bool { return !exists(fmt.Sprint("/proc/", worker)) })
+	}
+	if out := s.upgrade(upgradecmd.CodeFailed, "1.2.0.zip", "--yes"); !strings.Contains(out, "PutBack") {
+		s.Errorf("a release that is no good:\n%s", out)
+	}
+	all = append(all, serves(s, "1.1.0"))
+	for i := range all {
+		if l.own != nil {
+			l.own(&all[i].Start)
+		}
+		if diff := gocmp.Diff(all[0].Start, all[i].Start); diff != "" {
+			s.Errorf("start %d differs from the first:\n%s", i+1, diff)
+		}
+	}
+	if l.then != nil {
+		l.then(s, all)
+	}
+}
+
+func serves(s *site, version string) answer {
+	s.Helper()
+	a, err := s.get(s.addr, "/")
+	if err != nil || a.Version != version {
+		s.Fatalf("%q serves, %v; want %s", a.Version, err, version)
+	}
+	return a
+}
+
+// refused wants an upgrade to be refused for a reason, with the server serving on.
+func refused(s *site, reason string) {
+	s.Helper()
+	if out := s.upgrade(upgradecmd.CodeRefused, "check"); !strings.Contains(out, reason) {
+		s.Errorf("want %q:\n%s", reason, out)
+	}
+	s.upgrade(upgradecmd.CodeRefused, "1.1.0.zip", "--yes")
+	serves(s, "1.0.0")
+}
+
+func refusedWithout(file string) func(*site) {
+	return func(s *site) {
+		s.must(os.Rename(s.path(file), s.path("elsewhere")))
+		refused(s, file+": no such file")
+		s.must(os.Rename(s.path("elsewhere"), s.path(file)))
+	}
+}
+
+func setting(text string) func(*site) { return func(s *site) { s.write("setting", text) } }
+
+func values(want ...string) func(*site, []answer) {
+	return func(s *site, all []answer) {
+		for i, a := range all {
+			if a.Value != want[i] {
+				s.Errorf("program %d has the value %q, want %q", i+1, a.Value, want[i])
+			}
+		}
+	}
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
+}
+
+func unixSocket(s *site) { s.network, s.addr = "unix", s.path("app.sock") }
+
+// ownPort gives the site a port that is free on all addresses, and that the kernel hands to
+// nobody else: one below its own range. Two sites differ in parity.
+func ownPort(s *site, parity int) {
+	host, _, _ := net.SplitHostPort(s.addr)
+	for port := 20000 + os.Getpid()%5000*2 + parity; port < 32000; port += 2 {
+		if l, err := net.Listen("tcp", fmt.Sprint(":", port)); err == nil {
+			s.must(l.Close())
+			s.addr = fmt.Sprint(host, ":", port)
+			return
+		}
+	}
+	s.Fatal("no port is free")
+}
+
+func portOf(s *site) string { return s.addr[strings.LastIndexByte(s.addr, ':'):] }
+
+func reachedElsewhere(want bool) func(*site, []answer) {
+	return func(s *site, _ []answer) {
+		if _, err := s.get("127.0.0.1"+portOf(s), "/"); (err == nil) != want {
+			s.Errorf("at another address: %v", err)
+		}
+	}
+}
+
+func certificate(s *site) {
+	other := httptest.NewTLSServer(nil) // for its certificate
+	other.Close()
+	pair := other.TLS.Certificates[0]
+	key, err := x509.MarshalPKCS8PrivateKey(pair.PrivateKey)
+	s.must(err)
+	s.write("cert.pem", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: pair.Certificate[0]})))
+	s.write("key.pem", string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})))
+	s.scheme = "https"
+}
+
+func giveToNobody(s *site) {
+	hosttest.Needs(s, os.Getuid() == 0, "root")
+	s.must(os.Chmod(filepath.Dir(s.dir), 0o755))
+	s.must(filepath.WalkDir(s.dir, func(path string, _ fs.DirEntry, err error) error {
+		return errors.Join(err, os.Chown(path, nobody, nobody))
+	}))
+}
