@@ -3,10 +3,8 @@
 package supervisor
 
 import (
-	"bytes"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 )
 
@@ -14,6 +12,8 @@ import (
 const (
 	OpenRC      = "supervise-daemon"
 	Supervisord = "supervisord"
+	Launchd     = "launchd"
+	Daemon      = "daemon(8)" // of FreeBSD; on other systems any program may be called daemon
 )
 
 // Always reports whether a supervisor starts the server again whatever it ends with, and
@@ -24,7 +24,7 @@ func Always(name string) bool {
 
 // Restarts reports whether a supervisor starts the server again, if it is told to.
 func Restarts(name string) bool {
-	return Always(name) || slices.Contains([]string{OpenRC, Supervisord, "launchd", "monit", "circusd"}, name)
+	return Always(name) || slices.Contains([]string{OpenRC, Supervisord, Launchd, Daemon, "monit", "circusd"}, name)
 }
 
 // IsInit reports whether a process does nothing but end with the one that it has started.
@@ -34,47 +34,93 @@ func IsInit(name string) bool {
 }
 
 // Of returns the process that waits for process pid: its parent, or the supervisor of that
-// where it may end with pid. first says that a container may end with pid, too.
+// where it may end with pid. first says that a container may end with pid, too. The name is
+// empty if the parent cannot be seen, or has only adopted the process.
+//
+// launchd is seen only if pid is this process, since it takes a variable to tell.
 func Of(pid int) (name string, waits int, first bool) {
+	return table(lookUp).of(pid, os.Getenv("XPC_SERVICE_NAME"))
+}
+
+// Detached reports whether process pid was typed at the prompt of a shell, and whether it
+// has lost its parent. The variables of a supervisor may then come from a terminal, an sshd
+// or an editor, which is what the supervisor watches.
+func Detached(pid int) (typed, orphan bool) {
+	t := table(lookUp)
+	return t.typed(pid), t.orphan(pid)
+}
+
+// A process is what the operating system tells about one.
+type process struct {
+	name                   string
+	parent, group, session int
+	terminal               bool // it has a controlling terminal
+}
+
+// A table finds a process by its PID. It returns the zero process for one that is gone or hidden.
+type table func(pid int) process
+
+// of is Of. label is the value of XPC_SERVICE_NAME.
+func (t table) of(pid int, label string) (name string, waits int, first bool) {
 	if pid == 1 {
 		return "", 0, true
 	}
-	_, waits, terminal := stat(pid)
-	name, parent, _ := stat(waits)
-	for up, between := waits, name; IsInit(between) || isScript(between) && !terminal; {
-		if up == 1 {
+	self := t(pid)
+	name, waits = t(self.parent).name, self.parent
+	for child := pid; ; {
+		up := t(child).parent
+		above := t(up).name
+		adopted := t.orphan(child)
+		if above == Launchd { // each job leads a process group
+			adopted = adopted || !isJob(label) || t(child).group != child
+		}
+		switch {
+		case !adopted && Restarts(above):
+			return above, up, false
+		case adopted && child == pid && above != "systemd": // which does follow to an orphan
+			return "", up, false
+		case adopted, !IsInit(above) && (!isScript(above) || self.terminal):
+			return name, waits, false
+		case up == 1:
 			return name, waits, true
 		}
-		up = parent
-		if between, parent, _ = stat(up); Restarts(between) {
-			return between, up, false
+		child = up
+	}
+}
+
+// isJob reports whether label is that of a job of launchd. Shells get "0". Applications get
+// a label too, and pass it on to the shells in their windows.
+func isJob(label string) bool {
+	return label != "" && label != "0" &&
+		!strings.HasPrefix(label, "application.") && !strings.HasPrefix(label, "com.apple.xpc.launchd.oneshot.")
+}
+
+// orphan reports whether process 1 has only adopted process pid. What it starts itself stays
+// in its session, or leads a new one.
+func (t table) orphan(pid int) bool {
+	p := t(pid)
+	if p.parent != 1 || p.session == pid {
+		return false
+	}
+	one := t(1)
+	return one.name != "" && p.session != one.session
+}
+
+// typed reports whether an interactive shell has started process pid, or a script that waits
+// for it. Such a shell has a terminal, and gives each command a process group of its own.
+func (t table) typed(pid int) bool {
+	shells := []string{"sh", "dash", "ash", "bash", "busybox", "zsh", "ksh", "fish", "csh", "tcsh"}
+	self := t(pid)
+	for up := t(self.parent); up.terminal && slices.Contains(shells, up.name); up = t(up.parent) {
+		if up.group != self.group {
+			return true
 		}
 	}
-	return name, waits, false
+	return false
 }
 
 // isScript reports whether a process may be a script that waits for the server. At a
 // terminal somebody sits there, who has started it.
 func isScript(name string) bool {
 	return slices.Contains([]string{"sh", "dash", "ash", "bash", "busybox", "su", "sudo", "runuser"}, name)
-}
-
-// stat returns nothing for a process that is gone.
-func stat(pid int) (name string, parent int, terminal bool) {
-	b, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
-	i, j := bytes.IndexByte(b, '('), bytes.LastIndexByte(b, ')')
-	if err != nil || i < 0 || j < i {
-		return "", 0, false
-	}
-	// proc_pid_stat(5): state, parent, group, session, terminal
-	f := strings.Fields(string(b[j+1:]))
-	if len(f) < 5 {
-		return "", 0, false
-	}
-	name = string(b[i+1 : j])
-	if len(name) == 15 && strings.HasPrefix(OpenRC, name) {
-		name = OpenRC // of which the kernel keeps 15 bytes
-	}
-	parent, _ = strconv.Atoi(f[1])
-	return name, parent, f[4] != "0"
 }

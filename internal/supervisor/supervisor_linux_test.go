@@ -1,6 +1,7 @@
 package supervisor
 
 import (
+	"encoding/binary"
 	"fmt"
 	"os"
 	"os/exec"
@@ -56,5 +57,21 @@ func TestOf(t *testing.T) {
 				t.Errorf("%s, %v; want %s", got, err, tt.want)
 			}
 		})
+	}
+}
+
+func TestParseKinfo(t *testing.T) {
+	for arch, at := range map[string]struct{ pid, comm int }{"amd64": {0x48, 0x1bf}, "386": {0x28, 0x16f}, "arm": {0x28, 0x17f}} {
+		b := make([]byte, 768)
+		if _, err := binary.Encode(b[at.pid:], binary.NativeEndian, []int32{50, 1, 40, 0, 30, 0, 0, -1}); err != nil {
+			t.Fatal(err)
+		}
+		copy(b[at.comm:], "daemon")
+		if got, want := parseKinfo(b, arch), (process{Daemon, 1, 40, 30, false}); got != want {
+			t.Errorf("%s: %+v, want %+v", arch, got, want)
+		}
+		if got := parseKinfo(b[:at.comm], arch); got != (process{}) {
+			t.Errorf("%s, cut short: %+v", arch, got)
+		}
 	}
 }
