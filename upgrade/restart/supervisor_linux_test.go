@@ -1,10 +1,14 @@
 package restart
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
+	"maps"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -105,10 +109,88 @@ func TestSupervisordFiles(t *testing.T) {
 		"supervisord -c/etc/s.conf -n":                       "/etc/s.conf",
 		"supervisord --configuration /etc/s.conf --nodaemon": "/etc/s.conf",
 		"supervisord --configuration=/etc/s.conf":            "/etc/s.conf",
-		"supervisord -n":                                     "/etc/supervisord.conf",
+		"supervisord --config /etc/s.conf":                   "/etc/s.conf",
+		"supervisord -kc /etc/s.conf":                        "/etc/s.conf",
+		"python3 /usr/local/bin/supervisord -n":              "/usr/local/etc/supervisord.conf",
 	} {
 		if got := supervisordFiles(strings.Fields(line)); got[0] != want {
 			t.Errorf("%s: %v", line, got)
 		}
+	}
+}
+
+// The configuration is read as supervisord reads it. Where it is installed, it is asked too.
+func TestReadSupervisord(t *testing.T) {
+	t.Setenv("AGAIN", "false")
+	t.Setenv("MORE", "more")
+	const app, other = "[program:app]\ncommand=app\n", "[program:other]\ncommand=other\n"
+	cases := []struct {
+		name, main     string
+		files          map[string]string
+		group, process string
+		restarts       bool // after status 0 and 1; if false, after neither
+	}{
+		{name: "a comment after #", main: app + "autorestart=false # x"},
+		{name: "a comment after a tab", main: app + "autorestart=true\t; x", restarts: true},
+		{name: "all indented", main: "[program:app]\n  command=app\n  autorestart=true", restarts: true},
+		{name: "a value of two lines", main: app + "autorestart=false\ndirectory=/\n  autorestart=true"},
+		{name: "from Windows", main: "[program:app]\r\ncommand=app\r\nautorestart=true\r\n", restarts: true},
+		{name: "a space in the name", main: "[program: app]\ncommand=app\nautorestart=true", restarts: true},
+		{name: "defaults", main: "[DEFAULT]\nautorestart=true\n" + app, restarts: true},
+		{name: "a variable", main: app + "autorestart=%(ENV_AGAIN)s"},
+		{name: "a later file", main: app + "autorestart=false\n[include]\nfiles=%(ENV_MORE)s.ini",
+			files: map[string]string{"more.ini": "[program:app]\nautorestart=true"}, restarts: true},
+		{name: "a hidden file", main: app + "autorestart=true\n[include]\nfiles=*.ini [!a].txt", restarts: true,
+			files: map[string]string{".old.ini": app + "autorestart=false", "a.txt": app + "autorestart=false"}},
+		{name: "a group named as another program", group: "other", restarts: true,
+			main: "[group:other]\nprograms=other,app\n" + other + "autorestart=false\n" + app + "autorestart=true"},
+		{name: "several processes in a group", group: "all", process: "app_01", restarts: true,
+			main: "[group:all]\nprograms=other, app\n" + other + app +
+				"autorestart=true\nnumprocs=2\nprocess_name=%(program_name)s_%(process_num)02d"},
+	}
+	var args []string
+	want := ""
+	for _, tt := range cases {
+		dir := t.TempDir()
+		main, group, process := filepath.Join(dir, "main.conf"), cmp.Or(tt.group, "app"), cmp.Or(tt.process, "app")
+		files := map[string]string{"main.conf": "[supervisord]\n" + tt.main}
+		maps.Copy(files, tt.files)
+		for name, text := range files {
+			if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
+				t.Fatal(err)
+			}
+		}
+		c, err := readSupervisord(main, group, process)
+		if err != nil || c.restartsOn(0) != tt.restarts || c.restartsOn(1) != tt.restarts {
+			t.Errorf("%s: %+v, %v", tt.name, c, err)
+		}
+		args = append(args, main, group, process)
+		want += map[bool]string{true: "RestartUnconditionally\n", false: "False\n"}[tt.restarts]
+	}
+
+	path, _ := exec.LookPath("supervisord")
+	script, _ := os.ReadFile(path)
+	first, _, _ := strings.Cut(string(script), "\n")
+	python, ok := strings.CutPrefix(first, "#!")
+	if !ok || !strings.Contains(python, "python") {
+		return
+	}
+	args = slices.Concat(strings.Fields(python), []string{"-c", `
+import sys
+from supervisor.options import ServerOptions
+for main, group, process in zip(*[iter(sys.argv[1:])] * 3):
+    o = ServerOptions()
+    o.configfile = main
+    o.process_config(do_usage=False)
+    for g in o.process_group_configs:
+        for p in g.process_configs:
+            if (g.name, p.name) == (group, process):
+                print(getattr(p.autorestart, "__name__", p.autorestart))
+`}, args)
+	var stderr strings.Builder
+	cmd := exec.Command(args[0], args[1:]...)
+	cmd.Stderr = &stderr
+	if out, err := cmd.Output(); err != nil || string(out) != want {
+		t.Errorf("supervisord reads\n%s%v %s\nwant\n%s", out, err, &stderr, want)
 	}
 }

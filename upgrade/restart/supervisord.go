@@ -2,9 +2,7 @@ package restart
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -24,97 +22,160 @@ type supervisordConfig struct {
 // supervisordProgram reads what the supervisord that is process pid was told of this server.
 func supervisordProgram(pid int) (supervisordConfig, error) {
 	line, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/cmdline")
-	err := error(fs.ErrNotExist)
+	var err error
 	for _, main := range supervisordFiles(strings.Split(string(line), "\x00")) {
 		if !filepath.IsAbs(main) {
-			dir, err := os.Readlink("/proc/" + strconv.Itoa(pid) + "/cwd")
-			if err != nil {
-				return supervisordConfig{}, fmt.Errorf("the configuration of supervisord is %s, in a directory that does not show: %w", main, err)
+			var dir string
+			if dir, err = os.Readlink("/proc/" + strconv.Itoa(pid) + "/cwd"); err != nil {
+				err = fmt.Errorf("%s is in a directory that does not show: %w", main, err)
+				continue
 			}
 			main = filepath.Join(dir, main)
 		}
-		var c supervisordConfig
-		if c, err = readSupervisord(main, os.Getenv("SUPERVISOR_GROUP_NAME"), os.Getenv("SUPERVISOR_PROCESS_NAME")); !errors.Is(err, fs.ErrNotExist) {
-			return c, err
+		if _, err = os.Stat(main); err == nil {
+			return readSupervisord(main, os.Getenv("SUPERVISOR_GROUP_NAME"), os.Getenv("SUPERVISOR_PROCESS_NAME"))
 		}
 	}
 	return supervisordConfig{}, fmt.Errorf("the configuration of supervisord was not found: %w", err)
 }
 
-// readSupervisord looks for the program in the file main and those that it includes. Its
-// section has the name of the group, or of the process where a group has several programs.
-func readSupervisord(main, group, process string) (c supervisordConfig, err error) {
-	sections, err := readINI(main)
-	if err != nil {
-		return c, fmt.Errorf("the configuration of supervisord: %w", err)
+// readSupervisord looks for the program in the file main and those that it includes.
+func readSupervisord(main, group, process string) (supervisordConfig, error) {
+	all := iniSections{}
+	if err := all.read(main); err != nil {
+		return supervisordConfig{}, fmt.Errorf("the configuration of supervisord: %w", err)
 	}
-	files := []string{main}
-	for pattern := range strings.FieldsSeq(sections["include"]["files"]) {
-		pattern = strings.ReplaceAll(pattern, "%(here)s", filepath.Dir(main))
+	dir := filepath.Dir(main)
+	for pattern := range strings.FieldsSeq(expandINI(strings.ReplaceAll(all["include"].settings["files"], "%(here)s", dir))) {
 		if !filepath.IsAbs(pattern) {
-			pattern = filepath.Join(filepath.Dir(main), pattern)
+			pattern = filepath.Join(dir, pattern)
 		}
-		more, _ := filepath.Glob(pattern)
-		files = append(files, more...)
-	}
-	for _, c.file = range files {
-		sections, _ := readINI(c.file)
-		for _, name := range []string{group, process} {
-			c.section = "program:" + name
-			if c.settings = sections[c.section]; c.settings != nil {
-				return c, nil
+		files, _ := filepath.Glob(strings.ReplaceAll(pattern, "[!", "[^"))
+		for _, file := range files {
+			// Python's wildcards match no hidden file.
+			if filepath.Base(file)[0] != '.' || filepath.Base(pattern)[0] == '.' {
+				all.read(file) // those of other programs may be for root alone
 			}
 		}
 	}
-	return c, fmt.Errorf("no configuration of supervisord that can be read has the program %s: see that its autorestart is true", process)
-}
-
-// supervisordFiles are those that may be its configuration, by its command line.
-func supervisordFiles(args []string) []string {
-	for i, arg := range args {
-		file, given := strings.CutPrefix(arg, "--configuration")
-		if !given && !strings.HasPrefix(arg, "--") {
-			file, given = strings.CutPrefix(strings.TrimLeft(arg, "-nst"), "c") // flags may stand before it: -nc
-			given = given && arg[0] == '-'
-		}
-		if file = strings.TrimPrefix(file, "="); given && file != "" {
-			return []string{file}
-		}
-		if given && i+1 < len(args) {
-			return []string{args[i+1]}
+	name := group // a program is a group of its own, unless a section lists it
+	if g, ok := all["group:"+group]; ok {
+		name = programOf(process, g.settings["programs"])
+	}
+	for _, section := range []string{"program:" + name, "fcgi-program:" + name, "program:" + process} {
+		if c, ok := all[section]; ok {
+			settings := map[string]string{}
+			maps.Copy(settings, all["DEFAULT"].settings)
+			maps.Copy(settings, c.settings)
+			for key, value := range settings {
+				settings[key] = expandINI(value)
+			}
+			c.settings = settings
+			return c, nil
 		}
 	}
-	return []string{"/etc/supervisord.conf", "/etc/supervisor/supervisord.conf"}
+	return supervisordConfig{}, fmt.Errorf(
+		"no configuration of supervisord that can be read has the program %s: see that its autorestart is true", process)
 }
 
-// readINI reads a file of sections with settings, as supervisord does.
-func readINI(path string) (map[string]map[string]string, error) {
+// programOf picks the program of a process from those of its group. One with several processes
+// usually calls them by its own name and a number.
+func programOf(process, programs string) (found string) {
+	for name := range strings.SplitSeq(programs, ",") {
+		name = strings.TrimSpace(name)
+		if name == process || name == programs {
+			return name
+		}
+		number, ok := strings.CutPrefix(process, name)
+		if ok && strings.Trim(number, "_-0123456789") == "" && len(name) > len(found) {
+			found = name
+		}
+	}
+	return found
+}
+
+// expandINI fills in %(ENV_NAME)s and %(host_node_name)s. The server has the environment of supervisord.
+func expandINI(value string) string {
+	host, _ := os.Hostname()
+	value = strings.ReplaceAll(value, "%(host_node_name)s", host)
+	for _, variable := range os.Environ() {
+		name, is, _ := strings.Cut(variable, "=")
+		value = strings.ReplaceAll(value, "%(ENV_"+name+")s", is)
+	}
+	return value
+}
+
+// supervisordFiles are those that may be its configuration, by its command line, in the order
+// in which it tries them.
+func supervisordFiles(args []string) (files []string) {
+	for i, arg := range args {
+		var file string
+		var given bool
+		if long, ok := strings.CutPrefix(arg, "--"); ok {
+			long, file, _ = strings.Cut(long, "=")
+			given = len(long) > 1 && strings.HasPrefix("configuration", long) // it may be cut short
+		} else if strings.HasPrefix(arg, "-") {
+			file, given = strings.CutPrefix(strings.TrimLeft(arg, "-nstk"), "c") // flags may stand before it: -nc
+		}
+		switch {
+		case given && file != "":
+			return []string{file}
+		case given && i+1 < len(args):
+			return []string{args[i+1]}
+		case files == nil && filepath.Base(arg) == "supervisord":
+			prefix := filepath.Dir(filepath.Dir(arg))
+			files = []string{filepath.Join(prefix, "etc/supervisord.conf"), filepath.Join(prefix, "supervisord.conf")}
+		}
+	}
+	return append(files, "supervisord.conf", "etc/supervisord.conf", "/etc/supervisord.conf", "/etc/supervisor/supervisord.conf")
+}
+
+// iniSections are the sections of supervisord's files, by name.
+type iniSections map[string]supervisordConfig
+
+// read adds a file, by the rules of Python's configparser. A later setting replaces an earlier one.
+func (all iniSections) read(path string) error {
 	text, err := os.ReadFile(path)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	sections, section := map[string]map[string]string{}, map[string]string{}
-	last := ""
+	settings := map[string]string{}
+	last, lastIndent := "", 0
 	for line := range strings.Lines(string(text)) {
-		line, _, _ = strings.Cut(line, " ;")
+		line = withoutComment(line)
 		trimmed := strings.TrimSpace(line)
+		indent := len(line) - len(strings.TrimLeft(line, " \t"))
 		switch {
-		case trimmed == "" || strings.HasPrefix(trimmed, ";") || strings.HasPrefix(trimmed, "#"):
-		case strings.HasPrefix(trimmed, "["):
+		case trimmed == "":
+		case last != "" && indent > lastIndent:
+			settings[last] += " " + trimmed
+		case trimmed[0] == '[':
 			name, _, _ := strings.Cut(trimmed[1:], "]")
-			section, last = map[string]string{}, ""
-			maps.Copy(section, sections[name])
-			sections[name] = section
-		case line[0] == ' ' || line[0] == '\t': // goes on with the setting before
-			section[last] += " " + trimmed
+			if kind, of, ok := strings.Cut(name, ":"); ok {
+				name = kind + ":" + strings.TrimSpace(of)
+			}
+			if settings, last = all[name].settings, ""; settings == nil {
+				settings = map[string]string{}
+			}
+			all[name] = supervisordConfig{section: name, file: path, settings: settings}
 		default:
 			if i := strings.IndexAny(trimmed, "=:"); i > 0 {
-				last = strings.ToLower(strings.TrimSpace(trimmed[:i]))
-				section[last] = strings.TrimSpace(trimmed[i+1:])
+				last, lastIndent = strings.ToLower(strings.TrimSpace(trimmed[:i])), indent
+				settings[last] = strings.TrimSpace(trimmed[i+1:])
 			}
 		}
 	}
-	return sections, nil
+	return nil
+}
+
+// withoutComment cuts a line at a ";" or "#" that stands first, or after white space.
+func withoutComment(line string) string {
+	for i, c := range line {
+		if (c == ';' || c == '#') && (i == 0 || line[i-1] == ' ' || line[i-1] == '\t') {
+			return line[:i]
+		}
+	}
+	return line
 }
 
 // restartsOn tells whether supervisord starts the program again when it exits with code.
