@@ -98,6 +98,10 @@ func TestSystemdPolicy(t *testing.T) {
 	if mode := u.m.Must("stat -c '%a %U' /var/lib/kvd"); mode != "700 kvd" {
 		t.Errorf("the data is not for its user alone: %s", mode)
 	}
+	u.set("StartLimitBurst=3")
+	if c := judged(); c.Severity != upgrade.Warning || !strings.Contains(c.Seen, "=3 in 5min, and RestartSec=1s") {
+		t.Errorf("too few starts: %+v", c)
+	}
 	u.set("Restart=on-failure")
 	if c := judged(); c.Result != upgrade.Fail || c.Severity != upgrade.Warning {
 		t.Errorf("on-failure: %+v", c)

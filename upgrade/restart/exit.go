@@ -2,6 +2,7 @@ package restart
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 
@@ -31,7 +32,7 @@ type ExitConfig struct {
 // it says what it has seen. It asks systemd for Restart= of the unit and what goes with
 // it, and reads the configuration of supervisord. runit, s6, daemontools and OpenRC's
 // supervise-daemon restart a server after any end; they are known by their process.
-// Others (containers, launchd) do not show what they do: set Trust.
+// Others (containers, launchd, FreeBSD's daemon) do not show what they do: set Trust.
 //
 // Sockets stay open only if the supervisor holds them (socket activation). Without that,
 // clients are refused until the new program listens, and connections that wait in the
@@ -67,8 +68,11 @@ func Exit(c ExitConfig) Method {
 			return nil
 		},
 		Policy: func(ctx context.Context) error {
-			if c.Trust || lookUp(ctx, c.Code) != nil { // Check has said so
+			if c.Trust {
 				return nil
+			}
+			if lookUp(ctx, c.Code) != nil { // Check has said why
+				return errors.New("restart: exit: the check of this method fails")
 			}
 			return seePolicy(ctx)
 		},

@@ -2,14 +2,20 @@ package restart
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"os"
 	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/kballard/go-shellquote"
+
+	"github.com/leaderlast/leaderlast/internal/supervisor"
 )
 
 // A PolicyError says that the service manager does not always start the server again
@@ -24,8 +30,8 @@ type PolicyError struct {
 	// crash. If it is false, the server is not started after a crash either.
 	CleanOnly bool
 
-	// Of a service manager other than systemd: what it does, what the operator is to do, in
-	// a sentence, and the command for that if there is one. Unit, User and Restart are zero.
+	// Of anything but systemd's Restart=: what the service manager does, what the operator is to
+	// do, in a sentence, and the command for that if there is one. Unit, User and Restart are zero.
 	Seen, Todo, Command string
 
 	// Doubtful: it starts the server again for now, or may do so unseen.
@@ -54,9 +60,40 @@ func seePolicy(ctx context.Context) error {
 		return fmt.Errorf("%s was started by systemd as %s, whose Restart= cannot be read: %w", e.self, e.unit, err)
 	}
 	if !isMain(props) {
+		return unsupervised{fmt.Sprintf("%s is not the main process of %s", e.self, e.unit)}
+	}
+	if err := judgePolicy(e, props); err != nil {
+		return err
+	}
+	return judgeStartLimit(e, props, supervisor.Starts(ctx, enoughStarts))
+}
+
+// judgeStartLimit returns a *PolicyError if systemd may give the unit up within so many starts.
+// The start of the running program counts too, if it was recent. It is only doubtful, since
+// a program that crashes late spreads its starts over more than the interval.
+func judgeStartLimit(e evidence, props map[string]string, starts int) error {
+	burst, _ := strconv.Atoi(props["StartLimitBurst"])
+	interval, pause := props["StartLimitIntervalUSec"], props["RestartUSec"]
+	if burst <= 0 || burst > starts || timeSpan(pause) >= timeSpan(interval)/time.Duration(burst) {
 		return nil
 	}
-	return judgePolicy(e, props)
+	edit := []string{"sudo", "systemctl", "edit", e.unit}
+	if e.user {
+		edit = []string{"systemctl", "--user", "edit", e.unit}
+	}
+	return &PolicyError{Doubtful: true, Command: shellquote.Join(edit...),
+		Seen: fmt.Sprintf("%s has StartLimitBurst=%d in %s, and RestartSec=%s", e.unit, burst, interval, pause),
+		Todo: fmt.Sprintf("Set StartLimitBurst=%d in the section [Unit]: "+
+			"systemd may give up before a program that crashes is put back.", max(10, starts+1))}
+}
+
+// timeSpan reads a time as systemctl shows it: "1min 30s". A day or more counts as for ever.
+func timeSpan(text string) time.Duration {
+	d, err := time.ParseDuration(strings.NewReplacer("min", "m", " ", "").Replace(cmp.Or(text, "0")))
+	if err != nil {
+		return math.MaxInt64
+	}
+	return d
 }
 
 // judgePolicy returns a *PolicyError unless systemd starts the unit again whatever a
@@ -81,7 +118,8 @@ func isMain(props map[string]string) bool {
 func unitProperties(ctx context.Context, e evidence) (map[string]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	args := []string{"show", "--property=MainPID,Restart,RestartForceExitStatus,RestartPreventExitStatus,SuccessExitStatus", "--", e.unit}
+	args := []string{"show", "--property=MainPID,Restart,RestartForceExitStatus,RestartPreventExitStatus,SuccessExitStatus," +
+		"RestartUSec,StartLimitBurst,StartLimitIntervalUSec", "--", e.unit}
 	if e.user {
 		args = append([]string{"--user"}, args...)
 	}

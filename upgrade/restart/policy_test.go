@@ -33,3 +33,30 @@ func TestJudgePolicy(t *testing.T) {
 		})
 	}
 }
+
+// systemd must not give up before the previous program is back. That it may is a warning.
+func TestJudgeStartLimit(t *testing.T) {
+	for _, tt := range []struct {
+		name, burst, interval, pause string
+		starts                       int
+		warns                        bool
+	}{
+		{"the defaults", "5", "10s", "100ms", 4, false},
+		{"the defaults, and a higher StartLimit", "5", "10s", "100ms", 6, true},
+		{"too few", "3", "5min", "1s", 4, true},
+		{"none to spare", "4", "1min 30s", "1s", 4, true},
+		{"too few for ever", "3", "infinity", "1h", 4, true},
+		{"the pauses outlast the interval", "2", "10s", "5s", 4, false},
+		{"no interval", "2", "0", "100ms", 4, false},
+		{"no burst", "0", "10s", "100ms", 4, false},
+		{"nothing is put back", "1", "10s", "100ms", 0, false},
+		{"not shown", "2", "", "", 4, false},
+	} {
+		props := map[string]string{"StartLimitBurst": tt.burst, "StartLimitIntervalUSec": tt.interval, "RestartUSec": tt.pause}
+		err := judgeStartLimit(evidence{unit: "app.service"}, props, tt.starts)
+		var policy *PolicyError
+		if warns := errors.As(err, &policy) && policy.Doubtful; warns != tt.warns || !warns && err != nil {
+			t.Errorf("%s: %v", tt.name, err)
+		}
+	}
+}

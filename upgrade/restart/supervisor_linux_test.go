@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/leaderlast/leaderlast/internal/supervisor"
 )
 
 // What supervise-daemon does after many starts.
@@ -46,6 +48,8 @@ func judgement(err error) string {
 	switch {
 	case err == nil:
 		return "fine"
+	case errors.As(err, new(unsupervised)):
+		return "nobody"
 	case !errors.As(err, &policy):
 		return "unknown"
 	case policy.Doubtful:
@@ -192,5 +196,60 @@ for main, group, process in zip(*[iter(sys.argv[1:])] * 3):
 	cmd.Stderr = &stderr
 	if out, err := cmd.Output(); err != nil || string(out) != want {
 		t.Errorf("supervisord reads\n%s%v %s\nwant\n%s", out, err, &stderr, want)
+	}
+}
+
+// A Policy returns nil only where the server is seen to be started again.
+func TestJudgeOthers(t *testing.T) {
+	for _, tt := range []struct {
+		e       evidence
+		verdict string
+	}{
+		{evidence{parent: "runsv"}, "fine"},
+		{evidence{parent: "bash"}, "nobody"},
+		{evidence{parent: supervisor.Launchd}, "doubtful"},
+		{evidence{parent: supervisor.Daemon}, "doubtful"},
+		{evidence{parent: "monit"}, "unknown"},
+		{evidence{first: true, hints: []string{"in a pod"}}, "unknown"},
+	} {
+		if got := judgement(tt.e.judge()); got != tt.verdict {
+			t.Errorf("%v: %s, want %s", tt.e, got, tt.verdict)
+		}
+		if alone := tt.e.alone(42); alone != (tt.verdict == "nobody") {
+			t.Errorf("%v: alone: %v", tt.e, alone)
+		}
+		if tt.verdict == "doubtful" && tt.e.follows(42, false) == nil {
+			t.Errorf("%v: a hand-over is not refused", tt.e)
+		}
+	}
+	if err := Exit(ExitConfig{}).Policy(t.Context()); judgement(err) != "unknown" {
+		t.Errorf("exit without a supervisor: %v", err)
+	}
+}
+
+// Every shell of macOS has the variable of launchd.
+func TestLaunchdVariableAlone(t *testing.T) {
+	want := seeEvidence().String()
+	for _, value := range []string{"0", "application.com.apple.Terminal.1.2", "org.example.sshd"} {
+		t.Setenv("XPC_SERVICE_NAME", value)
+		if got := seeEvidence().String(); got != want {
+			t.Errorf("%s: %s, want %s", value, got, want)
+		}
+	}
+}
+
+// The variables of a supervisor that watches an sshd say nothing of what is started through that.
+func TestInheritedVariables(t *testing.T) {
+	for _, name := range []string{"SUPERVISOR_ENABLED", "KUBERNETES_SERVICE_HOST", "INVOCATION_ID"} {
+		t.Setenv(name, "1")
+	}
+	if e := evidenceOf(false, false); len(e.hints) != 2 || !e.invocation {
+		t.Errorf("behind a wrapper: %+v", e)
+	}
+	if e := evidenceOf(true, false); len(e.hints) != 0 || e.invocation {
+		t.Errorf("typed at a prompt: %+v", e)
+	}
+	if e := evidenceOf(false, true); len(e.hints) != 0 || !e.invocation {
+		t.Errorf("an orphan: %+v", e)
 	}
 }

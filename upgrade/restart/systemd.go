@@ -39,22 +39,28 @@ func (e evidence) String() string {
 	return s
 }
 
-func seeEvidence() evidence {
+func seeEvidence() evidence { return evidenceOf(supervisor.Detached(os.Getpid())) }
+
+// evidenceOf leaves out the variables that a process has only inherited: one that was typed
+// at a prompt, or an orphan. systemd is asked about an orphan, which may be its main process.
+func evidenceOf(typed, orphan bool) evidence {
 	e := evidence{
 		self:       fmt.Sprintf("process %d", os.Getpid()),
 		invocation: os.Getenv("INVOCATION_ID") != "" || os.Getenv("NOTIFY_SOCKET") != "",
 		notify:     os.Getenv("NOTIFY_SOCKET") != "",
 	}
 	e.parent, e.waits, e.first = supervisor.Of(os.Getpid())
-	if supervisor.Restarts(e.parent) {
-		e.invocation, e.notify = false, false // of the unit that the supervisor runs in
+	if supervisor.Restarts(e.parent) || typed {
+		e.invocation, e.notify = false, false // of the unit that the supervisor or the terminal runs in
 	} else if b, err := os.ReadFile("/proc/self/cgroup"); err == nil {
 		e.unit, e.user = unitOf(string(b))
+	}
+	if typed || orphan {
+		return e
 	}
 	for v, what := range map[string]string{
 		"KUBERNETES_SERVICE_HOST": "in a Kubernetes pod, whose new container would hold the old program",
 		"SUPERVISOR_ENABLED":      "under supervisord, whose autorestart does not show",
-		"XPC_SERVICE_NAME":        "under launchd, whose KeepAlive does not show",
 	} {
 		if os.Getenv(v) != "" {
 			e.hints = append(e.hints, what)
