@@ -64,6 +64,8 @@ func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckRep
 		c.Members = append(c.Members, MemberBrief{ID: s.ID, Role: s.Role, Version: s.Version, Healthy: s.Healthy})
 	}
 	c.Checks = slices.Concat(c.Checks, others, certificates, o.clusterChecks(ctx, v, quorum, unheard, left))
+	leftOut(c.Checks, api.CheckOwn, opt.Forget)
+	leftOut(c.Checks, api.CheckMembers, union(opt.Forget, givenUp(v)))
 	c.Checks = append(c.Checks, o.checkIdle(v, opt, c.Archive))
 	if c.Archive != nil {
 		c.Checks = append(c.Checks, o.checkOlder(v, c, c.Archive.Manifest.Version)...)
@@ -71,6 +73,25 @@ func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckRep
 	precheck.Skip(c.Checks, opt.Skip)
 	c.Ready = isReadyBy(c.Checks)
 	return c, nil
+}
+
+// givenUp returns the members that the run does not wait for.
+func givenUp(v decide.View) (ids []string) {
+	for _, m := range v.Members {
+		if !slices.ContainsFunc(v.Participants(), func(p cluster.Member) bool { return p.ID == m.ID }) {
+			ids = append(ids, string(m.ID))
+		}
+	}
+	return ids
+}
+
+// leftOut adds to the check id, if it passes, that it is not about the members gone.
+func leftOut(checks []Check, id string, gone []string) {
+	for i := range checks {
+		if k := &checks[i]; len(gone) > 0 && k.Result == Pass && k.ID == id {
+			k.Title = strings.TrimSuffix(k.Title, ".") + ", not counting " + strings.Join(gone, " ") + "."
+		}
+	}
 }
 
 // isReadyBy reports whether none of checks is in the way of a run.
@@ -269,7 +290,14 @@ func (o *Orchestrator) clusterChecks(ctx context.Context, v decide.View, quorum 
 // are given up do not count as up.
 func sparable(v decide.View, opt CheckOptions) []Check {
 	checks := v.Sparable(opt.AllowOutage)
-	if len(opt.Forget) == 0 || opt.AllowOutage || checks[0].Result != Pass {
+	k := &checks[0]
+	if k.Result != Pass {
+		return checks
+	}
+	if slices.ContainsFunc(v.Without(opt.Forget).Members, func(m cluster.Member) bool { return !m.Healthy }) {
+		k.Title = strings.TrimSuffix(k.Title, ".") + ", once the others answer."
+	}
+	if len(opt.Forget) == 0 {
 		return checks
 	}
 	up := v
@@ -279,8 +307,12 @@ func sparable(v decide.View, opt CheckOptions) []Check {
 	}
 	var no *Refusal
 	if errors.As(up.Startable(decide.Launch{Forget: opt.Forget}), &no) {
-		k := &checks[0]
-		k.Result, k.Title, k.Fix.Text = Fail, "Without "+strings.Join(opt.Forget, " ")+" "+no.Message+".", no.Remedy
+		k.Title = "Without " + strings.Join(opt.Forget, " ") + " " + no.Message
+		if opt.AllowOutage {
+			k.Title += "; that outage is allowed."
+		} else {
+			k.Result, k.Title, k.Fix.Text = Fail, k.Title+".", no.Remedy
+		}
 	}
 	return checks
 }

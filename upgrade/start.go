@@ -238,6 +238,7 @@ func (o *Orchestrator) prereqs(rel *archive.Release, skip []string) precheck.Mac
 		Member: o.self, Program: o.started.Program, Names: o.c.names(),
 		Platform: o.started.Platform(), Companions: o.c.Companions, Own: o.own != nil, Copier: o.c.Capabilities,
 		Method: o.c.Restart, Store: o.c.StoreDir, Release: rel, Skip: union(skip, o.c.SkipChecks),
+		StartLimit: o.c.StartLimit, Watched: o.watches, NoHook: o.c.Ready == nil,
 	}
 	p.Startable, p.Rights = o.c.Startable, o.started.Start.Rights
 	j := o.journal()

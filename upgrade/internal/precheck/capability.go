@@ -24,7 +24,7 @@ func (p Machine) capabilityMethod(ctx context.Context) finding {
 			"Look at them as root, and give the program ones of the running system.",
 			host.ShellLine("sudo", "getcap", "-n", p.Program.Path))
 	case text == "":
-		return passes("%s has no file capabilities", p.Program.Path)
+		return passes("%s has no file capabilities", p.Program.Path).titled("The program has no file capabilities to pass on.")
 	}
 	const title = "The file capabilities of the program cannot be given to a new one."
 	if p.Copier == nil {
@@ -83,13 +83,17 @@ func (p Machine) noNewPrivileges(context.Context) finding {
 		return unjudged("the file capabilities of %s cannot be read, see capability-method", p.Program.Path)
 	}
 	if text == "" {
-		return passes("%s has no file capabilities", p.Program.Path)
+		return passes("%s has no file capabilities", p.Program.Path).titled("The program has no file capabilities to lose.")
 	}
 	set, err := host.NoNewPrivs()
 	switch {
 	case err != nil:
 		return unjudged("%v", err)
 	case !set:
+		if ignored, _ := host.IgnoresCapabilities(p.Program.Path); ignored {
+			return passes("%s is on a file system that is mounted nosuid", p.Program.Path).
+				titled("File capabilities take no effect on that file system, before or after an upgrade.")
+		}
 		return passes("no-new-privileges is not set")
 	}
 	return fails("The program has file capabilities, and the server runs under no-new-privileges.",

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/leaderlast/leaderlast/internal/supervisor"
 	"github.com/leaderlast/leaderlast/upgrade/internal/host"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
@@ -15,11 +16,14 @@ func (p Machine) restartPolicy(ctx context.Context) finding {
 	if p.Method.Policy == nil {
 		return unjudged("%s cannot tell", p.Method.Name)
 	}
-	err := p.Method.Policy(ctx)
+	err := p.Method.Policy(supervisor.WithStarts(ctx, max(0, p.StartLimit+1)))
 	var policy *restart.PolicyError
+	var nobody interface{ Unsupervised() }
 	switch {
 	case err == nil:
 		return passes("nothing that says otherwise was seen")
+	case errors.As(err, &nobody):
+		return passes("%v", err).titled(p.withoutSupervisor())
 	case !errors.As(err, &policy):
 		return unjudged("%v", err)
 	}
@@ -37,6 +41,17 @@ func (p Machine) restartPolicy(ctx context.Context) finding {
 	}
 	f.Warns = policy.CleanOnly || policy.Doubtful || p.Back != ""
 	return f
+}
+
+// withoutSupervisor says what stands between a new program that dies and the end of the service.
+func (p Machine) withoutSupervisor() string {
+	switch {
+	case p.Watched != nil && p.Watched():
+		return "No supervisor was seen; a watcher stands by until a new program is accepted."
+	case p.Method.Overlaps:
+		return "No supervisor was seen; the old program stands by until it has handed over."
+	}
+	return "No supervisor was seen, and no watcher will stand by if a new program dies."
 }
 
 func setRestart(policy *restart.PolicyError) (command string) {

@@ -1,6 +1,7 @@
 package precheck
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -50,6 +51,10 @@ type Machine struct {
 	Startable func(context.Context) error // asks the server whether it could start again; nil if it cannot say
 	Rights    *startup.Rights             // of the process at its start; nil if they are not known
 
+	StartLimit int         // as in upgrade.Config
+	Watched    func() bool // reports whether a watcher will stay beside a new program; nil: none will
+	NoHook     bool        // the host has no readiness check: Ready says only that the server runs
+
 	Ready func(context.Context) error // asks the server whether it is well; nil where that is not asked
 	Probe func(context.Context) error // starts the new program once; nil where nothing may be started
 	hurry bool                        // a prerequisite has missed Limit
@@ -74,7 +79,7 @@ type prereq struct {
 }
 
 // A finding is what judging a prereq came to. One that failed has a title of
-// its own, and a fix.
+// its own, and a fix. One that passed has a title where that of the prereq would be untrue.
 type finding struct {
 	Result api.Result
 	Title  string
@@ -89,6 +94,12 @@ type finding struct {
 
 func passes(format string, args ...any) finding {
 	return finding{Result: api.Pass, Seen: fmt.Sprintf(format, args...)}
+}
+
+// titled returns f with a title of its own.
+func (f finding) titled(title string) finding {
+	f.Title = title
+	return f
 }
 
 func unjudged(format string, args ...any) finding {
@@ -118,7 +129,7 @@ func (p Machine) list() []prereq {
 			why: "the new program is put in place by a rename in that directory", judge: p.dirWritable},
 		{id: "file-writable", severity: api.Blocker, title: "The server may replace its own program.",
 			why: "a rename takes the place of the old file, which the directory alone does not permit everywhere", judge: p.fileWritable},
-		{id: "previous-kept", severity: api.Blocker, title: "The names beside the program are free.",
+		{id: "previous-kept", severity: api.Blocker, title: "Nothing is in the way of the files of an upgrade.",
 			why: "the new program and the one it displaces are kept under them", judge: p.previousKept},
 		{id: "capability-method", severity: api.Blocker, limit: 10 * time.Second, title: "File capabilities can be given to the new program.",
 			why: "without those of the old one it could not do what they permit", judge: p.capabilityMethod},
@@ -136,7 +147,7 @@ func (p Machine) list() []prereq {
 			why: "what is replaced in a container is gone with the container", judge: p.container},
 		{id: "binary-shared", severity: api.Blocker, skippable: true, title: "No other server runs from the same file.",
 			why: "it would start with the new program at a time of its own, outside the upgrade", judge: p.binaryShared},
-		{id: "binary-in-package", severity: api.Warning, skippable: true, title: "No package manager claims the program.",
+		{id: "binary-in-package", severity: api.Warning, skippable: true, title: "Neither dpkg nor rpm claims the program.",
 			why: "its next upgrade puts its own version back", judge: p.binaryInPackage},
 		{id: "restart-method", severity: api.Blocker, skippable: true, title: "The server can be started over.",
 			why: "the new program runs only after a restart", judge: p.restartMethod},
@@ -174,15 +185,19 @@ func (p Machine) RunOne(ctx context.Context, id string) api.Check {
 func (p Machine) check(ctx context.Context, q prereq) api.Check {
 	c := api.Check{
 		ID: q.id, Member: p.Member, Severity: q.severity, Skippable: q.skippable,
-		Title: q.title, Why: q.why,
+		Why: q.why,
 	}
 	f := p.judge(ctx, q)
 	c.Result, c.Seen, c.At = f.Result, f.Seen, time.Now()
 	if f.Warns {
 		c.Severity = api.Warning
 	}
+	c.Title = cmp.Or(f.Title, q.title)
+	if f.Result == api.NotRun {
+		c.Title = "It is not known whether " + strings.ToLower(q.title[:1]) + q.title[1:]
+	}
 	if f.Result == api.Fail {
-		c.Title, c.Fix = f.Title, f.Fix
+		c.Fix = f.Fix
 		c.Fix.Where = p.Member
 		if q.skippable && slices.Contains(p.Skip, q.id) {
 			c.Result = api.Skipped

@@ -21,7 +21,15 @@ const Journal = "journal"
 // journal: one that could not be read is not written over either.
 func (p Machine) journal(context.Context) finding {
 	if p.Journal == nil {
-		return passes("%s", program.JournalPath(p.Program))
+		path := program.JournalPath(p.Program)
+		f := passes("%s", path)
+		if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
+			return f.titled("There is no journal yet.")
+		}
+		if filepath.Dir(path) != p.Program.Dir() {
+			return f.titled("The journal can be read.")
+		}
+		return f
 	}
 	look := ""
 	if p.Program.Path != "" { // else it is another member's
@@ -139,6 +147,8 @@ func (p Machine) dirWritable(context.Context) finding {
 	}
 	err := tryWrite(dir, p.tryPrefix())
 	switch {
+	case err == nil && dir != p.Program.Dir():
+		return passes("%s", owned).titled("The server can create files where it keeps its journal.")
 	case err == nil:
 		return passes("%s", owned)
 	case errors.Is(err, fs.ErrNotExist):

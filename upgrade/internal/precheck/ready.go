@@ -15,5 +15,8 @@ func (p Machine) serverReady(ctx context.Context) finding {
 		return fails("The server is not ready.", err.Error(),
 			"Fix what its readiness check says. If the new release is the fix, go on without this check.", "")
 	}
-	return passes("its readiness check says so")
+	if p.NoHook {
+		return passes("it takes part in upgrades").titled("The server runs; it has no readiness check.")
+	}
+	return passes("it says so")
 }

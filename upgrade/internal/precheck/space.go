@@ -77,7 +77,7 @@ func (p Machine) storeSpace(context.Context) finding {
 	case p.Release == nil:
 		return unjudged("there is no archive yet")
 	case p.Staged:
-		return passes("the archive is there already")
+		return passes("the archive is there already").titled("The archive needs no more room in the store.")
 	}
 	return p.RoomInStore(p.Release.Size+p.Release.Unpacked, int64(len(p.Release.Files)+2))
 }

@@ -89,11 +89,11 @@ func judgeContainer(m host.HostMount, path string, strong, weak []string) findin
 	}
 	switch {
 	case len(all) == 0:
-		return passes("no mark of a container")
+		return passes("no mark of a container").titled("No sign of a container was seen.")
 	case len(strong) > 0 || len(weak) > 1:
 		return passes("in a container (%s), but on what is mounted at %s", seen, m.Point)
 	}
-	return passes("%s alone proves nothing", seen)
+	return passes("%s alone proves nothing", seen).titled("Too little points to a container image.")
 }
 
 // marks returns what container managers leave to be seen. Managers of whole

@@ -1,0 +1,41 @@
+package upgrade
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+// A check that passes says nothing of the cluster that is untrue.
+func TestCheckTitles(t *testing.T) {
+	gone := []string{"m3"}
+	for _, tt := range []struct {
+		members  string
+		opt      CheckOptions
+		id, want string
+	}{
+		{"m1* m2 m3", CheckOptions{}, api.CheckMembers, "All members answer."},
+		{"m1* m2 m3! m4 m5", CheckOptions{Forget: gone}, api.CheckMembers, "not counting m3."},
+		{"m1* m2 m3", CheckOptions{}, api.CheckQuorum, "while it restarts."},
+		{"m1* m2 m3!", CheckOptions{}, api.CheckQuorum, "once the others answer."},
+		{"m1* m2 m3!", CheckOptions{Forget: gone, AllowOutage: true}, api.CheckQuorum, "that outage is allowed."},
+	} {
+		t.Run(tt.want, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p := newCrew(tt.members).at(t, newMachine(t))
+				defer p.end()
+				r, err := p.Check(t.Context(), tt.opt)
+				if err != nil {
+					t.Fatal(err)
+				}
+				k := r.Checks[slices.IndexFunc(r.Checks, func(k Check) bool { return k.ID == tt.id })]
+				if k.Result != Pass || !strings.HasSuffix(k.Title, tt.want) {
+					t.Errorf("%s: %s %q, want %q", tt.members, k.Result, k.Title, tt.want)
+				}
+			})
+		})
+	}
+}
