@@ -199,11 +199,7 @@ func (h *Handler) unstage(c *call) (reply, error) {
 }
 
 func (h *Handler) check(c *call) (reply, error) {
-	o, err := h.checkOptions(c)
-	if err != nil {
-		return reply{}, err
-	}
-	report, err := h.c.Upgrader.Check(c.r.Context(), o)
+	report, err := judge(h, c, h.c.Upgrader.Check)
 	if err != nil {
 		return reply{}, err
 	}
@@ -212,11 +208,7 @@ func (h *Handler) check(c *call) (reply, error) {
 }
 
 func (h *Handler) plan(c *call) (reply, error) {
-	o, err := h.checkOptions(c)
-	if err != nil {
-		return reply{}, err
-	}
-	report, err := h.c.Upgrader.Plan(c.r.Context(), o)
+	report, err := judge(h, c, h.c.Upgrader.Plan)
 	if err != nil {
 		return reply{}, err
 	}

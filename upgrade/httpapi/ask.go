@@ -148,7 +148,7 @@ func (a *asking) hear(enough func() bool, limit time.Duration) (r outcome, ok bo
 			return r, true
 		case a.ctx.Err() != nil, errors.Is(r.err, errNoAnswer):
 			return r, true
-		case r.err == nil, !temporary(r.err):
+		case r.err == nil, !temporary(r.err) && (a.q.changes || !busy(r.err)):
 			a.c.answers(r.server)
 			return r, true
 		}

@@ -65,8 +65,9 @@ type ClientConfig struct {
 	Timeout time.Duration // for the answer to a request without upload; one minute if zero
 
 	// Retries is how often a request without upload is sent again if no server answers,
-	// or if a proxy says that none does (502, 503, 504). It is sent again after 0.2, 0.5,
-	// 1, 2 and then every 3 seconds. 6 if zero, never if negative.
+	// or if a proxy says that none does (502, 503, 504). One that changes nothing is also
+	// sent again after a 429. It is sent again after 0.2, 0.5, 1, 2 and then every 3
+	// seconds. 6 if zero, never if negative.
 	Retries int
 }
 
@@ -250,6 +251,12 @@ func (a answer) into(v any) error {
 func temporary(err error) bool {
 	var r *api.Refusal
 	return errors.As(err, &r) && r.Kind == api.Unavailable && r.Reason != ReasonCertificate
+}
+
+// busy reports whether err is a 429, of a server or of a proxy.
+func busy(err error) bool {
+	var r *api.Refusal
+	return errors.As(err, &r) && r.Kind == api.Busy
 }
 
 func unreachable(err error) bool {

@@ -28,6 +28,10 @@ const (
 // MaxWait bounds how long a request with Prefer: wait is held.
 const MaxWait = 60 * time.Second
 
+// MaxWaiting is how many requests with Prefer: wait a Handler holds for callers with
+// RightRun, and how many for all others. One more gets 429 unless there is a change to report.
+const MaxWaiting = 256
+
 // A Right is what a caller needs for a request.
 type Right string
 
@@ -49,7 +53,7 @@ var ErrUnauthenticated = errors.New("not authenticated")
 // An Upgrader does what the routes ask for. *upgrade.Orchestrator is one. Its methods are
 // called concurrently. If one of them refuses, the error is or wraps an *api.Refusal. Any
 // other error is answered with 500 and its text. The context of a call ends with its
-// request.
+// request. The result of one call of Status or Record may be sent to several callers.
 type Upgrader interface {
 	// Stage reads an archive from body and stages it. An error of body must be
 	// wrapped. What a failed call read is gone when it returns.
@@ -133,7 +137,8 @@ type Config struct {
 	// Unavailable if your token service is down, for example). Otherwise it is 403.
 	//
 	// Authorize is also called to find out which buttons and details to show to the
-	// caller. So a "no" does not mean that somebody has tried something.
+	// caller, and which limits apply. So a "no" does not mean that somebody has tried
+	// something.
 	Authorize func(r *http.Request, right Right) error
 
 	// Principal returns the name of the caller, for the record. The address of the client
@@ -196,6 +201,10 @@ func New(c Config) (*Handler, error) {
 		prefix:    strings.TrimRight(prefix, "/") + "/",
 		log:       c.Logger,
 		uploading: make(chan struct{}, 1),
+		operators: newReaders(true),
+		viewers:   newReaders(false),
+		checks:    make(slots, maxChecks),
+		checking:  make(slots, runningChecks),
 	}
 	h.c.MaxUpload = cmp.Or(c.MaxUpload, DefaultMaxUpload)
 	h.c.UploadIdle = cmp.Or(c.UploadIdle, DefaultUploadIdle)

@@ -102,6 +102,20 @@
 // address, so that clients ask again by themselves, or with 304 to a client that asks for an
 // api.Status.
 //
+// # Limits
+//
+// Callers with the right run and all others are counted apart, so those who may only look
+// cannot lock operators out. The routes of members are not counted.
+//
+//   - Each of the two groups may have [MaxWaiting] requests that wait for a change.
+//   - Those who may only look may have 16 checks and plans under way. Two run at a time.
+//
+// Past a limit the answer is 429 with [ReasonTooManyWaiting] and Retry-After: 1. A request
+// that has a change to report, or does not ask to wait, is answered all the same.
+//
+// Requests of a group that arrive together share one call of the Upgrader, which begins after
+// they have arrived. For those who may only look it is made at most ten times a second.
+//
 // # Errors
 //
 // Every error is an [Error] object, also for unknown paths and panics. Its Type is an api.Kind,

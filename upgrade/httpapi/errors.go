@@ -52,6 +52,7 @@ const (
 	ReasonUploadStalled    = "UploadStalled"
 	ReasonUploadTooSlow    = "UploadTooSlow"
 	ReasonUploadInProgress = "UploadInProgress"
+	ReasonTooManyWaiting   = "TooManyWaiting" // see MaxWaiting
 	ReasonRange            = "RangeNotSatisfiable"
 	ReasonRequestEnded     = "RequestEnded"
 	ReasonUnreachable      = "Unreachable"  // no server answered a Client

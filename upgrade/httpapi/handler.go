@@ -24,6 +24,9 @@ type Handler struct {
 	origins   http.CrossOriginProtection
 	routes    map[string]resource
 	uploading chan struct{} // holds one token while an upload is read
+
+	operators, viewers *readers // callers with RightRun, and without
+	checks, checking   slots    // checks and plans of viewers: accepted, and running
 }
 
 // A resource is what answers under one path.

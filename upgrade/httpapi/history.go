@@ -21,16 +21,19 @@ func (h *Handler) history(c *call) (reply, error) {
 		return reply{}, &api.Refusal{Kind: api.Unsupported, Reason: ReasonNoHistory, Message: "this server keeps no history of its upgrades",
 			Remedy: "Give the Upgrader of its httpapi.Config the method History."}
 	}
-	return h.read(c, func(ctx context.Context) (reply, string, error) {
-		runs, err := past.History(ctx)
+	return h.read(c, func(ctx context.Context, g *readers) (reply, string, error) {
+		runs, err := g.history.do(ctx, func(ctx context.Context) ([]tracking.Ending, error) {
+			runs, err := past.History(ctx)
+			runs = append([]tracking.Ending{}, runs...)
+			if !g.mayRun {
+				for i := range runs {
+					runs[i].Text = recorded(runs[i].Text)
+				}
+			}
+			return runs, err
+		})
 		if err != nil {
 			return reply{}, "", err
-		}
-		runs = append([]tracking.Ending{}, runs...)
-		if !h.mayRun(c.r) {
-			for i := range runs {
-				runs[i].Text = recorded(runs[i].Text)
-			}
 		}
 		return tagged(runs)
 	})

@@ -154,28 +154,20 @@ func statusFor(s api.Status) api.Status {
 	return s
 }
 
-// profileFor returns p as the caller of r sees it.
-func (h *Handler) profileFor(r *http.Request, p tracking.Profile) tracking.Profile {
-	all, hidden := maps.Clone(p.Params), false
-	hide := func(text string) string {
-		plain := recorded(text)
-		hidden = hidden || plain != text
-		return plain
-	}
-	for key, value := range all {
+// profileFor hides in p what only those see who may run upgrades.
+func profileFor(p tracking.Profile) tracking.Profile {
+	p.Params = maps.Clone(p.Params)
+	for key, value := range p.Params {
 		switch v := value.(type) {
 		case string:
-			all[key] = hide(v)
+			p.Params[key] = recorded(v)
 		case []string:
 			v = slices.Clone(v)
 			for i := range v {
-				v[i] = hide(v[i])
+				v[i] = recorded(v[i])
 			}
-			all[key] = v
+			p.Params[key] = v
 		}
-	}
-	if hidden && !h.mayRun(r) {
-		p.Params = all
 	}
 	return p
 }

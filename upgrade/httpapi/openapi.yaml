@@ -8,6 +8,9 @@ info:
     HEAD works wherever GET does. What is read carries an ETag: with If-None-Match the answer is 304 while nothing has
     changed, and with `Prefer: wait=N` beside it that answer is held back for up to N seconds, at most 60.
 
+    A server holds 256 such requests of callers with the right run, and 256 of all others. Of those others it also takes
+    16 checks and plans at a time. Past these limits the answer is 429 with the Reason TooManyWaiting.
+
     Keys are added to answers from release to release, and never renamed or removed: pass over those that you do not know.
 servers:
   - url: ../..
@@ -462,7 +465,10 @@ components:
       description: |
         A no with a name. 401: not known who asks. 403: may not, or the archive is not signed by a trusted key.
         404: nothing there. 409: not in this state, or not ready. 413, 507: too large, no room. 422: not acceptable.
-        429: somebody else is at it. 501: not on this server. 503: the record or a member cannot be reached.
+        429: somebody else is at it, or too many requests wait. 501: not on this server.
+        503: the record or a member cannot be reached.
+      headers:
+        Retry-After: { description: With 429; seconds after which to ask again, schema: { type: integer } }
       content:
         application/json: { schema: { $ref: "#/components/schemas/Error" } }
 

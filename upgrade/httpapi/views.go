@@ -20,17 +20,16 @@ import (
 // StatusMediaType in the header Accept asks for an api.Status in place of the profile.
 const StatusMediaType = "application/vnd.leaderlast.status+json"
 
-// A view reads the record and returns how it is shown at one path, and its
-// entity tag.
-type view func(ctx context.Context) (doc reply, etag string, err error)
+// A view reads the record and returns how it is shown at one path to a caller of the
+// group g, and its entity tag.
+type view func(ctx context.Context, g *readers) (doc reply, etag string, err error)
 
 // status shows the profile, as existing clients know it, or the document.
 func (h *Handler) status(c *call) (reply, error) {
-	show := h.ofProfile(c, func(p tracking.Profile) (any, error) { return p, nil })
+	show := h.ofProfile(func(p tracking.Profile) (any, error) { return p, nil })
 	switch asked := c.r.URL.Query().Get("view"); {
 	case asked == "2", asked == "" && accepts(c.r, StatusMediaType):
-		may := h.mayRun(c.r)
-		show, c.ours = h.document(may, h.verbsOf(c.r, may)), true
+		show, c.ours = h.document(c.r), true
 	case asked != "" && asked != "1":
 		return reply{}, badRequest("there is no view %q; the views are 1, the profile, and 2, the status", asked)
 	}
@@ -42,14 +41,21 @@ func (h *Handler) status(c *call) (reply, error) {
 }
 
 // document returns the status. Where things lie is for who may replace the program.
-func (h *Handler) document(may bool, verbs []string) func(context.Context) (reply, string, error) {
-	return func(ctx context.Context) (reply, string, error) {
-		s, err := h.c.Upgrader.Status(ctx)
+func (h *Handler) document(r *http.Request) view {
+	var verbs []string
+	return func(ctx context.Context, g *readers) (reply, string, error) {
+		if verbs == nil {
+			verbs = h.verbsOf(r, g.mayRun)
+		}
+		s, err := g.status.do(ctx, func(ctx context.Context) (api.Status, error) {
+			s, err := h.c.Upgrader.Status(ctx)
+			if !g.mayRun {
+				s = statusFor(s)
+			}
+			return s, err
+		})
 		if err != nil {
 			return reply{}, "", err
-		}
-		if !may {
-			s = statusFor(s)
 		}
 		// Weak: two documents of one revision differ in when they were made. The
 		// record is shared, so members give the same tag.
@@ -68,34 +74,49 @@ func outOfResources(s *api.Status) bool {
 	return s.Waiting != nil && s.Waiting.Reason == api.ReasonOutOfResources
 }
 
-func (h *Handler) profiles(c *call) (reply, error) {
-	return h.read(c, func(ctx context.Context) (reply, string, error) {
+// readProfiles returns the profile of the record as g sees it, in a list that is empty if
+// there is none.
+func (h *Handler) readProfiles(ctx context.Context, g *readers) ([]tracking.Profile, error) {
+	return g.profiles.do(ctx, func(ctx context.Context) ([]tracking.Profile, error) {
 		run, err := h.c.Upgrader.Record(ctx)
 		if err != nil {
-			return reply{}, "", err
+			return nil, err
 		}
-		list := []tracking.Profile{}
-		if p, ok := run.Profile(); ok {
-			list = append(list, h.profileFor(c.r, p))
+		p, ok := run.Profile()
+		if !ok {
+			return []tracking.Profile{}, nil
+		}
+		if !g.mayRun {
+			p = profileFor(p)
+		}
+		return []tracking.Profile{p}, nil
+	})
+}
+
+func (h *Handler) profiles(c *call) (reply, error) {
+	return h.read(c, func(ctx context.Context, g *readers) (reply, string, error) {
+		list, err := h.readProfiles(ctx, g)
+		if err != nil {
+			return reply{}, "", err
 		}
 		return tagged(list)
 	})
 }
 
 func (h *Handler) profile(c *call) (reply, error) {
-	return h.read(c, h.ofProfile(c, func(p tracking.Profile) (any, error) {
+	return h.read(c, h.ofProfile(func(p tracking.Profile) (any, error) {
 		return p, named(c, p)
 	}))
 }
 
 func (h *Handler) params(c *call) (reply, error) {
-	return h.read(c, h.ofProfile(c, func(p tracking.Profile) (any, error) {
+	return h.read(c, h.ofProfile(func(p tracking.Profile) (any, error) {
 		return p.Params, named(c, p)
 	}))
 }
 
 func (h *Handler) param(c *call) (reply, error) {
-	return h.read(c, h.ofProfile(c, func(p tracking.Profile) (any, error) {
+	return h.read(c, h.ofProfile(func(p tracking.Profile) (any, error) {
 		if err := named(c, p); err != nil {
 			return nil, err
 		}
@@ -125,17 +146,16 @@ func noProfile() *api.Refusal {
 }
 
 // ofProfile is the view of what show returns for the profile of the record.
-func (h *Handler) ofProfile(c *call, show func(tracking.Profile) (any, error)) view {
-	return func(ctx context.Context) (reply, string, error) {
-		run, err := h.c.Upgrader.Record(ctx)
+func (h *Handler) ofProfile(show func(tracking.Profile) (any, error)) view {
+	return func(ctx context.Context, g *readers) (reply, string, error) {
+		list, err := h.readProfiles(ctx, g)
 		if err != nil {
 			return reply{}, "", err
 		}
-		p, ok := run.Profile()
-		if !ok {
+		if len(list) == 0 {
 			return reply{}, "", noProfile()
 		}
-		v, err := show(h.profileFor(c.r, p))
+		v, err := show(list[0])
 		if err != nil {
 			return reply{}, "", err
 		}
@@ -152,13 +172,16 @@ func tagged(v any) (reply, string, error) {
 }
 
 // read answers with what show returns, or with 304 while the client has it. With
-// Prefer: wait it waits for a change first.
+// Prefer: wait it waits for a change first, or is refused if too many do so already.
 func (h *Handler) read(c *call, show view) (reply, error) {
-	ctx := c.r.Context()
+	ctx, g := c.r.Context(), h.readersOf(c.r)
 	have := c.r.Header.Values("If-None-Match")
 	wait := preferWait(c.r.Header)
 	var place tracking.Revision
-	if wait > 0 && len(have) > 0 {
+	waits := wait > 0 && len(have) > 0
+	held := waits && g.waiting.take()
+	if held {
+		defer g.waiting.release()
 		// The place comes before the look: a change in between wakes at once.
 		var err error
 		if place, err = h.c.Upgrader.Wait(ctx, ""); err != nil {
@@ -173,7 +196,7 @@ func (h *Handler) read(c *call, show view) (reply, error) {
 		_ = errors.Join(rc.SetReadDeadline(time.Time{}), rc.SetWriteDeadline(time.Time{}))
 	}
 	for {
-		rep, etag, err := show(c.r.Context())
+		rep, etag, err := show(c.r.Context(), g)
 		if err != nil {
 			return reply{}, err
 		}
@@ -181,7 +204,10 @@ func (h *Handler) read(c *call, show view) (reply, error) {
 			rep.header["ETag"] = etag
 			return withWait(rep, wait), nil
 		}
-		if wait > 0 {
+		if waits && !held {
+			return reply{}, tooMany(MaxWaiting, "requests that wait for a change")
+		}
+		if held {
 			if place, err = h.c.Upgrader.Wait(ctx, place); err == nil {
 				continue
 			}

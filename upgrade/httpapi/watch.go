@@ -67,7 +67,8 @@ type Event struct {
 // It goes on while servers restart. Each line of the transcript comes once and in order.
 // What it yields never goes back in time: older answers, such as those of a server that
 // has lost its cluster, are ignored. While none of ClientConfig.Servers answers, it asks
-// the other members, by the addresses in the status.
+// the other members, by the addresses in the status. While a server holds too many
+// requests (see MaxWaiting), it asks about once a second in place of waiting.
 //
 // If there is an error, it comes last, with a zero Event: ctx is done, a server has
 // refused, nobody has answered for WatchOptions.Patience, or the record now has another
@@ -152,6 +153,10 @@ func (w *watch) poll(ctx context.Context, server string) (*api.Status, error) {
 		q.timeout = w.wait + statusTime
 	}
 	a, err := w.c.exchange(ctx, server, q)
+	if no := refusalOf(err); no != nil && no.Reason == ReasonTooManyWaiting {
+		// That is no outage: the server says so only if nothing has changed.
+		return nil, wait.For(ctx, busyRetry+backoff(0))
+	}
 	if err != nil || a.status == http.StatusNotModified {
 		return nil, err
 	}
@@ -171,7 +176,7 @@ func (w *watch) lost(ctx context.Context, server string, err error) error {
 	var r *api.Refusal
 	var failed *Error
 	switch refused := errors.As(err, &r); {
-	case temporary(err), w.servers.learned(server):
+	case temporary(err), busy(err), w.servers.learned(server):
 	case !seen, refused && r.Kind == api.Forbidden, !refused && !errors.As(err, &failed):
 		return err
 	}

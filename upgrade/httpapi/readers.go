@@ -1,0 +1,173 @@
+package httpapi
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+// In a cluster every read of the record is work for the leader, and a status also asks all
+// members. This file keeps that work independent of the number of callers.
+
+const (
+	readGap = 100 * time.Millisecond // between the starts of two reads; see sharedRead
+
+	// Checks and plans of callers who may only look. Fewer run at a time than an
+	// Orchestrator queues, so there is always room for those of operators.
+	maxChecks     = 16 // running or waiting
+	runningChecks = 2
+
+	busyRetry = time.Second // Retry-After past a limit
+)
+
+// A readers is one of two groups of callers: those with RightRun, and all others. Each has
+// its own limits and reads, so neither holds up the other.
+type readers struct {
+	mayRun  bool
+	waiting slots // one for each request that waits for a change
+
+	status   sharedRead[api.Status]
+	profiles sharedRead[[]tracking.Profile]
+	history  sharedRead[[]tracking.Ending]
+}
+
+func newReaders(mayRun bool) *readers {
+	g := &readers{mayRun: mayRun, waiting: make(slots, MaxWaiting)}
+	g.status.paced, g.profiles.paced, g.history.paced = !mayRun, !mayRun, !mayRun
+	return g
+}
+
+// readersOf returns the group of the caller of r.
+func (h *Handler) readersOf(r *http.Request) *readers {
+	if h.mayRun(r) {
+		return h.operators
+	}
+	return h.viewers
+}
+
+// slots is a semaphore.
+type slots chan struct{}
+
+// take takes a slot if one is free.
+func (s slots) take() bool {
+	select {
+	case s <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
+func (s slots) release() { <-s }
+
+// tooMany is the refusal past a limit; what names the requests that it counts.
+func tooMany(limit int, what string) error {
+	return &api.Refusal{Kind: api.Busy, Reason: ReasonTooManyWaiting, Until: time.Now().Add(busyRetry),
+		Message: fmt.Sprintf("this server already holds %d %s, which is its limit", limit, what),
+		Remedy:  "Ask again in a second, or ask another member."}
+}
+
+// judge calls check, which is Check or Plan of the Upgrader, with the options of c. Callers
+// who may only look take turns.
+func judge[T any](h *Handler, c *call, check func(context.Context, api.CheckOptions) (T, error)) (report T, err error) {
+	ctx, limited := c.r.Context(), !h.mayRun(c.r)
+	if limited {
+		if !h.checks.take() { // before the body takes up memory
+			return report, tooMany(maxChecks, "checks and plans of callers who may only look")
+		}
+		defer h.checks.release()
+	}
+	o, err := h.checkOptions(c)
+	if err != nil {
+		return report, err
+	}
+	if limited {
+		select {
+		case h.checking <- struct{}{}:
+			defer h.checking.release()
+		case <-ctx.Done():
+			return report, ctx.Err()
+		}
+	}
+	return check(ctx, o)
+}
+
+// A sharedRead gives one result to all who ask at about the same time. A caller never gets
+// the result of a read that began before it asked, so it misses no change.
+//
+// A read begins readGap after the one before it began or, unless paced is set, as soon as
+// that one has ended. So a read that hangs does not hold up the next.
+type sharedRead[T any] struct {
+	paced bool
+
+	mu   sync.Mutex
+	next *reading[T] // has not begun, and may be joined; nil if nobody waits
+	last *reading[T] // the latest that has begun
+}
+
+// A reading is one read. Its result is set when done is closed.
+type reading[T any] struct {
+	began time.Time
+	done  chan struct{}
+	valid bool // false if its caller has left, or it has panicked
+	value T
+	err   error
+}
+
+// do returns the result of read, called here or by another caller. It must not be changed.
+func (s *sharedRead[T]) do(ctx context.Context, read func(context.Context) (T, error)) (none T, _ error) {
+	for ctx.Err() == nil {
+		s.mu.Lock()
+		r, last, first := s.next, s.last, s.next == nil
+		if first {
+			r = &reading[T]{done: make(chan struct{})}
+			s.next = r
+		}
+		s.mu.Unlock()
+		if first {
+			return s.run(ctx, r, last, read)
+		}
+		select {
+		case <-r.done:
+			if r.valid {
+				return r.value, r.err
+			}
+		case <-ctx.Done():
+		}
+	}
+	return none, ctx.Err()
+}
+
+// run makes the reading r, which follows last.
+func (s *sharedRead[T]) run(ctx context.Context, r, last *reading[T], read func(context.Context) (T, error)) (T, error) {
+	defer close(r.done)
+	if last != nil {
+		ended := last.done
+		if s.paced {
+			ended = nil
+		}
+		gap := time.NewTimer(readGap - time.Since(last.began))
+		defer gap.Stop()
+		select {
+		case <-gap.C:
+		case <-ended:
+		case <-ctx.Done():
+		}
+	}
+	s.mu.Lock()
+	s.next = nil
+	if r.err = ctx.Err(); r.err == nil {
+		s.last, r.began = r, time.Now()
+	}
+	s.mu.Unlock()
+	if r.err == nil {
+		r.value, r.err = read(ctx)
+		r.valid = ctx.Err() == nil
+	}
+	return r.value, r.err
+}
