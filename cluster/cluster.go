@@ -14,6 +14,11 @@ type Member struct {
 	// quorum: servers without a state of their own vote on nothing. It is 0 if a quorum
 	// is needed. All members of a view have the same value; see Static.MinAvailable.
 	MinAvailable int
+
+	// OpenPort is the address at which this member accepts other members without
+	// authentication, if other machines can reach it. It is "" if there is none, or that is
+	// not known. Only that of the local member is read: a check warns of it.
+	OpenPort string
 }
 
 // Membership is one member's view of its cluster.

@@ -139,7 +139,7 @@ func (o *Orchestrator) checkHere(ctx context.Context, opt CheckOptions) (CheckRe
 			return err
 		}
 	}
-	c.Checks = append(trust, o.judge(ctx, p)...)
+	c.Checks = slices.Concat(trust, o.judge(ctx, p), portChecks(v))
 	precheck.Skip(c.Checks, skip)
 	c.Ready = isReadyBy(c.Checks)
 	return c, nil

@@ -4,7 +4,7 @@
 //
 // [Wrap] and [Join] do all of it:
 //
-//	toRaft, toMembers, err := raftcluster.ListenTCP(bind, advertise) // was raft.NewTCPTransport
+//	toRaft, toMembers, err := raftcluster.ListenTLS(bind, advertise, certs) // was raft.NewTCPTransport
 //	transport := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 //		Stream: toRaft, MaxPool: 3, Timeout: timeout,
 //		MaxRPCsInFlight: 1, // raft's pipeline can deadlock when the leader changes
@@ -24,10 +24,12 @@
 //   - What if my snapshots are files, or not written as a stream? Use [WrapEntries] in place
 //     of Wrap. Keep the bytes of Machine.Snapshot in a table, or wherever your snapshot has
 //     a place for them.
-//   - May members ask each other on a port of its own, or over TLS? Yes. [Share] splits any
-//     raft.StreamLayer, and JoinConfig.Members takes any. It need not be a part of raft's
-//     port. Whoever may speak there can write the record, just as whoever may speak to raft
-//     can write the log.
+//   - What if my members speak plain TCP? Use [ListenTCP], and let only members reach its
+//     port. Whoever may speak there can write the record and download the staged archive,
+//     just as whoever may speak to raft can write the log.
+//   - May members ask each other on a port of its own, or over a layer of mine? Yes. [Share]
+//     splits any raft.StreamLayer, and JoinConfig.Members takes any. It need not be a part
+//     of raft's port.
 //   - Do I need URL? Only for operators on other machines. Members find each other without
 //     it.
 //   - Do clients read old values right after a restart? Not if you let them in only after

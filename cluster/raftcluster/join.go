@@ -19,7 +19,7 @@ type JoinConfig struct {
 	Logs  raft.LogStore // as Raft was given it
 
 	// Members is the port on which members ask each other, and nobody else: that of
-	// ListenTCP or Share, or one of your own. It dials the addresses in raft's
+	// ListenTLS, ListenTCP or Share, or one of your own. It dials the addresses in raft's
 	// configuration. It must accept as long as this member takes part, so do not use a
 	// listener that a drain closes. When it is closed, Node has ended.
 	Members raft.StreamLayer
@@ -78,8 +78,12 @@ func Join(c JoinConfig) (*Node, error) {
 	}
 	p := newPeers(c)
 	at := progress{c.Raft, fsm, c.Logs}
+	port := new(exposure)
+	if m, ok := c.Members.(members); ok {
+		port = &m.s.exposure
+	}
 	member, err := New(Config{
-		Raft: c.Raft, Local: c.Local, Applied: at.applied, passed: at.passed,
+		Raft: c.Raft, Local: c.Local, Applied: at.applied, passed: at.passed, exposure: port,
 		Call: p.call, URL: p.addresses.of, Logger: c.Logger,
 	})
 	if err != nil {

@@ -82,6 +82,8 @@ type joined struct {
 	t       *testing.T
 	servers []*joiner
 	join    func(*raftcluster.JoinConfig) // if it is not nil, has its way with it
+
+	listen func(addr string) (toRaft, toMembers raft.StreamLayer, err error) // in place of ListenTCP, if it is not nil
 }
 
 func newJoined(t *testing.T, members int) *joined {
@@ -130,6 +132,20 @@ func transportConfig(stream raft.StreamLayer) *raft.NetworkTransportConfig {
 	return &raft.NetworkTransportConfig{Stream: stream, MaxPool: 3, Timeout: 10 * time.Second, MaxRPCsInFlight: 1}
 }
 
+// port opens the port of a member.
+func (f *joined) port(addr string) (toRaft, toMembers raft.StreamLayer) {
+	f.t.Helper()
+	listen := f.listen
+	if listen == nil {
+		listen = func(addr string) (_, _ raft.StreamLayer, _ error) { return raftcluster.ListenTCP(addr, nil) }
+	}
+	toRaft, toMembers, err := listen(addr)
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	return toRaft, toMembers
+}
+
 // start begins a new life of s, with nothing in memory.
 func (s *joiner) start() {
 	t := s.f.t
@@ -145,10 +161,8 @@ func (s *joiner) start() {
 		}
 		return
 	}
-	toRaft, toMembers, err := raftcluster.ListenTCP(s.addr, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	toRaft, toMembers := s.f.port(s.addr)
+	var err error
 	transport := raft.NewNetworkTransportWithConfig(transportConfig(toRaft))
 	fsm := raftcluster.Wrap(s.kv)
 	if s.raft, err = raft.NewRaft(s.conf, fsm, s.logs, s.logs, s.snaps, transport); err != nil {
@@ -208,10 +222,8 @@ func (s *joiner) restart() {
 // elect has s stand for election now, as if a leader had asked it to, until it leads.
 func (f *joined) elect(s *joiner) {
 	f.t.Helper()
-	transport, err := raft.NewTCPTransport(net.JoinHostPort(hostOf(s.addr), "0"), nil, 1, 10*time.Second, io.Discard)
-	if err != nil {
-		f.t.Fatal(err)
-	}
+	stream, _ := f.port(net.JoinHostPort(hostOf(s.addr), "0"))
+	transport := raft.NewNetworkTransport(stream, 1, 10*time.Second, io.Discard)
 	defer transport.Close()
 	request := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
 	asked := time.Time{}

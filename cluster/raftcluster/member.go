@@ -61,6 +61,8 @@ type Config struct {
 	// passed reports whether the state machine has everything up to index, also where
 	// Applied names a lower one. Nil if nobody knows more than that.
 	passed func(index uint64) bool
+
+	exposure *exposure // of the port on which Calls arrive; nil if that is the host's own
 }
 
 // A Member is the cluster.Membership of one server of a raft cluster. It has goroutines
@@ -127,6 +129,9 @@ func (m *Member) Members(ctx context.Context) ([]cluster.Member, error) {
 		member := m.member(s.Server)
 		member.Leader = s.ID == leader
 		member.Healthy = healthy[i]
+		if s.ID == m.c.Local {
+			member.OpenPort = m.c.exposure.openPort()
+		}
 		members = append(members, member)
 	}
 	return members, nil

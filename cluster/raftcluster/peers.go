@@ -204,7 +204,7 @@ func (p *peers) serve(m *Member) {
 		w.Write(reply)
 	})
 	srv := &http.Server{Handler: mux, ReadHeaderTimeout: headTime, IdleTimeout: 2 * idleTime}
-	err := srv.Serve(greeter{p.c.Members})
+	err := srv.Serve(greeter{p.c.Members, m.c.exposure})
 	p.c.Logger.Debug("members are not answered any more", "because", err)
 	srv.Close()
 	p.transport.CloseIdleConnections()

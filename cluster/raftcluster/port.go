@@ -21,18 +21,30 @@ const greeting = "LLp\x01"
 // ListenTCP opens raft's port and splits it as Share does. It has the arguments of
 // raft.NewTCPTransport: where to listen, and the address at which the others find this
 // member, if that is another one.
+//
+// The port asks nobody who they are. Whoever reaches it can write raft's log, read and write
+// the record, and download the staged archive. So "upgrade check" warns unless bind is a
+// loopback address. Prefer [ListenTLS].
 func ListenTCP(bind string, advertise net.Addr) (toRaft, toMembers raft.StreamLayer, err error) {
+	t, err := listen(bind, advertise)
+	if err != nil {
+		return nil, nil, err
+	}
+	toRaft, toMembers = Share(t)
+	return toRaft, toMembers, nil
+}
+
+func listen(bind string, advertise net.Addr) (tcp, error) {
 	l, err := net.Listen("tcp", bind)
 	if err != nil {
-		return nil, nil, fmt.Errorf("raftcluster: %w", err)
+		return tcp{}, fmt.Errorf("raftcluster: %w", err)
 	}
 	t := tcp{l, advertise}
 	if a, ok := t.Addr().(*net.TCPAddr); !ok || a.IP == nil || a.IP.IsUnspecified() {
 		l.Close()
-		return nil, nil, fmt.Errorf("raftcluster: nobody can dial %v: advertise an address of this host: %w", t.Addr(), fs.ErrInvalid)
+		return tcp{}, fmt.Errorf("raftcluster: nobody can dial %v: advertise an address of this host: %w", t.Addr(), fs.ErrInvalid)
 	}
-	toRaft, toMembers = Share(t)
-	return toRaft, toMembers, nil
+	return t, nil
 }
 
 // tcp is plain TCP, as raft has it: its own raft.TCPStreamLayer cannot be made elsewhere.
@@ -58,6 +70,9 @@ func (tcp) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Conn, error
 // for raft is closed, as when raft ends, both are closed.
 func Share(l raft.StreamLayer) (toRaft, toMembers raft.StreamLayer) {
 	s := &shared{StreamLayer: l, calls: make(chan net.Conn), closed: make(chan struct{})}
+	if t, plain := l.(tcp); plain {
+		s.exposure.openAt(t.Listener.Addr())
+	}
 	return s, members{s}
 }
 
@@ -66,6 +81,8 @@ type shared struct {
 	calls  chan net.Conn // of members, on their way to who answers them
 	once   sync.Once
 	closed chan struct{}
+
+	exposure exposure
 }
 
 // Accept returns a connection whose first byte decides whose it is. Whoever accepts it
@@ -101,6 +118,7 @@ func (c *undecided) Read(p []byte) (int, error) {
 		return n, err
 	}
 	c.begun = true
+	c.port.exposure.accepted(c.port, c.Conn)
 	if p[0] != greeting[0] {
 		return n, err
 	}
@@ -169,6 +187,7 @@ func (m members) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Conn,
 // A greeted is a connection that has to begin with the greeting.
 type greeted struct {
 	net.Conn
+	port greeter
 	done bool
 }
 
@@ -179,17 +198,21 @@ func (c *greeted) Read(p []byte) (int, error) {
 			return 0, io.EOF // who is no member is not even told so
 		}
 		c.done = true
+		c.port.exposure.accepted(c.port, c.Conn)
 	}
 	return c.Conn.Read(p)
 }
 
 // A greeter accepts connections of members.
-type greeter struct{ net.Listener }
+type greeter struct {
+	net.Listener
+	exposure *exposure
+}
 
 func (g greeter) Accept() (net.Conn, error) {
 	c, err := g.Listener.Accept()
 	if err != nil {
 		return nil, err
 	}
-	return &greeted{Conn: c}, nil
+	return &greeted{Conn: c, port: g}, nil
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/cluster/raftcluster/raftnode/democerts"
 	"github.com/leaderlast/leaderlast/internal/proctest"
 	"github.com/leaderlast/leaderlast/upgrade/httpserver"
 )
@@ -22,7 +23,7 @@ type life struct {
 	stop func() error
 }
 
-// live starts the member id, with what is in dir. Before it serves, it joins by a request to
+// live starts the member id, with the data and certificates in dir. Before it serves, it joins by a request to
 // another member, if join names one.
 func live(t *testing.T, id, dir, addr, members, join string) (*life, error) {
 	t.Helper()
@@ -33,7 +34,7 @@ func live(t *testing.T, id, dir, addr, members, join string) (*life, error) {
 		return nil, err
 	}
 	s := &store{values: map[string]string{}}
-	if err := s.open(self, id, dir, members); err != nil {
+	if err := s.open(self, id, dir, members, dir); err != nil {
 		return nil, err
 	}
 	if join != "" {
@@ -60,11 +61,16 @@ func live(t *testing.T, id, dir, addr, members, join string) (*life, error) {
 // the first one find its port open, although nobody can lead yet; and nobody reads what was
 // before the last write.
 func TestColdStart(t *testing.T) {
+	ca, err := democerts.New()
+	if err != nil {
+		t.Fatal(err)
+	}
 	var all, dirs, addrs []string
 	for i := range 3 {
 		free, peers := proctest.Listen(t), proctest.Listen(t)
 		all, addrs = append(all, fmt.Sprintf("m%d=%s", i+1, peers.Addr())), append(addrs, free.Addr().String())
 		dirs = append(dirs, t.TempDir())
+		certify(t, ca, i, peers, dirs[i])
 		free.Close()
 		peers.Close()
 	}

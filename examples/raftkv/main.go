@@ -4,6 +4,8 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -34,13 +36,14 @@ func main() {
 	addr := flag.String("http", "127.0.0.1:8081", "where clients find it")
 	dir := flag.String("dir", "data", "where it keeps its data")
 	members := flag.String("members", "m1=127.0.0.1:7081", "all members, and where they find each other")
+	certs := flag.String("certs", "", "directory with ca.pem, member.pem and member.key; without it no TLS")
 	flag.Parse()
 	self.Dir = filepath.Join(*dir, "upgrades")
 	if err := self.Boot(); err != nil {
 		log.Fatal(err)
 	}
 	s := &store{values: map[string]string{}}
-	if err := s.open(self, *id, *dir, *members); err != nil {
+	if err := s.open(self, *id, *dir, *members, *certs); err != nil {
 		log.Fatal(err)
 	}
 	if err := self.ListenAndServe(&http.Server{Addr: *addr, Handler: s}); err != nil {
@@ -55,7 +58,7 @@ type store struct {
 	values map[string]string
 }
 
-func (s *store) open(self *httpserver.Server, id, dir, members string) error {
+func (s *store) open(self *httpserver.Server, id, dir, members, certs string) error {
 	config := raft.DefaultConfig()
 	config.LocalID = raft.ServerID(id)
 	var all raft.Configuration
@@ -71,7 +74,7 @@ func (s *store) open(self *httpserver.Server, id, dir, members string) error {
 	if err != nil {
 		return err
 	}
-	toRaft, toMembers, err := raftcluster.ListenTCP(bind, advertise)
+	toRaft, toMembers, err := listen(bind, advertise, certs)
 	if err != nil {
 		return err
 	}
@@ -104,6 +107,20 @@ func (s *store) open(self *httpserver.Server, id, dir, members string) error {
 	up.Cluster, up.Tracking, up.PeerClient = node.Cluster, node.Tracking, node.PeerClient
 	up.Stop = func(context.Context) error { return errors.Join(s.raft.Shutdown().Error(), logs.Close()) }
 	return nil
+}
+
+// listen opens the port of the members, with mutual TLS if there are certificates.
+func listen(bind string, advertise net.Addr, certs string) (toRaft, toMembers raft.StreamLayer, err error) {
+	if certs != "" {
+		own, err := tls.LoadX509KeyPair(filepath.Join(certs, "member.pem"), filepath.Join(certs, "member.key"))
+		ca, err2 := os.ReadFile(filepath.Join(certs, "ca.pem"))
+		roots := x509.NewCertPool()
+		if err != nil || !roots.AppendCertsFromPEM(ca) {
+			return nil, nil, errors.Join(fmt.Errorf("no usable certificates in %s", certs), err, err2)
+		}
+		return raftcluster.ListenTLS(bind, advertise, &tls.Config{Certificates: []tls.Certificate{own}, RootCAs: roots})
+	}
+	return raftcluster.ListenTCP(bind, advertise) // lets anybody in
 }
 
 // ServeHTTP reads a key on any member, and writes one on the leader.

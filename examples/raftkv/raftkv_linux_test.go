@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -18,6 +19,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
+	"github.com/leaderlast/leaderlast/cluster/raftcluster/raftnode/democerts"
 	"github.com/leaderlast/leaderlast/examples/internal/linktest"
 	"github.com/leaderlast/leaderlast/internal/proctest"
 )
@@ -27,6 +31,15 @@ var full = flag.Bool("raftkv.full", false, "upgrade a cluster with the default l
 func TestMain(m *testing.M) {
 	proctest.Guard()
 	os.Exit(m.Run())
+}
+
+// certify writes into dir the certificates of the member with index i, whose raft port is l.
+func certify(t *testing.T, ca *democerts.Authority, i int, l net.Listener, dir string) {
+	t.Helper()
+	ca.Addresses = []net.IP{l.Addr().(*net.TCPAddr).IP}
+	if err := ca.Write(dir, raft.ServerID(fmt.Sprint("m", i+1))); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // A member is a directory with a server in it.
@@ -99,6 +112,10 @@ func TestRoll(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	ca, err := democerts.New()
+	if err != nil {
+		t.Fatal(err)
+	}
 	var members []*member
 	var all []string
 	for i := range 3 {
@@ -108,6 +125,7 @@ func TestRoll(t *testing.T) {
 		free.Close()
 		peers.Close()
 		build("1.0.0", filepath.Join(m.dir, "raftkv"))
+		certify(t, ca, i, peers, m.dir)
 	}
 	first := members[0]
 	first.run(t, "keygen", "--no-password", "--out", "release")
@@ -123,7 +141,7 @@ func TestRoll(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(m.dir, "release.pub"), key, 0o644); err != nil {
 			t.Fatal(err)
 		}
-		server := exec.Command("./raftkv", "-id", fmt.Sprint("m", i+1), "-http", m.addr, "-members", strings.Join(all, ","))
+		server := exec.Command("./raftkv", "-id", fmt.Sprint("m", i+1), "-http", m.addr, "-members", strings.Join(all, ","), "-certs", ".")
 		server.Dir, server.Stdout, server.Stderr = m.dir, &m.log, &m.log
 		if err := server.Start(); err != nil {
 			t.Fatal(err)

@@ -45,6 +45,7 @@ const (
 	CheckOwn       = "members-own"          // whether every member has judged its own machine
 
 	CheckCertificate = "member-certificate" // of a member, whether it lasts
+	CheckPort        = "member-port-open"   // warns where the members' port lets anybody in
 )
 
 // CheckNextStart is the ID of the check whether a server could start again. Where it warns,

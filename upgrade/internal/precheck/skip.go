@@ -20,7 +20,7 @@ var elsewhere = []known{
 	{api.CheckSignature, false}, {api.CheckCounter, false}, {api.CheckExpiry, false}, {api.CheckContents, false},
 	{api.CheckOlder, true}, {api.CheckIdle, false},
 	{api.CheckMembers, false}, {api.CheckLeader, false}, {api.CheckQuorum, false}, {api.CheckTwoVoters, false},
-	{api.CheckHandOver, true}, {api.CheckOwn, false}, {api.CheckCertificate, true},
+	{api.CheckHandOver, true}, {api.CheckOwn, false}, {api.CheckCertificate, true}, {api.CheckPort, true},
 }
 
 // all returns every check that there is.

@@ -1,0 +1,40 @@
+package upgrade
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+// A member warns of its own open port, also when another member asks, and is ready all the same.
+func TestOpenPortWarns(t *testing.T) {
+	for name, c := range map[string]struct {
+		open int // index of the member
+		opt  CheckOptions
+		want api.Result // "" if there is no such check
+	}{
+		"its own":           {0, CheckOptions{}, Fail},
+		"asked by a member": {0, CheckOptions{Here: true}, Fail},
+		"skipped":           {0, CheckOptions{Skip: []string{api.CheckPort}}, api.Skipped},
+		"that of another":   {1, CheckOptions{}, ""},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			crew := newCrew("m1* m2 m3")
+			crew.members[c.open].OpenPort = "192.0.2.1:7000"
+			p := crew.at(t, newMachine(t))
+			defer p.end()
+			synctest.Wait() // until Run has begun
+			r, err := p.Check(t.Context(), c.opt)
+			var k Check
+			if i := slices.IndexFunc(r.Checks, func(k Check) bool { return k.ID == api.CheckPort }); i >= 0 {
+				k = r.Checks[i]
+			}
+			if err != nil || !r.Ready || k.Result != c.want || c.want != "" && !strings.Contains(k.Seen, "192.0.2.1:7000") {
+				t.Errorf("%s: ready %v, %+v, %v", name, r.Ready, k, err)
+			}
+		})
+	}
+}
