@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -46,7 +47,7 @@ func (b *box) run(t *testing.T, want int, args ...string) string {
 func (b *box) release(t *testing.T, version string, counter int, addr string) string {
 	t.Helper()
 	dir, file := "build-"+version, version+".zip"
-	b.write(t, filepath.Join(dir, "bin/linux/amd64/hello"), version, addr)
+	b.write(t, filepath.Join(dir, "bin/linux", runtime.GOARCH, "hello"), version, addr)
 	b.run(t, 0, "pack", "--version", version, "--counter", fmt.Sprint(counter), "--stored", "--out", file, dir)
 	b.run(t, 0, "sign", "--key", "release.key", file)
 	return file

@@ -97,7 +97,7 @@ func TestInstall(t *testing.T) {
 	})
 }
 
-// build gets the project for the program in dir as the README says, and runs it.
+// build gets the project for the program in dir by go get, and runs it.
 func (h *home) build(dir, want string) {
 	h.t.Helper()
 	h.run(dir, "go", "get", module)

@@ -1,0 +1,106 @@
+//go:build unix
+
+package main
+
+import (
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/proctest"
+)
+
+// readmeCommands returns the blocks of commands in a section of the README.
+func readmeCommands(t *testing.T, heading string) (blocks []string) {
+	t.Helper()
+	readme, err := os.ReadFile("../../README.md")
+	if err != nil {
+		t.Skip(err) // the module was taken without it
+	}
+	_, section, _ := strings.Cut(string(readme), "\n## "+heading+"\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	for i, part := range strings.Split(section, "```") {
+		if i%2 == 1 && strings.HasPrefix(part, "\n") { // it names no language
+			blocks = append(blocks, part[1:])
+		}
+	}
+	return blocks
+}
+
+// The first commands of the README need nothing but a clone. The tests of examples/raftserver
+// run the demo.
+func TestReadmeFirstCommands(t *testing.T) {
+	if got := readmeCommands(t, "See it"); len(got) != 1 || got[0] != "go run ./examples/raftserver demo\ngo test ./...\n" {
+		t.Errorf("the README begins with %q", got)
+	}
+}
+
+// The commands of "Your server" work as they are typed, in two shells at the top of the clone
+// and without a network. Only the home directory and the server's address are the test's own.
+func TestReadmeYourServer(t *testing.T) {
+	if testing.Short() {
+		t.Skip("links a program twice, and upgrades it")
+	}
+	blocks := readmeCommands(t, "Your server")
+	if len(blocks) != 2 {
+		t.Fatalf("want one block of commands for each terminal, found %q", blocks)
+	}
+	free := proctest.Listen(t)
+	env := append(os.Environ(), "HOME="+t.TempDir(), "ADDR="+free.Addr().String(), "GOPROXY=off", "GOWORK=", "GOFLAGS=")
+	for _, name := range []string{"GOCACHE", "GOMODCACHE", "GOPATH", "GOENV"} { // by default they are below HOME
+		value, err := exec.Command("go", "env", name).Output()
+		if err != nil {
+			t.Fatal(err)
+		}
+		env = append(env, name+"="+strings.TrimSpace(string(value)))
+	}
+	shell := func(script string) *exec.Cmd {
+		cmd := exec.Command("sh", "-exc", script)
+		cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = "../..", env, t.Output(), t.Output()
+		cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // no terminal to ask at, and a group to end
+		return cmd
+	}
+	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}} // a restart waits for idle connections
+	get := func() (string, error) {
+		res, err := client.Get("http://" + free.Addr().String())
+		if err != nil {
+			return "", err
+		}
+		defer res.Body.Close()
+		text, err := io.ReadAll(res.Body)
+		return string(text), err
+	}
+
+	free.Close()
+	server := shell(`cp() { grep -q '"127.0.0.1:8080"' "$1"; sed "s/127.0.0.1:8080/$ADDR/" "$1" >"$2/main.go"; }` + "\n" + blocks[0])
+	if err := server.Start(); err != nil {
+		t.Fatal(err)
+	}
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		server.Wait() // also for all who have its output open
+	}()
+	defer func() {
+		syscall.Kill(-server.Process.Pid, syscall.SIGTERM)
+		<-ended
+	}()
+	for _, err := get(); err != nil; _, err = get() {
+		select {
+		case <-ended:
+			t.Fatal("the first shell has ended:", server.ProcessState)
+		case <-time.After(50 * time.Millisecond): // nothing reports that it listens
+		}
+	}
+	if err := shell(blocks[1]).Run(); err != nil {
+		t.Fatal("the second shell:", err)
+	}
+	if text, err := get(); err != nil || text != "hello from 1.1.0\n" {
+		t.Errorf("it serves %q, %v", text, err)
+	}
+}
