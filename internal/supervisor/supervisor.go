@@ -3,9 +3,10 @@
 package supervisor
 
 import (
-	"os"
 	"slices"
 	"strings"
+
+	"github.com/leaderlast/leaderlast/internal/startup"
 )
 
 // Supervisors that start a server again only as far as they are told to.
@@ -39,7 +40,7 @@ func IsInit(name string) bool {
 //
 // launchd is seen only if pid is this process, since it takes a variable to tell.
 func Of(pid int) (name string, waits int, first bool) {
-	return table(lookUp).of(pid, os.Getenv("XPC_SERVICE_NAME"))
+	return table(lookUp).of(pid, startup.Getenv("XPC_SERVICE_NAME"))
 }
 
 // Detached reports whether process pid was typed at the prompt of a shell, and whether it

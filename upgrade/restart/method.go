@@ -67,8 +67,8 @@ type Method struct {
 
 	// Policy returns nil if the server is started again however the next program ends, as
 	// far as can be seen. It returns a *PolicyError if it is not, and any other error if
-	// that cannot be told. It says nothing about what Check has already refused. Nil:
-	// nobody can tell.
+	// that cannot be told, if no supervisor is seen, or if Check refuses. Nil: nobody can
+	// tell.
 	Policy func(ctx context.Context) error
 
 	// Last returns what the restart that began this process did to its clients. It is the

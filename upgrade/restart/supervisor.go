@@ -2,8 +2,8 @@ package restart
 
 import (
 	"fmt"
-	"os"
 
+	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/internal/supervisor"
 )
 
@@ -31,7 +31,7 @@ func (e evidence) judge() error {
 		return &PolicyError{Doubtful: true, Seen: "daemon(8) has started the server, and its options do not show",
 			Todo: "See that daemon is run with -r or -R: a new program that dies would be the end of the service."}
 	case e.parent == supervisor.OpenRC:
-		service := os.Getenv("RC_SVCNAME")
+		service := startup.Getenv("RC_SVCNAME")
 		return judgeOpenRC(service, openrcOptions(service))
 	case e.parent == supervisor.Supervisord:
 		p, err := supervisordProgram(e.waits)

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/leaderlast/leaderlast/internal/startup"
 )
 
 // A supervisordConfig is the part of supervisord's configuration that is about this server.
@@ -33,7 +35,7 @@ func supervisordProgram(pid int) (supervisordConfig, error) {
 			main = filepath.Join(dir, main)
 		}
 		if _, err = os.Stat(main); err == nil {
-			return readSupervisord(main, os.Getenv("SUPERVISOR_GROUP_NAME"), os.Getenv("SUPERVISOR_PROCESS_NAME"))
+			return readSupervisord(main, startup.Getenv("SUPERVISOR_GROUP_NAME"), startup.Getenv("SUPERVISOR_PROCESS_NAME"))
 		}
 	}
 	return supervisordConfig{}, fmt.Errorf("the configuration of supervisord was not found: %w", err)
@@ -98,7 +100,7 @@ func programOf(process, programs string) (found string) {
 func expandINI(value string) string {
 	host, _ := os.Hostname()
 	value = strings.ReplaceAll(value, "%(host_node_name)s", host)
-	for _, variable := range os.Environ() {
+	for _, variable := range startup.Environ() {
 		name, is, _ := strings.Cut(variable, "=")
 		value = strings.ReplaceAll(value, "%(ENV_"+name+")s", is)
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/internal/supervisor"
 )
 
@@ -46,8 +47,8 @@ func seeEvidence() evidence { return evidenceOf(supervisor.Detached(os.Getpid())
 func evidenceOf(typed, orphan bool) evidence {
 	e := evidence{
 		self:       fmt.Sprintf("process %d", os.Getpid()),
-		invocation: os.Getenv("INVOCATION_ID") != "" || os.Getenv("NOTIFY_SOCKET") != "",
-		notify:     os.Getenv("NOTIFY_SOCKET") != "",
+		invocation: startup.Getenv("INVOCATION_ID") != "" || startup.Getenv("NOTIFY_SOCKET") != "",
+		notify:     startup.Getenv("NOTIFY_SOCKET") != "",
 	}
 	e.parent, e.waits, e.first = supervisor.Of(os.Getpid())
 	if supervisor.Restarts(e.parent) || typed {
@@ -62,7 +63,7 @@ func evidenceOf(typed, orphan bool) evidence {
 		"KUBERNETES_SERVICE_HOST": "in a Kubernetes pod, whose new container would hold the old program",
 		"SUPERVISOR_ENABLED":      "under supervisord, whose autorestart does not show",
 	} {
-		if os.Getenv(v) != "" {
+		if startup.Getenv(v) != "" {
 			e.hints = append(e.hints, what)
 		}
 	}

@@ -146,6 +146,10 @@ func (p *process) supervisor() string {
 	if name, _, _ := supervisor.Of(p.pid); supervisor.Restarts(name) {
 		return name
 	}
+	typed, orphan := supervisor.Detached(p.pid) // then it has only inherited the variables
+	if typed {
+		return ""
+	}
 	if p.variable("INVOCATION_ID") != "" || p.variable("NOTIFY_SOCKET") != "" {
 		groups, _ := os.ReadFile(proc(p.pid, "cgroup"))
 		for line := range strings.Lines(string(groups)) {
@@ -160,7 +164,7 @@ func (p *process) supervisor() string {
 		}
 	}
 	for variable, name := range map[string]string{"KUBERNETES_SERVICE_HOST": "Kubernetes", "SUPERVISOR_ENABLED": "supervisord"} {
-		if p.variable(variable) != "" {
+		if p.variable(variable) != "" && !orphan {
 			return name
 		}
 	}
