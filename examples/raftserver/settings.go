@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -56,6 +57,15 @@ func (s *server) settings() (err error) {
 		return fmt.Errorf("--tls-cert %s is the certificate of %s, and this is %s (--id)", s.cert, named, s.id)
 	}
 	return nil
+}
+
+// startable returns the hook that reads settings and users again, as the next start will.
+func (s *server) startable() func(context.Context) error {
+	flags := *s
+	return func(context.Context) error {
+		next := flags
+		return errors.Join(next.settings(), web.CheckUsers(next.dir))
+	}
 }
 
 func (s *server) checkAddresses(self member) error {

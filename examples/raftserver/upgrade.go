@@ -46,7 +46,7 @@ func (s *server) upgrades(mux, peers *http.ServeMux, started *upgrade.Started, s
 		Restart:    s.method(sockets), // sockets.Exec(), unless a flag says otherwise
 		Drain:      sockets.Drain,
 		Stop:       s.node.Close,
-		Ready:      s.ready, Ended: s.ended,
+		Ready:      s.ready, Startable: s.startable(), Ended: s.ended,
 		Keys: s.keys, AllowUnsigned: s.allowUnsigned,
 		StoreDir:   s.dir,
 		MinHealthy: s.minHealthy, MemberTimeout: s.memberTimeout, RestartLease: s.restartLease,

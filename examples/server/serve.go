@@ -162,6 +162,15 @@ func (s *server) settings() (err error) {
 	return nil
 }
 
+// startable returns the hook that reads settings and users again, as the next start will.
+func (s *server) startable() func(context.Context) error {
+	flags := *s
+	return func(context.Context) error {
+		next := flags
+		return errors.Join(next.settings(), web.CheckUsers(next.dir))
+	}
+}
+
 // open reads the settings, the record and the data.
 func (s *server) open(ctx context.Context, started *upgrade.Started) (err error) {
 	if err := s.settings(); err != nil {

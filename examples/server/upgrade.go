@@ -25,7 +25,8 @@ func (s *server) wire(self *httpserver.Server, mux *http.ServeMux) {
 		Drain:      s.drain(self.Sockets),  // compacts the data, then Sockets.Drain
 		Stop:       s.stop,
 		Ready:      s.ready,
-		Ended:      s.ended, // a webhook, if a flag names one
+		Startable:  s.startable(), // reads keys, certificate and users again
+		Ended:      s.ended,       // a webhook, if a flag names one
 		Companions: []string{"kvctl"},
 		Keys:       s.keys, AllowUnsigned: s.allowUnsigned,
 		MinHealthy: s.minHealthy, MemberTimeout: s.memberTimeout, ConfirmTimeout: s.confirmTimeout,

@@ -6,8 +6,11 @@ import (
 	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/base64"
+	"errors"
 	"fmt"
+	"io/fs"
 	"net/http"
+	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -48,6 +51,19 @@ func Open(dir string) (*Accounts, error) {
 		a.users[u.name] = u.password
 	}
 	return a, nil
+}
+
+// CheckUsers reports whether Open would take the file users in dir. It changes nothing.
+func CheckUsers(dir string) error {
+	file := filepath.Join(dir, "users")
+	text, err := os.ReadFile(file)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil // Open makes it
+	}
+	if err == nil {
+		_, err = parseUsers(file, string(text))
+	}
+	return err
 }
 
 type user struct{ name, password string }
