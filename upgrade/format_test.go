@@ -102,7 +102,7 @@ func fill(v reflect.Value, name string) {
 		if name == "Format" {
 			v.SetInt(1)
 		}
-	case reflect.Uint32, reflect.Uint64:
+	case reflect.Uint8, reflect.Uint32, reflect.Uint64:
 		v.SetUint(uint64(len(name)))
 	}
 }

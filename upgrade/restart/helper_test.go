@@ -311,6 +311,11 @@ func obey(s *Sockets, c serverConfig, st *store, answer func(any)) {
 			undo()
 		case "chdir":
 			err = os.Chdir(arg)
+		case "setenv":
+			name, value, _ := strings.Cut(arg, "=")
+			err = os.Setenv(name, value)
+		case "unsetenv":
+			err = os.Unsetenv(arg)
 		case "args":
 			os.Args = []string{"overwritten"}
 		case "ready":

@@ -54,10 +54,16 @@ var habits = map[string]func(h *host){
 		h.value = os.Getenv("SETTING") + "I"
 		os.Setenv("SETTING", h.value)
 	},
+	"takes activated sockets itself": func(*host) {
+		if os.Getenv("LISTEN_FDS") != "" {
+			must(errors.Join(syscall.Close(3), os.Unsetenv("LISTEN_FDS"), os.Unsetenv("LISTEN_PID")))
+		}
+	},
 	"hides its arguments": func(*host) { os.Args[1] = "--password=***" },
 	"changes its directory": func(h *host) {
 		h.Dir, h.Keys = absolute("app-upgrades"), []string{"../release.pub"}
 		must(os.Chdir("data"))
+		syscall.Umask(0o077)
 	},
 	"sets its umask":  func(*host) { syscall.Umask(0o077) },
 	"profiles itself": func(*host) { must(pprof.StartCPUProfile(io.Discard)) },

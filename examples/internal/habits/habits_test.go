@@ -13,11 +13,13 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	gocmp "github.com/google/go-cmp/cmp"
 
@@ -28,14 +30,16 @@ import (
 // A life is that of a server with one habit: it is started, checked and upgraded. Then it gets
 // a release that is no good, and is put back.
 type life struct {
-	name   string
-	habit  string                      // of the program; the name if ""
-	setup  func(s *site)               // before the program is installed
-	root   bool                        // it is started as root, and its files belong to nobody
-	warns  string                      // the one check that warns
-	before func(s *site)               // the upgrade
-	then   func(s *site, all []answer) // of the first program, the upgraded one, and the one put back
-	own    func(s *start)              // takes out what differs from start to start
+	name    string
+	habit   string                      // of the program; the name if ""
+	setup   func(s *site)               // before the program is installed
+	root    bool                        // it is started as root, and its files belong to nobody
+	warns   string                      // the one check that warns
+	may     bool                        // it need not
+	before  func(s *site)               // the upgrade
+	between func(s *site, first answer) // the upgrade and the release that is no good
+	then    func(s *site, all []answer) // of the first program, the upgraded one, and the one put back
+	own     func(s *start)              // takes out what differs from start to start
 }
 
 var lives = []life{
@@ -44,15 +48,17 @@ var lives = []life{
 	{name: "unsets a secret"},
 	{name: "empties a secret"},
 	{name: "clears its environment"},
+	{name: "clears the variables of systemd", habit: "clears its environment", setup: notified},
+	{name: "takes activated sockets itself", warns: "restart-effects",
+		setup: func(s *site) { s.script = `export LISTEN_PID=$$ LISTEN_FDS=1; exec "$@" 3</dev/null` },
+		own:   without("LISTEN_")},
 	{name: "unsets a secret in init"},
 	{name: "needs a variable in init", setup: func(s *site) { s.write("needs-secret", "") }},
 	{name: "reads a file in init"},
 	{name: "loads an env file", setup: setting("old"), before: setting("new"), then: values("old", "new", "new")},
 	{name: "counts in a variable",
 		then: func(s *site, all []answer) { values("I", "II")(s, all[:2]) },
-		own: func(s *start) {
-			s.Env = slices.DeleteFunc(s.Env, func(entry string) bool { return strings.HasPrefix(entry, `"SETTING=`) })
-		}},
+		own:  without("SETTING=")},
 	{name: "hides its arguments"},
 	{name: "changes its directory", setup: func(s *site) { s.write("data/notes", "") }},
 	{name: "sets its umask"},
@@ -119,12 +125,16 @@ var lives = []life{
 	{name: "shuts down when it drains"},
 	{name: "shuts down at SIGUSR1", then: func(s *site, all []answer) {
 		s.must(syscall.Kill(all[2].PID, syscall.SIGUSR1))
-		s.until("the server has ended", func() bool { return !s.runs() })
+		s.until("the server has ended", func() bool { return len(s.processes()) == 0 })
 	}},
 
-	{name: "runs commands", warns: "restart-effects or none"},
+	{name: "runs commands", warns: "restart-effects", may: true},
 	{name: "ends its worker in Stop", warns: "restart-effects"},
-	{name: "leaves its worker running", warns: "restart-effects"},
+	{name: "leaves its worker running", warns: "restart-effects", between: func(s *site, first answer) {
+		worker, _ := strconv.Atoi(first.Value)
+		s.must(syscall.Kill(worker, syscall.SIGTERM))
+		s.until("the next program has reaped it", func() bool { return !exists("/proc/" + first.Value) })
+	}},
 	{name: "reaps every child"},
 	{name: "has a log pipe", setup: func(s *site) { s.script = `mkfifo pipe; cat pipe & exec "$@" >pipe 2>&1` }},
 }
@@ -135,6 +145,7 @@ func TestHabits(t *testing.T) {
 	if testing.Short() {
 		t.Skip("links a program, and upgrades it")
 	}
+	t.Parallel()
 	for _, l := range lives {
 		t.Run(l.name, func(t *testing.T) {
 			t.Parallel()
@@ -152,7 +163,6 @@ func (l life) live(s *site) {
 		giveToNobody(s)
 	}
 	s.start(cmp.Or(l.habit, l.name))
-	s.until("the server answers", func() bool { _, err := s.get(s.addr, "/"); return err == nil })
 	all := []answer{serves(s, "1.0.0")}
 	if l.before != nil {
 		l.before(s)
@@ -160,16 +170,14 @@ func (l life) live(s *site) {
 	out := s.upgrade(0, "1.1.0.zip", "--yes")
 	_, warned, _ := strings.Cut(out, "warning (app: ")
 	warned, _, _ = strings.Cut(warned, ")")
-	if !slices.Contains(strings.Split(cmp.Or(l.warns, "none"), " or "), cmp.Or(warned, "none")) || strings.Contains(out, "warnings") {
+	if warned != l.warns && !(l.may && warned == "") || strings.Contains(out, "warnings") {
 		s.Errorf("want the warning %q:\n%s", l.warns, out)
 	}
 	if all = append(all, serves(s, "1.1.0")); all[1].PID != all[0].PID {
 		s.Errorf("process %d has become %d", all[0].PID, all[1].PID)
 	}
-	if l.name == "leaves its worker running" { // the next program reaps it
-		worker, _ := strconv.Atoi(all[0].Value)
-		s.must(syscall.Kill(worker, syscall.SIGTERM))
-		s.until("the worker is gone", func() bool { return !exists(fmt.Sprint("/proc/", worker)) })
+	if l.between != nil {
+		l.between(s, all[0])
 	}
 	if out := s.upgrade(upgradecmd.CodeFailed, "1.2.0.zip", "--yes"); !strings.Contains(out, "PutBack") {
 		s.Errorf("a release that is no good:\n%s", out)
@@ -185,6 +193,40 @@ func (l life) live(s *site) {
 	}
 	if l.then != nil {
 		l.then(s, all)
+	}
+}
+
+// During a trial the checks do not name the watcher. Without one, the operator's put-back starts
+// the old program as it was started at first.
+func TestPutBackByOperator(t *testing.T) {
+	if testing.Short() {
+		t.Skip("links a program, and upgrades it")
+	}
+	t.Parallel()
+	s := newSite(t)
+	s.env = []string{"LONG_TRIAL=yes"}
+	s.write("data/notes", "")
+	s.install()
+	s.start("changes its directory")
+	first := serves(s, "1.0.0")
+	s.upgrade(0, "stage", "1.1.0.zip")
+	s.upgrade(0, "start")
+	var trial answer
+	s.until("1.1.0 serves", func() bool { trial, _ = s.get(s.addr, "/"); return trial.Version == "1.1.0" })
+	out := s.upgrade(upgradecmd.CodeRefused, "check")
+	if !regexp.MustCompile(`pass +restart-method(?s:.*)pass +restart-effects`).MatchString(out) {
+		t.Errorf("during the trial:\n%s", out)
+	}
+	for _, pid := range s.processes() {
+		if pid != trial.PID {
+			s.must(syscall.Kill(pid, syscall.SIGKILL))
+		}
+	}
+	s.until("the watcher is gone", func() bool { return len(s.processes()) == 1 })
+	s.upgrade(0, "put-back", "--yes", "--program", s.path("app"))
+	s.awaitAnswer()
+	if diff := gocmp.Diff(first.Start, serves(s, "1.0.0").Start); diff != "" {
+		t.Error(diff)
 	}
 }
 
@@ -225,6 +267,29 @@ func values(want ...string) func(*site, []answer) {
 			}
 		}
 	}
+}
+
+func without(prefix string) func(*start) {
+	return func(s *start) {
+		s.Env = slices.DeleteFunc(s.Env, func(entry string) bool { return strings.HasPrefix(entry, `"`+prefix) })
+	}
+}
+
+// notified plays the part of systemd, and wants to hear that each program is ready.
+func notified(s *site) {
+	path := filepath.Join(filepath.Dir(s.dir), "notify")
+	c, err := net.ListenPacket("unixgram", path)
+	s.must(err)
+	s.env = []string{"NOTIFY_SOCKET=" + path}
+	s.Cleanup(func() {
+		defer c.Close()
+		c.SetReadDeadline(time.Now().Add(patience))
+		for ready, b := 0, make([]byte, 100); ready < 3 && !s.Failed(); {
+			n, _, err := c.ReadFrom(b)
+			s.must(err)
+			ready += strings.Count(string(b[:n]), "READY=1")
+		}
+	})
 }
 
 func exists(path string) bool {

@@ -86,6 +86,9 @@ func main() {
 	if limit, err := time.ParseDuration(os.Getenv("CONFIRM")); err == nil && version == "1.1.0" {
 		self.Upgrade.ConfirmTimeout = limit
 	}
+	if os.Getenv("LONG_TRIAL") != "" {
+		self.Upgrade.MinHealthy, self.Upgrade.ConfirmTimeout = 10*time.Minute, 0
+	}
 	switch flaw {
 	case "crashes":
 		self.Serving = func() error { panic("this release is no good") }

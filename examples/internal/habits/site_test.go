@@ -14,6 +14,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -147,19 +148,32 @@ func (s *site) start(habit string) {
 	go cmd.Wait()
 	s.Cleanup(func() {
 		syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
-		s.until("all processes have ended", func() bool { return !s.runs() })
+		s.until("all processes have ended", func() bool {
+			left := s.processes()
+			for _, pid := range left { // put-back starts one in a session of its own
+				syscall.Kill(pid, syscall.SIGKILL)
+			}
+			return len(left) == 0
+		})
 	})
+	s.awaitAnswer()
 }
 
-// runs reports whether any process runs a program of this site.
-func (s *site) runs() bool {
+func (s *site) awaitAnswer() {
+	s.Helper()
+	s.until("the server answers", func() bool { _, err := s.get(s.addr, "/"); return err == nil })
+}
+
+// processes returns those that run a program of this site.
+func (s *site) processes() (pids []int) {
 	links, _ := filepath.Glob("/proc/[0-9]*/exe")
 	for _, link := range links {
 		if exe, _ := os.Readlink(link); strings.HasPrefix(exe, s.dir+"/") {
-			return true
+			pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(link)))
+			pids = append(pids, pid)
 		}
 	}
-	return false
+	return pids
 }
 
 func (s *site) until(what string, done func() bool) {

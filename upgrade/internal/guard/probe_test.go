@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/leaderlast/leaderlast/internal/startup"
 )
 
 // A program that is no good is gone with all that it started, and its last words are in
@@ -33,5 +35,24 @@ func TestAskNoGood(t *testing.T) {
 				t.Errorf("%v, want ... %s", err, c.want)
 			}
 		})
+	}
+}
+
+// The probe of a server has its environment, but cannot speak to its service manager. It is
+// started in the server's directory only if it fails elsewhere. That of pack has no secrets.
+func TestProbeEnvironment(t *testing.T) {
+	for name, value := range map[string]string{"LD_LIBRARY_PATH": "/opt/lib", "SECRET": "s", "NOTIFY_SOCKET": "@n", "WATCHDOG_USEC": "1"} {
+		t.Setenv(name, value)
+	}
+	dir := t.TempDir()
+	path, seen := filepath.Join(dir, "program"), filepath.Join(dir, "seen")
+	script := "#!/bin/sh\necho $(pwd -P) $LD_LIBRARY_PATH $SECRET $NOTIFY_SOCKET $WATCHDOG_USEC >>" + seen + "\nexit 3\n"
+	if err := os.WriteFile(path, []byte(script), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	Ask(t.Context(), path, time.Minute)
+	AskAsServer(t.Context(), startup.Start{Dir: "/usr"}, path, time.Minute)
+	if got, err := os.ReadFile(seen); string(got) != "/ /opt/lib\n/ /opt/lib s\n/usr /opt/lib s\n" {
+		t.Errorf("%q, %v", got, err)
 	}
 }

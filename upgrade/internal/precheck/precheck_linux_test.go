@@ -177,6 +177,16 @@ func failingPrereqs() map[string]failing {
 			p.Method = restart.Method{}
 			return p
 		}},
+		"restart-effects": {seen: "a child may run twice", make: func(t *testing.T) Machine {
+			p := soundPrereqs(t)
+			p.Method.Warnings = func(context.Context) []error { return []error{errors.New("a child may run twice")} }
+			return p
+		}},
+		"next-start": {seen: "no such file", make: func(t *testing.T) Machine {
+			p := soundPrereqs(t)
+			p.Startable = func(context.Context) error { return errors.New("app.conf: no such file") }
+			return p
+		}},
 		"restart-policy": {seen: "app.service has Restart=no", fix: "Restart=always", make: func(t *testing.T) Machine {
 			p := soundPrereqs(t)
 			p.Method.Policy = func(context.Context) error { return &restart.PolicyError{Unit: "app.service", Restart: "no"} }

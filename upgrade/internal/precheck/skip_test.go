@@ -43,6 +43,7 @@ func TestEveryCheckIsKnown(t *testing.T) {
 	for _, k := range elsewhere {
 		listed = append(listed, k.id)
 	}
+	listed = append(listed, api.CheckNextStart) // of this machine, and declared for the commands
 	slices.Sort(declared)
 	slices.Sort(listed)
 	if len(declared) == 0 || !slices.Equal(declared, listed) {

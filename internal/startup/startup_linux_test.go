@@ -1,0 +1,142 @@
+package startup
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"golang.org/x/sys/unix"
+)
+
+// role makes the test binary a process that does one thing and prints what it has seen.
+const role = "STARTUP_TEST_ROLE"
+
+func TestMain(m *testing.M) {
+	switch os.Getenv(role) {
+	case "failed exec":
+		failedExec()
+	case "fork":
+		fork()
+	case "variables":
+		variables()
+	default:
+		m.Run()
+	}
+}
+
+// play starts the test binary in a role, after a line of the shell.
+func play(t *testing.T, name, line string) string {
+	t.Helper()
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.Command("sh", "-c", line+`; exec "$0"`, self)
+	cmd.Env = []string{role + "=" + name}
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	return strings.TrimSpace(string(out))
+}
+
+func failedExec() {
+	Record()
+	os.Chdir("/")
+	unix.Umask(0o077)
+	unix.Setitimer(unix.ItimerProf, unix.MakeItimerval(time.Hour, time.Hour))
+	state := func() string {
+		var files unix.Rlimit
+		unix.Getrlimit(unix.RLIMIT_NOFILE, &files)
+		dir, _ := os.Getwd()
+		timer, _ := unix.Getitimer(unix.ItimerProf)
+		return fmt.Sprint(files.Cur, dir, *readUmask(), timer.Interval)
+	}
+	before, s := state(), Get()
+	err := s.Exec("/dev/null", s.Dir, nil)
+	fmt.Print(errors.Is(err, syscall.EACCES), " ", cmp.Diff(before, state()))
+}
+
+// An exec that fails leaves the limit of open files, directory, umask and timers as they were.
+func TestFailedExec(t *testing.T) {
+	if got := play(t, "failed exec", "ulimit -Sn 100; umask 022"); got != "true" {
+		t.Error(got)
+	}
+}
+
+func fork() {
+	Record()
+	unix.Umask(0o077)
+	s := Get()
+	s.Args = []string{"sh", "-c", "umask"}
+	pid, _ := s.ForkExec("/bin/sh", &syscall.ProcAttr{Files: []uintptr{0, 1, 2}})
+	unix.Wait4(pid, nil, 0, nil)
+	fmt.Printf("%04o", *readUmask())
+}
+
+// The successor of a hand-over gets the umask of the start, and this process keeps its own.
+func TestForkExec(t *testing.T) {
+	if got := play(t, "fork", "umask 002"); got != "0002\n0077" {
+		t.Errorf("%q", got)
+	}
+}
+
+func variables() {
+	Record()
+	os.Clearenv()
+	fmt.Println(Getenv("TAKEN"), Getenv("RENEWED"))
+	Unsetenv("TAKEN")
+	Setenv("RENEWED", "new")
+	os.Setenv("OWN", "yes")
+	fmt.Println(Without(Environ(), role, "PWD", "SHLVL", "_"))
+	Clean()
+	fmt.Println(Without(Environ(), role, "PWD", "SHLVL", "_"))
+}
+
+// The library finds its variables whatever the application does. They reach the next program
+// only as the library has set them anew.
+func TestOwnVariables(t *testing.T) {
+	want := "once old\n[RENEWED=new OWN=yes]\n[RENEWED=new]"
+	if got := play(t, "variables", "export TAKEN=once RENEWED=old"); got != want {
+		t.Errorf("%s\nwant\n%s", got, want)
+	}
+}
+
+func TestMerge(t *testing.T) {
+	initial := []string{"SAME=1", "REMOVED=1", "EMPTIED=1", "CHANGED=1", "TWICE=1", "TWICE=2", "no value"}
+	present := []string{"SAME=1", "EMPTIED=", "CHANGED=2", "ADDED=2", "EMPTY="}
+	for clean, want := range map[bool][]string{
+		false: {"SAME=1", "REMOVED=1", "EMPTIED=1", "CHANGED=2", "TWICE=1", "no value", "ADDED=2", "EMPTY="},
+		true:  {"SAME=1", "REMOVED=1", "EMPTIED=1", "CHANGED=1", "TWICE=1", "no value"},
+	} {
+		if diff := cmp.Diff(want, merge(initial, present, clean)); diff != "" {
+			t.Errorf("clean %v: %s", clean, diff)
+		}
+	}
+}
+
+func TestWorkDir(t *testing.T) {
+	first, later := t.TempDir(), t.TempDir()
+	gone := filepath.Join(first, "gone")
+	for _, c := range []struct {
+		start Start
+		want  string // "" for an error
+	}{
+		{Start{Dir: first, later: later}, first},
+		{Start{Dir: gone, later: later}, later},
+		{Start{DirErr: io.EOF, later: later}, later},
+		{Start{Dir: gone, later: gone}, ""},
+	} {
+		if dir, err := c.start.WorkDir(); (err != nil) != (c.want == "") || err == nil && dir != c.want {
+			t.Errorf("%+v: %s, %v", c.start, dir, err)
+		}
+	}
+}

@@ -1,0 +1,81 @@
+package restart
+
+import (
+	"os"
+	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// A child is no reason to refuse. It is named, unless children are meant to stay.
+func TestChildIsAWarning(t *testing.T) {
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	child := exec.Command("sleep", "600")
+	if err := child.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer child.Wait()
+	defer child.Process.Kill()
+	for _, keep := range []bool{false, true} {
+		s, err := New(Config{KeepChildren: keep})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := s.Exec().Check(t.Context(), self); err != nil {
+			t.Error(err)
+		}
+		for _, m := range []Method{s.Exec(), s.HandOver(HandOverConfig{})} {
+			list := m.Warnings(t.Context())
+			if warned := len(list) == 1 && strings.Contains(list[0].Error(), "may then run twice"); warned == keep {
+				t.Errorf("%s with KeepChildren %v: %v", m.Name, keep, list)
+			}
+		}
+	}
+}
+
+// Children live through any number of execs. The next program reaps them, and none of its own.
+func TestChildrenAreReaped(t *testing.T) {
+	t.Parallel()
+	p := run(t, serverConfig{}, nil)
+	p.tell("child 600")
+	p.tell("child 0") // nobody waits for it: a zombie, now or soon
+	kids := p.tell("fds").Kids
+	p.restart()
+	p.restart()
+	p.tell("child 0")
+	own := slices.DeleteFunc(p.tell("fds").Kids, func(pid string) bool { return slices.Contains(kids, pid) })
+	lives := 0
+	for _, pid := range kids {
+		if line, _ := os.ReadFile("/proc/" + pid + "/cmdline"); strings.Contains(string(line), "600") {
+			n, _ := strconv.Atoi(pid)
+			syscall.Kill(n, syscall.SIGTERM)
+			lives++
+		}
+	}
+	if lives != 1 || len(own) != 1 {
+		t.Fatalf("%d of %v live, and its own are %v", lives, kids, own)
+	}
+	for end := time.Now().Add(time.Minute); !slices.Equal(p.tell("fds").Kids, own); time.Sleep(5 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatalf("its children are %v, want %v", p.tell("fds").Kids, own)
+		}
+	}
+}
+
+// Without upgrade.Probe the next program gets the present environment.
+func TestPresentEnvironment(t *testing.T) {
+	t.Parallel()
+	p := run(t, serverConfig{}, func(c *exec.Cmd) { c.Env = append(c.Env, "REMOVED=yes") })
+	p.tell("unsetenv REMOVED")
+	p.tell("setenv ADDED=yes")
+	if env := p.restart().Env; slices.Contains(env, "REMOVED=yes") || !slices.Contains(env, "ADDED=yes") {
+		t.Error(env)
+	}
+}

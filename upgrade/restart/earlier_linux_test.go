@@ -1,0 +1,51 @@
+package restart
+
+import (
+	"net"
+	"os"
+	"os/exec"
+	"testing"
+
+	"github.com/leaderlast/leaderlast/internal/committest"
+)
+
+// A program of an earlier version that is put back can listen, whatever this one has made of
+// its address. It gets the very socket that it had, unless that had to make way.
+func TestSocketGoesBackToEarlier(t *testing.T) {
+	if !*full {
+		t.Skip("builds with the released commits: -restart.full")
+	}
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	committest.Each(t, func(t *testing.T, commit string) {
+		earlier := committest.BuildWith(t, t.TempDir(), commit, "testdata/listener/listener.go")
+		for _, c := range []struct {
+			first, now, then string // hosts: of the earlier program, of this one, of the earlier one again
+			same             bool
+		}{
+			{"localhost", "127.0.0.1", "localhost", true}, // this version spells it otherwise
+			{"localhost", "127.0.0.1", "127.0.0.1", true}, // the setting has changed
+			{"", "127.0.0.1", "", false},
+			{"127.0.0.1", "", "127.0.0.1", false},
+		} {
+			free, err := net.Listen("tcp", ":0")
+			if err != nil {
+				t.Fatal(err)
+			}
+			_, port, _ := net.SplitHostPort(free.Addr().String())
+			free.Close()
+			p := run(t, serverConfig{Addr: c.now + ":" + port}, func(cmd *exec.Cmd) {
+				cmd.Path, cmd.Env = earlier, append(cmd.Env, "RESTART_TEST_BEFORE="+c.first+":"+port)
+			})
+			if h := p.tell(self); h.Err != "" {
+				t.Fatalf("%+v: %s", c, h.Err)
+			}
+			p.tell("setenv RESTART_TEST_BEFORE=" + c.then + ":" + port)
+			if back := p.tell("restart " + earlier); back.Addr != p.first.Addr || (back.Open == p.first.Open) != c.same {
+				t.Errorf("%+v: it had %s at %s, and has %s at %s", c, p.first.Open, p.first.Addr, back.Open, back.Addr)
+			}
+		}
+	})
+}

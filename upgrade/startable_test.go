@@ -1,0 +1,70 @@
+package upgrade
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// A server that could not start again is refused by the check, and by its turn if that is found
+// only then. It is neither drained nor stopped, unless the operator skips the check.
+func TestUnstartableIsNotStopped(t *testing.T) {
+	for id, breaks := range map[string]func(c *Config, ask func(context.Context) error){
+		"next-start": func(c *Config, ask func(context.Context) error) { c.Startable = ask },
+		"restart-method": func(c *Config, ask func(context.Context) error) {
+			c.Restart.Check = func(ctx context.Context, _ string) error { return ask(ctx) }
+		},
+	} {
+		inBubble(t, id, func(t *testing.T) {
+			m := newMachine(t)
+			var broken, touched atomic.Bool
+			m.edit = func(c *Config) {
+				c.Drain = func(context.Context) (func(), error) { touched.Store(true); return nil, nil }
+				c.Stop = func(context.Context) error { touched.Store(true); return nil }
+				breaks(c, func(context.Context) error {
+					if broken.Load() {
+						return errors.New("line 3 is no setting")
+					}
+					return nil
+				})
+			}
+			failed := make(chan tracking.Run, 1)
+			m.seen = func(r tracking.Run) {
+				if len(r.Turns) > 0 { // all checks of the run have passed
+					broken.Store(true)
+				}
+				if r.Status == tracking.Failed && len(failed) == 0 {
+					failed <- r
+				}
+			}
+			p := m.boot()
+			stage(t, p, "1.1.0")
+			if _, err := p.Start(t.Context(), StartOptions{}); err != nil {
+				t.Fatal(err)
+			}
+			select {
+			case <-p.ended:
+				t.Fatal("it was restarted")
+			case r := <-failed:
+				if !strings.Contains(r.FinalState, "line 3 is no setting") || touched.Load() || m.installed() != "1.0.0" {
+					t.Errorf("%s; touched: %v", r.FinalState, touched.Load())
+				}
+			}
+			c, err := p.Check(t.Context(), CheckOptions{})
+			if k := checkOf(c.Checks, "m1", id); err != nil || c.Ready || k.Result != Fail || !k.Skippable {
+				t.Errorf("check: %v, %+v", err, k)
+			}
+			if _, err := p.Retry(t.Context(), RetryOptions{Skip: []string{id}}); err != nil {
+				t.Fatal(err)
+			}
+			<-p.ended
+			if r := m.live(); r.Status != tracking.Finished {
+				t.Errorf("without the check: %s", r.FinalState)
+			}
+		})
+	}
+}

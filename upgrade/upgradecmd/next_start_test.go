@@ -1,0 +1,52 @@
+package upgradecmd
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+// Each command that restarts a server asks at a terminal if that has dropped rights. Without a
+// terminal, or with --yes, it goes on.
+func TestAsksAboutNextStart(t *testing.T) {
+	dropped := func(s *script) {
+		if s.Check == nil {
+			s.Check = &api.CheckReport{Ready: true}
+		}
+		s.Check.Checks = append(s.Check.Checks, api.Check{ID: api.CheckNextStart, Member: "m1", Severity: api.Warning,
+			Result: api.Fail, Title: "The server has dropped rights.", Fix: api.Fix{Text: "Nobody starts it."}})
+	}
+	for _, c := range []struct {
+		script, args, typed string
+		asked               bool
+		code                int
+	}{
+		{"cluster", "./provd-4.12.0.zip", "n\n", true, CodeRefused},
+		{"cluster", "./provd-4.12.0.zip", "y\n", true, CodeOK},
+		{"cluster", "./provd-4.12.0.zip --yes", "n\n", false, CodeOK},
+		{"cluster", "./provd-4.12.0.zip", "", false, CodeOK},
+		{"cluster-staged", "start", "n\n", true, CodeRefused},
+		{"cluster-staged", "start", "y\n", true, CodeOK},
+		{"cluster-staged", "start", "", false, CodeOK},
+		{"cluster-failed", "retry", "n\n", true, CodeRefused},
+		{"cluster-finished", "rollback", "y\nn\n", true, CodeRefused},
+		{"cluster-finished", "start", "n\n", false, CodeOK}, // there is nothing to start
+	} {
+		t.Run(c.args, func(t *testing.T) {
+			makeArchive(t)
+			change := func(s *script) {
+				if dropped(s); c.args == "retry" {
+					s.Begin.Status["status"] = "failed"
+				}
+			}
+			args := strings.Fields("upgrade " + c.args)
+			r := run(t, setup{script: c.script, width: 100, height: 100, change: change, stdin: c.typed, args: args})
+			text := r.text()
+			told := c.asked || strings.HasSuffix(strings.Fields(c.args)[0], ".zip")
+			if r.code != c.code || strings.Contains(text, "all the same? [y/N]") != c.asked || strings.Contains(text, "Nobody starts it.") != told {
+				t.Errorf("typed %q: exit code %d:\n%s", c.typed, r.code, text)
+			}
+		})
+	}
+}
