@@ -49,7 +49,7 @@ func (s *Sockets) Attach(srv *http.Server) error {
 		next = http.DefaultServeMux
 	}
 	srv.Handler = &handler{s: s, next: next}
-	if isH2CHandler(next) {
+	if packageOf(next) == h2cPackage {
 		s.h2c.Store(true)
 	}
 

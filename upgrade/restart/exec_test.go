@@ -87,6 +87,10 @@ func TestExecWithoutDrain(t *testing.T) {
 	if h.Err != "" || h.Last.Cut != 2 || h.Last.Retired != 1 {
 		t.Errorf("%q %+v, want 2 cut and 1 retired", h.Err, h.Last)
 	}
+	p.send("quit")
+	if p.wait(); !strings.Contains(p.stderr.String(), "connections=2") {
+		t.Errorf("its log: %s", p.stderr)
+	}
 }
 
 func TestExecFails(t *testing.T) {

@@ -11,12 +11,18 @@ import (
 // on reporting to the server's ConnState whether a connection is active or idle. A drain waits
 // for the active ones until DrainBound, and then leaves them to be cut.
 
-// isH2CHandler reports whether h, or the handler that it says it wraps, is of that package.
-func isH2CHandler(h http.Handler) bool {
-	if w, ok := h.(interface{ Unwrap() http.Handler }); ok {
+const h2cPackage = "golang.org/x/net/http2/h2c"
+
+// packageOf returns the import path of the type of h, or of the handler that h says it wraps.
+func packageOf(h http.Handler) string {
+	if w, ok := h.(interface{ Unwrap() http.Handler }); ok && w.Unwrap() != nil {
 		h = w.Unwrap()
 	}
-	return h != nil && reflect.TypeOf(h).PkgPath() == "golang.org/x/net/http2/h2c"
+	t := reflect.TypeOf(h)
+	if t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	return t.PkgPath()
 }
 
 // hijackedTrack returns the track of the hijacked connection that c wraps, or nil. The wrapper

@@ -80,3 +80,16 @@ func TestDrainWaitsForH2C(t *testing.T) {
 		})
 	}
 }
+
+type wrapper struct{ http.Handler }
+
+func (w wrapper) Unwrap() http.Handler { return w.Handler }
+
+// The handler of h2c is known before any client has come. It is a pointer.
+func TestPackageOf(t *testing.T) {
+	for _, h := range []http.Handler{http.NewServeMux(), http.NotFoundHandler(), wrapper{http.NewServeMux()}} {
+		if got := packageOf(h); got != "net/http" {
+			t.Errorf("%T is of %q", h, got)
+		}
+	}
+}

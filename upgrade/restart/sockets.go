@@ -64,8 +64,9 @@ type Config struct {
 	AcceptWhenReady bool
 
 	// Logger is told of variables of the service manager that do not hold, such as a
-	// NOTIFY_SOCKET that nobody listens on: the server goes on without it. slog's default
-	// if nil; an hclog.Logger will do.
+	// NOTIFY_SOCKET that nobody listens on: the server goes on without it. It is also told
+	// of requests that the last restart has cut. slog's default if nil;
+	// an hclog.Logger will do.
 	Logger interface {
 		Warn(msg string, args ...any)
 	}
@@ -177,7 +178,7 @@ func (s *Sockets) Ready() error {
 	unclaimed := s.inherited
 	s.inherited = nil
 	s.last.end()
-	ignored := s.last.Ignored
+	ignored, cut := s.last.Ignored, s.last.Counts.Cut
 	gates, parent := s.gatesLocked(), s.parent
 	s.mu.Unlock()
 
@@ -187,6 +188,9 @@ func (s *Sockets) Ready() error {
 	restoreIgnored(ignored)
 	for _, g := range gates {
 		g.open()
+	}
+	if cut > 0 {
+		s.c.Logger.Warn("restart: connections were cut with a request in flight", "connections", cut)
 	}
 	if parent != nil {
 		parent.tell(saysReady)
