@@ -177,3 +177,13 @@ func TestReread(t *testing.T) {
 		t.Errorf("%v, want %s", err, want)
 	}
 }
+
+// No successor could open the built-in record, which this process keeps locked.
+func TestHandOverNeedsARecordOfItsOwn(t *testing.T) {
+	s := config(t)
+	c := upgrade.Config{Restart: restart.Method{Overlaps: true}}
+	s.reread(&c, s.Dir, nil)
+	if err := c.Restart.Check(t.Context(), ""); err == nil || !strings.Contains(err.Error(), "Upgrade.Tracking") {
+		t.Error(err)
+	}
+}
