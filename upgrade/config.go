@@ -94,9 +94,11 @@ type Config struct {
 	// refuses the upgrade, unless the operator skips the check next-start.
 	//
 	// It is called for check and plan, when a run starts, and in the turn of this member
-	// before anything is stopped. It has ten seconds, and changes nothing. If it is nil,
-	// the check warns of rights that the server has dropped since its start. Otherwise
-	// Startable is taken to know whether the next start needs them.
+	// before Drain, and again before Stop if that is seconds later. It has ten seconds, and
+	// changes nothing. A panic counts as an error.
+	//
+	// If it is nil, the check warns of rights that the server has dropped since its start.
+	// Otherwise Startable is taken to know whether the next start needs them.
 	Startable func(ctx context.Context) error
 
 	// Readable reports whether the program of the given version, which ran before, can

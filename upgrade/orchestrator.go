@@ -85,6 +85,8 @@ type memory struct {
 
 	restarts bool // the process is being replaced: its end is no end of the server
 
+	startable time.Time // when it was last checked that the server can start again
+
 	undo     func() // of Drain; nil unless drained
 	drained  bool
 	nonce    string

@@ -26,6 +26,7 @@ func (o *Orchestrator) ask(ctx context.Context, v decide.View) error {
 		if errors.As(o.prereqs(nil, v.Run.Overrides).Restartable(ctx), &no) {
 			return o.swapView(ctx, v, v.FailTurn(*v.Run.Turn(o.self), no.Reason, "was not restarted: "+no.Message))
 		}
+		o.remember(func(m *memory) { m.startable = time.Now() })
 		if v.Alone() {
 			o.remember(func(m *memory) { m.drained = true })
 		} else if ok, err := o.drain(ctx, v); !ok {
@@ -126,6 +127,10 @@ func (o *Orchestrator) leave(ctx context.Context, v decide.View) error {
 	return err
 }
 
+// recheckAfter is how old the check that the server can start again may be when it is stopped.
+// After a short drain it is not repeated, since clients wait for it.
+const recheckAfter = 2 * time.Second
+
 // depart is the part of leave in which a watcher stands by, until unwatch is called.
 func (o *Orchestrator) depart(ctx context.Context, v decide.View, next durable.Info, unwatch func()) error {
 	path, overlaps := o.started.Program.Path, o.c.Restart.Overlaps
@@ -139,6 +144,14 @@ func (o *Orchestrator) depart(ctx context.Context, v decide.View, next durable.I
 			if err := o.lookAgain(ctx, v); err != nil {
 				o.undrain()
 				return err
+			}
+		}
+		var checked time.Time
+		if o.remember(func(m *memory) { checked = m.startable }); time.Since(checked) > recheckAfter {
+			if err := o.prereqs(nil, v.Run.Overrides).Restartable(ctx); err != nil {
+				o.undrain()
+				o.abortRestart(recordAbort(err))
+				return nil
 			}
 		}
 		if o.c.Stop != nil && !overlaps {

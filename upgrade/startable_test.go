@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/leaderlast/leaderlast/tracking"
 )
@@ -67,4 +69,40 @@ func TestUnstartableIsNotStopped(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Settings that break during a long drain are found before Stop, and clients are let in again.
+func TestUnstartableAfterTheDrain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMachine(t)
+		var broken, undone atomic.Bool
+		m.edit = func(c *Config) {
+			c.Drain = func(context.Context) (func(), error) {
+				time.Sleep(5 * time.Second)
+				broken.Store(true)
+				return func() { undone.Store(true) }, nil
+			}
+			c.Stop = func(context.Context) error { t.Error("it was stopped"); return nil }
+			c.Startable = func(context.Context) error {
+				if broken.Load() {
+					return errors.New("line 3 is no setting")
+				}
+				return nil
+			}
+		}
+		p := m.boot()
+		defer p.end()
+		stage(t, p, "1.1.0")
+		if _, err := p.Start(t.Context(), StartOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		r, err := p.Record(t.Context())
+		if err != nil || !strings.Contains(r.FinalState, "line 3 is no setting") || !undone.Load() || m.installed() != "1.0.0" {
+			t.Errorf("%q, %v; the drain was undone: %v", r.FinalState, err, undone.Load())
+		}
+		if left := m.leftovers(); len(left) > 0 {
+			t.Errorf("left over: %v", left)
+		}
+	})
 }

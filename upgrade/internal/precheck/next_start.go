@@ -28,7 +28,7 @@ func (p Machine) Restartable(ctx context.Context) error {
 // if it has dropped rights: its start may need them, though many do not.
 func (p Machine) nextStart(ctx context.Context) finding {
 	if p.Startable != nil {
-		if err := p.Startable(ctx); err != nil {
+		if err := p.askStartable(ctx); err != nil {
 			return fails("The server could not start again.", err.Error(),
 				"Mend that first: neither the new program nor the old one would start. The server runs on meanwhile.", "")
 		}
@@ -53,6 +53,17 @@ func (p Machine) nextStart(ctx context.Context) finding {
 			" Go on only if a start works without them.", "")
 	f.Warns = true
 	return f
+}
+
+// askStartable takes a panic for a no: settings that make their parser panic must not end the
+// server that runs.
+func (p Machine) askStartable(ctx context.Context) (err error) {
+	defer func() {
+		if v := recover(); v != nil {
+			err = fmt.Errorf("its Startable hook panics: %v", v)
+		}
+	}()
+	return p.Startable(ctx)
 }
 
 // rightsDropped says how the rights have changed, "" if they have not.

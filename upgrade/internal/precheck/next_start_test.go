@@ -5,6 +5,8 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -35,13 +37,20 @@ func TestDroppedRights(t *testing.T) {
 		"exit":            {user, restart.Method{}, nil, api.NotRun, api.Blocker, ""},
 		"settled":         {user, exec(true), says(nil), api.Pass, api.Blocker, ""},
 		"refused":         {user, exec(true), says(errors.New("tls.key: denied")), api.Fail, api.Blocker, "tls.key: denied"},
+		"a panic":         {user, exec(true), func(context.Context) error { panic("line 3") }, api.Fail, api.Blocker, "panics: line 3"},
+		"a hang": {user, exec(true), func(context.Context) error { time.Sleep(time.Minute); return nil },
+			api.Fail, api.Blocker, "what its Startable hook waits for"},
 		"a group": {func(r *startup.Rights) { r.Groups = append(r.Groups, 54321) }, exec(true), nil,
 			api.Fail, api.Warning, "groups [54321]"},
 		"capabilities": {func(r *startup.Rights) { r.Ambient = "400" }, exec(true), nil, api.Fail, api.Warning, "capabilities"},
 	} {
 		p := Machine{Program: program.Program{Path: "/app"}, Method: c.method, Startable: c.hook, Rights: startup.CurrentRights()}
 		c.was(p.Rights)
-		k := p.RunOne(t.Context(), api.CheckNextStart)
+		var k api.Check
+		synctest.Test(t, func(t *testing.T) {
+			k = p.RunOne(t.Context(), api.CheckNextStart)
+			time.Sleep(time.Minute) // until the hook has returned
+		})
 		if k.Result != c.result || k.Severity != c.severity || !strings.Contains(k.Seen+k.Fix.Text, c.want) {
 			t.Errorf("%s: %+v", name, k)
 		}

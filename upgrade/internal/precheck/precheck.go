@@ -242,6 +242,10 @@ func (p Machine) judge(ctx context.Context, q prereq) finding {
 	if ctx.Err() != nil {
 		return unjudged("not judged: %v", context.Cause(ctx))
 	}
+	if q.id == api.CheckNextStart {
+		return fails("The server has not said in time whether it could start again.", fmt.Sprintf("no answer within %v", limit),
+			"See what its Startable hook waits for: the next start may wait for the same.", "")
+	}
 	return fails("This could not be judged in time.", fmt.Sprintf("no answer within %v", limit),
 		"See whether the disks of this machine answer, and what keeps it busy, then check again.",
 		host.ShellLine("timeout", "5", "stat", "-f", p.Program.Dir()))
