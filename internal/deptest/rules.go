@@ -58,7 +58,8 @@ var table = []row{
 	{Package: "cluster/raftcluster/raftnode/democerts", Ours: []string{"cluster/raftcluster/raftnode"}, Others: []string{raft}},
 
 	// What joins them, and its faces.
-	{Package: "upgrade", Ours: []string{"archive", "cluster", "tracking", "capabilities", "upgrade/api", "upgrade/restart", "upgrade/internal/...", "internal/..."}, Others: []string{hclog, shellquote, xsys}},
+	{Package: "upgrade", Ours: []string{"archive", "cluster", "tracking", "capabilities",
+		"upgrade/api", "upgrade/restart", "upgrade/internal/...", "internal/..."}, Others: []string{hclog, shellquote, xsys}},
 	{Package: "upgrade/api", Ours: []string{"archive", "tracking"}},
 
 	// The rooms behind upgrade: a row says what each may know.
@@ -69,7 +70,8 @@ var table = []row{
 	{Package: "upgrade/internal/precheck", Ours: []string{"archive", "capabilities", "upgrade/api", "upgrade/restart", "upgrade/internal/program", "upgrade/internal/host", "upgrade/internal/journal", "internal/..."}, Others: []string{shellquote, xsys}},
 	{Package: "upgrade/internal/guard", Ours: []string{"archive", "capabilities", "tracking", "upgrade/api", "upgrade/internal/program", "upgrade/internal/host", "upgrade/internal/swap", "upgrade/internal/journal", "internal/..."}, Others: []string{xsys}},
 	{Package: "upgrade/internal/guard/putback", Ours: []string{"archive", "upgrade/internal/program", "upgrade/internal/host", "upgrade/internal/swap", "upgrade/internal/journal", "upgrade/internal/guard", "internal/..."}, Others: []string{xsys}},
-	{Package: "upgrade/internal/watchdog", Ours: []string{"internal/pidfd", "internal/startup", "upgrade/internal/program", "upgrade/internal/swap", "upgrade/internal/journal", "upgrade/internal/guard"}, Others: []string{xsys}},
+	{Package: "upgrade/internal/watchdog", Ours: []string{"internal/pidfd", "internal/startup",
+		"upgrade/internal/program", "upgrade/internal/swap", "upgrade/internal/journal", "upgrade/internal/guard"}, Others: []string{xsys}},
 	{Package: "upgrade/internal/peer", Ours: []string{"archive", "cluster", "tracking", "upgrade/api", "upgrade/internal/decide", "internal/..."}},
 	{Package: "upgrade/internal/swaptest", Ours: []string{"archive"}},
 	{Package: "upgrade/internal/decide", Ours: []string{"internal/humanize", "internal/version", "cluster", "tracking", "upgrade/api"}, Others: []string{shellquote}},
@@ -80,7 +82,8 @@ var table = []row{
 	{Package: "upgrade/httpapi", Ours: []string{"upgrade/api", "archive", "cluster", "tracking",
 		"internal/wait", "internal/certfile", "internal/lameduck", "internal/lazy", "internal/sched"}, Others: []string{hclog}},
 	{Package: "upgrade/datacopy", Ours: []string{"upgrade", "internal/durable"}, Others: []string{hclog, xsys}},
-	{Package: "upgrade/httpserver", Ours: []string{"archive", "cluster", "tracking", "internal/certfile", "internal/startup", "internal/wait",
+	{Package: "upgrade/httpserver", Ours: []string{"archive", "cluster", "tracking",
+		"internal/certfile", "internal/startup", "internal/wait",
 		"upgrade", "upgrade/datacopy", "upgrade/restart", "upgrade/httpapi", "upgrade/upgradecmd"}, Others: []string{hclog, cobra}},
 	{Package: "upgrade/upgradecmd", Ours: []string{"upgrade/upgradecmd/internal/term", "upgrade/internal/guard", "upgrade/internal/guard/putback", "upgrade/api", "upgrade/httpapi", "archive", "cluster", "tracking", "capabilities", "internal/..."}, Others: []string{cobra, pflag, xterm, xsys, hclog, shellquote}},
 	{Package: "upgrade/upgradecmd/internal/term", Ours: []string{"internal/humanize"}, Others: []string{xterm, xsys}},

@@ -47,7 +47,8 @@ func TestForeignLegacy(t *testing.T) {
 	}
 	defer f.Close()
 	fd := descriptor(f)
-	mine := inheritedState{Format: stateFormat, PID: os.Getpid(), Started: processStart(), Sockets: []handoffFile{{FD: fd, key: key{Kind: kindFile, Addr: "x"}}}}
+	mine := inheritedState{Format: stateFormat, PID: os.Getpid(), Started: processStart(),
+		Sockets: []handoffFile{{FD: fd, key: key{Kind: kindFile, Addr: "x"}}}}
 	mine.Counts = Report{Cut: 3}
 	for name, change := range map[string]func(*inheritedState){
 		"another PID":   func(l *inheritedState) { l.PID++ },

@@ -110,7 +110,9 @@ func (s *Sockets) listen(ctx context.Context, network, addr string, whenReady bo
 // wait in the buffer of the socket. The host has to take care of those that it has read.
 func (s *Sockets) ListenPacket(ctx context.Context, network, addr string) (net.PacketConn, error) {
 	h := &held{key: key{kindPacket, network, addr}}
-	p, err := take(ctx, s, h, net.FilePacketConn, func() (net.PacketConn, error) { return s.c.ListenConfig.ListenPacket(ctx, network, addr) })
+	p, err := take(ctx, s, h, net.FilePacketConn, func() (net.PacketConn, error) {
+		return s.c.ListenConfig.ListenPacket(ctx, network, addr)
+	})
 	if err != nil {
 		return nil, fmt.Errorf("restart: listen: %w", err)
 	}

@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -59,10 +60,14 @@ func TestIs(t *testing.T) {
 
 // blocks agrees with the kernel, for each pair of these.
 func TestBlocks(t *testing.T) {
-	if !exists("/proc/net/tcp6") {
-		t.Skip("these are the rules of Linux with IPv6")
+	if runtime.GOOS != "linux" {
+		t.Skip("the BSDs let a wildcard and a narrower address share a port")
 	}
-	kinds := []string{"tcp :", "tcp4 :", "tcp6 :", "tcp 0.0.0.0:", "tcp 127.0.0.1:", "tcp 127.0.0.2:"}
+	kinds := []string{"tcp :", "tcp4 :", "tcp 0.0.0.0:", "tcp 127.0.0.1:", "tcp 127.0.0.2:"}
+	if l, err := net.Listen("tcp6", "[::1]:0"); err == nil {
+		l.Close()
+		kinds = append(kinds, "tcp6 :")
+	}
 	for _, first := range kinds {
 		for _, second := range kinds {
 			h := boundTo(first+"0", "")

@@ -37,7 +37,8 @@ func Start(ctx context.Context, s *guard.Started, c Config) (*guard.Link, error)
 	}
 	env := startup.Environ()
 	line, err := json.Marshal(charge{
-		Config: c, Program: []byte(s.Program.Path), Dir: []byte(dir), Args: joinWords(s.Start.Args), Env: joinWords(env), Umask: s.Start.Umask,
+		Config: c, Program: []byte(s.Program.Path), Dir: []byte(dir),
+		Args: joinWords(s.Start.Args), Env: joinWords(env), Umask: s.Start.Umask,
 	})
 	if err != nil {
 		return nil, err
