@@ -74,6 +74,9 @@ func KnowsSum(path string) bool { return scan.File(path, `json:"args_sum`) }
 // Only a program that fails in the root directory is started again in that of the server,
 // where its init functions may find their files, but may also write to those of the server.
 func AskAsServer(ctx context.Context, start startup.Start, path string, limit time.Duration) (api.Answer, error) {
+	if !scan.File(path, probeEnv) { // it may know of no probe, and would then run on the data of the server
+		return Ask(ctx, path, limit)
+	}
 	env := startup.Without(startup.Environ(), probeEnv, LifeEnv, WaitsEnv, BegunEnv,
 		"NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID", "LISTEN_PID", "LISTEN_FDS", "LISTEN_FDNAMES")
 	a, err := ask(ctx, path, rootDir(), env, limit)

@@ -39,7 +39,8 @@ func TestAskNoGood(t *testing.T) {
 }
 
 // The probe of a server has its environment, but cannot speak to its service manager. It is
-// started in the server's directory only if it fails elsewhere. That of pack has no secrets.
+// started in the server's directory only if it fails elsewhere. That of pack has no secrets,
+// nor has a program that may not know what a probe is.
 func TestProbeEnvironment(t *testing.T) {
 	for name, value := range map[string]string{"LD_LIBRARY_PATH": "/opt/lib", "SECRET": "s", "NOTIFY_SOCKET": "@n", "WATCHDOG_USEC": "1"} {
 		t.Setenv(name, value)
@@ -47,12 +48,14 @@ func TestProbeEnvironment(t *testing.T) {
 	dir := t.TempDir()
 	path, seen := filepath.Join(dir, "program"), filepath.Join(dir, "seen")
 	script := "#!/bin/sh\necho $(pwd -P) $LD_LIBRARY_PATH $SECRET $NOTIFY_SOCKET $WATCHDOG_USEC >>" + seen + "\nexit 3\n"
-	if err := os.WriteFile(path, []byte(script), 0o755); err != nil {
-		t.Fatal(err)
+	for _, knows := range []string{"", "# " + probeEnv} {
+		if err := os.WriteFile(path, []byte(script+knows), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		AskAsServer(t.Context(), startup.Start{Dir: "/usr"}, path, time.Minute)
 	}
 	Ask(t.Context(), path, time.Minute)
-	AskAsServer(t.Context(), startup.Start{Dir: "/usr"}, path, time.Minute)
-	if got, err := os.ReadFile(seen); string(got) != "/ /opt/lib\n/ /opt/lib s\n/usr /opt/lib s\n" {
+	if got, err := os.ReadFile(seen); string(got) != "/ /opt/lib\n/ /opt/lib s\n/usr /opt/lib s\n/ /opt/lib\n" {
 		t.Errorf("%q, %v", got, err)
 	}
 }
