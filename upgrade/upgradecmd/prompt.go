@@ -8,6 +8,8 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
+	"time"
 
 	"github.com/spf13/pflag"
 	xterm "golang.org/x/term"
@@ -126,11 +128,19 @@ func (s *session) askSecret(ctx context.Context, question string) (string, error
 	if err != nil {
 		return "", fmt.Errorf("ask: %w", err)
 	}
+	var returned atomic.Bool
 	defer func() {
+		// A read that is abandoned at once may still be about to turn the echo off.
+		for end := time.Now().Add(time.Second); !returned.Load() && time.Now().Before(end); time.Sleep(time.Millisecond) {
+			if now, err := xterm.GetState(fd); err != nil || *now != *before {
+				break
+			}
+		}
 		_ = xterm.Restore(fd, before)
 		_, _ = io.WriteString(s.err, "\n")
 	}()
 	return s.read(ctx, func() (string, error) {
+		defer returned.Store(true)
 		secret, err := xterm.ReadPassword(fd)
 		return string(secret), err
 	})
