@@ -14,8 +14,8 @@ import (
 )
 
 // reread makes the Check of the restart method repeat what this package has read at the start:
-// the keys, the directory, and what more has. If the next program failed there, so would this
-// one when it is put back.
+// the keys and the directory. more has further reads, such as that of the certificate. If the
+// next program failed there, so would this one when it is put back.
 func (s *Server) reread(c *upgrade.Config, dir string, more []func() error) {
 	reads := slices.Clone(more)
 	for _, text := range s.Keys {

@@ -26,8 +26,8 @@ func (s *session) confirmNextStart(ctx context.Context, checks []api.Check) erro
 }
 
 // checkNextStart is confirmNextStart for a command that runs no checks of its own. It runs
-// them only if somebody can be asked, and if the status is that from which the command begins a
-// run. What they refuse is left to the start of that run.
+// them only if somebody can be asked, and only in the status from, in which the command begins a
+// run. It ignores failed blockers: the start of that run reports them.
 func (s *session) checkNextStart(ctx context.Context, c client, from tracking.Status) error {
 	if s.yes || !s.asks() {
 		return nil

@@ -75,8 +75,8 @@ func rightsDropped(was, now *startup.Rights) string {
 		}
 	}
 	if was.UID != now.UID || was.GID != now.GID {
-		note(true, "started as %s:%s, runs as %s:%s",
-			host.UserName(was.UID), host.GroupName(was.GID), host.UserName(now.UID), host.GroupName(now.GID))
+		changes = append(changes, fmt.Sprintf("started as %s:%s, runs as %s:%s",
+			host.UserName(was.UID), host.GroupName(was.GID), host.UserName(now.UID), host.GroupName(now.GID)))
 	}
 	left := slices.DeleteFunc(slices.Clone(was.Groups), func(gid int) bool { return slices.Contains(now.Groups, gid) })
 	note(len(left) > 0, "has left the groups %v", left)
