@@ -85,10 +85,6 @@ func TestClusterGivesUpWhoHasAGrant(t *testing.T) {
 			t.Fatal(err)
 		}
 		f.stayAway(time.Second)
-		if f.machines["m1"].run().Turn("m5") != nil {
-			t.Log("it was quicker, and died in its turn")
-			return
-		}
 		f.transcriptHas("member.revoked", "does not answer")
 		if _, err := f.at("m1").Retry(t.Context(), RetryOptions{By: "jane", Forget: []string{"m5"}}); err != nil {
 			t.Fatal(err)
@@ -113,8 +109,6 @@ func TestClusterGivesUpWhoHasItsTurn(t *testing.T) {
 			if err := f.at("m1").until(f.ctx, func(r tracking.Run) bool { return r.Waiting != nil && r.Waiting.Member == "m3" }); err != nil {
 				t.Fatal(err)
 			}
-			f.at("m3").kill(errKilled) // it may have restarted before the first word came
-			synctest.Wait()
 			f.stayAway(time.Second)
 			began := time.Now()
 			if _, err := f.at("m1").Retry(t.Context(), RetryOptions{By: "jane", Forget: []string{"m3"}}); err != nil {

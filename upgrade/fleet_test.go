@@ -25,6 +25,7 @@ type fleet struct {
 	record   *trackingtest.Memory
 	machines map[string]*machine
 	wg       sync.WaitGroup
+	trap     trap
 
 	mu      sync.Mutex
 	alive   map[string]*process
@@ -35,8 +36,6 @@ type fleet struct {
 	elected time.Time // when somebody may have come to lead
 	edit    func(*Config)
 	fixed   bool // leadership cannot be handed over
-	trap    func(tracking.Run) bool
-	act     func()
 }
 
 // newFleet starts a cluster of members of version 1.0.0; m1 leads. It ends with
@@ -67,19 +66,7 @@ func (f *fleet) add(id string) {
 	m := newMachine(f.t)
 	m.id, m.sim, m.record = id, f.sim, f.record
 	m.peers, m.edit = fleetWire{f}, f.edit
-	m.seen = func(r tracking.Run) {
-		f.mu.Lock()
-		act := f.act
-		if f.trap == nil || !f.trap(r) {
-			act = nil
-		} else {
-			f.trap = nil
-		}
-		f.mu.Unlock()
-		if act != nil {
-			act()
-		}
-	}
+	m.trap = &f.trap
 	m.leaving = func() {
 		f.mu.Lock()
 		defer f.mu.Unlock()
@@ -206,23 +193,6 @@ func (f *fleet) transcriptHas(typ, text string) {
 	f.t.Errorf("no line %s with %q:\n%s", typ, text, log)
 }
 
-// once calls act when the run is as ok says, in the middle of the step that made
-// it so, and returns then.
-func (f *fleet) once(ok func(tracking.Run) bool, act func()) {
-	f.t.Helper()
-	done := make(chan struct{})
-	f.mu.Lock()
-	f.trap, f.act = ok, func() { act(); close(done) }
-	f.mu.Unlock()
-	f.t.Cleanup(func() {
-		select {
-		case <-done:
-		default:
-			f.t.Error("the run never was in that state")
-		}
-	})
-}
-
 // gone waits until the record is a tombstone.
 func (f *fleet) gone() {
 	f.t.Helper()
@@ -232,12 +202,5 @@ func (f *fleet) gone() {
 			f.t.Fatal(err)
 		}
 		since = now
-	}
-}
-
-func inState(member string, state tracking.State) func(tracking.Run) bool {
-	return func(r tracking.Run) bool {
-		t := r.Turn(member)
-		return t != nil && t.State == state
 	}
 }

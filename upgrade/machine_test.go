@@ -42,6 +42,7 @@ type machine struct {
 	peers   http.RoundTripper  // of the other members; nil if there are none
 	leaving func()             // is called when a process is about to restart
 	seen    func(tracking.Run) // is called when a swap of the run has happened, before its caller knows
+	trap    *trap              // of the fleet that it is a part of, if any
 	edit    func(*Config)      // of every process that boots
 	damaged bool               // the journal is, and the start says so
 	boots   int
@@ -164,6 +165,9 @@ func (m *machine) boot() *process {
 		p.kill(errKilled)
 		return m.after, errKilled
 	})
+	if m.trap != nil {
+		record = trapped{record, m.trap}
+	}
 	c := Config{
 		Started: started, Archives: m.blobs, Cluster: m.membership(), Tracking: watched{record, m.seen},
 		AllowUnsigned: true, Logger: hclog.NewNullLogger(), MemberTimeout: time.Hour,
@@ -190,7 +194,7 @@ func (m *machine) boot() *process {
 	if p.Orchestrator, err = New(c); err != nil {
 		m.t.Fatal(err)
 	}
-	go func() { defer close(p.ended); p.err = p.Run(p.ctx) }()
+	go func() { defer close(p.ended); p.err = p.Run(context.WithValue(p.ctx, inLoop{}, true)) }()
 	return p
 }
 
