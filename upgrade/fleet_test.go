@@ -67,6 +67,13 @@ func (f *fleet) add(id string) {
 	m.id, m.sim, m.record = id, f.sim, f.record
 	m.peers, m.edit = fleetWire{f}, f.edit
 	m.trap = &f.trap
+	m.booted = func(p *process) {
+		f.mu.Lock()
+		f.alive[id] = p
+		f.mu.Unlock()
+		f.sim.SetHealthy(cluster.MemberID(id), true)
+		f.elect()
+	}
 	m.leaving = func() {
 		f.mu.Lock()
 		defer f.mu.Unlock()
@@ -87,11 +94,6 @@ func (f *fleet) add(id string) {
 func (f *fleet) supervise(m *machine) {
 	for f.ctx.Err() == nil {
 		p := m.boot()
-		f.mu.Lock()
-		f.alive[m.id] = p
-		f.mu.Unlock()
-		f.sim.SetHealthy(cluster.MemberID(m.id), true)
-		f.elect()
 		select {
 		case <-p.ended:
 		case <-f.ctx.Done():

@@ -40,6 +40,7 @@ type machine struct {
 	id      string             // of the member
 	sim     *clustertest.Sim   // nil: a cluster of one
 	peers   http.RoundTripper  // of the other members; nil if there are none
+	booted  func(*process)     // is called before the loop of a new process begins
 	leaving func()             // is called when a process is about to restart
 	seen    func(tracking.Run) // is called when a swap of the run has happened, before its caller knows
 	trap    *trap              // of the fleet that it is a part of, if any
@@ -193,6 +194,9 @@ func (m *machine) boot() *process {
 	}
 	if p.Orchestrator, err = New(c); err != nil {
 		m.t.Fatal(err)
+	}
+	if m.booted != nil {
+		m.booted(p)
 	}
 	go func() { defer close(p.ended); p.err = p.Run(context.WithValue(p.ctx, inLoop{}, true)) }()
 	return p
