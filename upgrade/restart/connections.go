@@ -103,7 +103,7 @@ func (t *track) judge(now int64) (v verdict, seq uint64, at int64) {
 		return between, seq, 0
 	}
 	switch p := t.proto.Load(); {
-	case p == http2Proto && t.told.Load():
+	case t.sentGoAway():
 		silent = min(silent, int64(goneAway))
 	case t.dirty.Load() && p != http2Proto && p != tlsProto:
 		// In HTTP/2 and in a TLS handshake not every byte is of a request.
@@ -114,6 +114,10 @@ func (t *track) judge(now int64) (v verdict, seq uint64, at int64) {
 	}
 	return quiet, seq, 0
 }
+
+// sentGoAway reports whether the connection speaks HTTP/2, and was asked to leave. Its server
+// takes no more streams (RFC 9113, 6.8), so what still arrives begins no request.
+func (t *track) sentGoAway() bool { return t.proto.Load() == http2Proto && t.told.Load() }
 
 func (t *track) busy() bool {
 	t.mu.Lock()
@@ -213,7 +217,7 @@ func (s *Sockets) countConns() (idle, cut, hostsOwn int) {
 		switch v, _, _ := t.judge(now); {
 		case v == hosts:
 			hostsOwn++
-		case v == serving, v == unlisted, v == between, t.raw != nil && unread(t.raw):
+		case v == serving, v == unlisted, v == between, t.raw != nil && !t.sentGoAway() && unread(t.raw):
 			cut++
 		default:
 			idle++

@@ -70,7 +70,8 @@
 //     takes at most DrainBound, Quiet and the start. With AcceptWhenReady the start lasts
 //     until Ready.
 //   - Retired: idle connections are closed at the exec. If a client speaks in that very round
-//     trip, its request is lost. Quiet makes that rare.
+//     trip, its request is lost. Quiet makes that rare. What an HTTP/2 client sends after
+//     GOAWAY counts here too: it knows that it must send that again.
 //   - Cut: requests that were in flight at the exec, also if only a part of them had arrived.
 //     This happens only with CutRequests, if a client spoke between Drain and exec, or to
 //     requests over golang.org/x/net/http2/h2c that outlast DrainBound.
