@@ -55,8 +55,13 @@ func (p Machine) nextStart(ctx context.Context) finding {
 	return f
 }
 
-// askStartable takes a panic for a no: settings that make their parser panic must not end the
-// server that runs.
+func nextStartOverdue(seen string) finding {
+	return fails("The server has not said in time whether it could start again.", seen,
+		"See what its Startable hook waits for: the next start may wait for the same.", "")
+}
+
+// askStartable calls the hook, and returns a panic as an error: bad settings must not end the
+// running server.
 func (p Machine) askStartable(ctx context.Context) (err error) {
 	defer func() {
 		if v := recover(); v != nil {

@@ -76,6 +76,7 @@ type prereq struct {
 	title     string        // when it holds
 	why       string        // it is asked for at all
 	judge     func(context.Context) finding
+	overdue   func(seen string) finding // if judge misses its limit; nil suspects the disks
 }
 
 // A finding is what judging a prereq came to. One that failed has a title of
@@ -154,7 +155,8 @@ func (p Machine) list() []prereq {
 		{id: "restart-effects", severity: api.Warning, skippable: true, title: "No side effect of the restart was seen.",
 			why: "a restart ends no child process, and cannot ask every client to leave", judge: p.restartEffects},
 		{id: api.CheckNextStart, severity: api.Blocker, skippable: true, title: "The server says that it could start again.",
-			why: "what stops the new program at its start also stops the old one when that is put back", judge: p.nextStart},
+			why: "what stops the new program at its start also stops the old one when that is put back", judge: p.nextStart,
+			overdue: nextStartOverdue},
 		{id: "restart-policy", severity: api.Blocker, skippable: true, title: "The server is started again when it ends.",
 			why: "a new program that dies is put back at its next start", judge: p.restartPolicy},
 		{id: ServerReady, severity: api.Blocker, skippable: true, limit: -1, title: "The server is ready.",
@@ -242,11 +244,11 @@ func (p Machine) judge(ctx context.Context, q prereq) finding {
 	if ctx.Err() != nil {
 		return unjudged("not judged: %v", context.Cause(ctx))
 	}
-	if q.id == api.CheckNextStart {
-		return fails("The server has not said in time whether it could start again.", fmt.Sprintf("no answer within %v", limit),
-			"See what its Startable hook waits for: the next start may wait for the same.", "")
+	seen := fmt.Sprintf("no answer within %v", limit)
+	if q.overdue != nil {
+		return q.overdue(seen)
 	}
-	return fails("This could not be judged in time.", fmt.Sprintf("no answer within %v", limit),
+	return fails("This could not be judged in time.", seen,
 		"See whether the disks of this machine answer, and what keeps it busy, then check again.",
 		host.ShellLine("timeout", "5", "stat", "-f", p.Program.Dir()))
 }
