@@ -146,7 +146,12 @@ func (p *process) supervisor() string {
 	if name, _, _ := supervisor.Of(p.pid); supervisor.Restarts(name) {
 		return name
 	}
-	typed, orphan := supervisor.Detached(p.pid) // then it has only inherited the variables
+	return p.supervisorByEnv(supervisor.Detached(p.pid))
+}
+
+// supervisorByEnv names the supervisor that the variables of p point to. A process that was typed
+// at a prompt has only inherited them. So has an orphan, except that systemd follows orphans.
+func (p *process) supervisorByEnv(typed, orphan bool) string {
 	if typed {
 		return ""
 	}
