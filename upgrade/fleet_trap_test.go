@@ -10,7 +10,7 @@ import (
 )
 
 // A trap lets a test act at one state of the run. No member moves on from that state before
-// the test has acted, so the outcome does not depend on how goroutines are scheduled.
+// the test has acted, however the goroutines are scheduled.
 type trap struct {
 	mu     sync.Mutex
 	when   func(tracking.Run) bool // nil unless the trap is set

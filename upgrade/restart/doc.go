@@ -71,7 +71,7 @@
 //     until Ready.
 //   - Retired: idle connections are closed at the exec. If a client speaks in that very round
 //     trip, its request is lost. Quiet makes that rare. What an HTTP/2 client sends after
-//     GOAWAY counts here too: it knows that it must send that again.
+//     GOAWAY counts here too: GOAWAY has told it to send that again.
 //   - Cut: requests that were in flight at the exec, also if only a part of them had arrived.
 //     This happens only with CutRequests, if a client spoke between Drain and exec, or to
 //     requests over golang.org/x/net/http2/h2c that outlast DrainBound.

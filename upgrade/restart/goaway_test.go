@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// A client that was slow to hear GOAWAY still says goodbye, or opens a stream that GOAWAY
-// has refused beforehand. Neither is a request in flight.
+// A client that was slow to hear GOAWAY still sends frames, if only its own GOAWAY.
+// They are no request in flight.
 func TestFramesAfterGoAwayAreNotCut(t *testing.T) {
 	t.Parallel()
 	const ( // RFC 9113, sections 3.4 and 6; the fields of the request are from RFC 7541, appendix A

@@ -65,8 +65,7 @@ type Config struct {
 
 	// Logger is told of variables of the service manager that do not hold, such as a
 	// NOTIFY_SOCKET that nobody listens on: the server goes on without it. It is also told
-	// of requests that the last restart has cut. slog's default if nil;
-	// an hclog.Logger will do.
+	// of requests that the last restart has cut. slog's default if nil; an hclog.Logger will do.
 	Logger interface {
 		Warn(msg string, args ...any)
 	}

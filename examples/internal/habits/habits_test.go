@@ -35,9 +35,9 @@ type life struct {
 	setup   func(s *site)               // before the program is installed
 	root    bool                        // it is started as root, and its files belong to nobody
 	warns   string                      // the one check that warns
-	may     bool                        // it need not
-	before  func(s *site)               // the upgrade
-	between func(s *site, first answer) // the upgrade and the release that is no good
+	may     bool                        // that check may also pass
+	before  func(s *site)               // runs before the upgrade
+	between func(s *site, first answer) // runs between the upgrade and the bad release
 	then    func(s *site, all []answer) // of the first program, the upgraded one, and the one put back
 	own     func(s *start)              // takes out what differs from start to start
 }
