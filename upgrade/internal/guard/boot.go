@@ -74,6 +74,7 @@ func Boot(id Identity, back Back) (*Started, error) {
 	if err == nil {
 		s.Rights = RightsOf(p)
 		s.holdProgram(p)
+		host.AwaitStart(p)
 		untilBoot.end(p)
 		err = s.BootAs(p)
 	}

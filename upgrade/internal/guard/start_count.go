@@ -50,6 +50,7 @@ func Begin(id Identity, back Back) {
 	s := NewStarted(id)
 	s.Back = back
 	s.Lock, _ = host.Hold(p)
+	host.AwaitStart(p)
 	s.BeginAs(p)
 }
 

@@ -110,6 +110,7 @@ func (p Program) PreviousPath() string { return beside(p, "previous") }
 func JournalPath(p Program) string     { return noted(p, "upgrade.json") }
 func SparePath(p Program) string       { return noted(p, "upgrade.json.spare") }
 func ProbePath(p Program) string       { return noted(p, "probe") }
+func StartLockPath(p Program) string   { return noted(p, "upgrade.lock") }
 
 // Original returns the path of the program beside which a copy at path is kept, or path if
 // that is not the name of such a copy.
@@ -120,6 +121,9 @@ func Original(path string) string {
 			if name, is := strings.CutSuffix(hidden, what); is && name != "" {
 				return filepath.Join(dir, name)
 			}
+		}
+		if name, version, is := strings.Cut(hidden, "."+versions); is && name != "" && strings.Contains(version, "@") {
+			return filepath.Join(dir, name)
 		}
 	}
 	return path
