@@ -19,16 +19,21 @@ import (
 
 func (t *tree) putBack() *cobra.Command {
 	cmd := leaf("put-back", "Go back at once, on the machine of a server that does not answer",
-		`End a server that hangs on a new version, put the version from before back, and
-see that somebody starts it. This asks no server: give it on the machine itself,
-as the user of the server or as root. The supervisor starts the old version, or
-the process that watches the new one; where there is neither, this command does,
-and the server goes on without it.
+		`End a server that hangs or crashes, put the version from before back, and see
+that somebody starts it. This needs no server: give it on the machine itself, as
+the user of the server or as root. The supervisor starts the old version, or the
+process that watches the new one; where there is neither, this command does,
+and the server goes on without it. If no server ran, start it as always.
+
+A version that was accepted is kept in turn. It is not replaced while its server
+answers ("rollback" goes back then), after it has closed the way back, or after
+a commit. In a cluster no quorum is checked, and no other member is changed.
 
 The server is the one whose program this is, or beside whose program this one is
-kept; any other copy needs --program. Once the new version was accepted, it is
-"rollback" that goes back.`)
+kept; any other copy needs --program. So if the program dies before it comes to
+its commands, give this one with the kept program: .NAME.previous beside it.`)
 	cmd.Flags().String("program", "", "path of the server's program, if this is another copy of it")
+	cmd.Flags().String("to", "", "version to put back, if it is another kept one than the previous")
 	cmd.RunE = t.verb(true, runPutBack)
 	return cmd
 }
@@ -41,9 +46,15 @@ func runPutBack(ctx context.Context, s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	p, err := putback.Look(path)
+	p, err := putback.Look(ctx, path, flagText(s.cmd, "to"))
 	if err != nil {
 		return s.notPutBack(path, err)
+	}
+	defer p.Close()
+	if p.Accepted {
+		if err := s.mayReplaceAccepted(ctx, p); err != nil {
+			return s.notPutBack(path, err)
+		}
 	}
 	if err := s.confirmPutBack(ctx, p); err != nil {
 		return err
@@ -55,9 +66,12 @@ func runPutBack(ctx context.Context, s *session, args []string) error {
 		return s.notPutBack(path, err)
 	}
 	s.reporter.doing("")
-	s.reporter.done(step{"put back", startedText(p, out), map[string]any{
-		"program": p.Program, "from": p.From, "to": p.To, "starts": string(out.Starter), "process": out.Server,
-	}})
+	fields := map[string]any{"program": p.Program, "from": p.From, "to": p.To, "starts": string(out.Starter), "process": out.Server}
+	if out.Kept != "" {
+		fields["kept"] = out.Kept
+	}
+	s.reporter.done(step{"put back", startedText(p, out), fields})
+	s.stay(func(v term.View) []string { return s.afterPutBack(v, p, out) })
 	if out.Server == 0 {
 		return &ExitError{Code: CodeNeedsHands, Err: errors.New("nobody has started the server yet")}
 	}
@@ -83,21 +97,60 @@ func (s *session) serverProgram() (string, error) {
 
 // notPutBack is the refusal for an error that came before anything was changed.
 func (s *session) notPutBack(path string, err error) error {
-	var not *putback.NotOnTrial
+	var no *putback.Obstacle
 	switch {
-	case errors.As(err, &not):
-		remedy := "if another member hangs, type this on its machine"
-		if len(s.endpoints) < 2 { // it is alone
-			remedy = "go back by a run:  " + s.tree.hint(s.cmd, "rollback")
-		}
-		if flagText(s.cmd, "program") == "" {
-			remedy += "; if this is not the server's own program, name that:  " + s.putBackLine("PATH")
-		}
-		return &api.Refusal{Kind: api.Conflict, Reason: "NotOnTrial", Message: "the server here does not hang on a new version: " + path + ": " + not.Why, Remedy: remedy}
+	case errors.As(err, &no):
+		return &api.Refusal{Kind: api.Conflict, Reason: no.Reason,
+			Message: "nothing can be put back at " + path + ": " + no.Why, Remedy: s.putBackRemedy(no)}
 	case errors.Is(err, fs.ErrPermission):
 		return &api.Refusal{Kind: api.Forbidden, Reason: "NotPermitted", Message: err.Error(), Remedy: "give the same command as the user of the server, or with sudo", Err: err}
 	}
 	return err
+}
+
+// putBackRemedy is what to do about a refusal.
+func (s *session) putBackRemedy(no *putback.Obstacle) string {
+	const byHand = "stop the server, copy a mended release's program over this one, and start it"
+	switch {
+	case len(no.Kept) > 0:
+		return "name the version to put back; kept: " + term.Clean(andList(no.Kept)) + ":  " + s.putBackAgain("--to", no.Kept[0])
+	case no.Reason == putback.NoWayBack, no.Reason == putback.Committed:
+		return "go forward: install a mended release; if the server does not answer, " + byHand +
+			". An older program needs a backup of its data"
+	case no.Reason == putback.NoPrevious:
+		return "install a release that works; if the server does not answer, " + byHand
+	}
+	remedy := "if another member hangs, type this on its machine"
+	if len(s.endpoints) < 2 { // it is alone
+		remedy = "see the log of the server: no upgrade has changed this program"
+	}
+	if flagText(s.cmd, "program") == "" {
+		remedy += "; if this is not the server's own program, name that:  " + s.putBackLine("PATH")
+	}
+	return remedy
+}
+
+// inCluster reports whether the server is known to have other members.
+func (s *session) inCluster(p *putback.Plan) bool { return p.InCluster() || len(s.endpoints) > 1 }
+
+// afterPutBack says where the removed program is, and what is left to do.
+func (s *session) afterPutBack(v term.View, p *putback.Plan, out putback.Outcome) (lines []string) {
+	from, to := term.Clean(p.From), term.Clean(p.To)
+	if len(p.Others) > 0 {
+		lines = row(v, "or", "if "+to+" does not start, put "+term.Clean(p.Others[0])+" in its place:  "+s.putBackAgain("--to", p.Others[0]))
+	}
+	if !p.Accepted {
+		return lines
+	}
+	kept := from + " could not be kept"
+	if out.Kept != "" {
+		kept = from + " is kept as " + term.Clean(out.Kept)
+	}
+	lines = append(lines, row(v, "kept", kept)...)
+	if s.inCluster(p) {
+		lines = append(lines, row(v, "then", "take the other members back too:  "+v.Hint("rollback"))...)
+	}
+	return lines
 }
 
 // starts says who starts the program from before.
@@ -113,7 +166,7 @@ func starts(p *putback.Plan) string {
 	case putback.Command:
 		return "This command starts " + to + " then: nobody else is seen who does."
 	}
-	return "No server runs; start it as always then."
+	return "No server runs; start it as always then, unless its supervisor does."
 }
 
 func (s *session) confirmPutBack(ctx context.Context, p *putback.Plan) error {
@@ -121,12 +174,21 @@ func (s *session) confirmPutBack(ctx context.Context, p *putback.Plan) error {
 	if p.Server != 0 {
 		means = fmt.Sprintf("This ends %s (process %d) at once, with all its requests, and puts %s back at %s.", term.Clean(p.From), p.Server, term.Clean(p.To), term.Clean(p.Program))
 	}
+	paragraphs := []string{means + " " + starts(p)}
+	if p.Accepted && s.inCluster(p) {
+		const warning = "warning: this server is a member of a cluster, and put-back checks no quorum. The other members stay as they are."
+		paragraphs = append(paragraphs, warning)
+		if s.yes { // on stderr, so that -o json shows it too
+			s.reporter.aside(func() { fmt.Fprintln(s.err, warning) })
+		}
+	}
 	return s.confirm(ctx, consent{
 		unasked:  "there is no terminal to ask on whether to go back from " + term.Clean(p.From) + " to " + term.Clean(p.To),
 		to:       "To go back unasked",
-		means:    []string{means + " " + starts(p)},
+		withYes:  s.putBackAgain("--yes"),
+		means:    paragraphs,
 		question: "Go back? [y/N] ",
-		stays:    "to go back after all:  " + s.putBackLine(flagText(s.cmd, "program")),
+		stays:    "to go back after all:  " + s.putBackAgain(),
 	})
 }
 

@@ -32,7 +32,7 @@ itself: it can be asked for through any member, and nobody has to stay.
 }
 
 func runRollback(ctx context.Context, s *session, args []string) error {
-	c, before, err := s.begin(ctx, args, "rollback takes no words; it goes back to what each member keeps")
+	c, before, err := s.beginRollback(ctx, args, "rollback takes no words; it goes back to what each member keeps")
 	if err != nil {
 		return err
 	}

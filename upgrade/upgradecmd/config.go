@@ -141,9 +141,23 @@ func (t *tree) typed(cmd *cobra.Command) string {
 // hint writes a command of the group so that it can be pasted as it stands: with
 // the flags that led this command to its server.
 func (t *tree) hint(cmd *cobra.Command, words ...string) string {
+	if !local(words) {
+		words = append(words, serverFlags(cmd, words)...)
+	}
+	if begins(words[0]) {
+		words = append(words, chosen(cmd, words)...)
+	}
+	for i, w := range words {
+		words[i] = term.Clean(w)
+	}
+	return t.path() + " " + shellquote.Join(words...)
+}
+
+// serverFlags are the flags that led cmd to its server, without those that stand among the words already.
+func serverFlags(cmd *cobra.Command, there []string) (words []string) {
 	for _, name := range []string{"endpoint", "token-file", "ca-file"} {
 		flag := cmd.Flags().Lookup(name)
-		if flag == nil || !flag.Changed || local(words) || slices.Contains(words, "--"+name) {
+		if flag == nil || !flag.Changed || slices.Contains(there, "--"+name) {
 			continue
 		}
 		values := []string{flag.Value.String()}
@@ -154,13 +168,7 @@ func (t *tree) hint(cmd *cobra.Command, words ...string) string {
 			words = append(words, "--"+name, v)
 		}
 	}
-	if begins(words[0]) {
-		words = append(words, chosen(cmd, words)...)
-	}
-	for i, w := range words {
-		words[i] = term.Clean(w)
-	}
-	return t.path() + " " + shellquote.Join(words...)
+	return words
 }
 
 // begins reports whether a command begins a run, or says what that would be like.
@@ -191,7 +199,7 @@ func chosen(cmd *cobra.Command, there []string) (words []string) {
 	return words
 }
 
-// local reports whether a command speaks to no server.
+// local reports whether a command needs no server.
 func local(words []string) bool {
 	switch words[0] {
 	case "pack", "keygen", "sign", "inspect", "put-back":

@@ -8,7 +8,7 @@
 //
 //	check, plan, stage, start, status, history,
 //	pause, resume, retry, rollback, commit, unstage  speak to a server, through package httpapi
-//	put-back                                         works on the machine of a server that hangs
+//	put-back                                         works on the machine of a server that hangs or crashes
 //	keygen, pack, sign, inspect                      make and read releases, and need no server
 //
 // With Config.Connect they find your server, and log in, by themselves.

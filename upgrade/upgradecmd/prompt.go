@@ -2,6 +2,7 @@ package upgradecmd
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -23,6 +24,7 @@ import (
 type consent struct {
 	unasked  string   // why that takes --yes where there is no terminal
 	to       string   // what --yes is for
+	withYes  string   // the command with --yes; this one with its switches and lists if empty
 	means    []string // what it means, a paragraph each
 	question string
 	word     []string // that is a yes; y and yes if empty
@@ -37,7 +39,7 @@ func (s *session) confirm(ctx context.Context, c consent) error {
 	}
 	s.reporter.doing("")
 	if !s.asks() {
-		return usagef("%s\n%s:  %s", c.unasked, c.to, s.withYes())
+		return usagef("%s\n%s:  %s", c.unasked, c.to, cmp.Or(c.withYes, s.withYes()))
 	}
 	v := s.errView(0)
 	var lines []string

@@ -21,7 +21,7 @@ func TestPutBackRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := run(t, setup{single: true, args: []string{"upgrade", "put-back", "--program", path, "--endpoint", "https://10.0.0.11:8092"}})
-	if text := strings.Join(strings.Fields(r.text()), " "); !strings.Contains(text, "go back by a run: provd upgrade rollback") {
+	if text := strings.Join(strings.Fields(r.text()), " "); !strings.Contains(text, "no upgrade has changed this program") {
 		t.Errorf("for a server that is alone:\n%s", text)
 	}
 	for name, c := range map[string]struct {
@@ -30,7 +30,8 @@ func TestPutBackRefused(t *testing.T) {
 		want string
 	}{
 		"accepted": {[]string{"--program", path}, CodeRefused,
-			"no program is on trial there (NotOnTrial). Nothing was changed. do if another member hangs, type this on its machine"},
+			"no program is on trial there, and none is kept (NotOnTrial). Nothing was changed. " +
+				"do if another member hangs, type this on its machine"},
 		"another copy": {nil, CodeRefused, "provd upgrade put-back --program PATH"},
 		"no program":   {[]string{"--program", path + "x"}, CodeUsage, "there is no program to put back"},
 		"a word":       {[]string{"now"}, CodeUsage, "put-back takes no words"},

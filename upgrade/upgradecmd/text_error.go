@@ -75,7 +75,9 @@ func (s *session) errorLines(ctx context.Context, code int, err error) []string 
 		}
 		if refusal.Reason == httpapi.ReasonUnreachable {
 			lines = append(lines, s.majorityLines(v)...)
-			lines = append(lines, "  or     if it hangs on a new version, on its machine:  "+v.Hint("put-back"))
+			if led == nil {
+				lines = append(lines, "  or     if it hangs on a new version, on its machine:  "+v.Hint("put-back"))
+			}
 		}
 		return lines
 	case errors.As(err, &bad):
@@ -225,6 +227,8 @@ func notDone(command string) string {
 		return "Not committed."
 	case "rollback":
 		return "Not rolled back."
+	case "put-back":
+		return "Not put back."
 	case "unstage":
 		return "Not cancelled."
 	}

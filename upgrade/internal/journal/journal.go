@@ -65,6 +65,10 @@ type Journal struct {
 	Kept *RollbackTarget `json:"kept,omitempty"` // the way back, until New runs
 	Tell *returning      `json:"tell,omitempty"` // what a start of Old has to tell its host, until one of them has come to Run
 
+	// LastGuard is the Guard of the last turn once that is closed: it tells put-back the arguments and
+	// companions of the server, and whether it is in a cluster. Programs of an earlier version drop it.
+	LastGuard *Guard `json:"last_guard,omitempty"`
+
 	Failed []FailedProgram `json:"failed,omitempty"` // that were put back here, the latest last
 
 	Signers []SignedProgram `json:"signers,omitempty"` // that were installed here, the latest last
@@ -160,7 +164,13 @@ func (j Journal) ReplacedByHand(runs archive.Digest, waits func() bool) bool {
 
 // Closed is the journal with nothing of a turn in it.
 func (j Journal) Closed() Journal {
-	return Journal{Kept: j.Target(), Tell: j.Tell, Floor: j.Floor, Signed: j.Signed, Failed: j.Failed, Signers: j.Signers, Broken: j.Broken}
+	n := Journal{Kept: j.Target(), Tell: j.Tell, Floor: j.Floor, Signed: j.Signed, Failed: j.Failed, Signers: j.Signers, Broken: j.Broken}
+	if g := cmp.Or(j.Guard, j.LastGuard); g != nil {
+		last := *g
+		last.Args = nil // they may hold a password
+		n.LastGuard = &last
+	}
+	return n
 }
 
 // Forgotten is the journal once no program is kept to go back to.
@@ -196,6 +206,19 @@ func (j Journal) Returned(kept bool) Journal {
 	n.Failed = slices.DeleteFunc(slices.Clone(j.Failed), func(f FailedProgram) bool { return f.Program == j.New })
 	n.Failed = append(n.Failed, FailedProgram{Program: j.New, Version: j.NewVersion, Why: j.Why})
 	n.Failed = n.Failed[max(0, len(n.Failed)-maxFailed):]
+	return n
+}
+
+// Revoked is the journal while the accepted program w.New is replaced by the kept w.Old from outside.
+// It reads like a rollback to w.New that is being put back, because every released program can
+// finish that: w.Old tells its host, remembers w.New as failed, and keeps its file. There is no way
+// back to w.New: a rollback of the cluster would go there, and not follow this member to w.Old.
+func (j Journal) Revoked(w RollbackTarget, why string) Journal {
+	n := j.Forgotten()
+	n.Phase, n.Back, n.Why, n.Guard = PhaseReturning, true, why, n.LastGuard
+	n.Run, n.Attempt = j.Run, j.Attempt // if that run still works, it fails here rather than replace w.Old
+	n.Old, n.OldVersion, n.New, n.NewVersion = w.Old, w.OldVersion, w.New, w.NewVersion
+	n.Failed = slices.DeleteFunc(slices.Clone(j.Failed), func(f FailedProgram) bool { return f.Program == w.Old })
 	return n
 }
 

@@ -22,9 +22,10 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/host"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/program"
 )
 
-// A process is a server on trial, and what it takes to start another in its place.
+// A process is a server, and what it takes to start another in its place.
 type process struct {
 	pid int
 	fd  int // that stands for the process, and for no other
@@ -36,29 +37,28 @@ type process struct {
 	output [2]*os.File // its standard output and error; nil if they cannot be had
 }
 
-// find returns the server that runs the program on trial, nil if there is none.
-func find(path string, j journal.Journal) (*process, error) {
-	pid := serverOf(j.Guard, func(exe fs.FileInfo) bool {
-		info := durable.InfoOf(exe)
-		if j.NewFile.Inode != 0 {
-			return j.NewFile.File(info)
+// find returns a server that runs the program file, nil if there is none. path is where the program
+// of the server lies, and the processes in known are passed over.
+func find(_ string, file program.Stamp, g *journal.Guard, known ...*process) (*process, error) {
+	for _, pid := range serversOf(g, func(exe fs.FileInfo) bool { return file.File(durable.InfoOf(exe)) }) {
+		if slices.ContainsFunc(known, func(p *process) bool { return p.pid == pid }) {
+			continue
 		}
-		now, err := os.Stat(path)
-		return err == nil && os.SameFile(now, exe)
-	})
-	if pid == 0 {
-		if host.Locked(path) {
-			return nil, fmt.Errorf("%w: %w", ErrUnseen, fs.ErrPermission)
+		if p, err := open(pid, g); !errors.Is(err, unix.ESRCH) {
+			return p, err
 		}
-		return nil, nil
 	}
+	return nil, nil
+}
+
+func open(pid int, g *journal.Guard) (*process, error) {
 	fd, err := unix.PidfdOpen(pid, 0)
 	if err != nil {
 		return nil, os.NewSyscallError("pidfd_open", err)
 	}
 	p := &process{pid: pid, fd: fd, args: words(pid, "cmdline"), env: words(pid, "environ")}
 	p.dir, _ = os.Readlink(proc(pid, "cwd"))
-	if g := j.Guard; g != nil && g.Dir != nil {
+	if g != nil && g.Dir != nil {
 		p.dir, p.umask = string(g.Dir), g.Umask
 	}
 	for i := range p.output {
@@ -67,14 +67,11 @@ func find(path string, j journal.Journal) (*process, error) {
 	return p, nil
 }
 
-// serverOf returns the process of a server whose file is one that is meant: it holds
+// serversOf returns the processes of servers whose file is one that is meant: each holds
 // a lock on that, or has the arguments of the server, as one has that does not come to
 // Boot. Commands of the same program are none.
-func serverOf(g *journal.Guard, meant func(exe fs.FileInfo) bool) int {
-	all, err := os.ReadDir("/proc")
-	if err != nil {
-		return 0
-	}
+func serversOf(g *journal.Guard, meant func(exe fs.FileInfo) bool) (pids []int) {
+	all, _ := os.ReadDir("/proc")
 	for _, e := range all {
 		pid, err := strconv.Atoi(e.Name())
 		if err != nil || pid == os.Getpid() {
@@ -85,10 +82,10 @@ func serverOf(g *journal.Guard, meant func(exe fs.FileInfo) bool) int {
 			continue
 		}
 		if st := exe.Sys().(*syscall.Stat_t); host.HoldsLock(pid, st.Ino) || g.OfServer(words(pid, "cmdline")) {
-			return pid
+			pids = append(pids, pid)
 		}
 	}
-	return 0
+	return pids
 }
 
 // serves returns the process of a server that runs what lies at path; 0 if there is
@@ -98,13 +95,15 @@ func serves(path string, g *journal.Guard, by int) int {
 	if err != nil {
 		return 0
 	}
-	pid := serverOf(g, func(exe fs.FileInfo) bool { return os.SameFile(now, exe) })
-	if pid == 0 && by != 0 {
+	if pids := serversOf(g, func(exe fs.FileInfo) bool { return os.SameFile(now, exe) }); len(pids) > 0 {
+		return pids[0]
+	}
+	if by != 0 {
 		if old, err := os.Stat(proc(by, "exe")); err == nil && host.HoldsLock(by, old.Sys().(*syscall.Stat_t).Ino) {
 			return by
 		}
 	}
-	return pid
+	return 0
 }
 
 // starter says who starts the program from before once this process is dead.
@@ -235,7 +234,7 @@ func (p *process) ids(field string) (all []int) {
 
 // stop returns once no thread of the process runs any more.
 func (p *process) stop() error {
-	if err := unix.PidfdSendSignal(p.fd, unix.SIGSTOP, nil, 0); err != nil {
+	if err := unix.PidfdSendSignal(p.fd, unix.SIGSTOP, nil, 0); err != nil && !errors.Is(err, unix.ESRCH) {
 		return fmt.Errorf("end process %d: %w", p.pid, err)
 	}
 	for end := time.Now().Add(stopTime); ; time.Sleep(5 * time.Millisecond) {
@@ -264,6 +263,38 @@ func (p *process) still() bool {
 		}
 	}
 	return true
+}
+
+// ended reports whether the process is dead.
+func (p *process) ended() bool {
+	n, _ := unix.Poll([]unix.PollFd{{Fd: int32(p.fd), Events: unix.POLLIN}}, 0)
+	return n > 0
+}
+
+// listens reports whether the process has a listening socket, or may have one.
+func (p *process) listens() bool {
+	fds, err := os.ReadDir(proc(p.pid, "fd"))
+	if err != nil {
+		return true
+	}
+	own := map[string]bool{}
+	for _, fd := range fds {
+		link, _ := os.Readlink(proc(p.pid, "fd", fd.Name()))
+		own[link] = true
+	}
+	// The columns of proc_net(5): the state is TCP_LISTEN, or the flags are __SO_ACCEPTCON.
+	for _, table := range []struct {
+		name, listening string
+		inode           int
+	}{{"tcp", "0A", 9}, {"tcp6", "0A", 9}, {"unix", "00010000", 6}} {
+		text, _ := os.ReadFile(proc(p.pid, "net", table.name))
+		for line := range strings.Lines(string(text)) {
+			if f := strings.Fields(line); len(f) > table.inode && f[3] == table.listening && own["socket:["+f[table.inode]+"]"] {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func (p *process) goOn() { _ = unix.PidfdSendSignal(p.fd, unix.SIGCONT, nil, 0) }

@@ -16,7 +16,7 @@ type process struct {
 	args []string
 }
 
-func find(path string, _ journal.Journal) (*process, error) {
+func find(path string, _ program.Stamp, _ *journal.Guard, _ ...*process) (*process, error) {
 	p := program.Program{Path: path}
 	return nil, fmt.Errorf("the server cannot be found on this system: end it, move %s to %s, and start it: %w", p.PreviousPath(), path, errors.ErrUnsupported)
 }
@@ -24,6 +24,8 @@ func find(path string, _ journal.Journal) (*process, error) {
 func (p *process) starter(journal.Journal) (Starter, string, int) { return Operator, "", 0 }
 func (p *process) close()                                         {}
 func (p *process) stop() error                                    { return errors.ErrUnsupported }
+func (p *process) ended() bool                                    { return true }
+func (p *process) listens() bool                                  { return false }
 func (p *process) goOn()                                          {}
 func (p *process) kill() error                                    { return errors.ErrUnsupported }
 

@@ -5,10 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/host"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/program"
 )
@@ -24,16 +27,20 @@ const (
 	Operator   Starter = "operator"   // no server runs, and how it is started is not known
 )
 
-// A Plan is what there is to do, and for whom.
+// A Plan is what there is to do, and for whom. It holds the process of the server until Close.
 type Plan struct {
-	Program  string // path
-	From, To string // versions: on trial, and from before
-	Server   int    // process on trial; 0 if none runs
+	Program  string   // path
+	From, To string   // versions: that is removed, and that is put back
+	Accepted bool     // From is not on trial any more
+	Others   []string // versions that are kept too, if To is in place already and has not started
+	Server   int      // process of From; 0 if none runs
 	Starter  Starter
 	Name     string // of the supervisor, as far as it is known
 	By       int    // process of the watcher or the parent
 
-	server *process // nil if none runs
+	file   program.Stamp // of From
+	server *process      // nil if none runs
+	frozen []*process    // server, and those that were started since
 	guard  *journal.Guard
 }
 
@@ -48,13 +55,42 @@ func (p *Plan) Args() []string {
 	return nil
 }
 
-// A NotOnTrial says that there is nothing to put back.
-type NotOnTrial struct {
-	Program string
-	Why     string // a sentence without its end
+// InCluster reports whether the cluster had other voters at the last upgrade here.
+func (p *Plan) InCluster() bool { return p.guard != nil && len(p.guard.Others) > 0 }
+
+// Runs reports whether the process that Look has found still lives.
+func (p *Plan) Runs() bool { return p.server != nil && !p.server.ended() }
+
+// Listens reports whether that process lives and has a socket at which it could answer.
+func (p *Plan) Listens() bool { return p.Runs() && p.server.listens() }
+
+// Close lets go of the processes.
+func (p *Plan) Close() {
+	if p.server != nil && len(p.frozen) == 0 {
+		p.server.close()
+	}
+	for _, server := range p.frozen {
+		server.close()
+	}
 }
 
-func (e *NotOnTrial) Error() string { return e.Why }
+// Reasons of an Obstacle.
+const (
+	NotOnTrial = "NotOnTrial" // no upgrade has brought the program
+	NoWayBack  = "NoWayBack"  // the program has closed the way back
+	Committed  = "Committed"  // the kept program was given up
+	NoPrevious = "NoPrevious" // the kept program is gone or changed, or is not the one asked for
+	NotChosen  = "NotChosen"  // programs are kept, but the operator has to name one
+)
+
+// An Obstacle says why nothing is put back.
+type Obstacle struct {
+	Reason string
+	Why    string   // a sentence without its end
+	Kept   []string // versions that could be named
+}
+
+func (e *Obstacle) Error() string { return e.Why }
 
 // Server returns the path of the program that a server runs, for a copy at path:
 // what is kept beside the program is named after it.
@@ -69,59 +105,75 @@ func Server(path string) (string, error) {
 	return program.Original(path), nil
 }
 
-// Look finds out what is to be done for the server whose program lies at path. It
-// changes nothing. The error is a *NotOnTrial if there is nothing to put back.
-func Look(path string) (*Plan, error) {
+// Look finds out what is to be done for the server whose program lies at path. to names the
+// version to put back; "" is the previous one. Look changes nothing. The error is an *Obstacle if
+// there is nothing to put back.
+func Look(ctx context.Context, path, to string) (*Plan, error) {
 	s, f, err := look(path)
 	if err != nil {
 		return nil, err
 	}
+	defer s.Program.Close()
 	j := s.Ledger.Now()
-	p := &Plan{Program: path, From: j.NewVersion, To: j.OldVersion, Starter: Operator}
-	if why := refusal(j, f); why != "" {
-		return nil, &NotOnTrial{path, why}
-	}
-	if p.server, err = find(path, j); err != nil {
+	p := &Plan{Program: path, Starter: Operator, guard: cmp.Or(j.Guard, j.LastGuard), file: program.StampOf(program.Info(s.Program))}
+	if p.Accepted, err = isAccepted(path, j, f, to); err != nil {
 		return nil, err
 	}
-	p.guard = j.Guard
-	if p.server == nil {
-		return p, nil
+	if p.Accepted {
+		err = p.planAccepted(ctx, s, f, to)
+	} else {
+		err = p.planTrial(ctx, s, f, to)
 	}
-	p.Server = p.server.pid
-	p.Starter, p.Name, p.By = p.server.starter(j)
+	if err != nil {
+		return nil, err
+	}
+	if p.server, err = p.findServer(); err != nil {
+		return nil, err
+	}
+	if p.server != nil {
+		p.Server = p.server.pid
+		p.Starter, p.Name, p.By = p.server.starter(j)
+	}
 	return p, nil
 }
 
-// look reads the journal, and finds out what a start does for which none is left.
+// look reads the journal, and finds out what a start does for which none is left. The caller
+// closes the Program of the result.
 func look(path string) (*guard.Started, journal.Found, error) {
 	s := guard.Complete(&guard.Started{})
-	p, err := program.At(path)
-	if err != nil {
+	var err error
+	if s.Program, err = program.At(path); err != nil {
 		return nil, journal.Found{}, err
 	}
-	defer p.Close()
-	s.Program = p
-	j, err := s.Ledger.Open(p)
-	if err != nil {
-		return nil, journal.Found{}, err
+	var f journal.Found
+	spent, err := s.Ledger.Open(s.Program)
+	if err == nil {
+		spent.Guard, spent.Starts = &journal.Guard{Limit: 1}, 1
+		f, err = s.Look(spent, false)
 	}
-	spent := j
-	spent.Guard, spent.Starts = &journal.Guard{Limit: 1}, 1
-	f, err := s.Look(spent, false)
-	return s, f, err
+	if err != nil {
+		s.Program.Close()
+		return nil, f, err
+	}
+	return s, f, nil
 }
 
-// refusal says why nothing is to be put back, as a sentence without its end; "" if
-// something is.
-func refusal(j journal.Journal, f journal.Found) string {
-	switch f.Recovery() {
-	case journal.StartPutsBack, journal.StartReturned:
-		return ""
-	case journal.StartStuck:
-		return fmt.Sprintf("%s is on trial, and %s", j.NewVersion, f.NoWay())
+// findServer returns a process of From, nil if there is none.
+func (p *Plan) findServer() (*process, error) {
+	// In a crash loop the holder of the lock may have come or gone during the search.
+	for range 5 {
+		server, err := find(p.Program, p.file, p.guard)
+		if server != nil || err != nil || !p.inPlace() || !host.Locked(p.Program) {
+			return server, err
+		}
 	}
-	return "no program is on trial there"
+	return nil, fmt.Errorf("%w: %w", ErrUnseen, fs.ErrPermission)
+}
+
+// inPlace reports whether the file of From lies at the path.
+func (p *Plan) inPlace() bool {
+	now, err := durable.OS{}.Lstat(p.Program)
+	return err == nil && p.file.File(now)
 }
 
 // limits of what others are waited for.
@@ -136,83 +188,102 @@ const (
 type Outcome struct {
 	Starter Starter // as it turned out
 	Server  int     // process of the program from before; 0 if none was seen
+	Kept    string  // where an accepted From lies now; "" if there was no room to keep it
 }
 
 // Do ends the server, puts the program from before back, and waits until that runs.
 // by is who asked for it.
-//
-// The journal has one writer. So the server stands still before anything is
-// written, and never goes on: it is killed, since whoever starts it again would not do
-// so after an end that was asked for, and a program that hangs does not heed that.
-// What is killed it finds the program from before in place.
 func (p *Plan) Do(ctx context.Context, by string) (Outcome, error) {
-	out := Outcome{Starter: p.Starter}
-	if p.server != nil {
-		defer p.server.close()
+	if p.server != nil && p.server.ended() { // it has crashed meanwhile, and tells nothing any more
+		p.server.close()
+		if p.server = nil; p.Starter == Command {
+			p.Starter = Operator // a loop that was not seen may start it: there would be two
+		}
 	}
+	out := Outcome{Starter: p.Starter}
 	if err := become(p.server, program.JournalPath(program.Program{Path: p.Program})); err != nil {
 		return out, err
 	}
-	if p.server != nil {
-		if err := p.server.stop(); err != nil {
-			return out, err
+	err := p.whileFrozen(func() (err error) {
+		if p.Accepted {
+			out.Kept, err = p.replaceAccepted(ctx, by)
+			return err
 		}
-	}
-	if err := p.putBack(ctx, fmt.Sprintf("was ended at the machine by %s", by)); err != nil {
-		if p.server != nil {
-			p.server.goOn()
-		}
-		return out, err
-	}
-	if p.server == nil {
-		return out, nil
-	}
-	if err := p.server.kill(); err != nil {
-		return out, err
-	}
-	patience := startTime
-	if p.Starter == Command {
-		patience = aloneTime
-	}
-	if out.Server = p.await(ctx, patience); out.Server != 0 {
-		if p.Starter == Command {
-			out.Starter = Supervisor // one that was not seen
-		}
-		return out, nil
-	}
-	if p.Starter != Command {
-		return out, nil
-	}
-	pid, err := p.server.startAgain(p.Program, p.Args())
+		return p.replaceOnTrial(ctx, by)
+	})
 	if err != nil {
-		return out, fmt.Errorf("%s is in place, and could not be started: %w", p.To, err)
+		return out, err
 	}
-	out.Server = pid
-	return out, nil
+	out.Starter, out.Server, err = p.start(ctx)
+	return out, err
 }
 
-// putBack puts the files back while nobody else writes. A program before that waits
-// is only told why: it does so itself.
-func (p *Plan) putBack(ctx context.Context, why string) error {
-	s, f, err := look(p.Program)
-	if err != nil {
+// whileFrozen calls change while the server stands still and no other can start, and then kills it.
+// If change fails, the server goes on instead.
+//
+// The journal has one writer, so the server stands still before anything is written. It is killed,
+// since whoever starts it again would not do so after an end that was asked for, and a program that
+// hangs does not heed that. Whoever starts it again finds what change has left.
+func (p *Plan) whileFrozen(change func() error) error {
+	unlock, err := host.LockStarts(program.Program{Path: p.Program})
+	switch {
+	case err == nil:
+		defer unlock()
+	case !durable.NoRoom(err): // a put-back has to work on a full disk
 		return err
 	}
-	j := s.Ledger.Now()
-	if no := refusal(j, f); no != "" { // it was accepted a moment ago
-		return &NotOnTrial{p.Program, no}
+	if err = p.freeze(); err == nil {
+		err = change()
 	}
-	if p.Starter == Parent {
-		return s.Ledger.Edit(func(j *journal.Journal) { j.Why = cmp.Or(j.Why, why) })
+	if err != nil {
+		for _, server := range p.frozen {
+			server.goOn()
+		}
+		return err
 	}
-	if f.Recovery() == journal.StartReturned {
-		return nil // it hung after that
+	err = p.freeze() // those that a supervisor has started meanwhile
+	for _, server := range p.frozen {
+		err = errors.Join(err, server.kill())
 	}
-	if err := s.PutFilesBack(ctx, why); err != nil {
-		// What stands still goes on as if nothing had been asked.
-		return errors.Join(err, j.Save(s.Program))
+	return err
+}
+
+// freeze stops every process of From that is a server. In a crash loop that is not the one that
+// Look has found.
+func (p *Plan) freeze() error {
+	for {
+		next := p.server
+		if next == nil || len(p.frozen) > 0 {
+			var err error
+			if next, err = find(p.Program, p.file, p.guard, p.frozen...); next == nil {
+				return err
+			}
+		}
+		p.frozen = append(p.frozen, next)
+		if err := next.stop(); err != nil {
+			return err
+		}
 	}
-	return nil
+}
+
+// start waits until somebody has started what lies at the path, or does so itself. pid is 0 if
+// nobody has.
+func (p *Plan) start(ctx context.Context) (who Starter, pid int, err error) {
+	unseen := p.Starter == Command || p.Starter == Operator
+	patience := startTime
+	if unseen {
+		patience = aloneTime
+	}
+	switch pid = p.await(ctx, patience); {
+	case pid != 0 && unseen:
+		return Supervisor, pid, nil
+	case pid != 0 || p.Starter != Command:
+		return p.Starter, pid, nil
+	}
+	if pid, err = p.server.startAgain(p.Program, p.Args()); err != nil {
+		err = fmt.Errorf("%s is in place, and could not be started: %w", p.To, err)
+	}
+	return Command, pid, err
 }
 
 // await waits until a server runs the program from before, and returns its process;

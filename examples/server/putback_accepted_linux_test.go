@@ -1,0 +1,156 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/leaderlast/leaderlast/internal/committest"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
+)
+
+// accepted is a server that start has started and that was upgraded to 1.1.0. The program before is of
+// a released commit unless that is "".
+func accepted(t *testing.T, commit string, start func(*hosted)) *hosted {
+	if testing.Short() {
+		t.Skip("builds two versions")
+	}
+	h := install(t, t.TempDir(), os.Getuid(), os.Getgid())
+	if commit != "" {
+		copyFile(t, committest.Build(t, builds.dir, commit, "examples/server", "main.version=1.0.0"), h.program)
+	}
+	h.env = unsupervised(h.marked())
+	start(h)
+	h.upgradeTo(build{version: "1.1.0"}, 2)
+	h.put("key", "written by 1.1.0")
+	return h
+}
+
+// says fails unless a command has written all of want, wherever it broke its lines.
+func says(t *testing.T, out string, want ...string) {
+	t.Helper()
+	for _, text := range want {
+		if !strings.Contains(strings.Join(strings.Fields(out), " "), text) {
+			t.Fatalf("does not say %q:\n%s", text, out)
+		}
+	}
+}
+
+// isBack fails unless 1.0.0 serves the data, was told of 1.1.0, and takes a later release.
+func (h *hosted) isBack(log int) {
+	h.t.Helper()
+	h.await(log, "failed after it was accepted")
+	h.until("1.0.0 serves", func() bool { _, err := h.client().Status(h.t.Context()); return err == nil })
+	if version, value := h.info().Version, h.get("key"); version != "1.0.0" || !strings.Contains(value, "written by 1.1.0") {
+		h.t.Fatalf("%s serves %q", version, value)
+	}
+	if digestOf(h.t, h.beside(".kvd.previous")) != digestOf(h.t, built(h.t, "1.1.0")+"/kvd") {
+		h.t.Error("1.1.0 is not kept")
+	}
+	h.upgradeTo(build{version: "1.2.0"}, 3)
+}
+
+// A server that answers is left alone, and so is one that could not be asked. Once it hangs it is put back.
+func TestPutBackAcceptedHangs(t *testing.T) {
+	t.Parallel()
+	h := accepted(t, "", (*hosted).serve)
+	words := []string{"put-back", "--yes", "--program", h.program}
+	says(t, h.operate(upgradecmd.CodeRefused, words...), "(ServerAnswers)", "upgrade rollback")
+	says(t, h.operate(upgradecmd.CodeRefused, append(words, "--endpoint", "http://"+freeAddress(t))...), "(ServerNotAsked)")
+	log := h.logged()
+	h.cmd.Process.Signal(syscall.SIGSTOP)
+	says(t, h.operate(0, words...), "this command has started it", "1.1.0 is kept as")
+	h.holds("1.0.0")
+	h.isBack(log)
+}
+
+// The command that a rollback prints for a dead server can be pasted.
+func TestPutBackAcceptedDead(t *testing.T) {
+	t.Parallel()
+	putBackDead(t, "")
+}
+
+func TestEarlierPutBackAcceptedDead(t *testing.T) {
+	long(t)
+	t.Parallel()
+	committest.Each(t, putBackDead)
+}
+
+func putBackDead(t *testing.T, commit string) {
+	h := accepted(t, commit, (*hosted).serve)
+	h.kill()
+	shell := func(line string) (string, int) {
+		cmd := exec.Command("sh", "-c", line)
+		cmd.Env = append(os.Environ(), "KVD_DATA="+h.data)
+		out, _ := cmd.CombinedOutput()
+		return string(out), cmd.ProcessState.ExitCode()
+	}
+	out, _ := shell(h.program + " upgrade rollback --yes --timeout 1s")
+	says(t, out, "reached none on this machine", h.program+" upgrade put-back")
+	printed, _, _ := strings.Cut(out[strings.LastIndex(out, h.program):], "\n")
+	if out, code := shell(printed + " --yes"); code != upgradecmd.CodeNeedsHands {
+		t.Fatalf("exit code %d:\n%s", code, out)
+	}
+	h.serve()
+	h.isBack(0)
+}
+
+// The kept program gives the command while a supervisor starts the accepted one again and again.
+func TestPutBackAcceptedCrashLoop(t *testing.T) {
+	t.Parallel()
+	var s *supervisor
+	h := accepted(t, "", func(h *hosted) {
+		// 1.1.0 ends in its flags as soon as the file is there.
+		h.with = []string{"sh", "-c", `[ -e crash ] && [ "$("$0" version)" = 1.1.0 ] && exec "$0" "$@" --no-such-flag; exec "$0" "$@"`}
+		h.env = append(h.env, "SUPERVISOR_ENABLED=1")
+		s = h.supervise(0)
+	})
+	write(t, h.dir+"/crash", "")
+	s.signal(syscall.SIGKILL)
+	h.until("it has crashed again and again", func() bool { return len(s.ended()) > 3 })
+	log := h.logged()
+	out, err := exec.Command(h.beside(".kvd.previous"), "upgrade", "put-back", "--yes").CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	says(t, string(out), "has started it")
+	h.holds("1.0.0")
+	h.isBack(log)
+}
+
+// While put-back holds its lock, a server that is started opens nothing.
+func TestStartWaitsForPutBack(t *testing.T) {
+	t.Parallel()
+	h := install(t, t.TempDir(), os.Getuid(), os.Getgid())
+	lock, err := os.Create(h.beside(".kvd.upgrade.lock"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer lock.Close()
+	var file unix.Stat_t
+	if err := errors.Join(unix.Fstat(int(lock.Fd()), &file),
+		unix.FcntlFlock(lock.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_WRLCK})); err != nil {
+		t.Fatal(err)
+	}
+	cmd := h.command()
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer cmd.Wait()
+	defer cmd.Process.Kill()
+	opened := func() bool { _, err := os.Stat(h.data + "/kv.log"); return err == nil }
+	waits := regexp.MustCompile(fmt.Sprintf(`-> OFDLCK .*:%d `, file.Ino))
+	h.until("it waits", func() bool { locks, _ := os.ReadFile("/proc/locks"); return waits.Match(locks) || opened() })
+	if opened() {
+		t.Fatal("it has opened its data")
+	}
+	lock.Close()
+	h.until("it goes on", opened)
+}

@@ -1,0 +1,61 @@
+package upgradecmd
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/leaderlast/leaderlast/archive"
+)
+
+// acceptedProgram installs 4.12.0 with 4.11.2 kept beside it, and returns its path. more is added to its journal.
+func acceptedProgram(t *testing.T, more string) string {
+	dir := t.TempDir()
+	journal := fmt.Sprintf(`{"phase":"running","confirmed":true,"old":%q,"new":%q,"old_version":"4.11.2","new_version":"4.12.0"%s}`,
+		archive.DigestOf([]byte("old")), archive.DigestOf([]byte("new")), more)
+	for name, text := range map[string]string{"provd": "new", ".provd.previous": "old", ".provd.upgrade.json": journal} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o755); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return filepath.Join(dir, "provd")
+}
+
+func TestPutBackAcceptedSays(t *testing.T) {
+	const warning = "put-back checks no quorum"
+	committed := func(s *script) {
+		s.Begin.Run["committed_at"], s.Begin.Run["committed_by"] = "2026-11-22T12:30:00Z", "jane"
+	}
+	for name, c := range map[string]struct {
+		setup
+		journal string
+		code    int
+		want    string
+		lies    string
+	}{
+		"alone":                    {setup{single: true, args: []string{"--yes"}}, "", CodeNeedsHands, "4.12.0 is kept as", "old"},
+		"cluster by its endpoints": {setup{args: []string{"--yes"}}, "", CodeNeedsHands, warning, "old"},
+		"cluster by its journal": {setup{single: true, args: []string{"--yes"}}, `,"guard":{"others":["m2:1"]}`,
+			CodeNeedsHands, warning, "old"},
+		"cluster, asked": {setup{width: 80, stdin: "n\n"}, "", CodeRefused, warning, "new"},
+		"nobody to ask":  {setup{single: true}, "", CodeUsage, "/provd --yes", "new"},
+		"no way back": {setup{args: []string{"--yes"}}, `,"no_way_back":true`, CodeRefused,
+			"(NoWayBack). Nothing was changed. do go forward", "new"},
+		"committed while it was down": {setup{script: "cluster-finished", change: committed, args: []string{"--yes"}}, "", CodeRefused,
+			"given up by jane at 2026-11-22T12:30:00Z (Committed)", "new"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			path := acceptedProgram(t, c.journal)
+			c.args = append([]string{"upgrade", "put-back", "--program", path}, c.args...)
+			r := run(t, c.setup)
+			text := strings.Join(strings.Fields(r.text()), " ")
+			lies, _ := os.ReadFile(path)
+			if r.code != c.code || !strings.Contains(text, c.want) || string(lies) != c.lies ||
+				name == "alone" && strings.Contains(text, warning) {
+				t.Errorf("exit code %d, want %d; %s is in place: %s\nwant %q", r.code, c.code, lies, text, c.want)
+			}
+		})
+	}
+}

@@ -1,0 +1,137 @@
+package upgradecmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http/httptrace"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/httpapi"
+	"github.com/leaderlast/leaderlast/upgrade/internal/guard/putback"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
+)
+
+// answerTime is how long an accepted server may be silent before put-back takes it to hang.
+const answerTime = 5 * time.Second
+
+// An endpointReply is what came of asking one endpoint for the status.
+type endpointReply struct {
+	local  bool // the endpoint is on this machine
+	silent bool // it kept the request waiting, and gave no status
+	status api.Status
+	err    error
+}
+
+// answers reports whether the server with the program at path has answered, be it with a refusal.
+func (r endpointReply) answers(path string) bool {
+	if r.err == nil {
+		return r.local && (r.status.ProgramPath == "" || r.status.ProgramPath == path)
+	}
+	var no *api.Refusal
+	return r.local && errors.As(r.err, &no) && no.Kind != api.Unavailable
+}
+
+// mayReplaceAccepted refuses to replace an accepted program whose server answers, or might if it were
+// asked in the right place, and one whose cluster has committed while it was down.
+func (s *session) mayReplaceAccepted(ctx context.Context, p *putback.Plan) error {
+	if !p.Runs() && !s.inCluster(p) {
+		return nil
+	}
+	s.reporter.doing("asking whether the server answers")
+	ask, cancel := context.WithTimeout(ctx, answerTime)
+	defer cancel()
+	stop := fmt.Sprintf("stop the server (process %d), and give this command again", p.Server)
+	var unasked error
+	for hangs := false; ; {
+		for _, r := range s.askEndpoints(ask) {
+			switch run := r.status.Run; {
+			case run != nil && run.CommittedAt != nil && run.To == p.From:
+				return &putback.Obstacle{Reason: putback.Committed,
+					Why: "the way back was given up" + byWhom(run.CommittedBy) + " at " + term.Stamp(*run.CommittedAt)}
+			case r.answers(p.Program) && p.Runs():
+				return &api.Refusal{Kind: api.Conflict, Reason: "ServerAnswers",
+					Message: term.Clean(p.From) + " was accepted, and its server answers",
+					Remedy:  "if it keeps crashing, " + stop + "; else go back by a run:  " + s.tree.hint(s.cmd, "rollback")}
+			case r.local && r.silent:
+				hangs = true
+			case r.err != nil && (unasked == nil || ask.Err() == nil):
+				unasked = r.err
+			}
+		}
+		if p.Runs() && wait.For(ask, answerTime/20) == nil {
+			continue // it may be starting
+		}
+		if ctx.Err() != nil || hangs || !p.Listens() {
+			return context.Cause(ctx)
+		}
+		break
+	}
+	why := "no endpoint leads to it"
+	if unasked != nil {
+		why = unasked.Error()
+	}
+	return &api.Refusal{Kind: api.Conflict, Reason: "ServerNotAsked",
+		Message: term.Clean(p.From) + " was accepted, and its server listens, but could not be asked whether it answers: " + why,
+		Remedy:  "give this command where the other commands reach that server, or name it with --endpoint URL; if it hangs, " + stop}
+}
+
+// askEndpoints asks all endpoints at once, and each for itself: another member must not answer in
+// place of the one that hangs.
+func (s *session) askEndpoints(ctx context.Context) []endpointReply {
+	if len(s.endpoints) == 0 {
+		return nil
+	}
+	config, err := s.reach(ctx, s.options, Target{Endpoints: s.endpoints})
+	if err != nil {
+		return []endpointReply{{err: err}}
+	}
+	replies := make([]endpointReply, len(config.Servers))
+	var all sync.WaitGroup
+	for i, server := range config.Servers {
+		one := config
+		one.Servers, one.OnlyServers, one.Retries, one.Silent = []string{server}, true, -1, nil
+		all.Go(func() { replies[i] = askEndpoint(ctx, one) })
+	}
+	all.Wait()
+	return replies
+}
+
+func askEndpoint(ctx context.Context, config httpapi.ClientConfig) (r endpointReply) {
+	c, err := httpapi.NewClient(config)
+	if err != nil {
+		return endpointReply{err: err}
+	}
+	var local atomic.Bool
+	began := time.Now()
+	r.status, r.err = c.Status(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		ConnectStart: func(network, address string) { local.Store(onThisMachine(network, address)) },
+		GotConn: func(got httptrace.GotConnInfo) {
+			local.Store(onThisMachine(got.Conn.RemoteAddr().Network(), got.Conn.RemoteAddr().String()))
+		},
+	}))
+	r.local, r.silent = local.Load(), r.err != nil && time.Since(began) > answerTime/5
+	return r
+}
+
+// onThisMachine reports whether a connection to address stays on this machine.
+func onThisMachine(network, address string) bool {
+	to, err := netip.ParseAddrPort(address)
+	if err != nil {
+		return strings.HasPrefix(network, "unix")
+	}
+	ip := net.IP(to.Addr().AsSlice())
+	own, _ := net.InterfaceAddrs()
+	return ip.IsLoopback() || ip.IsUnspecified() || slices.ContainsFunc(own, func(a net.Addr) bool {
+		prefix, ok := a.(*net.IPNet)
+		return ok && prefix.IP.Equal(ip)
+	})
+}

@@ -1,0 +1,90 @@
+package upgradecmd
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	shellquote "github.com/kballard/go-shellquote"
+
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/httpapi"
+	"github.com/leaderlast/leaderlast/upgrade/internal/guard/putback"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
+)
+
+// beginRollback is begin for a rollback. If no server answers it names put-back, which needs none.
+func (s *session) beginRollback(ctx context.Context, args []string, alone string) (client, api.Status, error) {
+	c, before, err := s.begin(ctx, args, alone)
+	if err == nil || !isConnection(err) && ctx.Err() == nil {
+		return c, before, err
+	}
+	no := s.told(context.WithoutCancel(ctx), err)
+	if no.Reason == httpapi.ReasonCertificate {
+		return c, before, err // it has answered
+	}
+	next := "a rollback needs a server that answers; if it crashes or hangs, go back on its machine:  " + s.tree.putBackLine("")
+	if line := s.localPutBack(context.WithoutCancel(ctx)); line != "" {
+		next = "a rollback needs a server that answers, and reached none on this machine; " +
+			"if it crashes or hangs, go back without it:  " + line
+	}
+	s.ifLeft("No server has answered.", next)
+	return c, before, &advised{no, next, false}
+}
+
+// localPutBack is the put-back for a server on this machine, given with the program that runs this
+// command, by its path: the server's own may not start. It is "" if no server is found that keeps a
+// program. The server is the one of this program, or one called like the product here or in PATH.
+func (s *session) localPutBack(ctx context.Context) string {
+	self, err := os.Executable()
+	if err != nil {
+		return ""
+	}
+	inPath, _ := exec.LookPath(s.Product)
+	for _, candidate := range []string{self, s.Product, inPath} {
+		path, err := putback.Server(candidate)
+		if err != nil || candidate == "" {
+			continue
+		}
+		p, err := putback.Look(ctx, path, "")
+		if err == nil {
+			p.Close()
+		} else if !errors.Is(err, fs.ErrPermission) {
+			continue
+		}
+		words := putBackWords(path)
+		return s.bySelf(s.tree.hint(s.cmd, append(words, serverFlags(s.cmd, words)...)...))
+	}
+	return ""
+}
+
+// bySelf is a command line with the path of this program in place of its name.
+func (s *session) bySelf(line string) string {
+	self, err := os.Executable()
+	if _, rest, ok := strings.Cut(line, " "); ok && err == nil {
+		return term.Clean(shellquote.Join(self)) + " " + rest
+	}
+	return line
+}
+
+// putBackAgain is this put-back once more, with more words. If a kept program gives it, it is
+// named by its path: the program of the server may not start.
+func (s *session) putBackAgain(more ...string) string {
+	words := []string{"put-back"}
+	for _, name := range []string{"program", "to"} {
+		if value := flagText(s.cmd, name); value != "" && !slices.Contains(more, "--"+name) {
+			words = append(words, "--"+name, value)
+		}
+	}
+	words = append(words, more...)
+	line := s.tree.hint(s.cmd, append(words, serverFlags(s.cmd, words)...)...)
+	if self, err := os.Executable(); err == nil && strings.HasPrefix(filepath.Base(self), ".") {
+		return s.bySelf(line)
+	}
+	return line
+}
