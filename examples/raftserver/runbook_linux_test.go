@@ -160,18 +160,25 @@ func (n *night) up(count int) {
 	})
 }
 
-// stop ends the server of a member, whichever process that is by now.
-func (n *night) stop(id string) {
+// signal is sent to the server of a member, whichever process that is by now.
+func (n *night) signal(id string, sig syscall.Signal) (pid int) {
 	n.Helper()
 	log, err := os.ReadFile(n.log(id))
 	if err != nil {
 		n.Fatal(err)
 	}
 	said := regexp.MustCompile(`serving.*?pid(?:=|":)(\d+)`).FindAllStringSubmatch(string(log), -1)
-	pid, _ := strconv.Atoi(said[len(said)-1][1])
-	if err := syscall.Kill(pid, syscall.SIGTERM); err != nil {
+	pid, _ = strconv.Atoi(said[len(said)-1][1])
+	if err := syscall.Kill(pid, sig); err != nil {
 		n.Fatal(err)
 	}
+	return pid
+}
+
+// stop ends the server of a member.
+func (n *night) stop(id string) {
+	n.Helper()
+	pid := n.signal(id, syscall.SIGTERM)
 	n.until(id+" has ended", func() bool {
 		exe, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", pid))
 		return err != nil || !strings.HasPrefix(exe, n.dir)
@@ -195,7 +202,8 @@ var ways = []struct {
 	name string
 	try  func(*night)
 }{
-	{"It dies", (*night).dies}, {"It hangs", (*night).hangs}, {"A certificate has expired", (*night).expires},
+	{"It dies", (*night).dies}, {"It hangs", (*night).hangs}, {"It dies after the upgrade", (*night).diesLater},
+	{"A certificate has expired", (*night).expires},
 	{"The record cannot be read", (*night).damaged}, {"The way back is gone", (*night).noWayBack},
 	{"A member is dead", (*night).dead},
 }
@@ -308,6 +316,26 @@ func (n *night) hangs() {
 		return strings.Contains(n.types("m1", "./raftkvd upgrade status", 0), "was ended at the machine by")
 	})
 	n.types("m1", "./raftkvd upgrade unstage", 0)
+}
+
+// diesLater has a member hang on an accepted version while the others answer.
+func (n *night) diesLater() {
+	n.archive(3, spoil.Good)
+	n.up(3)
+	n.types("m1", "./raftkvd upgrade ../raftkvd-"+versionName(3)+".zip", 0)
+	commands := n.blocks("It dies after the upgrade")
+	if out := n.types("m3", commands[0], upgradecmd.CodeRefused); !strings.Contains(out, "ServerAnswers") {
+		n.Errorf("while it answers:\n%s", out)
+	}
+	n.signal("m3", syscall.SIGSTOP)
+	if out := n.types("m3", commands[1], 0); !strings.Contains(out, "checks no quorum") {
+		n.Errorf("there is no warning:\n%s", out)
+	}
+	n.up(3)
+	n.types("m1", commands[2], 0)
+	if out := n.types("m3", "./raftkvd upgrade status -o json", 0); strings.Contains(out, `"version": "`+versionName(3)) {
+		n.Errorf("not all are back:\n%s", out)
+	}
 }
 
 func (n *night) expires() {
