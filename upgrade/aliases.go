@@ -16,6 +16,7 @@ type (
 
 	Staged           = api.Staged           // what is staged now
 	CheckReport      = api.CheckReport      // the result of all checks
+	RollbackCheck    = api.RollbackCheck    // why a member cannot go back
 	RestartReport    = api.RestartReport    // what the last restart did to clients
 	PlanReport       = api.PlanReport       // what a run would do
 	PlanStep         = api.PlanStep         // the turn of one member in it
@@ -25,6 +26,7 @@ type (
 	PeerRoom         = api.PeerRoom         // what its disk has for an archive
 	Status           = api.Status           // how far it is, as one document
 	StatusRun        = api.StatusRun        // the run in a Status
+	StatusRollback   = api.StatusRollback   // what a rollback would do
 	StatusPaused     = api.StatusPaused     // who has paused it
 	StatusLeader     = api.StatusLeader     // who coordinates
 	StatusMember     = api.StatusMember     // one member

@@ -118,6 +118,9 @@ func (o *Orchestrator) checkHere(ctx context.Context, opt CheckOptions) (CheckRe
 		Product: o.started.Identity.Product, Version: v.Local.Version, Program: o.started.Program.Base(),
 		Platform: o.started.Platform(), Members: []MemberBrief{},
 	}
+	if opt.Rollback != "" {
+		return o.checkWayBack(ctx, v, c, opt), nil
+	}
 	rel, trust, err := o.candidate(ctx, v, opt)
 	if err != nil {
 		return CheckReport{}, err

@@ -29,10 +29,10 @@ func (o *Orchestrator) Commit(ctx context.Context, opt CommitOptions) error {
 		if err != nil {
 			return unavailable(err)
 		}
-		if !v.Run.Committed.IsZero() {
+		o.askOthers(ctx, v)
+		if v.Committed() {
 			return nil
 		}
-		o.askOthers(ctx, v)
 		kept, err := v.Committable(o.previousVersion())
 		if err != nil {
 			return err

@@ -4,12 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"testing"
 	"testing/synctest"
 
 	"github.com/leaderlast/leaderlast/tracking"
-	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
 )
 
 // goes upgrades the fleet to version, and fails unless that finishes.
@@ -139,25 +137,5 @@ func TestRollbackAfterPutBack(t *testing.T) {
 			}
 		}
 		f.back("1.0.0")
-	})
-}
-
-// Who neither runs nor keeps the target is named before anybody is touched, and can be
-// brought there by hand.
-func TestRollbackRefusesWhoLacksTheTarget(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := upgraded(t, "m1", "m2", "m3")
-		if err := f.at("m2").journalize(func(j *journal.Journal) { *j = j.Forgotten() }); err != nil {
-			t.Fatal(err)
-		}
-		f.machines["m2"].spoil(".kvd.previous", "")
-		f.out = nil
-		if _, err := f.at("m1").Rollback(t.Context(), RollbackOptions{}); err != nil {
-			t.Fatal(err)
-		}
-		r := f.ends()
-		if r.Reason != "NoPrevious" || r.FailedMember != "m2" || len(f.out) > 0 || !strings.Contains(r.FinalState, "m2 runs 1.1.0, and does not keep 1.0.0; nobody was touched") {
-			t.Errorf("%s went away: %s", f.out, r.FinalState)
-		}
 	})
 }

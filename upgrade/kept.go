@@ -152,3 +152,17 @@ func (o *Orchestrator) recall(ctx context.Context, version string) error {
 		return swap.RecallVersion(e, ctx, all[i])
 	})
 }
+
+// adopt makes the way back to version start from the program that runs, where that was put in
+// place by hand: the journal still names the program that it replaced.
+func (o *Orchestrator) adopt(v decide.View, version string) error {
+	w := o.journal().Target()
+	if w == nil || w.OldVersion != version || string(w.New) == v.Local.Program {
+		return nil
+	}
+	way := *w
+	way.New, way.NewVersion = archive.Digest(v.Local.Program), v.Local.Version
+	return o.keptFiles(func(*swap.Executable) error {
+		return o.journalize(func(j *journal.Journal) { *j = j.Keeping(&way) })
+	})
+}

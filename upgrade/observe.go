@@ -73,7 +73,7 @@ func (m *memory) view(r tracking.Run, c Config, started *guard.Started, program,
 		(j.Phase == journal.PhaseReplacing || j.Phase == journal.PhaseReturning) && m.program != j.New
 	l.StaleBlobs = m.sweptFor != decide.SweepKey(r) && !uploading && !l.Pulling // an upload sweeps for itself
 	if w := j.Target(); w != nil {
-		l.Previous = w.OldVersion
+		l.Previous, l.Rebuilt = w.OldVersion, w.OldVersion == l.Version && string(w.New) == program
 	}
 	if j.Run == r.ID {
 		l.Trouble, l.PutBack = j.Trouble, j.PutBack

@@ -36,8 +36,8 @@ func (o *Orchestrator) checkOthers(ctx context.Context, v decide.View, opt Check
 			why[i] = "does not answer"
 		default:
 			all.Go(func() {
-				var err error
-				if found[i], err = o.checkOther(ctx, m, opt); err == nil {
+				report, err := o.checkOther(ctx, m, opt)
+				if found[i] = report.Checks; err == nil {
 					return
 				}
 				// One of an earlier version still says whether it is ready.
@@ -63,12 +63,12 @@ func (o *Orchestrator) checkOthers(ctx context.Context, v decide.View, opt Check
 }
 
 // checkOther asks m, again while it is busy with the checks of others.
-func (o *Orchestrator) checkOther(ctx context.Context, m cluster.Member, opt CheckOptions) ([]Check, error) {
+func (o *Orchestrator) checkOther(ctx context.Context, m cluster.Member, opt CheckOptions) (CheckReport, error) {
 	for {
-		checks, err := o.peers.Check(ctx, m, opt)
+		report, err := o.peers.Check(ctx, m, opt)
 		var no *Refusal
 		if !errors.As(err, &no) || no.Kind != Busy || wait.For(ctx, lookRetry) != nil {
-			return checks, err
+			return report, err
 		}
 	}
 }

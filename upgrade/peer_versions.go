@@ -14,6 +14,9 @@ import (
 // nothing is written there, and once a run has ended somebody may have replaced a program
 // by hand. Who does not answer within a second stays unknown.
 func (o *Orchestrator) askOthers(ctx context.Context, v decide.View) (said map[string]PeerReport) {
+	own := v.Reports[v.Self]
+	own.Keeps = o.keeps()
+	v.Reports[v.Self] = own
 	if o.peers.HTTP == nil {
 		return nil
 	}
@@ -42,6 +45,9 @@ func (o *Orchestrator) askOthers(ctx context.Context, v decide.View) (said map[s
 			continue
 		}
 		r := v.Reports[a.Member]
+		if r.Boot != a.Boot {
+			r.Keeps = nil // an earlier process said that, perhaps on a machine that was replaced
+		}
 		r.Boot, r.Version, r.Program, r.Platform, r.Previous = a.Boot, a.Version, a.Program, a.Platform, a.Previous
 		r.Revoked = a.Revoked
 		v.Reports[a.Member], said[a.Member] = r, a

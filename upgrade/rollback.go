@@ -1,7 +1,6 @@
 package upgrade
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,11 +18,11 @@ import (
 
 // Rollback begins a run that goes back to the previous version, and returns its ID.
 //
-// All members go to the last version that ran on all of them before the present one.
-// Releases that failed or were cancelled do not count. Members that run that version
-// already are passed over. It is a run like any other: one member at a time, the leader
-// last, and each program is on trial. It can begin after a run that has finished or
-// failed, or when nothing is staged. An archive that is still there is removed.
+// All members go to the last version that ran on all of them before the present one;
+// Status.Rollback names it. Releases that failed, were cancelled or are only staged do not
+// count. Members that run that version already are passed over. It is a run like any other:
+// one member at a time, the leader last, and each program is on trial. An archive that is
+// still there is removed.
 //
 // The error is a *Refusal, and nothing is changed, for the same reasons as with Start,
 // and if
@@ -33,13 +32,16 @@ import (
 //	PreviousChanged    the kept file was changed
 //	DataNotReadable    the kept program cannot read the data (Started.NoWayBack, Config.Readable)
 //	Committed          the way back was given up
+//	OtherTarget        the rollback would go to another version than To
 //
-// If another member finds one of these, the run fails before any member is changed.
+// Every member is asked first, and the refusal names the one that cannot go back. With Forget
+// the rollback goes on without it. A member with an earlier version checks its files and data
+// only once the run has begun: then the run fails before any member is changed.
 //
 // If the rollback works already, or has finished and is not committed, Rollback returns
-// its ID again. If it has failed, Rollback goes on with it, as Retry does. It also takes
-// along a member that runs another version since then, for example one that was given up
-// and is back.
+// its ID again, unless To names an older version that is still kept. If it has failed, Rollback
+// goes on with it, as Retry does. It also takes along a member that runs another version since
+// then, for example one that was given up and is back.
 //
 // With Now, a running upgrade is cancelled first. The rollback begins by itself when that
 // has ended, in whatever way, and has the ID that was returned. All of this is on record,
@@ -52,26 +54,34 @@ func (o *Orchestrator) Rollback(ctx context.Context, opt RollbackOptions) (strin
 		}
 	}
 	return o.launch(ctx, l, func(v decide.View) (done bool, err error) {
-		r := v.Run
+		r, way := v.Run, v.WayBack()
+		back := r.Kind == tracking.KindRollback
 		switch {
-		case r.Kind == tracking.KindRollback && r.Status == tracking.Working:
-			return true, nil
-		case r.Kind == tracking.KindRollback && r.Status == tracking.Finished && r.Committed.IsZero():
-			o.askOthers(ctx, v)
-			return !v.Strayed(), nil // one that was away, or given up, has come back as it was
+		case back && r.Status == tracking.Working:
+			return true, otherTarget(opt.To, way.To)
 		case r.Status == tracking.Working:
 			return false, &Refusal{Kind: Conflict, Reason: "RunInProgress", Message: fmt.Sprintf("run %s is installing %s", r.ID, decide.Title(r.Archive)),
 				Remedy: "go back at once with rollback --now (\"now\": true), which cancels it first; or wait until it has ended"}
-		case r.Status == tracking.Staging, r.Status == tracking.Staged:
-			return false, &Refusal{Kind: Conflict, Reason: "AlreadyStaged", Message: fmt.Sprintf("%s is %s", decide.Title(r.Archive), r.Status),
-				Remedy: "unstage it first"}
-		case !r.Committed.IsZero():
+		case v.Committed():
 			return false, &Refusal{Kind: Conflict, Reason: "Committed",
 				Message: fmt.Sprintf("the way back was given up%s at %s; no member keeps the program from before", decide.By(r.CommittedBy), r.Committed.Format(time.RFC3339)),
 				Remedy:  "build the older state as a newer release, and install that"}
+		case back && r.Status == tracking.Finished && (opt.To == "" || opt.To == r.Archive.Version) && v.AllBack(opt.Forget):
+			return true, nil
+		case way.To == "":
+			return false, o.nothingKept(ctx, v, "no member keeps a version that ran on all of them before "+v.Local.Version)
 		}
-		return false, nil
+		return false, otherTarget(opt.To, way.To)
 	})
+}
+
+// otherTarget refuses a rollback that goes to another version than the caller wants.
+func otherTarget(wanted, to string) error {
+	if wanted == "" || wanted == to {
+		return nil
+	}
+	return &Refusal{Kind: Conflict, Reason: "OtherTarget", Message: fmt.Sprintf("a rollback goes to %s now, and not to %s", to, wanted),
+		Remedy: "look at the status, and ask again if " + to + " is what you want"}
 }
 
 func cancelling(r tracking.Run) *Refusal {
@@ -84,39 +94,18 @@ func cancelling(r tracking.Run) *Refusal {
 	return no
 }
 
-// undone is the run that a rollback begins from what v shows, and how this
-// machine takes part in it.
-func (o *Orchestrator) undone(ctx context.Context, v decide.View) (tracking.Run, error) {
+// undone is the rollback that begins from what v shows.
+func (o *Orchestrator) undone(v decide.View) tracking.Run {
+	to := v.WayBack().To
+	r := tracking.Run{Kind: tracking.KindRollback, From: v.Undone(to), Archive: tracking.Archive{Product: o.started.Identity.Product, Version: to}}
 	last, w := v.Run, o.journal().Target()
-	if w != nil && string(w.New) != v.Local.Program {
-		w = nil
-	}
-	r := tracking.Run{Kind: tracking.KindRollback, Archive: tracking.Archive{Product: o.started.Identity.Product}}
-	brought := v.Brought()
-	to, runs := v.BackTo(), v.AnyRuns(brought)
 	switch {
-	case last.Status == tracking.None && (last.Started.IsZero() || !runs):
-		// Nothing is left of the last run, or it brought nothing: what runs now is undone.
-		if w != nil {
-			r.RollbackOf, to = w.Run, cmp.Or(to, w.OldVersion)
-		}
-		r.From = v.Local.Version
-	case !runs:
-		no := o.nothingKept(ctx, v, fmt.Sprintf("no member runs %s, which run %s was about", cmp.Or(brought, "the release"), last.ID))
-		if to != "" {
-			no.Remedy = fmt.Sprintf("leave it so; to go further back, to %s, remove that run with unstage first", to)
-		}
-		return r, no
-	default:
-		r.RollbackOf, r.From = last.Chain(), brought
-		if w != nil && w.Run == r.RollbackOf {
-			to = cmp.Or(to, w.OldVersion) // two builds may have one name
-		}
+	case !last.Started.IsZero() && v.Brought() == r.From && (r.From != to || last.Reason == ""):
+		r.RollbackOf = last.Chain()
+	case w != nil && string(w.New) == v.Local.Program && v.Local.Version == r.From:
+		r.RollbackOf = w.Run // the run on record brought nothing that still runs
 	}
-	if r.Archive.Version = to; to == "" {
-		return r, o.nothingKept(ctx, v, "no version is known to have run on all members before "+v.Local.Version)
-	}
-	return r, nil
+	return r
 }
 
 // nothingKept is the refusal where there is nothing to go back to.
@@ -157,7 +146,7 @@ func wayBackIn(j journal.Journal, r tracking.Run, program archive.Digest, versio
 // is touched. A refusal is in the result.
 func (o *Orchestrator) wayBack(ctx context.Context, v decide.View, r tracking.Run, skip []string) (tracking.Checked, *Refusal) {
 	if v.Local.Version != r.Archive.Version && o.journal().Idle() {
-		if err := o.recall(ctx, r.Archive.Version); err != nil {
+		if err := errors.Join(o.recall(ctx, r.Archive.Version), o.adopt(v, r.Archive.Version)); err != nil {
 			o.c.Logger.Warn("look for the program to go back to", "version", r.Archive.Version, "error", err)
 		}
 	}
@@ -172,8 +161,7 @@ func (o *Orchestrator) wayBack(ctx context.Context, v decide.View, r tracking.Ru
 		}
 		no = o.mayGoBack(ctx, v, *w, skip)
 	case why != "":
-		no = o.noWay("NoPrevious", why, fmt.Sprintf("put %s in place on %s by hand and start it, then try again; or install a newer release, which brings all members to one version",
-			r.Archive.Version, o.self))
+		no = o.noWay("NoPrevious", why, decide.ByHandOrForward(o.self, r.Archive.Version))
 	}
 	if no != nil {
 		c.Reason, c.Text, c.Check = no.Reason, no.Message, onlyCheck(no)

@@ -113,8 +113,6 @@ func TestClusterRollbackPastWhatNeverBegan(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := upgraded(t, "m1", "m2", "m3")
 		stage(t, f.at("m1"), "1.2.0")
-		_, err := f.at("m1").Rollback(t.Context(), RollbackOptions{})
-		refusedFor(t, err, "AlreadyStaged")
 		if err := f.at("m1").Unstage(t.Context(), UnstageOptions{}); err != nil {
 			t.Fatal(err)
 		}

@@ -33,11 +33,11 @@ func (o *Orchestrator) rollbackNow(ctx context.Context, opt RollbackOptions) (ru
 		}
 		switch {
 		case r.GoesBack():
-			return r.Back.Run, true, nil
+			return r.Back.Run, true, otherTarget(opt.To, r.Back.To)
 		case r.Kind == tracking.KindRollback, r.Status == tracking.Staging, r.Status == tracking.Staged:
 			return "", false, nil
 		case r.Status == tracking.Working, r.Wish == tracking.Cancel:
-		case !r.Started.IsZero() && r.From != r.Archive.Version && !v.AnyRuns(r.Archive.Version):
+		case !r.Started.IsZero() && r.From != r.Archive.Version && !v.AnyRuns(r.Archive.Version) && (opt.To == "" || opt.To == v.Local.Version):
 			// It was cancelled, or put back, while the wish was on its way. An ordinary
 			// rollback would take back what ran before it.
 			return r.ID, true, nil
@@ -48,15 +48,18 @@ func (o *Orchestrator) rollbackNow(ctx context.Context, opt RollbackOptions) (ru
 			StartOptions: StartOptions{By: opt.By, Skip: opt.Skip, AllowOutage: opt.AllowOutage || r.Rules.AllowOutage},
 			Forget:       union(r.Forgotten, opt.Forget),
 		}
-		if err := v.Forgettable(opt.Forget); err != nil {
-			return "", false, err
-		}
 		plan := o.plan(v, archive.Release{})
 		l.Decide(&plan)
 		next, err := v.WantBack(tracking.Back{
 			Run: id, By: l.By, Plan: plan.ID, Rules: plan.Rules, Forgotten: plan.Forgotten, Overrides: l.Skip,
 		})
 		if err != nil {
+			return "", false, err
+		}
+		if err := otherTarget(opt.To, next.Back.To); err != nil {
+			return "", false, err
+		}
+		if err := o.checkRollbackNow(ctx, v, next.Back, opt.Forget); err != nil {
 			return "", false, err
 		}
 		switch err := o.swapRun(ctx, v, next); {

@@ -91,8 +91,8 @@ func TestCommitAfterPutBack(t *testing.T) {
 	})
 }
 
-// What keeps a member from going back is found before anybody is touched: at the
-// member asked before anything is written.
+// What keeps a member from going back is found before anything is written, whichever member
+// is asked.
 func TestClusterRollbackRefused(t *testing.T) {
 	for _, c := range []struct {
 		reason string
@@ -120,26 +120,12 @@ func TestClusterRollbackRefused(t *testing.T) {
 					before := f.machines["m1"].run()
 					c.spoil(f, f.machines["m3"])
 					_, err := f.at(at).Rollback(t.Context(), RollbackOptions{})
-					if at == "m3" {
-						no := refusedFor(t, err, c.reason)
-						if no.Kind != NotReady || no.Member != "m3" || c.cause != "" && strings.Count(no.Error(), c.cause) != 1 {
-							t.Errorf("%+v", no)
-						}
-						if r := f.machines["m1"].run(); r.Rev != before.Rev {
-							t.Errorf("something was written: %s", f.machines["m1"].transcript())
-						}
-						return
+					no := refusedFor(t, err, c.reason)
+					if no.Kind != NotReady || no.Member != "m3" || c.cause != "" && strings.Count(no.Error(), c.cause) != 1 {
+						t.Errorf("%+v", no)
 					}
-					if err != nil {
-						t.Fatal(err)
-					}
-					r := f.ends()
-					if r.Status != tracking.Failed || r.Reason != c.reason || r.FailedMember != "m3" || !strings.Contains(r.FinalState, "nobody was touched") ||
-						c.cause != "" && strings.Count(r.FinalState, c.cause) != 1 {
-						t.Errorf("%s %s at %s: %s", r.Status, r.Reason, r.FailedMember, r.FinalState)
-					}
-					if f.versions() != "m1 1.1.0, m2 1.1.0, m3 1.1.0" {
-						t.Error(f.versions())
+					if r := f.machines["m1"].run(); r.Rev != before.Rev {
+						t.Errorf("something was written: %s", f.machines["m1"].transcript())
 					}
 				})
 			})

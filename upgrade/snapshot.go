@@ -26,6 +26,9 @@ type Snapshot struct {
 	// then. It is zero if this one is not on trial.
 	PutBack time.Time
 
+	// Expected is the version that the last run left, if this member runs another one (drift).
+	Expected string
+
 	Previous string             // version that is kept to go back to; "" if none is
 	Rejected int                // programs that were put back on this machine and are remembered
 	Last     *tracking.LastWord // how the last turn of this member has ended; nil if it had none
@@ -52,7 +55,7 @@ func (o *Orchestrator) localSnapshot() *Snapshot {
 // saw keeps what Run has seen.
 func (o *Orchestrator) saw(v decide.View) {
 	s := o.localSnapshot()
-	s.Run, s.Last = v.Run, v.Reports[o.self].Last
+	s.Run, s.Last, s.Expected = v.Run, v.Reports[o.self].Last, v.Drift(o.self)
 	o.known.Store(s)
 }
 
@@ -62,7 +65,7 @@ func (o *Orchestrator) unseen(ctx context.Context, err error) error {
 		return err
 	}
 	was, s := o.known.Load(), o.localSnapshot()
-	s.Run, s.Last, s.Failing = was.Run, was.Last, was.Failing
+	s.Run, s.Last, s.Expected, s.Failing = was.Run, was.Last, was.Expected, was.Failing
 	if s.Failing.IsZero() {
 		s.Failing = time.Now()
 	}

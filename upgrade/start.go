@@ -322,11 +322,15 @@ func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, may func(dec
 			}
 			return "", no
 		}
+		back := l.Back || l.Again && v.Run.Kind == tracking.KindRollback
+		if back {
+			o.askOthers(ctx, v)
+		}
 		if done, err := may(v); done || err != nil {
 			return v.Run.ID, err
 		}
 		unheard := o.hear(ctx, &v, isIll)
-		if v.Run.Status == tracking.Staged { // who was given up to stage it is waited for only if it is back
+		if v.Run.Status == tracking.Staged && !back { // who was given up to stage it is waited for only if it is back
 			l.Forget = union(l.Forget, slices.DeleteFunc(slices.Clone(v.Run.Forgotten), v.Healthy))
 		}
 		if err := v.Startable(l); err != nil {
@@ -340,7 +344,7 @@ func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, may func(dec
 			no.Message, no.Remedy = unreached(unheard)
 			return "", no
 		}
-		if v.Run.Status == tracking.Staged { // what was skipped to stage it is skipped to the end
+		if v.Run.Status == tracking.Staged && !back { // what was skipped to stage it is skipped to the end
 			l.Skip = union(l.Skip, v.Run.Overrides)
 		}
 		r, rel, err := o.newRun(ctx, v, l)
@@ -382,7 +386,7 @@ func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, may func(dec
 // rollback has none.
 func (o *Orchestrator) newRun(ctx context.Context, v decide.View, l decide.Launch) (r tracking.Run, rel archive.Verified, err error) {
 	old := v.Run
-	again := l.Again || l.Back && old.Kind == tracking.KindRollback && old.Status == tracking.Failed
+	again := l.Again || l.Back && v.ResumesRollback()
 	switch {
 	case again:
 		r = tracking.Run{
@@ -390,12 +394,11 @@ func (o *Orchestrator) newRun(ctx context.Context, v decide.View, l decide.Launc
 			From: old.From,
 		}
 	case l.Back:
-		o.askOthers(ctx, v)
-		r, err = o.undone(ctx, v)
+		r = o.undone(v)
 	default:
 		r = v.Draft()
 	}
-	if err == nil && r.Kind == tracking.KindRollback && old.Status == tracking.None {
+	if r.Kind == tracking.KindRollback && old.Status == tracking.None {
 		err = o.othersAnswer(ctx, v.Without(l.Forget)) // nothing was written since they did so last
 	}
 	if r.ID == "" {
@@ -414,11 +417,7 @@ func (o *Orchestrator) newRun(ctx context.Context, v decide.View, l decide.Launc
 // runChecks looks at this machine for the run r that is to begin.
 func (o *Orchestrator) runChecks(ctx context.Context, v decide.View, r tracking.Run, rel archive.Verified, l decide.Launch) (tracking.Checked, error) {
 	if r.Kind == tracking.KindRollback {
-		c, no := o.wayBack(ctx, v, r, l.Skip)
-		if no != nil {
-			return c, no
-		}
-		return c, nil
+		return o.checkRollback(ctx, v, r, l)
 	}
 	checks, target, told := o.prerequisites(ctx, rel, l.Skip, true)
 	checks = append(checks, o.othersReady(ctx, v, l.Skip, l.Forget)...)
@@ -447,9 +446,12 @@ func (o *Orchestrator) begin(ctx context.Context, v decide.View, r tracking.Run,
 	r.Plan, r.Rules, r.Forgotten = plan.ID, plan.Rules, plan.Forgotten
 	r.Archive.Version = cmp.Or(r.Archive.Version, checked.Version)
 	r.Add(v.Now, "", "run.started", decide.Begun(r))
+	for _, text := range v.Staying(r) {
+		r.Add(v.Now, "", "run.note", text)
+	}
 	err := o.swapRun(ctx, v, r)
 	if err == nil && v.Run.Status == tracking.None {
-		o.hint(ctx, v.Without(l.Forget))
+		o.hint(ctx, v.Without(slices.DeleteFunc(slices.Clone(l.Forget), v.Healthy)))
 	}
 	return r.ID, err
 }

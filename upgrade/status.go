@@ -82,10 +82,9 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 		}
 	}
 	kept := slices.ContainsFunc(s.Members, func(m StatusMember) bool { return m.Previous != nil })
-	if r.Status == tracking.Failed && s.Run.BackTo == nil {
-		kept = false // nobody would go anywhere
-	}
-	s.Actions = decide.Actions(r, kept)
+	way := v.WayBack()
+	s.Rollback = &way
+	s.Actions = decide.Actions(r, kept && !v.Committed(), len(way.Members) > 0 && !v.ResumesRollback())
 	if x := r.Archive.Expires; !x.IsZero() && !v.Now.Before(x) { // both would be refused
 		s.Actions = slices.DeleteFunc(s.Actions, func(verb string) bool { return verb == "start" || verb == "retry" })
 	}

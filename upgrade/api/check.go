@@ -87,6 +87,15 @@ type CheckOptions struct {
 	Here bool
 	// Probe also starts the new program of what is staged once, as a run does first.
 	Probe bool
+	// Rollback, with Here, checks whether this member can go back to that version, and nothing else.
+	Rollback string
+}
+
+// A RollbackCheck says why a member cannot go back, as a Refusal does. It is empty if it can.
+type RollbackCheck struct {
+	Reason  string `json:"reason,omitempty"`
+	Message string `json:"message,omitempty"`
+	Remedy  string `json:"remedy,omitempty"`
 }
 
 // A CheckReport is the result of all checks on all members.
@@ -99,6 +108,8 @@ type CheckReport struct {
 	Archive  *archive.Release `json:"archive,omitempty"` // nil if there was none to check
 	Members  []MemberBrief    `json:"members"`
 	Checks   []Check          `json:"checks"`
+
+	Rollback *RollbackCheck `json:"rollback,omitempty"` // the answer to CheckOptions.Rollback
 }
 
 // A MemberBrief is one line of a table of members.

@@ -61,9 +61,14 @@ type RollbackOptions struct {
 	By   string
 	Skip []string // ids of checks to go on without
 
-	// Forget names members that are gone for good: nobody waits for them.
+	// Forget names members that are gone for good: nobody waits for them. It also takes members
+	// that answer and cannot go back. Those stay as they are, and count for the quorum.
 	Forget      []string
 	AllowOutage bool
+
+	// To is the version that the caller expects to go back to; any if "". If the rollback would go
+	// to another one, it is refused. A server with an earlier version ignores it.
+	To string
 
 	// Now cancels an upgrade that works first. What that was allowed, an outage and
 	// members that are given up, is allowed the rollback too.

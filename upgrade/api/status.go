@@ -36,6 +36,22 @@ type Status struct {
 	Restart    *RestartReport    `json:"restart,omitempty"` // of the last restart of the member asked
 
 	ProgramPath string `json:"program_path,omitempty"` // of the member asked
+
+	// Rollback is what a rollback would do now. It is nil from a server with an earlier version.
+	Rollback *StatusRollback `json:"rollback,omitempty"`
+}
+
+// StatusRollback says where a rollback would go, by what the members run and keep. A member in
+// neither list runs To already, was given up, or has not said what it runs. Files and data are
+// checked when the rollback is asked for.
+type StatusRollback struct {
+	To      string   `json:"to"`      // version; "" if there is no way back
+	Members []string `json:"members"` // that would go back
+	Cannot  []string `json:"cannot"`  // that do not keep To; the rollback is refused unless they are forgotten
+
+	// Further says that a rollback has finished, and To is older than its target. To go there,
+	// name it in RollbackOptions.To: without that the request counts as a repetition.
+	Further bool `json:"further,omitempty"`
 }
 
 // StatusRun is the run part of a Status.
@@ -118,6 +134,10 @@ type StatusMember struct {
 	Reason   *string    `json:"reason"`   // why it is in this state, or what it waits for
 	Message  *string    `json:"message"`  // the same as a sentence
 	Previous *string    `json:"previous"` // version of the program that is kept
+
+	// Expected is the version that the last run left, if the member runs another one (drift).
+	// It is "" while a run works, and for a member that does not answer.
+	Expected string `json:"expected_version,omitempty"`
 
 	// PutBackAt is when the program from before is put back, unless the new one is well by
 	// then. It is there while a member is on trial, or about to be.

@@ -84,6 +84,9 @@ func (c *Client) Rollback(ctx context.Context, o api.RollbackOptions) (string, e
 	if o.Now {
 		q.Set("now", "1")
 	}
+	if o.To != "" {
+		q.Set("to", o.To)
+	}
 	return c.follow(ctx, "system/upgrade/rollback", api.RetryOptions{Skip: o.Skip, Forget: o.Forget, AllowOutage: o.AllowOutage}, q)
 }
 

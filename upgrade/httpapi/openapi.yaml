@@ -146,6 +146,10 @@ paths:
           description: Cancel an upgrade that works first
           allowEmptyValue: true
           schema: { $ref: "#/components/schemas/Flag" }
+        - name: to
+          in: query
+          description: The version to go back to. A rollback that would go to another one is refused.
+          schema: { type: string }
         - $ref: "#/components/parameters/Skip"
         - $ref: "#/components/parameters/Forget"
         - $ref: "#/components/parameters/AllowOutage"
@@ -280,6 +284,10 @@ paths:
       summary: Judge the machine of this member alone
       description: For other members. Needs the right peer.
       parameters:
+        - name: rollback
+          in: query
+          description: Check whether this member can go back to that version, and nothing else
+          schema: { type: string }
         - $ref: "#/components/parameters/Skip"
         - $ref: "#/components/parameters/Forget"
         - $ref: "#/components/parameters/Probe"
@@ -408,7 +416,7 @@ components:
     Forget:
       name: forget
       in: query
-      description: A member that is gone for good, and is not waited for
+      description: A member that is gone for good, and is not waited for. In a rollback also one that cannot go back.
       schema: { $ref: "#/components/schemas/Texts" }
     Replace:
       name: replace
@@ -526,6 +534,7 @@ components:
         forget: { $ref: "#/components/schemas/Texts" }
         allow_outage: { type: boolean }
         now: { type: boolean }
+        to: { type: string }
     BlobInfo:
       type: object
       required: [Path, Size]
@@ -623,6 +632,13 @@ components:
               version: { type: string }
               healthy: { type: boolean }
         checks: { $ref: "#/components/schemas/Checks" }
+        rollback:
+          type: object
+          description: Only for a member that asked about a rollback. Why this one cannot go back; empty if it can.
+          properties:
+            reason: { type: string }
+            message: { type: string }
+            remedy: { type: string }
     PlanReport:
       type: object
       required: [id, to, ready]
@@ -759,6 +775,14 @@ components:
             total: { type: integer, description: Lines ever written for this run }
             lines: { type: [array, "null"], items: { $ref: "#/components/schemas/Line" } }
         actions: { $ref: "#/components/schemas/TextsOrNull" }
+        rollback:
+          type: object
+          description: What a rollback would do now
+          properties:
+            to: { type: string, description: Version; empty if there is no way back }
+            members: { $ref: "#/components/schemas/TextsOrNull" }
+            cannot: { $ref: "#/components/schemas/TextsOrNull" }
+            further: { type: boolean, description: "A rollback has finished; to go further back, name the version with to" }
         may:
           type: array
           description: What the caller may do, by the verbs of actions, and rollback-now; only where the page is on
@@ -860,5 +884,6 @@ components:
         put_back_at: { type: string, format: date-time, description: When that is put back unless the new one is well by then }
         no_answer: { type: string, description: Why it does not answer }
         certificate_until: { type: string, format: date-time, description: "When its certificate ends, if it should have been renewed" }
+        expected_version: { type: string, description: "What the last run left, if the member runs another version" }
         at_path: { type: string, description: "other or none: what lies in place of the program that runs" }
         previous_revoked: { $ref: "#/components/schemas/Texts" }

@@ -39,7 +39,7 @@ func (h *Handler) peerCheck(c *call) (reply, error) {
 	if err != nil {
 		return reply{}, err
 	}
-	o.Here = true
+	o.Here, o.Rollback = true, c.r.URL.Query().Get("rollback")
 	report, err := h.c.Upgrader.Check(c.r.Context(), o)
 	if err != nil {
 		return reply{}, err

@@ -1,6 +1,8 @@
 package httpapi
 
 import (
+	"cmp"
+
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
@@ -32,13 +34,15 @@ func (h *Handler) rollback(c *call) (reply, error) {
 	}
 	var sent struct {
 		successor
-		Now bool `json:"now"`
+		Now bool   `json:"now"`
+		To  string `json:"to"`
 	}
 	q, err := h.successor(c, &sent, &sent.successor)
 	if err != nil {
 		return reply{}, err
 	}
 	o := api.RollbackOptions{By: q.By, Skip: q.Skip, Forget: q.Forget, AllowOutage: q.AllowOutage, Now: now || sent.Now}
+	o.To = cmp.Or(c.r.URL.Query().Get("to"), sent.To)
 	if o.Now { // that cancels
 		if err := h.permit(c.r, endpoint{rights: []Right{RightAbort}}); err != nil {
 			return reply{}, err

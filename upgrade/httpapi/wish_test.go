@@ -157,7 +157,7 @@ func TestClientWishes(t *testing.T) {
 		t.Errorf("Retry: %s, %v\n%s", run, err, cmp.Diff(want, f.again))
 	}
 	back := backOptions(want)
-	back.Now = true
+	back.Now, back.To = true, "1.0.0+a b"
 	if run, err := c.Rollback(t.Context(), back); err != nil || run != "r3" || !cmp.Equal(f.back, back) {
 		t.Errorf("Rollback: %s, %v\n%s", run, err, cmp.Diff(back, f.back))
 	}

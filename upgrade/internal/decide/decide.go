@@ -35,6 +35,7 @@ type Local struct {
 	Program      string                   // digest of what runs
 	Version      string                   // of what runs
 	Previous     string                   // of what is kept beside it; "" if nothing is known to be
+	Rebuilt      bool                     // that is another build of the version that runs
 	Addr         string                   // of this member's API
 	Holds        string                   // sums of the release that was verified here and is held
 	Lost         bool                     // it was not in the store when it was last looked for, or is not taken

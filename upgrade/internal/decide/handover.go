@@ -52,7 +52,8 @@ func (v View) handOver(t tracking.Turn) Step {
 }
 
 // successors are the members that leadership may go to, best first: those that
-// are done, so that it does not move again, and then the others.
+// are done, so that it does not move again, and then the others. Members that the run goes
+// on without are asked only if there is nobody else.
 func (v View) successors(from string) []string {
 	var done, others []string
 	for _, m := range v.Participants() {
@@ -65,5 +66,13 @@ func (v View) successors(from string) []string {
 			others = append(others, id)
 		}
 	}
-	return append(done, others...)
+	if len(done)+len(others) > 0 {
+		return append(done, others...)
+	}
+	for _, id := range v.Plan.Forgotten {
+		if m, _ := v.MemberOf(id); id != from && m.Voter && m.Healthy {
+			others = append(others, id)
+		}
+	}
+	return others
 }

@@ -28,7 +28,7 @@ func Before(ran []string, version string) string {
 // do not answer, or have not said yet what they run, have no say.
 func (v View) BackTo() string {
 	all := v.allRun(v.saying())
-	if v.Run.Kind != tracking.KindRollback && v.Run.Status == tracking.Failed && all != v.Run.Archive.Version {
+	if v.Run.Kind != tracking.KindRollback && v.Run.Status == tracking.Failed && all != v.Run.Archive.Version && v.AnyRuns(v.Brought()) {
 		return v.leaves() // whoever has got the release may be silent now
 	}
 	if all != "" {

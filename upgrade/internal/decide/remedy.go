@@ -32,7 +32,11 @@ func (v View) nextAfter(member, reason string) string {
 	case reason == "NotYetValid":
 		return "set the clock of " + member + "; then retry"
 	case reason == "NoPrevious" && back:
-		return fmt.Sprintf("put %s in place on %s by hand and start it, then retry; or stage a newer release, which brings all members to one version", v.Run.Archive.Version, member)
+		next := fmt.Sprintf("put %s in place on %s by hand and start it, then retry; or stage a newer release, which brings all members to one version", v.Run.Archive.Version, member)
+		if !v.Alone() {
+			next += "; or go back without it: retry" + forget([]string{member})
+		}
+		return next
 	case reason == "WrongDigest":
 		return "leave " + member + " as it is; or retry, which puts the program of this run in place of what lies there"
 	case reason == "MemberTimeout":

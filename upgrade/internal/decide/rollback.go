@@ -83,7 +83,7 @@ func (v View) oneVersion() bool {
 // givesUp reports whether the local member has yet to give the way back up.
 func (v View) givesUp() bool {
 	ended := v.Run.Status == tracking.Finished || v.Run.Status == tracking.None
-	return ended && !v.Run.Committed.IsZero() && !v.Local.Forgot
+	return ended && !v.Run.Committed.IsZero() && !v.Local.Forgot && !v.upgradedSinceCommit(v.Self)
 }
 
 // ForgetKey names the commit on record, "" if there is none.

@@ -236,6 +236,9 @@ func (v View) finish() Step {
 	if len(v.Plan.Forgotten) > 0 {
 		r.FinalState += ", without " + strings.Join(v.Plan.Forgotten, " ")
 	}
+	if staying := v.Staying(r); len(staying) > 0 {
+		r.FinalState += "; " + strings.Join(staying, ", ")
+	}
 	r.LastState, r.Ran = "done", v.ran(r.Archive.Version)
 	switch {
 	case !nobodyMoved(r):

@@ -139,6 +139,9 @@ func (l Launch) Decide(p *tracking.Plan) {
 
 // Startable says what in the cluster is in the way of a run.
 func (v View) Startable(l Launch) error {
+	if l.Back || l.Again && v.Run.Kind == tracking.KindRollback {
+		l.Forget = slices.DeleteFunc(slices.Clone(l.Forget), v.Healthy) // Leavable judges those that answer
+	}
 	if err := v.Forgettable(l.Forget); err != nil {
 		return err
 	}
@@ -236,8 +239,9 @@ func (v View) Forgettable(forget []string) error {
 		m, found := v.MemberOf(id)
 		switch {
 		case found && (m.Healthy || id == v.Self):
-			return &api.Refusal{Kind: api.Conflict, Reason: "NotGone", Member: id, Message: id + " answers; only a member that is gone for good can be forgotten",
-				Remedy: "retry without forgetting it"}
+			return &api.Refusal{Kind: api.Conflict, Reason: "NotGone", Member: id,
+				Message: id + " answers; only a member that is gone for good, or cannot take part in a rollback, can be forgotten",
+				Remedy:  "retry without forgetting it"}
 		case !found && !slices.Contains(v.Plan.Members, id):
 			return &api.Refusal{Kind: api.Invalid, Reason: "NoSuchMember", Member: id, Message: "there is no member " + id, Remedy: "the members are: " + names(v.Members)}
 		}

@@ -39,9 +39,12 @@ func (v View) StatusRun() *api.StatusRun {
 		Archive: r.Archive.Digest, ArchiveSize: r.Archive.Size, SignedBy: append([]string{}, r.Archive.SignedBy...),
 		Unsigned: r.Archive.Unsigned, Expires: someTime(r.Archive.Expires), Overrides: append([]string{}, r.Overrides...), StartedBy: r.By,
 		AllowOutage: r.Rules.AllowOutage, Forgotten: append([]string{}, r.Forgotten...), RetryOf: Some(r.RetryOf),
-		RollbackOf: Some(r.RollbackOf), CommittedAt: someTime(r.Committed), CommittedBy: r.CommittedBy,
-		StartedAt: someTime(r.Started), FinishedAt: someTime(r.Ended),
-		Reason: Some(r.Reason), FailedMember: Some(r.FailedMember), BackTo: Some(v.backTo()),
+		RollbackOf: Some(r.RollbackOf),
+		StartedAt:  someTime(r.Started), FinishedAt: someTime(r.Ended),
+		Reason: Some(r.Reason), FailedMember: Some(r.FailedMember), BackTo: Some(v.WayBack().To),
+	}
+	if v.Committed() {
+		s.CommittedAt, s.CommittedBy = someTime(r.Committed), r.CommittedBy
 	}
 	if r.GoesBack() {
 		s.GoesBack = &api.StatusBack{Run: r.Back.Run, To: r.Back.To, By: r.Back.By}
@@ -57,28 +60,13 @@ func (v View) StatusRun() *api.StatusRun {
 	return s
 }
 
-// backTo is the version that a rollback would go to, if one can begin.
-func (v View) backTo() string {
-	switch r := v.Run; {
-	case !r.Committed.IsZero():
-		return ""
-	case r.Kind != tracking.KindRollback && r.Status == tracking.Working:
-		return v.leaves()
-	case r.Kind == tracking.KindRollback && (r.Status == tracking.Working || r.Status == tracking.Failed):
-		return r.Archive.Version // it goes on
-	case r.Status == tracking.Failed && !v.AnyRuns(v.Brought()):
-		return "" // everybody is back already
-	}
-	return v.BackTo()
-}
-
 func (v View) StatusMember(m cluster.Member) api.StatusMember {
 	id := string(m.ID)
 	r, rep := v.Run, v.Reports[id]
 	s := api.StatusMember{
 		ID: id, URL: m.Addr, Role: roleOf(m, len(v.Members)), Healthy: m.Healthy,
 		Version: rep.Version, Program: rep.Program, Boot: rep.Boot, State: string(tracking.Pending),
-		Previous: Some(rep.Previous), Revoked: rep.Revoked, Holds: v.Holds(rep),
+		Previous: Some(rep.Previous), Revoked: rep.Revoked, Holds: v.Holds(rep), Expected: v.Drift(id),
 	}
 	if id == v.Self {
 		s.Version, s.Program, s.Boot = v.Local.Version, v.Local.Program, v.Boot
@@ -104,6 +92,9 @@ func (v View) StatusMember(m cluster.Member) api.StatusMember {
 		return s
 	case slices.Contains(r.Forgotten, id):
 		s.State, s.Reason, s.Message = string(tracking.Skipped), Some("Forgotten"), Some("gone for good, by the word of an operator")
+		if m.Healthy {
+			s.Message = Some("left out, by the word of an operator")
+		}
 	case v.atTarget(id, s.Program):
 		s.State = string(tracking.Skipped)
 	case rep.Lacks != nil && rep.Lacks.Run == r.ID:
@@ -216,13 +207,12 @@ func roleOf(m cluster.Member, of int) string {
 	return "non-voter"
 }
 
-// Actions are the verbs that make sense in the state of r; kept says that a
-// member keeps a program to go back to.
-func Actions(r tracking.Run, kept bool) []string {
+// Actions are the verbs that make sense in the state of r. kept says that a commit would
+// remove a program, moves that a new rollback would take a member back.
+func Actions(r tracking.Run, kept, moves bool) []string {
 	if r.Wish == tracking.Cancel && r.Status != tracking.None || r.GoesBack() {
 		return []string{}
 	}
-	kept = kept && r.Committed.IsZero()
 	back := r.Kind == tracking.KindRollback
 	all := []string{}
 	add := func(ok bool, verbs ...string) {
@@ -233,19 +223,21 @@ func Actions(r tracking.Run, kept bool) []string {
 	switch r.Status {
 	case tracking.None:
 		add(true, "stage")
-		add(kept, "rollback", "commit")
+		add(moves, "rollback")
+		add(kept, "commit")
 		return all
 	case tracking.Staged:
 		add(true, "start")
+		add(moves, "rollback")
 	case tracking.Working:
 		add(r.Wish == tracking.Pause, "resume")
 		add(r.Wish != tracking.Pause, "pause")
 	case tracking.Failed:
 		add(true, "retry")
-		add(kept && !back, "rollback")
+		add(moves, "rollback")
 	case tracking.Finished:
 		asBefore := back && !r.Ended.IsZero() && nobodyMoved(r) // what it took back was gone already
-		add(kept && !back, "rollback")
+		add(moves, "rollback")
 		add(kept && !asBefore, "commit")
 	}
 	add(true, "unstage")

@@ -126,7 +126,7 @@ func TestPhaseAndActions(t *testing.T) {
 		if got := PhaseOf(c.run); got != c.phase {
 			t.Errorf("%s, wish %q: phase %q, want %q", c.run.Status, c.run.Wish, got, c.phase)
 		}
-		if got := strings.Join(Actions(c.run, false), " "); got != c.verbs {
+		if got := strings.Join(Actions(c.run, false, false), " "); got != c.verbs {
 			t.Errorf("%s, wish %q: %q, want %q", c.run.Status, c.run.Wish, got, c.verbs)
 		}
 	}
@@ -136,15 +136,11 @@ func TestPhaseAndActions(t *testing.T) {
 		verbs string
 	}{
 		{tracking.Run{}, "stage rollback commit"},
-		{tracking.Run{Committed: at}, "stage"},
-		{tracking.Run{Status: tracking.Staged}, "start unstage"},
+		{tracking.Run{Status: tracking.Staged}, "start rollback unstage"},
 		{tracking.Run{Status: tracking.Failed}, "retry rollback unstage"},
-		{tracking.Run{Status: tracking.Failed, Kind: tracking.KindRollback}, "retry unstage"},
 		{tracking.Run{Status: tracking.Finished}, "rollback commit unstage"},
-		{tracking.Run{Status: tracking.Finished, Kind: tracking.KindRollback}, "commit unstage"},
-		{tracking.Run{Status: tracking.Finished, Committed: at}, "unstage"},
 	} {
-		if got := strings.Join(Actions(c.run, true), " "); got != c.verbs {
+		if got := strings.Join(Actions(c.run, true, true), " "); got != c.verbs {
 			t.Errorf("%s %q, with a program to go back to: %q, want %q", c.run.Status, c.run.Kind, got, c.verbs)
 		}
 	}

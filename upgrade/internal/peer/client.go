@@ -73,37 +73,40 @@ func (p Client) report(ctx context.Context, m cluster.Member) (api.PeerReport, e
 var ErrEarlier = errors.New("runs an earlier version, which cannot be asked that")
 
 // Check has m judge its own machine by opt.
-func (p Client) Check(ctx context.Context, m cluster.Member, opt api.CheckOptions) ([]api.Check, error) {
+func (p Client) Check(ctx context.Context, m cluster.Member, opt api.CheckOptions) (api.CheckReport, error) {
+	var r api.CheckReport
 	query := url.Values{"skip": opt.Skip}
 	if opt.Probe {
 		query.Set("probe", "1")
+	}
+	if opt.Rollback != "" {
+		query.Set("rollback", opt.Rollback)
 	}
 	var body io.Reader
 	header := http.Header{}
 	if opt.Head != nil {
 		text, err := json.Marshal(opt.Head)
 		if err != nil {
-			return nil, fmt.Errorf("upgrade: ask %s: %w", at(m), err)
+			return r, fmt.Errorf("upgrade: ask %s: %w", at(m), err)
 		}
 		body, header = bytes.NewReader(text), http.Header{"Content-Type": {"application/json"}}
 	}
 	resp, err := p.ask(ctx, http.MethodPost, m, "check?"+query.Encode(), body, header)
 	var no *api.Refusal
 	if errors.As(err, &no) && no.Kind == api.NotFound {
-		return nil, ErrEarlier
+		return r, ErrEarlier
 	}
 	if err != nil {
-		return nil, err
+		return r, err
 	}
 	defer resp.Body.Close()
-	var r api.CheckReport
 	if err := json.NewDecoder(io.LimitReader(resp.Body, maxCheckReply)).Decode(&r); err != nil {
-		return nil, fmt.Errorf("upgrade: %s: its checks: %w", at(m), err)
+		return r, fmt.Errorf("upgrade: %s: its checks: %w", at(m), err)
 	}
 	for i := range r.Checks { // whoever it says they are about
 		r.Checks[i].Member = string(m.ID)
 	}
-	return r.Checks, nil
+	return r, nil
 }
 
 // Knows reports whether m knows how to Check, or does not say that it does not.

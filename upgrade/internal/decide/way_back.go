@@ -1,0 +1,205 @@
+package decide
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+// WayBack says what a rollback would do now. The status shows this, and the run that an
+// operator begins is made from it, so the two cannot differ.
+func (v View) WayBack() api.StatusRollback {
+	r := v.Run
+	w := api.StatusRollback{To: v.rollbackTarget(), Members: []string{}, Cannot: []string{}}
+	if w.To == "" {
+		return w
+	}
+	rebuilt := v.Local.Rebuilt && v.allRun(v.saying()) == w.To
+	for _, m := range v.Members {
+		id := string(m.ID)
+		switch has := v.has(id); {
+		case slices.Contains(r.Forgotten, id) && (r.Status == tracking.Working || !v.Healthy(id)):
+		case v.runs(id) == "":
+		case v.runs(id) == w.To && (!rebuilt || r.Kind == tracking.KindRollback && v.Finished(id)):
+		case slices.Contains(has, w.To), r.Turn(id) != nil: // a report is incomplete during a turn
+			w.Members = append(w.Members, id)
+		default:
+			w.Cannot = append(w.Cannot, id)
+		}
+	}
+	if len(w.Cannot) > 0 && v.neverRanOnAll(w.To) {
+		return api.StatusRollback{Members: []string{}, Cannot: []string{}}
+	}
+	w.Further = r.Kind == tracking.KindRollback && r.Status == tracking.Finished && !v.Strayed()
+	return w
+}
+
+// rollbackTarget is the version that a rollback goes to; "" if there is none. The record
+// may be older than the members' programs, so a version on record counts only while a
+// member runs or keeps it.
+func (v View) rollbackTarget() string {
+	r := v.Run
+	back := r.Kind == tracking.KindRollback
+	switch {
+	case v.Committed():
+		return ""
+	case r.GoesBack():
+		return r.Back.To
+	case r.Status == tracking.Working && back, v.ResumesRollback():
+		return r.Archive.Version
+	case r.Status == tracking.Working:
+		return v.leaves()
+	case r.Status == tracking.Finished && back && !v.Strayed():
+		if to := v.BackTo(); to != r.From { // a repeated rollback does not undo itself
+			return to
+		}
+		return ""
+	case r.Status == tracking.Finished && back && v.anyHas(r.Archive.Version):
+		return r.Archive.Version // for the members that are not there yet
+	}
+	to := v.BackTo()
+	if to == "" && v.Local.Rebuilt {
+		return v.Local.Previous
+	}
+	return to
+}
+
+// ResumesRollback reports whether a rollback goes on with the one on record, which has failed.
+func (v View) ResumesRollback() bool {
+	return v.Run.Kind == tracking.KindRollback && v.Run.Status == tracking.Failed && v.anyHas(v.Run.Archive.Version)
+}
+
+// AllBack reports whether the members that answer run the version of the run on record, but
+// for those that are left out.
+func (v View) AllBack(without []string) bool {
+	rest := slices.DeleteFunc(v.saying(), func(id string) bool { return slices.Contains(without, id) })
+	return len(rest) > 0 && !slices.ContainsFunc(rest, func(id string) bool { return v.runs(id) != v.Run.Archive.Version })
+}
+
+// neverRanOnAll reports whether the history is up to date and lacks version: it is left
+// over from a release that stopped half-way.
+func (v View) neverRanOnAll(version string) bool {
+	ran := v.Run.Ran
+	return len(ran) > 0 && ran[len(ran)-1] == v.allRun(v.saying()) && !slices.Contains(ran, version)
+}
+
+// runs is the version that a member runs, by its own word; "" if it has not said.
+func (v View) runs(id string) string {
+	if id == v.Self {
+		return v.Local.Version
+	}
+	return v.Reports[id].Version
+}
+
+// anyHas reports whether a member runs or keeps version.
+func (v View) anyHas(version string) bool {
+	for _, m := range v.Members {
+		if slices.Contains(v.has(string(m.ID)), version) {
+			return true
+		}
+	}
+	return false
+}
+
+// Undone is the version that a rollback to another one takes members away from.
+func (v View) Undone(to string) string {
+	if brought := v.Brought(); brought != to && !v.Run.Started.IsZero() && v.AnyRuns(brought) {
+		return brought
+	}
+	for _, id := range v.saying() {
+		if version := v.runs(id); version != to {
+			return version
+		}
+	}
+	return to
+}
+
+// KnownObstacle says why a member cannot go back to the version to, from its report alone; nil
+// if nothing is known. With checked, what it found in the failed rollback on record counts too.
+func (v View) KnownObstacle(id, to string, checked bool) *api.Refusal {
+	no := &api.Refusal{Kind: api.NotReady, Reason: "NoPrevious", Member: id, Remedy: ByHandOrForward(id, to),
+		Message: fmt.Sprintf("%s runs %s, and does not keep %s", id, v.runs(id), to)}
+	if v.runs(id) != "" && !slices.Contains(v.has(id), to) {
+		return no
+	}
+	if c := v.checked(id); checked && c != nil && c.Text != "" && v.Run.Kind == tracking.KindRollback {
+		no.Reason, no.Message = c.Reason, c.Text
+		return no
+	}
+	return nil
+}
+
+// ByHandOrForward is the remedy for a member that does not keep the version to.
+func ByHandOrForward(id, to string) string {
+	return fmt.Sprintf("put %s in place on %s by hand and start it, then try again; "+
+		"or install a newer release, which brings all members to one version", to, id)
+}
+
+// Leavable says why a rollback cannot begin, given the members that cannot go back and those
+// that the operator goes on without. A member that answers is left out only if it cannot go
+// back. It still counts for the quorum.
+func (v View) Leavable(cannot []*api.Refusal, without []string) error {
+	var stay, lacking, why []string
+	var first *api.Refusal
+	for _, no := range cannot {
+		stay = append(stay, no.Member)
+		if first == nil && !slices.Contains(without, no.Member) {
+			first = no
+		}
+	}
+	others := len(v.Without(slices.Concat(stay, without)).Members) > 0
+	if first == nil && !others && len(cannot) > 0 {
+		return cannot[0] // nobody would go back
+	}
+	if first == nil {
+		return v.Forgettable(slices.DeleteFunc(slices.Clone(without), func(id string) bool { return slices.Contains(stay, id) }))
+	}
+	if !keepsNothing(first) {
+		return first
+	}
+	for _, no := range cannot {
+		if keepsNothing(no) && !slices.Contains(without, no.Member) {
+			lacking, why = append(lacking, no.Member), append(why, no.Message)
+		}
+	}
+	all := *first
+	all.Message = strings.Join(why, "; ")
+	if others {
+		all.Remedy = fmt.Sprintf("go back without %s: rollback%s; or %s",
+			strings.Join(lacking, " and "), forget(slices.Concat(without, lacking)), first.Remedy)
+	}
+	return &all
+}
+
+func keepsNothing(no *api.Refusal) bool {
+	return no.Reason == "NoPrevious" || no.Reason == "PreviousIsRunning" || no.Reason == "PreviousChanged"
+}
+
+// OnlyVoter returns the one voter that takes part in a run without those members, if the
+// cluster has others; "" otherwise. It can hand leadership only to a member that was left out.
+func (v View) OnlyVoter(without []string) string {
+	rest := v.Without(without)
+	if n, _ := rest.Voters(); n != 1 || v.Unvoted() {
+		return ""
+	}
+	for _, m := range rest.Members {
+		if m.Voter {
+			return string(m.ID)
+		}
+	}
+	return ""
+}
+
+// Staying says what the members run that answer, and that the run r goes on without.
+func (v View) Staying(r tracking.Run) []string {
+	var all []string
+	for _, id := range r.Forgotten {
+		if version := v.runs(id); v.Healthy(id) && version != "" && version != r.Archive.Version {
+			all = append(all, id+" stays on "+version)
+		}
+	}
+	return all
+}
