@@ -52,6 +52,12 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "{{ $labels.job }}: {{ $value }} versions run, and no upgrade works on it"
+  - alert: UpgradeVersionDrift
+    expr: leaderlast_version_drift_info
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $labels.instance }} runs {{ $labels.version }}, and the last run left {{ $labels.expected }}"
   - alert: UpgradeNotCommitted
     expr: |
       time() - max by (job) (leaderlast_run_end_timestamp_seconds) > 14 * 86400

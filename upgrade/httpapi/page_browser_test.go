@@ -228,3 +228,26 @@ func TestPageTellsWhyNot(t *testing.T) {
 	b.Click("Start")
 	b.Says("the plan is another one by now", "To do: look at it again")
 }
+
+// The question names the version and who stays behind, and the request is for exactly that.
+func TestPageRollsBackAsItSays(t *testing.T) {
+	t.Parallel()
+	status := pageStates()["finished"]
+	status.Rollback = &upgrade.StatusRollback{To: "1.0.0", Members: []string{"m1", "m2"}, Cannot: []string{"m3"}}
+	status.Members[2].Version, status.Members[2].Expected = "1.2.0", "1.1.0"
+	f := newShown(status)
+	s := serve(t, handler(t, pageConfig(func(c *httpapi.Config) { c.Upgrader = f })))
+	b := browser(t)
+	b.Open(s.URL + pageAt)
+	b.Says("m3 runs 1.2.0, another version than the last run left (1.1.0)")
+	b.Click("Roll back")
+	b.Says("Roll back to 1.0.0?", "m3 does not keep 1.0.0, and stays on 1.2.0.")
+	b.Type("#word", "1.0.0")
+	b.Click("Roll back")
+	b.Await(`!document.getElementById('ask').open && !document.querySelector('#actions [aria-disabled=true]')`)
+	f.fake.mu.Lock()
+	defer f.fake.mu.Unlock()
+	if got := f.back; got.To != "1.0.0" || strings.Join(got.Forget, " ") != "m3" {
+		t.Errorf("asked for %+v", got)
+	}
+}

@@ -59,6 +59,7 @@ func New(c Config) prometheus.Collector {
 		{&m.took, "last_turn_duration_seconds", "How long the last turn of this member has taken.", nil},
 		{&m.away, "last_outage_duration_seconds", "For how long clients did not reach this member in its last turn.", nil},
 		{&m.previous, "previous_program_info", "The program that this member keeps to go back to.", []string{"version"}},
+		{&m.drift, "version_drift_info", "This member runs another version than the last run left.", []string{"version", "expected"}},
 		{&m.failing, "record_unreachable_timestamp_seconds", "Since when this member cannot read the record.", nil},
 		{&m.expiry, "certificate_expiry_timestamp_seconds", "When the first certificate runs out that this member needs to come back.", nil},
 	} {
@@ -73,7 +74,7 @@ type collector struct {
 	all []*prometheus.Desc
 
 	program, status, run, started, ended, waiting, turn, deadline *prometheus.Desc
-	trial, rejected, took, away, previous, failing, expiry        *prometheus.Desc
+	trial, rejected, took, away, previous, drift, failing, expiry *prometheus.Desc
 }
 
 // Describe implements prometheus.Collector.
@@ -122,6 +123,9 @@ func (m *collector) Collect(to chan<- prometheus.Metric) {
 	}
 	if s.Previous != "" {
 		set(m.previous, 1, s.Previous)
+	}
+	if s.Expected != "" {
+		set(m.drift, 1, s.Version, s.Expected)
 	}
 	moment(m.failing, s.Failing)
 	if m.Certificates != nil {

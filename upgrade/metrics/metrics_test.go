@@ -29,7 +29,7 @@ func at(n int64) time.Time { return time.Unix(n, 0) }
 // busy knows of everything that there is a metric for.
 var busy = Config{
 	Source: source{
-		Product: "kvd", Version: "1.1.0", Failing: at(7), PutBack: at(8), Previous: "1.0.0", Rejected: 2,
+		Product: "kvd", Version: "1.1.0", Failing: at(7), PutBack: at(8), Previous: "1.0.0", Rejected: 2, Expected: "1.2.0",
 		Last: &tracking.LastWord{Took: 8200 * time.Millisecond, Away: 65 * time.Millisecond},
 		Run: tracking.Run{
 			ID: "A", Kind: tracking.KindUpgrade, Status: tracking.Working, From: "1.0.0", Archive: tracking.Archive{Version: "1.1.0"},
@@ -81,6 +81,7 @@ run_waiting_timestamp_seconds{reason="Soaking"} 3
 trial_deadline_timestamp_seconds 8
 turn_deadline_timestamp_seconds{member="m3"} 3604
 turn_state_timestamp_seconds{member="m3",state="rejoining"} 5
+version_drift_info{expected="1.2.0",version="1.1.0"} 1
 `
 	text := scrape(t, busy)
 	if got := samples(text); got != all {

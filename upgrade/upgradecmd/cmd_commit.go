@@ -68,6 +68,9 @@ func (s *session) confirmCommit(ctx context.Context, before api.Status, kept []k
 		to = " to " + kept[0].version
 		means = "This gives up " + keptList(before, kept, ", kept", "; ", " beside the program") + ". After that there is no rollback to it."
 	}
+	if s.yes { // no question shows it
+		s.stay(func(v term.View) []string { return amissLines(v, before, "") })
+	}
 	return s.confirm(ctx, consent{
 		unasked:  "there is no terminal to ask on whether to give up the way back" + to,
 		to:       "To give it up unasked",

@@ -1,7 +1,9 @@
 package upgradecmd
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -17,9 +19,14 @@ func (t *tree) rollback() *cobra.Command {
 runs now; each member keeps its program. That is a run as any other: one member
 at a time, with the same gates and limits, the leader last; members that run
 that version already are skipped. There is a way back until "commit" gives it up
-or another version has run on all members. What it means is shown first and
-asked about; --yes answers. The command returns at once, or with --watch when
-all are back or the run failed.
+or another version has run on all members: a release that failed, was cancelled
+or is only staged does not count, and its archive is removed. What it means is
+shown first and asked about; --yes answers. The command returns at once, or with
+--watch when all are back or the run failed.
+
+A member that cannot go back is named before anything begins; --forget goes on
+without it. With --to the rollback is refused if it would go to another version.
+After a rollback has finished, only --to goes further back.
 
 While an upgrade works, --now cancels it first, and the rollback then begins by
 itself: it can be asked for through any member, and nobody has to stay.
@@ -27,6 +34,9 @@ itself: it can be asked for through any member, and nobody has to stay.
 `+outageHelp)
 	t.addSuccessor(cmd)
 	cmd.Flags().Bool("now", false, "cancel an upgrade that works, and then go back")
+	cmd.Flags().String("to", "", "go back only if it is to this version")
+	_ = cmd.RegisterFlagCompletionFunc("to", cobra.NoFileCompletions)
+	cmd.Flags().Lookup("forget").Usage = "go on without this member: it is gone for good, or cannot go back; may be repeated, is recorded"
 	cmd.RunE = t.verb(true, runRollback)
 	return cmd
 }
@@ -36,12 +46,15 @@ func runRollback(ctx context.Context, s *session, args []string) error {
 	if err != nil {
 		return err
 	}
+	if err := s.checkTarget(before); err != nil {
+		return err
+	}
 	now := flagBool(s.cmd, "now")
 	if goesBack(before) != nil || now && mayGoBackNow(before) {
 		return s.rollbackNow(ctx, c, before)
 	}
-	done := isRollback(before.Run) && (before.Status == string(tracking.Working) || before.Status == string(tracking.Finished) && before.Run.CommittedAt == nil)
-	if !done { // else there is nothing left to decide
+	to, way := flagText(s.cmd, "to"), backOf(before)
+	if !s.nothingToAsk(before) {
 		if err := s.advise(noWayBack(before)); err != nil {
 			return err
 		}
@@ -51,19 +64,24 @@ func runRollback(ctx context.Context, s *session, args []string) error {
 		if err := s.checkNextStart(ctx, c, tracking.Status(before.Status)); err != nil {
 			return err
 		}
+		to = cmp.Or(to, target(before)) // where the operator has agreed to go, and nowhere else
 	}
 	return s.follow(ctx, c, before, successor{
-		way: backOf(before).back,
+		way: way.back,
 		begin: func(ctx context.Context, c client) (string, error) {
 			return c.Rollback(ctx, api.RollbackOptions{
 				Skip: flagList(s.cmd, "skip-check"), Forget: flagList(s.cmd, "forget"), AllowOutage: flagBool(s.cmd, "allow-outage"), Now: now,
+				To: to,
 			})
 		},
 		become: func(run *api.StatusRun, of *string) {
-			if idle(before) || run.RetryOf != nil {
+			if idle(before) || run.RetryOf != nil || before.Rollback != nil && !undoes(before) {
 				of = nil // what was removed may never have begun, and of those that went on it is the first
 			}
 			*run = api.StatusRun{ID: run.ID, Kind: kindRollback, From: run.To, To: run.From, RollbackOf: of}
+			if before.Rollback != nil && len(way.back) > 0 {
+				run.From, run.To = way.back[0].from, way.to
+			}
 		},
 		mended: "after the fix:  " + s.tree.hint(s.cmd, "rollback"),
 	})
@@ -91,7 +109,7 @@ func noWayBack(s api.Status) error {
 		return nil
 	case s.Status == string(tracking.Working):
 		no.Reason, no.Message = "RunInProgress", "run "+term.ShortRun(run.ID)+" is still running; it has to be cancelled before it can be rolled back"
-	case s.Status == string(tracking.Staging), s.Status == string(tracking.Staged):
+	case staged(s) && s.Rollback == nil: // a server with an earlier version refuses that
 		no.Reason, no.Message = "AlreadyStaged", "an archive is staged, "+versionText(run.To)+"; it would be in the way of a rollback"
 	case run.CommittedAt != nil:
 		no.Reason, no.Message = "Committed", "the way back was given up"+byWhom(run.CommittedBy)+" at "+term.Stamp(*run.CommittedAt)
@@ -102,6 +120,9 @@ func noWayBack(s api.Status) error {
 }
 
 func (s *session) confirmRollback(ctx context.Context, before api.Status) error {
+	if err := s.foreseenRefusal(before); err != nil && !s.yes { // else the server says it, after all its checks
+		return err
+	}
 	b := backOf(before)
 	where := ""
 	if len(b.back) > 0 {
@@ -109,6 +130,9 @@ func (s *session) confirmRollback(ctx context.Context, before api.Status) error 
 	}
 	s.sayRevoked(before)
 	means := b.text(before)
+	if staged(before) {
+		means = append(means, "The staged archive of "+versionText(before.Run.To)+" is removed.")
+	}
 	if text := revokedText(before); text != "" {
 		where += "\n" + text
 		means = append(means, text)
@@ -140,15 +164,12 @@ func (l leg) fields() map[string]any {
 	return map[string]any{"from": l.from, "to": l.to, "members": l.members}
 }
 
-// backOf reads from a status what a rollback would do. Who is at home follows from
-// the run, if there was one that began: what was staged since tells nothing. A
-// rollback that was removed is undone as any other run.
+// backOf reads from a status what a rollback would do. A server with an earlier version does
+// not say it. Then who is at home follows from the run, if there was one that began: what was
+// staged since tells nothing. A rollback that was removed is undone as any other run.
 func backOf(s api.Status) wayBack {
-	b := wayBack{}
+	b := wayBack{to: term.Clean(target(s))}
 	gone := idle(s)
-	if s.Run != nil {
-		b.to = term.Clean(deref(s.Run.BackTo))
-	}
 	for _, m := range s.Members {
 		if givenUp(s, m) {
 			continue
@@ -161,6 +182,12 @@ func backOf(s api.Status) wayBack {
 		if b.to != "" { // servers of an earlier version do not say so
 			if home = now == b.to; kept != b.to {
 				kept = ""
+			}
+		}
+		if way := s.Rollback; way != nil {
+			goes := slices.Contains(way.Members, m.ID)
+			if home, kept = !goes && now == b.to, ""; goes {
+				kept = b.to
 			}
 		}
 		switch {
@@ -196,7 +223,15 @@ func (b wayBack) text(s api.Status) []string {
 	if len(b.home) > 0 {
 		said = append(said, andList(b.home)+verb(b.home, " runs ", " run ")+oldVersion(b)+" already.")
 	}
-	if len(b.lost) > 0 && b.to != "" {
+	if s.Rollback != nil {
+		for _, m := range s.Members {
+			if slices.Contains(s.Rollback.Cannot, m.ID) {
+				said = append(said, term.Clean(m.ID)+" does not keep "+b.to+", and stays on "+versionOf(m)+".")
+			} else if slices.Contains(b.lost, term.Clean(m.ID)) {
+				said = append(said, term.Clean(m.ID)+" has not said what it runs.")
+			}
+		}
+	} else if len(b.lost) > 0 && b.to != "" {
 		said = append(said, strings.Join(b.lost, " ")+verb(b.lost, " neither runs nor keeps ", " neither run nor keep ")+b.to+": it will be refused.")
 	} else if len(b.lost) > 0 {
 		said = append(said, strings.Join(b.lost, " ")+verb(b.lost, " is", " are")+" not known to keep a program to go back to.")

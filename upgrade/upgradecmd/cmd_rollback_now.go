@@ -51,6 +51,7 @@ func (s *session) rollbackNow(ctx context.Context, c client, before api.Status) 
 	s.reporter.doing("cancelling")
 	id, err := c.Rollback(ctx, api.RollbackOptions{
 		Skip: flagList(s.cmd, "skip-check"), Forget: flagList(s.cmd, "forget"), AllowOutage: flagBool(s.cmd, "allow-outage"), Now: true,
+		To: target(before),
 	})
 	var no *api.Refusal
 	if errors.As(err, &no) && no.Reason == "RunInProgress" { // it does not know what was asked for
@@ -58,7 +59,7 @@ func (s *session) rollbackNow(ctx context.Context, c client, before api.Status) 
 			s.tree.hint(s.cmd, "unstage"), true}
 	}
 	if err != nil {
-		return s.advise(err)
+		return s.adviseWithout(err, before)
 	}
 	if id == before.Run.ID {
 		return s.sayNothingBack(before)
@@ -101,10 +102,16 @@ func heldUpLines(v term.View, s api.Status) []string {
 func (s *session) sayNothingBack(before api.Status) error {
 	s.reporter.done(step{"unchanged", "run " + term.ShortRun(before.Run.ID) + " is over, and no member runs " + term.Clean(before.Run.To) + ": there is nothing to take back",
 		map[string]any{"run": before.Run.ID}})
+	if before.Status != string(tracking.Working) {
+		s.stay(func(v term.View) []string { return furtherLines(v, before) })
+	}
 	return nil
 }
 
 func (s *session) confirmBackNow(ctx context.Context, before api.Status) error {
+	if err := s.foreseenRefusal(before); err != nil && !s.yes { // else the server says it
+		return err
+	}
 	name := term.ShortRun(before.Run.ID)
 	to := term.Clean(deref(before.Run.BackTo))
 	if to == "" {

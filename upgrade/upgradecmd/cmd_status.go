@@ -20,7 +20,8 @@ func (t *tree) status() *cobra.Command {
 it the exit code is 0 whenever the status could be read, unless --exit-code asks
 for more: 0 none or finished, 4 failed, 5 failed with a member down, 9
 cancelled, 20 staging or staged, 21 working, 22 waiting with all members well,
-23 paused, 24 stalled: it waits for a member that does not answer.`)
+23 paused, 24 stalled: it waits for a member that does not answer, 25 drift:
+none or finished, but a member runs another version than the last run left.`)
 	cmd.Flags().Bool("watch", false, "stay and watch until it finished or failed")
 	cmd.Flags().Bool("exit-code", false, "say by the exit code how far it is")
 	cmd.Flags().Bool("fresh", false, "no answer rather than an old one, if the cluster does not answer (exit code 7)")
@@ -96,7 +97,13 @@ func watchStatus(ctx context.Context, s *session, args []string) error {
 	}
 	s.ended(status)
 	s.stay(func(v term.View) []string { return statusText(v, status) })
-	if code := stateCode(status); code != CodeOK {
+	code := stateCode(status)
+	if code == CodeDrift && !flagBool(s.cmd, "exit-code") { // a watch says how the run ended
+		if code = CodeOK; ended(status) {
+			code = endCode(status)
+		}
+	}
+	if code != CodeOK {
 		return &ExitError{Code: code, Err: errors.New("the upgrade ended " + ExitName(code))}
 	}
 	return nil
@@ -105,6 +112,8 @@ func watchStatus(ctx context.Context, s *session, args []string) error {
 // stateCode is the exit code that a state has for status --exit-code.
 func stateCode(s api.Status) int {
 	switch {
+	case (idle(s) || s.Status == string(tracking.Finished)) && drifts(s):
+		return CodeDrift
 	case ended(s):
 		return endCode(s)
 	case s.Status == string(tracking.Staging), s.Status == string(tracking.Staged):

@@ -35,6 +35,7 @@ const (
 	CodeWaiting = 22 // working, and a gate holds it
 	CodePaused  = 23 // working, and somebody holds it
 	CodeStalled = 24 // working, and a member does not answer that it waits for
+	CodeDrift   = 25 // none or finished, and a member runs another version than the last run left
 
 	CodeInterrupt = 130 // Ctrl-C: stopped watching; a run goes on
 	CodeTerminate = 143 // SIGTERM, likewise
@@ -44,7 +45,7 @@ var exitNames = map[int]string{
 	CodeOK: "ok", CodeError: "error", CodeUsage: "usage", CodeRefused: "refused", CodeFailed: "failed",
 	CodeNeedsHands: "needs-hands", CodeDenied: "denied", CodeUnknown: "unknown", CodeTimeout: "timeout",
 	CodeCancelled: "cancelled", CodeStaged: "staged", CodeWorking: "working", CodeWaiting: "waiting",
-	CodePaused: "paused", CodeStalled: "stalled", CodeInterrupt: "signal", CodeTerminate: "signal",
+	CodePaused: "paused", CodeStalled: "stalled", CodeDrift: "drift", CodeInterrupt: "signal", CodeTerminate: "signal",
 }
 
 // ExitName returns the name of an exit code, as -o json prints it.

@@ -37,7 +37,7 @@ func (s *session) follow(ctx context.Context, c client, before api.Status, next 
 	s.ifLeft("Whether it was started is not known.", "Look:  "+s.tree.hint(s.cmd, "status"))
 	s.reporter.doing("starting")
 	id, err := next.begin(ctx, c)
-	if err = s.advise(err); err != nil {
+	if err = s.adviseWithout(err, before); err != nil {
 		var led *advised
 		var no *api.Refusal
 		if !errors.As(err, &led) && errors.As(err, &no) && no.Remedy == "" {
@@ -55,6 +55,9 @@ func (s *session) follow(ctx context.Context, c client, before api.Status, next 
 			return (&watch{s: s, c: c, last: before}).toEnd(ctx)
 		}
 		if s.sayThere(before) {
+			if further(before) {
+				s.stay(func(v term.View) []string { return furtherLines(v, before) })
+			}
 			return nil
 		}
 		if flagBool(s.cmd, "now") {

@@ -77,6 +77,8 @@ func (s *session) withYes() string {
 			}
 		case f.Value.String() == "true":
 			words = append(words, "--"+f.Name)
+		case f.Name == "to":
+			words = append(words, "--to", f.Value.String())
 		}
 	})
 	return s.tree.hint(s.cmd, words...)

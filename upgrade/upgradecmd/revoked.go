@@ -11,10 +11,7 @@ import (
 // revokedText warns of a rollback to a release whose key has been taken out since; "" if
 // there is none. A rollback asks for no signature, and may be the only way to have service.
 func revokedText(s api.Status) string {
-	to := ""
-	if s.Run != nil {
-		to = deref(s.Run.BackTo)
-	}
+	to := target(s)
 	var versions, keys, members []string
 	add := func(list *[]string, text string) {
 		if text = term.Clean(text); !slices.Contains(*list, text) {

@@ -21,7 +21,7 @@ func endCode(s api.Status) int {
 	switch {
 	case s.Run != nil && deref(s.Run.Result) == "cancelled":
 		return CodeCancelled
-	case s.Status == string(tracking.Finished) && (!isRollback(s.Run) || len(elsewhere(s)) == 0):
+	case s.Status == string(tracking.Finished) && (!isRollback(s.Run) || !leftOver(s)):
 		return CodeOK
 	case len(down(s)) > 0:
 		return CodeNeedsHands
@@ -109,10 +109,10 @@ func finishedText(v term.View, s api.Status) []string {
 	}
 	text += "."
 	if away := elsewhere(s); len(away) > 0 {
-		lines := []string{v.Sign(false, text+" Not everywhere: "+strings.Join(away, ", ")+".")}
+		lines := []string{v.Sign(isRollback(s.Run) && !leftOver(s), text+" Not everywhere: "+strings.Join(away, ", ")+".")}
 		lines = append(append(lines, amissLines(v, s, "  ")...), "  Bring all to one version:  "+v.Hint("FILE"))
-		if may(s, "rollback") || isRollback(s.Run) { // who is not there yet is taken along
-			lines = append(lines, "  Or go back:                "+v.Hint("rollback"))
+		if may(s, "rollback") || takesAlong(s) {
+			lines = append(lines, "  Or go back:                "+v.Hint(rollbackWords(s)...))
 		}
 		return lines
 	}
@@ -141,7 +141,7 @@ func finishedText(v term.View, s api.Status) []string {
 func backBeforeText(v term.View, s api.Status) []string {
 	text := "rolled back: " + runningText(s) + "; " + versionText(s.Run.From) + " ran nowhere any more."
 	first := amissLines(v, s, "  ")
-	return append([]string{v.Sign(len(first) == 0, text)}, first...)
+	return slices.Concat([]string{v.Sign(len(first) == 0, text)}, first, furtherLines(v, s))
 }
 
 // givenUp reports whether an operator has given the member up in the run of s, and it is not
@@ -151,9 +151,12 @@ func givenUp(s api.Status, m api.StatusMember) bool {
 }
 
 // isElsewhere reports whether a member runs another version than the run of s went to, by
-// its own word: somebody has put it there since. Or servers of an earlier version call a
-// rollback finished that was none.
+// its own word: somebody has put it there since, or it was left out. Or servers of an earlier
+// version call a rollback finished that was none.
 func isElsewhere(s api.Status, m api.StatusMember) bool {
+	if s.Rollback != nil && s.Status == string(tracking.Finished) && m.Healthy { // this server says it
+		return m.Expected != ""
+	}
 	return s.Run != nil && s.Run.To != "" && m.Version != "" && m.Version != s.Run.To && !givenUp(s, m)
 }
 
@@ -166,6 +169,13 @@ func elsewhere(s api.Status) []string {
 		}
 	}
 	return all
+}
+
+// leftOver reports whether such a member was not left out by the operator.
+func leftOver(s api.Status) bool {
+	return slices.ContainsFunc(s.Members, func(m api.StatusMember) bool {
+		return isElsewhere(s, m) && !slices.Contains(s.Run.Forgotten, m.ID)
+	})
 }
 
 // replacedNothing reports whether a run that finished found its version running
@@ -247,13 +257,16 @@ func failedText(v term.View, s api.Status) []string {
 	if len(gone) > 0 {
 		say("first", "look at the log of "+strings.Join(gone, ", ")+" on that machine; start the server there again by hand")
 	}
+	for _, text := range driftText(s) {
+		say("drift", text)
+	}
 	return append(lines, thenLines(v, s, gone)...)
 }
 
 func cancelledText(v term.View, s api.Status) []string {
 	line := v.Sign(true, "cancelled. "+whatRuns(s))
 	if may(s, "rollback") {
-		return []string{line, "  Go on:    " + v.Hint("FILE"), "  Go back:  " + v.Hint("rollback")}
+		return []string{line, "  Go on:    " + v.Hint("FILE"), "  Go back:  " + v.Hint(rollbackWords(s)...)}
 	}
 	return []string{line, "  Go on:  " + v.Hint("FILE")}
 }

@@ -73,6 +73,9 @@ func nextCommands(v term.View, s api.Status, gone []string) (next [][2]string) {
 	switch {
 	case isRollback(s.Run) && deref(s.Run.Reason) == "NoPrevious": // it will never be there again
 		next = append(next, [2]string{v.Hint("FILE"), "to go back anyway: the old version, packed with a higher --counter"})
+		if id := deref(s.Run.FailedMember); s.Rollback != nil && id != "" && !alone(s) {
+			next = append(next, [2]string{v.Hint("retry", "--forget", id), "to go back without " + term.Clean(id)})
+		}
 	case !isRollback(s.Run) || may(s, "retry"):
 		next = append(next, [2]string{v.Hint(again...), after + skippedText(s)})
 	}
@@ -84,7 +87,7 @@ func nextCommands(v term.View, s api.Status, gone []string) (next [][2]string) {
 		next = append(next, [2]string{v.Hint(words...), "if " + strings.Join(gone, " ") + " is gone for good"})
 	}
 	if back := backText(s); back != "" && may(s, "rollback") {
-		next = append(next, [2]string{v.Hint("rollback"), back})
+		next = append(next, [2]string{v.Hint(rollbackWords(s)...), back})
 	}
 	return append(next, [2]string{v.Hint("unstage"), "keep the current version and remove the " + stagedWord(s)})
 }

@@ -25,11 +25,14 @@ func statusText(v term.View, s api.Status) []string {
 	if s.Run == nil || idle(s) && goesBack(s) == nil {
 		lines = append(lines, "No upgrade is staged or running. "+runningText(s)+".")
 		lines = append(lines, memberNotes(v, s)...)
-		if kept := keptPhrase(s); kept != "" && may(s, "rollback") {
+		lines = append(lines, driftLines(v, s)...)
+		if kept := keptPhrase(s); kept != "" && (may(s, "rollback") || may(s, "commit")) {
 			lines = append(lines, "Not committed: "+kept+".")
 			if len(down(s)) == 0 { // else both would be refused
 				lines = append(append(lines, amissLines(v, s, "")...), settleLines(v, s, "")...)
 			}
+		} else if len(down(s)) == 0 {
+			lines = append(lines, amissLines(v, s, "")...)
 		}
 		return append(lines, staleLines(v, s)...)
 	}
@@ -45,6 +48,9 @@ func statusText(v term.View, s api.Status) []string {
 		lines = append(append(lines, ""), members...)
 	}
 	lines = append(lines, memberNotes(v, s)...)
+	if staged(s) {
+		lines = append(lines, driftLines(v, s)...)
+	}
 	lines = append(lines, cancelLines(v, s)...)
 	lines = append(lines, waitingLines(v, s)...)
 	lines = append(lines, pausedLines(v, s)...)
@@ -324,6 +330,9 @@ func statusPlain(v term.View, s api.Status) []string {
 			head += "  reason=" + term.Clean(*run.Reason)
 		}
 	}
+	if s.Rollback != nil && s.Rollback.To != "" {
+		head += "  back_to=" + term.Clean(s.Rollback.To)
+	}
 	if s.Stale {
 		head += "  stale=" + term.Stamp(s.ObservedAt)
 	}
@@ -360,7 +369,16 @@ func statusPlain(v term.View, s api.Status) []string {
 		if m.AtPath != "" {
 			line += "  at_path=" + term.Clean(m.AtPath)
 		}
+		if version := expected(s, m); version != "" {
+			line += "  expected_version=" + term.Clean(version)
+		}
+		if s.Rollback != nil && slices.Contains(s.Rollback.Cannot, m.ID) {
+			line += "  can_go_back=false"
+		}
 		lines = append(lines, line)
+	}
+	for _, text := range driftText(s) {
+		lines = append(lines, "warning "+text)
 	}
 	if p := s.Paused; p != nil {
 		lines = append(lines, "paused by="+term.Quote(p.By)+" since="+term.Stamp(p.Since))
@@ -392,7 +410,7 @@ func nextPlain(v term.View, s api.Status) (lines []string) {
 	case idle(s) && keptPhrase(s) != "" && len(down(s)) == 0:
 		for _, verb := range []string{"commit", "rollback"} {
 			if may(s, verb) {
-				lines = append(lines, "next  "+v.Hint(settles(s, verb)))
+				lines = append(lines, "next  "+v.Hint(settleWords(s, verb)...))
 			}
 		}
 	case s.Paused != nil:
@@ -411,7 +429,7 @@ func nextPlain(v term.View, s api.Status) (lines []string) {
 				lines = append(lines, "next  "+v.Hint("check"), "next  "+v.Hint(verb))
 			case verb == "unstage" && ended(s): // the next archive takes the place of this one by itself
 			default:
-				lines = append(lines, "next  "+v.Hint(settles(s, verb)))
+				lines = append(lines, "next  "+v.Hint(settleWords(s, verb)...))
 			}
 		}
 	}

@@ -18,12 +18,12 @@ func settleLines(v term.View, s api.Status, indent string) []string {
 	switch {
 	case !may(s, "commit"):
 	case settles(s, "commit") != "commit":
-		lines = append(lines, indent+"All to one:      "+v.Hint(settles(s, "commit")))
+		lines = append(lines, indent+"All to one:      "+v.Hint(settleWords(s, "commit")...))
 	default:
 		lines = append(lines, indent+"If all is well:  "+v.Hint("commit"))
 	}
 	if may(s, "rollback") {
-		lines = append(lines, indent+"If not:          "+v.Hint("rollback"))
+		lines = append(lines, indent+"If not:          "+v.Hint(rollbackWords(s)...))
 	}
 	return lines
 }
@@ -37,7 +37,7 @@ func settles(s api.Status, verb string) string {
 			continue
 		}
 		if verb == "commit" && runs != "" && m.Version != runs {
-			if isRollback(s.Run) {
+			if takesAlong(s) {
 				return "rollback"
 			}
 			return "FILE"
@@ -45,6 +45,14 @@ func settles(s api.Status, verb string) string {
 		runs = m.Version
 	}
 	return verb
+}
+
+// settleWords is the whole command for what settles returns.
+func settleWords(s api.Status, verb string) []string {
+	if verb = settles(s, verb); verb == "rollback" {
+		return rollbackWords(s)
+	}
+	return []string{verb}
 }
 
 // backText says who a rollback would take back to what; "" if nobody runs the new

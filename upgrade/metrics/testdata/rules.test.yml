@@ -78,3 +78,14 @@ tests:
     exp_alerts:
     - exp_labels: {job: kvd, instance: m2, severity: warning}
       exp_annotations: {summary: "m2 cannot read the record for 3m 0s"}
+- name: a server that runs another version than the last run left is named
+  interval: 1m
+  input_series:
+  - {series: 'leaderlast_version_drift_info{job="kvd",instance="m3",version="1.0",expected="1.1"}', values: '1x20'}
+  alert_rule_test:
+  - {eval_time: 2m, alertname: UpgradeVersionDrift, exp_alerts: []}
+  - eval_time: 10m
+    alertname: UpgradeVersionDrift
+    exp_alerts:
+    - exp_labels: {job: kvd, instance: m3, version: "1.0", expected: "1.1", severity: warning}
+      exp_annotations: {summary: "m3 runs 1.0, and the last run left 1.1"}

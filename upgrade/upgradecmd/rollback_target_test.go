@@ -1,0 +1,109 @@
+package upgradecmd
+
+import (
+	"strings"
+	"testing"
+)
+
+// says makes the server of a script one that says where a rollback goes.
+func says(s *script, to string, members, cannot []any) {
+	s.Begin.Status["rollback"] = map[string]any{"to": to, "members": members, "cannot": cannot}
+}
+
+var everybody = []any{"m1", "m2", "m3"}
+
+// hotfixPutBack is a cluster on 4.12.0 whose upgrade to 4.12.1 has failed at the first member.
+func hotfixPutBack(s *script) {
+	says(s, "4.11.2", everybody, nil)
+	s.Begin.Status["status"], s.Begin.Status["actions"] = "failed", []any{"retry", "rollback", "unstage"}
+	s.Begin.Status["final_state"] = "failed: m2 put back 4.12.0, which serves: 4.12.1 died"
+	s.Begin.Status["versions"] = map[string]any{"4.12.0": 3}
+	for key, value := range map[string]any{"from": "4.12.0", "to": "4.12.1", "result": "failed", "reason": "PutBack", "failed_member": "m2"} {
+		s.Begin.Run[key] = value
+	}
+}
+
+func m3Replaced(s *script) {
+	says(s, "4.11.2", []any{"m1", "m2"}, []any{"m3"})
+	s.Begin.Members["m3"]["previous"] = nil
+}
+
+// hotfixRolledBack is a cluster on 4.12.0 after the rollback of an upgrade that stopped half-way.
+func hotfixRolledBack(s *script) {
+	s.Begin.Status["rollback"] = map[string]any{"to": "4.11.2", "members": everybody, "further": true}
+	s.Begin.Run["id"], s.Begin.Run["kind"], s.Begin.Run["from"] = "01JD7Q8Y8A1C", "rollback", "4.12.1"
+}
+
+func m2Drifts(s *script) {
+	says(s, "", nil, nil)
+	s.Begin.Status["actions"] = []any{}
+	s.Begin.Members["m2"]["version"], s.Begin.Members["m2"]["expected_version"] = "4.11.2", "4.12.0"
+}
+
+// The screens and the question say what the server says of a rollback and of drift, and the request
+// names the version that was agreed to.
+func TestRollbackTargetAndDrift(t *testing.T) {
+	isStaged := func(s *script) {
+		hotfixPutBack(s)
+		s.Begin.Status["status"], s.Begin.Run["started_at"] = "staged", nil
+	}
+	removed := func(s *script) { isGone(s); m2Drifts(s) }
+	leftOut := func(s *script) { // as a server with an earlier version tells it
+		s.Begin.Status["actions"] = []any{"commit", "unstage"}
+		s.Begin.Run["kind"], s.Begin.Run["forgotten"] = "rollback", []any{"m3"}
+		s.Begin.Members["m3"]["version"], s.Begin.Members["m3"]["previous"] = "4.12.1", nil
+	}
+	const drift = "m2 runs 4.11.2, another version than the last run left (4.12.0)."
+	for _, c := range []struct {
+		name, args string
+		change     func(*script)
+		terminal   bool
+		code       int
+		text       string
+		query      string // of the request; "" if none is sent
+	}{
+		{"status after a put-back", "status", hotfixPutBack, true, CodeOK, "provd upgrade rollback m1 m2 m3 back to 4.11.2", ""},
+		{"the same in a pipe", "status", hotfixPutBack, false, CodeOK, "back_to=4.11.2", ""},
+		{"its question", "rollback", hotfixPutBack, true, CodeOK, "takes m1, m2 and m3 from 4.12.0 back to 4.11.2.", "to=4.11.2"},
+		{"--now comes too late", "rollback --now --yes", func(s *script) { hotfixPutBack(s); s.Begin.Run["id"] = "01JD7Q8Y8A1C" }, false, CodeOK,
+			"nothing to take back To go back to 4.11.2: provd upgrade rollback", "now=1"},
+		{"another target", "rollback --yes --to 4.12.0", hotfixPutBack, false, CodeRefused, "goes to 4.11.2 now, and not to 4.12.0", ""},
+		{"no terminal", "rollback --to 4.11.2", hotfixPutBack, false, CodeUsage, "rollback --yes --to 4.11.2", ""},
+		{"staged", "rollback", isStaged, true, CodeOK, "The staged archive of 4.12.1 is removed.", "to=4.11.2"},
+		{"no way back", "rollback", m2Drifts, true, CodeRefused, "there is nothing to go back to", ""},
+
+		{"replaced, status", "status", m3Replaced, false, CodeOK, "next provd upgrade rollback --forget m3", ""},
+		{"replaced, refused unasked", "rollback", m3Replaced, true, CodeRefused, "rollback --to 4.11.2 --forget m3", ""},
+		{"replaced, left out", "rollback --forget m3", m3Replaced, true, CodeOK,
+			"m3 does not keep 4.11.2, and stays on 4.12.0.", "forget=m3&to=4.11.2"},
+		{"replaced, the result", "status --watch", leftOut, true, CodeOK,
+			"m3 runs 4.12.1. Bring all to one version: provd upgrade FILE -- exit", ""},
+
+		{"repeated", "rollback --yes", hotfixRolledBack, false, CodeOK, "To go back to 4.11.2: provd upgrade rollback --to 4.11.2", "?"},
+		{"further", "rollback --to 4.11.2", hotfixRolledBack, true, CodeOK, "from 4.12.0 back to 4.11.2.", "to=4.11.2"},
+
+		{"drift in a pipe", "status --exit-code", m2Drifts, false, CodeDrift, "expected_version=4.12.0", ""},
+		{"drift after unstage", "status --exit-code", removed, false, CodeDrift, "warning " + drift, ""},
+		{"the same on a terminal", "status --exit-code", removed, true, CodeDrift, "drift: " + drift, ""},
+		{"drift at an earlier server", "status --exit-code", m2Back, false, CodeDrift, drift, ""},
+		{"a watch says how the run ended", "status --watch", m2Drifts, false, CodeOK, "m2 runs 4.11.2", ""},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s := setup{script: "cluster-finished", change: c.change, args: append([]string{"upgrade"}, strings.Fields(c.args)...)}
+			if c.terminal {
+				s.width, s.stdin = 100, "y\n"
+			}
+			r := run(t, s)
+			if text := strings.Join(strings.Fields(r.text()), " "); r.code != c.code || !strings.Contains(text, c.text) {
+				t.Errorf("want %q and exit code %d:\n%s", c.text, c.code, r.text())
+			}
+			want := ""
+			if c.query != "" {
+				want = "rollback?" + strings.TrimPrefix(c.query, "?")
+			}
+			if got := strings.Join(r.server.queries, " "); got != want {
+				t.Errorf("asked %q, want %q", got, want)
+			}
+		})
+	}
+}
