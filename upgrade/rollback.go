@@ -97,7 +97,8 @@ func cancelling(r tracking.Run) *Refusal {
 // undone is the rollback that begins from what v shows.
 func (o *Orchestrator) undone(v decide.View) tracking.Run {
 	to := v.WayBack().To
-	r := tracking.Run{Kind: tracking.KindRollback, From: v.Undone(to), Archive: tracking.Archive{Product: o.started.Identity.Product, Version: to}}
+	r := tracking.Run{Kind: tracking.KindRollback, From: v.Undone(to)}
+	r.Archive = tracking.Archive{Product: o.started.Identity.Product, Version: to}
 	last, w := v.Run, o.journal().Target()
 	switch {
 	case !last.Started.IsZero() && v.Brought() == r.From && (r.From != to || last.Reason == ""):

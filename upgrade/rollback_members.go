@@ -82,8 +82,9 @@ func isEarlier(report CheckReport, err error) bool {
 // leadership to no member that is left out.
 func cannotHandOver(id, to string) *Refusal {
 	return &Refusal{Kind: Unsupported, Reason: "EarlierVersion", Member: id,
-		Message: id + " is the only voter that would go back, and runs an earlier version, which hands leadership to no member that is left out",
-		Remedy:  fmt.Sprintf("put %s in place by hand on another voter and start it, then try again", to)}
+		Message: id + " is the only voter that would go back, and runs an earlier version, " +
+			"which hands leadership to no member that is left out",
+		Remedy: fmt.Sprintf("put %s in place by hand on another voter and start it, then try again", to)}
 }
 
 // checkWayBack answers another member that is about to begin a rollback.

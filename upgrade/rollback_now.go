@@ -37,7 +37,8 @@ func (o *Orchestrator) rollbackNow(ctx context.Context, opt RollbackOptions) (ru
 		case r.Kind == tracking.KindRollback, r.Status == tracking.Staging, r.Status == tracking.Staged:
 			return "", false, nil
 		case r.Status == tracking.Working, r.Wish == tracking.Cancel:
-		case !r.Started.IsZero() && r.From != r.Archive.Version && !v.AnyRuns(r.Archive.Version) && (opt.To == "" || opt.To == v.Local.Version):
+		case !r.Started.IsZero() && r.From != r.Archive.Version && !v.AnyRuns(r.Archive.Version) &&
+			(opt.To == "" || opt.To == v.Local.Version):
 			// It was cancelled, or put back, while the wish was on its way. An ordinary
 			// rollback would take back what ran before it.
 			return r.ID, true, nil

@@ -258,6 +258,10 @@ func TestRollbackWithoutWhoKeepsNothing(t *testing.T) {
 	} {
 		inBubble(t, c.name, func(t *testing.T) {
 			f := upgraded(t, "m1", "m2", "m3")
+			if c.at == "m1" { // from now on the reports on record stay as they are
+				f.must(f.at("m1").Unstage(f.ctx, UnstageOptions{}))
+				synctest.Wait()
+			}
 			for _, id := range c.replaced {
 				f.replace(id)
 			}

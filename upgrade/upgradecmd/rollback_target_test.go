@@ -1,6 +1,7 @@
 package upgradecmd
 
 import (
+	"maps"
 	"strings"
 	"testing"
 )
@@ -18,9 +19,7 @@ func hotfixPutBack(s *script) {
 	s.Begin.Status["status"], s.Begin.Status["actions"] = "failed", []any{"retry", "rollback", "unstage"}
 	s.Begin.Status["final_state"] = "failed: m2 put back 4.12.0, which serves: 4.12.1 died"
 	s.Begin.Status["versions"] = map[string]any{"4.12.0": 3}
-	for key, value := range map[string]any{"from": "4.12.0", "to": "4.12.1", "result": "failed", "reason": "PutBack", "failed_member": "m2"} {
-		s.Begin.Run[key] = value
-	}
+	maps.Copy(s.Begin.Run, map[string]any{"from": "4.12.0", "to": "4.12.1", "result": "failed", "reason": "PutBack", "failed_member": "m2"})
 }
 
 func m3Replaced(s *script) {
@@ -65,8 +64,8 @@ func TestRollbackTargetAndDrift(t *testing.T) {
 		{"status after a put-back", "status", hotfixPutBack, true, CodeOK, "provd upgrade rollback m1 m2 m3 back to 4.11.2", ""},
 		{"the same in a pipe", "status", hotfixPutBack, false, CodeOK, "back_to=4.11.2", ""},
 		{"its question", "rollback", hotfixPutBack, true, CodeOK, "takes m1, m2 and m3 from 4.12.0 back to 4.11.2.", "to=4.11.2"},
-		{"--now comes too late", "rollback --now --yes", func(s *script) { hotfixPutBack(s); s.Begin.Run["id"] = "01JD7Q8Y8A1C" }, false, CodeOK,
-			"nothing to take back To go back to 4.11.2: provd upgrade rollback", "now=1"},
+		{"--now comes too late", "rollback --now --yes", func(s *script) { hotfixPutBack(s); s.Begin.Run["id"] = "01JD7Q8Y8A1C" },
+			false, CodeOK, "nothing to take back To go back to 4.11.2: provd upgrade rollback", "now=1"},
 		{"another target", "rollback --yes --to 4.12.0", hotfixPutBack, false, CodeRefused, "goes to 4.11.2 now, and not to 4.12.0", ""},
 		{"no terminal", "rollback --to 4.11.2", hotfixPutBack, false, CodeUsage, "rollback --yes --to 4.11.2", ""},
 		{"staged", "rollback", isStaged, true, CodeOK, "The staged archive of 4.12.1 is removed.", "to=4.11.2"},

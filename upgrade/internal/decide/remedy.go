@@ -32,7 +32,8 @@ func (v View) nextAfter(member, reason string) string {
 	case reason == "NotYetValid":
 		return "set the clock of " + member + "; then retry"
 	case reason == "NoPrevious" && back:
-		next := fmt.Sprintf("put %s in place on %s by hand and start it, then retry; or stage a newer release, which brings all members to one version", v.Run.Archive.Version, member)
+		next := fmt.Sprintf("put %s in place on %s by hand and start it, then retry; "+
+			"or stage a newer release, which brings all members to one version", v.Run.Archive.Version, member)
 		if !v.Alone() {
 			next += "; or go back without it: retry" + forget([]string{member})
 		}
