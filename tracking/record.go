@@ -300,6 +300,10 @@ type Report struct {
 	Last     *LastWord `json:"last,omitempty"`
 	At       time.Time `json:"at"`
 
+	// OnTrial is the boot ID of the process whose program is on trial, with or without a
+	// turn. It counts only if it is Boot: a program that does not know this field keeps it.
+	OnTrial string `json:"on_trial,omitempty"`
+
 	Extra Extra `json:"-"` // fields of newer releases, kept
 }
 

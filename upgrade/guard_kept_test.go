@@ -42,7 +42,7 @@ func unwell(t *testing.T, away *atomic.Bool) (*machine, *process) {
 }
 
 // Loss of contact is no reason to put a program back; what is wrong with it is
-// one again once there is contact.
+// one again once there is contact, when the rest of its time is up.
 func TestNotPutBackWithoutContact(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var away atomic.Bool
@@ -54,35 +54,17 @@ func TestNotPutBackWithoutContact(t *testing.T) {
 			t.Fatal("put back while nobody could have accepted it")
 		}
 		away.Store(false)
-		time.Sleep(5 * time.Minute)
+		time.Sleep(28 * time.Minute) // it has used one of thirty
+		synctest.Wait()
+		if m.installed() != "1.1.0" {
+			t.Fatal("the time without contact has counted")
+		}
+		time.Sleep(2 * time.Minute)
 		synctest.Wait()
 		if m.installed() != "1.0.0" {
 			t.Error("not put back once there is contact")
 		}
 		q.dies()
-	})
-}
-
-// A run that ends settles who is on trial: what its last line says stays so.
-func TestNotPutBackAfterTheRun(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		m, q := unwell(t, new(atomic.Bool))
-		if err := q.Unstage(t.Context(), UnstageOptions{}); err != nil {
-			t.Fatal(err)
-		}
-		time.Sleep(2 * time.Hour)
-		synctest.Wait()
-		q.dies()
-		for range 5 {
-			s, err := m.start()
-			if err != nil {
-				t.Fatal(err)
-			}
-			s.guard.Trial.End() // dead
-		}
-		if m.installed() != "1.1.0" {
-			t.Errorf("installed %s after the run had ended:\n%s", m.installed(), m.transcript())
-		}
 	})
 }
 

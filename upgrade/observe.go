@@ -61,7 +61,7 @@ func (m *memory) view(r tracking.Run, c Config, started *guard.Started, program,
 	l := decide.Local{
 		Program: program, Version: started.Identity.Version, Addr: addr,
 		Forgot:  m.forgot == decide.ForgetKey(r),
-		Drained: m.drained, Nonce: m.nonce,
+		Drained: m.drained, Nonce: m.nonce, OnTrial: started.OnTrial(),
 		Stuck: cmp.Or(started.Stuck, started.Trial.Sticks()), Fixed: m.fixed, Handovers: m.handovers, Refused: m.refused, Retry: max(0, time.Until(m.handoverAt)),
 	}
 	if !m.verified.IsZero() {
@@ -208,10 +208,8 @@ func (o *Orchestrator) observeRejoin(ctx context.Context, v decide.View) (*track
 		e.Reason, e.Trouble = "PuttingBack", fmt.Sprintf("puts the program from before back: %s %s", v.TargetVersion(o.self), o.journal().Why)
 	} else if err != nil {
 		e.Reason, e.Trouble = "JournalNotWritable", fmt.Sprintf("cannot write its journal %s: %v", program.JournalPath(o.started.Program), swap.ErrnoOf(err))
-	} else if err := o.c.Cluster.Sync(ask); err != nil {
-		e.Reason, e.Trouble = "CatchingUp", "is catching up: "+err.Error()
-	} else if err := o.ready(ask, readyTime); err != nil && o.wasReady(r) {
-		e.Reason, e.Trouble = "ReadyHookNotReady", "is not ready: "+err.Error()
+	} else if e.Reason, e.Trouble, err = o.health(ctx, true, o.wasReady(r)); err != nil {
+		return nil, err
 	}
 	o.started.Trial.Judged(time.Now(), e.Trouble)
 	e.PutBackAt = o.toldPutBack(v.Reports[o.self].Rejoin)

@@ -244,8 +244,10 @@ func (o *Orchestrator) Run(ctx context.Context) error {
 		o.undrain() // clients do not wait for our troubles
 		o.remember(func(m *memory) { m.unreached = true })
 		o.noteShortage(err)
-		o.tendContact(ctx, err)
 		pause = min(max(2*pause, 50*time.Millisecond), 5*time.Second)
+		if errors.As(err, new(unreadError)) && o.tendContact(ctx, err) {
+			pause = min(pause, time.Second)
+		}
 		o.c.Logger.Warn("looks again", "after", pause, "error", err)
 		wait.For(ctx, pause)
 	}
@@ -289,9 +291,15 @@ func (o *Orchestrator) turnOnce(ctx context.Context, seen *record) (time.Duratio
 	o.keepEnding(ctx, v)
 	untold := o.tendEnded(v)
 	o.tendPull(v.Run)
-	o.tendTrial(v)
+	o.tendTrial()
 	if v.Local.Rejoin, err = o.observeRejoin(ctx, v); err != nil {
 		return 0, err
+	}
+	if v.Local.Trial, err = (loneTrial{o}).observe(ctx, v); err != nil {
+		return 0, err
+	}
+	if v.Local.Trial != nil { // its time counts only while the record can be read
+		seen.changed([]string{tracking.KeyRun})
 	}
 	s := decide.Next(v)
 	if (s.Do == decide.ActPrepare || s.Do == decide.ActAsk && !v.Local.Drained) && !goesOnUnready(v.Run) {
@@ -334,6 +342,8 @@ func (o *Orchestrator) turnOnce(ctx context.Context, seen *record) (time.Duratio
 		err = o.sweepIdle(ctx)
 	case decide.ActForget:
 		err = o.forget(ctx, v)
+	case decide.ActAccept, decide.ActEndTrial:
+		err = loneTrial{o}.end(s.Do == decide.ActAccept)
 	}
 	// What this machine cannot do must not keep it from coordinating: limits run
 	// out and cancellations are heard all the same.

@@ -43,7 +43,7 @@ func (o *Orchestrator) PeerReport(ctx context.Context) (PeerReport, error) {
 	}
 	o.remember(func(m *memory) {
 		if time.Since(m.leader.at) < leaderFresh {
-			r.Leader = m.leader.id
+			r.Leader, r.Members = m.leader.id, m.leader.members
 		}
 	})
 	r.Room = o.peerRoom(ctx)
@@ -60,8 +60,9 @@ func (o *Orchestrator) PeerLook(context.Context) error {
 
 // A leader is who led when this member last looked.
 type leader struct {
-	id string
-	at time.Time
+	id      string
+	at      time.Time
+	members []string // of the cluster, if it is this member that led
 }
 
 // leaderFresh is for how long that is told. Members are not asked because this
@@ -73,7 +74,13 @@ func seen(v decide.View) leader {
 	if i < 0 {
 		return leader{}
 	}
-	return leader{string(v.Members[i].ID), time.Now()}
+	l := leader{id: string(v.Members[i].ID), at: time.Now()}
+	if l.id == v.Self {
+		for _, m := range v.Members {
+			l.members = append(l.members, string(m.ID))
+		}
+	}
+	return l
 }
 
 // notReady says why a member is not ready.

@@ -26,6 +26,9 @@ func (o *Orchestrator) check(ctx context.Context, v decide.View) error {
 	}
 	var c tracking.Checked
 	if v.Run.Kind == tracking.KindRollback {
+		if err := (loneTrial{o}).yieldTo(v.Run); err != nil {
+			return err
+		}
 		c, _ = o.wayBack(ctx, v, v.Run, v.Run.Overrides)
 	} else {
 		checks, target, told := o.prerequisites(ctx, rel, v.Run.Overrides, true)

@@ -3,7 +3,6 @@ package upgrade
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
@@ -48,6 +47,11 @@ func (o *Orchestrator) report(ctx context.Context, v decide.View) error {
 			r.Checked = &c
 		}
 	})
+	v.Local.OnTrial = o.started.OnTrial() // it may have been accepted just now
+	r.OnTrial = v.TrialBoot()
+	if c := r.Checked; c != nil && c.Text == "" && v.Local.OnTrial && v.Withholds(c.Run) {
+		r.Checked = nil
+	}
 	if c := r.Checked; c != nil && c.Run == v.Run.ID && c.Text == "" && c.Target != r.Program &&
 		v.Run.Status == tracking.Working && v.Run.Turn(o.self) == nil {
 		o.keepBoth(ctx, v)
@@ -99,7 +103,7 @@ func (o *Orchestrator) confirm(ctx context.Context, t tracking.Turn, r tracking.
 	if j.Phase == journal.PhaseReturning {
 		return journal.ErrReturning
 	}
-	if j.Phase == journal.PhaseRunning && j.Run == r.ID && j.Confirmed == well {
+	if j.Phase == journal.PhaseRunning && j.Run == r.ID && (j.Confirmed || !well) {
 		return nil
 	}
 	if !well {
@@ -108,11 +112,8 @@ func (o *Orchestrator) confirm(ctx context.Context, t tracking.Turn, r tracking.
 	err := o.journalize(func(j *journal.Journal) {
 		j.Phase, j.Confirmed, j.Run, j.Origin, j.Attempt = journal.PhaseRunning, well, r.ID, r.Origin, t.Attempt
 		j.New, j.NewVersion = archive.Digest(t.Digest), o.started.Identity.Version
-		if well { // by what was verified here; the record does not speak for trust
-			j.Floor = max(j.Floor, j.Counter)
-			j.Signed = j.Signed || j.NewSigned
-			// One that was put back here, tried again and accepted is as good as any.
-			j.Failed = slices.DeleteFunc(slices.Clone(j.Failed), func(f journal.FailedProgram) bool { return f.Program == j.New })
+		if well {
+			j.Accept()
 		}
 	})
 	if err == nil && well {
@@ -123,6 +124,7 @@ func (o *Orchestrator) confirm(ctx context.Context, t tracking.Turn, r tracking.
 
 // confirmed is called when the program that runs is the one to start from now on.
 func (o *Orchestrator) confirmed() {
+	o.started.Trial.Settle()
 	o.started.Trial.End()
 	o.started.Life.Over()
 	if o.c.Restart.Confirm != nil {

@@ -388,6 +388,7 @@ func (o *Orchestrator) tidy(ctx context.Context) error {
 	o.undrain()
 	phase := o.journal().Phase
 	unfinished := phase == journal.PhaseClaimed || phase == journal.PhaseReplacing || phase == journal.PhaseReturning
+	unfinished = unfinished && !o.started.OnTrial() // to close the journal would confirm the program
 	o.remember(func(m *memory) { m.tidied = true })
 	err := o.discard(ctx)
 	switch {

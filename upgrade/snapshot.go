@@ -59,7 +59,7 @@ func (o *Orchestrator) saw(v decide.View) {
 	o.known.Store(s)
 }
 
-// unseen notes that Run could not look, if err says so, and returns err.
+// unseen notes that Run could not look, if err says so, and returns err as an unreadError.
 func (o *Orchestrator) unseen(ctx context.Context, err error) error {
 	if err == nil || ctx.Err() != nil {
 		return err
@@ -70,7 +70,7 @@ func (o *Orchestrator) unseen(ctx context.Context, err error) error {
 		s.Failing = time.Now()
 	}
 	o.known.Store(s)
-	return err
+	return unreadError{err}
 }
 
 // putBackSlack is by how much the time may move at which this program is put back

@@ -10,15 +10,14 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
 )
 
-// tendTrial tells the trial what this look has found, and ends it where the run
-// that it belongs to waits for it no more: what the record says of this member
-// then stays so.
-func (o *Orchestrator) tendTrial(v decide.View) {
+// tendTrial tells the trial that the record could be read.
+func (o *Orchestrator) tendTrial() {
 	s := o.started
 	if s.UpgradedFrom == "" { // not on trial: nobody need wait for it
 		select {
@@ -32,45 +31,70 @@ func (o *Orchestrator) tendTrial(v decide.View) {
 	if err := s.Trial.Failure(); err != nil {
 		o.c.Logger.Error("put the program from before back", "error", err)
 	}
-	j := s.Ledger.Now()
-	if j.Confirmed || j.Phase != journal.PhaseReplacing && j.Phase != journal.PhaseRunning {
-		return
+}
+
+// An unreadError says that the record could not be read.
+type unreadError struct{ error }
+
+func (e unreadError) Unwrap() error { return e.error }
+
+// health says why a program on trial is not healthy; trouble is "" if it is. It has to have
+// caught up if it is a member, and to be ready if mustBeReady. Nothing is held against it
+// while the record cannot be read: that is an error.
+func (o *Orchestrator) health(ctx context.Context, member, mustBeReady bool) (reason, trouble string, err error) {
+	ask, cancel := context.WithTimeoutCause(ctx, readyTime, fmt.Errorf("no answer within %v", readyTime))
+	defer cancel()
+	if member {
+		if err := o.c.Cluster.Sync(ask); err != nil {
+			reason, trouble = "CatchingUp", "is catching up: "+err.Error()
+		}
 	}
-	if j.Run == v.Run.ID && v.Run.Status == tracking.Working && v.Run.Turn(o.self) != nil {
-		return
+	if trouble == "" {
+		if err := o.ready(ask, readyTime); err != nil && mustBeReady {
+			reason, trouble = "ReadyHookNotReady", "is not ready: "+err.Error()
+		}
 	}
-	if err := o.journalize(func(j *journal.Journal) { j.Phase, j.Confirmed = journal.PhaseRunning, true }); err != nil {
-		o.c.Logger.Warn("write the journal", "error", err)
-		return
+	if trouble != "" && member { // what was read last may be from before an outage
+		if _, _, err := o.c.Tracking.Load(ctx, tracking.KeyRun); err != nil {
+			return "", "", o.unseen(ctx, fmt.Errorf("upgrade: read the run: %w", err))
+		}
 	}
-	o.confirmed()
+	return reason, trouble, ctx.Err()
 }
 
 // tendContact is called when the record is out of reach. Loss of contact is no
 // reason to put a program back. But where this process reaches the members that
 // lead the cluster, and they answer, it is not contact that is lost: the new
-// program does not find its way into the cluster.
-func (o *Orchestrator) tendContact(ctx context.Context, cause error) {
-	s := o.started
-	if s.UpgradedFrom == "" || o.peers.HTTP == nil || ctx.Err() != nil {
-		return
+// program does not find its way into the cluster. Or its member was removed, which is
+// reported: then it finishes its trial by itself.
+func (o *Orchestrator) tendContact(ctx context.Context, cause error) (removed bool) {
+	if !o.started.OnTrial() || ctx.Err() != nil {
+		return false
 	}
-	select {
-	case <-s.Trial.Over:
-		return
-	default:
+	shutOut, removed := o.contact(ctx, cause)
+	if removed {
+		loneTrial{o}.goOnRemoved(ctx)
+	} else {
+		o.started.Trial.ShutOut(time.Now(), shutOut)
 	}
-	s.Trial.ShutOut(time.Now(), o.contact(ctx, cause))
+	return removed
 }
 
+// rereadTime is how long a member gets to read the record when it was told to.
+const rereadTime = 250 * time.Millisecond
+
 // contact says what is odd about the record being out of reach; "" if nothing:
-// too few answer, or nobody of them leads.
-func (o *Orchestrator) contact(ctx context.Context, cause error) string {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
+// too few answer, or nobody of them leads. removed says that the cluster does not list
+// this member any more, by its own view or by that of the leader.
+func (o *Orchestrator) contact(ctx context.Context, cause error) (shutOut string, removed bool) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second+rereadTime)
 	defer cancel()
 	members, err := o.c.Cluster.Members(ctx)
-	if err != nil {
-		return ""
+	if err != nil || len(members) == 0 {
+		return "", false
+	}
+	if _, member := (decide.View{Members: members}).MemberOf(o.self); !member || o.peers.HTTP == nil {
+		return "", !member
 	}
 	type answer struct {
 		m cluster.Member
@@ -90,6 +114,11 @@ func (o *Orchestrator) contact(ctx context.Context, cause error) string {
 		}
 		asked++
 		go func() {
+			// A member says who leads only if it has just read the record, and between
+			// runs it has no reason to.
+			if o.peers.Look(ctx, m) == nil {
+				wait.For(ctx, rereadTime)
+			}
 			r, _ := o.peers.Report(ctx, m) // who does not answer says nothing
 			answers <- answer{m, r}
 		}()
@@ -108,12 +137,13 @@ func (o *Orchestrator) contact(ctx context.Context, cause error) string {
 		if a.r.Leader != "" && a.r.Leader != o.self {
 			leader = a.r.Leader
 		}
+		removed = removed || len(a.r.Members) > 0 && !slices.Contains(a.r.Members, o.self)
 	}
 	slices.Sort(names)
-	if len(names) == 0 || leader == "" || count < cluster.Quorum(voters) {
-		return ""
+	if removed || len(names) == 0 || leader == "" || count < cluster.Quorum(voters) {
+		return "", removed
 	}
-	return fmt.Sprintf("does not find its way into the cluster, although %s answer and %s leads: %v", strings.Join(names, " "), leader, cause)
+	return fmt.Sprintf("does not find its way into the cluster, although %s answer and %s leads: %v", strings.Join(names, " "), leader, cause), false
 }
 
 // guard is what the next program has to keep to; in a rollback that is the one

@@ -22,6 +22,10 @@ type PeerReport struct {
 
 	AtPath string `json:"at_path,omitempty"` // as in StatusMember
 
+	// Members are the IDs of the cluster, if this member is Leader. A member that was removed
+	// may have no other way to learn of it.
+	Members []string `json:"members,omitempty"`
+
 	Room *PeerRoom `json:"room,omitempty"` // for a new archive; nil if that is not known
 }
 

@@ -143,6 +143,10 @@ type StatusMember struct {
 	// then. It is there while a member is on trial, or about to be.
 	PutBackAt *time.Time `json:"put_back_at,omitempty"`
 
+	// OnTrial says that its program is still on trial although its turn is over. The member
+	// finishes that trial by itself, and nobody gets a turn until then.
+	OnTrial bool `json:"on_trial,omitempty"`
+
 	// AtPath says, while no run is under way, that the next start of this member does not
 	// run what runs now: AtPathOther or AtPathNone. "" if it does, or nobody knows.
 	AtPath string `json:"at_path,omitempty"`

@@ -691,6 +691,7 @@ components:
         leader: { type: string }
         at: { $ref: "#/components/schemas/Time" }
         at_path: { type: string }
+        members: { $ref: "#/components/schemas/Texts" }
         room:
           type: object
           properties:
@@ -882,6 +883,7 @@ components:
         message: { $ref: "#/components/schemas/Text" }
         previous: { type: [string, "null"], description: Version of the program that is kept }
         put_back_at: { type: string, format: date-time, description: When that is put back unless the new one is well by then }
+        on_trial: { type: boolean, description: "Its program is on trial without a turn, and it finishes that trial by itself" }
         no_answer: { type: string, description: Why it does not answer }
         certificate_until: { type: string, format: date-time, description: "When its certificate ends, if it should have been renewed" }
         expected_version: { type: string, description: "What the last run left, if the member runs another version" }

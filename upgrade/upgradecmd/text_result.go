@@ -274,7 +274,7 @@ func cancelledText(v term.View, s api.Status) []string {
 // whatRuns says which version each member runs now.
 func whatRuns(s api.Status) string {
 	if alone(s) {
-		return runningText(s) + "."
+		return runningText(s) + "." + trialsText(s)
 	}
 	text := runningText(s)
 	if n := len(s.Versions); n == 2 {
@@ -282,5 +282,5 @@ func whatRuns(s api.Status) string {
 	} else if n > 2 {
 		text += fmt.Sprintf(": %d versions", n)
 	}
-	return text + "."
+	return text + "." + trialsText(s)
 }

@@ -83,6 +83,8 @@ func memberNotes(v term.View, s api.Status) []string {
 			say(m, "has not answered for "+term.SpanText(v.Now.Sub(*m.Since))+"."+comesBackText(v, s))
 		case away && m.Silent != "":
 			say(m, term.Clean(m.Silent)+".")
+		case m.OnTrial:
+			say(m, v.Yellow("is "+stillOnTrial))
 		case m.Certificate != nil && m.Certificate.Before(v.Now):
 			say(m, v.Yellow("its certificate expired on "+expiryText(*m.Certificate)+". Renew it."))
 		case m.Certificate != nil:
@@ -359,6 +361,9 @@ func statusPlain(v term.View, s api.Status) []string {
 		}
 		if !m.Healthy && m.Silent != "" {
 			line += "  no_answer=" + term.Quote(m.Silent)
+		}
+		if m.OnTrial {
+			line += "  on_trial=true"
 		}
 		if m.PutBackAt != nil {
 			line += "  put_back_at=" + term.Stamp(*m.PutBackAt)

@@ -211,6 +211,9 @@ func (v View) turnOf(t tracking.Turn) Step {
 			// Nothing is gained by waiting for what may never get well.
 			return v.dropTurn(t.Member, "member.abandoned", fmt.Sprintf("runs %s, and %s; no longer waited for", v.TargetVersion(t.Member), e.Trouble))
 		}
+		if v.Run.GoesBack() && v.evidence(t) {
+			return v.dropTurn(t.Member, "member.abandoned", fmt.Sprintf("runs %s; no longer waited for, since all go back", v.TargetVersion(t.Member)))
+		}
 		return v.gateC(t)
 	case tracking.Accepted:
 		w := v.LastWord(t.Member)

@@ -64,6 +64,8 @@ type Local struct {
 	Waits        map[string]time.Duration // for which the run has waited: for the word of a member that is to say whether it is ready, by its ID; at a gate, under ""
 	Back         map[string]time.Duration // for which each member in its turn has been back with another program than that of the turn
 	Rejoin       *tracking.Rejoin         // own evidence, as just observed; nil outside rejoining
+	OnTrial      bool                     // the program that runs is neither confirmed nor put back yet
+	Trial        *Trial                   // how it does, as just observed; nil unless it has lost its turn
 
 	// Of the leadership that this member has to hand over before its restart.
 	Fixed     bool          // the backend says that it cannot be
@@ -90,6 +92,8 @@ const (
 	ActCleanUp  action = "tidy"      // undo Drain, Discard, close the journal
 	ActSweep    action = "sweep"     // delete from the store what the record does not name
 	ActForget   action = "forget"    // remove the program from before, and tell the host
+	ActAccept   action = "accept"    // end a trial without a turn: the program has passed
+	ActEndTrial action = "end-trial" // end it without accepting the program
 )
 
 // A Step is what decide wants done next.
@@ -106,11 +110,30 @@ func commit(r tracking.Run) Step { return Step{Do: ActSwap, Run: r} }
 // gives the same step. The member's own part comes first, so that nothing that
 // is already permitted waits for a new permission.
 func Next(v View) Step {
+	t := v.Local.Trial
+	if t == nil {
+		return v.next()
+	}
+	s := t.Verdict()
+	if s.Do == ActNothing {
+		s = v.next()
+	}
+	if s.Do == ActNothing {
+		s.Wait = Soonest(s.Wait, v.healthyPace())
+	}
+	return s
+}
+
+// next is Next, but for the end of a trial without a turn.
+func (v View) next() Step {
+	_, member := v.MemberOf(v.Self)
+	if member && v.Reports[v.Self].OnTrial != v.TrialBoot() {
+		return Step{Do: ActReport} // also once the run was removed: a commit goes by it
+	}
 	if v.Run.Status == tracking.None {
-		if _, found := v.MemberOf(v.Self); found && v.Run.GoesBack() {
-			return v.goBack() // who coordinated did not know that
-		}
 		switch {
+		case member && v.Run.GoesBack():
+			return v.goBack() // who coordinated did not know that
 		case v.Local.NeedsCleanup:
 			return Step{Do: ActCleanUp}
 		case v.Local.StaleBlobs:
@@ -120,7 +143,7 @@ func Next(v View) Step {
 		}
 		return Step{} // silence
 	}
-	if _, found := v.MemberOf(v.Self); !found {
+	if !member {
 		// Not a member yet, or no more: it has no say and no part.
 		if v.Local.NeedsCleanup {
 			return Step{Do: ActCleanUp}
@@ -248,13 +271,13 @@ func (v View) FailTurn(t tracking.Turn, reason, text string) Step {
 
 // FailRun ends the run.
 func (v View) FailRun(r tracking.Run, member, reason, text string) Step {
-	next := v.nextAfter(member, reason)
+	next, trials := v.nextAfter(member, reason), v.stillOnTrial()
 	if r.Wish == tracking.Cancel && reason != "Cancelled" { // its archive is removed at once
 		text, next = "cancelled"+By(r.CancelledBy)+"; "+text, ""
 	}
 	r.Status, r.Phase, r.Reason, r.FailedMember, r.Ended = tracking.Failed, "", reason, member, v.Now
 	r.Turns, r.Waiting = nil, nil
-	r.FinalState = fmt.Sprintf("failed: %s. Now: %s.", text, v.versions())
+	r.FinalState = fmt.Sprintf("failed: %s%s. Now: %s.", text, trials, v.versions())
 	if next != "" {
 		r.FinalState += " Next: " + next + "."
 	}

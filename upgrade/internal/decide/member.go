@@ -49,8 +49,13 @@ func (v View) member() Step {
 	if t != nil {
 		return v.turn(*t)
 	}
-	if v.checked(v.Self) == nil && v.LastWord(v.Self) == nil {
+	switch unchecked := v.checked(v.Self) == nil && v.LastWord(v.Self) == nil; {
+	case unchecked && v.Local.Trial != nil:
+		return v.withhold(*v.Local.Trial)
+	case unchecked:
 		return Step{Do: ActCheck}
+	case v.waitsForTrialOf(v.Self):
+		return commit(v.Draft()) // it does not any more
 	}
 	return Step{}
 }

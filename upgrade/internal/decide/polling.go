@@ -35,7 +35,7 @@ func (v View) Polling(s Step) (idleFor, pollInterval, debounce time.Duration) {
 		pollInterval = v.pace() // nobody else can come to lead
 	}
 	debounce = time.Duration(n) * debounceShare
-	idle := s.Do == ActNothing && v.Run.Status == tracking.Working && !v.Leads() &&
+	idle := s.Do == ActNothing && v.Run.Status == tracking.Working && !v.Leads() && !v.Local.OnTrial &&
 		v.Run.Turn(v.Self) == nil && (v.checked(v.Self) != nil || v.LastWord(v.Self) != nil)
 	for _, t := range v.Run.Turns {
 		idle = idle && t.To != v.Self // leadership may be coming here

@@ -55,6 +55,10 @@ func (v View) Committable(own string) (kept string, err error) {
 		switch {
 		case version == "" || v.Run.Status == tracking.None && !v.Healthy(id):
 			return "", notFinished(id, id+" does not say what it runs")
+		case v.onTrial(id):
+			return "", &api.Refusal{Kind: api.Conflict, Reason: "NotFinished", Member: id,
+				Message: fmt.Sprintf("%s is still on trial with %s, and may have to put the previous program back", id, version),
+				Remedy:  "wait for the end of its trial; then commit"}
 		case version != v.Local.Version:
 			return "", notFinished(id, fmt.Sprintf("%s runs %s, and %s %s", id, version, v.Self, v.Local.Version))
 		}
@@ -83,7 +87,7 @@ func (v View) oneVersion() bool {
 // givesUp reports whether the local member has yet to give the way back up.
 func (v View) givesUp() bool {
 	ended := v.Run.Status == tracking.Finished || v.Run.Status == tracking.None
-	return ended && !v.Run.Committed.IsZero() && !v.Local.Forgot && !v.upgradedSinceCommit(v.Self)
+	return ended && !v.Run.Committed.IsZero() && !v.Local.Forgot && !v.upgradedSinceCommit(v.Self) && !v.Local.OnTrial
 }
 
 // ForgetKey names the commit on record, "" if there is none.

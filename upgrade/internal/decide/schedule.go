@@ -210,8 +210,17 @@ func (v View) unchecked(m cluster.Member) Step {
 	id := string(m.ID)
 	left := v.Plan.Rules.MemberTimeout - v.Local.Waits[id]
 	switch {
+	case left <= 0 && v.onTrial(id):
+		return v.FailRun(v.Draft(), id, "PrerequisiteFailed",
+			fmt.Sprintf("%s has not finished the trial of an earlier run within %v", id, v.Plan.Rules.MemberTimeout))
 	case left <= 0:
 		return v.FailRun(v.Draft(), id, "PrerequisiteFailed", fmt.Sprintf("%s has not said within %v whether it is ready", id, v.Plan.Rules.MemberTimeout))
+	case !v.Healthy(id) && v.onTrial(id): // it may be the program on trial that makes it so
+		w := trialWait(id, v.Reports[id].Version)
+		w.Because, w.Until, w.Owner = []string{id}, v.Now.Add(left), "the run's limit for "+id
+		w.Message += "; it is not healthy, or does not answer"
+		w.Do = "wait for the end of its trial, or bring it back" + orGiveUp(id)
+		return v.waiting(w)
 	case !v.Healthy(id):
 		return v.waiting(&tracking.Waiting{
 			Gate: "A", Reason: "MemberUnhealthy", Member: id, Because: []string{id},

@@ -1,6 +1,10 @@
 package guard
 
-import "time"
+import (
+	"time"
+
+	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
+)
 
 // PutBackAt is when this program is put back unless it is confirmed, or at least well,
 // by then. It is zero if the program is not on trial, if nothing can be put back, and
@@ -15,20 +19,27 @@ func (s *Started) PutBackAt() time.Time {
 	if s.UpgradedFrom == "" || j.Guard == nil || j.Confirmed || j.NoWayBack {
 		return time.Time{}
 	}
-	at := s.Trial.timeBegan(s.At).Add(j.Guard.Confirm)
+	at := s.Trial.deadline(*j.Guard, s.At, time.Now())
 	if !at.After(time.Now()) {
 		return time.Time{}
 	}
 	return at
 }
 
-// timeBegan is since when the time of a start runs that began at start: the host may
-// have said since that it is still at something long.
-func (t *trial) timeBegan(start time.Time) time.Time {
+// deadline is when the time of a start is up that began at start, as far as is known now.
+// StillStarting begins that time anew, and outages of the record put it off.
+func (t *trial) deadline(g journal.Guard, start, now time.Time) time.Time {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.works.After(start) {
-		return t.works
+		start = t.works
 	}
-	return start
+	return start.Add(g.Confirm + t.outages.total(now) - t.outagesAtWorks)
+}
+
+// outageTotal is for how long the record could not be read since the start.
+func (t *trial) outageTotal(now time.Time) time.Duration {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.outages.total(now)
 }

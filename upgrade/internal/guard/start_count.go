@@ -167,7 +167,8 @@ func (t *trial) lives(g *journal.Guard, start, now time.Time) (first bool, ill t
 	if t.noted.IsZero() {
 		t.noted = start
 	}
-	ill = min(ill, now.Sub(t.noted))
-	first, t.lasted, t.noted = !t.lasted, true, now
+	outages := t.outages.total(now)
+	ill = max(0, min(ill, now.Sub(t.noted)-(outages-t.outagesAtNoted)))
+	first, t.lasted, t.noted, t.outagesAtNoted = !t.lasted, true, now, outages
 	return first, ill
 }

@@ -32,7 +32,7 @@ func overdueAfter(g journal.Guard) time.Duration { return max(overdueFactor*g.To
 func (s *Started) overdue(now time.Time) string {
 	j := s.Ledger.Now()
 	g, age := j.Guard, now.Sub(s.At)
-	if g == nil || g.Took == 0 || j.Confirmed || j.NoWayBack || j.Why != "" || age < overdueAfter(*g) {
+	if g == nil || g.Took == 0 || j.Confirmed || j.NoWayBack || j.Why != "" || age-s.Trial.outageTotal(now) < overdueAfter(*g) {
 		return ""
 	}
 	fault := s.Trial.fault(*g, now)
@@ -55,7 +55,7 @@ func (t *trial) fault(g journal.Guard, now time.Time) string {
 		return "had not come to serve"
 	case !t.shut.IsZero() && now.Sub(t.shut) > patience:
 		return t.shutWhy
-	case t.lost || now.Sub(t.heard) > patience || !t.well.IsZero() || t.ill == "":
+	case t.outages.failing || now.Sub(t.heard) > patience || !t.well.IsZero() || t.ill == "":
 		return ""
 	}
 	return "was not well: " + t.ill

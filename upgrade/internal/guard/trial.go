@@ -23,9 +23,12 @@ type trial struct {
 	host  *Server   // nil before New
 	ran   bool      // Run was called: it does not hang before that
 	heard time.Time // when the record could be read last
-	lost  bool      // it could not be since
 	well  time.Time // since when the program is well; zero while it is not
 	ill   string    // what is wrong with it, as the end of a sentence
+
+	outages outages
+	// The total of outages at the times well, works and noted.
+	outagesAtWell, outagesAtWorks, outagesAtNoted time.Duration
 
 	works   time.Time // when the host said last that it is at something long; zero if never
 	shut    time.Time // since when it is out of a cluster that it can reach; zero while it is not
@@ -33,6 +36,8 @@ type trial struct {
 
 	lasted bool      // the count of this start was taken back
 	noted  time.Time // until when the journal knows how this start was
+
+	settled bool // it was confirmed, or the attempt to put it back has failed
 
 	failed error  // why it could not be put back; nil once it was told
 	stuck  string // why it is no good, and left in place; the end of a sentence
@@ -47,13 +52,15 @@ func (t *trial) Runs() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.ran = true
+	t.outages.note(time.Now(), false, false)
 }
 
 // Reached notes that the record could be read.
 func (t *trial) Reached(now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.heard, t.lost, t.shut = now, false, time.Time{}
+	t.heard, t.shut = now, time.Time{}
+	t.outages.note(now, false, false)
 }
 
 // Judged notes how the program is; "" is well.
@@ -64,8 +71,17 @@ func (t *trial) Judged(now time.Time, trouble string) {
 	case trouble != "":
 		t.well, t.ill = time.Time{}, trouble
 	case t.well.IsZero():
-		t.well = now
+		t.well, t.outagesAtWell = now, t.outages.total(now)
 	}
+}
+
+// healthyFor is how long the program has been healthy without a break. An outage of the
+// record is no break, and does not add to it. mu is held.
+func (t *trial) healthyFor(now time.Time) time.Duration {
+	if t.well.IsZero() {
+		return 0
+	}
+	return now.Sub(t.well) - (t.outages.total(now) - t.outagesAtWell)
 }
 
 // outOfReach is how long the record may be silent before it counts as out of
@@ -84,12 +100,13 @@ func (s *Started) StillStarting() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.works = time.Now()
+	t.outagesAtWorks = t.outages.total(t.works)
 }
 
 // atWork reports whether the host has said that it is at something long, and its time
 // since then is not up. mu is held.
 func (t *trial) atWork(g journal.Guard, now time.Time) bool {
-	return !t.works.IsZero() && now.Sub(t.works) < g.Confirm
+	return !t.works.IsZero() && now.Sub(t.works)-(t.outages.total(now)-t.outagesAtWorks) < g.Confirm
 }
 
 // verdict says what is wrong with a program that is not confirmed when its time
@@ -114,13 +131,16 @@ func (t *trial) verdict(g journal.Guard, now time.Time) string {
 		return fmt.Sprintf("%s, %v after %s", t.shutWhy, g.Confirm, since)
 	case now.Sub(t.heard) > patience:
 		return ""
-	case !t.well.IsZero() && now.Sub(t.well) >= g.MinHealthy:
+	case !t.well.IsZero() && t.healthyFor(now) >= g.MinHealthy:
 		return ""
 	case t.ill != "":
 		return fmt.Sprintf("%s, %v after %s", t.ill, g.Confirm, since)
 	}
 	return fmt.Sprintf("was not well for %v within %v after %s", g.MinHealthy, g.Confirm, since)
 }
+
+// minRecheck keeps the guard from spinning while an outage puts off a deadline that is near.
+const minRecheck = 100 * time.Millisecond
 
 // watch ends with the trial. A start that has lasted is not counted, and a
 // program that is not confirmed in time is put back, out of this process.
@@ -138,6 +158,11 @@ func (s *Started) watch(g journal.Guard) {
 			s.markSurvived("")
 			lasts.Reset(g.Lasts)
 		case <-confirm.C:
+			if left := time.Until(s.Trial.deadline(g, s.At, time.Now())); left > 0 {
+				s.Life.Say(WordWaits) // the watcher gives it all of its time again
+				confirm.Reset(max(left, minRecheck))
+				continue
+			}
 			why, j := s.Trial.verdict(g, time.Now()), s.Ledger.Now()
 			leaves := why != "" && !j.NoWayBack
 			if leaves && !s.waitedFor(j) { // else that one looks
@@ -163,7 +188,7 @@ func (s *Started) watch(g journal.Guard) {
 func (t *trial) fail(err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.failed = err
+	t.failed, t.settled = err, true
 }
 
 // Failure returns what fail was told, once.
@@ -211,7 +236,7 @@ func (s *Started) AskedToEndBy(ctx context.Context) (stop func()) {
 func (t *trial) ShutOut(now time.Time, why string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.lost = true
+	t.outages.note(now, true, why != "")
 	switch {
 	case why == "":
 		t.shut = time.Time{}

@@ -162,6 +162,15 @@ func (j Journal) ReplacedByHand(runs archive.Digest, waits func() bool) bool {
 	return j.Phase == PhaseRunning
 }
 
+// Accept notes that New has passed its trial. The trust of this machine moves on, by what
+// was verified here: the record does not speak for trust.
+func (j *Journal) Accept() {
+	j.Floor = max(j.Floor, j.Counter)
+	j.Signed = j.Signed || j.NewSigned
+	// One that was put back here, tried again and accepted is as good as any.
+	j.Failed = slices.DeleteFunc(slices.Clone(j.Failed), func(f FailedProgram) bool { return f.Program == j.New })
+}
+
 // Closed is the journal with nothing of a turn in it.
 func (j Journal) Closed() Journal {
 	n := Journal{Kept: j.Target(), Tell: j.Tell, Floor: j.Floor, Signed: j.Signed, Failed: j.Failed, Signers: j.Signers, Broken: j.Broken}
