@@ -71,6 +71,7 @@ func (m *memory) view(r tracking.Run, c Config, started *guard.Started, program,
 	j := started.Ledger.Now()
 	l.NeedsCleanup = !m.tidied || m.drained || j.Phase == journal.PhaseClaimed ||
 		(j.Phase == journal.PhaseReplacing || j.Phase == journal.PhaseReturning) && m.program != j.New
+	l.SawEnd = j.HasEnded(r.ID)
 	l.StaleBlobs = m.sweptFor != decide.SweepKey(r) && !uploading && !l.Pulling // an upload sweeps for itself
 	if w := j.Target(); w != nil {
 		l.Previous, l.Rebuilt = w.OldVersion, w.OldVersion == l.Version && string(w.New) == program

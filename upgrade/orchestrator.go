@@ -292,6 +292,9 @@ func (o *Orchestrator) turnOnce(ctx context.Context, seen *record) (time.Duratio
 	untold := o.tendEnded(v)
 	o.tendPull(v.Run)
 	o.tendTrial()
+	if err := noteEnded(o.started, v.Run); err != nil {
+		o.c.Logger.Warn("cannot note the end of a run in the journal", "error", err)
+	}
 	if v.Local.Rejoin, err = o.observeRejoin(ctx, v); err != nil {
 		return 0, err
 	}

@@ -64,6 +64,7 @@ type Local struct {
 	Waits        map[string]time.Duration // for which the run has waited: for the word of a member that is to say whether it is ready, by its ID; at a gate, under ""
 	Back         map[string]time.Duration // for which each member in its turn has been back with another program than that of the turn
 	Rejoin       *tracking.Rejoin         // own evidence, as just observed; nil outside rejoining
+	SawEnd       bool                     // the journal says that the run on record has ended
 	OnTrial      bool                     // the program that runs is neither confirmed nor put back yet
 	Trial        *Trial                   // how it does, as just observed; nil unless it has lost its turn
 
@@ -127,6 +128,9 @@ func Next(v View) Step {
 // next is Next, but for the end of a trial without a turn.
 func (v View) next() Step {
 	_, member := v.MemberOf(v.Self)
+	if member && v.restored() {
+		return v.endRestored()
+	}
 	if member && v.Reports[v.Self].OnTrial != v.TrialBoot() {
 		return Step{Do: ActReport} // also once the run was removed: a commit goes by it
 	}

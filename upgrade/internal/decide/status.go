@@ -234,7 +234,7 @@ func Actions(r tracking.Run, kept, moves bool) []string {
 		add(r.Wish == tracking.Pause, "resume")
 		add(r.Wish != tracking.Pause, "pause")
 	case tracking.Failed:
-		add(true, "retry")
+		add(r.Reason != reasonRestored, "retry")
 		add(moves, "rollback")
 	case tracking.Finished:
 		asBefore := back && !r.Ended.IsZero() && nobodyMoved(r) // what it took back was gone already

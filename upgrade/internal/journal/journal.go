@@ -73,6 +73,8 @@ type Journal struct {
 
 	Signers []SignedProgram `json:"signers,omitempty"` // that were installed here, the latest last
 
+	Ended []string `json:"ended,omitempty"` // IDs of the runs whose end was seen here, the latest last
+
 	// Trust that must outlive releases.
 	Floor  uint64 `json:"floor,omitempty"`  // highest counter that was ever confirmed here
 	Signed bool   `json:"signed,omitempty"` // a signed release was confirmed: unsigned ones are over
@@ -173,7 +175,8 @@ func (j *Journal) Accept() {
 
 // Closed is the journal with nothing of a turn in it.
 func (j Journal) Closed() Journal {
-	n := Journal{Kept: j.Target(), Tell: j.Tell, Floor: j.Floor, Signed: j.Signed, Failed: j.Failed, Signers: j.Signers, Broken: j.Broken}
+	n := Journal{Kept: j.Target(), Tell: j.Tell, Floor: j.Floor, Signed: j.Signed, Failed: j.Failed, Signers: j.Signers,
+		Ended: j.Ended, Broken: j.Broken}
 	if g := cmp.Or(j.Guard, j.LastGuard); g != nil {
 		last := *g
 		last.Args = nil // they may hold a password

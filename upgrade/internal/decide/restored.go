@@ -1,0 +1,31 @@
+package decide
+
+import (
+	"fmt"
+
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// reasonRestored is why a run fails that has come back with a backup.
+const reasonRestored = "RecordRestored"
+
+// restored reports whether the run on record is under way although the local member has
+// seen its end: the record is that of a backup.
+func (v View) restored() bool {
+	s := v.Run.Status
+	return v.Local.SawEnd && (s == tracking.Staging || s == tracking.Staged || s == tracking.Working)
+}
+
+// endRestored ends such a run, with all that was wished for in it. Any member that knows does
+// so: the coordinator may be a new machine, or of an earlier version. The line does not say
+// who runs what, since the reports are as old as the run.
+func (v View) endRestored() Step {
+	r := v.Draft()
+	r.Status, r.Phase, r.Reason, r.Ended = tracking.Failed, "", reasonRestored, v.Now
+	r.Turns, r.Wish, r.Back = nil, tracking.Go, tracking.Back{}
+	r.LastState = fmt.Sprintf("run %s came back with a restored backup of the record; the journal of %s shows that it had ended, "+
+		"so it does not go on", r.ID, v.Self)
+	r.FinalState = "failed: " + r.LastState + ". Next: see what each member runs; then remove this run with unstage."
+	r.Add(v.Now, v.Self, "run.failed", r.FinalState)
+	return commit(r)
+}
