@@ -56,6 +56,13 @@ func (m *model) report(w *world, i int, d pend) {
 	if int(p.checked) == d.id+1 {
 		r.checked = d.id + 1
 	}
+	if d.last > 0 {
+		p.trial, p.was = false, 0
+	}
+	if p.trial && d.withholds && r.checked == d.id+1 {
+		r.checked = 0
+	}
+	r.trial, p.returned = p.trial, false
 	if d.rejoin > 0 {
 		r.rejoin = rejoinState{d.id + 1, d.rejoin, 0, d.ill}
 	}

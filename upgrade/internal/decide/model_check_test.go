@@ -73,6 +73,9 @@ func (m *model) judge(before uint32, w *world) string {
 		if p := old.Turn(t.Member); p != nil {
 			from = p.State
 		}
+		if bad := m.duringTrial(w); from == "" && bad != "" && m.counts(bad) {
+			return bad
+		}
 		if i := memberIndex(t.Member); t.State == tracking.Accepted && !m.byHand(w, i) && w.m[i].prog != m.target(w) {
 			return "7: accepted, and does not run the target"
 		}
@@ -105,7 +108,7 @@ func (m *model) exact(w *world) string {
 		p := &w.m[i]
 		d := m.pends.all[p.pend]
 		switch {
-		case !w.in(i), run >= firstBack && m.reports.all[p.report].checked != run+1:
+		case !w.in(i), p.returned, run >= firstBack && m.reports.all[p.report].checked != run+1:
 		case p.at == isLeaving || p.at == isGone || d.do == ActLeave && !p.late || p.file != p.prog:
 			return fmt.Sprintf("14: cancelled, and %s still restarts", memberName(i))
 		case m.turn(w, i) != nil:
@@ -123,7 +126,7 @@ func (m *model) tells(w *world, i int) bool {
 	for k := range m.n {
 		r := &m.reports.all[m.known(w, i, k)]
 		heard := r.holds == run || r.checked == run || r.last[0] == run
-		if k != i && w.in(k) && !m.byHand(w, k) && heard && r.prog != w.m[k].prog {
+		if k != i && w.in(k) && !m.byHand(w, k) && heard && !r.trial && r.prog != w.m[k].prog {
 			return false
 		}
 	}
@@ -176,7 +179,7 @@ func (m *model) kind(w *world) (k liveKind) {
 		if p.trouble || p.ill || m.byHand(w, i) {
 			k.mustFinish = false
 		}
-		k.untidy = k.untidy || p.at == isUp && p.untidy()
+		k.untidy = k.untidy || p.at == isUp && (p.untidy() || p.trial)
 	}
 	return k
 }

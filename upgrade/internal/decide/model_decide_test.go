@@ -34,6 +34,8 @@ type memoKey struct {
 	flags    uint8
 	nonce    uint8
 	unsettle bool
+	trial    bool
+	checked  bool // on trial, for the run on record
 	reports  [modelMax]uint32
 }
 
@@ -63,11 +65,13 @@ func (m *model) next(k nextKey, make func(View) tracking.Run) uint32 {
 // the world is known.
 type decision struct {
 	pend    uint32
-	grants  int  // member that is granted its turn, plus one
-	permits int  // member that is permitted to restart, plus one
-	leaves  int  // member that leaves without permission, plus one
-	cancels bool // says that the run is cancelled
-	idle    bool // writes the run as it is
+	grants  int   // member that is granted its turn, plus one
+	permits int   // member that is permitted to restart, plus one
+	leaves  int   // member that leaves without permission, plus one
+	cancels bool  // says that the run is cancelled
+	fails   bool  // says that it has failed, or is cancelled
+	named   uint8 // members that are on trial then, by its final line
+	idle    bool  // writes the run as it is
 }
 
 // decide returns what member i of w would do.
@@ -77,6 +81,7 @@ func (m *model) decide(w *world, i int, c choice) decision {
 		run: w.run, planned: m.planned(w), leader: w.leader, up: w.up(m.n), out: w.out, frozen: w.frozen, who: uint8(i), choice: c,
 		prog: p.prog, flags: bit(p.untidy(), 0) | bit(p.drained, 1) | bit(p.holds, 2) | bit(p.fixed, 3) | bit(p.trouble, 4) | bit(p.late, 5) | bit(p.ill, 6) | bit(m.byHand(w, i), 7), nonce: p.nonce,
 		unsettle: m.variant != "" && p.phase >= atClaimed,
+		trial:    p.trial, checked: p.trial && int(p.checked) == runNumber(m.runs.all[w.run].ID)+1,
 	}
 	for j := range m.n {
 		k.reports[j] = m.known(w, i, j)
@@ -105,6 +110,9 @@ func (m *model) interpret(w *world, i int, v View, s Step) (d decision) {
 		}
 		pd.own = t != nil && (m.runs.all[pd.run].Turn(v.Self) == nil || m.runs.all[pd.run].Turn(v.Self).State != t.State) && s.Run.Status == v.Run.Status
 		d.cancels = s.Run.Status == tracking.Failed && s.Run.Reason == "Cancelled"
+		if d.fails = s.Run.Status == tracking.Failed && v.Run.Status == tracking.Working; d.fails {
+			d.named = m.namedOnTrial(s.Run.FinalState)
+		}
 		for _, next := range s.Run.Turns {
 			old := v.Run.Turn(next.Member)
 			if next.State == tracking.Restarting && (old == nil || old.State != tracking.Restarting) {
@@ -117,6 +125,7 @@ func (m *model) interpret(w *world, i int, v View, s Step) (d decision) {
 		}
 	case ActReport, ActCheck, ActFreeze:
 		pd.id, pd.fresh = runNumber(v.Run.ID), false
+		pd.withholds = v.Local.OnTrial && v.Withholds(v.Run.ID) && m.variant != "checks on trial"
 		if s.Do == ActFreeze {
 			pd.members = (1<<m.n - 1) &^ w.out
 		}
@@ -131,6 +140,8 @@ func (m *model) interpret(w *world, i int, v View, s Step) (d decision) {
 		if s.Do == ActLeave && (t.State != tracking.Restarting || t.Answer != v.Local.Nonce) {
 			d.leaves = i + 1
 		}
+	case ActAccept, ActEndTrial:
+		pd.id, pd.fresh = runNumber(v.Run.ID), false
 	case ActHandOver:
 		pd.to, pd.fresh = s.To, false
 	default:

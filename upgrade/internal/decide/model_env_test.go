@@ -2,6 +2,7 @@ package decide
 
 import (
 	"fmt"
+	"maps"
 
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -47,7 +48,8 @@ func (m *model) leaves(w *world, i int, e event, emit func(event, *world)) {
 // ends is the end of a process: its memory goes with it.
 func (m *model) ends(w *world, i int, at uint8) {
 	p := &w.m[i]
-	*p = peer{at: at, prog: p.prog, file: p.file, phase: p.phase, back: p.back, hand: p.hand, trouble: p.trouble, report: p.report}
+	*p = peer{at: at, prog: p.prog, file: p.file, phase: p.phase, back: p.back, hand: p.hand, trouble: p.trouble, report: p.report,
+		trial: p.trial, was: p.was, returned: p.returned}
 	for k := range w.ops {
 		if int(w.ops[k].who) == i {
 			w.ops[k] = operator{who: -1}
@@ -77,7 +79,7 @@ func (m *model) replace(w world, i int, emit func(event, *world)) {
 	if m.variant == "not atomic" && w.m[i].file == oldProgram {
 		next.m[i].file = halfProgram
 	} else {
-		next.m[i].at = isGone
+		next.m[i].at, next.m[i].trial, next.m[i].was = isGone, true, w.m[i].prog
 	}
 	emit(e, &next)
 	if w.budget.fail > 0 {
@@ -229,10 +231,18 @@ func (m *model) wantsBack(w world, emit func(event, *world)) {
 	}
 }
 
-// unaware is Next of a program that does not know tracking.Back, and carries it along.
+// unaware is Next of a program that does not know tracking.Back, and carries it along; nor
+// that a trial may outlive its run.
 func unaware(v View) Step {
 	if v.Local.Program != modelDigest[oldProgram] {
 		return Next(v)
+	}
+	v.Reports = maps.Clone(v.Reports)
+	for id, r := range v.Reports {
+		if id != v.Self {
+			r.OnTrial = ""
+			v.Reports[id] = r
+		}
 	}
 	carried := v.Run.Back
 	v.Run.Back = tracking.Back{}
@@ -252,6 +262,7 @@ func (m *model) hands(w world, emit func(event, *world)) {
 		if next := w; w.in(i) && w.m[i].at != isLeaving {
 			m.ends(&next, i, isDead)
 			p := &next.m[i]
+			p.trial, p.was = false, 0
 			p.file, p.prog, p.hand = oldProgram, oldProgram, uint8(runNumber(m.runs.all[w.run].ID)+1)
 			emit(event{kind: "gets another program by hand", who: i, by: byOthers}, &next)
 		}

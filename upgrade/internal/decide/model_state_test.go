@@ -38,24 +38,27 @@ type operator struct {
 // A peer is one member: its process, its files, its memory, and what it is
 // about to do.
 type peer struct {
-	at      uint8 // isUp...
-	prog    uint8 // that runs, or ran last: oldProgram, newProgram, strayProgram
-	file    uint8 // at the path; halfProgram in a broken variant only
-	back    bool  // the journal is of a turn that goes back to the old one
-	phase   uint8 // of the journal
-	hand    uint8 // number of the run in which an operator put the program at the path, plus one
-	drained bool
-	tidied  bool
-	holds   bool // the release was verified by this process
-	fixed   bool // leadership cannot be handed over
-	trouble bool // the journal says why the restart was given up
-	ill     bool // this process does not get ready
-	late    bool // the lease of our question is over
-	nonce   uint8
-	checked uint8 // number of the run that this process looked at its machine for, plus one
-	report  uint32
-	read    uint32 // reports of others that this process has read, in model.reads; 0: none
-	pend    uint32 // in model.pends: decided, not carried out
+	at       uint8 // isUp...
+	prog     uint8 // that runs, or ran last: oldProgram, newProgram, strayProgram
+	file     uint8 // at the path; halfProgram in a broken variant only
+	back     bool  // the journal is of a turn that goes back to the old one
+	phase    uint8 // of the journal
+	hand     uint8 // number of the run in which an operator put the program at the path, plus one
+	drained  bool
+	tidied   bool
+	holds    bool  // the release was verified by this process
+	fixed    bool  // leadership cannot be handed over
+	trouble  bool  // the journal says why the restart was given up
+	ill      bool  // this process does not get ready
+	trial    bool  // the program at the path is not confirmed
+	was      uint8 // the program that its trial would put back
+	returned bool  // it has done so, and not reported since
+	late     bool  // the lease of our question is over
+	nonce    uint8
+	checked  uint8 // number of the run that this process looked at its machine for, plus one
+	report   uint32
+	read     uint32 // reports of others that this process has read, in model.reads; 0: none
+	pend     uint32 // in model.pends: decided, not carried out
 }
 
 const (
@@ -97,6 +100,8 @@ type pend struct {
 	last   int    // ActReport: attempt of the last word, 0 for none
 	rejoin int    // ActReport: attempt that there is evidence of, 0 for none
 	ill    bool   // ActReport: that evidence is of trouble
+
+	withholds bool // ActReport, ActCheck: a member on trial does not say that it has checked itself
 }
 
 // A table interns values.
@@ -135,11 +140,13 @@ func canonTime(t time.Time) time.Time {
 }
 
 // canonRun drops what decides nothing: transcript, texts, counters, times.
-// Of Waiting only that gate B refuses matters; the rest keeps the same wait from
+// Of Waiting only gate B and the wait for a trial matter; the rest keeps the same wait from
 // being written twice.
 func canonRun(r tracking.Run) tracking.Run {
 	if w := r.Waiting; w != nil && w.Gate == "B" {
 		r.Waiting = &tracking.Waiting{Gate: "B", Member: w.Member}
+	} else if w != nil && w.Reason == reasonOnTrial {
+		r.Waiting = &tracking.Waiting{Reason: w.Reason, Member: w.Member}
 	} else {
 		r.Waiting = nil
 	}
@@ -218,6 +225,7 @@ type reportState struct {
 	prog    uint8
 	holds   int // number of the run in which it was said, plus one
 	checked int // number of the run, plus one
+	trial   bool
 	rejoin  rejoinState
 	last    [2]int // number of the run plus one, attempt
 }
@@ -235,6 +243,9 @@ func (s reportState) report(i int) tracking.Report {
 	name := memberName(i)
 	r := tracking.Report{Member: name, Addr: "http://" + name, Boot: bootName(i, s.boot), Program: modelDigest[s.prog], Version: modelDigest[s.prog]}
 	r.Keeps = []string{"stray", "old"} // whatever it went through
+	if s.trial {
+		r.OnTrial = r.Boot
+	}
 	if s.holds > 0 {
 		r.Holds, r.HoldsFor = "sums", runName(s.holds-1)
 	}
@@ -259,7 +270,7 @@ func evidence(run string, attempt int, boot string, prog uint8, ill bool) *track
 }
 
 // worldSize is how many bytes a world of n members is encoded in.
-func worldSize(n int) int { return 11 + 11*n }
+func worldSize(n int) int { return 11 + 12*n }
 
 func bit(b bool, n uint8) uint8 {
 	if b {
@@ -279,7 +290,8 @@ func (w *world) encode(b []byte, n int) {
 	}
 	b[8], b[9], b[10] = w.orders, w.frozen|w.m[strayMember].prog>>1<<7, w.out|w.budget.now<<6|w.budget.hand<<7
 	for i := range n {
-		p, c := &w.m[i], b[11+11*i:]
+		p, c := &w.m[i], b[11+12*i:]
+		c[11] = p.was | bit(p.trial, 2) | bit(p.returned, 3)
 		c[0] = p.at | p.prog&1<<2 | p.file<<3 | p.phase<<5 | bit(p.ill, 7)
 		c[1] = bit(p.drained, 0) | bit(p.tidied, 1) | bit(p.holds, 2) | bit(p.fixed, 3) | bit(p.trouble, 4) | p.nonce<<5 | bit(p.late, 7)
 		c[2] = p.checked | p.hand<<4 | bit(p.back, 7)
@@ -299,7 +311,8 @@ func (w *world) decode(b []byte, n int) {
 	}
 	w.orders, w.frozen, w.out = b[8], b[9]&127, b[10]&63
 	for i := range n {
-		p, c := &w.m[i], b[11+11*i:]
+		p, c := &w.m[i], b[11+12*i:]
+		p.was, p.trial, p.returned = c[11]&3, c[11]&4 > 0, c[11]&8 > 0
 		p.at, p.prog, p.file, p.phase = c[0]&3, c[0]>>2&1, c[0]>>3&3, c[0]>>5&3
 		p.ill = c[0]&128 > 0
 		if i == strayMember {

@@ -27,6 +27,7 @@ func (m *model) successors(w world, emit func(event, *world)) {
 		case p.at == isGone || p.at == isDead:
 			m.boot(w, i, emit)
 		}
+		m.putBack(w, i, emit)
 		if m.ordered(&w, i) {
 			next := w
 			next.orders &^= 1 << i
@@ -45,6 +46,9 @@ func (m *model) load(w world, i int, emit func(event, *world)) {
 		if d := m.decide(&w, i, c); d.pend != plain.pend {
 			m.loaded(w, i, d, by, emit)
 		}
+	}
+	if m.lone(&w, i) {
+		try(heldWell, byProtocol)
 	}
 	if t != nil && t.State == tracking.Prepared && int(w.leader) == i {
 		for n := 1; n < m.n-1; n++ { // as many as there may be successors
@@ -79,7 +83,7 @@ func (m *model) loaded(w world, i int, d decision, by class, emit func(event, *w
 	e := event{kind: "loads", who: i, aux: d.pend, by: by}
 	before := w.m[i]
 	w.m[i].pend = d.pend
-	if m.rejoins(&w, i) != nil { // the evidence is gathered on the way, and confirms the program
+	if m.rejoins(&w, i) != nil || m.lone(&w, i) { // the evidence is gathered on the way, and the journal says so
 		w.m[i].phase = atRunning
 	}
 	if w.m[i] == before && d.pend == 0 && !d.idle {
@@ -94,6 +98,8 @@ func (m *model) loaded(w world, i int, d decision, by class, emit func(event, *w
 		e.bad = "2: a restart that nobody permitted leaves less than a quorum"
 	case d.cancels && !m.tells(&w, i):
 		e.bad = "14: cancelled, and the line is wrong about who runs what"
+	case d.fails && !(m.earlier && w.m[i].prog == oldProgram) && m.unnamed(&w, d.named):
+		e.bad = "19: the final line does not name a member that is on trial"
 	case d.grants > 0 && d.grants-1 == int(w.leader) && !m.othersThere(&w, d.grants-1):
 		e.bad = "6: the leader is granted its turn before all others are done"
 	}
@@ -151,10 +157,12 @@ func (m *model) act(w world, i int, d pend, readable bool, emit func(event, *wor
 		emit(e, &w)
 	case d.do == ActCleanUp:
 		p.drained, p.nonce, p.late, p.tidied = false, 0, false, true
-		if p.phase == atClaimed || p.phase == atReplacing {
+		if !p.trial && (p.phase == atClaimed || p.phase == atReplacing) {
 			p.phase, p.trouble = atNone, false
 		}
 		emit(e, &w)
+	case d.do == ActAccept, d.do == ActEndTrial:
+		m.endTrial(w, i, d, e, emit)
 	case d.do == ActUndrain:
 		p.drained, p.nonce, p.late = false, 0, false
 		emit(e, &w)

@@ -16,10 +16,10 @@ import (
 //
 // There is no clock: a lease, a budget or MinHealthy may be over at any moment.
 // Texts, the transcript and counters are left out, and so are the archive, the
-// boot guard, a record that answers some members only, and members that seem
+// put-back in a turn, a record that answers some members only, and members that seem
 // down and are not. Each of these is for the simulation.
 //
-// Numbers of invariants (1 to 16) and of liveness (L1, L2):
+// Numbers of invariants (1 to 19) and of liveness (L1, L2):
 //
 //	1   members down by our own hand are at most MaxUnavailable
 //	2   a restart is permitted only if a quorum is healthy without the member
@@ -38,6 +38,9 @@ import (
 //	15  nothing is installed over a program that an operator put there meanwhile; of
 //	    such a member 6, 7, 8 and 14 say nothing, for it may have happened just now
 //	16  a rollback goes to the last version that ran on all members before what runs
+//	17  a program is confirmed only if it has passed its trial, or a rollback takes it away
+//	18  no turn is granted while a member is on trial
+//	19  the final line of a run that fails names who is on trial
 //	L1  an end can always be reached, by the members alone
 //	L2  without a cancel, and if all are well, "finished" can, and no limit is needed
 //
@@ -231,7 +234,7 @@ func (r *reached) canReach(goal []bool, last class) []bool {
 }
 
 // liveness judges L1 and L2, and that whoever is left to himself at the end of a
-// run has cleaned up.
+// run has cleaned up, and finished its trial.
 func (m *model) liveness(r *reached, v *verdict) {
 	ends, finished := make([]bool, r.len()), make([]bool, r.len())
 	kind := make([]liveKind, r.len())

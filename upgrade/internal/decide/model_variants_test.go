@@ -52,6 +52,14 @@ func TestModelVariants(t *testing.T) {
 		{"two keys, answer in run", modelConfig{members: 3, budget: budgets{cancel: 1}}, "14"},
 		// Nobody remembers what ran on all members; each keeps what it went through.
 		{"no history", modelConfig{members: 3, stray: true, budget: budgets{back: 1}}, "16"},
+		// The end of a run confirms whatever is on trial.
+		{"end confirms", modelConfig{members: 1, budget: budgets{fail: 1, cancel: 1}}, "17"},
+		// A member checks itself for the next run while it is on trial.
+		{"checks on trial", modelConfig{members: 3, budget: budgets{fail: 1, retry: 1}}, "18"},
+		// The same, and it puts its program back while another member restarts.
+		{"checks on trial", modelConfig{members: 3, budget: budgets{fail: 1, retry: 1}}, "1"},
+		// The final line says nothing of trials.
+		{"silent end", modelConfig{members: 1, budget: budgets{fail: 1, cancel: 1}}, "19"},
 		// Two voters where no outage is allowed. This one is shipped: it is what a
 		// start refuses.
 		{"two voters", modelConfig{members: 2}, "L2"},
@@ -90,6 +98,19 @@ func (m *model) broken(v View) Step {
 			r.Checked = &tracking.Checked{Run: v.Run.ID, Target: "new"}
 			v.Reports[id] = r
 		}
+	case "end confirms":
+		if v.Local.Trial != nil {
+			return Step{Do: ActEndTrial}
+		}
+	case "checks on trial":
+		if s := Next(v); s.Do == ActAccept {
+			return s
+		}
+		v.Local.Trial = nil
+	case "silent end":
+		s := Next(v)
+		s.Run.FinalState = ""
+		return s
 	case "acknowledged":
 		return m.acknowledged(v, coordinates)
 	case "static leader":

@@ -205,6 +205,7 @@ func (m *model) view(w *world, i int, c choice) View {
 	if t := m.rejoins(w, i); t != nil {
 		v.Local.Rejoin = evidence(r.ID, t.Attempt, v.Boot, p.prog, p.ill)
 	}
+	v.Local.OnTrial, v.Local.Trial = p.trial, m.trialView(w, i, c, v)
 	v.Local.Stands, v.Local.Waits = map[string]time.Duration{}, map[string]time.Duration{}
 	since := 10 * time.Second // long enough to be missed, and less than a lease
 	switch {

@@ -1,0 +1,84 @@
+package decide
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// A program is on trial from the rename until it is accepted, or put back. The model has the
+// put-back only where it is a restart without a turn; in a turn it is one more way to fail.
+
+// lone reports whether member i is on trial without a turn.
+func (m *model) lone(w *world, i int) bool {
+	return w.m[i].trial && (m.runs.all[w.run].Status != tracking.Working || m.turn(w, i) == nil || !w.in(i))
+}
+
+// trialView is what member i has observed of its trial, as loneTrial.observe does.
+func (m *model) trialView(w *world, i int, c choice, v View) *Trial {
+	p := &w.m[i]
+	if !p.trial || !v.LostTurn() {
+		return nil
+	}
+	t := &Trial{Passed: c&heldWell > 0 && !p.ill}
+	if run := runNumber(v.Run.ID); int(p.checked) == run+1 {
+		t.Checked = &tracking.Checked{Run: v.Run.ID, Target: modelDigest[targetOf(run)]}
+	}
+	return t
+}
+
+// putBack is the guard of a program that is not healthy. It asks nobody, and does not wait
+// for the step that its member is at.
+func (m *model) putBack(w world, i int, emit func(event, *world)) {
+	if p := &w.m[i]; p.at == isUp && p.ill && m.lone(&w, i) {
+		m.ends(&w, i, isGone)
+		p.file, p.phase, p.trial, p.was, p.returned = p.was, atNone, false, 0, true
+		emit(event{kind: "puts the previous program back", who: i, by: byTimeout}, &w)
+	}
+}
+
+// endTrial confirms the program of member i without a turn.
+func (m *model) endTrial(w world, i int, d pend, e event, emit func(event, *world)) {
+	p := &w.m[i]
+	undone := d.id >= firstBack && p.prog != targetOf(d.id)
+	if d.do == ActAccept && p.ill || d.do == ActEndTrial && !undone {
+		e.bad = "17: a program is confirmed that has not passed its trial, and no rollback takes it away"
+	}
+	p.trial, p.was = false, 0
+	emit(e, &w)
+}
+
+// duringTrial judges a swap that grants a turn.
+func (m *model) duringTrial(w *world) string {
+	for i := range m.n {
+		if w.in(i) && w.m[i].trial {
+			return fmt.Sprintf("18: a turn is granted while %s is on trial", memberName(i))
+		}
+	}
+	return ""
+}
+
+// namedOnTrial are the members of whom a final line says that they are on trial, or may be.
+func (m *model) namedOnTrial(line string) (mask uint8) {
+	for i := range m.n {
+		name := memberName(i)
+		mask |= bit(strings.Contains(line, name+" is still on trial") || strings.Contains(line, name+" may be on trial"), uint8(i))
+	}
+	return mask
+}
+
+// unnamed reports whether a member is on trial, and not among those that are named. One that
+// was accepted only has to hear of it.
+func (m *model) unnamed(w *world, named uint8) bool {
+	for i := range m.n {
+		t := m.turn(w, i)
+		if w.m[i].trial && named>>i&1 == 0 && t != nil && (t.State == tracking.Restarting || t.State == tracking.Rejoining) {
+			return true
+		}
+		if w.m[i].trial && named>>i&1 == 0 && t == nil && w.in(i) && m.reports.all[w.m[i].report].trial && !m.cached {
+			return true
+		}
+	}
+	return false
+}
