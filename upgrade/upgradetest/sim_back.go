@@ -58,7 +58,11 @@ func (w *world) checkWish(now tracking.Run) {
 	if all := w.machines[w.order[0]].installed(); w.allRun(all) && all != now.Archive.Version {
 		w.ranOnAll(all)
 	}
-	if last := w.ran[len(w.ran)-1]; now.Back.To != last {
+	last := w.ran[len(w.ran)-1]
+	if n := len(w.ran); n > 1 && last == now.Archive.Version && !slices.Contains(now.Ran, last) {
+		last = w.ran[n-2] // all have it, but no run has finished with it: one may be on trial yet
+	}
+	if now.Back.To != last {
 		w.violate("18: run %s is to be followed by a rollback to %s, and %s ran on all members last: %v", now.ID, now.Back.To, last, w.ran)
 	}
 }

@@ -196,6 +196,9 @@ func (w *world) swapped(p *process, key string, value []byte, err error) {
 		w.log.add(p.name, "run: %s", describe(w.run, r))
 		w.seen["swap of run"]++
 		w.checkSwap(p, w.run, r)
+		if r.Waiting != nil && r.Waiting.Reason == "OnTrial" {
+			w.seen["a run waits for a trial"]++
+		}
 		w.run, w.rawRun = r, bytes.Clone(value)
 		p.sawRun(r)
 	case tracking.KeyPlan:
@@ -236,6 +239,9 @@ func (w *world) checkEnd() bool {
 			w.violate("L: %s does not run at the end", m.name)
 		} else if m.proc.drained != 0 {
 			w.violate("17: %s keeps its clients out", m.name)
+		}
+		if m.trial.on {
+			w.violate("21: %s is still on trial at the end", m.name)
 		}
 		if kept := m.kept(); kept != "" && !w.run.Committed.IsZero() {
 			w.violate("19: the way back was given up, and %s keeps %s", m.name, kept)

@@ -16,6 +16,7 @@ type climate struct {
 	kinds         []fault
 	handover      string // what becomes of a wish to hand leadership over
 	drained       string // what comes to a process just when its clients have left
+	abandons      bool   // runs are cancelled while a program is on trial
 }
 
 // A fault is one thing that goes wrong, or that somebody does.
@@ -37,6 +38,7 @@ func (w *world) newClimate() climate {
 	c.late = pick(w, []float64{0, 0, 0.01, 0.05})
 	c.handover = pick(w, []string{"", "", "", "refused", "elsewhere", "ignored"})
 	c.drained = pick(w, []string{"", "", "cancel", "lead"})
+	c.abandons = w.sim.Seed%4 == 3
 	for _, f := range faults {
 		if w.chance(0.5) {
 			c.kinds = append(c.kinds, f)

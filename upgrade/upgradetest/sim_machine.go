@@ -52,6 +52,7 @@ type machine struct {
 	stuck   bool // and goes on saying so until a run has failed
 	ownDown bool // left by its own hand, and was not started since
 
+	trial    trial
 	wentBack time.Time // when the program from before was put back last
 
 	was string   // installed before the last call of Commit
@@ -156,9 +157,12 @@ func (m *machine) left() []string {
 }
 
 // journalSays reports whether the journal of the machine is at that phase.
-func (m *machine) journalSays(phase string) bool {
+func (m *machine) journalSays(phase string) bool { return m.journalHas(`"phase":"` + phase + `"`) }
+
+// journalHas reports whether text stands in the journal of the machine.
+func (m *machine) journalHas(text string) bool {
 	b, err := os.ReadFile(filepath.Join(filepath.Dir(m.path), ".kvd.upgrade.json"))
-	return err == nil && strings.Contains(string(b), `"phase":"`+phase+`"`)
+	return err == nil && strings.Contains(string(b), text)
 }
 
 // justWentBack reports whether the machine has put its program back, and nobody may have
@@ -232,6 +236,7 @@ func (m *machine) boot() {
 	m.proc, m.ownDown = p, false
 	w.procs = append(w.procs, p)
 	w.log.add(m.name, "starts as %s, version %s", p.name, version)
+	w.beginTrial(p, started.UpgradedFrom != "")
 	go func() {
 		defer close(p.ended)
 		p.err = p.Run(p.ctx)
@@ -266,6 +271,9 @@ func (p *process) startsOver() {
 		return
 	}
 	w.seen["program is put back"]++
+	if w.run.Turn(p.m.name) == nil {
+		w.seen["program is put back without a turn"]++
+	}
 	p.m.wentBack = time.Now()
 	p.die("it puts the program from before back, and becomes it")
 	p.m.boot()

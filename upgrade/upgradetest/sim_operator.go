@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -22,6 +23,7 @@ type driver struct {
 	calls     sync.WaitGroup    // of operators
 	asks      int
 	busy      int // calls of the driver in flight
+	rollbacks int // calls in flight that ask for one
 	nextDrive time.Time
 	idle      int
 	outage    bool // the operator allows it
@@ -80,7 +82,11 @@ func (w *world) ask(p *process, what string, then func()) {
 	}
 	// A good program that was killed at each start was put back: try it again.
 	again := []string{"failed-before"}
-	if w.calm && w.stuck() { // a server that is never ready: the release may be the cure
+	back := strings.HasPrefix(what, "rollback")
+	if back {
+		w.rollbacks++
+	}
+	if w.calm && w.stuck() || w.badOnTrial() { // a server that is never ready: the release may be the cure
 		again = append(again, "server-ready")
 	}
 	w.calls.Go(func() {
@@ -98,6 +104,9 @@ func (w *world) ask(p *process, what string, then func()) {
 			}
 			w.log.add(p.name, "%s: %v", what, err)
 			w.seen[what]++
+			if back {
+				w.rollbacks--
+			}
 			then()
 		}()
 		ctx, cancel := context.WithTimeout(context.WithValue(p.ctx, caller{}, who), 15*time.Minute)

@@ -176,6 +176,7 @@ func (w *world) checkGrant(p *process, old, now tracking.Run, t tracking.Turn) {
 		w.violate("1: %d turns are in flight", len(now.Turns))
 	}
 	w.checkNoted(p, now)
+	w.checkNoTrial(p, t.Member)
 	w.spare("A", p, t.Member)
 	for _, m := range p.members {
 		if !m.Leader || string(m.ID) != t.Member {

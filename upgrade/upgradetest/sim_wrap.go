@@ -60,11 +60,18 @@ func (p *process) wrap(c *upgrade.Config) {
 			return nil
 		})
 	}
+	confirm := c.Restart.Confirm
+	c.Restart.Confirm = func() {
+		w.confirms(p)
+		if confirm != nil {
+			confirm()
+		}
+	}
 	c.Ready = func(ctx context.Context) error {
 		err := ready(ctx)
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		if p.m.unready {
+		if p.m.unready || p.m.trial.bad {
 			err = errors.New("overloaded")
 		}
 		switch {

@@ -72,6 +72,9 @@ type Cluster struct {
 //   - the leader is granted its turn last;
 //   - a member is accepted only if its new process runs the target, has synced
 //     and was ready without a break for MinHealthy;
+//   - the end of a run confirms no program: one that is still on trial stays only
+//     if it was ready for MinHealthy, and no turn is granted until it is confirmed
+//     or put back;
 //   - states follow their arrows and only who may moves them, final ones stay,
 //     the transcript only grows, the plan of a run stays;
 //   - finished means that every member runs the target;

@@ -16,7 +16,10 @@ var (
 )
 
 // rare is what few seeds have, and some of those that are tried here must.
-var rare = []string{"program is put back", "gone back", "gone back now", "committed"}
+var rare = []string{
+	"program is put back", "gone back", "gone back now", "committed",
+	"program is put back without a turn", "a trial is passed without a turn", "a run waits for a trial",
+}
 
 // The first seeds, or the one that is asked for. With -upgradetest.full they are more, and
 // go on until all that is rare was seen.
