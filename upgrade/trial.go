@@ -14,6 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
 )
 
 // tendTrial tells the trial that the record could be read.
@@ -85,7 +86,8 @@ const rereadTime = 250 * time.Millisecond
 
 // contact says what is odd about the record being out of reach; "" if nothing:
 // too few answer, or nobody of them leads. removed says that the cluster does not list
-// this member any more, by its own view or by that of the leader.
+// this member any more: by its own view, by that of the leader, or because the others turn
+// away a process that they have let in before.
 func (o *Orchestrator) contact(ctx context.Context, cause error) (shutOut string, removed bool) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second+rereadTime)
 	defer cancel()
@@ -97,8 +99,9 @@ func (o *Orchestrator) contact(ctx context.Context, cause error) (shutOut string
 		return "", !member
 	}
 	type answer struct {
-		m cluster.Member
-		r PeerReport
+		m          cluster.Member
+		r          PeerReport
+		turnedAway bool
 	}
 	answers := make(chan answer, len(members))
 	asked, voters, count := 0, 0, 0
@@ -119,14 +122,17 @@ func (o *Orchestrator) contact(ctx context.Context, cause error) (shutOut string
 			if o.peers.Look(ctx, m) == nil {
 				wait.For(ctx, rereadTime)
 			}
-			r, _ := o.peers.Report(ctx, m) // who does not answer says nothing
-			answers <- answer{m, r}
+			r, err := o.peers.Report(ctx, m) // who does not answer says nothing
+			answers <- answer{m, r, peer.TurnedAway(err)}
 		}()
 	}
-	var names []string
-	leader := ""
+	var names, refusers []string
+	leader, own := "", count
 	for range asked {
 		a := <-answers
+		if a.turnedAway && a.m.Voter {
+			refusers = append(refusers, string(a.m.ID))
+		}
 		if a.r.Member == "" {
 			continue
 		}
@@ -140,6 +146,14 @@ func (o *Orchestrator) contact(ctx context.Context, cause error) (shutOut string
 		removed = removed || len(a.r.Members) > 0 && !slices.Contains(a.r.Members, o.self)
 	}
 	slices.Sort(names)
+	slices.Sort(refusers)
+	switch {
+	case len(names) > 0 || len(refusers) == 0 || own+len(refusers) < cluster.Quorum(voters):
+	case o.started.Trial.EverReached():
+		return "", true
+	default: // it may as well be this program that shows the wrong credentials
+		return fmt.Sprintf("is not let in by %s: %v", strings.Join(refusers, " "), cause), false
+	}
 	if removed || len(names) == 0 || leader == "" || count < cluster.Quorum(voters) {
 		return "", removed
 	}

@@ -3,6 +3,7 @@ package upgrade
 import (
 	"context"
 	"errors"
+	"net/http"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -25,6 +26,7 @@ type sickBay struct {
 	cutOff    atomic.Bool  // 1.1.0 cannot read the record
 	confirms  atomic.Int32 // calls of Method.Confirm by 1.1.0
 	staleView atomic.Bool  // 1.1.0 does not hear that it was removed
+	stranger  atomic.Bool  // the others refuse the certificate of 1.1.0
 }
 
 const trialTime = time.Minute
@@ -71,6 +73,20 @@ func (b *sickBay) sicken(c *Config) {
 		return true, nil
 	})
 	c.Cluster = staleMembers{c.Cluster, &b.staleView}
+	c.PeerClient = &http.Client{Transport: guardedWire{c.PeerClient.Transport, &b.stranger}}
+}
+
+// guardedWire is a wire on which the others may refuse the certificate of this member.
+type guardedWire struct {
+	http.RoundTripper
+	refuses *atomic.Bool
+}
+
+func (w guardedWire) RoundTrip(r *http.Request) (*http.Response, error) {
+	if w.refuses.Load() {
+		return nil, errors.New("remote error: tls: bad certificate")
+	}
+	return w.RoundTripper.RoundTrip(r)
 }
 
 // staleMembers goes on listing the local member after its removal, as raft may.
@@ -147,6 +163,12 @@ func TestTrialOutlivesItsRun(t *testing.T) {
 			b.staleView.Store(true)
 			b.sim.Remove("m2")
 		},
+		"removed and turned away": func(b *sickBay) {
+			b.cutOff.Store(true)
+			b.staleView.Store(true)
+			b.stranger.Store(true)
+			b.sim.Remove("m2")
+		},
 	} {
 		for _, outcome := range []string{"is put back", "gets healthy"} {
 			inBubble(t, name+" "+outcome, func(t *testing.T) {
@@ -170,6 +192,27 @@ func TestTrialOutlivesItsRun(t *testing.T) {
 			})
 		}
 	}
+}
+
+// A program that the others have never let in may be the reason for that: it is put back,
+// however ready it says it is.
+func TestTrialOfAStranger(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := &sickBay{}
+		b.cured.Store(true)
+		b.cutOff.Store(true)
+		b.stranger.Store(true)
+		b.fleet = newFleetWith(t, func(c *Config) {
+			if c.ConfirmTimeout = trialTime; c.Started.Identity.Version == "1.1.0" {
+				b.sicken(c)
+			}
+		}, "m1", "m2", "m3")
+		b.start("m1", StartOptions{})
+		if r := b.ends(); r.Reason != "PutBack" || !strings.Contains(r.FinalState, "is not let in by m1 m3") {
+			t.Error(r.FinalState)
+		}
+		b.want("1.0.0", false, false)
+	})
 }
 
 // A program that starts for the first time when its run is over is on trial all the same.

@@ -128,8 +128,8 @@ func (v View) stillOnTrial() (text string) {
 		case t.State == tracking.TurnFailed:
 		case v.onTrial(t.Member), !member && t.State == tracking.Rejoining:
 			say(t.Member, "is still")
-		case t.State == tracking.Restarting && !member,
-			(t.State == tracking.Restarting || t.State == tracking.Rejoining) && v.Reports[t.Member].Boot == t.OldBoot:
+		case t.State != tracking.Restarting && t.State != tracking.Rejoining:
+		case !member, v.Reports[t.Member].Program != t.Digest:
 			say(t.Member, "may be")
 		}
 	}

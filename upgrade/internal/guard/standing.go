@@ -15,6 +15,13 @@ func (s *Started) OnTrial() bool {
 	return s.UpgradedFrom != "" && !t.settled && !j.Confirmed
 }
 
+// EverReached reports whether this process has read the record.
+func (t *trial) EverReached() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return !t.heard.IsZero()
+}
+
 // Settle notes that the trial has its outcome. End does not say so: it is also called when
 // the process ends, and the next start goes on with the trial then.
 func (t *trial) Settle() {

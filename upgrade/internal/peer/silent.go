@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 // silences are why members did not say what they are, by id, when they were asked last.
@@ -57,7 +58,6 @@ func whySilent(m cluster.Member, err error) string {
 		invalid  x509.CertificateInvalidError
 		stranger x509.UnknownAuthorityError
 		name     x509.HostnameError
-		alert    tls.AlertError
 		dns      *net.DNSError
 		other    *otherMember
 	)
@@ -73,7 +73,7 @@ func whySilent(m cluster.Member, err error) string {
 		return "its certificate is signed by an authority that this member does not know"
 	case errors.As(err, &name):
 		return "its certificate does not name " + name.Host
-	case errors.As(err, &alert), strings.Contains(err.Error(), "remote error: tls:"):
+	case isAlert(err):
 		return "it refuses the certificate of this member: " + afterLast(err.Error(), "tls: ")
 	case errors.As(err, &dns) && dns.IsNotFound:
 		return "no host is called " + dns.Name
@@ -86,6 +86,19 @@ func whySilent(m cluster.Member, err error) string {
 }
 
 const minute = "2006-01-02 15:04 UTC"
+
+// TurnedAway reports whether err says that the member asked is there, and does not let this
+// one in.
+func TurnedAway(err error) bool {
+	var no *api.Refusal
+	return err != nil && (isAlert(err) || errors.As(err, &no) && no.Kind == api.Forbidden)
+}
+
+// isAlert reports whether the other side has refused the TLS handshake.
+func isAlert(err error) bool {
+	var alert tls.AlertError
+	return errors.As(err, &alert) || strings.Contains(err.Error(), "remote error: tls:")
+}
 
 func isTimeout(err error) bool {
 	var late net.Error
