@@ -141,6 +141,7 @@ func New(c Config) (*Orchestrator, error) {
 		own = nil
 	}
 	c.Replacer = serialReplacer{c.Replacer, started.Files}
+	c.Tracking = trialStore{c.Tracking, started}
 	o := &Orchestrator{
 		c: c, self: string(c.Cluster.Self()), started: started, own: own,
 		uploads: make(chan struct{}, 1), starts: make(chan struct{}, 1), fileLock: make(chan struct{}, 1),
@@ -200,7 +201,7 @@ func (o *Orchestrator) Run(ctx context.Context) error {
 	defer context.AfterFunc(ctx, o.ends)()
 	o.sweepLeftovers()
 	whole := ctx
-	ctx, cancel := context.WithCancel(whole)
+	ctx, cancel := context.WithCancel(context.WithValue(whole, ofRun{}, true))
 	defer cancel()
 	go func() {
 		select {
@@ -244,10 +245,10 @@ func (o *Orchestrator) Run(ctx context.Context) error {
 		o.undrain() // clients do not wait for our troubles
 		o.remember(func(m *memory) { m.unreached = true })
 		o.noteShortage(err)
-		pause = min(max(2*pause, 50*time.Millisecond), 5*time.Second)
-		if errors.As(err, new(unreadError)) && o.tendContact(ctx, err) {
-			pause = min(pause, time.Second)
+		if errors.As(err, new(unreadError)) {
+			o.tendContact(ctx, err)
 		}
+		pause = min(max(2*pause, 50*time.Millisecond), 5*time.Second)
 		o.c.Logger.Warn("looks again", "after", pause, "error", err)
 		wait.For(ctx, pause)
 	}

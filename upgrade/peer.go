@@ -51,9 +51,10 @@ func (o *Orchestrator) PeerReport(ctx context.Context) (PeerReport, error) {
 	return r, nil
 }
 
-// PeerLook makes this member look at the record again. It does nothing else, and permits
-// nothing.
+// PeerLook makes this member look at the record again; until it has, its PeerReport names no
+// leader. It permits nothing.
 func (o *Orchestrator) PeerLook(context.Context) error {
+	o.remember(func(m *memory) { m.leader = leader{} })
 	o.wake()
 	return nil
 }

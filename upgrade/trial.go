@@ -66,19 +66,18 @@ func (o *Orchestrator) health(ctx context.Context, member, mustBeReady bool) (re
 // tendContact is called when the record is out of reach. Loss of contact is no
 // reason to put a program back. But where this process reaches the members that
 // lead the cluster, and they answer, it is not contact that is lost: the new
-// program does not find its way into the cluster. Or its member was removed, which is
-// reported: then it finishes its trial by itself.
-func (o *Orchestrator) tendContact(ctx context.Context, cause error) (removed bool) {
-	if !o.started.OnTrial() || ctx.Err() != nil {
-		return false
-	}
-	shutOut, removed := o.contact(ctx, cause)
-	if removed {
+// program does not find its way into the cluster. Or its member was removed: then it
+// finishes its trial here.
+func (o *Orchestrator) tendContact(ctx context.Context, cause error) {
+	for o.started.OnTrial() && ctx.Err() == nil {
+		shutOut, removed := o.contact(ctx, cause)
+		if !removed {
+			o.started.Trial.ShutOut(time.Now(), shutOut)
+			return
+		}
 		loneTrial{o}.goOnRemoved(ctx)
-	} else {
-		o.started.Trial.ShutOut(time.Now(), shutOut)
+		wait.For(ctx, readyReuse)
 	}
-	return removed
 }
 
 // rereadTime is how long a member gets to read the record when it was told to.
@@ -89,15 +88,17 @@ const rereadTime = 250 * time.Millisecond
 // this member any more: by its own view, by that of the leader, or because the others turn
 // away a process that they have let in before.
 func (o *Orchestrator) contact(ctx context.Context, cause error) (shutOut string, removed bool) {
-	ctx, cancel := context.WithTimeout(ctx, time.Second+rereadTime)
+	list, cancel := context.WithTimeout(ctx, readyTime)
 	defer cancel()
-	members, err := o.c.Cluster.Members(ctx)
+	members, err := o.c.Cluster.Members(list)
 	if err != nil || len(members) == 0 {
 		return "", false
 	}
 	if _, member := (decide.View{Members: members}).MemberOf(o.self); !member || o.peers.HTTP == nil {
 		return "", !member
 	}
+	ctx, cancel = context.WithTimeout(ctx, time.Second+rereadTime)
+	defer cancel()
 	type answer struct {
 		m          cluster.Member
 		r          PeerReport

@@ -27,6 +27,8 @@ type sickBay struct {
 	confirms  atomic.Int32 // calls of Method.Confirm by 1.1.0
 	staleView atomic.Bool  // 1.1.0 does not hear that it was removed
 	stranger  atomic.Bool  // the others refuse the certificate of 1.1.0
+
+	leaderless atomic.Pointer[time.Time] // until when its calls on the record block, as with raft
 }
 
 const trialTime = time.Minute
@@ -72,6 +74,7 @@ func (b *sickBay) sicken(c *Config) {
 		}
 		return true, nil
 	})
+	c.Tracking = flakyStore{c.Tracking, &b.leaderless, true}
 	c.Cluster = staleMembers{c.Cluster, &b.staleView}
 	c.PeerClient = &http.Client{Transport: guardedWire{c.PeerClient.Transport, &b.stranger}}
 }
@@ -164,7 +167,8 @@ func TestTrialOutlivesItsRun(t *testing.T) {
 			b.sim.Remove("m2")
 		},
 		"removed and turned away": func(b *sickBay) {
-			b.cutOff.Store(true)
+			never := time.Now().Add(24 * time.Hour)
+			b.leaderless.Store(&never)
 			b.staleView.Store(true)
 			b.stranger.Store(true)
 			b.sim.Remove("m2")
