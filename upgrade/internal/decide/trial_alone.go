@@ -128,8 +128,7 @@ func (v View) stillOnTrial() (text string) {
 		case t.State == tracking.TurnFailed:
 		case v.onTrial(t.Member), !member && t.State == tracking.Rejoining:
 			say(t.Member, "is still")
-		case t.State != tracking.Restarting && t.State != tracking.Rejoining:
-		case !member, v.Reports[t.Member].Program != t.Digest:
+		case t.State == tracking.Restarting, t.State == tracking.Rejoining && v.Reports[t.Member].Boot != t.NewBoot:
 			say(t.Member, "may be")
 		}
 	}
