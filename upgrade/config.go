@@ -161,7 +161,9 @@ type Config struct {
 	// ConfirmTimeout is how long a new program has, from its start, until it must have
 	// been healthy for MinHealthy. After that the previous program is put back. Time in
 	// which it was not healthy adds up over starts that ended earlier. Time in which it
-	// cannot read the record does not count. Started.StillStarting starts the limit anew.
+	// cannot read the record does not count, once it has called Run, unless the other
+	// members can. Started.StillStarting starts the limit anew. The limit also holds once
+	// the run has ended: that confirms no program.
 	//
 	// If it is zero, it is half of MemberTimeout, or twice MinHealthy if that is longer.
 	// If MemberTimeout is zero as well, that is only the upper limit. Then ConfirmTimeout

@@ -114,6 +114,7 @@ func wantPutBack(t *testing.T, m *machine, why string) {
 	if err != nil || r.Status != tracking.Failed || r.Reason != "PutBack" || r.FailedMember != "m1" || !strings.Contains(r.FinalState, why) {
 		t.Errorf("%v: the run is %s %s: %s", err, r.Status, r.Reason, r.FinalState)
 	}
+	synctest.Wait() // for what it writes after the end
 	if left := m.leftovers(); len(left) > 0 {
 		t.Errorf("left beside the program: %v", left)
 	}

@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -128,8 +129,9 @@ func (f *fleet) exact(s upgrade.Status, state string) {
 	if s.FinalState != nil {
 		got = *s.FinalState
 	}
-	// Of one that is down it says so as well.
+	// Of one that is down it says so as well, and of one that was still catching up.
 	down := func(text string) string {
+		text = regexp.MustCompile(`\. At the end of the run m\d is still on trial[^.]*`).ReplaceAllString(text, "")
 		return strings.ReplaceAll(text, " (when it was heard from last; it does not answer)", "")
 	}
 	if down(got) != want {

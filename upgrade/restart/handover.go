@@ -38,6 +38,7 @@ type HandOverConfig struct {
 
 	// ConfirmTimeout is how long it may take from there until it is confirmed. It has to
 	// be longer than the limit after which a successor that is not healthy ends itself.
+	// Unlike that limit, it also counts time in which the successor cannot read the record.
 	// DefaultConfirmTimeout if 0.
 	ConfirmTimeout time.Duration
 

@@ -15,7 +15,8 @@ func (t *tree) unstage() *cobra.Command {
 	cmd := leaf("unstage", "Remove what is staged, or cancel the upgrade that runs",
 		`Remove the archive and the record of the upgrade, everywhere. While an upgrade
 runs this cancels it: a member that has left already is completed, no other one
-begins, and nothing is put back. That is asked about; --yes answers.`)
+begins, and only a program on trial that does not get healthy is put back. That
+is asked about; --yes answers.`)
 	cmd.Aliases = []string{"remove"}
 	cmd.RunE = t.verb(true, runUnstage)
 	return cmd
@@ -119,6 +120,9 @@ func cancelMeans(s api.Status) string {
 	}
 	if keep := append(done, leaving...); len(keep) > 0 {
 		text += "keeps " + term.Clean(s.Run.To) + " on " + strings.Join(keep, " ") + ", and "
+	}
+	if len(leaving) > 0 {
+		return text + "removes the archive everywhere. Only a program on trial that does not get healthy is put back."
 	}
 	return text + "removes the archive everywhere. Nothing is put back."
 }

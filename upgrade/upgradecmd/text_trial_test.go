@@ -1,0 +1,27 @@
+package upgradecmd
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
+)
+
+// Once its run is removed, only the member says that it is on trial.
+func TestWhoIsStillOnTrial(t *testing.T) {
+	v := term.View{Now: time.Now(), Loc: time.UTC, Width: 200, Hint: func(words ...string) string { return strings.Join(words, " ") }}
+	s := api.Status{Status: "none", Run: &api.StatusRun{ID: "r1"}, Versions: map[string]int{"1": 1, "2": 1}, Members: []api.StatusMember{
+		{ID: "m1", Version: "1", Healthy: true}, {ID: "m2", Version: "2", Healthy: true, OnTrial: true},
+	}}
+	for want, lines := range map[string][]string{
+		"m2 is still on trial":  cancelledText(v, s),
+		"m2: is still on trial": statusText(v, s),
+		"on_trial=true":         statusPlain(v, s),
+	} {
+		if text := strings.Join(lines, "\n"); strings.Count(text, want) != 1 || strings.Count(text, "trial") != 1 {
+			t.Errorf("%q is not said once:\n%s", want, text)
+		}
+	}
+}
