@@ -158,7 +158,8 @@ func (o *Orchestrator) contact(ctx context.Context, cause error) (shutOut string
 	if removed || len(names) == 0 || leader == "" || count < cluster.Quorum(voters) {
 		return "", removed
 	}
-	return fmt.Sprintf("does not find its way into the cluster, although %s answer and %s leads: %v", strings.Join(names, " "), leader, cause), false
+	return fmt.Sprintf("does not find its way into the cluster, although %s answer and %s leads: %v",
+		strings.Join(names, " "), leader, cause), false
 }
 
 // guard is what the next program has to keep to; in a rollback that is the one

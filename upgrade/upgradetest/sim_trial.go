@@ -52,7 +52,8 @@ func (w *world) confirms(p *process) {
 	case !m.journalHas(`"guard":`), m.journalHas(`"no_way_back":true`), !m.journalHas(`"was_ready":true`):
 		// It cannot be put back, or the previous program was not ready either.
 	default:
-		w.violate("21: %s confirms %s, which was ready for %v, when run %s is %q", p.name, p.version, p.wasReady(), p.own.run.ID, p.own.run.Status)
+		w.violate("21: %s confirms %s, which was ready for %v, when run %s is %q",
+			p.name, p.version, p.wasReady(), p.own.run.ID, p.own.run.Status)
 	}
 	m.trial = trial{}
 }

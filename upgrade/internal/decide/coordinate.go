@@ -212,7 +212,7 @@ func (v View) turnOf(t tracking.Turn) Step {
 			return v.dropTurn(t.Member, "member.abandoned", fmt.Sprintf("runs %s, and %s; no longer waited for", v.TargetVersion(t.Member), e.Trouble))
 		}
 		if v.Run.GoesBack() && v.evidence(t) {
-			return v.dropTurn(t.Member, "member.abandoned", fmt.Sprintf("runs %s; no longer waited for, since all go back", v.TargetVersion(t.Member)))
+			return v.dropTurn(t.Member, "member.abandoned", "runs "+v.TargetVersion(t.Member)+"; not waited for, since all go back")
 		}
 		return v.gateC(t)
 	case tracking.Accepted:
