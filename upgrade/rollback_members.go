@@ -51,6 +51,24 @@ func (o *Orchestrator) checkRollback(ctx context.Context, v decide.View, r track
 	return own, nil
 }
 
+// unconfirmed refuses to go back past an upgrade that seems to have reached nobody, while a member
+// has not just said what it runs: it may have restarted after its last report. Said is nil where
+// members cannot be asked.
+func unconfirmed(v decide.View, said map[string]PeerReport, forget []string) error {
+	r := v.Run
+	if said == nil || r.Kind == tracking.KindRollback || r.Status != tracking.Failed || v.AnyRuns(v.Brought()) {
+		return nil
+	}
+	for _, m := range v.Without(forget).Members {
+		if id := string(m.ID); id != v.Self && m.Healthy && said[id].Member == "" {
+			return &Refusal{Kind: NotReady, Reason: "MemberUnhealthy", Member: id,
+				Message: id + " has not said what it runs, and where a rollback goes depends on that",
+				Remedy:  "try again; if it stays so, see the log of " + id + ", and that the members reach each other"}
+		}
+	}
+	return nil
+}
+
 // checkRollbackNow is checkRollback for the rollback b, which follows an upgrade that still works.
 // Files are changing, so it goes by what the members have reported.
 func (o *Orchestrator) checkRollbackNow(ctx context.Context, v decide.View, b tracking.Back, forget []string) error {

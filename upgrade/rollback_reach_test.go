@@ -350,3 +350,32 @@ func TestRollbackAmongEarlierMembers(t *testing.T) {
 		}
 	})
 }
+
+// muteWire is a network on which requests to one member are lost.
+type muteWire struct {
+	http.RoundTripper
+	deaf string
+}
+
+func (w muteWire) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.URL.Host == w.deaf {
+		return nil, errAway
+	}
+	return w.RoundTripper.RoundTrip(r)
+}
+
+// A member may have got the failed release after its last report. Nobody goes further back on that word.
+func TestRollbackPastAFailureAsksEverybody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := upgraded(t, "m1", "m2", "m3")
+		f.at("m3").c.Restart.Check = func(context.Context, string) error { return errors.New("no supervisor") }
+		if r := f.install("1.2.0"); r.Status != tracking.Failed {
+			t.Fatal(r.FinalState)
+		}
+		f.at("m1").peers.HTTP.Transport = muteWire{fleetWire{f}, "m3"}
+		_, err := f.at("m1").Rollback(t.Context(), RollbackOptions{})
+		if no := refusedFor(t, err, "MemberUnhealthy"); no.Member != "m3" {
+			t.Error(no)
+		}
+	})
+}

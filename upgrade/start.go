@@ -323,11 +323,15 @@ func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, may func(dec
 			return "", no
 		}
 		back := l.Back || l.Again && v.Run.Kind == tracking.KindRollback
+		var unsure error
 		if back {
-			o.askOthers(ctx, v)
+			unsure = unconfirmed(v, o.askOthers(ctx, v), l.Forget)
 		}
 		if done, err := may(v); done || err != nil {
 			return v.Run.ID, err
+		}
+		if unsure != nil {
+			return "", unsure
 		}
 		unheard := o.hear(ctx, &v, isIll)
 		if v.Run.Status == tracking.Staged && !back { // who was given up to stage it is waited for only if it is back
