@@ -2,6 +2,7 @@ package crashtest
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -35,7 +36,8 @@ func Trace(t *testing.T, write func(dir string) error) *faultfs.Log {
 	hosttest.Needs(t, err == nil, "strace")
 	dir, out := t.TempDir(), filepath.Join(t.TempDir(), "calls")
 	traced := exec.Command(strace, "-f", "-y", "-xx", "-s", "1000000", "-o", out,
-		"-e", "trace=openat,write,pwrite64,fsync,fdatasync,fchmod,rename,renameat,renameat2,link,linkat,unlink,unlinkat,ftruncate,fallocate",
+		"-e", "trace=openat,write,pwrite64,fsync,fdatasync,fchmod,rename,renameat,renameat2,link,linkat,unlink,unlinkat,ftruncate,fallocate,"+
+			"copy_file_range",
 		os.Args[0], "-test.run", "^"+t.Name()+"$")
 	traced.Env = append(os.Environ(), variable+"="+dir)
 	if said, err := traced.CombinedOutput(); err != nil {
@@ -129,6 +131,10 @@ func (r *replay) again(name, args, on string, texts []string) (err error) {
 	switch name {
 	case "openat", "rename", "renameat", "renameat2", "link", "linkat", "unlink", "unlinkat":
 		subject = texts[0]
+	case "copy_file_range": // from, its offset, to, ...
+		if h := handle.FindStringSubmatch(strings.Split(args, ", ")[2]); h != nil {
+			subject = unhex(h[1])
+		}
 	}
 	path, ours := r.here(subject)
 	if !ours {
@@ -169,6 +175,16 @@ func (r *replay) again(name, args, on string, texts []string) (err error) {
 	switch name {
 	case "write":
 		_, err = file.Write([]byte(texts[0]))
+	case "copy_file_range": // of a whole file
+		from, _ := r.here(on)
+		var text []byte
+		if text, err = os.ReadFile(from); err == nil {
+			_, err = file.Write(text)
+		}
+	case "ftruncate":
+		if info, e := file.Stat(); e != nil || !strings.HasSuffix(args, fmt.Sprint(" ", info.Size)) {
+			err = errors.New("not known here: ftruncate to another size")
+		}
 	case "fsync", "fdatasync":
 		err = file.Sync()
 	case "fchmod":
