@@ -19,6 +19,10 @@ type Member struct {
 	// authentication, if other machines can reach it. It is "" if there is none, or that is
 	// not known. Only that of the local member is read: a check warns of it.
 	OpenPort string
+
+	// Replicated says that the data of this member are a replica that others rely on, as in
+	// raft. They are never replaced by an older copy. Only that of the local member is read.
+	Replicated bool
 }
 
 // Membership is one member's view of its cluster.

@@ -130,7 +130,7 @@ func (m *Member) Members(ctx context.Context) ([]cluster.Member, error) {
 		member.Leader = s.ID == leader
 		member.Healthy = healthy[i]
 		if s.ID == m.c.Local {
-			member.OpenPort = m.c.exposure.openPort()
+			member.OpenPort, member.Replicated = m.c.exposure.openPort(), true
 		}
 		members = append(members, member)
 	}
