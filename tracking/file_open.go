@@ -80,6 +80,9 @@ func resolve(path string) (string, error) {
 	return filepath.Join(dir, filepath.Base(abs)), nil
 }
 
+// Path is where the file lies: an absolute path without links.
+func (f *File) Path() string { return f.path }
+
 // Close lets go of the file, after a write that is under way. Every later call,
 // and every Wait, returns an error that wraps fs.ErrClosed, until Reopen.
 func (f *File) Close() error {

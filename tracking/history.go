@@ -37,6 +37,8 @@ type Ending struct {
 	FailedMember string    `json:"failed_member,omitempty"`
 	Text         string    `json:"text"` // one line that says all of it, for people
 
+	Data DataOutcome `json:"data,omitzero"` // as in the Run; zero unless the library keeps copies of the data
+
 	Extra Extra `json:"-"`
 }
 
@@ -64,7 +66,7 @@ func (r Run) Ending() (Ending, bool) {
 	e := Ending{
 		ID: r.ID, Product: r.Archive.Product, Kind: cmp.Or(r.Kind, KindUpgrade), By: shorten(oneLine(r.By)), From: r.From, To: r.Archive.Version,
 		Started: r.Started, Ended: r.Ended, Result: EndFailed, Reason: r.Reason, FailedMember: r.FailedMember,
-		Text: shorten(oneLine(r.FinalState)),
+		Text: shorten(oneLine(r.FinalState)), Data: r.ownData(),
 	}
 	switch {
 	case r.Reason == "Cancelled", r.wasCancelled():

@@ -136,6 +136,10 @@ type Run struct {
 	// know this field keeps it, perhaps in another run.
 	Told string `json:"told,omitempty"`
 
+	// Data says what became of the data of a member that went back: see NoteData. The transcript
+	// says so of each.
+	Data DataOutcome `json:"data,omitzero"`
+
 	Lines int    `json:"lines"` // transcript lines ever written for this run
 	Log   []Line `json:"log,omitempty"`
 
@@ -273,6 +277,10 @@ type Rules struct {
 	// PauseAfter pauses the run once this many members have had their turn. After that it
 	// is 0 in the Run.
 	PauseAfter int `json:"pause_after,omitempty"`
+
+	// RestoreData has each member of a rollback replace its data by the copy that belongs to
+	// the kept program, and put them aside.
+	RestoreData bool `json:"restore_data,omitempty"`
 
 	Extra Extra `json:"-"`
 }

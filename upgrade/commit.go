@@ -54,13 +54,21 @@ const committedTime = 10 * time.Second
 // forget removes the program from before, and tells the host. The journal comes
 // after the files: it says what may still lie there.
 func (o *Orchestrator) forget(ctx context.Context, v decide.View) error {
+	key := decide.ForgetKey(v.Run)
+	if o.journal().HasEnded(key) { // it has come back with a backup of the record
+		o.remember(func(m *memory) { m.forgot = key })
+		return nil
+	}
 	if j := o.journal(); j.Phase != journal.PhaseNone && !(j.Phase == journal.PhaseRunning && j.Confirmed) {
 		return fmt.Errorf("upgrade: the program from before is not given up while the journal says %q", j.Phase)
 	}
 	if err := o.forgetFiles(ctx); err != nil {
 		return fmt.Errorf("upgrade: give the way back up: %w", err)
 	}
-	if err := o.journalize(func(j *journal.Journal) { *j = j.Forgotten() }); err != nil {
+	if err := o.journalize(func(j *journal.Journal) {
+		*j = j.Forgotten()
+		j.Commit = key
+	}); err != nil {
 		return err
 	}
 	if o.c.Committed != nil {
@@ -70,7 +78,7 @@ func (o *Orchestrator) forget(ctx context.Context, v decide.View) error {
 			return fmt.Errorf("upgrade: tell the host that the way back is given up: %w", err)
 		}
 	}
-	o.remember(func(m *memory) { m.forgot = decide.ForgetKey(v.Run) })
+	o.remember(func(m *memory) { m.forgot = key })
 	return nil
 }
 

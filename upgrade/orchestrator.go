@@ -46,6 +46,7 @@ type Orchestrator struct {
 
 	looks   *looks
 	tells   *teller
+	data    *hostData
 	peers   peer.Client
 	hook    readiness     // what the host's Ready hook said last
 	serving chan struct{} // held for each archive that another member fetches
@@ -141,6 +142,7 @@ func New(c Config) (*Orchestrator, error) {
 		own = nil
 	}
 	c.Replacer = serialReplacer{c.Replacer, started.Files}
+	data := newHostData(c) // while c has the stores of the host
 	c.Tracking = trialStore{c.Tracking, started}
 	o := &Orchestrator{
 		c: c, self: string(c.Cluster.Self()), started: started, own: own,
@@ -150,7 +152,7 @@ func New(c Config) (*Orchestrator, error) {
 		leaves: make(chan struct{}), parked: make(chan struct{}), dead: make(chan error, 1),
 	}
 	o.serves, o.ends = context.WithCancel(context.Background())
-	o.looks, o.tells = newLooks(), newTeller()
+	o.looks, o.tells, o.data = newLooks(), newTeller(), data
 	o.peers = peer.NewPeers(c.PeerClient, c.PeerPath)
 	o.serving = make(chan struct{}, c.UploadSlots)
 	o.local <- &memory{

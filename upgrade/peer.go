@@ -46,7 +46,7 @@ func (o *Orchestrator) PeerReport(ctx context.Context) (PeerReport, error) {
 			r.Leader, r.Members = m.leader.id, m.leader.members
 		}
 	})
-	r.Room = o.peerRoom(ctx)
+	r.Room, r.Data = o.peerRoom(ctx), o.data.status()
 	r.At = time.Now().UTC()
 	return r, nil
 }

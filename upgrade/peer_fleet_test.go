@@ -60,7 +60,7 @@ func (w fleetWire) RoundTrip(r *http.Request) (*http.Response, error) {
 			return reply(http.StatusMethodNotAllowed, http.NoBody, nil)
 		}
 		opt := CheckOptions{Here: true, Skip: r.URL.Query()["skip"], Probe: r.URL.Query().Has("probe")}
-		opt.Rollback = r.URL.Query().Get("rollback")
+		opt.Rollback, opt.RestoreData = r.URL.Query().Get("rollback"), r.URL.Query().Has("restore-data")
 		if r.Body != nil {
 			if err := json.NewDecoder(r.Body).Decode(&opt.Head); err != nil {
 				return nil, err

@@ -20,7 +20,7 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 	if err != nil {
 		return PlanReport{}, unavailable(err)
 	}
-	o.askOthers(ctx, v)
+	said := o.askOthers(ctx, v)
 	if c.Archive == nil && opt.Head == nil && (v.Run.Status == tracking.None || v.Run.Status == tracking.Finished || v.Run.Kind == tracking.KindRollback) {
 		return PlanReport{}, nothingStaged("stage an archive, or name one")
 	}
@@ -60,6 +60,7 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 		p.Cost = v.Cost(busy, o.c.Restart.Name, fixed)
 		p.WayBack += " on every member"
 	}
+	p.Data = o.data.planned(p, said)
 	for _, k := range c.Checks {
 		if k.Result == Fail {
 			p.Problems = append(p.Problems, k)

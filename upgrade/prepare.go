@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"syscall"
 
 	"github.com/leaderlast/leaderlast/archive"
@@ -62,6 +63,7 @@ func (o *Orchestrator) prepare(ctx context.Context, v decide.View) error {
 	rules := o.guard(back) // asks the cluster, which asks this member too: not while the journal is held
 	err := o.journalize(func(j *journal.Journal) {
 		*j = j.Closed()
+		j.EndCommit()
 		j.Phase, j.Run, j.Origin, j.Attempt = journal.PhaseClaimed, v.Run.ID, v.Run.Origin, t.Attempt
 		j.Old, j.OldVersion, j.OldFile = archive.Digest(v.Local.Program), v.Local.Version, program.StampOf(program.Info(o.started.Program))
 		j.New, j.NewVersion = archive.Digest(t.Digest), v.TargetVersion(o.self)
@@ -70,6 +72,7 @@ func (o *Orchestrator) prepare(ctx context.Context, v decide.View) error {
 			j.Install(j.New, rel.Release().SignedBy)
 		}
 		j.Admitted = !back
+		j.KeepsCopies, j.CopyOptional = true, slices.Contains(union(v.Run.Overrides, o.c.SkipChecks), precheck.DataCopy)
 		j.Back, j.Guard, j.Trouble, j.WasReady = back, rules, journal.ByHand, unready == nil
 	})
 	var p Prepared
@@ -87,6 +90,11 @@ func (o *Orchestrator) prepare(ctx context.Context, v decide.View) error {
 	}
 	if err == nil && rules != nil && !guard.KnowsSum(p.Path) {
 		err = o.journalize(func(j *journal.Journal) { j.Guard = o.withArgs(rules) })
+	}
+	if err == nil {
+		var notes []string
+		notes, err = o.data.makeWay(v, p.Path)
+		p.Notes = append(p.Notes, notes...)
 	}
 	byHand := false
 	changed := errors.Is(err, ErrChanged) // another file came to the path while it was prepared

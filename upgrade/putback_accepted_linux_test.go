@@ -58,7 +58,7 @@ func acceptedAndDead(t *testing.T) *machine {
 // putBackByOperator does what the command does, and returns the reason if that is refused.
 func (m *machine) putBackByOperator(to string) (refused string) {
 	m.t.Helper()
-	plan, err := putback.Look(m.t.Context(), m.path, to)
+	plan, err := putback.Look(m.t.Context(), m.path, to, false)
 	if no := (*putback.Obstacle)(nil); errors.As(err, &no) {
 		return no.Reason
 	}
@@ -210,7 +210,7 @@ func TestPutBackAcceptedInCluster(t *testing.T) {
 		f.at("m3").kill(errKilled)
 		synctest.Wait()
 		m := f.machines["m3"]
-		if plan, err := putback.Look(t.Context(), m.path, ""); err != nil || !plan.InCluster() {
+		if plan, err := putback.Look(t.Context(), m.path, "", false); err != nil || !plan.InCluster() {
 			t.Errorf("not known to be in a cluster: %v", err)
 		}
 		m.putBackByOperator("")

@@ -159,6 +159,7 @@ func (o *Orchestrator) swapView(ctx context.Context, v decide.View, s decide.Ste
 	if !v.Changes(s.Run) {
 		return fmt.Errorf("upgrade: the next step of run %s changes nothing in it, and is not written; if it does not go on, cancel it with unstage", v.Run.ID)
 	}
+	o.data.note(v, &s.Run)
 	err := o.swapRun(ctx, v, s.Run)
 	if err == nil && s.Run.ID != v.Run.ID && len(v.Members) > decide.LargeCluster {
 		o.hint(ctx, v) // who has no part rests, and would hear late of a run that took the place of another

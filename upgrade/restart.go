@@ -154,14 +154,18 @@ func (o *Orchestrator) depart(ctx context.Context, v decide.View, next durable.I
 				return nil
 			}
 		}
+		var unstopped error
 		if o.c.Stop != nil && !overlaps {
 			stopped = true
 			stop, cancel := context.WithTimeoutCause(ctx, o.c.StopTimeout, fmt.Errorf("not done within %v", o.c.StopTimeout))
-			if err := o.c.Stop(stop); err != nil {
-				o.c.Logger.Warn("stop before the restart", "error", err)
+			if unstopped = o.c.Stop(stop); unstopped != nil {
+				o.c.Logger.Warn("stop before the restart", "error", unstopped)
 			}
 			cancel()
 		}
+		err = o.data.leave(v, overlaps, unstopped)
+	}
+	if err == nil {
 		if late := o.late(); late && stopped {
 			unwatch()
 			return o.startAgain(ctx, path)

@@ -33,6 +33,8 @@ import (
 //	DataNotReadable    the kept program cannot read the data (Started.NoWayBack, Config.Readable)
 //	Committed          the way back was given up
 //	OtherTarget        the rollback would go to another version than To
+//	NoCopy             RestoreData is set, and there is no copy of the data for the kept program
+//	DataReplicated     RestoreData is set in a cluster over raft
 //
 // Every member is asked first, and the refusal names the one that cannot go back. With Forget
 // the rollback goes on without it. A member with an earlier version checks its files and data
@@ -48,6 +50,11 @@ import (
 // so neither the caller nor this process has to stay. Asking again changes nothing.
 func (o *Orchestrator) Rollback(ctx context.Context, opt RollbackOptions) (string, error) {
 	l := decide.Launch{StartOptions: StartOptions{By: opt.By, Skip: opt.Skip, AllowOutage: opt.AllowOutage}, Forget: opt.Forget, Back: true}
+	if l.RestoreData = opt.RestoreData; opt.Now && opt.RestoreData {
+		return "", &Refusal{Kind: Invalid, Reason: "BadRequest",
+			Message: "data are not restored while an upgrade works: which copy that would be is not known yet",
+			Remedy:  "cancel the upgrade with unstage, and go back with the data once it has ended"}
+	}
 	if opt.Now {
 		if run, done, err := o.rollbackNow(ctx, opt); done || err != nil {
 			return run, err
@@ -56,7 +63,12 @@ func (o *Orchestrator) Rollback(ctx context.Context, opt RollbackOptions) (strin
 	return o.launch(ctx, l, func(v decide.View) (done bool, err error) {
 		r, way := v.Run, v.WayBack()
 		back := r.Kind == tracking.KindRollback
+		repeated := r.Status == tracking.Working || r.Status == tracking.Finished && (opt.To == "" || opt.To == r.Archive.Version)
 		switch {
+		case back && opt.RestoreData && !r.Rules.RestoreData && repeated:
+			return false, &Refusal{Kind: Conflict, Reason: "RolledBack",
+				Message: fmt.Sprintf("the rollback %s was started without the copy of the data", r.ID),
+				Remedy:  "to restore a copy after it, give this command on the machine of each member: put-back --restore-data"}
 		case back && r.Status == tracking.Working:
 			return true, otherTarget(opt.To, way.To)
 		case r.Status == tracking.Working:
@@ -66,7 +78,7 @@ func (o *Orchestrator) Rollback(ctx context.Context, opt RollbackOptions) (strin
 			return false, &Refusal{Kind: Conflict, Reason: "Committed",
 				Message: fmt.Sprintf("the way back was given up%s at %s; no member keeps the program from before", decide.By(r.CommittedBy), r.Committed.Format(time.RFC3339)),
 				Remedy:  "build the older state as a newer release, and install that"}
-		case back && r.Status == tracking.Finished && (opt.To == "" || opt.To == r.Archive.Version) && v.AllBack(opt.Forget):
+		case back && repeated && v.AllBack(opt.Forget):
 			return true, nil
 		case way.To == "":
 			return false, o.nothingKept(ctx, v, "no member keeps a version that ran on all of them before "+v.Local.Version)
@@ -160,7 +172,7 @@ func (o *Orchestrator) wayBack(ctx context.Context, v decide.View, r tracking.Ru
 		if keys := o.revoked(); len(keys) > 0 {
 			o.c.Logger.Warn("a rollback goes to a program that a key has signed which is not trusted any more", "version", w.OldVersion, "key", keys, "by", r.By)
 		}
-		no = o.mayGoBack(ctx, v, *w, skip)
+		no = o.mayGoBack(ctx, v, *w, skip, r.Rules.RestoreData)
 	case why != "":
 		no = o.noWay("NoPrevious", why, decide.ByHandOrForward(o.self, r.Archive.Version))
 	}
@@ -181,8 +193,8 @@ func (o *Orchestrator) noWay(reason, why, remedy string) *Refusal {
 // readableTime bounds a call of the hooks about the data of the host.
 const readableTime = 10 * time.Second
 
-// mayGoBack judges whether this machine can go the way w.
-func (o *Orchestrator) mayGoBack(ctx context.Context, v decide.View, w journal.RollbackTarget, skip []string) *Refusal {
+// mayGoBack judges whether this machine can go the way w; with restore, together with the copy of its data.
+func (o *Orchestrator) mayGoBack(ctx context.Context, v decide.View, w journal.RollbackTarget, skip []string, restore bool) *Refusal {
 	forward := "build a newer release instead, and install that"
 	switch d, err := o.previous(ctx); {
 	case errors.Is(err, fs.ErrNotExist):
@@ -198,18 +210,30 @@ func (o *Orchestrator) mayGoBack(ctx context.Context, v decide.View, w journal.R
 	if w.Shut {
 		return o.noWay("DataNotReadable", fmt.Sprintf("has data that %s cannot read any more, says %s", w.OldVersion, w.NewVersion), forward)
 	}
-	if o.c.Readable != nil {
+	if restore {
+		if no := o.data.mayRestore(v, w.OldVersion, o.c.Restart.Overlaps); no != nil {
+			return no
+		}
+	} else if o.c.Readable != nil {
 		ask, cancel := context.WithTimeoutCause(ctx, readableTime, fmt.Errorf("no answer within %v", readableTime))
 		err := o.c.Readable(ask, w.OldVersion)
 		cancel()
 		if err != nil {
 			no := o.noWay("DataNotReadable", fmt.Sprintf("has data that %s cannot read", w.OldVersion), forward)
-			no.Err = err
+			if no.Err = err; o.data.mayRestore(v, w.OldVersion, false) == nil {
+				no.Remedy = "go back with the copy of the data, and put aside what was written since: rollback --restore-data; or " + forward
+			}
 			return no
 		}
 	}
 	p := o.prereqs(nil, skip)
 	p.Back = w.Old
+	if o.data != nil {
+		p.Earlier = o.data.keptIsEarlier
+	}
+	if restore { // it may have failed for the data
+		p.Failed = nil
+	}
 	p.Probe = func(ctx context.Context) error {
 		a, err := guard.AskAsServer(ctx, o.started.Start, o.started.Program.PreviousPath(), o.c.ProbeTimeout)
 		if err != nil {

@@ -17,7 +17,7 @@ import (
 func (o *Orchestrator) checkRollback(ctx context.Context, v decide.View, r tracking.Run, l decide.Launch) (tracking.Checked, error) {
 	ask, cancel := context.WithTimeout(ctx, checkLimit)
 	defer cancel()
-	opt := CheckOptions{Here: true, Skip: l.Skip, Rollback: r.Archive.Version}
+	opt := CheckOptions{Here: true, Skip: l.Skip, Rollback: r.Archive.Version, RestoreData: l.RestoreData}
 	cannot, earlier := make([]*Refusal, len(v.Members)), make([]bool, len(v.Members))
 	var all sync.WaitGroup
 	for i, m := range v.Members {
@@ -34,9 +34,12 @@ func (o *Orchestrator) checkRollback(ctx context.Context, v decide.View, r track
 			// It checks itself once the run has begun. Until then its report has to do.
 			earlier[i] = isEarlier(report, err)
 			cannot[i] = v.KnownObstacle(id, r.Archive.Version, slices.Contains(l.Forget, id))
+			if cannot[i] == nil && l.RestoreData && v.Reports[id].Version != r.Archive.Version { // it would go back without its copy
+				cannot[i] = restorable(id, nil, r.Archive.Version)
+			}
 		})
 	}
-	own, no := o.wayBack(ctx, v, r, l.Skip)
+	own, no := wayBackAhead(ctx, o, v, r, l.Skip)
 	all.Wait()
 	cannot = slices.DeleteFunc(slices.Insert(cannot, 0, no), func(no *Refusal) bool { return no == nil })
 	if err := v.Leavable(cannot, l.Forget); err != nil {
@@ -49,6 +52,15 @@ func (o *Orchestrator) checkRollback(ctx context.Context, v decide.View, r track
 		}
 	}
 	return own, nil
+}
+
+// wayBackAhead is wayBack before the rollback r is on record. It may still be refused, so it ends no
+// trial: a member whose trial is in the way checks itself later, and its result is zero.
+func wayBackAhead(ctx context.Context, o *Orchestrator, v decide.View, r tracking.Run, skip []string) (tracking.Checked, *Refusal) {
+	if (loneTrial{o}).inTheWay(r) {
+		return tracking.Checked{}, nil
+	}
+	return o.wayBack(ctx, v, r, skip)
 }
 
 // unconfirmed refuses to go back past an upgrade that seems to have reached nobody, while a member
@@ -108,7 +120,8 @@ func cannotHandOver(id, to string) *Refusal {
 // checkWayBack answers another member that is about to begin a rollback.
 func (o *Orchestrator) checkWayBack(ctx context.Context, v decide.View, c CheckReport, opt CheckOptions) CheckReport {
 	r := tracking.Run{Kind: tracking.KindRollback, Archive: tracking.Archive{Version: opt.Rollback}}
-	found, no := o.wayBack(ctx, v, r, union(opt.Skip, o.c.SkipChecks))
+	r.Rules.RestoreData = opt.RestoreData
+	found, no := wayBackAhead(ctx, o, v, r, union(opt.Skip, o.c.SkipChecks))
 	c.Ready, c.Checks, c.Rollback = no == nil, []Check{}, &RollbackCheck{Reason: found.Reason, Message: found.Text}
 	if no != nil {
 		c.Checks, c.Rollback.Remedy = append(c.Checks, no.Checks...), no.Remedy

@@ -202,6 +202,7 @@ func (o *Orchestrator) prerequisites(ctx context.Context, rel archive.Verified, 
 	if !rel.IsZero() {
 		r := rel.Release()
 		p.Release, p.Staged = &r, true
+		p.Earlier = func() bool { return hasEarlierLibrary(ctx, rel, o.programIn(r).Name) }
 		if start && target != "" {
 			p.Probe = func(ctx context.Context) error {
 				version, err := o.probe(ctx, rel)
@@ -241,6 +242,9 @@ func (o *Orchestrator) prereqs(rel *archive.Release, skip []string) precheck.Mac
 		StartLimit: o.c.StartLimit, Watched: o.watches, NoHook: o.c.Ready == nil,
 	}
 	p.Startable, p.Rights = o.c.Startable, o.started.Start.Rights
+	if o.data != nil {
+		p.Data = o.data.files.Needs
+	}
 	j := o.journal()
 	p.Journal, p.Failed = j.Broken, j.Failed
 	o.remember(func(m *memory) { p.Lock = m.lock })
@@ -361,7 +365,9 @@ func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, may func(dec
 				Message: fmt.Sprintf("plan %s is no longer what would be done; it is %s now", l.Plan, plan.ID),
 				Remedy:  "look at the plan again and start that one"}
 		}
+		l.RestoreData = l.RestoreData || l.Again && v.Run.Rules.RestoreData
 		l.Decide(&plan)
+		r.Rules = plan.Rules
 		if l.PauseAfter > 0 {
 			if err := o.othersPause(ctx, v.Without(l.Forget)); err != nil {
 				return "", err
@@ -445,7 +451,7 @@ func union(a, b []string) []string {
 // begin lets the run r work, and returns its name. One swap decides: of two
 // operators at the same moment one wins, with all of what it asked for.
 func (o *Orchestrator) begin(ctx context.Context, v decide.View, r tracking.Run, plan tracking.Plan, checked tracking.Checked, l decide.Launch) (string, error) {
-	o.remember(func(m *memory) { m.checked = map[string]tracking.Checked{r.ID: checked} })
+	o.remember(func(m *memory) { m.checked = map[string]tracking.Checked{checked.Run: checked} })
 	r.Status, r.Started, r.By, r.Overrides = tracking.Working, v.Now, l.By, l.Skip
 	r.Plan, r.Rules, r.Forgotten = plan.ID, plan.Rules, plan.Forgotten
 	r.Archive.Version = cmp.Or(r.Archive.Version, checked.Version)

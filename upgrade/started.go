@@ -6,6 +6,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/startup"
+	"github.com/leaderlast/leaderlast/upgrade/internal/datafiles"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/watchdog"
 )
@@ -58,7 +59,7 @@ type Started struct {
 	// Copy your data at such a start, durably, before you open them, if the previous
 	// version must be able to go on with them. Do so even if the format has not changed.
 	// Copy once for each trial: an earlier start may have damaged the data. Remove the
-	// copy in restart.Method.Confirm. Package datacopy does all of this.
+	// copy in Config.Committed. Package datacopy does all of this.
 	UpgradedFrom string
 
 	// PutBackFrom is the version that was no good, if this program was put back in its
@@ -67,7 +68,8 @@ type Started struct {
 	//
 	// Look at your data before you call Run. If this version can read them, keep them:
 	// clients were answered from them meanwhile. If not, take your copy. Set the others
-	// aside, and say where they are: only there is what was written during the trial.
+	// aside, and say where they are: only there is what was written during the trial. An
+	// operator may also put back a program long after its trial: then your copy is old.
 	PutBackFrom string
 	PutBackWhy  string
 
@@ -76,6 +78,7 @@ type Started struct {
 	Stuck string
 
 	guard *guard.Started // nil of one that a test has written by hand, until New completes it
+	data  *datafiles.Set // nil unless package datacopy keeps copies of the data
 }
 
 // A Process says how a server starts again and ends, if it is simulated or is not its own

@@ -67,6 +67,9 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 				sm.AtPath = o.atPath(ctx)
 			}
 		}
+		if sm.Data = said[sm.ID].Data; sm.ID == o.self && r.Status != tracking.Working {
+			sm.Data = o.data.status()
+		}
 		s.Members = append(s.Members, sm)
 		if sm.Version != "" {
 			s.Versions[sm.Version]++

@@ -91,12 +91,17 @@ func (l loneTrial) end(accepted bool) error {
 	return nil
 }
 
-// yieldTo ends the trial before the check for the rollback r, if that goes further back than
-// to the previous program. The check makes its target the previous one, which a trial may
-// have to put back.
-func (l loneTrial) yieldTo(r tracking.Run) error {
+// inTheWay reports whether a trial keeps this member from checking itself for the rollback r: that
+// goes further back than to the previous program. The check makes its target the previous one,
+// which the trial may have to put back.
+func (l loneTrial) inTheWay(r tracking.Run) bool {
 	to := r.Archive.Version
-	if !l.started.OnTrial() || to == l.started.UpgradedFrom || to == l.started.Identity.Version || !slices.Contains(l.keeps(), to) {
+	return l.started.OnTrial() && to != l.started.UpgradedFrom && to != l.started.Identity.Version && slices.Contains(l.keeps(), to)
+}
+
+// yieldTo ends such a trial, once the rollback is on record.
+func (l loneTrial) yieldTo(r tracking.Run) error {
+	if !l.inTheWay(r) {
 		return nil
 	}
 	return l.end(false)

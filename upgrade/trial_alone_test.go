@@ -377,12 +377,7 @@ func TestRefusedRollbackEndsNoTrial(t *testing.T) {
 			c.Readable = func(context.Context, string) error { return errors.New("unknown column") }
 		})
 		b.cancel()
-		if _, err := b.at("m1").Rollback(b.ctx, RollbackOptions{}); err != nil {
-			t.Fatal(err)
-		}
-		if r := b.ends(); r.Reason != "DataNotReadable" || !strings.Contains(r.FinalState, "m2 is still on trial") {
-			t.Error(r.FinalState)
-		}
+		b.refusesBack(RollbackOptions{}, "DataNotReadable", "m2", "newer release")
 		b.want("1.1.0", false, false)
 	})
 }

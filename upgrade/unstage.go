@@ -91,6 +91,9 @@ func (o *Orchestrator) sweepStore(ctx context.Context) error {
 	if err := o.arrange(ctx, r); err != nil {
 		o.c.Logger.Warn("sort out the programs that are kept", "error", err)
 	}
+	if err := o.data.prune(r); err != nil {
+		o.c.Logger.Warn("remove the copies of the data for programs that are not kept any more", "error", err)
+	}
 	keep, err := o.kept(ctx, r)
 	if err != nil {
 		return err

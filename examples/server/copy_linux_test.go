@@ -94,7 +94,9 @@ func TestAcknowledged(t *testing.T) {
 			}
 			h.operate(upgradecmd.CodeOK, "unstage", "--yes")
 			h.upgradeTo(build{version: "1.2.0"}, 3)
-			h.until("the copy is gone", func() bool { return strings.Join(h.kept(), " ") == aside[0] })
+			if got := strings.Join(h.kept(), " "); got != aside[0]+" kv.log.copy.1.0.0" {
+				t.Errorf("after the next upgrade there lie %s", got)
+			}
 			h.operate(upgradecmd.CodeOK, "commit", "--yes")
 			h.until("what was set aside is gone", func() bool { return len(h.kept()) == 0 })
 		})

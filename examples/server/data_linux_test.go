@@ -55,9 +55,8 @@ func (h *hosted) kept() (names []string) {
 	return names
 }
 
-// TestFormat: a version that changes the format of the data keeps a copy for the
-// one before until the commit. A rollback that would lose what was written since
-// is refused; a version that keeps the format goes back with the data as they are.
+// TestFormat: a version that keeps the format goes back with the data as they are. After one
+// that has changed it a rollback is refused, unless the operator chooses the copy.
 func TestFormat(t *testing.T) {
 	t.Parallel()
 	for _, method := range some(t, 1, []string{"exec", "hand-over"}) {
@@ -70,7 +69,6 @@ func TestFormat(t *testing.T) {
 			h.put("color", "blue")
 
 			h.upgradeTo(build{version: "1.1.0"}, 2)
-			h.until("the copy is gone", func() bool { return len(h.kept()) == 0 })
 			h.put("color", "red")
 			h.operate(upgradecmd.CodeOK, "rollback", "--yes")
 			if s := h.outcome(); s.Status != "finished" || s.Run.Kind != "rollback" {
@@ -82,22 +80,26 @@ func TestFormat(t *testing.T) {
 			h.operate(upgradecmd.CodeOK, "unstage", "--yes")
 
 			h.upgradeTo(build{version: "1.2.0", format: "2"}, 3)
-			if kept := h.kept(); len(kept) != 1 || kept[0] != "kv.log.copy.1.0.0" {
-				t.Errorf("copies: %v", kept)
-			}
+			h.until("only the kept program has a copy", func() bool { return strings.Join(h.kept(), " ") == "kv.log.copy.1.0.0" })
 			h.put("color", "green")
 			said := h.operate(upgradecmd.CodeRefused, "rollback", "--yes")
 			if !strings.Contains(said, "1.0.0 cannot read") || !strings.Contains(said, "format 2") {
 				t.Errorf("the rollback is refused with %s", said)
 			}
-			h.operate(upgradecmd.CodeOK, "commit", "--yes")
+			said = h.operate(upgradecmd.CodeOK, "rollback", "--restore-data", "--yes", "--watch")
+			if !strings.Contains(said, "kv.log.aside.") {
+				t.Errorf("the rollback with the copy says %s", said)
+			}
+			if got := h.info().Version + " " + h.get("color"); got != "1.0.0 red" {
+				t.Errorf("with the copy: %s", got)
+			}
+			if said := h.operate(upgradecmd.CodeOK, "commit", "--yes"); !strings.Contains(said, "kv.log.aside.") {
+				t.Errorf("the commit says %s", said)
+			}
 			h.until("the copy is gone", func() bool { return len(h.kept()) == 0 })
 			h.until("the program from before is gone", func() bool {
 				return len(namesIn(t, filepath.Dir(h.program))) == 2
 			})
-			if got := h.info().Version + " " + h.get("color"); got != "1.2.0 green" {
-				t.Errorf("in the end: %s", got)
-			}
 			h.operate(upgradecmd.CodeRefused, "rollback", "--yes")
 		})
 	}

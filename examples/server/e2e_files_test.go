@@ -60,7 +60,7 @@ func namesIn(t testing.TB, dir string) []string {
 	}
 	var names []string
 	for _, e := range entries {
-		if e.Name() != ".kvd.upgrade.json" {
+		if !isNote(e.Name()) {
 			names = append(names, e.Name())
 		}
 	}
@@ -98,4 +98,9 @@ func TestArgumentsAreNotWritten(t *testing.T) {
 	if !strings.Contains(string(journal), `"args_sum"`) || strings.Contains(string(journal), "--data") {
 		t.Errorf("the journal: %s", journal)
 	}
+}
+
+// isNote reports whether a file is one in which the library notes what has happened.
+func isNote(name string) bool {
+	return name == ".kvd.upgrade.json" || name == ".kvd.data.json" || name == ".kv.log.copies.json"
 }

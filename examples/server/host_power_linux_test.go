@@ -28,7 +28,7 @@ func powerUp(t testing.TB) *powered {
 	if err := os.WriteFile(p.image, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Truncate(p.image, 160<<20); err != nil {
+	if err := os.Truncate(p.image, 200<<20); err != nil {
 		t.Fatal(err)
 	}
 	sh(t, "mkfs.ext4", "-q", p.image)

@@ -36,8 +36,8 @@ func Trace(t *testing.T, write func(dir string) error) *faultfs.Log {
 	hosttest.Needs(t, err == nil, "strace")
 	dir, out := t.TempDir(), filepath.Join(t.TempDir(), "calls")
 	traced := exec.Command(strace, "-f", "-y", "-xx", "-s", "1000000", "-o", out,
-		"-e", "trace=openat,write,pwrite64,fsync,fdatasync,fchmod,rename,renameat,renameat2,link,linkat,unlink,unlinkat,ftruncate,fallocate,"+
-			"copy_file_range",
+		"-e", "trace=openat,write,pwrite64,fsync,fdatasync,fchmod,rename,renameat,renameat2,link,linkat,unlink,unlinkat,"+
+			"ftruncate,fallocate,copy_file_range",
 		os.Args[0], "-test.run", "^"+t.Name()+"$")
 	traced.Env = append(os.Environ(), variable+"="+dir)
 	if said, err := traced.CombinedOutput(); err != nil {

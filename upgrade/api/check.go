@@ -88,7 +88,9 @@ type CheckOptions struct {
 	// Probe also starts the new program of what is staged once, as a run does first.
 	Probe bool
 	// Rollback, with Here, checks whether this member can go back to that version, and nothing else.
-	Rollback string
+	// RestoreData says that it would do so with the copy of its data.
+	Rollback    string
+	RestoreData bool
 }
 
 // A RollbackCheck says why a member cannot go back, as a Refusal does. It is empty if it can.
@@ -132,6 +134,7 @@ type PlanReport struct {
 	Limits   PlanLimits       `json:"limits"`
 	Cost     []string         `json:"cost"` // a sentence each
 	WayBack  string           `json:"way_back"`
+	Data     []string         `json:"data"` // a sentence each; null from servers of an earlier version
 	Ready    bool             `json:"ready"`
 	Archive  *archive.Release `json:"archive,omitempty"`
 	Problems []Check          `json:"problems,omitempty"` // checks that failed

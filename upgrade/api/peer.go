@@ -26,6 +26,8 @@ type PeerReport struct {
 	// may have no other way to learn of it.
 	Members []string `json:"members,omitempty"`
 
+	Data *StatusData `json:"data,omitempty"` // as in StatusMember
+
 	Room *PeerRoom `json:"room,omitempty"` // for a new archive; nil if that is not known
 }
 

@@ -73,6 +73,10 @@ type RollbackOptions struct {
 	// Now cancels an upgrade that works first. What that was allowed, an outage and
 	// members that are given up, is allowed the rollback too.
 	Now bool
+
+	// RestoreData replaces the data of each member by the copy that belongs to the kept
+	// program. What was written since is put aside, and stays until a commit.
+	RestoreData bool
 }
 
 // CommitOptions go with a commit.

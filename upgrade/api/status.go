@@ -160,6 +160,9 @@ type StatusMember struct {
 	// Revoked are the keys that signed the release of Previous, if the member would refuse
 	// it today because they are not trusted there any more.
 	Revoked []string `json:"previous_revoked,omitempty"`
+
+	// Data are there while no run works, if the library keeps copies of this member's data.
+	Data *StatusData `json:"data,omitempty"`
 }
 
 // What may lie at the path of a program that runs, besides that.

@@ -1,9 +1,9 @@
 // Package datacopy keeps a copy of a server's data for the version that may come back.
 //
-// The library brings programs back, not what they have written. A new version on trial
-// serves, and may be no good in any way, so what it finds is copied before it opens it. If
-// the version from before comes back it keeps what it can read: clients were answered on
-// that. If it cannot, it gets the copy, and what it cannot read is set aside by name.
+// A new version on trial serves, and may be no good in any way, so what it finds is copied
+// before it opens it. The copy stays as long as the program from before is kept. If that comes
+// back it keeps what it can read: clients were answered on that. If it cannot, it gets the
+// copy, and what was written since is put aside. After the trial that takes the operator's word.
 //
 //	data := datacopy.New(datacopy.Config{Path: "kv.db", Version: version, Check: check})
 //	if err := data.Prepare(started); err != nil { // of upgrade.Boot
@@ -13,7 +13,7 @@
 //	...
 //	data.Attach(&config) // of upgrade.New
 //
-// With package httpserver it is one line, httpserver.Config.Data.
+// With package httpserver it is httpserver.Config.Data. docs/data.md is the manual.
 //
 // It is for data that one process has to itself, small enough to be copied at a start. A
 // file system that can share blocks (Btrfs, XFS) copies any size at once.

@@ -73,12 +73,12 @@ func allow(q url.Values, outage bool) {
 
 // Retry goes on after a run that failed, and returns the id of the new one.
 func (c *Client) Retry(ctx context.Context, o api.RetryOptions) (string, error) {
-	return c.follow(ctx, "system/upgrade/retry", o, url.Values{})
+	return c.follow(ctx, "system/upgrade/retry", o, url.Values{}, nil)
 }
 
 // Rollback goes back to the previous version, and returns the ID of the run that does it.
 // A server with an earlier version does not know Now: it refuses a rollback while an
-// upgrade works.
+// upgrade works. It refuses RestoreData too.
 func (c *Client) Rollback(ctx context.Context, o api.RollbackOptions) (string, error) {
 	q := url.Values{}
 	if o.Now {
@@ -87,13 +87,17 @@ func (c *Client) Rollback(ctx context.Context, o api.RollbackOptions) (string, e
 	if o.To != "" {
 		q.Set("to", o.To)
 	}
-	return c.follow(ctx, "system/upgrade/rollback", api.RetryOptions{Skip: o.Skip, Forget: o.Forget, AllowOutage: o.AllowOutage}, q)
+	var body []byte
+	if o.RestoreData { // in the query, an earlier version would pass it over and go back without
+		body = []byte(`{"restore_data":true}`)
+	}
+	return c.follow(ctx, "system/upgrade/rollback", api.RetryOptions{Skip: o.Skip, Forget: o.Forget, AllowOutage: o.AllowOutage}, q, body)
 }
 
-func (c *Client) follow(ctx context.Context, path string, o api.RetryOptions, q url.Values) (string, error) {
+func (c *Client) follow(ctx context.Context, path string, o api.RetryOptions, q url.Values, body []byte) (string, error) {
 	q["skip"], q["forget"] = o.Skip, o.Forget
 	allow(q, o.AllowOutage)
-	a, err := c.ask(ctx, question{method: http.MethodPost, path: path, query: q, changes: true})
+	a, err := c.ask(ctx, question{method: http.MethodPost, path: path, query: q, body: body, changes: true})
 	return a.header.Get(headerRun), err
 }
 

@@ -62,13 +62,14 @@
 //	stage, check                       replace=RUN     take the place of what is staged as that run, unless it has begun; stage takes the right abort too
 //	rollback                           now=1           cancel a run that works first; takes the right abort too
 //	rollback                           to=VERSION      refuse if it would go to another version
+//	rollback                           restore-data=1  replace the data by their copy, and put them aside
 //	status                             view=2          api.Status in place of the profile
 //
 // Some requests take a JSON body in place of the query:
 //
 //	run              {"plan":"ID","skip":["ID"],"forget":["MEMBER"],"allow_outage":true,"pause_after":1}
 //	retry, rollback  {"skip":["ID"],"forget":["MEMBER"],"allow_outage":true}
-//	rollback         also "now":true and "to":"VERSION"
+//	rollback         also "now":true, "to":"VERSION" and "restore_data":true
 //
 // status takes the header Accept: application/vnd.leaderlast.status+json in place of view=2. A
 // body POSTed to check or plan is the archive.Head of an archive that is not here yet, at most

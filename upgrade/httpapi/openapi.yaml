@@ -150,6 +150,11 @@ paths:
           in: query
           description: The version to go back to. A rollback that would go to another one is refused.
           schema: { type: string }
+        - name: restore-data
+          in: query
+          description: Replace the data by the copy that belongs to the kept program, and put them aside
+          allowEmptyValue: true
+          schema: { $ref: "#/components/schemas/Flag" }
         - $ref: "#/components/parameters/Skip"
         - $ref: "#/components/parameters/Forget"
         - $ref: "#/components/parameters/AllowOutage"
@@ -288,6 +293,10 @@ paths:
           in: query
           description: Check whether this member can go back to that version, and nothing else
           schema: { type: string }
+        - name: restore-data
+          in: query
+          description: It would go back with the copy of its data
+          schema: { $ref: "#/components/schemas/Flag" }
         - $ref: "#/components/parameters/Skip"
         - $ref: "#/components/parameters/Forget"
         - $ref: "#/components/parameters/Probe"
@@ -519,6 +528,42 @@ components:
         reason: { type: string }
         failed_member: { type: string }
         text: { type: string, description: One line for people }
+        data:
+          type: object
+          description: What became of the data of a member that went back; of several, the one that needs most attention
+          required: [run, member, outcome, text]
+          properties:
+            run: { type: string }
+            member: { type: string }
+            outcome: { $ref: "#/components/schemas/DataOutcome" }
+            text: { type: string }
+            rest: { type: string, description: "Path of the copy that was not used, or of what was put aside" }
+    DataOutcome:
+      type: string
+      enum: [kept, unchecked, replaced]
+    Data:
+      type: object
+      description: The data of a member, and what the library keeps of them
+      required: [path, copies, aside]
+      properties:
+        path: { type: string }
+        outcome: { $ref: "#/components/schemas/DataOutcome" }
+        text: { type: string }
+        rest: { type: string }
+        copies: { $ref: "#/components/schemas/DataFiles" }
+        aside: { $ref: "#/components/schemas/DataFiles" }
+        replicated: { type: boolean }
+        previous_unchecked: { type: boolean, description: The kept program does not check the data at its start }
+    DataFiles:
+      type: array
+      items:
+        type: object
+        required: [path, written_at, size]
+        properties:
+          path: { type: string }
+          version: { type: string }
+          written_at: { $ref: "#/components/schemas/Time" }
+          size: { type: integer }
     Retry:
       type: object
       additionalProperties: false
@@ -535,6 +580,7 @@ components:
         allow_outage: { type: boolean }
         now: { type: boolean }
         to: { type: string }
+        restore_data: { type: boolean }
     BlobInfo:
       type: object
       required: [Path, Size]
@@ -669,6 +715,7 @@ components:
             min_healthy_ns: { type: integer }
         cost: { $ref: "#/components/schemas/TextsOrNull" }
         way_back: { type: string }
+        data: { $ref: "#/components/schemas/TextsOrNull" }
         ready: { type: boolean }
         archive: { $ref: "#/components/schemas/Release" }
         problems: { $ref: "#/components/schemas/Checks" }
@@ -692,6 +739,7 @@ components:
         at: { $ref: "#/components/schemas/Time" }
         at_path: { type: string }
         members: { $ref: "#/components/schemas/Texts" }
+        data: { $ref: "#/components/schemas/Data" }
         room:
           type: object
           properties:
@@ -889,3 +937,4 @@ components:
         expected_version: { type: string, description: "What the last run left, if the member runs another version" }
         at_path: { type: string, description: "other or none: what lies in place of the program that runs" }
         previous_revoked: { $ref: "#/components/schemas/Texts" }
+        data: { $ref: "#/components/schemas/Data" }

@@ -16,6 +16,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/hosttest"
 	"github.com/leaderlast/leaderlast/internal/proctest"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
@@ -250,4 +251,18 @@ func TestPageRollsBackAsItSays(t *testing.T) {
 	if got := f.back; got.To != "1.0.0" || strings.Join(got.Forget, " ") != "m3" {
 		t.Errorf("asked for %+v", got)
 	}
+}
+
+// The page says what has become of the data, and names what a commit removes.
+func TestPageTellsOfData(t *testing.T) {
+	t.Parallel()
+	status := pageStates()["finished"]
+	status.Members[1].Data = &api.StatusData{Outcome: "unchecked", Text: "the data were changed by <b>1.1.0</b>", Rest: "/srv/db.saved",
+		Copies: []api.DataFile{{Path: "/srv/db.saved"}}, Aside: []api.DataFile{{Path: "/srv/db.aside"}}}
+	s := serve(t, handler(t, pageConfig(func(c *httpapi.Config) { c.Upgrader = newShown(status) })))
+	b := browser(t)
+	b.Open(s.URL + pageAt)
+	b.Says("m2: the data were changed by <b>1.1.0</b>", "put-back --restore-data")
+	b.Click("Commit")
+	b.Says("nowhere else, are removed on m2: /srv/db.aside", "removed on m2: /srv/db.saved")
 }

@@ -40,6 +40,7 @@ func (h *Handler) peerCheck(c *call) (reply, error) {
 		return reply{}, err
 	}
 	o.Here, o.Rollback = true, c.r.URL.Query().Get("rollback")
+	o.RestoreData = c.r.URL.Query().Has("restore-data")
 	report, err := h.c.Upgrader.Check(c.r.Context(), o)
 	if err != nil {
 		return reply{}, err

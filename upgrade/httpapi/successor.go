@@ -32,10 +32,15 @@ func (h *Handler) rollback(c *call) (reply, error) {
 	if err != nil {
 		return reply{}, err
 	}
+	restore, err := asked(c.r.URL.Query(), "restore-data")
+	if err != nil {
+		return reply{}, err
+	}
 	var sent struct {
 		successor
-		Now bool   `json:"now"`
-		To  string `json:"to"`
+		Now         bool   `json:"now"`
+		To          string `json:"to"`
+		RestoreData bool   `json:"restore_data"`
 	}
 	q, err := h.successor(c, &sent, &sent.successor)
 	if err != nil {
@@ -43,6 +48,7 @@ func (h *Handler) rollback(c *call) (reply, error) {
 	}
 	o := api.RollbackOptions{By: q.By, Skip: q.Skip, Forget: q.Forget, AllowOutage: q.AllowOutage, Now: now || sent.Now}
 	o.To = cmp.Or(c.r.URL.Query().Get("to"), sent.To)
+	o.RestoreData = restore || sent.RestoreData
 	if o.Now { // that cancels
 		if err := h.permit(c.r, endpoint{rights: []Right{RightAbort}}); err != nil {
 			return reply{}, err
@@ -52,7 +58,8 @@ func (h *Handler) rollback(c *call) (reply, error) {
 	if err != nil {
 		return reply{}, err
 	}
-	h.log.Info("upgrade API: rolled back", "by", c.by, "remote", c.r.RemoteAddr, "run", run, "skip", o.Skip, "forget", o.Forget, "allow_outage", o.AllowOutage, "now", o.Now)
+	h.log.Info("upgrade API: rolled back", "by", c.by, "remote", c.r.RemoteAddr, "run", run, "skip", o.Skip, "forget", o.Forget,
+		"allow_outage", o.AllowOutage, "now", o.Now, "restore_data", o.RestoreData)
 	return runReply(run), nil
 }
 

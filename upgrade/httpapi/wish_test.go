@@ -57,6 +57,20 @@ func backOptions(o upgrade.RetryOptions) upgrade.RollbackOptions {
 	return upgrade.RollbackOptions{By: o.By, Skip: o.Skip, Forget: o.Forget, AllowOutage: o.AllowOutage}
 }
 
+// The data are restored only by a request that says so.
+func TestRollbackRestoreData(t *testing.T) {
+	f := staged()
+	h := handler(t, config(f))
+	for _, c := range []struct {
+		query, body string
+		want        bool
+	}{{"", `{"restore_data":true}`, true}, {"", "", false}, {"?restore-data=1", "", true}, {"?restore-data=0", "", false}} {
+		if r := do(h, "POST", "/api/v3/system/upgrade/rollback"+c.query, c.body); r.StatusCode != 202 || f.back.RestoreData != c.want {
+			t.Errorf("rollback%s %s: %s, %+v", c.query, c.body, r.Status, f.back)
+		}
+	}
+}
+
 // Only a rollback can cancel what works.
 func TestRollbackNow(t *testing.T) {
 	f := staged()

@@ -53,8 +53,8 @@ type Config struct {
 	Mux *http.ServeMux
 
 	// Data names your data, if its Path is set. They are copied before a new version
-	// opens them, and taken back if that version is no good. They are ready once Boot has
-	// returned.
+	// opens them. Set its Check too: it decides whether a version that comes back gets the
+	// copy. They are ready once Boot has returned.
 	Data datacopy.Config
 
 	// Upgrade has all settings of the engine. Fields that are nil or zero get values for
@@ -101,8 +101,11 @@ func (c *Config) dir() string {
 	return cmp.Or(c.Dir, os.Getenv(c.variable()), c.Product+"-upgrades")
 }
 
-// archivesName is that of the archive store in Dir.
-const archivesName = "archives"
+// The names of the archive store and of the record in Dir.
+const (
+	archivesName = "archives"
+	recordName   = "record.json"
+)
 
 // makeDir makes the directory, for this user alone.
 func (c *Config) makeDir(dir string) error {
@@ -152,7 +155,7 @@ func (s *Server) complete(url, dir string) (c upgrade.Config, err error) {
 		c.Archives, c.StoreDir = archives, dir
 	}
 	if c.Tracking == nil {
-		record, err := tracking.NewFile(filepath.Join(dir, "record.json"))
+		record, err := tracking.NewFile(filepath.Join(dir, recordName))
 		if err != nil {
 			return c, err
 		}

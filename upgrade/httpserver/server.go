@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
+	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -128,6 +130,8 @@ func (s *Server) prepareData() error {
 		return nil
 	}
 	data.Version = s.Version
+	dir := absolute(s.dir()) // it may be among the data, or be their directory
+	data.Skip = append(slices.Clip(data.Skip), dir, filepath.Join(dir, archivesName), filepath.Join(dir, recordName))
 	if data.Logger == nil {
 		data.Logger = s.Upgrade.Logger
 	}

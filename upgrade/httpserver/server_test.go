@@ -242,7 +242,7 @@ func TestCommands(t *testing.T) {
 }
 
 // The data that the host names are copied for the version from before, and the copy goes
-// when that is not needed any more.
+// with the commit.
 func TestData(t *testing.T) {
 	s := config(t)
 	s.Data.Path = filepath.Join(t.TempDir(), "notes.db")
@@ -260,7 +260,9 @@ func TestData(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.Restart.Confirm()
+	if err := c.Committed(t.Context()); err != nil {
+		t.Fatal(err)
+	}
 	if _, err := os.Stat(s.Data.Path + ".copy.0.9.0"); !os.IsNotExist(err) {
 		t.Errorf("the copy is still there: %v", err)
 	}

@@ -14,9 +14,10 @@ import (
 func (t *tree) commit() *cobra.Command {
 	cmd := leaf("commit", "Keep the new version for good (no rollback after that)",
 		`Settle on the version that runs: every member gives up the program that it keeps
-from before, and from then on there is no rollback. What is given up is shown
-first and asked about; --yes answers. Committing what is committed is fine, and
-changes nothing.`)
+from before, and from then on there is no rollback. The copies of the data go
+too, and so do data that were put aside. What is given up is shown first and
+asked about; --yes answers. Committing what is committed is fine, and changes
+nothing.`)
 	cmd.RunE = t.verb(true, runCommit)
 	return cmd
 }
@@ -59,6 +60,9 @@ func runCommit(ctx context.Context, s *session, args []string) error {
 		text += "; " + strings.Join(away, " ") + " does so when it is back"
 	}
 	s.reporter.done(step{"committed", text, fields})
+	for _, file := range dataFiles(before) {
+		s.reporter.done(step{"removes", file, nil})
+	}
 	return nil
 }
 
@@ -71,10 +75,14 @@ func (s *session) confirmCommit(ctx context.Context, before api.Status, kept []k
 	if s.yes { // no question shows it
 		s.stay(func(v term.View) []string { return amissLines(v, before, "") })
 	}
+	all := append(amiss(before), means)
+	for _, file := range dataFiles(before) {
+		all, to = append(all, "It removes "+file+"."), to+"\nIt removes "+file+"."
+	}
 	return s.confirm(ctx, consent{
 		unasked:  "there is no terminal to ask on whether to give up the way back" + to,
 		to:       "To give it up unasked",
-		means:    append(amiss(before), means),
+		means:    all,
 		question: "Commit? [y/N] ",
 		stays:    "to commit after all:  " + s.tree.hint(s.cmd, "commit"),
 	})

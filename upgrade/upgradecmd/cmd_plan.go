@@ -82,6 +82,11 @@ func planText(v term.View, p api.PlanReport, file string) []string {
 	if p.WayBack != "" {
 		say("Way back", term.Clean(p.WayBack))
 	}
+	word := "Data"
+	for _, text := range plannedData(p) {
+		say(word, term.Clean(text))
+		word = ""
+	}
 	lines = append(lines, problemLines(v, p.Problems)...)
 	lines = append(lines, "")
 	again := []string{"plan"}

@@ -29,11 +29,16 @@ A version that was accepted is kept in turn. It is not replaced while its server
 answers ("rollback" goes back then), after it has closed the way back, or after
 a commit. In a cluster no quorum is checked, and no other member is changed.
 
+With --restore-data the old version gets its copy of the data, and what was
+written since is put aside. If it is back already, on data that were not
+checked, or if --to names it, it stays and is only restarted with its copy.
+
 The server is the one whose program this is, or beside whose program this one is
 kept; any other copy needs --program. So if the program dies before it comes to
 its commands, give this one with the kept program: .NAME.previous beside it.`)
 	cmd.Flags().String("program", "", "path of the server's program, if this is another copy of it")
 	cmd.Flags().String("to", "", "version to put back, if it is another kept one than the previous")
+	cmd.Flags().Bool(restoreFlag, false, "replace the data by their copy, and put them aside")
 	cmd.RunE = t.verb(true, runPutBack)
 	return cmd
 }
@@ -46,11 +51,17 @@ func runPutBack(ctx context.Context, s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	p, err := putback.Look(ctx, path, flagText(s.cmd, "to"))
+	p, err := putback.Look(ctx, path, flagText(s.cmd, "to"), flagBool(s.cmd, restoreFlag))
 	if err != nil {
 		return s.notPutBack(path, err)
 	}
+	return s.doPutBack(ctx, p)
+}
+
+// doPutBack asks whether p is to be done, and does it.
+func (s *session) doPutBack(ctx context.Context, p *putback.Plan) error {
 	defer p.Close()
+	path := p.Program
 	if p.Accepted {
 		if err := s.mayReplaceAccepted(ctx, p); err != nil {
 			return s.notPutBack(path, err)
@@ -70,8 +81,15 @@ func runPutBack(ctx context.Context, s *session, args []string) error {
 	if out.Kept != "" {
 		fields["kept"] = out.Kept
 	}
-	s.reporter.done(step{"put back", startedText(p, out), fields})
-	s.stay(func(v term.View) []string { return s.afterPutBack(v, p, out) })
+	if out.Data != nil {
+		fields["data"] = out.Data
+	}
+	word := "put back"
+	if p.DataOnly {
+		word = "restarted"
+	}
+	s.reporter.done(step{word, startedText(p, out), fields})
+	s.stay(func(v term.View) []string { return append(s.afterPutBack(v, p, out), s.dataAfterPutBack(v, p, out)...) })
 	if out.Server == 0 {
 		return &ExitError{Code: CodeNeedsHands, Err: errors.New("nobody has started the server yet")}
 	}
@@ -117,6 +135,8 @@ func (s *session) putBackRemedy(no *putback.Obstacle) string {
 	case no.Reason == putback.NoWayBack, no.Reason == putback.Committed:
 		return "go forward: install a mended release; if the server does not answer, " + byHand +
 			". An older program needs a backup of its data"
+	case no.Reason == putback.NoCopy, no.Reason == putback.DataReplicated:
+		return "go back without --" + restoreFlag + ", or restore a backup; status names the copies that there are"
 	case no.Reason == putback.NoPrevious:
 		return "install a release that works; if the server does not answer, " + byHand
 	}
@@ -174,16 +194,26 @@ func (s *session) confirmPutBack(ctx context.Context, p *putback.Plan) error {
 	if p.Server != 0 {
 		means = fmt.Sprintf("This ends %s (process %d) at once, with all its requests, and puts %s back at %s.", term.Clean(p.From), p.Server, term.Clean(p.To), term.Clean(p.Program))
 	}
-	paragraphs := []string{means + " " + starts(p)}
-	if p.Accepted && s.inCluster(p) {
-		const warning = "warning: this server is a member of a cluster, and put-back checks no quorum. The other members stay as they are."
-		paragraphs = append(paragraphs, warning)
-		if s.yes { // on stderr, so that -o json shows it too
-			s.reporter.aside(func() { fmt.Fprintln(s.err, warning) })
+	whether := "go back from " + term.Clean(p.From) + " to " + term.Clean(p.To)
+	if p.DataOnly {
+		means, whether = term.Clean(p.To)+" stays at "+term.Clean(p.Program)+".", "go back to the copy of the data"
+		if p.Server != 0 {
+			means += fmt.Sprintf(" Its process (%d) is ended at once, with all its requests.", p.Server)
 		}
 	}
+	paragraphs := []string{means + " " + starts(p)}
+	if p.Copy != nil {
+		text := restoreText("", *p.Copy)
+		paragraphs, whether = append(paragraphs, text), whether+"\n"+text
+		s.sayFirst(text)
+	}
+	if (p.Accepted || p.DataOnly) && s.inCluster(p) {
+		const warning = "warning: this server is a member of a cluster, and put-back checks no quorum. The other members stay as they are."
+		paragraphs = append(paragraphs, warning)
+		s.sayFirst(warning)
+	}
 	return s.confirm(ctx, consent{
-		unasked:  "there is no terminal to ask on whether to go back from " + term.Clean(p.From) + " to " + term.Clean(p.To),
+		unasked:  "there is no terminal to ask on whether to " + whether,
 		to:       "To go back unasked",
 		withYes:  s.putBackAgain("--yes"),
 		means:    paragraphs,

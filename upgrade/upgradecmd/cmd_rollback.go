@@ -28,12 +28,16 @@ A member that cannot go back is named before anything begins; --forget goes on
 without it. With --to the rollback is refused if it would go to another version.
 After a rollback has finished, only --to goes further back.
 
+If the old version cannot read the data, --restore-data gives it the copy from
+before the upgrade. What was written since is put aside until a commit.
+
 While an upgrade works, --now cancels it first, and the rollback then begins by
 itself: it can be asked for through any member, and nobody has to stay.
 
 `+outageHelp)
 	t.addSuccessor(cmd)
 	cmd.Flags().Bool("now", false, "cancel an upgrade that works, and then go back")
+	cmd.Flags().Bool(restoreFlag, false, "replace the data by their copy, and put them aside")
 	cmd.Flags().String("to", "", "go back only if it is to this version")
 	_ = cmd.RegisterFlagCompletionFunc("to", cobra.NoFileCompletions)
 	cmd.Flags().Lookup("forget").Usage = "go on without this member: it is gone for good, or cannot go back; may be repeated, is recorded"
@@ -46,10 +50,16 @@ func runRollback(ctx context.Context, s *session, args []string) error {
 	if err != nil {
 		return err
 	}
+	if s.onlyData(before) {
+		return s.restoreOnly(ctx, before)
+	}
 	if err := s.checkTarget(before); err != nil {
 		return err
 	}
-	now := flagBool(s.cmd, "now")
+	now, restore := flagBool(s.cmd, "now"), flagBool(s.cmd, restoreFlag)
+	if now && restore {
+		return usagef("--now and --%s do not go together: which copy that would be is not known while an upgrade works", restoreFlag)
+	}
 	if goesBack(before) != nil || now && mayGoBackNow(before) {
 		return s.rollbackNow(ctx, c, before)
 	}
@@ -71,7 +81,7 @@ func runRollback(ctx context.Context, s *session, args []string) error {
 		begin: func(ctx context.Context, c client) (string, error) {
 			return c.Rollback(ctx, api.RollbackOptions{
 				Skip: flagList(s.cmd, "skip-check"), Forget: flagList(s.cmd, "forget"), AllowOutage: flagBool(s.cmd, "allow-outage"), Now: now,
-				To: to,
+				To: to, RestoreData: restore,
 			})
 		},
 		become: func(run *api.StatusRun, of *string) {
@@ -120,7 +130,8 @@ func noWayBack(s api.Status) error {
 }
 
 func (s *session) confirmRollback(ctx context.Context, before api.Status) error {
-	if err := s.foreseenRefusal(before); err != nil && !s.yes { // else the server says it, after all its checks
+	// With --yes a server that knows these refusals says them itself, after all its checks.
+	if err := cmp.Or(s.foreseenRefusal(before), s.lacksCopy(before)); err != nil && (!s.yes || before.Rollback == nil) {
 		return err
 	}
 	b := backOf(before)
@@ -136,6 +147,10 @@ func (s *session) confirmRollback(ctx context.Context, before api.Status) error 
 	if text := revokedText(before); text != "" {
 		where += "\n" + text
 		means = append(means, text)
+	}
+	for _, text := range rollbackData(before, target(before), flagBool(s.cmd, restoreFlag)) {
+		where, means = where+"\n"+text, append(means, text)
+		s.sayFirst(text)
 	}
 	return s.confirm(ctx, consent{
 		unasked:  "there is no terminal to ask on whether to go back" + where,

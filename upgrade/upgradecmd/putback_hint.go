@@ -51,7 +51,7 @@ func (s *session) localPutBack(ctx context.Context) string {
 		if err != nil || candidate == "" {
 			continue
 		}
-		p, err := putback.Look(ctx, path, "")
+		p, err := putback.Look(ctx, path, "", false)
 		if err == nil {
 			p.Close()
 		} else if !errors.Is(err, fs.ErrPermission) {
@@ -80,6 +80,9 @@ func (s *session) putBackAgain(more ...string) string {
 		if value := flagText(s.cmd, name); value != "" && !slices.Contains(more, "--"+name) {
 			words = append(words, "--"+name, value)
 		}
+	}
+	if flagBool(s.cmd, restoreFlag) && !slices.Contains(more, "--"+restoreFlag) {
+		words = append(words, "--"+restoreFlag)
 	}
 	words = append(words, more...)
 	line := s.tree.hint(s.cmd, append(words, serverFlags(s.cmd, words)...)...)

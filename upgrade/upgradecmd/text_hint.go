@@ -2,6 +2,7 @@ package upgradecmd
 
 import (
 	"errors"
+	"strings"
 
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -33,6 +34,10 @@ func (s *session) advise(err error) error {
 		next = "to go back anyway, pack the old version with a higher --counter, and install that:  " + s.tree.hint(s.cmd, "FILE")
 	case "DataNotReadable":
 		next = "stay, or install a newer release that reads these data:  " + s.tree.hint(s.cmd, "FILE")
+		if strings.Contains(no.Remedy, "--"+restoreFlag) {
+			next = "stay, or go back with that copy, and put aside what was written since:  " +
+				s.tree.hint(s.cmd, "rollback", "--"+restoreFlag)
+		}
 	case "RunInProgress":
 		next = "watch it:  " + s.tree.hint(s.cmd, "status", "--watch")
 		if s.cmd.Name() == "rollback" {

@@ -34,7 +34,7 @@ func statusText(v term.View, s api.Status) []string {
 		} else if len(down(s)) == 0 {
 			lines = append(lines, amissLines(v, s, "")...)
 		}
-		return append(lines, staleLines(v, s)...)
+		return slices.Concat(lines, dataLines(v, s), dataFileLines(v, s), staleLines(v, s))
 	}
 	run := s.Run
 	head := title(s)
@@ -63,7 +63,7 @@ func statusText(v term.View, s api.Status) []string {
 			first = "            "
 		}
 	}
-	return append(lines, statusEnd(v, s)...)
+	return slices.Concat(lines, statusEnd(v, s), dataLines(v, s), dataFileLines(v, s))
 }
 
 // memberNotes say why a member does not answer, when the version from before comes back to
@@ -112,7 +112,7 @@ func untold(s api.Status) []tracking.Line {
 		return s.Transcript.Lines
 	}
 	return slices.DeleteFunc(slices.Clone(s.Transcript.Lines), func(l tracking.Line) bool {
-		return l.Type == "run.failed" || l.Type == "run.finished" || l.Type == "member.put-back" && wasPutBack(s)
+		return l.Type == "run.failed" || l.Type == "run.finished" || l.Type == "member.data" || l.Type == "member.put-back" && wasPutBack(s)
 	})
 }
 
@@ -394,7 +394,7 @@ func statusPlain(v term.View, s api.Status) []string {
 	for _, l := range s.Transcript.Lines {
 		lines = append(lines, linePlain(l))
 	}
-	return append(lines, nextPlain(v, s)...)
+	return slices.Concat(lines, dataPlain(v, s), nextPlain(v, s))
 }
 
 // nextPlain are the commands that make sense now. The way back on the machine of a member

@@ -49,7 +49,7 @@ func (w *watch) toEnd(ctx context.Context) error {
 		return wasCancelled("the run that was watched was cancelled")
 	}
 	w.s.stay(func(v term.View) []string {
-		lines := stamped(v, status, endingText(v, status))
+		lines := stamped(v, status, append(endingText(v, status), dataLines(v, status)...))
 		if !v.Plain && !alone(status) {
 			lines = append([]string{""}, lines...) // apart from the lines about members
 		}
@@ -127,9 +127,9 @@ func (w *watch) toCancelled(ctx context.Context) error {
 	w.s.ended(status)
 	w.s.stay(func(v term.View) []string {
 		if over && deref(status.Run.Result) != "cancelled" { // it had come too far
-			return stamped(v, status, endingText(v, status))
+			return stamped(v, status, append(endingText(v, status), dataLines(v, status)...))
 		}
-		return stamped(v, status, cancelledText(v, status))
+		return stamped(v, status, append(cancelledText(v, status), dataLines(v, status)...))
 	})
 	return nil
 }

@@ -116,6 +116,9 @@ func Begun(r tracking.Run) string {
 	if r.Rules.AllowOutage {
 		text += ", with an outage of writes while a member restarts"
 	}
+	if r.Rules.RestoreData {
+		text += ", with the copies of the data"
+	}
 	if n := r.Rules.PauseAfter; n > 0 {
 		text += ", until " + humanize.Count(n, "member is", "members are") + " upgraded"
 	}

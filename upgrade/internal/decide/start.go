@@ -125,12 +125,15 @@ type Launch struct {
 	Again  bool // after a run that failed
 	Back   bool // to the program from before
 	Forget []string
+
+	RestoreData bool // of a rollback
 }
 
 // Decide puts what the operator decided into the plan, and its id.
 func (l Launch) Decide(p *tracking.Plan) {
 	p.Forgotten, p.Rules.AllowOutage, p.Rules.PauseAfter = l.Forget, l.AllowOutage, l.PauseAfter
-	if l.AllowOutage || len(l.Forget) > 0 {
+	p.Rules.RestoreData = l.RestoreData
+	if l.AllowOutage || len(l.Forget) > 0 || l.RestoreData {
 		h := sha256.New()
 		json.NewEncoder(h).Encode([]any{p.ID, p.Forgotten, p.Rules})
 		p.ID = hex.EncodeToString(h.Sum(nil))[:8]

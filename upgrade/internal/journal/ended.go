@@ -14,3 +14,12 @@ func (j *Journal) NoteEnded(run string) {
 		j.Ended = append(slices.Clone(j.Ended[max(0, len(j.Ended)-maxEnded+1):]), run)
 	}
 }
+
+// EndCommit remembers that a turn has begun since the last commit. What is kept from now on is not
+// what that has given up.
+func (j *Journal) EndCommit() {
+	if j.Commit != "" {
+		j.NoteEnded(j.Commit)
+		j.Commit = ""
+	}
+}

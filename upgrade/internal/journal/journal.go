@@ -62,12 +62,19 @@ type Journal struct {
 	Why       string `json:"why,omitempty"`         // Old is being put back
 	PutBack   string `json:"put_back,omitempty"`    // why Old was, in Run
 
+	Excused      bool `json:"excused,omitempty"`       // Why is no fault of New
+	KeepsCopies  bool `json:"keeps_copies,omitempty"`  // Old does not remove the copy of its data unchecked, as earlier versions do
+	CopyOptional bool `json:"copy_optional,omitempty"` // the trial goes on if the data cannot be copied
+
 	Kept *RollbackTarget `json:"kept,omitempty"` // the way back, until New runs
 	Tell *returning      `json:"tell,omitempty"` // what a start of Old has to tell its host, until one of them has come to Run
 
 	// LastGuard is the Guard of the last turn once that is closed: it tells put-back the arguments and
 	// companions of the server, and whether it is in a cluster. Programs of an earlier version drop it.
 	LastGuard *Guard `json:"last_guard,omitempty"`
+
+	// Commit names the last commit that was carried out here. The next turn moves it to Ended.
+	Commit string `json:"commit,omitempty"`
 
 	Failed []FailedProgram `json:"failed,omitempty"` // that were put back here, the latest last
 
@@ -176,7 +183,7 @@ func (j *Journal) Accept() {
 // Closed is the journal with nothing of a turn in it.
 func (j Journal) Closed() Journal {
 	n := Journal{Kept: j.Target(), Tell: j.Tell, Floor: j.Floor, Signed: j.Signed, Failed: j.Failed, Signers: j.Signers,
-		Ended: j.Ended, Broken: j.Broken}
+		Ended: j.Ended, Commit: j.Commit, Broken: j.Broken}
 	if g := cmp.Or(j.Guard, j.LastGuard); g != nil {
 		last := *g
 		last.Args = nil // they may hold a password
@@ -215,6 +222,9 @@ func (j Journal) Returned(kept bool) Journal {
 	}
 	n.Run, n.Attempt, n.PutBack = j.Run, j.Attempt, j.Why
 	n.Tell = &returning{To: j.OldVersion, From: j.NewVersion, Why: j.Why}
+	if j.Excused {
+		return n
+	}
 	n.Failed = slices.DeleteFunc(slices.Clone(j.Failed), func(f FailedProgram) bool { return f.Program == j.New })
 	n.Failed = append(n.Failed, FailedProgram{Program: j.New, Version: j.NewVersion, Why: j.Why})
 	n.Failed = n.Failed[max(0, len(n.Failed)-maxFailed):]

@@ -82,6 +82,9 @@ func (p Client) Check(ctx context.Context, m cluster.Member, opt api.CheckOption
 	if opt.Rollback != "" {
 		query.Set("rollback", opt.Rollback)
 	}
+	if opt.RestoreData {
+		query.Set("restore-data", "1")
+	}
 	var body io.Reader
 	header := http.Header{}
 	if opt.Head != nil {

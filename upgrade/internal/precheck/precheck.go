@@ -13,6 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/capabilities"
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/datafiles"
 	"github.com/leaderlast/leaderlast/upgrade/internal/host"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/program"
@@ -50,6 +51,9 @@ type Machine struct {
 
 	Startable func(context.Context) error // asks the server whether it could start again; nil if it cannot say
 	Rights    *startup.Rights             // of the process at its start; nil if they are not known
+
+	Data    func() datafiles.Needs // looks at the data of the server; nil if the library keeps no copies of them
+	Earlier func() bool            // reports whether the next program has an earlier version of the library; may be nil
 
 	StartLimit int         // as in upgrade.Config
 	Watched    func() bool // reports whether a watcher will stay beside a new program; nil: none will
@@ -140,6 +144,8 @@ func (p Machine) list() []prereq {
 			why: "the new program and a copy of the old one lie there at the same time", judge: p.dirSpace},
 		{id: "store-space", severity: api.Blocker, skippable: true, title: "There is room in the archive store.",
 			why: "the archive and what is unpacked from it are kept there", judge: p.storeSpace},
+		{id: DataCopy, severity: api.Blocker, skippable: true, title: "The data can be copied.",
+			why: "the program that runs gets the copy back if the new one spoils them", judge: p.dataCopy},
 		{id: "archive-platform", severity: api.Blocker, title: "The archive has a program for this machine.",
 			why: "nothing else can be installed here", judge: p.archivePlatform},
 		{id: "failed-before", severity: api.Blocker, skippable: true, title: "The new program was not put back here before.",
@@ -171,6 +177,9 @@ func (p Machine) list() []prereq {
 func (p Machine) Run(ctx context.Context) []api.Check {
 	var checks []api.Check
 	for _, q := range p.list() {
+		if q.id == DataCopy && p.Data == nil {
+			continue
+		}
 		began := time.Now()
 		checks = append(checks, p.check(ctx, q))
 		p.hurry = p.hurry || q.limit == 0 && time.Since(began) >= Limit

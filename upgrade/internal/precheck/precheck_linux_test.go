@@ -14,6 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/hosttest"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/datafiles"
 	"github.com/leaderlast/leaderlast/upgrade/internal/host"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/program"
@@ -136,6 +137,12 @@ func failingPrereqs() map[string]failing {
 			p := soundPrereqs(t)
 			p.Store = hosttest.Mount(t, "none", "tmpfs", 0, "size=64k")
 			p.Release.Unpacked = 128 << 10
+			return p
+		}},
+		"data-copy": {seen: "the data take 41.0 kB", fix: "df -h", make: func(t *testing.T) Machine {
+			p, disk := soundPrereqs(t), hosttest.Mount(t, "none", "tmpfs", 0, "size=64k")
+			hosttest.WriteFile(t, disk, "db", strings.Repeat("x", 40<<10))
+			p.Data = datafiles.New(datafiles.Config{Path: "db"}, disk).Needs
 			return p
 		}},
 		"archive-platform": {seen: "no provd for plan9/arm", make: func(t *testing.T) Machine {

@@ -16,6 +16,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/capabilities"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/datafiles"
 	"github.com/leaderlast/leaderlast/upgrade/internal/host"
 	"github.com/leaderlast/leaderlast/upgrade/internal/program"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
@@ -56,6 +57,7 @@ func soundPrereqs(t *testing.T) Machine {
 		Release: &archive.Release{Size: 10, Unpacked: 20, Files: []archive.File{
 			{Name: "bin/linux/amd64/provd", Size: 20, Platform: platform}}},
 		Probe: func(context.Context) error { return nil },
+		Data:  func() datafiles.Needs { return datafiles.Needs{} },
 	}
 	lock, err := host.Hold(p.Program)
 	switch {

@@ -112,6 +112,10 @@ func SparePath(p Program) string       { return noted(p, "upgrade.json.spare") }
 func ProbePath(p Program) string       { return noted(p, "probe") }
 func StartLockPath(p Program) string   { return noted(p, "upgrade.lock") }
 
+// DataPath begins the names of what tells of the data of p, and of their copies if those cannot lie
+// with them.
+func DataPath(p Program) string { return noted(p, "data") }
+
 // Original returns the path of the program beside which a copy at path is kept, or path if
 // that is not the name of such a copy.
 func Original(path string) string {

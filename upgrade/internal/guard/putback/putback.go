@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/durable"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/datafiles"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/host"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
@@ -37,6 +39,12 @@ type Plan struct {
 	Starter  Starter
 	Name     string // of the supervisor, as far as it is known
 	By       int    // process of the watcher or the parent
+
+	Copy     *api.DataFile // that replaces the data; nil if none does
+	DataOnly bool          // From is To, and stays
+
+	data           *datafiles.Set // nil if the library keeps no copies of them
+	restore, moved bool           // the data are to be replaced; that has begun
 
 	file   program.Stamp // of From
 	server *process      // nil if none runs
@@ -81,6 +89,9 @@ const (
 	Committed  = "Committed"  // the kept program was given up
 	NoPrevious = "NoPrevious" // the kept program is gone or changed, or is not the one asked for
 	NotChosen  = "NotChosen"  // programs are kept, but the operator has to name one
+
+	NoCopy         = "NoCopy"         // there is no copy of the data to restore
+	DataReplicated = "DataReplicated" // the data of a member of a cluster over raft are never restored
 )
 
 // An Obstacle says why nothing is put back.
@@ -106,9 +117,9 @@ func Server(path string) (string, error) {
 }
 
 // Look finds out what is to be done for the server whose program lies at path. to names the
-// version to put back; "" is the previous one. Look changes nothing. The error is an *Obstacle if
-// there is nothing to put back.
-func Look(ctx context.Context, path, to string) (*Plan, error) {
+// version to put back; "" is the previous one. With restore, its copy is to replace the data. Look
+// changes nothing. The error is an *Obstacle if there is nothing to put back.
+func Look(ctx context.Context, path, to string, restore bool) (*Plan, error) {
 	s, f, err := look(path)
 	if err != nil {
 		return nil, err
@@ -116,13 +127,14 @@ func Look(ctx context.Context, path, to string) (*Plan, error) {
 	defer s.Program.Close()
 	j := s.Ledger.Now()
 	p := &Plan{Program: path, Starter: Operator, guard: cmp.Or(j.Guard, j.LastGuard), file: program.StampOf(program.Info(s.Program))}
-	if p.Accepted, err = isAccepted(path, j, f, to); err != nil {
-		return nil, err
+	if err = p.openData(restore); err == nil && restore {
+		err = p.planDataOnly(ctx, s, f, to)
 	}
-	if p.Accepted {
-		err = p.planAccepted(ctx, s, f, to)
-	} else {
-		err = p.planTrial(ctx, s, f, to)
+	if err == nil && !p.DataOnly {
+		err = p.planProgram(ctx, s, f, to)
+	}
+	if err == nil && restore {
+		err = p.planRestore()
 	}
 	if err != nil {
 		return nil, err
@@ -135,6 +147,17 @@ func Look(ctx context.Context, path, to string) (*Plan, error) {
 		p.Starter, p.Name, p.By = p.server.starter(j)
 	}
 	return p, nil
+}
+
+// planProgram fills in which program goes, and which takes its place.
+func (p *Plan) planProgram(ctx context.Context, s *guard.Started, f journal.Found, to string) (err error) {
+	if p.Accepted, err = isAccepted(p.Program, s.Ledger.Now(), f, to); err != nil {
+		return err
+	}
+	if p.Accepted {
+		return p.planAccepted(ctx, s, f, to)
+	}
+	return p.planTrial(ctx, s, f, to)
 }
 
 // look reads the journal, and finds out what a start does for which none is left. The caller
@@ -189,6 +212,8 @@ type Outcome struct {
 	Starter Starter // as it turned out
 	Server  int     // process of the program from before; 0 if none was seen
 	Kept    string  // where an accepted From lies now; "" if there was no room to keep it
+
+	Data *api.StatusData // nil if the library keeps no copies of them
 }
 
 // Do ends the server, puts the program from before back, and waits until that runs.
@@ -205,6 +230,9 @@ func (p *Plan) Do(ctx context.Context, by string) (Outcome, error) {
 		return out, err
 	}
 	err := p.whileFrozen(func() (err error) {
+		if err := p.changeData(); err != nil || p.DataOnly {
+			return err
+		}
 		if p.Accepted {
 			out.Kept, err = p.replaceAccepted(ctx, by)
 			return err
@@ -215,11 +243,12 @@ func (p *Plan) Do(ctx context.Context, by string) (Outcome, error) {
 		return out, err
 	}
 	out.Starter, out.Server, err = p.start(ctx)
+	out.Data = p.dataAfter(ctx, out.Server != 0)
 	return out, err
 }
 
 // whileFrozen calls change while the server stands still and no other can start, and then kills it.
-// If change fails, the server goes on instead.
+// If change fails, the server goes on instead, unless its data were moved from under it.
 //
 // The journal has one writer, so the server stands still before anything is written. It is killed,
 // since whoever starts it again would not do so after an end that was asked for, and a program that
@@ -235,13 +264,13 @@ func (p *Plan) whileFrozen(change func() error) error {
 	if err = p.freeze(); err == nil {
 		err = change()
 	}
-	if err != nil {
+	if err != nil && !p.moved {
 		for _, server := range p.frozen {
 			server.goOn()
 		}
 		return err
 	}
-	err = p.freeze() // those that a supervisor has started meanwhile
+	err = errors.Join(err, p.freeze()) // those that a supervisor has started meanwhile
 	for _, server := range p.frozen {
 		err = errors.Join(err, server.kill())
 	}

@@ -1,4 +1,4 @@
-package datacopy
+package datafiles
 
 import (
 	"io"

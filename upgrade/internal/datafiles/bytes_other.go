@@ -1,6 +1,6 @@
 //go:build !linux
 
-package datacopy
+package datafiles
 
 import "os"
 

@@ -1,4 +1,4 @@
-package datacopy
+package datafiles
 
 import (
 	"bytes"
@@ -42,7 +42,7 @@ func TestCopyIsLikeIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	worked := 0
-	if err := copyWhole(to, from, func() { worked++ }); err != nil {
+	if err := (layout{path: from, atWork: func() { worked++ }}).copy(to, from); err != nil {
 		t.Fatal(err)
 	}
 	if worked == 0 {

@@ -1,4 +1,4 @@
-package datacopy
+package datafiles
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/leaderlast/leaderlast/internal/durable"
+	"github.com/leaderlast/leaderlast/tracking"
 )
 
 // A program that is replaced leaves the copy for itself, if that is soon made: it is durable
@@ -19,14 +20,15 @@ import (
 // leftBehind ends the name of such a copy until it has its own.
 const leftBehind = ".left"
 
-// reserve makes the file for the copy, empty, with a name that no power cut takes away.
+// Reserve makes the file for the copy, empty, with a name that no power cut takes away.
 // Without one the next program makes the copy.
-func (d *Data) reserve() {
-	if d.NoCopy || !d.settled.Load() || !soonCopied(d.Path) {
+func (s *Set) Reserve() {
+	l := s.layout()
+	if s.NoCopy || !s.settled.Load() || !soonCopied(l.path) {
 		return
 	}
-	path := d.copyPath(d.Version) + leftBehind
-	if remove(path) != nil {
+	path := l.copyPath(s.Version) + leftBehind
+	if errors.Join(makeDir(filepath.Dir(path)), remove(path)) != nil {
 		return
 	}
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o200) // fill lets it be read, last of all
@@ -37,36 +39,81 @@ func (d *Data) reserve() {
 		_ = remove(path)
 		return
 	}
-	d.reserved.Store(true)
+	s.reserved.Store(true)
 }
 
-// release gives the place up.
-func (d *Data) release() {
-	if d.reserved.Swap(false) {
-		_ = remove(d.copyPath(d.Version) + leftBehind)
+// Release gives the place up.
+func (s *Set) Release() {
+	if s.reserved.Swap(false) {
+		_ = remove(s.layout().copyPath(s.Version) + leftBehind)
 	}
 }
 
-// leaveCopy copies the data, which the host has closed.
-func (d *Data) leaveCopy(ctx context.Context) {
-	if !d.reserved.Load() {
+// Leave is called before another program takes the data over, so that its trial has a fresh copy.
+// A program that is put back itself leaves all as it is.
+func (s *Set) Leave() error {
+	if s.trial.Load() {
+		return nil
+	}
+	return s.clear(s.layout())
+}
+
+// clear takes an older copy for this version out of the way.
+func (s *Set) clear(l layout) error {
+	if !s.reserved.Load() {
+		if err := remove(l.copyPath(s.Version) + leftBehind); err != nil {
+			return err
+		}
+	}
+	return l.dateAll(only(s.Version))
+}
+
+// MakeWay is called in the turn of this member, while it still serves. What was said of the data
+// is no news any more. A next program of an earlier version would remove the copies of all
+// others.
+func (s *Set) MakeWay(earlier bool) error {
+	l := s.layout()
+	n, err := l.read()
+	if err == nil && s.trial.Load() { // a rollback ends the trial
+		n, err = s.accepted(l, n)
+	}
+	var next note
+	if n.Outcome.State == tracking.DataUnchecked { // that holds on if the turn comes to nothing
+		next.Outcome = n.Outcome
+	}
+	if err == nil && n != next {
+		err = l.write(next)
+	}
+	if err == nil {
+		err = s.clear(l)
+	}
+	if err == nil && earlier {
+		err = l.dateAll(func(string) bool { return true })
+	}
+	return err
+}
+
+// LeaveCopy copies the data, which the host has closed.
+func (s *Set) LeaveCopy(ctx context.Context) {
+	if !s.reserved.Load() {
 		return
 	}
-	path := d.copyPath(d.Version)
+	l := s.layout()
+	path := l.copyPath(s.Version)
 	err := context.Cause(ctx)
 	if err == nil {
-		err = fill(path+leftBehind, d.Path)
+		err = errors.Join(removeLogs(path), fill(path+leftBehind, l.path))
 	}
 	if err == nil {
 		err = os.Rename(path+leftBehind, path)
 	}
 	if err == nil {
-		d.reserved.Store(false)
+		s.reserved.Store(false)
 	} else {
 		// Nobody may take it for whole, also after a power cut.
-		d.release()
+		s.Release()
 		_ = durable.SyncDir(filepath.Dir(path))
-		d.Logger.Warn("leave a copy of the data: the next version makes it", "error", err)
+		s.Logger.Warn("leave a copy of the data: the next version makes it", "error", err)
 	}
 }
 

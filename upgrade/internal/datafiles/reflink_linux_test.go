@@ -1,4 +1,4 @@
-package datacopy
+package datafiles
 
 import (
 	"crypto/rand"
@@ -20,10 +20,13 @@ func TestCopySharesBlocks(t *testing.T) {
 		t.Fatal(err)
 	}
 	before := free()
-	if err := copyWhole(filepath.Join(disk, "copy"), from, func() {}); err != nil {
+	if err := (location{Path: from}).layout().copy(filepath.Join(disk, "copy"), from); err != nil {
 		t.Fatal(err)
 	}
 	if took := before - free(); took > size/8 {
 		t.Errorf("a copy of %d bytes takes %d", size, took)
+	}
+	if !New(Config{Path: from}, "").Needs().Shares() {
+		t.Error("the check would ask for room")
 	}
 }

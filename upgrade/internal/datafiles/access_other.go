@@ -1,0 +1,6 @@
+//go:build !unix
+
+package datafiles
+
+func mayWrite(string) error { return nil }
+func mayRead(string) error  { return nil }

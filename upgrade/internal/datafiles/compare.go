@@ -1,0 +1,106 @@
+package datafiles
+
+import (
+	"bytes"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"strings"
+	"time"
+)
+
+// contents are the files and links of the data at root that say something, by the rest of their
+// path. A program that only reads a database leaves empty logs.
+func (l layout) contents(root string) (map[string]fs.FileInfo, error) {
+	all := map[string]fs.FileInfo{}
+	return all, l.walk(root, func(rest string, info fs.FileInfo) error {
+		if !info.IsDir() && !strings.HasSuffix(rest, shared) && (info.Size() > 0 || !isLog(rest)) {
+			all[rest] = info
+		}
+		return nil
+	})
+}
+
+// A measure says how large data are, and when they were written last.
+type measure struct {
+	size    int64
+	written time.Time
+	of      fs.FileInfo // their file or directory
+}
+
+func (l layout) measure(root string) (m measure) {
+	all, _ := l.contents(root) // what cannot be read is told to whoever needs it
+	for _, info := range all {
+		m.size += info.Size()
+		if info.Mode().IsRegular() && info.ModTime().After(m.written) {
+			m.written = info.ModTime().UTC()
+		}
+	}
+	if info, err := os.Lstat(root); err == nil {
+		if m.of = info; m.written.IsZero() {
+			m.written = info.ModTime().UTC()
+		}
+	}
+	return m
+}
+
+// same reports whether the data at a and b are the same, byte for byte.
+func (l layout) same(a, b string) bool {
+	these, err := l.contents(a)
+	those, e := l.contents(b)
+	alike := func(x, y fs.FileInfo) bool { return x.Size() == y.Size() && x.Mode().Type() == y.Mode().Type() }
+	if err != nil || e != nil || exists(a) != exists(b) || !maps.EqualFunc(these, those, alike) {
+		return false
+	}
+	for rest, info := range these {
+		if !l.sameEntry(a+rest, b+rest, info) {
+			return false
+		}
+	}
+	return true
+}
+
+func (l layout) sameEntry(a, b string, info fs.FileInfo) bool {
+	if !info.Mode().IsRegular() {
+		x, err := os.Readlink(a)
+		y, e := os.Readlink(b)
+		return err == nil && e == nil && x == y
+	}
+	var files [2]*os.File
+	var pieces [2][]byte
+	for i, path := range []string{a, b} {
+		f, err := os.Open(path)
+		if err != nil {
+			return false
+		}
+		defer f.Close()
+		files[i], pieces[i] = f, make([]byte, min(info.Size(), 1<<20))
+	}
+	for left := info.Size(); left > 0; left -= int64(len(pieces[0])) {
+		for i, f := range files {
+			pieces[i] = pieces[i][:min(left, 1<<20)]
+			if _, err := io.ReadFull(f, pieces[i]); err != nil {
+				return false
+			}
+		}
+		if !bytes.Equal(pieces[0], pieces[1]) {
+			return false
+		}
+		l.atWork()
+	}
+	return true
+}
+
+// ask calls a hook of the host on the copy at path. The copy keeps its time, which tells the
+// operator from when it is: a database that is opened may write its log back.
+func (l layout) ask(path string, hook func()) {
+	was := l.measure(path).written
+	hook()
+	all, _ := l.contents(path)
+	for rest, info := range all {
+		if info.Mode().IsRegular() && info.ModTime().After(was) {
+			_ = os.Chtimes(path+rest, was, was)
+		}
+	}
+}

@@ -1,0 +1,140 @@
+package datafiles
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/leaderlast/leaderlast/internal/crashtest"
+	"github.com/leaderlast/leaderlast/internal/durable"
+	"github.com/leaderlast/leaderlast/internal/hosttest"
+)
+
+func in(dir, version string) *Set {
+	return New(Config{Path: "kv", Version: version, Check: check, Logger: silent{}}, dir)
+}
+
+// lay writes files durably, each with its text, and then the file "ready".
+func lay(dir string, files ...string) (err error) {
+	for files = append(files, "ready", "yes"); len(files) > 0; files = files[2:] {
+		err = errors.Join(err, durable.WriteFile(filepath.Join(dir, files[0]), []byte(files[1]), 0o600))
+	}
+	return err
+}
+
+// afterPowerCuts calls f with each directory that a power cut may leave once all is ready.
+func afterPowerCuts(t *testing.T, write func(dir string) error, f func(dir string, final bool)) {
+	finals := 0
+	for state := range crashtest.Trace(t, write).Crashes() {
+		dir := t.TempDir()
+		if _, err := state.Mount(dir); err != nil {
+			t.Fatal(err)
+		}
+		if exists(filepath.Join(dir, "ready")) {
+			f(dir, state.Final)
+		}
+		if state.Final {
+			finals++
+		}
+		if t.Failed() {
+			t.Fatalf("after a power cut that has left %v", state)
+		}
+	}
+	if finals == 0 {
+		t.Error("no state is final")
+	}
+}
+
+// texts are those of the database at path, and of its logs.
+func texts(path string) string {
+	read := func(path string) string {
+		b, _ := os.ReadFile(path)
+		return string(b)
+	}
+	return read(path) + "|" + read(path+"-wal") + "|" + read(path+"-journal")
+}
+
+// The copy is on the disk, with both logs, before the new version opens the data.
+func TestCopySurvivesPowerCuts(t *testing.T) {
+	afterPowerCuts(t, func(dir string) error {
+		return errors.Join(lay(dir, "kv", "good", "kv-wal", "wal", "kv-journal", "journal"),
+			in(dir, "2").Prepare(Start{UpgradedFrom: "1", AtWork: func() {}}))
+	}, func(dir string, final bool) {
+		if path, found := in(dir, "2").CopyFor("1"); (found || final) && texts(path) != "good|wal|journal" {
+			t.Errorf("the copy is %q", texts(path))
+		}
+	})
+}
+
+// So is the one that a program leaves for itself, before it is replaced.
+func TestLeftCopySurvivesPowerCuts(t *testing.T) {
+	afterPowerCuts(t, func(dir string) error {
+		err, d := lay(dir, "kv", "good"), in(dir, "1")
+		d.Confirmed()
+		d.Reserve()
+		d.LeaveCopy(t.Context())
+		return err
+	}, func(dir string, final bool) {
+		if !final {
+			return
+		}
+		hosttest.WriteFile(t, dir, "kv", "spoilt")
+		err := in(dir, "2").Prepare(Start{UpgradedFrom: "1", AtWork: func() {}})
+		if got := texts(filepath.Join(dir, "kv.copy.1")); err != nil || got != "good||" {
+			t.Errorf("the copy is %q: %v", got, err)
+		}
+	})
+}
+
+// A database and its logs change places together.
+func TestTakeBackSurvivesPowerCuts(t *testing.T) {
+	afterPowerCuts(t, func(dir string) error {
+		return errors.Join(lay(dir, "kv", "bad", "kv-wal", "bad wal", "kv.copy.1", "good", "kv.copy.1-journal", "journal"),
+			in(dir, "1").TakeBack())
+	}, func(dir string, _ bool) {
+		d := in(dir, "1")
+		err := d.TakeBack()
+		got, aside := texts(filepath.Join(dir, "kv")), d.Status("1").Aside
+		if err != nil || got != "good||journal" || len(aside) != 1 || texts(aside[0].Path) != "bad|bad wal|" {
+			t.Errorf("the data are %q, put aside is %v: %v", got, aside, err)
+		}
+	})
+}
+
+// The program that restores a copy is killed at each of its renames and removals. It starts again
+// with its own data, and the copy is still there.
+func TestRestoreSurvivesKills(t *testing.T) {
+	const variable = "LEADERLAST_RESTORE"
+	if dir := os.Getenv(variable); dir != "" {
+		runtime.LockOSThread() // strace counts for each thread
+		if err := in(dir, "2").Restore(); err != nil {
+			t.Fatal(err)
+		}
+		return
+	}
+	strace := hosttest.Tool(t, "strace")
+	for _, calls := range []string{"?rename,renameat,?renameat2", "unlinkat"} {
+		for n := 1; ; n++ {
+			s := newSite(t, directory)
+			s.must(s.migrated().PlanRestore("2", "1"))
+			cmd := exec.Command(strace, "-f", "-o", os.DevNull, "-e", "trace="+calls,
+				"-e", fmt.Sprintf("inject=%s:signal=KILL:when=%d", calls, n),
+				os.Args[0], "-test.run", "^"+t.Name()+"$")
+			cmd.Env = append(os.Environ(), variable+"="+filepath.Dir(s.Path))
+			out, err := cmd.CombinedOutput()
+			hosttest.Needs(t, !strings.Contains(string(out), "ptrace"), "the right to trace")
+			s.start("2", Start{})
+			if s.has("bad b; copy.1: good a"); t.Failed() || err == nil && n < 3 {
+				t.Fatalf("killed at %s number %d: %v: %s", calls, n, err, out)
+			}
+			if err == nil {
+				break
+			}
+		}
+	}
+}

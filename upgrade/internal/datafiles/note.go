@@ -1,0 +1,151 @@
+package datafiles
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/url"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/durable"
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// A note is what one process leaves for the next about the data. It lies with their copies.
+// Its file has relative paths: the directory may be mounted elsewhere next time, or be a copy.
+type note struct {
+	Outcome outcome `json:"outcome,omitzero"`
+	Move    move    `json:"move,omitzero"`
+	Undo    undo    `json:"undo,omitzero"`
+
+	// Unjudged is a copy of the version that the operator has put back after another one was
+	// accepted. It is too old to be restored without a word.
+	Unjudged string `json:"unjudged,omitempty"`
+
+	// Trial is the run of a trial that needs a note. Copy is what was copied in it for a program of
+	// an earlier version. Uncopied says that it goes on without a copy.
+	Trial    string `json:"trial,omitempty"`
+	Copy     string `json:"copy,omitempty"`
+	Uncopied bool   `json:"uncopied,omitempty"`
+}
+
+// afterTrial is n without what counts only during a trial.
+func (n note) afterTrial() note { return note{Outcome: n.Outcome, Move: n.Move, Unjudged: n.Unjudged} }
+
+// An outcome is what became of the data when the program For came back to them.
+type outcome struct {
+	For   string `json:"for"`
+	Run   string `json:"run,omitempty"` // of the rollback that has brought it
+	State string `json:"state"`
+	Text  string `json:"text"`
+	Path  string `json:"path,omitempty"`
+}
+
+func unchanged(version string) outcome {
+	return outcome{For: version, State: tracking.DataKept, Text: "the data are as they were"}
+}
+
+func checked(version, other string) outcome {
+	return outcome{For: version, State: tracking.DataKept,
+		Text: fmt.Sprintf("the data are as %s left them, and were found readable by %s", other, version)}
+}
+
+func (l layout) unchecked(version, other, copy string) outcome {
+	o := outcome{For: version, State: tracking.DataUnchecked, Path: copy,
+		Text: fmt.Sprintf("the data were changed by %s, and not checked", other)}
+	if copy == "" {
+		o.Text = fmt.Sprintf("the data may have been changed by %s, and were not checked; there is no copy", other)
+		return o
+	}
+	o.Text += fmt.Sprintf("; their copy of %s is %s", clock(l.measure(copy).written), copy)
+	return o
+}
+
+func (l layout) replaced(version string, m move) outcome {
+	o := outcome{For: version, State: tracking.DataReplaced,
+		Text: "the data were replaced by their copy of " + clock(l.measure(m.In).written)}
+	if exists(l.path) {
+		o.Path, o.Text = m.Out, o.Text+"; what was written since is in "+m.Out
+	} else {
+		o.Text += ": they were gone"
+	}
+	return o
+}
+
+func clock(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") }
+
+// mapPaths replaces each path in n.
+func (n *note) mapPaths(f func(string) string) {
+	for _, path := range []*string{&n.Outcome.Path, &n.Move.Out, &n.Move.In, &n.Undo.Aside, &n.Undo.Copy, &n.Unjudged, &n.Copy} {
+		if *path != "" {
+			*path = f(*path)
+		}
+	}
+}
+
+// escape lets JSON carry a path that is not UTF-8.
+func escape(path string) string { return (&url.URL{Path: path}).EscapedPath() }
+
+func unescape(text string) string {
+	if path, err := url.PathUnescape(text); err == nil {
+		return path
+	}
+	return text
+}
+
+func notePath(home string) string {
+	return filepath.Join(filepath.Dir(home), "."+filepath.Base(home)+".copies.json")
+}
+
+func (l layout) read() (n note, err error) {
+	for _, home := range l.homes {
+		text, err := os.ReadFile(notePath(home))
+		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) && home != l.home {
+			continue
+		}
+		if err == nil {
+			err = json.Unmarshal(text, &n)
+		}
+		if err != nil {
+			return n, fmt.Errorf("%s, which tells whether the data were being moved, cannot be read: %w; "+
+				"see that the data in %s are whole, and remove that file", notePath(home), err, l.path)
+		}
+		n.mapPaths(func(path string) string { return absolute(filepath.Dir(home), unescape(path)) })
+		return n, nil
+	}
+	return n, nil
+}
+
+// write replaces the note durably. An empty one has no file.
+func (l layout) write(n note) error {
+	if n != (note{}) {
+		n := n
+		n.mapPaths(func(path string) string {
+			if relative, err := filepath.Rel(filepath.Dir(l.home), path); err == nil {
+				path = relative
+			}
+			return escape(path)
+		})
+		text, err := json.Marshal(n)
+		if err == nil {
+			err = makeDir(filepath.Dir(l.home))
+		}
+		if err == nil {
+			err = durable.WriteFile(notePath(l.home), text, 0o600)
+		}
+		if err != nil {
+			return fmt.Errorf("note what becomes of the data: %w", err)
+		}
+	}
+	for _, home := range l.homes {
+		if path := notePath(home); exists(path) && (n == note{} || home != l.home) {
+			if err := errors.Join(os.Remove(path), durable.SyncDir(filepath.Dir(path))); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,149 @@
+package datafiles
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// An undo says that the program By has restored the copy for the program For, on the operator's
+// word. If that one does not stay, By gets its own data back.
+type undo struct {
+	By      string    `json:"by"`
+	For     string    `json:"for"`
+	Aside   string    `json:"aside"`
+	Copy    string    `json:"copy"`    // the name that it had
+	Written time.Time `json:"written"` // of the copy
+	Size    int64     `json:"size"`
+}
+
+// untouched reports whether the data are still the copy that was restored.
+func (l layout) untouched(u undo) bool {
+	m := l.measure(l.path)
+	return m.written.Equal(u.Written) && m.size == u.Size
+}
+
+// formatTime is how long Format may take on data that are open. It may wait for the server's own lock.
+const formatTime = 3 * time.Second
+
+// Readable says why version, which ran before, could not read the data, which are open. It is nil
+// if that is not known: Format is asked again once they are closed.
+func (s *Set) Readable(ctx context.Context, version string) error {
+	if s.Format == nil || s.asking.Swap(true) {
+		return nil
+	}
+	answer := make(chan error, 1)
+	go func() {
+		err := s.StillReadable(version)
+		s.asking.Store(false)
+		answer <- err
+	}()
+	select {
+	case err := <-answer:
+		return err
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case <-time.After(formatTime):
+		s.Logger.Warn("Format does not answer while the data are open: it is asked again when they are closed", "within", formatTime)
+		return nil
+	}
+}
+
+// StillReadable is Readable of data that are closed.
+func (s *Set) StillReadable(version string) error {
+	l := s.layout()
+	k, found := l.latest(version)
+	if s.Format == nil || !found {
+		return nil
+	}
+	then, now, err := s.formats(l, k.path)
+	if err == nil && now != then {
+		err = fmt.Errorf("they are of format %s by now, and what was written since its copy %s would be lost", now, k.path)
+	}
+	return err
+}
+
+// ErrReplicated is why the data of a member of a cluster over raft are not restored.
+var ErrReplicated = errors.New("its data are replicated, and raft would forget what this member has promised")
+
+// PlanRestore notes that the copy for the program to is to replace the data of the program by,
+// which leaves. Restore does that, or the start of that program if the two run side by side.
+// If both are the same version there is no trial, and nothing is ever undone.
+func (s *Set) PlanRestore(by, to string) error {
+	l := s.layout()
+	n, err := l.read()
+	if err != nil || n.Move.Step != "" { // one that was cut off is completed
+		return err
+	}
+	k, found := l.latest(to)
+	switch {
+	case l.Replicated:
+		return ErrReplicated
+	case !found:
+		return fmt.Errorf("there is no copy of the data for %s beside %s", to, l.home)
+	}
+	n = note{Move: move{In: k.path}, Outcome: outcome{For: to}}
+	if m := l.measure(k.path); by != to {
+		n.Undo = undo{By: by, For: to, Copy: k.path, Written: m.written, Size: m.size}
+	}
+	return l.write(n)
+}
+
+// Restore does what PlanRestore has noted. The data are closed.
+func (s *Set) Restore() error {
+	l := s.layout()
+	n, err := l.read()
+	if err == nil && n.Move != (move{}) {
+		_, err = l.restore(n)
+	}
+	return err
+}
+
+// restore carries the move of n out. One that was only planned gets the rest of what it needs,
+// now that nobody writes any more.
+func (l layout) restore(n note) (note, error) {
+	if n.Move.Out == "" {
+		n.Move.Out = l.asidePath()
+		n.Outcome = l.replaced(n.Outcome.For, n.Move)
+	}
+	if n.Move.Step == "" && n.Undo != (undo{}) {
+		// What the leaving program has copied for itself is put aside anyway. The trial copies what
+		// is restored, so that it is not lost.
+		if err := remove(l.copyPath(n.Undo.By)); err != nil {
+			return n, err
+		}
+		n.Undo.Aside = n.Move.Out
+	}
+	return l.carryOut(n)
+}
+
+// undoRestore gives this program its own data back, and the other one its copy.
+func (s *Set) undoRestore(l layout, n note) error {
+	u := n.Undo
+	n = note{Move: move{Out: u.Copy, In: u.Aside}, Outcome: unchanged(s.Version)}
+	fresh := l.untouched(u) && !exists(u.Copy)
+	if !fresh {
+		n.Move.Out = l.asidePath()
+		n.Outcome = outcome{For: s.Version, State: tracking.DataKept, Path: n.Move.Out,
+			Text: fmt.Sprintf("the data are as they were before the rollback; what %s has written is in %s", u.For, n.Move.Out)}
+	}
+	err := l.each(only(s.Version), func(k kept) error { // the trial has made it, of the data that were restored
+		if fresh || exists(u.Copy) {
+			return remove(k.path)
+		}
+		return rename(k.path[:len(k.path)-len(k.version)]+nameOf(u.For), k.path)
+	})
+	if err != nil {
+		return err
+	}
+	if !exists(u.Aside) { // the operator has taken them
+		return l.write(note{})
+	}
+	if _, err = l.carryOut(n); err == nil {
+		s.Logger.Warn("the rollback has failed, and this version has its own data back", "which_means", n.Outcome.Text)
+	}
+	return err
+}

@@ -1,0 +1,221 @@
+package datafiles
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// A Start is what is known of the start of a program.
+type Start struct {
+	Program      string // path; "" if it is not known
+	UpgradedFrom string // version before, if this one is on trial
+	PutBackFrom  string // version that was no good, if this one was put back
+
+	Run      string // of the trial
+	Rollback bool   // the trial is that of a rollback
+	Earlier  bool   // the program before is of an earlier version of the library
+	Optional bool   // the operator has agreed to a trial without a copy
+	Beside   bool   // another process has the data
+
+	AtWork func() // is called while a copy makes progress
+}
+
+// ErrNoCopy is wrapped by the error of Prepare if the data could not be copied.
+var ErrNoCopy = errors.New("the data could not be copied")
+
+// Prepare sees to the data before the host opens them. A start that was cut off is made good by
+// the next. On trial the error wraps ErrUnreadable or ErrNoCopy, if one of these is the cause.
+func (s *Set) Prepare(start Start) error {
+	s.trial.Store(start.UpgradedFrom != "")
+	announced := s.locate(start.Program)
+	if start.Beside {
+		return nil
+	}
+	l := s.layout()
+	l.atWork = start.AtWork
+	n, err := l.resume(s.Version, start.Rollback)
+	if err != nil {
+		return err
+	}
+	if !announced && !s.NoCopy && (start.UpgradedFrom != "" || len(l.all()) > 0) {
+		if err := l.location.write(); err != nil {
+			s.Logger.Warn("note where the data lie: put-back cannot restore them", "error", err)
+		}
+	}
+	if start.UpgradedFrom == "" {
+		return s.comeBack(l, n, start.PutBackFrom, start.PutBackFrom != "")
+	}
+	was := n
+	switch {
+	case start.Rollback && n.Undo.For == s.Version: // the data are its own
+	case start.Rollback:
+		if n, err = s.judgeRollback(l, n, start); err != nil {
+			return err
+		}
+	case n.Trial == "" || n.Trial != start.Run:
+		n = note{}
+	}
+	if !s.NoCopy && !n.Uncopied {
+		n, err = s.keep(l, n, start)
+	}
+	if err != nil && start.Optional {
+		s.Logger.Warn("goes on without a copy of the data, since that check was skipped", "error", err)
+		n.Trial, n.Uncopied, err = start.Run, true, nil
+	}
+	if err == nil && n != was {
+		err = l.write(n)
+	}
+	if err != nil {
+		return fmt.Errorf("%w for version %s: %w", ErrNoCopy, start.UpgradedFrom, err)
+	}
+	return nil
+}
+
+// resume reads the note, and completes what the last process has left half done. A move that was
+// only planned is for the target of a rollback alone.
+func (l layout) resume(version string, rollback bool) (note, error) {
+	n, err := l.read()
+	switch {
+	case err != nil:
+		return n, err
+	case n.Move == move{}:
+	case n.Move.Step == "" && !(rollback && n.Undo.For == version):
+		n, err = note{}, l.write(note{})
+	default:
+		n, err = l.restore(n)
+	}
+	if err != nil {
+		return n, err
+	}
+	_ = l.sweep() // what stays is in nobody's way, or is named then
+	return n, nil
+}
+
+// keep copies the data for the program before, once: a later start might copy what an earlier
+// one has spoilt. That program has seen to it that no older copy lies at the path.
+func (s *Set) keep(l layout, n note, start Start) (note, error) {
+	if start.Earlier {
+		return s.keepForEarlier(l, n, start)
+	}
+	path := l.copyPath(start.UpgradedFrom)
+	if err := restoreName(path); err != nil || exists(path) {
+		return n, err
+	}
+	return n, l.copy(path, l.path)
+}
+
+// keepForEarlier is keep for a program that removes its copy when it is put back, whatever has
+// become of the data, and that looks for it in one place only. It gets a copy of its own there.
+func (s *Set) keepForEarlier(l layout, n note, start Start) (note, error) {
+	if n.Trial == start.Run {
+		return n, nil
+	}
+	version := start.UpgradedFrom
+	path := datedPath(l.home+savedInfix+nameOf(version)+".", l.measure(l.path).written)
+	theirs := l.earlierHome() + copyInfix + nameOf(version)
+	usable := l.earlierCanRestore()
+	if !usable || theirs != l.copyPath(version) { // what it has left there may lack a log, and what lies here is old
+		if err := errors.Join(remove(theirs), l.dateAll(only(version))); err != nil {
+			return n, err
+		}
+	}
+	if usable && !exists(theirs) {
+		if err := l.copy(theirs, l.path); err != nil {
+			return n, err
+		}
+	}
+	switch err := l.copy(path, l.path); {
+	case err != nil && (!usable || theirs != l.copyPath(version)):
+		return n, err
+	case err != nil:
+		s.Logger.Warn("make a second copy of the data: the version before removes the first if it is put back", "error", err)
+		path = ""
+	case !usable && exists(path):
+		s.Logger.Warn("the version before cannot restore these data if it is put back: put-back --restore-data of this version can",
+			"version", version, "copy", path)
+	}
+	n.Trial, n.Copy = start.Run, path
+	return n, nil
+}
+
+// judgeRollback decides whether the target of a rollback may open the data.
+func (s *Set) judgeRollback(l layout, n note, start Start) (note, error) {
+	k, _ := l.latest(s.Version)
+	if n.Outcome.For == s.Version && n.Outcome.Run == start.Run { // by now it may have written to them itself
+		return n, nil
+	}
+	v, err := s.judge(l, k.path)
+	if err != nil {
+		return n, fmt.Errorf("the data in %s: %w", l.path, err)
+	}
+	n = note{}
+	switch {
+	case v.same:
+		n.Outcome = unchanged(s.Version)
+	case v.bad != nil:
+		return n, v.bad
+	case v.checked || v.sameFormat:
+		n.Outcome = checked(s.Version, start.UpgradedFrom)
+	default: // under the name that it keeps
+		if k.path, err = l.date(k); err != nil {
+			return n, err
+		}
+		n.Outcome = l.unchecked(s.Version, start.UpgradedFrom, k.path)
+	}
+	n.Outcome.Run = start.Run
+	return n, nil
+}
+
+// Confirmed is called when this program is the one to start from now on. The data are open, so
+// it calls no hook.
+func (s *Set) Confirmed() {
+	s.settled.Store(true)
+	if !s.trial.Swap(false) { // else there may be a process beside this one that is
+		return
+	}
+	l := s.layout()
+	n, err := l.read()
+	if err == nil {
+		_, err = s.accepted(l, n)
+	}
+	if err != nil {
+		s.Logger.Warn("sort out the copies of the data", "error", err)
+	}
+}
+
+// accepted lets go of what was for the trial alone.
+func (s *Set) accepted(l layout, n note) (note, error) {
+	was := n
+	for _, k := range l.all() {
+		if k.path != n.Copy {
+			continue
+		}
+		// One copy is enough now, under the usual name.
+		if err := l.removeAll(only(k.version)); err != nil {
+			return n, err
+		}
+		if err := rename(l.copyPath(k.version), k.path); err != nil {
+			return n, err
+		}
+	}
+	if n.Undo.For == s.Version { // what was copied for the other one are the data of this one
+		if err := l.removeAll(only(n.Undo.By)); err != nil {
+			return n, err
+		}
+	}
+	n = n.afterTrial()
+	err := l.each(only(s.Version), func(k kept) (err error) { // it has come by a rollback
+		if n.Outcome.For == s.Version && n.Outcome.State == tracking.DataKept {
+			return remove(k.path)
+		}
+		_, err = l.date(k)
+		return err
+	})
+	if n != was {
+		err = cmp.Or(err, l.write(n))
+	}
+	return n, err
+}

@@ -1,0 +1,129 @@
+package datafiles
+
+import (
+	"errors"
+	"os"
+	"testing"
+
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// A copy is made once in a trial, and half a copy passes for none.
+func TestPrepareCopiesOnce(t *testing.T) {
+	each(t, func(t *testing.T, form string) {
+		s, trial := newSite(t, form), Start{UpgradedFrom: "1"}
+		s.start("2", trial)
+		s.has("-")
+		put(t, s.Path+".copy.1"+unfinished, "go", file)
+		for _, now := range []string{"good", "spoilt"} {
+			s.put(now)
+			s.start("2", trial)
+			s.has(now + "; copy.1: good")
+		}
+	})
+}
+
+// The copy of a kept program outlives later trials, each of which has a fresh one.
+func TestCopiesLiveWithTheirPrograms(t *testing.T) {
+	each(t, func(t *testing.T, form string) {
+		s := newSite(t, form)
+		s.Check = nil
+		s.put("one")
+		d := s.upgrade(s.start("1", Start{}), "2", "two")
+		d.Confirmed()
+		s.upgrade(d, "3", "three")
+		d = s.start("2", Start{PutBackFrom: "3"})
+		s.has("three; saved.2: two; copy.1: one")
+		d = s.upgrade(d, "4", "four")
+		s.has("four; saved.2: two; copy.1: one; copy.2: three")
+		s.says(d, "")
+		d.Confirmed()
+		s.must(d.Prune([]string{"2"}))
+		s.has("four; saved.2: two; copy.2: three")
+		put(t, s.Path+".aside.mine", "the operator's", file)
+		s.must(d.Forget())
+		if left, _ := os.ReadDir(s.Path + "/.."); s.kept() != "four" || form == directory && len(left) != 2 {
+			t.Errorf("after the commit there are %q, and %v", s.kept(), left)
+		}
+	})
+}
+
+// The target of a rollback looks at the data before the host opens them.
+func TestRollbackChecks(t *testing.T) {
+	for _, c := range []struct{ hooks, data, after, outcome string }{
+		{"check", "good b", "good b; copy.2: good b", tracking.DataKept},
+		{"format", "evil a", "evil a; copy.2: evil a", tracking.DataKept},
+		{"", "good a", "good a; copy.2: good a", tracking.DataKept},
+		{"", "evil b", "evil b; saved.1: good a; copy.2: evil b", tracking.DataUnchecked},
+		{"check", "evil a", "evil a; copy.1: good a", ""},
+		{"format", "good b", "good b; copy.1: good a", ""},
+	} {
+		s := newSite(t, database)
+		if c.hooks != "check" {
+			s.Check = nil
+		}
+		if c.hooks == "format" {
+			s.Format = format
+		}
+		s.put("good a")
+		d := s.upgrade(s.start("1", Start{}), "2", c.data)
+		d.Confirmed()
+		s.must(d.MakeWay(false))
+		d, err := s.try("1", Start{UpgradedFrom: "2", Rollback: true, Run: "back"})
+		if c.outcome != "" {
+			s.must(err)
+			d.Confirmed()
+		} else if !errors.Is(err, ErrUnreadable) {
+			t.Errorf("%+v: %v", c, err)
+		}
+		s.has(c.after)
+		s.says(d, c.outcome)
+	}
+}
+
+// A program of an earlier version removes its copy when it is put back, and all others on trial.
+func TestEarlierPrograms(t *testing.T) {
+	each(t, func(t *testing.T, form string) {
+		s, trial := newSite(t, form), Start{UpgradedFrom: "1", Earlier: true, Run: "a"}
+		s.put("good")
+		s.start("2", trial)
+		s.put("spoilt")
+		d := s.start("2", trial)
+		s.has("spoilt; saved.1: good; copy.1: good")
+		d.Confirmed()
+		s.has("spoilt; copy.1: good")
+		s.must(d.MakeWay(true))
+		s.has("spoilt; saved.1: good")
+	})
+}
+
+// Without room for a copy nothing is tried, unless the operator has skipped that check.
+func TestCopyFails(t *testing.T) {
+	for _, optional := range []bool{false, true} {
+		s := newSite(t, file)
+		s.Check = nil
+		s.put("good")
+		trial := Start{UpgradedFrom: "1", Run: "a", Optional: optional}
+		obstacle := s.Path + ".copy.1-wal/x"
+		s.must(os.MkdirAll(obstacle, 0o700))
+		if _, err := s.try("2", trial); errors.Is(err, ErrNoCopy) == optional {
+			t.Fatalf("optional %v: %v", optional, err)
+		}
+		if s.must(os.RemoveAll(s.Path + ".copy.1-wal")); optional {
+			s.put("spoilt")
+			s.start("2", trial)
+			s.has("spoilt")
+			s.says(s.start("1", Start{PutBackFrom: "2"}), tracking.DataUnchecked)
+		}
+	}
+}
+
+// A second process leaves all alone while another is on trial.
+func TestStartBeside(t *testing.T) {
+	s := newSite(t, file)
+	s.Check = func(string) error { t.Error("the data are open"); return nil }
+	s.put("newer")
+	put(t, s.Path+".copy.1", "good", file)
+	s.start("1", Start{Beside: true})
+	s.has("newer; copy.1: good")
+}

@@ -1,0 +1,130 @@
+package datafiles
+
+import (
+	"errors"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// What a version finds that was put back.
+func TestTakeBack(t *testing.T) {
+	const kept, unchecked, replaced = tracking.DataKept, tracking.DataUnchecked, tracking.DataReplaced
+	for _, c := range []struct {
+		name, hooks, copy, data string
+		want, outcome           string
+		says                    string // of the error
+	}{
+		{name: "never opened", hooks: "check", copy: "-", data: "good", want: "good", outcome: kept},
+		{name: "not changed", copy: "good", data: "good", want: "good", outcome: kept},
+		{name: "written to", hooks: "check", copy: "good", data: "good, more", want: "good, more", outcome: kept},
+		{name: "not checked", copy: "good", data: "evil", want: "evil; saved.1: good", outcome: unchecked},
+		{name: "same format", hooks: "format", copy: "good a", data: "evil a", want: "evil a; saved.1: good a", outcome: unchecked},
+		{name: "other format", hooks: "format", copy: "good a", data: "good b", want: "good a; aside.: good b", outcome: replaced},
+		{name: "other format, readable", hooks: "check format", copy: "good a", data: "good b",
+			want: "good b; saved.1: good a", outcome: kept},
+		{name: "spoilt", hooks: "check", copy: "good", data: "bad", want: "good; aside.: bad", outcome: replaced},
+		{name: "gone", copy: "good", data: "-", want: "good", outcome: replaced},
+		{name: "emptied", copy: "good", data: "", want: "good; aside.: ", outcome: replaced},
+		{name: "both empty", copy: "", data: "", want: "", outcome: kept},
+		{name: "both spoilt", hooks: "check", copy: "bad", data: "worse", want: "worse; copy.1: bad", says: "put a backup in place of "},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			each(t, func(t *testing.T, form string) {
+				s := newSite(t, form)
+				if !strings.Contains(c.hooks, "check") {
+					s.Check = nil
+				}
+				if strings.Contains(c.hooks, "format") {
+					s.Format = format
+				}
+				s.put(c.data)
+				put(t, s.Path+".copy.1", c.copy, form)
+				put(t, s.Path+".copy.1"+unfinished, "goo", file)
+				for range 2 { // every start is told, until one has come to serve
+					d, err := s.try("1", Start{PutBackFrom: "2"})
+					if (err != nil) != (c.says != "") || err != nil && !strings.Contains(err.Error(), c.says+s.Path) {
+						t.Fatalf("put back: %v, want %q", err, c.says)
+					}
+					s.has(c.want)
+					s.says(d, c.outcome)
+				}
+				if form == database && c.want != "" && !hasLogs(s.Path) {
+					t.Error("the data have lost their log")
+				}
+				if exists(s.Path + ".copy.1" + unfinished) {
+					t.Error("half a copy is left")
+				}
+			})
+		})
+	}
+}
+
+// A disk that does not answer says nothing about the data: they stay.
+func TestTakeBackLeavesWhatItCannotJudge(t *testing.T) {
+	s, broken := newSite(t, file), errors.New("input/output error")
+	s.Check = func(string) error { return broken }
+	s.put("bad")
+	put(t, s.Path+".copy.1", "good", file)
+	if err := s.as("1").TakeBack(); !errors.Is(err, broken) {
+		t.Error(err)
+	}
+	s.has("bad; copy.1: good")
+}
+
+// Long after a trial, a copy is restored only on the operator's word: after put-back of a program
+// that was accepted, and where somebody has installed the old program by hand.
+func TestOldCopyIsNotRestoredUnasked(t *testing.T) {
+	for _, start := range []Start{{PutBackFrom: "2"}, {}} {
+		s := newSite(t, database)
+		s.put("good")
+		s.upgrade(s.start("1", Start{}), "2", "bad").Confirmed()
+		if start.PutBackFrom != "" {
+			s.must(s.as("").Withhold("2", "1"))
+			if exists(s.Path + ".copy.1") {
+				t.Error("a program of an earlier version would restore the copy, or remove it")
+			}
+		}
+		for range 2 {
+			if _, err := s.try("1", start); !errors.Is(err, ErrUnreadable) || !strings.Contains(err.Error(), "put-back --restore-data") {
+				t.Fatalf("%+v: %v", start, err)
+			}
+		}
+		s.must(errors.Join(s.as("").PlanRestore("1", "1"), s.as("").Restore()))
+		s.says(s.start("1", start), tracking.DataReplaced)
+		s.has("good; aside.: bad")
+	}
+}
+
+// Raft's data are never restored. What else a member has is, after a trial.
+func TestReplicated(t *testing.T) {
+	for name, want := range map[string]string{"raft.db": "bad; copy.1: good", "drafts.db": "good; aside.: bad"} {
+		s := newSite(t, file)
+		s.program = s.Path + "d"
+		s.Path = strings.TrimSuffix(s.Path, "kv") + name
+		s.put("good")
+		old := s.start("1", Start{})
+		s.must(old.Announce(true))
+		s.upgrade(old, "2", "bad")
+		outside, err := Of(s.program)
+		s.must(err)
+		if err := outside.PlanRestore("2", "1"); !errors.Is(err, ErrReplicated) {
+			t.Errorf("%s: the operator's restore: %v", name, err)
+		}
+		if _, err := s.try("1", Start{PutBackFrom: "2"}); (err != nil) != (name == "raft.db") {
+			t.Errorf("%s: %v", name, err)
+		}
+		s.has(want)
+	}
+}
+
+// A note that cannot be read may have told of half a move.
+func TestDamagedNote(t *testing.T) {
+	s := newSite(t, file)
+	s.must(os.WriteFile(notePath(s.Path), []byte(`{"move`), 0o600))
+	if _, err := s.try("1", Start{}); err == nil || !strings.Contains(err.Error(), notePath(s.Path)) {
+		t.Error(err)
+	}
+}

@@ -1,0 +1,213 @@
+package datafiles
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/leaderlast/leaderlast/internal/durable"
+)
+
+// unfinished ends the name of what has yet to become whole.
+const unfinished = ".new"
+
+// copy copies the data at from to path, where a crash leaves all of them or none. Nothing is
+// copied, and nothing wrong, if there are none yet.
+func (l layout) copy(path, from string) error {
+	info, err := os.Lstat(from)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(makeDir(filepath.Dir(path)), removeLogs(path)); err != nil {
+		return err
+	}
+	if info.IsDir() {
+		return whole(path, func(next string) error { return l.copyDir(next, from) })
+	}
+	err = l.walk(from, func(rest string, info fs.FileInfo) error { // the file itself last: who finds it has all
+		if rest == shared {
+			return nil
+		}
+		return whole(path+rest, func(next string) error { return copyEntry(next, from+rest, info, l.atWork) })
+	})
+	if err != nil {
+		err = errors.Join(err, remove(path))
+	}
+	return err
+}
+
+// whole has path made under another name, and gives it its own durably.
+func whole(path string, make func(next string) error) error {
+	next := path + unfinished
+	if err := removeAll(next); err != nil { // of a start that was cut off
+		return err
+	}
+	if err := make(next); err != nil {
+		return errors.Join(err, removeAll(next)) // a full disk has the room again
+	}
+	if err := os.Rename(next, path); err != nil {
+		return err
+	}
+	return durable.SyncDir(filepath.Dir(path))
+}
+
+func (l layout) copyDir(to, from string) error {
+	var dirs []entry
+	err := l.walk(from, func(rest string, info fs.FileInfo) error {
+		if !info.IsDir() {
+			return copyEntry(to+rest, from+rest, info, l.atWork)
+		}
+		dirs = append(dirs, entry{rest, info})
+		return os.Mkdir(to+rest, 0o700)
+	})
+	for _, d := range slices.Backward(dirs) {
+		if err == nil {
+			err = errors.Join(asBefore(to+d.rest, d.info), durable.SyncDir(to+d.rest))
+		}
+	}
+	return err
+}
+
+// An entry is what walk has found.
+type entry struct {
+	rest string
+	info fs.FileInfo
+}
+
+// copyEntry copies a file or a link, durably. A file that lies at to is written over.
+func copyEntry(to, from string, info fs.FileInfo, atWork func()) error {
+	if info.Mode()&fs.ModeSymlink != 0 {
+		target, err := os.Readlink(from)
+		if err != nil {
+			return err
+		}
+		_ = os.Remove(to)
+		return os.Symlink(target, to)
+	}
+	in, err := os.Open(from)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	over := exists(to)
+	out, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	if err = copyBytes(out, in, info.Size(), atWork); err == nil {
+		if e := asBefore(to, info); !over { // else it may be somebody else's
+			err = e
+		}
+	}
+	atWork()
+	return errors.Join(err, out.Sync(), out.Close())
+}
+
+// asBefore gives the copy at path the owner, the rights and the time of what it is a copy of.
+func asBefore(path string, info fs.FileInfo) error {
+	if was := durable.InfoOf(info); was.UID >= 0 && os.Geteuid() == 0 {
+		if err := os.Lchown(path, was.UID, was.GID); err != nil {
+			return err
+		}
+	}
+	return errors.Join(os.Chmod(path, info.Mode().Perm()), os.Chtimes(path, info.ModTime(), info.ModTime()))
+}
+
+// makeDir makes dir durably, unless it is there.
+func makeDir(dir string) error {
+	err := os.Mkdir(dir, 0o700)
+	if errors.Is(err, fs.ErrExist) || err != nil && exists(dir) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return durable.SyncDir(filepath.Dir(dir))
+}
+
+// rename gives the copy at from another name in its directory, durably. Under each name that it
+// has after a crash it is whole.
+func rename(to, from string) error {
+	if err := removeLogs(to); err != nil {
+		return err
+	}
+	for _, log := range logs() {
+		info, err := os.Lstat(from + log)
+		if err != nil || log == shared {
+			continue
+		}
+		if os.Link(from+log, to+log) != nil {
+			err = copyEntry(to+log, from+log, info, func() {})
+		}
+		if err := errors.Join(err, durable.SyncDir(filepath.Dir(to))); err != nil {
+			return err
+		}
+	}
+	if err := os.Rename(from, to); err != nil {
+		return err
+	}
+	if err := durable.SyncDir(filepath.Dir(to)); err != nil {
+		return err
+	}
+	return removeLogs(from)
+}
+
+// remove removes a copy that need not be there. A crash leaves no part that passes for all of
+// it: a directory gets the name of an unfinished one first, and logs go last.
+func remove(path string) error {
+	info, err := os.Lstat(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return removeLogs(path)
+	case err != nil:
+		return err
+	case !info.IsDir():
+		if err := os.Remove(path); err != nil || !hasLogs(path) {
+			return err
+		}
+		if err := durable.SyncDir(filepath.Dir(path)); err != nil {
+			return err
+		}
+		return removeLogs(path)
+	case !strings.HasSuffix(path, unfinished):
+		next := path + unfinished
+		if err := errors.Join(removeAll(next), os.Rename(path, next), durable.SyncDir(filepath.Dir(path))); err != nil {
+			return err
+		}
+		path = next
+	}
+	return removeAll(path)
+}
+
+// removeAll is os.RemoveAll, also of directories that were copied without the right to write.
+func removeAll(path string) error {
+	if os.RemoveAll(path) == nil {
+		return nil
+	}
+	_ = filepath.WalkDir(path, func(path string, e fs.DirEntry, err error) error {
+		if err == nil && e.IsDir() {
+			_ = os.Chmod(path, 0o700)
+		}
+		return nil
+	})
+	return os.RemoveAll(path)
+}
+
+func hasLogs(path string) bool {
+	return slices.ContainsFunc(logs(), func(log string) bool { return exists(path + log) })
+}
+
+func removeLogs(path string) (err error) {
+	for _, log := range logs() {
+		if exists(path + log) {
+			err = errors.Join(err, os.Remove(path+log))
+		}
+	}
+	return err
+}

@@ -1,0 +1,53 @@
+package upgradecmd
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/guard/putback"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
+)
+
+// onlyData reports whether rollback --restore-data is about the data alone: the program is back
+// already, on data that were not checked, and the command takes it no further.
+func (s *session) onlyData(before api.Status) bool {
+	to := flagText(s.cmd, "to")
+	return flagBool(s.cmd, restoreFlag) && slices.ContainsFunc(before.Members, func(m api.StatusMember) bool {
+		return mayTakeCopy(m) && (to == m.Version || to == "" && (target(before) == "" || s.nothingToAsk(before)))
+	})
+}
+
+// restoreOnly has put-back restore the copy, if the server is alone and on this machine. No run
+// restarts a program into itself.
+func (s *session) restoreOnly(ctx context.Context, before api.Status) error {
+	ask, cancel := context.WithTimeout(ctx, answerTime)
+	defer cancel()
+	path := before.ProgramPath
+	if !alone(before) || path == "" || !slices.ContainsFunc(s.askEndpoints(ask), func(r endpointReply) bool { return r.answers(path) }) {
+		return &api.Refusal{Kind: api.Conflict, Reason: "RolledBack",
+			Message: "the program is back already, and only its data are left to restore",
+			Remedy: "give this command on the machine of each server that status names:  " +
+				s.tree.hint(s.cmd, "put-back", "--"+restoreFlag)}
+	}
+	p, err := putback.Look(ctx, path, before.Members[0].Version, true)
+	if err != nil {
+		return s.notPutBack(path, err)
+	}
+	return s.doPutBack(ctx, p)
+}
+
+// lacksCopy is the refusal of --restore-data that the status already shows.
+func (s *session) lacksCopy(before api.Status) error {
+	for _, m := range before.Members {
+		to := cmp.Or(target(before), deref(m.Previous)) // the oldest servers do not say where it goes
+		goes := to != "" && deref(m.Previous) == to && m.Healthy && !slices.Contains(flagList(s.cmd, "forget"), m.ID)
+		if flagBool(s.cmd, restoreFlag) && goes && m.Data.CopyFor(to) == nil && !staged(before) {
+			return &api.Refusal{Kind: api.NotReady, Reason: "NoCopy", Member: m.ID,
+				Message: term.Clean(m.ID) + " has no copy of its data for " + term.Clean(to),
+				Remedy:  "go back without --" + restoreFlag + ", or restore a backup by hand"}
+		}
+	}
+	return nil
+}
