@@ -1,0 +1,49 @@
+//go:build linux
+
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/leaderlast/leaderlast/internal/hosttest"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
+)
+
+// After a put-back the copy is the operator's choice, also by the command that goes back.
+func TestCopyAfterPutBack(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, "notes.db", "")
+	s.install(s.tool)
+	s.add()
+	s.describe("1.1.0", 2, "crashes")
+	s.ends(upgradecmd.CodeFailed, []string{"--yes", s.archive(s.tool, 1)}, "were changed by 1.1.0, and not checked", "--restore-data")
+	s.ends(0, []string{"history", "-o", "json"}, `"outcome": "unchecked"`)
+	s.ends(upgradecmd.CodeUsage, []string{"rollback", "--restore-data"}, "notes.db.saved.1.0.0.", "last written")
+	s.serves("1.0.0 cannot read them")
+	s.ends(0, []string{"rollback", "--restore-data", "--yes"}, "what was written since is in")
+	s.serves("1.0.0 1")
+	s.ends(upgradecmd.CodeRefused, []string{"put-back", "--restore-data", "--yes", "--program", s.program()}, "already")
+}
+
+// Lack of room is found before anything stops. A copy that fails all the same is no fault of the release.
+func TestCopyCannotBeMade(t *testing.T) {
+	t.Parallel()
+	disk := hosttest.Mount(t, "none", "tmpfs", 0, "size=2m")
+	s := newSite(t, disk, "check")
+	s.install(s.tool)
+	s.add()
+	s.describe("1.1.0", 1, "")
+	upgrade := []string{"--yes", s.archive(s.tool, 1)}
+	s.must(os.WriteFile(filepath.Join(disk, "large"), make([]byte, 1<<20), 0o600))
+	s.ends(upgradecmd.CodeRefused, upgrade, "data-copy", "no room for a copy")
+	s.must(os.Remove(filepath.Join(disk, "large")))
+
+	obstacle := filepath.Join(disk, ".leaderlast/data.copy.1.0.0-wal")
+	hosttest.WriteFile(t, obstacle, "x", "")
+	s.ends(upgradecmd.CodeFailed, upgrade, "through no fault of its own", "the data are as they were")
+	s.must(os.RemoveAll(obstacle))
+	s.ok("retry", "--yes", "--watch")
+	s.serves("1.1.0 1")
+}

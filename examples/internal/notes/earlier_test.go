@@ -1,0 +1,86 @@
+//go:build linux
+
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/leaderlast/leaderlast/internal/committest"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
+)
+
+// earlier is the program with the library of the first release that has package datacopy.
+func earlier(t *testing.T) string {
+	return committest.BuildWith(t, made, committest.Newest, "main.go")
+}
+
+// A released program that is put back removes the copy that it knows of. There is another.
+func TestReleasedProgramIsPutBack(t *testing.T) {
+	for name, c := range map[string]struct{ data, hooks, serves string }{
+		"without a check":                  {"notes.db", "", "1.0.0 cannot read them"},
+		"behind a link, with a check":      {"link.db", "check", "1.0.0 1"},
+		"its program among them, with one": {"../home", "check", "1.0.0 cannot read them"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newSite(t, c.data, c.hooks)
+			s.must(os.Symlink("../disk.db", s.path("home/link.db")))
+			s.install(earlier(t))
+			s.add()
+			s.describe("1.1.0", 2, "crashes")
+			archive := s.archive(s.tool, 1)
+			s.ends(0, []string{"plan", archive}, "1.0.0 has an earlier version of the library")
+			s.ends(upgradecmd.CodeFailed, []string{"--yes", archive})
+			if s.serves(c.serves); c.serves != "1.0.0 1" {
+				s.ends(0, []string{"put-back", "--restore-data", "--yes", "--program", s.program()}, "were replaced by their copy")
+				s.serves("1.0.0 1")
+			}
+		})
+	}
+}
+
+// The program that leaves restores the data, so that a released one gets them too. If that fails,
+// the newer one has its own data again, and the copy is still there.
+func TestRestoreForReleasedProgram(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, "notes.db", "format")
+	s.install(earlier(t))
+	s.add()
+	s.describe("1.1.0", 2, "")
+	s.ok("--yes", s.archive(s.tool, 1))
+	s.add()
+	s.ends(upgradecmd.CodeRefused, []string{"rollback", "--yes"}, "does not check the data", "rollback --restore-data")
+	restore := []string{"rollback", "--restore-data", "--yes", "--watch"}
+	s.describe("1.0.0", 1, "crashes")
+	s.ends(upgradecmd.CodeFailed, restore, "last written")
+	s.serves("1.1.0 1 2")
+	s.describe("1.0.0", 1, "")
+	s.ok(restore...)
+	s.serves("1.0.0 1")
+	if aside, _ := filepath.Glob(s.path("home/notes.db.aside.*Z")); !slices.ContainsFunc(aside, func(path string) bool {
+		return slices.Contains(s.notesIn(path), "2")
+	}) {
+		t.Errorf("note 2 is in none of %v", aside)
+	}
+}
+
+// A released program on trial removes the copies of all others, and does not start if it cannot make its own.
+func TestUpgradeToReleasedProgram(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, "notes.db", "format")
+	s.install(s.tool)
+	s.add()
+	s.describe("1.1.0", 2, "")
+	s.ok("--yes", s.archive(s.tool, 1))
+	s.describe("1.2.0", 2, "crashes")
+	s.ends(upgradecmd.CodeFailed, []string{"--yes", s.archive(earlier(t), 2)})
+	s.ok("rollback", "--restore-data", "--yes", "--watch")
+	s.serves("1.0.0 1")
+
+	s = newSite(t, ".", "")
+	s.install(s.tool)
+	s.ends(upgradecmd.CodeRefused, []string{"--yes", s.archive(earlier(t), 2)}, "data-copy", "earlier version of the library")
+}

@@ -1,0 +1,209 @@
+//go:build linux
+
+package main
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
+)
+
+var (
+	first = flag.Uint64("notes.seed", 0, "the seed of the first history")
+	seeds = flag.Uint64("notes.histories", 4, "how many histories are drawn")
+)
+
+// A history is what has happened to one server so far.
+type history struct {
+	*site
+	*rand.Rand
+	minor, schema int             // of the latest release
+	runs          string          // the version that has answered last
+	schemas       map[string]int  // by version
+	kept          string          // the version that has to be reachable; "" if none has to
+	acknowledged  map[string]bool // notes that have to be on the disk; true if the server has to show them
+	mayRestore    bool            // in this step the operator was asked, or was told, that a copy replaces the data
+}
+
+// Whatever happens, the screens lead to a server that can read its data, and no note that it has
+// acknowledged leaves the disk unless the operator was asked about the file that had it.
+func TestHistories(t *testing.T) {
+	for seed := *first; seed < *first+*seeds; seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			hooks := []string{"", "check", "format", "check format"}[seed%4]
+			data := []string{"notes.db", ".", "link.db"}[seed%3] // "." has the program and the directory for upgrades
+			h := &history{site: newSite(t, data, hooks), Rand: rand.New(rand.NewPCG(seed, 0)),
+				schema: 1, schemas: map[string]int{"1.0.0": 1}, acknowledged: map[string]bool{}}
+			h.must(os.Symlink("../disk.db", h.path("home/link.db")))
+			h.install(h.tool)
+			h.hold()
+			steps := []func(){h.upgrade, h.upgrade, h.upgrade, h.fail, h.fail, h.rollback, h.rollback, h.die,
+				h.unstage, h.commit, h.restore, h.kill}
+			for range 12 {
+				if _, err := os.Stat(h.path("backup")); err != nil && h.IntN(2) == 0 {
+					h.must(exec.Command("cp", "-a", h.path("home/notes-upgrades"), h.path("backup")).Run())
+				}
+				h.mayRestore = false
+				steps[h.IntN(len(steps))]()
+				h.hold()
+			}
+		})
+	}
+}
+
+// hold brings the server to serve, by nothing but what is named to the operator, and finds all notes.
+func (h *history) hold() {
+	h.Helper()
+	var shown []string
+	for tries := 0; shown == nil; tries++ {
+		if tries == 4 {
+			h.Fatal("the screens lead nowhere")
+		}
+		if len(h.processes()) == 0 {
+			logged := len(h.log())
+			if h.start(); !h.answers() {
+				h.mayRestore = true
+				h.follow(h.log()[logged:], "--restore-data")
+				continue
+			}
+		}
+		if !h.answers() {
+			continue
+		}
+		if h.runs, shown, _ = h.get(""); shown == nil {
+			if h.hooks != "" {
+				h.Fatalf("%s was started on data that it cannot read", h.runs)
+			}
+			h.mayRestore = true
+			h.follow(h.ok("status"), "--restore-data")
+		}
+	}
+	found, data := slices.Clone(shown), h.status().Members[0].Data
+	for _, f := range data.Aside {
+		found = append(found, h.notesIn(f.Path)...)
+	}
+	for note, served := range h.acknowledged {
+		switch h.acknowledged[note] = slices.Contains(shown, note); {
+		case !slices.Contains(found, note):
+			h.Fatalf("note %s is gone; there are %v", note, found)
+		case served && !h.acknowledged[note] && !(h.mayRestore && data.Outcome == "replaced"):
+			h.Fatalf("note %s was put aside without a word: %+v", note, data)
+		}
+	}
+	h.acknowledged[h.add()] = true
+}
+
+// release stages the next release, which may migrate the data.
+func (h *history) release(flaw string) string {
+	h.minor++
+	if h.IntN(3) > 0 {
+		h.schema++
+	}
+	h.schemas[versionOf(h.minor)] = h.schema
+	h.describe(versionOf(h.minor), h.schema, flaw)
+	return h.archive(h.tool, h.minor)
+}
+
+func (h *history) upgrade() {
+	h.ok("--yes", h.release(""))
+	h.kept = h.runs
+}
+
+// fail tries a release that is no good. One that serves stores a note meanwhile.
+func (h *history) fail() {
+	flaw := []string{"crashes", "hangs", "unready"}[h.IntN(3)]
+	archive := h.release(flaw)
+	h.mayRestore = true // by itself, if the hooks say so
+	if flaw == "crashes" {
+		h.ends(upgradecmd.CodeFailed, []string{"--yes", archive}, " data the data ")
+		return
+	}
+	h.ok("stage", "--yes", archive)
+	h.ok("start", "--yes")
+	h.until("it has opened the data", func() bool { return strings.Contains(h.log(), "opened by "+versionOf(h.minor)) })
+	if flaw == "unready" {
+		h.acknowledged[h.add()] = true
+	}
+	h.ok(append([]string{"put-back", "--yes", "--program", h.program()}, []string{"--restore-data"}[:h.IntN(2)]...)...)
+	h.until("the run has ended", func() bool { return h.answers() && h.status().Status == "failed" })
+}
+
+// rollback goes back, with the copy of the data if the screen names that.
+func (h *history) rollback() {
+	if status := h.status(); status.Run != nil && status.Run.Kind == "rollback" && status.Status == "finished" {
+		h.unstage() // else that is the rollback which is meant
+	}
+	screen, code := h.run("rollback", "--yes", "--watch")
+	if code != 0 && h.named(screen, "rollback", "--restore-data") != nil {
+		h.mayRestore = true
+		screen, code = h.follow(screen, "rollback", "--restore-data")
+	}
+	if version, _, _ := h.get(""); h.kept != "" && (code != 0 || version != h.kept) {
+		h.Fatalf("%s is kept, and %s serves after:\n%s", h.kept, version, screen)
+	}
+	if code == 0 {
+		h.kept = ""
+	}
+}
+
+// die lets the program that was accepted crash at each start, until the operator has gone back.
+func (h *history) die() {
+	if h.kept == "" {
+		return
+	}
+	h.describe(h.runs, h.schemas[h.runs], "crashes")
+	h.kill()
+	h.start()
+	screen, _ := h.run("rollback", "--yes", "--timeout", "1s")
+	h.follow(screen, "put-back")
+	if out, err := exec.Command("cmp", h.program(), h.path("home/.notes.previous")).CombinedOutput(); err == nil {
+		h.Fatalf("nothing was put back: %s", out)
+	}
+	h.describe(h.runs, h.schemas[h.runs], "")
+	h.kept = ""
+}
+
+func (h *history) unstage() { h.run("unstage", "--yes") }
+
+// commit is the operator's yes to the removal of what it has named before.
+func (h *history) commit() {
+	question, _ := h.run("commit")
+	aside := h.status().Members[0].Data.Aside
+	var agreed []string
+	for _, f := range aside {
+		if strings.Contains(question, f.Path) {
+			agreed = append(agreed, h.notesIn(f.Path)...)
+		}
+	}
+	if _, code := h.run("commit", "--yes"); code != 0 {
+		return
+	}
+	h.kept = ""
+	h.until("all is removed", func() bool {
+		data := h.status().Members[0].Data
+		return len(data.Aside)+len(data.Copies) == 0
+	})
+	for _, note := range agreed {
+		if !h.acknowledged[note] {
+			delete(h.acknowledged, note)
+		}
+	}
+}
+
+// restore puts a backup in the place of the directory for upgrades, which has the record.
+func (h *history) restore() {
+	if _, err := os.Stat(h.path("backup")); err == nil {
+		h.kill()
+		h.Log("the backup is restored")
+		h.must(os.RemoveAll(h.path("home/notes-upgrades")))
+		h.must(os.Rename(h.path("backup"), h.path("home/notes-upgrades")))
+	}
+}

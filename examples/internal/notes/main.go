@@ -1,0 +1,118 @@
+//go:build linux
+
+// Command notes is a small server with an SQLite database in WAL mode, which it reaches through the
+// program sqlite3. Its tests lead it through upgrades, migrations and failures. It uses only what
+// released commits have, so that it can be built with those too.
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/leaderlast/leaderlast/upgrade/datacopy"
+	"github.com/leaderlast/leaderlast/upgrade/httpserver"
+)
+
+// stamp is written over in each copy of the program.
+var stamp = "<version 1.0.0  >"
+
+var version = strings.TrimSpace(stamp[9:16])
+
+// release is what the test says of this version: the schema that it reads, and its flaw.
+func release() (schema int, flaw string) {
+	text, err := os.ReadFile(filepath.Join(os.Getenv("RELEASES"), version))
+	must(err)
+	fmt.Sscan(string(text), &schema, &flaw)
+	return schema, flaw
+}
+
+// query runs statements, and leaves what they write in the log, as a server does that is killed.
+func query(path, statements string) (string, error) {
+	if info, err := os.Stat(path); err == nil && info.IsDir() {
+		path = filepath.Join(path, "notes.db")
+	}
+	out, err := exec.Command("sqlite3", "-bail", path, ".dbconfig no_ckpt_on_close on", ".timeout 60000", statements).CombinedOutput()
+	if err != nil {
+		return "", fmt.Errorf("%s: %w: %s", statements, err, out)
+	}
+	_, answer, _ := strings.Cut(string(out), "\n") // the first line is that of .dbconfig
+	return strings.TrimSpace(answer), nil
+}
+
+func schemaOf(path string) (int, error) {
+	text, err := query(path, "pragma user_version")
+	if err != nil {
+		return 0, err
+	}
+	return strconv.Atoi(text)
+}
+
+// migrate renames the one column, so that no version before can read or write it.
+func migrate(path string, to int) {
+	from, err := schemaOf(path)
+	must(err)
+	change := fmt.Sprintf("begin; alter table notes rename c%d to c%d;", from, to)
+	if from == 0 {
+		change = fmt.Sprintf("pragma journal_mode=wal; begin; create table notes(c%d);", to)
+	}
+	if from < to {
+		_, err = query(path, fmt.Sprintf("%s pragma user_version=%d; commit", change, to))
+		must(err)
+	}
+}
+
+func main() {
+	self := httpserver.New(httpserver.Config{Product: "notes", Version: version, Keys: []string{os.Getenv("KEY")}})
+	schema, flaw := release()
+	path, hooks := os.Getenv("DATA"), os.Getenv("HOOKS")
+	self.Data.Path, self.Upgrade.MinHealthy = path, 100*time.Millisecond
+	if strings.Contains(hooks, "check") {
+		self.Data.Check = func(path string) error {
+			there, err := schemaOf(path)
+			if there > schema {
+				return fmt.Errorf("%w: they have schema %d", datacopy.ErrUnreadable, there)
+			}
+			return err
+		}
+	}
+	if strings.Contains(hooks, "format") {
+		self.Data.Format = func(path string) (string, error) { return query(path, "pragma user_version") }
+	}
+	must(self.Boot())
+	migrate(path, schema)
+	log.Println("opened by", version)
+	switch flaw {
+	case "crashes":
+		log.Fatal("this release is no good")
+	case "hangs":
+		time.Sleep(time.Hour)
+	case "unready":
+		self.Upgrade.Ready = func(context.Context) error { return errors.New("this release is no good") }
+	}
+	must(self.ListenAndServe(&http.Server{Addr: os.Getenv("ADDR"), Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		statement := fmt.Sprintf("select notes.c%d from notes", schema)
+		if note, err := strconv.Atoi(r.FormValue("add")); err == nil {
+			statement = fmt.Sprintf("insert into notes(c%d) values(%d)", schema, note)
+		}
+		answer, err := query(path, statement)
+		if err != nil {
+			w.WriteHeader(http.StatusInternalServerError)
+		}
+		fmt.Fprintln(w, version, answer)
+	})}))
+}
+
+func must(err error) {
+	if err != nil {
+		log.Fatal(version, ": ", err)
+	}
+}
