@@ -33,11 +33,12 @@ func (w *world) checkSwap(p *process, old, now tracking.Run) {
 		w.violate("10: %s, which does not lead, lets %q coordinate", p.name, now.Boot)
 	}
 	untouched := !same && old.GoesBack() && now.Phase == "untouched" && now.Status == tracking.Finished
-	if old.Status != now.Status && !slices.Contains(arrows[old.Status], now.Status) && !untouched {
+	back := !same && now.Kind == tracking.KindRollback && now.Status == tracking.Working // also in place of what is staging
+	if old.Status != now.Status && !slices.Contains(arrows[old.Status], now.Status) && !untouched && !back {
 		w.violate("11: status goes from %q to %q", old.Status, now.Status)
 	}
 	begins := old.Status == tracking.Failed && now.RetryOf == old.ID
-	if now.Kind == tracking.KindRollback && old.Status != tracking.Staging && old.Status != tracking.Staged && old.Status != tracking.Working {
+	if back && old.Status != tracking.Working {
 		begins = begins || now.RetryOf == "" && old.Committed.IsZero()
 	}
 	if !same && now.Status != tracking.Staging && !(now.Status == tracking.Working && begins) && !untouched {
