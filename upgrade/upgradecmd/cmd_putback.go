@@ -90,6 +90,9 @@ func (s *session) doPutBack(ctx context.Context, p *putback.Plan) error {
 	}
 	s.reporter.done(step{word, startedText(p, out), fields})
 	s.stay(func(v term.View) []string { return append(s.afterPutBack(v, p, out), s.dataAfterPutBack(v, p, out)...) })
+	if out.Refused != "" {
+		return &ExitError{Code: CodeNeedsHands, Err: errors.New(p.To + " does not start: " + out.Refused)}
+	}
 	if out.Server == 0 {
 		return &ExitError{Code: CodeNeedsHands, Err: errors.New("nobody has started the server yet")}
 	}
@@ -135,8 +138,10 @@ func (s *session) putBackRemedy(no *putback.Obstacle) string {
 	case no.Reason == putback.NoWayBack, no.Reason == putback.Committed:
 		return "go forward: install a mended release; if the server does not answer, " + byHand +
 			". An older program needs a backup of its data"
+	case no.Reason == putback.Restored:
+		return "nothing, if the server runs; else see its log. To go further back, name the version with --to"
 	case no.Reason == putback.NoCopy, no.Reason == putback.DataReplicated:
-		return "go back without --" + restoreFlag + ", or restore a backup; status names the copies that there are"
+		return "go back without --" + restoreFlag + ", or restore a backup"
 	case no.Reason == putback.NoPrevious:
 		return "install a release that works; if the server does not answer, " + byHand
 	}

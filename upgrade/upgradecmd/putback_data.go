@@ -11,8 +11,11 @@ import (
 
 // restoreText says what becomes of the data when the copy f is restored.
 func restoreText(where string, f api.DataFile) string {
-	return "The data" + where + " are replaced by their copy " + fileText(f) +
-		". All that was written since is put aside, and stays there until a commit."
+	text := "The data" + where + " are replaced by their copy " + fileText(f) + "."
+	if f.Size == 0 {
+		return text + " That copy is EMPTY: all data are put aside, and stay there until a commit."
+	}
+	return text + " All that was written since is put aside, and stays there until a commit."
 }
 
 // sayFirst tells the operator before anything is changed what a question would have told, had --yes
@@ -30,8 +33,12 @@ func (s *session) dataAfterPutBack(v term.View, p *putback.Plan, out putback.Out
 		return nil
 	}
 	lines := row(v, "data", term.Clean(d.Text))
+	when := "if " + term.Clean(p.To) + " cannot read them"
+	if out.Refused != "" {
+		lines, when = row(v, "but", term.Clean(p.To)+" does not start: "+term.Clean(out.Refused)), "to serve again"
+	}
 	if d.Outcome == tracking.DataUnchecked && !d.Replicated && d.CopyFor(p.To) != nil {
-		lines = append(lines, row(v, "", "if "+term.Clean(p.To)+" cannot read them, take that copy:  "+s.putBackAgain("--"+restoreFlag))...)
+		lines = append(lines, row(v, "", when+", take that copy:  "+s.putBackAgain("--"+restoreFlag))...)
 	}
 	return lines
 }

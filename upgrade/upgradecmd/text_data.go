@@ -29,7 +29,7 @@ func mayTakeCopy(m api.StatusMember) bool {
 
 // failedForData reports whether the rollback of s has failed where a copy of the data might help.
 func failedForData(s api.Status) bool {
-	if !isRollback(s.Run) || s.Status != string(tracking.Failed) {
+	if !isRollback(s.Run) || s.Status != string(tracking.Failed) || strings.Contains(deref(s.FinalState), "that was restored") {
 		return false
 	}
 	for _, m := range s.Members {

@@ -5,6 +5,7 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/hosttest"
@@ -46,4 +47,24 @@ func TestCopyCannotBeMade(t *testing.T) {
 	s.must(os.RemoveAll(obstacle))
 	s.ok("retry", "--yes", "--watch")
 	s.serves("1.1.0 1")
+}
+
+// put-back says so if the old version refuses the data, and names the cure.
+func TestPutBackIsRefusedByTheData(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, "notes.db", "check")
+	s.install(s.tool)
+	s.add()
+	s.describe("1.1.0", 2, "")
+	s.ok("--yes", s.archive(s.tool, 1))
+	s.add()
+	s.kill()
+	s.describe("1.1.0", 2, "hangs")
+	logged := len(s.log())
+	s.launch()
+	s.until("it hangs", func() bool { return strings.Contains(s.log()[logged:], "opened by") })
+	screen := s.ends(upgradecmd.CodeNeedsHands, []string{"put-back", "--yes", "--program", s.program()}, "1.0.0 does not start")
+	s.follow(screen, "--restore-data", "--program")
+	s.start()
+	s.serves("1.0.0 1")
 }

@@ -145,15 +145,21 @@ func (s *site) env() []string {
 		"KEY=" + filepath.Join(made, "release.pub"), "RELEASES=" + s.path("releases"), "DATA=" + s.data, "HOOKS=" + s.hooks}
 }
 
-// start starts the server in the background of a shell, and waits until it answers or has ended.
+// start starts the server, and waits until it answers or has ended.
 func (s *site) start() {
+	s.Helper()
+	s.launch()
+	s.answers()
+}
+
+// launch starts the server in the background of a shell.
+func (s *site) launch() {
 	s.Helper()
 	cmd := exec.Command("sh", "-c", `"$0" >>../log 2>&1 &`, s.program())
 	cmd.Dir, cmd.Env, cmd.SysProcAttr = s.path("home"), s.env(), &syscall.SysProcAttr{Setsid: true}
 	before := s.log()
 	s.must(cmd.Run())
 	s.until("the server has started", func() bool { return s.log() != before })
-	s.answers()
 }
 
 // answers waits until the server answers, and reports false if it has ended instead.

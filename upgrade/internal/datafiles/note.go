@@ -25,6 +25,9 @@ type note struct {
 	// accepted. It is too old to be restored without a word.
 	Unjudged string `json:"unjudged,omitempty"`
 
+	// Refused is why the last start has not opened the data.
+	Refused string `json:"refused,omitempty"`
+
 	// Trial is the run of a trial that needs a note. Copy is what was copied in it for a program of
 	// an earlier version. Uncopied says that it goes on without a copy.
 	Trial    string `json:"trial,omitempty"`
@@ -39,6 +42,7 @@ func (n note) afterTrial() note { return note{Outcome: n.Outcome, Move: n.Move, 
 type outcome struct {
 	For   string `json:"for"`
 	Run   string `json:"run,omitempty"` // of the rollback that has brought it
+	By    string `json:"by,omitempty"`  // the other version, whose data are at Path, if the operator has restored the copy
 	State string `json:"state"`
 	Text  string `json:"text"`
 	Path  string `json:"path,omitempty"`
@@ -64,8 +68,8 @@ func (l layout) unchecked(version, other, copy string) outcome {
 	return o
 }
 
-func (l layout) replaced(version string, m move) outcome {
-	o := outcome{For: version, State: tracking.DataReplaced,
+func (l layout) replaced(o outcome, m move) outcome {
+	o = outcome{For: o.For, By: o.By, State: tracking.DataReplaced,
 		Text: "the data were replaced by their copy of " + clock(l.measure(m.In).written)}
 	if exists(l.path) {
 		o.Path, o.Text = m.Out, o.Text+"; what was written since is in "+m.Out

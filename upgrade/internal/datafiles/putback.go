@@ -2,6 +2,7 @@ package datafiles
 
 import (
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 // What the command put-back needs. It is another process than the server, and has no hooks.
@@ -23,10 +24,26 @@ func (s *Set) Returned() (version, outcome string) {
 	return n.Outcome.For, n.Outcome.State
 }
 
-// Judged reports whether the start of version has said what has become of the data.
-func (s *Set) Judged(version string) bool {
+// Source is what would replace the data for the program to; nil if there is nothing.
+func (s *Set) Source(to string) *api.DataFile {
+	l := s.layout()
+	n, _ := l.read() // PlanRestore tells
+	k, found := l.source(n, to)
+	if !found {
+		return nil
+	}
+	m := l.measure(k.path)
+	return &api.DataFile{Path: k.path, Version: to, Written: m.written, Size: m.size}
+}
+
+// Judged reports whether the start of version has looked at the data, and why it has refused
+// them, "" if it has not.
+func (s *Set) Judged(version string) (judged bool, refused string) {
 	n, err := s.layout().read()
-	return err == nil && n.Outcome.For == version && n.Unjudged == ""
+	if err != nil || n.Outcome.For != version {
+		return false, ""
+	}
+	return n.Refused != "" || n.Unjudged == "" && n.Undo == undo{}, n.Refused
 }
 
 // Withhold keeps the program to, which the operator puts back long after the trial of from, from

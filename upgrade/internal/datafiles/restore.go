@@ -69,6 +69,15 @@ func (s *Set) StillReadable(version string) error {
 // ErrReplicated is why the data of a member of a cluster over raft are not restored.
 var ErrReplicated = errors.New("its data are replicated, and raft would forget what this member has promised")
 
+// source is what a restore gives the program to: its own data, if the last restore has put them
+// aside, and otherwise its latest copy.
+func (l layout) source(n note, to string) (kept, bool) {
+	if o := n.Outcome; o.By == to && n.Move == (move{}) && exists(o.Path) {
+		return kept{path: o.Path}, true
+	}
+	return l.latest(to)
+}
+
 // PlanRestore notes that the copy for the program to is to replace the data of the program by,
 // which leaves. Restore does that, or the start of that program if the two run side by side.
 // If both are the same version there is no trial, and nothing is ever undone.
@@ -78,7 +87,7 @@ func (s *Set) PlanRestore(by, to string) error {
 	if err != nil || n.Move.Step != "" { // one that was cut off is completed
 		return err
 	}
-	k, found := l.latest(to)
+	k, found := l.source(n, to)
 	switch {
 	case l.Replicated:
 		return ErrReplicated
@@ -87,6 +96,7 @@ func (s *Set) PlanRestore(by, to string) error {
 	}
 	n = note{Move: move{In: k.path}, Outcome: outcome{For: to}}
 	if m := l.measure(k.path); by != to {
+		n.Outcome.By = by
 		n.Undo = undo{By: by, For: to, Copy: k.path, Written: m.written, Size: m.size}
 	}
 	return l.write(n)
@@ -107,7 +117,7 @@ func (s *Set) Restore() error {
 func (l layout) restore(n note) (note, error) {
 	if n.Move.Out == "" {
 		n.Move.Out = l.asidePath()
-		n.Outcome = l.replaced(n.Outcome.For, n.Move)
+		n.Outcome = l.replaced(n.Outcome, n.Move)
 	}
 	if n.Move.Step == "" && n.Undo != (undo{}) {
 		// What the leaving program has copied for itself is put aside anyway. The trial copies what

@@ -50,7 +50,10 @@ func (s *Set) Prepare(start Start) error {
 	}
 	was := n
 	switch {
-	case start.Rollback && n.Undo.For == s.Version: // the data are its own
+	case start.Rollback && n.Undo.For == s.Version: // the data are its own, but the copy may have been damaged
+		if v, err := s.judge(l, ""); err != nil || v.bad != nil {
+			return fmt.Errorf("the copy that was restored in %s: %w", l.path, cmp.Or(err, v.bad))
+		}
 	case start.Rollback:
 		if n, err = s.judgeRollback(l, n, start); err != nil {
 			return err

@@ -31,8 +31,8 @@ func (s *Set) comeBack(l layout, n note, other string, afterTrial bool) (err err
 	switch u := n.Undo; {
 	case u.By == s.Version && (afterTrial || l.untouched(u)):
 		return s.undoRestore(l, n)
-	case u.For == s.Version, n.Outcome.For == s.Version && n.Outcome.Run != "" && !afterTrial, n.Trial != "" && !afterTrial:
-		// It was confirmed, and the process came no further; or put-back has restored the data.
+	case !afterTrial && (u.For == s.Version || n.Outcome.For == s.Version && n.Outcome.Run != "" || n.Trial != ""):
+		// It was confirmed, and the process came no further.
 		if n, err = s.accepted(l, n); err != nil {
 			return err
 		}
@@ -47,10 +47,8 @@ func (s *Set) comeBack(l layout, n note, other string, afterTrial bool) (err err
 	switch {
 	case found && (k.infix == copyInfix || k.path == was.Unjudged):
 		n, err = s.choose(l, k, other, afterTrial && k.path != was.Unjudged)
-	case afterTrial && (s.NoCopy || was.Uncopied || !found && n.Outcome.State == tracking.DataUnchecked):
-		n, err = s.goOn(l, other)
-	case afterTrial && n.Outcome == outcome{}: // the other version never came to open them
-		n.Outcome = unchanged(s.Version)
+	case afterTrial:
+		n.Outcome, err = s.goOn(l, n.Outcome, k, other, s.NoCopy || was.Uncopied)
 	}
 	if err != nil || n == was {
 		return err
@@ -61,18 +59,44 @@ func (s *Set) comeBack(l layout, n note, other string, afterTrial bool) (err err
 	return nil
 }
 
-// goOn judges data that have no copy.
-func (s *Set) goOn(l layout, other string) (note, error) {
-	switch v, err := s.judge(l, ""); {
+// goOn checks data that this version has left no copy of for the last trial. o is what is known to have
+// become of them, and older a copy from before, if there is one. With uncopied the trial had none.
+func (s *Set) goOn(l layout, o outcome, older kept, other string, uncopied bool) (outcome, error) {
+	v, err := s.judge(l, "")
+	switch err = cmp.Or(err, v.bad); {
+	case err != nil && o.State == tracking.DataReplaced && o.By != "":
+		return o, l.refuse(note{Outcome: o}, err, "they are a copy that was restored; to go back to those of "+o.By+" in "+o.Path+
+			": upgrade put-back --restore-data --to "+o.By)
+	case err != nil && o.State == tracking.DataReplaced:
+		return o, l.refuse(note{Outcome: o}, err, "they are a copy that was restored; put a backup in their place, or those from before: "+o.Path)
+	case err != nil && older.path != "":
+		return o, l.refuseFor(note{Outcome: l.unchecked(s.Version, other, older.path), Unjudged: older.path}, err)
 	case err != nil:
-		return note{}, fmt.Errorf("the data in %s: %w", l.path, err)
-	case v.bad != nil:
-		return note{}, fmt.Errorf("the data in %s: %w; there is no copy of them: put a backup in their place, or start %s again",
-			l.path, v.bad, other)
-	case v.checked:
-		return note{Outcome: checked(s.Version, other)}, nil
+		return o, l.refuse(note{Outcome: l.unchecked(s.Version, other, "")}, err,
+			"there is no copy of them; put a backup in their place, or go back to the version that has written them: upgrade put-back --to VERSION")
+	case v.checked && (uncopied || o.State == tracking.DataUnchecked):
+		return checked(s.Version, other), nil
+	case uncopied:
+		return l.unchecked(s.Version, other, ""), nil
+	case o == outcome{}: // the other version never came to open them
+		return unchanged(s.Version), nil
 	}
-	return note{Outcome: l.unchecked(s.Version, other, "")}, nil
+	return o, nil
+}
+
+// refuse returns why this version does not start, and notes it for the command put-back.
+func (l layout) refuse(n note, why error, remedy string) error {
+	err := fmt.Errorf("the data in %s: %w; %s", l.path, why, remedy)
+	n.Refused = err.Error()
+	_ = l.write(n) // the log has it too
+	return err
+}
+
+// refuseFor is refuse where the copy that n names would help.
+func (l layout) refuseFor(n note, why error) error {
+	path := n.Outcome.Path
+	return l.refuse(n, why, fmt.Sprintf("their copy of %s is %s; to go on with that and put the rest aside: upgrade put-back --restore-data",
+		clock(l.measure(path).written), path))
 }
 
 // choose decides between the data and their copy k.
@@ -83,9 +107,7 @@ func (s *Set) choose(l layout, k kept, other string, mayRestore bool) (n note, e
 		if n.Outcome = l.unchecked(s.Version, other, k.path); !mayRestore {
 			n.Unjudged = k.path
 		}
-		_ = l.write(n) // tells that command whose copy is meant
-		return n, fmt.Errorf("the data in %s: %w; their copy of %s is %s; to go on with that and put the rest aside: "+
-			"upgrade put-back --restore-data", l.path, cmp.Or(err, v.bad), clock(l.measure(k.path).written), k.path)
+		return n, l.refuseFor(n, cmp.Or(err, v.bad))
 	case v.same:
 		return note{Outcome: unchanged(s.Version)}, remove(k.path)
 	case v.bad == nil && v.checked && !v.otherFormat: // clients were answered from them
@@ -112,7 +134,7 @@ func (s *Set) choose(l layout, k kept, other string, mayRestore bool) (n note, e
 			"put a backup in place of %[1]s, move the copy away, and start the server again", l.path, k.path, v.bad, worse)
 	}
 	n.Move = move{Out: l.asidePath(), In: k.path}
-	n.Outcome = l.replaced(s.Version, n.Move)
+	n.Outcome = l.replaced(outcome{For: s.Version}, n.Move)
 	since := l.measure(k.path).written.Format(time.RFC3339)
 	if n, err = l.carryOut(n); err == nil {
 		s.Logger.Warn("the data are back as this version left them: what was written since is in that file only",

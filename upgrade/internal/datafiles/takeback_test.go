@@ -128,3 +128,25 @@ func TestDamagedNote(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// Check is asked without the note too, and of a copy that was restored. The error leads on.
+func TestPutBackAlwaysChecks(t *testing.T) {
+	s := newSite(t, database)
+	outside, back := s.as(""), Start{PutBackFrom: "2"}
+	refuses := func(remedy string) {
+		t.Helper()
+		_, err := s.try("1", back)
+		if _, noted := outside.Judged("1"); err == nil || !strings.HasSuffix(err.Error(), remedy) || noted != err.Error() {
+			t.Fatalf("%v; noted: %q", err, noted)
+		}
+	}
+	s.migrated()
+	s.must(errors.Join(outside.Withhold("2", "1"), os.Remove(notePath(s.Path))))
+	refuses("upgrade put-back --restore-data")
+
+	put(t, outside.Source("1").Path, "damaged", database)
+	s.must(errors.Join(outside.PlanRestore("2", "1"), outside.Restore()))
+	refuses("upgrade put-back --restore-data --to 2")
+	s.must(errors.Join(outside.PlanRestore("1", "2"), outside.Restore()))
+	s.has("bad b; aside.: damaged")
+}

@@ -27,8 +27,8 @@ func (p *Plan) openData(restore bool) (err error) {
 	return err
 }
 
-// planDataOnly has the program in place stay, if that has come back to data which were not checked, or
-// is named as to. Only its copy is restored then.
+// planDataOnly has the program in place stay, if that has come back to data which were not checked,
+// is named as to, or has a copy and no predecessor. Only its copy is restored then.
 func (p *Plan) planDataOnly(ctx context.Context, s *guard.Started, f journal.Found, to string) error {
 	j := s.Ledger.Now()
 	switch f.Recovery() {
@@ -51,12 +51,13 @@ func (p *Plan) planDataOnly(ctx context.Context, s *guard.Started, f journal.Fou
 	if st.version != "" && st.version != version {
 		version, outcome = st.version, ""
 	}
+	_, noProgram := st.choose("")
 	switch {
 	case version == "":
-	case to == version, to == "" && outcome == tracking.DataUnchecked:
-		p.From, p.To, p.DataOnly = version, version, true
 	case to == "" && outcome == tracking.DataReplaced: // the same command again goes no further back
-		return &Obstacle{Reason: NoCopy, Why: "the data of " + version + " were replaced by their copy already"}
+		return &Obstacle{Reason: Restored, Why: "the data of " + version + " were replaced by their copy already"}
+	case to == version, to == "" && (outcome == tracking.DataUnchecked || noProgram != nil && p.data.Source(version) != nil):
+		p.From, p.To, p.DataOnly = version, version, true
 	}
 	return nil
 }
@@ -65,7 +66,7 @@ func (p *Plan) planDataOnly(ctx context.Context, s *guard.Started, f journal.Fou
 func (p *Plan) planRestore() error {
 	d := p.data.Status(p.To)
 	_, outcome := p.data.Returned()
-	switch p.Copy = d.CopyFor(p.To); {
+	switch p.Copy = p.data.Source(p.To); {
 	case d.Replicated:
 		return &Obstacle{Reason: DataReplicated, Why: datafiles.ErrReplicated.Error()}
 	case d.Outcome == tracking.DataReplaced && (!p.DataOnly || outcome != d.Outcome): // by this command, which was cut off
@@ -101,15 +102,17 @@ func (p *Plan) changeData() error {
 // judgeTime is how long the program that was put back gets to look at its data.
 const judgeTime = 2 * time.Second
 
-// dataAfter says what has become of the data; nil if the library keeps no copies of them.
-func (p *Plan) dataAfter(ctx context.Context, started bool) *api.StatusData {
+// dataAfter says what has become of the data; nil if the library keeps no copies of them. If To was
+// started, refused says why that has not opened them.
+func (p *Plan) dataAfter(ctx context.Context, started bool) (d *api.StatusData, refused string) {
 	if p.data == nil {
-		return nil
+		return nil, ""
 	}
 	ctx, cancel := context.WithTimeout(ctx, judgeTime)
 	defer cancel()
-	for started && !p.data.Judged(p.To) && wait.For(ctx, judgeTime/100) == nil {
+	for judged := !started; !judged && wait.For(ctx, judgeTime/100) == nil; {
+		judged, refused = p.data.Judged(p.To)
 	}
-	d := p.data.Status(p.To)
-	return &d
+	status := p.data.Status(p.To)
+	return &status, refused
 }

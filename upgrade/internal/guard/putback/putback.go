@@ -91,6 +91,7 @@ const (
 	NotChosen  = "NotChosen"  // programs are kept, but the operator has to name one
 
 	NoCopy         = "NoCopy"         // there is no copy of the data to restore
+	Restored       = "Restored"       // the copy has replaced the data already
 	DataReplicated = "DataReplicated" // the data of a member of a cluster over raft are never restored
 )
 
@@ -213,7 +214,8 @@ type Outcome struct {
 	Server  int     // process of the program from before; 0 if none was seen
 	Kept    string  // where an accepted From lies now; "" if there was no room to keep it
 
-	Data *api.StatusData // nil if the library keeps no copies of them
+	Data    *api.StatusData // nil if the library keeps no copies of them
+	Refused string          // why the program from before has ended without opening them; "" if it has not
 }
 
 // Do ends the server, puts the program from before back, and waits until that runs.
@@ -243,7 +245,7 @@ func (p *Plan) Do(ctx context.Context, by string) (Outcome, error) {
 		return out, err
 	}
 	out.Starter, out.Server, err = p.start(ctx)
-	out.Data = p.dataAfter(ctx, out.Server != 0)
+	out.Data, out.Refused = p.dataAfter(ctx, out.Server != 0)
 	return out, err
 }
 
