@@ -42,7 +42,7 @@ func (n note) afterTrial() note { return note{Outcome: n.Outcome, Move: n.Move, 
 type outcome struct {
 	For   string `json:"for"`
 	Run   string `json:"run,omitempty"` // of the rollback that has brought it
-	By    string `json:"by,omitempty"`  // the other version, whose data are at Path, if the operator has restored the copy
+	By    string `json:"by,omitempty"`  // the version that the operator has gone back from
 	State string `json:"state"`
 	Text  string `json:"text"`
 	Path  string `json:"path,omitempty"`

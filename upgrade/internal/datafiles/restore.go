@@ -72,7 +72,7 @@ var ErrReplicated = errors.New("its data are replicated, and raft would forget w
 // source is what a restore gives the program to: its own data, if the last restore has put them
 // aside, and otherwise its latest copy.
 func (l layout) source(n note, to string) (kept, bool) {
-	if o := n.Outcome; o.By == to && n.Move == (move{}) && exists(o.Path) {
+	if o := n.Outcome; o.By == to && o.State == tracking.DataReplaced && n.Move == (move{}) && exists(o.Path) {
 		return kept{path: o.Path}, true
 	}
 	return l.latest(to)

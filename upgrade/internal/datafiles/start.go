@@ -167,6 +167,7 @@ func (s *Set) judgeRollback(l layout, n note, start Start) (note, error) {
 			return n, err
 		}
 		n.Outcome = l.unchecked(s.Version, start.UpgradedFrom, k.path)
+		n.Outcome.By = start.UpgradedFrom
 	}
 	n.Outcome.Run = start.Run
 	return n, nil
@@ -210,13 +211,13 @@ func (s *Set) accepted(l layout, n note) (note, error) {
 		}
 	}
 	n = n.afterTrial()
-	err := l.each(only(s.Version), func(k kept) (err error) { // it has come by a rollback
-		if n.Outcome.For == s.Version && n.Outcome.State == tracking.DataKept {
-			return remove(k.path)
-		}
-		_, err = l.date(k)
-		return err
-	})
+	var err error
+	if n.Outcome.For == s.Version && n.Outcome.State == tracking.DataUnchecked {
+		// It may spoil what the other version has written: then that one's copy is all there is of it.
+		err = l.dateAll(func(version string) bool { return version == nameOf(s.Version) || version == nameOf(n.Outcome.By) })
+	} else { // it has checked the data, or has come to them by an upgrade
+		err = l.removeAll(only(s.Version))
+	}
 	if n != was {
 		err = cmp.Or(err, l.write(n))
 	}

@@ -54,7 +54,7 @@ func TestRollbackChecks(t *testing.T) {
 		{"check", "good b", "good b; copy.2: good b", tracking.DataKept},
 		{"format", "evil a", "evil a; copy.2: evil a", tracking.DataKept},
 		{"", "good a", "good a; copy.2: good a", tracking.DataKept},
-		{"", "evil b", "evil b; saved.1: good a; copy.2: evil b", tracking.DataUnchecked},
+		{"", "evil b", "evil b; saved.1: good a; saved.2: evil b", tracking.DataUnchecked},
 		{"check", "evil a", "evil a; copy.1: good a", ""},
 		{"format", "good b", "good b; copy.1: good a", ""},
 	} {
@@ -78,6 +78,21 @@ func TestRollbackChecks(t *testing.T) {
 		}
 		s.has(c.after)
 		s.says(d, c.outcome)
+	}
+}
+
+// Going back and forth leaves no more copies than going once.
+func TestBackAndForth(t *testing.T) {
+	s := newSite(t, file)
+	s.put("good")
+	d := s.start("1", Start{})
+	for range 3 {
+		d = s.upgrade(d, "2", "good, more")
+		d.Confirmed()
+		s.must(d.MakeWay(false))
+		d = s.start("1", Start{UpgradedFrom: "2", Rollback: true, Run: "back"})
+		d.Confirmed()
+		s.has("good, more; copy.2: good, more")
 	}
 }
 
