@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/leaderlast/leaderlast/internal/hosttest"
+	"github.com/leaderlast/leaderlast/upgrade/internal/host"
 )
 
 // overwrite is put for data that stay where they are.
@@ -40,6 +41,10 @@ func (s *site) putBack() {
 	aside := d.Status("1").Aside
 	if got := get(s.T, resolve(s.Path)); got != "good" || len(aside) != 1 || get(s.T, aside[0].Path) != "bad" {
 		s.Fatalf("the data are %q; put aside: %v", got, aside)
+	}
+	data, _ := host.MountOf(resolve(s.Path))
+	if kept, _ := host.MountOf(aside[0].Path); s.form == directory && kept.Point != data.Point {
+		s.Errorf("%s is not on the volume of the data, and goes with the container", aside[0].Path)
 	}
 	s.must(d.Forget())
 	if left := d.Status("1"); len(left.Aside)+len(left.Copies) > 0 || exists(filepath.Join(s.Path, inside)) {
