@@ -50,6 +50,14 @@ func (f *fleet) failsEverywhere() {
 	}
 }
 
+func noSupervisor(context.Context, string) error { return errors.New("no supervisor") }
+
+// reconfigure changes the settings of a process while it rests. Its next look comes after that.
+func (p *process) reconfigure(edit func(*Config)) {
+	synctest.Wait()
+	p.remember(func(*memory) { edit(&p.c) })
+}
+
 // recordKeys is an empty record.
 func (f *fleet) recordKeys() map[string][]byte {
 	keys := map[string][]byte{tracking.KeyRun: nil, tracking.KeyPlan: nil, tracking.KeyHistory: nil}
@@ -163,14 +171,14 @@ func TestKeptProgramIsReached(t *testing.T) {
 		"a release failed the checks of a member": {true, func(f *fleet) {
 			last := f.at(fmt.Sprint("m", len(f.machines)))
 			check := last.c.Restart.Check
-			last.c.Restart.Check = func(context.Context, string) error { return errors.New("no supervisor") }
+			last.reconfigure(func(c *Config) { c.Restart.Check = noSupervisor })
 			staged(f)
 			_, err := f.at("m1").Start(f.ctx, StartOptions{})
 			if r := f.ends(); err == nil && r.Status != tracking.Failed {
 				f.t.Fatal(r.FinalState)
 			}
 			f.rest()
-			last.c.Restart.Check = check
+			last.reconfigure(func(c *Config) { c.Restart.Check = check })
 		}, "1.1.0", "1.0.0"},
 		"the record is missing": {true, func(f *fleet) { f.restore(f.recordKeys()) }, "1.1.0", "1.0.0"},
 		"a program was installed by hand": {false, func(f *fleet) {
@@ -334,7 +342,7 @@ func TestRollbackAmongEarlierMembers(t *testing.T) {
 		if no := refusedFor(t, err, "NoPrevious"); no.Member != "m3" {
 			t.Error(no)
 		}
-		f.at("m2").c.Readable = func(context.Context, string) error { return errors.New("too new") }
+		f.at("m2").reconfigure(func(c *Config) { c.Readable = func(context.Context, string) error { return errors.New("too new") } })
 		_, err = f.at("m1").Rollback(t.Context(), RollbackOptions{Forget: []string{"m3"}})
 		f.must(err)
 		if r := f.ends(); r.FailedMember != "m2" || !strings.Contains(r.FinalState, "nobody was touched") {
@@ -368,11 +376,12 @@ func (w muteWire) RoundTrip(r *http.Request) (*http.Response, error) {
 func TestRollbackPastAFailureAsksEverybody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := upgraded(t, "m1", "m2", "m3")
-		f.at("m3").c.Restart.Check = func(context.Context, string) error { return errors.New("no supervisor") }
+		f.at("m3").reconfigure(func(c *Config) { c.Restart.Check = noSupervisor })
 		if r := f.install("1.2.0"); r.Status != tracking.Failed {
 			t.Fatal(r.FinalState)
 		}
-		f.at("m1").peers.HTTP.Transport = muteWire{fleetWire{f}, "m3"}
+		m1 := f.at("m1")
+		m1.reconfigure(func(*Config) { m1.peers.HTTP.Transport = muteWire{fleetWire{f}, "m3"} })
 		_, err := f.at("m1").Rollback(t.Context(), RollbackOptions{})
 		if no := refusedFor(t, err, "MemberUnhealthy"); no.Member != "m3" {
 			t.Error(no)
