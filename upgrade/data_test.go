@@ -107,7 +107,11 @@ func TestRestoreIsRefused(t *testing.T) {
 		edit           func(*Config)
 		reason, member string
 	}{
-		"over raft": {func(c *Config) { c.Cluster = replica{c.Cluster} }, "DataReplicated", "m1"},
+		"over raft": {func(c *Config) {
+			if c.Started.Identity.Version != "1.0.0" { // a program of an earlier version does not say so
+				c.Cluster = replica{c.Cluster}
+			}
+		}, "DataReplicated", "m1"},
 		"without copies": {func(c *Config) {
 			if c.Cluster.Self() == "m3" {
 				c.Started.data = nil
