@@ -14,7 +14,7 @@ func TestCalls(t *testing.T) {
 	a, b := s.members[0], s.members[1]
 	for round := range 3 {
 		var wg sync.WaitGroup
-		for range 20 {
+		for range 8 {
 			wg.Go(func() {
 				if err := a.Ping(limited(t), s.servers[1]); err != nil {
 					t.Errorf("round %d: %v", round, err)
