@@ -195,7 +195,7 @@ func TestKeptProgramIsReached(t *testing.T) {
 			restored(func(f *fleet) { f.rollsBack("m1", RollbackOptions{}) }, "1.2.0", "1.3.0"), "1.3.0", "1.2.0"},
 	} {
 		for _, ids := range [][]string{{"m1"}, {"m1", "m2", "m3"}} {
-			if len(ids) > 1 && !c.cluster {
+			if len(ids) > 1 && (!c.cluster || testing.Short()) {
 				continue
 			}
 			inBubble(t, fmt.Sprint(name, ", ", len(ids)), func(t *testing.T) {
