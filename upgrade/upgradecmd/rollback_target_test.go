@@ -63,6 +63,8 @@ func TestRollbackTargetAndDrift(t *testing.T) {
 	}{
 		{"status after a put-back", "status", hotfixPutBack, true, CodeOK, "provd upgrade rollback m1 m2 m3 back to 4.11.2", ""},
 		{"the same in a pipe", "status", hotfixPutBack, false, CodeOK, "back_to=4.11.2", ""},
+		{"a run from a backup", "status", func(s *script) { hotfixPutBack(s); s.Begin.Run["reason"] = "RecordRestored" },
+			true, CodeOK, "then provd upgrade unstage remove this old run", ""},
 		{"its question", "rollback", hotfixPutBack, true, CodeOK, "takes m1, m2 and m3 from 4.12.0 back to 4.11.2.", "to=4.11.2"},
 		{"--now comes too late", "rollback --now --yes", func(s *script) { hotfixPutBack(s); s.Begin.Run["id"] = "01JD7Q8Y8A1C" },
 			false, CodeOK, "nothing to take back To go back to 4.11.2: provd upgrade rollback", "now=1"},

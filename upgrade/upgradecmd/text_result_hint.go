@@ -61,6 +61,8 @@ func logOf(s api.Status) string {
 func nextCommands(v term.View, s api.Status, gone []string) (next [][2]string) {
 	again, after := []string{"retry"}, "after the fix"
 	switch {
+	case deref(s.Run.Reason) == "RecordRestored": // it says nothing of what the members run by now
+		return [][2]string{{v.Hint("unstage"), "remove this old run; no member is changed"}}
 	case wasPutBack(s), putBackBefore(s):
 		if !isRollback(s.Run) {
 			next = append(next, [2]string{v.Hint("FILE"), "a fixed release" + logOf(s)})
