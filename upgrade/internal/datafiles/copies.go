@@ -171,6 +171,7 @@ func (s *Set) ForgetCopies() error { return s.layout().removeAll(func(string) bo
 // Forget removes all copies, what was put aside, and what tells of them.
 func (s *Set) Forget() error {
 	l := s.layout()
+	l.freeRoom()
 	err := errors.Join(l.sweep(), l.write(note{}))
 	for _, k := range l.all() {
 		err = errors.Join(err, remove(k.path))

@@ -7,6 +7,7 @@
 //	NAME.saved.VERSION.TIME  such a copy under a name that programs of an earlier version leave alone
 //	NAME.aside.TIME          data that a copy has replaced; only a commit removes them
 //	.NAME.copies.json        what became of the data, and a move that is under way
+//	.NAME.copies.json.spare  room for that during a trial
 //
 // DESIGN.md has the rules.
 package datafiles

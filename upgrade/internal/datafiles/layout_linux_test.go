@@ -183,3 +183,18 @@ func TestOddPlaces(t *testing.T) {
 		t.Errorf("put-back would go to the data of another installation: %v", err)
 	}
 }
+
+// The program on trial may fill the disk before it dies.
+func TestTakeBackOnAFullDisk(t *testing.T) {
+	each(t, func(t *testing.T, form string) {
+		s, disk := newSite(t, form), hosttest.Mount(t, "none", "tmpfs", 0, "size=256k")
+		s.Path = filepath.Join(disk, "kv")
+		s.put("good")
+		s.upgrade(s.start("1", Start{}), "2", "bad")
+		if err := os.WriteFile(filepath.Join(disk, "log"), make([]byte, 256<<10), 0o600); !errors.Is(err, syscall.ENOSPC) {
+			t.Fatal(err)
+		}
+		s.start("1", Start{PutBackFrom: "2"})
+		s.has("good; aside.: bad")
+	})
+}

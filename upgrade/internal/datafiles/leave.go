@@ -90,6 +90,11 @@ func (s *Set) MakeWay(earlier bool) error {
 	if err == nil && earlier {
 		err = l.dateAll(func(string) bool { return true })
 	}
+	if err == nil && !s.NoCopy {
+		if err := l.keepRoom(); err != nil {
+			s.Logger.Warn("keep room for restoring the data on a full disk", "error", err)
+		}
+	}
 	return err
 }
 

@@ -26,6 +26,30 @@ const (
 	stepIn  = "in"
 )
 
+func (l layout) sparePath() string { return notePath(l.home) + ".spare" }
+
+// keepRoom takes the room on the disk that a move needs for its note and its directories: the
+// program on trial may fill the disk.
+func (l layout) keepRoom() error {
+	size := 32 << 10
+	err := l.walk(l.path, func(_ string, info fs.FileInfo) error {
+		if info.IsDir() {
+			size += 8 << 10
+		}
+		return nil
+	})
+	if l.freeRoom(); err != nil || !exists(l.path) {
+		return err
+	}
+	if err := makeDir(filepath.Dir(l.home)); err != nil {
+		return err
+	}
+	return durable.MakeSpare(l.sparePath(), size, 0o600)
+}
+
+// freeRoom gives that room back.
+func (l layout) freeRoom() { _ = os.Remove(l.sparePath()) }
+
 // carryOut does what is left of the move of n, and returns the note after it.
 func (l layout) carryOut(n note) (note, error) {
 	m := n.Move

@@ -87,6 +87,7 @@ func (s *Set) PlanRestore(by, to string) error {
 	if err != nil || n.Move.Step != "" { // one that was cut off is completed
 		return err
 	}
+	l.freeRoom()
 	k, found := l.source(n, to)
 	switch {
 	case l.Replicated:

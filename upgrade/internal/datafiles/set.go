@@ -31,6 +31,7 @@ type Set struct {
 	seen  map[string]measure // of copies, by path: to walk a directory takes long
 
 	trial    atomic.Bool // this program is on trial
+	rebuilt  atomic.Bool // the program before it has the same version
 	settled  atomic.Bool // it is the one to start from now on
 	reserved atomic.Bool // its own copy has a place
 	asking   atomic.Bool // a call of Format on the open data has not returned yet

@@ -30,6 +30,7 @@ var ErrNoCopy = errors.New("the data could not be copied")
 // the next. On trial the error wraps ErrUnreadable or ErrNoCopy, if one of these is the cause.
 func (s *Set) Prepare(start Start) error {
 	s.trial.Store(start.UpgradedFrom != "")
+	s.rebuilt.Store(start.UpgradedFrom == s.Version)
 	announced := s.locate(start.Program)
 	if start.Beside {
 		return nil
@@ -192,6 +193,7 @@ func (s *Set) Confirmed() {
 
 // accepted lets go of what was for the trial alone.
 func (s *Set) accepted(l layout, n note) (note, error) {
+	l.freeRoom()
 	was := n
 	for _, k := range l.all() {
 		if k.path != n.Copy {
@@ -212,10 +214,13 @@ func (s *Set) accepted(l layout, n note) (note, error) {
 	}
 	n = n.afterTrial()
 	var err error
-	if n.Outcome.For == s.Version && n.Outcome.State == tracking.DataUnchecked {
+	switch {
+	case n.Outcome.For == s.Version && n.Outcome.State == tracking.DataUnchecked:
 		// It may spoil what the other version has written: then that one's copy is all there is of it.
 		err = l.dateAll(func(version string) bool { return version == nameOf(s.Version) || version == nameOf(n.Outcome.By) })
-	} else { // it has checked the data, or has come to them by an upgrade
+	case s.rebuilt.Load(): // the copy under its name is that of the other build
+		err = l.dateAll(only(s.Version))
+	default: // it has checked the data, or has come to them by an upgrade
 		err = l.removeAll(only(s.Version))
 	}
 	if n != was {

@@ -81,6 +81,15 @@ func TestRollbackChecks(t *testing.T) {
 	}
 }
 
+// Two builds may call themselves by one version.
+func TestRebuiltProgram(t *testing.T) {
+	s := newSite(t, file)
+	s.put("good")
+	s.upgrade(s.start("1", Start{}), "1", "good, more").Confirmed()
+	s.start("1", Start{})
+	s.has("good, more; saved.1: good")
+}
+
 // Going back and forth leaves no more copies than going once.
 func TestBackAndForth(t *testing.T) {
 	s := newSite(t, file)

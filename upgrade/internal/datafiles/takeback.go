@@ -28,6 +28,7 @@ func (s *Set) TakeBack() error {
 // trial of that one, the copy is restored if this version cannot read them.
 func (s *Set) comeBack(l layout, n note, other string, afterTrial bool) (err error) {
 	other = cmp.Or(other, "another version")
+	l.freeRoom()
 	switch u := n.Undo; {
 	case u.By == s.Version && (afterTrial || l.untouched(u)):
 		return s.undoRestore(l, n)
@@ -68,12 +69,13 @@ func (s *Set) goOn(l layout, o outcome, older kept, other string, uncopied bool)
 		return o, l.refuse(note{Outcome: o}, err, "they are a copy that was restored; to go back to those of "+o.By+" in "+o.Path+
 			": upgrade put-back --restore-data --to "+o.By)
 	case err != nil && o.State == tracking.DataReplaced:
-		return o, l.refuse(note{Outcome: o}, err, "they are a copy that was restored; put a backup in their place, or those from before: "+o.Path)
+		return o, l.refuse(note{Outcome: o}, err,
+			"they are a copy that was restored; put a backup in their place, or those from before: "+o.Path)
 	case err != nil && older.path != "":
 		return o, l.refuseFor(note{Outcome: l.unchecked(s.Version, other, older.path), Unjudged: older.path}, err)
 	case err != nil:
 		return o, l.refuse(note{Outcome: l.unchecked(s.Version, other, "")}, err,
-			"there is no copy of them; put a backup in their place, or go back to the version that has written them: upgrade put-back --to VERSION")
+			"there is no copy of them; put a backup in their place, or go back to the version that wrote them: upgrade put-back --to VERSION")
 	case v.checked && (uncopied || o.State == tracking.DataUnchecked):
 		return checked(s.Version, other), nil
 	case uncopied:
