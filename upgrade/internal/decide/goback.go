@@ -45,11 +45,11 @@ func (v View) WantBack(b tracking.Back) (tracking.Run, error) {
 // that ran on all of them before it; "" if none is known.
 func (v View) leaves() string {
 	to := v.Run.Archive.Version
+	if all := v.allRun(v.saying()); all != "" && all != to {
+		return all // the history lacks a version that a cancelled run has brought to all
+	}
 	if n := len(v.Run.Ran); n > 0 && v.Run.Ran[n-1] == to {
 		return to // another build of it
-	}
-	if all := v.allRun(v.saying()); all != "" && all != to {
-		return all
 	}
 	return v.before(to)
 }

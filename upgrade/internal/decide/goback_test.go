@@ -80,6 +80,7 @@ func TestWantBackTo(t *testing.T) {
 				v.report(id, func(r *tracking.Report) { r.Version, r.Previous = "2", "1" })
 			}
 		}, "1"},
+		"its rollback was cancelled, but had reached all": {func(v *View) { v.Run.Ran = []string{"1", "2"} }, "1"},
 		"another build of it": {func(v *View) {
 			v.Run.Ran, v.Run.Archive.Version = []string{"0", "1"}, "1"
 			v.report("m2", func(r *tracking.Report) { r.Previous = "0" })
