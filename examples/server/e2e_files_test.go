@@ -80,10 +80,13 @@ func digestOf(t testing.TB, path string) string {
 }
 
 // settled leaves out what goes by itself once a run has ended: programs that a rollback
-// might have gone to.
+// might have gone to, and the journal that notes the end.
 func settled(names []string) []string {
-	return slices.DeleteFunc(names, func(name string) bool { return strings.Contains(name, ".kept.") })
+	return slices.DeleteFunc(names, func(name string) bool { return strings.Contains(name, ".kept.") || isNextJournal(name) })
 }
+
+// isNextJournal reports whether a file is the journal while it is written.
+func isNextJournal(name string) bool { return strings.HasPrefix(name, "..kvd.upgrade.json.tmp-") }
 
 // The command line of a server may have a password in it. The next program has to know
 // it again, and still none of its words stands on the disk.

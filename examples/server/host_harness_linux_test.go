@@ -244,7 +244,7 @@ func stateOf(t testing.TB, path string) fileState {
 func (h *hosted) states() map[string]fileState {
 	h.t.Helper()
 	m := map[string]fileState{}
-	for _, name := range namesIn(h.t, filepath.Dir(h.program)) {
+	for _, name := range slices.DeleteFunc(namesIn(h.t, filepath.Dir(h.program)), isNextJournal) {
 		m[name] = stateOf(h.t, h.beside(name))
 	}
 	return m
