@@ -106,6 +106,8 @@ func TestTwoOperators(t *testing.T) {
 						case len(won) == 2 && one == other && ids[0] != ids[1]:
 							t.Errorf("two runs: %q", ids)
 						case len(won) == 2 && slices.Contains(won, "commit") && slices.Contains(won, "stage"): // one after the other
+						case slices.Equal(won, []string{"rollback", "stage"}) && f.machines["m1"].run().ID == ids[0]:
+							// The rollback came second, and has taken the place of what was staged.
 						case len(won) == 2 && one != other && !removed:
 							t.Errorf("both have it: %s", said)
 						case c.none && len(won) > 0 && !removed:
