@@ -100,7 +100,7 @@ func (p *Plan) changeData() error {
 }
 
 // judgeTime is how long the program that was put back gets to look at its data.
-const judgeTime = 2 * time.Second
+const judgeTime = 15 * time.Second
 
 // dataAfter says what has become of the data; nil if the library keeps no copies of them. If To was
 // started, refused says why that has not opened them.
@@ -110,7 +110,8 @@ func (p *Plan) dataAfter(ctx context.Context, started bool) (d *api.StatusData, 
 	}
 	ctx, cancel := context.WithTimeout(ctx, judgeTime)
 	defer cancel()
-	for judged := !started; !judged && wait.For(ctx, judgeTime/100) == nil; {
+	judges := started && datafiles.KnownTo(p.Program) // a program of an earlier version notes nothing
+	for judged := !judges; !judged && wait.For(ctx, 20*time.Millisecond) == nil; {
 		judged, refused = p.data.Judged(p.To)
 	}
 	status := p.data.Status(p.To)
