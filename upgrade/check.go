@@ -17,6 +17,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/precheck"
+	"github.com/leaderlast/leaderlast/upgrade/internal/record"
 )
 
 // Check says whether an upgrade would work: it checks every member, and the cluster as a
@@ -34,7 +35,7 @@ func (o *Orchestrator) Check(ctx context.Context, opt CheckOptions) (CheckReport
 func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckReport, error) {
 	v, err := o.observe(ctx)
 	if err != nil {
-		return CheckReport{}, unavailable(err)
+		return CheckReport{}, record.Unavailable(err)
 	}
 	unheard := o.hear(ctx, &v, isIll)
 	o.askOthers(ctx, v)
@@ -112,7 +113,7 @@ func (o *Orchestrator) skipped(v decide.View, opt CheckOptions) []string {
 func (o *Orchestrator) checkHere(ctx context.Context, opt CheckOptions) (CheckReport, error) {
 	v, err := o.observe(ctx)
 	if err != nil {
-		return CheckReport{}, unavailable(err)
+		return CheckReport{}, record.Unavailable(err)
 	}
 	c := CheckReport{
 		Product: o.started.Identity.Product, Version: v.Local.Version, Program: o.started.Program.Base(),

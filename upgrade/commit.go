@@ -2,7 +2,6 @@ package upgrade
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -21,31 +20,24 @@ import (
 // all run one version. Repeating it succeeds. The error is a *Refusal if members may
 // still run different programs (NotFinished), or if nothing is kept (NothingToCommit).
 func (o *Orchestrator) Commit(ctx context.Context, opt CommitOptions) error {
-	if err := o.inRun(); err != nil {
+	if err := o.life.AwaitRunning(); err != nil {
 		return err
 	}
-	for {
-		v, err := o.observe(ctx)
-		if err != nil {
-			return unavailable(err)
-		}
+	return o.update(ctx, func(v decide.View) (*tracking.Run, error) {
 		o.askOthers(ctx, v)
 		if v.Committed() {
-			return nil
+			return nil, nil
 		}
 		kept, err := v.Committable(o.previousVersion())
 		if err != nil {
-			return err
+			return nil, err
 		}
 		r := v.Draft()
 		r.Committed, r.CommittedBy, r.Ran = v.Now, opt.By, []string{v.Local.Version}
-		r.Add(v.Now, "", "run.committed", fmt.Sprintf("committed%s: %s stays, no member keeps %s any more; there is no way back", decide.By(opt.By), v.Local.Version, kept))
-		if err := o.swapRun(ctx, v, r); err == nil {
-			return nil
-		} else if !errors.Is(err, tracking.ErrConflict) {
-			return unavailable(err)
-		}
-	}
+		r.Add(v.Now, "", "run.committed", fmt.Sprintf("committed%s: %s stays, no member keeps %s any more; there is no way back",
+			decide.By(opt.By), v.Local.Version, kept))
+		return &r, nil
+	})
 }
 
 // committedTime bounds a call of Config.Committed.

@@ -140,18 +140,12 @@ func (o *Orchestrator) tell(ctx context.Context, t *telling) error {
 // noteTold writes down that the host was told of the end of run. Where that was removed
 // there is nothing to write.
 func (o *Orchestrator) noteTold(ctx context.Context, run string) error {
-	for {
-		var v decide.View
-		if err := o.refresh(ctx, newRecord(), &v); err != nil {
-			return err
-		}
+	return o.record.Update(ctx, o.record.ReadRun, func(v decide.View) (*tracking.Run, error) {
 		if v.Run.ID != run || v.Run.Status == tracking.None || v.Run.Told == run {
-			return nil
+			return nil, nil
 		}
 		r := v.Draft()
 		r.Told = run
-		if err := o.swapRun(ctx, v, r); !errors.Is(err, tracking.ErrConflict) {
-			return err
-		}
-	}
+		return &r, nil
+	})
 }

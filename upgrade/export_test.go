@@ -25,4 +25,4 @@ func (o *Orchestrator) Pull(ctx context.Context, r tracking.Run) error {
 }
 
 // Begun is closed once Run has begun.
-func (o *Orchestrator) Begun() <-chan struct{} { return o.begun }
+func (o *Orchestrator) Begun() <-chan struct{} { return o.life.Begun() }

@@ -3,6 +3,7 @@ package upgrade
 import (
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/leaderlast/leaderlast/upgrade/internal/lifecycle"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
@@ -11,6 +12,6 @@ import (
 // and keeps the sockets. So clients wait while the data are opened, which may take long
 // or hang. Call it right after restart.New.
 func (s *Started) LeavesBy(m restart.Method) {
-	o := &Orchestrator{c: Config{Restart: m, Logger: hclog.Default().Named("upgrade")}}
+	o := &Orchestrator{life: lifecycle.New(""), c: Config{Restart: m, Logger: hclog.Default().Named("upgrade")}}
 	s.complete().Trial.Hosted(o.server())
 }

@@ -329,3 +329,8 @@ func inBubble(t *testing.T, name string, f func(t *testing.T)) {
 	t.Helper()
 	t.Run(name, func(t *testing.T) { synctest.Test(t, f) })
 }
+
+// until waits until ok reports true for the run.
+func (p *process) until(ctx context.Context, ok func(tracking.Run) bool) error {
+	return p.record.Until(ctx, ok)
+}

@@ -18,22 +18,18 @@ import (
 
 // observe gathers what there is to know, all of it anew.
 func (o *Orchestrator) observe(ctx context.Context) (decide.View, error) {
-	return o.look(ctx, newRecord(), true)
+	return o.look(ctx, o.record.ReadAll)
 }
 
-// look gathers what a decision needs, and of the record only what has changed
-// since c was last read; with everybody also the reports that only a leader
-// needs.
-func (o *Orchestrator) look(ctx context.Context, c *record, everybody bool) (decide.View, error) {
-	v := decide.View{Self: o.self, Boot: o.started.BootID}
-	if err := o.refresh(ctx, c, &v); err != nil {
-		return v, err
-	}
-	var err error
-	if v.Members, err = o.members(ctx, v.Run); err != nil {
-		return v, fmt.Errorf("upgrade: members: %w", err)
-	}
-	if err := o.readRest(ctx, c, &v, everybody); err != nil {
+// update changes the run as edit says: see record.Record.Update.
+func (o *Orchestrator) update(ctx context.Context, edit func(decide.View) (*tracking.Run, error)) error {
+	return o.record.Update(ctx, o.observe, edit)
+}
+
+// look adds what this process knows to the view that read returns.
+func (o *Orchestrator) look(ctx context.Context, read func(context.Context) (decide.View, error)) (decide.View, error) {
+	v, err := read(ctx)
+	if err != nil {
 		return v, err
 	}
 	var program archive.Digest

@@ -14,8 +14,10 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/host"
+	"github.com/leaderlast/leaderlast/upgrade/internal/lifecycle"
 	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/record"
 )
 
 // An Orchestrator does one member's part in the upgrades of its cluster. Every member
@@ -33,17 +35,13 @@ type Orchestrator struct {
 	uploads  chan struct{} // held by the one upload
 	starts   chan struct{} // held by the one Start
 	fileLock chan struct{} // held while files beside the program are tried or prepared
-	wakeup   chan struct{} // something local changed: look again
-	begun    chan struct{} // closed when Run begins
-	ended    chan struct{} // closed when Run returns
 	leaves   chan struct{} // closed when the program is put back from within: Run takes no more part
 	parked   chan struct{} // closed when it does not
 	dead     chan error    // why Run returns then
 	local    chan *memory  // this process's own state; taken while used
 
-	serves context.Context // done once Run's is, or Run returns: requests that only wait end then
-	ends   context.CancelFunc
-
+	life    *lifecycle.State
+	record  *record.Record
 	looks   *looks
 	tells   *teller
 	data    *hostData
@@ -64,19 +62,13 @@ type memory struct {
 	checked  map[string]tracking.Checked // by run
 	tidied   bool                        // what earlier processes left beside the program is gone
 	sweptFor string                      // state of the record that the store was swept for
-	inPast   string                      // run that the history has, or cannot take
 	forgot   string                      // commit that was heard of here, and of which the host has been told
 
 	fetched fetched // how the release comes here
 	leader  leader  // as last seen
 	goesOn  bool    // the run that works does, with servers that are not ready
 
-	looked   tracking.Run // as this process has seen it last
-	wrote    tracking.Run // as this process has written it last
-	wroteRev tracking.Revision
-
-	report    tracking.Report // likewise
-	reportRev tracking.Revision
+	looked tracking.Run // as this process has seen it last
 
 	displaces program.Stamp // what lay at the path when the new program was prepared
 	lies      program.Stamp // what lay there when that was read last, and was not the file that runs
@@ -105,8 +97,6 @@ type memory struct {
 
 	seen      time.Time        // when the record could be read last
 	unreached bool             // it could not be since
-	askedBack time.Time        // when members that were given up were asked last
-	returned  bool             // they are back
 	budgets   map[string]since // of turns, by member
 	steady    map[string]since // good evidence, by member
 	questions map[string]since // for the restart, by member
@@ -147,11 +137,13 @@ func New(c Config) (*Orchestrator, error) {
 	o := &Orchestrator{
 		c: c, self: string(c.Cluster.Self()), started: started, own: own,
 		uploads: make(chan struct{}, 1), starts: make(chan struct{}, 1), fileLock: make(chan struct{}, 1),
-		wakeup: make(chan struct{}, 1), local: make(chan *memory, 1),
-		begun: make(chan struct{}), ended: make(chan struct{}),
+		local:  make(chan *memory, 1),
 		leaves: make(chan struct{}), parked: make(chan struct{}), dead: make(chan error, 1),
 	}
-	o.serves, o.ends = context.WithCancel(context.Background())
+	o.life = lifecycle.New(o.self)
+	o.record = record.New(record.Config{
+		Self: o.self, Boot: started.BootID, Store: c.Tracking, Cluster: c.Cluster, Life: o.life, Log: c.Logger,
+	})
 	o.looks, o.tells, o.data = newLooks(), newTeller(), data
 	o.peers = peer.NewPeers(c.PeerClient, c.PeerPath)
 	o.serving = make(chan struct{}, c.UploadSlots)
@@ -197,10 +189,7 @@ func (o *Orchestrator) Run(ctx context.Context) error {
 	o.started.Trial.Runs()
 	defer o.started.Trial.End()
 	defer o.endPull()
-	close(o.begun)
-	defer close(o.ended)
-	defer o.ends()
-	defer context.AfterFunc(ctx, o.ends)()
+	defer o.life.Begin(ctx)()
 	o.sweepLeftovers()
 	whole := ctx
 	ctx, cancel := context.WithCancel(context.WithValue(whole, ofRun{}, true))
@@ -216,24 +205,23 @@ func (o *Orchestrator) Run(ctx context.Context) error {
 	if o.c.Ended != nil {
 		go o.tellEnded(ctx)
 	}
-	seen := newRecord()
+	seen := o.record.NewReader()
 	pause := time.Duration(0) // after an error
 	for ctx.Err() == nil {
-		err := o.unseen(ctx, o.place(ctx, seen))
+		if o.started.UpgradedFrom != "" && seen.Cold() {
+			_ = o.ready(ctx, firstAnswers)
+		}
+		err := o.unseen(ctx, seen.Subscribe(ctx))
 		if err == nil {
-			select {
-			case <-o.wakeup: // what it was about is looked at now
-			default:
-			}
 			var wait time.Duration
 			if wait, err = o.turnOnce(ctx, seen); err == nil {
 				pause = 0
 				o.noteShortage(nil)
-				o.await(ctx, seen, wait)
+				seen.Await(ctx, wait)
 				continue
 			}
 		}
-		seen.forget()
+		seen.Invalidate()
 		var dead *deadError
 		if errors.As(err, &dead) {
 			return fmt.Errorf("upgrade: %w", err)
@@ -262,36 +250,21 @@ func (o *Orchestrator) Run(ctx context.Context) error {
 	return nil
 }
 
-// runPatience is how long a request waits for Run: a server may begin to serve a
-// moment earlier.
-const runPatience = 2 * time.Second
-
-// inRun returns a *Refusal unless Run takes this member's part: nothing that is
-// staged or started would ever go on.
-func (o *Orchestrator) inRun() error {
-	select {
-	case <-o.begun:
-		select {
-		case <-o.ended:
-		default:
-			return nil
-		}
-	case <-time.After(runPatience):
-	}
-	return &Refusal{Kind: Unavailable, Reason: "NotRunning", Member: o.self,
-		Message: "this server is not taking its part in upgrades yet, or no more",
-		Remedy:  "try again; if that does not help, see that the server calls Run of its Orchestrator"}
-}
+// firstAnswers is how long a new program leaves the record alone, unless it is ready earlier.
+// Clients have waited since the restart, and their answers go before any wait for the disk.
+const firstAnswers = 250 * time.Millisecond
 
 // turnOnce observes, decides, and does one step. It returns for how long nothing
 // will change by itself; 0 means for ever, a negative time not at all.
-func (o *Orchestrator) turnOnce(ctx context.Context, seen *record) (time.Duration, error) {
-	v, err := o.look(ctx, seen, false)
+func (o *Orchestrator) turnOnce(ctx context.Context, seen *record.Reader) (time.Duration, error) {
+	v, err := o.look(ctx, seen.Read)
 	if err != nil {
 		return 0, o.unseen(ctx, err)
 	}
 	o.saw(v)
-	o.keepEnding(ctx, v)
+	if v.Run.Status != tracking.None && v.Leads() {
+		o.record.AddToHistory(ctx, v.Run)
+	}
 	untold := o.tendEnded(v)
 	o.tendPull(v.Run)
 	o.tendTrial()
@@ -305,7 +278,7 @@ func (o *Orchestrator) turnOnce(ctx context.Context, seen *record) (time.Duratio
 		return 0, err
 	}
 	if v.Local.Trial != nil { // its time counts only while the record can be read
-		seen.changed([]string{tracking.KeyRun})
+		seen.InvalidateRun()
 	}
 	s := decide.Next(v)
 	if (s.Do == decide.ActPrepare || s.Do == decide.ActAsk && !v.Local.Drained) && !goesOnUnready(v.Run) {
@@ -315,7 +288,7 @@ func (o *Orchestrator) turnOnce(ctx context.Context, seen *record) (time.Duratio
 		}
 	}
 	s = o.verdict(ctx, v, s)
-	seen.idleFor, seen.pollInterval, seen.debounce = v.Polling(s)
+	seen.SetPolling(v.Polling(s))
 	switch s.Do {
 	case decide.ActNothing:
 		return decide.Soonest(o.notify(ctx, v, s.Wait), untold), nil
@@ -328,7 +301,7 @@ func (o *Orchestrator) turnOnce(ctx context.Context, seen *record) (time.Duratio
 	case decide.ActCheck:
 		err = o.check(ctx, v)
 	case decide.ActFreeze:
-		err = o.freeze(ctx, v)
+		err = o.record.FreezePlan(ctx, v)
 	case decide.ActPrepare:
 		err = o.prepare(ctx, v)
 	case decide.ActAsk:
@@ -366,51 +339,6 @@ func (o *Orchestrator) silence(pause time.Duration) {
 	o.remember(func(m *memory) { m.silences, m.askAt, m.unheard = m.silences+1, time.Now().Add(pause), m.nonce })
 	o.c.Logger.Warn("nobody has answered the question for the restart: clients are let in again", "asks_again", "once somebody does, and not before "+pause.String(),
 		"do", "see that a member leads, and that it can reach the record")
-}
-
-// wake makes Run look again.
-func (o *Orchestrator) wake() {
-	select {
-	case o.wakeup <- struct{}{}:
-	default:
-	}
-}
-
-// swapRun replaces the run and logs the lines that came with it.
-func (o *Orchestrator) swapRun(ctx context.Context, v decide.View, r tracking.Run) error {
-	old := v.Run
-	if r.ID != old.ID { // what is known of the old one goes now
-		o.addToHistory(ctx, old)
-	}
-	r.Rev = old.Rev + 1
-	if v.Codec == nil {
-		v.Codec = &tracking.RunCodec{}
-	}
-	data, err := v.Codec.Encode(r)
-	if err != nil {
-		return err
-	}
-	rev, err := o.c.Tracking.Swap(ctx, tracking.KeyRun, v.Rev, data)
-	if err != nil {
-		return fmt.Errorf("upgrade: write the run: %w", err)
-	}
-	r.Format = tracking.Format
-	o.remember(func(m *memory) { m.wrote, m.wroteRev = r, rev })
-	if w := r.Waiting; w != nil && w.Reason != "Soaking" && (old.Waiting == nil || old.Waiting.Reason != w.Reason || old.Waiting.Message != w.Message) {
-		o.c.Logger.Warn("gate.waiting", "run", r.ID, "gate", w.Gate, "reason", w.Reason, "member", w.Member, "text", w.Message)
-	}
-	for _, l := range r.Log {
-		if r.ID == old.ID && l.Seq <= old.Lines {
-			continue
-		}
-		log := o.c.Logger.Info
-		switch l.Type {
-		case "run.failed", "member.failed", decide.LinePutBack:
-			log = o.c.Logger.Error
-		}
-		log(l.Type, "run", r.ID, "seq", l.Seq, "member", l.Member, "text", l.Text)
-	}
-	return nil
 }
 
 // A deadError is one that the server cannot go on after.

@@ -2,7 +2,6 @@ package upgrade
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -13,7 +12,7 @@ import (
 // Pause lets no further member begin its turn. A turn that has begun is completed. Pause
 // returns once it is on record. Pausing a paused run succeeds.
 func (o *Orchestrator) Pause(ctx context.Context, opt PauseOptions) error {
-	return o.wish(ctx, func(v decide.View, r *tracking.Run) bool {
+	return o.setDesired(ctx, func(v decide.View, r *tracking.Run) bool {
 		if r.Wish == tracking.Pause {
 			return false
 		}
@@ -29,7 +28,7 @@ func (o *Orchestrator) Pause(ctx context.Context, opt PauseOptions) error {
 
 // Resume lets a paused run go on. Resuming a run that is not paused succeeds.
 func (o *Orchestrator) Resume(ctx context.Context, opt PauseOptions) error {
-	return o.wish(ctx, func(v decide.View, r *tracking.Run) bool {
+	return o.setDesired(ctx, func(v decide.View, r *tracking.Run) bool {
 		if r.Wish != tracking.Pause {
 			return false
 		}
@@ -42,33 +41,26 @@ func (o *Orchestrator) Resume(ctx context.Context, opt PauseOptions) error {
 	})
 }
 
-// wish edits the wish of the run that works; edit returns false if there is
+// setDesired edits the desired state of the run that works; edit returns false if there is
 // nothing to write.
-func (o *Orchestrator) wish(ctx context.Context, edit func(decide.View, *tracking.Run) bool) error {
-	for {
-		v, err := o.observe(ctx)
-		if err != nil {
-			return unavailable(err)
-		}
+func (o *Orchestrator) setDesired(ctx context.Context, edit func(decide.View, *tracking.Run) bool) error {
+	return o.update(ctx, func(v decide.View) (*tracking.Run, error) {
 		r := v.Draft()
 		r.Waiting = v.Run.Waiting
 		switch {
 		case r.Status == tracking.None:
-			return nothingStaged("stage an archive and start it")
+			return nil, nothingStaged("stage an archive and start it")
 		case r.Status != tracking.Working:
-			return &Refusal{Kind: Conflict, Reason: "NotWorking", Message: fmt.Sprintf("run %s is %s; only one that works can be paused or resumed", r.ID, r.Status),
-				Remedy: "look at its status"}
+			return nil, &Refusal{Kind: Conflict, Reason: "NotWorking",
+				Message: fmt.Sprintf("run %s is %s; only one that works can be paused or resumed", r.ID, r.Status),
+				Remedy:  "look at its status"}
 		case r.Wish == tracking.Cancel:
 			no := cancelling(r)
 			no.Remedy = "wait until it has ended"
-			return no
+			return nil, no
 		case !edit(v, &r):
-			return nil
+			return nil, nil
 		}
-		if err := o.swapRun(ctx, v, r); err == nil {
-			return nil
-		} else if !errors.Is(err, tracking.ErrConflict) {
-			return unavailable(err)
-		}
-	}
+		return &r, nil
+	})
 }

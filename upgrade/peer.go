@@ -12,6 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
+	"github.com/leaderlast/leaderlast/upgrade/internal/record"
 )
 
 // PeerReport says what this member is, and whether it is ready. It waits less than a
@@ -29,13 +30,13 @@ func (o *Orchestrator) PeerReport(ctx context.Context) (PeerReport, error) {
 	if s.Program.Path != "" {
 		program, err := s.Program.Digest(ctx)
 		if err != nil {
-			return r, unavailable(err)
+			return r, record.Unavailable(err)
 		}
 		r.Program, r.AtPath = string(program), o.atPath(ctx)
 	}
 	switch err := o.ready(ctx, peerPatience); {
 	case ctx.Err() != nil:
-		return r, unavailable(context.Cause(ctx))
+		return r, record.Unavailable(context.Cause(ctx))
 	case err != nil:
 		r.Trouble, r.Ready = err.Error(), o.countsAsReady()
 	default:
@@ -55,7 +56,7 @@ func (o *Orchestrator) PeerReport(ctx context.Context) (PeerReport, error) {
 // leader. It permits nothing.
 func (o *Orchestrator) PeerLook(context.Context) error {
 	o.remember(func(m *memory) { m.leader = leader{} })
-	o.wake()
+	o.record.Wake()
 	return nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/upgrade/internal/record"
 )
 
 const (
@@ -38,13 +39,13 @@ func (o *Orchestrator) PeerBlob(ctx context.Context, d archive.Digest) (r io.Rea
 		return nil, 0, &Refusal{Kind: Busy, Reason: "SlotsTaken", Member: o.self, Until: time.Now().Add(slotRetry),
 			Message: fmt.Sprintf("%d members are fetching from %s already", o.c.UploadSlots, o.self), Remedy: "ask another member, or this one later"}
 	case <-ctx.Done():
-		return nil, 0, unavailable(context.Cause(ctx))
+		return nil, 0, record.Unavailable(context.Cause(ctx))
 	}
 	free := sync.OnceFunc(func() { <-o.serving })
 	r, size, err = o.c.Archives.Open(ctx, d)
 	switch {
 	case err == nil:
-		return &givenOut{r, whileServing{r, o}, free}, size, nil
+		return &givenOut{r, o.life.Reader(r), free}, size, nil
 	case errors.Is(err, fs.ErrNotExist):
 		err = &Refusal{Kind: NotFound, Reason: "NotHeld", Member: o.self, Message: o.self + " does not hold the archive", Remedy: "ask another member"}
 	default:

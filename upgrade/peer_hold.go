@@ -198,7 +198,7 @@ func (o *Orchestrator) note(run, reason, text string, refused bool) {
 	})
 	if changed {
 		o.c.Logger.Warn("release not held", "run", run, "reason", reason, "text", text)
-		o.wake()
+		o.record.Wake()
 	}
 }
 
@@ -237,7 +237,7 @@ func (o *Orchestrator) background(ctx context.Context, r tracking.Run, do func(c
 			m.fetched.pull = nil
 			m.sweptFor = "" // the record may not name it any more
 		})
-		o.wake()
+		o.record.Wake()
 	}()
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
+	"github.com/leaderlast/leaderlast/upgrade/internal/record"
 )
 
 const (
@@ -164,7 +165,7 @@ func (o *Orchestrator) staged(ctx context.Context, run string) error {
 		}
 	}()
 	var last tracking.Run
-	err := o.until(waiting, func(r tracking.Run) bool {
+	err := o.record.Until(waiting, func(r tracking.Run) bool {
 		last = r
 		return r.ID != run || r.Status != tracking.Staging
 	})
@@ -173,7 +174,7 @@ func (o *Orchestrator) staged(ctx context.Context, run string) error {
 	case err != nil && errors.As(context.Cause(waiting), &lacking):
 		return o.withdraw(ctx, run, lacking)
 	case err != nil && waiting.Err() == nil: // the record has trouble, and the time is not up
-		return unavailable(err)
+		return record.Unavailable(err)
 	case err != nil:
 		return o.incomplete(ctx, limit, err)
 	case last.ID != run || last.Status == tracking.None:
@@ -191,28 +192,22 @@ func (o *Orchestrator) staged(ctx context.Context, run string) error {
 	return nil
 }
 
-// withdraw removes the run, which is being staged, for why: an archive is staged on every
-// member or on none. It returns nil if it was staged after all.
+// withdraw removes the run, which is being staged, because a member has no free space: an archive
+// is staged on every member or on none. It returns why, or nil if the run was staged after all.
 func (o *Orchestrator) withdraw(ctx context.Context, run string, why *Refusal) error {
-	for {
-		v, err := o.observe(ctx)
-		if err != nil {
-			return unavailable(err)
-		}
+	staged := false
+	err := o.update(ctx, func(v decide.View) (*tracking.Run, error) {
 		if v.Run.ID != run || v.Run.Status != tracking.Staging {
-			if v.Run.ID == run && v.Run.Status == tracking.Staged {
-				return nil
-			}
-			return why
+			staged = v.Run.ID == run && v.Run.Status == tracking.Staged
+			return nil, nil
 		}
-		err = o.swapRun(ctx, v, v.Tombstone("the upload, since "+why.Member+" has no room for it").Run)
-		if err == nil {
-			return why
-		}
-		if !errors.Is(err, tracking.ErrConflict) {
-			return unavailable(err)
-		}
+		next := v.Tombstone("the upload, since " + why.Member + " has no room for it").Run
+		return &next, nil
+	})
+	if err != nil || staged {
+		return err
 	}
+	return why
 }
 
 // lackingRoom returns a refusal once another member says that it has no room for the

@@ -8,6 +8,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/record"
 )
 
 // Plan says what a run would do. It changes nothing.
@@ -18,7 +19,7 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 	}
 	v, err := o.observe(ctx)
 	if err != nil {
-		return PlanReport{}, unavailable(err)
+		return PlanReport{}, record.Unavailable(err)
 	}
 	said := o.askOthers(ctx, v)
 	if c.Archive == nil && opt.Head == nil && (v.Run.Status == tracking.None || v.Run.Status == tracking.Finished || v.Run.Kind == tracking.KindRollback) {

@@ -45,7 +45,7 @@ type hookCall struct {
 // that takes longer is believed what it said last, as long as that is no older than a
 // call may take.
 func (o *Orchestrator) ready(ctx context.Context, patience time.Duration) error {
-	if err := o.takesPart(); err != nil || o.c.Ready == nil {
+	if err := o.life.Running(); err != nil || o.c.Ready == nil {
 		return err
 	}
 	limit := time.NewTimer(patience)
@@ -90,21 +90,6 @@ func (r *readiness) last() *hookCall {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.said
-}
-
-// takesPart is an error unless Run takes this member's part.
-func (o *Orchestrator) takesPart() error {
-	select {
-	case <-o.ended:
-		return errors.New("takes no part in upgrades any more")
-	default:
-	}
-	select {
-	case <-o.begun:
-		return nil
-	default:
-		return errors.New("takes no part in upgrades yet")
-	}
 }
 
 // askReady is ready for who has the time that the hook may take.
@@ -169,7 +154,7 @@ func goesOnUnready(r tracking.Run) bool {
 // its hook says no. Where health is what members say of themselves (PeerProbe), a run
 // that goes on with it would wait for it otherwise.
 func (o *Orchestrator) countsAsReady() (yes bool) {
-	if o.takesPart() != nil {
+	if o.life.Running() != nil {
 		return false
 	}
 	o.remember(func(m *memory) { yes = m.goesOn })

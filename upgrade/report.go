@@ -2,7 +2,6 @@ package upgrade
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
@@ -15,10 +14,10 @@ import (
 // the new program was accepted, the journal and the trust of this machine are
 // brought up to date first.
 func (o *Orchestrator) report(ctx context.Context, v decide.View) error {
-	r, rev, err := o.ownReport(ctx)
-	if err != nil {
-		return err
-	}
+	return o.record.EditReport(ctx, func(r *tracking.Report) error { return o.fillReport(ctx, v, r) })
+}
+
+func (o *Orchestrator) fillReport(ctx context.Context, v decide.View, r *tracking.Report) error {
 	if t := v.Run.Turn(o.self); t != nil {
 		if t.State == tracking.Accepted {
 			if err := o.confirm(ctx, *t, v.Run); err != nil {
@@ -30,7 +29,7 @@ func (o *Orchestrator) report(ctx context.Context, v decide.View) error {
 			}
 		}
 	}
-	o.notePlanned(v, r)
+	o.notePlanned(v, *r)
 	r.Member, r.Addr, r.Boot, r.Version = o.self, v.Local.Addr, v.Boot, v.Local.Version
 	r.Program, r.Platform, r.Formats = v.Local.Program, o.started.Platform().String(), []int{tracking.Format}
 	r.Rejoin, r.At = v.Local.Rejoin, v.Now
@@ -57,33 +56,7 @@ func (o *Orchestrator) report(ctx context.Context, v decide.View) error {
 		o.keepBoth(ctx, v)
 	}
 	r.Keeps = o.keeps()
-	data, err := r.Encode()
-	if err != nil {
-		return err
-	}
-	rev, err = o.c.Tracking.Swap(ctx, tracking.MemberKey(o.self), rev, data)
-	if err != nil {
-		o.remember(func(m *memory) { m.reportRev = "" }) // whether it was written is not known
-		return fmt.Errorf("upgrade: write our report: %w", err)
-	}
-	r.Format = tracking.Format
-	o.remember(func(m *memory) { m.report, m.reportRev = r, rev })
 	return nil
-}
-
-// ownReport is what the local member has said of itself last. Nobody else writes
-// it, so that what this process wrote need not be read again.
-func (o *Orchestrator) ownReport(ctx context.Context) (r tracking.Report, rev tracking.Revision, err error) {
-	o.remember(func(m *memory) { r, rev = m.report, m.reportRev })
-	if rev != "" {
-		return r, rev, nil
-	}
-	data, rev, err := o.c.Tracking.Load(ctx, tracking.MemberKey(o.self))
-	if err != nil {
-		return r, rev, fmt.Errorf("upgrade: read our report: %w", err)
-	}
-	r, err = tracking.DecodeReport(data)
-	return r, rev, err
 }
 
 // away is how long clients could not reach this member during its restart.
@@ -156,11 +129,8 @@ func (o *Orchestrator) programIn(r archive.Release) archive.File {
 
 // swapView commits the run of s, which was decided from v.
 func (o *Orchestrator) swapView(ctx context.Context, v decide.View, s decide.Step) error {
-	if !v.Changes(s.Run) {
-		return fmt.Errorf("upgrade: the next step of run %s changes nothing in it, and is not written; if it does not go on, cancel it with unstage", v.Run.ID)
-	}
 	o.data.note(v, &s.Run)
-	err := o.swapRun(ctx, v, s.Run)
+	err := o.record.Apply(ctx, v, s)
 	if err == nil && s.Run.ID != v.Run.ID && len(v.Members) > decide.LargeCluster {
 		o.hint(ctx, v) // who has no part rests, and would hear late of a run that took the place of another
 	}

@@ -40,7 +40,7 @@ func (o *Orchestrator) ask(ctx context.Context, v decide.View) error {
 	if g := o.journal().Guard; g != nil {
 		n.Confirm = g.Confirm
 	}
-	err := o.swapRun(ctx, v, r)
+	err := o.record.Swap(ctx, v, r)
 	if err != nil {
 		return err
 	}
@@ -317,8 +317,8 @@ func (o *Orchestrator) startAgain(ctx context.Context, path string) error {
 // restart still holds: leadership may have come here since it was given.
 func (o *Orchestrator) lastLook(ctx context.Context, v decide.View) (decide.Step, error) {
 	var err error
-	if v.Members, err = o.members(ctx, v.Run); err != nil {
-		return decide.Step{}, fmt.Errorf("upgrade: members: %w", err)
+	if v.Members, err = o.record.Members(ctx, v.Run); err != nil {
+		return decide.Step{}, err
 	}
 	o.remember(func(m *memory) { v.Local.Stale = m.stale(o.c.RestartLease) })
 	if t := *v.Run.Turn(o.self); v.Local.Stale || v.MustHandOver(t) {
@@ -332,12 +332,12 @@ func (o *Orchestrator) lastLook(ctx context.Context, v decide.View) (decide.Step
 // it would ask nobody but itself.
 func (o *Orchestrator) lookAgain(ctx context.Context, v decide.View) error {
 	now := time.Now()
-	_, rev, err := o.c.Tracking.Load(ctx, tracking.KeyRun)
+	rev, err := o.record.Revision(ctx)
 	if err != nil {
-		return fmt.Errorf("upgrade: read the run: %w", err)
+		return err
 	}
-	if v.Members, err = o.members(ctx, v.Run); err != nil {
-		return fmt.Errorf("upgrade: members: %w", err)
+	if v.Members, err = o.record.Members(ctx, v.Run); err != nil {
+		return err
 	}
 	if rev != v.Rev || !v.Alone() || o.replacedMeanwhile(ctx, v).Do != decide.ActNothing {
 		return fmt.Errorf("upgrade: something has changed while clients left: %w", tracking.ErrConflict)

@@ -56,7 +56,7 @@ func (o *Orchestrator) Rollback(ctx context.Context, opt RollbackOptions) (strin
 			Remedy:  "cancel the upgrade with unstage, and go back with the data once it has ended"}
 	}
 	if opt.Now {
-		if run, done, err := o.rollbackNow(ctx, opt); done || err != nil {
+		if run, err := o.rollbackNow(ctx, opt); run != "" || err != nil {
 			return run, err
 		}
 	}

@@ -112,15 +112,14 @@ func (d disk) verify(ctx context.Context, digest archive.Digest) (archive.Verifi
 // verifyForRequest is verify with a *Refusal for an error. It gives up when the server
 // ends, which waits for its requests: a large archive takes seconds.
 func (d disk) verifyForRequest(ctx context.Context, digest archive.Digest) (archive.Verified, error) {
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := d.o.life.Bound(ctx)
 	defer cancel()
-	defer context.AfterFunc(d.o.serves, cancel)()
 	got, _, err := d.verify(ctx, digest)
 	switch {
 	case err == nil:
 		return got, nil
-	case d.o.serves.Err() != nil:
-		return got, d.o.serverEnds()
+	case d.o.life.ShuttingDown() != nil:
+		return got, d.o.life.ShuttingDown()
 	}
 	return got, refuseArchive(err)
 }
@@ -294,7 +293,7 @@ func (m *measure) old() bool {
 func (o *Orchestrator) measure(m *measure) {
 	defer close(m.done)
 	given := int64(0) // by what lies there now: a new archive takes its place
-	for info, err := range o.c.Archives.List(o.serves) {
+	for info, err := range o.c.Archives.List(o.life.Serving()) {
 		if err != nil {
 			break
 		}

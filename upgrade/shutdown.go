@@ -39,7 +39,7 @@ func (o *Orchestrator) parks() bool {
 	defer t.Stop()
 	select {
 	case <-o.parked:
-	case <-o.ended:
+	case <-o.life.Ended():
 	case <-t.C:
 		return false
 	}

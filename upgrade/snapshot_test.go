@@ -133,7 +133,7 @@ func TestSnapshotOutOfReach(t *testing.T) {
 		synctest.Wait()
 		hangs.Store(true)
 		begin := time.Now()
-		p.wake()
+		p.record.Wake()
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		asked := time.Now()

@@ -2,7 +2,6 @@ package upgrade
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/precheck"
 	"github.com/leaderlast/leaderlast/upgrade/internal/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/record"
 )
 
 // uploadPatience is how long an upload waits for another to end, or for a sweep
@@ -38,17 +38,17 @@ const uploadPatience = 2 * time.Second
 // When the server ends, Stage returns once a Read of body returns. If body has a method
 // Abort, it is called then, and has to end a Read that waits.
 func (o *Orchestrator) Stage(ctx context.Context, body io.Reader, opt StageOptions) (Staged, error) {
-	if err := o.inRun(); err != nil {
+	if err := o.life.AwaitRunning(); err != nil {
 		return Staged{}, err
 	}
 	if err := precheck.ValidateSkip(opt.Skip); err != nil {
 		return Staged{}, err
 	}
-	defer o.wake()
+	defer o.record.Wake()
 	if waits, ok := body.(interface{ Abort() }); ok {
-		defer context.AfterFunc(o.serves, waits.Abort)()
+		defer context.AfterFunc(o.life.Serving(), waits.Abort)()
 	}
-	body = whileServing{body, o}
+	body = o.life.Reader(body)
 	select {
 	case o.uploads <- struct{}{}:
 		defer func() { <-o.uploads }()
@@ -58,7 +58,7 @@ func (o *Orchestrator) Stage(ctx context.Context, body io.Reader, opt StageOptio
 	}
 	v, err := o.observe(ctx)
 	if err != nil {
-		return Staged{}, unavailable(err)
+		return Staged{}, record.Unavailable(err)
 	}
 	if done, err := o.stageable(ctx, v, body, opt); err != nil || done != nil {
 		if err != nil {
@@ -178,41 +178,36 @@ func (o *Orchestrator) take(ctx context.Context, v decide.View, on disk, d archi
 		return Staged{}, err
 	}
 	run := runID()
-	for {
-		v, err := o.observe(ctx)
-		if err != nil {
-			return Staged{}, unavailable(err)
-		}
+	err = o.update(ctx, func(now decide.View) (*tracking.Run, error) {
+		v = now
 		switch s := v.Run.Status; {
 		case s == tracking.Working && v.Run.Wish == tracking.Cancel, v.Run.GoesBack():
-			return Staged{}, cancelling(v.Run)
+			return nil, cancelling(v.Run)
 		case replaces(opt.Replace, v.Run):
 		case s == tracking.Staging, s == tracking.Staged, s == tracking.Working:
-			return Staged{}, &Refusal{Kind: Conflict, Reason: "AlreadyStaged",
+			return nil, &Refusal{Kind: Conflict, Reason: "AlreadyStaged",
 				Message: decide.Title(v.Run.Archive) + " was staged at the same time",
 				Remedy:  "start it, or unstage it first"}
 		}
 		r := tracking.Run{
-			Takeover: v.Run.Takeover, Leader: v.Run.Leader, Boot: v.Run.Boot,
-			ID: run, Kind: tracking.KindUpgrade, Status: tracking.Staging, By: opt.By, From: o.started.Identity.Version, Overrides: opt.Skip, Forgotten: opt.Forget,
-			Ran: v.Run.Ran,
+			Takeover: v.Run.Takeover, Leader: v.Run.Leader, Boot: v.Run.Boot, Ran: v.Run.Ran,
+			ID: run, Kind: tracking.KindUpgrade, Status: tracking.Staging, From: o.started.Identity.Version,
+			By: opt.By, Overrides: opt.Skip, Forgotten: opt.Forget,
 			Archive: tracking.Archive{
-				Digest: string(d), Sums: string(rel.Sums), Size: rel.Size, Product: rel.Manifest.Product,
-				Version: rel.Manifest.Version, Counter: rel.Manifest.Counter, SignedBy: rel.SignedBy, Unsigned: rel.Unsigned,
+				Digest: string(d), Sums: string(rel.Sums), Size: rel.Size, SignedBy: rel.SignedBy, Unsigned: rel.Unsigned,
+				Product: rel.Manifest.Product, Version: rel.Manifest.Version, Counter: rel.Manifest.Counter,
 				Expires: rel.Manifest.Expires,
 			},
 		}
-		r.Add(v.Now, o.self, "archive.verified", fmt.Sprintf("%s, %d bytes, received%s", decide.Title(r.Archive), rel.Size, decide.By(opt.By)))
+		r.Add(v.Now, o.self, "archive.verified",
+			fmt.Sprintf("%s, %d bytes, received%s", decide.Title(r.Archive), rel.Size, decide.By(opt.By)))
 		o.remember(func(m *memory) { m.verified = got })
-		switch err := o.swapRun(ctx, v, r); {
-		case errors.Is(err, tracking.ErrConflict):
-			continue
-		case err != nil:
-			return Staged{}, unavailable(err)
-		}
-		o.hint(ctx, v)
-		break
+		return &r, nil
+	})
+	if err != nil {
+		return Staged{}, err
 	}
+	o.hint(ctx, v)
 	if err := o.sweepStore(ctx); err != nil { // of what this one took the place of
 		o.c.Logger.Warn("remove an earlier archive", "error", err)
 	}
@@ -229,34 +224,9 @@ func (o *Orchestrator) warnUnsigned(rel archive.Release, d archive.Digest, by st
 	}
 }
 
-// until waits until the run is as ok wants it.
-func (o *Orchestrator) until(ctx context.Context, ok func(tracking.Run) bool) error {
-	for {
-		_, place, err := o.c.Tracking.Wait(ctx, "")
-		if err != nil {
-			return err
-		}
-		r, err := o.Record(ctx)
-		if err != nil || ok(r) {
-			return err
-		}
-		if _, err := o.Wait(ctx, place); err != nil {
-			return err
-		}
-	}
-}
-
 // Record returns the run on record.
 func (o *Orchestrator) Record(ctx context.Context) (tracking.Run, error) {
-	data, _, err := o.c.Tracking.Load(ctx, tracking.KeyRun)
-	if err != nil {
-		return tracking.Run{}, unavailable(err)
-	}
-	r, err := tracking.DecodeRun(data)
-	if err != nil {
-		return r, unavailable(err)
-	}
-	return r, nil
+	return o.record.Run(ctx)
 }
 
 // Wait returns once the record has changed after since, which is the result of an earlier
@@ -264,39 +234,9 @@ func (o *Orchestrator) Record(ctx context.Context) (tracking.Run, error) {
 // *Refusal with the reason ServerEnds, so that callers do not hold up the end of the
 // server.
 func (o *Orchestrator) Wait(ctx context.Context, since tracking.Revision) (tracking.Revision, error) {
-	if since == "" {
-		_, now, err := o.c.Tracking.Wait(ctx, since)
-		return now, err
-	}
-	waiting, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer context.AfterFunc(o.serves, cancel)()
-	_, now, err := o.c.Tracking.Wait(waiting, since)
-	if err != nil && ctx.Err() == nil && o.serves.Err() != nil {
-		return "", o.serverEnds()
-	}
-	return now, err
+	return o.record.Wait(ctx, since)
 }
 
 func nothingStaged(remedy string) *Refusal {
 	return &Refusal{Kind: NotFound, Reason: "NothingStaged", Message: "nothing is staged", Remedy: remedy}
-}
-
-// serverEnds is the refusal of what would keep this server from ending.
-func (o *Orchestrator) serverEnds() error {
-	return &Refusal{Kind: Unavailable, Reason: "ServerEnds", Member: o.self, Message: o.self + " is ending, and waits for nothing more",
-		Remedy: "ask again once it is back, or ask another member"}
-}
-
-// whileServing reads from r until this server ends.
-type whileServing struct {
-	io.Reader
-	o *Orchestrator
-}
-
-func (w whileServing) Read(p []byte) (int, error) {
-	if w.o.serves.Err() != nil {
-		return 0, w.o.serverEnds()
-	}
-	return w.Reader.Read(p)
 }

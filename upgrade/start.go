@@ -23,6 +23,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/precheck"
 	"github.com/leaderlast/leaderlast/upgrade/internal/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/swap"
 )
 
@@ -47,7 +48,7 @@ func (o *Orchestrator) Start(ctx context.Context, opt StartOptions) (string, err
 					Remedy: "wait until it has ended, or cancel it with unstage"}
 			}
 			if len(opt.Forget) > 0 {
-				return true, o.giveUp(ctx, v, RetryOptions{By: opt.By, Forget: opt.Forget, AllowOutage: opt.AllowOutage})
+				return true, o.exclude(ctx, v, RetryOptions{By: opt.By, Forget: opt.Forget, AllowOutage: opt.AllowOutage})
 			}
 			return true, nil
 		case tracking.Finished:
@@ -80,7 +81,7 @@ func (o *Orchestrator) Retry(ctx context.Context, opt RetryOptions) (string, err
 	return o.launch(ctx, l, func(v decide.View) (done bool, err error) {
 		switch {
 		case v.Run.Status == tracking.Working && len(opt.Forget) > 0:
-			return true, o.giveUp(ctx, v, opt)
+			return true, o.exclude(ctx, v, opt)
 		case v.Run.RetryOf != "" && (v.Run.Status == tracking.Working || v.Run.Status == tracking.Finished):
 			return true, nil
 		case v.Run.Status == tracking.None:
@@ -132,7 +133,7 @@ func (o *Orchestrator) plan(v decide.View, rel archive.Release) tracking.Plan {
 func (o *Orchestrator) Legacy(ctx context.Context, body io.Reader, opt StageOptions) (Staged, error) {
 	members, err := o.c.Cluster.Members(ctx)
 	if err != nil {
-		return Staged{}, unavailable(err)
+		return Staged{}, record.Unavailable(err)
 	}
 	if err := notClustered(members); err != nil {
 		return Staged{}, err
@@ -166,7 +167,7 @@ func notClustered(members []cluster.Member) error {
 func (o *Orchestrator) Installed(ctx context.Context) (bool, error) {
 	v, err := o.observe(ctx)
 	if err != nil {
-		return false, unavailable(err)
+		return false, record.Unavailable(err)
 	}
 	switch v.Run.Status {
 	case tracking.None, tracking.Staging:
@@ -305,26 +306,26 @@ func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, may func(dec
 	case o.starts <- struct{}{}:
 		defer func() { <-o.starts }()
 	case <-ctx.Done():
-		return "", unavailable(context.Cause(ctx))
+		return "", record.Unavailable(context.Cause(ctx))
 	}
 	if err := precheck.ValidateSkip(l.Skip); err != nil {
 		return "", err
 	}
 	l.Skip = union(l.Skip, o.c.SkipChecks)
-	if err := o.inRun(); err != nil {
+	if err := o.life.AwaitRunning(); err != nil {
 		return "", err
 	}
-	for patience := time.Now().Add(unheardTime); ; {
-		v, err := o.observe(ctx)
-		if err != nil {
-			return "", unavailable(err)
-		}
+	var id, begun string       // of the run on record if that is the answer; of the new run
+	var nudge []cluster.Member // who must be told of the new run
+	patience := time.Now().Add(unheardTime)
+	err := o.update(ctx, func(v decide.View) (*tracking.Run, error) {
+		id, begun, nudge = "", "", nil
 		if v.Run.Wish == tracking.Cancel || v.Run.GoesBack() {
 			no := cancelling(v.Run)
 			if !l.Back && !v.Run.GoesBack() {
 				no.Remedy = "wait until it is gone, and then stage an archive again"
 			}
-			return "", no
+			return nil, no
 		}
 		back := l.Back || l.Again && v.Run.Kind == tracking.KindRollback
 		var unsure error
@@ -332,64 +333,47 @@ func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, may func(dec
 			unsure = unconfirmed(v, o.askOthers(ctx, v), l.Forget)
 		}
 		if done, err := may(v); done || err != nil {
-			return v.Run.ID, err
+			id = v.Run.ID
+			return nil, err
 		}
 		if unsure != nil {
-			return "", unsure
+			return nil, unsure
 		}
 		unheard := o.hear(ctx, &v, isIll)
-		if v.Run.Status == tracking.Staged && !back { // who was given up to stage it is waited for only if it is back
+		if v.Run.Status == tracking.Staged && !back { // what was decided for the upload holds for the run
 			l.Forget = union(l.Forget, slices.DeleteFunc(slices.Clone(v.Run.Forgotten), v.Healthy))
 		}
 		if err := v.Startable(l); err != nil {
 			var no *Refusal
 			if len(unheard) == 0 || !errors.As(err, &no) || no.Reason != "MemberUnhealthy" {
-				return "", err
+				return nil, err
 			}
 			if time.Now().Before(patience) && wait.For(ctx, unheardTime/24) == nil {
-				continue
+				return nil, record.ErrRetry
 			}
 			no.Message, no.Remedy = unreached(unheard)
-			return "", no
+			return nil, no
 		}
-		if v.Run.Status == tracking.Staged && !back { // what was skipped to stage it is skipped to the end
+		if v.Run.Status == tracking.Staged && !back {
 			l.Skip = union(l.Skip, v.Run.Overrides)
 		}
-		r, rel, err := o.newRun(ctx, v, l)
+		r, err := o.begin(ctx, v, &l)
 		if err != nil {
-			return "", err
+			return nil, err
 		}
-		plan := o.plan(v, rel.Release())
-		if l.Plan != "" && l.Plan != plan.ID {
-			return "", &Refusal{Kind: NotReady, Reason: "PlanChanged",
-				Message: fmt.Sprintf("plan %s is no longer what would be done; it is %s now", l.Plan, plan.ID),
-				Remedy:  "look at the plan again and start that one"}
+		if v.Run.Status == tracking.None {
+			nudge = v.Without(slices.DeleteFunc(slices.Clone(l.Forget), v.Healthy)).Members
 		}
-		l.RestoreData = l.RestoreData || l.Again && v.Run.Rules.RestoreData
-		l.Decide(&plan)
-		r.Rules = plan.Rules
-		if l.PauseAfter > 0 {
-			if err := o.othersPause(ctx, v.Without(l.Forget)); err != nil {
-				return "", err
-			}
-		}
-		checked, err := o.runChecks(ctx, v, r, rel, l)
-		if err != nil {
-			// What was looked at may have been removed meanwhile.
-			if now, e := o.Record(ctx); e == nil && (now.ID != v.Run.ID || now.Status != v.Run.Status) {
-				continue
-			}
-			return "", err
-		}
-		switch id, err := o.begin(ctx, v, r, plan, checked, l); {
-		case errors.Is(err, tracking.ErrConflict):
-			continue
-		case err != nil:
-			return "", unavailable(err)
-		default:
-			return id, nil
-		}
+		begun = r.ID
+		return &r, nil
+	})
+	if err != nil || begun == "" {
+		return id, err
 	}
+	if nudge != nil {
+		o.hint(ctx, decide.View{Self: o.self, Members: nudge})
+	}
+	return begun, nil
 }
 
 // newRun is the run that is to begin, and the release that it is about; a
@@ -448,49 +432,43 @@ func union(a, b []string) []string {
 	return a
 }
 
-// begin lets the run r work, and returns its name. One swap decides: of two
-// operators at the same moment one wins, with all of what it asked for.
-func (o *Orchestrator) begin(ctx context.Context, v decide.View, r tracking.Run, plan tracking.Plan, checked tracking.Checked, l decide.Launch) (string, error) {
+// begin plans and checks the run that l asks for, and returns it in the state in which it works.
+// All options are in that one value: of two operators at the same moment one wins, with all that
+// it asked for.
+func (o *Orchestrator) begin(ctx context.Context, v decide.View, l *decide.Launch) (tracking.Run, error) {
+	r, rel, err := o.newRun(ctx, v, *l)
+	if err != nil {
+		return r, err
+	}
+	plan := o.plan(v, rel.Release())
+	if l.Plan != "" && l.Plan != plan.ID {
+		return r, &Refusal{Kind: NotReady, Reason: "PlanChanged",
+			Message: fmt.Sprintf("plan %s is no longer what would be done; it is %s now", l.Plan, plan.ID),
+			Remedy:  "look at the plan again and start that one"}
+	}
+	l.RestoreData = l.RestoreData || l.Again && v.Run.Rules.RestoreData
+	l.Decide(&plan)
+	r.Rules = plan.Rules
+	if l.PauseAfter > 0 {
+		if err := o.othersPause(ctx, v.Without(l.Forget)); err != nil {
+			return r, err
+		}
+	}
+	checked, err := o.runChecks(ctx, v, r, rel, *l)
+	if err != nil {
+		// The checks may have failed because the archive was removed meanwhile.
+		if now, e := o.Record(ctx); e == nil && (now.ID != v.Run.ID || now.Status != v.Run.Status) {
+			return r, record.ErrRetry
+		}
+		return r, err
+	}
 	o.remember(func(m *memory) { m.checked = map[string]tracking.Checked{checked.Run: checked} })
 	r.Status, r.Started, r.By, r.Overrides = tracking.Working, v.Now, l.By, l.Skip
-	r.Plan, r.Rules, r.Forgotten = plan.ID, plan.Rules, plan.Forgotten
+	r.Plan, r.Forgotten = plan.ID, plan.Forgotten
 	r.Archive.Version = cmp.Or(r.Archive.Version, checked.Version)
 	r.Add(v.Now, "", "run.started", decide.Begun(r))
 	for _, text := range v.Staying(r) {
 		r.Add(v.Now, "", "run.note", text)
 	}
-	err := o.swapRun(ctx, v, r)
-	if err == nil && v.Run.Status == tracking.None {
-		o.hint(ctx, v.Without(slices.DeleteFunc(slices.Clone(l.Forget), v.Healthy)))
-	}
-	return r.ID, err
-}
-
-// freeze writes down the plan of the run that was started: what was decided
-// then, and who belongs to the cluster now.
-func (o *Orchestrator) freeze(ctx context.Context, v decide.View) error {
-	p := tracking.Plan{Run: v.Run.ID, ID: v.Run.Plan, Rules: v.Run.Rules, Forgotten: v.Run.Forgotten}
-	for _, m := range v.Members {
-		p.Members = append(p.Members, string(m.ID))
-	}
-	data, rev, err := o.c.Tracking.Load(ctx, tracking.KeyPlan)
-	if err != nil {
-		return fmt.Errorf("upgrade: read the plan: %w", err)
-	}
-	// Somebody else may have led meanwhile, and another run may have begun: after
-	// this look a swap from rev replaces nothing that was frozen later.
-	now, err := o.Record(ctx)
-	if err != nil {
-		return err
-	}
-	if old, err := tracking.DecodePlan(data); err != nil || old.Run == v.Run.ID || now.ID != v.Run.ID {
-		return err
-	}
-	if data, err = p.Encode(); err != nil {
-		return err
-	}
-	if _, err := o.c.Tracking.Swap(ctx, tracking.KeyPlan, rev, data); err != nil {
-		return fmt.Errorf("upgrade: write the plan: %w", err)
-	}
-	return nil
+	return r, nil
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/record"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
@@ -18,7 +19,7 @@ import (
 func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 	v, err := o.observe(ctx)
 	if err != nil {
-		return Status{}, unavailable(err)
+		return Status{}, record.Unavailable(err)
 	}
 	o.hear(ctx, &v, isReady)
 	due := o.dueCertificates(ctx, v)

@@ -11,7 +11,6 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/wait"
-	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
@@ -56,8 +55,8 @@ func (o *Orchestrator) health(ctx context.Context, member, mustBeReady bool) (re
 		}
 	}
 	if trouble != "" && member { // what was read last may be from before an outage
-		if _, _, err := o.c.Tracking.Load(ctx, tracking.KeyRun); err != nil {
-			return "", "", o.unseen(ctx, fmt.Errorf("upgrade: read the run: %w", err))
+		if _, err := o.record.Revision(ctx); err != nil {
+			return "", "", o.unseen(ctx, err)
 		}
 	}
 	return reason, trouble, ctx.Err()

@@ -119,7 +119,7 @@ func TestPutBackLeavesWhatHangs(t *testing.T) {
 		p = l.begin(t)
 		time.Sleep(30*time.Minute - time.Second)
 		hangs.Store(true)
-		p.wake()
+		p.record.Wake()
 		<-p.ended
 		synctest.Wait()
 		if want := time.Minute + 20*time.Second + parkBound + 2*hookGrace; len(l.did) != 3 || l.took > want {

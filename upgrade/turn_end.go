@@ -12,10 +12,11 @@ func (o *Orchestrator) tellEnd() {
 	var r tracking.Run
 	restarts := false
 	o.remember(func(m *memory) {
-		if r, restarts = m.looked, m.restarts; m.wrote.Rev > r.Rev {
-			r = m.wrote
-		}
+		r, restarts = m.looked, m.restarts
 	})
+	if written, _ := o.record.Written(); written.Rev > r.Rev {
+		r = written
+	}
 	t := r.Turn(o.self)
 	if t == nil || t.State == tracking.Granted || r.Status != tracking.Working || restarts {
 		return // who was only granted a turn has begun nothing

@@ -2,13 +2,13 @@ package upgrade
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/record"
 )
 
 // Unstage cancels a run that works. Otherwise it removes what is staged or has ended: the
@@ -16,49 +16,44 @@ import (
 // member. If the turn of this member can no longer be stopped, it returns when the
 // cancellation is on record. Repeating it within a minute succeeds.
 func (o *Orchestrator) Unstage(ctx context.Context, opt UnstageOptions) error {
-	for {
-		v, err := o.observe(ctx)
-		if err != nil {
-			return unavailable(err)
-		}
+	cancelled, removed := "", false
+	err := o.update(ctx, func(v decide.View) (*tracking.Run, error) {
 		r := v.Draft()
-		if r.GoesBack() { // a cancellation is a part of that, and the rollback can be cancelled in turn
-			return o.cancelled(ctx, r.ID)
+		cancelled, removed = "", false
+		switch {
+		// A rollback that is to follow includes the cancellation, and can be cancelled once it works.
+		case r.GoesBack(), r.Status == tracking.Working && r.Wish == tracking.Cancel:
+			cancelled = r.ID
+			return nil, nil
+		case r.Status == tracking.Working:
+			cancelled = r.ID
+			r.Wish, r.CancelledBy, r.Waiting = tracking.Cancel, opt.By, v.Run.Waiting
+			r.Add(v.Now, "", "run.cancelling", "cancelling"+decide.By(opt.By)+"; no member starts any more")
+			return &r, nil
+		case r.Status != tracking.None:
+			r, removed = v.Tombstone(opt.By).Run, true
+			return &r, nil
+		case !r.Removed.IsZero() && v.Now.Sub(r.Removed) < removedRepeat:
+			return nil, nil
 		}
-		switch r.Status {
-		case tracking.None:
-			if !r.Removed.IsZero() && v.Now.Sub(r.Removed) < removedRepeat {
-				return nil
-			}
-			return nothingStaged("leave it so")
-		case tracking.Working:
-			if r.Wish != tracking.Cancel {
-				r.Wish, r.CancelledBy, r.Waiting = tracking.Cancel, opt.By, v.Run.Waiting
-				r.Add(v.Now, "", "run.cancelling", "cancelling"+decide.By(opt.By)+"; no member starts any more")
-				if err := o.swapRun(ctx, v, r); errors.Is(err, tracking.ErrConflict) {
-					continue
-				} else if err != nil {
-					return unavailable(err)
-				}
-			}
-			return o.cancelled(ctx, r.ID)
-		}
-		err = o.swapRun(ctx, v, v.Tombstone(opt.By).Run)
-		if errors.Is(err, tracking.ErrConflict) {
-			continue
-		}
-		if err != nil {
-			return unavailable(err)
-		}
-		select {
-		case o.uploads <- struct{}{}:
-			defer func() { <-o.uploads }()
-			return o.sweepStore(ctx)
-		case <-time.After(uploadPatience): // the upload sweeps
-			return nil
-		case <-ctx.Done():
-			return unavailable(context.Cause(ctx))
-		}
+		return nil, nothingStaged("leave it so")
+	})
+	switch {
+	case err != nil:
+		return err
+	case cancelled != "":
+		return o.cancelled(ctx, cancelled)
+	case !removed:
+		return nil
+	}
+	select {
+	case o.uploads <- struct{}{}:
+		defer func() { <-o.uploads }()
+		return o.sweepStore(ctx)
+	case <-time.After(uploadPatience): // the upload sweeps
+		return nil
+	case <-ctx.Done():
+		return record.Unavailable(context.Cause(ctx))
 	}
 }
 
@@ -69,14 +64,14 @@ const removedRepeat = time.Minute
 // cancelled waits until the cancelled run is gone, or until this member is about
 // to restart: then the caller must not hold it up.
 func (o *Orchestrator) cancelled(ctx context.Context, run string) error {
-	err := o.until(ctx, func(r tracking.Run) bool {
+	err := o.record.Until(ctx, func(r tracking.Run) bool {
 		if t := r.Turn(o.self); t != nil && t.State != tracking.Granted && t.State != tracking.Claimed {
 			return true
 		}
 		return r.ID != run || r.Status == tracking.None
 	})
 	if err != nil {
-		return unavailable(err)
+		return record.Unavailable(err)
 	}
 	return nil
 }

@@ -91,12 +91,3 @@ func refuseArchive(err error) error {
 	}
 	return api.RefuseArchive(bad)
 }
-
-func unavailable(err error) error {
-	var no *Refusal
-	if errors.As(err, &no) {
-		return no
-	}
-	return &Refusal{Kind: Unavailable, Reason: "RecordUnavailable", Err: err,
-		Message: "the record of the upgrade cannot be reached or written", Remedy: "look at the log of this member"}
-}

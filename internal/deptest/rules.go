@@ -79,6 +79,9 @@ var table = []row{
 	{Package: "upgrade/internal/watchdog", Ours: []string{"internal/pidfd", "internal/startup",
 		"upgrade/internal/program", "upgrade/internal/swap", "upgrade/internal/journal", "upgrade/internal/guard"}, Others: []string{xsys}},
 	{Package: "upgrade/internal/peer", Ours: []string{"archive", "cluster", "tracking", "upgrade/api", "upgrade/internal/decide", "internal/..."}},
+	{Package: "upgrade/internal/lifecycle", Ours: []string{"upgrade/api"}},
+	{Package: "upgrade/internal/record", Ours: []string{"cluster", "tracking", "upgrade/api",
+		"upgrade/internal/decide", "upgrade/internal/lifecycle", "internal/..."}},
 	{Package: "upgrade/internal/swaptest", Ours: []string{"archive"}},
 	{Package: "upgrade/internal/decide", Ours: []string{"internal/humanize", "internal/version", "cluster", "tracking", "upgrade/api"}, Others: []string{shellquote}},
 

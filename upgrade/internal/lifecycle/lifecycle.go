@@ -1,0 +1,116 @@
+// Package lifecycle knows whether the engine's loop runs, and whether the server is shutting
+// down. Requests ask it before they begin, and end with the server if they only wait.
+package lifecycle
+
+import (
+	"context"
+	"errors"
+	"io"
+	"time"
+
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+// A State is the life cycle of one Orchestrator.
+type State struct {
+	self    string
+	begun   chan struct{} // closed when the loop begins
+	ended   chan struct{} // closed when the loop returns
+	serving context.Context
+	stop    context.CancelFunc
+}
+
+// New returns the State of the member self, whose loop has not begun.
+func New(self string) *State {
+	s := &State{self: self, begun: make(chan struct{}), ended: make(chan struct{})}
+	s.serving, s.stop = context.WithCancel(context.Background())
+	return s
+}
+
+// Begin notes that the loop runs. The server shuts down when ctx is done or end is called.
+func (s *State) Begin(ctx context.Context) (end func()) {
+	close(s.begun)
+	release := context.AfterFunc(ctx, s.stop)
+	return func() {
+		release()
+		s.stop()
+		close(s.ended)
+	}
+}
+
+// Begun is closed when the loop begins.
+func (s *State) Begun() <-chan struct{} { return s.begun }
+
+// Ended is closed when the loop has returned.
+func (s *State) Ended() <-chan struct{} { return s.ended }
+
+// Running returns an error unless the loop runs now.
+func (s *State) Running() error {
+	select {
+	case <-s.ended:
+		return errors.New("takes no part in upgrades any more")
+	default:
+	}
+	select {
+	case <-s.begun:
+		return nil
+	default:
+		return errors.New("takes no part in upgrades yet")
+	}
+}
+
+// beginTimeout is how long a request waits for the loop: a server may serve a moment earlier.
+const beginTimeout = 2 * time.Second
+
+// AwaitRunning returns a refusal unless the loop runs, or begins soon. Without the loop nothing
+// that is staged or started would ever go on.
+func (s *State) AwaitRunning() error {
+	select {
+	case <-s.begun:
+		if s.Running() == nil {
+			return nil
+		}
+	case <-time.After(beginTimeout):
+	}
+	return &api.Refusal{Kind: api.Unavailable, Reason: "NotRunning", Member: s.self,
+		Message: "this server is not taking its part in upgrades yet, or no more",
+		Remedy:  "try again; if that does not help, see that the server calls Run of its Orchestrator"}
+}
+
+// Serving is done once the server shuts down.
+func (s *State) Serving() context.Context { return s.serving }
+
+// ShuttingDown returns a refusal once the server shuts down, and nil before.
+func (s *State) ShuttingDown() error {
+	if s.serving.Err() == nil {
+		return nil
+	}
+	return &api.Refusal{Kind: api.Unavailable, Reason: "ServerEnds", Member: s.self,
+		Message: s.self + " is ending, and waits for nothing more",
+		Remedy:  "ask again once it is back, or ask another member"}
+}
+
+// Bound returns a context that is also done when the server shuts down.
+func (s *State) Bound(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	release := context.AfterFunc(s.serving, cancel)
+	return ctx, func() {
+		release()
+		cancel()
+	}
+}
+
+// Reader reads from r until the server shuts down.
+func (s *State) Reader(r io.Reader) io.Reader { return reader{r, s} }
+
+type reader struct {
+	r     io.Reader
+	state *State
+}
+
+func (r reader) Read(p []byte) (int, error) {
+	if err := r.state.ShuttingDown(); err != nil {
+		return 0, err
+	}
+	return r.r.Read(p)
+}

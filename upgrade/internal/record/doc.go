@@ -1,0 +1,2 @@
+// Package record reads and writes the record that all members share.
+package record

@@ -1,0 +1,78 @@
+package record
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// History returns the results of the last runs, the latest first. The error is a refusal.
+func (r *Record) History(ctx context.Context) ([]tracking.Ending, error) {
+	// The run first: one that is replaced meanwhile is in the history by then.
+	run, err := r.Run(ctx)
+	if err != nil {
+		return nil, err
+	}
+	h, _, err := r.readHistory(ctx)
+	if err != nil {
+		return nil, Unavailable(err)
+	}
+	if e, ended := run.Ending(); ended && !h.Has(e.ID) {
+		h = h.With(e)
+	}
+	all := append([]tracking.Ending{}, h.Runs...)
+	slices.Reverse(all)
+	return all, nil
+}
+
+// AddToHistory adds the result of run, if that has ended and is not there yet. No upgrade waits
+// for the history: a failure is logged, and the next call tries again.
+func (r *Record) AddToHistory(ctx context.Context, run tracking.Run) {
+	e, ended := run.Ending()
+	r.mu.Lock()
+	done := r.inHistory == run.ID
+	r.mu.Unlock()
+	if !ended || done {
+		return
+	}
+	err := r.writeHistory(ctx, e)
+	for errors.Is(err, tracking.ErrConflict) {
+		err = r.writeHistory(ctx, e)
+	}
+	if err != nil && ctx.Err() == nil {
+		r.c.Log.Warn("cannot add a run to the history", "run", run.ID, "error", err)
+	}
+	// A history in a newer format, or a damaged one, is left alone.
+	if err == nil || errors.Is(err, tracking.ErrFormat) || errors.Is(err, tracking.ErrDamaged) {
+		r.mu.Lock()
+		r.inHistory = run.ID
+		r.mu.Unlock()
+	}
+}
+
+func (r *Record) readHistory(ctx context.Context) (tracking.History, tracking.Revision, error) {
+	data, rev, err := r.c.Store.Load(ctx, tracking.KeyHistory)
+	if err != nil {
+		return tracking.History{}, "", fmt.Errorf("upgrade: read the history: %w", err)
+	}
+	h, err := tracking.DecodeHistory(data)
+	return h, rev, err
+}
+
+func (r *Record) writeHistory(ctx context.Context, e tracking.Ending) error {
+	h, rev, err := r.readHistory(ctx)
+	if err != nil || h.Has(e.ID) {
+		return err
+	}
+	data, err := h.With(e).Encode()
+	if err != nil {
+		return err
+	}
+	if _, err := r.c.Store.Swap(ctx, tracking.KeyHistory, rev, data); err != nil {
+		return fmt.Errorf("upgrade: write the history: %w", err)
+	}
+	return nil
+}

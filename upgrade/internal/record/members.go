@@ -1,0 +1,50 @@
+package record
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// excludedInterval is the time between two questions whether an excluded member is back.
+const excludedInterval = 10 * time.Second
+
+// Members returns the members of the cluster. While run works, those that it excludes are seldom
+// asked for their health: one that hangs would delay every step. Once they are back they count for
+// the quorum like any other.
+func (r *Record) Members(ctx context.Context, run tracking.Run) ([]cluster.Member, error) {
+	excludes := run.Status == tracking.Working && len(run.Forgotten) > 0
+	ask := excludes && r.excludedDue()
+	for _, id := range run.Forgotten {
+		if excludes && !ask && id != r.c.Self {
+			ctx = cluster.Ignore(ctx, cluster.MemberID(id))
+		}
+	}
+	members, err := r.c.Cluster.Members(ctx)
+	if err != nil {
+		return members, fmt.Errorf("upgrade: members: %w", err)
+	}
+	if ask {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.excludedBack = !slices.ContainsFunc(members, func(m cluster.Member) bool {
+			return !m.Healthy && slices.Contains(run.Forgotten, string(m.ID))
+		})
+	}
+	return members, nil
+}
+
+// excludedDue reports whether the excluded members are to be asked now.
+func (r *Record) excludedDue() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	due := r.excludedBack || time.Since(r.excludedAskedAt) >= excludedInterval
+	if due {
+		r.excludedAskedAt = time.Now()
+	}
+	return due
+}

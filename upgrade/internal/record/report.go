@@ -1,0 +1,48 @@
+package record
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// EditReport writes the report of this member as edit leaves it; nothing if edit fails. Nobody else
+// writes that key, so a conflict is not tried again.
+func (r *Record) EditReport(ctx context.Context, edit func(*tracking.Report) error) error {
+	key := tracking.MemberKey(r.c.Self)
+	report, rev := r.writtenReport()
+	if rev == "" {
+		data, stored, err := r.c.Store.Load(ctx, key)
+		if err != nil {
+			return fmt.Errorf("upgrade: read our report: %w", err)
+		}
+		if report, err = tracking.DecodeReport(data); err != nil {
+			return err
+		}
+		rev = stored
+	}
+	if err := edit(&report); err != nil {
+		return err
+	}
+	data, err := report.Encode()
+	if err != nil {
+		return err
+	}
+	rev, err = r.c.Store.Swap(ctx, key, rev, data)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if err != nil {
+		r.reportRev = "" // it may have been written all the same
+		return fmt.Errorf("upgrade: write our report: %w", err)
+	}
+	report.Format = tracking.Format
+	r.report, r.reportRev = report, rev
+	return nil
+}
+
+func (r *Record) writtenReport() (tracking.Report, tracking.Revision) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.report, r.reportRev
+}

@@ -1,0 +1,105 @@
+package record
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
+)
+
+// ErrRetry is returned by the edit of an Update that wants to begin again with a new view.
+var ErrRetry = errors.New("observe again")
+
+// Update changes the run by compare-and-swap. It calls edit with the view that observe returns,
+// and writes the run that edit returns; nothing if that is nil. If somebody else has written
+// first, it begins again, so edit may be called many times.
+//
+// An error of edit is returned as it is. Any other error is a refusal.
+func (r *Record) Update(ctx context.Context, observe func(context.Context) (decide.View, error),
+	edit func(decide.View) (*tracking.Run, error)) error {
+	for {
+		v, err := observe(ctx)
+		if err != nil {
+			return Unavailable(err)
+		}
+		next, err := edit(v)
+		if errors.Is(err, ErrRetry) {
+			continue
+		}
+		if err != nil || next == nil {
+			return err
+		}
+		if err = r.Swap(ctx, v, *next); err == nil {
+			return nil
+		}
+		if !errors.Is(err, tracking.ErrConflict) {
+			return Unavailable(err)
+		}
+	}
+}
+
+// Apply writes the run of the step s, which was decided from v. It refuses a step that changes
+// only texts and times: the loop would write it for ever.
+func (r *Record) Apply(ctx context.Context, v decide.View, s decide.Step) error {
+	if !v.Changes(s.Run) {
+		return fmt.Errorf("upgrade: the next step of run %s changes nothing in it, and is not written; "+
+			"if it does not go on, cancel it with unstage", v.Run.ID)
+	}
+	return r.Swap(ctx, v, s.Run)
+}
+
+// Swap replaces the run of v by next, and logs the new lines of its transcript. The error wraps
+// tracking.ErrConflict if somebody else has written first.
+func (r *Record) Swap(ctx context.Context, v decide.View, next tracking.Run) error {
+	old := v.Run
+	if next.ID != old.ID { // the last chance to keep its result
+		r.AddToHistory(ctx, old)
+	}
+	next.Rev = old.Rev + 1
+	if v.Codec == nil {
+		v.Codec = &tracking.RunCodec{}
+	}
+	data, err := v.Codec.Encode(next)
+	if err != nil {
+		return err
+	}
+	rev, err := r.c.Store.Swap(ctx, tracking.KeyRun, v.Rev, data)
+	if err != nil {
+		return fmt.Errorf("upgrade: write the run: %w", err)
+	}
+	next.Format = tracking.Format
+	r.mu.Lock()
+	r.run, r.runRev = next, rev
+	r.mu.Unlock()
+	r.logChange(old, next)
+	return nil
+}
+
+// Written returns the run as this process wrote it last, and its revision; zero before that.
+func (r *Record) Written() (tracking.Run, tracking.Revision) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.run, r.runRev
+}
+
+// logChange logs what next adds to old. These messages are stable: see docs/monitoring.md.
+func (r *Record) logChange(old, next tracking.Run) {
+	if w, was := next.Waiting, old.Waiting; w != nil && w.Reason != "Soaking" &&
+		(was == nil || was.Reason != w.Reason || was.Message != w.Message) {
+		r.c.Log.Warn("gate.waiting",
+			"run", next.ID, "gate", w.Gate, "reason", w.Reason, "member", w.Member, "text", w.Message)
+	}
+	for _, l := range next.Log {
+		if next.ID == old.ID && l.Seq <= old.Lines {
+			continue
+		}
+		log := r.c.Log.Info
+		switch l.Type {
+		case "run.failed", "member.failed", decide.LinePutBack:
+			log = r.c.Log.Error
+		}
+		log(l.Type, "run", next.ID, "seq", l.Seq, "member", l.Member, "text", l.Text)
+	}
+}
