@@ -40,14 +40,11 @@ func (o *Orchestrator) look(ctx context.Context, read func(context.Context) (dec
 	}
 	v.Now = time.Now().UTC()
 	o.remember(func(m *memory) {
-		m.reached(time.Now())
 		m.program, m.looked = program, v.Run
 		v.Local = m.view(v.Run, o.c, o.started, string(program), v.Addr(o.self), len(o.uploads) > 0)
-		m.watch(v)
+		m.timers.Observe(time.Now(), &v)
 		m.leader = seen(v)
 		m.goesOn = v.Run.Status == tracking.Working && goesOnUnready(v.Run)
-		v.Local.Spent, v.Local.Steady, v.Local.Back, v.Local.Questions = lasts(m.budgets), lasts(m.steady), lasts(m.back), lasts(m.questions)
-		v.Local.Stands, v.Local.Waits = lasts(m.stands), lasts(m.waits)
 	})
 	return v, nil
 }
@@ -105,88 +102,6 @@ func (m *memory) stale(lease time.Duration) bool {
 	// sleeps, the other jumps when it is set.
 	mono, wall := time.Since(m.asked), time.Since(m.asked.Round(0))
 	return max(mono, wall) >= lease || wall < 0
-}
-
-// reached notes that the record could be read. The time for which it could not
-// counts towards no limit: nobody could have made a step.
-func (m *memory) reached(now time.Time) {
-	if m.unreached {
-		away := now.Sub(m.seen)
-		for _, all := range []map[string]since{m.budgets, m.waits} {
-			for id, s := range all {
-				s.at = s.at.Add(away)
-				all[id] = s
-			}
-		}
-		clear(m.steady) // nobody saw whether it stayed well
-	}
-	m.seen, m.unreached = now, false
-}
-
-// watch notes since when budgets and good evidence have been what they are.
-func (m *memory) watch(v decide.View) {
-	now := time.Now()
-	keep := func(all map[string]since, id, what string) {
-		if all[id].what != what {
-			all[id] = since{what, now}
-		}
-	}
-	for _, t := range v.Run.Turns {
-		keep(m.budgets, t.Member, fmt.Sprint(v.Run.ID, t.Attempt, t.Budget))
-		if r := v.Reports[t.Member]; v.CameBack(t, r) {
-			keep(m.back, t.Member, r.Boot)
-		} else {
-			delete(m.back, t.Member)
-		}
-		keep(m.questions, t.Member, t.Asked)
-		keep(m.stands, t.Member, fmt.Sprint(v.Run.ID, t.State, t.Since.UnixNano()))
-		e := v.Reports[t.Member].Rejoin
-		if t.State != tracking.Rejoining || !v.Healthy(t.Member) || e == nil || e.Trouble != "" || e.Run != v.Run.ID || e.Attempt != t.Attempt || e.Boot != t.NewBoot {
-			delete(m.steady, t.Member)
-			continue
-		}
-		keep(m.steady, t.Member, e.Boot)
-	}
-	for id := range m.budgets {
-		if v.Run.Turn(id) == nil {
-			delete(m.budgets, id)
-			delete(m.steady, id)
-			delete(m.back, id)
-			delete(m.questions, id)
-			delete(m.stands, id)
-		}
-	}
-	m.watchWaits(v, keep)
-}
-
-// watchWaits is the part of watch that only a coordinator needs. Whoever takes over
-// counts anew, and so does a run that goes on after a pause.
-func (m *memory) watchWaits(v decide.View, keep func(all map[string]since, id, what string)) {
-	if !v.Leads() || v.Run.Status != tracking.Working || v.Run.Wish == tracking.Pause {
-		clear(m.waits)
-		return
-	}
-	if w := v.Run.Waiting; w != nil {
-		keep(m.waits, "", fmt.Sprint(v.Run.ID, w.Gate, w.Since.UnixNano()))
-	} else {
-		delete(m.waits, "")
-	}
-	for _, x := range v.Members {
-		if id := string(x.ID); v.Unsaid(id) {
-			keep(m.waits, id, v.Run.ID)
-		} else {
-			delete(m.waits, id)
-		}
-	}
-}
-
-// lasts is for how long each of all has been the same.
-func lasts(all map[string]since) map[string]time.Duration {
-	d := map[string]time.Duration{}
-	for id, s := range all {
-		d[id] = time.Since(s.at)
-	}
-	return d
 }
 
 // observeRejoin asks the host and the cluster whether this process is well, if

@@ -95,20 +95,7 @@ type memory struct {
 	refused    string
 	handoverAt time.Time // not before
 
-	seen      time.Time        // when the record could be read last
-	unreached bool             // it could not be since
-	budgets   map[string]since // of turns, by member
-	steady    map[string]since // good evidence, by member
-	questions map[string]since // for the restart, by member
-	stands    map[string]since // states of turns, by member
-	waits     map[string]since // what keeps anybody from a turn, as in decide.Local
-	back      map[string]since // return with another program than that of the turn, by member
-}
-
-// A since tells since when something has been the same.
-type since struct {
-	what string
-	at   time.Time
+	timers decide.Timers
 }
 
 // New returns an Orchestrator. The error names everything that is missing in c.
@@ -147,11 +134,7 @@ func New(c Config) (*Orchestrator, error) {
 	o.looks, o.tells, o.data = newLooks(), newTeller(), data
 	o.peers = peer.NewPeers(c.PeerClient, c.PeerPath)
 	o.serving = make(chan struct{}, c.UploadSlots)
-	o.local <- &memory{
-		checked: map[string]tracking.Checked{},
-		budgets: map[string]since{}, steady: map[string]since{}, back: map[string]since{}, questions: map[string]since{},
-		stands: map[string]since{}, waits: map[string]since{},
-	}
+	o.local <- &memory{checked: map[string]tracking.Checked{}}
 	o.started.Trial.Hosted(o.server())
 	o.known.Store(o.localSnapshot())
 	return o, nil
@@ -233,7 +216,7 @@ func (o *Orchestrator) Run(ctx context.Context) error {
 			continue // somebody was faster: look again
 		}
 		o.undrain() // clients do not wait for our troubles
-		o.remember(func(m *memory) { m.unreached = true })
+		o.remember(func(m *memory) { m.timers.Interrupt() })
 		o.noteShortage(err)
 		if errors.As(err, new(unreadError)) {
 			o.tendContact(ctx, err)

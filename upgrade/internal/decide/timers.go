@@ -1,0 +1,122 @@
+package decide
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// Timers measure for how long things in the record have stayed the same, for the durations in
+// Local. They use the monotonic clock of one process, whose readings the caller passes in: times in
+// the record may come from another member's clock. A new process, and so a new coordinator, starts
+// them anew.
+//
+// The zero value is ready. Timers are not safe for concurrent use.
+type Timers struct {
+	spent, steady, questions, stands, waits, back stopwatches // see the fields of Local
+
+	lastRead    time.Time // of the record
+	interrupted bool      // it could not be read since
+}
+
+// Interrupt notes that the record could not be read or written. The time from the last Observe to
+// the next counts towards no limit: nobody could have made a step.
+func (t *Timers) Interrupt() { t.interrupted = true }
+
+// Observe updates the timers from v, which was read at now, and sets the durations of v.Local.
+func (t *Timers) Observe(now time.Time, v *View) {
+	if t.interrupted {
+		outage := now.Sub(t.lastRead)
+		t.spent.skip(outage)
+		t.waits.skip(outage)
+		clear(t.steady) // nobody saw whether those members stayed healthy
+	}
+	t.lastRead, t.interrupted = now, false
+	t.observeTurns(now, v)
+	t.observeWaits(now, v)
+	l := &v.Local
+	l.Spent, l.Steady, l.Back = t.spent.read(now), t.steady.read(now), t.back.read(now)
+	l.Questions, l.Stands, l.Waits = t.questions.read(now), t.stands.read(now), t.waits.read(now)
+}
+
+func (t *Timers) observeTurns(now time.Time, v *View) {
+	for _, turn := range v.Run.Turns {
+		id, report := turn.Member, v.Reports[turn.Member]
+		t.spent.track(now, id, fmt.Sprint(v.Run.ID, turn.Attempt, turn.Budget))
+		t.questions.track(now, id, turn.Asked)
+		t.stands.track(now, id, fmt.Sprint(v.Run.ID, turn.State, turn.Since.UnixNano()))
+		if v.CameBack(turn, report) {
+			t.back.track(now, id, report.Boot)
+		} else {
+			delete(t.back, id)
+		}
+		if e := report.Rejoin; turn.State == tracking.Rejoining && v.Healthy(id) && e != nil && e.Trouble == "" &&
+			e.Run == v.Run.ID && e.Attempt == turn.Attempt && e.Boot == turn.NewBoot {
+			t.steady.track(now, id, e.Boot)
+		} else {
+			delete(t.steady, id)
+		}
+	}
+	for id := range t.spent {
+		if v.Run.Turn(id) == nil {
+			for _, s := range []stopwatches{t.spent, t.steady, t.back, t.questions, t.stands} {
+				delete(s, id)
+			}
+		}
+	}
+}
+
+// observeWaits is the part that only the coordinator needs. A pause starts these timers anew.
+func (t *Timers) observeWaits(now time.Time, v *View) {
+	if !v.Leads() || v.Run.Status != tracking.Working || v.Run.Wish == tracking.Pause {
+		clear(t.waits)
+		return
+	}
+	if w := v.Run.Waiting; w != nil {
+		t.waits.track(now, "", fmt.Sprint(v.Run.ID, w.Gate, w.Since.UnixNano()))
+	} else {
+		delete(t.waits, "")
+	}
+	for _, m := range v.Members {
+		if id := string(m.ID); v.Unsaid(id) {
+			t.waits.track(now, id, v.Run.ID)
+		} else {
+			delete(t.waits, id)
+		}
+	}
+}
+
+// stopwatches know, by member, since when a value has been the same.
+type stopwatches map[string]stopwatch
+
+type stopwatch struct {
+	value string
+	since time.Time
+}
+
+// track restarts the stopwatch of id if its value has changed.
+func (s *stopwatches) track(now time.Time, id, value string) {
+	if (*s)[id].value == value {
+		return
+	}
+	if *s == nil {
+		*s = stopwatches{}
+	}
+	(*s)[id] = stopwatch{value, now}
+}
+
+// skip takes d off every stopwatch.
+func (s stopwatches) skip(d time.Duration) {
+	for id, w := range s {
+		s[id] = stopwatch{w.value, w.since.Add(d)}
+	}
+}
+
+func (s stopwatches) read(now time.Time) map[string]time.Duration {
+	elapsed := make(map[string]time.Duration, len(s))
+	for id, w := range s {
+		elapsed[id] = now.Sub(w.since)
+	}
+	return elapsed
+}
