@@ -73,13 +73,14 @@ func TestExpiresWhileWorking(t *testing.T) {
 			t.Fatal(err)
 		}
 		is(func(r tracking.Run) bool { return len(r.Turns) == 0 })
-		f.away = lateComer + time.Hour // for which nobody is there
+		const day = 24 * time.Hour // for so long the start of a run counts
+		f.away = day + time.Hour   // for which nobody is there
 		for id := range f.machines {
 			f.at(id).kill(errKilled)
 		}
 		synctest.Wait()
 		f.away = time.Second
-		time.Sleep(lateComer + 2*time.Hour)
+		time.Sleep(day + 2*time.Hour)
 		f.once(inState("m4", tracking.Claimed), func() { f.at("m4").kill(errKilled) })
 		if err := f.at("m1").Resume(f.ctx, PauseOptions{}); err != nil {
 			t.Fatal(err)

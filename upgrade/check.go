@@ -18,6 +18,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/precheck"
 	"github.com/leaderlast/leaderlast/upgrade/internal/record"
+	"github.com/leaderlast/leaderlast/upgrade/internal/staging"
 )
 
 // Check says whether an upgrade would work: it checks every member, and the cluster as a
@@ -127,7 +128,7 @@ func (o *Orchestrator) checkHere(ctx context.Context, opt CheckOptions) (CheckRe
 		return CheckReport{}, err
 	}
 	if c.Archive = rel; rel != nil {
-		if f := o.programIn(*rel); f.Name != "" { // it may be called otherwise there
+		if f := o.trust.ProgramIn(*rel); f.Name != "" { // it may be called otherwise there
 			c.Program = path.Base(f.Name)
 		}
 	}
@@ -136,7 +137,7 @@ func (o *Orchestrator) checkHere(ctx context.Context, opt CheckOptions) (CheckRe
 	p.Staged, p.Ready = rel != nil && opt.Head == nil, o.askReady
 	if opt.Probe && p.Staged && v.Run.Status == tracking.Staged {
 		p.Probe = func(ctx context.Context) error {
-			got, err := o.release(ctx, v)
+			got, err := o.staging.Release(ctx, v.Run)
 			if err == nil {
 				_, err = o.probe(ctx, got)
 			}
@@ -157,17 +158,17 @@ func (o *Orchestrator) candidate(ctx context.Context, v decide.View, opt CheckOp
 	var err error
 	switch {
 	case opt.Head != nil:
-		rel, err = o.policy().CheckHead(*opt.Head)
+		rel, err = o.trust.Policy().CheckHead(*opt.Head)
 	case v.Run.Status == tracking.None, v.Run.Status == tracking.Finished, v.Run.Kind == tracking.KindRollback:
 		return nil, nil, nil
 	default:
 		var got archive.Verified
-		if got, err = o.release(ctx, v); err == nil {
-			rel, err = got.Release(), o.admit(v.Run, got)
+		if got, err = o.staging.Release(ctx, v.Run); err == nil {
+			rel, err = got.Release(), o.trust.Admit(v.Run, got)
 		}
 	}
 	if err != nil {
-		no := refuseArchive(err).(*Refusal)
+		no := staging.RefuseArchive(err)
 		if no.Kind == Unavailable || no.Kind == Short {
 			return nil, nil, no
 		}

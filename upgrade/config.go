@@ -14,6 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/capabilities"
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/precheck"
@@ -305,4 +306,23 @@ func (c Config) confirmTimeout(took time.Duration) time.Duration {
 		return c.ConfirmTimeout
 	}
 	return min(max(10*took, 2*time.Minute+c.MinHealthy), c.ConfirmTimeout)
+}
+
+// policy is which releases the application accepts.
+func (c Config) policy(s *guard.Started) archive.Policy {
+	return archive.Policy{
+		Product: s.Identity.Product, Program: s.Program.Base(), Names: c.names(), Platforms: []archive.Platform{s.Platform()},
+		Keys: c.Keys, Threshold: c.Threshold, AllowUnsigned: c.AllowUnsigned,
+		MaxSize: c.MaxArchive, MaxUnpacked: c.MaxUnpacked,
+	}
+}
+
+// machine is what the checks of this machine know from the start. own says that the application
+// has a Replacer of its own.
+func (c Config) machine(s *guard.Started, own bool) precheck.Machine {
+	return precheck.Machine{
+		Member: string(c.Cluster.Self()), Program: s.Program, Names: c.names(), Platform: s.Platform(),
+		Companions: c.Companions, Own: own, Copier: c.Capabilities, Method: c.Restart, Store: c.StoreDir,
+		Skip: c.SkipChecks, StartLimit: c.StartLimit, NoHook: c.Ready == nil, Startable: c.Startable, Rights: s.Start.Rights,
+	}
 }

@@ -21,7 +21,7 @@ func StartedAt(id Identity, boot, path string) (*Started, error) {
 
 // Pull fetches the archive of r from other members, and does nothing else.
 func (o *Orchestrator) Pull(ctx context.Context, r tracking.Run) error {
-	return o.pull(ctx, r, func(reason, text string) {})
+	return o.staging.Fetch(ctx, r)
 }
 
 // Begun is closed once Run has begun.

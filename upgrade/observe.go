@@ -41,31 +41,27 @@ func (o *Orchestrator) look(ctx context.Context, read func(context.Context) (dec
 	v.Now = time.Now().UTC()
 	o.remember(func(m *memory) {
 		m.program, m.looked = program, v.Run
-		v.Local = m.view(v.Run, o.c, o.started, string(program), v.Addr(o.self), len(o.uploads) > 0)
+		v.Local = m.view(v.Run, o.c, o.started, string(program), v.Addr(o.self))
 		m.timers.Observe(time.Now(), &v)
 		m.leader = seen(v)
 		m.goesOn = v.Run.Status == tracking.Working && goesOnUnready(v.Run)
 	})
+	o.staging.Observe(&v)
 	return v, nil
 }
 
 // view is the part of m that decisions rest on.
-func (m *memory) view(r tracking.Run, c Config, started *guard.Started, program, addr string, uploading bool) decide.Local {
+func (m *memory) view(r tracking.Run, c Config, started *guard.Started, program, addr string) decide.Local {
 	l := decide.Local{
 		Program: program, Version: started.Identity.Version, Addr: addr,
 		Forgot:  m.forgot == decide.ForgetKey(r),
 		Drained: m.drained, Nonce: m.nonce, OnTrial: started.OnTrial(),
 		Stuck: cmp.Or(started.Stuck, started.Trial.Sticks()), Fixed: m.fixed, Handovers: m.handovers, Refused: m.refused, Retry: max(0, time.Until(m.handoverAt)),
 	}
-	if !m.verified.IsZero() {
-		l.Holds = string(m.verified.Release().Sums)
-	}
-	m.fetched.view(&l, r)
 	j := started.Ledger.Now()
 	l.NeedsCleanup = !m.tidied || m.drained || j.Phase == journal.PhaseClaimed ||
 		(j.Phase == journal.PhaseReplacing || j.Phase == journal.PhaseReturning) && m.program != j.New
 	l.SawEnd = j.HasEnded(r.ID)
-	l.StaleBlobs = m.sweptFor != decide.SweepKey(r) && !uploading && !l.Pulling // an upload sweeps for itself
 	if w := j.Target(); w != nil {
 		l.Previous, l.Rebuilt = w.OldVersion, w.OldVersion == l.Version && string(w.New) == program
 	}

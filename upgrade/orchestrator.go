@@ -18,6 +18,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/program"
 	"github.com/leaderlast/leaderlast/upgrade/internal/record"
+	"github.com/leaderlast/leaderlast/upgrade/internal/staging"
 )
 
 // An Orchestrator does one member's part in the upgrades of its cluster. Every member
@@ -32,7 +33,6 @@ type Orchestrator struct {
 	started *guard.Started // c.Started, and the guard of this process
 	own     Replacer       // of the host; nil if that has the built-in one
 
-	uploads  chan struct{} // held by the one upload
 	starts   chan struct{} // held by the one Start
 	fileLock chan struct{} // held while files beside the program are tried or prepared
 	leaves   chan struct{} // closed when the program is put back from within: Run takes no more part
@@ -42,12 +42,13 @@ type Orchestrator struct {
 
 	life    *lifecycle.State
 	record  *record.Record
+	staging *staging.Stager
+	trust   staging.Trust
 	looks   *looks
 	tells   *teller
 	data    *hostData
 	peers   peer.Client
-	hook    readiness     // what the host's Ready hook said last
-	serving chan struct{} // held for each archive that another member fetches
+	hook    readiness // what the host's Ready hook said last
 
 	known atomic.Pointer[Snapshot] // written by New, and then by Run alone
 
@@ -56,17 +57,14 @@ type Orchestrator struct {
 
 // memory is what one process knows and the record does not. A crash may lose it.
 type memory struct {
-	lock     *host.ProgramLock           // on the program file; nil if it could not be had
-	program  archive.Digest              // that runs
-	verified archive.Verified            // release that was checked here
-	checked  map[string]tracking.Checked // by run
-	tidied   bool                        // what earlier processes left beside the program is gone
-	sweptFor string                      // state of the record that the store was swept for
-	forgot   string                      // commit that was heard of here, and of which the host has been told
+	lock    *host.ProgramLock           // on the program file; nil if it could not be had
+	program archive.Digest              // that runs
+	checked map[string]tracking.Checked // by run
+	tidied  bool                        // what earlier processes left beside the program is gone
+	forgot  string                      // commit that was heard of here, and of which the host has been told
 
-	fetched fetched // how the release comes here
-	leader  leader  // as last seen
-	goesOn  bool    // the run that works does, with servers that are not ready
+	leader leader // as last seen
+	goesOn bool   // the run that works does, with servers that are not ready
 
 	looked tracking.Run // as this process has seen it last
 
@@ -123,7 +121,7 @@ func New(c Config) (*Orchestrator, error) {
 	c.Tracking = trialStore{c.Tracking, started}
 	o := &Orchestrator{
 		c: c, self: string(c.Cluster.Self()), started: started, own: own,
-		uploads: make(chan struct{}, 1), starts: make(chan struct{}, 1), fileLock: make(chan struct{}, 1),
+		starts: make(chan struct{}, 1), fileLock: make(chan struct{}, 1),
 		local:  make(chan *memory, 1),
 		leaves: make(chan struct{}), parked: make(chan struct{}), dead: make(chan error, 1),
 	}
@@ -133,7 +131,12 @@ func New(c Config) (*Orchestrator, error) {
 	})
 	o.looks, o.tells, o.data = newLooks(), newTeller(), data
 	o.peers = peer.NewPeers(c.PeerClient, c.PeerPath)
-	o.serving = make(chan struct{}, c.UploadSlots)
+	o.trust = staging.Trust{Configured: c.policy(started), Journal: started.Ledger}
+	o.staging = staging.New(staging.Config{
+		Self: o.self, StartedAt: started.At, Archives: c.Archives, Machine: c.machine(started, own != nil), Trust: o.trust,
+		Slots: c.UploadSlots, Timeout: c.StageTimeout, Prune: o.prune,
+		Record: o.record, Tracking: c.Tracking, Cluster: c.Cluster, Peers: o.peers, Life: o.life, Log: c.Logger,
+	})
 	o.local <- &memory{checked: map[string]tracking.Checked{}}
 	o.started.Trial.Hosted(o.server())
 	o.known.Store(o.localSnapshot())
@@ -171,7 +174,7 @@ func (o *Orchestrator) Run(ctx context.Context) error {
 	defer release()
 	o.started.Trial.Runs()
 	defer o.started.Trial.End()
-	defer o.endPull()
+	defer o.staging.Close()
 	defer o.life.Begin(ctx)()
 	o.sweepLeftovers()
 	whole := ctx
@@ -249,7 +252,7 @@ func (o *Orchestrator) turnOnce(ctx context.Context, seen *record.Reader) (time.
 		o.record.AddToHistory(ctx, v.Run)
 	}
 	untold := o.tendEnded(v)
-	o.tendPull(v.Run)
+	o.staging.CancelObsolete(v.Run)
 	o.tendTrial()
 	if err := noteEnded(o.started, v.Run); err != nil {
 		o.c.Logger.Warn("cannot note the end of a run in the journal", "error", err)
@@ -301,7 +304,7 @@ func (o *Orchestrator) turnOnce(ctx context.Context, seen *record.Reader) (time.
 	case decide.ActCleanUp:
 		err = o.tidy(ctx)
 	case decide.ActSweep:
-		err = o.sweepIdle(ctx)
+		err = o.staging.Sweep(ctx)
 	case decide.ActForget:
 		err = o.forget(ctx, v)
 	case decide.ActAccept, decide.ActEndTrial:

@@ -116,7 +116,7 @@ func TestCancelUnwell(t *testing.T) {
 		if r := m.run(); r.Reason != "Cancelled" || !strings.Contains(r.FinalState, "m1 1.1.0") || !strings.Contains(m.transcript(), "no database") {
 			t.Errorf("final state %q\n%s", r.FinalState, m.transcript())
 		}
-		if floor := q.policy().Floor; floor != 0 {
+		if floor := q.trust.Policy().Floor; floor != 0 {
 			t.Errorf("the counter floor is %d", floor)
 		}
 	})
@@ -154,7 +154,7 @@ func TestTrustIsLocal(t *testing.T) {
 		m.live()
 		q := m.boot()
 		defer q.end()
-		if p := q.policy(); p.Floor != 1 || !p.AllowUnsigned {
+		if p := q.trust.Policy(); p.Floor != 1 || !p.AllowUnsigned {
 			t.Errorf("floor %d, unsigned allowed %v", p.Floor, p.AllowUnsigned)
 		}
 	})

@@ -21,7 +21,7 @@ import (
 func (o *Orchestrator) PeerReport(ctx context.Context) (PeerReport, error) {
 	s := o.started
 	r := PeerReport{
-		Member: o.self, Boot: s.BootID, Version: s.Identity.Version, Platform: s.Platform().String(), Previous: o.previousVersion(), Revoked: o.revoked(),
+		Member: o.self, Boot: s.BootID, Version: s.Identity.Version, Platform: s.Platform().String(), Previous: o.previousVersion(), Revoked: o.trust.Revoked(),
 		Reads: []int{tracking.Format}, Writes: tracking.Format,
 	}
 	if broken := o.journal().Broken; broken != nil {
@@ -47,7 +47,7 @@ func (o *Orchestrator) PeerReport(ctx context.Context) (PeerReport, error) {
 			r.Leader, r.Members = m.leader.id, m.leader.members
 		}
 	})
-	r.Room, r.Data = o.peerRoom(ctx), o.data.status()
+	r.Room, r.Data = o.staging.FreeSpace(ctx), o.data.status()
 	r.At = time.Now().UTC()
 	return r, nil
 }

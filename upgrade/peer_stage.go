@@ -10,14 +10,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/humanize"
-	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
-	"github.com/leaderlast/leaderlast/upgrade/internal/record"
 )
 
 const (
@@ -128,7 +125,7 @@ func roomOn(answers []answer, need int64) error {
 	if len(lack) == 0 {
 		return nil
 	}
-	return &Refusal{Kind: NoSpace, Reason: reasonStoreFull, Member: member,
+	return &Refusal{Kind: NoSpace, Reason: "StoreFull", Member: member,
 		Message: fmt.Sprintf("the archive needs %s on every member, and %s; nothing was kept", humanize.Bytes(need), strings.Join(lack, ", ")),
 		Remedy:  "free space there, or remove what the archive need not have; then send it again"}
 }
@@ -150,141 +147,4 @@ func (o *Orchestrator) hint(ctx context.Context, v decide.View) {
 			}
 		}
 	}()
-}
-
-// staged waits until every member holds the archive of run.
-func (o *Orchestrator) staged(ctx context.Context, run string) error {
-	limit := o.c.StageTimeout
-	waiting, stop := context.WithTimeout(ctx, limit)
-	defer stop()
-	waiting, cancel := context.WithCancelCause(waiting)
-	defer cancel(nil)
-	go func() {
-		if no := o.lackingRoom(waiting, run); no != nil {
-			cancel(no)
-		}
-	}()
-	var last tracking.Run
-	err := o.record.Until(waiting, func(r tracking.Run) bool {
-		last = r
-		return r.ID != run || r.Status != tracking.Staging
-	})
-	var lacking *Refusal
-	switch {
-	case err != nil && errors.As(context.Cause(waiting), &lacking):
-		return o.withdraw(ctx, run, lacking)
-	case err != nil && waiting.Err() == nil: // the record has trouble, and the time is not up
-		return record.Unavailable(err)
-	case err != nil:
-		return o.incomplete(ctx, limit, err)
-	case last.ID != run || last.Status == tracking.None:
-		return &Refusal{Kind: Conflict, Reason: "Unstaged", Message: "the archive was removed again while members were getting it",
-			Remedy: "stage it again"}
-	case last.Status == tracking.Failed && last.Staged.IsZero():
-		no := &Refusal{Kind: Unavailable, Reason: last.Reason, Member: last.FailedMember}
-		errors.As(refuseArchive(&archive.Error{Reason: last.Reason}), &no)
-		no.Member, no.Message = last.FailedMember, last.FinalState
-		if no.Remedy == "" {
-			no.Remedy = "mend the cause on " + last.FailedMember + ", then stage it again"
-		}
-		return no
-	}
-	return nil
-}
-
-// withdraw removes the run, which is being staged, because a member has no free space: an archive
-// is staged on every member or on none. It returns why, or nil if the run was staged after all.
-func (o *Orchestrator) withdraw(ctx context.Context, run string, why *Refusal) error {
-	staged := false
-	err := o.update(ctx, func(v decide.View) (*tracking.Run, error) {
-		if v.Run.ID != run || v.Run.Status != tracking.Staging {
-			staged = v.Run.ID == run && v.Run.Status == tracking.Staged
-			return nil, nil
-		}
-		next := v.Tombstone("the upload, since " + why.Member + " has no room for it").Run
-		return &next, nil
-	})
-	if err != nil || staged {
-		return err
-	}
-	return why
-}
-
-// lackingRoom returns a refusal once another member says that it has no room for the
-// archive of run, which no patience helps with; nil when ctx is done.
-func (o *Orchestrator) lackingRoom(ctx context.Context, run string) *Refusal {
-	var place tracking.Revision
-	for first := true; ; first = false {
-		keys, now, err := o.c.Tracking.Wait(ctx, place)
-		if err != nil {
-			return nil // whoever waits for the run meets it too
-		}
-		place = now
-		no := o.lackAmong(ctx, keys, run)
-		if first && no != nil {
-			// It said so before: there may be room by now, and it looks again soon.
-			wait.For(ctx, roomPause+lookTime)
-			no = o.lackAmong(ctx, nil, run)
-		}
-		if no != nil || ctx.Err() != nil {
-			return no
-		}
-	}
-}
-
-// lackAmong looks for such a member in the reports among keys, in all if keys is nil.
-func (o *Orchestrator) lackAmong(ctx context.Context, keys []string, run string) *Refusal {
-	members, err := o.c.Cluster.Members(ctx)
-	if err != nil {
-		return nil
-	}
-	for _, m := range members {
-		id := string(m.ID)
-		key := tracking.MemberKey(id)
-		if keys != nil && !slices.Contains(keys, key) {
-			continue
-		}
-		data, _, err := o.c.Tracking.Load(ctx, key)
-		if err != nil {
-			return nil
-		}
-		r, err := tracking.DecodeReport(data)
-		if l := r.Lacks; err == nil && l != nil && l.Run == run && (l.Reason == reasonNoSpace || l.Reason == reasonStoreFull) {
-			return &Refusal{Kind: NoSpace, Reason: reasonStoreFull, Member: id, Message: id + " " + l.Text + "; nothing was kept",
-				Remedy: "free space there, then send it again"}
-		}
-	}
-	return nil
-}
-
-// incomplete is the refusal once the patience for other members is over.
-func (o *Orchestrator) incomplete(ctx context.Context, limit time.Duration, err error) error {
-	no := &Refusal{Kind: Unavailable, Reason: "ReplicationIncomplete", Err: err,
-		Message: fmt.Sprintf("not every member holds the archive yet, after %v", limit),
-		Remedy:  "it goes on; send the same archive again to wait for it"}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), askTime)
-	defer cancel()
-	v, seen := o.observe(ctx)
-	if seen != nil {
-		return no
-	}
-	var lack []string
-	for _, m := range v.Participants() {
-		r := v.Reports[string(m.ID)]
-		if v.Holds(r) {
-			continue
-		}
-		if no.Member == "" {
-			no.Member = string(m.ID)
-		}
-		text := string(m.ID)
-		if l := r.Lacks; l != nil && l.Run == v.Run.ID {
-			text += " (" + l.Text + ")"
-		}
-		lack = append(lack, text)
-	}
-	if len(lack) > 0 {
-		no.Message = fmt.Sprintf("the archive is not yet held by %s, after %v", strings.Join(lack, ", "), limit)
-	}
-	return no
 }

@@ -14,14 +14,15 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/precheck"
 	"github.com/leaderlast/leaderlast/upgrade/internal/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/staging"
 )
 
 // check looks at the prerequisites for the run and probes the new program, and
 // leaves the result to the next report.
 func (o *Orchestrator) check(ctx context.Context, v decide.View) error {
-	var rel archive.Verified
+	rel := o.staging.Verified()
 	known := false // Start may just have looked
-	o.remember(func(m *memory) { rel = m.verified; _, known = m.checked[v.Run.ID] })
+	o.remember(func(m *memory) { _, known = m.checked[v.Run.ID] })
 	if known {
 		return o.report(ctx, v)
 	}
@@ -38,8 +39,8 @@ func (o *Orchestrator) check(ctx context.Context, v decide.View) error {
 		if errors.As(precheck.Refuse(checks), &no) {
 			c.Reason, c.Text, c.Check = no.Reason, no.Message, onlyCheck(no)
 		}
-		if errors.As(o.admit(v.Run, rel), &no) && string(target) != v.Local.Program {
-			c.Reason, c.Text, c.Check = no.Reason, notTaken+no.Message, ""
+		if errors.As(o.trust.Admit(v.Run, rel), &no) && string(target) != v.Local.Program {
+			c.Reason, c.Text, c.Check = no.Reason, staging.NotAccepted+no.Message, ""
 		}
 	}
 	o.remember(func(m *memory) { m.checked = map[string]tracking.Checked{v.Run.ID: c} })
@@ -50,11 +51,11 @@ func (o *Orchestrator) check(ctx context.Context, v decide.View) error {
 func (o *Orchestrator) prepare(ctx context.Context, v decide.View) error {
 	t := *v.Run.Turn(o.self)
 	back := v.Run.Kind == tracking.KindRollback
-	var rel archive.Verified
-	o.remember(func(m *memory) { rel = m.verified })
+	rel := o.staging.Verified()
 	var no *Refusal
-	if !back && !o.admitted(v.Run) && errors.As(o.admit(v.Run, rel), &no) {
-		return o.swapView(ctx, v, v.FailTurn(t, no.Reason, notTaken+no.Message))
+	j := o.journal()
+	if admitted := j.Run == v.Run.ID && j.Admitted; !back && !admitted && errors.As(o.trust.Admit(v.Run, rel), &no) {
+		return o.swapView(ctx, v, v.FailTurn(t, no.Reason, staging.NotAccepted+no.Message))
 	}
 	var unready error // else this was asked a moment ago
 	if goesOnUnready(v.Run) {

@@ -34,7 +34,7 @@ func (o *Orchestrator) fillReport(ctx context.Context, v decide.View, r *trackin
 	r.Program, r.Platform, r.Formats = v.Local.Program, o.started.Platform().String(), []int{tracking.Format}
 	r.Rejoin, r.At = v.Local.Rejoin, v.Now
 	r.Writes, r.Lacks, r.Previous = tracking.Format, v.Local.Lacks, o.previousVersion()
-	r.Revoked = o.revoked()
+	r.Revoked = o.trust.Revoked()
 	switch {
 	case v.Local.Holds != "":
 		r.Holds, r.HoldsFor = v.Local.Holds, v.Run.ID
@@ -103,28 +103,6 @@ func (o *Orchestrator) confirmed() {
 	if o.c.Restart.Confirm != nil {
 		o.c.Restart.Confirm()
 	}
-}
-
-// policy is what this machine accepts, now.
-func (o *Orchestrator) policy() archive.Policy {
-	p := archive.Policy{
-		Product: o.started.Identity.Product, Program: o.started.Program.Base(), Names: o.c.names(),
-		Platforms: []archive.Platform{o.started.Platform()},
-		Keys:      o.c.Keys, Threshold: o.c.Threshold, AllowUnsigned: o.c.AllowUnsigned,
-		MaxSize: o.c.MaxArchive, MaxUnpacked: o.c.MaxUnpacked,
-	}
-	j := o.journal()
-	p.Floor = j.Floor
-	if j.Signed {
-		p.AllowUnsigned = false
-	}
-	return p
-}
-
-// programIn is the program that a release has for this machine; zero if it has none.
-func (o *Orchestrator) programIn(r archive.Release) archive.File {
-	f, _ := r.Program(o.started.Platform(), append([]string{o.started.Program.Base()}, o.c.names()...)...)
-	return f
 }
 
 // swapView commits the run of s, which was decided from v.

@@ -169,7 +169,7 @@ func (o *Orchestrator) wayBack(ctx context.Context, v decide.View, r tracking.Ru
 	switch {
 	case w != nil:
 		c.Target, c.Version = string(w.Old), w.OldVersion
-		if keys := o.revoked(); len(keys) > 0 {
+		if keys := o.trust.Revoked(); len(keys) > 0 {
 			o.c.Logger.Warn("a rollback goes to a program that a key has signed which is not trusted any more", "version", w.OldVersion, "key", keys, "by", r.By)
 		}
 		no = o.mayGoBack(ctx, v, *w, skip, r.Rules.RestoreData)

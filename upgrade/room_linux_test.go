@@ -43,7 +43,7 @@ type roomLog struct {
 }
 
 func (l roomLog) Debug(msg string, args ...any) {
-	if msg == "no room for an archive" {
+	if msg == "no free space for an archive" {
 		select {
 		case l.d.lacks <- struct{}{}:
 		default:

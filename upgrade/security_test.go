@@ -210,13 +210,13 @@ func TestLatchWaitsForTheEnd(t *testing.T) {
 			t.Fatal(err)
 		}
 		synctest.Wait()
-		if now := q.policy(); now.Floor != 0 || !now.AllowUnsigned {
+		if now := q.trust.Policy(); now.Floor != 0 || !now.AllowUnsigned {
 			t.Errorf("on trial: floor %d, unsigned allowed %v", now.Floor, now.AllowUnsigned)
 		}
 		if r, err := q.endOfRun(); err != nil || r.Status != tracking.Finished {
 			t.Fatalf("%s: %v", r.FinalState, err)
 		}
-		if now := q.policy(); now.Floor != 7 || now.AllowUnsigned {
+		if now := q.trust.Policy(); now.Floor != 7 || now.AllowUnsigned {
 			t.Errorf("accepted: floor %d, unsigned allowed %v", now.Floor, now.AllowUnsigned)
 		}
 	})

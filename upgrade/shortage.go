@@ -6,9 +6,8 @@ import (
 	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/staging"
 )
-
-const freeDescriptors = "let clients leave, or raise the server's limit of open files"
 
 // noteShortage remembers whether the last step has failed for lack of disk space or of
 // descriptors. The record cannot tell that to the operator: it may be what is not written.
@@ -18,7 +17,7 @@ func (o *Orchestrator) noteShortage(err error) {
 	case durable.NoRoom(err):
 		todo = "free space on that disk"
 	case durable.NoDescriptor(err):
-		todo = freeDescriptors
+		todo = staging.FreeDescriptors
 	default:
 		o.remember(func(m *memory) { m.shortage = nil })
 		return

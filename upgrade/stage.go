@@ -4,20 +4,14 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
-	"github.com/leaderlast/leaderlast/internal/sched"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/precheck"
-	"github.com/leaderlast/leaderlast/upgrade/internal/program"
 	"github.com/leaderlast/leaderlast/upgrade/internal/record"
+	"github.com/leaderlast/leaderlast/upgrade/internal/staging"
 )
-
-// uploadPatience is how long an upload waits for another to end, or for a sweep
-// of the store.
-const uploadPatience = 2 * time.Second
 
 // Stage takes an archive, verifies it here, and returns once every member has fetched and
 // verified it. It does not start an upgrade.
@@ -45,22 +39,16 @@ func (o *Orchestrator) Stage(ctx context.Context, body io.Reader, opt StageOptio
 		return Staged{}, err
 	}
 	defer o.record.Wake()
-	if waits, ok := body.(interface{ Abort() }); ok {
-		defer context.AfterFunc(o.life.Serving(), waits.Abort)()
+	upload, err := o.staging.BeginUpload(body, opt)
+	if err != nil {
+		return Staged{}, err
 	}
-	body = o.life.Reader(body)
-	select {
-	case o.uploads <- struct{}{}:
-		defer func() { <-o.uploads }()
-	case <-time.After(uploadPatience):
-		return Staged{}, &Refusal{Kind: Busy, Reason: "UploadInProgress", Member: o.self,
-			Message: "another archive is being uploaded to " + o.self, Remedy: "try again when it is done"}
-	}
+	defer upload.End()
 	v, err := o.observe(ctx)
 	if err != nil {
 		return Staged{}, record.Unavailable(err)
 	}
-	if done, err := o.stageable(ctx, v, body, opt); err != nil || done != nil {
+	if done, err := o.stageable(ctx, v, upload, opt); err != nil || done != nil {
 		if err != nil {
 			return Staged{}, err
 		}
@@ -70,34 +58,25 @@ func (o *Orchestrator) Stage(ctx context.Context, body io.Reader, opt StageOptio
 		return Staged{}, err
 	}
 	v = v.Without(opt.Forget)
-	most := o.maxArchive()
-	if opt.Size > most {
-		return Staged{}, tooLarge(opt.Size, most)
+	need, err := upload.Needs()
+	if err != nil {
+		return Staged{}, err
 	}
-	on := o.diskAfter(v.Run, opt.Skip)
-	announced := max(opt.Size, 0)
-	if on.whole {
-		announced = 0
-	}
-	if err := o.othersTake(ctx, v, announced); err != nil {
+	if err := o.othersTake(ctx, v, need); err != nil {
 		return Staged{}, err
 	}
 	checks, _, _ := o.prerequisites(ctx, archive.Verified{}, precheck.LeftToStart(opt.Skip), false)
 	if err := precheck.Refuse(checks); err != nil {
 		return Staged{}, err
 	}
-	if err := on.fits(ctx, nil, announced, 1); err != nil {
-		return Staged{}, o.orUnstage(err, v.Run)
-	}
-	d, err := on.store().Put(ctx, opt.Digest, &limited{r: body, left: most, max: most, size: opt.Size})
+	d, err := upload.Store(ctx, v.Run)
 	if err != nil {
-		return Staged{}, refuseUpload(err)
+		return Staged{}, err
 	}
-	st, err := o.take(ctx, v, on, d, opt)
+	st, err := o.publish(ctx, v, upload, d, opt)
 	if err != nil {
-		// A store that cannot delete now is swept later.
-		if e := o.sweepStore(context.WithoutCancel(ctx)); e != nil {
-			o.c.Logger.Warn("remove a refused archive", "error", e)
+		if e := upload.Sweep(context.WithoutCancel(ctx)); e != nil { // a later sweep tries again
+			o.c.Logger.Warn("cannot delete a refused archive", "error", e)
 		}
 	}
 	return st, err
@@ -105,7 +84,7 @@ func (o *Orchestrator) Stage(ctx context.Context, body io.Reader, opt StageOptio
 
 // stageable says whether an upload makes sense in the state of v. It returns
 // what is staged if the same archive is.
-func (o *Orchestrator) stageable(ctx context.Context, v decide.View, body io.Reader, opt StageOptions) (*Staged, error) {
+func (o *Orchestrator) stageable(ctx context.Context, v decide.View, upload *staging.Upload, opt StageOptions) (*Staged, error) {
 	if v.Run.GoesBack() {
 		return nil, cancelling(v.Run)
 	}
@@ -131,25 +110,20 @@ func (o *Orchestrator) stageable(ctx context.Context, v decide.View, body io.Rea
 	if opt.Digest != "" && !same(opt.Digest) && replaces(opt.Replace, v.Run) {
 		return nil, nil
 	}
-	if opt.Digest == "" {
-		// Only the bytes can tell whether it is the same again.
-		h := program.NewHash()
-		upload := &limited{r: body, left: v.Run.Archive.Size, max: v.Run.Archive.Size, size: opt.Size}
-		if _, err := io.Copy(h, sched.Yielding(upload)); err == nil {
-			opt.Digest = h.Digest()
-		}
+	if opt.Digest == "" { // only the bytes can tell whether it is the same archive
+		opt.Digest = upload.Hash(v.Run.Archive.Size)
 	}
 	if !same(opt.Digest) {
 		return nil, &Refusal{Kind: Conflict, Reason: "AlreadyStaged",
 			Message: decide.Title(v.Run.Archive) + " is staged already",
 			Remedy:  "start it, or unstage it first"}
 	}
-	if err := o.staged(ctx, v.Run.ID); err != nil {
+	if err := o.awaitStaged(ctx, v.Run.ID); err != nil {
 		return nil, err
 	}
-	rel, err := o.release(ctx, v)
+	rel, err := o.staging.Release(ctx, v.Run)
 	if err == nil && v.Run.Status != tracking.Working {
-		err = o.admit(v.Run, rel)
+		err = o.trust.Admit(v.Run, rel)
 	}
 	if err != nil {
 		return nil, err
@@ -163,16 +137,15 @@ func replaces(run string, r tracking.Run) bool {
 	return run != "" && run == r.ID && r.Status == tracking.Staged && r.Wish != tracking.Cancel
 }
 
-// take verifies the archive d, which lies in the store, and puts it on record. Before
-// it is unpacked anywhere every member of v must have room for all of it.
-func (o *Orchestrator) take(ctx context.Context, v decide.View, on disk, d archive.Digest, opt StageOptions) (Staged, error) {
-	on.others = func(ctx context.Context, need int64) error { return o.othersRoom(ctx, v, need) }
-	got, err := on.verifyForRequest(ctx, d)
+// publish verifies the upload, whose digest is d, puts it on record, and waits until every member
+// holds it. Before it is unpacked anywhere, every member of v must have the free space for it.
+func (o *Orchestrator) publish(ctx context.Context, v decide.View, upload *staging.Upload, d archive.Digest,
+	opt StageOptions) (Staged, error) {
+	got, err := upload.Verify(ctx, func(ctx context.Context, need int64) error { return o.othersRoom(ctx, v, need) })
 	if err != nil {
-		return Staged{}, o.orUnstage(err, v.Run)
+		return Staged{}, err
 	}
 	rel := got.Release()
-	o.warnUnsigned(rel, d, opt.By)
 	checks, _, _ := o.prerequisites(ctx, got, precheck.LeftToStart(opt.Skip), false)
 	if err := precheck.Refuse(checks); err != nil {
 		return Staged{}, err
@@ -201,27 +174,42 @@ func (o *Orchestrator) take(ctx context.Context, v decide.View, on disk, d archi
 		}
 		r.Add(v.Now, o.self, "archive.verified",
 			fmt.Sprintf("%s, %d bytes, received%s", decide.Title(r.Archive), rel.Size, decide.By(opt.By)))
-		o.remember(func(m *memory) { m.verified = got })
+		upload.Keep(got)
 		return &r, nil
 	})
 	if err != nil {
 		return Staged{}, err
 	}
 	o.hint(ctx, v)
-	if err := o.sweepStore(ctx); err != nil { // of what this one took the place of
-		o.c.Logger.Warn("remove an earlier archive", "error", err)
+	if err := upload.Sweep(ctx); err != nil {
+		o.c.Logger.Warn("cannot delete an earlier archive", "error", err)
 	}
-	if err := o.staged(ctx, run); err != nil {
+	if err := o.awaitStaged(ctx, run); err != nil {
 		return Staged{}, err
 	}
 	return Staged{Run: run, Release: rel}, nil
 }
 
-// warnUnsigned logs each use of what AllowUnsigned permits.
-func (o *Orchestrator) warnUnsigned(rel archive.Release, d archive.Digest, by string) {
-	if rel.Unsigned {
-		o.c.Logger.Warn("takes an archive that nobody signed", "digest", d, "by", by)
+// awaitStaged waits until every member holds the archive of run. If one lacks the free space, it
+// removes the run: an archive is staged on every member or on none.
+func (o *Orchestrator) awaitStaged(ctx context.Context, run string) error {
+	full, err := o.staging.AwaitStaged(ctx, run)
+	if full == nil {
+		return err
 	}
+	staged := false // after all
+	err = o.update(ctx, func(v decide.View) (*tracking.Run, error) {
+		if v.Run.ID != run || v.Run.Status != tracking.Staging {
+			staged = v.Run.ID == run && v.Run.Status == tracking.Staged
+			return nil, nil
+		}
+		next := v.Tombstone("the upload, since " + full.Member + " has no room for it").Run
+		return &next, nil
+	})
+	if err != nil || staged {
+		return err
+	}
+	return full
 }
 
 // Record returns the run on record.

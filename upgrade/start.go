@@ -94,21 +94,6 @@ func (o *Orchestrator) Retry(ctx context.Context, opt RetryOptions) (string, err
 	})
 }
 
-// release returns what is staged, verified by this process.
-func (o *Orchestrator) release(ctx context.Context, v decide.View) (archive.Verified, error) {
-	var rel archive.Verified
-	o.remember(func(m *memory) { rel = m.verified })
-	if !rel.IsZero() && string(rel.Release().Sums) == v.Run.Archive.Sums {
-		return rel, nil
-	}
-	rel, err := o.diskFor(v.Run).verifyForRequest(ctx, archive.Digest(v.Run.Archive.Digest))
-	if err != nil {
-		return rel, err
-	}
-	o.remember(func(m *memory) { m.verified = rel })
-	return rel, nil
-}
-
 // plan is what a run of rel would freeze now.
 func (o *Orchestrator) plan(v decide.View, rel archive.Release) tracking.Plan {
 	p := tracking.Plan{Run: v.Run.ID, Rules: tracking.Rules{
@@ -178,7 +163,7 @@ func (o *Orchestrator) Installed(ctx context.Context) (bool, error) {
 	if v.Run.Kind == tracking.KindRollback {
 		return v.Finished(o.self), nil
 	}
-	rel, err := o.release(ctx, v)
+	rel, err := o.staging.Release(ctx, v.Run)
 	if err != nil {
 		return false, err
 	}
@@ -190,7 +175,7 @@ func (o *Orchestrator) target(rel archive.Verified) archive.Digest {
 	if rel.IsZero() {
 		return ""
 	}
-	return o.programIn(rel.Release()).Digest
+	return o.trust.ProgramIn(rel.Release()).Digest
 }
 
 // prerequisites judges this machine; rel may be zero. With start, the new
@@ -203,7 +188,7 @@ func (o *Orchestrator) prerequisites(ctx context.Context, rel archive.Verified, 
 	if !rel.IsZero() {
 		r := rel.Release()
 		p.Release, p.Staged = &r, true
-		p.Earlier = func() bool { return hasEarlierLibrary(ctx, rel, o.programIn(r).Name) }
+		p.Earlier = func() bool { return hasEarlierLibrary(ctx, rel, o.trust.ProgramIn(r).Name) }
 		if start && target != "" {
 			p.Probe = func(ctx context.Context) error {
 				version, err := o.probe(ctx, rel)
@@ -236,13 +221,8 @@ func (o *Orchestrator) judge(ctx context.Context, p precheck.Machine) []Check {
 
 // prereqs is how the prerequisites of this machine are judged.
 func (o *Orchestrator) prereqs(rel *archive.Release, skip []string) precheck.Machine {
-	p := precheck.Machine{
-		Member: o.self, Program: o.started.Program, Names: o.c.names(),
-		Platform: o.started.Platform(), Companions: o.c.Companions, Own: o.own != nil, Copier: o.c.Capabilities,
-		Method: o.c.Restart, Store: o.c.StoreDir, Release: rel, Skip: union(skip, o.c.SkipChecks),
-		StartLimit: o.c.StartLimit, Watched: o.watches, NoHook: o.c.Ready == nil,
-	}
-	p.Startable, p.Rights = o.c.Startable, o.started.Start.Rights
+	p := o.c.machine(o.started, o.own != nil)
+	p.Release, p.Skip, p.Watched = rel, union(skip, p.Skip), o.watches
 	if o.data != nil {
 		p.Data = o.data.files.Needs
 	}
@@ -257,7 +237,7 @@ func (o *Orchestrator) prereqs(rel *archive.Release, skip []string) precheck.Mac
 // that the program tells.
 func (o *Orchestrator) probe(ctx context.Context, rel archive.Verified) (version string, err error) {
 	r := rel.Release()
-	file := o.programIn(r)
+	file := o.trust.ProgramIn(r)
 	src, _, err := rel.Open(ctx, file.Name)
 	if err != nil {
 		return "", err
@@ -400,8 +380,8 @@ func (o *Orchestrator) newRun(ctx context.Context, v decide.View, l decide.Launc
 		r.Ran = old.Ran
 	}
 	if err == nil && r.Kind != tracking.KindRollback {
-		if rel, err = o.release(ctx, v); err == nil {
-			err = o.admit(old, rel)
+		if rel, err = o.staging.Release(ctx, v.Run); err == nil {
+			err = o.trust.Admit(old, rel)
 		}
 		r.From = v.UpgradeFrom(r.Archive.Version)
 	}

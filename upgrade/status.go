@@ -57,7 +57,7 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 	for _, m := range v.Members {
 		sm := v.StatusMember(m)
 		if string(m.ID) == o.self {
-			sm.Previous, sm.Revoked = decide.Some(o.previousVersion()), o.revoked()
+			sm.Previous, sm.Revoked = decide.Some(o.previousVersion()), o.trust.Revoked()
 		}
 		if sm.Certificate = due()[sm.ID]; !m.Healthy && sm.ID != o.self {
 			sm.Silent = o.peers.Silent(m)

@@ -86,7 +86,7 @@ func (l loneTrial) end(accepted bool) error {
 	} else {
 		l.c.Logger.Warn("trial ended without acceptance: a rollback takes over, or there is no way back", "version", version)
 	}
-	l.remember(func(m *memory) { m.sweptFor = "" }) // kept programs are not sorted out during a trial
+	l.staging.SweepAgain() // kept programs are not sorted out during a trial
 	l.confirmed()
 	return nil
 }

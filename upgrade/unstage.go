@@ -2,10 +2,8 @@ package upgrade
 
 import (
 	"context"
-	"fmt"
 	"time"
 
-	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/record"
@@ -46,15 +44,7 @@ func (o *Orchestrator) Unstage(ctx context.Context, opt UnstageOptions) error {
 	case !removed:
 		return nil
 	}
-	select {
-	case o.uploads <- struct{}{}:
-		defer func() { <-o.uploads }()
-		return o.sweepStore(ctx)
-	case <-time.After(uploadPatience): // the upload sweeps
-		return nil
-	case <-ctx.Done():
-		return record.Unavailable(context.Cause(ctx))
-	}
+	return o.staging.AwaitSweep(ctx)
 }
 
 // removedRepeat is for how long a DELETE of what is gone is taken for the
@@ -74,74 +64,4 @@ func (o *Orchestrator) cancelled(ctx context.Context, run string) error {
 		return record.Unavailable(err)
 	}
 	return nil
-}
-
-// sweepStore deletes every blob that the record does not name, and the programs that no
-// rollback can go to any more.
-func (o *Orchestrator) sweepStore(ctx context.Context) error {
-	r, err := o.Record(ctx)
-	if err != nil {
-		return err
-	}
-	if err := o.arrange(ctx, r); err != nil {
-		o.c.Logger.Warn("sort out the programs that are kept", "error", err)
-	}
-	if err := o.data.prune(r); err != nil {
-		o.c.Logger.Warn("remove the copies of the data for programs that are not kept any more", "error", err)
-	}
-	keep, err := o.kept(ctx, r)
-	if err != nil {
-		return err
-	}
-	for info, err := range o.c.Archives.List(ctx) {
-		if err != nil {
-			return fmt.Errorf("upgrade: sweep the archive store: %w", err)
-		}
-		if keep != nil && !keep[info.Digest] {
-			if err := o.c.Archives.Delete(ctx, info.Digest); err != nil {
-				return fmt.Errorf("upgrade: sweep the archive store: %w", err)
-			}
-		}
-	}
-	o.remember(func(m *memory) { m.sweptFor = decide.SweepKey(r) })
-	return nil
-}
-
-// kept returns the blobs that the record names; nil if that cannot be told now.
-func (o *Orchestrator) kept(ctx context.Context, r tracking.Run) (map[archive.Digest]bool, error) {
-	keep := map[archive.Digest]bool{}
-	if r.Archive.Digest == "" {
-		o.remember(func(m *memory) { m.verified = archive.Verified{} })
-		return keep, nil
-	}
-	keep[archive.Digest(r.Archive.Digest)] = true
-	var rel archive.Verified
-	o.remember(func(m *memory) { rel = m.verified })
-	if rel.IsZero() || string(rel.Release().Sums) != r.Archive.Sums {
-		var err error
-		rel, _, err = o.diskFor(r).verify(ctx, archive.Digest(r.Archive.Digest))
-		switch ended := r.Status == tracking.Finished || r.Status == tracking.Failed; {
-		case ctx.Err() != nil:
-			return nil, context.Cause(ctx)
-		case err != nil && ended: // nothing will be installed from it any more
-			return keep, nil
-		case err != nil:
-			return nil, nil
-		}
-	}
-	for _, d := range rel.Release().Blobs() {
-		keep[d] = true
-	}
-	return keep, nil
-}
-
-// sweepIdle sweeps the store unless an upload is under way, which does so itself.
-func (o *Orchestrator) sweepIdle(ctx context.Context) error {
-	select {
-	case o.uploads <- struct{}{}:
-		defer func() { <-o.uploads }()
-		return o.sweepStore(ctx)
-	default:
-		return nil // the upload sweeps
-	}
 }

@@ -1,0 +1,2 @@
+// Package staging owns this member's archive store.
+package staging

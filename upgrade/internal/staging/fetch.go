@@ -1,0 +1,85 @@
+package staging
+
+import (
+	"context"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
+)
+
+// A task fetches the archive of a run, or waits for free space, while the loop goes on.
+type task struct {
+	run    string
+	cancel context.CancelFunc
+	done   chan struct{}
+}
+
+// begin runs do as the task for r.
+func (s *Stager) begin(ctx context.Context, r tracking.Run, do func(context.Context)) {
+	ctx, cancel := context.WithCancel(ctx)
+	t := &task{run: r.ID, cancel: cancel, done: make(chan struct{})}
+	s.mu.Lock()
+	s.task = t
+	s.mu.Unlock()
+	go func() {
+		defer close(t.done)
+		defer cancel()
+		do(ctx)
+		s.mu.Lock()
+		s.task, s.sweptFor = nil, "" // the record may no longer name what was fetched
+		s.mu.Unlock()
+		s.c.Record.Wake()
+	}()
+}
+
+func (s *Stager) currentTask() *task {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.task
+}
+
+// CancelObsolete cancels the work in the background, unless it is for the run r.
+func (s *Stager) CancelObsolete(r tracking.Run) {
+	if t := s.currentTask(); t != nil && (t.run != r.ID || r.Status == tracking.None) {
+		t.cancel()
+	}
+}
+
+// Close cancels the work in the background, and waits for its end.
+func (s *Stager) Close() {
+	if t := s.currentTask(); t != nil {
+		t.cancel()
+		<-t.done
+	}
+}
+
+func (s *Stager) beginFetch(ctx context.Context, r tracking.Run) {
+	s.begin(ctx, r, func(ctx context.Context) {
+		if s.Fetch(ctx, r) == nil {
+			s.c.Log.Info("fetched the archive", "run", r.ID, "digest", r.Archive.Digest)
+		}
+	})
+}
+
+// Fetch gets the archive of r from the other members, however long that takes. It returns an error
+// only when ctx is done.
+func (s *Stager) Fetch(ctx context.Context, r tracking.Run) error {
+	d := s.diskFor(r)
+	f := peer.Fetcher{
+		Self: s.c.Self, At: s.c.StartedAt, Peers: s.c.Peers, Record: s.c.Tracking, Cluster: s.c.Cluster,
+		Store: d.store(), Log: s.c.Log, Explain: refuseUpload,
+		Room: func(size int64) error {
+			err := d.fits(ctx, nil, size, 1, archive.Digest(r.Archive.Digest))
+			if no := asNoSpace(err); no != nil {
+				no.Reason = "NoSpace"
+			}
+			return err
+		},
+	}
+	return f.Fetch(ctx, r, func(reason, text string) {
+		if ctx.Err() == nil {
+			s.setLack(tracking.Lack{Run: r.ID, Reason: reason, Text: text})
+		}
+	})
+}

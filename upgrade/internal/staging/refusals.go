@@ -1,0 +1,84 @@
+package staging
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"syscall"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/durable"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+const raiseMaxArchive = "pack less, or raise Config.MaxArchive of the server"
+
+// FreeDescriptors is the remedy for a process that can open no more files.
+const FreeDescriptors = "let clients leave, or raise the server's limit of open files"
+
+// refuseUpload says what went wrong while an archive was read and stored.
+func refuseUpload(err error) *api.Refusal {
+	var no *api.Refusal
+	switch {
+	case errors.As(err, &no):
+		return no
+	case errors.Is(err, errTooLong):
+		return &api.Refusal{Kind: api.TooLarge, Reason: "ArchiveTooLarge", Err: err,
+			Message: "the archive is longer than this server takes", Remedy: raiseMaxArchive}
+	case errors.Is(err, archive.ErrDigest):
+		return &api.Refusal{Kind: api.Invalid, Reason: "DigestMismatch", Err: err,
+			Message: "the bytes that arrived are not those that were announced", Remedy: "send it again"}
+	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT), errors.Is(err, syscall.EFBIG):
+		return &api.Refusal{Kind: api.NoSpace, Reason: "StoreFull", Err: err,
+			Message: "the disk of the archive store is full; nothing of the upload was kept",
+			Remedy:  "free space on this member and send it again"}
+	case errors.Is(err, io.ErrUnexpectedEOF):
+		return &api.Refusal{Kind: api.Short, Reason: "BodyEndedEarly", Err: err,
+			Message: "the body ended early; is there a limit on requests in front of this handler?",
+			Remedy:  "raise that limit, or look why the client stopped; then send it again"}
+	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
+		return &api.Refusal{Kind: api.Short, Reason: "UploadAborted", Err: err,
+			Message: "the upload did not come to its end; nothing of it was kept", Remedy: "send it again"}
+	}
+	remedy := "look at the disk of the archive store on this member"
+	if durable.NoDescriptor(err) {
+		remedy = FreeDescriptors + "; then try again"
+	}
+	return &api.Refusal{Kind: api.Unavailable, Reason: "StoreFailed", Err: err,
+		Message: "the archive could not be stored; nothing of it was kept", Remedy: remedy}
+}
+
+// RefuseArchive says what is wrong with an archive, or with the store. err must not be nil.
+func RefuseArchive(err error) *api.Refusal {
+	var bad *archive.Error
+	if errors.As(err, &bad) {
+		return api.RefuseArchive(bad)
+	}
+	return refuseUpload(err)
+}
+
+// asNoSpace returns err as a refusal for lack of free space; nil if it has another cause.
+func asNoSpace(err error) *api.Refusal {
+	if err == nil {
+		return nil
+	}
+	if no := refuseUpload(err); no.Kind == api.NoSpace {
+		return no
+	}
+	return nil
+}
+
+// nameSetting makes the error of an archive that is too large name the field of upgrade.Config.
+func nameSetting(err error) error {
+	var bad *archive.Error
+	if errors.As(err, &bad) {
+		switch bad.Limit {
+		case archive.LimitSize:
+			bad.Limit = "Config.MaxArchive"
+		case archive.LimitUnpacked:
+			bad.Limit = "Config.MaxUnpacked"
+		}
+	}
+	return err
+}

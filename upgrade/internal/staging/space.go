@@ -1,0 +1,68 @@
+package staging
+
+import (
+	"context"
+	"time"
+
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+const (
+	measureMaxAge  = 50 * time.Millisecond  // short: somebody may just have freed space
+	measureTimeout = 200 * time.Millisecond // for the caller: a disk may hang
+)
+
+// A measurement is the free space for a new archive. Concurrent callers share one.
+type measurement struct {
+	done  chan struct{} // closed once the other fields are set
+	space *api.PeerRoom
+	at    time.Time
+}
+
+// FreeSpace returns how large a new archive may be here, for other members; nil if that is not known.
+func (s *Stager) FreeSpace(ctx context.Context) *api.PeerRoom {
+	if s.c.Machine.Store == "" {
+		return nil
+	}
+	s.mu.Lock()
+	if s.space == nil || s.space.expired() {
+		s.space = &measurement{done: make(chan struct{})}
+		go s.measure(s.space)
+	}
+	m := s.space
+	s.mu.Unlock()
+	timeout := time.NewTimer(measureTimeout)
+	defer timeout.Stop()
+	select {
+	case <-m.done:
+		return m.space
+	case <-timeout.C:
+	case <-ctx.Done():
+	}
+	return nil
+}
+
+func (m *measurement) expired() bool {
+	select {
+	case <-m.done:
+		return time.Since(m.at) >= measureMaxAge
+	default:
+		return false
+	}
+}
+
+func (s *Stager) measure(m *measurement) {
+	defer close(m.done)
+	reclaimable := int64(0) // a new archive replaces all that is in the store
+	for info, err := range s.c.Archives.List(s.c.Life.Serving()) {
+		if err != nil {
+			break
+		}
+		reclaimable += info.Size
+	}
+	free, most, err := s.c.Machine.StoreRoom(reclaimable)
+	m.at = time.Now()
+	if err == nil {
+		m.space = &api.PeerRoom{Free: free, Most: most}
+	}
+}
