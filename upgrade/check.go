@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
@@ -16,6 +17,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/precheck"
 	"github.com/leaderlast/leaderlast/upgrade/internal/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/staging"
@@ -38,8 +40,8 @@ func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckRep
 	if err != nil {
 		return CheckReport{}, record.Unavailable(err)
 	}
-	unheard := o.hear(ctx, &v, isIll)
-	o.askOthers(ctx, v)
+	unheard := o.probeUnhealthy(ctx, &v, peer.IsNotReady)
+	o.askVersions(ctx, v)
 	if err := precheck.ValidateSkip(opt.Skip); err != nil {
 		return CheckReport{}, err
 	}
@@ -54,8 +56,10 @@ func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckRep
 	var left map[string]string
 	var certificates []Check
 	var all sync.WaitGroup
-	all.Go(func() { others, left = o.checkOthers(ctx, v, own, unheard) })
-	all.Go(func() { certificates = o.certificateChecks(ctx, v, nil) })
+	all.Go(func() { others, left = o.peers.Check(ctx, v, own, unheard) })
+	all.Go(func() {
+		certificates = o.peers.CheckCertificates(ctx, v.Members, o.c.MemberTimeout*time.Duration(len(v.Members)))
+	})
 	c, err := o.Check(ctx, own)
 	all.Wait()
 	if err != nil {
@@ -134,7 +138,7 @@ func (o *Orchestrator) checkHere(ctx context.Context, opt CheckOptions) (CheckRe
 	}
 	skip := o.skipped(v, opt)
 	p := o.prereqs(rel, skip)
-	p.Staged, p.Ready = rel != nil && opt.Head == nil, o.askReady
+	p.Staged, p.Ready = rel != nil && opt.Head == nil, o.health.Ready
 	if opt.Probe && p.Staged && v.Run.Status == tracking.Staged {
 		p.Probe = func(ctx context.Context) error {
 			got, err := o.staging.Release(ctx, v.Run)
@@ -280,10 +284,16 @@ func (o *Orchestrator) clusterChecks(ctx context.Context, v decide.View, quorum 
 	checks = append(checks, quorum...)
 	checks = append(checks, o.leaderCanHandOver(ctx, v), ownChecks(v, left))
 	if k := &checks[0]; k.Result == Fail && len(unheard) > 0 {
-		k.Seen, k.Fix.Text = unreached(unheard)
+		k.Seen, k.Fix.Text = peer.DescribeUnseen(unheard)
 		k.Title = "Not all members are in touch."
 	} else if k.Result == Fail {
-		k.Seen = cmp.Or(o.silent(v), k.Seen)
+		var why []string
+		for _, m := range v.Members {
+			if text := o.peers.WhySilent(m); text != "" {
+				why = append(why, string(m.ID)+": "+text)
+			}
+		}
+		k.Seen = cmp.Or(strings.Join(why, "; "), k.Seen)
 	}
 	for i := range checks {
 		checks[i].At = v.Now
@@ -343,7 +353,28 @@ func (o *Orchestrator) canHandOver(ctx context.Context, v decide.View) error {
 	if v.Unvoted() {
 		return fmt.Errorf("there is no other voter: %w", errors.ErrUnsupported)
 	}
-	ask, cancel := context.WithTimeoutCause(ctx, askTime, errors.New("no answer in time"))
+	ask, cancel := context.WithTimeoutCause(ctx, 2*time.Second, errors.New("no answer in time"))
 	defer cancel()
 	return o.c.Cluster.TransferLeadership(ask, cluster.MemberID(o.self))
+}
+
+// ownChecks says who has judged its own machine; left says why one has not.
+func ownChecks(v decide.View, left map[string]string) Check {
+	k := Check{ID: api.CheckOwn, Severity: Blocker, Result: Pass, Title: "Every member has checked its own machine.",
+		Why: "what is wrong with one machine shows on that machine alone"}
+	var ids, why []string
+	for _, m := range v.Members {
+		if text := left[string(m.ID)]; text != "" {
+			ids, why = append(ids, string(m.ID)), append(why, string(m.ID)+" "+text)
+		}
+	}
+	if len(ids) == 1 {
+		k.Title = ids[0] + " runs its checks when the upgrade starts, before any member is changed."
+	} else if len(ids) > 1 {
+		k.Title = strings.Join(ids, " ") + " run their checks when the upgrade starts, before any member is changed."
+	}
+	if len(ids) > 0 {
+		k.Result, k.Seen = NotRun, strings.Join(why, "; ")
+	}
+	return k
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
@@ -24,7 +25,7 @@ func (o *Orchestrator) Commit(ctx context.Context, opt CommitOptions) error {
 		return err
 	}
 	return o.update(ctx, func(v decide.View) (*tracking.Run, error) {
-		o.askOthers(ctx, v)
+		o.askVersions(ctx, v)
 		if v.Committed() {
 			return nil, nil
 		}
@@ -64,7 +65,7 @@ func (o *Orchestrator) forget(ctx context.Context, v decide.View) error {
 		return err
 	}
 	if o.c.Committed != nil {
-		tell, cancel := context.WithTimeoutCause(ctx, committedTime, fmt.Errorf("no answer within %v", committedTime))
+		tell, cancel := wait.Within(ctx, committedTime)
 		defer cancel()
 		if err := o.c.Committed(tell); err != nil {
 			return fmt.Errorf("upgrade: tell the host that the way back is given up: %w", err)

@@ -14,6 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/capabilities"
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/events"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
@@ -193,6 +194,10 @@ type Config struct {
 
 	Logger Logger // hclog's default, named upgrade, if nil
 }
+
+// ErrGivenUp is returned by Config.Ended, possibly wrapped, if it is not to be called
+// again for this run.
+var ErrGivenUp = events.ErrGivenUp
 
 // DefaultPeerPath is the path of the routes between members, in a handler of package
 // httpapi with the default prefix.

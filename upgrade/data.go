@@ -207,31 +207,13 @@ func (d *hostData) planned(p PlanReport, said map[string]PeerReport) []string {
 	return text
 }
 
-// restorable says why member, whose data are s, cannot restore the copy for the version to.
-func restorable(member string, s *api.StatusData, to string) *Refusal {
-	no := &Refusal{Kind: NotReady, Reason: "NoCopy", Member: member,
-		Remedy: "go back without restoring the data, or restore a backup by hand"}
-	switch {
-	case s == nil:
-		no.Message = member + " keeps no copies of its data, or has an earlier version of the library"
-	case s.Replicated:
-		no.Reason, no.Message = "DataReplicated", member+" does not restore a copy: "+datafiles.ErrReplicated.Error()
-		no.Remedy = "go back without restoring the data, or restore a backup of the whole cluster"
-	case s.CopyFor(to) == nil:
-		no.Message = fmt.Sprintf("%s has no copy of its data for %s", member, to)
-	default:
-		return nil
-	}
-	return no
-}
-
 // mayRestore judges whether the local member can restore the copy for the version to.
 func (d *hostData) mayRestore(v decide.View, to string, overlaps bool) *Refusal {
 	s := d.status()
 	if replicated(v) {
 		s = &api.StatusData{Replicated: true}
 	}
-	if no := restorable(v.Self, s, to); no != nil {
+	if no := datafiles.Restorable(v.Self, s, to); no != nil {
 		return no
 	}
 	if overlaps && s.PreviousUnchecked {

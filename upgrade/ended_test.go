@@ -96,7 +96,7 @@ func TestEndedIsToldInTheEnd(t *testing.T) {
 		}
 		for i := 2; i < len(calls); i++ {
 			before, now := calls[i-1].Sub(calls[i-2]), calls[i].Sub(calls[i-1])
-			if now < before || now > endedMost {
+			if now < before || now > 10*time.Minute {
 				t.Errorf("call %d comes %v after the one before, and that came after %v", i, now, before)
 			}
 		}

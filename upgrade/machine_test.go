@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -121,7 +122,55 @@ type process struct {
 	kill  context.CancelCauseFunc
 	ended chan struct{}
 	err   error // of Run
+
+	mu sync.Mutex
+	c  Config // of New; see reconfigure
 }
+
+// reconfigure changes, while the process rests, its hooks Readable, Committed, Restart.Check and
+// Restart.Restart, or the transport of its PeerClient.
+func (p *process) reconfigure(edit func(*Config)) {
+	synctest.Wait()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	edit(&p.c)
+}
+
+// reconfigurable returns p.c with hooks that follow reconfigure.
+func (p *process) reconfigurable() Config {
+	now := func() Config {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		return p.c
+	}
+	c := p.c
+	c.Restart.Restart = func(ctx context.Context, path string) error { return now().Restart.Restart(ctx, path) }
+	if c.Restart.Check != nil {
+		c.Restart.Check = func(ctx context.Context, path string) error { return now().Restart.Check(ctx, path) }
+	}
+	c.Readable = func(ctx context.Context, version string) error {
+		if hook := now().Readable; hook != nil {
+			return hook(ctx, version)
+		}
+		return nil
+	}
+	c.Committed = func(ctx context.Context) error {
+		if hook := now().Committed; hook != nil {
+			return hook(ctx)
+		}
+		return nil
+	}
+	if c.PeerClient != nil {
+		c.PeerClient = &http.Client{Transport: transportFunc(func(r *http.Request) (*http.Response, error) {
+			return now().PeerClient.Transport.RoundTrip(r)
+		})}
+	}
+	return c
+}
+
+type transportFunc func(*http.Request) (*http.Response, error)
+
+func (f transportFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
 var errKilled = errors.New("killed")
 
@@ -192,7 +241,8 @@ func (m *machine) boot() *process {
 	if m.edit != nil {
 		m.edit(&c)
 	}
-	if p.Orchestrator, err = New(c); err != nil {
+	p.c = c
+	if p.Orchestrator, err = New(p.reconfigurable()); err != nil {
 		m.t.Fatal(err)
 	}
 	if m.booted != nil {

@@ -8,10 +8,12 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/program"
 	"github.com/leaderlast/leaderlast/upgrade/internal/swap"
 )
@@ -43,10 +45,10 @@ func (o *Orchestrator) look(ctx context.Context, read func(context.Context) (dec
 		m.program, m.looked = program, v.Run
 		v.Local = m.view(v.Run, o.c, o.started, string(program), v.Addr(o.self))
 		m.timers.Observe(time.Now(), &v)
-		m.leader = seen(v)
-		m.goesOn = v.Run.Status == tracking.Working && goesOnUnready(v.Run)
 	})
 	o.staging.Observe(&v)
+	o.peers.ObserveLeader(v)
+	o.health.Observe(v.Run)
 	return v, nil
 }
 
@@ -110,16 +112,43 @@ func (o *Orchestrator) observeRejoin(ctx context.Context, v decide.View) (*track
 		return nil, nil
 	}
 	e := tracking.Rejoin{Run: r.ID, Attempt: t.Attempt, Boot: o.started.BootID, Program: v.Local.Program}
-	ask, cancel := context.WithTimeoutCause(ctx, 5*time.Second, fmt.Errorf("no answer within 5s"))
+	ask, cancel := wait.Within(ctx, 5*time.Second)
 	defer cancel()
 	if err := o.confirm(ask, *t, r); errors.Is(err, journal.ErrReturning) {
 		e.Reason, e.Trouble = "PuttingBack", fmt.Sprintf("puts the program from before back: %s %s", v.TargetVersion(o.self), o.journal().Why)
 	} else if err != nil {
 		e.Reason, e.Trouble = "JournalNotWritable", fmt.Sprintf("cannot write its journal %s: %v", program.JournalPath(o.started.Program), swap.ErrnoOf(err))
-	} else if e.Reason, e.Trouble, err = o.health(ctx, true, o.wasReady(r)); err != nil {
+	} else if e.Reason, e.Trouble, err = o.trouble(ctx, true, o.wasReady(r)); err != nil {
 		return nil, err
 	}
 	o.started.Trial.Judged(time.Now(), e.Trouble)
 	e.PutBackAt = o.toldPutBack(v.Reports[o.self].Rejoin)
 	return &e, ctx.Err()
+}
+
+// verdict is the step s, by which a run ends, with what the members say of themselves
+// now: nobody is called down who serves.
+func (o *Orchestrator) verdict(ctx context.Context, v decide.View, s decide.Step) decide.Step {
+	ends := s.Run.Status == tracking.Failed || s.Run.Status == tracking.Finished
+	if s.Do != decide.ActSwap || !ends || v.Run.Status != tracking.Working {
+		return s
+	}
+	o.probeUnhealthy(ctx, &v, peer.IsReady)
+	if heard := decide.Next(v); heard.Do == s.Do && heard.Run.Status == s.Run.Status {
+		return heard
+	}
+	return s
+}
+
+// probeUnhealthy asks the members that the membership calls unhealthy: see peer.Others.ProbeUnhealthy.
+func (o *Orchestrator) probeUnhealthy(ctx context.Context, v *decide.View, counts func(PeerReport) bool) []string {
+	return o.peers.ProbeUnhealthy(ctx, v, o.PeerReport, counts)
+}
+
+// askVersions brings v up to date with what the members run and keep: see peer.Others.Versions.
+func (o *Orchestrator) askVersions(ctx context.Context, v decide.View) map[string]PeerReport {
+	own := v.Reports[v.Self]
+	own.Keeps = o.keeps()
+	v.Reports[v.Self] = own
+	return o.peers.Versions(ctx, v)
 }

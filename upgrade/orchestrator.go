@@ -12,7 +12,9 @@ import (
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/events"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/health"
 	"github.com/leaderlast/leaderlast/upgrade/internal/host"
 	"github.com/leaderlast/leaderlast/upgrade/internal/lifecycle"
 	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
@@ -44,15 +46,14 @@ type Orchestrator struct {
 	record  *record.Record
 	staging *staging.Stager
 	trust   staging.Trust
+	peers   *peer.Others
+	health  *health.Monitor
+	events  *events.Notifier
 	looks   *looks
-	tells   *teller
 	data    *hostData
-	peers   peer.Client
-	hook    readiness // what the host's Ready hook said last
 
 	known atomic.Pointer[Snapshot] // written by New, and then by Run alone
 
-	took atomic.Int64 // nanoseconds from the start of this program until it was well; 0 before
 }
 
 // memory is what one process knows and the record does not. A crash may lose it.
@@ -62,9 +63,6 @@ type memory struct {
 	checked map[string]tracking.Checked // by run
 	tidied  bool                        // what earlier processes left beside the program is gone
 	forgot  string                      // commit that was heard of here, and of which the host has been told
-
-	leader leader // as last seen
-	goesOn bool   // the run that works does, with servers that are not ready
 
 	looked tracking.Run // as this process has seen it last
 
@@ -129,13 +127,16 @@ func New(c Config) (*Orchestrator, error) {
 	o.record = record.New(record.Config{
 		Self: o.self, Boot: started.BootID, Store: c.Tracking, Cluster: c.Cluster, Life: o.life, Log: c.Logger,
 	})
-	o.looks, o.tells, o.data = newLooks(), newTeller(), data
-	o.peers = peer.NewPeers(c.PeerClient, c.PeerPath)
+	o.looks, o.data = newLooks(), data
+	o.health = health.New(health.Config{Ready: c.Ready, Cluster: c.Cluster, Life: o.life})
+	o.events = events.New(events.Config{Ended: c.Ended, Record: o.record, Log: c.Logger})
+	client := peer.NewClient(c.PeerClient, c.PeerPath)
+	o.peers = peer.NewOthers(o.self, client, c.Logger)
 	o.trust = staging.Trust{Configured: c.policy(started), Journal: started.Ledger}
 	o.staging = staging.New(staging.Config{
 		Self: o.self, StartedAt: started.At, Archives: c.Archives, Machine: c.machine(started, own != nil), Trust: o.trust,
 		Slots: c.UploadSlots, Timeout: c.StageTimeout, Prune: o.prune,
-		Record: o.record, Tracking: c.Tracking, Cluster: c.Cluster, Peers: o.peers, Life: o.life, Log: c.Logger,
+		Record: o.record, Tracking: c.Tracking, Cluster: c.Cluster, Peers: client, Life: o.life, Log: c.Logger,
 	})
 	o.local <- &memory{checked: map[string]tracking.Checked{}}
 	o.started.Trial.Hosted(o.server())
@@ -187,15 +188,13 @@ func (o *Orchestrator) Run(ctx context.Context) error {
 		case <-ctx.Done():
 		}
 	}()
-	go o.timeStart(ctx)
-	if o.c.Ended != nil {
-		go o.tellEnded(ctx)
-	}
+	go o.health.MeasureStart(ctx, o.started.At)
+	go o.events.Run(ctx)
 	seen := o.record.NewReader()
 	pause := time.Duration(0) // after an error
 	for ctx.Err() == nil {
 		if o.started.UpgradedFrom != "" && seen.Cold() {
-			_ = o.ready(ctx, firstAnswers)
+			_ = o.health.ReadyWithin(ctx, firstAnswers)
 		}
 		err := o.unseen(ctx, seen.Subscribe(ctx))
 		if err == nil {
@@ -251,7 +250,7 @@ func (o *Orchestrator) turnOnce(ctx context.Context, seen *record.Reader) (time.
 	if v.Run.Status != tracking.None && v.Leads() {
 		o.record.AddToHistory(ctx, v.Run)
 	}
-	untold := o.tendEnded(v)
+	untold := o.events.Observe(v)
 	o.staging.CancelObsolete(v.Run)
 	o.tendTrial()
 	if err := noteEnded(o.started, v.Run); err != nil {
@@ -267,8 +266,8 @@ func (o *Orchestrator) turnOnce(ctx context.Context, seen *record.Reader) (time.
 		seen.InvalidateRun()
 	}
 	s := decide.Next(v)
-	if (s.Do == decide.ActPrepare || s.Do == decide.ActAsk && !v.Local.Drained) && !goesOnUnready(v.Run) {
-		if err := o.askReady(ctx); err != nil {
+	if (s.Do == decide.ActPrepare || s.Do == decide.ActAsk && !v.Local.Drained) && !health.Waives(v.Run) {
+		if err := o.health.Ready(ctx); err != nil {
 			v.Local.Unwell = err.Error()
 			s = decide.Next(v)
 		}
@@ -277,7 +276,7 @@ func (o *Orchestrator) turnOnce(ctx context.Context, seen *record.Reader) (time.
 	seen.SetPolling(v.Polling(s))
 	switch s.Do {
 	case decide.ActNothing:
-		return decide.Soonest(o.notify(ctx, v, s.Wait), untold), nil
+		return decide.Soonest(decide.Soonest(s.Wait, o.peers.NudgeGranted(ctx, v)), untold), nil
 	case decide.ActSwap:
 		err = o.swapView(ctx, v, s)
 	case decide.ActReport:

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/leaderlast/leaderlast/upgrade/internal/health"
 )
 
 // The hook is asked once for many, in good time, and again when its answer is old.
@@ -19,7 +21,7 @@ func TestReadyIsCheap(t *testing.T) {
 		m.edit = func(c *Config) {
 			c.Ready = func(ctx context.Context) error {
 				calls.Add(1)
-				if limit, ok := ctx.Deadline(); !ok || time.Until(limit) > readyTime {
+				if limit, ok := ctx.Deadline(); !ok || time.Until(limit) > health.Timeout {
 					t.Error("the hook has more than its time")
 				}
 				if ill.Load() {
@@ -41,7 +43,7 @@ func TestReadyIsCheap(t *testing.T) {
 			t.Errorf("the hook was called %d times", n)
 		}
 		ill.Store(true)
-		time.Sleep(readyReuse)
+		time.Sleep(health.MaxAge)
 		r, err := p.PeerReport(t.Context())
 		if err != nil || r.Ready || r.Trouble != "no database" {
 			t.Errorf("%+v, %v", r, err)
@@ -75,14 +77,14 @@ func TestReadyHangs(t *testing.T) {
 			if took := time.Since(begin); took >= time.Second {
 				t.Errorf("answered after %v", took)
 			}
-			time.Sleep(readyReuse)
+			time.Sleep(health.MaxAge)
 		}
 		if n := calls.Load(); n != 1 {
 			t.Errorf("the hook was called %d times at once", n)
 		}
 		close(hang)
 		synctest.Wait()
-		time.Sleep(readyReuse) // what it says now is about then
+		time.Sleep(health.MaxAge) // what it says now is about then
 		if r, err := p.PeerReport(t.Context()); err != nil || !r.Ready || calls.Load() != 2 {
 			t.Errorf("%+v, %v, %d calls", r, err, calls.Load())
 		}
@@ -110,7 +112,7 @@ func TestReportOfTheLeader(t *testing.T) {
 		if r, err := p.PeerReport(t.Context()); err != nil || r.Leader != "m1" {
 			t.Errorf("%+v, %v", r, err)
 		}
-		time.Sleep(leaderFresh)
+		time.Sleep(2 * time.Second) // for so long it is reported
 		if r, err := p.PeerReport(t.Context()); err != nil || r.Leader != "" {
 			t.Errorf("%+v, %v", r, err)
 		}

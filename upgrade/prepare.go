@@ -11,6 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/health"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/precheck"
 	"github.com/leaderlast/leaderlast/upgrade/internal/program"
@@ -58,8 +59,8 @@ func (o *Orchestrator) prepare(ctx context.Context, v decide.View) error {
 		return o.swapView(ctx, v, v.FailTurn(t, no.Reason, staging.NotAccepted+no.Message))
 	}
 	var unready error // else this was asked a moment ago
-	if goesOnUnready(v.Run) {
-		unready = o.askReady(ctx)
+	if health.Waives(v.Run) {
+		unready = o.health.Ready(ctx)
 	}
 	rules := o.guard(back) // asks the cluster, which asks this member too: not while the journal is held
 	err := o.journalize(func(j *journal.Journal) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/health"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
 )
 
@@ -208,7 +209,7 @@ func TestReadyOneAtATime(t *testing.T) {
 			all.Go(func() {
 				for range 5 {
 					r, err := q.PeerReport(t.Context())
-					if err != nil || !r.Ready && !strings.HasPrefix(r.Trouble, unanswered) {
+					if err != nil || !r.Ready && !strings.HasPrefix(r.Trouble, health.Unanswered) {
 						t.Errorf("%+v, %v", r, err)
 					}
 					if _, err := q.Check(t.Context(), CheckOptions{}); err != nil {

@@ -110,7 +110,7 @@ func (o *Orchestrator) swapView(ctx context.Context, v decide.View, s decide.Ste
 	o.data.note(v, &s.Run)
 	err := o.record.Apply(ctx, v, s)
 	if err == nil && s.Run.ID != v.Run.ID && len(v.Members) > decide.LargeCluster {
-		o.hint(ctx, v) // who has no part rests, and would hear late of a run that took the place of another
+		o.peers.Nudge(ctx, v.Members) // who has no part rests, and would hear late of a run that took the place of another
 	}
 	return err
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
@@ -215,7 +216,7 @@ func (o *Orchestrator) mayGoBack(ctx context.Context, v decide.View, w journal.R
 			return no
 		}
 	} else if o.c.Readable != nil {
-		ask, cancel := context.WithTimeoutCause(ctx, readableTime, fmt.Errorf("no answer within %v", readableTime))
+		ask, cancel := wait.Within(ctx, readableTime)
 		err := o.c.Readable(ask, w.OldVersion)
 		cancel()
 		if err != nil {

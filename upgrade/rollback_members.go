@@ -1,57 +1,28 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 	"sync"
 
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
-	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
 )
 
 // checkRollback has every member that answers check whether it can take part in the rollback
 // r, before that is on record. It returns the result of this member.
 func (o *Orchestrator) checkRollback(ctx context.Context, v decide.View, r tracking.Run, l decide.Launch) (tracking.Checked, error) {
-	ask, cancel := context.WithTimeout(ctx, checkLimit)
-	defer cancel()
-	opt := CheckOptions{Here: true, Skip: l.Skip, Rollback: r.Archive.Version, RestoreData: l.RestoreData}
-	cannot, earlier := make([]*Refusal, len(v.Members)), make([]bool, len(v.Members))
-	var all sync.WaitGroup
-	for i, m := range v.Members {
-		id := string(m.ID)
-		if id == o.self || !m.Healthy {
-			continue
-		}
-		all.Go(func() {
-			report, err := o.checkOther(ask, m, opt)
-			if err == nil && report.Rollback != nil {
-				cannot[i] = refusalIn(report, id)
-				return
-			}
-			// It checks itself once the run has begun. Until then its report has to do.
-			earlier[i] = isEarlier(report, err)
-			cannot[i] = v.KnownObstacle(id, r.Archive.Version, slices.Contains(l.Forget, id))
-			if cannot[i] == nil && l.RestoreData && v.Reports[id].Version != r.Archive.Version { // it would go back without its copy
-				cannot[i] = restorable(id, nil, r.Archive.Version)
-			}
-		})
-	}
+	var cannot []*Refusal
+	var stuck error
+	var others sync.WaitGroup
+	others.Go(func() { cannot, stuck = o.peers.CheckRollback(ctx, v, r.Archive.Version, l) })
 	own, no := wayBackAhead(ctx, o, v, r, l.Skip)
-	all.Wait()
-	cannot = slices.DeleteFunc(slices.Insert(cannot, 0, no), func(no *Refusal) bool { return no == nil })
-	if err := v.Leavable(cannot, l.Forget); err != nil {
-		return own, err
+	others.Wait()
+	if no != nil {
+		cannot = slices.Insert(cannot, 0, no)
 	}
-	only := v.OnlyVoter(l.Forget)
-	for i, m := range v.Members {
-		if string(m.ID) == only && earlier[i] && v.Reports[only].Version != r.Archive.Version {
-			return own, cannotHandOver(only, r.Archive.Version)
-		}
-	}
-	return own, nil
+	return own, cmp.Or(v.Leavable(cannot, l.Forget), stuck)
 }
 
 // wayBackAhead is wayBack before the rollback r is on record. It may still be refused, so it ends no
@@ -81,42 +52,6 @@ func unconfirmed(v decide.View, said map[string]PeerReport, forget []string) err
 	return nil
 }
 
-// checkRollbackNow is checkRollback for the rollback b, which follows an upgrade that still works.
-// Files are changing, so it goes by what the members have reported.
-func (o *Orchestrator) checkRollbackNow(ctx context.Context, v decide.View, b tracking.Back, forget []string) error {
-	var cannot []*Refusal
-	for _, id := range v.WayBack().Cannot {
-		cannot = append(cannot, v.KnownObstacle(id, b.To, false))
-	}
-	if err := v.Leavable(cannot, forget); err != nil {
-		return err
-	}
-	only, found := v.MemberOf(v.OnlyVoter(b.Forgotten))
-	if id := string(only.ID); found && id != o.self && len(cannot) > 0 && v.Reports[id].Version != b.To {
-		ask, cancel := context.WithTimeout(ctx, checkLimit)
-		defer cancel()
-		// The version that it runs: the answer tells whether it knows the question, and touches no file.
-		if report, err := o.checkOther(ask, only, CheckOptions{Here: true, Rollback: v.Reports[id].Version}); isEarlier(report, err) {
-			return cannotHandOver(id, b.To)
-		}
-	}
-	return nil
-}
-
-// isEarlier reports whether an answer is that of a member which does not know CheckOptions.Rollback.
-func isEarlier(report CheckReport, err error) bool {
-	return err == nil && report.Rollback == nil || errors.Is(err, peer.ErrEarlier)
-}
-
-// cannotHandOver refuses a rollback in which id is the only voter, and runs a program that hands
-// leadership to no member that is left out.
-func cannotHandOver(id, to string) *Refusal {
-	return &Refusal{Kind: Unsupported, Reason: "EarlierVersion", Member: id,
-		Message: id + " is the only voter that would go back, and runs an earlier version, " +
-			"which hands leadership to no member that is left out",
-		Remedy: fmt.Sprintf("put %s in place by hand on another voter and start it, then try again", to)}
-}
-
 // checkWayBack answers another member that is about to begin a rollback.
 func (o *Orchestrator) checkWayBack(ctx context.Context, v decide.View, c CheckReport, opt CheckOptions) CheckReport {
 	r := tracking.Run{Kind: tracking.KindRollback, Archive: tracking.Archive{Version: opt.Rollback}}
@@ -127,13 +62,4 @@ func (o *Orchestrator) checkWayBack(ctx context.Context, v decide.View, c CheckR
 		c.Checks, c.Rollback.Remedy = append(c.Checks, no.Checks...), no.Remedy
 	}
 	return c
-}
-
-// refusalIn is why the member id cannot go back, by its answer; nil if it can.
-func refusalIn(report CheckReport, id string) *Refusal {
-	said := report.Rollback
-	if said.Reason == "" {
-		return nil
-	}
-	return &Refusal{Kind: NotReady, Reason: said.Reason, Member: id, Message: said.Message, Remedy: said.Remedy, Checks: report.Checks}
 }

@@ -23,7 +23,7 @@ func (o *Orchestrator) rollbackNow(ctx context.Context, opt RollbackOptions) (ru
 	err = o.update(ctx, func(v decide.View) (*tracking.Run, error) {
 		r := v.Run
 		if r.Status != tracking.Working {
-			o.askOthers(ctx, v) // nothing is written while nothing is staged
+			o.askVersions(ctx, v) // nothing is written while nothing is staged
 		}
 		run = ""
 		switch {
@@ -57,7 +57,7 @@ func (o *Orchestrator) rollbackNow(ctx context.Context, opt RollbackOptions) (ru
 		if err := otherTarget(opt.To, next.Back.To); err != nil {
 			return nil, err
 		}
-		if err := o.checkRollbackNow(ctx, v, next.Back, opt.Forget); err != nil {
+		if err := o.peers.CheckRollbackNow(ctx, v, next.Back, opt.Forget); err != nil {
 			return nil, err
 		}
 		run = id

@@ -52,12 +52,6 @@ func (f *fleet) failsEverywhere() {
 
 func noSupervisor(context.Context, string) error { return errors.New("no supervisor") }
 
-// reconfigure changes the settings of a process while it rests. Its next look comes after that.
-func (p *process) reconfigure(edit func(*Config)) {
-	synctest.Wait()
-	p.remember(func(*memory) { edit(&p.c) })
-}
-
 // recordKeys is an empty record.
 func (f *fleet) recordKeys() map[string][]byte {
 	keys := map[string][]byte{tracking.KeyRun: nil, tracking.KeyPlan: nil, tracking.KeyHistory: nil}
@@ -380,8 +374,7 @@ func TestRollbackPastAFailureAsksEverybody(t *testing.T) {
 		if r := f.install("1.2.0"); r.Status != tracking.Failed {
 			t.Fatal(r.FinalState)
 		}
-		m1 := f.at("m1")
-		m1.reconfigure(func(*Config) { m1.peers.HTTP.Transport = muteWire{fleetWire{f}, "m3"} })
+		f.at("m1").reconfigure(func(c *Config) { c.PeerClient.Transport = muteWire{fleetWire{f}, "m3"} })
 		_, err := f.at("m1").Rollback(t.Context(), RollbackOptions{})
 		if no := refusedFor(t, err, "MemberUnhealthy"); no.Member != "m3" {
 			t.Error(no)

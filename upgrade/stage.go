@@ -62,7 +62,7 @@ func (o *Orchestrator) Stage(ctx context.Context, body io.Reader, opt StageOptio
 	if err != nil {
 		return Staged{}, err
 	}
-	if err := o.othersTake(ctx, v, need); err != nil {
+	if err := o.peers.RequireAnswer(ctx, v, need); err != nil {
 		return Staged{}, err
 	}
 	checks, _, _ := o.prerequisites(ctx, archive.Verified{}, precheck.LeftToStart(opt.Skip), false)
@@ -141,7 +141,7 @@ func replaces(run string, r tracking.Run) bool {
 // holds it. Before it is unpacked anywhere, every member of v must have the free space for it.
 func (o *Orchestrator) publish(ctx context.Context, v decide.View, upload *staging.Upload, d archive.Digest,
 	opt StageOptions) (Staged, error) {
-	got, err := upload.Verify(ctx, func(ctx context.Context, need int64) error { return o.othersRoom(ctx, v, need) })
+	got, err := upload.Verify(ctx, func(ctx context.Context, need int64) error { return o.peers.RequireSpace(ctx, v, need) })
 	if err != nil {
 		return Staged{}, err
 	}
@@ -180,7 +180,7 @@ func (o *Orchestrator) publish(ctx context.Context, v decide.View, upload *stagi
 	if err != nil {
 		return Staged{}, err
 	}
-	o.hint(ctx, v)
+	o.peers.Nudge(ctx, v.Members)
 	if err := upload.Sweep(ctx); err != nil {
 		o.c.Logger.Warn("cannot delete an earlier archive", "error", err)
 	}

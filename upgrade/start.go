@@ -21,6 +21,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/precheck"
 	"github.com/leaderlast/leaderlast/upgrade/internal/program"
 	"github.com/leaderlast/leaderlast/upgrade/internal/record"
@@ -198,7 +199,7 @@ func (o *Orchestrator) prerequisites(ctx context.Context, rel archive.Verified, 
 		}
 	}
 	if start {
-		p.Ready = o.askReady
+		p.Ready = o.health.Ready
 	}
 	checks = o.judge(ctx, p)
 	select {
@@ -297,7 +298,7 @@ func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, may func(dec
 	}
 	var id, begun string       // of the run on record if that is the answer; of the new run
 	var nudge []cluster.Member // who must be told of the new run
-	patience := time.Now().Add(unheardTime)
+	patience := time.Now().Add(peer.UnseenFor)
 	err := o.update(ctx, func(v decide.View) (*tracking.Run, error) {
 		id, begun, nudge = "", "", nil
 		if v.Run.Wish == tracking.Cancel || v.Run.GoesBack() {
@@ -310,7 +311,7 @@ func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, may func(dec
 		back := l.Back || l.Again && v.Run.Kind == tracking.KindRollback
 		var unsure error
 		if back {
-			unsure = unconfirmed(v, o.askOthers(ctx, v), l.Forget)
+			unsure = unconfirmed(v, o.askVersions(ctx, v), l.Forget)
 		}
 		if done, err := may(v); done || err != nil {
 			id = v.Run.ID
@@ -319,7 +320,7 @@ func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, may func(dec
 		if unsure != nil {
 			return nil, unsure
 		}
-		unheard := o.hear(ctx, &v, isIll)
+		unheard := o.probeUnhealthy(ctx, &v, peer.IsNotReady)
 		if v.Run.Status == tracking.Staged && !back { // what was decided for the upload holds for the run
 			l.Forget = union(l.Forget, slices.DeleteFunc(slices.Clone(v.Run.Forgotten), v.Healthy))
 		}
@@ -328,10 +329,10 @@ func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, may func(dec
 			if len(unheard) == 0 || !errors.As(err, &no) || no.Reason != "MemberUnhealthy" {
 				return nil, err
 			}
-			if time.Now().Before(patience) && wait.For(ctx, unheardTime/24) == nil {
+			if time.Now().Before(patience) && wait.For(ctx, peer.UnseenFor/24) == nil {
 				return nil, record.ErrRetry
 			}
-			no.Message, no.Remedy = unreached(unheard)
+			no.Message, no.Remedy = peer.DescribeUnseen(unheard)
 			return nil, no
 		}
 		if v.Run.Status == tracking.Staged && !back {
@@ -350,9 +351,7 @@ func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, may func(dec
 	if err != nil || begun == "" {
 		return id, err
 	}
-	if nudge != nil {
-		o.hint(ctx, decide.View{Self: o.self, Members: nudge})
-	}
+	o.peers.Nudge(ctx, nudge)
 	return begun, nil
 }
 
@@ -373,7 +372,7 @@ func (o *Orchestrator) newRun(ctx context.Context, v decide.View, l decide.Launc
 		r = v.Draft()
 	}
 	if r.Kind == tracking.KindRollback && old.Status == tracking.None {
-		err = o.othersAnswer(ctx, v.Without(l.Forget)) // nothing was written since they did so last
+		err = o.peers.RequireAnswer(ctx, v.Without(l.Forget), 0) // nothing was written since they did so last
 	}
 	if r.ID == "" {
 		r.ID, r.Takeover, r.Leader, r.Boot, r.Rev, r.Extra = runID(), old.Takeover, old.Leader, old.Boot, old.Rev, old.Extra
@@ -394,8 +393,9 @@ func (o *Orchestrator) runChecks(ctx context.Context, v decide.View, r tracking.
 		return o.checkRollback(ctx, v, r, l)
 	}
 	checks, target, told := o.prerequisites(ctx, rel, l.Skip, true)
-	checks = append(checks, o.othersReady(ctx, v, l.Skip, l.Forget)...)
-	certificates := o.certificateChecks(ctx, v, l.Forget)
+	members := v.Without(l.Forget).Members
+	checks = append(checks, o.peers.CheckReady(ctx, members, l.Skip)...)
+	certificates := o.peers.CheckCertificates(ctx, members, o.c.MemberTimeout*time.Duration(len(v.Members)))
 	precheck.Skip(certificates, l.Skip)
 	checks = append(checks, certificates...)
 	return tracking.Checked{Run: r.ID, Target: string(target), Version: told}, precheck.Refuse(checks)
@@ -430,7 +430,7 @@ func (o *Orchestrator) begin(ctx context.Context, v decide.View, l *decide.Launc
 	l.Decide(&plan)
 	r.Rules = plan.Rules
 	if l.PauseAfter > 0 {
-		if err := o.othersPause(ctx, v.Without(l.Forget)); err != nil {
+		if err := o.peers.RequirePauseAfter(ctx, v.Without(l.Forget)); err != nil {
 			return r, err
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/record"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
@@ -21,9 +22,9 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 	if err != nil {
 		return Status{}, record.Unavailable(err)
 	}
-	o.hear(ctx, &v, isReady)
-	due := o.dueCertificates(ctx, v)
-	said := o.askOthers(ctx, v)
+	o.probeUnhealthy(ctx, &v, peer.IsReady)
+	due := o.peers.DueCertificates(ctx, v.Members)
+	said := o.askVersions(ctx, v)
 	r := v.Run
 	s := Status{
 		Schema: StatusSchema, ObservedAt: v.Now, ObservedBy: o.self, Revision: r.Rev,
@@ -41,7 +42,7 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 	if s.Waiting == nil {
 		s.Waiting = v.Unknown()
 	}
-	if isUnderWay(r.Status) {
+	if decide.UnderWay(r) {
 		s.Waiting = o.shortageOr(s.Waiting)
 	}
 	s.Unsigned = o.c.AllowUnsigned && !o.journal().Signed
@@ -59,10 +60,8 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 		if string(m.ID) == o.self {
 			sm.Previous, sm.Revoked = decide.Some(o.previousVersion()), o.trust.Revoked()
 		}
-		if sm.Certificate = due()[sm.ID]; !m.Healthy && sm.ID != o.self {
-			sm.Silent = o.peers.Silent(m)
-		}
-		if !isUnderWay(r.Status) {
+		sm.Certificate, sm.Silent = due()[sm.ID], o.peers.WhySilent(m)
+		if !decide.UnderWay(r) {
 			sm.AtPath = said[sm.ID].AtPath
 			if sm.ID == o.self {
 				sm.AtPath = o.atPath(ctx)

@@ -2,16 +2,11 @@ package upgrade
 
 import (
 	"context"
-	"fmt"
-	"net"
-	"net/url"
-	"slices"
-	"strings"
 	"time"
 
-	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/wait"
-	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/health"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
 )
@@ -41,8 +36,8 @@ func (e unreadError) Unwrap() error { return e.error }
 // health says why a program on trial is not healthy; trouble is "" if it is. It has to have
 // caught up if it is a member, and to be ready if mustBeReady. Nothing is held against it
 // while the record cannot be read: that is an error.
-func (o *Orchestrator) health(ctx context.Context, member, mustBeReady bool) (reason, trouble string, err error) {
-	ask, cancel := context.WithTimeoutCause(ctx, readyTime, fmt.Errorf("no answer within %v", readyTime))
+func (o *Orchestrator) trouble(ctx context.Context, member, mustBeReady bool) (reason, trouble string, err error) {
+	ask, cancel := wait.Within(ctx, health.Timeout)
 	defer cancel()
 	if member {
 		if err := o.c.Cluster.Sync(ask); err != nil {
@@ -50,7 +45,7 @@ func (o *Orchestrator) health(ctx context.Context, member, mustBeReady bool) (re
 		}
 	}
 	if trouble == "" {
-		if err := o.ready(ask, readyTime); err != nil && mustBeReady {
+		if err := o.health.Ready(ask); err != nil && mustBeReady {
 			reason, trouble = "ReadyHookNotReady", "is not ready: "+err.Error()
 		}
 	}
@@ -69,103 +64,21 @@ func (o *Orchestrator) health(ctx context.Context, member, mustBeReady bool) (re
 // finishes its trial here.
 func (o *Orchestrator) tendContact(ctx context.Context, cause error) {
 	for o.started.OnTrial() && ctx.Err() == nil {
-		shutOut, removed := o.contact(ctx, cause)
-		if !removed {
-			o.started.Trial.ShutOut(time.Now(), shutOut)
+		found := o.diagnose(ctx, cause)
+		if !found.Removed {
+			o.started.Trial.ShutOut(time.Now(), found.ShutOut)
 			return
 		}
 		loneTrial{o}.goOnRemoved(ctx)
-		wait.For(ctx, readyReuse)
+		wait.For(ctx, health.MaxAge)
 	}
-}
-
-// rereadTime is how long a member gets to read the record when it was told to.
-const rereadTime = 250 * time.Millisecond
-
-// contact says what is odd about the record being out of reach; "" if nothing:
-// too few answer, or nobody of them leads. removed says that the cluster does not list
-// this member any more: by its own view, by that of the leader, or because the others turn
-// away a process that they have let in before.
-func (o *Orchestrator) contact(ctx context.Context, cause error) (shutOut string, removed bool) {
-	list, cancel := context.WithTimeout(ctx, readyTime)
-	defer cancel()
-	members, err := o.c.Cluster.Members(list)
-	if err != nil || len(members) == 0 {
-		return "", false
-	}
-	if _, member := (decide.View{Members: members}).MemberOf(o.self); !member || o.peers.HTTP == nil {
-		return "", !member
-	}
-	ctx, cancel = context.WithTimeout(ctx, time.Second+rereadTime)
-	defer cancel()
-	type answer struct {
-		m          cluster.Member
-		r          PeerReport
-		turnedAway bool
-	}
-	answers := make(chan answer, len(members))
-	asked, voters, count := 0, 0, 0
-	for _, m := range members {
-		if m.Voter {
-			voters++
-		}
-		if string(m.ID) == o.self {
-			if m.Voter {
-				count++
-			}
-			continue
-		}
-		asked++
-		go func() {
-			// A member says who leads only if it has just read the record, and between
-			// runs it has no reason to.
-			if o.peers.Look(ctx, m) == nil {
-				wait.For(ctx, rereadTime)
-			}
-			r, err := o.peers.Report(ctx, m) // who does not answer says nothing
-			answers <- answer{m, r, peer.TurnedAway(err)}
-		}()
-	}
-	var names, refusers []string
-	leader, own := "", count
-	for range asked {
-		a := <-answers
-		if a.turnedAway && a.m.Voter {
-			refusers = append(refusers, string(a.m.ID))
-		}
-		if a.r.Member == "" {
-			continue
-		}
-		names = append(names, a.r.Member)
-		if a.m.Voter {
-			count++
-		}
-		if a.r.Leader != "" && a.r.Leader != o.self {
-			leader = a.r.Leader
-		}
-		removed = removed || len(a.r.Members) > 0 && !slices.Contains(a.r.Members, o.self)
-	}
-	slices.Sort(names)
-	slices.Sort(refusers)
-	switch {
-	case len(names) > 0 || len(refusers) == 0 || own+len(refusers) < cluster.Quorum(voters):
-	case o.started.Trial.EverReached():
-		return "", true
-	default: // it may as well be this program that shows the wrong credentials
-		return fmt.Sprintf("is not let in by %s: %v", strings.Join(refusers, " "), cause), false
-	}
-	if removed || len(names) == 0 || leader == "" || count < cluster.Quorum(voters) {
-		return "", removed
-	}
-	return fmt.Sprintf("does not find its way into the cluster, although %s answer and %s leads: %v",
-		strings.Join(names, " "), leader, cause), false
 }
 
 // guard is what the next program has to keep to; in a rollback that is the one
 // that is kept, whose file has capabilities of its own. The file of any other gets
 // those of this one.
 func (o *Orchestrator) guard(back bool) *journal.Guard {
-	s, g := o.started, o.c.guard(time.Duration(o.took.Load()))
+	s, g := o.started, o.c.guard(o.health.StartTook())
 	if g == nil {
 		return nil
 	}
@@ -190,7 +103,7 @@ func (o *Orchestrator) withArgs(g *journal.Guard) *journal.Guard {
 
 // others are the addresses of the other voters, as far as they are known.
 func (o *Orchestrator) others() []string {
-	if o.peers.HTTP == nil { // there are none
+	if !o.peers.Reachable() { // there are none
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
@@ -199,17 +112,23 @@ func (o *Orchestrator) others() []string {
 	if err != nil {
 		return nil
 	}
-	var all []string
-	for _, m := range members {
-		u, err := url.Parse(m.Addr)
-		if string(m.ID) == o.self || !m.Voter || err != nil || u.Hostname() == "" {
-			continue
-		}
-		port := u.Port()
-		if port == "" {
-			port = map[string]string{"http": "80", "https": "443"}[u.Scheme]
-		}
-		all = append(all, net.JoinHostPort(u.Hostname(), port))
+	return o.peers.VoterAddrs(members)
+}
+
+// wasReady reports whether this server was ready before its turn in r. If it was not,
+// and the run went on all the same, that it is not ready now is no fault of the new
+// program. A program of an earlier version has not noted it.
+func (o *Orchestrator) wasReady(r tracking.Run) bool {
+	j := o.journal()
+	return !health.Waives(r) || j.Run == r.ID && j.WasReady
+}
+
+func (o *Orchestrator) diagnose(ctx context.Context, cause error) peer.Isolation {
+	list, cancel := context.WithTimeout(ctx, health.Timeout)
+	defer cancel()
+	members, err := o.c.Cluster.Members(list)
+	if err != nil || len(members) == 0 {
+		return peer.Isolation{}
 	}
-	return all
+	return o.peers.Diagnose(ctx, members, cause, o.started.Trial.EverReached)
 }

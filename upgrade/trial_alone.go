@@ -8,6 +8,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/health"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
 )
 
@@ -41,8 +42,8 @@ func (l loneTrial) judge(ctx context.Context, r tracking.Run, member bool) (deci
 		}
 	}
 	// As in its turn, the program need not be ready where the previous one was not.
-	excused := !j.WasReady && (j.Back || j.Run == r.ID && goesOnUnready(r))
-	_, trouble, err := l.health(ctx, member, !excused)
+	excused := !j.WasReady && (j.Back || j.Run == r.ID && health.Waives(r))
+	_, trouble, err := l.trouble(ctx, member, !excused)
 	if err != nil {
 		return decide.Trial{}, err
 	}

@@ -2,9 +2,9 @@ package upgrade
 
 import (
 	"context"
-	"fmt"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 )
@@ -27,7 +27,7 @@ func (s trialStore) bound(ctx context.Context) (context.Context, context.CancelF
 	if ctx.Value(ofRun{}) == nil || !s.started.OnTrial() {
 		return ctx, func() {}
 	}
-	return context.WithTimeoutCause(ctx, trialCallTime, fmt.Errorf("no answer within %v", trialCallTime))
+	return wait.Within(ctx, trialCallTime)
 }
 
 func (s trialStore) Load(ctx context.Context, key string) ([]byte, tracking.Revision, error) {

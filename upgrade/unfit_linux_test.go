@@ -10,6 +10,8 @@ import (
 	"github.com/leaderlast/leaderlast/capabilities"
 	"github.com/leaderlast/leaderlast/internal/hosttest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/health"
+	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/program"
 )
 
@@ -39,16 +41,16 @@ func TestGuardCapabilities(t *testing.T) {
 		"not those, back":          {&guard.Rights{Permitted: lowPorts}, true, 0},
 		"not known":                {nil, false, 0},
 	} {
-		o := &Orchestrator{started: &guard.Started{Program: p.inner(), Rights: c.rights}}
+		o := &Orchestrator{health: new(health.Monitor), peers: new(peer.Others), started: &guard.Started{Program: p.inner(), Rights: c.rights}}
 		if g := o.guard(c.back); g.Capabilities != c.want {
 			t.Errorf("%s: it has to have %q, want %q", name, g.Capabilities, c.want)
 		}
 	}
 	p.Path = p.NextPath() // without any
-	if g := (&Orchestrator{started: &guard.Started{Program: p.inner(), Rights: &guard.Rights{Permitted: every}}}).guard(false); g.Capabilities != 0 {
+	if g := (&Orchestrator{health: new(health.Monitor), peers: new(peer.Others), started: &guard.Started{Program: p.inner(), Rights: &guard.Rights{Permitted: every}}}).guard(false); g.Capabilities != 0 {
 		t.Errorf("of a file without any: %q", g.Capabilities)
 	}
-	if g := (&Orchestrator{c: Config{StartLimit: -1}, started: &guard.Started{Program: p.inner()}}).guard(false); g != nil {
+	if g := (&Orchestrator{c: Config{StartLimit: -1}, health: new(health.Monitor), started: &guard.Started{Program: p.inner()}}).guard(false); g != nil {
 		t.Errorf("nothing is to be guarded: %+v", g)
 	}
 }

@@ -1,8 +1,9 @@
-// Package wait is a pause that heeds a context.
+// Package wait has a pause that heeds a context, and a timeout that says what it was for.
 package wait
 
 import (
 	"context"
+	"fmt"
 	"time"
 )
 
@@ -16,4 +17,9 @@ func For(ctx context.Context, d time.Duration) error {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
+}
+
+// Within returns a context that ends after d, with the cause that no answer came.
+func Within(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
+	return context.WithTimeoutCause(ctx, d, fmt.Errorf("no answer within %v", d))
 }

@@ -45,3 +45,9 @@ func (v View) Polling(s Step) (idleFor, pollInterval, debounce time.Duration) {
 	}
 	return idleFor, pollInterval, debounce
 }
+
+// UnderWay reports whether r is being staged, is staged or works. Only then do members keep their
+// reports up to date.
+func UnderWay(r tracking.Run) bool {
+	return r.Status == tracking.Staging || r.Status == tracking.Staged || r.Status == tracking.Working
+}

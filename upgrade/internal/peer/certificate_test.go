@@ -53,7 +53,7 @@ func TestCertificateOfAMember(t *testing.T) {
 	for name, end := range map[string]time.Time{"valid": now.Add(time.Hour), "expired": now.Add(-time.Hour)} {
 		t.Run(name, func(t *testing.T) {
 			srv, client := certified(t, end.Add(-24*time.Hour), end)
-			p, m := NewPeers(client, ""), cluster.Member{ID: "m3", Addr: srv.URL}
+			p, m := NewClient(client, ""), cluster.Member{ID: "m3", Addr: srv.URL}
 			got, err := p.Certificate(t.Context(), m, 0)
 			if err != nil || !got.Until.Equal(end) || got.Life() != 24*time.Hour {
 				t.Errorf("%+v, %v", got, err)
@@ -77,7 +77,7 @@ func TestCertificateOfAMember(t *testing.T) {
 			}
 		})
 	}
-	if c, err := NewPeers(nil, "").Certificate(t.Context(), cluster.Member{ID: "m1", Addr: "http://127.0.0.1:1"}, 0); err != nil || c != (Certificate{}) {
+	if c, err := NewClient(nil, "").Certificate(t.Context(), cluster.Member{ID: "m1", Addr: "http://127.0.0.1:1"}, 0); err != nil || c != (Certificate{}) {
 		t.Errorf("without TLS %+v, %v", c, err)
 	}
 }

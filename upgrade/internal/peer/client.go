@@ -32,7 +32,8 @@ type Client struct {
 	silences     *silences
 }
 
-func NewPeers(client *http.Client, path string) Client {
+// NewClient returns a Client that makes its requests with client, which may be nil.
+func NewClient(client *http.Client, path string) Client {
 	p := Client{Path: "/" + strings.Trim(cmp.Or(path, DefaultPath), "/"),
 		certificates: &certificates{seen: map[string]shown{}}, silences: &silences{last: map[cluster.MemberID]error{}}}
 	if client != nil {
@@ -69,8 +70,8 @@ func (p Client) report(ctx context.Context, m cluster.Member) (api.PeerReport, e
 	return r, nil
 }
 
-// ErrEarlier says that a member runs a version which does not know the question.
-var ErrEarlier = errors.New("runs an earlier version, which cannot be asked that")
+// errEarlier says that a member runs a version which does not know the question.
+var errEarlier = errors.New("runs an earlier version, which cannot be asked that")
 
 // Check has m judge its own machine by opt.
 func (p Client) Check(ctx context.Context, m cluster.Member, opt api.CheckOptions) (api.CheckReport, error) {
@@ -97,7 +98,7 @@ func (p Client) Check(ctx context.Context, m cluster.Member, opt api.CheckOption
 	resp, err := p.ask(ctx, http.MethodPost, m, "check?"+query.Encode(), body, header)
 	var no *api.Refusal
 	if errors.As(err, &no) && no.Kind == api.NotFound {
-		return r, ErrEarlier
+		return r, errEarlier
 	}
 	if err != nil {
 		return r, err
@@ -122,8 +123,8 @@ func (p Client) Knows(ctx context.Context, m cluster.Member) bool {
 	return !errors.As(err, &no) || no.Kind != api.NotFound
 }
 
-// Look makes m look at the record again.
-func (p Client) Look(ctx context.Context, m cluster.Member) error {
+// Nudge makes m read the record again.
+func (p Client) Nudge(ctx context.Context, m cluster.Member) error {
 	resp, err := p.ask(ctx, http.MethodPost, m, "look", nil, nil)
 	if err != nil {
 		return err
@@ -213,7 +214,7 @@ func (b *stallReader) Close() error {
 func (p Client) ask(ctx context.Context, method string, m cluster.Member, route string, body io.Reader, header http.Header) (*http.Response, error) {
 	switch {
 	case p.HTTP == nil:
-		return nil, NoPeerClient()
+		return nil, noClient()
 	case m.Addr == "":
 		return nil, fmt.Errorf("upgrade: the address of %s is not known", m.ID)
 	}
@@ -263,7 +264,7 @@ func refusalFrom(m cluster.Member, resp *http.Response) error {
 	return no
 }
 
-func NoPeerClient() error {
+func noClient() error {
 	return &api.Refusal{Kind: api.NotReady, Reason: "NoPeerClient",
 		Message: "this member cannot ask the others: Config.PeerClient of its server is not set",
 		Remedy:  "set it in the server's code; its transport carries the credentials that the others take for the right \"peer\""}

@@ -59,7 +59,7 @@ func TestDrippingHolder(t *testing.T) {
 		"small":  {holder{100, 50, time.Second}, nil},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			p := NewPeers(&http.Client{Transport: c.from}, "")
+			p := NewClient(&http.Client{Transport: c.from}, "")
 			began := time.Now()
 			body, err := p.blob(t.Context(), cluster.Member{ID: "m2", Addr: "http://m2"}, archive.Digest("sha256:00"), 0, c.from.size)
 			if err != nil {

@@ -96,7 +96,7 @@ func (p *puller) Read(b []byte) (int, error) {
 			if errors.Is(err, io.EOF) {
 				err = io.ErrUnexpectedEOF
 			}
-			p.Log.Info("archive: goes on elsewhere", "run", p.run.ID, "from", p.from, "offset", p.off, "error", err)
+			p.Log.Info("download of the archive failed, resuming", "run", p.run.ID, "from", p.from, "offset", p.off, "error", err)
 			p.failed(p.from, err)
 			p.drop()
 		}
@@ -171,7 +171,7 @@ func (p *puller) open() error {
 			body, err := p.Peers.blob(p.ctx, m, archive.Digest(p.run.Archive.Digest), p.off, p.run.Archive.Size)
 			if err == nil {
 				p.body, p.from = body, string(m.ID)
-				p.Log.Info("archive: fetches", "run", p.run.ID, "from", m.ID, "offset", p.off, "bytes", p.run.Archive.Size)
+				p.Log.Info("fetching the archive", "run", p.run.ID, "from", m.ID, "offset", p.off, "bytes", p.run.Archive.Size)
 				return nil
 			}
 			if p.ctx.Err() != nil {

@@ -87,9 +87,9 @@ func whySilent(m cluster.Member, err error) string {
 
 const minute = "2006-01-02 15:04 UTC"
 
-// TurnedAway reports whether err says that the member asked is there, and does not let this
+// turnedAway reports whether err says that the member asked is there, and does not let this
 // one in.
-func TurnedAway(err error) bool {
+func turnedAway(err error) bool {
 	var no *api.Refusal
 	return err != nil && (isAlert(err) || errors.As(err, &no) && no.Kind == api.Forbidden)
 }

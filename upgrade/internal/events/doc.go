@@ -1,0 +1,2 @@
+// Package events tells the application that a run has ended.
+package events

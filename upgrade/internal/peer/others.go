@@ -1,0 +1,90 @@
+package peer
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"net/url"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+// askTimeout is the time for the reports of all other members.
+const askTimeout = 2 * time.Second
+
+// A Logger takes a message, and keys and values in turn.
+type Logger interface {
+	Debug(msg string, args ...any)
+}
+
+// Others asks the other members of the cluster. It is safe for concurrent use.
+type Others struct {
+	self   string
+	client Client
+	log    Logger
+	leader atomic.Pointer[leader] // as this member has seen it last; may be nil
+}
+
+// NewOthers returns the Others of the member self.
+func NewOthers(self string, client Client, log Logger) *Others {
+	return &Others{self: self, client: client, log: log}
+}
+
+// Reachable reports whether this member has a client to ask with.
+func (o *Others) Reachable() bool { return o.client.HTTP != nil }
+
+// each calls ask for all other members at the same time, with their index, and waits for that.
+func (o *Others) each(members []cluster.Member, ask func(i int, m cluster.Member)) {
+	var all sync.WaitGroup
+	for i, m := range members {
+		if string(m.ID) != o.self {
+			all.Go(func() { ask(i, m) })
+		}
+	}
+	all.Wait()
+}
+
+// An answer is the report of a member, or why there is none.
+type answer struct {
+	member cluster.Member
+	report api.PeerReport
+	err    error
+}
+
+// reports asks all other members for their reports, and keeps their order.
+func (o *Others) reports(ctx context.Context, members []cluster.Member) []answer {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	answers := make([]answer, len(members))
+	o.each(members, func(i int, m cluster.Member) {
+		answers[i].member = m
+		answers[i].report, answers[i].err = o.client.Report(ctx, m)
+	})
+	return slices.DeleteFunc(answers, func(a answer) bool { return a.member.ID == "" })
+}
+
+// WhySilent says why m did not answer the last request for its report; "" if it did, or there was none.
+func (o *Others) WhySilent(m cluster.Member) string {
+	if m.Healthy || string(m.ID) == o.self {
+		return ""
+	}
+	return o.client.Silent(m)
+}
+
+// VoterAddrs returns host and port of the other voters among members, as far as they are known.
+func (o *Others) VoterAddrs(members []cluster.Member) (addrs []string) {
+	for _, m := range members {
+		u, err := url.Parse(m.Addr)
+		if string(m.ID) == o.self || !m.Voter || err != nil || u.Hostname() == "" {
+			continue
+		}
+		port := cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme])
+		addrs = append(addrs, net.JoinHostPort(u.Hostname(), port))
+	}
+	return addrs
+}

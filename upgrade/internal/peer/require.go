@@ -1,0 +1,111 @@
+package peer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/leaderlast/leaderlast/internal/humanize"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
+)
+
+// RequireAnswer returns a refusal unless every other member of v answers, reads the format of the
+// record, and has need bytes free for an archive. Nothing is put on record before that is so.
+func (o *Others) RequireAnswer(ctx context.Context, v decide.View, need int64) error {
+	if v.Alone() {
+		return nil
+	}
+	if !o.Reachable() {
+		return noClient()
+	}
+	answers := o.reports(ctx, v.Members)
+	var down, tooOld, forbidding []string
+	var why error
+	for _, a := range answers {
+		var no *api.Refusal
+		switch id := string(a.member.ID); {
+		case errors.As(a.err, &no) && no.Kind == api.NotFound:
+			tooOld, why = append(tooOld, id), fmt.Errorf("%w below %s", a.err, o.client.Path)
+		case errors.As(a.err, &no) && no.Kind == api.Forbidden:
+			forbidding, why = append(forbidding, id), a.err
+		case a.err != nil:
+			down, why = append(down, id), a.err
+			if plain := o.client.Silent(a.member); plain != "" {
+				why = errors.New(plain)
+			}
+		case !slices.Contains(a.report.Reads, tracking.Format):
+			tooOld = append(tooOld, id)
+		}
+	}
+	for _, ids := range [][]string{down, tooOld, forbidding} {
+		slices.Sort(ids)
+	}
+	switch {
+	case len(down) > 0:
+		return &api.Refusal{Kind: api.NotReady, Reason: "MemberUnhealthy", Member: down[0], Err: why,
+			Message: strings.Join(down, " ") + " does not answer; nothing begins before all members do",
+			Remedy:  "bring it back, or remove it from the cluster" + decide.OrWithout("try again with", down...)}
+	case len(forbidding) > 0:
+		return &api.Refusal{Kind: api.NotReady, Reason: "PeerForbidden", Member: forbidding[0], Err: why,
+			Message: strings.Join(forbidding, " ") + " does not take the credentials of " + o.self,
+			Remedy:  "see that the credentials of Config.PeerClient have the right \"peer\" on all members"}
+	case len(tooOld) > 0:
+		return &api.Refusal{Kind: api.NotReady, Reason: "RecordFormat", Member: tooOld[0], Err: why,
+			Message: fmt.Sprintf("%s does not read records of format %d, which are written here",
+				strings.Join(tooOld, " "), tracking.Format),
+			Remedy: "bring it to this release by hand first: " +
+				"the first release with upgrades in it, or with a new record, is rolled by hand"}
+	}
+	return requireSpace(answers, need)
+}
+
+// RequireSpace returns a refusal if another member of v reports less than need bytes free. One that
+// reports nothing checks for itself.
+func (o *Others) RequireSpace(ctx context.Context, v decide.View, need int64) error {
+	if v.Alone() || !o.Reachable() {
+		return nil
+	}
+	return requireSpace(o.reports(ctx, v.Members), need)
+}
+
+func requireSpace(answers []answer, need int64) error {
+	var lacking []string
+	first := ""
+	for _, a := range answers {
+		space := a.report.Room
+		if a.err != nil || space == nil || space.Most >= need {
+			continue
+		}
+		first = cmp.Or(first, string(a.member.ID))
+		lacking = append(lacking, fmt.Sprintf("%s can take %s (%s free there, and a reserve is left to the server)",
+			a.member.ID, humanize.Bytes(space.Most), humanize.Bytes(space.Free)))
+	}
+	if len(lacking) == 0 {
+		return nil
+	}
+	return &api.Refusal{Kind: api.NoSpace, Reason: "StoreFull", Member: first,
+		Message: fmt.Sprintf("the archive needs %s on every member, and %s; nothing was kept",
+			humanize.Bytes(need), strings.Join(lacking, ", ")),
+		Remedy: "free space there, or remove what the archive need not have; then send it again"}
+}
+
+// RequirePauseAfter returns a refusal if another member of v would ignore StartOptions.PauseAfter
+// once it leads.
+func (o *Others) RequirePauseAfter(ctx context.Context, v decide.View) error {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	for _, m := range v.Members {
+		if string(m.ID) == o.self || !o.Reachable() || o.client.Knows(ctx, m) {
+			continue
+		}
+		return &api.Refusal{Kind: api.Unsupported, Reason: "EarlierVersion", Member: string(m.ID),
+			Message: string(m.ID) + " runs an earlier version, which would not pause by itself",
+			Remedy:  "start the upgrade without that, and pause it by hand"}
+	}
+	return nil
+}
