@@ -9,8 +9,6 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
-	"github.com/leaderlast/leaderlast/upgrade/internal/program"
-	"github.com/leaderlast/leaderlast/upgrade/internal/swap"
 )
 
 // Commit gives up the way back after a run that has finished, and returns once that is on
@@ -29,7 +27,7 @@ func (o *Orchestrator) Commit(ctx context.Context, opt CommitOptions) error {
 		if v.Committed() {
 			return nil, nil
 		}
-		kept, err := v.Committable(o.previousVersion())
+		kept, err := v.Committable(o.binaries.PreviousVersion())
 		if err != nil {
 			return nil, err
 		}
@@ -55,7 +53,7 @@ func (o *Orchestrator) forget(ctx context.Context, v decide.View) error {
 	if j := o.journal(); j.Phase != journal.PhaseNone && !(j.Phase == journal.PhaseRunning && j.Confirmed) {
 		return fmt.Errorf("upgrade: the program from before is not given up while the journal says %q", j.Phase)
 	}
-	if err := o.forgetFiles(ctx); err != nil {
+	if err := o.binaries.DeleteAll(ctx); err != nil {
 		return fmt.Errorf("upgrade: give the way back up: %w", err)
 	}
 	if err := o.journalize(func(j *journal.Journal) {
@@ -73,13 +71,4 @@ func (o *Orchestrator) forget(ctx context.Context, v decide.View) error {
 	}
 	o.remember(func(m *memory) { m.forgot = key })
 	return nil
-}
-
-func (o *Orchestrator) forgetFiles(ctx context.Context) error {
-	o.fileLock <- struct{}{} // a check may be starting it
-	defer func() { <-o.fileLock }()
-	if err := o.c.Replacer.Forget(ctx); err != nil {
-		return err
-	}
-	return swap.DropVersions(o.beside(), func(program.Version) bool { return false })
 }

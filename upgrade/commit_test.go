@@ -147,16 +147,21 @@ func TestCommitKilledAnywhere(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := upgraded(t, "m1")
 				m := f.machines["m1"]
-				p := f.at("m1")
 				var told, died atomic.Int64
+				dies := func() { died.Add(1); f.at("m1").kill(errKilled) }
 				m.edit = func(c *Config) {
 					c.Committed = func(context.Context) error { told.Add(1); return nil }
+					if died.Load() > 0 {
+						return
+					}
+					if broken != "hook" {
+						c.Replacer = dying{&Executable{Program: c.Started.Program}, dies, broken == "forget"}
+					}
+					c.Committed = func(context.Context) error { dies(); return errKilled }
 				}
-				dies := func() { died.Add(1); p.kill(errKilled) }
-				if broken != "hook" {
-					p.c.Replacer = dying{p.c.Replacer, dies, broken == "forget"}
-				}
-				p.c.Committed = func(context.Context) error { dies(); return errKilled }
+				f.at("m1").kill(errKilled) // the next process has those hooks
+				f.rest()
+				p := f.at("m1")
 				if err := p.Commit(t.Context(), CommitOptions{}); err != nil {
 					t.Fatal(err)
 				}
@@ -164,7 +169,7 @@ func TestCommitKilledAnywhere(t *testing.T) {
 				if m.keeps() || told.Load() != 1 || died.Load() != 1 {
 					t.Errorf("keeps: %v, told %d times, died %d times", m.keeps(), told.Load(), died.Load())
 				}
-				if got := f.at("m1").previousVersion(); got != "" {
+				if got := f.at("m1").binaries.PreviousVersion(); got != "" {
 					t.Errorf("the journal says that it keeps %s", got)
 				}
 			})

@@ -59,7 +59,7 @@ func (o *Orchestrator) fallBack(ctx context.Context, cause error) error {
 		o.abortRestart(recordAbort(errors.Join(cause, err)))
 		return nil
 	}
-	kept, err := o.putBack(ctx, j.Back)
+	kept, err := o.binaries.Restore(ctx, j.Back)
 	if err != nil {
 		o.abortRestart(recordAbort(errors.Join(cause, fmt.Errorf("put the old program back: %w", err))))
 		return nil

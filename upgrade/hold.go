@@ -30,7 +30,7 @@ func (o *Orchestrator) hold(ctx context.Context, v decide.View) error {
 
 // prune removes the binaries and the copies of the data that no rollback can go to any more.
 func (o *Orchestrator) prune(ctx context.Context, r tracking.Run) {
-	if err := o.arrange(ctx, r); err != nil {
+	if err := o.binaries.Prune(ctx, r); err != nil {
 		o.c.Logger.Warn("cannot prune the kept binaries", "error", err)
 	}
 	if err := o.data.prune(r); err != nil {

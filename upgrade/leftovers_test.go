@@ -93,7 +93,7 @@ func TestDiscardWaitsForChecks(t *testing.T) {
 		p := newMachine(t).boot()
 		defer p.dies()
 		synctest.Wait()
-		p.fileLock <- struct{}{} // as judge does
+		release := p.binaries.Reserve() // as judge does
 		swept := make(chan error, 1)
 		go func() { swept <- p.tidy(t.Context()) }()
 		synctest.Wait()
@@ -102,7 +102,7 @@ func TestDiscardWaitsForChecks(t *testing.T) {
 			t.Errorf("it was swept under a check: %v", err)
 		default:
 		}
-		<-p.fileLock
+		release()
 		if err := <-swept; err != nil {
 			t.Error(err)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/binaries"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
@@ -43,7 +44,7 @@ func (o *Orchestrator) look(ctx context.Context, read func(context.Context) (dec
 	v.Now = time.Now().UTC()
 	o.remember(func(m *memory) {
 		m.program, m.looked = program, v.Run
-		v.Local = m.view(v.Run, o.c, o.started, string(program), v.Addr(o.self))
+		v.Local = m.view(v.Run, o.c, o.started, o.binaries, string(program), v.Addr(o.self))
 		m.timers.Observe(time.Now(), &v)
 	})
 	o.staging.Observe(&v)
@@ -53,7 +54,7 @@ func (o *Orchestrator) look(ctx context.Context, read func(context.Context) (dec
 }
 
 // view is the part of m that decisions rest on.
-func (m *memory) view(r tracking.Run, c Config, started *guard.Started, program, addr string) decide.Local {
+func (m *memory) view(r tracking.Run, c Config, started *guard.Started, set *binaries.Set, program, addr string) decide.Local {
 	l := decide.Local{
 		Program: program, Version: started.Identity.Version, Addr: addr,
 		Forgot:  m.forgot == decide.ForgetKey(r),
@@ -69,7 +70,7 @@ func (m *memory) view(r tracking.Run, c Config, started *guard.Started, program,
 	}
 	if j.Run == r.ID {
 		l.Trouble, l.PutBack = j.Trouble, j.PutBack
-		l.ByHand = replacedByHand(j, started.Program, archive.Digest(program), r.Turn(string(c.Cluster.Self())))
+		l.ByHand = set.RunsByHand(j, archive.Digest(program), r.Turn(string(c.Cluster.Self())))
 		if j.Trouble == journal.ByHand {
 			l.Trouble = ""
 		}
@@ -148,7 +149,7 @@ func (o *Orchestrator) probeUnhealthy(ctx context.Context, v *decide.View, count
 // askVersions brings v up to date with what the members run and keep: see peer.Others.Versions.
 func (o *Orchestrator) askVersions(ctx context.Context, v decide.View) map[string]PeerReport {
 	own := v.Reports[v.Self]
-	own.Keeps = o.keeps()
+	own.Keeps = o.binaries.Kept()
 	v.Reports[v.Self] = own
 	return o.peers.Versions(ctx, v)
 }

@@ -11,14 +11,13 @@ import (
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/binaries"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/events"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/health"
-	"github.com/leaderlast/leaderlast/upgrade/internal/host"
 	"github.com/leaderlast/leaderlast/upgrade/internal/lifecycle"
 	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
-	"github.com/leaderlast/leaderlast/upgrade/internal/program"
 	"github.com/leaderlast/leaderlast/upgrade/internal/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/staging"
 )
@@ -35,22 +34,22 @@ type Orchestrator struct {
 	started *guard.Started // c.Started, and the guard of this process
 	own     Replacer       // of the host; nil if that has the built-in one
 
-	starts   chan struct{} // held by the one Start
-	fileLock chan struct{} // held while files beside the program are tried or prepared
-	leaves   chan struct{} // closed when the program is put back from within: Run takes no more part
-	parked   chan struct{} // closed when it does not
-	dead     chan error    // why Run returns then
-	local    chan *memory  // this process's own state; taken while used
+	starts chan struct{} // held by the one Start
+	leaves chan struct{} // closed when the program is put back from within: Run takes no more part
+	parked chan struct{} // closed when it does not
+	dead   chan error    // why Run returns then
+	local  chan *memory  // this process's own state; taken while used
 
-	life    *lifecycle.State
-	record  *record.Record
-	staging *staging.Stager
-	trust   staging.Trust
-	peers   *peer.Others
-	health  *health.Monitor
-	events  *events.Notifier
-	looks   *looks
-	data    *hostData
+	life     *lifecycle.State
+	record   *record.Record
+	staging  *staging.Stager
+	trust    staging.Trust
+	peers    *peer.Others
+	health   *health.Monitor
+	events   *events.Notifier
+	binaries *binaries.Set
+	looks    *looks
+	data     *hostData
 
 	known atomic.Pointer[Snapshot] // written by New, and then by Run alone
 
@@ -58,17 +57,12 @@ type Orchestrator struct {
 
 // memory is what one process knows and the record does not. A crash may lose it.
 type memory struct {
-	lock    *host.ProgramLock           // on the program file; nil if it could not be had
 	program archive.Digest              // that runs
 	checked map[string]tracking.Checked // by run
 	tidied  bool                        // what earlier processes left beside the program is gone
 	forgot  string                      // commit that was heard of here, and of which the host has been told
 
 	looked tracking.Run // as this process has seen it last
-
-	displaces program.Stamp // what lay at the path when the new program was prepared
-	lies      program.Stamp // what lay there when that was read last, and was not the file that runs
-	other     bool          // that was another program, too
 
 	shortage *tracking.Waiting // why the last step failed, if the machine lacks something
 
@@ -114,12 +108,11 @@ func New(c Config) (*Orchestrator, error) {
 	if _, builtin := own.(*Executable); builtin {
 		own = nil
 	}
-	c.Replacer = serialReplacer{c.Replacer, started.Files}
 	data := newHostData(c) // while c has the stores of the host
 	c.Tracking = trialStore{c.Tracking, started}
 	o := &Orchestrator{
 		c: c, self: string(c.Cluster.Self()), started: started, own: own,
-		starts: make(chan struct{}, 1), fileLock: make(chan struct{}, 1),
+		starts: make(chan struct{}, 1),
 		local:  make(chan *memory, 1),
 		leaves: make(chan struct{}), parked: make(chan struct{}), dead: make(chan error, 1),
 	}
@@ -128,6 +121,9 @@ func New(c Config) (*Orchestrator, error) {
 		Self: o.self, Boot: started.BootID, Store: c.Tracking, Cluster: c.Cluster, Life: o.life, Log: c.Logger,
 	})
 	o.looks, o.data = newLooks(), data
+	o.binaries = binaries.New(binaries.Config{
+		Started: started, Replacer: internalReplacer(c.Replacer), Companions: c.Companions, Copier: c.Capabilities, Log: c.Logger,
+	})
 	o.health = health.New(health.Config{Ready: c.Ready, Cluster: c.Cluster, Life: o.life})
 	o.events = events.New(events.Config{Ended: c.Ended, Record: o.record, Log: c.Logger})
 	client := peer.NewClient(c.PeerClient, c.PeerPath)
@@ -171,13 +167,12 @@ func (o *Orchestrator) Run(ctx context.Context) error {
 	if err := o.started.Told(); err != nil {
 		o.c.Logger.Warn("note that this program was put back: the next start is told again", "error", err)
 	}
-	release := o.holdProgram()
-	defer release()
+	defer o.binaries.Lock()()
 	o.started.Trial.Runs()
 	defer o.started.Trial.End()
 	defer o.staging.Close()
 	defer o.life.Begin(ctx)()
-	o.sweepLeftovers()
+	o.binaries.RemoveLeftovers()
 	whole := ctx
 	ctx, cancel := context.WithCancel(context.WithValue(whole, ofRun{}, true))
 	defer cancel()

@@ -21,7 +21,7 @@ const peerPatience = 700 * time.Millisecond
 func (o *Orchestrator) PeerReport(ctx context.Context) (PeerReport, error) {
 	s := o.started
 	r := PeerReport{
-		Member: o.self, Boot: s.BootID, Version: s.Identity.Version, Platform: s.Platform().String(), Previous: o.previousVersion(), Revoked: o.trust.Revoked(),
+		Member: o.self, Boot: s.BootID, Version: s.Identity.Version, Platform: s.Platform().String(), Previous: o.binaries.PreviousVersion(), Revoked: o.trust.Revoked(),
 		Reads: []int{tracking.Format}, Writes: tracking.Format,
 	}
 	if broken := o.journal().Broken; broken != nil {
@@ -32,7 +32,7 @@ func (o *Orchestrator) PeerReport(ctx context.Context) (PeerReport, error) {
 		if err != nil {
 			return r, record.Unavailable(err)
 		}
-		r.Program, r.AtPath = string(program), o.atPath(ctx)
+		r.Program, r.AtPath = string(program), o.binaries.AtPath(ctx)
 	}
 	switch err := o.health.ReadyWithin(ctx, peerPatience); {
 	case ctx.Err() != nil:

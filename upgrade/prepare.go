@@ -16,6 +16,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/precheck"
 	"github.com/leaderlast/leaderlast/upgrade/internal/program"
 	"github.com/leaderlast/leaderlast/upgrade/internal/staging"
+	"github.com/leaderlast/leaderlast/upgrade/internal/swap"
 )
 
 // check looks at the prerequisites for the run and probes the new program, and
@@ -77,15 +78,13 @@ func (o *Orchestrator) prepare(ctx context.Context, v decide.View) error {
 		j.KeepsCopies, j.CopyOptional = true, slices.Contains(union(v.Run.Overrides, o.c.SkipChecks), precheck.DataCopy)
 		j.Back, j.Guard, j.Trouble, j.WasReady = back, rules, journal.ByHand, unready == nil
 	})
-	var p Prepared
+	var p swap.Prepared
 	if err == nil {
-		o.fileLock <- struct{}{} // a check may be trying the same path
 		if back {
-			p, err = o.c.Replacer.PrepareBack(ctx)
+			p, err = o.binaries.PrepareRollback(ctx)
 		} else {
-			p, err = o.c.Replacer.Prepare(ctx, rel)
+			p, err = o.binaries.Prepare(ctx, rel)
 		}
-		<-o.fileLock
 	}
 	if err == nil && string(p.Program) != t.Digest {
 		err = fmt.Errorf("prepared %s, but this run is about %s", p.Program, t.Digest)
@@ -102,7 +101,7 @@ func (o *Orchestrator) prepare(ctx context.Context, v decide.View) error {
 	changed := errors.Is(err, ErrChanged) // another file came to the path while it was prepared
 	if err == nil || changed {
 		var unread error
-		if byHand, unread = o.noteDisplaced(ctx, t); unread != nil {
+		if byHand, unread = o.binaries.NoteDisplaced(ctx, archive.Digest(t.Digest)); unread != nil {
 			err, changed = errors.Join(err, unread), false
 		}
 	}

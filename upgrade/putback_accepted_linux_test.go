@@ -80,7 +80,7 @@ func (m *machine) isBack(version, from string) {
 			m.t.Errorf("told %q %q, on trial after %q", s.PutBackFrom, s.PutBackWhy, s.UpgradedFrom)
 		}
 		time.Sleep(2 * time.Hour)
-		if got := p.previousVersion(); got == from {
+		if got := p.binaries.PreviousVersion(); got == from {
 			m.t.Errorf("a rollback would go to %s again", got)
 		}
 	})

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/upgrade/internal/binaries"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/program"
 	"github.com/leaderlast/leaderlast/upgrade/internal/swap"
@@ -53,28 +54,13 @@ type Replacer interface {
 	Forget(ctx context.Context) error
 }
 
-// putBack has r put the previous program back. Where that undoes a rollback, what it
-// displaces is kept; lost says why it was not.
-func putBack(ctx context.Context, r Replacer, rollback bool) (kept bool, lost, err error) {
-	if rollback {
-		if _, lost = r.PrepareBack(ctx); lost == nil {
-			lost = r.Commit(ctx)
-		}
-		if lost == nil {
-			return true, nil, nil
-		}
-	}
-	return false, lost, r.Restore(ctx)
-}
-
-// backBy is how the guard puts a program back with a Replacer of the host's own.
+// backBy is how the guard restores the previous binary with a Replacer of the application's own.
 func backBy(own func(Program) Replacer) guard.Back {
 	if own == nil {
 		return nil
 	}
 	return func(ctx context.Context, p program.Program, rollback bool) error {
-		_, _, err := putBack(ctx, own(programOf(p)), rollback)
-		return err
+		return binaries.RestoreBy(ctx, internalReplacer(own(programOf(p))), rollback)
 	}
 }
 
@@ -85,57 +71,23 @@ type Prepared struct {
 	Notes   []string       // what was done otherwise than usual, a sentence each
 }
 
-// serialReplacer makes the calls of one process one after the other: the guard puts a
-// program back while the Orchestrator may be sweeping.
-type serialReplacer struct {
-	r     Replacer
-	calls guard.FileLock
-}
-
-func (a serialReplacer) Prepare(ctx context.Context, v archive.Verified) (p Prepared, err error) {
-	err = a.call(ctx, func(r Replacer, ctx context.Context) error {
-		p, err = r.Prepare(ctx, v)
-		return err
-	})
-	return p, err
-}
-
-func (a serialReplacer) PrepareBack(ctx context.Context) (p Prepared, err error) {
-	err = a.call(ctx, func(r Replacer, ctx context.Context) error {
-		p, err = r.PrepareBack(ctx)
-		return err
-	})
-	return p, err
-}
-
-func (a serialReplacer) Commit(ctx context.Context) error  { return a.call(ctx, Replacer.Commit) }
-func (a serialReplacer) Discard(ctx context.Context) error { return a.call(ctx, Replacer.Discard) }
-func (a serialReplacer) Restore(ctx context.Context) error { return a.call(ctx, Replacer.Restore) }
-func (a serialReplacer) Forget(ctx context.Context) error  { return a.call(ctx, Replacer.Forget) }
-
-// advance makes what can be made of Commit while the server still serves. Another Replacer
-// than ours has one Commit; half is nil then.
-func (a serialReplacer) advance(ctx context.Context) (half *swap.HalfCommit, err error) {
-	e, ours := a.r.(*Executable)
-	if !ours {
-		return nil, nil
+// internalReplacer returns r as package binaries takes it.
+func internalReplacer(r Replacer) binaries.Replacer {
+	if e, builtin := r.(*Executable); builtin {
+		return e.swap()
 	}
-	err = a.call(ctx, func(_ Replacer, ctx context.Context) error {
-		half, err = swap.Advance(e.swap(), ctx)
-		return err
-	})
-	return half, err
+	return ownReplacer{r}
 }
 
-// replace makes the rest of Commit, as far as the next program needs it.
-func (a serialReplacer) replace(ctx context.Context, half *swap.HalfCommit) error {
-	return a.call(ctx, func(_ Replacer, ctx context.Context) error { return half.Replace(ctx) })
+// ownReplacer adapts a Replacer of the application's own.
+type ownReplacer struct{ Replacer }
+
+func (r ownReplacer) Prepare(ctx context.Context, v archive.Verified) (swap.Prepared, error) {
+	p, err := r.Replacer.Prepare(ctx, v)
+	return swap.Prepared(p), err
 }
 
-func (a serialReplacer) call(ctx context.Context, f func(Replacer, context.Context) error) error {
-	if err := a.calls.Hold(ctx); err != nil {
-		return err
-	}
-	defer a.calls.Release()
-	return f(a.r, ctx)
+func (r ownReplacer) PrepareBack(ctx context.Context) (swap.Prepared, error) {
+	p, err := r.Replacer.PrepareBack(ctx)
+	return swap.Prepared(p), err
 }

@@ -33,7 +33,7 @@ func (o *Orchestrator) fillReport(ctx context.Context, v decide.View, r *trackin
 	r.Member, r.Addr, r.Boot, r.Version = o.self, v.Local.Addr, v.Boot, v.Local.Version
 	r.Program, r.Platform, r.Formats = v.Local.Program, o.started.Platform().String(), []int{tracking.Format}
 	r.Rejoin, r.At = v.Local.Rejoin, v.Now
-	r.Writes, r.Lacks, r.Previous = tracking.Format, v.Local.Lacks, o.previousVersion()
+	r.Writes, r.Lacks, r.Previous = tracking.Format, v.Local.Lacks, o.binaries.PreviousVersion()
 	r.Revoked = o.trust.Revoked()
 	switch {
 	case v.Local.Holds != "":
@@ -53,9 +53,9 @@ func (o *Orchestrator) fillReport(ctx context.Context, v decide.View, r *trackin
 	}
 	if c := r.Checked; c != nil && c.Run == v.Run.ID && c.Text == "" && c.Target != r.Program &&
 		v.Run.Status == tracking.Working && v.Run.Turn(o.self) == nil {
-		o.keepBoth(ctx, v)
+		o.binaries.KeepBoth(ctx, archive.Digest(v.Local.Program))
 	}
-	r.Keeps = o.keeps()
+	r.Keeps = o.binaries.Kept()
 	return nil
 }
 
@@ -80,7 +80,9 @@ func (o *Orchestrator) confirm(ctx context.Context, t tracking.Turn, r tracking.
 		return nil
 	}
 	if !well {
-		o.settle(ctx)
+		if err := o.binaries.Discard(ctx); err != nil {
+			o.c.Logger.Warn("cannot remove what the replacement has left", "error", err)
+		}
 	}
 	err := o.journalize(func(j *journal.Journal) {
 		j.Phase, j.Confirmed, j.Run, j.Origin, j.Attempt = journal.PhaseRunning, well, r.ID, r.Origin, t.Attempt

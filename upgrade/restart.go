@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"time"
 
+	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
@@ -178,7 +178,7 @@ func (o *Orchestrator) depart(ctx context.Context, v decide.View, next durable.I
 		if ctx.Err() != nil {
 			return nil
 		}
-		err = o.replace(ctx, half)
+		err = o.binaries.Install(ctx, half)
 	}
 	if err != nil && ctx.Err() != nil {
 		return nil
@@ -200,15 +200,15 @@ func (o *Orchestrator) depart(ctx context.Context, v decide.View, next durable.I
 		return nil
 	}
 	if committed && half != nil { // what is put back now needs all of it
-		err = errors.Join(err, o.c.Replacer.Commit(ctx))
+		err = errors.Join(err, o.binaries.Install(ctx, nil))
 	}
 	// A Commit may fail after its rename. What somebody else put there stays.
 	kept := true // what was kept before is still there to go back to
-	if committed || !errors.Is(err, ErrChanged) && o.installed(ctx, v.Run.Turn(o.self).Digest) {
+	if committed || !errors.Is(err, ErrChanged) && o.binaries.Installed(ctx, archive.Digest(v.Run.Turn(o.self).Digest)) {
 		// Should this process die before it has said why, the old program was not put back by hand.
 		_ = o.journalize(func(j *journal.Journal) { j.Trouble = err.Error() })
 		var back error
-		if kept, back = o.putBack(ctx, v.Run.Kind == tracking.KindRollback); back != nil {
+		if kept, back = o.binaries.Restore(ctx, v.Run.Kind == tracking.KindRollback); back != nil {
 			err = errors.Join(err, fmt.Errorf("put the old program back: %w", back))
 		}
 	}
@@ -243,22 +243,10 @@ func (o *Orchestrator) advance(ctx context.Context) (half *swap.HalfCommit, err 
 	if o.c.Restart.Overlaps {
 		return nil, nil
 	}
-	p := o.started.Program
-	if r, ours := o.c.Replacer.(serialReplacer); ours && filepath.Dir(program.JournalPath(p)) == p.Dir() {
-		half, err = r.advance(ctx)
-	}
-	if err == nil {
+	if half, err = o.binaries.Advance(ctx); err == nil {
 		o.started.Ledger.Foresee()
 	}
 	return half, err
-}
-
-// replace puts the new program in place, by the half that advance has left to do.
-func (o *Orchestrator) replace(ctx context.Context, half *swap.HalfCommit) error {
-	if half == nil {
-		return o.c.Replacer.Commit(ctx)
-	}
-	return o.c.Replacer.(serialReplacer).replace(ctx, half)
 }
 
 func (o *Orchestrator) restart(ctx context.Context, path string) error {
@@ -280,17 +268,6 @@ func (o *Orchestrator) startOver(ctx context.Context, path string) error {
 		o.remember(func(m *memory) { m.restarts = false })
 	}
 	return err
-}
-
-// putBack puts the program that runs back in place. In a rollback the one that
-// was to take its place is kept as it was, so that it may be tried again; kept
-// says so.
-func (o *Orchestrator) putBack(ctx context.Context, rollback bool) (kept bool, err error) {
-	kept, lost, err := putBack(ctx, o.c.Replacer, rollback)
-	if lost != nil {
-		o.c.Logger.Warn("keep the program to go back to", "error", lost)
-	}
-	return kept, err
 }
 
 // late reports whether the permission to restart has lapsed: Stop may have taken
@@ -346,17 +323,6 @@ func (o *Orchestrator) lookAgain(ctx context.Context, v decide.View) error {
 	return nil
 }
 
-// installed reports whether the program with that digest lies at the path.
-func (o *Orchestrator) installed(ctx context.Context, digest string) bool {
-	now, err := program.At(o.started.Program.Path)
-	if err != nil {
-		return false
-	}
-	defer now.Close()
-	d, err := now.Digest(ctx)
-	return err == nil && string(d) == digest
-}
-
 // recordAbort notes why a restart was given up.
 func recordAbort(why error) func(*journal.Journal) {
 	return func(j *journal.Journal) { j.Phase, j.Trouble = journal.PhaseClaimed, why.Error() }
@@ -394,7 +360,7 @@ func (o *Orchestrator) tidy(ctx context.Context) error {
 	unfinished := phase == journal.PhaseClaimed || phase == journal.PhaseReplacing || phase == journal.PhaseReturning
 	unfinished = unfinished && !o.started.OnTrial() // to close the journal would confirm the program
 	o.remember(func(m *memory) { m.tidied = true })
-	err := o.discard(ctx)
+	err := o.binaries.Discard(ctx)
 	switch {
 	case err != nil && ctx.Err() == nil && !unfinished:
 		// Whatever is in the way is not of a turn of ours; the prerequisites name it.

@@ -14,7 +14,6 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/precheck"
-	"github.com/leaderlast/leaderlast/upgrade/internal/swap"
 )
 
 // Rollback begins a run that goes back to the previous version, and returns its ID.
@@ -126,15 +125,10 @@ func (o *Orchestrator) undone(v decide.View) tracking.Run {
 func (o *Orchestrator) nothingKept(ctx context.Context, v decide.View, why string) *Refusal {
 	no := &Refusal{Kind: NotReady, Reason: "NoPrevious", Member: o.self, Message: "there is nothing to go back to: " + why,
 		Remedy: "build the older state as a newer release, and install that"}
-	if d, err := o.previous(ctx); err == nil && string(d) == v.Local.Program {
+	if d, err := o.binaries.PreviousDigest(ctx); err == nil && string(d) == v.Local.Program {
 		no.Reason, no.Message = "PreviousIsRunning", fmt.Sprintf("what %s keeps is what it runs: %s", o.self, why)
 	}
 	return no
-}
-
-// previous is the digest of the program that is kept beside the one that runs.
-func (o *Orchestrator) previous(ctx context.Context) (archive.Digest, error) {
-	return (&swap.Executable{Program: o.started.Program}).Previous(ctx)
 }
 
 // wayBackIn says where a member goes in the rollback r that runs program, of version,
@@ -160,7 +154,7 @@ func wayBackIn(j journal.Journal, r tracking.Run, program archive.Digest, versio
 // is touched. A refusal is in the result.
 func (o *Orchestrator) wayBack(ctx context.Context, v decide.View, r tracking.Run, skip []string) (tracking.Checked, *Refusal) {
 	if v.Local.Version != r.Archive.Version && o.journal().Idle() {
-		if err := errors.Join(o.recall(ctx, r.Archive.Version), o.adopt(v, r.Archive.Version)); err != nil {
+		if err := o.binaries.SelectTarget(ctx, r.Archive.Version, archive.Digest(v.Local.Program)); err != nil {
 			o.c.Logger.Warn("look for the program to go back to", "version", r.Archive.Version, "error", err)
 		}
 	}
@@ -197,7 +191,7 @@ const readableTime = 10 * time.Second
 // mayGoBack judges whether this machine can go the way w; with restore, together with the copy of its data.
 func (o *Orchestrator) mayGoBack(ctx context.Context, v decide.View, w journal.RollbackTarget, skip []string, restore bool) *Refusal {
 	forward := "build a newer release instead, and install that"
-	switch d, err := o.previous(ctx); {
+	switch d, err := o.binaries.PreviousDigest(ctx); {
 	case errors.Is(err, fs.ErrNotExist):
 		return o.noWay("NoPrevious", "does not keep "+w.OldVersion+" any more", forward)
 	case err != nil:

@@ -220,7 +220,7 @@ func TestCommitAfterRestoredCommit(t *testing.T) {
 		f.offers("1.1.0 [m1] []")
 		f.must(f.at("m1").Commit(f.ctx, CommitOptions{}))
 		synctest.Wait()
-		if _, err := f.at("m1").previous(f.ctx); !errors.Is(err, os.ErrNotExist) {
+		if _, err := f.at("m1").binaries.PreviousDigest(f.ctx); !errors.Is(err, os.ErrNotExist) {
 			t.Errorf("the kept program after the commit: %v", err)
 		}
 		f.offers(" [] []")

@@ -160,8 +160,8 @@ func TestRollbackTargetGivenUp(t *testing.T) {
 		if no := new(Refusal); !errors.As(err, &no) || no.Reason != "Committed" && no.Reason != "NoPrevious" {
 			t.Errorf("after the commit: %v", err)
 		}
-		if _, err := p.previous(t.Context()); err == nil || p.previousVersion() != "" {
-			t.Errorf("%q is kept after the commit: %v", p.previousVersion(), err)
+		if _, err := p.binaries.PreviousDigest(t.Context()); err == nil || p.binaries.PreviousVersion() != "" {
+			t.Errorf("%q is kept after the commit: %v", p.binaries.PreviousVersion(), err)
 		}
 	})
 }
@@ -184,8 +184,8 @@ func TestRollbackTargetLost(t *testing.T) {
 			t.Fatalf("%v: %s", err, r.FinalState)
 		}
 		synctest.Wait()
-		if _, err := p.Rollback(t.Context(), RollbackOptions{Skip: []string{"failed-before"}}); err == nil || p.previousVersion() != "" {
-			t.Errorf("%q is said to be kept: %v", p.previousVersion(), err)
+		if _, err := p.Rollback(t.Context(), RollbackOptions{Skip: []string{"failed-before"}}); err == nil || p.binaries.PreviousVersion() != "" {
+			t.Errorf("%q is said to be kept: %v", p.binaries.PreviousVersion(), err)
 		}
 	})
 }

@@ -48,7 +48,7 @@ func (o *Orchestrator) Snapshot() Snapshot {
 func (o *Orchestrator) localSnapshot() *Snapshot {
 	return &Snapshot{
 		Product: o.started.Identity.Product, Version: o.started.Identity.Version,
-		PutBack: o.started.PutBackAt(), Previous: o.previousVersion(), Rejected: len(o.journal().Failed),
+		PutBack: o.started.PutBackAt(), Previous: o.binaries.PreviousVersion(), Rejected: len(o.journal().Failed),
 	}
 }
 

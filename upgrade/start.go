@@ -215,8 +215,7 @@ func (o *Orchestrator) prerequisites(ctx context.Context, rel archive.Verified, 
 // judge runs the prerequisites while nothing is prepared: both use one path, the
 // one that capabilities may be given to.
 func (o *Orchestrator) judge(ctx context.Context, p precheck.Machine) []Check {
-	o.fileLock <- struct{}{}
-	defer func() { <-o.fileLock }()
+	defer o.binaries.Reserve()()
 	return p.Run(ctx)
 }
 
@@ -229,7 +228,7 @@ func (o *Orchestrator) prereqs(rel *archive.Release, skip []string) precheck.Mac
 	}
 	j := o.journal()
 	p.Journal, p.Failed = j.Broken, j.Failed
-	o.remember(func(m *memory) { p.Lock = m.lock })
+	p.Lock = o.binaries.HeldLock()
 	return p
 }
 

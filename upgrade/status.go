@@ -58,13 +58,13 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 	for _, m := range v.Members {
 		sm := v.StatusMember(m)
 		if string(m.ID) == o.self {
-			sm.Previous, sm.Revoked = decide.Some(o.previousVersion()), o.trust.Revoked()
+			sm.Previous, sm.Revoked = decide.Some(o.binaries.PreviousVersion()), o.trust.Revoked()
 		}
 		sm.Certificate, sm.Silent = due()[sm.ID], o.peers.WhySilent(m)
 		if !decide.UnderWay(r) {
 			sm.AtPath = said[sm.ID].AtPath
 			if sm.ID == o.self {
-				sm.AtPath = o.atPath(ctx)
+				sm.AtPath = o.binaries.AtPath(ctx)
 			}
 		}
 		if sm.Data = said[sm.ID].Data; sm.ID == o.self && r.Status != tracking.Working {
@@ -103,13 +103,4 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 func wasCancelled(r tracking.Run) bool {
 	e, ended := r.Ending()
 	return ended && e.Result == tracking.EndCancelled
-}
-
-// previousVersion is the version of the program that is kept beside the running
-// one, "" if it is not known that there is one.
-func (o *Orchestrator) previousVersion() (version string) {
-	if w := o.journal().Target(); w != nil {
-		version = w.OldVersion
-	}
-	return version
 }

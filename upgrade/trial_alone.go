@@ -97,7 +97,7 @@ func (l loneTrial) end(accepted bool) error {
 // which the trial may have to put back.
 func (l loneTrial) inTheWay(r tracking.Run) bool {
 	to := r.Archive.Version
-	return l.started.OnTrial() && to != l.started.UpgradedFrom && to != l.started.Identity.Version && slices.Contains(l.keeps(), to)
+	return l.started.OnTrial() && to != l.started.UpgradedFrom && to != l.started.Identity.Version && slices.Contains(l.binaries.Kept(), to)
 }
 
 // yieldTo ends such a trial, once the rollback is on record.

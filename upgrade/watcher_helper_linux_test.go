@@ -28,6 +28,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/swap"
 	"github.com/leaderlast/leaderlast/upgrade/internal/swaptest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/watchdog"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
@@ -283,13 +284,13 @@ func (s *watchedServer) leave() {
 		j.Phase, j.Run, j.Attempt, j.Old, j.New, j.OldVersion, j.NewVersion = journal.PhaseClaimed, "R", 1, old, archive.DigestOf(next), "v1", "v2"
 		j.Guard = o.c.guard(0)
 	}))
-	_, err = o.c.Replacer.(serialReplacer).r.(*Executable).swap().PrepareFiles(ctx, r.Files(), r.Open)
+	_, err = (&swap.Executable{Program: s.guard.Program}).PrepareFiles(ctx, r.Files(), r.Open)
 	s.must(err)
-	_, err = o.noteDisplaced(ctx, tracking.Turn{Digest: string(archive.DigestOf(next))})
+	_, err = o.binaries.NoteDisplaced(ctx, archive.DigestOf(next))
 	s.must(err)
 	before, _ := os.ReadDir("/proc/self/fd")
 	s.must(o.leave(ctx, decide.View{Self: "m1", Run: tracking.Run{ID: "R", Turns: []tracking.Turn{{Member: "m1", Digest: string(archive.DigestOf(next))}}}}))
-	s.must(o.c.Replacer.Discard(ctx))
+	s.must(o.binaries.Discard(ctx))
 	after, _ := os.ReadDir("/proc/self/fd")
 	if len(after) > len(before)+1 { // the poller's
 		s.say("%d descriptors, %d before", len(after), len(before))

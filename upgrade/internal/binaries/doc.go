@@ -1,0 +1,2 @@
+// Package binaries owns the files beside the running binary.
+package binaries

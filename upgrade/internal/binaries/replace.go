@@ -1,0 +1,126 @@
+package binaries
+
+import (
+	"context"
+	"path/filepath"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/swap"
+)
+
+// A Replacer is upgrade.Replacer, which has the contract.
+type Replacer interface {
+	Prepare(context.Context, archive.Verified) (swap.Prepared, error)
+	PrepareBack(context.Context) (swap.Prepared, error)
+	Commit(context.Context) error
+	Discard(context.Context) error
+	Restore(context.Context) error
+	Forget(context.Context) error
+}
+
+// Prepare puts the binary of rel beside the running one.
+func (s *Set) Prepare(ctx context.Context, rel archive.Verified) (swap.Prepared, error) {
+	defer s.Reserve()()
+	return s.replacer.Prepare(ctx, rel)
+}
+
+// PrepareRollback is Prepare with the previous binary.
+func (s *Set) PrepareRollback(ctx context.Context) (swap.Prepared, error) {
+	defer s.Reserve()()
+	return s.replacer.PrepareBack(ctx)
+}
+
+// Discard removes what is prepared.
+func (s *Set) Discard(ctx context.Context) error {
+	defer s.Reserve()()
+	return s.replacer.Discard(ctx)
+}
+
+// Advance does all of Install that can be done while the server still serves, and returns the rest.
+// It returns nil if all is still to do. That is so for the application's own Replacer, which has a
+// single Commit. It is also so if the journal is in another directory: the rest leaves the fsync of
+// the rename to the next start, which syncs the directory of the journal.
+func (s *Set) Advance(ctx context.Context) (rest *swap.HalfCommit, err error) {
+	if p := s.started.Program; s.builtin == nil || filepath.Dir(program.JournalPath(p)) != p.Dir() {
+		return nil, nil
+	}
+	err = s.replacer.locked(ctx, func(ctx context.Context) error {
+		rest, err = swap.Advance(s.builtin, ctx)
+		return err
+	})
+	return rest, err
+}
+
+// Install renames the prepared binary into place. With the rest from Advance it does only what the
+// next process needs; with nil it does everything, durably.
+func (s *Set) Install(ctx context.Context, rest *swap.HalfCommit) error {
+	if rest == nil {
+		return s.replacer.Commit(ctx)
+	}
+	return s.replacer.locked(ctx, rest.Replace)
+}
+
+// Restore undoes Install. If that was a rollback, its target is kept for another try; kept says so.
+func (s *Set) Restore(ctx context.Context, rollback bool) (kept bool, err error) {
+	kept, lost, err := restore(ctx, s.replacer, rollback)
+	if lost != nil {
+		s.log.Warn("cannot keep the rollback target", "error", lost)
+	}
+	return kept, err
+}
+
+// RestoreBy is Set.Restore for the guard, which holds the lock on the files itself.
+func RestoreBy(ctx context.Context, r Replacer, rollback bool) error {
+	_, _, err := restore(ctx, r, rollback)
+	return err
+}
+
+func restore(ctx context.Context, r Replacer, rollback bool) (kept bool, lost, err error) {
+	if rollback {
+		if _, lost = r.PrepareBack(ctx); lost == nil {
+			lost = r.Commit(ctx)
+		}
+		if lost == nil {
+			return true, nil, nil
+		}
+	}
+	return false, lost, r.Restore(ctx)
+}
+
+// serial makes the calls of one process one after the other: the guard may restore the previous
+// binary while the loop discards.
+type serial struct {
+	r    Replacer
+	lock guard.FileLock
+}
+
+func (s serial) Prepare(ctx context.Context, v archive.Verified) (p swap.Prepared, err error) {
+	err = s.locked(ctx, func(ctx context.Context) error {
+		p, err = s.r.Prepare(ctx, v)
+		return err
+	})
+	return p, err
+}
+
+func (s serial) PrepareBack(ctx context.Context) (p swap.Prepared, err error) {
+	err = s.locked(ctx, func(ctx context.Context) error {
+		p, err = s.r.PrepareBack(ctx)
+		return err
+	})
+	return p, err
+}
+
+func (s serial) Commit(ctx context.Context) error  { return s.locked(ctx, s.r.Commit) }
+func (s serial) Discard(ctx context.Context) error { return s.locked(ctx, s.r.Discard) }
+func (s serial) Restore(ctx context.Context) error { return s.locked(ctx, s.r.Restore) }
+func (s serial) Forget(ctx context.Context) error  { return s.locked(ctx, s.r.Forget) }
+
+func (s serial) locked(ctx context.Context, f func(context.Context) error) error {
+	if err := s.lock.Hold(ctx); err != nil {
+		return err
+	}
+	defer s.lock.Release()
+	return f(ctx)
+}
