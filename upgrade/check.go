@@ -1,11 +1,8 @@
 package upgrade
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -20,7 +17,6 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/precheck"
 	"github.com/leaderlast/leaderlast/upgrade/internal/record"
-	"github.com/leaderlast/leaderlast/upgrade/internal/staging"
 )
 
 // Check says whether an upgrade would work: it checks every member, and the cluster as a
@@ -30,9 +26,17 @@ import (
 // get the same answer.
 func (o *Orchestrator) Check(ctx context.Context, opt CheckOptions) (CheckReport, error) {
 	if opt.Here {
-		return o.looks.here.share(ctx, opt, func(ctx context.Context) (CheckReport, error) { return o.checkHere(ctx, opt) })
+		return o.machineChecks.share(ctx, opt, o.checkMachine)
 	}
-	return o.looks.share(ctx, opt, func(ctx context.Context) (CheckReport, error) { return o.checkAll(ctx, opt) })
+	return o.clusterChecks.share(ctx, opt, o.checkAll)
+}
+
+func (o *Orchestrator) checkMachine(ctx context.Context, opt CheckOptions) (CheckReport, error) {
+	v, err := o.observe(ctx)
+	if err != nil {
+		return CheckReport{}, record.Unavailable(err)
+	}
+	return o.checker.ForRequest(ctx, v, opt)
 }
 
 func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckReport, error) {
@@ -40,12 +44,12 @@ func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckRep
 	if err != nil {
 		return CheckReport{}, record.Unavailable(err)
 	}
-	unheard := o.probeUnhealthy(ctx, &v, peer.IsNotReady)
+	unseen := o.probeUnhealthy(ctx, &v, peer.IsNotReady)
 	o.askVersions(ctx, v)
 	if err := precheck.ValidateSkip(opt.Skip); err != nil {
 		return CheckReport{}, err
 	}
-	opt.Skip = o.skipped(v, opt)
+	opt.Skip = o.checker.Skipped(v, opt)
 	if err := v.Forgettable(opt.Forget); err != nil {
 		return CheckReport{}, err
 	}
@@ -53,10 +57,10 @@ func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckRep
 	v = v.Without(opt.Forget)
 	own := CheckOptions{Here: true, Head: opt.Head, Skip: opt.Skip, Probe: opt.Probe}
 	var others []Check
-	var left map[string]string
+	var unchecked map[string]string
 	var certificates []Check
 	var all sync.WaitGroup
-	all.Go(func() { others, left = o.peers.Check(ctx, v, own, unheard) })
+	all.Go(func() { others, unchecked = o.peers.Check(ctx, v, own, unseen) })
 	all.Go(func() {
 		certificates = o.peers.CheckCertificates(ctx, v.Members, o.c.MemberTimeout*time.Duration(len(v.Members)))
 	})
@@ -69,15 +73,14 @@ func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckRep
 		s := v.StatusMember(m)
 		c.Members = append(c.Members, MemberBrief{ID: s.ID, Role: s.Role, Version: s.Version, Healthy: s.Healthy})
 	}
-	c.Checks = slices.Concat(c.Checks, others, certificates, o.clusterChecks(ctx, v, quorum, unheard, left))
+	c.Checks = slices.Concat(c.Checks, others, certificates, o.checkCluster(ctx, v, quorum, unseen, unchecked))
 	leftOut(c.Checks, api.CheckOwn, opt.Forget)
-	leftOut(c.Checks, api.CheckMembers, union(opt.Forget, givenUp(v)))
-	c.Checks = append(c.Checks, o.checkIdle(v, opt, c.Archive))
+	leftOut(c.Checks, api.CheckMembers, decide.Union(opt.Forget, givenUp(v)))
+	c.Checks = append(c.Checks, checkIdle(v, opt, c.Archive))
 	if c.Archive != nil {
-		c.Checks = append(c.Checks, o.checkOlder(v, c, c.Archive.Manifest.Version)...)
+		c.Checks = append(c.Checks, checkOlder(v, c, c.Archive.Manifest.Version)...)
 	}
-	precheck.Skip(c.Checks, opt.Skip)
-	c.Ready = isReadyBy(c.Checks)
+	c.Ready = precheck.Conclude(c.Checks, opt.Skip)
 	return c, nil
 }
 
@@ -100,118 +103,9 @@ func leftOut(checks []Check, id string, gone []string) {
 	}
 }
 
-// isReadyBy reports whether none of checks is in the way of a run.
-func isReadyBy(checks []Check) bool {
-	return !slices.ContainsFunc(checks, func(k Check) bool { return k.Result == Fail && k.Severity == Blocker })
-}
-
-// skipped are the checks that a run of what opt is about would go on without.
-func (o *Orchestrator) skipped(v decide.View, opt CheckOptions) []string {
-	skip := union(opt.Skip, o.c.SkipChecks)
-	if v.Run.Status == tracking.Staged && opt.Head == nil { // what was skipped to stage it is skipped to the end
-		skip = union(skip, v.Run.Overrides)
-	}
-	return skip
-}
-
-// checkHere judges this machine alone. Ids to skip may be those of another version.
-func (o *Orchestrator) checkHere(ctx context.Context, opt CheckOptions) (CheckReport, error) {
-	v, err := o.observe(ctx)
-	if err != nil {
-		return CheckReport{}, record.Unavailable(err)
-	}
-	c := CheckReport{
-		Product: o.started.Identity.Product, Version: v.Local.Version, Program: o.started.Program.Base(),
-		Platform: o.started.Platform(), Members: []MemberBrief{},
-	}
-	if opt.Rollback != "" {
-		return o.checkWayBack(ctx, v, c, opt), nil
-	}
-	rel, trust, err := o.candidate(ctx, v, opt)
-	if err != nil {
-		return CheckReport{}, err
-	}
-	if c.Archive = rel; rel != nil {
-		if f := o.trust.ProgramIn(*rel); f.Name != "" { // it may be called otherwise there
-			c.Program = path.Base(f.Name)
-		}
-	}
-	skip := o.skipped(v, opt)
-	p := o.prereqs(rel, skip)
-	p.Staged, p.Ready = rel != nil && opt.Head == nil, o.health.Ready
-	if opt.Probe && p.Staged && v.Run.Status == tracking.Staged {
-		p.Probe = func(ctx context.Context) error {
-			got, err := o.staging.Release(ctx, v.Run)
-			if err == nil {
-				_, err = o.probe(ctx, got)
-			}
-			return err
-		}
-	}
-	c.Checks = slices.Concat(trust, o.judge(ctx, p), portChecks(v))
-	precheck.Skip(c.Checks, skip)
-	c.Ready = isReadyBy(c.Checks)
-	return c, nil
-}
-
-// candidate is the release that a Check is about, and whether this machine would
-// take it.
-func (o *Orchestrator) candidate(ctx context.Context, v decide.View, opt CheckOptions) (*archive.Release, []Check, error) {
-	k := Check{ID: api.CheckSignature, Member: o.self, Severity: Blocker, Result: Pass, At: v.Now}
-	var rel archive.Release
-	var err error
-	switch {
-	case opt.Head != nil:
-		rel, err = o.trust.Policy().CheckHead(*opt.Head)
-	case v.Run.Status == tracking.None, v.Run.Status == tracking.Finished, v.Run.Kind == tracking.KindRollback:
-		return nil, nil, nil
-	default:
-		var got archive.Verified
-		if got, err = o.staging.Release(ctx, v.Run); err == nil {
-			rel, err = got.Release(), o.trust.Admit(v.Run, got)
-		}
-	}
-	if err != nil {
-		no := staging.RefuseArchive(err)
-		if no.Kind == Unavailable || no.Kind == Short {
-			return nil, nil, no
-		}
-		k.ID, k.Reason = archiveCheck(no), no.Reason
-		k.Result, k.Title, k.Seen = Fail, "This server does not take the archive.", fmt.Sprintf("%s (%s)", no.Message, no.Reason)
-		k.Fix = Fix{Text: no.Remedy, Where: o.self}
-		if k.Fix.Text == "" {
-			k.Fix.Text = "make the archive again with upgrade pack, and sign it"
-		}
-		return nil, []Check{k}, nil
-	}
-	k.Title = "signed by"
-	for _, id := range rel.SignedBy {
-		k.Title += " " + id
-	}
-	if rel.Unsigned {
-		k.Severity, k.Result = Warning, Fail
-		k.Title = "Nobody signed this archive; this server takes it all the same."
-		k.Fix = Fix{Text: "sign it, and configure the key in place of AllowUnsigned"}
-	}
-	return &rel, []Check{k}, nil
-}
-
-// archiveCheck is the id of the check that an archive has failed.
-func archiveCheck(no *Refusal) string {
-	switch {
-	case no.Reason == archive.RolledBack:
-		return api.CheckCounter
-	case no.Reason == archive.Expired, no.Reason == archive.NotYetValid:
-		return api.CheckExpiry
-	case no.Kind == Untrusted:
-		return api.CheckSignature
-	}
-	return api.CheckContents
-}
-
 // checkIdle says whether a run is in the way.
-func (o *Orchestrator) checkIdle(v decide.View, opt CheckOptions, rel *archive.Release) Check {
-	k := Check{ID: api.CheckIdle, Member: o.self, Severity: Blocker, Result: Pass, Title: "no run is in the way", At: v.Now}
+func checkIdle(v decide.View, opt CheckOptions, rel *archive.Release) Check {
+	k := Check{ID: api.CheckIdle, Member: v.Self, Severity: Blocker, Result: Pass, Title: "no run is in the way", At: v.Now}
 	if rel != nil && string(rel.Sums) == v.Run.Archive.Sums && v.Run.Status == tracking.Staged {
 		k.Title = "it is staged already"
 		return k
@@ -255,9 +149,9 @@ func underWay(r tracking.Run) string {
 
 // checkOlder says that a release is older than what runs. The counter tells only of what
 // was installed by an upgrade.
-func (o *Orchestrator) checkOlder(v decide.View, c CheckReport, next string) []Check {
+func checkOlder(v decide.View, c CheckReport, next string) []Check {
 	runs, who := "", ""
-	for _, m := range append([]MemberBrief{{ID: o.self, Version: c.Version}}, c.Members...) {
+	for _, m := range append([]MemberBrief{{ID: v.Self, Version: c.Version}}, c.Members...) {
 		order, ok := version.Compare(next, m.Version)
 		if newest, _ := version.Compare(m.Version, runs); ok && order < 0 && (runs == "" || newest > 0) {
 			runs, who = m.Version, m.ID
@@ -271,110 +165,4 @@ func (o *Orchestrator) checkOlder(v decide.View, c CheckReport, next string) []C
 		Why:   "an older program may not read the data of a newer one",
 		Fix:   Fix{Text: "go on only if you mean to go back"}}
 	return []Check{k}
-}
-
-// clusterChecks judge what stands in the way in the cluster as a whole, as far as
-// it can be seen from here. Alone there is nothing to judge. They have no Member:
-// they are the same from any.
-func (o *Orchestrator) clusterChecks(ctx context.Context, v decide.View, quorum []Check, unheard []string, left map[string]string) []Check {
-	if v.Alone() {
-		return nil
-	}
-	checks := []Check{v.MembersHealthy(), v.LeaderKnown()}
-	checks = append(checks, quorum...)
-	checks = append(checks, o.leaderCanHandOver(ctx, v), ownChecks(v, left))
-	if k := &checks[0]; k.Result == Fail && len(unheard) > 0 {
-		k.Seen, k.Fix.Text = peer.DescribeUnseen(unheard)
-		k.Title = "Not all members are in touch."
-	} else if k.Result == Fail {
-		var why []string
-		for _, m := range v.Members {
-			if text := o.peers.WhySilent(m); text != "" {
-				why = append(why, string(m.ID)+": "+text)
-			}
-		}
-		k.Seen = cmp.Or(strings.Join(why, "; "), k.Seen)
-	}
-	for i := range checks {
-		checks[i].At = v.Now
-	}
-	return checks
-}
-
-// sparable judges whether the cluster can do without each of its members in turn. Those that
-// are given up do not count as up.
-func sparable(v decide.View, opt CheckOptions) []Check {
-	checks := v.Sparable(opt.AllowOutage)
-	k := &checks[0]
-	if k.Result != Pass {
-		return checks
-	}
-	if slices.ContainsFunc(v.Without(opt.Forget).Members, func(m cluster.Member) bool { return !m.Healthy }) {
-		k.Title = strings.TrimSuffix(k.Title, ".") + ", once the others answer."
-	}
-	if len(opt.Forget) == 0 {
-		return checks
-	}
-	up := v
-	up.Members = slices.Clone(v.Members)
-	for i, m := range up.Members { // who else is down is another check
-		up.Members[i].Healthy = !slices.Contains(opt.Forget, string(m.ID))
-	}
-	var no *Refusal
-	if errors.As(up.Startable(decide.Launch{Forget: opt.Forget}), &no) {
-		k.Title = "Without " + strings.Join(opt.Forget, " ") + " " + no.Message
-		if opt.AllowOutage {
-			k.Title += "; that outage is allowed."
-		} else {
-			k.Result, k.Title, k.Fix.Text = Fail, k.Title+".", no.Remedy
-		}
-	}
-	return checks
-}
-
-func (o *Orchestrator) leaderCanHandOver(ctx context.Context, v decide.View) Check {
-	k := Check{ID: api.CheckHandOver, Severity: Warning, Skippable: true, Result: Pass, Title: "Leadership can be handed over.",
-		Why: "the leader hands over before it restarts, so that nobody has to wait for an election"}
-	switch err := o.canHandOver(ctx, v); {
-	case err == nil:
-	case errors.Is(err, errors.ErrUnsupported):
-		k.Result, k.Title = Fail, "Leadership cannot be handed over here: who leads restarts while it leads, last."
-		k.Seen = err.Error()
-		k.Fix = Fix{Text: "expect that nobody can write from its exit until another member leads, or it is back"}
-	default:
-		k.Result, k.Title, k.Seen = NotRun, "Whether leadership can be handed over could not be told.", err.Error()
-	}
-	return k
-}
-
-// canHandOver asks whether leadership can be let go of: to hand it to oneself
-// changes nothing.
-func (o *Orchestrator) canHandOver(ctx context.Context, v decide.View) error {
-	if v.Unvoted() {
-		return fmt.Errorf("there is no other voter: %w", errors.ErrUnsupported)
-	}
-	ask, cancel := context.WithTimeoutCause(ctx, 2*time.Second, errors.New("no answer in time"))
-	defer cancel()
-	return o.c.Cluster.TransferLeadership(ask, cluster.MemberID(o.self))
-}
-
-// ownChecks says who has judged its own machine; left says why one has not.
-func ownChecks(v decide.View, left map[string]string) Check {
-	k := Check{ID: api.CheckOwn, Severity: Blocker, Result: Pass, Title: "Every member has checked its own machine.",
-		Why: "what is wrong with one machine shows on that machine alone"}
-	var ids, why []string
-	for _, m := range v.Members {
-		if text := left[string(m.ID)]; text != "" {
-			ids, why = append(ids, string(m.ID)), append(why, string(m.ID)+" "+text)
-		}
-	}
-	if len(ids) == 1 {
-		k.Title = ids[0] + " runs its checks when the upgrade starts, before any member is changed."
-	} else if len(ids) > 1 {
-		k.Title = strings.Join(ids, " ") + " run their checks when the upgrade starts, before any member is changed."
-	}
-	if len(ids) > 0 {
-		k.Result, k.Seen = NotRun, strings.Join(why, "; ")
-	}
-	return k
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -15,8 +14,6 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/events"
-	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
-	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/precheck"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
@@ -281,53 +278,4 @@ func (c Config) withDefaults() (Config, error) {
 		c.StartLimit = 3
 	}
 	return c, c.watchable()
-}
-
-// names are those that the program may have in an archive besides the name of its file.
-func (c Config) names() (names []string) {
-	for _, name := range []string{c.ProgramName, c.Started.Identity.Product} {
-		if name != "" && name != c.Started.Program.Base() && !slices.Contains(names, name) {
-			names = append(names, name)
-		}
-	}
-	return names
-}
-
-// guard is what the next program has to keep to. took is how long this one took from
-// its start until it was well, 0 if that is not known.
-func (c Config) guard(took time.Duration) *journal.Guard {
-	if c.StartLimit < 0 {
-		return nil
-	}
-	return &journal.Guard{
-		Limit: c.StartLimit, Lasts: c.StartTime, Confirm: c.confirmTimeout(took), MinHealthy: c.MinHealthy,
-		Companions: c.Companions, Took: took,
-	}
-}
-
-// confirmTimeout is the ConfirmTimeout of the next program.
-func (c Config) confirmTimeout(took time.Duration) time.Duration {
-	if !c.byStart || took == 0 {
-		return c.ConfirmTimeout
-	}
-	return min(max(10*took, 2*time.Minute+c.MinHealthy), c.ConfirmTimeout)
-}
-
-// policy is which releases the application accepts.
-func (c Config) policy(s *guard.Started) archive.Policy {
-	return archive.Policy{
-		Product: s.Identity.Product, Program: s.Program.Base(), Names: c.names(), Platforms: []archive.Platform{s.Platform()},
-		Keys: c.Keys, Threshold: c.Threshold, AllowUnsigned: c.AllowUnsigned,
-		MaxSize: c.MaxArchive, MaxUnpacked: c.MaxUnpacked,
-	}
-}
-
-// machine is what the checks of this machine know from the start. own says that the application
-// has a Replacer of its own.
-func (c Config) machine(s *guard.Started, own bool) precheck.Machine {
-	return precheck.Machine{
-		Member: string(c.Cluster.Self()), Program: s.Program, Names: c.names(), Platform: s.Platform(),
-		Companions: c.Companions, Own: own, Copier: c.Capabilities, Method: c.Restart, Store: c.StoreDir,
-		Skip: c.SkipChecks, StartLimit: c.StartLimit, NoHook: c.Ready == nil, Startable: c.Startable, Rights: s.Start.Rights,
-	}
 }

@@ -93,9 +93,9 @@ func TestDiscardWaitsForChecks(t *testing.T) {
 		p := newMachine(t).boot()
 		defer p.dies()
 		synctest.Wait()
-		release := p.binaries.Reserve() // as judge does
+		release := p.binaries.Reserve() // as a check does
 		swept := make(chan error, 1)
-		go func() { swept <- p.tidy(t.Context()) }()
+		go func() { swept <- p.turn.CleanUp(t.Context()) }()
 		synctest.Wait()
 		select {
 		case err := <-swept:

@@ -27,6 +27,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
@@ -384,3 +385,7 @@ func inBubble(t *testing.T, name string, f func(t *testing.T)) {
 func (p *process) until(ctx context.Context, ok func(tracking.Run) bool) error {
 	return p.record.Until(ctx, ok)
 }
+
+func (p *process) journal() journal.Journal { return p.started.Ledger.Now() }
+
+func (p *process) journalize(edit func(*journal.Journal)) error { return p.started.Ledger.Edit(edit) }

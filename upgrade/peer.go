@@ -3,9 +3,11 @@ package upgrade
 import (
 	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"time"
 
+	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
@@ -24,7 +26,7 @@ func (o *Orchestrator) PeerReport(ctx context.Context) (PeerReport, error) {
 		Member: o.self, Boot: s.BootID, Version: s.Identity.Version, Platform: s.Platform().String(), Previous: o.binaries.PreviousVersion(), Revoked: o.trust.Revoked(),
 		Reads: []int{tracking.Format}, Writes: tracking.Format,
 	}
-	if broken := o.journal().Broken; broken != nil {
+	if broken := o.started.Ledger.Now().Broken; broken != nil {
 		r.Journal = broken.Error()
 	}
 	if s.Program.Path != "" {
@@ -43,7 +45,7 @@ func (o *Orchestrator) PeerReport(ctx context.Context) (PeerReport, error) {
 		r.Ready = true
 	}
 	r.Leader, r.Members = o.peers.Leader()
-	r.Room, r.Data = o.staging.FreeSpace(ctx), o.data.status()
+	r.Room, r.Data = o.staging.FreeSpace(ctx), o.data.Status()
 	r.At = time.Now().UTC()
 	return r, nil
 }
@@ -77,4 +79,12 @@ func PeerProbe(client *http.Client, path string) func(ctx context.Context, m clu
 		}
 		return m, nil
 	}
+}
+
+// PeerBlob opens the archive d for another member, and returns its size. Only the archive
+// that the record names can be opened. At most Config.UploadSlots are open at a time. A
+// caller that would wait too long gets a *Refusal of kind Busy, and tries another member.
+// The caller must close the reader.
+func (o *Orchestrator) PeerBlob(ctx context.Context, d archive.Digest) (r io.ReadSeekCloser, size int64, err error) {
+	return o.staging.Serve(ctx, d)
 }

@@ -2,12 +2,16 @@ package upgrade
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
 	"errors"
 	"slices"
 	"strings"
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/record"
 )
 
@@ -61,7 +65,7 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 		p.Cost = v.Cost(busy, o.c.Restart.Name, fixed)
 		p.WayBack += " on every member"
 	}
-	p.Data = o.data.planned(p, said)
+	p.Data = o.data.Describe(p, said)
 	for _, k := range c.Checks {
 		if k.Result == Fail {
 			p.Problems = append(p.Problems, k)
@@ -93,4 +97,24 @@ func (o *Orchestrator) costAlone() []string {
 		return []string{cost + "connections that are open then are closed"}
 	}
 	return []string{cost + "new connections wait meanwhile, requests in flight are finished first"}
+}
+
+// plan is what a run of rel would freeze now.
+func (o *Orchestrator) plan(v decide.View, rel archive.Release) tracking.Plan {
+	p := tracking.Plan{Run: v.Run.ID, Rules: tracking.Rules{
+		MaxUnavailable: 1, MemberTimeout: o.c.MemberTimeout, RestartLease: o.c.RestartLease, MinHealthy: o.c.MinHealthy,
+	}}
+	h := sha256.New()
+	json.NewEncoder(h).Encode(rel.Sums)
+	json.NewEncoder(h).Encode(p.Rules)
+	for _, m := range v.Members {
+		p.Members = append(p.Members, string(m.ID))
+		program := v.Reports[string(m.ID)].Program
+		if string(m.ID) == o.self {
+			program = v.Local.Program
+		}
+		json.NewEncoder(h).Encode([]any{m.ID, m.Voter, program})
+	}
+	p.ID = hex.EncodeToString(h.Sum(nil))[:8]
+	return p
 }

@@ -8,12 +8,16 @@ func TestBuiltInByName(t *testing.T) {
 	m := newMachine(t)
 	m.edit = func(c *Config) { c.Replacer = &Executable{Program: c.Started.Program} }
 	p := m.boot()
-	for _, c := range p.judge(t.Context(), p.prereqs(nil, nil)) {
+	report, err := p.Check(t.Context(), CheckOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range report.Checks {
 		if c.ID == "dir-space" && c.Result == NotRun {
 			t.Errorf("not asked: %s", c.Seen)
 		}
 	}
-	if p.server().Back != nil {
+	if p.binaries.ForGuard() != nil {
 		t.Error("taken for one of the host's own")
 	}
 }

@@ -211,7 +211,7 @@ func (r *roll) play(before time.Duration) (done int) {
 		}
 		c := tracking.Checked{Run: run.ID, Target: string(archive.DigestOf([]byte(script("1.1.0"))))}
 		for _, p := range r.alive {
-			p.remember(func(m *memory) { m.checked[run.ID] = c })
+			p.checker.SetResult(c)
 		}
 		if _, err := first.Start(r.ctx, StartOptions{}); err != nil && r.ctx.Err() == nil {
 			r.t.Error(err)

@@ -1,19 +1,15 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
+	"slices"
+	"sync"
 	"time"
 
-	"github.com/leaderlast/leaderlast/archive"
-	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
-	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
-	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
-	"github.com/leaderlast/leaderlast/upgrade/internal/precheck"
 )
 
 // Rollback begins a run that goes back to the previous version, and returns its ID.
@@ -111,7 +107,7 @@ func (o *Orchestrator) undone(v decide.View) tracking.Run {
 	to := v.WayBack().To
 	r := tracking.Run{Kind: tracking.KindRollback, From: v.Undone(to)}
 	r.Archive = tracking.Archive{Product: o.started.Identity.Product, Version: to}
-	last, w := v.Run, o.journal().Target()
+	last, w := v.Run, o.started.Ledger.Now().Target()
 	switch {
 	case !last.Started.IsZero() && v.Brought() == r.From && (r.From != to || last.Reason == ""):
 		r.RollbackOf = last.Chain()
@@ -131,112 +127,35 @@ func (o *Orchestrator) nothingKept(ctx context.Context, v decide.View, why strin
 	return no
 }
 
-// wayBackIn says where a member goes in the rollback r that runs program, of version,
-// and has the journal j: to the program of the way; nowhere if that is nil, since it is
-// there already; or why it cannot.
-func wayBackIn(j journal.Journal, r tracking.Run, program archive.Digest, version string) (*journal.RollbackTarget, string) {
-	w, to := j.Target(), r.Archive.Version
-	if w != nil && w.New != program {
-		w = nil
-	}
-	switch {
-	case w != nil && w.OldVersion == to && (version != to || w.Run == r.RollbackOf): // two builds may have one name
-		return w, ""
-	case version == to:
-		return nil, ""
-	case w == nil:
-		return nil, fmt.Sprintf("runs %s, and does not keep %s", version, to)
-	}
-	return nil, fmt.Sprintf("runs %s and keeps %s, and not %s", version, w.OldVersion, to)
-}
-
-// wayBack is the part of this machine in the rollback r, looked at before anybody
-// is touched. A refusal is in the result.
-func (o *Orchestrator) wayBack(ctx context.Context, v decide.View, r tracking.Run, skip []string) (tracking.Checked, *Refusal) {
-	if v.Local.Version != r.Archive.Version && o.journal().Idle() {
-		if err := o.binaries.SelectTarget(ctx, r.Archive.Version, archive.Digest(v.Local.Program)); err != nil {
-			o.c.Logger.Warn("look for the program to go back to", "version", r.Archive.Version, "error", err)
-		}
-	}
-	w, why := wayBackIn(o.journal(), r, archive.Digest(v.Local.Program), v.Local.Version)
-	c := tracking.Checked{Run: r.ID, Target: v.Local.Program}
-	var no *Refusal
-	switch {
-	case w != nil:
-		c.Target, c.Version = string(w.Old), w.OldVersion
-		if keys := o.trust.Revoked(); len(keys) > 0 {
-			o.c.Logger.Warn("a rollback goes to a program that a key has signed which is not trusted any more", "version", w.OldVersion, "key", keys, "by", r.By)
-		}
-		no = o.mayGoBack(ctx, v, *w, skip, r.Rules.RestoreData)
-	case why != "":
-		no = o.noWay("NoPrevious", why, decide.ByHandOrForward(o.self, r.Archive.Version))
-	}
+// checkRollback has every member that answers check whether it can take part in the rollback
+// r, before that is on record. It returns the result of this member.
+func (o *Orchestrator) checkRollback(ctx context.Context, v decide.View, r tracking.Run, l decide.Launch) (tracking.Checked, error) {
+	var cannot []*Refusal
+	var stuck error
+	var others sync.WaitGroup
+	others.Go(func() { cannot, stuck = o.peers.CheckRollback(ctx, v, r.Archive.Version, l) })
+	own, no := o.checker.ForRollback(ctx, v, r, l.Skip)
+	others.Wait()
 	if no != nil {
-		c.Reason, c.Text, c.Check = no.Reason, no.Message, onlyCheck(no)
-		if no.Err != nil { // the record takes no cause
-			c.Text += ": " + no.Err.Error()
-		}
+		cannot = slices.Insert(cannot, 0, no)
 	}
-	return c, no
+	return own, cmp.Or(v.Leavable(cannot, l.Forget), stuck)
 }
 
-// noWay is a refusal by this machine.
-func (o *Orchestrator) noWay(reason, why, remedy string) *Refusal {
-	return &Refusal{Kind: NotReady, Reason: reason, Member: o.self, Message: o.self + " " + why, Remedy: remedy}
-}
-
-// readableTime bounds a call of the hooks about the data of the host.
-const readableTime = 10 * time.Second
-
-// mayGoBack judges whether this machine can go the way w; with restore, together with the copy of its data.
-func (o *Orchestrator) mayGoBack(ctx context.Context, v decide.View, w journal.RollbackTarget, skip []string, restore bool) *Refusal {
-	forward := "build a newer release instead, and install that"
-	switch d, err := o.binaries.PreviousDigest(ctx); {
-	case errors.Is(err, fs.ErrNotExist):
-		return o.noWay("NoPrevious", "does not keep "+w.OldVersion+" any more", forward)
-	case err != nil:
-		return o.noWay("PreviousChanged", "cannot read the program from before: "+err.Error(), "see what lies at "+o.started.Program.PreviousPath())
-	case string(d) == v.Local.Program:
-		return o.noWay("PreviousIsRunning", "keeps what it runs, "+v.Local.Version+", and not "+w.OldVersion, forward)
-	case d != w.Old:
-		return o.noWay("PreviousChanged", fmt.Sprintf("keeps something else than %s: %s has %s, not %s", w.OldVersion, o.started.Program.PreviousPath(), d, w.Old),
-			"find out who changed it; "+forward)
+// unconfirmed refuses to go back past an upgrade that seems to have reached nobody, while a member
+// has not just said what it runs: it may have restarted after its last report. answers is nil if
+// members cannot be asked.
+func unconfirmed(v decide.View, answers map[string]PeerReport, forget []string) error {
+	r := v.Run
+	if answers == nil || r.Kind == tracking.KindRollback || r.Status != tracking.Failed || v.AnyRuns(v.Brought()) {
+		return nil
 	}
-	if w.Shut {
-		return o.noWay("DataNotReadable", fmt.Sprintf("has data that %s cannot read any more, says %s", w.OldVersion, w.NewVersion), forward)
-	}
-	if restore {
-		if no := o.data.mayRestore(v, w.OldVersion, o.c.Restart.Overlaps); no != nil {
-			return no
-		}
-	} else if o.c.Readable != nil {
-		ask, cancel := wait.Within(ctx, readableTime)
-		err := o.c.Readable(ask, w.OldVersion)
-		cancel()
-		if err != nil {
-			no := o.noWay("DataNotReadable", fmt.Sprintf("has data that %s cannot read", w.OldVersion), forward)
-			if no.Err = err; o.data.mayRestore(v, w.OldVersion, false) == nil {
-				no.Remedy = "go back with the copy of the data, and put aside what was written since: rollback --restore-data; or " + forward
-			}
-			return no
+	for _, m := range v.Without(forget).Members {
+		if id := string(m.ID); id != v.Self && m.Healthy && answers[id].Member == "" {
+			return &Refusal{Kind: NotReady, Reason: "MemberUnhealthy", Member: id,
+				Message: id + " has not said what it runs, and where a rollback goes depends on that",
+				Remedy:  "try again; if it stays so, see the log of " + id + ", and that the members reach each other"}
 		}
 	}
-	p := o.prereqs(nil, skip)
-	p.Back = w.Old
-	if o.data != nil {
-		p.Earlier = o.data.keptIsEarlier
-	}
-	if restore { // it may have failed for the data
-		p.Failed = nil
-	}
-	p.Probe = func(ctx context.Context) error {
-		a, err := guard.AskAsServer(ctx, o.started.Start, o.started.Program.PreviousPath(), o.c.ProbeTimeout)
-		if err != nil {
-			return err
-		}
-		return guard.Returns(a, o.started.Identity.Product, w.OldVersion)
-	}
-	var no *Refusal
-	errors.As(precheck.Refuse(o.judge(ctx, p)), &no)
-	return no
+	return nil
 }

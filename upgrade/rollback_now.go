@@ -44,7 +44,7 @@ func (o *Orchestrator) rollbackNow(ctx context.Context, opt RollbackOptions) (ru
 		}
 		l := decide.Launch{
 			StartOptions: StartOptions{By: opt.By, Skip: opt.Skip, AllowOutage: opt.AllowOutage || r.Rules.AllowOutage},
-			Forget:       union(r.Forgotten, opt.Forget),
+			Forget:       decide.Union(r.Forgotten, opt.Forget),
 		}
 		plan := o.plan(v, archive.Release{})
 		l.Decide(&plan)

@@ -37,7 +37,7 @@ type Snapshot struct {
 // Snapshot returns what this process knows. It asks nobody, never waits, and may be
 // called at any time. Do not change what the result points to: it is shared.
 func (o *Orchestrator) Snapshot() Snapshot {
-	s := *o.known.Load()
+	s := *o.snapshot.Load()
 	if !s.PutBack.After(time.Now()) {
 		s.PutBack = time.Time{}
 	}
@@ -48,41 +48,32 @@ func (o *Orchestrator) Snapshot() Snapshot {
 func (o *Orchestrator) localSnapshot() *Snapshot {
 	return &Snapshot{
 		Product: o.started.Identity.Product, Version: o.started.Identity.Version,
-		PutBack: o.started.PutBackAt(), Previous: o.binaries.PreviousVersion(), Rejected: len(o.journal().Failed),
+		PutBack: o.started.PutBackAt(), Previous: o.binaries.PreviousVersion(), Rejected: len(o.started.Ledger.Now().Failed),
 	}
 }
 
-// saw keeps what Run has seen.
-func (o *Orchestrator) saw(v decide.View) {
+// updateSnapshot keeps what the loop has observed.
+func (o *Orchestrator) updateSnapshot(v decide.View) {
 	s := o.localSnapshot()
 	s.Run, s.Last, s.Expected = v.Run, v.Reports[o.self].Last, v.Drift(o.self)
-	o.known.Store(s)
+	o.snapshot.Store(s)
 }
 
-// unseen notes that Run could not look, if err says so, and returns err as an unreadError.
-func (o *Orchestrator) unseen(ctx context.Context, err error) error {
-	if err == nil || ctx.Err() != nil {
+// A readError says that the loop could not read the record.
+type readError struct{ error }
+
+func (e readError) Unwrap() error { return e.error }
+
+// readFailed notes that in the snapshot, and returns err as a readError; unless ctx is done.
+func (o *Orchestrator) readFailed(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
 		return err
 	}
-	was, s := o.known.Load(), o.localSnapshot()
+	was, s := o.snapshot.Load(), o.localSnapshot()
 	s.Run, s.Last, s.Expected, s.Failing = was.Run, was.Last, was.Expected, was.Failing
 	if s.Failing.IsZero() {
 		s.Failing = time.Now()
 	}
-	o.known.Store(s)
-	return unreadError{err}
-}
-
-// putBackSlack is by how much the time may move at which this program is put back
-// until the others are told: a host that is still starting may say so all the time.
-const putBackSlack = time.Minute
-
-// toldPutBack is when this program is put back, as the other members hear it; said is
-// what they have heard last.
-func (o *Orchestrator) toldPutBack(said *tracking.Rejoin) time.Time {
-	at := o.started.PutBackAt().UTC().Truncate(time.Second) // as it is read back
-	if said != nil && said.Boot == o.started.BootID && at.Sub(said.PutBackAt).Abs() < putBackSlack {
-		return said.PutBackAt
-	}
-	return at
+	o.snapshot.Store(s)
+	return readError{err}
 }

@@ -115,7 +115,7 @@ func TestPutBackAtMoves(t *testing.T) {
 			t.Fatal(err)
 		}
 		own := time.Until(f.at("m2").Snapshot().PutBack)
-		if told := time.Until(*s.Members[1].PutBackAt); own < 9*time.Minute || told < own-putBackSlack || told > own {
+		if told := time.Until(*s.Members[1].PutBackAt); own < 9*time.Minute || told < own-time.Minute || told > own {
 			t.Errorf("m2 is put back in %v, and m1 says in %v", own, told)
 		}
 	})

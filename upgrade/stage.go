@@ -65,8 +65,7 @@ func (o *Orchestrator) Stage(ctx context.Context, body io.Reader, opt StageOptio
 	if err := o.peers.RequireAnswer(ctx, v, need); err != nil {
 		return Staged{}, err
 	}
-	checks, _, _ := o.prerequisites(ctx, archive.Verified{}, precheck.LeftToStart(opt.Skip), false)
-	if err := precheck.Refuse(checks); err != nil {
+	if err := o.checker.ForUpload(ctx, archive.Verified{}, opt.Skip); err != nil {
 		return Staged{}, err
 	}
 	d, err := upload.Store(ctx, v.Run)
@@ -146,8 +145,7 @@ func (o *Orchestrator) publish(ctx context.Context, v decide.View, upload *stagi
 		return Staged{}, err
 	}
 	rel := got.Release()
-	checks, _, _ := o.prerequisites(ctx, got, precheck.LeftToStart(opt.Skip), false)
-	if err := precheck.Refuse(checks); err != nil {
+	if err := o.checker.ForUpload(ctx, got, opt.Skip); err != nil {
 		return Staged{}, err
 	}
 	run := runID()
@@ -210,19 +208,6 @@ func (o *Orchestrator) awaitStaged(ctx context.Context, run string) error {
 		return err
 	}
 	return full
-}
-
-// Record returns the run on record.
-func (o *Orchestrator) Record(ctx context.Context) (tracking.Run, error) {
-	return o.record.Run(ctx)
-}
-
-// Wait returns once the record has changed after since, which is the result of an earlier
-// Wait. With "" it returns at once. When the context of Run is done, Wait returns a
-// *Refusal with the reason ServerEnds, so that callers do not hold up the end of the
-// server.
-func (o *Orchestrator) Wait(ctx context.Context, since tracking.Revision) (tracking.Revision, error) {
-	return o.record.Wait(ctx, since)
 }
 
 func nothingStaged(remedy string) *Refusal {

@@ -4,11 +4,16 @@ import (
 	"context"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/upgrade/internal/datafiles"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/lifecycle"
+	"github.com/leaderlast/leaderlast/upgrade/internal/turn"
 	"github.com/leaderlast/leaderlast/upgrade/internal/watchdog"
+	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
 // An Identity is what a program says of itself. It is compiled into the program.
@@ -194,3 +199,12 @@ func (s *Started) AskedToEndBy(ctx context.Context) (stop func()) {
 
 // Platform is what the running program was built for.
 func (s *Started) Platform() archive.Platform { return guard.PlatformOf(guard.Identity(s.Identity)) }
+
+// LeavesBy is for a host that opens its data between restart.New and New. If this program
+// turns out to be no good in that time, it is replaced by the previous one as m restarts,
+// and keeps the sockets. So clients wait while the data are opened, which may take long
+// or hang. Call it right after restart.New.
+func (s *Started) LeavesBy(m restart.Method) {
+	shutdown := turn.NewShutdown(turn.App{Restart: m}, lifecycle.New(""), hclog.Default().Named("upgrade"))
+	shutdown.Register(s.complete(), nil)
+}

@@ -42,10 +42,11 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 	if s.Waiting == nil {
 		s.Waiting = v.Unknown()
 	}
-	if decide.UnderWay(r) {
-		s.Waiting = o.shortageOr(s.Waiting)
+	if shortage := o.shortage.Load(); shortage != nil && decide.UnderWay(r) {
+		own := *shortage
+		s.Waiting = &own
 	}
-	s.Unsigned = o.c.AllowUnsigned && !o.journal().Signed
+	s.Unsigned = o.c.AllowUnsigned && !o.started.Ledger.Now().Signed
 	if r.ID != "" {
 		s.Run = v.StatusRun()
 		if wasCancelled(r) { // whatever came in between
@@ -68,7 +69,7 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 			}
 		}
 		if sm.Data = said[sm.ID].Data; sm.ID == o.self && r.Status != tracking.Working {
-			sm.Data = o.data.status()
+			sm.Data = o.data.Status()
 		}
 		s.Members = append(s.Members, sm)
 		if sm.Version != "" {
@@ -103,4 +104,26 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 func wasCancelled(r tracking.Run) bool {
 	e, ended := r.Ending()
 	return ended && e.Result == tracking.EndCancelled
+}
+
+// Installed reports whether this member already runs what is staged.
+func (o *Orchestrator) Installed(ctx context.Context) (bool, error) {
+	v, err := o.observe(ctx)
+	if err != nil {
+		return false, record.Unavailable(err)
+	}
+	switch v.Run.Status {
+	case tracking.None, tracking.Staging:
+		return false, nothingStaged("stage an archive first")
+	case tracking.Finished:
+		return true, nil
+	}
+	if v.Run.Kind == tracking.KindRollback {
+		return v.Finished(o.self), nil
+	}
+	rel, err := o.staging.Release(ctx, v.Run)
+	if err != nil {
+		return false, err
+	}
+	return string(o.trust.ProgramIn(rel.Release()).Digest) == v.Local.Program, nil
 }

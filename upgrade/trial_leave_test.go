@@ -92,8 +92,7 @@ func TestPutBackLeaves(t *testing.T) {
 func TestPutBackLeavesWhatHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		freed := make(chan struct{})
-		var hangs atomic.Bool
-		var p *process
+		var hangs, hung atomic.Bool
 		l := &leaver{new: func(c *Config, l *leaver) {
 			c.DrainTimeout, c.StopTimeout = time.Minute, 20*time.Second
 			s := c.Started
@@ -101,28 +100,28 @@ func TestPutBackLeavesWhatHangs(t *testing.T) {
 			c.Stop = func(context.Context) error { l.does(s, "stop"); <-freed; return nil }
 			c.Tracking = trackingtest.Faulty(c.Tracking, func(string, string) (bool, error) {
 				if hangs.Load() {
+					hung.Store(true)
 					<-freed // whatever becomes of the context
 				}
 				return true, nil
 			})
 			start := s.guard.Process.Start
 			s.guard.Process.Start = func(path string) error {
-				select {
-				case <-p.parked:
+				if !hung.Load() {
 					t.Error("Run does not hang")
-				default:
 				}
 				close(freed)
 				return start(path)
 			}
 		}}
-		p = l.begin(t)
+		p := l.begin(t)
 		time.Sleep(30*time.Minute - time.Second)
 		hangs.Store(true)
 		p.record.Wake()
 		<-p.ended
 		synctest.Wait()
-		if want := time.Minute + 20*time.Second + parkBound + 2*hookGrace; len(l.did) != 3 || l.took > want {
+		const toPark, hookGrace = 5 * time.Second, time.Second
+		if want := time.Minute + 20*time.Second + toPark + 2*hookGrace; len(l.did) != 3 || l.took > want {
 			t.Errorf("%q took %v, want at most %v", l.did, l.took, want)
 		}
 		wantPutBack(t, l.machine, "no licence")

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/precheck"
 )
 
 // How long the next program has follows from what this one took, unless an operator
@@ -43,13 +44,16 @@ func TestConfirmTimeout(t *testing.T) {
 			}
 			p := m.boot()
 			time.Sleep(time.Hour)
-			synctest.Wait()
-			got := p.guard(false).Confirm
+			stage(t, p, "1.1.0")
+			if _, err := p.Start(t.Context(), StartOptions{Skip: []string{precheck.ServerReady}}); err != nil {
+				t.Fatal(err)
+			}
+			<-p.ended
+			got := p.journal().Guard.Confirm
 			// It is asked now and then whether it is ready.
 			if got < c.want || got > c.want+c.want/8 {
 				t.Errorf("has %v, want %v", got, c.want)
 			}
-			p.end()
 		})
 	}
 }

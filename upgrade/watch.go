@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/watchdog"
 )
 
@@ -59,11 +60,11 @@ func (c Config) watchable() error {
 	return nil
 }
 
-// watches reports whether the next program is to be watched.
-func (o *Orchestrator) watches() bool {
-	c := o.c
-	if !watchdog.CanWatch || !c.Restart.InPlace || c.StartLimit < 0 || o.started.Process.Start != nil {
-		return false
+// watched returns a function that reports whether a watchdog is to watch the process after s.
+func (c Config) watched(s *guard.Started) func() bool {
+	possible := watchdog.CanWatch && c.Restart.InPlace && c.StartLimit >= 0
+	when, alone := c.Watch, c.Restart.Alone
+	return func() bool {
+		return possible && s.Process.Start == nil && (when == WatchAlways || when == WatchAuto && alone != nil && alone())
 	}
-	return c.Watch == WatchAlways || c.Watch == WatchAuto && c.Restart.Alone != nil && c.Restart.Alone()
 }

@@ -28,8 +28,10 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/staging"
 	"github.com/leaderlast/leaderlast/upgrade/internal/swap"
 	"github.com/leaderlast/leaderlast/upgrade/internal/swaptest"
+	"github.com/leaderlast/leaderlast/upgrade/internal/turn"
 	"github.com/leaderlast/leaderlast/upgrade/internal/watchdog"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
@@ -198,12 +200,12 @@ func (s *watchedServer) next() {
 			}
 		}()
 	case "confirmed":
-		(&Orchestrator{started: s.guard}).confirmed()
+		s.confirm()
 		unwatched()
 	case "watcher is killed":
 		syscall.Kill(k.Watcher, syscall.SIGKILL)
 		unwatched()
-		(&Orchestrator{started: s.guard}).confirmed()
+		s.confirm()
 		s.say("goes on")
 	case "closes":
 		s.must(s.listener.Close())
@@ -233,6 +235,21 @@ func (s *watchedServer) next() {
 	}
 }
 
+func (s *watchedServer) config(method restart.Method) Config {
+	return Config{
+		Started: s.Started, Archives: &archivetest.Memory{}, Cluster: cluster.Single("m1", "http://127.0.0.1"),
+		Tracking: trackingtest.NewMemory(), AllowUnsigned: true, Logger: hclog.New(&hclog.LoggerOptions{Output: os.Stderr}),
+		MinHealthy: 100 * time.Millisecond, ConfirmTimeout: time.Minute,
+		Restart: method, Watch: WatchAlways, Replacer: &Executable{Program: s.Program},
+	}
+}
+
+// confirm ends the trial, as the acceptance of the new program does.
+func (s *watchedServer) confirm() {
+	parts := turn.Parts{Started: s.guard, Log: hclog.NewNullLogger(), Staging: new(staging.Stager)}
+	s.must(turn.NewTrial(parts, turn.TrialConfig{}).End(true))
+}
+
 // leave is the old program in its turn.
 func (s *watchedServer) leave() {
 	ctx := context.Background()
@@ -245,11 +262,10 @@ func (s *watchedServer) leave() {
 	if s.how == "old is killed" {
 		method.Restart = func(context.Context, string) error { return syscall.Kill(os.Getpid(), syscall.SIGKILL) }
 	}
-	var o *Orchestrator
 	if s.how == "never well" { // the watcher gives it a minute for the way to Boot
 		become := method.Restart
 		method.Restart = func(ctx context.Context, path string) error {
-			s.must(o.journalize(func(j *journal.Journal) {
+			s.must(s.guard.Ledger.Edit(func(j *journal.Journal) {
 				soon := *j.Guard
 				soon.Confirm = 3 * time.Second
 				j.Guard = &soon
@@ -257,44 +273,41 @@ func (s *watchedServer) leave() {
 			return become(ctx, path)
 		}
 	}
-	o, err = New(Config{
-		Started: s.Started, Archives: &archivetest.Memory{}, Cluster: cluster.Single("m1", "http://127.0.0.1"), Tracking: trackingtest.NewMemory(),
-		AllowUnsigned: true, Logger: hclog.New(&hclog.LoggerOptions{Output: os.Stderr}), MinHealthy: 100 * time.Millisecond, ConfirmTimeout: time.Minute,
-		Restart: method, Watch: WatchAlways, Replacer: &Executable{Program: s.Program},
-	})
-	s.must(err)
+	c := s.config(method)
 	switch s.how {
 	case "stops", "never well":
-		o.c.ConfirmTimeout = 10 * time.Second
+		c.ConfirmTimeout = 10 * time.Second
 	case "hangs before Boot":
-		o.c.ConfirmTimeout = 500 * time.Millisecond
+		c.ConfirmTimeout = 500 * time.Millisecond
 	case "exits, and clients left slowly":
-		o.c.ConfirmTimeout, o.c.StopTimeout = 3*time.Second, 100*time.Millisecond
-		o.c.Drain = func(context.Context) (func(), error) {
+		c.ConfirmTimeout, c.StopTimeout = 3*time.Second, 100*time.Millisecond
+		c.Drain = func(context.Context) (func(), error) {
 			time.Sleep(9 * time.Second) // both, and more than the five that a watcher gives besides
 			return nil, nil
 		}
 	}
+	o, err := New(c)
+	s.must(err)
 	next, err := os.ReadFile(filepath.Join(dir, "next"))
 	s.must(err)
 	old, err := s.Program.Digest(ctx)
 	s.must(err)
 	r := swaptest.Release{"kvd": string(next)}
-	s.must(o.journalize(func(j *journal.Journal) {
+	s.must(s.guard.Ledger.Edit(func(j *journal.Journal) {
 		j.Phase, j.Run, j.Attempt, j.Old, j.New, j.OldVersion, j.NewVersion = journal.PhaseClaimed, "R", 1, old, archive.DigestOf(next), "v1", "v2"
-		j.Guard = o.c.guard(0)
+		j.Guard = &journal.Guard{Limit: 3, Lasts: time.Minute, Confirm: c.ConfirmTimeout, MinHealthy: c.MinHealthy}
 	}))
 	_, err = (&swap.Executable{Program: s.guard.Program}).PrepareFiles(ctx, r.Files(), r.Open)
 	s.must(err)
 	_, err = o.binaries.NoteDisplaced(ctx, archive.DigestOf(next))
 	s.must(err)
 	before, _ := os.ReadDir("/proc/self/fd")
-	s.must(o.leave(ctx, decide.View{Self: "m1", Run: tracking.Run{ID: "R", Turns: []tracking.Turn{{Member: "m1", Digest: string(archive.DigestOf(next))}}}}))
+	s.must(o.turn.Restart(ctx, decide.View{Self: "m1", Run: tracking.Run{ID: "R", Turns: []tracking.Turn{{Member: "m1", Digest: string(archive.DigestOf(next))}}}}))
 	s.must(o.binaries.Discard(ctx))
 	after, _ := os.ReadDir("/proc/self/fd")
 	if len(after) > len(before)+1 { // the poller's
 		s.say("%d descriptors, %d before", len(after), len(before))
 	}
 	kids, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%d/children", os.Getpid(), os.Getpid()))
-	s.say("stays: %s; watched %v, children %q", o.journal().Trouble, s.guard.Life.Get() != nil, strings.TrimSpace(string(kids)))
+	s.say("stays: %s; watched %v, children %q", s.guard.Ledger.Now().Trouble, s.guard.Life.Get() != nil, strings.TrimSpace(string(kids)))
 }

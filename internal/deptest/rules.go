@@ -93,6 +93,8 @@ var table = []row{
 	{Package: "upgrade/internal/staging", Ours: []string{"archive", "cluster", "tracking", "upgrade/api",
 		"upgrade/internal/decide", "upgrade/internal/lifecycle", "upgrade/internal/record", "upgrade/internal/peer",
 		"upgrade/internal/precheck", "upgrade/internal/journal", "upgrade/internal/program", "internal/..."}},
+	{Package: "upgrade/internal/turn", Ours: []string{"archive", "cluster", "tracking", "upgrade/api", "upgrade/restart",
+		"upgrade/internal/...", "internal/..."}},
 	{Package: "upgrade/internal/swaptest", Ours: []string{"archive"}},
 	{Package: "upgrade/internal/decide", Ours: []string{"internal/humanize", "internal/version", "cluster", "tracking", "upgrade/api"}, Others: []string{shellquote}},
 

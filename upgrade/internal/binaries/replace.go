@@ -71,6 +71,17 @@ func (s *Set) Restore(ctx context.Context, rollback bool) (kept bool, err error)
 	return kept, err
 }
 
+// ForGuard returns how the guard restores the previous binary with the application's own Replacer;
+// nil if there is none.
+func (s *Set) ForGuard() guard.Back {
+	if s.builtin != nil {
+		return nil
+	}
+	return func(ctx context.Context, _ program.Program, rollback bool) error {
+		return RestoreBy(ctx, s.replacer.r, rollback)
+	}
+}
+
 // RestoreBy is Set.Restore for the guard, which holds the lock on the files itself.
 func RestoreBy(ctx context.Context, r Replacer, rollback bool) error {
 	_, _, err := restore(ctx, r, rollback)

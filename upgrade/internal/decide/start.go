@@ -251,3 +251,14 @@ func (v View) Forgettable(forget []string) error {
 	}
 	return nil
 }
+
+// Union returns a, followed by what only b has.
+func Union(a, b []string) []string {
+	a = slices.Clone(a)
+	for _, s := range b {
+		if !slices.Contains(a, s) {
+			a = append(a, s)
+		}
+	}
+	return a
+}

@@ -70,3 +70,9 @@ func Skip(checks []api.Check, ids []string) {
 		}
 	}
 }
+
+// Conclude is Skip, and reports whether no check blocks a run after that.
+func Conclude(checks []api.Check, ids []string) (ready bool) {
+	Skip(checks, ids)
+	return !slices.ContainsFunc(checks, func(k api.Check) bool { return k.Result == api.Fail && k.Severity == api.Blocker })
+}

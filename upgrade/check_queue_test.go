@@ -58,9 +58,9 @@ func TestLookersHoldNothingUp(t *testing.T) {
 // is told to come back where too many do.
 func TestLooksAreShared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l, made := newLooks(), 0
+		l, made := newCheckQueue(), 0
 		ask := func(ctx context.Context, what int) error {
-			_, err := l.share(ctx, CheckOptions{Skip: []string{fmt.Sprint(what)}}, func(context.Context) (CheckReport, error) {
+			_, err := l.share(ctx, CheckOptions{Skip: []string{fmt.Sprint(what)}}, func(context.Context, CheckOptions) (CheckReport, error) {
 				made++ // one at a time, or the race detector says so
 				time.Sleep(time.Second)
 				return CheckReport{}, nil
@@ -68,9 +68,9 @@ func TestLooksAreShared(t *testing.T) {
 			return err
 		}
 		var all sync.WaitGroup
-		for i := range 10 * (lookQueue + 1) {
+		for i := range 10 * (maxQueuedChecks + 1) {
 			all.Go(func() {
-				if err := ask(t.Context(), i%(lookQueue+1)); err != nil {
+				if err := ask(t.Context(), i%(maxQueuedChecks+1)); err != nil {
 					t.Error(err)
 				}
 			})
@@ -81,8 +81,8 @@ func TestLooksAreShared(t *testing.T) {
 		cancel()
 		wantRefusal(t, ask(ctx, 0), Unavailable, "CheckUnfinished")
 		all.Wait()
-		if made != lookQueue+1 {
-			t.Errorf("%d checks for %d questions", made, lookQueue+1)
+		if made != maxQueuedChecks+1 {
+			t.Errorf("%d checks for %d questions", made, maxQueuedChecks+1)
 		}
 	})
 }

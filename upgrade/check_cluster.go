@@ -1,0 +1,122 @@
+package upgrade
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
+)
+
+// checkCluster checks what stands in the way in the cluster as a whole, as far as
+// it can be seen from here. Alone there is nothing to judge. They have no Member:
+// they are the same from any.
+func (o *Orchestrator) checkCluster(ctx context.Context, v decide.View, quorum []Check, unseen []string, unchecked map[string]string) []Check {
+	if v.Alone() {
+		return nil
+	}
+	checks := []Check{v.MembersHealthy(), v.LeaderKnown()}
+	checks = append(checks, quorum...)
+	checks = append(checks, o.leaderCanHandOver(ctx, v), ownChecks(v, unchecked))
+	if k := &checks[0]; k.Result == Fail && len(unseen) > 0 {
+		k.Seen, k.Fix.Text = peer.DescribeUnseen(unseen)
+		k.Title = "Not all members are in touch."
+	} else if k.Result == Fail {
+		var why []string
+		for _, m := range v.Members {
+			if text := o.peers.WhySilent(m); text != "" {
+				why = append(why, string(m.ID)+": "+text)
+			}
+		}
+		k.Seen = cmp.Or(strings.Join(why, "; "), k.Seen)
+	}
+	for i := range checks {
+		checks[i].At = v.Now
+	}
+	return checks
+}
+
+// ownChecks says who has judged its own machine; unchecked says why one has not.
+func ownChecks(v decide.View, unchecked map[string]string) Check {
+	k := Check{ID: api.CheckOwn, Severity: Blocker, Result: Pass, Title: "Every member has checked its own machine.",
+		Why: "what is wrong with one machine shows on that machine alone"}
+	var ids, why []string
+	for _, m := range v.Members {
+		if text := unchecked[string(m.ID)]; text != "" {
+			ids, why = append(ids, string(m.ID)), append(why, string(m.ID)+" "+text)
+		}
+	}
+	if len(ids) == 1 {
+		k.Title = ids[0] + " runs its checks when the upgrade starts, before any member is changed."
+	} else if len(ids) > 1 {
+		k.Title = strings.Join(ids, " ") + " run their checks when the upgrade starts, before any member is changed."
+	}
+	if len(ids) > 0 {
+		k.Result, k.Seen = NotRun, strings.Join(why, "; ")
+	}
+	return k
+}
+
+// sparable judges whether the cluster can do without each of its members in turn. Those that
+// are given up do not count as up.
+func sparable(v decide.View, opt CheckOptions) []Check {
+	checks := v.Sparable(opt.AllowOutage)
+	k := &checks[0]
+	if k.Result != Pass {
+		return checks
+	}
+	if slices.ContainsFunc(v.Without(opt.Forget).Members, func(m cluster.Member) bool { return !m.Healthy }) {
+		k.Title = strings.TrimSuffix(k.Title, ".") + ", once the others answer."
+	}
+	if len(opt.Forget) == 0 {
+		return checks
+	}
+	up := v
+	up.Members = slices.Clone(v.Members)
+	for i, m := range up.Members { // who else is down is another check
+		up.Members[i].Healthy = !slices.Contains(opt.Forget, string(m.ID))
+	}
+	var no *Refusal
+	if errors.As(up.Startable(decide.Launch{Forget: opt.Forget}), &no) {
+		k.Title = "Without " + strings.Join(opt.Forget, " ") + " " + no.Message
+		if opt.AllowOutage {
+			k.Title += "; that outage is allowed."
+		} else {
+			k.Result, k.Title, k.Fix.Text = Fail, k.Title+".", no.Remedy
+		}
+	}
+	return checks
+}
+
+func (o *Orchestrator) leaderCanHandOver(ctx context.Context, v decide.View) Check {
+	k := Check{ID: api.CheckHandOver, Severity: Warning, Skippable: true, Result: Pass, Title: "Leadership can be handed over.",
+		Why: "the leader hands over before it restarts, so that nobody has to wait for an election"}
+	switch err := o.canHandOver(ctx, v); {
+	case err == nil:
+	case errors.Is(err, errors.ErrUnsupported):
+		k.Result, k.Title = Fail, "Leadership cannot be handed over here: who leads restarts while it leads, last."
+		k.Seen = err.Error()
+		k.Fix = Fix{Text: "expect that nobody can write from its exit until another member leads, or it is back"}
+	default:
+		k.Result, k.Title, k.Seen = NotRun, "Whether leadership can be handed over could not be told.", err.Error()
+	}
+	return k
+}
+
+// canHandOver asks whether leadership can be let go of: to hand it to oneself
+// changes nothing.
+func (o *Orchestrator) canHandOver(ctx context.Context, v decide.View) error {
+	if v.Unvoted() {
+		return fmt.Errorf("there is no other voter: %w", errors.ErrUnsupported)
+	}
+	ask, cancel := context.WithTimeoutCause(ctx, 2*time.Second, errors.New("no answer in time"))
+	defer cancel()
+	return o.c.Cluster.TransferLeadership(ask, cluster.MemberID(o.self))
+}

@@ -1,0 +1,94 @@
+package upgrade
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	maxQueuedChecks = 4           // different ones, besides the one that runs
+	checkRetryAfter = time.Second // for those who are turned away
+	checkTimeout    = time.Minute // of one check, which outlives the request that began it
+)
+
+// A checkQueue runs the checks that requests ask for one at a time, and gives all who ask for the
+// same meanwhile the same answer. A check holds files that a turn needs too. So however many ask,
+// a turn waits for one check at most.
+type checkQueue struct {
+	running chan struct{} // held during a check
+
+	mu      sync.Mutex
+	pending map[string]*sharedCheck // by their options
+}
+
+// A sharedCheck has its answer once done is closed.
+type sharedCheck struct {
+	done   chan struct{}
+	report CheckReport
+	err    error
+}
+
+type checkFunc func(context.Context, CheckOptions) (CheckReport, error)
+
+func newCheckQueue() *checkQueue {
+	return &checkQueue{running: make(chan struct{}, 1), pending: map[string]*sharedCheck{}}
+}
+
+// share returns the answer of check for opt, which may have been asked for by another request.
+func (q *checkQueue) share(ctx context.Context, opt CheckOptions, check checkFunc) (CheckReport, error) {
+	key, err := json.Marshal(opt)
+	if err != nil {
+		return CheckReport{}, unfinished(err)
+	}
+	q.mu.Lock()
+	c, found := q.pending[string(key)]
+	switch {
+	case found:
+	case len(q.pending) > maxQueuedChecks:
+		q.mu.Unlock()
+		return CheckReport{}, &Refusal{Kind: Busy, Reason: "ChecksInProgress", Until: time.Now().Add(checkRetryAfter),
+			Message: "other checks are waiting already", Remedy: "try again in a moment"}
+	default:
+		c = &sharedCheck{done: make(chan struct{}), err: unfinished(nil)}
+		q.pending[string(key)] = c
+	}
+	q.mu.Unlock()
+	if !found {
+		q.run(context.WithoutCancel(ctx), string(key), c, opt, check)
+	}
+	select {
+	case <-c.done:
+		r := c.report
+		r.Members, r.Checks = slices.Clone(r.Members), slices.Clone(r.Checks)
+		return r, c.err
+	case <-ctx.Done():
+		return CheckReport{}, unfinished(context.Cause(ctx))
+	}
+}
+
+// run runs check in the goroutine of the first request, so that its server handles a panic.
+func (q *checkQueue) run(ctx context.Context, key string, c *sharedCheck, opt CheckOptions, check checkFunc) {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	defer close(c.done)
+	defer func() {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		delete(q.pending, key)
+	}()
+	select {
+	case q.running <- struct{}{}:
+		defer func() { <-q.running }()
+		c.report, c.err = check(ctx, opt)
+	case <-ctx.Done():
+		c.err = unfinished(context.Cause(ctx))
+	}
+}
+
+func unfinished(err error) error {
+	return &Refusal{Kind: Unavailable, Reason: "CheckUnfinished", Err: err, Message: "the check did not come to its end",
+		Remedy: "try again; if that does not help, look at the log of this member"}
+}

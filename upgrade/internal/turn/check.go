@@ -1,0 +1,173 @@
+package turn
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/sched"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/precheck"
+	"github.com/leaderlast/leaderlast/upgrade/internal/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/staging"
+	"github.com/leaderlast/leaderlast/upgrade/internal/swap"
+)
+
+// A CheckConfig has the settings of a Checker: see upgrade.Config.
+type CheckConfig struct {
+	Machine      precheck.Machine // with the fields that never change
+	ProbeTimeout time.Duration
+	Readable     func(ctx context.Context, version string) error // may be nil
+}
+
+// A Checker runs the checks of package precheck on this machine, and keeps their result for the
+// run. It is safe for concurrent use.
+type Checker struct {
+	Parts
+	c    CheckConfig
+	last atomic.Pointer[tracking.Checked]
+}
+
+// NewChecker returns a Checker that has no result yet.
+func NewChecker(p Parts, c CheckConfig) *Checker { return &Checker{Parts: p, c: c} }
+
+// SetResult keeps result for this member's report, in place of that for any other run.
+func (c *Checker) SetResult(result tracking.Checked) { c.last.Store(&result) }
+
+// result returns what was found for run; nil if this process has not checked for it.
+func (c *Checker) result(run string) *tracking.Checked {
+	if r := c.last.Load(); r != nil && r.Run == run {
+		return r
+	}
+	return nil
+}
+
+// skipped returns skip, and the checks that the application always skips.
+func (c *Checker) skipped(skip []string) []string { return decide.Union(skip, c.c.Machine.Skip) }
+
+// machine returns this machine as it is now.
+func (c *Checker) machine(skip []string) precheck.Machine {
+	m, j := c.c.Machine, c.journal()
+	m.Skip, m.Journal, m.Failed, m.Lock = c.skipped(skip), j.Broken, j.Failed, c.Binaries.HeldLock()
+	if c.Data != nil {
+		m.Data = c.Data.files.Needs
+	}
+	return m
+}
+
+func (c *Checker) run(ctx context.Context, m precheck.Machine) []api.Check {
+	defer c.Binaries.Reserve()()
+	return m.Run(ctx)
+}
+
+// restartable returns a refusal unless the server could start again now.
+func (c *Checker) restartable(ctx context.Context, r tracking.Run) error {
+	return c.machine(r.Overrides).Restartable(ctx)
+}
+
+// machineFor is machine for the release rel, which is in the store; or for none, if rel is zero.
+func (c *Checker) machineFor(ctx context.Context, rel archive.Verified, skip []string) precheck.Machine {
+	m := c.machine(skip)
+	if !rel.IsZero() {
+		r := rel.Release()
+		m.Release, m.Staged = &r, true
+		m.Earlier = func() bool { return hasEarlierLibrary(ctx, rel, c.Trust.ProgramIn(r).Name) }
+	}
+	return m
+}
+
+// ForUpload returns a refusal if this machine could never install an upload. Checks that may be
+// skipped are left to the start. rel is zero before the upload is read.
+func (c *Checker) ForUpload(ctx context.Context, rel archive.Verified, skip []string) error {
+	return precheck.Refuse(c.run(ctx, c.machineFor(ctx, rel, precheck.LeftToStart(skip))))
+}
+
+// ForRun runs all checks for the run with that ID, and probes the binary of rel. The result has no
+// failure in it: that is in the checks.
+func (c *Checker) ForRun(ctx context.Context, run string, rel archive.Verified, skip []string) (tracking.Checked, []api.Check) {
+	m, result := c.machineFor(ctx, rel, skip), tracking.Checked{Run: run}
+	m.Ready = c.Health.Ready
+	if !rel.IsZero() {
+		result.Target = string(c.Trust.ProgramIn(rel.Release()).Digest)
+	}
+	probed := make(chan string, 1) // a check that is overdue goes on in the background
+	if result.Target != "" {
+		m.Probe = func(ctx context.Context) error {
+			version, err := c.probe(ctx, rel)
+			probed <- version
+			return err
+		}
+	}
+	checks := c.run(ctx, m)
+	select {
+	case version := <-probed:
+		if rel.Release().Manifest.Version == "" {
+			result.Version = version
+		}
+	default:
+	}
+	return result, checks
+}
+
+// upgrade checks this machine for the upgrade that works.
+func (c *Checker) upgrade(ctx context.Context, v decide.View) tracking.Checked {
+	rel := c.Staging.Verified()
+	result, checks := c.ForRun(ctx, v.Run.ID, rel, v.Run.Overrides)
+	var no *api.Refusal
+	if errors.As(precheck.Refuse(checks), &no) {
+		result.Reason, result.Text, result.Check = no.Reason, no.Message, onlyCheck(no)
+	}
+	if errors.As(c.Trust.Admit(v.Run, rel), &no) && result.Target != v.Local.Program {
+		result.Reason, result.Text, result.Check = no.Reason, staging.NotAccepted+no.Message, ""
+	}
+	return result
+}
+
+// onlyCheck returns the ID of the check that has failed; "" if none or several have.
+func onlyCheck(no *api.Refusal) string {
+	if len(no.Checks) != 1 {
+		return ""
+	}
+	return no.Checks[0].ID
+}
+
+// probe starts the binary of rel once, and returns the version that it reports. It starts a copy
+// beside the running binary, since the store may be on a file system that executes nothing.
+func (c *Checker) probe(ctx context.Context, rel archive.Verified) (version string, err error) {
+	r, product := rel.Release(), c.Started.Identity.Product
+	file := c.Trust.ProgramIn(r)
+	src, _, err := rel.Open(ctx, file.Name)
+	if err != nil {
+		return "", err
+	}
+	defer src.Close()
+	path := program.ProbePath(c.Started.Program)
+	if err := program.RemoveOwn(path); err != nil {
+		return "", err
+	}
+	dst, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o700)
+	if err != nil {
+		return "", err
+	}
+	defer os.Remove(path)
+	_, err = io.Copy(dst, sched.Yielding(src))
+	if err := errors.Join(err, dst.Close()); err != nil {
+		return "", err
+	}
+	swap.AwaitForks()
+	a, err := guard.AskAsServer(ctx, c.Started.Start, path, c.c.ProbeTimeout)
+	if err != nil {
+		return "", err
+	}
+	if err := guard.Fits(a, product, r.Manifest.Version, file.Platform.Variant); err != nil {
+		return a.Version, &precheck.OtherProgram{Err: err, Says: a, Product: product, Version: r.Manifest.Version}
+	}
+	return a.Version, nil
+}

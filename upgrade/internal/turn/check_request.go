@@ -1,0 +1,127 @@
+package turn
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/precheck"
+	"github.com/leaderlast/leaderlast/upgrade/internal/staging"
+)
+
+// Skipped returns the checks that a run of the archive of opt would go on without.
+func (c *Checker) Skipped(v decide.View, opt api.CheckOptions) []string {
+	skip := c.skipped(opt.Skip)
+	if v.Run.Status == tracking.Staged && opt.Head == nil { // what was skipped for the upload stays skipped
+		skip = decide.Union(skip, v.Run.Overrides)
+	}
+	return skip
+}
+
+// ForRequest checks this machine for an operator or another member, and keeps no result. The IDs to
+// skip are not validated: they may be those of another version.
+func (c *Checker) ForRequest(ctx context.Context, v decide.View, opt api.CheckOptions) (api.CheckReport, error) {
+	report := api.CheckReport{
+		Product: c.Started.Identity.Product, Version: v.Local.Version, Program: c.Started.Program.Base(),
+		Platform: c.Started.Platform(), Members: []api.MemberBrief{},
+	}
+	if opt.Rollback != "" {
+		return c.answerRollback(ctx, v, report, opt), nil
+	}
+	rel, trust, err := c.candidate(ctx, v, opt)
+	if err != nil {
+		return api.CheckReport{}, err
+	}
+	if report.Archive = rel; rel != nil {
+		if f := c.Trust.ProgramIn(*rel); f.Name != "" { // the archive may have another name for it
+			report.Program = path.Base(f.Name)
+		}
+	}
+	skip := c.Skipped(v, opt)
+	m := c.machine(skip)
+	m.Release, m.Staged, m.Ready = rel, rel != nil && opt.Head == nil, c.Health.Ready
+	if opt.Probe && m.Staged && v.Run.Status == tracking.Staged {
+		m.Probe = func(ctx context.Context) error {
+			staged, err := c.Staging.Release(ctx, v.Run)
+			if err == nil {
+				_, err = c.probe(ctx, staged)
+			}
+			return err
+		}
+	}
+	report.Checks = slices.Concat(trust, c.run(ctx, m), portChecks(v))
+	report.Ready = precheck.Conclude(report.Checks, skip)
+	return report, nil
+}
+
+// candidate returns the release that opt is about, and a check whether this machine accepts it.
+func (c *Checker) candidate(ctx context.Context, v decide.View, opt api.CheckOptions) (*archive.Release, []api.Check, error) {
+	var rel archive.Release
+	var err error
+	switch {
+	case opt.Head != nil:
+		rel, err = c.Trust.Policy().CheckHead(*opt.Head)
+	case v.Run.Status == tracking.None, v.Run.Status == tracking.Finished, v.Run.Kind == tracking.KindRollback:
+		return nil, nil, nil
+	default:
+		var staged archive.Verified
+		if staged, err = c.Staging.Release(ctx, v.Run); err == nil {
+			rel, err = staged.Release(), c.Trust.Admit(v.Run, staged)
+		}
+	}
+	k := api.Check{ID: api.CheckSignature, Member: c.Self, Severity: api.Blocker, Result: api.Pass, At: v.Now}
+	if err != nil {
+		no := staging.RefuseArchive(err)
+		if no.Kind == api.Unavailable || no.Kind == api.Short {
+			return nil, nil, no
+		}
+		k.ID, k.Reason, k.Result = archiveCheck(no), no.Reason, api.Fail
+		k.Title, k.Seen = "This server does not take the archive.", fmt.Sprintf("%s (%s)", no.Message, no.Reason)
+		k.Fix = api.Fix{Text: cmp.Or(no.Remedy, "make the archive again with upgrade pack, and sign it"), Where: c.Self}
+		return nil, []api.Check{k}, nil
+	}
+	k.Title = strings.Join(append([]string{"signed by"}, rel.SignedBy...), " ")
+	if rel.Unsigned {
+		k.Severity, k.Result = api.Warning, api.Fail
+		k.Title = "Nobody signed this archive; this server takes it all the same."
+		k.Fix = api.Fix{Text: "sign it, and configure the key in place of AllowUnsigned"}
+	}
+	return &rel, []api.Check{k}, nil
+}
+
+// archiveCheck returns the ID of the check that a refused archive has failed.
+func archiveCheck(no *api.Refusal) string {
+	switch {
+	case no.Reason == archive.RolledBack:
+		return api.CheckCounter
+	case no.Reason == archive.Expired, no.Reason == archive.NotYetValid:
+		return api.CheckExpiry
+	case no.Kind == api.Untrusted:
+		return api.CheckSignature
+	}
+	return api.CheckContents
+}
+
+// portChecks warns if the membership knows that this member's port lets strangers in. There is no
+// check that passes: not every membership can tell.
+func portChecks(v decide.View) []api.Check {
+	m, _ := v.MemberOf(v.Self)
+	if m.OpenPort == "" {
+		return nil
+	}
+	return []api.Check{{
+		ID: api.CheckPort, Member: v.Self, Severity: api.Warning, Skippable: true, Result: api.Fail, At: v.Now,
+		Title: "The port on which the members talk to each other asks nobody for a certificate.",
+		Seen:  "it listens on " + m.OpenPort,
+		Why:   "whoever reaches it can write the cluster's data, start and stop upgrades, and download the staged archive",
+		Fix: api.Fix{Where: v.Self,
+			Text: "use mutual TLS there (raftcluster.ListenTLS), or let only members reach it by a firewall"},
+	}}
+}

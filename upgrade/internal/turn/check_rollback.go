@@ -1,0 +1,152 @@
+package turn
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/precheck"
+)
+
+// ForRollback checks this machine for the rollback r, before that is on record. The rollback may
+// still be refused, so this ends no trial. If one is in the way, the result is zero, and the member
+// checks itself later.
+func (c *Checker) ForRollback(ctx context.Context, v decide.View, r tracking.Run, skip []string) (tracking.Checked, *api.Refusal) {
+	if c.trialBlocks(r) {
+		return tracking.Checked{}, nil
+	}
+	return c.rollback(ctx, v, r, skip)
+}
+
+// answerRollback completes report for another member that is about to begin a rollback.
+func (c *Checker) answerRollback(ctx context.Context, v decide.View, report api.CheckReport, opt api.CheckOptions) api.CheckReport {
+	r := tracking.Run{Kind: tracking.KindRollback, Archive: tracking.Archive{Version: opt.Rollback}}
+	r.Rules.RestoreData = opt.RestoreData
+	result, no := c.ForRollback(ctx, v, r, opt.Skip)
+	report.Ready, report.Checks = no == nil, []api.Check{}
+	report.Rollback = &api.RollbackCheck{Reason: result.Reason, Message: result.Text}
+	if no != nil {
+		report.Checks, report.Rollback.Remedy = append(report.Checks, no.Checks...), no.Remedy
+	}
+	return report
+}
+
+// rollback makes the target of r the previous binary, and checks this machine for it. A refusal is in
+// the result too.
+func (c *Checker) rollback(ctx context.Context, v decide.View, r tracking.Run, skip []string) (tracking.Checked, *api.Refusal) {
+	running, to := archive.Digest(v.Local.Program), r.Archive.Version
+	if v.Local.Version != to && c.journal().Idle() {
+		if err := c.Binaries.SelectTarget(ctx, to, running); err != nil {
+			c.Log.Warn("cannot make the rollback target the previous binary", "version", to, "error", err)
+		}
+	}
+	result := tracking.Checked{Run: r.ID, Target: v.Local.Program}
+	var no *api.Refusal
+	switch target, why := rollbackTarget(c.journal(), r, running, v.Local.Version); {
+	case target != nil:
+		result.Target, result.Version = string(target.Old), target.OldVersion
+		if keys := c.Trust.Revoked(); len(keys) > 0 {
+			c.Log.Warn("the rollback target was signed by a key that is no longer trusted",
+				"version", target.OldVersion, "key", keys, "by", r.By)
+		}
+		if no = c.checkTarget(ctx, v, *target, r.Rules.RestoreData); no == nil {
+			no = c.checkMachine(ctx, *target, skip, r.Rules.RestoreData)
+		}
+	case why != "":
+		no = c.refuse("NoPrevious", why, decide.ByHandOrForward(c.Self, to))
+	}
+	if no != nil {
+		result.Reason, result.Text, result.Check = no.Reason, no.Message, onlyCheck(no)
+		if no.Err != nil { // the record has no field for a cause
+			result.Text += ": " + no.Err.Error()
+		}
+	}
+	return result, no
+}
+
+// rollbackTarget returns where a member goes in the rollback r. It has the journal j, and runs the
+// binary running, of version. If the target is nil, why says why it cannot go; "" if it is there already.
+func rollbackTarget(j journal.Journal, r tracking.Run, running archive.Digest,
+	version string) (target *journal.RollbackTarget, why string) {
+	target, to := j.Target(), r.Archive.Version
+	if target != nil && target.New != running {
+		target = nil
+	}
+	switch {
+	case target != nil && target.OldVersion == to && (version != to || target.Run == r.RollbackOf):
+		return target, "" // two builds may have one version
+	case version == to:
+		return nil, ""
+	case target == nil:
+		return nil, fmt.Sprintf("runs %s, and does not keep %s", version, to)
+	}
+	return nil, fmt.Sprintf("runs %s and keeps %s, and not %s", version, target.OldVersion, to)
+}
+
+func (c *Checker) refuse(reason, why, remedy string) *api.Refusal {
+	return &api.Refusal{Kind: api.NotReady, Reason: reason, Member: c.Self, Message: c.Self + " " + why, Remedy: remedy}
+}
+
+// checkTarget checks that the previous binary is target, and can read the data; with restore, their copy.
+func (c *Checker) checkTarget(ctx context.Context, v decide.View, target journal.RollbackTarget, restore bool) *api.Refusal {
+	const forward = "build a newer release instead, and install that"
+	to, path := target.OldVersion, c.Started.Program.PreviousPath()
+	switch d, err := c.Binaries.PreviousDigest(ctx); {
+	case errors.Is(err, fs.ErrNotExist):
+		return c.refuse("NoPrevious", "does not keep "+to+" any more", forward)
+	case err != nil:
+		return c.refuse("PreviousChanged", "cannot read the program from before: "+err.Error(), "see what lies at "+path)
+	case string(d) == v.Local.Program:
+		return c.refuse("PreviousIsRunning", "keeps what it runs, "+v.Local.Version+", and not "+to, forward)
+	case d != target.Old:
+		return c.refuse("PreviousChanged", fmt.Sprintf("keeps something else than %s: %s has %s, not %s", to, path, d, target.Old),
+			"find out who changed it; "+forward)
+	case target.Shut:
+		return c.refuse("DataNotReadable", fmt.Sprintf("has data that %s cannot read any more, says %s", to, target.NewVersion), forward)
+	case restore:
+		return c.Data.mayRestore(v, to, c.c.Machine.Method.Overlaps)
+	case c.c.Readable == nil:
+		return nil
+	}
+	ctx, cancel := wait.Within(ctx, hookTimeout)
+	defer cancel()
+	err := c.c.Readable(ctx, to)
+	if err == nil {
+		return nil
+	}
+	no := c.refuse("DataNotReadable", fmt.Sprintf("has data that %s cannot read", to), forward)
+	if no.Err = err; c.Data.mayRestore(v, to, false) == nil {
+		no.Remedy = "go back with the copy of the data, and put aside what was written since: rollback --restore-data; or " + forward
+	}
+	return no
+}
+
+// checkMachine runs the checks of package precheck for a rollback to target, and probes that binary.
+func (c *Checker) checkMachine(ctx context.Context, target journal.RollbackTarget, skip []string, restore bool) *api.Refusal {
+	m := c.machine(skip)
+	m.Back = target.Old
+	if c.Data != nil {
+		m.Earlier = c.Data.previousIsEarlier
+	}
+	if restore { // if it has failed here before, that may have been because of the data
+		m.Failed = nil
+	}
+	m.Probe = func(ctx context.Context) error {
+		a, err := guard.AskAsServer(ctx, c.Started.Start, c.Started.Program.PreviousPath(), c.c.ProbeTimeout)
+		if err != nil {
+			return err
+		}
+		return guard.Returns(a, c.Started.Identity.Product, target.OldVersion)
+	}
+	var no *api.Refusal
+	errors.As(precheck.Refuse(c.run(ctx, m)), &no)
+	return no
+}

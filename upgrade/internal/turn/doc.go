@@ -1,0 +1,2 @@
+// Package turn is this member's own part of a run.
+package turn

@@ -1,0 +1,85 @@
+package turn
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strconv"
+
+	"github.com/leaderlast/leaderlast/internal/startup"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
+	"github.com/leaderlast/leaderlast/upgrade/restart"
+)
+
+// announceWait tells the next process, by its environment, that this one waits for it. The journal
+// says so too, because processes that nobody waits for inherit the environment as well.
+func (t *Turn) announceWait() (end func()) {
+	parent := os.Getpid()
+	if next := t.c.App.Restart.NextParent; next != nil {
+		parent = next()
+	}
+	startup.Setenv(guard.WaitsEnv, strconv.Itoa(parent)+":"+t.Started.BootID)
+	return func() { startup.Unsetenv(guard.WaitsEnv) }
+}
+
+// resume is the automatic rollback after the next process has failed with cause while this one
+// served on. It restores the running binary at its path, and notes that for the record.
+func (t *Turn) resume(ctx context.Context, cause error) error {
+	if ctx.Err() != nil {
+		return nil // the server shuts down: its next start finds the new binary on trial
+	}
+	t.Log.Error("the new process failed", "error", cause)
+	giveUp := func(err error) error {
+		t.abort(aborted(errors.Join(cause, err)))
+		return nil
+	}
+	if err := t.Started.Ledger.Reload(); err != nil {
+		return giveUp(err)
+	}
+	j, released := t.journal(), errors.Is(cause, restart.ErrNotReacquired)
+	if j.Confirmed || j.NoWayBack { // it was accepted, or has migrated the data: this binary must not serve
+		return t.restartAnyway(ctx, cause)
+	}
+	if err := t.Started.Returnable(ctx); err != nil {
+		if err = fmt.Errorf("put the old program back: %w", err); released {
+			return t.restartAnyway(ctx, errors.Join(cause, err))
+		}
+		return giveUp(err)
+	}
+	if err := t.editJournal(func(j *journal.Journal) {
+		j.Phase, j.Why = journal.PhaseReturning, cmp.Or(j.Why, "came to nothing: "+cause.Error())
+	}); err != nil {
+		return giveUp(err)
+	}
+	targetKept, err := t.Binaries.Restore(ctx, j.Back)
+	if err != nil {
+		return giveUp(fmt.Errorf("put the old program back: %w", err))
+	}
+	if released {
+		// This process did not get back what it had released for the next one. A new process of
+		// the same binary can, and finds in the journal what it has to report.
+		return t.restartAnyway(ctx, cause)
+	}
+	if err := t.editJournal(func(j *journal.Journal) {
+		*j = j.Returned(targetKept)
+		j.Tell = nil // the application has served on with its data, and need not be notified
+	}); err != nil {
+		return err
+	}
+	return fmt.Errorf("upgrade: the next program has written the record: %w", tracking.ErrConflict)
+}
+
+// restartAnyway starts the binary at the path in place of this process, which cannot serve on.
+func (t *Turn) restartAnyway(ctx context.Context, cause error) error {
+	if !errors.Is(cause, restart.ErrNotReacquired) { // or else the Method has drained already
+		t.c.Shutdown.drain(ctx)
+	}
+	t.c.Shutdown.stop(ctx)
+	err := t.Started.StartOver()
+	return &FatalError{fmt.Errorf("the next program came to nothing, this one cannot serve on, "+
+		"and it could not be started anew: %w", errors.Join(cause, err))}
+}

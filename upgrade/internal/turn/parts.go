@@ -1,0 +1,53 @@
+package turn
+
+import (
+	"context"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/upgrade/internal/binaries"
+	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/health"
+	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
+	"github.com/leaderlast/leaderlast/upgrade/internal/record"
+	"github.com/leaderlast/leaderlast/upgrade/internal/staging"
+	"github.com/leaderlast/leaderlast/upgrade/restart"
+)
+
+// Parts are the lower parts of the engine, on which Checker, Trial and Turn are built.
+type Parts struct {
+	Self    string // ID of this member
+	Started *guard.Started
+	Cluster cluster.Membership
+	Log     Logger
+
+	Record   *record.Record
+	Peers    *peer.Others
+	Health   *health.Monitor
+	Staging  *staging.Stager
+	Trust    staging.Trust
+	Binaries *binaries.Set
+	Data     *Data // may be nil
+}
+
+// A Logger takes a message, and keys and values in turn.
+type Logger interface {
+	Info(msg string, args ...any)
+	Warn(msg string, args ...any)
+	Error(msg string, args ...any)
+}
+
+func (p *Parts) journal() journal.Journal { return p.Started.Ledger.Now() }
+
+// editJournal changes the journal durably, or not at all.
+func (p *Parts) editJournal(edit func(*journal.Journal)) error { return p.Started.Ledger.Edit(edit) }
+
+// An App is how the application is drained, stopped and restarted: see upgrade.Config.
+type App struct {
+	Restart restart.Method
+	Drain   func(context.Context) (undo func(), err error) // may be nil
+	Stop    func(context.Context) error                    // may be nil
+
+	DrainTimeout, StopTimeout time.Duration
+}

@@ -1,0 +1,149 @@
+package turn
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/lifecycle"
+)
+
+const (
+	parkTimeout = 5 * time.Second // ample for the loop to end the step that it is at
+	hookGrace   = time.Second     // ample for a hook to return once its time is up
+)
+
+// stopFailed is logged if the application's Stop returns an error. The restart goes on.
+const stopFailed = "cannot stop the application before the restart"
+
+// A Shutdown is how the guard ends this server for an automatic rollback. It parks the loop, and
+// then drains and stops the application. It waits for none of them without a limit: the binary on
+// trial may hang anywhere.
+type Shutdown struct {
+	app  App
+	log  Logger
+	life *lifecycle.State
+
+	request chan struct{} // closed by the guard
+	parked  chan struct{} // closed by the loop
+	fatal   chan error    // from the guard, if the previous binary cannot be started
+}
+
+// NewShutdown returns the Shutdown of app, and of the loop whose life cycle is life.
+func NewShutdown(app App, life *lifecycle.State, log Logger) *Shutdown {
+	return &Shutdown{
+		app: app, life: life, log: log,
+		request: make(chan struct{}), parked: make(chan struct{}), fatal: make(chan error, 1),
+	}
+}
+
+// Register makes the guard of started use s. back restores the previous binary with the
+// application's own Replacer; it is nil if there is none.
+func (s *Shutdown) Register(started *guard.Started, back guard.Back) {
+	become := s.app.Restart.Become
+	if s.app.Restart.InPlace {
+		become = s.app.Restart.Restart
+	}
+	started.Trial.Hosted(&guard.Server{
+		Log: s.log, Back: back, Become: become,
+		Leave: func() { close(s.request) }, Parks: s.awaitParked, Dead: func(why error) { s.fatal <- why },
+		Drain: s.drain, Stop: s.stop, Stops: s.app.Stop != nil,
+	})
+}
+
+// Requested is closed when the loop has to end its step and call Park.
+func (s *Shutdown) Requested() <-chan struct{} { return s.request }
+
+func (s *Shutdown) requested() bool {
+	select {
+	case <-s.request:
+		return true
+	default:
+		return false
+	}
+}
+
+// Park is the last thing that the loop does. If a shutdown was requested, it waits until ctx is done,
+// or returns why the process has to end.
+func (s *Shutdown) Park(ctx context.Context) error {
+	if !s.requested() {
+		return nil
+	}
+	close(s.parked)
+	select {
+	case err := <-s.fatal:
+		return err
+	case <-ctx.Done():
+		return nil
+	}
+}
+
+// awaitParked reports whether the loop has parked or returned in time.
+func (s *Shutdown) awaitParked() bool {
+	timeout := time.NewTimer(parkTimeout)
+	defer timeout.Stop()
+	select {
+	case <-s.parked:
+	case <-s.life.Ended():
+	case <-timeout.C:
+		return false
+	}
+	return true
+}
+
+// drain makes the clients leave, if the application has said how. undo is never nil.
+func (s *Shutdown) drain(ctx context.Context) (undo func()) {
+	if s.app.Drain != nil {
+		var err error
+		if undo, err = within(ctx, s.app.DrainTimeout, "requests did not end", s.app.Drain); err != nil {
+			s.log.Warn("cannot drain the clients before the restart", "error", err)
+		}
+	}
+	if undo == nil {
+		return func() {}
+	}
+	return undo
+}
+
+// stop stops the application, if that has said how.
+func (s *Shutdown) stop(ctx context.Context) {
+	if s.app.Stop == nil {
+		return
+	}
+	stop := func(ctx context.Context) (struct{}, error) { return struct{}{}, s.app.Stop(ctx) }
+	if _, err := within(ctx, s.app.StopTimeout, "not done", stop); err != nil {
+		s.log.Warn(stopFailed, "error", err)
+	}
+}
+
+// within returns what f returns. If f has not returned a moment after limit, it returns without it,
+// with an error that begins with late.
+func within[T any](ctx context.Context, limit time.Duration, late string,
+	f func(context.Context) (T, error)) (result T, err error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("%s within %v", late, limit))
+	defer cancel()
+	type outcome struct {
+		result T
+		err    error
+	}
+	done := make(chan outcome, 1)
+	go func() {
+		var out outcome
+		defer func() { done <- out }() // also if f calls runtime.Goexit
+		out.result, out.err = f(ctx)
+	}()
+	select {
+	case out := <-done:
+		return out.result, out.err
+	case <-ctx.Done():
+	}
+	grace := time.NewTimer(hookGrace)
+	defer grace.Stop()
+	select {
+	case out := <-done:
+		return out.result, out.err
+	case <-grace.C:
+		return result, context.Cause(ctx)
+	}
+}

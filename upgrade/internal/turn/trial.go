@@ -1,0 +1,199 @@
+package turn
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/health"
+	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
+	"github.com/leaderlast/leaderlast/upgrade/internal/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/swap"
+)
+
+// A TrialConfig has the settings of a Trial.
+type TrialConfig struct {
+	Limits  Limits
+	Checker *Checker
+	Watched func() bool // reports whether a watchdog is to watch the next process
+	Confirm func()      // restart.Method.Confirm; may be nil
+}
+
+// A Trial judges the running binary while that is on trial, and ends the trial. The automatic
+// rollback is left to package guard, to which it passes what it finds. Its state is in the journal
+// and in the guard.
+type Trial struct {
+	Parts
+	c TrialConfig
+}
+
+// NewTrial returns the Trial of the process p.Started.
+func NewTrial(p Parts, c TrialConfig) *Trial { return &Trial{Parts: p, c: c} }
+
+// RecordRead tells the guard that the loop has read the record.
+func (t *Trial) RecordRead() {
+	trial := t.Started.Trial
+	if t.Started.UpgradedFrom == "" { // not on trial: nobody need wait for this process
+		select {
+		case <-trial.Over:
+		default:
+			t.ended()
+		}
+		return
+	}
+	trial.Reached(time.Now())
+	if err := trial.Failure(); err != nil {
+		t.Log.Error("automatic rollback failed", "error", err)
+	}
+}
+
+// RecordUnreadable tells the guard that the loop could not read the record. An outage is no reason
+// to roll back. But if the cluster works without this process, the new binary is at fault. If this
+// member was removed, it finishes its trial here; last is the run that it has seen last.
+func (t *Trial) RecordUnreadable(ctx context.Context, cause error, last tracking.Run) {
+	for t.Started.OnTrial() && ctx.Err() == nil {
+		found := t.diagnose(ctx, cause)
+		if !found.Removed {
+			t.Started.Trial.ShutOut(time.Now(), found.ShutOut)
+			return
+		}
+		t.judgeRemoved(ctx, last)
+		wait.For(ctx, health.MaxAge)
+	}
+}
+
+func (t *Trial) diagnose(ctx context.Context, cause error) peer.Isolation {
+	list, cancel := context.WithTimeout(ctx, health.Timeout)
+	defer cancel()
+	members, err := t.Cluster.Members(list)
+	if err != nil || len(members) == 0 {
+		return peer.Isolation{}
+	}
+	return t.Peers.Diagnose(ctx, members, cause, t.Started.Trial.EverReached)
+}
+
+// Observe sets Rejoin and Trial of v.Local, if the running binary has to show that it is healthy.
+// Only the loop calls it: it writes the journal, and calls the application. An error says that the
+// record cannot be read, or that ctx is done.
+func (t *Trial) Observe(ctx context.Context, v *decide.View) (err error) {
+	if v.Local.Rejoin, err = t.observeRejoin(ctx, *v); err == nil {
+		v.Local.Trial, err = t.observeAlone(ctx, *v)
+	}
+	return err
+}
+
+// observeRejoin returns this process's evidence for the health gate; nil unless that waits for it.
+func (t *Trial) observeRejoin(ctx context.Context, v decide.View) (*tracking.Rejoin, error) {
+	r, boot := v.Run, t.Started.BootID
+	own := r.Turn(t.Self)
+	if own == nil || own.State != tracking.Rejoining || own.NewBoot != boot {
+		return nil, nil
+	}
+	e := tracking.Rejoin{Run: r.ID, Attempt: own.Attempt, Boot: boot, Program: v.Local.Program}
+	limit, cancel := wait.Within(ctx, 5*time.Second)
+	defer cancel()
+	switch err := t.advance(limit, *own, r); {
+	case errors.Is(err, journal.ErrReturning):
+		e.Reason = "PuttingBack"
+		e.Trouble = fmt.Sprintf("puts the program from before back: %s %s", v.TargetVersion(t.Self), t.journal().Why)
+	case err != nil:
+		e.Reason = "JournalNotWritable"
+		e.Trouble = fmt.Sprintf("cannot write its journal %s: %v", program.JournalPath(t.Started.Program), swap.ErrnoOf(err))
+	default:
+		// If the run went on with a server that was not ready, the new binary need not be either.
+		// An earlier version has not noted whether it was.
+		j := t.journal()
+		mustBeReady := !health.Waives(r) || j.Run == r.ID && j.WasReady
+		if e.Reason, e.Trouble, err = t.problem(ctx, true, mustBeReady); err != nil {
+			return nil, err
+		}
+	}
+	t.Started.Trial.Judged(time.Now(), e.Trouble)
+	e.PutBackAt = t.reportedDeadline(v.Reports[t.Self].Rejoin)
+	return &e, ctx.Err()
+}
+
+// problem says why the running binary is not healthy; text is "" if it is. It has to have caught up
+// if it is a member, and to be ready if mustBeReady. Nothing counts against it while the record
+// cannot be read: that is an error.
+func (t *Trial) problem(ctx context.Context, member, mustBeReady bool) (reason, text string, err error) {
+	limit, cancel := wait.Within(ctx, health.Timeout)
+	defer cancel()
+	if member {
+		if err := t.Cluster.Sync(limit); err != nil {
+			reason, text = "CatchingUp", "is catching up: "+err.Error()
+		}
+	}
+	if text == "" {
+		if err := t.Health.Ready(limit); err != nil && mustBeReady {
+			reason, text = "ReadyHookNotReady", "is not ready: "+err.Error()
+		}
+	}
+	if text != "" && member { // the cached record may be from before an outage
+		if _, err := t.Record.Revision(ctx); err != nil {
+			return "", "", err
+		}
+	}
+	return reason, text, ctx.Err()
+}
+
+// deadlineSlack is by how much the deadline of the trial may move before the report is written
+// again. An application that is still starting may move it all the time.
+const deadlineSlack = time.Minute
+
+// reportedDeadline is the time of the automatic rollback, for the report. last is what that has now.
+func (t *Trial) reportedDeadline(last *tracking.Rejoin) time.Time {
+	at := t.deadline()
+	if last != nil && last.Boot == t.Started.BootID && at.Sub(last.PutBackAt).Abs() < deadlineSlack {
+		return last.PutBackAt
+	}
+	return at
+}
+
+// deadline is the time of the automatic rollback, as it reads back from the record.
+func (t *Trial) deadline() time.Time { return t.Started.PutBackAt().UTC().Truncate(time.Second) }
+
+// advance notes in the journal how far the new binary is in the turn own of r: that it has joined the
+// cluster, or that it was accepted. That ends the trial, and only then do floor and latch move.
+func (t *Trial) advance(ctx context.Context, own tracking.Turn, r tracking.Run) error {
+	j, accepted := t.journal(), own.State == tracking.Accepted
+	if j.Phase == journal.PhaseReturning {
+		return journal.ErrReturning
+	}
+	if j.Phase == journal.PhaseRunning && j.Run == r.ID && (j.Confirmed || !accepted) {
+		return nil
+	}
+	if !accepted {
+		// The installation was cut short after its rename, so that clients need not wait.
+		if err := t.Binaries.Discard(ctx); err != nil {
+			t.Log.Warn("cannot remove what the installation has left", "error", err)
+		}
+	}
+	err := t.editJournal(func(j *journal.Journal) {
+		j.Phase, j.Confirmed, j.Run, j.Origin, j.Attempt = journal.PhaseRunning, accepted, r.ID, r.Origin, own.Attempt
+		j.New, j.NewVersion = archive.Digest(own.Digest), t.Started.Identity.Version
+		if accepted {
+			j.Accept()
+		}
+	})
+	if err == nil && accepted {
+		t.ended()
+	}
+	return err
+}
+
+// ended releases the guard, the watchdog and an old process that waits: the running binary stays.
+func (t *Trial) ended() {
+	t.Started.Trial.Settle()
+	t.Started.Trial.End()
+	t.Started.Life.Over()
+	if t.c.Confirm != nil {
+		t.c.Confirm()
+	}
+}

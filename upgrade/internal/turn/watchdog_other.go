@@ -1,0 +1,7 @@
+//go:build !unix
+
+package turn
+
+import "context"
+
+func (t *Turn) startWatchdog(context.Context) (stop func(), err error) { return func() {}, nil }

@@ -1,0 +1,194 @@
+package upgrade
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
+	"github.com/leaderlast/leaderlast/upgrade/internal/precheck"
+	"github.com/leaderlast/leaderlast/upgrade/internal/record"
+)
+
+// launch begins a run; may looks at the state first, and is done if the run that
+// is wanted exists.
+func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, may func(decide.View) (done bool, err error)) (string, error) {
+	select {
+	case o.starting <- struct{}{}:
+		defer func() { <-o.starting }()
+	case <-ctx.Done():
+		return "", record.Unavailable(context.Cause(ctx))
+	}
+	if err := precheck.ValidateSkip(l.Skip); err != nil {
+		return "", err
+	}
+	l.Skip = decide.Union(l.Skip, o.c.SkipChecks)
+	if err := o.life.AwaitRunning(); err != nil {
+		return "", err
+	}
+	var id, begun string       // of the run on record if that is the answer; of the new run
+	var nudge []cluster.Member // who must be told of the new run
+	patience := time.Now().Add(peer.UnseenFor)
+	err := o.update(ctx, func(v decide.View) (*tracking.Run, error) {
+		id, begun, nudge = "", "", nil
+		if v.Run.Wish == tracking.Cancel || v.Run.GoesBack() {
+			no := cancelling(v.Run)
+			if !l.Back && !v.Run.GoesBack() {
+				no.Remedy = "wait until it is gone, and then stage an archive again"
+			}
+			return nil, no
+		}
+		back := l.Back || l.Again && v.Run.Kind == tracking.KindRollback
+		var unsure error
+		if back {
+			unsure = unconfirmed(v, o.askVersions(ctx, v), l.Forget)
+		}
+		if done, err := may(v); done || err != nil {
+			id = v.Run.ID
+			return nil, err
+		}
+		if unsure != nil {
+			return nil, unsure
+		}
+		unseen := o.probeUnhealthy(ctx, &v, peer.IsNotReady)
+		if v.Run.Status == tracking.Staged && !back { // what was decided for the upload holds for the run
+			l.Forget = decide.Union(l.Forget, slices.DeleteFunc(slices.Clone(v.Run.Forgotten), v.Healthy))
+		}
+		if err := v.Startable(l); err != nil {
+			var no *Refusal
+			if len(unseen) == 0 || !errors.As(err, &no) || no.Reason != "MemberUnhealthy" {
+				return nil, err
+			}
+			if time.Now().Before(patience) && wait.For(ctx, peer.UnseenFor/24) == nil {
+				return nil, record.ErrRetry
+			}
+			no.Message, no.Remedy = peer.DescribeUnseen(unseen)
+			return nil, no
+		}
+		if v.Run.Status == tracking.Staged && !back {
+			l.Skip = decide.Union(l.Skip, v.Run.Overrides)
+		}
+		r, err := o.begin(ctx, v, &l)
+		if err != nil {
+			return nil, err
+		}
+		if v.Run.Status == tracking.None {
+			nudge = v.Without(slices.DeleteFunc(slices.Clone(l.Forget), v.Healthy)).Members
+		}
+		begun = r.ID
+		return &r, nil
+	})
+	if err != nil || begun == "" {
+		return id, err
+	}
+	o.peers.Nudge(ctx, nudge)
+	return begun, nil
+}
+
+// begin plans and checks the run that l asks for, and returns it in the state in which it works.
+// All options are in that one value: of two operators at the same moment one wins, with all that
+// it asked for.
+func (o *Orchestrator) begin(ctx context.Context, v decide.View, l *decide.Launch) (tracking.Run, error) {
+	r, rel, err := o.newRun(ctx, v, *l)
+	if err != nil {
+		return r, err
+	}
+	plan := o.plan(v, rel.Release())
+	if l.Plan != "" && l.Plan != plan.ID {
+		return r, &Refusal{Kind: NotReady, Reason: "PlanChanged",
+			Message: fmt.Sprintf("plan %s is no longer what would be done; it is %s now", l.Plan, plan.ID),
+			Remedy:  "look at the plan again and start that one"}
+	}
+	l.RestoreData = l.RestoreData || l.Again && v.Run.Rules.RestoreData
+	l.Decide(&plan)
+	r.Rules = plan.Rules
+	if l.PauseAfter > 0 {
+		if err := o.peers.RequirePauseAfter(ctx, v.Without(l.Forget)); err != nil {
+			return r, err
+		}
+	}
+	checked, err := o.runChecks(ctx, v, r, rel, *l)
+	if err != nil {
+		// The checks may have failed because the archive was removed meanwhile.
+		if now, e := o.Record(ctx); e == nil && (now.ID != v.Run.ID || now.Status != v.Run.Status) {
+			return r, record.ErrRetry
+		}
+		return r, err
+	}
+	o.checker.SetResult(checked)
+	r.Status, r.Started, r.By, r.Overrides = tracking.Working, v.Now, l.By, l.Skip
+	r.Plan, r.Forgotten = plan.ID, plan.Forgotten
+	r.Archive.Version = cmp.Or(r.Archive.Version, checked.Version)
+	r.Add(v.Now, "", "run.started", decide.Begun(r))
+	for _, text := range v.Staying(r) {
+		r.Add(v.Now, "", "run.note", text)
+	}
+	return r, nil
+}
+
+// newRun is the run that is to begin, and the release that it is about; a
+// rollback has none.
+func (o *Orchestrator) newRun(ctx context.Context, v decide.View, l decide.Launch) (r tracking.Run, rel archive.Verified, err error) {
+	old := v.Run
+	again := l.Again || l.Back && v.ResumesRollback()
+	switch {
+	case again:
+		r = tracking.Run{
+			RetryOf: old.ID, Origin: old.Chain(), RollbackOf: old.RollbackOf, Kind: old.Kind, Archive: old.Archive, Staged: old.Staged,
+			From: old.From,
+		}
+	case l.Back:
+		r = o.undone(v)
+	default:
+		r = v.Draft()
+	}
+	if r.Kind == tracking.KindRollback && old.Status == tracking.None {
+		err = o.peers.RequireAnswer(ctx, v.Without(l.Forget), 0) // nothing was written since they did so last
+	}
+	if r.ID == "" {
+		r.ID, r.Takeover, r.Leader, r.Boot, r.Rev, r.Extra = runID(), old.Takeover, old.Leader, old.Boot, old.Rev, old.Extra
+		r.Ran = old.Ran
+	}
+	if err == nil && r.Kind != tracking.KindRollback {
+		if rel, err = o.staging.Release(ctx, v.Run); err == nil {
+			err = o.trust.Admit(old, rel)
+		}
+		r.From = v.UpgradeFrom(r.Archive.Version)
+	}
+	return r, rel, err
+}
+
+// runChecks looks at this machine for the run r that is to begin.
+func (o *Orchestrator) runChecks(ctx context.Context, v decide.View, r tracking.Run, rel archive.Verified, l decide.Launch) (tracking.Checked, error) {
+	if r.Kind == tracking.KindRollback {
+		return o.checkRollback(ctx, v, r, l)
+	}
+	result, checks := o.checker.ForRun(ctx, r.ID, rel, l.Skip)
+	members := v.Without(l.Forget).Members
+	checks = append(checks, o.peers.CheckReady(ctx, members, l.Skip)...)
+	certificates := o.peers.CheckCertificates(ctx, members, o.c.MemberTimeout*time.Duration(len(v.Members)))
+	precheck.Skip(certificates, l.Skip)
+	checks = append(checks, certificates...)
+	return result, precheck.Refuse(checks)
+}
+
+// runID returns a name for a run that people can say: eight digits and letters
+// without those that look alike.
+func runID() string {
+	const letters = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"
+	b := make([]byte, 8)
+	rand.Read(b)
+	for i := range b {
+		b[i] = letters[int(b[i])%len(letters)]
+	}
+	return string(b)
+}

@@ -1,0 +1,44 @@
+package upgrade
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/upgrade/internal/record"
+)
+
+// Legacy stages an archive and starts it, as one request. It is for a single server.
+func (o *Orchestrator) Legacy(ctx context.Context, body io.Reader, opt StageOptions) (Staged, error) {
+	members, err := o.c.Cluster.Members(ctx)
+	if err != nil {
+		return Staged{}, record.Unavailable(err)
+	}
+	if err := notClustered(members); err != nil {
+		return Staged{}, err
+	}
+	st, err := o.Stage(ctx, body, opt)
+	if err != nil {
+		return st, err
+	}
+	if _, err := o.Start(ctx, StartOptions{By: opt.By, Skip: opt.Skip}); err != nil {
+		// One request, one outcome: what it staged goes with it.
+		if !st.Already {
+			if e := o.Unstage(context.WithoutCancel(ctx), UnstageOptions{By: opt.By}); e != nil {
+				o.c.Logger.Warn("cannot unstage an archive that could not be started", "error", e)
+			}
+		}
+		return Staged{}, err
+	}
+	return st, nil
+}
+
+func notClustered(members []cluster.Member) error {
+	if len(members) == 1 {
+		return nil
+	}
+	return &Refusal{Kind: Unsupported, Reason: "LegacyInCluster",
+		Message: fmt.Sprintf("this server belongs to a cluster of %d; the single-step upgrade is for a server that is alone", len(members)),
+		Remedy:  "stage the archive (POST …/stage) and start it (POST …/run): the members then go one by one"}
+}

@@ -1,0 +1,244 @@
+package upgrade
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/durable"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/health"
+	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
+	"github.com/leaderlast/leaderlast/upgrade/internal/record"
+	"github.com/leaderlast/leaderlast/upgrade/internal/staging"
+	"github.com/leaderlast/leaderlast/upgrade/internal/turn"
+)
+
+// Run does this member's part in upgrades until ctx is done, and then returns nil.
+// Without it nothing moves. Call it once, and wait for it before main returns.
+//
+// It returns an error only if the server cannot go on: Stop was called, and neither the
+// new program nor the old one could be started. The process must end then. If somebody
+// else restarts the process, Run waits for ctx.
+func (o *Orchestrator) Run(ctx context.Context) error {
+	o.announce()
+	defer o.binaries.Lock()()
+	o.started.Trial.Runs()
+	defer o.started.Trial.End()
+	defer o.staging.Close()
+	defer o.life.Begin(ctx)()
+	o.binaries.RemoveLeftovers()
+
+	looping, cancel := context.WithCancel(record.ForLoop(ctx))
+	defer cancel()
+	go func() {
+		select {
+		case <-o.shutdown.Requested():
+			cancel()
+		case <-looping.Done():
+		}
+	}()
+	go o.health.MeasureStart(looping, o.started.At)
+	go o.events.Run(looping)
+	err := o.loop(looping)
+	if err == nil {
+		err = o.shutdown.Park(ctx)
+	}
+	if err != nil {
+		return fmt.Errorf("upgrade: %w", err)
+	}
+	o.turn.LogInterrupted()
+	o.turn.Undrain()
+	return nil
+}
+
+// announce logs how this process has started, and notes that the application knows of an automatic
+// rollback by now.
+func (o *Orchestrator) announce() {
+	s, log := o.started, o.c.Logger
+	log.Info("started", "product", s.Identity.Product, "version", s.Identity.Version,
+		"program", s.Program.Path, "boot", s.BootID, "upgraded_from", s.UpgradedFrom)
+	if s.PutBackFrom != "" {
+		log.Warn("this program was put back", "in_place_of", s.PutBackFrom, "which", s.PutBackWhy)
+	} else if s.Stuck != "" {
+		log.Error("automatic rollback failed, this unhealthy binary serves on", "which", s.Stuck)
+	}
+	if o.c.AllowUnsigned {
+		log.Warn("unsigned archives are allowed", "until", "a signed release was installed")
+	}
+	if err := s.Told(); err != nil {
+		log.Warn("cannot acknowledge the automatic rollback in the journal, the next start reports it again", "error", err)
+	}
+}
+
+// firstAnswers is how long a new process leaves the record alone, unless it is ready earlier.
+// Clients have waited since the restart, and their answers go before any wait for the disk.
+const firstAnswers = 250 * time.Millisecond
+
+// loop does one step after the other until ctx is done. It returns only a *turn.FatalError.
+func (o *Orchestrator) loop(ctx context.Context) error {
+	reader := o.record.NewReader()
+	backoff := time.Duration(0)
+	for ctx.Err() == nil {
+		if o.started.UpgradedFrom != "" && reader.Cold() {
+			_ = o.health.ReadyWithin(ctx, firstAnswers)
+		}
+		timeout, err := o.step(ctx, reader)
+		if err == nil {
+			backoff = 0
+			o.noteShortage(nil)
+			reader.Await(ctx, timeout)
+			continue
+		}
+		reader.Invalidate()
+		if errors.As(err, new(*turn.FatalError)) {
+			return err
+		}
+		if ctx.Err() != nil || errors.Is(err, tracking.ErrConflict) { // somebody else has written first
+			continue
+		}
+		o.turn.Undrain() // clients do not wait for our problems
+		o.timers.interrupt()
+		o.noteShortage(err)
+		if errors.As(err, new(readError)) {
+			o.trial.RecordUnreadable(ctx, err, o.snapshot.Load().Run)
+		}
+		backoff = min(max(2*backoff, 50*time.Millisecond), 5*time.Second)
+		o.c.Logger.Warn("upgrade step failed, retrying", "after", backoff, "error", err)
+		wait.For(ctx, backoff)
+	}
+	return nil
+}
+
+// step observes, decides, and does one step. It returns the timeout for record.Reader.Await.
+func (o *Orchestrator) step(ctx context.Context, reader *record.Reader) (time.Duration, error) {
+	if err := reader.Subscribe(ctx); err != nil {
+		return 0, o.readFailed(ctx, err)
+	}
+	v, err := o.observeBy(ctx, reader.Read)
+	if err != nil {
+		return 0, o.readFailed(ctx, err)
+	}
+	o.updateSnapshot(v)
+	if v.Run.Status != tracking.None && v.Leads() {
+		o.record.AddToHistory(ctx, v.Run)
+	}
+	eventsDue := o.events.Observe(v)
+	o.staging.CancelObsolete(v.Run)
+	o.trial.RecordRead()
+	o.turn.NoteEnded(v.Run)
+	if err := o.trial.Observe(ctx, &v); err != nil {
+		return 0, o.readFailed(ctx, err)
+	}
+	if v.Local.Trial != nil { // its time counts only while the record can be read
+		reader.InvalidateRun()
+	}
+
+	s := o.decide(ctx, &v)
+	reader.SetPolling(v.Polling(s))
+	if s.Do == decide.ActNothing {
+		return decide.Soonest(decide.Soonest(s.Wait, o.peers.NudgeGranted(ctx, v)), eventsDue), nil
+	}
+	err = o.do(ctx, v, s)
+	// What this machine cannot do must not keep it from coordinating: limits still run out, and
+	// cancellations still take effect.
+	if err != nil && s.Do != decide.ActSwap && ctx.Err() == nil &&
+		!errors.Is(err, tracking.ErrConflict) && !errors.As(err, new(*turn.FatalError)) {
+		if c := v.Coordinate(); c.Do == decide.ActSwap {
+			err = errors.Join(err, o.do(ctx, v, c))
+		}
+	}
+	return -1, err
+}
+
+// decide returns the next step. Two things are too costly to observe each time, so it asks for them
+// only if the step depends on them, and then decides again.
+func (o *Orchestrator) decide(ctx context.Context, v *decide.View) decide.Step {
+	s := decide.Next(*v)
+	// A server that is not ready gets no new binary.
+	if (s.Do == decide.ActPrepare || s.Do == decide.ActAsk && !v.Local.Drained) && !health.Waives(v.Run) {
+		if err := o.health.Ready(ctx); err != nil {
+			v.Local.Unwell = err.Error()
+			s = decide.Next(*v)
+		}
+	}
+	// The final result of a run calls no member down that serves.
+	ends := s.Run.Status == tracking.Failed || s.Run.Status == tracking.Finished
+	if s.Do == decide.ActSwap && ends && v.Run.Status == tracking.Working {
+		probed := *v
+		o.probeUnhealthy(ctx, &probed, peer.IsReady)
+		if again := decide.Next(probed); again.Do == s.Do && again.Run.Status == s.Run.Status {
+			return again
+		}
+	}
+	return s
+}
+
+// do has the part that owns it do the step s, which was decided from v.
+func (o *Orchestrator) do(ctx context.Context, v decide.View, s decide.Step) error {
+	switch s.Do {
+	case decide.ActSwap:
+		err := o.turn.Apply(ctx, v, s)
+		if err == nil && s.Run.ID != v.Run.ID && len(v.Members) > decide.LargeCluster {
+			o.peers.Nudge(ctx, v.Members) // idle members would learn late of the new run
+		}
+		return err
+	case decide.ActFreeze:
+		return o.record.FreezePlan(ctx, v)
+	case decide.ActSweep:
+		return o.staging.Sweep(ctx)
+	case decide.ActReport:
+		return o.turn.Report(ctx, v)
+	case decide.ActHold:
+		return o.turn.Hold(ctx, v)
+	case decide.ActCheck:
+		return o.turn.Check(ctx, v)
+	case decide.ActPrepare:
+		return o.turn.Prepare(ctx, v)
+	case decide.ActAsk:
+		return o.turn.Ask(ctx, v)
+	case decide.ActUndrain:
+		if s.Wait > 0 {
+			o.turn.Postpone(s.Wait)
+		}
+		o.turn.Undrain()
+	case decide.ActHandOver:
+		return o.turn.HandOver(ctx, s.To)
+	case decide.ActLeave:
+		return o.turn.Restart(ctx, v)
+	case decide.ActCleanUp:
+		return o.turn.CleanUp(ctx)
+	case decide.ActForget:
+		return o.turn.Finalize(ctx, v)
+	case decide.ActAccept, decide.ActEndTrial:
+		return o.trial.End(s.Do == decide.ActAccept)
+	}
+	return nil
+}
+
+// noteShortage remembers whether the last step has failed for lack of disk space or of file
+// descriptors, for Status. The record cannot show that: it may be what cannot be written.
+func (o *Orchestrator) noteShortage(err error) {
+	var remedy string
+	switch {
+	case durable.NoRoom(err):
+		remedy = "free space on that disk"
+	case durable.NoDescriptor(err):
+		remedy = staging.FreeDescriptors
+	default:
+		o.shortage.Store(nil)
+		return
+	}
+	w := &tracking.Waiting{
+		Reason: api.ReasonOutOfResources, Member: o.self, Because: []string{o.self}, Since: time.Now().UTC(),
+		Message: o.self + " cannot go on: " + err.Error(), Do: remedy + "; it tries again by itself",
+	}
+	// The first message stays: each try names another temporary file.
+	if was := o.shortage.Load(); was == nil || was.Do != w.Do {
+		o.shortage.Store(w)
+	}
+}

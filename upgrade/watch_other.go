@@ -1,7 +1,0 @@
-//go:build !unix
-
-package upgrade
-
-import "context"
-
-func (o *Orchestrator) watched(context.Context) (func(), error) { return func() {}, nil }
