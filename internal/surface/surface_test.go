@@ -44,6 +44,9 @@ func TestSurface(t *testing.T) {
 				t.Errorf("      now %s", now)
 			}
 		}
+		if strings.HasPrefix(line, name+" type interface{") {
+			t.Errorf("%s is frozen: give a new method a small interface of its own, as httpapi.Historian is", name)
+		}
 	}
 	for _, line := range kept {
 		delete(lines, line)

@@ -54,6 +54,12 @@ var ErrUnauthenticated = errors.New("not authenticated")
 // called concurrently. If one of them refuses, the error is or wraps an *api.Refusal. Any
 // other error is answered with 500 and its text. The context of a call ends with its
 // request. The result of one call of Status or Record may be sent to several callers.
+//
+// Upgrader is frozen: applications implement and wrap it, so it never gets another method. A new
+// command gets a small interface of its own, as [Historian] is, and the handler asks the Upgrader
+// for it by a type assertion. If the Upgrader lacks it, that route alone is refused, with the kind
+// api.Unsupported (501) and a reason of its own, such as [ReasonNoHistory]. A wrapper hides such a
+// method unless it passes it on, or embeds *upgrade.Orchestrator and not this interface.
 type Upgrader interface {
 	// Stage reads an archive from body and stages it. An error of body must be
 	// wrapped. What a failed call read is gone when it returns.

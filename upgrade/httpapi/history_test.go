@@ -59,7 +59,12 @@ func TestHistory(t *testing.T) {
 // An Upgrader of a host that was written before there was a history goes on working, and
 // says why it has none.
 func TestHistoryOfEarlierHosts(t *testing.T) {
-	c := client(t, httpapi.ClientConfig{Servers: []string{serve(t, handler(t, config(staged()))).URL}})
+	h := handler(t, config(staged()))
+	got := do(h, http.MethodGet, httpapi.DefaultPrefix+"/system/upgrade/history", "")
+	if got.StatusCode != http.StatusNotImplemented {
+		t.Errorf("status %d, want 501", got.StatusCode)
+	}
+	c := client(t, httpapi.ClientConfig{Servers: []string{serve(t, h).URL}})
 	_, err := c.History(t.Context())
 	var no *upgrade.Refusal
 	if !errors.As(err, &no) || no.Kind != upgrade.Unsupported || no.Reason != httpapi.ReasonNoHistory {
