@@ -3,6 +3,8 @@ package archive
 import (
 	"strconv"
 	"strings"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
 )
 
 // Reasons why an archive, a policy or an input of Pack and Sign is refused.
@@ -10,51 +12,51 @@ import (
 // changes. A caller must be prepared for ones it does not know.
 const (
 	// The container.
-	NotAnArchive  = "NotAnArchive"  // neither zip nor gzip-tar; Detail names what it is
-	Truncated     = "Truncated"     // ends early
-	Malformed     = "Malformed"     // contradicts itself or the format
-	HiddenData    = "HiddenData"    // bytes before, between or after the files that no listing shows
-	Overlap       = "Overlap"       // two entries share bytes
-	Unsupported   = "Unsupported"   // a feature of the format that no release needs
-	Encrypted     = "Encrypted"     // an entry is encrypted
-	Corrupt       = "Corrupt"       // does not decompress to what its headers declare
-	TooLarge      = "TooLarge"      // more bytes than allowed: archive, file or all files
-	TooManyFiles  = "TooManyFiles"  // more than MaxEntries
-	BadName       = "BadName"       // a name that is not safe everywhere
-	DuplicateName = "DuplicateName" // two entries of one name, case aside, or a file that is also a directory
-	SpecialFile   = "SpecialFile"   // a link, device, pipe or socket
-	SetuidRefused = "SetuidRefused" // setuid, setgid or sticky
-	BadLayout     = "BadLayout"     // a file under bin/ that is not bin/<os>/<arch>[/<variant>]/<name>
+	NotAnArchive  = reasons.NotAnArchive  // neither zip nor gzip-tar; Detail names what it is
+	Truncated     = reasons.Truncated     // ends early
+	Malformed     = reasons.Malformed     // contradicts itself or the format
+	HiddenData    = reasons.HiddenData    // bytes before, between or after the files that no listing shows
+	Overlap       = reasons.Overlap       // two entries share bytes
+	Unsupported   = reasons.Unsupported   // a feature of the format that no release needs
+	Encrypted     = reasons.Encrypted     // an entry is encrypted
+	Corrupt       = reasons.Corrupt       // does not decompress to what its headers declare
+	TooLarge      = reasons.TooLarge      // more bytes than allowed: archive, file or all files
+	TooManyFiles  = reasons.TooManyFiles  // more than MaxEntries
+	BadName       = reasons.BadName       // a name that is not safe everywhere
+	DuplicateName = reasons.DuplicateName // two entries of one name, case aside, or a file that is also a directory
+	SpecialFile   = reasons.SpecialFile   // a link, device, pipe or socket
+	SetuidRefused = reasons.SetuidRefused // setuid, setgid or sticky
+	BadLayout     = reasons.BadLayout     // a file under bin/ that is not bin/<os>/<arch>[/<variant>]/<name>
 
 	// What the archive says of itself.
-	NoSums         = "NoSums"         // there is no sha256sums
-	BadSums        = "BadSums"        // sha256sums is not what sha256sum writes
-	FileMissing    = "FileMissing"    // listed, but not in the archive
-	FileNotListed  = "FileNotListed"  // in the archive, but not listed
-	DigestMismatch = "DigestMismatch" // content is not what sha256sums says
-	NoManifest     = "NoManifest"     // there is no manifest.json; given by earlier versions only
-	BadManifest    = "BadManifest"    // manifest.json is not acceptable
+	NoSums         = reasons.NoSums         // there is no sha256sums
+	BadSums        = reasons.BadSums        // sha256sums is not what sha256sum writes
+	FileMissing    = reasons.FileMissing    // listed, but not in the archive
+	FileNotListed  = reasons.FileNotListed  // in the archive, but not listed
+	DigestMismatch = reasons.DigestMismatch // content is not what sha256sums says
+	NoManifest     = reasons.NoManifest     // there is no manifest.json; given by earlier versions only
+	BadManifest    = reasons.BadManifest    // manifest.json is not acceptable
 
 	// Trust.
-	NoKeys         = "NoKeys"         // the policy names no key, and unsigned archives are not allowed
-	Unsigned       = "Unsigned"       // no signature
-	UnknownKey     = "UnknownKey"     // signatures by other keys only
-	BadSignature   = "BadSignature"   // a signature in a known key's name that the key did not make, or not of the accepted form
-	ThresholdUnmet = "ThresholdUnmet" // signed by too few of the known keys
-	RolledBack     = "RolledBack"     // counter below the floor
-	Expired        = "Expired"        // past its expiry
-	NotYetValid    = "NotYetValid"    // made in the future: a clock is wrong
-	WrongProduct   = "WrongProduct"   // of another product
+	NoKeys         = reasons.NoKeys         // the policy names no key, and unsigned archives are not allowed
+	Unsigned       = reasons.Unsigned       // no signature
+	UnknownKey     = reasons.UnknownKey     // signatures by other keys only
+	BadSignature   = reasons.BadSignature   // forged in a known key's name, or not of the accepted form
+	ThresholdUnmet = reasons.ThresholdUnmet // signed by too few of the known keys
+	RolledBack     = reasons.RolledBack     // counter below the floor
+	Expired        = reasons.Expired        // past its expiry
+	NotYetValid    = reasons.NotYetValid    // made in the future: a clock is wrong
+	WrongProduct   = reasons.WrongProduct   // of another product
 
 	// What it is for.
-	NoPlatform   = "NoPlatform"   // nothing for a platform that has to be served
-	NoProgram    = "NoProgram"    // files for the platform, but not the program
-	WrongMachine = "WrongMachine" // the program does not run on its platform
+	NoPlatform   = reasons.NoPlatform   // nothing for a platform that has to be served
+	NoProgram    = reasons.NoProgram    // files for the platform, but not the program
+	WrongMachine = reasons.WrongMachine // the program does not run on its platform
 
 	// The caller.
-	BadPolicy = "BadPolicy" // the policy contradicts itself or says too little
-	BadInput  = "BadInput"  // what Pack or Sign was given cannot be packed or signed
-	BadKey    = "BadKey"    // not a minisign key, or the password is wrong
+	BadPolicy = reasons.BadPolicy // the policy contradicts itself or says too little
+	BadInput  = reasons.BadInput  // what Pack or Sign was given cannot be packed or signed
+	BadKey    = reasons.BadKey    // not a minisign key, or the password is wrong
 )
 
 // An Error says why an archive was refused. Other errors while reading an archive, such

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
 )
 
 // KeyHistory holds the History. It is written when a run has ended, not while one works.
@@ -69,7 +71,7 @@ func (r Run) Ending() (Ending, bool) {
 		Text: shorten(oneLine(r.FinalState)), Data: r.ownData(),
 	}
 	switch {
-	case r.Reason == "Cancelled", r.wasCancelled():
+	case r.Reason == reasons.Cancelled, r.wasCancelled():
 		e.Result = EndCancelled
 	case r.Reason == "":
 		e.Result = EndFinished

@@ -72,6 +72,8 @@ func TestRules(t *testing.T) {
 		{"examples/server/x.go", m + "upgrade/upgradecmd", ""},
 		{"examples/internal/showtest/x.go", m + "internal/proctest", ""},
 		{"tracking/x_test.go", m + "cluster", ""},
+		{"tracking/x.go", m + "internal/reasons", ""},
+		{"examples/server/x.go", m + "internal/reasons", "examples/... may import of ours"},
 
 		// Suites.
 		{"tracking/x.go", m + "tracking/trackingtest", "only tests import a ...test package"},

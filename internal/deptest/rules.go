@@ -184,6 +184,7 @@ func checkImport(r row, f File, imported string) string {
 	switch {
 	case isOurs && f.Test:
 		return ""
+	case isOurs && ours == "internal/reasons" && !isExample(f.Package): // constants, for all of the library
 	case isOurs && isSuite(ours) && !helper:
 		return "only tests import a ...test package"
 	case isOurs:

@@ -3,6 +3,7 @@ package api
 import (
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -187,4 +188,4 @@ type RestartReport struct {
 
 // ReasonOutOfResources in Status.Waiting says that the member that answers lacks disk space
 // or file descriptors, and tries again. It is not in the record: no other member tells it.
-const ReasonOutOfResources = "OutOfResources"
+const ReasonOutOfResources = reasons.OutOfResources

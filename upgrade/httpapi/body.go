@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
@@ -149,7 +150,7 @@ func (b *body) early(err error) *api.Refusal {
 	var netErr net.Error
 	if errors.As(err, &netErr) && netErr.Timeout() {
 		if b.aborted.Err() != nil {
-			return &api.Refusal{Kind: api.Unavailable, Reason: reasonEnds, Err: err,
+			return &api.Refusal{Kind: api.Unavailable, Reason: reasons.ServerEnds, Err: err,
 				Message: fmt.Sprintf("the server is ending, and gave the upload up after %d bytes", b.n), Remedy: "Upload again once it is back, or to another member."}
 		}
 		if !time.Now().Before(b.ends) {

@@ -14,13 +14,14 @@ import (
 	"sync"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 // ReasonUploadLost says that the connection was lost during an upload.
-const ReasonUploadLost = "UploadLost"
+const ReasonUploadLost = reasons.UploadLost
 
 // UploadOptions go with an upload.
 type UploadOptions struct {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
@@ -34,43 +35,34 @@ type Error struct {
 }
 
 // TypeInternal is the Type of an Error if the server has failed, and did not refuse.
-const TypeInternal = "Internal"
+const TypeInternal = reasons.Internal
 
 // Reasons of refusals that the handler, or a Client, makes itself.
 const (
-	ReasonUnauthenticated  = "Unauthenticated"
-	ReasonForbidden        = "Forbidden"
-	ReasonCrossOrigin      = "CrossOrigin"
-	ReasonNoSuchPath       = "NoSuchPath"
-	ReasonNoSuchProfile    = "NoSuchProfile"
-	ReasonNoSuchParam      = "NoSuchParam"
-	ReasonMethodNotAllowed = "MethodNotAllowed"
-	ReasonMediaType        = "MediaType"
-	ReasonBadRequest       = "BadRequest"
-	ReasonBodyTooLarge     = "BodyTooLarge"
-	ReasonBodyEndedEarly   = "BodyEndedEarly"
-	ReasonUploadStalled    = "UploadStalled"
-	ReasonUploadTooSlow    = "UploadTooSlow"
-	ReasonUploadInProgress = "UploadInProgress"
-	ReasonTooManyWaiting   = "TooManyWaiting" // see MaxWaiting
-	ReasonRange            = "RangeNotSatisfiable"
-	ReasonRequestEnded     = "RequestEnded"
-	ReasonUnreachable      = "Unreachable"  // no server answered a Client
-	ReasonCertificate      = "Certificate"  // a server has a certificate that a Client does not take
-	ReasonScheme           = "WrongScheme"  // a Client was told http for https, or the other way round
-	ReasonNotTheAPI        = "NotTheAPI"    // something else answered a Client
-	ReasonRunReplaced      = "RunReplaced"  // the run that was watched is no longer the one in the record
-	ReasonRecordBehind     = "RecordBehind" // every server that answers knows less than was seen before
+	ReasonUnauthenticated  = reasons.Unauthenticated
+	ReasonForbidden        = reasons.Forbidden
+	ReasonCrossOrigin      = reasons.CrossOrigin
+	ReasonNoSuchPath       = reasons.NoSuchPath
+	ReasonNoSuchProfile    = reasons.NoSuchProfile
+	ReasonNoSuchParam      = reasons.NoSuchParam
+	ReasonMethodNotAllowed = reasons.MethodNotAllowed
+	ReasonMediaType        = reasons.MediaType
+	ReasonBadRequest       = reasons.BadRequest
+	ReasonBodyTooLarge     = reasons.BodyTooLarge
+	ReasonBodyEndedEarly   = reasons.BodyEndedEarly
+	ReasonUploadStalled    = reasons.UploadStalled
+	ReasonUploadTooSlow    = reasons.UploadTooSlow
+	ReasonUploadInProgress = reasons.UploadInProgress
+	ReasonTooManyWaiting   = reasons.TooManyWaiting // see MaxWaiting
+	ReasonRange            = reasons.RangeNotSatisfiable
+	ReasonRequestEnded     = reasons.RequestEnded
+	ReasonUnreachable      = reasons.Unreachable  // no server answered a Client
+	ReasonCertificate      = reasons.Certificate  // a server has a certificate that a Client does not take
+	ReasonScheme           = reasons.WrongScheme  // a Client was told http for https, or the other way round
+	ReasonNotTheAPI        = reasons.NotTheAPI    // something else answered a Client
+	ReasonRunReplaced      = reasons.RunReplaced  // the run that was watched is no longer the one in the record
+	ReasonRecordBehind     = reasons.RecordBehind // every server that answers knows less than was seen before
 )
-
-// reasonIncomplete is that of an Orchestrator whose other members do not hold an
-// archive yet when the time for that is over: it goes on, and the same upload
-// waits for it again.
-const reasonIncomplete = "ReplicationIncomplete"
-
-// reasonEnds is that of an Upgrader whose server is about to end, and that waits
-// for nothing more.
-const reasonEnds = "ServerEnds"
 
 func (e *Error) Error() string {
 	return cmp.Or(e.Reason, e.Type) + ": " + strings.Join(e.Messages, "; ")
@@ -89,7 +81,7 @@ func statusOf(r *api.Refusal) int {
 		return http.StatusUnsupportedMediaType
 	case ReasonRange:
 		return http.StatusRequestedRangeNotSatisfiable
-	case reasonIncomplete:
+	case reasons.ReplicationIncomplete:
 		return http.StatusGatewayTimeout
 	}
 	switch r.Kind {
@@ -162,7 +154,7 @@ func refusalOf(err error) *api.Refusal {
 		return &api.Refusal{Kind: api.Unavailable, Reason: ReasonRequestEnded,
 			Message: "the request ended before it was answered", Remedy: "Ask again.", Err: err}
 	case errors.Is(err, errors.ErrUnsupported):
-		return &api.Refusal{Kind: api.Unsupported, Reason: "Unsupported",
+		return &api.Refusal{Kind: api.Unsupported, Reason: reasons.Unsupported,
 			Message: "this server cannot do that", Remedy: "Look at its status: the actions there are what it can do now.", Err: err}
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -40,7 +41,7 @@ func (h *Handler) history(c *call) (reply, error) {
 }
 
 // ReasonNoHistory says that the server keeps no history: its Upgrader is no Historian.
-const ReasonNoHistory = "NoHistory"
+const ReasonNoHistory = reasons.NoHistory
 
 // History asks how the last runs have ended, the latest first. A server with an earlier
 // version refuses it with the kind NotFound.

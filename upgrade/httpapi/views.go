@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/lameduck"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -212,7 +213,7 @@ func (h *Handler) read(c *call, show view) (reply, error) {
 				continue
 			}
 			var no *api.Refusal
-			ends := errors.As(err, &no) && no.Reason == reasonEnds
+			ends := errors.As(err, &no) && no.Reason == reasons.ServerEnds
 			if ctx.Err() == nil && !ends {
 				return reply{}, err
 			}

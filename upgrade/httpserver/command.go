@@ -16,6 +16,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
@@ -80,7 +81,7 @@ func (s *Server) noServer(dir string, err error) error {
 		dir = whole
 	}
 	if errors.Is(err, fs.ErrPermission) {
-		return &upgrade.Refusal{Kind: upgrade.Forbidden, Reason: "NoLogin",
+		return &upgrade.Refusal{Kind: upgrade.Forbidden, Reason: reasons.NoLogin,
 			Message: "only the user of the server and root can enter " + dir + ", its directory for upgrades",
 			Remedy:  "give the command as one of them, with sudo for example"}
 	}
@@ -94,7 +95,7 @@ func (s *Server) noServer(dir string, err error) error {
 	if others := s.others(dir); len(others) > 0 {
 		todo = "name the directory of the server that runs here:  export " + s.variable() + "=" + strings.Join(others, "  or  "+s.variable()+"=")
 	}
-	return &upgrade.Refusal{Kind: upgrade.Unavailable, Reason: "NoServer",
+	return &upgrade.Refusal{Kind: upgrade.Unavailable, Reason: reasons.NoServer,
 		Message: "no server was found with " + dir + " as its directory for upgrades: " + lacks, Remedy: todo}
 }
 

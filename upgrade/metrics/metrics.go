@@ -18,6 +18,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
@@ -137,7 +138,7 @@ func (m *collector) Collect(to chan<- prometheus.Metric) {
 func (m *collector) collectTurns(r tracking.Run, moment func(*prometheus.Desc, time.Time, ...string)) {
 	switch {
 	case r.Wish == tracking.Pause:
-		moment(m.waiting, r.PausedAt, "Paused")
+		moment(m.waiting, r.PausedAt, reasons.Paused)
 	case r.Waiting != nil:
 		moment(m.waiting, r.Waiting.Since, r.Waiting.Reason)
 	}

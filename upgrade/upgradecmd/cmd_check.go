@@ -10,6 +10,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/humanize"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
@@ -238,7 +239,8 @@ func notReadyText(checks []api.Check) string {
 // refusalOf is the "no" that checks come to. An archive that is refused has the reason
 // that it has where it is staged, whatever else is in the way.
 func refusalOf(checks []api.Check) *api.Refusal {
-	no := &api.Refusal{Kind: api.NotReady, Reason: "NotReady", Message: notReadyText(checks), Checks: problems(checks)}
+	no := &api.Refusal{Kind: api.NotReady, Reason: reasons.NotReady, Message: notReadyText(checks),
+		Checks: problems(checks)}
 	for _, c := range no.Checks {
 		if c.Result != api.Fail || c.Severity != api.Blocker {
 			continue

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
@@ -28,7 +29,7 @@ func runCommit(ctx context.Context, s *session, args []string) error {
 		return err
 	}
 	if before.Status == string(tracking.Working) && before.Run != nil {
-		return s.advise(&api.Refusal{Kind: api.Conflict, Reason: "NotFinished",
+		return s.advise(&api.Refusal{Kind: api.Conflict, Reason: reasons.NotFinished,
 			Message: "run " + term.ShortRun(before.Run.ID) + " is still running; only one that has finished can be committed",
 			Remedy:  "wait until it has ended"})
 	}

@@ -12,6 +12,7 @@ import (
 	shellquote "github.com/kballard/go-shellquote"
 	"github.com/spf13/cobra"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard/putback"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
@@ -124,7 +125,8 @@ func (s *session) notPutBack(path string, err error) error {
 		return &api.Refusal{Kind: api.Conflict, Reason: no.Reason,
 			Message: "nothing can be put back at " + path + ": " + no.Why, Remedy: s.putBackRemedy(no)}
 	case errors.Is(err, fs.ErrPermission):
-		return &api.Refusal{Kind: api.Forbidden, Reason: "NotPermitted", Message: err.Error(), Remedy: "give the same command as the user of the server, or with sudo", Err: err}
+		return &api.Refusal{Kind: api.Forbidden, Reason: reasons.NotPermitted, Message: err.Error(),
+			Remedy: "give the same command as the user of the server, or with sudo", Err: err}
 	}
 	return err
 }

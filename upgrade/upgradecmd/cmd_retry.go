@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
@@ -53,7 +54,7 @@ func runRetry(ctx context.Context, s *session, args []string) error {
 // while the run worked: that ended it.
 func (s *session) confirmReplaced(ctx context.Context, before api.Status) error {
 	run := before.Run
-	if run == nil || before.Status != string(tracking.Failed) || deref(run.Reason) != "WrongDigest" {
+	if run == nil || before.Status != string(tracking.Failed) || deref(run.Reason) != reasons.WrongDigest {
 		return nil
 	}
 	for _, m := range before.Members {

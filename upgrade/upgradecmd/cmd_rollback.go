@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
@@ -118,11 +119,14 @@ func noWayBack(s api.Status) error {
 	case run == nil:
 		return nil
 	case s.Status == string(tracking.Working):
-		no.Reason, no.Message = "RunInProgress", "run "+term.ShortRun(run.ID)+" is still running; it has to be cancelled before it can be rolled back"
+		no.Reason, no.Message = reasons.RunInProgress,
+			"run "+term.ShortRun(run.ID)+" is still running; it has to be cancelled before it can be rolled back"
 	case staged(s) && s.Rollback == nil: // a server with an earlier version refuses that
-		no.Reason, no.Message = "AlreadyStaged", "an archive is staged, "+versionText(run.To)+"; it would be in the way of a rollback"
+		no.Reason, no.Message = reasons.AlreadyStaged,
+			"an archive is staged, "+versionText(run.To)+"; it would be in the way of a rollback"
 	case run.CommittedAt != nil:
-		no.Reason, no.Message = "Committed", "the way back was given up"+byWhom(run.CommittedBy)+" at "+term.Stamp(*run.CommittedAt)
+		no.Reason, no.Message = reasons.Committed,
+			"the way back was given up"+byWhom(run.CommittedBy)+" at "+term.Stamp(*run.CommittedAt)
 	default:
 		return nil
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -54,7 +55,7 @@ func (s *session) rollbackNow(ctx context.Context, c client, before api.Status) 
 		To: target(before),
 	})
 	var no *api.Refusal
-	if errors.As(err, &no) && no.Reason == "RunInProgress" { // it does not know what was asked for
+	if errors.As(err, &no) && no.Reason == reasons.RunInProgress { // it does not know what was asked for
 		return &advised{no, "this member runs an earlier version: ask one that was upgraded (--endpoint URL), or cancel the upgrade, and go back when that is over:  " +
 			s.tree.hint(s.cmd, "unstage"), true}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -188,7 +189,7 @@ func (s *session) takePlace(ctx context.Context, c client, file *archiveFile, be
 		return nil
 	}
 	if !s.yes && !s.asks() { // a script does not replace what somebody is about to start
-		return s.inTheWay(ctx, c, &api.Refusal{Kind: api.Conflict, Reason: "AlreadyStaged"})
+		return s.inTheWay(ctx, c, &api.Refusal{Kind: api.Conflict, Reason: reasons.AlreadyStaged})
 	}
 	text := notStartedText(before)
 	return s.confirm(ctx, consent{
@@ -216,7 +217,7 @@ func notStartedText(s api.Status) string {
 // one in its place.
 func (s *session) inTheWay(ctx context.Context, c client, err error) error {
 	var no *api.Refusal
-	if ctx.Err() != nil || !errors.As(err, &no) || no.Reason != "AlreadyStaged" {
+	if ctx.Err() != nil || !errors.As(err, &no) || no.Reason != reasons.AlreadyStaged {
 		return err
 	}
 	now, seen := c.Status(ctx)

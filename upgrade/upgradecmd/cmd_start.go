@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
@@ -53,11 +54,13 @@ func runStart(ctx context.Context, s *session, args []string) error {
 		return err
 	}
 	if goesBack(before) != nil {
-		return &api.Refusal{Kind: api.Conflict, Reason: "Cancelling", Message: goesBackText(before), Remedy: "wait until that is done, and then stage an archive again"}
+		return &api.Refusal{Kind: api.Conflict, Reason: reasons.Cancelling, Message: goesBackText(before),
+			Remedy: "wait until that is done, and then stage an archive again"}
 	}
 	if cancelling(before) { // a server of an earlier version would take it for started
-		return &api.Refusal{Kind: api.Conflict, Reason: "Cancelling", Message: "the " + called(before.Run) + " is being cancelled",
-			Remedy: "wait until it is gone, and then stage an archive again"}
+		return &api.Refusal{Kind: api.Conflict, Reason: reasons.Cancelling,
+			Message: "the " + called(before.Run) + " is being cancelled",
+			Remedy:  "wait until it is gone, and then stage an archive again"}
 	}
 	if err := s.run(ctx, c, before); err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
@@ -29,7 +30,7 @@ func runUnstage(ctx context.Context, s *session, args []string) error {
 	}
 	s.reporter.doing("")
 	if goesBack(before) != nil {
-		return &api.Refusal{Kind: api.Conflict, Reason: "Cancelling", Message: goesBackText(before),
+		return &api.Refusal{Kind: api.Conflict, Reason: reasons.Cancelling, Message: goesBackText(before),
 			Remedy: "wait until the rollback works, which unstage cancels in turn"}
 	}
 	working := before.Status == string(tracking.Working) && before.Run != nil

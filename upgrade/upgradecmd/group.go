@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
@@ -206,7 +207,7 @@ func (s *session) checkFirst(ctx context.Context, c client, file *archiveFile) e
 	}
 	if o.Replace != "" && slices.ContainsFunc(report.Checks, func(c api.Check) bool { return c.ID == api.CheckIdle && c.Result == api.Fail }) {
 		// It has begun meanwhile, or the server is of an earlier version.
-		return s.inTheWay(ctx, c, &api.Refusal{Kind: api.Conflict, Reason: "AlreadyStaged"})
+		return s.inTheWay(ctx, c, &api.Refusal{Kind: api.Conflict, Reason: reasons.AlreadyStaged})
 	}
 	if report.Ready {
 		text, warned := readyText(report)

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/pflag"
 	xterm "golang.org/x/term"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
@@ -57,7 +58,8 @@ func (s *session) confirm(ctx context.Context, c consent) error {
 	if slices.Contains(c.word, answer) {
 		return nil
 	}
-	no := &api.Refusal{Kind: api.Conflict, Reason: "NotConfirmed", Message: "there was no answer", Remedy: c.stays}
+	no := &api.Refusal{Kind: api.Conflict, Reason: reasons.NotConfirmed, Message: "there was no answer",
+		Remedy: c.stays}
 	if answer != "" {
 		no.Message = term.Quote(answer) + " " + c.not
 	}

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
@@ -58,7 +59,7 @@ func (s *session) mayReplaceAccepted(ctx context.Context, p *putback.Plan) error
 				return &putback.Obstacle{Reason: putback.Committed,
 					Why: "the way back was given up" + byWhom(run.CommittedBy) + " at " + term.Stamp(*run.CommittedAt)}
 			case r.answers(p.Program) && p.Runs():
-				return &api.Refusal{Kind: api.Conflict, Reason: "ServerAnswers",
+				return &api.Refusal{Kind: api.Conflict, Reason: reasons.ServerAnswers,
 					Message: term.Clean(p.From) + " was accepted, and its server answers",
 					Remedy:  "if it keeps crashing, " + stop + "; else go back by a run:  " + s.tree.hint(s.cmd, "rollback")}
 			case r.local && r.silent:
@@ -79,7 +80,7 @@ func (s *session) mayReplaceAccepted(ctx context.Context, p *putback.Plan) error
 	if unasked != nil {
 		why = unasked.Error()
 	}
-	return &api.Refusal{Kind: api.Conflict, Reason: "ServerNotAsked",
+	return &api.Refusal{Kind: api.Conflict, Reason: reasons.ServerNotAsked,
 		Message: term.Clean(p.From) + " was accepted, and its server listens, but could not be asked whether it answers: " + why,
 		Remedy:  "give this command where the other commands reach that server, or name it with --endpoint URL; if it hangs, " + stop}
 }

@@ -5,7 +5,6 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -27,9 +26,8 @@ func archiveReasons(t *testing.T) (all []string) {
 			continue
 		}
 		for _, s := range group.Specs {
-			v := s.(*ast.ValueSpec)
-			if text, _ := strconv.Unquote(v.Values[0].(*ast.BasicLit).Value); text == v.Names[0].Name {
-				all = append(all, text)
+			if alias, ok := s.(*ast.ValueSpec).Values[0].(*ast.SelectorExpr); ok { // of package reasons
+				all = append(all, alias.Sel.Name)
 			}
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard/putback"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
@@ -26,7 +27,7 @@ func (s *session) restoreOnly(ctx context.Context, before api.Status) error {
 	defer cancel()
 	path := before.ProgramPath
 	if !alone(before) || path == "" || !slices.ContainsFunc(s.askEndpoints(ask), func(r endpointReply) bool { return r.answers(path) }) {
-		return &api.Refusal{Kind: api.Conflict, Reason: "RolledBack",
+		return &api.Refusal{Kind: api.Conflict, Reason: reasons.RolledBack,
 			Message: "the program is back already, and only its data are left to restore",
 			Remedy: "give this command on the machine of each server that status names:  " +
 				s.tree.hint(s.cmd, "put-back", "--"+restoreFlag)}
@@ -44,7 +45,7 @@ func (s *session) lacksCopy(before api.Status) error {
 		to := cmp.Or(target(before), deref(m.Previous)) // the oldest servers do not say where it goes
 		goes := to != "" && deref(m.Previous) == to && m.Healthy && !slices.Contains(flagList(s.cmd, "forget"), m.ID)
 		if flagBool(s.cmd, restoreFlag) && goes && m.Data.CopyFor(to) == nil && !staged(before) {
-			return &api.Refusal{Kind: api.NotReady, Reason: "NoCopy", Member: m.ID,
+			return &api.Refusal{Kind: api.NotReady, Reason: reasons.NoCopy, Member: m.ID,
 				Message: term.Clean(m.ID) + " has no copy of its data for " + term.Clean(to),
 				Remedy:  "go back without --" + restoreFlag + ", or restore a backup by hand"}
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
@@ -92,7 +93,8 @@ func (s *session) checkTarget(before api.Status) error {
 	if wanted == "" || wanted == to || before.Rollback != nil && (to == "" || s.nothingToAsk(before)) {
 		return nil
 	}
-	no := &api.Refusal{Kind: api.Conflict, Reason: "OtherTarget", Remedy: "see how it stands:  " + s.tree.hint(s.cmd, "status"),
+	no := &api.Refusal{Kind: api.Conflict, Reason: reasons.OtherTarget,
+		Remedy:  "see how it stands:  " + s.tree.hint(s.cmd, "status"),
 		Message: "a rollback goes to " + term.Clean(to) + " now, and not to " + term.Clean(wanted)}
 	if to == "" {
 		no.Message = "the server does not say where a rollback goes"
@@ -106,7 +108,7 @@ func (s *session) foreseenRefusal(before api.Status) error {
 	if way == nil {
 		return nil
 	}
-	no := &api.Refusal{Kind: api.NotReady, Reason: "NoPrevious"}
+	no := &api.Refusal{Kind: api.NotReady, Reason: reasons.NoPrevious}
 	if way.To == "" {
 		no.Message = "there is nothing to go back to: no member keeps a version that ran on all of them before"
 		return s.advise(no)
@@ -131,7 +133,7 @@ func (s *session) adviseWithout(err error, before api.Status) error {
 	var no *api.Refusal
 	way := before.Rollback
 	if !errors.As(err, &no) || way == nil || no.Member == "" ||
-		!slices.Contains([]string{"NoPrevious", "PreviousChanged", "PreviousIsRunning"}, no.Reason) ||
+		!slices.Contains([]string{reasons.NoPrevious, reasons.PreviousChanged, reasons.PreviousIsRunning}, no.Reason) ||
 		!slices.ContainsFunc(way.Members, func(id string) bool { return id != no.Member }) {
 		return s.advise(err)
 	}

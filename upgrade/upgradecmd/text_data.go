@@ -4,6 +4,7 @@ import (
 	"os"
 	"strings"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard/putback"
@@ -34,7 +35,8 @@ func failedForData(s api.Status) bool {
 	}
 	for _, m := range s.Members {
 		if m.ID == deref(s.Run.FailedMember) && m.Data.CopyFor(s.Run.To) != nil && !m.Data.Replicated {
-			return wasPutBack(s) || deref(s.Run.Reason) == "DataNotReadable" || strings.Contains(deref(s.FinalState), "cannot read the data")
+			return wasPutBack(s) || deref(s.Run.Reason) == reasons.DataNotReadable ||
+				strings.Contains(deref(s.FinalState), "cannot read the data")
 		}
 	}
 	return false

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
@@ -54,7 +55,7 @@ func (s *session) errorLines(ctx context.Context, code int, err error) []string 
 		lines := refusalLines(v, code, start.Refusal, "Nothing was changed on any member; the archive stays staged.")
 		lines = append(lines, row(v, "then", start.next(v.Hint))...)
 		return append(lines, row(v, "or", "remove the archive:  "+v.Hint("unstage"))...)
-	case refusal != nil && refusal.Reason == "NotConfirmed":
+	case refusal != nil && refusal.Reason == reasons.NotConfirmed:
 		lines := term.Wrap(v.Sign(false, ""), "  ", notDone(s.cmd.Name())+" Nothing was changed.", v.Width)
 		if refusal.Remedy != "" {
 			lines = append(lines, row(v, "do", refusal.Remedy)...)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
@@ -26,29 +27,29 @@ func (s *session) advise(err error) error {
 	}
 	next, instead := "", true
 	switch no.Reason {
-	case "PreviousChanged":
+	case reasons.PreviousChanged:
 		instead = false // it says where to look
 		fallthrough
-	case "NoPrevious", "Committed":
+	case reasons.NoPrevious, reasons.Committed:
 		// The archive of that time is older than what members take.
 		next = "to go back anyway, pack the old version with a higher --counter, and install that:  " + s.tree.hint(s.cmd, "FILE")
-	case "DataNotReadable":
+	case reasons.DataNotReadable:
 		next = "stay, or install a newer release that reads these data:  " + s.tree.hint(s.cmd, "FILE")
 		if strings.Contains(no.Remedy, "--"+restoreFlag) {
 			next = "stay, or go back with that copy, and put aside what was written since:  " +
 				s.tree.hint(s.cmd, "rollback", "--"+restoreFlag)
 		}
-	case "RunInProgress":
+	case reasons.RunInProgress:
 		next = "watch it:  " + s.tree.hint(s.cmd, "status", "--watch")
 		if s.cmd.Name() == "rollback" {
 			next = "cancel it, and go back at once:  " + s.tree.hint(s.cmd, "rollback", "--now")
 		}
-	case "AlreadyStaged":
+	case reasons.AlreadyStaged:
 		next = "remove what is staged:  " + s.tree.hint(s.cmd, "unstage")
-	case "NotFinished":
+	case reasons.NotFinished:
 		instead = false // it says what is missing
 		fallthrough
-	case "PreviousIsRunning", "NothingToCommit", "NotFailed":
+	case reasons.PreviousIsRunning, reasons.NothingToCommit, reasons.NotFailed:
 		next = "see how it stands:  " + s.tree.hint(s.cmd, "status")
 	default:
 		return err

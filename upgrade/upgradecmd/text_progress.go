@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
@@ -194,7 +195,7 @@ func inFlight(state string) bool {
 
 func memberSign(v term.View, m api.StatusMember) string {
 	switch {
-	case deref(m.Reason) == "Forgotten":
+	case deref(m.Reason) == reasons.Forgotten:
 		return ""
 	case m.State == string(tracking.TurnFailed), m.State == "reverted", m.State == string(tracking.Done) && !m.Healthy,
 		m.AtPath != "":
@@ -262,7 +263,7 @@ func memberUntil(v term.View, m api.StatusMember) string {
 	switch {
 	case inFlight(m.State) && m.Until != nil:
 		return v.Clock(*m.Until)
-	case m.State == string(tracking.Pending) && deref(m.Reason) == "LeaderGoesLast":
+	case m.State == string(tracking.Pending) && deref(m.Reason) == reasons.LeaderGoesLast:
 		return "goes last"
 	case !m.Healthy && m.Ill != nil:
 		return v.Yellow("not healthy for " + term.SpanText(v.Now.Sub(*m.Ill)))

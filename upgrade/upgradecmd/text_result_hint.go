@@ -3,15 +3,13 @@ package upgradecmd
 import (
 	"strings"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// reasonPutBack is why a run failed whose program was put back by itself.
-const reasonPutBack = "PutBack"
-
-func wasPutBack(s api.Status) bool { return s.Run != nil && deref(s.Run.Reason) == reasonPutBack }
+func wasPutBack(s api.Status) bool { return s.Run != nil && deref(s.Run.Reason) == reasons.PutBack }
 
 // putBackBefore reports whether a run failed because its program had been put back
 // before by the member that it failed at.
@@ -61,7 +59,7 @@ func logOf(s api.Status) string {
 func nextCommands(v term.View, s api.Status, gone []string) (next [][2]string) {
 	again, after := []string{"retry"}, "after the fix"
 	switch {
-	case deref(s.Run.Reason) == "RecordRestored": // it says nothing of what the members run by now
+	case deref(s.Run.Reason) == reasons.RecordRestored: // it says nothing of what the members run by now
 		return [][2]string{{v.Hint("unstage"), "remove this old run; no member is changed"}}
 	case wasPutBack(s), putBackBefore(s):
 		if !isRollback(s.Run) {
@@ -73,7 +71,7 @@ func nextCommands(v term.View, s api.Status, gone []string) (next [][2]string) {
 		next = append(next, [2]string{v.Hint(append([]string{"check"}, whoFailed(s)...)...), "what stands in the way"})
 	}
 	switch {
-	case isRollback(s.Run) && deref(s.Run.Reason) == "NoPrevious": // it will never be there again
+	case isRollback(s.Run) && deref(s.Run.Reason) == reasons.NoPrevious: // it will never be there again
 		next = append(next, [2]string{v.Hint("FILE"), "to go back anyway: the old version, packed with a higher --counter"})
 		if id := deref(s.Run.FailedMember); s.Rollback != nil && id != "" && !alone(s) {
 			next = append(next, [2]string{v.Hint("retry", "--forget", id), "to go back without " + term.Clean(id)})

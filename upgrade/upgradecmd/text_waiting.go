@@ -8,6 +8,7 @@ import (
 	shellquote "github.com/kballard/go-shellquote"
 
 	"github.com/leaderlast/leaderlast/internal/lazy"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard/putback"
@@ -63,7 +64,7 @@ func waitingLines(v term.View, s api.Status) []string {
 }
 
 // soaks reports whether all is well, and a new program only has to stay so for a while.
-func soaks(s api.Status) bool { return s.Waiting != nil && s.Waiting.Reason == "Soaking" }
+func soaks(s api.Status) bool { return s.Waiting != nil && s.Waiting.Reason == reasons.Soaking }
 
 func soakText(v term.View, s api.Status) string {
 	w := s.Waiting

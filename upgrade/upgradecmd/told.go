@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
@@ -19,9 +20,6 @@ const (
 	kindError   api.Kind = "Error"
 )
 
-// reasonNoLogin is that of a host that cannot log in, before any server is asked.
-const reasonNoLogin = "NoLogin"
-
 // seeServer is what to do where nobody answers.
 const seeServer = "see that the server runs, and that the endpoint is right (--endpoint URL)"
 
@@ -32,7 +30,7 @@ func noLogin(err error) error {
 	if errors.As(err, &no) || errors.As(err, &usage) || isConnection(err) {
 		return err
 	}
-	return &api.Refusal{Kind: api.Forbidden, Reason: reasonNoLogin, Message: err.Error(),
+	return &api.Refusal{Kind: api.Forbidden, Reason: reasons.NoLogin, Message: err.Error(),
 		Remedy: "log in as a user of that server, or give --token-file FILE"}
 }
 
@@ -59,26 +57,28 @@ func (s *session) told(ctx context.Context, err error) *api.Refusal {
 	case errors.As(err, &bad):
 		return api.RefuseArchive(bad)
 	case errors.As(err, &usage):
-		return &api.Refusal{Kind: kindUsage, Reason: "Usage", Message: usage.text, Remedy: "see " + s.typed(s.cmd) + " --help"}
+		return &api.Refusal{Kind: kindUsage, Reason: reasons.Usage, Message: usage.text,
+			Remedy: "see " + s.typed(s.cmd) + " --help"}
 	case errors.As(err, &unknown), isConnection(err):
 		return &api.Refusal{Kind: api.Unavailable, Reason: httpapi.ReasonUnreachable, Message: err.Error(),
 			Remedy: seeServer}
 	case errors.As(err, &file):
-		return &api.Refusal{Kind: kindError, Reason: "File", Message: err.Error(), Remedy: "see that " + file.Path + " is there, and that you may use it"}
+		return &api.Refusal{Kind: kindError, Reason: reasons.File, Message: err.Error(),
+			Remedy: "see that " + file.Path + " is there, and that you may use it"}
 	}
 	return &api.Refusal{Kind: kindError, Reason: httpapi.TypeInternal, Message: err.Error(), Remedy: "mend what it says, then try again"}
 }
 
 // stopped says who ended the command, and what the servers do.
 func (s *session) stopped(ctx context.Context) *api.Refusal {
-	no := &api.Refusal{Kind: kindStopped, Reason: "Interrupted", Message: leftText(ctx)}
+	no := &api.Refusal{Kind: kindStopped, Reason: reasons.Interrupted, Message: leftText(ctx)}
 	var sig *signalCause
 	var late *timeoutCause
 	switch cause := context.Cause(ctx); {
 	case errors.As(cause, &sig) && sig.sig == syscall.SIGTERM:
-		no.Reason = "Terminated"
+		no.Reason = reasons.Terminated
 	case errors.As(cause, &late), errors.Is(cause, context.DeadlineExceeded):
-		no.Reason = "TimedOut"
+		no.Reason = reasons.TimedOut
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
@@ -34,7 +35,7 @@ func TestWhateverEndsACommandIsTold(t *testing.T) {
 		{ended(&signalCause{os.Interrupt}), canceled, "Interrupted", CodeInterrupt},
 		{ended(&signalCause{syscall.SIGTERM}), canceled, "Terminated", CodeTerminate},
 		{ended(&timeoutCause{"your --timeout of 1s ended"}), canceled, "TimedOut", CodeTimeout},
-		{t.Context(), noLogin(errors.New("no such user")), reasonNoLogin, CodeDenied},
+		{t.Context(), noLogin(errors.New("no such user")), reasons.NoLogin, CodeDenied},
 		{t.Context(), usagef("no such word"), "Usage", CodeUsage},
 		{t.Context(), &unknownError{lines: []string{"nobody answers"}}, httpapi.ReasonUnreachable, CodeUnknown},
 		{t.Context(), canceled, httpapi.ReasonUnreachable, CodeUnknown},
@@ -72,7 +73,7 @@ func TestLeftAndNoLoginAreTold(t *testing.T) {
 		}
 	}
 	r := run(t, setup{script: "cluster", args: args, config: locked})
-	if wantWhole(t, r, reasonNoLogin); r.code != CodeDenied {
+	if wantWhole(t, r, reasons.NoLogin); r.code != CodeDenied {
 		t.Errorf("exit code %d without a login", r.code)
 	}
 }

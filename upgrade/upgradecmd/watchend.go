@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
@@ -41,7 +42,9 @@ func (w *watch) toEnd(ctx context.Context) error {
 		}
 		if did != "" {
 			w.s.stay(func(v term.View) []string { return stamped(v, status, followedText(v, w.last, status)) })
-			return &ExitError{Code: CodeFailed, Err: &api.Refusal{Kind: api.Conflict, Reason: "Failed", Message: "the run that was watched " + did, Remedy: seeStatus}}
+			return &ExitError{Code: CodeFailed,
+				Err: &api.Refusal{Kind: api.Conflict, Reason: reasons.Failed,
+					Message: "the run that was watched " + did, Remedy: seeStatus}}
 		}
 	}
 	if !over {
@@ -151,11 +154,12 @@ const seeStatus = "look at the status: it names the commands that make sense now
 
 // wasCancelled ends a watch of a run that somebody has cancelled.
 func wasCancelled(what string) error {
-	return &ExitError{Code: CodeCancelled, Err: &api.Refusal{Kind: api.Conflict, Reason: "Cancelled", Message: what, Remedy: seeStatus}}
+	return &ExitError{Code: CodeCancelled,
+		Err: &api.Refusal{Kind: api.Conflict, Reason: reasons.Cancelled, Message: what, Remedy: seeStatus}}
 }
 
 func endError(s api.Status) error {
-	no := &api.Refusal{Kind: api.Conflict, Reason: "Failed", Message: "the " + called(s.Run) + " failed",
+	no := &api.Refusal{Kind: api.Conflict, Reason: reasons.Failed, Message: "the " + called(s.Run) + " failed",
 		Remedy: "mend what it says; then " + seeStatus}
 	if s.Run != nil && deref(s.Run.Reason) != "" {
 		no.Reason = *s.Run.Reason

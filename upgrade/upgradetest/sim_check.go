@@ -12,6 +12,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -196,7 +197,7 @@ func (w *world) swapped(p *process, key string, value []byte, err error) {
 		w.log.add(p.name, "run: %s", describe(w.run, r))
 		w.seen["swap of run"]++
 		w.checkSwap(p, w.run, r)
-		if r.Waiting != nil && r.Waiting.Reason == "OnTrial" {
+		if r.Waiting != nil && r.Waiting.Reason == reasons.OnTrial {
 			w.seen["a run waits for a trial"]++
 		}
 		w.run, w.rawRun = r, bytes.Clone(value)

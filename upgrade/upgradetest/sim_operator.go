@@ -12,6 +12,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/archive/archivetest"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
@@ -99,7 +100,8 @@ func (w *world) ask(p *process, what string, then func()) {
 				err = errGone
 			}
 			var no *upgrade.Refusal
-			if errors.As(err, &no) && (no.Reason == "TwoVoters" || no.Reason == "QuorumAtRisk" && w.voters() < 3) {
+			if errors.As(err, &no) &&
+				(no.Reason == reasons.TwoVoters || no.Reason == reasons.QuorumAtRisk && w.voters() < 3) {
 				w.outage = true // it has been told what will happen, and wants it
 			}
 			w.log.add(p.name, "%s: %v", what, err)
@@ -182,7 +184,8 @@ func (w *world) drive(now time.Time) (done bool) {
 
 // wanted is what the operator does next.
 func (w *world) wanted(run tracking.Run) string {
-	if w.calm && w.expect != "" && run.ID == w.expect && run.Status == tracking.Failed && !w.stuck() && run.Reason != "Cancelled" && !noWayBack(run) {
+	if w.calm && w.expect != "" && run.ID == w.expect && run.Status == tracking.Failed && !w.stuck() &&
+		run.Reason != reasons.Cancelled && !noWayBack(run) {
 		w.violate("L2: everybody is well, and run %s has failed: %s", run.ID, run.FinalState)
 		return ""
 	}
@@ -212,7 +215,8 @@ func (w *world) wanted(run tracking.Run) string {
 		switch {
 		case w.calm && run.Wish == tracking.Pause:
 			return "resume"
-		case w.calm && run.Waiting != nil && run.Waiting.Reason == "QuorumAtRisk" && w.voters() < 3 && !w.plan.Rules.AllowOutage:
+		case w.calm && run.Waiting != nil && run.Waiting.Reason == reasons.QuorumAtRisk && w.voters() < 3 &&
+			!w.plan.Rules.AllowOutage:
 			w.outage = true // two voters or one were left in the middle of the run: it would wait for more
 			return "unstage"
 		}
@@ -265,7 +269,8 @@ func (w *world) wanted(run tracking.Run) string {
 // noWayBack reports whether run is a rollback that some member has no program
 // for: it came with the new one, or its program was put back.
 func noWayBack(run tracking.Run) bool {
-	return run.Kind == tracking.KindRollback && (run.Reason == "NoPrevious" || run.Reason == "PreviousIsRunning")
+	return run.Kind == tracking.KindRollback &&
+		(run.Reason == reasons.NoPrevious || run.Reason == reasons.PreviousIsRunning)
 }
 
 // voters counts them, as some member sees them.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -134,7 +135,7 @@ func (w *world) checkEnded(p *process, now tracking.Run) {
 		}
 	case tracking.Failed:
 		w.seen["failed: "+now.Reason]++
-		if now.Reason == "" || now.FinalState == "" || now.FailedMember == "" && now.Reason != "Cancelled" && now.Reason != "PlanConflict" {
+		if now.Reason == "" || now.FinalState == "" || now.FailedMember == "" && now.Reason != reasons.Cancelled {
 			w.violate("9: run %s fails without a reason or a member: %q %q %q", now.ID, now.Reason, now.FailedMember, now.FinalState)
 		}
 		for _, m := range p.members {
@@ -146,7 +147,7 @@ func (w *world) checkEnded(p *process, now tracking.Run) {
 			switch told := strings.Contains(now.FinalState, is); {
 			case !strings.Contains(now.FinalState, mach.name+" "):
 				w.violate("9: the final state does not tell what %s runs: %q", mach.name, now.FinalState)
-			case now.Reason == "Cancelled" && !told && !leftOpen(now.FinalState, mach.name):
+			case now.Reason == reasons.Cancelled && !told && !leftOpen(now.FinalState, mach.name):
 				w.violate("9: %s, and the run was cancelled with %q", is, now.FinalState)
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -56,7 +57,7 @@ func (v View) Coordinate() Step {
 	}
 	if v.Run.Wish == tracking.Cancel && len(v.Run.Turns) == 0 {
 		r := v.Draft()
-		return v.FailRun(r, "", "Cancelled", "cancelled"+By(r.CancelledBy))
+		return v.FailRun(r, "", reasons.Cancelled, "cancelled"+By(r.CancelledBy))
 	}
 	if v.Run.Wish == tracking.Go && len(v.Run.Turns) < max(1, v.Plan.Rules.MaxUnavailable) {
 		return v.grant()
@@ -86,8 +87,9 @@ func (v View) missing(t tracking.Turn) *tracking.Waiting {
 		return nil
 	}
 	return &tracking.Waiting{
-		Reason: "NotBackYet", Member: t.Member, Message: fmt.Sprintf("%s is %s, and does not answer", t.Member, t.State),
-		Do: "look at the log of " + t.Member,
+		Reason: reasons.NotBackYet, Member: t.Member,
+		Message: fmt.Sprintf("%s is %s, and does not answer", t.Member, t.State),
+		Do:      "look at the log of " + t.Member,
 	}
 }
 
@@ -139,7 +141,8 @@ func (v View) staging() Step {
 	switch from := v.Uploader(); {
 	case holding == len(v.Participants()):
 	case holding == 0 && v.lostAt(from):
-		return v.FailRun(v.Draft(), from, "ArchiveLost", "nobody holds the archive any more: "+from+", which took it, has lost it or left the cluster")
+		return v.FailRun(v.Draft(), from, reasons.ArchiveLost,
+			"nobody holds the archive any more: "+from+", which took it, has lost it or left the cluster")
 	default:
 		return Step{}
 	}
@@ -181,9 +184,10 @@ func (v View) turnOf(t tracking.Turn) Step {
 	case t.Budget <= spent && v.justBack(t) > 0:
 		return Step{Wait: v.justBack(t)}
 	case t.Budget == 0: // by EndTurns
-		return v.FailRun(v.Draft(), t.Member, "MemberTimeout", fmt.Sprintf("%s was %s when it was given up", t.Member, t.State))
+		return v.FailRun(v.Draft(), t.Member, reasons.MemberTimeout,
+			fmt.Sprintf("%s was %s when it was given up", t.Member, t.State))
 	case t.Budget <= spent:
-		return v.FailRun(v.Draft(), t.Member, "MemberTimeout",
+		return v.FailRun(v.Draft(), t.Member, reasons.MemberTimeout,
 			fmt.Sprintf("%s was %s when its time of %v was up%s", t.Member, t.State, v.Plan.Rules.MemberTimeout, because(v.Run.Waiting)))
 	case spent >= budgetRewrite:
 		r := v.Draft()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -276,7 +277,7 @@ func (v View) FailTurn(t tracking.Turn, reason, text string) Step {
 // FailRun ends the run.
 func (v View) FailRun(r tracking.Run, member, reason, text string) Step {
 	next, trials := v.nextAfter(member, reason), v.stillOnTrial()
-	if r.Wish == tracking.Cancel && reason != "Cancelled" { // its archive is removed at once
+	if r.Wish == tracking.Cancel && reason != reasons.Cancelled { // its archive is removed at once
 		text, next = "cancelled"+By(r.CancelledBy)+"; "+text, ""
 	}
 	r.Status, r.Phase, r.Reason, r.FailedMember, r.Ended = tracking.Failed, "", reason, member, v.Now
@@ -323,7 +324,8 @@ func (v View) versionOf(id string) string {
 // turn, and its report is still that of the program which is gone.
 func (v View) saidPutBack(member string) bool {
 	t := v.Run.Turn(member)
-	return t != nil && t.State == tracking.TurnFailed && t.Reason == "PutBack" && v.Reports[member].Program == t.Digest
+	return t != nil && t.State == tracking.TurnFailed && t.Reason == reasons.PutBack &&
+		v.Reports[member].Program == t.Digest
 }
 
 // LastWord returns how member ended its turn in this run, nil if it did not.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -18,7 +19,7 @@ func (v View) gateA(member string) *tracking.Waiting {
 	}
 	if len(ill) > 0 {
 		return &tracking.Waiting{
-			Gate: "A", Reason: "MemberUnhealthy", Member: member, Because: ill,
+			Gate: "A", Reason: reasons.MemberUnhealthy, Member: member, Because: ill,
 			Message: fmt.Sprintf("%s gets no turn while %s does not answer", member, who),
 			Do:      "bring it back; the upgrade then goes on by itself",
 		}
@@ -49,7 +50,7 @@ func (v View) quorumWithout(gate, member string) *tracking.Waiting {
 		return nil
 	}
 	w := &tracking.Waiting{
-		Gate: gate, Reason: "QuorumAtRisk", Member: member, Message: err.Error(), Because: v.ill(member),
+		Gate: gate, Reason: reasons.QuorumAtRisk, Member: member, Message: err.Error(), Because: v.ill(member),
 		Do: "bring the other members back; the upgrade then goes on by itself",
 	}
 	if len(w.Because) == 0 && len(v.Plan.Forgotten) > 0 {
@@ -66,12 +67,12 @@ func (v View) gateB(t tracking.Turn) Step {
 	}
 	text := "restarting into " + v.TargetVersion(t.Member)
 	if v.isLeader(t.Member) && !v.Alone() {
-		if w := v.Run.Waiting; w != nil && w.Reason == "HandOverRefused" && w.Member == t.Member {
+		if w := v.Run.Waiting; w != nil && w.Reason == reasons.HandOverRefused && w.Member == t.Member {
 			return Step{Wait: v.look()} // that says more: two words for one wait would take turns for ever
 		}
 		if !v.mayLeadAway(t) {
 			return v.waiting(&tracking.Waiting{
-				Gate: "B", Reason: "LeaderGoesLast", Member: t.Member,
+				Gate: "B", Reason: reasons.LeaderGoesLast, Member: t.Member,
 				Message: t.Member + " leads; it restarts once another member does",
 				Do:      "nothing; it hands over by itself",
 			})
@@ -103,11 +104,12 @@ func (v View) gateC(t tracking.Turn) Step {
 		return Step{Wait: v.look()}
 	case !v.Healthy(t.Member):
 		return v.waiting(&tracking.Waiting{
-			Gate: "C", Reason: "NotBackYet", Member: t.Member, Message: t.Member + " was back, and does not answer any more",
-			Do: "look at the log of " + t.Member,
+			Gate: "C", Reason: reasons.NotBackYet, Member: t.Member,
+			Message: t.Member + " was back, and does not answer any more",
+			Do:      "look at the log of " + t.Member,
 		})
 	case e.Boot == t.OldBoot || e.Program != t.Digest:
-		return v.FailRun(v.Draft(), t.Member, "WrongDigest",
+		return v.FailRun(v.Draft(), t.Member, reasons.WrongDigest,
 			fmt.Sprintf("%s came back, but its process does not run the program of this run", t.Member))
 	case e.Trouble != "":
 		return v.waiting(&tracking.Waiting{
@@ -116,7 +118,7 @@ func (v View) gateC(t tracking.Turn) Step {
 		})
 	case v.Local.Steady[t.Member] < v.Plan.Rules.MinHealthy:
 		return v.waiting(&tracking.Waiting{
-			Gate: "C", Reason: "Soaking", Member: t.Member,
+			Gate: "C", Reason: reasons.Soaking, Member: t.Member,
 			Message: fmt.Sprintf("%s is well; it has to stay so for %s", t.Member, seconds(v.Plan.Rules.MinHealthy)),
 			Until:   v.Now.Add(v.Plan.Rules.MinHealthy - v.Local.Steady[t.Member]), Owner: "the run's time to be well",
 			Do: "nothing",

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/leaderlast/leaderlast/internal/humanize"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -28,7 +29,7 @@ func (v View) WantBack(b tracking.Back) (tracking.Run, error) {
 	r := v.Draft()
 	r.Waiting = v.Run.Waiting
 	if b.To = v.leaves(); b.To == "" {
-		return r, &api.Refusal{Kind: api.NotReady, Reason: "NoPrevious",
+		return r, &api.Refusal{Kind: api.NotReady, Reason: reasons.NoPrevious,
 			Message: "there is nothing to go back to: no version is known to have run on all members before " + r.Archive.Version,
 			Remedy:  "cancel the run with unstage; then install a release that brings all members to one version"}
 	}
@@ -84,7 +85,7 @@ const PhaseUntouched = "untouched"
 // program. Only whoever leads knows the reports that say so.
 func (v View) untouched() bool {
 	r := v.Run
-	if r.Reason != "Cancelled" || r.Back.To == r.Archive.Version || !v.Leads() {
+	if r.Reason != reasons.Cancelled || r.Back.To == r.Archive.Version || !v.Leads() {
 		return false
 	}
 	for _, m := range v.Participants() {

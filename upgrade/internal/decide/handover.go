@@ -3,6 +3,7 @@ package decide
 import (
 	"fmt"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -24,13 +25,15 @@ func (v View) handOver(t tracking.Turn) Step {
 	switch {
 	case len(to) == 0:
 		return v.waiting(&tracking.Waiting{
-			Reason: "HandOverRefused", Member: v.Self, Message: v.Self + " leads, and there is no other healthy voter to lead in its place",
-			Do: "bring another voter back; the upgrade then goes on by itself",
+			Reason: reasons.HandOverRefused, Member: v.Self,
+			Message: v.Self + " leads, and there is no other healthy voter to lead in its place",
+			Do:      "bring another voter back; the upgrade then goes on by itself",
 		})
 	case v.Local.Retry > 0 && v.Local.Refused != "":
 		s := v.waiting(&tracking.Waiting{
-			Reason: "HandOverRefused", Member: v.Self, Message: fmt.Sprintf("%s leads, and could not hand over: %s", v.Self, v.Local.Refused),
-			Do: "nothing; it tries again, with another member if there is one",
+			Reason: reasons.HandOverRefused, Member: v.Self,
+			Message: fmt.Sprintf("%s leads, and could not hand over: %s", v.Self, v.Local.Refused),
+			Do:      "nothing; it tries again, with another member if there is one",
 		})
 		if s.Do == ActNothing {
 			s.Wait = Soonest(s.Wait, v.Local.Retry)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -117,15 +118,17 @@ func (v View) ownWord(t tracking.Turn) Step {
 	switch {
 	case t.State == tracking.TurnFailed:
 	case v.Local.PutBack != "" && !target:
-		s := v.FailTurn(t, "PutBack", fmt.Sprintf("put back %s, which serves: %s %s", v.Local.Version, v.TargetVersion(v.Self), v.Local.PutBack))
+		s := v.FailTurn(t, reasons.PutBack,
+			fmt.Sprintf("put back %s, which serves: %s %s", v.Local.Version, v.TargetVersion(v.Self), v.Local.PutBack))
 		s.Run.Log[len(s.Run.Log)-1].Type = LinePutBack
 		return s
 	case v.Local.Stuck != "" && target && t.State != tracking.Accepted:
-		return v.FailTurn(t, "NoWayBack", fmt.Sprintf("runs %s, which %s", v.Local.Version, v.Local.Stuck))
+		return v.FailTurn(t, reasons.NoWayBack, fmt.Sprintf("runs %s, which %s", v.Local.Version, v.Local.Stuck))
 	case v.Local.ByHand && !target:
-		return v.FailTurn(t, "WrongDigest", fmt.Sprintf("runs %s, which was put in place by hand while this run worked, and stays", v.Local.Version))
+		return v.FailTurn(t, reasons.WrongDigest,
+			fmt.Sprintf("runs %s, which was put in place by hand while this run worked, and stays", v.Local.Version))
 	case v.Local.Trouble != "" && !target:
-		return v.FailTurn(t, "RestartFailed", "could not be restarted: "+v.Local.Trouble)
+		return v.FailTurn(t, reasons.RestartFailed, "could not be restarted: "+v.Local.Trouble)
 	}
 	return Step{}
 }
@@ -261,7 +264,7 @@ func (v View) unanswered(t tracking.Turn) bool {
 // interrupted, as often as MaxAttempts.
 func (v View) Again(t tracking.Turn, why string) Step {
 	if t.Attempt >= MaxAttempts {
-		return v.FailTurn(t, "RestartFailed", fmt.Sprintf("%s, %d times", why, t.Attempt))
+		return v.FailTurn(t, reasons.RestartFailed, fmt.Sprintf("%s, %d times", why, t.Attempt))
 	}
 	return v.TurnStep(v.Self, tracking.Claimed, why+"; tries again", func(n *tracking.Turn) {
 		n.OldBoot, n.Asked, n.Answer = v.Boot, "", ""
@@ -272,7 +275,8 @@ func (v View) Again(t tracking.Turn, why string) Step {
 // rejoining gathers the evidence that the coordinator judges.
 func (v View) rejoining(t tracking.Turn) Step {
 	if t.Digest != v.Local.Program {
-		return v.FailTurn(t, "WrongDigest", "runs "+v.Local.Version+" again, which is not the program of this run")
+		return v.FailTurn(t, reasons.WrongDigest,
+			"runs "+v.Local.Version+" again, which is not the program of this run")
 	}
 	if t.NewBoot != v.Boot {
 		return v.TurnStep(v.Self, tracking.Rejoining, "rejoining, started once more", func(n *tracking.Turn) { n.NewBoot = v.Boot })

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -145,7 +146,7 @@ func canonTime(t time.Time) time.Time {
 func canonRun(r tracking.Run) tracking.Run {
 	if w := r.Waiting; w != nil && w.Gate == "B" {
 		r.Waiting = &tracking.Waiting{Gate: "B", Member: w.Member}
-	} else if w != nil && w.Reason == reasonOnTrial {
+	} else if w != nil && w.Reason == reasons.OnTrial {
 		r.Waiting = &tracking.Waiting{Reason: w.Reason, Member: w.Member}
 	} else {
 		r.Waiting = nil

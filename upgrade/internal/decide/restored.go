@@ -3,11 +3,9 @@ package decide
 import (
 	"fmt"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 )
-
-// reasonRestored is why a run fails that has come back with a backup.
-const reasonRestored = "RecordRestored"
 
 // restored reports whether the run on record is under way although the local member has
 // seen its end: the record is that of a backup.
@@ -21,7 +19,7 @@ func (v View) restored() bool {
 // who runs what, since the reports are as old as the run.
 func (v View) endRestored() Step {
 	r := v.Draft()
-	r.Status, r.Phase, r.Reason, r.Ended = tracking.Failed, "", reasonRestored, v.Now
+	r.Status, r.Phase, r.Reason, r.Ended = tracking.Failed, "", reasons.RecordRestored, v.Now
 	r.Turns, r.Wish, r.Back = nil, tracking.Go, tracking.Back{}
 	r.LastState = fmt.Sprintf("run %s came back with a restored backup of the record; the journal of %s shows that it had ended, "+
 		"so it does not go on", r.ID, v.Self)

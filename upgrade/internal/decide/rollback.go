@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -33,13 +34,14 @@ func (v View) TargetVersion(member string) string {
 // of the local member; or why they are not given up.
 func (v View) Committable(own string) (kept string, err error) {
 	notFinished := func(member, why string) error {
-		return &api.Refusal{Kind: api.Conflict, Reason: "NotFinished", Member: member, Message: why + "; the way back is kept until all members run one version",
-			Remedy: "finish the upgrade, or go back; then commit"}
+		return &api.Refusal{Kind: api.Conflict, Reason: reasons.NotFinished, Member: member,
+			Message: why + "; the way back is kept until all members run one version",
+			Remedy:  "finish the upgrade, or go back; then commit"}
 	}
 	switch r := v.Run; {
 	case r.Status == tracking.Finished, r.Status == tracking.None:
 	case r.Status == tracking.Failed && v.oneVersion():
-		return "", &api.Refusal{Kind: api.Conflict, Reason: "NotFinished",
+		return "", &api.Refusal{Kind: api.Conflict, Reason: reasons.NotFinished,
 			Message: fmt.Sprintf("run %s failed, and all members run %s; there is nothing of it to commit", r.ID, v.Local.Version),
 			Remedy:  "go on with retry or another release; or leave it so, and remove the run with unstage"}
 	default:
@@ -56,7 +58,7 @@ func (v View) Committable(own string) (kept string, err error) {
 		case version == "" || v.Run.Status == tracking.None && !v.Healthy(id):
 			return "", notFinished(id, id+" does not say what it runs")
 		case v.onTrial(id):
-			return "", &api.Refusal{Kind: api.Conflict, Reason: "NotFinished", Member: id,
+			return "", &api.Refusal{Kind: api.Conflict, Reason: reasons.NotFinished, Member: id,
 				Message: fmt.Sprintf("%s is still on trial with %s, and may have to put the previous program back", id, version),
 				Remedy:  "wait for the end of its trial; then commit"}
 		case version != v.Local.Version:
@@ -68,7 +70,8 @@ func (v View) Committable(own string) (kept string, err error) {
 		}
 	}
 	if kept == "" {
-		return "", &api.Refusal{Kind: api.Conflict, Reason: "NothingToCommit", Message: "no member keeps a program to go back to", Remedy: "leave it so"}
+		return "", &api.Refusal{Kind: api.Conflict, Reason: reasons.NothingToCommit,
+			Message: "no member keeps a program to go back to", Remedy: "leave it so"}
 	}
 	return kept, nil
 }

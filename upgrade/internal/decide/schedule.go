@@ -8,6 +8,7 @@ import (
 	"github.com/kballard/go-shellquote"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -42,7 +43,8 @@ func (v View) membership() Step {
 			return v.dropTurn(t.Member, "member.revoked", "grant taken back: it was removed from the cluster")
 		}
 		if !found {
-			return v.FailRun(v.Draft(), t.Member, "RemovedByTheCluster", fmt.Sprintf("%s was %s when it was removed from the cluster", t.Member, t.State))
+			return v.FailRun(v.Draft(), t.Member, reasons.RemovedByTheCluster,
+				fmt.Sprintf("%s was %s when it was removed from the cluster", t.Member, t.State))
 		}
 	}
 	if (v.AsPlanned || v.PlannedMembers()) && len(v.Run.Joined) == len(v.Run.Left) {
@@ -112,7 +114,7 @@ func (v View) grant() Step {
 			lost := v.astray(id, r)
 			switch c := r.Checked; {
 			case lost != "" && (c == nil || c.Text == ""):
-				return v.notReady(id, "NoPrevious", lost, done)
+				return v.notReady(id, reasons.NoPrevious, lost, done)
 			case v.isFinished(r):
 				done++
 			case c == nil || c.Run != v.Run.ID:
@@ -192,7 +194,7 @@ func (v View) beforeTurn(w *tracking.Waiting) Step {
 	}
 	if left > 0 {
 		w.Until, w.Owner = v.Now.Add(left), "the run's limit for "+who
-		if w.Reason == "MemberUnhealthy" {
+		if w.Reason == reasons.MemberUnhealthy {
 			w.Do += orGiveUp(who)
 		}
 		s := v.waiting(w)
@@ -211,10 +213,11 @@ func (v View) unchecked(m cluster.Member) Step {
 	left := v.Plan.Rules.MemberTimeout - v.Local.Waits[id]
 	switch {
 	case left <= 0 && v.onTrial(id):
-		return v.FailRun(v.Draft(), id, "PrerequisiteFailed",
+		return v.FailRun(v.Draft(), id, reasons.PrerequisiteFailed,
 			fmt.Sprintf("%s has not finished the trial of an earlier run within %v", id, v.Plan.Rules.MemberTimeout))
 	case left <= 0:
-		return v.FailRun(v.Draft(), id, "PrerequisiteFailed", fmt.Sprintf("%s has not said within %v whether it is ready", id, v.Plan.Rules.MemberTimeout))
+		return v.FailRun(v.Draft(), id, reasons.PrerequisiteFailed,
+			fmt.Sprintf("%s has not said within %v whether it is ready", id, v.Plan.Rules.MemberTimeout))
 	case !v.Healthy(id) && v.onTrial(id): // it may be the program on trial that makes it so
 		w := trialWait(id, v.Reports[id].Version)
 		w.Because, w.Until, w.Owner = []string{id}, v.Now.Add(left), "the run's limit for "+id
@@ -223,7 +226,7 @@ func (v View) unchecked(m cluster.Member) Step {
 		return v.waiting(w)
 	case !v.Healthy(id):
 		return v.waiting(&tracking.Waiting{
-			Gate: "A", Reason: "MemberUnhealthy", Member: id, Because: []string{id},
+			Gate: "A", Reason: reasons.MemberUnhealthy, Member: id, Because: []string{id},
 			Message: id + " does not answer, and has not been looked at",
 			Until:   v.Now.Add(left), Owner: "the run's limit for " + id,
 			Do: "bring it back; the upgrade then goes on by itself" + orGiveUp(id),

@@ -11,6 +11,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/humanize"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -158,7 +159,7 @@ func (v View) Startable(l Launch) error {
 		members[i].Healthy = !gone
 	}
 	if len(down) > 0 {
-		no := &api.Refusal{Kind: api.NotReady, Reason: "MemberUnhealthy", Member: down[0],
+		no := &api.Refusal{Kind: api.NotReady, Reason: reasons.MemberUnhealthy, Member: down[0],
 			Message: strings.Join(down, " ") + " does not answer; a run begins only when all members do",
 			Remedy:  "bring it back, or remove it from the cluster"}
 		switch {
@@ -180,15 +181,15 @@ func (v View) Startable(l Launch) error {
 		switch {
 		case !errors.As(err, &risk) || !m.Healthy:
 		case v.alike():
-			return &api.Refusal{Kind: api.NotReady, Reason: "QuorumAtRisk", Member: string(m.ID), Err: err,
+			return &api.Refusal{Kind: api.NotReady, Reason: reasons.QuorumAtRisk, Member: string(m.ID), Err: err,
 				Message: fmt.Sprintf("too few servers would be up while %s restarts: %d of %d, and %d must be", m.ID, risk.Left, risk.Voters, risk.Quorum),
 				Remedy:  "bring back or add a server; or allow the outage (--allow-outage) if your clients can wait"}
 		case risk.Voters == 2:
-			return &api.Refusal{Kind: api.NotReady, Reason: "TwoVoters",
+			return &api.Refusal{Kind: api.NotReady, Reason: reasons.TwoVoters,
 				Message: "of two voters none can be spared: nobody could write while one of them restarts",
 				Remedy:  "add a voter; or allow the outage (--allow-outage) if your clients can wait for two restarts"}
 		default:
-			return &api.Refusal{Kind: api.NotReady, Reason: "QuorumAtRisk", Member: string(m.ID), Err: err,
+			return &api.Refusal{Kind: api.NotReady, Reason: reasons.QuorumAtRisk, Member: string(m.ID), Err: err,
 				Message: "nobody could write while " + string(m.ID) + " restarts",
 				Remedy:  "bring back or add a voter; or allow the outage (--allow-outage) if your clients can wait"}
 		}
@@ -200,8 +201,10 @@ func (v View) Startable(l Launch) error {
 func (v View) GiveUp(gone []string) error {
 	for _, id := range gone {
 		if t := v.Run.Turn(id); t != nil && v.Healthy(id) {
-			return &api.Refusal{Kind: api.Conflict, Reason: "InItsTurn", Member: id, Message: fmt.Sprintf("%s is in the middle of its turn (%s)", id, t.State),
-				Remedy: "wait until it is back or its time is up, or cancel the run with unstage; then retry without it"}
+			return &api.Refusal{Kind: api.Conflict, Reason: reasons.InItsTurn, Member: id,
+				Message: fmt.Sprintf("%s is in the middle of its turn (%s)", id, t.State),
+				Remedy: "wait until it is back or its time is up, or cancel the run with unstage; " +
+					"then retry without it"}
 		}
 	}
 	return v.Forgettable(gone)
@@ -242,11 +245,12 @@ func (v View) Forgettable(forget []string) error {
 		m, found := v.MemberOf(id)
 		switch {
 		case found && (m.Healthy || id == v.Self):
-			return &api.Refusal{Kind: api.Conflict, Reason: "NotGone", Member: id,
+			return &api.Refusal{Kind: api.Conflict, Reason: reasons.NotGone, Member: id,
 				Message: id + " answers; only a member that is gone for good, or cannot take part in a rollback, can be forgotten",
 				Remedy:  "retry without forgetting it"}
 		case !found && !slices.Contains(v.Plan.Members, id):
-			return &api.Refusal{Kind: api.Invalid, Reason: "NoSuchMember", Member: id, Message: "there is no member " + id, Remedy: "the members are: " + names(v.Members)}
+			return &api.Refusal{Kind: api.Invalid, Reason: reasons.NoSuchMember, Member: id,
+				Message: "there is no member " + id, Remedy: "the members are: " + names(v.Members)}
 		}
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -50,7 +51,7 @@ func (v View) StatusRun() *api.StatusRun {
 		s.GoesBack = &api.StatusBack{Run: r.Back.Run, To: r.Back.To, By: r.Back.By}
 	}
 	switch {
-	case r.Reason == "Cancelled":
+	case r.Reason == reasons.Cancelled:
 		s.Result = Some("cancelled")
 	case r.Status == tracking.Finished, r.Status == tracking.None && !r.Ended.IsZero() && r.Reason == "":
 		s.Result = Some("finished")
@@ -92,7 +93,8 @@ func (v View) StatusMember(m cluster.Member) api.StatusMember {
 		s.Took, s.Away, s.NewBoot = last.Took.Seconds(), last.Away.Seconds(), true
 		return s
 	case slices.Contains(r.Forgotten, id):
-		s.State, s.Reason, s.Message = string(tracking.Skipped), Some("Forgotten"), Some("gone for good, by the word of an operator")
+		s.State, s.Reason, s.Message = string(tracking.Skipped), Some(reasons.Forgotten),
+			Some("gone for good, by the word of an operator")
 		if m.Healthy {
 			s.Message = Some("left out, by the word of an operator")
 		}
@@ -182,16 +184,16 @@ func (v View) turnEnds(t tracking.Turn) time.Time {
 }
 
 // pendingFor is what the turn of a member waits for.
-func (v View) pendingFor(m cluster.Member) string {
+func (v View) pendingFor(m cluster.Member) (reason string) {
 	switch r := v.Run; {
 	case r.Wish == tracking.Cancel:
-		return "CancelPending"
+		return reasons.CancelPending
 	case m.Leader && !v.Alone():
-		return "LeaderGoesLast"
+		return reasons.LeaderGoesLast
 	case r.Status == tracking.Working && r.Wish == tracking.Pause:
-		return "Paused"
+		return reasons.Paused
 	case r.Status == tracking.Working && len(r.Turns) > 0:
-		return "OtherInFlight"
+		return reasons.OtherInFlight
 	}
 	return ""
 }
@@ -234,7 +236,7 @@ func Actions(r tracking.Run, kept, moves bool) []string {
 		add(r.Wish == tracking.Pause, "resume")
 		add(r.Wish != tracking.Pause, "pause")
 	case tracking.Failed:
-		add(r.Reason != reasonRestored, "retry")
+		add(r.Reason != reasons.RecordRestored, "retry")
 		add(moves, "rollback")
 	case tracking.Finished:
 		asBefore := back && !r.Ended.IsZero() && nobodyMoved(r) // what it took back was gone already

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -23,9 +24,6 @@ type Trial struct {
 	// if nothing.
 	Checked *tracking.Checked
 }
-
-// reasonOnTrial is the reason of a wait for a trial without a turn.
-const reasonOnTrial = "OnTrial"
 
 // LostTurn reports whether nobody is going to accept the program of the local member: it
 // has no turn in a run that works, or was removed from the cluster.
@@ -89,7 +87,7 @@ func (v View) withhold(t Trial) Step {
 
 func trialWait(member, version string) *tracking.Waiting {
 	return &tracking.Waiting{
-		Reason: reasonOnTrial, Member: member,
+		Reason: reasons.OnTrial, Member: member,
 		Message: fmt.Sprintf("%s is still on trial with %s from an earlier run, and may restart by itself; nobody gets a turn until then",
 			member, version),
 		Do: "nothing; the run goes on when that program was healthy or is put back",
@@ -99,7 +97,7 @@ func trialWait(member, version string) *tracking.Waiting {
 // waitsForTrialOf reports whether the run says that it waits for the trial of member.
 func (v View) waitsForTrialOf(member string) bool {
 	w := v.Run.Waiting
-	return w != nil && w.Reason == reasonOnTrial && w.Member == member
+	return w != nil && w.Reason == reasons.OnTrial && w.Member == member
 }
 
 // onTrial reports whether the program of member is on trial, by its own word.

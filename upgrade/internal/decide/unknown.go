@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -20,7 +21,7 @@ func (v View) Unknown() *tracking.Waiting {
 		tracking.Rejoining, tracking.Accepted, tracking.TurnFailed,
 	}
 	w := &tracking.Waiting{
-		Reason: "UnknownState", Since: v.Run.Started, Because: []string{v.Self},
+		Reason: reasons.UnknownState, Since: v.Run.Started, Because: []string{v.Self},
 		Do: "ask a member that runs the newer release; if the run does not go on, install that release on " + v.Self + " by hand",
 	}
 	tell := func(what, value string) *tracking.Waiting {

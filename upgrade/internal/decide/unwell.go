@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -11,13 +12,13 @@ import (
 // anything of it is touched. Whoever looked at it at the start may have done so long
 // ago.
 func (v View) unwell() Step {
-	const reason = "ServerNotReady"
 	// Words that change with each try are not worth a write.
-	if w := v.Run.Waiting; w != nil && w.Reason == reason && w.Member == v.Self {
+	if w := v.Run.Waiting; w != nil && w.Reason == reasons.ServerNotReady && w.Member == v.Self {
 		return Step{Wait: time.Second}
 	}
 	return v.waiting(&tracking.Waiting{
-		Reason: reason, Member: v.Self, Message: fmt.Sprintf("%s gets no new program while it is not ready: %s", v.Self, v.Local.Unwell),
-		Do: "mend what it says; the upgrade then goes on by itself",
+		Reason: reasons.ServerNotReady, Member: v.Self,
+		Message: fmt.Sprintf("%s gets no new program while it is not ready: %s", v.Self, v.Local.Unwell),
+		Do:      "mend what it says; the upgrade then goes on by itself",
 	})
 }

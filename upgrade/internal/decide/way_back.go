@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -120,7 +121,7 @@ func (v View) Undone(to string) string {
 // KnownObstacle says why a member cannot go back to the version to, from its report alone; nil
 // if nothing is known. With checked, what it found in the failed rollback on record counts too.
 func (v View) KnownObstacle(id, to string, checked bool) *api.Refusal {
-	no := &api.Refusal{Kind: api.NotReady, Reason: "NoPrevious", Member: id, Remedy: ByHandOrForward(id, to),
+	no := &api.Refusal{Kind: api.NotReady, Reason: reasons.NoPrevious, Member: id, Remedy: ByHandOrForward(id, to),
 		Message: fmt.Sprintf("%s runs %s, and does not keep %s", id, v.runs(id), to)}
 	if v.runs(id) != "" && !slices.Contains(v.has(id), to) {
 		return no
@@ -175,7 +176,8 @@ func (v View) Leavable(cannot []*api.Refusal, without []string) error {
 }
 
 func keepsNothing(no *api.Refusal) bool {
-	return no.Reason == "NoPrevious" || no.Reason == "PreviousIsRunning" || no.Reason == "PreviousChanged"
+	return no.Reason == reasons.NoPrevious || no.Reason == reasons.PreviousIsRunning ||
+		no.Reason == reasons.PreviousChanged
 }
 
 // OnlyVoter returns the one voter that takes part in a run without those members, if the

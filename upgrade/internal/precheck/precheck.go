@@ -11,6 +11,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/capabilities"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/datafiles"
@@ -289,7 +290,7 @@ func Refuse(checks []api.Check) error {
 		remedy = strings.TrimSpace(remedy + " Run: " + first.Fix.Command)
 	}
 	return &api.Refusal{
-		Kind: api.NotReady, Reason: "PrerequisiteFailed", Message: what, Remedy: remedy,
+		Kind: api.NotReady, Reason: reasons.PrerequisiteFailed, Message: what, Remedy: remedy,
 		Member: first.Member, Checks: failed,
 	}
 }

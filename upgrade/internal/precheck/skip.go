@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
@@ -52,11 +53,11 @@ func ValidateSkip(ids []string) error {
 	}
 	remedy := "These may be skipped: " + strings.Join(skippable, ", ") + "."
 	if len(unknown) > 0 {
-		return &api.Refusal{Kind: api.Invalid, Reason: "CheckUnknown", Remedy: remedy,
+		return &api.Refusal{Kind: api.Invalid, Reason: reasons.CheckUnknown, Remedy: remedy,
 			Message: "there is no check called " + strings.Join(unknown, ", ")}
 	}
 	if len(firm) > 0 {
-		return &api.Refusal{Kind: api.Invalid, Reason: "CheckNotSkippable", Remedy: remedy,
+		return &api.Refusal{Kind: api.Invalid, Reason: reasons.CheckNotSkippable, Remedy: remedy,
 			Message: strings.Join(firm, ", ") + " cannot be skipped"}
 	}
 	return nil

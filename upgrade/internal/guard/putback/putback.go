@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/durable"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/datafiles"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
@@ -84,15 +85,15 @@ func (p *Plan) Close() {
 
 // Reasons of an Obstacle.
 const (
-	NotOnTrial = "NotOnTrial" // no upgrade has brought the program
-	NoWayBack  = "NoWayBack"  // the program has closed the way back
-	Committed  = "Committed"  // the kept program was given up
-	NoPrevious = "NoPrevious" // the kept program is gone or changed, or is not the one asked for
-	NotChosen  = "NotChosen"  // programs are kept, but the operator has to name one
+	NotOnTrial = reasons.NotOnTrial // no upgrade has brought the program
+	NoWayBack  = reasons.NoWayBack  // the program has closed the way back
+	Committed  = reasons.Committed  // the kept program was given up
+	NoPrevious = reasons.NoPrevious // the kept program is gone or changed, or is not the one asked for
+	NotChosen  = reasons.NotChosen  // programs are kept, but the operator has to name one
 
-	NoCopy         = "NoCopy"         // there is no copy of the data to restore
-	Restored       = "Restored"       // the copy has replaced the data already
-	DataReplicated = "DataReplicated" // the data of a member of a cluster over raft are never restored
+	NoCopy         = reasons.NoCopy         // there is no copy of the data to restore
+	Restored       = reasons.Restored       // the copy has replaced the data already
+	DataReplicated = reasons.DataReplicated // the data of a member of a cluster over raft are never restored
 )
 
 // An Obstacle says why nothing is put back.
