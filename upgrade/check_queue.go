@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
 )
 
 const (
@@ -49,7 +51,7 @@ func (q *checkQueue) share(ctx context.Context, opt CheckOptions, check checkFun
 	case found:
 	case len(q.pending) > maxQueuedChecks:
 		q.mu.Unlock()
-		return CheckReport{}, &Refusal{Kind: Busy, Reason: "ChecksInProgress", Until: time.Now().Add(checkRetryAfter),
+		return CheckReport{}, &Refusal{Kind: Busy, Reason: reasons.ChecksInProgress, Until: time.Now().Add(checkRetryAfter),
 			Message: "other checks are waiting already", Remedy: "try again in a moment"}
 	default:
 		c = &sharedCheck{done: make(chan struct{}), err: unfinished(nil)}
@@ -89,6 +91,7 @@ func (q *checkQueue) run(ctx context.Context, key string, c *sharedCheck, opt Ch
 }
 
 func unfinished(err error) error {
-	return &Refusal{Kind: Unavailable, Reason: "CheckUnfinished", Err: err, Message: "the check did not come to its end",
-		Remedy: "try again; if that does not help, look at the log of this member"}
+	return &Refusal{Kind: Unavailable, Reason: reasons.CheckUnfinished, Err: err,
+		Message: "the check did not come to its end",
+		Remedy:  "try again; if that does not help, look at the log of this member"}
 }

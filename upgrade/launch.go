@@ -11,6 +11,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
@@ -65,7 +66,7 @@ func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, may func(dec
 		}
 		if err := v.Startable(l); err != nil {
 			var no *Refusal
-			if len(unseen) == 0 || !errors.As(err, &no) || no.Reason != "MemberUnhealthy" {
+			if len(unseen) == 0 || !errors.As(err, &no) || no.Reason != reasons.MemberUnhealthy {
 				return nil, err
 			}
 			if time.Now().Before(patience) && wait.For(ctx, peer.UnseenFor/24) == nil {
@@ -104,7 +105,7 @@ func (o *Orchestrator) begin(ctx context.Context, v decide.View, l *decide.Launc
 	}
 	plan := o.plan(v, rel.Release())
 	if l.Plan != "" && l.Plan != plan.ID {
-		return r, &Refusal{Kind: NotReady, Reason: "PlanChanged",
+		return r, &Refusal{Kind: NotReady, Reason: reasons.PlanChanged,
 			Message: fmt.Sprintf("plan %s is no longer what would be done; it is %s now", l.Plan, plan.ID),
 			Remedy:  "look at the plan again and start that one"}
 	}

@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/internal/record"
 )
 
@@ -38,7 +39,7 @@ func notClustered(members []cluster.Member) error {
 	if len(members) == 1 {
 		return nil
 	}
-	return &Refusal{Kind: Unsupported, Reason: "LegacyInCluster",
+	return &Refusal{Kind: Unsupported, Reason: reasons.LegacyInCluster,
 		Message: fmt.Sprintf("this server belongs to a cluster of %d; the single-step upgrade is for a server that is alone", len(members)),
 		Remedy:  "stage the archive (POST …/stage) and start it (POST …/run): the members then go one by one"}
 }

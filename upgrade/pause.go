@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 )
@@ -51,7 +52,7 @@ func (o *Orchestrator) setDesired(ctx context.Context, edit func(decide.View, *t
 		case r.Status == tracking.None:
 			return nil, nothingStaged("stage an archive and start it")
 		case r.Status != tracking.Working:
-			return nil, &Refusal{Kind: Conflict, Reason: "NotWorking",
+			return nil, &Refusal{Kind: Conflict, Reason: reasons.NotWorking,
 				Message: fmt.Sprintf("run %s is %s; only one that works can be paused or resumed", r.ID, r.Status),
 				Remedy:  "look at its status"}
 		case r.Wish == tracking.Cancel:

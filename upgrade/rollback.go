@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 )
@@ -47,7 +48,7 @@ import (
 func (o *Orchestrator) Rollback(ctx context.Context, opt RollbackOptions) (string, error) {
 	l := decide.Launch{StartOptions: StartOptions{By: opt.By, Skip: opt.Skip, AllowOutage: opt.AllowOutage}, Forget: opt.Forget, Back: true}
 	if l.RestoreData = opt.RestoreData; opt.Now && opt.RestoreData {
-		return "", &Refusal{Kind: Invalid, Reason: "BadRequest",
+		return "", &Refusal{Kind: Invalid, Reason: reasons.BadRequest,
 			Message: "data are not restored while an upgrade works: which copy that would be is not known yet",
 			Remedy:  "cancel the upgrade with unstage, and go back with the data once it has ended"}
 	}
@@ -62,16 +63,17 @@ func (o *Orchestrator) Rollback(ctx context.Context, opt RollbackOptions) (strin
 		repeated := r.Status == tracking.Working || r.Status == tracking.Finished && (opt.To == "" || opt.To == r.Archive.Version)
 		switch {
 		case back && opt.RestoreData && !r.Rules.RestoreData && repeated:
-			return false, &Refusal{Kind: Conflict, Reason: "RolledBack",
+			return false, &Refusal{Kind: Conflict, Reason: reasons.RolledBack,
 				Message: fmt.Sprintf("the rollback %s was started without the copy of the data", r.ID),
 				Remedy:  "to restore a copy after it, give this command on the machine of each member: put-back --restore-data"}
 		case back && r.Status == tracking.Working:
 			return true, otherTarget(opt.To, way.To)
 		case r.Status == tracking.Working:
-			return false, &Refusal{Kind: Conflict, Reason: "RunInProgress", Message: fmt.Sprintf("run %s is installing %s", r.ID, decide.Title(r.Archive)),
-				Remedy: "go back at once with rollback --now (\"now\": true), which cancels it first; or wait until it has ended"}
+			return false, &Refusal{Kind: Conflict, Reason: reasons.RunInProgress,
+				Message: fmt.Sprintf("run %s is installing %s", r.ID, decide.Title(r.Archive)),
+				Remedy:  "go back at once with rollback --now (\"now\": true), which cancels it first; or wait until it has ended"}
 		case v.Committed():
-			return false, &Refusal{Kind: Conflict, Reason: "Committed",
+			return false, &Refusal{Kind: Conflict, Reason: reasons.Committed,
 				Message: fmt.Sprintf("the way back was given up%s at %s; no member keeps the program from before", decide.By(r.CommittedBy), r.Committed.Format(time.RFC3339)),
 				Remedy:  "build the older state as a newer release, and install that"}
 		case back && repeated && v.AllBack(opt.Forget):
@@ -88,13 +90,15 @@ func otherTarget(wanted, to string) error {
 	if wanted == "" || wanted == to {
 		return nil
 	}
-	return &Refusal{Kind: Conflict, Reason: "OtherTarget", Message: fmt.Sprintf("a rollback goes to %s now, and not to %s", to, wanted),
-		Remedy: "look at the status, and ask again if " + to + " is what you want"}
+	return &Refusal{Kind: Conflict, Reason: reasons.OtherTarget,
+		Message: fmt.Sprintf("a rollback goes to %s now, and not to %s", to, wanted),
+		Remedy:  "look at the status, and ask again if " + to + " is what you want"}
 }
 
 func cancelling(r tracking.Run) *Refusal {
-	no := &Refusal{Kind: Conflict, Reason: "Cancelling", Message: fmt.Sprintf("run %s is being cancelled%s", r.ID, decide.By(r.CancelledBy)),
-		Remedy: "wait until it is gone, and then try again"}
+	no := &Refusal{Kind: Conflict, Reason: reasons.Cancelling,
+		Message: fmt.Sprintf("run %s is being cancelled%s", r.ID, decide.By(r.CancelledBy)),
+		Remedy:  "wait until it is gone, and then try again"}
 	if r.GoesBack() {
 		no.Message += fmt.Sprintf("; then all go back to %s%s", r.Back.To, decide.By(r.Back.By))
 		no.Remedy = "wait until that is done, and then try again"
@@ -119,10 +123,11 @@ func (o *Orchestrator) undone(v decide.View) tracking.Run {
 
 // nothingKept is the refusal where there is nothing to go back to.
 func (o *Orchestrator) nothingKept(ctx context.Context, v decide.View, why string) *Refusal {
-	no := &Refusal{Kind: NotReady, Reason: "NoPrevious", Member: o.self, Message: "there is nothing to go back to: " + why,
-		Remedy: "build the older state as a newer release, and install that"}
+	no := &Refusal{Kind: NotReady, Reason: reasons.NoPrevious, Member: o.self,
+		Message: "there is nothing to go back to: " + why,
+		Remedy:  "build the older state as a newer release, and install that"}
 	if d, err := o.binaries.PreviousDigest(ctx); err == nil && string(d) == v.Local.Program {
-		no.Reason, no.Message = "PreviousIsRunning", fmt.Sprintf("what %s keeps is what it runs: %s", o.self, why)
+		no.Reason, no.Message = reasons.PreviousIsRunning, fmt.Sprintf("what %s keeps is what it runs: %s", o.self, why)
 	}
 	return no
 }
@@ -152,7 +157,7 @@ func unconfirmed(v decide.View, answers map[string]PeerReport, forget []string) 
 	}
 	for _, m := range v.Without(forget).Members {
 		if id := string(m.ID); id != v.Self && m.Healthy && answers[id].Member == "" {
-			return &Refusal{Kind: NotReady, Reason: "MemberUnhealthy", Member: id,
+			return &Refusal{Kind: NotReady, Reason: reasons.MemberUnhealthy, Member: id,
 				Message: id + " has not said what it runs, and where a rollback goes depends on that",
 				Remedy:  "try again; if it stays so, see the log of " + id + ", and that the members reach each other"}
 		}

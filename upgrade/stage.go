@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/precheck"
@@ -102,7 +103,7 @@ func (o *Orchestrator) stageable(ctx context.Context, v decide.View, upload *sta
 		if back {
 			does = "rolling back to"
 		}
-		return nil, &Refusal{Kind: Conflict, Reason: "RunInProgress",
+		return nil, &Refusal{Kind: Conflict, Reason: reasons.RunInProgress,
 			Message: fmt.Sprintf("run %s is %s %s", v.Run.ID, does, decide.Title(v.Run.Archive)),
 			Remedy:  "wait until it has ended, or cancel it with unstage"}
 	}
@@ -113,7 +114,7 @@ func (o *Orchestrator) stageable(ctx context.Context, v decide.View, upload *sta
 		opt.Digest = upload.Hash(v.Run.Archive.Size)
 	}
 	if !same(opt.Digest) {
-		return nil, &Refusal{Kind: Conflict, Reason: "AlreadyStaged",
+		return nil, &Refusal{Kind: Conflict, Reason: reasons.AlreadyStaged,
 			Message: decide.Title(v.Run.Archive) + " is staged already",
 			Remedy:  "start it, or unstage it first"}
 	}
@@ -156,7 +157,7 @@ func (o *Orchestrator) publish(ctx context.Context, v decide.View, upload *stagi
 			return nil, cancelling(v.Run)
 		case replaces(opt.Replace, v.Run):
 		case s == tracking.Staging, s == tracking.Staged, s == tracking.Working:
-			return nil, &Refusal{Kind: Conflict, Reason: "AlreadyStaged",
+			return nil, &Refusal{Kind: Conflict, Reason: reasons.AlreadyStaged,
 				Message: decide.Title(v.Run.Archive) + " was staged at the same time",
 				Remedy:  "start it, or unstage it first"}
 		}
@@ -211,5 +212,5 @@ func (o *Orchestrator) awaitStaged(ctx context.Context, run string) error {
 }
 
 func nothingStaged(remedy string) *Refusal {
-	return &Refusal{Kind: NotFound, Reason: "NothingStaged", Message: "nothing is staged", Remedy: remedy}
+	return &Refusal{Kind: NotFound, Reason: reasons.NothingStaged, Message: "nothing is staged", Remedy: remedy}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 )
@@ -25,8 +26,9 @@ func (o *Orchestrator) Start(ctx context.Context, opt StartOptions) (string, err
 		switch v.Run.Status {
 		case tracking.Working:
 			if back {
-				return false, &Refusal{Kind: Conflict, Reason: "RunInProgress", Message: fmt.Sprintf("run %s is rolling back to %s", v.Run.ID, v.Run.Archive.Version),
-					Remedy: "wait until it has ended, or cancel it with unstage"}
+				return false, &Refusal{Kind: Conflict, Reason: reasons.RunInProgress,
+					Message: fmt.Sprintf("run %s is rolling back to %s", v.Run.ID, v.Run.Archive.Version),
+					Remedy:  "wait until it has ended, or cancel it with unstage"}
 			}
 			if len(opt.Forget) > 0 {
 				return true, o.exclude(ctx, v, RetryOptions{By: opt.By, Forget: opt.Forget, AllowOutage: opt.AllowOutage})
@@ -40,10 +42,12 @@ func (o *Orchestrator) Start(ctx context.Context, opt StartOptions) (string, err
 		case tracking.None:
 			return false, nothingStaged("stage an archive first")
 		case tracking.Staging:
-			return false, &Refusal{Kind: Conflict, Reason: "StillStaging", Message: "the archive is still being staged", Remedy: "wait until the status is staged"}
+			return false, &Refusal{Kind: Conflict, Reason: reasons.StillStaging,
+				Message: "the archive is still being staged", Remedy: "wait until the status is staged"}
 		case tracking.Failed:
-			return false, &Refusal{Kind: Conflict, Reason: "RunFailed", Message: fmt.Sprintf("run %s has %s", v.Run.ID, v.Run.FinalState),
-				Remedy: "mend the cause, then retry; or unstage and stage again"}
+			return false, &Refusal{Kind: Conflict, Reason: reasons.RunFailed,
+				Message: fmt.Sprintf("run %s has %s", v.Run.ID, v.Run.FinalState),
+				Remedy:  "mend the cause, then retry; or unstage and stage again"}
 		}
 		return false, nil
 	})
@@ -68,8 +72,9 @@ func (o *Orchestrator) Retry(ctx context.Context, opt RetryOptions) (string, err
 		case v.Run.Status == tracking.None:
 			return false, nothingStaged("stage an archive first")
 		case v.Run.Status != tracking.Failed:
-			return false, &Refusal{Kind: Conflict, Reason: "NotFailed", Message: fmt.Sprintf("run %s is %s; only one that has failed can be tried again", v.Run.ID, v.Run.Status),
-				Remedy: "look at its status"}
+			return false, &Refusal{Kind: Conflict, Reason: reasons.NotFailed,
+				Message: fmt.Sprintf("run %s is %s; only one that has failed can be tried again", v.Run.ID, v.Run.Status),
+				Remedy:  "look at its status"}
 		}
 		return false, nil
 	})

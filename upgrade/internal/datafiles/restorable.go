@@ -3,19 +3,20 @@ package datafiles
 import (
 	"fmt"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 // Restorable returns why member, whose data are s, cannot restore its copy for the version to; nil if
 // it can.
 func Restorable(member string, s *api.StatusData, to string) *api.Refusal {
-	no := &api.Refusal{Kind: api.NotReady, Reason: "NoCopy", Member: member,
+	no := &api.Refusal{Kind: api.NotReady, Reason: reasons.NoCopy, Member: member,
 		Remedy: "go back without restoring the data, or restore a backup by hand"}
 	switch {
 	case s == nil:
 		no.Message = member + " keeps no copies of its data, or has an earlier version of the library"
 	case s.Replicated:
-		no.Reason, no.Message = "DataReplicated", member+" does not restore a copy: "+ErrReplicated.Error()
+		no.Reason, no.Message = reasons.DataReplicated, member+" does not restore a copy: "+ErrReplicated.Error()
 		no.Remedy = "go back without restoring the data, or restore a backup of the whole cluster"
 	case s.CopyFor(to) == nil:
 		no.Message = fmt.Sprintf("%s has no copy of its data for %s", member, to)

@@ -8,6 +8,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
@@ -72,7 +73,7 @@ func (s *State) AwaitRunning() error {
 		}
 	case <-time.After(beginTimeout):
 	}
-	return &api.Refusal{Kind: api.Unavailable, Reason: "NotRunning", Member: s.self,
+	return &api.Refusal{Kind: api.Unavailable, Reason: reasons.NotRunning, Member: s.self,
 		Message: "this server is not taking its part in upgrades yet, or no more",
 		Remedy:  "try again; if that does not help, see that the server calls Run of its Orchestrator"}
 }
@@ -85,7 +86,7 @@ func (s *State) ShuttingDown() error {
 	if s.serving.Err() == nil {
 		return nil
 	}
-	return &api.Refusal{Kind: api.Unavailable, Reason: "ServerEnds", Member: s.self,
+	return &api.Refusal{Kind: api.Unavailable, Reason: reasons.ServerEnds, Member: s.self,
 		Message: s.self + " is ending, and waits for nothing more",
 		Remedy:  "ask again once it is back, or ask another member"}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/humanize"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
@@ -249,8 +250,9 @@ func refusalFrom(m cluster.Member, resp *http.Response) error {
 	if err == nil && len(said.Messages) > 0 {
 		text = said.Messages[0]
 	}
-	no := &api.Refusal{Kind: api.Unavailable, Reason: cmp.Or(said.Reason, "PeerFailed"), Member: string(m.ID), Message: at(m) + ": " + text,
-		Remedy: "look at the log of " + string(m.ID)}
+	no := &api.Refusal{Kind: api.Unavailable, Reason: cmp.Or(said.Reason, reasons.PeerFailed), Member: string(m.ID),
+		Message: at(m) + ": " + text,
+		Remedy:  "look at the log of " + string(m.ID)}
 	switch resp.StatusCode {
 	case http.StatusTooManyRequests, http.StatusServiceUnavailable:
 		if after, err := strconv.Atoi(resp.Header.Get("Retry-After")); err == nil && after >= 0 {
@@ -265,7 +267,7 @@ func refusalFrom(m cluster.Member, resp *http.Response) error {
 }
 
 func noClient() error {
-	return &api.Refusal{Kind: api.NotReady, Reason: "NoPeerClient",
+	return &api.Refusal{Kind: api.NotReady, Reason: reasons.NoPeerClient,
 		Message: "this member cannot ask the others: Config.PeerClient of its server is not set",
 		Remedy:  "set it in the server's code; its transport carries the credentials that the others take for the right \"peer\""}
 }

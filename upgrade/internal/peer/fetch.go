@@ -13,6 +13,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -197,7 +198,7 @@ func (p *puller) open() error {
 
 // tell says what the trouble is, for others to see.
 func (p *puller) tell(trouble error) {
-	reason := "HoldersDoNotAnswer"
+	reason := reasons.HoldersDoNotAnswer
 	var no *api.Refusal
 	if errors.As(trouble, &no) {
 		reason = no.Reason
@@ -297,7 +298,7 @@ func (f Fetcher) Fetch(ctx context.Context, run tracking.Run, note func(reason, 
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
 		case errors.Is(err, archive.ErrDigest):
-			note("WrongBytes", fmt.Sprintf("got other bytes than those of the archive from %s; tries again", p.suspects()))
+			note(reasons.WrongBytes, fmt.Sprintf("got other bytes than those of the archive from %s; tries again", p.suspects()))
 			p.again(true)
 			continue
 		case errors.As(err, &no):

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/leaderlast/leaderlast/internal/humanize"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
@@ -47,15 +48,15 @@ func (o *Others) RequireAnswer(ctx context.Context, v decide.View, need int64) e
 	}
 	switch {
 	case len(down) > 0:
-		return &api.Refusal{Kind: api.NotReady, Reason: "MemberUnhealthy", Member: down[0], Err: why,
+		return &api.Refusal{Kind: api.NotReady, Reason: reasons.MemberUnhealthy, Member: down[0], Err: why,
 			Message: strings.Join(down, " ") + " does not answer; nothing begins before all members do",
 			Remedy:  "bring it back, or remove it from the cluster" + decide.OrWithout("try again with", down...)}
 	case len(forbidding) > 0:
-		return &api.Refusal{Kind: api.NotReady, Reason: "PeerForbidden", Member: forbidding[0], Err: why,
+		return &api.Refusal{Kind: api.NotReady, Reason: reasons.PeerForbidden, Member: forbidding[0], Err: why,
 			Message: strings.Join(forbidding, " ") + " does not take the credentials of " + o.self,
 			Remedy:  "see that the credentials of Config.PeerClient have the right \"peer\" on all members"}
 	case len(tooOld) > 0:
-		return &api.Refusal{Kind: api.NotReady, Reason: "RecordFormat", Member: tooOld[0], Err: why,
+		return &api.Refusal{Kind: api.NotReady, Reason: reasons.RecordFormat, Member: tooOld[0], Err: why,
 			Message: fmt.Sprintf("%s does not read records of format %d, which are written here",
 				strings.Join(tooOld, " "), tracking.Format),
 			Remedy: "bring it to this release by hand first: " +
@@ -88,7 +89,7 @@ func requireSpace(answers []answer, need int64) error {
 	if len(lacking) == 0 {
 		return nil
 	}
-	return &api.Refusal{Kind: api.NoSpace, Reason: "StoreFull", Member: first,
+	return &api.Refusal{Kind: api.NoSpace, Reason: reasons.StoreFull, Member: first,
 		Message: fmt.Sprintf("the archive needs %s on every member, and %s; nothing was kept",
 			humanize.Bytes(need), strings.Join(lacking, ", ")),
 		Remedy: "free space there, or remove what the archive need not have; then send it again"}
@@ -103,7 +104,7 @@ func (o *Others) RequirePauseAfter(ctx context.Context, v decide.View) error {
 		if string(m.ID) == o.self || !o.Reachable() || o.client.Knows(ctx, m) {
 			continue
 		}
-		return &api.Refusal{Kind: api.Unsupported, Reason: "EarlierVersion", Member: string(m.ID),
+		return &api.Refusal{Kind: api.Unsupported, Reason: reasons.EarlierVersion, Member: string(m.ID),
 			Message: string(m.ID) + " runs an earlier version, which would not pause by itself",
 			Remedy:  "start the upgrade without that, and pause it by hand"}
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/datafiles"
@@ -77,7 +78,7 @@ func lacksRollbackCheck(report api.CheckReport, err error) bool {
 // cannotHandOver refuses a rollback in which id is the only voter, and runs a version that hands
 // leadership to no excluded member.
 func cannotHandOver(id, to string) error {
-	return &api.Refusal{Kind: api.Unsupported, Reason: "EarlierVersion", Member: id,
+	return &api.Refusal{Kind: api.Unsupported, Reason: reasons.EarlierVersion, Member: id,
 		Message: id + " is the only voter that would go back, and runs an earlier version, " +
 			"which hands leadership to no member that is left out",
 		Remedy: fmt.Sprintf("put %s in place by hand on another voter and start it, then try again", to)}

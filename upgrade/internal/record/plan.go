@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
@@ -51,7 +52,7 @@ func (r *Record) ExcludeInPlan(ctx context.Context, run string, ids []string, al
 		return Unavailable(err)
 	}
 	if p.Run != run {
-		return &api.Refusal{Kind: api.Unavailable, Reason: "NotPlanned",
+		return &api.Refusal{Kind: api.Unavailable, Reason: reasons.NotPlanned,
 			Message: "run " + run + " has only just begun, and has no plan yet", Remedy: "try again in a moment"}
 	}
 	for _, id := range ids {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/lifecycle"
@@ -56,7 +57,7 @@ func Unavailable(err error) error {
 	if errors.As(err, &no) {
 		return no
 	}
-	return &api.Refusal{Kind: api.Unavailable, Reason: "RecordUnavailable", Err: err,
+	return &api.Refusal{Kind: api.Unavailable, Reason: reasons.RecordUnavailable, Err: err,
 		Message: "the record of the upgrade cannot be reached or written", Remedy: "look at the log of this member"}
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 )
@@ -86,7 +87,7 @@ func (r *Record) Written() (tracking.Run, tracking.Revision) {
 
 // logChange logs what next adds to old. These messages are stable: see docs/monitoring.md.
 func (r *Record) logChange(old, next tracking.Run) {
-	if w, was := next.Waiting, old.Waiting; w != nil && w.Reason != "Soaking" &&
+	if w, was := next.Waiting, old.Waiting; w != nil && w.Reason != reasons.Soaking &&
 		(was == nil || was.Reason != w.Reason || was.Message != w.Message) {
 		r.c.Log.Warn("gate.waiting",
 			"run", next.ID, "gate", w.Gate, "reason", w.Reason, "member", w.Member, "text", w.Message)

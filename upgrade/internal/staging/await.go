@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -42,7 +43,7 @@ func (s *Stager) AwaitStaged(ctx context.Context, run string) (full *api.Refusal
 	case err != nil:
 		return nil, s.incomplete(ctx, err)
 	case last.ID != run || last.Status == tracking.None:
-		return nil, &api.Refusal{Kind: api.Conflict, Reason: "Unstaged",
+		return nil, &api.Refusal{Kind: api.Conflict, Reason: reasons.Unstaged,
 			Message: "the archive was removed again while members were getting it", Remedy: "stage it again"}
 	case last.Status == tracking.Failed && last.Staged.IsZero():
 		no := api.RefuseArchive(&archive.Error{Reason: last.Reason})
@@ -93,8 +94,8 @@ func (s *Stager) fullMember(ctx context.Context, keys []string, run string) *api
 			return nil
 		}
 		r, err := tracking.DecodeReport(data)
-		if l := r.Lacks; err == nil && l != nil && l.Run == run && (l.Reason == "NoSpace" || l.Reason == "StoreFull") {
-			return &api.Refusal{Kind: api.NoSpace, Reason: "StoreFull", Member: id,
+		if l := r.Lacks; err == nil && l != nil && l.Run == run && (l.Reason == reasons.NoSpace || l.Reason == reasons.StoreFull) {
+			return &api.Refusal{Kind: api.NoSpace, Reason: reasons.StoreFull, Member: id,
 				Message: id + " " + l.Text + "; nothing was kept", Remedy: "free space there, then send it again"}
 		}
 	}
@@ -103,7 +104,7 @@ func (s *Stager) fullMember(ctx context.Context, keys []string, run string) *api
 
 // incomplete is the refusal once the time for the other members is up. It names them if it can.
 func (s *Stager) incomplete(ctx context.Context, cause error) error {
-	no := &api.Refusal{Kind: api.Unavailable, Reason: "ReplicationIncomplete", Err: cause,
+	no := &api.Refusal{Kind: api.Unavailable, Reason: reasons.ReplicationIncomplete, Err: cause,
 		Message: fmt.Sprintf("not every member holds the archive yet, after %v", s.c.Timeout),
 		Remedy:  "it goes on; send the same archive again to wait for it"}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Second)

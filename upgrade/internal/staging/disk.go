@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -63,7 +64,7 @@ func (s *Stager) checkSpace(rel *archive.Release, bytes, files int64) error {
 		return nil
 	}
 	s.c.Log.Debug("no free space for an archive", "bytes", bytes, "files", files, "seen", f.Seen)
-	return &api.Refusal{Kind: api.NoSpace, Reason: "StoreFull", Member: s.c.Self,
+	return &api.Refusal{Kind: api.NoSpace, Reason: reasons.StoreFull, Member: s.c.Self,
 		Message: f.Title + " " + f.Seen, Remedy: f.Fix.Text}
 }
 
@@ -149,7 +150,7 @@ func (s *reservingReader) Read(p []byte) (int, error) {
 	if s.left <= 0 {
 		var err error
 		if s.left, err = precheck.Spare(s.dir); err != nil {
-			return 0, &api.Refusal{Kind: api.NoSpace, Reason: "StoreFull", Member: s.member, Err: err,
+			return 0, &api.Refusal{Kind: api.NoSpace, Reason: reasons.StoreFull, Member: s.member, Err: err,
 				Message: "the disk of the archive store is nearly full; nothing of the archive was kept",
 				Remedy:  "free space on this member and send it again"}
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
 )
@@ -72,7 +73,7 @@ func (s *Stager) Fetch(ctx context.Context, r tracking.Run) error {
 		Room: func(size int64) error {
 			err := d.fits(ctx, nil, size, 1, archive.Digest(r.Archive.Digest))
 			if no := asNoSpace(err); no != nil {
-				no.Reason = "NoSpace"
+				no.Reason = reasons.NoSpace
 			}
 			return err
 		},

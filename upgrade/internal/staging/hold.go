@@ -8,6 +8,7 @@ import (
 	"io/fs"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/sched"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
@@ -98,7 +99,7 @@ func rejection(r tracking.Run, why error) *tracking.Lack {
 	if errors.As(why, &bad) {
 		return &tracking.Lack{Run: r.ID, Reason: bad.Reason, Text: NotAccepted + why.Error(), Refused: true}
 	}
-	return &tracking.Lack{Run: r.ID, Reason: "ArchiveLost", Text: "does not have the release: " + why.Error(), Refused: true}
+	return &tracking.Lack{Run: r.ID, Reason: reasons.ArchiveLost, Text: "does not have the release: " + why.Error(), Refused: true}
 }
 
 // Reject makes this member report why, which Hold has returned. There is one exception, for which it

@@ -9,6 +9,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/durable"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
@@ -24,28 +25,28 @@ func refuseUpload(err error) *api.Refusal {
 	case errors.As(err, &no):
 		return no
 	case errors.Is(err, errTooLong):
-		return &api.Refusal{Kind: api.TooLarge, Reason: "ArchiveTooLarge", Err: err,
+		return &api.Refusal{Kind: api.TooLarge, Reason: reasons.ArchiveTooLarge, Err: err,
 			Message: "the archive is longer than this server takes", Remedy: raiseMaxArchive}
 	case errors.Is(err, archive.ErrDigest):
-		return &api.Refusal{Kind: api.Invalid, Reason: "DigestMismatch", Err: err,
+		return &api.Refusal{Kind: api.Invalid, Reason: reasons.DigestMismatch, Err: err,
 			Message: "the bytes that arrived are not those that were announced", Remedy: "send it again"}
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT), errors.Is(err, syscall.EFBIG):
-		return &api.Refusal{Kind: api.NoSpace, Reason: "StoreFull", Err: err,
+		return &api.Refusal{Kind: api.NoSpace, Reason: reasons.StoreFull, Err: err,
 			Message: "the disk of the archive store is full; nothing of the upload was kept",
 			Remedy:  "free space on this member and send it again"}
 	case errors.Is(err, io.ErrUnexpectedEOF):
-		return &api.Refusal{Kind: api.Short, Reason: "BodyEndedEarly", Err: err,
+		return &api.Refusal{Kind: api.Short, Reason: reasons.BodyEndedEarly, Err: err,
 			Message: "the body ended early; is there a limit on requests in front of this handler?",
 			Remedy:  "raise that limit, or look why the client stopped; then send it again"}
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
-		return &api.Refusal{Kind: api.Short, Reason: "UploadAborted", Err: err,
+		return &api.Refusal{Kind: api.Short, Reason: reasons.UploadAborted, Err: err,
 			Message: "the upload did not come to its end; nothing of it was kept", Remedy: "send it again"}
 	}
 	remedy := "look at the disk of the archive store on this member"
 	if durable.NoDescriptor(err) {
 		remedy = FreeDescriptors + "; then try again"
 	}
-	return &api.Refusal{Kind: api.Unavailable, Reason: "StoreFailed", Err: err,
+	return &api.Refusal{Kind: api.Unavailable, Reason: reasons.StoreFailed, Err: err,
 		Message: "the archive could not be stored; nothing of it was kept", Remedy: remedy}
 }
 

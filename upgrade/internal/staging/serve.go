@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/record"
 )
@@ -28,7 +29,7 @@ func (s *Stager) Serve(ctx context.Context, d archive.Digest) (io.ReadSeekCloser
 		return nil, 0, err
 	}
 	if run.Archive.Digest == "" || string(d) != run.Archive.Digest {
-		return nil, 0, &api.Refusal{Kind: api.NotFound, Reason: "NotOnRecord", Member: self,
+		return nil, 0, &api.Refusal{Kind: api.NotFound, Reason: reasons.NotOnRecord, Member: self,
 			Message: "the record names no such archive", Remedy: "look at the record again"}
 	}
 	timeout := time.NewTimer(slotTimeout)
@@ -36,7 +37,7 @@ func (s *Stager) Serve(ctx context.Context, d archive.Digest) (io.ReadSeekCloser
 	select {
 	case s.slots <- struct{}{}:
 	case <-timeout.C:
-		return nil, 0, &api.Refusal{Kind: api.Busy, Reason: "SlotsTaken", Member: self, Until: time.Now().Add(slotRetryAfter),
+		return nil, 0, &api.Refusal{Kind: api.Busy, Reason: reasons.SlotsTaken, Member: self, Until: time.Now().Add(slotRetryAfter),
 			Message: fmt.Sprintf("%d members are fetching from %s already", s.c.Slots, self),
 			Remedy:  "ask another member, or this one later"}
 	case <-ctx.Done():
@@ -48,10 +49,10 @@ func (s *Stager) Serve(ctx context.Context, d archive.Digest) (io.ReadSeekCloser
 	case err == nil:
 		return &served{r, s.c.Life.Reader(r), free}, size, nil
 	case errors.Is(err, fs.ErrNotExist):
-		err = &api.Refusal{Kind: api.NotFound, Reason: "NotHeld", Member: self,
+		err = &api.Refusal{Kind: api.NotFound, Reason: reasons.NotHeld, Member: self,
 			Message: self + " does not hold the archive", Remedy: "ask another member"}
 	default:
-		err = &api.Refusal{Kind: api.Unavailable, Reason: "StoreFailed", Member: self, Err: err,
+		err = &api.Refusal{Kind: api.Unavailable, Reason: reasons.StoreFailed, Member: self, Err: err,
 			Message: "the archive cannot be read on " + self, Remedy: "ask another member"}
 	}
 	free()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/sched"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -41,7 +42,7 @@ func (s *Stager) BeginUpload(body io.Reader, opt api.StageOptions) (*Upload, err
 	case s.exclusive <- struct{}{}:
 	case <-time.After(uploadPatience):
 		release()
-		return nil, &api.Refusal{Kind: api.Busy, Reason: "UploadInProgress", Member: s.c.Self,
+		return nil, &api.Refusal{Kind: api.Busy, Reason: reasons.UploadInProgress, Member: s.c.Self,
 			Message: "another archive is being uploaded to " + s.c.Self, Remedy: "try again when it is done"}
 	}
 	return &Upload{stager: s, body: s.c.Life.Reader(body), opt: opt, end: func() { s.endExclusive(); release() }}, nil
@@ -64,7 +65,7 @@ func (u *Upload) Hash(limit int64) archive.Digest {
 // was announced, or that check is skipped. It refuses an archive that is too large.
 func (u *Upload) Needs() (int64, error) {
 	if most := u.stager.c.Trust.maxArchive(); u.opt.Size > most {
-		return 0, &api.Refusal{Kind: api.TooLarge, Reason: "ArchiveTooLarge", Remedy: raiseMaxArchive,
+		return 0, &api.Refusal{Kind: api.TooLarge, Reason: reasons.ArchiveTooLarge, Remedy: raiseMaxArchive,
 			Message: fmt.Sprintf("the archive has %d bytes, at most %d are taken", u.opt.Size, most)}
 	}
 	if skipsSpace(u.opt.Skip) {

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -61,7 +62,7 @@ func (c *Checker) rollback(ctx context.Context, v decide.View, r tracking.Run, s
 			no = c.checkMachine(ctx, *target, skip, r.Rules.RestoreData)
 		}
 	case why != "":
-		no = c.refuse("NoPrevious", why, decide.ByHandOrForward(c.Self, to))
+		no = c.refuse(reasons.NoPrevious, why, decide.ByHandOrForward(c.Self, to))
 	}
 	if no != nil {
 		result.Reason, result.Text, result.Check = no.Reason, no.Message, onlyCheck(no)
@@ -101,16 +102,16 @@ func (c *Checker) checkTarget(ctx context.Context, v decide.View, target journal
 	to, path := target.OldVersion, c.Started.Program.PreviousPath()
 	switch d, err := c.Binaries.PreviousDigest(ctx); {
 	case errors.Is(err, fs.ErrNotExist):
-		return c.refuse("NoPrevious", "does not keep "+to+" any more", forward)
+		return c.refuse(reasons.NoPrevious, "does not keep "+to+" any more", forward)
 	case err != nil:
-		return c.refuse("PreviousChanged", "cannot read the program from before: "+err.Error(), "see what lies at "+path)
+		return c.refuse(reasons.PreviousChanged, "cannot read the program from before: "+err.Error(), "see what lies at "+path)
 	case string(d) == v.Local.Program:
-		return c.refuse("PreviousIsRunning", "keeps what it runs, "+v.Local.Version+", and not "+to, forward)
+		return c.refuse(reasons.PreviousIsRunning, "keeps what it runs, "+v.Local.Version+", and not "+to, forward)
 	case d != target.Old:
-		return c.refuse("PreviousChanged", fmt.Sprintf("keeps something else than %s: %s has %s, not %s", to, path, d, target.Old),
+		return c.refuse(reasons.PreviousChanged, fmt.Sprintf("keeps something else than %s: %s has %s, not %s", to, path, d, target.Old),
 			"find out who changed it; "+forward)
 	case target.Shut:
-		return c.refuse("DataNotReadable", fmt.Sprintf("has data that %s cannot read any more, says %s", to, target.NewVersion), forward)
+		return c.refuse(reasons.DataNotReadable, fmt.Sprintf("has data that %s cannot read any more, says %s", to, target.NewVersion), forward)
 	case restore:
 		return c.Data.mayRestore(v, to, c.c.Machine.Method.Overlaps)
 	case c.c.Readable == nil:
@@ -122,7 +123,7 @@ func (c *Checker) checkTarget(ctx context.Context, v decide.View, target journal
 	if err == nil {
 		return nil
 	}
-	no := c.refuse("DataNotReadable", fmt.Sprintf("has data that %s cannot read", to), forward)
+	no := c.refuse(reasons.DataNotReadable, fmt.Sprintf("has data that %s cannot read", to), forward)
 	if no.Err = err; c.Data.mayRestore(v, to, false) == nil {
 		no.Remedy = "go back with the copy of the data, and put aside what was written since: rollback --restore-data; or " + forward
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/scan"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -179,7 +180,7 @@ func (d *Data) mayRestore(v decide.View, to string, overlaps bool) *api.Refusal 
 		return no
 	}
 	if overlaps && s.PreviousUnchecked {
-		return &api.Refusal{Kind: api.NotReady, Reason: "NoCopy", Member: v.Self,
+		return &api.Refusal{Kind: api.NotReady, Reason: reasons.NoCopy, Member: v.Self,
 			Message: v.Self + " hands over with its data open, and " + to + " has an earlier version of the library",
 			Remedy:  "stop the server, and give this command on its machine: put-back --restore-data"}
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
@@ -126,7 +127,7 @@ func (t *Turn) drain(ctx context.Context, v decide.View) (ok bool, err error) {
 	}
 	t.Undrain()
 	if v.Run.Turn(t.Self).Attempt >= decide.MaxAttempts {
-		return false, t.fail(ctx, v, "DrainFailed", "could not let its clients finish: "+err.Error())
+		return false, t.fail(ctx, v, reasons.DrainFailed, "could not let its clients finish: "+err.Error())
 	}
 	text := "clients did not finish, tries again: " + err.Error()
 	return false, t.Apply(ctx, v, v.TurnStep(t.Self, tracking.Prepared, text, func(own *tracking.Turn) {

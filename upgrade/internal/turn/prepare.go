@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
@@ -108,9 +109,9 @@ func (t *Turn) Prepare(ctx context.Context, v decide.View) error {
 	case changed:
 		return t.Apply(ctx, v, v.Again(own, "its program was put in place by hand while the new one was prepared"))
 	case errors.Is(err, syscall.ENOSPC):
-		return t.fail(ctx, v, "NoSpace", "has no room for the new program: "+err.Error())
+		return t.fail(ctx, v, reasons.NoSpace, "has no room for the new program: "+err.Error())
 	case err != nil:
-		return t.fail(ctx, v, "PrepareFailed", "could not prepare the new program: "+err.Error())
+		return t.fail(ctx, v, reasons.PrepareFailed, "could not prepare the new program: "+err.Error())
 	}
 	s := v.TurnStep(t.Self, tracking.Prepared, fmt.Sprintf("prepared %s -> %s", v.Local.Version, v.TargetVersion(t.Self)), nil)
 	if unready != nil {
@@ -163,6 +164,6 @@ func (t *Turn) replacedByHand(ctx context.Context, v decide.View) decide.Step {
 }
 
 func (t *Turn) failByHand(v decide.View, own tracking.Turn) decide.Step {
-	return v.FailTurn(own, "WrongDigest", fmt.Sprintf("still runs %s, and %s was replaced by somebody else, or removed, "+
+	return v.FailTurn(own, reasons.WrongDigest, fmt.Sprintf("still runs %s, and %s was replaced by somebody else, or removed, "+
 		"while this run worked; what lies there stays, and the next start runs it", v.Local.Version, t.Started.Program.Path))
 }

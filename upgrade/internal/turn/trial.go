@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
@@ -100,10 +101,10 @@ func (t *Trial) observeRejoin(ctx context.Context, v decide.View) (*tracking.Rej
 	defer cancel()
 	switch err := t.advance(limit, *own, r); {
 	case errors.Is(err, journal.ErrReturning):
-		e.Reason = "PuttingBack"
+		e.Reason = reasons.PuttingBack
 		e.Trouble = fmt.Sprintf("puts the program from before back: %s %s", v.TargetVersion(t.Self), t.journal().Why)
 	case err != nil:
-		e.Reason = "JournalNotWritable"
+		e.Reason = reasons.JournalNotWritable
 		e.Trouble = fmt.Sprintf("cannot write its journal %s: %v", program.JournalPath(t.Started.Program), swap.ErrnoOf(err))
 	default:
 		// If the run went on with a server that was not ready, the new binary need not be either.
@@ -127,12 +128,12 @@ func (t *Trial) problem(ctx context.Context, member, mustBeReady bool) (reason, 
 	defer cancel()
 	if member {
 		if err := t.Cluster.Sync(limit); err != nil {
-			reason, text = "CatchingUp", "is catching up: "+err.Error()
+			reason, text = reasons.CatchingUp, "is catching up: "+err.Error()
 		}
 	}
 	if text == "" {
 		if err := t.Health.Ready(limit); err != nil && mustBeReady {
-			reason, text = "ReadyHookNotReady", "is not ready: "+err.Error()
+			reason, text = reasons.ReadyHookNotReady, "is not ready: "+err.Error()
 		}
 	}
 	if text != "" && member { // the cached record may be from before an outage
