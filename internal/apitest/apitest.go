@@ -1,90 +1,75 @@
 // Package apitest holds an HTTP API to its description in OpenAPI: it looks at each
-// request and each reply that tests send through it.
+// request and each reply that tests send through it. The validation itself is done by the
+// program internal/testtools/openapi.
 package apitest
 
 import (
 	"bytes"
-	"errors"
+	"cmp"
 	"fmt"
 	"io"
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
+	"testing"
 
-	"github.com/getkin/kin-openapi/openapi3"
-	"github.com/getkin/kin-openapi/openapi3filter"
-	"github.com/getkin/kin-openapi/routers"
+	"github.com/leaderlast/leaderlast/internal/tooltest"
 )
+
+// validator is one process for all tests of a test binary.
+var validator = sync.OnceValues(func() (*tooltest.Tool, error) { return tooltest.Start("openapi") })
 
 // A Description is an OpenAPI document.
 type Description struct {
-	doc    *openapi3.T
-	prefix string
+	validator  *tooltest.Tool
+	document   string
+	prefix     string
+	operations []Operation
 }
 
-// Load reads a document, and checks it. Its paths lie below prefix. Clients must pass
-// over keys that they do not know; here they are errors.
-func Load(text []byte, prefix string) (*Description, error) {
-	loader := openapi3.NewLoader()
-	doc, err := loader.LoadFromData(text)
+// Load reads a document, and fails the test unless it is valid. Its paths lie below prefix.
+// Clients must ignore keys that they do not know; here they are errors.
+func Load(t testing.TB, text []byte, prefix string) *Description {
+	t.Helper()
+	tooltest.Need(t)
+	tool, err := validator()
 	if err != nil {
-		return nil, fmt.Errorf("apitest: read the description: %w", err)
+		t.Fatal(err)
 	}
-	if err := doc.Validate(loader.Context); err != nil {
-		return nil, fmt.Errorf("apitest: the description is no OpenAPI: %w", err)
+	d := &Description{validator: tool, document: string(text), prefix: prefix}
+	if err := tool.Call("Operations", d.document, &d.operations); err != nil {
+		t.Fatal("apitest: ", err)
 	}
-	for _, s := range doc.Components.Schemas {
-		shut(s)
-	}
-	return &Description{doc: doc, prefix: prefix}, nil
-}
-
-// shut has a schema allow no other keys than those that it names.
-func shut(s *openapi3.SchemaRef) {
-	if s == nil || s.Ref != "" {
-		return
-	}
-	if extra := &s.Value.AdditionalProperties; len(s.Value.Properties) > 0 && extra.Has == nil && extra.Schema == nil {
-		no := false
-		extra.Has = &no
-	}
-	for _, p := range s.Value.Properties {
-		shut(p)
-	}
-	shut(s.Value.Items)
+	return d
 }
 
 // Paths returns the methods of each path, sorted.
 func (d *Description) Paths() map[string][]string {
 	all := map[string][]string{}
-	for path, item := range d.doc.Paths.Map() {
-		for method := range item.Operations() {
-			all[path] = append(all[path], method)
-		}
-		slices.Sort(all[path])
+	for _, op := range d.operations {
+		all[op.Path] = append(all[op.Path], op.Method)
+		slices.Sort(all[op.Path])
 	}
 	return all
 }
 
-// route returns what the description has for r: nil if nothing.
-func (d *Description) route(r *http.Request) (*routers.Route, map[string]string) {
+// route returns the operation that describes r, and the parameters in its path.
+func (d *Description) route(r *http.Request) (best Operation, values map[string]string, found bool) {
 	path, ok := strings.CutPrefix(r.URL.Path, d.prefix)
+	if !ok {
+		return best, nil, false
+	}
 	method := r.Method
 	if method == http.MethodHead {
 		method = http.MethodGet
 	}
-	if !ok {
-		return nil, nil
-	}
-	var found *routers.Route
-	var values map[string]string
-	for pattern, item := range d.doc.Paths.Map() {
-		if v, ok := match(pattern, path); ok && item.Operations()[method] != nil && (found == nil || len(v) < len(values)) {
-			found = &routers.Route{Spec: d.doc, Path: pattern, PathItem: item, Method: method, Operation: item.Operations()[method]}
-			values = v
+	for _, op := range d.operations {
+		if v, ok := match(op.Path, path); ok && op.Method == method && (!found || len(v) < len(values)) {
+			best, values, found = op, v, true
 		}
 	}
-	return found, values
+	return best, values, found
 }
 
 func match(pattern, path string) (map[string]string, bool) {
@@ -102,39 +87,40 @@ func match(pattern, path string) (map[string]string, bool) {
 	return values, true
 }
 
-// Watch returns next with somebody who looks on, and tells wrong what the description
-// does not have so: a request that is done although it should not be, or a reply.
+// Watch wraps next, and calls wrong for each reply that is not as described, and for each
+// request that succeeds although it is not.
 func (d *Description) Watch(next http.Handler, wrong func(error)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		route, values := d.route(r)
-		if route == nil {
-			seen := &recorder{ResponseWriter: w}
+		seen := &recorder{ResponseWriter: w}
+		op, values, found := d.route(r)
+		if !found {
 			if next.ServeHTTP(seen, r); seen.status < 400 && r.Method != http.MethodOptions {
 				wrong(fmt.Errorf("%s %s is answered with %d, and not described", r.Method, r.URL, seen.status))
 			}
 			return
 		}
-		o := &openapi3filter.Options{AuthenticationFunc: openapi3filter.NoopAuthenticationFunc, SkipSettingDefaults: true, ExcludeRequestBody: true}
-		look := r.WithContext(r.Context()) // a copy: the body is the handler's, which may refuse it unread
-		look.Body = http.NoBody
-		var unread error
-		if body := route.Operation.RequestBody; body != nil && body.Value.Content["application/json"] != nil && r.Body != nil {
-			var text []byte
-			text, unread = io.ReadAll(r.Body)
-			r.Body = io.NopCloser(io.MultiReader(bytes.NewReader(text), failing{unread}))
-			look.Body, o.ExcludeRequestBody = io.NopCloser(bytes.NewReader(text)), len(text) == 0
+		e := Exchange{Document: d.document, Operation: op, PathValues: values,
+			Method: r.Method, URL: r.URL.String(), Header: r.Header.Clone()}
+		unread := ""
+		if op.TakesJSON && r.Body != nil { // any other body is left to the handler, which may refuse it unread
+			var err error
+			if e.Body, err = io.ReadAll(r.Body); err != nil {
+				unread = err.Error()
+			}
+			r.Body = io.NopCloser(io.MultiReader(bytes.NewReader(e.Body), failing{err}))
 		}
-		in := &openapi3filter.RequestValidationInput{Request: look, PathParams: values, Route: route, Options: o}
-		asked := errors.Join(unread, openapi3filter.ValidateRequest(r.Context(), in))
-		seen := &recorder{ResponseWriter: w}
 		next.ServeHTTP(seen, r)
-		if asked != nil && seen.status < 400 {
-			wrong(fmt.Errorf("%s %s is answered with %d, and against the description: %w", r.Method, r.URL, seen.status, asked))
+		e.Status, e.ReplyHeader, e.Reply = seen.status, seen.Header(), seen.body.Bytes()
+		var v Verdict
+		if err := d.validator.Call("Validate", e, &v); err != nil {
+			wrong(fmt.Errorf("validate %s %s: %w", r.Method, r.URL, err))
 		}
-		out := &openapi3filter.ResponseValidationInput{RequestValidationInput: in, Status: seen.status, Header: seen.Header(), Options: o}
-		out.SetBodyBytes(seen.body.Bytes())
-		if err := openapi3filter.ValidateResponse(r.Context(), out); err != nil {
-			wrong(fmt.Errorf("the reply to %s %s is not as described: %w", r.Method, r.URL, err))
+		if why := cmp.Or(unread, v.Request); why != "" && e.Status < 400 {
+			wrong(fmt.Errorf("%s %s is answered with %d, and against the description: %s",
+				r.Method, r.URL, e.Status, why))
+		}
+		if v.Reply != "" {
+			wrong(fmt.Errorf("the reply to %s %s is not as described: %s", r.Method, r.URL, v.Reply))
 		}
 	})
 }

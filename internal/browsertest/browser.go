@@ -1,45 +1,33 @@
 // Package browsertest drives Chromium through the pages of servers that a test has
 // started, as a person would: it clicks, types, looks and reads. Chromium is looked for
-// on the PATH, and reaches nothing but loopback.
+// on the PATH, and reaches nothing but loopback. The program internal/testtools/browser
+// speaks to it.
 package browsertest
 
 import (
-	"context"
+	"cmp"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net"
 	"net/url"
 	"os"
-	"strings"
-	"sync"
 	"testing"
 	"time"
 
-	"github.com/chromedp/cdproto/cdp"
-	"github.com/chromedp/cdproto/emulation"
-	"github.com/chromedp/cdproto/fetch"
-	"github.com/chromedp/cdproto/page"
-	"github.com/chromedp/chromedp"
-	"github.com/chromedp/chromedp/kb"
-
 	"github.com/leaderlast/leaderlast/internal/hosttest"
+	"github.com/leaderlast/leaderlast/internal/tooltest"
 )
 
 // Keys for Press.
 const (
-	Tab   = kb.Tab
-	Enter = kb.Enter
+	Tab   = "\t"
+	Enter = "\r"
 )
 
 // A Browser is one tab of a Chromium of its own. It ends with its test.
 type Browser struct {
-	t    testing.TB
-	ctx  context.Context
-	most time.Duration // for anything
-
-	mu      sync.Mutex
-	console []string // what went wrong in the page
+	t      testing.TB
+	driver *tooltest.Tool
 }
 
 // A Config says how to start one. The zero value is fine.
@@ -59,101 +47,49 @@ type Config struct {
 func Start(t testing.TB, c Config) *Browser {
 	t.Helper()
 	program := hosttest.Tool(t, "chromium")
-	if c.Patience == 0 {
-		c.Patience = time.Minute
-	}
+	tooltest.Need(t)
+	c.Patience = cmp.Or(c.Patience, time.Minute)
 	dir, err := os.MkdirTemp("", "browser-")
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	options := []chromedp.ExecAllocatorOption{
-		chromedp.ExecPath(program), chromedp.UserDataDir(dir), chromedp.Env("HOME=" + dir),
-		chromedp.StartTimeout(c.Patience),
-		chromedp.Flag("no-sandbox", os.Getuid() == 0),
-		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.*"),
-	}
-	for _, flag := range []string{
-		"headless", "disable-gpu", "disable-quic", "no-first-run", "disable-background-networking", "disable-component-update", "disable-sync", "hide-scrollbars",
-	} {
-		options = append(options, chromedp.Flag(flag, true))
-	}
-	if len(c.Trust) > 0 {
-		options = append(options, chromedp.Flag("ignore-certificate-errors-spki-list", strings.Join(c.Trust, ",")))
-	}
-	all, cancelAll := chromedp.NewExecAllocator(context.Background(), options...)
-	t.Cleanup(cancelAll)
-	ctx, cancel := chromedp.NewContext(all)
-	t.Cleanup(cancel)
-	b := &Browser{t: t, ctx: ctx, most: c.Patience}
-	if err := chromedp.Do(ctx); err != nil {
-		t.Fatal("start chromium: ", err)
-	}
-	go b.listen()
-	if c.User != "" {
-		b.logIn(c.User, c.Password)
+	driver, err := tooltest.Start("browser")
+	if err != nil {
+		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if t.Failed() && ctx.Err() == nil {
-			t.Logf("the page says:\n%s\n%s", b.read("document.body.innerText"), b.Errors())
+		if err := driver.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	b := &Browser{t: t, driver: driver}
+	b.call("start chromium", "Launch", Launch{Config: c, Program: program, Dir: dir}, nil)
+	t.Cleanup(func() {
+		if t.Failed() {
+			text, err := eval[string](b, "document.body.innerText")
+			if err != nil {
+				text = err.Error()
+			}
+			t.Logf("the page says:\n%s\n%s", text, b.Errors())
 		}
 	})
 	return b
 }
 
-// listen keeps what the page says of its own faults. That a server which restarts does
-// not answer is none.
-func (b *Browser) listen() {
-	for m := range chromedp.Console(b.ctx) {
-		if m.Type == chromedp.ConsoleException || m.Type == chromedp.ConsoleError && m.Source != "network" {
-			b.mu.Lock()
-			b.console = append(b.console, m.Text)
-			b.mu.Unlock()
-		}
+// call calls a method of the driver. If that fails, so does the test, with what it tried.
+func (b *Browser) call(what, method string, arg, reply any) {
+	b.t.Helper()
+	if err := b.driver.Call(method, arg, reply); err != nil {
+		b.t.Fatalf("%s: %v", what, err)
 	}
 }
 
 // Errors returns what the console of the page has in red.
-func (b *Browser) Errors() []string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return append([]string(nil), b.console...)
-}
-
-// logIn answers the login of the browser.
-func (b *Browser) logIn(user, password string) {
-	yes := true
-	asked := chromedp.Events(b.ctx, fetch.AuthRequired)
-	paused := chromedp.Events(b.ctx, fetch.RequestPaused)
-	go func() {
-		for e, err := range asked {
-			if err != nil {
-				return
-			}
-			chromedp.Call(b.ctx, fetch.ContinueWithAuth, fetch.ContinueWithAuthParams{RequestID: e.RequestID, AuthChallengeResponse: &fetch.AuthChallengeResponse{
-				Response: fetch.AuthChallengeResponseResponseProvideCredentials, Username: user, Password: password}})
-		}
-	}()
-	go func() {
-		for e, err := range paused {
-			if err != nil {
-				return
-			}
-			chromedp.Call(b.ctx, fetch.ContinueRequest, fetch.ContinueRequestParams{RequestID: e.RequestID})
-		}
-	}()
-	if _, err := chromedp.Call(b.ctx, fetch.Enable, fetch.EnableParams{HandleAuthRequests: &yes}); err != nil {
-		b.t.Fatal(err)
-	}
-}
-
-func (b *Browser) do(what string, steps ...chromedp.Action[chromedp.Void]) {
+func (b *Browser) Errors() (lines []string) {
 	b.t.Helper()
-	ctx, cancel := context.WithTimeout(b.ctx, b.most)
-	defer cancel()
-	if err := chromedp.Do(ctx, steps...); err != nil {
-		b.t.Fatalf("%s: %v", what, err)
-	}
+	b.call("read the console", "Errors", None{}, &lines)
+	return lines
 }
 
 // Open opens a page on loopback.
@@ -163,23 +99,16 @@ func (b *Browser) Open(address string) {
 	if err != nil || !net.ParseIP(u.Hostname()).IsLoopback() {
 		b.t.Fatalf("%q is not on loopback (%v)", address, err)
 	}
-	b.do("open "+address, chromedp.Navigate(address))
+	b.call("open "+address, "Open", address, nil)
 }
 
 // eval returns what a script says, once it is no promise any more.
-func eval[T any](b *Browser, script string) (T, error) {
-	ctx, cancel := context.WithTimeout(b.ctx, b.most)
-	defer cancel()
-	return chromedp.Run(ctx, chromedp.Evaluate[T](script, chromedp.EvalAwaitPromise))
-}
-
-// read is eval for what may fail: the test has failed already.
-func (b *Browser) read(script string) string {
-	s, err := eval[string](b, script)
-	if err != nil {
-		return err.Error()
+func eval[T any](b *Browser, script string) (v T, err error) {
+	var result []byte
+	if err = b.driver.Call("Evaluate", script, &result); err == nil {
+		err = json.Unmarshal(result, &v)
 	}
-	return s
+	return v, err
 }
 
 // Eval returns what a script in the page says.
@@ -202,11 +131,8 @@ func (b *Browser) Await(condition string) {
 		watch.observe(document, { subtree: true, childList: true, attributes: true, characterData: true })
 		look()
 	})`)
-	if errors.Is(err, context.DeadlineExceeded) {
-		b.t.Fatalf("it never was so: %s", condition)
-	}
 	if err != nil {
-		b.t.Fatalf("%s: %v", condition, err)
+		b.t.Fatalf("wait until %s: %v", condition, err)
 	}
 }
 
@@ -236,13 +162,13 @@ func (b *Browser) Click(label string) {
 	b.t.Helper()
 	b.Await(button(label))
 	at := Eval[[]float64](b, `(b => { b.scrollIntoView({ block: 'center' }); const r = b.getBoundingClientRect(); return [r.x + r.width / 2, r.y + r.height / 2] })(`+button(label)+`)`)
-	b.do("click "+label, chromedp.MouseClickXY(at[0], at[1]))
+	b.call("click "+label, "Click", Point{X: at[0], Y: at[1]}, nil)
 }
 
 // Press presses keys: text, Tab, Enter.
 func (b *Browser) Press(keys string) {
 	b.t.Helper()
-	b.do("press keys", chromedp.KeyEvent(keys))
+	b.call("press keys", "Press", keys, nil)
 }
 
 // Focus puts the focus on what a selector finds.
@@ -274,28 +200,14 @@ func (b *Browser) Buttons() []string {
 // Size gives the window another size, and says whether it is dark there.
 func (b *Browser) Size(width, height int64, dark bool) {
 	b.t.Helper()
-	scheme := map[bool]string{true: "dark", false: "light"}[dark]
-	b.do("set the size", func(ctx context.Context, t *chromedp.Target) (v chromedp.Void, err error) {
-		if _, err = cdp.Call(ctx, t, emulation.SetDeviceMetricsOverride, emulation.SetDeviceMetricsOverrideParams{
-			Width: width, Height: height, DeviceScaleFactor: 1, Mobile: width < 500}); err == nil {
-			_, err = cdp.Call(ctx, t, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{
-				Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}})
-		}
-		return v, err
-	})
+	b.call("set the size", "Resize", Window{Width: width, Height: height, Dark: dark}, nil)
 }
 
 // Picture is a PNG of the whole page.
-func (b *Browser) Picture() []byte {
+func (b *Browser) Picture() (png []byte) {
 	b.t.Helper()
-	ctx, cancel := context.WithTimeout(b.ctx, b.most)
-	defer cancel()
-	yes := true
-	r, err := chromedp.Call(ctx, page.CaptureScreenshot, page.CaptureScreenshotParams{CaptureBeyondViewport: &yes})
-	if err != nil {
-		b.t.Fatal("take a picture: ", err)
-	}
-	return r.Data
+	b.call("take a picture", "Screenshot", None{}, &png)
+	return png
 }
 
 // quote returns text as a string of JavaScript.

@@ -130,6 +130,10 @@ func TestRules(t *testing.T) {
 		{"internal/deptest/x.go", "testing", "only tests and ...test packages import it"},
 		{"tracking/trackingtest/x.go", "testing", ""},
 		{"tracking/x_test.go", "testing/synctest", ""},
+		{"upgrade/httpapi/x_test.go", openapi + "/openapi3", "upgrade/httpapi may import of others"},
+		{"internal/browsertest/x.go", chromedp + "/chromedp", "internal/... may import of others"},
+		{"internal/testtools/browser/x.go", chromedp + "/chromedp", ""},
+		{"internal/testtools/browser/x.go", m + "internal/browsertest", ""},
 
 		// Habits.
 		{"tracking/x.go", "log", "is given a logger"},

@@ -17,7 +17,9 @@ func TestNoRaft(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, pkg := range []string{"upgrade", "upgrade/restart", "upgrade/httpapi", "upgrade/upgradecmd"} {
+	for _, pkg := range []string{
+		"upgrade", "upgrade/restart", "upgrade/httpapi", "upgrade/httpserver", "upgrade/upgradecmd",
+	} {
 		ours, others := Reach(files, pkg)
 		if len(others) == 0 {
 			t.Errorf("%s reaches nothing: has it moved?", pkg)

@@ -10,6 +10,9 @@ import (
 // Module is the path of the module.
 const Module = "github.com/leaderlast/leaderlast"
 
+// toolsModule is the directory of the nested module whose programs tests run.
+const toolsModule = "internal/testtools"
+
 // Modules of others that parts of this one are built on.
 const (
 	afero       = "github.com/spf13/afero"
@@ -118,8 +121,12 @@ var table = []row{
 	{Package: "tracking/trackingtest", Ours: []string{"tracking"}, Others: []string{goCmp}},
 	{Package: "upgrade/upgradetest", Ours: []string{"..."}, Others: []string{goCmp, hclog, xsys}},
 
-	{Package: "internal/apitest", Others: []string{openapi}},
-	{Package: "internal/browsertest", Ours: []string{"internal/hosttest"}, Others: []string{chromedp}},
+	// The nested module for what only tests depend on.
+	{Package: toolsModule + "/openapi", Ours: []string{"internal/apitest", "internal/tooltest"},
+		Others: []string{openapi}},
+	{Package: toolsModule + "/browser", Ours: []string{"internal/browsertest", "internal/tooltest"},
+		Others: []string{chromedp}},
+
 	{Package: "internal/...", Ours: []string{"internal/..."}, Others: []string{xsys, xtext, xmod}},
 	{Package: "examples/raftserver", Ours: []string{"archive", "cluster/...", "tracking", "upgrade", "upgrade/...", "examples/..."},
 		Others: []string{hclog, raft, cobra, xterm, prometheus, shellquote}},
@@ -180,7 +187,7 @@ func check(f File) (broken []string) {
 func checkImport(r row, f File, imported string) string {
 	ours, isOurs := strings.CutPrefix(imported+"/", Module+"/")
 	ours = path.Clean(ours)
-	helper := isSuite(f.Package)
+	helper := isSuite(f.Package) || within(f.Package, toolsModule)
 	switch {
 	case isOurs && f.Test:
 		return ""

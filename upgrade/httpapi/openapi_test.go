@@ -13,10 +13,7 @@ import (
 
 // Every route is described, and everything that is described is there.
 func TestOpenAPIRoutes(t *testing.T) {
-	d, err := apitest.Load(openAPI, "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	d := apitest.Load(t, openAPI, "")
 	h := &Handler{c: Config{Page: true}}
 	h.routes = h.withPage(h.table())
 	described := d.Paths()
@@ -36,10 +33,7 @@ func TestOpenAPIRoutes(t *testing.T) {
 
 // Who looks on sees what is not as described, or the other tests would prove nothing.
 func TestOpenAPIWatched(t *testing.T) {
-	d, err := apitest.Load(openAPI, "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	d := apitest.Load(t, openAPI, "")
 	for _, c := range []struct {
 		name, method, path, reply string
 		status                    int

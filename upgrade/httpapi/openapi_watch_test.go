@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/apitest"
+	"github.com/leaderlast/leaderlast/internal/tooltest"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
@@ -15,13 +16,12 @@ func described(t testing.TB, h http.Handler) http.Handler {
 	if _, ok := h.(*httpapi.Handler); !ok {
 		return h // a proxy, or another server that a test is about
 	}
+	if !tooltest.Available() {
+		return h // the test is worth running without; TestOpenAPIRoutes reports what is missing
+	}
 	text, err := os.ReadFile("openapi.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
-	d, err := apitest.Load(text, httpapi.DefaultPrefix)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return d.Watch(h, func(err error) { t.Error(err) })
+	return apitest.Load(t, text, httpapi.DefaultPrefix).Watch(h, func(err error) { t.Error(err) })
 }
