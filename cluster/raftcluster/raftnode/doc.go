@@ -13,6 +13,15 @@
 // upgrade.Config, and Close to its Stop. docs/cluster.md shows it, and
 // examples/raftserver is a whole server.
 //
+// # Versions of raft
+//
+// The package is tested with hashicorp/raft v1.7.3 and v1.8.0, and both read the same
+// files. With v1.8.0, raft-boltdb/v2 must not be v2.3.1, which imports a package that the
+// go-metrics of that raft no longer has. If the build fails with "does not contain package
+// github.com/hashicorp/go-metrics/compat", run:
+//
+//	go get github.com/hashicorp/raft-boltdb/v2@v2.3.0
+//
 // # Who may connect
 //
 // A Node has one TCP port, with TLS 1.3 and certificates on both sides. It carries raft's
