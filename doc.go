@@ -1,14 +1,18 @@
-// Package leaderlast is the root of a library with which a server replaces its own
-// running program: alone, or one member at a time across its cluster, the leader
-// last. This package has no code.
+// Package leaderlast is the root of a library with which a server replaces its own running program: alone, or one
+// member at a time across its cluster, the leader last. This package has no code.
 //
 // Start here:
 //
 //	upgrade/httpserver  a server with net/http, in two calls
 //	upgrade             the engine, for all other servers
 //
-// A host can replace some parts by its own. Each of them is an interface with an
-// implementation and a test suite:
+// To see an upgrade from start to finish:
+//
+//	go run ./examples/server demo
+//
+// # Parts that an application can replace
+//
+// Each is an interface with an implementation and a test suite:
 //
 //	archive       what gets installed              archive/archivetest
 //	cluster       who is in the cluster            cluster/clustertest
@@ -16,7 +20,59 @@
 //	upgrade       how a program is replaced        upgrade/upgradetest
 //	capabilities  how it keeps its capabilities    capabilities/capabilitiestest
 //
-// To see an upgrade from start to finish:
+// # Where to change what
 //
-//	go run ./examples/server demo
+// DESIGN.md has the architecture, and the doc.go of each package its rules. What operators and applications see:
+//
+//	upgrade                       Config, its defaults and hooks (Ready, Stop, Ended); what each verb does
+//	upgrade/api                   the fields of requests, status, checks and refusals
+//	upgrade/httpapi               routes, rights, limits, the client, the status page, the OpenAPI description
+//	upgrade/upgradecmd            commands, flags, output, exit codes
+//	upgrade/httpserver            the wiring of all this for net/http; the local socket of the commands
+//	upgrade/metrics               metrics for Prometheus
+//	upgrade/notify                the webhook for the end of a run
+//	upgrade/datacopy              the settings for copies of the application's data
+//	upgrade/restart               draining, inherited sockets, the ways to restart, a supervisor's restart policy
+//
+// The contracts and their backends:
+//
+//	archive                       archive formats, manifest, keys and signatures, the store on the disk
+//	tracking                      the stored fields of run, plan, report and history; the record in a file
+//	cluster                       membership, quorum arithmetic, a fixed list of servers
+//	cluster/raftcluster           membership and record over the application's own raft
+//	cluster/raftcluster/raftnode  a complete raft node: stores, transport, mutual TLS
+//	capabilities                  Linux file capabilities, setcap and sudo
+//
+// The engine, below upgrade/internal:
+//
+//	decide                        order of the members, gates, time limits, cancellation, the rollback target
+//	record                        reading, writing and polling the record; history; this member's report
+//	peer                          requests to other members: health, checks, versions, nudges
+//	staging                       receiving, verifying, fetching, serving and removing archives; free space
+//	turn                          the steps of this member's own turn; which old binaries are kept
+//	precheck                      the prerequisite checks of a machine, their texts and remedies
+//	swap                          writing the new binary, its owner and mode, the rename, and undoing it
+//	program                       the names of the files beside the program
+//	journal                       this machine's own state, and what a start does
+//	guard                         when a binary on trial has failed; its automatic rollback; the version probe
+//	guard/putback                 the manual rollback of one machine (put-back)
+//	watchdog                      the process that watches a server without a supervisor
+//	datafiles                     making and restoring copies of the application's data
+//	host                          what the operating system says of disks, mounts and processes
+//
+// Shared helpers, below internal:
+//
+//	reasons                       every reason for a wait, a failure or a refusal
+//	durable                       atomic writes and fsync
+//	sched                         leaving processor time to the application
+//	startup                       arguments, environment and directory of the next program
+//	supervisor                    recognizing a supervisor by its process
+//	plaintext, certfile           reading files that people edit
+//	version                       comparing versions
+//
+// The others there are small, or serve tests. deptest holds the rules about imports, and surface the list of public
+// names. The tests with real processes are in examples/server and examples/raftserver.
+//
+// Releases come in by upload alone ([github.com/leaderlast/leaderlast/upgrade.Orchestrator.Stage]): no package
+// downloads them from a release server.
 package leaderlast

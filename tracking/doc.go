@@ -21,7 +21,7 @@
 // turn at the same moment, and both would succeed.
 //
 // Values are emptied, never deleted. So a revision from before a clean-up can never be
-// taken for a later one.
+// taken for a later one, and a member that was away can tell that something was removed.
 //
 // # Old and new programs
 //

@@ -13,8 +13,8 @@ import (
 )
 
 // TestWaitsForTheDisk: between the last answer of the old program and the first of the new
-// one an upgrade waits for the disk three times at most: DESIGN.md names them. The new
-// program is in place for good, and its start counted, before it opens its data.
+// one an upgrade waits for the disk three times at most: package upgrade/internal/turn
+// names them. The new program is in place for good, and its start counted, before it opens its data.
 func TestWaitsForTheDisk(t *testing.T) {
 	long(t)
 	t.Parallel()

@@ -1,10 +1,3 @@
-// Package startup records how this process was started, and starts the next program in the
-// same way: with the same arguments, environment, working directory and umask, whatever the
-// application has changed since.
-//
-// Like os.Args, the record belongs to the process: upgrade.Probe makes it in the first line
-// of main, and returns nothing that could carry it to Boot and restart.New. Where nobody has
-// called Record, every function uses the process as it is now.
 package startup
 
 import (

@@ -40,6 +40,16 @@
 // You may leave out any of this. Exec works without sockets, too, but then clients are
 // refused until the new program listens.
 //
+// # Accepting when ready
+//
+// With AcceptWhenReady a program that fails before Ready takes no request with it, after an exec as after a hand-over.
+// The application has to make that call itself: upgrade.Config.Ready cannot open the port, because it asks the server
+// through that port. The setting holds at every start, so an application that asks its own port too early finds out at
+// its first start, and not in an upgrade.
+//
+// All clients that have waited come in at once. For the first 50 ms those that are being served go before the next
+// one, so that the first answers do not wait for the TLS handshakes of all.
+//
 // # What is promised
 //
 //   - A connection that has reached the queue of the kernel is neither refused nor reset. It
@@ -112,5 +122,6 @@
 // sockets.go has Config and its defaults, and drain.go lets clients finish.
 // pass_unix.go passes files to the next program: exec_unix.go, child_unix.go (a hand-over)
 // and lend_unix.go (a watcher) carry them. inherit.go takes them over, and match.go finds
-// the one that is asked for.
+// the one that is asked for. policy.go asks whether a supervisor starts the server again: systemd itself, others
+// through supervisor.go, openrc.go and supervisord.go. Package internal/supervisor recognizes their processes.
 package restart

@@ -1,14 +1,136 @@
-// Package decide is the state machine of an upgrade: who gets the next turn, when
-// a gate opens, how a run ends. Next looks at a View of the cluster and says the one
-// Step that comes next. It reads no clock and does no I/O, so that the model tests
-// can search every state, and the simulation can run whole upgrades.
+// Package decide is the state machine of an upgrade: who gets the next turn, when a gate opens, how a run ends, and
+// where a rollback goes. [Next] takes a [View] of the cluster and returns the one [Step] that comes next. It reads no
+// clock and does no I/O, so the model tests can search every state, and the simulation can run whole upgrades.
 //
-// Start reading at Next. The member's own part is in member.go, that of the leader
-// in coordinate.go, who gets the next turn in schedule.go, and what must hold before a
-// step in gates.go. Whom a leader proposes as its successor is in handover.go (the
-// cluster.Membership has the last word), how a run may begin in start.go, and which version
-// a rollback goes back to in history.go.
+// It imports the record (tracking), the members (cluster) and package api, and nothing that acts. DESIGN.md has the
+// states of a turn and the three gates.
 //
-// It imports the record (tracking), the members (cluster) and package api, and
-// nothing that acts.
+// # Time limits
+//
+// Timers measures the budgets on the coordinator's monotonic clock, and is given the time as an argument. Times in
+// the record are for people. Time in which the record cannot be read counts toward no limit.
+//
+//   - A member that does not answer before its turn is waited for as long as a turn may take. A pause does not count.
+//   - The turn in the run keeps two members from restarting at once; RestartLease does not. So a turn with a
+//     permission to restart is not failed before that permission has expired.
+//   - When a turn's time is up, the coordinator may see the member back with the old binary. It then waits up to three
+//     seconds for the member's reason, and until the cluster sees the member. MemberTimeout would say less.
+//   - A step that would change only texts and times is not written.
+//
+// # A member that waits
+//
+// A server that is not ready gets no new binary: nobody could tell an old fault from one of the release. Its turn
+// waits (ServerNotReady) until its time is up.
+//
+// Clients do not wait for a gate. While the pre-restart gate refuses, the member lets them in again. It also does so
+// when nobody has answered its request for five seconds, and asks again once somebody answers. A member that has
+// asked counts as reachable for RestartLease, because members may talk on the port that Drain closes.
+//
+// # After a crash
+//
+// The next process on the machine finds its turn in the record:
+//
+//	state of the turn  the new binary runs        the old binary runs
+//	claimed, prepared  reports rejoining          claims again; fails after MaxAttempts
+//	restarting         reports rejoining          claims again, if the new binary is still beside it. Fails if
+//	                                              the restart was given up, or after a rollback by hand (WrongDigest)
+//	rejoining          MinHealthy starts over     fails (WrongDigest)
+//	accepted, done     writes its final result    fails (WrongDigest)
+//
+// A member that has rolled back automatically fails its turn with PutBack and the reason before it does anything else.
+//
+// # Cancellation and retry
+//
+//   - A grant is taken back, a prepared binary is removed, and a restart that has begun is completed. A server that is
+//     alone, and is still draining, gives its permission back.
+//   - A cancellation does not wait until a new binary is healthy. It drops that turn, and the last line of the
+//     transcript says who runs what.
+//   - A cancelled run is shown as cancelled, whatever it failed with. The record keeps the reason, because that tells
+//     whether a member may still restart.
+//   - A retry is a new run with the same archive. Nobody gets a turn in it before every member has checked itself for
+//     this run. A member does that in the same loop in which it would restart, so nobody who still has a permission
+//     from the earlier run is overlooked.
+//
+// # The leader's turn
+//
+//  1. The leader prepares the new binary.
+//  2. It writes its successor into its turn: a healthy voter, if possible one that is done.
+//  3. It asks the backend to transfer leadership, and does not trust the answer. It waits until it sees that it no
+//     longer leads, and that another member has taken over in the record.
+//  4. It asks for its restart. Right before Stop it checks once more that it does not lead.
+//
+// A failed transfer is tried again with the next member, with growing pauses. A member that becomes leader in the
+// middle of its turn does the same. If the backend cannot transfer leadership (errors.ErrUnsupported), or nobody else
+// has a vote, the leader restarts while it leads, after all others. The transcript says so.
+//
+// A new coordinator takes over by a swap of the run that raises a counter in it. That is not written while nothing is
+// staged: a program without this library would meet log entries that it does not know.
+//
+// # Members that come, go, or are away
+//
+//   - A member that joins during a run has to verify the release and pass its checks before anybody else gets a turn.
+//     Then it gets its own.
+//   - One that leaves before its turn is passed over. One that leaves during its turn ends the run.
+//   - A run begins only when all members answer, except those that the operator has excluded (--forget): at the
+//     upload, at the start, or during the run. They are written into the plan, which coordinators of every version
+//     obey. After the run they count again.
+//   - If an excluded member has its turn, the time of that turn ends at once. The run fails, and the next one does
+//     without it: nobody can tell what that machine may still do.
+//   - Of two voters, neither can restart without an outage. That is refused unless the operator allows it, and even
+//     then no other member may be down.
+//
+// # A trial without a turn
+//
+// A run may end while a binary is on trial, or its member may be removed. The member then judges the binary itself,
+// and the final line of the run names it. What happens first ends the trial:
+//
+//	the binary is healthy for MinHealthy             it is accepted; only here do floor and latch move
+//	the guard finds that it has failed               it is rolled back
+//	a rollback begins, and this member can go back   the member gets a turn like any other
+//	its time is up, and there is no previous binary  it stays, so that a fix can be installed
+//
+// If a rollback has ended a trial, and is then cancelled or fails at another member, that binary stays.
+//
+// No gate permits such an automatic rollback, so no turn may be in flight beside it: trial_alone.go says how that is
+// ensured. A commit is refused meanwhile. Nobody waits for an excluded member. An earlier version on trial knows
+// nothing of this: the end of its run accepts it.
+//
+// # The rollback target
+//
+// All members go to the last version that ran on all of them before the present one. The run remembers the last two
+// such versions. [View.WayBack] alone says where a rollback goes and who takes part.
+//
+//   - The record may come from a backup, so the members' binaries count first: a version on record is a target only
+//     while a member runs or keeps it. If an earlier version has led and the record has no versions, the target is the
+//     one that most members run or keep.
+//   - Members that run the target are passed over.
+//   - A member that cannot go back may be excluded. The quorum still goes by who answers. If only one voter goes back,
+//     it has to transfer leadership to an excluded member. Earlier versions do not, so for them that is refused.
+//   - A rollback that has finished is not repeated, since a reply may have been lost. If it undid a release that
+//     stopped half-way, the version before is still kept, and is reached by naming it.
+//   - A rollback during an upgrade is a desired state in the run: see goback.go. It counts for that run only, so it
+//     ends if an earlier version stages something first.
+//   - A commit is refused while two versions run. It is about one version: a member that was upgraded since keeps its
+//     previous binary.
+//
+// # Drift
+//
+// A member has drifted if it runs another version than the last run left: that of a run that finished or was
+// committed, also after unstage. After a run that stopped half-way it is what the member's own turn brought, or else
+// the last version that ran on all. Drift is only shown. Nothing is written for it, and nothing is decided by it.
+//
+// # Files
+//
+//	decide.go       View, Step, Next: start here
+//	member.go       the member's own part
+//	coordinate.go   the coordinator's part
+//	schedule.go     who gets the next turn; members that come and go
+//	gates.go        the three gates
+//	timers.go       how long things have lasted
+//	handover.go     the leader's successor
+//	start.go        whether a run may begin
+//	way_back.go     where a rollback goes, with history.go
+//	polling.go      how often a member reads the record
+//	restored.go     a record that comes from a backup
+//	status.go       what the status shows, with plan.go, drift.go and remedy.go
 package decide

@@ -3,5 +3,5 @@
 // nothing.
 //
 // Start reading in host.go, which has what all systems share. It imports program, and
-// nothing else of the rooms beside it.
+// no other part of the engine.
 package host

@@ -64,8 +64,8 @@ const (
 )
 
 // Recovery is what is to be done: a function of the program at the path, what its
-// process is, the journal and the previous program, and of nothing else. DESIGN.md
-// has it as a table.
+// process is, the journal and the previous program, and of nothing else. The package
+// comment has it as a table.
 func (f Found) Recovery() recovery {
 	onTrial := f.Runs == swap.NewProgram && !f.Confirmed && (f.Phase == PhaseReplacing || f.Phase == PhaseRunning)
 	switch {

@@ -13,9 +13,13 @@ import (
 
 // The recovery is total: every cell is here, and none does what it must not.
 func TestRecoveryTable(t *testing.T) {
-	table, err := os.ReadFile("../../../DESIGN.md")
+	doc, err := os.ReadFile("doc.go")
 	if err != nil {
 		t.Fatal(err)
+	}
+	var table []string
+	for line := range strings.Lines(string(doc)) {
+		table = append(table, strings.Join(strings.Fields(strings.TrimPrefix(line, "//")), " "))
 	}
 	rows := map[string][]recovery{}
 	for _, phase := range []phase{PhaseNone, PhaseClaimed, PhaseReplacing, PhaseRunning, PhaseReturning} {
@@ -24,7 +28,7 @@ func TestRecoveryTable(t *testing.T) {
 				for _, previous := range []swap.Origin{swap.OldProgram, swap.NewProgram, swap.Foreign, swap.Missing} {
 					f := Found{Runs: runs, Phase: phase, Confirmed: i&1 > 0, Spent: i&2 > 0, NoWayBack: i&4 > 0, Unfit: i&8 > 0, Beside: i&16 > 0, Previous: previous}
 					r := f.Recovery()
-					row := fmt.Sprintf("| %s | %s |", cmp.Or(string(phase), "(none)"), runs)
+					row := fmt.Sprintf("%s %s", cmp.Or(string(phase), "(none)"), runs)
 					if !slices.Contains(rows[row], r) {
 						rows[row] = append(rows[row], r)
 					}
@@ -52,8 +56,8 @@ func TestRecoveryTable(t *testing.T) {
 			words = append(words, string(r))
 		}
 		slices.Sort(words)
-		if line := row + " " + strings.Join(words, "; ") + " |"; !strings.Contains(string(table), line) {
-			t.Errorf("DESIGN.md has no line %q", line)
+		if line := row + " " + strings.Join(words, "; "); !slices.Contains(table, line) {
+			t.Errorf("doc.go has no line %q", line)
 		}
 	}
 }
