@@ -28,6 +28,8 @@
 //	-o json           one JSON document on stdout; for commands that watch, one JSON object a
 //	                  line, the last of type "result" with the exit code
 //
+// With -o json every error has kind, reason and remedy, also Ctrl-C, a --timeout and wrong arguments.
+//
 // # Watching
 //
 // The upgrade runs in the server, and a watch only looks. You can end it and begin it again at any
@@ -41,6 +43,8 @@
 //
 // # Where to read on in the source
 //
-// Each command is in cmd_VERB.go (resume in cmd_pause.go, keygen and sign in cmd_key.go),
-// what it prints in text_*.go, and the end of a watch in text_result.go.
+// Each command is in cmd_VERB.go, with what it prints: resume in cmd_pause.go, keygen and sign in cmd_key.go.
+// group.go has "upgrade FILE" and the flags that several commands take, options.go the flags of all, and exit.go the
+// exit codes. The status, the checks, errors and the end of a watch are put into words in text_*.go, and a watch is
+// drawn in progress*.go.
 package upgradecmd
