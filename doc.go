@@ -73,6 +73,5 @@
 // The others there are small, or serve tests. deptest holds the rules about imports, and surface the list of public
 // names. The tests with real processes are in examples/server and examples/raftserver.
 //
-// Releases come in by upload alone ([github.com/leaderlast/leaderlast/upgrade.Orchestrator.Stage]): no package
-// downloads them from a release server.
+// Releases come in by upload alone, through Stage of package upgrade. No package downloads them from a release server.
 package leaderlast
