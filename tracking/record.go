@@ -312,6 +312,11 @@ type Report struct {
 	// turn. It counts only if it is Boot: a program that does not know this field keeps it.
 	OnTrial string `json:"on_trial,omitempty"`
 
+	// Features name what the program of the process FeaturesOf can do. They count only if that
+	// is Boot: a program that does not know these two fields keeps them as they are.
+	Features   []string `json:"features,omitempty"`
+	FeaturesOf string   `json:"features_of,omitempty"`
+
 	Extra Extra `json:"-"` // fields of newer releases, kept
 }
 

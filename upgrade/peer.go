@@ -10,6 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/record"
 )
@@ -23,8 +24,9 @@ const peerPatience = 700 * time.Millisecond
 func (o *Orchestrator) PeerReport(ctx context.Context) (PeerReport, error) {
 	s := o.started
 	r := PeerReport{
-		Member: o.self, Boot: s.BootID, Version: s.Identity.Version, Platform: s.Platform().String(), Previous: o.binaries.PreviousVersion(), Revoked: o.trust.Revoked(),
-		Reads: []int{tracking.Format}, Writes: tracking.Format,
+		Member: o.self, Boot: s.BootID, Version: s.Identity.Version, Platform: s.Platform().String(),
+		Previous: o.binaries.PreviousVersion(), Revoked: o.trust.Revoked(),
+		Reads: []int{tracking.Format}, Writes: tracking.Format, Features: decide.Features(),
 	}
 	if broken := o.started.Ledger.Now().Broken; broken != nil {
 		r.Journal = broken.Error()

@@ -20,6 +20,8 @@ type PeerReport struct {
 	Leader   string    `json:"leader,omitempty"`   // if it was seen a moment ago
 	At       time.Time `json:"at"`
 
+	Features []string `json:"features,omitempty"` // as in tracking.Report, of the process Boot
+
 	AtPath string `json:"at_path,omitempty"` // as in StatusMember
 
 	// Members are the IDs of the cluster, if this member is Leader. A member that was removed

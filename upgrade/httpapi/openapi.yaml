@@ -737,6 +737,7 @@ components:
         journal: { type: string }
         leader: { type: string }
         at: { $ref: "#/components/schemas/Time" }
+        features: { $ref: "#/components/schemas/Texts" }
         at_path: { type: string }
         members: { $ref: "#/components/schemas/Texts" }
         data: { $ref: "#/components/schemas/Data" }

@@ -114,8 +114,8 @@ func (p Client) Check(ctx context.Context, m cluster.Member, opt api.CheckOption
 	return r, nil
 }
 
-// Knows reports whether m knows how to Check, or does not say that it does not.
-func (p Client) Knows(ctx context.Context, m cluster.Member) bool {
+// hasCheckRoute reports false if m says that it has no route for Check.
+func (p Client) hasCheckRoute(ctx context.Context, m cluster.Member) bool {
 	resp, err := p.ask(ctx, http.MethodGet, m, "check", nil, nil)
 	if err == nil {
 		_ = resp.Body.Close()

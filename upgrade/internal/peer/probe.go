@@ -117,7 +117,7 @@ func (o *Others) Versions(ctx context.Context, v decide.View) map[string]api.Pee
 			r.Keeps = nil // an earlier process reported that, perhaps on a machine that was replaced
 		}
 		r.Boot, r.Version, r.Program, r.Platform = a.Boot, a.Version, a.Program, a.Platform
-		r.Previous, r.Revoked = a.Previous, a.Revoked
+		r.Previous, r.Revoked, r.Features, r.FeaturesOf = a.Previous, a.Revoked, a.Features, a.Boot
 		v.Reports[a.Member], answers[a.Member] = r, a
 	}
 	return answers

@@ -101,7 +101,10 @@ func (o *Others) RequirePauseAfter(ctx context.Context, v decide.View) error {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	for _, m := range v.Members {
-		if string(m.ID) == o.self || !o.Reachable() || o.client.Knows(ctx, m) {
+		if string(m.ID) == o.self || !o.Reachable() || v.Supports(string(m.ID), decide.FeaturePauseAfter) {
+			continue
+		}
+		if o.client.hasCheckRoute(ctx, m) { // the route came with that option, and before the features
 			continue
 		}
 		return &api.Refusal{Kind: api.Unsupported, Reason: reasons.EarlierVersion, Member: string(m.ID),

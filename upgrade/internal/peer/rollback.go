@@ -58,7 +58,8 @@ func (o *Others) CheckRollbackNow(ctx context.Context, v decide.View, b tracking
 	}
 	only, found := v.MemberOf(v.OnlyVoter(b.Forgotten))
 	id := string(only.ID)
-	if !found || id == o.self || len(cannot) == 0 || v.Reports[id].Version == b.To {
+	if !found || id == o.self || len(cannot) == 0 || v.Reports[id].Version == b.To ||
+		v.Supports(id, decide.FeatureRollbackCheck) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)

@@ -29,6 +29,7 @@ func (t *Turn) Report(ctx context.Context, v decide.View) error {
 		r.Member, r.Addr, r.Boot, r.Version, r.At = t.Self, v.Local.Addr, v.Boot, v.Local.Version, v.Now
 		r.Program, r.Platform = v.Local.Program, t.Started.Platform().String()
 		r.Formats, r.Writes = []int{tracking.Format}, tracking.Format
+		r.Features, r.FeaturesOf = decide.Features(), v.Boot
 		r.Rejoin, r.Lacks = v.Local.Rejoin, v.Local.Lacks
 		r.Previous, r.Revoked = t.Binaries.PreviousVersion(), t.Trust.Revoked()
 		switch {

@@ -1,0 +1,24 @@
+package decide
+
+import "slices"
+
+// Features are what other members have to know of a program before they rely on it, for example that
+// it obeys a new field of the run once it leads. The names are stored in reports, and never change.
+//
+// To add one, declare it here, add it to Features, and ask Supports before you rely on it. Programs
+// from before this list report no features: Supports is false for all that they can do.
+const (
+	FeaturePauseAfter    = "pause-after"    // it obeys Rules.PauseAfter
+	FeatureRollbackCheck = "rollback-check" // it answers a check with CheckOptions.Rollback
+)
+
+// Features returns those of this program.
+func Features() []string { return []string{FeaturePauseAfter, FeatureRollbackCheck} }
+
+// Supports reports whether the process that wrote the last report of member has the feature. A list
+// that an earlier process has left there does not count: the member may have been rolled back to a
+// program that keeps the field without knowing it.
+func (v View) Supports(member, feature string) bool {
+	r := v.Reports[member]
+	return r.FeaturesOf != "" && r.FeaturesOf == r.Boot && slices.Contains(r.Features, feature)
+}
