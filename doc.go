@@ -45,11 +45,15 @@
 //
 // The engine, below upgrade/internal:
 //
-//	decide                        order of the members, gates, time limits, cancellation, the rollback target
-//	record                        reading, writing and polling the record; history; this member's report
-//	peer                          requests to other members: health, checks, versions, nudges
-//	staging                       receiving, verifying, fetching, serving and removing archives; free space
-//	turn                          the steps of this member's own turn; which old binaries are kept
+//	decide                        order of the members, gates, time limits, cancellation, the rollback target; features
+//	record                        reading, writing and polling the record; history; logging the transcript
+//	peer                          requests to other members: health, checks, versions, certificates, nudges, downloads
+//	staging                       which releases are accepted; receiving, serving and removing archives; free space
+//	turn                          the steps of this member's own turn, its report, and judging a binary on trial
+//	binaries                      which old binaries are kept; binaries installed by hand; calling the Replacer
+//	health                        calling the hook Ready
+//	events                        calling the hook Ended, with retries
+//	lifecycle                     what requests get before Run, and when the server shuts down
 //	precheck                      the prerequisite checks of a machine, their texts and remedies
 //	swap                          writing the new binary, its owner and mode, the rename, and undoing it
 //	program                       the names of the files beside the program

@@ -70,21 +70,30 @@
 // store belongs to the Orchestrator alone, which removes everything from it that the
 // record does not name.
 //
+// # Rules of the loop and the verbs
+//
+//   - A start is one swap of the run, with all options of the operator in it. If two operators start at the same
+//     moment, one wins, and no option of the other gets into that run.
+//   - An upload checks only what it needs itself. Checks that may be skipped are left to the start, except for the
+//     space that the archive takes.
+//   - Every member is asked before a rollback is on record: see [Orchestrator.Rollback]. The command and the status
+//     page send back the version that they have asked about, and another target is refused.
+//   - What a machine cannot do, such as writing its journal, must not keep the run from ending. It is shown as the
+//     reason of the wait, and the time of that turn goes on.
+//   - Whenever the record or the journal cannot be written, clients are let in again. If the record cannot be written
+//     for lack of disk space or file descriptors, the member tries again, and its own status says so (OutOfResources).
+//   - A new process writes nothing to the record in its first 250 ms, unless it is ready earlier. So its first clients
+//     do not wait for the disk.
+//
 // # Where to read on in the source
 //
-// DESIGN.md explains how it works, and why. This package has the loop of one member,
-// Orchestrator.Run in orchestrator.go, and what an operator can ask for: a file each for
-// stage, start, pause, rollback, commit, unstage, check, plan and status. The parts are
-// packages of their own:
+// DESIGN.md has the architecture, and the doc.go at the top of the module says which package has what. This package
+// has the public types, the loop of one member, and a file for each verb of the operator:
 //
-//	api                requests and answers of operators: only data
-//	internal/decide    who is next, and when: the state machine, without I/O
-//	internal/precheck  every prerequisite of a machine, its text and its remedy
-//	internal/swap      the new program beside the old one, one rename, the way back
-//	internal/journal   how far this machine is, and what a start does
-//	internal/guard     a program on trial, and putting the previous one back
-//	internal/watchdog  the process that watches a server which nobody starts again
-//	internal/peer      members ask each other, and fetch the archive
-//	internal/host      what the operating system says of the machine
-//	internal/program   the file that runs, and the names of all that lies beside it
+//	config.go        the settings and their defaults
+//	orchestrator.go  New, which puts the parts together
+//	loop.go          Run: observe, decide, and have a part do the step
+//	stage.go, start.go, pause.go, rollback.go, commit.go, unstage.go, check.go, plan.go, status.go
+//	launch.go        what Start, Retry and Rollback share
+//	peer.go          what this member answers to others
 package upgrade

@@ -1,2 +1,15 @@
-// Package binaries owns the files beside the running binary.
+// Package binaries owns the binaries of this machine: the running one, the prepared one, and those that are kept for a
+// rollback. It calls the Replacer, one call at a time. Package swap is the built-in Replacer, and package program has
+// the names of the files.
+//
+//	replace.go   prepare, install, restore and discard, through the Replacer
+//	kept.go      which old binaries are kept, and when they are deleted
+//	byhand.go    noticing a binary that somebody has installed by hand
+//	binaries.go  the lock on the running file; leftovers of a crash
+//
+// # Kept binaries
+//
+// A member keeps the binary of the rollback target until another version has run on all members. A swap keeps only the
+// binary that it replaces. So before a run changes a machine, both its binaries get names of their own
+// (.NAME.kept...). After the run, the right one becomes the previous binary.
 package binaries

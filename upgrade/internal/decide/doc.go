@@ -127,6 +127,7 @@
 //	schedule.go     who gets the next turn; members that come and go
 //	gates.go        the three gates
 //	timers.go       how long things have lasted
+//	features.go     what a member's program can do
 //	handover.go     the leader's successor
 //	start.go        whether a run may begin
 //	way_back.go     where a rollback goes, with history.go

@@ -1,2 +1,7 @@
-// Package events tells the application that a run has ended.
+// Package events notifies the application of what has happened in the cluster. There is one event, the end of a run,
+// for the hook Ended. Package notify is a webhook for that hook.
+//
+// Only the coordinator notifies, with growing pauses, until the hook returns nil or ErrGivenUp. Then it writes the ID
+// of the run into its field told, so that no other process notifies again. A program of an earlier version keeps that
+// field. If the coordinator changes in between, the next one goes on, so delivery is at least once.
 package events

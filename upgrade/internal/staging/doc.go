@@ -1,2 +1,45 @@
-// Package staging owns this member's archive store.
+// Package staging brings an archive to this member, and owns its archive store.
+//
+//	upload.go          an operator's upload, and its size limit
+//	trust.go           which releases this machine accepts: keys, floor, latch, expiry
+//	hold.go, fetch.go  verifying the release of a run, and getting it from other members
+//	serve.go           giving it to other members
+//	await.go           waiting until all members hold it
+//	sweep.go           deleting the archives that the record no longer names
+//	disk.go, space.go  free space
+//
+// Stager alone sets the verified release: at an upload, in Hold, and in Release. A sweep clears it once the record
+// names no archive.
+//
+// # Spreading an archive
+//
+// The member that took the upload writes only the digest into the run. The others fetch the archive from any member
+// that has it.
+//
+//   - A download is one stream. If it breaks, it goes on from another member. Each holder serves UploadSlots at a
+//     time, two by default, so that those who have the archive soon serve the rest.
+//   - Each member checks the signature, the policy and every digest itself before it reports that it holds the
+//     release. The status becomes "staged" when all members hold it.
+//   - A member that runs the release already counts as holding it. Its new binary may trust other keys than those
+//     that signed the release.
+//   - A release may expire between the upload and the start. So every member checks expiry and counter again when a
+//     run begins, before anything is replaced, and the journal notes the result. A run that has begun goes on to its
+//     end, whatever expires meanwhile.
+//
+// # Free space
+//
+// Nothing is written unless it is known to fit, because archives usually share a disk with the application's data.
+//
+//   - Every member reports its free space. An upload is compared with it twice: by its announced size, and by its
+//     unpacked size once the beginning of the archive has arrived.
+//   - A member measures again before it fetches and before it unpacks: its report may be old, and earlier versions
+//     report nothing.
+//   - During a write the disk is measured every 256 KiB. A size may not have been announced, and others write too.
+//   - If one member lacks space, the archive is staged on none. The upload takes it off the record, and says who lacks
+//     how much.
+//   - If no upload is waiting any more, the member measures once a second, and opens nothing until there is space.
+//   - A disk can be full although it seemed to have space, because of a quota for example. Then the member tries again
+//     after a minute, and after that with growing pauses.
+//   - If two archives do not fit, the old one is removed for the next, provided it was installed everywhere. The
+//     archive of a failed run stays, because that run may be retried.
 package staging
