@@ -1,4 +1,4 @@
-package upgrade
+package upgrade_test
 
 import (
 	"errors"
@@ -10,6 +10,8 @@ import (
 
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
 // Where the new version was put back at the machine before the rollback that was asked for
@@ -17,9 +19,9 @@ import (
 // way back that an earlier upgrade has left.
 func TestRollbackNowAfterPutBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := upgraded(t, "m1", "m2", "m3")
-		f.sim.Lead("m1")
-		f.machines["m2"].edit = func(c *Config) {
+		f := Upgraded(t, "m1", "m2", "m3")
+		f.Sim.Lead("m1")
+		f.Machines["m2"].Edit = func(c *Config) {
 			c.ConfirmTimeout = time.Minute
 			if c.Started.Identity.Version == "1.2.0" {
 				c.Tracking = trackingtest.Faulty(c.Tracking, func(op, _ string) (bool, error) {
@@ -30,18 +32,18 @@ func TestRollbackNowAfterPutBack(t *testing.T) {
 				})
 			}
 		}
-		f.at("m2").kill(errKilled)
-		f.rest()
-		stage(t, f.at("m1"), "1.2.0")
-		asked := f.asksBack("m1", inState("m2", tracking.Restarting), func(*process) {})
-		if _, err := f.at("m1").Start(t.Context(), StartOptions{}); err != nil {
+		f.At("m2").Kill(ErrKilled)
+		f.Rest()
+		Stage(t, f.At("m1"), "1.2.0")
+		asked := asksBack(f, "m1", InState("m2", tracking.Restarting), func(*Proc) {})
+		if _, err := f.At("m1").Start(t.Context(), StartOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		r := f.goesBack(<-asked, "1.1.0")
+		r := goesBack(f, <-asked, "1.1.0")
 		if strings.Contains(r.FinalState, "nothing was replaced") || !strings.Contains(r.FinalState, "1.2.0 ran nowhere any more") {
 			t.Error(r.FinalState)
 		}
-		s, err := f.at("m1").Status(t.Context())
+		s, err := f.At("m1").Status(t.Context())
 		if err != nil || slices.Contains(s.Actions, "commit") || s.Progress.Skipped != 3 {
 			t.Errorf("%v, %+v, %v", s.Actions, s.Progress, err)
 		}

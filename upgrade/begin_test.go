@@ -1,4 +1,4 @@
-package upgrade
+package upgrade_test
 
 import (
 	"errors"
@@ -9,21 +9,23 @@ import (
 	"testing/synctest"
 	"time"
 
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 )
 
 // begins is Probe at a start of the server, and nothing else. Where that puts the program from
 // before back, started is its path.
-func (m *machine) begins() (started string) {
-	m.t.Helper()
-	s := guard.NewStarted(guard.Identity{Product: "kvd", Version: m.installed()})
+func begins(m *Machine) (started string) {
+	m.T.Helper()
+	s := guard.NewStarted(guard.Identity{Product: "kvd", Version: m.Installed()})
 	starts := make(chan string, 1)
-	s.Process.Start = func(p string) error { starts <- p; return errKilled }
-	p, err := ProgramAt(m.path)
+	s.Process.Start = func(p string) error { starts <- p; return ErrKilled }
+	p, err := ProgramAt(m.Path)
 	if err != nil {
-		m.t.Fatal(err)
+		m.T.Fatal(err)
 	}
-	s.BeginAs(p.inner())
+	s.BeginAs(Inner(p))
 	select {
 	case started = <-starts:
 	default:
@@ -36,17 +38,17 @@ func (m *machine) begins() (started string) {
 func TestPutBackBeforeBoot(t *testing.T) {
 	t.Setenv(guard.BegunEnv, "")
 	synctest.Test(t, func(t *testing.T) {
-		m := swapped(t)
+		m := Swapped(t)
 		for n := range 3 {
-			if started := m.begins(); started != "" || m.installed() != "1.1.0" {
-				t.Fatalf("start %d: started %q, installed %s", n, started, m.installed())
+			if started := begins(m); started != "" || m.Installed() != "1.1.0" {
+				t.Fatalf("start %d: started %q, installed %s", n, started, m.Installed())
 			}
 			os.Unsetenv(guard.BegunEnv) // with the process that ends
 		}
-		if started := m.begins(); started != m.path || m.installed() != "1.0.0" {
-			t.Errorf("started %q, installed %s", started, m.installed())
+		if started := begins(m); started != m.Path || m.Installed() != "1.0.0" {
+			t.Errorf("started %q, installed %s", started, m.Installed())
 		}
-		if s, err := m.start(); err != nil || s.PutBackFrom != "1.1.0" || !strings.Contains(s.PutBackWhy, "ended 3 times") {
+		if s, err := m.Start(); err != nil || s.PutBackFrom != "1.1.0" || !strings.Contains(s.PutBackWhy, "ended 3 times") {
 			t.Errorf("%+v, %v", s, err)
 		}
 	})
@@ -57,24 +59,24 @@ func TestPutBackBeforeBoot(t *testing.T) {
 func TestCountedOnce(t *testing.T) {
 	t.Setenv(guard.BegunEnv, "")
 	synctest.Test(t, func(t *testing.T) {
-		m := swapped(t)
+		m := Swapped(t)
 		for n := range 3 {
-			m.begins()
-			s, err := m.start()
-			if err != nil || s.UpgradedFrom != "1.0.0" || s.guard.Ledger.Now().Starts != n+1 {
-				t.Fatalf("start %d: %+v, %v", n, s.guard.Ledger.Now(), err)
+			begins(m)
+			s, err := m.Start()
+			if err != nil || s.UpgradedFrom != "1.0.0" || GuardOf(s).Ledger.Now().Starts != n+1 {
+				t.Fatalf("start %d: %+v, %v", n, GuardOf(s).Ledger.Now(), err)
 			}
 			if os.Getenv(guard.BegunEnv) != "" {
 				t.Error("it would be inherited")
 			}
-			s.guard.Trial.End() // dead
+			GuardOf(s).Trial.End() // dead
 			time.Sleep(2 * time.Hour)
 		}
-		if m.installed() != "1.1.0" {
+		if m.Installed() != "1.1.0" {
 			t.Error("what came to Boot was put back as if it had not")
 		}
-		s, err := m.start()
-		if !errors.Is(err, errKilled) || m.installed() != "1.0.0" {
+		s, err := m.Start()
+		if !errors.Is(err, ErrKilled) || m.Installed() != "1.0.0" {
 			t.Errorf("%+v, %v", s, err)
 		}
 	})
@@ -84,11 +86,11 @@ func TestCountedOnce(t *testing.T) {
 func TestPutBackHungBeforeBoot(t *testing.T) {
 	t.Setenv(guard.BegunEnv, "")
 	synctest.Test(t, func(t *testing.T) {
-		m := swapped(t)
-		m.begins()
+		m := Swapped(t)
+		begins(m)
 		time.Sleep(2 * time.Hour)
 		synctest.Wait()
-		if m.installed() != "1.0.0" {
+		if m.Installed() != "1.0.0" {
 			t.Error("it hangs for ever")
 		}
 	})
@@ -98,14 +100,14 @@ func TestPutBackHungBeforeBoot(t *testing.T) {
 func TestHungBeforeBootAndReplaced(t *testing.T) {
 	t.Setenv(guard.BegunEnv, "")
 	synctest.Test(t, func(t *testing.T) {
-		m := swapped(t)
-		m.begins()
-		if err := errors.Join(os.Remove(m.path), os.WriteFile(m.path, []byte("hotfix"), 0o755)); err != nil {
+		m := Swapped(t)
+		begins(m)
+		if err := errors.Join(os.Remove(m.Path), os.WriteFile(m.Path, []byte("hotfix"), 0o755)); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(2 * time.Hour)
 		synctest.Wait()
-		if b, err := os.ReadFile(m.path); err != nil || string(b) != "hotfix" {
+		if b, err := os.ReadFile(m.Path); err != nil || string(b) != "hotfix" {
 			t.Errorf("there is %q, %v", b, err)
 		}
 	})

@@ -1,4 +1,4 @@
-package upgrade
+package upgrade_test
 
 import (
 	"bytes"
@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/tracking"
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
 // further is the name of the fields that the later build has and the earlier has not.
@@ -89,20 +91,20 @@ func (b build) mark(marks map[string]bool, where string, v map[string]any) {
 func TestBuildsWithFurtherFields(t *testing.T) {
 	for _, later := range []string{"1.1.0", "1.0.0"} {
 		for _, state := range []tracking.State{"", tracking.Granted, tracking.Prepared, tracking.Rejoining} {
-			inBubble(t, fmt.Sprintf("%s has more, the leader dies while m3 is %q", later, state), func(t *testing.T) {
-				f := newFleet(t, "m1", "m2", "m3")
+			InBubble(t, fmt.Sprintf("%s has more, the leader dies while m3 is %q", later, state), func(t *testing.T) {
+				f := NewFleet(t, "m1", "m2", "m3")
 				all := &builds{t: t, marks: map[string]bool{}}
-				for id, m := range f.machines {
-					m.edit = func(c *Config) { c.Tracking = build{c.Tracking, c.Started.Identity.Version == later, all} }
-					f.at(id).kill(errKilled) // so that it takes the new configuration
+				for id, m := range f.Machines {
+					m.Edit = func(c *Config) { c.Tracking = build{c.Tracking, c.Started.Identity.Version == later, all} }
+					f.At(id).Kill(ErrKilled) // so that it takes the new configuration
 				}
-				f.settles()
+				settles(f)
 				if state != "" {
-					f.once(inState("m3", state), func() { f.at(f.leader()).kill(errKilled) })
+					f.Once(InState("m3", state), func() { f.At(f.Leader()).Kill(ErrKilled) })
 				}
-				f.start("m2", StartOptions{})
-				if r := f.ends(); r.Status != tracking.Finished || f.versions() != "m1 1.1.0, m2 1.1.0, m3 1.1.0" {
-					t.Errorf("ended %s: %s, with %s", r.Status, r.FinalState, f.versions())
+				f.Start("m2", StartOptions{})
+				if r := f.Ends(); r.Status != tracking.Finished || f.Versions() != "m1 1.1.0, m2 1.1.0, m3 1.1.0" {
+					t.Errorf("ended %s: %s, with %s", r.Status, r.FinalState, f.Versions())
 				}
 				all.mu.Lock()
 				defer all.mu.Unlock()
@@ -125,40 +127,41 @@ func TestBuildsWithFurtherFields(t *testing.T) {
 // it again.
 func TestBuildsWithFurtherFormat(t *testing.T) {
 	for _, state := range []tracking.State{tracking.Granted, tracking.Prepared, tracking.Rejoining} {
-		inBubble(t, string(state), func(t *testing.T) {
-			f := newFleet(t, "m1", "m2", "m3")
+		InBubble(t, string(state), func(t *testing.T) {
+			f := NewFleet(t, "m1", "m2", "m3")
 			swap := func(old, by string) (before []byte) {
-				before, rev, err := f.record.Load(t.Context(), tracking.KeyRun)
+				before, rev, err := f.Record.Load(t.Context(), tracking.KeyRun)
 				if err != nil {
 					t.Fatal(err)
 				}
-				if _, err := f.record.Swap(t.Context(), tracking.KeyRun, rev, bytes.Replace(before, []byte(old), []byte(by), 1)); err != nil {
+				if _, err := f.Record.Swap(t.Context(), tracking.KeyRun, rev, bytes.Replace(before, []byte(old),
+					[]byte(by), 1)); err != nil {
 					t.Fatal(err)
 				}
 				return before
 			}
-			f.once(inState("m2", state), func() { swap(`{"format":1,`, `{"format":2,`) })
-			stage(t, f.at("m1"), "1.1.0")
-			if _, err := f.at("m1").Start(t.Context(), StartOptions{}); err != nil {
+			f.Once(InState("m2", state), func() { swap(`{"format":1,`, `{"format":2,`) })
+			Stage(t, f.At("m1"), "1.1.0")
+			if _, err := f.At("m1").Start(t.Context(), StartOptions{}); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(time.Minute)
-			was, versions := f.out, f.versions()
-			read, _, err := f.record.Load(t.Context(), tracking.KeyRun)
+			was, versions := f.Out, f.Versions()
+			read, _, err := f.Record.Load(t.Context(), tracking.KeyRun)
 			if err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(2 * time.Hour)
-			if _, err := f.at("m3").Status(t.Context()); !errors.Is(err, tracking.ErrFormat) {
+			if _, err := f.At("m3").Status(t.Context()); !errors.Is(err, tracking.ErrFormat) {
 				t.Errorf("Status = %v, want tracking.ErrFormat", err)
 			}
 			if now := swap(`{"format":2,`, `{"format":1,`); !bytes.Equal(now, read) {
 				t.Errorf("it was written over:\n%s\nwas\n%s", now, read)
 			}
-			if len(f.out) != len(was) || f.versions() != versions {
-				t.Errorf("%s restarted, and it is %s; it was %s", f.out, f.versions(), versions)
+			if len(f.Out) != len(was) || f.Versions() != versions {
+				t.Errorf("%s restarted, and it is %s; it was %s", f.Out, f.Versions(), versions)
 			}
-			if r := f.ends(); r.Status != tracking.Finished {
+			if r := f.Ends(); r.Status != tracking.Finished {
 				t.Errorf("ended %s: %s", r.Status, r.FinalState)
 			}
 		})

@@ -1,4 +1,4 @@
-package upgrade
+package upgrade_test
 
 import (
 	"errors"
@@ -9,41 +9,44 @@ import (
 
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
 // While a run is being cancelled, nothing else begins, and whoever wants it to is told
 // why, and not to cancel.
 func TestBeginWhileCancelling(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, "m1", "m2", "m3")
-		f.once(inState("m2", tracking.Restarting), func() {
-			go func() { _ = f.at("m3").Unstage(t.Context(), UnstageOptions{By: "jane"}) }()
+		f := NewFleet(t, "m1", "m2", "m3")
+		f.Once(InState("m2", tracking.Restarting), func() {
+			go func() { _ = f.At("m3").Unstage(t.Context(), UnstageOptions{By: "jane"}) }()
 			synctest.Wait() // it is on record
-			for what, begin := range map[string]func(*process) error{
-				"start":    func(p *process) error { _, err := p.Start(t.Context(), StartOptions{}); return err },
-				"retry":    func(p *process) error { _, err := p.Retry(t.Context(), RetryOptions{}); return err },
-				"rollback": func(p *process) error { _, err := p.Rollback(t.Context(), RollbackOptions{}); return err },
-				"stage": func(p *process) error {
+			for what, begin := range map[string]func(*Proc) error{
+				"start":    func(p *Proc) error { _, err := p.Start(t.Context(), StartOptions{}); return err },
+				"retry":    func(p *Proc) error { _, err := p.Retry(t.Context(), RetryOptions{}); return err },
+				"rollback": func(p *Proc) error { _, err := p.Rollback(t.Context(), RollbackOptions{}); return err },
+				"stage": func(p *Proc) error {
 					_, err := p.Stage(t.Context(), strings.NewReader("something else"), StageOptions{Size: -1})
 					return err
 				},
-				"stage it again": func(p *process) error {
-					_, err := p.Stage(t.Context(), strings.NewReader(string(packed(t, "1.1.0"))), StageOptions{Size: -1})
+				"stage it again": func(p *Proc) error {
+					_, err := p.Stage(t.Context(), strings.NewReader(string(Packed(t, "1.1.0"))), StageOptions{Size: -1})
 					return err
 				},
 			} {
-				no := wantRefusal(t, begin(f.at("m1")), Conflict, "Cancelling")
+				no := WantRefusal(t, begin(f.At("m1")), Conflict, "Cancelling")
 				if !strings.Contains(no.Message, "being cancelled by jane") || strings.Contains(no.Remedy, "unstage") {
 					t.Errorf("%s: %+v", what, no)
 				}
 			}
-			c, err := f.at("m1").Check(t.Context(), CheckOptions{})
-			if k := checkOf(c.Checks, "m1", "run-in-progress"); err != nil || k.Result != Fail || !strings.Contains(k.Title, "being cancelled") || strings.Contains(k.Fix.Text, "unstage") {
+			c, err := f.At("m1").Check(t.Context(), CheckOptions{})
+			if k := CheckOf(c.Checks, "m1", "run-in-progress"); err != nil || k.Result != Fail ||
+				!strings.Contains(k.Title, "being cancelled") || strings.Contains(k.Fix.Text, "unstage") {
 				t.Errorf("check: %v, %+v", err, k)
 			}
 		})
-		f.start("m3", StartOptions{})
-		f.gone()
+		f.Start("m3", StartOptions{})
+		f.Gone()
 		time.Sleep(time.Minute)
 	})
 }
@@ -52,8 +55,8 @@ func TestBeginWhileCancelling(t *testing.T) {
 // back by then. Nobody is advised to go on with an archive that is gone.
 func TestCancelledForAll(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, "m1", "m2", "m3")
-		f.machines["m2"].edit = func(c *Config) {
+		f := NewFleet(t, "m1", "m2", "m3")
+		f.Machines["m2"].Edit = func(c *Config) {
 			c.ConfirmTimeout = time.Minute
 			if c.Started.Identity.Version == "1.1.0" { // it cannot even say that it is back
 				c.Tracking = trackingtest.Faulty(c.Tracking, func(op, _ string) (bool, error) {
@@ -64,23 +67,23 @@ func TestCancelledForAll(t *testing.T) {
 				})
 			}
 		}
-		f.at("m2").kill(errKilled)
-		f.rest()
+		f.At("m2").Kill(ErrKilled)
+		f.Rest()
 		var said []Status
-		f.once(func(r tracking.Run) bool { return r.Status == tracking.Failed }, func() {
-			s, err := f.at("m3").Status(t.Context())
+		f.Once(func(r tracking.Run) bool { return r.Status == tracking.Failed }, func() {
+			s, err := f.At("m3").Status(t.Context())
 			if err != nil {
 				t.Error(err)
 			}
 			said = append(said, s)
 		})
-		f.start("m3", StartOptions{})
+		f.Start("m3", StartOptions{})
 		time.Sleep(30 * time.Second)
-		if err := f.at("m3").Unstage(t.Context(), UnstageOptions{By: "jane"}); err != nil {
+		if err := f.At("m3").Unstage(t.Context(), UnstageOptions{By: "jane"}); err != nil {
 			t.Fatal(err)
 		}
-		f.gone()
-		s, err := f.at("m1").Status(t.Context())
+		f.Gone()
+		s, err := f.At("m1").Status(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -15,10 +15,10 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
 )
 
-// checkCluster checks what stands in the way in the cluster as a whole, as far as
-// it can be seen from here. Alone there is nothing to judge. They have no Member:
-// they are the same from any.
-func (o *Orchestrator) checkCluster(ctx context.Context, v decide.View, quorum []Check, unseen []string, unchecked map[string]string) []Check {
+// checkCluster checks the cluster as a whole, as far as that can be seen from here. The checks name no
+// member: they are the same from any. A server that is alone has none.
+func (o *Orchestrator) checkCluster(ctx context.Context, v decide.View, quorum []Check, unseen []string,
+	unchecked map[string]string) []Check {
 	if v.Alone() {
 		return nil
 	}
@@ -43,7 +43,7 @@ func (o *Orchestrator) checkCluster(ctx context.Context, v decide.View, quorum [
 	return checks
 }
 
-// ownChecks says who has judged its own machine; unchecked says why one has not.
+// ownChecks says whether every member has checked its own machine; unchecked says why one has not.
 func ownChecks(v decide.View, unchecked map[string]string) Check {
 	k := Check{ID: api.CheckOwn, Severity: Blocker, Result: Pass, Title: "Every member has checked its own machine.",
 		Why: "what is wrong with one machine shows on that machine alone"}
@@ -64,8 +64,8 @@ func ownChecks(v decide.View, unchecked map[string]string) Check {
 	return k
 }
 
-// sparable judges whether the cluster can do without each of its members in turn. Those that
-// are given up do not count as up.
+// sparable checks whether the cluster can do without each of its members in turn. Excluded members
+// do not count as up.
 func sparable(v decide.View, opt CheckOptions) []Check {
 	checks := v.Sparable(opt.AllowOutage)
 	k := &checks[0]
@@ -110,8 +110,7 @@ func (o *Orchestrator) leaderCanHandOver(ctx context.Context, v decide.View) Che
 	return k
 }
 
-// canHandOver asks whether leadership can be let go of: to hand it to oneself
-// changes nothing.
+// canHandOver asks whether leadership can be transferred. A transfer to oneself changes nothing.
 func (o *Orchestrator) canHandOver(ctx context.Context, v decide.View) error {
 	if v.Unvoted() {
 		return fmt.Errorf("there is no other voter: %w", errors.ErrUnsupported)

@@ -1,4 +1,4 @@
-package upgrade
+package upgrade_test
 
 import (
 	"context"
@@ -7,12 +7,15 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/tracking"
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
 // A crew is a cluster that stands still: "m1* m2 m3! m4?" is led by m1, m3 does not
@@ -49,9 +52,9 @@ func (c *crew) TransferLeadership(_ context.Context, to cluster.MemberID) error 
 }
 
 // at is an Orchestrator of m1 in that cluster; what is staged there is by it alone.
-func (c *crew) at(t *testing.T, m *machine) *process {
-	m.edit = func(config *Config) { config.Cluster = c }
-	return m.boot()
+func (c *crew) at(t *testing.T, m *Machine) *Proc {
+	m.Edit = func(config *Config) { config.Cluster = c }
+	return m.Boot()
 }
 
 func TestClusterChecks(t *testing.T) {
@@ -77,8 +80,8 @@ func TestClusterChecks(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				crew := newCrew(c.members)
 				crew.letGo = c.letGo
-				p := crew.at(t, newMachine(t))
-				defer p.end()
+				p := crew.at(t, NewMachine(t))
+				defer p.End()
 				r, err := p.Check(t.Context(), CheckOptions{AllowOutage: c.allow})
 				if err != nil {
 					t.Fatal(err)
@@ -141,9 +144,9 @@ func TestClusterPlan(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				crew := newCrew("m1*")
-				p := crew.at(t, newMachine(t))
-				defer p.end()
-				stage(t, p, "1.1.0")
+				p := crew.at(t, NewMachine(t))
+				defer p.End()
+				Stage(t, p, "1.1.0")
 				crew.mu.Lock()
 				crew.members, crew.letGo = newCrew(c.members).members, c.letGo
 				crew.mu.Unlock()
@@ -185,29 +188,73 @@ func TestClusterPlan(t *testing.T) {
 	}
 }
 
-func (c *crew) record(_ *testing.T, p *process) tracking.Store { return p.c.Tracking }
+func (c *crew) record(_ *testing.T, p *Proc) tracking.Store { return p.Config.Tracking }
 
 // The members run two versions after a release that stopped half-way: whoever is asked,
 // the plan leaves the one that ran on all, and a rollback would go there.
 func TestClusterPlanOfTwoVersions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := failed12(t)
-		if err := f.at("m1").Unstage(t.Context(), UnstageOptions{}); err != nil {
+		if err := f.At("m1").Unstage(t.Context(), UnstageOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()
-		stage(t, f.at("m1"), "1.3.0")
-		for id := range f.machines {
-			p, err := f.at(id).Plan(t.Context(), CheckOptions{})
+		Stage(t, f.At("m1"), "1.3.0")
+		for id := range f.Machines {
+			p, err := f.At(id).Plan(t.Context(), CheckOptions{})
 			if err != nil || p.From != "1.1.0" || p.WayBack != "1.1.0 is kept beside the program on every member" {
 				t.Errorf("%s: from %s, %s: %v", id, p.From, p.WayBack, err)
 			}
 		}
-		if _, err := f.at("m2").Start(t.Context(), StartOptions{}); err != nil {
+		if _, err := f.At("m2").Start(t.Context(), StartOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		if r := f.ends(); r.Status != tracking.Finished || r.From != "1.1.0" {
+		if r := f.Ends(); r.Status != tracking.Finished || r.From != "1.1.0" {
 			t.Errorf("%s from %s: %s", r.Status, r.From, r.FinalState)
 		}
+	})
+}
+
+// Who may only look cannot hold up an upgrade, however many ask, and however often.
+func TestLookersHoldNothingUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var checks atomic.Int32
+		m := NewMachine(t)
+		m.Edit = func(c *Config) {
+			c.Restart.Check = func(context.Context, string) error {
+				checks.Add(1)
+				time.Sleep(30 * time.Millisecond)
+				return nil
+			}
+		}
+		p := m.Boot()
+		synctest.Wait()
+		began, over := time.Now(), make(chan struct{})
+		var all sync.WaitGroup
+		for i := range 300 {
+			all.Go(func() {
+				for {
+					select {
+					case <-over:
+						return
+					default:
+					}
+					if _, err := p.Check(t.Context(), CheckOptions{AllowOutage: i%30 == 0}); err != nil {
+						t.Errorf("a check is refused: %v", err)
+						return
+					}
+				}
+			})
+		}
+		time.Sleep(time.Second)
+		if n := checks.Load(); n > 40 {
+			t.Errorf("%d checks within a second", n)
+		}
+		Stage(t, p, "1.1.0")
+		if took := time.Since(began); took > 2*time.Second {
+			t.Errorf("staged after %v", took)
+		}
+		close(over)
+		all.Wait()
 	})
 }

@@ -1,4 +1,4 @@
-package upgrade
+package upgrade_test
 
 import (
 	"slices"
@@ -6,7 +6,9 @@ import (
 	"testing"
 	"testing/synctest"
 
+	. "github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
 // A member warns of its own open port, also when another member asks, and is ready all the same.
@@ -24,8 +26,8 @@ func TestOpenPortWarns(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			crew := newCrew("m1* m2 m3")
 			crew.members[c.open].OpenPort = "192.0.2.1:7000"
-			p := crew.at(t, newMachine(t))
-			defer p.end()
+			p := crew.at(t, NewMachine(t))
+			defer p.End()
 			synctest.Wait() // until Run has begun
 			r, err := p.Check(t.Context(), c.opt)
 			var k Check

@@ -1,4 +1,4 @@
-package upgrade
+package upgrade_test
 
 import (
 	"slices"
@@ -6,7 +6,9 @@ import (
 	"testing"
 	"testing/synctest"
 
+	. "github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
 // A check that passes says nothing of the cluster that is untrue.
@@ -25,8 +27,8 @@ func TestCheckTitles(t *testing.T) {
 	} {
 		t.Run(tt.want, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				p := newCrew(tt.members).at(t, newMachine(t))
-				defer p.end()
+				p := newCrew(tt.members).at(t, NewMachine(t))
+				defer p.End()
 				r, err := p.Check(t.Context(), tt.opt)
 				if err != nil {
 					t.Fatal(err)

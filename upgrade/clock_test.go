@@ -1,4 +1,4 @@
-package upgrade
+package upgrade_test
 
 import (
 	"context"
@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/tracking"
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
 // A clocked is the record as a member has it whose clock is ahead of the others: what
@@ -40,24 +42,24 @@ func (c clocked) Swap(ctx context.Context, key string, old tracking.Revision, va
 }
 
 // clocks gives each member of f a clock, which shows the true time at first.
-func (f *fleet) clocks() map[string]*atomic.Int64 {
+func clocks(f *Fleet) map[string]*atomic.Int64 {
 	all := map[string]*atomic.Int64{}
-	for id, m := range f.machines {
+	for id, m := range f.Machines {
 		ahead := &atomic.Int64{}
 		all[id] = ahead
-		m.edit = func(c *Config) {
+		m.Edit = func(c *Config) {
 			c.Tracking, c.MemberTimeout = clocked{c.Tracking, ahead}, 20*time.Minute
 		}
-		f.at(id).kill(errKilled) // so that it takes the new configuration
+		f.At(id).Kill(ErrKilled) // so that it takes the new configuration
 	}
-	f.settles()
+	settles(f)
 	return all
 }
 
 // settles waits until all members are back; m1 leads then.
-func (f *fleet) settles() {
+func settles(f *Fleet) {
 	time.Sleep(5 * time.Second)
-	f.sim.Lead("m1")
+	f.Sim.Lead("m1")
 }
 
 // A clock that is set an hour forward or back, on the member that leads or on the one
@@ -65,21 +67,21 @@ func (f *fleet) settles() {
 // time that has passed.
 func TestClocksJump(t *testing.T) {
 	for _, by := range []time.Duration{time.Hour, -time.Hour} {
-		ends := func(t *testing.T, f *fleet, within time.Duration) {
+		ends := func(t *testing.T, f *Fleet, within time.Duration) {
 			t.Helper()
 			began := time.Now()
-			r := f.ends()
-			if got := f.versions(); r.Status != tracking.Finished || got != "m1 1.1.0, m2 1.1.0, m3 1.1.0" {
-				t.Errorf("ended %s: %s, with %s\n%s", r.Status, r.FinalState, got, f.machines["m1"].transcript())
+			r := f.Ends()
+			if got := f.Versions(); r.Status != tracking.Finished || got != "m1 1.1.0, m2 1.1.0, m3 1.1.0" {
+				t.Errorf("ended %s: %s, with %s\n%s", r.Status, r.FinalState, got, f.Machines["m1"].Transcript())
 			}
 			if took := time.Since(began); took > within {
-				t.Errorf("took %v\n%s", took, f.machines["m1"].transcript())
+				t.Errorf("took %v\n%s", took, f.Machines["m1"].Transcript())
 			}
 		}
-		inBubble(t, fmt.Sprintf("it differs by %v from that of the member that is asked", by), func(t *testing.T) {
-			f := newFleet(t, "m1", "m2", "m3")
-			f.clocks()["m1"].Store(int64(by))
-			f.start("m3", StartOptions{})
+		InBubble(t, fmt.Sprintf("it differs by %v from that of the member that is asked", by), func(t *testing.T) {
+			f := NewFleet(t, "m1", "m2", "m3")
+			clocks(f)["m1"].Store(int64(by))
+			f.Start("m3", StartOptions{})
 			ends(t, f, time.Minute)
 		})
 		for _, state := range []tracking.State{tracking.Granted, tracking.Claimed, tracking.Prepared, tracking.Restarting, tracking.Rejoining, tracking.Accepted} {
@@ -88,19 +90,19 @@ func TestClocksJump(t *testing.T) {
 				if dies {
 					name = fmt.Sprintf("the leader dies while m2 is %s, and the clocks of the others differ by %v", state, by)
 				}
-				inBubble(t, name, func(t *testing.T) {
-					f := newFleet(t, "m1", "m2", "m3")
-					clocks := f.clocks()
-					f.once(inState("m2", state), func() {
+				InBubble(t, name, func(t *testing.T) {
+					f := NewFleet(t, "m1", "m2", "m3")
+					clocks := clocks(f)
+					f.Once(InState("m2", state), func() {
 						if !dies {
 							clocks["m1"].Store(int64(by))
 							return
 						}
 						clocks["m2"].Store(int64(by))
 						clocks["m3"].Store(int64(by))
-						f.at("m1").kill(errKilled)
+						f.At("m1").Kill(ErrKilled)
 					})
-					f.start("m3", StartOptions{})
+					f.Start("m3", StartOptions{})
 					ends(t, f, 2*time.Minute)
 				})
 			}

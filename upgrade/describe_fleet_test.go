@@ -1,4 +1,4 @@
-package upgrade
+package upgrade_test
 
 import (
 	"bytes"
@@ -13,25 +13,27 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/tracking"
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
 // same fails unless all members give the same status, and returns it.
-func (f *fleet) same() Status {
-	f.t.Helper()
+func same(f *Fleet) Status {
+	f.T.Helper()
 	var first Status
 	for i, id := range []string{"m1", "m2", "m3"} {
-		s, err := f.at(id).Status(f.ctx)
+		s, err := f.At(id).Status(f.Ctx)
 		if err != nil {
-			f.t.Fatalf("%s: %v", id, err)
+			f.T.Fatalf("%s: %v", id, err)
 		}
 		if s.ObservedBy != id {
-			f.t.Errorf("%s says that it is %s", id, s.ObservedBy)
+			f.T.Errorf("%s says that it is %s", id, s.ObservedBy)
 		}
 		s.ObservedAt, s.ObservedBy, s.Restart, s.ProgramPath = time.Time{}, "", nil, ""
 		if i == 0 {
 			first = s
 		} else if diff := cmp.Diff(first, s); diff != "" {
-			f.t.Errorf("m1 and %s say different things:\n%s", id, diff)
+			f.T.Errorf("m1 and %s say different things:\n%s", id, diff)
 		}
 	}
 	return first
@@ -48,19 +50,19 @@ func states(s Status) string {
 // Before, in the middle and after: whoever is asked says the same.
 func TestClusterStatus(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, "m1", "m2", "m3")
+		f := NewFleet(t, "m1", "m2", "m3")
 		// Nothing is on record, so each member is asked for what it runs.
-		s := f.same()
+		s := same(f)
 		if got := states(s); s.Status != "none" || got != "m1 1.0.0 pending, m2 1.0.0 pending, m3 1.0.0 pending" || s.Versions["1.0.0"] != 3 || len(s.Versions) != 1 {
 			t.Errorf("at first: %s, %s, %v", s.Status, got, s.Versions)
 		}
-		if data, _, _ := f.record.Load(t.Context(), tracking.KeyMember+"m2"); data != nil {
+		if data, _, _ := f.Record.Load(t.Context(), tracking.KeyMember+"m2"); data != nil {
 			t.Errorf("something was written: %s", data)
 		}
 		looked := false
-		f.once(inState("m3", tracking.Prepared), func() {
+		f.Once(InState("m3", tracking.Prepared), func() {
 			looked = true
-			s := f.same()
+			s := same(f)
 			if got := states(s); got != "m1 1.0.0 pending, m2 1.1.0 done, m3 1.0.0 prepared" {
 				t.Error(got)
 			}
@@ -77,15 +79,15 @@ func TestClusterStatus(t *testing.T) {
 				t.Errorf("m3 has until %v", u)
 			}
 		})
-		f.start("m2", StartOptions{By: "jane"})
-		if r := f.ends(); r.Status != tracking.Finished {
+		f.Start("m2", StartOptions{By: "jane"})
+		if r := f.Ends(); r.Status != tracking.Finished {
 			t.Fatalf("ended %s: %s", r.Status, r.FinalState)
 		}
 		if !looked {
 			t.Error("nobody looked")
 		}
 		time.Sleep(time.Minute) // the last one is back and has said so
-		s = f.same()
+		s = same(f)
 		if got := states(s); s.Status != "finished" || got != "m1 1.1.0 done, m2 1.1.0 done, m3 1.1.0 done" || s.Progress != (Progress{Done: 3, Total: 3}) {
 			t.Errorf("at last: %s, %s, %+v", s.Status, got, s.Progress)
 		}
@@ -101,13 +103,13 @@ func TestClusterStatus(t *testing.T) {
 // is.
 func TestClusterPlanBeforeStaging(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, "m1", "m2", "m3")
-		data := packed(t, "1.1.0")
+		f := NewFleet(t, "m1", "m2", "m3")
+		data := Packed(t, "1.1.0")
 		head, err := archive.ReadHead(bytes.NewReader(data), int64(len(data)))
 		if err != nil {
 			t.Fatal(err)
 		}
-		plan, err := f.at("m3").Plan(f.ctx, CheckOptions{Head: &head})
+		plan, err := f.At("m3").Plan(f.Ctx, CheckOptions{Head: &head})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -118,11 +120,11 @@ func TestClusterPlanBeforeStaging(t *testing.T) {
 		if got := strings.Join(order, ", "); got != "m2 1.0.0 1.1.0, m3 1.0.0 1.1.0, m1 1.0.0 1.1.0" {
 			t.Error(got)
 		}
-		f.start("m2", StartOptions{Plan: plan.ID})
-		if r := f.ends(); r.Status != tracking.Finished || r.Plan != plan.ID {
+		f.Start("m2", StartOptions{Plan: plan.ID})
+		if r := f.Ends(); r.Status != tracking.Finished || r.Plan != plan.ID {
 			t.Errorf("plan %s ended %s: %s", r.Plan, r.Status, r.FinalState)
 		}
-		if got := strings.Join(f.out, " "); got != "m2 m3 m1" {
+		if got := strings.Join(f.Out, " "); got != "m2 m3 m1" {
 			t.Errorf("went away in the order %s, and the plan said otherwise", got)
 		}
 	})
@@ -131,7 +133,7 @@ func TestClusterPlanBeforeStaging(t *testing.T) {
 // The reply to a retry may be lost, and the run over before it is asked for again.
 func TestRetryRepeated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := newMachine(t)
+		m := NewMachine(t)
 		for _, c := range []struct {
 			run    tracking.Run
 			reason string
@@ -139,7 +141,7 @@ func TestRetryRepeated(t *testing.T) {
 			{tracking.Run{ID: "R2", Status: tracking.Finished, RetryOf: "R1"}, ""},
 			{tracking.Run{ID: "R2", Status: tracking.Finished}, "NotFailed"},
 		} {
-			_, rev, err := m.record.Load(t.Context(), tracking.KeyRun)
+			_, rev, err := m.Record.Load(t.Context(), tracking.KeyRun)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -147,17 +149,17 @@ func TestRetryRepeated(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if _, err := m.record.Swap(t.Context(), tracking.KeyRun, rev, data); err != nil {
+			if _, err := m.Record.Swap(t.Context(), tracking.KeyRun, rev, data); err != nil {
 				t.Fatal(err)
 			}
-			p := m.boot()
+			p := m.Boot()
 			synctest.Wait()
 			id, err := p.Retry(t.Context(), RetryOptions{})
 			var no *Refusal
 			if errors.As(err, &no); c.reason == "" && (err != nil || id != "R2") || c.reason != "" && (no == nil || no.Reason != c.reason) {
 				t.Errorf("%s, retry of %q: %s, %v", c.run.Status, c.run.RetryOf, id, err)
 			}
-			p.end()
+			p.End()
 		}
 	})
 }
@@ -165,30 +167,30 @@ func TestRetryRepeated(t *testing.T) {
 // Paused, resumed, and the words for it.
 func TestClusterPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, "m1", "m2", "m3")
-		f.once(inState("m2", tracking.Rejoining), func() {
-			if err := f.at("m3").Pause(f.ctx, PauseOptions{By: "jane"}); err != nil {
+		f := NewFleet(t, "m1", "m2", "m3")
+		f.Once(InState("m2", tracking.Rejoining), func() {
+			if err := f.At("m3").Pause(f.Ctx, PauseOptions{By: "jane"}); err != nil {
 				t.Error(err)
 			}
 		})
-		f.start("m1", StartOptions{})
+		f.Start("m1", StartOptions{})
 		time.Sleep(5 * time.Minute)
-		s := f.same()
+		s := same(f)
 		if got := states(s); s.Status != "working" || deref(s.Phase) != "paused" || got != "m1 1.0.0 pending, m2 1.1.0 done, m3 1.0.0 pending" {
 			t.Fatalf("%s %s: %s", s.Status, deref(s.Phase), got)
 		}
 		if s.Paused == nil || s.Paused.By != "jane" || time.Since(s.Paused.Since) < 4*time.Minute || !slices.Equal(s.Actions, []string{"resume", "unstage"}) {
 			t.Errorf("%+v, %v", s.Paused, s.Actions)
 		}
-		if err := f.at("m2").Resume(f.ctx, PauseOptions{By: "joe"}); err != nil {
+		if err := f.At("m2").Resume(f.Ctx, PauseOptions{By: "joe"}); err != nil {
 			t.Fatal(err)
 		}
-		if r := f.ends(); r.Status != tracking.Finished {
+		if r := f.Ends(); r.Status != tracking.Finished {
 			t.Errorf("ended %s: %s", r.Status, r.FinalState)
 		}
-		f.transcriptHas("run.paused", "paused by jane; no member starts, m2 is in flight and will be completed")
-		f.transcriptHas("run.resumed", "resumed by joe")
-		f.transcriptHas("leader.hands-over", "hands over leadership to m2")
+		f.TranscriptHas("run.paused", "paused by jane; no member starts, m2 is in flight and will be completed")
+		f.TranscriptHas("run.resumed", "resumed by joe")
+		f.TranscriptHas("leader.hands-over", "hands over leadership to m2")
 	})
 }
 

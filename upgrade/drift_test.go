@@ -1,64 +1,67 @@
-package upgrade
+package upgrade_test
 
 import (
 	"strings"
 	"testing"
 	"testing/synctest"
+
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
 // drifts fails unless every member names the same ones as drifted, and each knows it of itself.
-func (f *fleet) drifts(when, want string) {
-	f.t.Helper()
+func drifts(f *Fleet, when, want string) {
+	f.T.Helper()
 	synctest.Wait()
-	for id := range f.machines {
-		s, err := f.at(id).Status(f.ctx)
-		f.must(err)
+	for id := range f.Machines {
+		s, err := f.At(id).Status(f.Ctx)
+		f.Must(err)
 		var got []string
 		for _, m := range s.Members {
 			if m.Expected != "" {
 				got = append(got, m.ID+" "+m.Version+" for "+m.Expected)
 			}
-			if own := f.at(id).Snapshot().Expected; m.ID == id && own != m.Expected {
-				f.t.Errorf("%s: the snapshot of %s expects %q, its status %q", when, id, own, m.Expected)
+			if own := f.At(id).Snapshot().Expected; m.ID == id && own != m.Expected {
+				f.T.Errorf("%s: the snapshot of %s expects %q, its status %q", when, id, own, m.Expected)
 			}
 		}
 		if strings.Join(got, ", ") != want {
-			f.t.Errorf("%s: %s names %q, want %q", when, id, got, want)
+			f.T.Errorf("%s: %s names %q, want %q", when, id, got, want)
 		}
 	}
 }
 
 // startsAs restarts a member with a program that somebody has put there.
-func (f *fleet) startsAs(id, version string) {
-	f.machines[id].put(version)
-	f.at(id).kill(errKilled)
-	f.rest()
+func startsAs(f *Fleet, id, version string) {
+	f.Machines[id].Put(version)
+	f.At(id).Kill(ErrKilled)
+	f.Rest()
 }
 
 // Drift shows whatever becomes of the record, until a run has mended it.
 func TestDrift(t *testing.T) {
 	for _, ids := range [][]string{{"m1"}, {"m1", "m2", "m3"}} {
-		inBubble(t, strings.Join(ids, " "), func(t *testing.T) {
-			f := newFleet(t, ids...)
-			f.drifts("before any run", "")
-			f.install("1.1.0")
-			f.drifts("finished", "")
+		InBubble(t, strings.Join(ids, " "), func(t *testing.T) {
+			f := NewFleet(t, ids...)
+			drifts(f, "before any run", "")
+			f.Install("1.1.0")
+			drifts(f, "finished", "")
 			const want = "m1 1.0.0 for 1.1.0"
-			f.startsAs("m1", "1.0.0")
-			f.drifts("restored", want)
-			f.startsAs("m1", "1.1.0")
-			f.must(f.at("m1").Commit(f.ctx, CommitOptions{}))
-			f.drifts("committed", "")
-			f.startsAs("m1", "1.0.0")
-			f.drifts("restored after the commit", want)
-			f.must(f.at("m1").Unstage(f.ctx, UnstageOptions{}))
-			f.drifts("removed", want)
-			stage(t, f.at("m1"), "1.2.0")
-			f.drifts("staged", want)
-			f.must(f.at("m1").Unstage(f.ctx, UnstageOptions{}))
-			f.drifts("unstaged", want)
-			f.install("1.1.0")
-			f.drifts("mended", "")
+			startsAs(f, "m1", "1.0.0")
+			drifts(f, "restored", want)
+			startsAs(f, "m1", "1.1.0")
+			f.Must(f.At("m1").Commit(f.Ctx, CommitOptions{}))
+			drifts(f, "committed", "")
+			startsAs(f, "m1", "1.0.0")
+			drifts(f, "restored after the commit", want)
+			f.Must(f.At("m1").Unstage(f.Ctx, UnstageOptions{}))
+			drifts(f, "removed", want)
+			Stage(t, f.At("m1"), "1.2.0")
+			drifts(f, "staged", want)
+			f.Must(f.At("m1").Unstage(f.Ctx, UnstageOptions{}))
+			drifts(f, "unstaged", want)
+			f.Install("1.1.0")
+			drifts(f, "mended", "")
 		})
 	}
 }
@@ -67,14 +70,14 @@ func TestDrift(t *testing.T) {
 func TestNoDriftAfterHalfARun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := failed12(t)
-		f.rest()
-		f.drifts("failed", "")
-		f.must(f.at("m1").Unstage(f.ctx, UnstageOptions{}))
-		f.drifts("removed", "")
-		f.startsAs("m2", "1.1.0")
-		f.drifts("taken back by hand", "m2 1.1.0 for 1.2.0")
-		f.startsAs("m2", "1.2.0")
-		stage(t, f.at("m1"), "1.3.0")
-		f.drifts("another one staged", "")
+		f.Rest()
+		drifts(f, "failed", "")
+		f.Must(f.At("m1").Unstage(f.Ctx, UnstageOptions{}))
+		drifts(f, "removed", "")
+		startsAs(f, "m2", "1.1.0")
+		drifts(f, "taken back by hand", "m2 1.1.0 for 1.2.0")
+		startsAs(f, "m2", "1.2.0")
+		Stage(t, f.At("m1"), "1.3.0")
+		drifts(f, "another one staged", "")
 	})
 }

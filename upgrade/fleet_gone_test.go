@@ -1,4 +1,4 @@
-package upgrade
+package upgrade_test
 
 import (
 	"slices"
@@ -8,15 +8,17 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/tracking"
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
 // waitsForTheDead is a cluster whose run waits because m5 has died before its turn.
-func waitsForTheDead(t *testing.T) *fleet {
+func waitsForTheDead(t *testing.T) *Fleet {
 	t.Helper()
-	f := newFleet(t, "m1", "m2", "m3", "m4", "m5")
-	f.once(inState("m2", tracking.Accepted), func() { f.sim.SetHealthy("m5", false) })
-	f.start("m1", StartOptions{})
-	if err := f.at("m1").until(f.ctx, func(r tracking.Run) bool { return r.Waiting != nil && r.Waiting.Gate == "A" }); err != nil {
+	f := NewFleet(t, "m1", "m2", "m3", "m4", "m5")
+	f.Once(InState("m2", tracking.Accepted), func() { f.Sim.SetHealthy("m5", false) })
+	f.Start("m1", StartOptions{})
+	if err := f.At("m1").Until(f.Ctx, func(r tracking.Run) bool { return r.Waiting != nil && r.Waiting.Gate == "A" }); err != nil {
 		t.Fatal(err)
 	}
 	return f
@@ -28,20 +30,20 @@ func TestClusterWaitsForTheDeadNoLongerThanATurn(t *testing.T) {
 	Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		f := waitsForTheDead(t)
-		w := f.machines["m1"].run().Waiting
+		w := f.Machines["m1"].Run().Waiting
 		if left := time.Until(w.Until); w.Reason != "MemberUnhealthy" || left > time.Hour || left < 59*time.Minute || !strings.Contains(w.Do, "retry --forget m5") {
 			t.Errorf("waits %+v, for %v", w, left)
 		}
 		// Time that passes while the run is paused is nobody's.
-		if err := f.at("m1").Pause(t.Context(), PauseOptions{}); err != nil {
+		if err := f.At("m1").Pause(t.Context(), PauseOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(2 * time.Hour)
-		if err := f.at("m1").Resume(t.Context(), PauseOptions{}); err != nil {
+		if err := f.At("m1").Resume(t.Context(), PauseOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		began := time.Now()
-		r := f.ends()
+		r := f.Ends()
 		if r.Status != tracking.Failed || r.FailedMember != "m5" || r.Reason != "MemberUnhealthy" || !strings.Contains(r.FinalState, "retry --forget m5") {
 			t.Errorf("ended %s at %s for %s: %s", r.Status, r.FailedMember, r.Reason, r.FinalState)
 		}
@@ -55,19 +57,19 @@ func TestClusterWaitsForTheDeadNoLongerThanATurn(t *testing.T) {
 func TestClusterGivesTheDeadUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := waitsForTheDead(t)
-		before := f.machines["m1"].run().ID
-		_, err := f.at("m1").Retry(t.Context(), RetryOptions{By: "jane", Forget: []string{"m4"}})
-		wantRefusal(t, err, Conflict, "NotGone")
+		before := f.Machines["m1"].Run().ID
+		_, err := f.At("m1").Retry(t.Context(), RetryOptions{By: "jane", Forget: []string{"m4"}})
+		WantRefusal(t, err, Conflict, "NotGone")
 		for range 2 { // a reply may be lost
-			if id, err := f.at("m1").Retry(t.Context(), RetryOptions{By: "jane", Forget: []string{"m5"}}); err != nil || id != before {
+			if id, err := f.At("m1").Retry(t.Context(), RetryOptions{By: "jane", Forget: []string{"m5"}}); err != nil || id != before {
 				t.Fatalf("Retry = %q, %v", id, err)
 			}
 		}
-		r := f.ends()
+		r := f.Ends()
 		if r.Status != tracking.Finished || r.ID != before || !slices.Equal(r.Forgotten, []string{"m5"}) || !strings.Contains(r.FinalState, "without m5") {
 			t.Errorf("ended %s: %s, without %s", r.Status, r.FinalState, r.Forgotten)
 		}
-		f.transcriptHas("member.forgotten", "m5 given up by jane")
+		f.TranscriptHas("member.forgotten", "m5 given up by jane")
 	})
 }
 
@@ -75,21 +77,21 @@ func TestClusterGivesTheDeadUp(t *testing.T) {
 // and it can be given up as one that died before.
 func TestClusterGivesUpWhoHasAGrant(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, "m1", "m2", "m3", "m4", "m5")
-		f.once(inState("m5", tracking.Granted), func() {
-			f.stayAway(24 * time.Hour)
-			f.at("m5").kill(errKilled)
+		f := NewFleet(t, "m1", "m2", "m3", "m4", "m5")
+		f.Once(InState("m5", tracking.Granted), func() {
+			f.StayAway(24 * time.Hour)
+			f.At("m5").Kill(ErrKilled)
 		})
-		f.start("m1", StartOptions{})
-		if err := f.at("m1").until(f.ctx, func(r tracking.Run) bool { return r.Waiting != nil && r.Waiting.Member == "m5" }); err != nil {
+		f.Start("m1", StartOptions{})
+		if err := f.At("m1").Until(f.Ctx, func(r tracking.Run) bool { return r.Waiting != nil && r.Waiting.Member == "m5" }); err != nil {
 			t.Fatal(err)
 		}
-		f.stayAway(time.Second)
-		f.transcriptHas("member.revoked", "does not answer")
-		if _, err := f.at("m1").Retry(t.Context(), RetryOptions{By: "jane", Forget: []string{"m5"}}); err != nil {
+		f.StayAway(time.Second)
+		f.TranscriptHas("member.revoked", "does not answer")
+		if _, err := f.At("m1").Retry(t.Context(), RetryOptions{By: "jane", Forget: []string{"m5"}}); err != nil {
 			t.Fatal(err)
 		}
-		if r := f.ends(); r.Status != tracking.Finished || !strings.Contains(r.FinalState, "without m5") {
+		if r := f.Ends(); r.Status != tracking.Finished || !strings.Contains(r.FinalState, "without m5") {
 			t.Errorf("ended %s: %s", r.Status, r.FinalState)
 		}
 	})
@@ -99,29 +101,31 @@ func TestClusterGivesUpWhoHasAGrant(t *testing.T) {
 // on without it.
 func TestClusterGivesUpWhoHasItsTurn(t *testing.T) {
 	for _, state := range []tracking.State{tracking.Claimed, tracking.Restarting} {
-		inBubble(t, string(state), func(t *testing.T) {
-			f := newFleet(t, "m1", "m2", "m3", "m4", "m5")
-			f.once(inState("m3", state), func() {
-				f.stayAway(24 * time.Hour)
-				f.at("m3").kill(errKilled)
+		InBubble(t, string(state), func(t *testing.T) {
+			f := NewFleet(t, "m1", "m2", "m3", "m4", "m5")
+			f.Once(InState("m3", state), func() {
+				f.StayAway(24 * time.Hour)
+				f.At("m3").Kill(ErrKilled)
 			})
-			f.start("m1", StartOptions{})
-			if err := f.at("m1").until(f.ctx, func(r tracking.Run) bool { return r.Waiting != nil && r.Waiting.Member == "m3" }); err != nil {
+			f.Start("m1", StartOptions{})
+			if err := f.At("m1").Until(f.Ctx, func(r tracking.Run) bool {
+				return r.Waiting != nil && r.Waiting.Member == "m3"
+			}); err != nil {
 				t.Fatal(err)
 			}
-			f.stayAway(time.Second)
+			f.StayAway(time.Second)
 			began := time.Now()
-			if _, err := f.at("m1").Retry(t.Context(), RetryOptions{By: "jane", Forget: []string{"m3"}}); err != nil {
+			if _, err := f.At("m1").Retry(t.Context(), RetryOptions{By: "jane", Forget: []string{"m3"}}); err != nil {
 				t.Fatal(err)
 			}
-			r := f.ends()
+			r := f.Ends()
 			if r.Status != tracking.Failed || r.FailedMember != "m3" || !strings.Contains(r.FinalState, "when it was given up") || time.Since(began) > time.Minute {
 				t.Errorf("ended %s after %v: %s", r.Status, time.Since(began), r.FinalState)
 			}
-			if _, err := f.at("m1").Retry(t.Context(), RetryOptions{By: "jane", Forget: []string{"m3"}}); err != nil {
+			if _, err := f.At("m1").Retry(t.Context(), RetryOptions{By: "jane", Forget: []string{"m3"}}); err != nil {
 				t.Fatal(err)
 			}
-			if r := f.ends(); r.Status != tracking.Finished || !strings.Contains(r.FinalState, "without m3") {
+			if r := f.Ends(); r.Status != tracking.Finished || !strings.Contains(r.FinalState, "without m3") {
 				t.Errorf("ended %s: %s", r.Status, r.FinalState)
 			}
 		})
@@ -132,32 +136,34 @@ func TestClusterGivesUpWhoHasItsTurn(t *testing.T) {
 // says that an outage can be allowed, and that is taken while the run works.
 func TestClusterAllowsAnOutageLater(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, "m1", "m2", "m3")
-		f.once(inState("m2", tracking.Accepted), func() {
-			f.stayAway(24 * time.Hour)
-			f.at("m3").kill(errKilled)
+		f := NewFleet(t, "m1", "m2", "m3")
+		f.Once(InState("m2", tracking.Accepted), func() {
+			f.StayAway(24 * time.Hour)
+			f.At("m3").Kill(ErrKilled)
 		})
-		f.start("m1", StartOptions{})
+		f.Start("m1", StartOptions{})
 		waits := func(reason string) tracking.Waiting {
 			t.Helper()
-			if err := f.at("m1").until(f.ctx, func(r tracking.Run) bool { return r.Waiting != nil && r.Waiting.Reason == reason }); err != nil {
+			if err := f.At("m1").Until(f.Ctx, func(r tracking.Run) bool {
+				return r.Waiting != nil && r.Waiting.Reason == reason
+			}); err != nil {
 				t.Fatal(err)
 			}
-			return *f.machines["m1"].run().Waiting
+			return *f.Machines["m1"].Run().Waiting
 		}
 		waits("MemberUnhealthy")
-		f.stayAway(time.Second)
-		if _, err := f.at("m1").Retry(t.Context(), RetryOptions{Forget: []string{"m3"}}); err != nil {
+		f.StayAway(time.Second)
+		if _, err := f.At("m1").Retry(t.Context(), RetryOptions{Forget: []string{"m3"}}); err != nil {
 			t.Fatal(err)
 		}
 		if w := waits("QuorumAtRisk"); !strings.Contains(w.Do, "retry --forget m3 --allow-outage") {
 			t.Errorf("it says: %s", w.Do)
 		}
-		if _, err := f.at("m1").Retry(t.Context(), RetryOptions{Forget: []string{"m3"}, AllowOutage: true}); err != nil {
+		if _, err := f.At("m1").Retry(t.Context(), RetryOptions{Forget: []string{"m3"}, AllowOutage: true}); err != nil {
 			t.Fatal(err)
 		}
-		if r := f.ends(); r.Status != tracking.Finished || f.versions() != "m1 1.1.0, m2 1.1.0, m3 1.0.0" {
-			t.Errorf("ended %s, %s: %s", r.Status, f.versions(), r.FinalState)
+		if r := f.Ends(); r.Status != tracking.Finished || f.Versions() != "m1 1.1.0, m2 1.1.0, m3 1.0.0" {
+			t.Errorf("ended %s, %s: %s", r.Status, f.Versions(), r.FinalState)
 		}
 	})
 }
@@ -166,27 +172,27 @@ func TestClusterAllowsAnOutageLater(t *testing.T) {
 // takes it along, and it counts until then.
 func TestRollbackTakesWhoIsBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := upgraded(t, "m1", "m2", "m3")
-		f.stayAway(time.Hour)
-		f.at("m3").kill(errKilled)
+		f := Upgraded(t, "m1", "m2", "m3")
+		f.StayAway(time.Hour)
+		f.At("m3").Kill(ErrKilled)
 		time.Sleep(10 * time.Second)
-		f.stayAway(time.Second)
-		first, err := f.at("m1").Rollback(t.Context(), RollbackOptions{Forget: []string{"m3"}, AllowOutage: true})
+		f.StayAway(time.Second)
+		first, err := f.At("m1").Rollback(t.Context(), RollbackOptions{Forget: []string{"m3"}, AllowOutage: true})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if r := f.ends(); r.Status != tracking.Finished || f.versions() != "m1 1.0.0, m2 1.0.0, m3 1.1.0" {
-			t.Fatalf("ended %s, %s: %s", r.Status, f.versions(), r.FinalState)
+		if r := f.Ends(); r.Status != tracking.Finished || f.Versions() != "m1 1.0.0, m2 1.0.0, m3 1.1.0" {
+			t.Fatalf("ended %s, %s: %s", r.Status, f.Versions(), r.FinalState)
 		}
 		time.Sleep(2 * time.Hour) // it is back
-		second, err := f.at("m1").Rollback(t.Context(), RollbackOptions{})
+		second, err := f.At("m1").Rollback(t.Context(), RollbackOptions{})
 		if err != nil || second == first {
 			t.Fatalf("again: %s after %s, %v", second, first, err)
 		}
-		if r := f.ends(); r.Status != tracking.Finished || f.versions() != "m1 1.0.0, m2 1.0.0, m3 1.0.0" {
-			t.Errorf("ended %s, %s: %s", r.Status, f.versions(), r.FinalState)
+		if r := f.Ends(); r.Status != tracking.Finished || f.Versions() != "m1 1.0.0, m2 1.0.0, m3 1.0.0" {
+			t.Errorf("ended %s, %s: %s", r.Status, f.Versions(), r.FinalState)
 		}
-		if again, err := f.at("m1").Rollback(t.Context(), RollbackOptions{}); again != second || err != nil {
+		if again, err := f.At("m1").Rollback(t.Context(), RollbackOptions{}); again != second || err != nil {
 			t.Errorf("nothing is left to do, but: %s, %v", again, err)
 		}
 	})
@@ -197,16 +203,16 @@ func TestRollbackTakesWhoIsBack(t *testing.T) {
 func TestCheckSeesWhoWasGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := waitsForTheDead(t)
-		if _, err := f.at("m1").Retry(t.Context(), RetryOptions{Forget: []string{"m5"}}); err != nil {
+		if _, err := f.At("m1").Retry(t.Context(), RetryOptions{Forget: []string{"m5"}}); err != nil {
 			t.Fatal(err)
 		}
-		if err := f.at("m1").Unstage(t.Context(), UnstageOptions{}); err != nil {
+		if err := f.At("m1").Unstage(t.Context(), UnstageOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		if err := f.at("m1").until(f.ctx, func(r tracking.Run) bool { return r.Status == tracking.None }); err != nil {
+		if err := f.At("m1").Until(f.Ctx, func(r tracking.Run) bool { return r.Status == tracking.None }); err != nil {
 			t.Fatal(err)
 		}
-		c, err := f.at("m1").Check(t.Context(), CheckOptions{})
+		c, err := f.At("m1").Check(t.Context(), CheckOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}

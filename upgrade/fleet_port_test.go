@@ -1,4 +1,4 @@
-package upgrade
+package upgrade_test
 
 import (
 	"context"
@@ -9,28 +9,30 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/tracking"
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
 // onePort has the members of f ask each other on the port that Drain closes:
 // who drains seems to be away. closed counts those that have let nobody in, and
 // longest is for how long one of them did, in a row, without going away.
-func (f *fleet) onePort() (closed *atomic.Int32, longest *atomic.Int64) {
+func onePort(f *Fleet) (closed *atomic.Int32, longest *atomic.Int64) {
 	closed, longest = new(atomic.Int32), new(atomic.Int64)
-	for id, m := range f.machines {
-		m.edit = func(c *Config) {
+	for id, m := range f.Machines {
+		m.Edit = func(c *Config) {
 			c.Drain = func(context.Context) (func(), error) {
-				f.sim.SetHealthy(cluster.MemberID(id), false)
+				f.Sim.SetHealthy(cluster.MemberID(id), false)
 				closed.Add(1)
 				time.Sleep(5 * time.Second) // until all clients have been asked to leave
 				asked := time.Now()
 				return func() {
 					closed.Add(-1)
 					longest.Store(max(longest.Load(), int64(time.Since(asked))))
-					f.sim.SetHealthy(cluster.MemberID(id), true)
+					f.Sim.SetHealthy(cluster.MemberID(id), true)
 				}, nil
 			}
 		}
-		f.at(id).kill(errKilled) // the next process has that hook
+		f.At(id).Kill(ErrKilled) // the next process has that hook
 	}
 	time.Sleep(time.Minute)
 	return closed, longest
@@ -39,16 +41,16 @@ func (f *fleet) onePort() (closed *atomic.Int32, longest *atomic.Int64) {
 // A member that drains, and answers nobody for that, gets its answer.
 func TestClusterOnOnePort(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, "m1", "m2", "m3")
-		_, longest := f.onePort()
+		f := NewFleet(t, "m1", "m2", "m3")
+		_, longest := onePort(f)
 		began := time.Now()
-		f.start(f.leader(), StartOptions{})
-		r := f.ends()
+		f.Start(f.Leader(), StartOptions{})
+		r := f.Ends()
 		if r.Status != tracking.Finished {
-			t.Fatalf("ended %s: %s\n%s", r.Status, r.FinalState, f.machines["m1"].transcript())
+			t.Fatalf("ended %s: %s\n%s", r.Status, r.FinalState, f.Machines["m1"].Transcript())
 		}
 		if took := time.Since(began); took > 2*time.Minute || time.Duration(longest.Load()) > time.Second {
-			t.Errorf("took %v, and a member let nobody in for %v:\n%s", took, time.Duration(longest.Load()), f.machines["m1"].transcript())
+			t.Errorf("took %v, and a member let nobody in for %v:\n%s", took, time.Duration(longest.Load()), f.Machines["m1"].Transcript())
 		}
 	})
 }
@@ -57,23 +59,23 @@ func TestClusterOnOnePort(t *testing.T) {
 // again later.
 func TestClusterNobodyAnswers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, "m1", "m2", "m3")
-		closed, longest := f.onePort()
-		leader := cluster.MemberID(f.leader())
+		f := NewFleet(t, "m1", "m2", "m3")
+		closed, longest := onePort(f)
+		leader := cluster.MemberID(f.Leader())
 		silent := make(chan struct{})
-		f.once(func(r tracking.Run) bool {
+		f.Once(func(r tracking.Run) bool {
 			return len(r.Turns) > 0 && r.Turns[0].State == tracking.Prepared && r.Turns[0].Asked != ""
-		}, func() { f.sim.Lead(""); close(silent) })
-		f.start(f.leader(), StartOptions{})
+		}, func() { f.Sim.Lead(""); close(silent) })
+		f.Start(f.Leader(), StartOptions{})
 		<-silent
 		time.Sleep(6 * time.Second)
 		if n := closed.Load(); n != 0 {
 			t.Errorf("%d members let nobody in, and nobody answers them", n)
 		}
 		time.Sleep(time.Minute)
-		f.sim.Lead(leader)
-		if r := f.ends(); r.Status != tracking.Finished {
-			t.Fatalf("ended %s: %s\n%s", r.Status, r.FinalState, f.machines["m1"].transcript())
+		f.Sim.Lead(leader)
+		if r := f.Ends(); r.Status != tracking.Finished {
+			t.Fatalf("ended %s: %s\n%s", r.Status, r.FinalState, f.Machines["m1"].Transcript())
 		}
 		if d := time.Duration(longest.Load()); d > 6*time.Second {
 			t.Errorf("a member let nobody in for %v", d)

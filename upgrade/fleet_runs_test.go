@@ -1,4 +1,4 @@
-package upgrade
+package upgrade_test
 
 import (
 	"errors"
@@ -9,22 +9,24 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/tracking"
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
 func TestUpgradeCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, "m1", "m2", "m3")
+		f := NewFleet(t, "m1", "m2", "m3")
 		begin := time.Now()
-		f.start("m2", StartOptions{By: "jane"})
-		r := f.ends()
-		t.Logf("\n%s", f.machines["m1"].transcript())
+		f.Start("m2", StartOptions{By: "jane"})
+		r := f.Ends()
+		t.Logf("\n%s", f.Machines["m1"].Transcript())
 		if r.Status != tracking.Finished {
 			t.Fatalf("ended %s: %s", r.Status, r.FinalState)
 		}
-		if got := fmt.Sprint(f.out); got != "[m2 m3 m1]" {
+		if got := fmt.Sprint(f.Out); got != "[m2 m3 m1]" {
 			t.Errorf("went away in the order %s, want the leader last", got)
 		}
-		if got := f.versions(); got != "m1 1.1.0, m2 1.1.0, m3 1.1.0" {
+		if got := f.Versions(); got != "m1 1.1.0, m2 1.1.0, m3 1.1.0" {
 			t.Error(got)
 		}
 		if took := time.Since(begin); took > 35*time.Second {
@@ -35,17 +37,17 @@ func TestUpgradeCluster(t *testing.T) {
 
 func TestClusterLeaderCannotLetGo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, "m1", "m2", "m3")
-		f.fixed = true
-		f.sim.RefuseTransfers(errors.ErrUnsupported)
-		f.start("m2", StartOptions{})
-		if r := f.ends(); r.Status != tracking.Finished {
-			t.Fatalf("ended %s: %s\n%s", r.Status, r.FinalState, f.machines["m1"].transcript())
+		f := NewFleet(t, "m1", "m2", "m3")
+		f.Fixed = true
+		f.Sim.RefuseTransfers(errors.ErrUnsupported)
+		f.Start("m2", StartOptions{})
+		if r := f.Ends(); r.Status != tracking.Finished {
+			t.Fatalf("ended %s: %s\n%s", r.Status, r.FinalState, f.Machines["m1"].Transcript())
 		}
-		if got := fmt.Sprint(f.out); got != "[m2 m3 m1]" {
+		if got := fmt.Sprint(f.Out); got != "[m2 m3 m1]" {
 			t.Errorf("went away in the order %s", got)
 		}
-		f.transcriptHas("member.restarting", "cannot be handed over")
+		f.TranscriptHas("member.restarting", "cannot be handed over")
 	})
 }
 
@@ -55,13 +57,13 @@ func TestClusterLeaderDies(t *testing.T) {
 		for _, member := range []string{"m2", "m1"} {
 			t.Run(member+" "+string(state), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					f := newFleet(t, "m1", "m2", "m3")
-					f.once(inState(member, state), func() { f.at(f.leader()).kill(errKilled) })
-					f.start("m3", StartOptions{})
-					if r := f.ends(); r.Status != tracking.Finished {
-						t.Fatalf("ended %s: %s\n%s", r.Status, r.FinalState, f.machines["m1"].transcript())
+					f := NewFleet(t, "m1", "m2", "m3")
+					f.Once(InState(member, state), func() { f.At(f.Leader()).Kill(ErrKilled) })
+					f.Start("m3", StartOptions{})
+					if r := f.Ends(); r.Status != tracking.Finished {
+						t.Fatalf("ended %s: %s\n%s", r.Status, r.FinalState, f.Machines["m1"].Transcript())
 					}
-					if got := f.versions(); got != "m1 1.1.0, m2 1.1.0, m3 1.1.0" {
+					if got := f.Versions(); got != "m1 1.1.0, m2 1.1.0, m3 1.1.0" {
 						t.Error(got)
 					}
 				})
@@ -72,45 +74,63 @@ func TestClusterLeaderDies(t *testing.T) {
 
 func TestClusterNewcomer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, "m1", "m2", "m3")
-		f.once(inState("m2", tracking.Rejoining), func() {
-			f.sim.Add(cluster.Member{ID: "m4", Addr: "http://m4", Voter: true})
-			f.add("m4")
+		f := NewFleet(t, "m1", "m2", "m3")
+		f.Once(InState("m2", tracking.Rejoining), func() {
+			f.Sim.Add(cluster.Member{ID: "m4", Addr: "http://m4", Voter: true})
+			f.Add("m4")
 		})
-		f.start("m1", StartOptions{})
-		if r := f.ends(); r.Status != tracking.Finished {
+		f.Start("m1", StartOptions{})
+		if r := f.Ends(); r.Status != tracking.Finished {
 			t.Fatalf("ended %s: %s", r.Status, r.FinalState)
 		}
-		if got := f.versions(); got != "m1 1.1.0, m2 1.1.0, m3 1.1.0, m4 1.1.0" {
+		if got := f.Versions(); got != "m1 1.1.0, m2 1.1.0, m3 1.1.0, m4 1.1.0" {
 			t.Error(got)
 		}
-		if got := f.out[len(f.out)-1]; got != "m1" {
+		if got := f.Out[len(f.Out)-1]; got != "m1" {
 			t.Errorf("%s went last, want the leader", got)
 		}
-		f.transcriptHas("member.joined", "m4")
+		f.TranscriptHas("member.joined", "m4")
 	})
 }
 
 func TestClusterRefusesToStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, "m1", "m2", "m3")
-		stage(t, f.at("m1"), "1.1.0")
-		f.sim.SetHealthy("m3", false)
+		f := NewFleet(t, "m1", "m2", "m3")
+		Stage(t, f.At("m1"), "1.1.0")
+		f.Sim.SetHealthy("m3", false)
 		var no *Refusal
-		if _, err := f.at("m1").Start(t.Context(), StartOptions{}); !errors.As(err, &no) || no.Reason != "MemberUnhealthy" || no.Member != "m3" {
+		if _, err := f.At("m1").Start(t.Context(), StartOptions{}); !errors.As(err, &no) ||
+			no.Reason != "MemberUnhealthy" || no.Member != "m3" {
 			t.Errorf("a member is down: %v", err)
 		}
-		f.sim.SetHealthy("m3", true)
-		f.sim.Remove("m3")
-		if _, err := f.at("m1").Start(t.Context(), StartOptions{}); !errors.As(err, &no) || no.Reason != "TwoVoters" {
+		f.Sim.SetHealthy("m3", true)
+		f.Sim.Remove("m3")
+		if _, err := f.At("m1").Start(t.Context(), StartOptions{}); !errors.As(err, &no) || no.Reason != "TwoVoters" {
 			t.Errorf("two voters: %v", err)
 		}
-		if _, err := f.at("m1").Start(t.Context(), StartOptions{AllowOutage: true}); err != nil {
+		if _, err := f.At("m1").Start(t.Context(), StartOptions{AllowOutage: true}); err != nil {
 			t.Fatal(err)
 		}
-		f.out = nil
-		if r := f.ends(); r.Status != tracking.Finished {
+		f.Out = nil
+		if r := f.Ends(); r.Status != tracking.Finished {
 			t.Fatalf("ended %s: %s", r.Status, r.FinalState)
+		}
+	})
+}
+
+// However slow the test is, the member that was permitted to restart has not done so yet.
+func TestTrapHoldsTheMembers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := NewFleet(t, "m1", "m2", "m3")
+		f.Once(InState("m2", tracking.Restarting), func() {
+			synctest.Wait() // everybody has gone as far as it can
+			if got := f.Versions(); got != "m1 1.0.0, m2 1.0.0, m3 1.0.0" {
+				t.Error(got)
+			}
+		})
+		f.Start("m1", StartOptions{})
+		if r := f.Ends(); r.Status != tracking.Finished {
+			t.Errorf("ended %s: %s", r.Status, r.FinalState)
 		}
 	})
 }

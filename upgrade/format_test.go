@@ -228,3 +228,7 @@ func releaseOf(t *testing.T, names ...string) archive.Verified {
 	}
 	return v
 }
+
+func TestFormatOfHistory(t *testing.T) {
+	t.Run("history", func(t *testing.T) { checkFormat(t, tracking.History.Encode, tracking.DecodeHistory) })
+}

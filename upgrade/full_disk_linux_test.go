@@ -1,4 +1,4 @@
-package upgrade
+package upgrade_test
 
 import (
 	"context"
@@ -15,34 +15,36 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/tracking"
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
 )
 
 // smallDisk gives m a file system of its own, and returns what fills that to the
 // last byte and, with names, to the last file.
-func (m *machine) smallDisk(names bool) (fill func()) {
-	m.t.Helper()
+func smallDisk(m *Machine, names bool) (fill func()) {
+	m.T.Helper()
 	if os.Geteuid() != 0 {
-		m.t.Skip("needs root: it mounts a small file system")
+		m.T.Skip("needs root: it mounts a small file system")
 	}
-	dir := m.t.TempDir()
+	dir := m.T.TempDir()
 	options := "size=256k,mode=0700,nr_inodes=64"
 	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", options, "kvd-test", dir).CombinedOutput(); err != nil {
-		m.t.Skipf("needs to mount a tmpfs: %v: %s", err, out)
+		m.T.Skipf("needs to mount a tmpfs: %v: %s", err, out)
 	}
-	m.t.Cleanup(func() {
+	m.T.Cleanup(func() {
 		if out, err := exec.Command("umount", "-l", dir).CombinedOutput(); err != nil {
-			m.t.Errorf("umount: %v: %s", err, out)
+			m.T.Errorf("umount: %v: %s", err, out)
 		}
 	})
-	m.path = filepath.Join(dir, "kvd")
-	if err := os.WriteFile(m.path, []byte(script("1.0.0")), 0o755); err != nil {
-		m.t.Fatal(err)
+	m.Path = filepath.Join(dir, "kvd")
+	if err := os.WriteFile(m.Path, []byte(Script("1.0.0")), 0o755); err != nil {
+		m.T.Fatal(err)
 	}
 	return func() {
 		f, err := os.OpenFile(filepath.Join(dir, "log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 		if err != nil {
-			m.t.Fatal(err)
+			m.T.Fatal(err)
 		}
 		defer f.Close()
 		for err == nil {
@@ -54,18 +56,18 @@ func (m *machine) smallDisk(names bool) (fill func()) {
 			}
 		}
 		if !errors.Is(err, syscall.ENOSPC) {
-			m.t.Fatal(err)
+			m.T.Fatal(err)
 		}
 	}
 }
 
 // onlyLogs fails the test if anything of the upgrade is left on the disk, the way
 // back excepted.
-func (m *machine) onlyLogs() {
-	m.t.Helper()
-	left := slices.DeleteFunc(m.leftovers(), func(name string) bool { return strings.HasPrefix(name, "log") })
+func onlyLogs(m *Machine) {
+	m.T.Helper()
+	left := slices.DeleteFunc(m.Leftovers(), func(name string) bool { return strings.HasPrefix(name, "log") })
 	if len(left) > 0 {
-		m.t.Errorf("left over: %v", left)
+		m.T.Errorf("left over: %v", left)
 	}
 }
 
@@ -74,108 +76,108 @@ func (m *machine) onlyLogs() {
 // put back, nor the machine from saying so.
 func TestPutBackOnAFullDisk(t *testing.T) {
 	for _, names := range []bool{false, true} {
-		inBubble(t, fmt.Sprint("dies, no more names ", names), func(t *testing.T) {
-			m := newMachine(t)
-			m.leaving = m.smallDisk(names)
-			fill := m.leaving
-			p := m.boot()
-			stage(t, p, "1.1.0")
+		InBubble(t, fmt.Sprint("dies, no more names ", names), func(t *testing.T) {
+			m := NewMachine(t)
+			m.Leaving = smallDisk(m, names)
+			fill := m.Leaving
+			p := m.Boot()
+			Stage(t, p, "1.1.0")
 			if _, err := p.Start(t.Context(), StartOptions{}); err != nil {
 				t.Fatal(err)
 			}
-			<-p.ended
+			<-p.Ended
 			for range 3 {
-				s, err := m.start()
+				s, err := m.Start()
 				if err != nil || s.UpgradedFrom != "1.0.0" {
 					t.Fatalf("%+v, %v", s, err)
 				}
-				s.guard.Trial.End() // dead
-				fill()              // whatever the journal gave free
+				GuardOf(s).Trial.End() // dead
+				fill()                 // whatever the journal gave free
 			}
-			if _, err := m.start(); !errors.Is(err, errKilled) || m.installed() != "1.0.0" {
-				t.Fatalf("installed %s: %v", m.installed(), err)
+			if _, err := m.Start(); !errors.Is(err, ErrKilled) || m.Installed() != "1.0.0" {
+				t.Fatalf("installed %s: %v", m.Installed(), err)
 			}
 			fill()
-			m.toldOnAFullDisk("ended 3 times within 1m0s of its start")
+			toldOnAFullDisk(m, "ended 3 times within 1m0s of its start")
 		})
-		inBubble(t, fmt.Sprint("hangs, no more names ", names), func(t *testing.T) {
-			m := newMachine(t)
-			m.leaving = m.smallDisk(names)
-			p := m.boot()
-			stage(t, p, "1.1.0")
+		InBubble(t, fmt.Sprint("hangs, no more names ", names), func(t *testing.T) {
+			m := NewMachine(t)
+			m.Leaving = smallDisk(m, names)
+			p := m.Boot()
+			Stage(t, p, "1.1.0")
 			if _, err := p.Start(t.Context(), StartOptions{}); err != nil {
 				t.Fatal(err)
 			}
-			<-p.ended
-			s, err := m.start()
+			<-p.Ended
+			s, err := m.Start()
 			if err != nil {
 				t.Fatal(err)
 			}
-			defer s.guard.Trial.End()
+			defer GuardOf(s).Trial.End()
 			time.Sleep(31 * time.Minute)
 			synctest.Wait()
-			m.leaving()
-			m.toldOnAFullDisk("did not come to serve within 30m0s")
+			m.Leaving()
+			toldOnAFullDisk(m, "did not come to serve within 30m0s")
 		})
 	}
 }
 
 // toldOnAFullDisk boots the old program, which ends its turn.
-func (m *machine) toldOnAFullDisk(why string) {
-	m.t.Helper()
-	p := m.boot()
-	defer p.end()
-	if s := p.started; m.installed() != "1.0.0" || s.PutBackFrom != "1.1.0" || !strings.Contains(s.PutBackWhy, why) {
-		m.t.Errorf("installed %s, put back from %q: %q; want %q", m.installed(), s.PutBackFrom, s.PutBackWhy, why)
+func toldOnAFullDisk(m *Machine, why string) {
+	m.T.Helper()
+	p := m.Boot()
+	defer p.End()
+	if s := p.Guard; m.Installed() != "1.0.0" || s.PutBackFrom != "1.1.0" || !strings.Contains(s.PutBackWhy, why) {
+		m.T.Errorf("installed %s, put back from %q: %q; want %q", m.Installed(), s.PutBackFrom, s.PutBackWhy, why)
 	}
-	r, err := p.endOfRun()
+	r, err := p.EndOfRun()
 	if err != nil || r.Status != tracking.Failed || r.Reason != "PutBack" || !strings.Contains(r.FinalState, why) {
-		m.t.Errorf("%v: the run is %s %s: %s", err, r.Status, r.Reason, r.FinalState)
+		m.T.Errorf("%v: the run is %s %s: %s", err, r.Status, r.Reason, r.FinalState)
 	}
 	synctest.Wait()
-	m.onlyLogs()
-	if s, err := m.start(); err != nil || s.PutBackFrom != "" || len(s.guard.Ledger.Now().Failed) != 1 {
-		m.t.Errorf("the next start: %v: %+v", err, s)
+	onlyLogs(m)
+	if s, err := m.Start(); err != nil || s.PutBackFrom != "" || len(GuardOf(s).Ledger.Now().Failed) != 1 {
+		m.T.Errorf("the next start: %v: %+v", err, s)
 	}
 }
 
 // The same where the process of the old program serves on meanwhile.
 func TestTakeBackOnAFullDisk(t *testing.T) {
 	for _, names := range []bool{false, true} {
-		inBubble(t, fmt.Sprint("no more names ", names), func(t *testing.T) {
+		InBubble(t, fmt.Sprint("no more names ", names), func(t *testing.T) {
 			var fill func()
-			h := &handed{after: func(*process) { fill(); time.Sleep(3 * time.Second); fill() }}
-			h.machine = newMachine(t)
-			fill = h.smallDisk(names)
-			h.leaving = fill
-			h.edit = func(c *Config) {
+			h := &Handed{After: func(*Proc) { fill(); time.Sleep(3 * time.Second); fill() }}
+			h.Machine = NewMachine(t)
+			fill = smallDisk(h.Machine, names)
+			h.Leaving = fill
+			h.Edit = func(c *Config) {
 				c.Restart.Overlaps = true
 				if c.Started.Identity.Version == "1.1.0" {
 					return
 				}
 				c.Restart.Restart = func(context.Context, string) error {
 					fill()
-					q := h.boot()
-					h.after(q)
-					q.dies()
+					q := h.Boot()
+					h.After(q)
+					q.Dies()
 					return errors.New("the successor ended")
 				}
 			}
-			p := h.boot()
-			defer p.end()
-			stage(t, p, "1.1.0")
+			p := h.Boot()
+			defer p.End()
+			Stage(t, p, "1.1.0")
 			if _, err := p.Start(t.Context(), StartOptions{}); err != nil {
 				t.Fatal(err)
 			}
-			r, err := p.endOfRun()
+			r, err := p.EndOfRun()
 			if err != nil || r.Reason != "PutBack" || !strings.Contains(r.FinalState, "the successor ended") {
 				t.Fatalf("%v: %s %s %s", err, r.Status, r.Reason, r.FinalState)
 			}
 			synctest.Wait()
-			if h.installed() != "1.0.0" || p.journal().Phase != journal.PhaseNone {
-				t.Errorf("installed %s, journal %+v", h.installed(), p.journal())
+			if h.Installed() != "1.0.0" || p.Journal().Phase != journal.PhaseNone {
+				t.Errorf("installed %s, journal %+v", h.Installed(), p.Journal())
 			}
-			h.onlyLogs()
+			onlyLogs(h.Machine)
 		})
 	}
 }
@@ -185,45 +187,47 @@ func TestTakeBackOnAFullDisk(t *testing.T) {
 // disk can be written again, the starts count and the old program is put back.
 func TestReadOnlyFromTheSwapOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := newMachine(t)
-		m.smallDisk(false)
+		m := NewMachine(t)
+		smallDisk(m, false)
 		remount := func(how string) {
-			if out, err := exec.Command("mount", "-o", "remount,"+how, filepath.Dir(m.path)).CombinedOutput(); err != nil {
+			if out, err := exec.Command("mount", "-o", "remount,"+how, filepath.Dir(m.Path)).CombinedOutput(); err != nil {
 				t.Fatalf("%v: %s", err, out)
 			}
 		}
-		m.leaving = func() { remount("ro") }
-		p := m.boot()
-		stage(t, p, "1.1.0")
+		m.Leaving = func() { remount("ro") }
+		p := m.Boot()
+		Stage(t, p, "1.1.0")
 		if _, err := p.Start(t.Context(), StartOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		<-p.ended
+		<-p.Ended
 		for range 5 {
-			s, err := m.start()
+			s, err := m.Start()
 			if !errors.Is(err, syscall.EROFS) || !strings.Contains(err.Error(), "count this start") || s.UpgradedFrom != "1.0.0" {
 				t.Fatalf("%+v, %v", s, err)
 			}
-			s.guard.Trial.End() // dead
+			GuardOf(s).Trial.End() // dead
 		}
-		m.damaged = true // one that lives
-		q := m.boot()
-		if err := q.until(t.Context(), func(r tracking.Run) bool { return r.Waiting != nil && r.Waiting.Reason == "JournalNotWritable" }); err != nil {
-			t.Errorf("nobody is told: %v\n%s", err, m.transcript())
+		m.Damaged = true // one that lives
+		q := m.Boot()
+		if err := q.Until(t.Context(), func(r tracking.Run) bool {
+			return r.Waiting != nil && r.Waiting.Reason == "JournalNotWritable"
+		}); err != nil {
+			t.Errorf("nobody is told: %v\n%s", err, m.Transcript())
 		}
-		q.dies()
-		m.damaged = false
+		q.Dies()
+		m.Damaged = false
 		remount("rw")
 		for range 3 {
-			s, err := m.start()
+			s, err := m.Start()
 			if err != nil {
 				t.Fatal(err)
 			}
-			s.guard.Trial.End()
+			GuardOf(s).Trial.End()
 		}
-		if _, err := m.start(); !errors.Is(err, errKilled) || m.installed() != "1.0.0" {
-			t.Fatalf("installed %s: %v", m.installed(), err)
+		if _, err := m.Start(); !errors.Is(err, ErrKilled) || m.Installed() != "1.0.0" {
+			t.Fatalf("installed %s: %v", m.Installed(), err)
 		}
-		m.toldOnAFullDisk("ended 3 times within 1m0s of its start")
+		toldOnAFullDisk(m, "ended 3 times within 1m0s of its start")
 	})
 }

@@ -1,10 +1,11 @@
-package upgrade
+package upgrade_test
 
 import (
 	"testing"
 	"testing/synctest"
 
 	"github.com/leaderlast/leaderlast/internal/durable"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/program"
 )
 
@@ -12,14 +13,14 @@ import (
 // them.
 func TestJournalKnowsTheFiles(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := swapped(t)
-		s, err := m.start()
+		m := Swapped(t)
+		s, err := m.Start()
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.guard.Trial.End()
-		j := s.guard.Ledger.Now()
-		for path, want := range map[string]program.Stamp{m.path: j.NewFile, s.Program.PreviousPath(): j.OldFile} {
+		GuardOf(s).Trial.End()
+		j := GuardOf(s).Ledger.Now()
+		for path, want := range map[string]program.Stamp{m.Path: j.NewFile, s.Program.PreviousPath(): j.OldFile} {
 			if info, err := (durable.OS{}).Lstat(path); err != nil || !want.File(info) {
 				t.Errorf("%s is %+v, the journal has %+v: %v", path, info, want, err)
 			}

@@ -1,4 +1,4 @@
-package upgrade
+package upgrade_test
 
 import (
 	"context"
@@ -12,33 +12,35 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/tracking"
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
 // earlier makes the programs of version on m behave, as far as the history goes, as those
 // of the first release: what they write lacks the fields that came later, and they give no
 // program a name of its own.
-func earlier(m *machine, version string) {
-	edit := m.edit
-	m.edit = func(c *Config) {
+func earlier(m *Machine, version string) {
+	edit := m.Edit
+	m.Edit = func(c *Config) {
 		if edit != nil {
 			edit(c)
 		}
 		if c.Started.Identity.Version == version {
-			c.Tracking = forgetful{c.Tracking, m, m.beside()}
+			c.Tracking = forgetful{c.Tracking, m, m.Beside()}
 		}
 	}
 }
 
 type forgetful struct {
 	tracking.Store
-	m    *machine
+	m    *Machine
 	were []string // files beside the program, at its start
 }
 
 func (f forgetful) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
-	for _, name := range f.m.beside() {
+	for _, name := range f.m.Beside() {
 		if strings.HasPrefix(name, ".kvd.kept.") && !slices.Contains(f.were, name) {
-			os.Remove(filepath.Join(filepath.Dir(f.m.path), name))
+			os.Remove(filepath.Join(filepath.Dir(f.m.Path), name))
 		}
 	}
 	var fields map[string]json.RawMessage
@@ -58,26 +60,26 @@ func (f forgetful) Swap(ctx context.Context, key string, old tracking.Revision, 
 // in between.
 func TestRollbackPastEarlierPrograms(t *testing.T) {
 	for _, version := range []string{"1.0.0", "1.1.0"} {
-		inBubble(t, version, func(t *testing.T) {
-			f := newFleet(t, "m1", "m2", "m3")
-			for id, m := range f.machines {
+		InBubble(t, version, func(t *testing.T) {
+			f := NewFleet(t, "m1", "m2", "m3")
+			for id, m := range f.Machines {
 				earlier(m, version)
-				f.at(id).kill(errKilled)
+				f.At(id).Kill(ErrKilled)
 			}
 			time.Sleep(5 * time.Second)
 			synctest.Wait()
-			f.stops("1.1.0")
-			f.goes("1.2.0")
-			f.back("1.0.0")
+			f.Stops("1.1.0")
+			f.Goes("1.2.0")
+			f.Back("1.0.0")
 		})
 	}
-	inBubble(t, "all ran it", func(t *testing.T) {
-		f := newFleet(t, "m1", "m2", "m3")
-		for _, m := range f.machines {
+	InBubble(t, "all ran it", func(t *testing.T) {
+		f := NewFleet(t, "m1", "m2", "m3")
+		for _, m := range f.Machines {
 			earlier(m, "1.1.0")
 		}
-		f.goes("1.1.0")
-		f.stops("1.2.0")
-		f.back("1.1.0")
+		f.Goes("1.1.0")
+		f.Stops("1.2.0")
+		f.Back("1.1.0")
 	})
 }

@@ -1,28 +1,32 @@
-package upgrade
+package upgrade_test
 
 import (
 	"errors"
 	"strings"
 	"testing"
 	"testing/synctest"
+
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
 // A member that cannot read its journal cannot be upgraded. Whoever is asked says so: the
 // check does not call ready what the start refuses.
 func TestJournalOfAnotherMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, "m1", "m2", "m3")
-		if c, err := f.at("m1").Check(t.Context(), CheckOptions{}); err != nil || !c.Ready {
+		f := NewFleet(t, "m1", "m2", "m3")
+		if c, err := f.At("m1").Check(t.Context(), CheckOptions{}); err != nil || !c.Ready {
 			t.Fatalf("%+v, %v", c.Checks, err)
 		}
-		stage(t, f.at("m1"), "1.1.0")
-		f.at("m3").started.Ledger.Refuse(errors.New("it is damaged"))
-		c, err := f.at("m1").Check(t.Context(), CheckOptions{})
-		if k := checkOf(c.Checks, "m3", "journal"); err != nil || c.Ready || k.Result != Fail || k.Seen != "it is damaged" || k.Fix.Text == "" {
+		Stage(t, f.At("m1"), "1.1.0")
+		f.At("m3").Guard.Ledger.Refuse(errors.New("it is damaged"))
+		c, err := f.At("m1").Check(t.Context(), CheckOptions{})
+		if k := CheckOf(c.Checks, "m3", "journal"); err != nil || c.Ready || k.Result != Fail ||
+			k.Seen != "it is damaged" || k.Fix.Text == "" {
 			t.Errorf("ready: %v, %+v, %v", c.Ready, k, err)
 		}
-		_, err = f.at("m1").Start(t.Context(), StartOptions{})
-		if no := wantRefusal(t, err, NotReady, "PrerequisiteFailed"); no.Member != "m3" || !strings.Contains(no.Message, "journal on m3") {
+		_, err = f.At("m1").Start(t.Context(), StartOptions{})
+		if no := WantRefusal(t, err, NotReady, "PrerequisiteFailed"); no.Member != "m3" || !strings.Contains(no.Message, "journal on m3") {
 			t.Errorf("%+v", no)
 		}
 	})

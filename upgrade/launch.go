@@ -20,8 +20,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/record"
 )
 
-// launch begins a run; may looks at the state first, and is done if the run that
-// is wanted exists.
+// launch begins a run, and returns its ID. may is asked first, with each new view. It returns done if
+// the run on record is the one that was asked for.
 func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, may func(decide.View) (done bool, err error)) (string, error) {
 	select {
 	case o.starting <- struct{}{}:
@@ -36,8 +36,8 @@ func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, may func(dec
 	if err := o.life.AwaitRunning(); err != nil {
 		return "", err
 	}
-	var id, begun string       // of the run on record if that is the answer; of the new run
-	var nudge []cluster.Member // who must be told of the new run
+	var id, begun string       // of the run on record, if that is the answer; of the new run
+	var nudge []cluster.Member // members that do not follow the record now
 	patience := time.Now().Add(peer.UnseenFor)
 	err := o.update(ctx, func(v decide.View) (*tracking.Run, error) {
 		id, begun, nudge = "", "", nil
@@ -153,7 +153,7 @@ func (o *Orchestrator) newRun(ctx context.Context, v decide.View, l decide.Launc
 		r = v.Draft()
 	}
 	if r.Kind == tracking.KindRollback && old.Status == tracking.None {
-		err = o.peers.RequireAnswer(ctx, v.Without(l.Forget), 0) // nothing was written since they did so last
+		err = o.peers.RequireAnswer(ctx, v.Without(l.Forget), 0) // as for an upload: see package record
 	}
 	if r.ID == "" {
 		r.ID, r.Takeover, r.Leader, r.Boot, r.Rev, r.Extra = runID(), old.Takeover, old.Leader, old.Boot, old.Rev, old.Extra
@@ -168,8 +168,9 @@ func (o *Orchestrator) newRun(ctx context.Context, v decide.View, l decide.Launc
 	return r, rel, err
 }
 
-// runChecks looks at this machine for the run r that is to begin.
-func (o *Orchestrator) runChecks(ctx context.Context, v decide.View, r tracking.Run, rel archive.Verified, l decide.Launch) (tracking.Checked, error) {
+// runChecks checks this machine and the other members for the run r that is to begin.
+func (o *Orchestrator) runChecks(ctx context.Context, v decide.View, r tracking.Run, rel archive.Verified,
+	l decide.Launch) (tracking.Checked, error) {
 	if r.Kind == tracking.KindRollback {
 		return o.checkRollback(ctx, v, r, l)
 	}

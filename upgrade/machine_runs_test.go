@@ -1,4 +1,4 @@
-package upgrade
+package upgrade_test
 
 import (
 	"fmt"
@@ -8,36 +8,38 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/tracking"
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
 func TestUpgradeAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := newMachine(t)
+		m := NewMachine(t)
 		begin := time.Now()
-		p := m.boot()
-		stage(t, p, "1.1.0")
-		if got := m.run().Status; got != tracking.Staged {
+		p := m.Boot()
+		Stage(t, p, "1.1.0")
+		if got := m.Run().Status; got != tracking.Staged {
 			t.Fatalf("status %q after Stage", got)
 		}
 		run, err := p.Start(t.Context(), StartOptions{By: "jane"})
 		if err != nil {
 			t.Fatal(err)
 		}
-		<-p.ended // by exec
-		if got := m.installed(); got != "1.1.0" {
+		<-p.Ended // by exec
+		if got := m.Installed(); got != "1.1.0" {
 			t.Fatalf("installed %s at the exec", got)
 		}
-		r := m.live()
+		r := m.Live()
 		if r.Status != tracking.Finished || r.ID != run {
 			t.Fatalf("run %s ended %s: %s", r.ID, r.Status, r.FinalState)
 		}
-		if m.boots != 2 || m.execs != 1 {
-			t.Errorf("%d boots, %d execs", m.boots, m.execs)
+		if m.Boots != 2 || m.Execs != 1 {
+			t.Errorf("%d boots, %d execs", m.Boots, m.Execs)
 		}
 		if took := time.Since(begin); took < 10*time.Second || took > 11*time.Second {
 			t.Errorf("took %v: MinHealthy is 10s, and nothing else takes time", took)
 		}
-		if left := m.leftovers(); len(left) > 0 {
+		if left := m.Leftovers(); len(left) > 0 {
 			t.Errorf("left over: %v", left)
 		}
 		var types []string
@@ -60,25 +62,25 @@ func TestKilledAnywhere(t *testing.T) {
 			done := false
 			t.Run(fmt.Sprintf("after=%v/%d", after, n), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					m := newMachine(t)
-					m.crash, m.after = n, after
-					for m.run().Status != tracking.Finished {
-						if m.boots > 10 {
-							t.Fatalf("does not finish:\n%s", m.transcript())
+					m := NewMachine(t)
+					m.Crash, m.After = n, after
+					for m.Run().Status != tracking.Finished {
+						if m.Boots > 10 {
+							t.Fatalf("does not finish:\n%s", m.Transcript())
 						}
-						p := m.boot()
-						m.drive(p)
-						p.kill(errKilled)
-						<-p.ended
-						m.installed() // is complete, old or new
+						p := m.Boot()
+						drive(m, p)
+						p.Kill(ErrKilled)
+						<-p.Ended
+						m.Installed() // is complete, old or new
 					}
-					if got := m.installed(); got != "1.1.0" {
+					if got := m.Installed(); got != "1.1.0" {
 						t.Errorf("finished with %s", got)
 					}
-					if left := m.leftovers(); len(left) > 0 {
+					if left := m.Leftovers(); len(left) > 0 {
 						t.Errorf("left over: %v", left)
 					}
-					done = m.killed.Load() == 0
+					done = m.Killed.Load() == 0
 				})
 			})
 			if done || t.Failed() {
@@ -89,15 +91,15 @@ func TestKilledAnywhere(t *testing.T) {
 }
 
 // drive does what an operator does until the run ends or the process.
-func (m *machine) drive(p *process) {
-	for p.ctx.Err() == nil {
-		switch m.run().Status {
+func drive(m *Machine, p *Proc) {
+	for p.Ctx.Err() == nil {
+		switch m.Run().Status {
 		case tracking.None:
-			p.Stage(p.ctx, strings.NewReader(string(packed(m.t, "1.1.0"))), StageOptions{Size: -1})
+			p.Stage(p.Ctx, strings.NewReader(string(Packed(m.T, "1.1.0"))), StageOptions{Size: -1})
 		case tracking.Staged:
-			p.Start(p.ctx, StartOptions{})
+			p.Start(p.Ctx, StartOptions{})
 		case tracking.Staging, tracking.Working:
-			p.endOfRun()
+			p.EndOfRun()
 		default:
 			return
 		}
@@ -106,18 +108,18 @@ func (m *machine) drive(p *process) {
 
 func TestThreeUpgradesInOneLife(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := newMachine(t)
+		m := NewMachine(t)
 		for _, version := range []string{"1.1.0", "1.2.0", "1.3.0"} {
-			p := m.boot()
-			stage(t, p, version)
+			p := m.Boot()
+			Stage(t, p, version)
 			if _, err := p.Start(t.Context(), StartOptions{}); err != nil {
 				t.Fatal(err)
 			}
-			<-p.ended
-			if r := m.live(); r.Status != tracking.Finished {
+			<-p.Ended
+			if r := m.Live(); r.Status != tracking.Finished {
 				t.Fatalf("%s: %s", version, r.FinalState)
 			}
-			if got := m.installed(); got != version {
+			if got := m.Installed(); got != version {
 				t.Fatalf("installed %s, not %s", got, version)
 			}
 		}

@@ -1,4 +1,4 @@
-package upgrade
+package upgrade_test
 
 import (
 	"errors"
@@ -10,22 +10,24 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/tracking"
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
 // Members have the IDs that their cluster gives them: a name, or host:port.
 func TestMemberIDs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ids := []string{"m1", "127.0.0.1:4112", "[::1]:4112"}
-		f := newFleet(t, ids...)
-		f.start(ids[1], StartOptions{})
-		if r := f.ends(); r.Status != tracking.Finished {
-			t.Fatalf("ended %s: %s\n%s", r.Status, r.FinalState, f.machines["m1"].transcript())
+		f := NewFleet(t, ids...)
+		f.Start(ids[1], StartOptions{})
+		if r := f.Ends(); r.Status != tracking.Finished {
+			t.Fatalf("ended %s: %s\n%s", r.Status, r.FinalState, f.Machines["m1"].Transcript())
 		}
-		if got := fmt.Sprint(f.out); got != "[127.0.0.1:4112 [::1]:4112 m1]" {
+		if got := fmt.Sprint(f.Out); got != "[127.0.0.1:4112 [::1]:4112 m1]" {
 			t.Errorf("went away in the order %s, want the leader last", got)
 		}
 		for _, id := range ids {
-			data, _, err := f.record.Load(t.Context(), tracking.MemberKey(id))
+			data, _, err := f.Record.Load(t.Context(), tracking.MemberKey(id))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -39,16 +41,16 @@ func TestMemberIDs(t *testing.T) {
 // An ID that the record or an operator cannot say is refused before anything is
 // done.
 func TestMemberIDRefused(t *testing.T) {
-	m := newMachine(t)
+	m := NewMachine(t)
 	var err error
-	m.edit = func(c *Config) {
+	m.Edit = func(c *Config) {
 		bad := *c
 		bad.Cluster = cluster.Single("m\xff", "")
 		_, err = New(bad)
 	}
-	p := m.boot()
-	p.kill(errKilled)
-	<-p.ended
+	p := m.Boot()
+	p.Kill(ErrKilled)
+	<-p.Ended
 	if !errors.Is(err, fs.ErrInvalid) || !strings.Contains(err.Error(), `"m\xff": it is not UTF-8`) {
 		t.Errorf("got %v", err)
 	}

@@ -1,4 +1,4 @@
-package upgrade
+package upgrade_test
 
 import (
 	"os"
@@ -6,20 +6,23 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
 // A release that is older than what runs is taken, and said to be older, also by a machine
 // that was never upgraded.
 func TestOlderRelease(t *testing.T) {
 	for version, older := range map[string]bool{"1.1.0": true, "1.2.0": false, "1.3.0": false} {
-		inBubble(t, version, func(t *testing.T) {
-			m := newMachine(t)
-			if err := os.WriteFile(m.path, []byte(script("1.2.0")), 0o755); err != nil {
+		InBubble(t, version, func(t *testing.T) {
+			m := NewMachine(t)
+			if err := os.WriteFile(m.Path, []byte(Script("1.2.0")), 0o755); err != nil {
 				t.Fatal(err)
 			}
-			p := m.boot()
-			defer p.end()
-			stage(t, p, version)
+			p := m.Boot()
+			defer p.End()
+			Stage(t, p, version)
 			report, err := p.Check(t.Context(), CheckOptions{})
 			if err != nil || !report.Ready {
 				t.Fatalf("%+v, %v", report, err)
@@ -35,7 +38,8 @@ func TestOlderRelease(t *testing.T) {
 				}
 			}
 			opt := CheckOptions{Skip: []string{"archive-older"}}
-			if report, err = p.Check(t.Context(), opt); err != nil || older && checkOf(report.Checks, "m1", "archive-older").Result != Skipped {
+			if report, err = p.Check(t.Context(), opt); err != nil || older &&
+				CheckOf(report.Checks, "m1", "archive-older").Result != Skipped {
 				t.Errorf("skipped: %+v, %v", report.Checks, err)
 			}
 			synctest.Wait()

@@ -1,4 +1,4 @@
-package upgrade
+package upgrade_test
 
 import (
 	"errors"
@@ -11,11 +11,13 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/tracking"
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
 // demand has somebody ask a member for something; id is that of the run, if that
 // began or goes on.
-func demand(t *testing.T, p *process, what string) (id string, err error) {
+func demand(t *testing.T, p *Proc, what string) (id string, err error) {
 	skip := []string{"failed-before"}
 	switch what {
 	case "retry":
@@ -27,7 +29,7 @@ func demand(t *testing.T, p *process, what string) (id string, err error) {
 	case "unstage":
 		return "", p.Unstage(t.Context(), UnstageOptions{By: what})
 	case "stage":
-		_, err = p.Stage(t.Context(), strings.NewReader(string(packed(t, "1.3.0"))), StageOptions{By: what, Size: -1})
+		_, err = p.Stage(t.Context(), strings.NewReader(string(Packed(t, "1.3.0"))), StageOptions{By: what, Size: -1})
 		return "", err
 	}
 	return p.Start(t.Context(), StartOptions{By: what, Skip: skip})
@@ -35,22 +37,22 @@ func demand(t *testing.T, p *process, what string) (id string, err error) {
 
 // beingPutBack is an upgraded fleet at the moment when m3 has put 1.1.0 back and
 // its process is gone: nobody knows of it yet.
-func beingPutBack(t *testing.T) *fleet {
-	f := upgraded(t, "m1", "m2", "m3")
-	f.sim.Lead("m1")
+func beingPutBack(t *testing.T) *Fleet {
+	f := Upgraded(t, "m1", "m2", "m3")
+	f.Sim.Lead("m1")
 	badOn3(f)
-	f.at("m3").kill(errKilled)
+	f.At("m3").Kill(ErrKilled)
 	time.Sleep(5 * time.Second)
-	stage(t, f.at("m1"), "1.2.0")
-	if _, err := f.at("m1").Start(t.Context(), StartOptions{}); err != nil {
+	Stage(t, f.At("m1"), "1.2.0")
+	if _, err := f.At("m1").Start(t.Context(), StartOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	for _, version := range []string{"1.2.0", "1.1.0"} {
-		for f.machines["m3"].installed() != version {
+		for f.Machines["m3"].Installed() != version {
 			time.Sleep(100 * time.Millisecond)
 		}
 	}
-	if r := f.machines["m1"].run(); r.Status != tracking.Working {
+	if r := f.Machines["m1"].Run(); r.Status != tracking.Working {
 		t.Fatalf("it is %s already", r.Status)
 	}
 	return f
@@ -62,12 +64,14 @@ func beingPutBack(t *testing.T) *fleet {
 func TestTwoOperators(t *testing.T) {
 	for _, c := range []struct {
 		when  string
-		fleet func(*testing.T) *fleet
+		fleet func(*testing.T) *Fleet
 		asks  []string
 		none  bool // of them but unstage can have it
 	}{
 		{"after one was put back", failed12, []string{"retry", "rollback", "unstage", "stage"}, false},
-		{"after all went well", func(t *testing.T) *fleet { return upgraded(t, "m1", "m2", "m3") }, []string{"rollback", "commit", "unstage", "stage"}, false},
+		{"after all went well", func(t *testing.T) *Fleet {
+			return Upgraded(t, "m1", "m2", "m3")
+		}, []string{"rollback", "commit", "unstage", "stage"}, false},
 		{"while one is put back", beingPutBack, []string{"retry", "rollback", "unstage", "commit"}, true},
 	} {
 		if testing.Short() {
@@ -89,7 +93,7 @@ func TestTwoOperators(t *testing.T) {
 						ids, errs := make([]string, 2), make([]error, 2)
 						var wg sync.WaitGroup
 						for i, at := range []string{"m2", "m1"} {
-							wg.Go(func() { ids[i], errs[i] = demand(t, f.at(at), asked[i]) })
+							wg.Go(func() { ids[i], errs[i] = demand(t, f.At(at), asked[i]) })
 						}
 						wg.Wait()
 						var won []string
@@ -106,14 +110,14 @@ func TestTwoOperators(t *testing.T) {
 						case len(won) == 2 && one == other && ids[0] != ids[1]:
 							t.Errorf("two runs: %q", ids)
 						case len(won) == 2 && slices.Contains(won, "commit") && slices.Contains(won, "stage"): // one after the other
-						case slices.Equal(won, []string{"rollback", "stage"}) && f.machines["m1"].run().ID == ids[0]:
+						case slices.Equal(won, []string{"rollback", "stage"}) && f.Machines["m1"].Run().ID == ids[0]:
 							// The rollback came second, and has taken the place of what was staged.
 						case len(won) == 2 && one != other && !removed:
 							t.Errorf("both have it: %s", said)
 						case c.none && len(won) > 0 && !removed:
 							t.Errorf("somebody has it: %s", said)
 						}
-						f.settled(t, said)
+						settled(f, t, said)
 					})
 				})
 			}
@@ -122,28 +126,28 @@ func TestTwoOperators(t *testing.T) {
 }
 
 // settled waits until nothing goes on any more, and looks at what there is.
-func (f *fleet) settled(t *testing.T, said string) {
+func settled(f *Fleet, t *testing.T, said string) {
 	t.Helper()
-	f.ends()
+	f.Ends()
 	time.Sleep(10 * time.Minute)
 	synctest.Wait()
-	m := f.machines["m1"]
-	r := m.run()
+	m := f.Machines["m1"]
+	r := m.Run()
 	if r.Status == tracking.Working || r.Status == tracking.Staging {
-		t.Fatalf("%s\nit is still %s:\n%s", said, r.Status, m.transcript())
+		t.Fatalf("%s\nit is still %s:\n%s", said, r.Status, m.Transcript())
 	}
-	if _, now, ok := strings.Cut(r.FinalState, "Now: "); ok && r.Status != tracking.None && !strings.HasPrefix(now, f.versions()) {
-		t.Errorf("%s\nit is %s, and the record says %s", said, f.versions(), r.FinalState)
+	if _, now, ok := strings.Cut(r.FinalState, "Now: "); ok && r.Status != tracking.None && !strings.HasPrefix(now, f.Versions()) {
+		t.Errorf("%s\nit is %s, and the record says %s", said, f.Versions(), r.FinalState)
 	}
-	for id, m := range f.machines {
-		if left := m.leftovers(); len(left) > 0 {
+	for id, m := range f.Machines {
+		if left := m.Leftovers(); len(left) > 0 {
 			t.Errorf("%s\nleft over at %s: %v", said, id, left)
 		}
-		if j := f.at(id).journal(); j.InFlight() {
-			t.Errorf("%s\nthe journal of %s is %s:\n%s", said, id, j.Phase, f.machines["m1"].transcript())
+		if j := f.At(id).Journal(); j.InFlight() {
+			t.Errorf("%s\nthe journal of %s is %s:\n%s", said, id, j.Phase, f.Machines["m1"].Transcript())
 		}
-		if m.installed() != f.at(id).c.Started.Identity.Version {
-			t.Errorf("%s\n%s runs %s, and %s lies there", said, id, f.at(id).c.Started.Identity.Version, m.installed())
+		if m.Installed() != f.At(id).Config.Started.Identity.Version {
+			t.Errorf("%s\n%s runs %s, and %s lies there", said, id, f.At(id).Config.Started.Identity.Version, m.Installed())
 		}
 	}
 }

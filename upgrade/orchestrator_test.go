@@ -1,4 +1,4 @@
-package upgrade
+package upgrade_test
 
 import (
 	"context"
@@ -11,41 +11,9 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/tracking"
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
-
-// started is a machine whose first process has staged 1.1.0 and started it.
-func started(t *testing.T, edit func(*Config)) (*machine, *process) {
-	t.Helper()
-	m := newMachine(t)
-	m.edit = edit
-	p := m.boot()
-	stage(t, p, "1.1.0")
-	if _, err := p.Start(t.Context(), StartOptions{By: "jane"}); err != nil {
-		t.Fatal(err)
-	}
-	return m, p
-}
-
-// end ends a process that is still there.
-func (p *process) end() {
-	p.kill(errKilled)
-	<-p.ended
-}
-
-func wantRefusal(t *testing.T, err error, kind Kind, reason string) *Refusal {
-	t.Helper()
-	var no *Refusal
-	if !errors.As(err, &no) {
-		t.Fatalf("error %v is no Refusal, want %s", err, reason)
-	}
-	if no.Kind != kind || no.Reason != reason {
-		t.Fatalf("refused as %s %s (%s), want %s %s", no.Kind, no.Reason, no.Message, kind, reason)
-	}
-	if no.Message == "" || no.Remedy == "" {
-		t.Errorf("%s has no message or remedy: %+v", reason, no)
-	}
-	return no
-}
 
 // The restart fails: the old program is on disk again, serves on, and the run
 // says what happened.
@@ -57,12 +25,12 @@ func wantRefusal(t *testing.T, err error, kind Kind, reason string) *Refusal {
 func TestNeverReady(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		begin := time.Now()
-		m, p := started(t, func(c *Config) {
+		m, p := Begun(t, func(c *Config) {
 			c.StartLimit = -1 // or the old program would be put back
-			unreadyAs(c, "1.1.0", "no database")
+			UnreadyAs(c, "1.1.0", "no database")
 		})
-		<-p.ended
-		r := m.live()
+		<-p.Ended
+		r := m.Live()
 		if r.Status != tracking.Failed || r.Reason != "MemberTimeout" || !strings.Contains(r.FinalState, "no database") {
 			t.Fatalf("%s %s %s", r.Status, r.Reason, r.FinalState)
 		}
@@ -75,18 +43,18 @@ func TestNeverReady(t *testing.T) {
 // The time of a member does not begin anew with each process.
 func TestBudgetOutlivesProcesses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m, p := started(t, func(c *Config) {
+		m, p := Begun(t, func(c *Config) {
 			c.StartLimit = -1 // or the old program would be put back
-			unreadyAs(c, "1.1.0", "no database")
+			UnreadyAs(c, "1.1.0", "no database")
 		})
-		<-p.ended
+		<-p.Ended
 		begin := time.Now()
 		for range 3 {
-			p := m.boot()
+			p := m.Boot()
 			time.Sleep(15 * time.Minute)
-			p.end()
+			p.End()
 		}
-		m.live()
+		m.Live()
 		if took := time.Since(begin); took < 55*time.Minute || took > 65*time.Minute {
 			t.Errorf("gave up after %v, the limit is 1h", took)
 		}
@@ -97,26 +65,27 @@ func TestBudgetOutlivesProcesses(t *testing.T) {
 // version that was never well keeps no older one out.
 func TestCancelUnwell(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m, p := started(t, func(c *Config) {
+		m, p := Begun(t, func(c *Config) {
 			c.StartLimit = -1 // or the old program would be put back
-			unreadyAs(c, "1.1.0", "no database")
+			UnreadyAs(c, "1.1.0", "no database")
 		})
-		<-p.ended
-		q := m.boot()
-		defer q.end()
-		q.until(t.Context(), func(r tracking.Run) bool { return r.Waiting != nil && r.Waiting.Reason == "ReadyHookNotReady" })
+		<-p.Ended
+		q := m.Boot()
+		defer q.End()
+		q.Until(t.Context(), func(r tracking.Run) bool { return r.Waiting != nil && r.Waiting.Reason == "ReadyHookNotReady" })
 		begin := time.Now()
 		if err := q.Unstage(t.Context(), UnstageOptions{By: "joe"}); err != nil {
 			t.Fatal(err)
 		}
-		q.until(t.Context(), func(r tracking.Run) bool { return r.Status == tracking.None })
+		q.Until(t.Context(), func(r tracking.Run) bool { return r.Status == tracking.None })
 		if took := time.Since(begin); took > 5*time.Second {
 			t.Errorf("cancelled after %v", took)
 		}
-		if r := m.run(); r.Reason != "Cancelled" || !strings.Contains(r.FinalState, "m1 1.1.0") || !strings.Contains(m.transcript(), "no database") {
-			t.Errorf("final state %q\n%s", r.FinalState, m.transcript())
+		if r := m.Run(); r.Reason != "Cancelled" || !strings.Contains(r.FinalState, "m1 1.1.0") ||
+			!strings.Contains(m.Transcript(), "no database") {
+			t.Errorf("final state %q\n%s", r.FinalState, m.Transcript())
 		}
-		if floor := q.trust.Policy().Floor; floor != 0 {
+		if floor := q.Trust.Policy().Floor; floor != 0 {
 			t.Errorf("the counter floor is %d", floor)
 		}
 	})
@@ -133,28 +102,28 @@ func TestCancelUnwell(t *testing.T) {
 // What the record says of counter and signature moves no trust.
 func TestTrustIsLocal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := newMachine(t)
-		p := m.boot()
-		stage(t, p, "1.1.0")
-		data, rev, err := m.record.Load(t.Context(), tracking.KeyRun)
+		m := NewMachine(t)
+		p := m.Boot()
+		Stage(t, p, "1.1.0")
+		data, rev, err := m.Record.Load(t.Context(), tracking.KeyRun)
 		if err != nil {
 			t.Fatal(err)
 		}
 		r, err := tracking.DecodeRun(data)
 		r.Archive.Counter, r.Archive.Unsigned = 1<<60, false
 		forged, err2 := r.Encode()
-		_, err3 := m.record.Swap(t.Context(), tracking.KeyRun, rev, forged)
+		_, err3 := m.Record.Swap(t.Context(), tracking.KeyRun, rev, forged)
 		if err := errors.Join(err, err2, err3); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := p.Start(t.Context(), StartOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		<-p.ended
-		m.live()
-		q := m.boot()
-		defer q.end()
-		if p := q.trust.Policy(); p.Floor != 1 || !p.AllowUnsigned {
+		<-p.Ended
+		m.Live()
+		q := m.Boot()
+		defer q.End()
+		if p := q.Trust.Policy(); p.Floor != 1 || !p.AllowUnsigned {
 			t.Errorf("floor %d, unsigned allowed %v", p.Floor, p.AllowUnsigned)
 		}
 	})
@@ -163,13 +132,13 @@ func TestTrustIsLocal(t *testing.T) {
 // Nothing is staged on a server whose Orchestrator does not run.
 func TestNotRunning(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := newMachine(t)
-		p := m.boot()
-		p.end()
-		_, err := p.Stage(t.Context(), strings.NewReader(string(packed(t, "1.1.0"))), StageOptions{Size: -1})
-		wantRefusal(t, err, Unavailable, "NotRunning")
+		m := NewMachine(t)
+		p := m.Boot()
+		p.End()
+		_, err := p.Stage(t.Context(), strings.NewReader(string(Packed(t, "1.1.0"))), StageOptions{Size: -1})
+		WantRefusal(t, err, Unavailable, "NotRunning")
 		_, err = p.Start(t.Context(), StartOptions{})
-		wantRefusal(t, err, Unavailable, "NotRunning")
+		WantRefusal(t, err, Unavailable, "NotRunning")
 	})
 }
 
@@ -177,7 +146,7 @@ func TestNotRunning(t *testing.T) {
 func TestFlapping(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var well atomic.Bool
-		m, p := started(t, func(c *Config) {
+		m, p := Begun(t, func(c *Config) {
 			c.Ready = func(context.Context) error {
 				if c.Started.Identity.Version == "1.1.0" && !well.Load() {
 					return errors.New("overloaded")
@@ -185,16 +154,16 @@ func TestFlapping(t *testing.T) {
 				return nil
 			}
 		})
-		<-p.ended
+		<-p.Ended
 		well.Store(true)
 		begin := time.Now()
-		q := m.boot()
-		defer q.end()
+		q := m.Boot()
+		defer q.End()
 		time.Sleep(9 * time.Second)
 		well.Store(false)
 		time.Sleep(time.Second)
 		well.Store(true)
-		if r, err := q.endOfRun(); err != nil || r.Status != tracking.Finished {
+		if r, err := q.EndOfRun(); err != nil || r.Status != tracking.Finished {
 			t.Fatalf("%s %v", r.Status, err)
 		}
 		if took := time.Since(begin); took < 20*time.Second || took > 21*time.Second {
@@ -209,46 +178,46 @@ func TestCancel(t *testing.T) {
 	for _, state := range []tracking.State{tracking.Granted, tracking.Claimed, tracking.Prepared, tracking.Restarting, tracking.Rejoining} {
 		t.Run(string(state), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				m := newMachine(t)
+				m := NewMachine(t)
 				order := []tracking.State{tracking.Granted, tracking.Claimed, tracking.Prepared, tracking.Restarting, tracking.Rejoining, tracking.Accepted}
-				cancel := func(p *process) { // as an operator does, at another moment each time
-					p.until(p.ctx, func(r tracking.Run) bool {
+				cancel := func(p *Proc) { // as an operator does, at another moment each time
+					p.Until(p.Ctx, func(r tracking.Run) bool {
 						turn := r.Turn("m1")
 						return turn != nil && slices.Index(order, turn.State) >= slices.Index(order, state) ||
 							r.Status == tracking.Finished || r.Status == tracking.Failed
 					})
-					p.Unstage(p.ctx, UnstageOptions{By: "joe"})
+					p.Unstage(p.Ctx, UnstageOptions{By: "joe"})
 				}
-				p := m.boot()
-				stage(t, p, "1.1.0")
+				p := m.Boot()
+				Stage(t, p, "1.1.0")
 				go cancel(p)
 				if _, err := p.Start(t.Context(), StartOptions{}); err != nil {
 					t.Fatal(err)
 				}
-				for begin := time.Now(); m.run().Status != tracking.None; {
+				for begin := time.Now(); m.Run().Status != tracking.None; {
 					if time.Since(begin) > time.Hour {
-						t.Fatalf("not gone after an hour:\n%s", m.transcript())
+						t.Fatalf("not gone after an hour:\n%s", m.Transcript())
 					}
 					select {
-					case <-p.ended:
-						p = m.boot()
+					case <-p.Ended:
+						p = m.Boot()
 						go cancel(p)
 					case <-time.After(time.Second):
 					}
 				}
 				synctest.Wait()
-				r := m.run()
-				version := m.installed()
+				r := m.Run()
+				version := m.Installed()
 				if !strings.Contains(r.FinalState, "m1 "+version) && r.Reason == "Cancelled" {
 					t.Errorf("%s is installed, but the final state is %q", version, r.FinalState)
 				}
-				if left := m.leftovers(); len(left) > 0 {
+				if left := m.Leftovers(); len(left) > 0 {
 					t.Errorf("left over: %v", left)
 				}
-				for info := range m.blobs.List(t.Context()) {
+				for info := range m.Blobs.List(t.Context()) {
 					t.Errorf("left in the store: %v", info)
 				}
-				p.end()
+				p.End()
 			})
 		})
 	}
@@ -260,19 +229,19 @@ func TestCancel(t *testing.T) {
 // What is staged already runs: nothing is replaced, and that is said.
 func TestSameAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := newMachine(t)
-		p := m.boot()
-		defer p.end()
-		stage(t, p, "1.0.0")
+		m := NewMachine(t)
+		p := m.Boot()
+		defer p.End()
+		Stage(t, p, "1.0.0")
 		if same, err := p.Installed(t.Context()); err != nil || !same {
 			t.Errorf("Installed: %v, %v", same, err)
 		}
 		if _, err := p.Start(t.Context(), StartOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		r, err := p.endOfRun()
-		if err != nil || r.Status != tracking.Finished || m.execs != 0 || !strings.Contains(r.FinalState, "already") {
-			t.Errorf("%s with %d restarts: %v", r.FinalState, m.execs, err)
+		r, err := p.EndOfRun()
+		if err != nil || r.Status != tracking.Finished || m.Execs != 0 || !strings.Contains(r.FinalState, "already") {
+			t.Errorf("%s with %d restarts: %v", r.FinalState, m.Execs, err)
 		}
 		if s, err := p.Status(t.Context()); err != nil || s.Progress.Skipped != 1 {
 			t.Errorf("progress %+v, %v", s.Progress, err)
@@ -282,16 +251,16 @@ func TestSameAgain(t *testing.T) {
 
 func TestStatusDocument(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := newMachine(t)
-		p := m.boot()
+		m := NewMachine(t)
+		p := m.Boot()
 		s, err := p.Status(t.Context())
 		if err != nil || s.Status != "none" || s.Run != nil || !slices.Equal(s.Actions, []string{"stage"}) {
 			t.Fatalf("at first: %+v, %v", s, err)
 		}
-		if rep, _, _ := m.record.Load(t.Context(), tracking.KeyMember+"m1"); rep != nil {
+		if rep, _, _ := m.Record.Load(t.Context(), tracking.KeyMember+"m1"); rep != nil {
 			t.Errorf("something was written while nothing is staged: %s", rep)
 		}
-		stage(t, p, "1.1.0")
+		Stage(t, p, "1.1.0")
 		plan, err := p.Plan(t.Context(), CheckOptions{})
 		if err != nil || plan.From != "1.0.0" || plan.To != "1.1.0" || len(plan.Steps) != 1 {
 			t.Fatalf("plan %+v, %v", plan, err)
@@ -299,10 +268,10 @@ func TestStatusDocument(t *testing.T) {
 		if _, err := p.Start(t.Context(), StartOptions{Plan: plan.ID, By: "jane"}); err != nil {
 			t.Fatal(err)
 		}
-		<-p.ended
-		m.live()
-		p = m.boot()
-		defer p.end()
+		<-p.Ended
+		m.Live()
+		p = m.Boot()
+		defer p.End()
 		s, err = p.Status(t.Context())
 		if err != nil {
 			t.Fatal(err)

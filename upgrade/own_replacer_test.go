@@ -1,4 +1,4 @@
-package upgrade
+package upgrade_test
 
 import (
 	"context"
@@ -11,6 +11,8 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/tracking"
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/program"
 )
@@ -51,58 +53,58 @@ func (h *helper) Restore(ctx context.Context) error {
 // A Replacer of the host's own is asked to put the previous program back: by a start for
 // which none is left, and by a program that never gets well.
 func TestOwnReplacerPutsBack(t *testing.T) {
-	inBubble(t, "at a start", func(t *testing.T) {
+	InBubble(t, "at a start", func(t *testing.T) {
 		own := newHelper()
-		m := newMachine(t)
-		m.edit = func(c *Config) { c.Replacer = own(c.Started.Program) }
-		p := m.boot()
-		stage(t, p, "1.1.0")
+		m := NewMachine(t)
+		m.Edit = func(c *Config) { c.Replacer = own(c.Started.Program) }
+		p := m.Boot()
+		Stage(t, p, "1.1.0")
 		if _, err := p.Start(t.Context(), StartOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		<-p.ended
+		<-p.Ended
 		for range 3 {
-			s, err := m.start()
+			s, err := m.Start()
 			if err != nil {
 				t.Fatal(err)
 			}
-			s.guard.Trial.End() // dead
+			GuardOf(s).Trial.End() // dead
 		}
 		s := guard.NewStarted(guard.Identity{Product: "kvd", Version: "1.1.0"})
-		s.Process.Start, s.Back = func(string) error { return errKilled }, backBy(own)
-		running, err := ProgramAt(m.path)
+		s.Process.Start, s.Back = func(string) error { return ErrKilled }, BackBy(own)
+		running, err := ProgramAt(m.Path)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := s.BootAs(running.inner()); !errors.Is(err, errKilled) {
+		if err := s.BootAs(Inner(running)); !errors.Is(err, ErrKilled) {
 			t.Error(err)
 		}
 		wantCalls(t, m, own)
 	})
-	inBubble(t, "from within", func(t *testing.T) {
+	InBubble(t, "from within", func(t *testing.T) {
 		own := newHelper()
-		m := newMachine(t)
-		m.edit = func(c *Config) {
+		m := NewMachine(t)
+		m.Edit = func(c *Config) {
 			c.Replacer = own(c.Started.Program)
-			unreadyAs(c, "1.1.0", "no licence")
+			UnreadyAs(c, "1.1.0", "no licence")
 		}
-		p := m.boot()
-		stage(t, p, "1.1.0")
+		p := m.Boot()
+		Stage(t, p, "1.1.0")
 		if _, err := p.Start(t.Context(), StartOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		<-p.ended
-		<-m.boot().ended
+		<-p.Ended
+		<-m.Boot().Ended
 		wantCalls(t, m, own)
 	})
 }
 
-func wantCalls(t *testing.T, m *machine, own func(Program) Replacer) {
+func wantCalls(t *testing.T, m *Machine, own func(Program) Replacer) {
 	t.Helper()
 	if got := *own(Program{}).(*helper).calls; !slices.Equal(got, []string{"prepare", "restore"}) {
 		t.Errorf("it was asked to %v", got)
 	}
-	if v := m.installed(); v != "1.0.0" {
+	if v := m.Installed(); v != "1.0.0" {
 		t.Errorf("%s is installed", v)
 	}
 }
@@ -112,23 +114,23 @@ func wantCalls(t *testing.T, m *machine, own func(Program) Replacer) {
 func TestNotesDirectory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		own := newHelper()
-		m := newMachine(t)
-		m.edit = func(c *Config) { c.Replacer = own(c.Started.Program) }
-		notes := program.NotesDir(program.Program{Path: m.path})
+		m := NewMachine(t)
+		m.Edit = func(c *Config) { c.Replacer = own(c.Started.Program) }
+		notes := program.NotesDir(program.Program{Path: m.Path})
 		if err := os.Mkdir(notes, 0o700); err != nil {
 			t.Fatal(err)
 		}
-		p := m.boot()
-		stage(t, p, "1.1.0")
+		p := m.Boot()
+		Stage(t, p, "1.1.0")
 		if _, err := p.Start(t.Context(), StartOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		<-p.ended
-		if r := m.live(); r.Status != tracking.Finished {
+		<-p.Ended
+		if r := m.Live(); r.Status != tracking.Finished {
 			t.Fatal(r.FinalState)
 		}
 		_, inside := os.Stat(notes + "/upgrade.json")
-		_, beside := os.Stat(program.FirstJournalPath(program.Program{Path: m.path}))
+		_, beside := os.Stat(program.FirstJournalPath(program.Program{Path: m.Path}))
 		if inside != nil || !errors.Is(beside, os.ErrNotExist) {
 			t.Errorf("the journal: %v; beside the program: %v", inside, beside)
 		}

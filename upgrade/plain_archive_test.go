@@ -1,4 +1,4 @@
-package upgrade
+package upgrade_test
 
 import (
 	"archive/zip"
@@ -12,6 +12,8 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/tracking"
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 )
 
@@ -53,21 +55,23 @@ func TestPlainArchive(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, members := range []string{"m1", "m1 m2 m3"} {
-		inBubble(t, members, func(t *testing.T) {
-			signed, b := &bytes.Buffer{}, plain(t, script("1.1.0"))
+		InBubble(t, members, func(t *testing.T) {
+			signed, b := &bytes.Buffer{}, plain(t, Script("1.1.0"))
 			if err := archive.Sign(signed, bytes.NewReader(b), int64(len(b)), key, ""); err != nil {
 				t.Fatal(err)
 			}
-			f := newFleetWith(t, func(c *Config) { c.Keys, c.AllowUnsigned = []archive.PublicKey{key.Public()}, false }, strings.Fields(members)...)
-			if _, err := f.at("m1").Stage(f.ctx, signed, StageOptions{Size: -1}); err != nil {
+			f := NewFleetWith(t, func(c *Config) {
+				c.Keys, c.AllowUnsigned = []archive.PublicKey{key.Public()}, false
+			}, strings.Fields(members)...)
+			if _, err := f.At("m1").Stage(f.Ctx, signed, StageOptions{Size: -1}); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := f.at("m1").Start(f.ctx, StartOptions{}); err != nil {
+			if _, err := f.At("m1").Start(f.Ctx, StartOptions{}); err != nil {
 				t.Fatal(err)
 			}
 			told := func(r tracking.Run, want string) {
 				t.Helper()
-				log := f.machines["m1"].transcript()
+				log := f.Machines["m1"].Transcript()
 				if r.Status != tracking.Finished || !strings.Contains(r.FinalState, want) || r.Archive.Version == "" {
 					t.Errorf("%s, version %q\n%s", r.FinalState, r.Archive.Version, log)
 				}
@@ -77,13 +81,13 @@ func TestPlainArchive(t *testing.T) {
 					}
 				}
 			}
-			told(f.ends(), "finished: kvd 1.1.0 on "+members)
+			told(f.Ends(), "finished: kvd 1.1.0 on "+members)
 			synctest.Wait()
-			if _, err := f.at("m1").Rollback(f.ctx, RollbackOptions{}); err != nil {
+			if _, err := f.At("m1").Rollback(f.Ctx, RollbackOptions{}); err != nil {
 				t.Fatal(err)
 			}
-			told(f.ends(), "finished: kvd 1.0.0 on "+members)
-			if all := f.versions(); strings.Contains(all, "1.1.0") {
+			told(f.Ends(), "finished: kvd 1.0.0 on "+members)
+			if all := f.Versions(); strings.Contains(all, "1.1.0") {
 				t.Errorf("after the rollback: %s", all)
 			}
 		})
@@ -94,29 +98,29 @@ func TestPlainArchive(t *testing.T) {
 // they installed is rolled back all the same.
 func TestPlainArchiveOfEarlierVersion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m, p := started(t, nil)
-		<-p.ended
-		m.live()
-		r := m.run()
+		m, p := Begun(t, nil)
+		<-p.Ended
+		m.Live()
+		r := m.Run()
 		r.Archive.Version = ""
 		data, err := r.Encode()
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, rev, _ := m.record.Load(t.Context(), tracking.KeyRun)
-		if _, err := m.record.Swap(t.Context(), tracking.KeyRun, rev, data); err != nil {
+		_, rev, _ := m.Record.Load(t.Context(), tracking.KeyRun)
+		if _, err := m.Record.Swap(t.Context(), tracking.KeyRun, rev, data); err != nil {
 			t.Fatal(err)
 		}
-		q := m.boot()
+		q := m.Boot()
 		if s, err := q.Status(t.Context()); err != nil || s.Run.To != "1.1.0" {
 			t.Errorf("the status says that it went to %q, %v", s.Run.To, err)
 		}
 		if _, err := q.Rollback(t.Context(), RollbackOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		<-q.ended
-		if r := m.live(); r.Status != tracking.Finished || m.installed() != "1.0.0" {
-			t.Errorf("%s, with %s installed", r.FinalState, m.installed())
+		<-q.Ended
+		if r := m.Live(); r.Status != tracking.Finished || m.Installed() != "1.0.0" {
+			t.Errorf("%s, with %s installed", r.FinalState, m.Installed())
 		}
 	})
 }

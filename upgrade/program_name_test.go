@@ -1,4 +1,4 @@
-package upgrade
+package upgrade_test
 
 import (
 	"bytes"
@@ -10,6 +10,8 @@ import (
 	"testing/synctest"
 
 	"github.com/leaderlast/leaderlast/archive"
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 )
 
@@ -22,20 +24,20 @@ func TestProgramUnderAnotherName(t *testing.T) {
 		set   string
 		files map[string]string // in the archive
 	}{
-		"the name of its file": {"server", map[string]string{"kvd-1.0.0": script("1.1.0"), "server": client,
+		"the name of its file": {"server", map[string]string{"kvd-1.0.0": Script("1.1.0"), "server": client,
 			"kvd": client}},
-		"the name that is set": {"server", map[string]string{"server": script("1.1.0"), "kvd": client}},
-		"the product":          {"server", map[string]string{"kvd": script("1.1.0"), "other": client}},
+		"the name that is set": {"server", map[string]string{"server": Script("1.1.0"), "kvd": client}},
+		"the product":          {"server", map[string]string{"kvd": Script("1.1.0"), "other": client}},
 	} {
-		inBubble(t, name, func(t *testing.T) {
-			m := newMachine(t)
-			path := filepath.Join(filepath.Dir(m.path), "kvd-1.0.0")
-			if err := os.Rename(m.path, path); err != nil {
+		InBubble(t, name, func(t *testing.T) {
+			m := NewMachine(t)
+			path := filepath.Join(filepath.Dir(m.Path), "kvd-1.0.0")
+			if err := os.Rename(m.Path, path); err != nil {
 				t.Fatal(err)
 			}
-			m.path = path
-			m.edit = func(config *Config) { config.ProgramName = c.set }
-			p := m.boot()
+			m.Path = path
+			m.Edit = func(config *Config) { config.ProgramName = c.set }
+			p := m.Boot()
 			var b bytes.Buffer
 			pack := archive.PackConfig{Manifest: archive.Manifest{Product: "kvd", Version: "1.1.0", Counter: 1}}
 			for name, text := range c.files {
@@ -55,9 +57,9 @@ func TestProgramUnderAnotherName(t *testing.T) {
 			if _, err := p.Start(t.Context(), StartOptions{}); err != nil {
 				t.Fatal(err)
 			}
-			<-p.ended
-			if r := m.live(); r.Status != "finished" || m.installed() != "1.1.0" {
-				t.Errorf("%s, and %s is installed:\n%s", r.Status, m.installed(), m.transcript())
+			<-p.Ended
+			if r := m.Live(); r.Status != "finished" || m.Installed() != "1.1.0" {
+				t.Errorf("%s, and %s is installed:\n%s", r.Status, m.Installed(), m.Transcript())
 			}
 			synctest.Wait()
 		})

@@ -1,6 +1,6 @@
 //go:build unix
 
-package upgrade
+package upgrade_test
 
 import (
 	"bytes"
@@ -27,7 +27,10 @@ import (
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/turn"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
@@ -116,27 +119,27 @@ type roll struct {
 	sim     *clustertest.Sim
 	record  *trackingtest.Memory
 	blobs   *archivetest.Memory
-	members []*machine
+	members []*Machine
 	version []string
 	wg      sync.WaitGroup
 	stop    context.CancelFunc
 
 	mu    sync.Mutex
-	alive map[string]*process
+	alive map[string]*Proc
 	list  []cluster.Member // nil after a change; nobody writes to it
 
 	bytes, swaps, loads atomic.Int64
 }
 
 func newRoll(t *testing.T, n int) *roll {
-	r := &roll{t: t, sim: clustertest.NewSim(), record: trackingtest.NewMemory(), blobs: &archivetest.Memory{}, alive: map[string]*process{}}
+	r := &roll{t: t, sim: clustertest.NewSim(), record: trackingtest.NewMemory(), blobs: &archivetest.Memory{}, alive: map[string]*Proc{}}
 	r.ctx, r.stop = context.WithCancel(t.Context())
 	t.Cleanup(func() { r.stop(); r.wg.Wait() })
 	for i := range n {
 		id := fmt.Sprintf("m%04d", i+1)
 		r.sim.Add(cluster.Member{ID: cluster.MemberID(id), Addr: "http://" + id, Voter: i < 7, Healthy: true, Leader: i == 0})
-		m := newMachine(t)
-		m.id = id
+		m := NewMachine(t)
+		m.ID = id
 		r.members, r.version = append(r.members, m), append(r.version, "1.0.0")
 	}
 	for i := range r.members {
@@ -147,46 +150,47 @@ func newRoll(t *testing.T, n int) *roll {
 	return r
 }
 
-func (r *roll) boot(i int) *process {
+func (r *roll) boot(i int) *Proc {
 	m := r.members[i]
-	m.boots++
-	p := &process{ended: make(chan struct{})}
-	p.ctx, p.kill = context.WithCancelCause(r.ctx)
-	digest := archive.DigestOf([]byte(script(r.version[i])))
-	program, err := ProgramAt(m.path)
+	m.Boots++
+	p := &Proc{Ended: make(chan struct{})}
+	p.Ctx, p.Kill = context.WithCancelCause(r.ctx)
+	digest := archive.DigestOf([]byte(Script(r.version[i])))
+	program, err := ProgramAt(m.Path)
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	program.sum = func(context.Context) (archive.Digest, error) { return digest, nil }
+	running := Inner(program)
+	running.Sum = func(context.Context) (archive.Digest, error) { return digest, nil }
 	own := guard.NewStarted(guard.Identity{Product: "kvd", Version: r.version[i]})
-	own.BootID = fmt.Sprintf("%s-boot%d", m.id, m.boots)
-	started, err := hosted(own, own.BootAs(program.inner()))
+	own.BootID = fmt.Sprintf("%s-boot%d", m.ID, m.Boots)
+	started, err := Hosted(own, own.BootAs(running))
 	if err != nil {
 		r.t.Fatal(err)
 	}
 	p.Orchestrator, err = New(Config{
-		Started: started, Archives: r.blobs, Cluster: listed{r.sim.Member(cluster.MemberID(m.id)), r}, Tracking: counted{r.record, r},
+		Started: started, Archives: r.blobs, Cluster: listed{r.sim.Member(cluster.MemberID(m.ID)), r}, Tracking: counted{r.record, r},
 		AllowUnsigned: true, Logger: hclog.NewNullLogger(), PeerClient: &http.Client{Transport: r}, Replacer: noFiles{r, i},
 		Drain: func(context.Context) (func(), error) { return func() {}, nil },
 		Restart: restart.Method{
 			Name:    "test",
 			Check:   func(context.Context, string) error { return nil },
-			Restart: func(context.Context, string) error { p.kill(errKilled); return nil },
+			Restart: func(context.Context, string) error { p.Kill(ErrKilled); return nil },
 		},
 	})
 	if err != nil {
 		r.t.Fatal(err)
 	}
 	r.mu.Lock()
-	r.alive[m.id] = p
+	r.alive[m.ID] = p
 	r.mu.Unlock()
-	go func() { defer close(p.ended); p.err = p.Run(p.ctx) }()
+	go func() { defer close(p.Ended); p.Err = p.Run(p.Ctx) }()
 	return p
 }
 
-func (r *roll) supervise(i int, p *process) {
+func (r *roll) supervise(i int, p *Proc) {
 	for {
-		<-p.ended
+		<-p.Ended
 		if r.ctx.Err() != nil {
 			return
 		}
@@ -197,9 +201,9 @@ func (r *roll) supervise(i int, p *process) {
 
 // play rolls the cluster, and returns how many members came to the new version.
 func (r *roll) play(before time.Duration) (done int) {
-	first := r.alive[r.members[0].id]
+	first := r.alive[r.members[0].ID]
 	r.wg.Go(func() {
-		if _, err := first.Stage(r.ctx, bytes.NewReader(packed(r.t, "1.1.0")), StageOptions{Size: -1}); err != nil {
+		if _, err := first.Stage(r.ctx, bytes.NewReader(Packed(r.t, "1.1.0")), StageOptions{Size: -1}); err != nil {
 			if r.ctx.Err() == nil {
 				r.t.Error(err)
 			}
@@ -209,9 +213,9 @@ func (r *roll) play(before time.Duration) (done int) {
 		if err != nil {
 			return
 		}
-		c := tracking.Checked{Run: run.ID, Target: string(archive.DigestOf([]byte(script("1.1.0"))))}
+		c := tracking.Checked{Run: run.ID, Target: string(archive.DigestOf([]byte(Script("1.1.0"))))}
 		for _, p := range r.alive {
-			p.checker.SetResult(c)
+			(*Private[*turn.Checker](p.Orchestrator)).SetResult(c)
 		}
 		if _, err := first.Start(r.ctx, StartOptions{}); err != nil && r.ctx.Err() == nil {
 			r.t.Error(err)
@@ -314,12 +318,12 @@ type noFiles struct {
 }
 
 func (n noFiles) Prepare(context.Context, archive.Verified) (Prepared, error) {
-	return Prepared{Program: archive.DigestOf([]byte(script("1.1.0")))}, nil
+	return Prepared{Program: archive.DigestOf([]byte(Script("1.1.0")))}, nil
 }
 func (n noFiles) Commit(context.Context) error  { n.r.version[n.i] = "1.1.0"; return nil }
 func (n noFiles) Discard(context.Context) error { return nil }
 func (n noFiles) Restore(context.Context) error { n.r.version[n.i] = "1.0.0"; return nil }
 func (n noFiles) PrepareBack(context.Context) (Prepared, error) {
-	return Prepared{Program: archive.DigestOf([]byte(script("1.0.0")))}, nil
+	return Prepared{Program: archive.DigestOf([]byte(Script("1.0.0")))}, nil
 }
 func (n noFiles) Forget(context.Context) error { return nil }

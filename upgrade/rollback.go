@@ -147,7 +147,7 @@ func (o *Orchestrator) checkRollback(ctx context.Context, v decide.View, r track
 	return own, cmp.Or(v.Leavable(cannot, l.Forget), stuck)
 }
 
-// unconfirmed refuses to go back past an upgrade that seems to have reached nobody, while a member
+// unconfirmed refuses to roll back past an upgrade that seems to have reached nobody, while a member
 // has not just said what it runs: it may have restarted after its last report. answers is nil if
 // members cannot be asked.
 func unconfirmed(v decide.View, answers map[string]PeerReport, forget []string) error {

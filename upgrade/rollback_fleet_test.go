@@ -1,4 +1,4 @@
-package upgrade
+package upgrade_test
 
 import (
 	"context"
@@ -12,61 +12,37 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/tracking"
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
-
-// upgraded is a fleet that has finished an upgrade to 1.1.0.
-func upgraded(t *testing.T, ids ...string) *fleet {
-	t.Helper()
-	f := newFleet(t, ids...)
-	f.start(ids[len(ids)-1], StartOptions{By: "jane"})
-	if r := f.ends(); r.Status != tracking.Finished {
-		t.Fatalf("ended %s: %s", r.Status, r.FinalState)
-	}
-	synctest.Wait()
-	f.out = nil
-	return f
-}
-
-// refusedFor fails unless err is a refusal for that reason.
-func refusedFor(t *testing.T, err error, reason string) *Refusal {
-	t.Helper()
-	var no *Refusal
-	if !errors.As(err, &no) || no.Reason != reason {
-		t.Fatalf("%v, want a refusal for %s", err, reason)
-	}
-	if no.Message == "" || no.Remedy == "" {
-		t.Errorf("it does not say what happened, or what to do: %+v", no)
-	}
-	return no
-}
 
 func TestClusterRollback(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := upgraded(t, "m1", "m2", "m3")
-		up := f.machines["m1"].run()
-		leader := f.leader()
-		id, err := f.at("m2").Rollback(t.Context(), RollbackOptions{By: "jane"})
+		f := Upgraded(t, "m1", "m2", "m3")
+		up := f.Machines["m1"].Run()
+		leader := f.Leader()
+		id, err := f.At("m2").Rollback(t.Context(), RollbackOptions{By: "jane"})
 		if err != nil {
 			t.Fatal(err)
 		}
-		r := f.ends()
-		t.Logf("\n%s", f.machines["m1"].transcript())
+		r := f.Ends()
+		t.Logf("\n%s", f.Machines["m1"].Transcript())
 		if r.Status != tracking.Finished || r.ID != id || r.Kind != tracking.KindRollback || r.RollbackOf != up.ID || r.From != "1.1.0" {
 			t.Fatalf("%+v", r)
 		}
 		if want := "finished: kvd 1.0.0 on m1 m2 m3 in "; !strings.HasPrefix(r.FinalState, want) || !strings.HasSuffix(r.FinalState, "(rolled back from 1.1.0)") {
 			t.Errorf("final state %q", r.FinalState)
 		}
-		if got := f.versions(); got != "m1 1.0.0, m2 1.0.0, m3 1.0.0" {
+		if got := f.Versions(); got != "m1 1.0.0, m2 1.0.0, m3 1.0.0" {
 			t.Error(got)
 		}
-		if f.out[2] != leader {
-			t.Errorf("went away in the order %s, and %s led", f.out, leader)
+		if f.Out[2] != leader {
+			t.Errorf("went away in the order %s, and %s led", f.Out, leader)
 		}
-		if again, err := f.at("m3").Rollback(t.Context(), RollbackOptions{}); again != id || err != nil {
+		if again, err := f.At("m3").Rollback(t.Context(), RollbackOptions{}); again != id || err != nil {
 			t.Errorf("again: %s, %v", again, err)
 		}
-		s, err := f.at("m1").Status(t.Context())
+		s, err := f.At("m1").Status(t.Context())
 		if err != nil || s.Run.Kind != "rollback" || *s.Run.RollbackOf != up.ID || s.Run.From != "1.1.0" || s.Run.To != "1.0.0" || strings.Join(s.Actions, " ") != "commit unstage" {
 			t.Errorf("%+v %v, %v", s.Run, s.Actions, err)
 		}
@@ -76,8 +52,8 @@ func TestClusterRollback(t *testing.T) {
 			}
 		}
 		synctest.Wait() // each sorts out what it keeps
-		for id, m := range f.machines {
-			if left := m.beside(); len(left) > 0 {
+		for id, m := range f.Machines {
+			if left := m.Beside(); len(left) > 0 {
 				t.Errorf("left over at %s: %v", id, left)
 			}
 		}
@@ -87,18 +63,18 @@ func TestClusterRollback(t *testing.T) {
 // After the record was removed it is undone as well; and so is the rollback.
 func TestClusterRollbackOfWhatWasRemoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := upgraded(t, "m1", "m2", "m3")
-		up := f.machines["m1"].run()
+		f := Upgraded(t, "m1", "m2", "m3")
+		up := f.Machines["m1"].Run()
 		for _, want := range []string{"1.0.0", "1.1.0"} {
-			if err := f.at("m1").Unstage(t.Context(), UnstageOptions{}); err != nil {
+			if err := f.At("m1").Unstage(t.Context(), UnstageOptions{}); err != nil {
 				t.Fatal(err)
 			}
 			synctest.Wait()
-			if _, err := f.at("m3").Rollback(t.Context(), RollbackOptions{}); err != nil {
+			if _, err := f.At("m3").Rollback(t.Context(), RollbackOptions{}); err != nil {
 				t.Fatal(err)
 			}
-			r := f.ends()
-			if got := f.versions(); r.Status != tracking.Finished || got != fmt.Sprintf("m1 %s, m2 %[1]s, m3 %[1]s", want) {
+			r := f.Ends()
+			if got := f.Versions(); r.Status != tracking.Finished || got != fmt.Sprintf("m1 %s, m2 %[1]s, m3 %[1]s", want) {
 				t.Fatalf("%s, %s: %s", got, r.Status, r.FinalState)
 			}
 			if want == "1.0.0" && r.RollbackOf != up.ID {
@@ -111,17 +87,17 @@ func TestClusterRollbackOfWhatWasRemoved(t *testing.T) {
 // An archive that was staged and removed in between changes nothing.
 func TestClusterRollbackPastWhatNeverBegan(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := upgraded(t, "m1", "m2", "m3")
-		stage(t, f.at("m1"), "1.2.0")
-		if err := f.at("m1").Unstage(t.Context(), UnstageOptions{}); err != nil {
+		f := Upgraded(t, "m1", "m2", "m3")
+		Stage(t, f.At("m1"), "1.2.0")
+		if err := f.At("m1").Unstage(t.Context(), UnstageOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()
-		if _, err := f.at("m1").Rollback(t.Context(), RollbackOptions{}); err != nil {
+		if _, err := f.At("m1").Rollback(t.Context(), RollbackOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		if r := f.ends(); r.Status != tracking.Finished || f.versions() != "m1 1.0.0, m2 1.0.0, m3 1.0.0" {
-			t.Errorf("%s, %s: %s", f.versions(), r.Status, r.FinalState)
+		if r := f.Ends(); r.Status != tracking.Finished || f.Versions() != "m1 1.0.0, m2 1.0.0, m3 1.0.0" {
+			t.Errorf("%s, %s: %s", f.Versions(), r.Status, r.FinalState)
 		}
 	})
 }
@@ -129,26 +105,26 @@ func TestClusterRollbackPastWhatNeverBegan(t *testing.T) {
 // A member that was taken back by hand has gone ahead: the others follow it.
 func TestClusterRollbackAfterOneByHand(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := upgraded(t, "m1", "m2", "m3")
-		f.machines["m2"].put("1.0.0")
-		f.at("m2").kill(errKilled)
+		f := Upgraded(t, "m1", "m2", "m3")
+		f.Machines["m2"].Put("1.0.0")
+		f.At("m2").Kill(ErrKilled)
 		time.Sleep(5 * time.Second)
-		s, err := f.at("m1").Status(t.Context())
+		s, err := f.At("m1").Status(t.Context())
 		if err != nil || s.Run.BackTo == nil || *s.Run.BackTo != "1.0.0" {
 			t.Errorf("the status says back to %v, %v", s.Run.BackTo, err)
 		}
-		if _, err := f.at("m1").Rollback(t.Context(), RollbackOptions{}); err != nil {
+		if _, err := f.At("m1").Rollback(t.Context(), RollbackOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		if r := f.ends(); r.Status != tracking.Finished || f.versions() != "m1 1.0.0, m2 1.0.0, m3 1.0.0" {
-			t.Errorf("%s, %s: %s", f.versions(), r.Status, r.FinalState)
+		if r := f.Ends(); r.Status != tracking.Finished || f.Versions() != "m1 1.0.0, m2 1.0.0, m3 1.0.0" {
+			t.Errorf("%s, %s: %s", f.Versions(), r.Status, r.FinalState)
 		}
 	})
 }
 
 // badOn3 makes 1.2.0 a program that never gets well on m3.
-func badOn3(f *fleet) {
-	f.machines["m3"].edit = func(c *Config) {
+func badOn3(f *Fleet) {
+	f.Machines["m3"].Edit = func(c *Config) {
 		c.ConfirmTimeout = 2 * time.Minute // simulated time is not free: all members poll meanwhile
 		c.Ready = func(context.Context) error {
 			if c.Started.Identity.Version == "1.2.0" {
@@ -161,19 +137,19 @@ func badOn3(f *fleet) {
 
 // failed12 has the upgrade of an upgraded fleet to 1.2.0 fail at m3: m2 runs it, m3
 // was put back, m1 was not touched and keeps 1.0.0 from before.
-func failed12(t *testing.T) *fleet {
+func failed12(t *testing.T) *Fleet {
 	t.Helper()
-	f := upgraded(t, "m1", "m2", "m3")
-	f.sim.Lead("m1")
+	f := Upgraded(t, "m1", "m2", "m3")
+	f.Sim.Lead("m1")
 	badOn3(f)
-	f.at("m3").kill(errKilled) // so that it takes the new configuration
+	f.At("m3").Kill(ErrKilled) // so that it takes the new configuration
 	time.Sleep(5 * time.Second)
-	stage(t, f.at("m1"), "1.2.0")
-	if _, err := f.at("m1").Start(t.Context(), StartOptions{}); err != nil {
+	Stage(t, f.At("m1"), "1.2.0")
+	if _, err := f.At("m1").Start(t.Context(), StartOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	r := f.ends()
-	if got := f.versions(); r.Status != tracking.Failed || got != "m1 1.1.0, m2 1.2.0, m3 1.1.0" {
+	r := f.Ends()
+	if got := f.Versions(); r.Status != tracking.Failed || got != "m1 1.1.0, m2 1.2.0, m3 1.1.0" {
 		t.Fatalf("%s, %s: %s", got, r.Status, r.FinalState)
 	}
 	synctest.Wait()
@@ -187,16 +163,16 @@ func TestClusterRollbackAfterFailed(t *testing.T) {
 		t.Run("asked at "+at, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := failed12(t)
-				f.out = nil
-				if _, err := f.at(at).Rollback(t.Context(), RollbackOptions{}); err != nil {
+				f.Out = nil
+				if _, err := f.At(at).Rollback(t.Context(), RollbackOptions{}); err != nil {
 					t.Fatal(err)
 				}
-				r := f.ends()
-				if got := f.versions(); r.Status != tracking.Finished || got != "m1 1.1.0, m2 1.1.0, m3 1.1.0" {
+				r := f.Ends()
+				if got := f.Versions(); r.Status != tracking.Finished || got != "m1 1.1.0, m2 1.1.0, m3 1.1.0" {
 					t.Fatalf("%s, %s: %s", got, r.Status, r.FinalState)
 				}
-				if fmt.Sprint(f.out) != "[m2]" {
-					t.Errorf("%s went away", f.out)
+				if fmt.Sprint(f.Out) != "[m2]" {
+					t.Errorf("%s went away", f.Out)
 				}
 				if r.Archive.Version != "1.1.0" || r.From != "1.2.0" {
 					t.Errorf("from %s to %s", r.From, r.Archive.Version)
@@ -207,15 +183,15 @@ func TestClusterRollbackAfterFailed(t *testing.T) {
 	t.Run("cancelled and removed", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			f := failed12(t)
-			if err := f.at("m1").Unstage(t.Context(), UnstageOptions{}); err != nil {
+			if err := f.At("m1").Unstage(t.Context(), UnstageOptions{}); err != nil {
 				t.Fatal(err)
 			}
 			synctest.Wait()
-			if _, err := f.at("m1").Rollback(t.Context(), RollbackOptions{}); err != nil {
+			if _, err := f.At("m1").Rollback(t.Context(), RollbackOptions{}); err != nil {
 				t.Fatal(err)
 			}
-			if r := f.ends(); r.Status != tracking.Finished || f.versions() != "m1 1.1.0, m2 1.1.0, m3 1.1.0" {
-				t.Fatalf("%s, %s: %s", f.versions(), r.Status, r.FinalState)
+			if r := f.Ends(); r.Status != tracking.Finished || f.Versions() != "m1 1.1.0, m2 1.1.0, m3 1.1.0" {
+				t.Fatalf("%s, %s: %s", f.Versions(), r.Status, r.FinalState)
 			}
 		})
 	})
@@ -226,40 +202,41 @@ func TestClusterRollbackFailsAndRetries(t *testing.T) {
 	for _, again := range []string{"retry", "rollback"} {
 		t.Run(again, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				f := upgraded(t, "m1", "m2", "m3")
-				up := f.machines["m1"].run()
+				f := Upgraded(t, "m1", "m2", "m3")
+				up := f.Machines["m1"].Run()
 				var once sync.Once
 				refuse := errors.New("no such device")
-				m3 := f.at("m3")
-				restart := m3.c.Restart.Restart
-				m3.c.Restart.Restart = func(ctx context.Context, path string) (err error) {
+				m3 := f.At("m3")
+				restart := m3.Config.Restart.Restart
+				m3.Config.Restart.Restart = func(ctx context.Context, path string) (err error) {
 					once.Do(func() { err = refuse })
 					if err == nil {
 						err = restart(ctx, path)
 					}
 					return err
 				}
-				f.sim.Lead("m1")
-				if _, err := f.at("m1").Rollback(t.Context(), RollbackOptions{}); err != nil {
+				f.Sim.Lead("m1")
+				if _, err := f.At("m1").Rollback(t.Context(), RollbackOptions{}); err != nil {
 					t.Fatal(err)
 				}
-				r := f.ends()
-				if got := f.versions(); r.Status != tracking.Failed || r.Reason != "RestartFailed" || got != "m1 1.1.0, m2 1.0.0, m3 1.1.0" {
+				r := f.Ends()
+				if got := f.Versions(); r.Status != tracking.Failed || r.Reason != "RestartFailed" ||
+					got != "m1 1.1.0, m2 1.0.0, m3 1.1.0" {
 					t.Fatalf("%s, %s %s: %s", got, r.Status, r.Reason, r.FinalState)
 				}
-				_, err := f.at("m2").Start(t.Context(), StartOptions{})
-				refusedFor(t, err, "RunFailed")
+				_, err := f.At("m2").Start(t.Context(), StartOptions{})
+				RefusedFor(t, err, "RunFailed")
 				var id string
 				if again == "retry" {
-					id, err = f.at("m2").Retry(t.Context(), RetryOptions{})
+					id, err = f.At("m2").Retry(t.Context(), RetryOptions{})
 				} else {
-					id, err = f.at("m2").Rollback(t.Context(), RollbackOptions{})
+					id, err = f.At("m2").Rollback(t.Context(), RollbackOptions{})
 				}
 				if err != nil {
 					t.Fatal(err)
 				}
-				now := f.ends()
-				if got := f.versions(); now.Status != tracking.Finished || got != "m1 1.0.0, m2 1.0.0, m3 1.0.0" {
+				now := f.Ends()
+				if got := f.Versions(); now.Status != tracking.Finished || got != "m1 1.0.0, m2 1.0.0, m3 1.0.0" {
 					t.Fatalf("%s, %s: %s", got, now.Status, now.FinalState)
 				}
 				if now.ID != id || now.RetryOf != r.ID || now.RollbackOf != up.ID || now.From != "1.1.0" || now.Kind != tracking.KindRollback {
@@ -274,9 +251,9 @@ func TestClusterRollbackFailsAndRetries(t *testing.T) {
 // took the place of is put back.
 func TestRollbackOnTrial(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := upgraded(t, "m1")
+		f := Upgraded(t, "m1")
 		var spoilt atomic.Bool
-		f.machines["m1"].edit = func(c *Config) {
+		f.Machines["m1"].Edit = func(c *Config) {
 			c.Ready = func(context.Context) error {
 				if spoilt.Load() && c.Started.Identity.Version == "1.0.0" {
 					return errors.New("cannot open its database")
@@ -285,12 +262,13 @@ func TestRollbackOnTrial(t *testing.T) {
 			}
 		}
 		spoilt.Store(true)
-		if _, err := f.at("m1").Rollback(t.Context(), RollbackOptions{}); err != nil {
+		if _, err := f.At("m1").Rollback(t.Context(), RollbackOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		r := f.ends()
-		if r.Status != tracking.Failed || r.Reason != "PutBack" || f.versions() != "m1 1.1.0" || !strings.Contains(r.FinalState, "cannot open its database") {
-			t.Errorf("%s, %s %s: %s", f.versions(), r.Status, r.Reason, r.FinalState)
+		r := f.Ends()
+		if r.Status != tracking.Failed || r.Reason != "PutBack" || f.Versions() != "m1 1.1.0" ||
+			!strings.Contains(r.FinalState, "cannot open its database") {
+			t.Errorf("%s, %s %s: %s", f.Versions(), r.Status, r.Reason, r.FinalState)
 		}
 	})
 }

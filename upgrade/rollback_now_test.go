@@ -1,4 +1,4 @@
-package upgrade
+package upgrade_test
 
 import (
 	"bytes"
@@ -12,33 +12,35 @@ import (
 
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
 )
 
 // goesBack waits for the end of the rollback run, and fails unless it has finished and all
 // members run version.
-func (f *fleet) goesBack(run, version string) tracking.Run {
-	f.t.Helper()
-	f.begins(run)
-	r := f.ends()
-	if want := fmt.Sprintf("m1 %s, m2 %[1]s, m3 %[1]s", version); r.Status != tracking.Finished || f.versions() != want {
-		f.t.Fatalf("%s: %s, want %s\n%s", f.versions(), r.FinalState, want, f.machines["m1"].transcript())
+func goesBack(f *Fleet, run, version string) tracking.Run {
+	f.T.Helper()
+	startsUpgrade(f, run)
+	r := f.Ends()
+	if want := fmt.Sprintf("m1 %s, m2 %[1]s, m3 %[1]s", version); r.Status != tracking.Finished || f.Versions() != want {
+		f.T.Fatalf("%s: %s, want %s\n%s", f.Versions(), r.FinalState, want, f.Machines["m1"].Transcript())
 	}
 	return r
 }
 
-// begins waits until run is on record.
-func (f *fleet) begins(run string) {
-	f.t.Helper()
-	ctx, cancel := context.WithTimeout(f.ctx, 3*time.Hour)
+// startsUpgrade waits until run is on record.
+func startsUpgrade(f *Fleet, run string) {
+	f.T.Helper()
+	ctx, cancel := context.WithTimeout(f.Ctx, 3*time.Hour)
 	defer cancel()
 	for since := tracking.Revision(""); ; {
-		if f.machines["m1"].run().ID == run {
+		if f.Machines["m1"].Run().ID == run {
 			return
 		}
-		_, now, err := f.record.Wait(ctx, since)
+		_, now, err := f.Record.Wait(ctx, since)
 		if err != nil {
-			f.t.Fatalf("run %s never began: %v\n%s", run, err, f.machines["m1"].transcript())
+			f.T.Fatalf("run %s never began: %v\n%s", run, err, f.Machines["m1"].Transcript())
 		}
 		since = now
 	}
@@ -46,22 +48,22 @@ func (f *fleet) begins(run string) {
 
 // wantsBack upgrades to 1.1.0, and asks the member at for a rollback when the run is as
 // when says. It returns the name that the rollback will have.
-func (f *fleet) wantsBack(at string, when func(tracking.Run) bool, then func(*process)) string {
-	f.t.Helper()
-	asked := f.asksBack(at, when, then)
-	f.start("m1", StartOptions{})
+func wantsBack(f *Fleet, at string, when func(tracking.Run) bool, then func(*Proc)) string {
+	f.T.Helper()
+	asked := asksBack(f, at, when, then)
+	f.Start("m1", StartOptions{})
 	return <-asked
 }
 
-func (f *fleet) asksBack(at string, when func(tracking.Run) bool, then func(*process)) <-chan string {
-	f.t.Helper()
+func asksBack(f *Fleet, at string, when func(tracking.Run) bool, then func(*Proc)) <-chan string {
+	f.T.Helper()
 	asked := make(chan string, 1)
-	f.once(when, func() {
-		p := f.at(at)
+	f.Once(when, func() {
+		p := f.At(at)
 		go func() {
-			run, err := p.Rollback(f.t.Context(), RollbackOptions{By: "jane", Now: true})
+			run, err := p.Rollback(f.T.Context(), RollbackOptions{By: "jane", Now: true})
 			if err != nil {
-				f.t.Error(err)
+				f.T.Error(err)
 			}
 			asked <- run
 			then(p)
@@ -80,25 +82,25 @@ func TestRollbackNow(t *testing.T) {
 		when  func(tracking.Run) bool
 		kills bool // that member then
 	}{
-		{"the leader", "m1", inState("m2", tracking.Restarting), false},
-		{"who is next, and dies", "m3", inState("m2", tracking.Rejoining), true},
-		{"who is in its turn, and dies", "m3", inState("m3", tracking.Prepared), true},
-		{"who runs the new release", "m2", inState("m3", tracking.Accepted), false},
-		{"the leader in its turn, and dies", "m1", inState("m1", tracking.Prepared), true},
+		{"the leader", "m1", InState("m2", tracking.Restarting), false},
+		{"who is next, and dies", "m3", InState("m2", tracking.Rejoining), true},
+		{"who is in its turn, and dies", "m3", InState("m3", tracking.Prepared), true},
+		{"who runs the new release", "m2", InState("m3", tracking.Accepted), false},
+		{"the leader in its turn, and dies", "m1", InState("m1", tracking.Prepared), true},
 	} {
-		inBubble(t, c.name, func(t *testing.T) {
-			f := newFleet(t, "m1", "m2", "m3")
-			run := f.wantsBack(c.at, c.when, func(p *process) {
+		InBubble(t, c.name, func(t *testing.T) {
+			f := NewFleet(t, "m1", "m2", "m3")
+			run := wantsBack(f, c.at, c.when, func(p *Proc) {
 				if c.kills {
-					p.kill(errKilled)
+					p.Kill(ErrKilled)
 				}
 			})
-			r := f.goesBack(run, "1.0.0")
+			r := goesBack(f, run, "1.0.0")
 			if r.Kind != tracking.KindRollback || r.By != "jane" || r.From != "1.1.0" || !strings.Contains(r.FinalState, "rolled back from 1.1.0") {
 				t.Errorf("%+v", r)
 			}
 			synctest.Wait()
-			if again, err := f.at("m2").Rollback(t.Context(), RollbackOptions{Now: true}); err != nil || again != run {
+			if again, err := f.At("m2").Rollback(t.Context(), RollbackOptions{Now: true}); err != nil || again != run {
 				t.Errorf("once more: %s, %v", again, err)
 			}
 		})
@@ -109,23 +111,23 @@ func TestRollbackNow(t *testing.T) {
 // upgrade is left alone, however often it is asked for.
 func TestRollbackNowOfNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := upgraded(t, "m1", "m2", "m3")
-		f.sim.Lead("m1")
-		stage(t, f.at("m1"), "1.2.0")
-		f.out = nil
-		asked := f.asksBack("m3", inState("m2", tracking.Prepared), func(*process) {})
-		if _, err := f.at("m1").Start(t.Context(), StartOptions{}); err != nil {
+		f := Upgraded(t, "m1", "m2", "m3")
+		f.Sim.Lead("m1")
+		Stage(t, f.At("m1"), "1.2.0")
+		f.Out = nil
+		asked := asksBack(f, "m3", InState("m2", tracking.Prepared), func(*Proc) {})
+		if _, err := f.At("m1").Start(t.Context(), StartOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		r := f.goesBack(<-asked, "1.1.0")
-		if r.FinalState != "finished: cancelled before any member was upgraded: all run 1.1.0" || len(f.out) > 0 {
-			t.Errorf("%s went away: %s %s", f.out, r.Status, r.FinalState)
+		r := goesBack(f, <-asked, "1.1.0")
+		if r.FinalState != "finished: cancelled before any member was upgraded: all run 1.1.0" || len(f.Out) > 0 {
+			t.Errorf("%s went away: %s %s", f.Out, r.Status, r.FinalState)
 		}
-		s, err := f.at("m2").Status(t.Context())
+		s, err := f.At("m2").Status(t.Context())
 		if err != nil || s.Progress.Skipped != 3 || deref(s.Phase) != "untouched" || deref(s.Run.Result) != "finished" {
 			t.Errorf("%v: %+v, phase %s, %s", err, s.Progress, deref(s.Phase), deref(s.Run.Result))
 		}
-		if again, err := f.at("m3").Rollback(t.Context(), RollbackOptions{Now: true}); err != nil || again != r.ID {
+		if again, err := f.At("m3").Rollback(t.Context(), RollbackOptions{Now: true}); err != nil || again != r.ID {
 			t.Errorf("once more: %s, %v", again, err)
 		}
 	})
@@ -135,23 +137,23 @@ func TestRollbackNowOfNothing(t *testing.T) {
 // back nothing that ran before.
 func TestRollbackNowAfterCancel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := upgraded(t, "m1", "m2", "m3")
-		f.sim.Lead("m1")
-		stage(t, f.at("m1"), "1.2.0")
-		f.once(inState("m2", tracking.Claimed), func() {
-			go func() { _ = f.at("m1").Unstage(t.Context(), UnstageOptions{}) }()
+		f := Upgraded(t, "m1", "m2", "m3")
+		f.Sim.Lead("m1")
+		Stage(t, f.At("m1"), "1.2.0")
+		f.Once(InState("m2", tracking.Claimed), func() {
+			go func() { _ = f.At("m1").Unstage(t.Context(), UnstageOptions{}) }()
 			synctest.Wait()
 		})
-		id, err := f.at("m1").Start(t.Context(), StartOptions{})
+		id, err := f.At("m1").Start(t.Context(), StartOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		f.gone()
+		f.Gone()
 		synctest.Wait()
-		run, err := f.at("m3").Rollback(t.Context(), RollbackOptions{Now: true})
+		run, err := f.At("m3").Rollback(t.Context(), RollbackOptions{Now: true})
 		time.Sleep(time.Minute)
-		if r := f.machines["m1"].run(); err != nil || run != id || r.ID != id || f.versions() != "m1 1.1.0, m2 1.1.0, m3 1.1.0" {
-			t.Errorf("%s, %v: %s: %s", run, err, f.versions(), r.FinalState)
+		if r := f.Machines["m1"].Run(); err != nil || run != id || r.ID != id || f.Versions() != "m1 1.1.0, m2 1.1.0, m3 1.1.0" {
+			t.Errorf("%s, %v: %s: %s", run, err, f.Versions(), r.FinalState)
 		}
 	})
 }
@@ -160,21 +162,21 @@ func TestRollbackNowAfterCancel(t *testing.T) {
 // is undone as ever.
 func TestRollbackNowOrNot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, "m1", "m2", "m3")
-		f.once(inState("m2", tracking.Rejoining), func() {
-			_, err := f.at("m3").Rollback(t.Context(), RollbackOptions{})
-			if no := wantRefusal(t, err, Conflict, "RunInProgress"); !strings.Contains(no.Remedy, "rollback --now") {
+		f := NewFleet(t, "m1", "m2", "m3")
+		f.Once(InState("m2", tracking.Rejoining), func() {
+			_, err := f.At("m3").Rollback(t.Context(), RollbackOptions{})
+			if no := WantRefusal(t, err, Conflict, "RunInProgress"); !strings.Contains(no.Remedy, "rollback --now") {
 				t.Errorf("%+v", no)
 			}
 		})
-		f.start("m1", StartOptions{})
-		f.ends()
+		f.Start("m1", StartOptions{})
+		f.Ends()
 		synctest.Wait()
-		run, err := f.at("m3").Rollback(t.Context(), RollbackOptions{Now: true})
+		run, err := f.At("m3").Rollback(t.Context(), RollbackOptions{Now: true})
 		if err != nil {
 			t.Fatal(err)
 		}
-		f.goesBack(run, "1.0.0")
+		goesBack(f, run, "1.0.0")
 	})
 }
 
@@ -182,8 +184,8 @@ func TestRollbackNowOrNot(t *testing.T) {
 // removes it as soon as it has failed.
 func TestRollbackNowAfterFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, "m1", "m2", "m3")
-		f.machines["m3"].edit = func(c *Config) {
+		f := NewFleet(t, "m1", "m2", "m3")
+		f.Machines["m3"].Edit = func(c *Config) {
 			c.ConfirmTimeout = time.Minute
 			if c.Started.Identity.Version == "1.1.0" { // it cannot even say that it is back
 				c.Tracking = trackingtest.Faulty(c.Tracking, func(op, _ string) (bool, error) {
@@ -194,17 +196,17 @@ func TestRollbackNowAfterFailure(t *testing.T) {
 				})
 			}
 		}
-		f.at("m3").kill(errKilled)
-		f.rest()
+		f.At("m3").Kill(ErrKilled)
+		f.Rest()
 		reason := ""
-		run := f.wantsBack("m1", inState("m3", tracking.Restarting), func(*process) {
-			f.once(func(r tracking.Run) bool { return r.Status == tracking.Failed }, func() {
-				reason = f.machines["m1"].run().Reason
-				go func() { _ = f.at("m2").Unstage(t.Context(), UnstageOptions{By: "joe"}) }()
+		run := wantsBack(f, "m1", InState("m3", tracking.Restarting), func(*Proc) {
+			f.Once(func(r tracking.Run) bool { return r.Status == tracking.Failed }, func() {
+				reason = f.Machines["m1"].Run().Reason
+				go func() { _ = f.At("m2").Unstage(t.Context(), UnstageOptions{By: "joe"}) }()
 				synctest.Wait()
 			})
 		})
-		f.goesBack(run, "1.0.0")
+		goesBack(f, run, "1.0.0")
 		if reason != "PutBack" {
 			t.Errorf("the upgrade ended with %q", reason)
 		}
@@ -214,47 +216,48 @@ func TestRollbackNowAfterFailure(t *testing.T) {
 // While it is going back nothing else begins, and whoever wants it to is told why.
 func TestBeginWhileGoingBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, "m1", "m2", "m3")
-		run := f.wantsBack("m1", inState("m2", tracking.Restarting), func(p *process) {
+		f := NewFleet(t, "m1", "m2", "m3")
+		run := wantsBack(f, "m1", InState("m2", tracking.Restarting), func(p *Proc) {
 			_, err := p.Start(t.Context(), StartOptions{})
 			_, err2 := p.Stage(t.Context(), strings.NewReader("something else"), StageOptions{Size: -1})
 			for _, err := range []error{err, err2, p.Pause(t.Context(), PauseOptions{})} {
-				if no := wantRefusal(t, err, Conflict, "Cancelling"); !strings.Contains(no.Message, "being cancelled by jane; then all go back to 1.0.0 by jane") {
+				if no := WantRefusal(t, err, Conflict, "Cancelling"); !strings.Contains(no.Message,
+					"being cancelled by jane; then all go back to 1.0.0 by jane") {
 					t.Errorf("%+v", no)
 				}
 			}
-			s, err := f.at("m3").Status(t.Context())
+			s, err := f.At("m3").Status(t.Context())
 			if b := s.Run.GoesBack; err != nil || b == nil || b.To != "1.0.0" || b.Run == "" || deref(s.Phase) != "cancelling" {
 				t.Errorf("%v: %+v", err, s.Run)
 			}
 		})
-		f.goesBack(run, "1.0.0")
+		goesBack(f, run, "1.0.0")
 	})
 }
 
 // Who cannot go back is named in the run, and nobody tries for ever.
 func TestRollbackNowRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, "m1", "m2", "m3")
-		run := f.wantsBack("m1", inState("m3", tracking.Restarting), func(*process) {
-			if err := f.at("m2").journalize(func(j *journal.Journal) { *j = j.Forgotten() }); err != nil {
+		f := NewFleet(t, "m1", "m2", "m3")
+		run := wantsBack(f, "m1", InState("m3", tracking.Restarting), func(*Proc) {
+			if err := f.At("m2").Journalize(func(j *journal.Journal) { *j = j.Forgotten() }); err != nil {
 				t.Error(err)
 			}
-			for _, name := range f.machines["m2"].beside() {
+			for _, name := range f.Machines["m2"].Beside() {
 				if name == ".kvd.previous" || strings.HasPrefix(name, ".kvd.kept.") {
-					f.machines["m2"].spoil(name, "")
+					f.Machines["m2"].Spoil(name, "")
 				}
 			}
 		})
-		f.begins(run)
-		r := f.ends()
+		startsUpgrade(f, run)
+		r := f.Ends()
 		if r.Reason != "NoPrevious" || r.FailedMember != "m2" || !strings.Contains(r.FinalState, "Next: put 1.0.0 in place on m2 by hand") {
 			t.Errorf("%s", r.FinalState)
 		}
 		synctest.Wait()
-		before := f.machines["m1"].run().Rev
+		before := f.Machines["m1"].Run().Rev
 		time.Sleep(time.Hour)
-		if now := f.machines["m1"].run().Rev; now != before {
+		if now := f.Machines["m1"].Run().Rev; now != before {
 			t.Errorf("%d steps after the end", now-before)
 		}
 	})
@@ -264,24 +267,24 @@ func TestRollbackNowRefused(t *testing.T) {
 // and carry it along.
 func TestRollbackNowWithEarlierPrograms(t *testing.T) {
 	for name, ids := range map[string][]string{"leader": {"m1"}, "all": {"m1", "m2", "m3"}} {
-		inBubble(t, name, func(t *testing.T) {
-			f := newFleet(t, "m1", "m2", "m3")
+		InBubble(t, name, func(t *testing.T) {
+			f := NewFleet(t, "m1", "m2", "m3")
 			for _, id := range ids {
-				m := f.machines[id]
+				m := f.Machines[id]
 				earlier(m, "1.0.0")
-				edit := m.edit
-				m.edit = func(c *Config) {
+				edit := m.Edit
+				m.Edit = func(c *Config) {
 					edit(c)
 					if c.Started.Identity.Version == "1.0.0" {
 						c.Tracking = unaware{c.Tracking}
 					}
 				}
-				f.at(id).kill(errKilled)
-				f.rest()
+				f.At(id).Kill(ErrKilled)
+				f.Rest()
 			}
-			f.sim.Lead("m1")
-			run := f.wantsBack("m2", inState("m3", tracking.Claimed), func(*process) {})
-			f.goesBack(run, "1.0.0")
+			f.Sim.Lead("m1")
+			run := wantsBack(f, "m2", InState("m3", tracking.Claimed), func(*Proc) {})
+			goesBack(f, run, "1.0.0")
 		})
 	}
 }
@@ -304,12 +307,12 @@ func TestRollbackNowAlone(t *testing.T) {
 		tracking.Prepared:  "cancelled before the server was upgraded: it runs 1.0.0",
 		tracking.Rejoining: "rolled back from 1.1.0",
 	} {
-		inBubble(t, string(state), func(t *testing.T) {
-			f := newFleet(t, "m1")
-			run := f.wantsBack("m1", inState("m1", state), func(*process) {})
-			f.begins(run)
-			if r := f.ends(); r.Status != tracking.Finished || !strings.Contains(r.FinalState, want) || f.versions() != "m1 1.0.0" {
-				t.Errorf("%s: %s", f.versions(), r.FinalState)
+		InBubble(t, string(state), func(t *testing.T) {
+			f := NewFleet(t, "m1")
+			run := wantsBack(f, "m1", InState("m1", state), func(*Proc) {})
+			startsUpgrade(f, run)
+			if r := f.Ends(); r.Status != tracking.Finished || !strings.Contains(r.FinalState, want) || f.Versions() != "m1 1.0.0" {
+				t.Errorf("%s: %s", f.Versions(), r.FinalState)
 			}
 		})
 	}

@@ -1,4 +1,4 @@
-package upgrade
+package upgrade_test
 
 import (
 	"context"
@@ -10,15 +10,17 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/tracking"
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
 // A run that brought nothing leaves nothing to undo.
 func TestRollbackOfNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, "m1")
-		_, err := f.at("m1").Rollback(t.Context(), RollbackOptions{})
-		refusedFor(t, err, "NoPrevious")
-		f.machines["m1"].edit = func(c *Config) {
+		f := NewFleet(t, "m1")
+		_, err := f.At("m1").Rollback(t.Context(), RollbackOptions{})
+		RefusedFor(t, err, "NoPrevious")
+		f.Machines["m1"].Edit = func(c *Config) {
 			c.Ready = func(context.Context) error {
 				if c.Started.Identity.Version != "1.0.0" {
 					return errors.New("the port is taken")
@@ -26,45 +28,45 @@ func TestRollbackOfNothing(t *testing.T) {
 				return nil
 			}
 		}
-		f.start("m1", StartOptions{})
-		if r := f.ends(); r.Status != tracking.Failed {
+		f.Start("m1", StartOptions{})
+		if r := f.Ends(); r.Status != tracking.Failed {
 			t.Fatalf("ended %s: %s", r.Status, r.FinalState)
 		}
 		synctest.Wait()
-		_, err = f.at("m1").Rollback(t.Context(), RollbackOptions{})
-		refusedFor(t, err, "PreviousIsRunning") // it was put back
+		_, err = f.At("m1").Rollback(t.Context(), RollbackOptions{})
+		RefusedFor(t, err, "PreviousIsRunning") // it was put back
 	})
 }
 
 // A rollback that was committed is not begun again, nor said to have been.
 func TestRollbackAfterItsCommit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := upgraded(t, "m1", "m2", "m3")
-		id, err := f.at("m1").Rollback(t.Context(), RollbackOptions{})
+		f := Upgraded(t, "m1", "m2", "m3")
+		id, err := f.At("m1").Rollback(t.Context(), RollbackOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if r := f.ends(); r.Status != tracking.Finished {
+		if r := f.Ends(); r.Status != tracking.Finished {
 			t.Fatalf("ended %s: %s", r.Status, r.FinalState)
 		}
 		synctest.Wait()
-		if again, err := f.at("m2").Rollback(t.Context(), RollbackOptions{}); err != nil || again != id {
+		if again, err := f.At("m2").Rollback(t.Context(), RollbackOptions{}); err != nil || again != id {
 			t.Errorf("repeated: %s, %v; want %s", again, err, id)
 		}
-		if err := f.at("m2").Commit(t.Context(), CommitOptions{}); err != nil {
+		if err := f.At("m2").Commit(t.Context(), CommitOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		_, err = f.at("m1").Rollback(t.Context(), RollbackOptions{})
-		refusedFor(t, err, "Committed")
+		_, err = f.At("m1").Rollback(t.Context(), RollbackOptions{})
+		RefusedFor(t, err, "Committed")
 	})
 }
 
 // Where everybody was put back there is nothing to commit, and one version runs.
 func TestCommitAfterPutBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, "m1", "m2", "m3")
-		for _, m := range f.machines {
-			m.edit = func(c *Config) {
+		f := NewFleet(t, "m1", "m2", "m3")
+		for _, m := range f.Machines {
+			m.Edit = func(c *Config) {
 				c.Ready = func(context.Context) error {
 					if c.Started.Identity.Version != "1.0.0" {
 						return errors.New("the port is taken")
@@ -72,20 +74,21 @@ func TestCommitAfterPutBack(t *testing.T) {
 					return nil
 				}
 			}
-			f.at(m.id).kill(errKilled) // so that it takes the new configuration
+			f.At(m.ID).Kill(ErrKilled) // so that it takes the new configuration
 		}
 		time.Sleep(5 * time.Second)
-		f.start("m1", StartOptions{})
-		if r := f.ends(); r.Status != tracking.Failed || r.Reason != "PutBack" {
+		f.Start("m1", StartOptions{})
+		if r := f.Ends(); r.Status != tracking.Failed || r.Reason != "PutBack" {
 			t.Fatalf("ended %s: %s", r.Status, r.FinalState)
 		}
 		synctest.Wait()
-		no := refusedFor(t, f.at("m1").Commit(t.Context(), CommitOptions{}), "NotFinished")
+		no := RefusedFor(t, f.At("m1").Commit(t.Context(), CommitOptions{}), "NotFinished")
 		if !strings.HasSuffix(no.Message, "failed, and all members run 1.0.0; there is nothing of it to commit") || !strings.Contains(no.Remedy, "unstage") {
 			t.Errorf("%s; %s", no.Message, no.Remedy)
 		}
-		f.sim.SetHealthy("m2", false)
-		if no := refusedFor(t, f.at("m1").Commit(t.Context(), CommitOptions{}), "NotFinished"); strings.Contains(no.Message, "all members run 1.0.0") {
+		f.Sim.SetHealthy("m2", false)
+		if no := RefusedFor(t, f.At("m1").Commit(t.Context(), CommitOptions{}),
+			"NotFinished"); strings.Contains(no.Message, "all members run 1.0.0") {
 			t.Errorf("m2 does not answer: %s", no.Message)
 		}
 	})
@@ -96,19 +99,19 @@ func TestCommitAfterPutBack(t *testing.T) {
 func TestClusterRollbackRefused(t *testing.T) {
 	for _, c := range []struct {
 		reason string
-		spoil  func(f *fleet, m *machine)
+		spoil  func(f *Fleet, m *Machine)
 		cause  string // of the host
 	}{
-		{"NoPrevious", func(f *fleet, m *machine) { m.spoil(".kvd.previous", "") }, ""},
-		{"PreviousIsRunning", func(f *fleet, m *machine) { m.spoil(".kvd.previous", script("1.1.0")) }, ""},
-		{"PreviousChanged", func(f *fleet, m *machine) { m.spoil(".kvd.previous", script("1.3.0")) }, ""},
-		{"DataNotReadable", func(f *fleet, m *machine) {
-			if err := f.at(m.id).c.Started.NoWayBack(f.ctx); err != nil {
-				f.t.Fatal(err)
+		{"NoPrevious", func(f *Fleet, m *Machine) { m.Spoil(".kvd.previous", "") }, ""},
+		{"PreviousIsRunning", func(f *Fleet, m *Machine) { m.Spoil(".kvd.previous", Script("1.1.0")) }, ""},
+		{"PreviousChanged", func(f *Fleet, m *Machine) { m.Spoil(".kvd.previous", Script("1.3.0")) }, ""},
+		{"DataNotReadable", func(f *Fleet, m *Machine) {
+			if err := f.At(m.ID).Config.Started.NoWayBack(f.Ctx); err != nil {
+				f.T.Fatal(err)
 			}
 		}, ""},
-		{"DataNotReadable", func(f *fleet, m *machine) {
-			f.at(m.id).c.Readable = func(_ context.Context, version string) error {
+		{"DataNotReadable", func(f *Fleet, m *Machine) {
+			f.At(m.ID).Config.Readable = func(_ context.Context, version string) error {
 				return fmt.Errorf("%s knows nothing of tables", version)
 			}
 		}, "1.0.0 knows nothing of tables"},
@@ -116,16 +119,16 @@ func TestClusterRollbackRefused(t *testing.T) {
 		for _, at := range []string{"m2", "m3"} {
 			t.Run(c.reason+" at "+at, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					f := upgraded(t, "m1", "m2", "m3")
-					before := f.machines["m1"].run()
-					c.spoil(f, f.machines["m3"])
-					_, err := f.at(at).Rollback(t.Context(), RollbackOptions{})
-					no := refusedFor(t, err, c.reason)
+					f := Upgraded(t, "m1", "m2", "m3")
+					before := f.Machines["m1"].Run()
+					c.spoil(f, f.Machines["m3"])
+					_, err := f.At(at).Rollback(t.Context(), RollbackOptions{})
+					no := RefusedFor(t, err, c.reason)
 					if no.Kind != NotReady || no.Member != "m3" || c.cause != "" && strings.Count(no.Error(), c.cause) != 1 {
 						t.Errorf("%+v", no)
 					}
-					if r := f.machines["m1"].run(); r.Rev != before.Rev {
-						t.Errorf("something was written: %s", f.machines["m1"].transcript())
+					if r := f.Machines["m1"].Run(); r.Rev != before.Rev {
+						t.Errorf("something was written: %s", f.Machines["m1"].Transcript())
 					}
 				})
 			})
@@ -135,40 +138,41 @@ func TestClusterRollbackRefused(t *testing.T) {
 
 func TestClusterRollbackPausedAndCancelled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := upgraded(t, "m1", "m2", "m3")
-		f.sim.Lead("m1")
-		f.once(inState("m2", tracking.Claimed), func() {
-			if err := f.at("m3").Pause(t.Context(), PauseOptions{}); err != nil {
+		f := Upgraded(t, "m1", "m2", "m3")
+		f.Sim.Lead("m1")
+		f.Once(InState("m2", tracking.Claimed), func() {
+			if err := f.At("m3").Pause(t.Context(), PauseOptions{}); err != nil {
 				t.Error(err)
 			}
 		})
-		if _, err := f.at("m3").Rollback(t.Context(), RollbackOptions{}); err != nil {
+		if _, err := f.At("m3").Rollback(t.Context(), RollbackOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Hour)
-		_, err := f.at("m1").Start(t.Context(), StartOptions{})
-		refusedFor(t, err, "RunInProgress")
-		err = f.at("m1").Commit(t.Context(), CommitOptions{})
-		refusedFor(t, err, "NotFinished")
-		if _, err := f.at("m1").Stage(t.Context(), strings.NewReader(string(packed(t, "1.2.0"))), StageOptions{Size: -1}); err == nil || !strings.Contains(err.Error(), "rolling back to") {
+		_, err := f.At("m1").Start(t.Context(), StartOptions{})
+		RefusedFor(t, err, "RunInProgress")
+		err = f.At("m1").Commit(t.Context(), CommitOptions{})
+		RefusedFor(t, err, "NotFinished")
+		if _, err := f.At("m1").Stage(t.Context(), strings.NewReader(string(Packed(t, "1.2.0"))),
+			StageOptions{Size: -1}); err == nil || !strings.Contains(err.Error(), "rolling back to") {
 			t.Errorf("stage: %v", err)
 		}
-		if err := f.at("m1").Unstage(t.Context(), UnstageOptions{}); err != nil {
+		if err := f.At("m1").Unstage(t.Context(), UnstageOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		f.gone()
-		if got := f.versions(); got != "m1 1.1.0, m2 1.0.0, m3 1.1.0" {
+		f.Gone()
+		if got := f.Versions(); got != "m1 1.1.0, m2 1.0.0, m3 1.1.0" {
 			t.Fatal(got)
 		}
 		// Two versions: nothing is given up. What was cancelled is undone by another
 		// rollback, which takes the one that went back forward again.
-		err = f.at("m1").Commit(t.Context(), CommitOptions{})
-		refusedFor(t, err, "NotFinished")
-		if _, err := f.at("m2").Rollback(t.Context(), RollbackOptions{}); err != nil {
+		err = f.At("m1").Commit(t.Context(), CommitOptions{})
+		RefusedFor(t, err, "NotFinished")
+		if _, err := f.At("m2").Rollback(t.Context(), RollbackOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		if r := f.ends(); r.Status != tracking.Finished || f.versions() != "m1 1.1.0, m2 1.1.0, m3 1.1.0" {
-			t.Errorf("%s, %s: %s", f.versions(), r.Status, r.FinalState)
+		if r := f.Ends(); r.Status != tracking.Finished || f.Versions() != "m1 1.1.0, m2 1.1.0, m3 1.1.0" {
+			t.Errorf("%s, %s: %s", f.Versions(), r.Status, r.FinalState)
 		}
 	})
 }

@@ -1,4 +1,4 @@
-package upgrade
+package upgrade_test
 
 import (
 	"context"
@@ -9,6 +9,8 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/tracking"
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
 )
 
@@ -43,52 +45,52 @@ func TestJournalKeepsTheWay(t *testing.T) {
 
 // A program that no longer starts, or failed here before, is not gone back to.
 func TestRollbackChecksTheProgram(t *testing.T) {
-	f := func(t *testing.T, spoil func(p *process, m *machine)) error {
-		m := swapped(t)
-		p := m.boot()
-		if r, err := p.endOfRun(); err != nil || r.Status != tracking.Finished {
+	f := func(t *testing.T, spoil func(p *Proc, m *Machine)) error {
+		m := Swapped(t)
+		p := m.Boot()
+		if r, err := p.EndOfRun(); err != nil || r.Status != tracking.Finished {
 			t.Fatalf("%v: %s", err, r.FinalState)
 		}
-		defer p.dies()
+		defer p.Dies()
 		synctest.Wait() // until it rests: what is spoilt is its own
 		spoil(p, m)
 		_, err := p.Rollback(t.Context(), RollbackOptions{})
 		return err
 	}
-	inBubble(t, "does not start", func(t *testing.T) {
-		err := f(t, func(p *process, m *machine) {
+	InBubble(t, "does not start", func(t *testing.T) {
+		err := f(t, func(p *Proc, m *Machine) {
 			broken := "#!/bin/sh\nexit 3\n"
-			m.spoil(".kvd.previous", broken)
-			if err := p.journalize(func(j *journal.Journal) { j.Old = archive.DigestOf([]byte(broken)) }); err != nil {
+			m.Spoil(".kvd.previous", broken)
+			if err := p.Journalize(func(j *journal.Journal) { j.Old = archive.DigestOf([]byte(broken)) }); err != nil {
 				t.Fatal(err)
 			}
 		})
-		if no := refusedFor(t, err, "PrerequisiteFailed"); !strings.Contains(no.Message, "The program from before does not start") {
+		if no := RefusedFor(t, err, "PrerequisiteFailed"); !strings.Contains(no.Message, "The program from before does not start") {
 			t.Error(no)
 		}
 	})
-	inBubble(t, "failed before", func(t *testing.T) {
-		err := f(t, func(p *process, m *machine) {
-			if err := p.journalize(func(j *journal.Journal) {
+	InBubble(t, "failed before", func(t *testing.T) {
+		err := f(t, func(p *Proc, m *Machine) {
+			if err := p.Journalize(func(j *journal.Journal) {
 				j.Failed = append(j.Failed, journal.FailedProgram{Program: j.Old, Version: j.OldVersion, Why: "hung"})
 			}); err != nil {
 				t.Fatal(err)
 			}
 		})
-		if no := refusedFor(t, err, "PrerequisiteFailed"); no.Checks[0].ID != "failed-before" {
+		if no := RefusedFor(t, err, "PrerequisiteFailed"); no.Checks[0].ID != "failed-before" {
 			t.Error(no)
 		}
 	})
-	inBubble(t, "cannot read the data", func(t *testing.T) {
+	InBubble(t, "cannot read the data", func(t *testing.T) {
 		broken := errors.New("table users has no column name")
 		asked := ""
-		err := f(t, func(p *process, m *machine) {
-			p.c.Readable = func(_ context.Context, version string) error {
+		err := f(t, func(p *Proc, m *Machine) {
+			p.Config.Readable = func(_ context.Context, version string) error {
 				asked = version
 				return broken
 			}
 		})
-		if refusedFor(t, err, "DataNotReadable"); !errors.Is(err, broken) || asked != "1.0.0" {
+		if RefusedFor(t, err, "DataNotReadable"); !errors.Is(err, broken) || asked != "1.0.0" {
 			t.Errorf("%v, asked about %q", err, asked)
 		}
 		if strings.Count(err.Error(), broken.Error()) != 1 {

@@ -1,4 +1,4 @@
-package upgrade
+package upgrade_test
 
 import (
 	"strings"
@@ -8,15 +8,17 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
 // A new program that cannot write the record says why in its status, for as long as that lasts.
 func TestStatusNamesAShortage(t *testing.T) {
 	for lack, todo := range map[error]string{syscall.ENOSPC: "free space", syscall.EMFILE: "limit of open files"} {
-		inBubble(t, lack.Error(), func(t *testing.T) {
+		InBubble(t, lack.Error(), func(t *testing.T) {
 			var short atomic.Bool
-			m := newMachine(t)
-			m.edit = func(c *Config) {
+			m := NewMachine(t)
+			m.Edit = func(c *Config) {
 				c.MinHealthy = time.Minute
 				c.Tracking = trackingtest.Faulty(c.Tracking, func(op, _ string) (bool, error) {
 					if op == trackingtest.OpSwap && short.Load() {
@@ -25,14 +27,14 @@ func TestStatusNamesAShortage(t *testing.T) {
 					return true, nil
 				})
 			}
-			p := m.boot()
-			stage(t, p, "1.1.0")
+			p := m.Boot()
+			Stage(t, p, "1.1.0")
 			if _, err := p.Start(t.Context(), StartOptions{}); err != nil {
 				t.Fatal(err)
 			}
-			<-p.ended
+			<-p.Ended
 			short.Store(true)
-			p = m.boot()
+			p = m.Boot()
 			after := func(d time.Duration) Status {
 				time.Sleep(d)
 				s, err := p.Status(t.Context())

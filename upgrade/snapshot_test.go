@@ -1,4 +1,4 @@
-package upgrade
+package upgrade_test
 
 import (
 	"context"
@@ -9,20 +9,22 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/tracking"
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
 // What a process knows is there before Run has begun, follows the record, and tells how
 // the turn of this member went.
 func TestSnapshot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, "m1", "m2", "m3")
-		if s := f.at("m2").Snapshot(); s.Product != "kvd" || s.Version != "1.0.0" || s.Run.ID != "" || s.Last != nil || s.Previous != "" {
+		f := NewFleet(t, "m1", "m2", "m3")
+		if s := f.At("m2").Snapshot(); s.Product != "kvd" || s.Version != "1.0.0" || s.Run.ID != "" || s.Last != nil || s.Previous != "" {
 			t.Errorf("nothing is staged: %+v", s)
 		}
-		f.goes("1.1.0")
-		run := f.machines["m1"].run()
-		for id := range f.machines {
-			s := f.at(id).Snapshot()
+		f.Goes("1.1.0")
+		run := f.Machines["m1"].Run()
+		for id := range f.Machines {
+			s := f.At(id).Snapshot()
 			if s.Version != "1.1.0" || s.Run.ID != run.ID || s.Run.Status != tracking.Finished || s.Previous != "1.0.0" || s.Rejected != 0 || !s.Failing.IsZero() || !s.PutBack.IsZero() {
 				t.Errorf("%s after the run: %+v", id, s)
 			}
@@ -45,16 +47,16 @@ func illAs1_1(c *Config) {
 // back then.
 func TestPutBackAt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFleetWith(t, illAs1_1, "m1", "m2", "m3")
-		f.start("m1", StartOptions{})
+		f := NewFleetWith(t, illAs1_1, "m1", "m2", "m3")
+		f.Start("m1", StartOptions{})
 		time.Sleep(3 * time.Minute)
 		synctest.Wait()
-		due := f.at("m2").Snapshot().PutBack
+		due := f.At("m2").Snapshot().PutBack
 		if left := time.Until(due); left < 7*time.Minute || left > 8*time.Minute {
 			t.Fatalf("m2 is put back in %v", left)
 		}
-		for id := range f.machines {
-			s, err := f.at(id).Status(t.Context())
+		for id := range f.Machines {
+			s, err := f.At(id).Status(t.Context())
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -63,21 +65,21 @@ func TestPutBackAt(t *testing.T) {
 					t.Errorf("%s says that %s is put back at %v, want %v", id, m.ID, m.PutBackAt, due)
 				}
 			}
-			if id != "m2" && !f.at(id).Snapshot().PutBack.IsZero() {
+			if id != "m2" && !f.At(id).Snapshot().PutBack.IsZero() {
 				t.Errorf("%s is not on trial", id)
 			}
 		}
 		time.Sleep(time.Until(due) - time.Second)
 		synctest.Wait()
-		if got := f.machines["m2"].installed(); got != "1.1.0" {
+		if got := f.Machines["m2"].Installed(); got != "1.1.0" {
 			t.Errorf("m2 has %s a second before", got)
 		}
-		f.ends()
+		f.Ends()
 		synctest.Wait()
 		if since := time.Since(due); since > 10*time.Second {
 			t.Errorf("the run has ended %v after that", since)
 		}
-		if s := f.at("m2").Snapshot(); s.Version != "1.0.0" || s.Rejected != 1 || !s.PutBack.IsZero() {
+		if s := f.At("m2").Snapshot(); s.Version != "1.0.0" || s.Rejected != 1 || !s.PutBack.IsZero() {
 			t.Errorf("m2 is back: %+v", s)
 		}
 	})
@@ -87,12 +89,12 @@ func TestPutBackAt(t *testing.T) {
 // and not more often than once a minute.
 func TestPutBackAtMoves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFleetWith(t, illAs1_1, "m1", "m2", "m3")
-		f.start("m1", StartOptions{})
+		f := NewFleetWith(t, illAs1_1, "m1", "m2", "m3")
+		f.Start("m1", StartOptions{})
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		rev := func() tracking.Revision {
-			_, rev, err := f.record.Load(t.Context(), tracking.MemberKey("m2"))
+			_, rev, err := f.Record.Load(t.Context(), tracking.MemberKey("m2"))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -100,7 +102,7 @@ func TestPutBackAtMoves(t *testing.T) {
 		}
 		writes, last := 0, rev()
 		for range 5 * 60 {
-			f.at("m2").started.StillStarting()
+			f.At("m2").Guard.StillStarting()
 			time.Sleep(time.Second)
 			synctest.Wait()
 			if now := rev(); now != last {
@@ -110,11 +112,11 @@ func TestPutBackAtMoves(t *testing.T) {
 		if writes < 4 || writes > 5 {
 			t.Errorf("%d writes in five minutes", writes)
 		}
-		s, err := f.at("m1").Status(t.Context())
+		s, err := f.At("m1").Status(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
-		own := time.Until(f.at("m2").Snapshot().PutBack)
+		own := time.Until(f.At("m2").Snapshot().PutBack)
 		if told := time.Until(*s.Members[1].PutBackAt); own < 9*time.Minute || told < own-time.Minute || told > own {
 			t.Errorf("m2 is put back in %v, and m1 says in %v", own, told)
 		}
@@ -125,15 +127,15 @@ func TestPutBackAtMoves(t *testing.T) {
 func TestSnapshotOutOfReach(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var hangs atomic.Bool
-		m := newMachine(t)
-		m.edit = func(c *Config) { c.Tracking = hanging{c.Tracking, &hangs} }
-		p := m.boot()
-		defer p.end()
-		stage(t, p, "1.1.0")
+		m := NewMachine(t)
+		m.Edit = func(c *Config) { c.Tracking = hanging{c.Tracking, &hangs} }
+		p := m.Boot()
+		defer p.End()
+		Stage(t, p, "1.1.0")
 		synctest.Wait()
 		hangs.Store(true)
 		begin := time.Now()
-		p.record.Wake()
+		p.Wake()
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		asked := time.Now()

@@ -1,4 +1,4 @@
-package upgrade
+package upgrade_test
 
 import (
 	"context"
@@ -13,55 +13,57 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/tracking"
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
 )
 
 func TestRefusals(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := newMachine(t)
-		p := m.boot()
-		defer func() { p.end() }()
+		m := NewMachine(t)
+		p := m.Boot()
+		defer func() { p.End() }()
 		ctx := t.Context()
 		if _, err := p.Start(ctx, StartOptions{}); err != nil {
-			wantRefusal(t, err, NotFound, "NothingStaged")
+			WantRefusal(t, err, NotFound, "NothingStaged")
 		}
-		wantRefusal(t, p.Unstage(ctx, UnstageOptions{}), NotFound, "NothingStaged")
+		WantRefusal(t, p.Unstage(ctx, UnstageOptions{}), NotFound, "NothingStaged")
 		empty := func(what string) {
 			t.Helper()
-			for info := range m.blobs.List(ctx) {
+			for info := range m.Blobs.List(ctx) {
 				t.Errorf("%s: left in the store: %v", what, info)
 			}
-			if m.run().Status != tracking.None {
-				t.Errorf("%s: status %q", what, m.run().Status)
+			if m.Run().Status != tracking.None {
+				t.Errorf("%s: status %q", what, m.Run().Status)
 			}
 		}
 		_, err := p.Stage(ctx, strings.NewReader("hello"), StageOptions{Size: -1})
-		wantRefusal(t, err, Invalid, archive.NotAnArchive)
+		WantRefusal(t, err, Invalid, archive.NotAnArchive)
 		empty("not an archive")
-		good := string(packed(t, "1.1.0"))
+		good := string(Packed(t, "1.1.0"))
 		_, err = p.Stage(ctx, strings.NewReader(good[:len(good)/2]), StageOptions{Size: int64(len(good))})
-		wantRefusal(t, err, Short, "BodyEndedEarly")
+		WantRefusal(t, err, Short, "BodyEndedEarly")
 		empty("short")
 		_, err = p.Stage(ctx, strings.NewReader(good), StageOptions{Size: -1, Digest: archive.DigestOf([]byte("x"))})
-		wantRefusal(t, err, Invalid, "DigestMismatch")
+		WantRefusal(t, err, Invalid, "DigestMismatch")
 		empty("other digest")
 		_, err = p.Stage(ctx, strings.NewReader(good), StageOptions{Size: 1 << 40})
-		wantRefusal(t, err, TooLarge, "ArchiveTooLarge")
+		WantRefusal(t, err, TooLarge, "ArchiveTooLarge")
 		_, err = p.Stage(ctx, io.MultiReader(strings.NewReader(good[:100]), brokenReader{fmt.Errorf("write: %w", syscall.ENOSPC)}), StageOptions{Size: -1})
-		wantRefusal(t, err, NoSpace, "StoreFull")
+		WantRefusal(t, err, NoSpace, "StoreFull")
 		empty("no space")
 
-		stage(t, p, "1.1.0")
-		_, err = p.Stage(ctx, strings.NewReader(string(packed(t, "1.2.0"))), StageOptions{Size: -1})
-		wantRefusal(t, err, Conflict, "AlreadyStaged")
+		Stage(t, p, "1.1.0")
+		_, err = p.Stage(ctx, strings.NewReader(string(Packed(t, "1.2.0"))), StageOptions{Size: -1})
+		WantRefusal(t, err, Conflict, "AlreadyStaged")
 		st, err := p.Stage(ctx, strings.NewReader(good), StageOptions{Size: -1})
 		if err != nil || !st.Already || st.Release.Manifest.Version != "1.1.0" {
 			t.Errorf("the same again: %+v, %v", st, err)
 		}
 		_, err = p.Start(ctx, StartOptions{Plan: "other"})
-		wantRefusal(t, err, NotReady, "PlanChanged")
+		WantRefusal(t, err, NotReady, "PlanChanged")
 		_, err = p.Start(ctx, StartOptions{Skip: []string{"binary-path"}})
-		wantRefusal(t, err, Invalid, "CheckNotSkippable")
+		WantRefusal(t, err, Invalid, "CheckNotSkippable")
 
 		if err := p.Unstage(ctx, UnstageOptions{}); err != nil {
 			t.Fatal(err)
@@ -71,7 +73,7 @@ func TestRefusals(t *testing.T) {
 			t.Errorf("a repeated unstage: %v", err)
 		}
 		time.Sleep(2 * time.Minute)
-		wantRefusal(t, p.Unstage(ctx, UnstageOptions{}), NotFound, "NothingStaged")
+		WantRefusal(t, p.Unstage(ctx, UnstageOptions{}), NotFound, "NothingStaged")
 	})
 }
 
@@ -83,7 +85,7 @@ func (b brokenReader) Read([]byte) (int, error) { return 0, b.err }
 func TestWhileWorking(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hold := make(chan struct{})
-		_, p := started(t, func(c *Config) {
+		_, p := Begun(t, func(c *Config) {
 			c.Drain = func(ctx context.Context) (func(), error) {
 				select {
 				case <-hold:
@@ -92,15 +94,15 @@ func TestWhileWorking(t *testing.T) {
 				return func() {}, nil
 			}
 		})
-		p.until(t.Context(), func(r tracking.Run) bool { return r.Turn("m1") != nil && r.Turn("m1").State == tracking.Restarting })
-		_, err := p.Stage(t.Context(), strings.NewReader(string(packed(t, "1.2.0"))), StageOptions{Size: -1})
-		wantRefusal(t, err, Conflict, "RunInProgress")
+		p.Until(t.Context(), func(r tracking.Run) bool { return r.Turn("m1") != nil && r.Turn("m1").State == tracking.Restarting })
+		_, err := p.Stage(t.Context(), strings.NewReader(string(Packed(t, "1.2.0"))), StageOptions{Size: -1})
+		WantRefusal(t, err, Conflict, "RunInProgress")
 		run, err := p.Start(t.Context(), StartOptions{})
 		if r, _ := p.Record(t.Context()); err != nil || run != r.ID {
 			t.Errorf("a second start: %s, %v", run, err)
 		}
 		close(hold)
-		<-p.ended
+		<-p.Ended
 	})
 }
 
@@ -109,25 +111,26 @@ func TestWhileWorking(t *testing.T) {
 func TestProbeRefuses(t *testing.T) {
 	for name, c := range map[string]struct{ script, says string }{
 		"crashes":       {"#!/bin/sh\necho no such library >&2\nexit 127\n", "no such library"},
-		"other version": {script("9.9.9"), "9.9.9"},
+		"other version": {Script("9.9.9"), "9.9.9"},
 		"no probe":      {"#!/bin/sh\nexit 0\n", "upgrade.Probe"},
 		"not a program": {"#!/does/not/exist\n", "does not start"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				m := newMachine(t)
-				p := m.boot()
-				defer p.end()
-				if _, err := p.Stage(t.Context(), strings.NewReader(string(packedAs(t, "1.1.0", c.script))), StageOptions{Size: -1}); err != nil {
+				m := NewMachine(t)
+				p := m.Boot()
+				defer p.End()
+				if _, err := p.Stage(t.Context(), strings.NewReader(string(PackedAs(t, "1.1.0", c.script))),
+					StageOptions{Size: -1}); err != nil {
 					t.Fatal(err)
 				}
 				_, err := p.Start(t.Context(), StartOptions{})
-				no := wantRefusal(t, err, NotReady, "PrerequisiteFailed")
+				no := WantRefusal(t, err, NotReady, "PrerequisiteFailed")
 				if !strings.Contains(no.Message, "new-program-starts") || !strings.Contains(no.Message, c.says) {
 					t.Errorf("message %q does not say %q", no.Message, c.says)
 				}
-				if m.run().Status != tracking.Staged || m.installed() != "1.0.0" || len(m.leftovers()) > 0 {
-					t.Errorf("status %s, installed %s, beside it %v", m.run().Status, m.installed(), m.leftovers())
+				if m.Run().Status != tracking.Staged || m.Installed() != "1.0.0" || len(m.Leftovers()) > 0 {
+					t.Errorf("status %s, installed %s, beside it %v", m.Run().Status, m.Installed(), m.Leftovers())
 				}
 			})
 		})
@@ -138,29 +141,29 @@ func TestProbeRefuses(t *testing.T) {
 // the counter does not go back.
 func TestTrustMovesOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := newMachine(t)
-		p := m.boot()
-		if err := p.journalize(func(j *journal.Journal) { j.Floor, j.Signed = 5, true }); err != nil {
+		m := NewMachine(t)
+		p := m.Boot()
+		if err := p.Journalize(func(j *journal.Journal) { j.Floor, j.Signed = 5, true }); err != nil {
 			t.Fatal(err)
 		}
-		_, err := p.Stage(t.Context(), strings.NewReader(string(packed(t, "1.1.0"))), StageOptions{Size: -1})
-		no := wantRefusal(t, err, Untrusted, archive.NoKeys)
+		_, err := p.Stage(t.Context(), strings.NewReader(string(Packed(t, "1.1.0"))), StageOptions{Size: -1})
+		no := WantRefusal(t, err, Untrusted, archive.NoKeys)
 		t.Log(no.Message)
-		p.end()
+		p.End()
 	})
 }
 
 // What was removed while a Start looked at it is not what this machine lacks.
 func TestUnstagedWhileStarting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := newMachine(t)
+		m := NewMachine(t)
 		remove := func() {}
-		m.edit = func(c *Config) {
+		m.Edit = func(c *Config) {
 			c.Restart.Check = func(context.Context, string) error { remove(); return nil }
 		}
-		p := m.boot()
-		defer p.end()
-		stage(t, p, "1.1.0")
+		p := m.Boot()
+		defer p.End()
+		Stage(t, p, "1.1.0")
 		remove = func() {
 			remove = func() {}
 			if err := p.Unstage(t.Context(), UnstageOptions{}); err != nil {
@@ -168,7 +171,7 @@ func TestUnstagedWhileStarting(t *testing.T) {
 			}
 		}
 		_, err := p.Start(t.Context(), StartOptions{})
-		wantRefusal(t, err, NotFound, "NothingStaged")
+		WantRefusal(t, err, NotFound, "NothingStaged")
 	})
 }
 
@@ -176,27 +179,27 @@ func TestUnstagedWhileStarting(t *testing.T) {
 // A run that has begun meanwhile goes on.
 func TestStageReplaces(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := newMachine(t)
-		p := m.boot()
-		defer func() { p.end() }()
+		m := NewMachine(t)
+		p := m.Boot()
+		defer func() { p.End() }()
 		ctx := t.Context()
-		stage(t, p, "1.1.0")
-		first := m.run()
-		next := string(packed(t, "1.2.0"))
+		Stage(t, p, "1.1.0")
+		first := m.Run()
+		next := string(Packed(t, "1.2.0"))
 		o := StageOptions{Size: int64(len(next)), Digest: archive.DigestOf([]byte(next)), Replace: "another"}
 		_, err := p.Stage(ctx, strings.NewReader(next), o)
-		wantRefusal(t, err, Conflict, "AlreadyStaged")
+		WantRefusal(t, err, Conflict, "AlreadyStaged")
 		o.Replace = first.ID
-		if _, err := p.Stage(ctx, strings.NewReader(next[:100]), o); err == nil || m.run().ID != first.ID {
-			t.Errorf("after half an upload: %v, and run %+v", err, m.run())
+		if _, err := p.Stage(ctx, strings.NewReader(next[:100]), o); err == nil || m.Run().ID != first.ID {
+			t.Errorf("after half an upload: %v, and run %+v", err, m.Run())
 		}
 		st, err := p.Stage(ctx, strings.NewReader(next), o)
-		if err != nil || m.run().ID != st.Run || m.run().Archive.Version != "1.2.0" || m.run().Status != tracking.Staged {
-			t.Fatalf("%v, and run %+v", err, m.run())
+		if err != nil || m.Run().ID != st.Run || m.Run().Archive.Version != "1.2.0" || m.Run().Status != tracking.Staged {
+			t.Fatalf("%v, and run %+v", err, m.Run())
 		}
 
 		// It is started while the upload that would replace it is read.
-		last := string(packed(t, "1.3.0"))
+		last := string(Packed(t, "1.3.0"))
 		o = StageOptions{Size: int64(len(last)), Digest: archive.DigestOf([]byte(last)), Replace: st.Run}
 		started := false
 		_, err = p.Stage(ctx, readerFunc(func(b []byte) (int, error) {
@@ -216,7 +219,7 @@ func TestStageReplaces(t *testing.T) {
 		if !errors.As(err, new(*Refusal)) { // for the run, or for the program that it has put in place by then
 			t.Errorf("an upload beside a run that has begun: %v", err)
 		}
-		if r := m.run(); r.ID != st.Run || r.Status == tracking.Staged || r.Wish == tracking.Cancel {
+		if r := m.Run(); r.ID != st.Run || r.Status == tracking.Staged || r.Wish == tracking.Cancel {
 			t.Errorf("the run that has begun: %+v", r)
 		}
 	})

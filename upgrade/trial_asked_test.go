@@ -1,18 +1,21 @@
-package upgrade
+package upgrade_test
 
 import (
 	"context"
 	"testing"
 	"testing/synctest"
+
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
 // A server that ends by its context has said so when the deferred function has
 // returned, and only then.
 func TestAskedToEndBy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := swapped(t)
+		m := Swapped(t)
 		start := func(ctx context.Context) (s *Started, stop func()) {
-			s, err := m.start()
+			s, err := m.Start()
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -23,22 +26,22 @@ func TestAskedToEndBy(t *testing.T) {
 			s, stop := start(ctx)
 			cancel()
 			stop()
-			if n := s.guard.Ledger.Now().Starts; n != 0 {
+			if n := GuardOf(s).Ledger.Now().Starts; n != 0 {
 				t.Fatalf("%d starts count that were asked to end", n)
 			}
 			stop()
 		}
 		s, stop := start(doneJustNow{t.Context()})
-		if stop(); s.guard.Ledger.Now().Starts != 0 {
+		if stop(); GuardOf(s).Ledger.Now().Starts != 0 {
 			t.Error("a start counts whose context was done a moment ago")
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		s, stop = start(ctx)
-		defer s.guard.Trial.End()
+		defer GuardOf(s).Trial.End()
 		stop() // by an error
 		cancel()
 		synctest.Wait()
-		if s.guard.Ledger.Now().Starts != 1 {
+		if GuardOf(s).Ledger.Now().Starts != 1 {
 			t.Error("a start does not count that ended by an error")
 		}
 	})

@@ -1,4 +1,4 @@
-package upgrade
+package upgrade_test
 
 import (
 	"errors"
@@ -6,6 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
 )
 
@@ -20,29 +22,29 @@ func TestStartsAddUp(t *testing.T) {
 		serve bool // without contact
 		most  int  // starts; 0 if it stays
 	}{
-		"dies late":           {90 * time.Second, func(s *Started) { s.guard.Trial.End() }, false, 30},
+		"dies late":           {90 * time.Second, func(s *Started) { GuardOf(s).Trial.End() }, false, 30},
 		"is asked to end":     {45 * time.Second, func(s *Started) { s.AskedToEnd() }, false, 40},
 		"is ended much later": {20 * time.Minute, func(s *Started) { s.AskedToEnd() }, false, 2},
-		"has lost contact":    {90 * time.Second, func(s *Started) { s.guard.Trial.End() }, true, 0},
+		"has lost contact":    {90 * time.Second, func(s *Started) { GuardOf(s).Trial.End() }, true, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				m := swapped(t)
-				m.rewrite(func(j *journal.Journal) { j.Guard.Took = 0 })
+				m := Swapped(t)
+				m.Rewrite(func(j *journal.Journal) { j.Guard.Took = 0 })
 				for n := range 60 {
-					s, err := m.start()
-					if errors.Is(err, errKilled) {
-						if n != c.most || m.installed() != "1.0.0" {
-							t.Fatalf("put back after %d starts, want %d: %s is installed", n, c.most, m.installed())
+					s, err := m.Start()
+					if errors.Is(err, ErrKilled) {
+						if n != c.most || m.Installed() != "1.0.0" {
+							t.Fatalf("put back after %d starts, want %d: %s is installed", n, c.most, m.Installed())
 						}
-						wantPutBack(t, m, "was not well for 30m0s in all")
+						WantPutBack(t, m, "was not well for 30m0s in all")
 						return
 					}
 					if err != nil {
 						t.Fatal(err)
 					}
 					if c.serve {
-						s.guard.Trial.Runs()
+						GuardOf(s).Trial.Runs()
 					}
 					time.Sleep(c.lives)
 					synctest.Wait()

@@ -1,4 +1,4 @@
-package upgrade
+package upgrade_test
 
 import (
 	"context"
@@ -10,43 +10,27 @@ import (
 	"testing/synctest"
 	"time"
 
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
 )
-
-// rewrite changes the journal beside the program, as another program might have
-// written it.
-func (m *machine) rewrite(change func(*journal.Journal)) {
-	m.t.Helper()
-	p, err := ProgramAt(m.path)
-	if err != nil {
-		m.t.Fatal(err)
-	}
-	j, err := journal.Load(p.inner())
-	if err == nil {
-		change(&j)
-		err = j.Save(p.inner())
-	}
-	if err != nil {
-		m.t.Fatal(err)
-	}
-}
 
 // An operator who stops a program that should have been well long ago gets the one
 // from before. Any other stop says nothing.
 func TestStopPutsBack(t *testing.T) {
-	guarded := func(change func(*journal.Guard)) func(*machine) {
-		return func(m *machine) { m.rewrite(func(j *journal.Journal) { change(j.Guard) }) }
+	guarded := func(change func(*journal.Guard)) func(*Machine) {
+		return func(m *Machine) { m.Rewrite(func(j *journal.Journal) { change(j.Guard) }) }
 	}
 	others := guarded(func(g *journal.Guard) { g.Others = []string{"m2:1", "m3:1", "m4:1"} })
 	reach := func(who ...string) func(s *Started) {
 		return func(s *Started) {
-			s.guard.Dial = func(_ context.Context, address string) bool { return slices.Contains(who, address) }
+			GuardOf(s).Dial = func(_ context.Context, address string) bool { return slices.Contains(who, address) }
 		}
 	}
-	serves := func(s *Started) { s.guard.Trial.Runs(); s.guard.Trial.Reached(time.Now()) }
-	ill := func(s *Started) { serves(s); s.guard.Trial.Judged(time.Now(), "is not ready: no licence") }
+	serves := func(s *Started) { GuardOf(s).Trial.Runs(); GuardOf(s).Trial.Reached(time.Now()) }
+	ill := func(s *Started) { serves(s); GuardOf(s).Trial.Judged(time.Now(), "is not ready: no licence") }
 	for name, c := range map[string]struct {
-		before func(*machine)   // the start
+		before func(*Machine)   // the start
 		lives  time.Duration    // until the operator stops it
 		is     func(s *Started) // just before
 		why    string           // it is put back; "" if it stays
@@ -57,30 +41,30 @@ func TestStopPutsBack(t *testing.T) {
 		"late for one that is slow":  {guarded(func(g *journal.Guard) { g.Took = time.Minute }), 181 * time.Second, nil, "(1.0.0 took 1m0s)"},
 		"nobody knows what it takes": {guarded(func(g *journal.Guard) { g.Took = 0 }), 10 * time.Minute, nil, ""},
 		"is not ready":               {nil, time.Minute, ill, "and was not well: is not ready: no licence (1.0.0 took "},
-		"is well":                    {nil, time.Minute, func(s *Started) { serves(s); s.guard.Trial.Judged(time.Now(), "") }, ""},
+		"is well":                    {nil, time.Minute, func(s *Started) { serves(s); GuardOf(s).Trial.Judged(time.Now(), "") }, ""},
 		"nobody has looked":          {nil, time.Minute, serves, ""},
 		"is at something long":       {nil, time.Minute, func(s *Started) { s.StillStarting() }, ""},
-		"has never read the record":  {nil, time.Minute, func(s *Started) { s.guard.Trial.Runs() }, ""},
-		"has lost the record":        {nil, time.Minute, func(s *Started) { ill(s); s.guard.Trial.ShutOut(time.Now(), "") }, ""},
+		"has never read the record":  {nil, time.Minute, func(s *Started) { GuardOf(s).Trial.Runs() }, ""},
+		"has lost the record":        {nil, time.Minute, func(s *Started) { ill(s); GuardOf(s).Trial.ShutOut(time.Now(), "") }, ""},
 		"is shut out": {nil, 2 * time.Minute, func(s *Started) {
-			s.guard.Trial.Runs()
-			s.guard.Trial.ShutOut(time.Now().Add(-time.Minute), "does not find its way")
+			GuardOf(s).Trial.Runs()
+			GuardOf(s).Trial.ShutOut(time.Now().Add(-time.Minute), "does not find its way")
 		}, "and does not find its way"},
 		"nobody can be reached":  {others, time.Minute, reach(), ""},
 		"too few can be reached": {others, time.Minute, reach("m2:1"), ""},
 		"most can be reached":    {others, time.Minute, reach("m2:1", "m4:1"), "had not come to serve"},
 		"there is no way back":   {nil, time.Minute, func(s *Started) { s.NoWayBack(context.Background()) }, ""},
-		"nothing is kept to go back to": {func(m *machine) {
-			p, _ := ProgramAt(m.path)
+		"nothing is kept to go back to": {func(m *Machine) {
+			p, _ := ProgramAt(m.Path)
 			os.Remove(p.PreviousPath())
 		}, time.Minute, nil, ""},
 	} {
-		inBubble(t, name, func(t *testing.T) {
-			m := swapped(t)
+		InBubble(t, name, func(t *testing.T) {
+			m := Swapped(t)
 			if c.before != nil {
 				c.before(m)
 			}
-			s, err := m.start()
+			s, err := m.Start()
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -91,21 +75,21 @@ func TestStopPutsBack(t *testing.T) {
 			}
 			s.AskedToEnd()
 			s.AskedToEnd()
-			if m.installed() != "1.1.0" {
+			if m.Installed() != "1.1.0" {
 				t.Fatal("put back before the next start")
 			}
-			next, err := m.start()
+			next, err := m.Start()
 			if c.why == "" {
-				if err != nil || m.installed() != "1.1.0" || next.guard.Ledger.Now().Starts != 1 {
-					t.Errorf("the stop counts: %v; %s is installed, %d starts count", err, m.installed(), next.guard.Ledger.Now().Starts)
+				if err != nil || m.Installed() != "1.1.0" || GuardOf(next).Ledger.Now().Starts != 1 {
+					t.Errorf("the stop counts: %v; %s is installed, %d starts count", err, m.Installed(), GuardOf(next).Ledger.Now().Starts)
 				}
-				next.guard.Trial.End()
+				GuardOf(next).Trial.End()
 				return
 			}
-			if !errors.Is(err, errKilled) || !strings.Contains(err.Error(), c.why) {
+			if !errors.Is(err, ErrKilled) || !strings.Contains(err.Error(), c.why) {
 				t.Errorf("the next start says %v; want %q", err, c.why)
 			}
-			wantPutBack(t, m, c.why)
+			WantPutBack(t, m, c.why)
 		})
 	}
 }

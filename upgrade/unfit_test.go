@@ -1,4 +1,4 @@
-package upgrade
+package upgrade_test
 
 import (
 	"errors"
@@ -7,6 +7,8 @@ import (
 	"testing/synctest"
 
 	"github.com/leaderlast/leaderlast/capabilities"
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
 )
@@ -28,13 +30,13 @@ type firstStart struct {
 	started bool // what lies at the path was, in its place
 }
 
-func (c *firstStart) boot(t *testing.T, m *machine) (*Started, error) {
+func (c *firstStart) boot(t *testing.T, m *Machine) (*Started, error) {
 	t.Helper()
-	p, err := ProgramAt(m.path)
+	p, err := ProgramAt(m.Path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	j, err := journal.Load(p.inner())
+	j, err := journal.Load(Inner(p))
 	if err != nil || j.Guard == nil {
 		t.Fatalf("%+v, %v", j, err)
 	}
@@ -42,7 +44,7 @@ func (c *firstStart) boot(t *testing.T, m *machine) (*Started, error) {
 	if c.freely {
 		j.Guard = nil
 	}
-	if err := j.Save(p.inner()); err != nil {
+	if err := j.Save(Inner(p)); err != nil {
 		t.Fatal(err)
 	}
 	if c.calls == "" {
@@ -50,8 +52,8 @@ func (c *firstStart) boot(t *testing.T, m *machine) (*Started, error) {
 	}
 	s := guard.NewStarted(guard.Identity{Product: "kvd", Version: c.calls})
 	s.Rights = c.rights
-	s.Process.Start = func(string) error { c.started = true; return errKilled }
-	return hosted(s, s.BootAs(p.inner()))
+	s.Process.Start = func(string) error { c.started = true; return ErrKilled }
+	return Hosted(s, s.BootAs(Inner(p)))
 }
 
 // A start that is no good however long it lasts is not waited for: the program
@@ -67,14 +69,14 @@ func TestUnfit(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				m := swapped(t)
-				if _, err := c.boot(t, m); !errors.Is(err, errKilled) || !strings.HasPrefix(err.Error(), "upgrade: kvd 1.1.0 "+c.why) {
+				m := Swapped(t)
+				if _, err := c.boot(t, m); !errors.Is(err, ErrKilled) || !strings.HasPrefix(err.Error(), "upgrade: kvd 1.1.0 "+c.why) {
 					t.Error(err)
 				}
-				if !c.started || m.installed() != "1.0.0" {
-					t.Errorf("started %v, installed %s", c.started, m.installed())
+				if !c.started || m.Installed() != "1.0.0" {
+					t.Errorf("started %v, installed %s", c.started, m.Installed())
 				}
-				wantPutBack(t, m, c.why)
+				WantPutBack(t, m, c.why)
 			})
 		})
 	}
@@ -92,11 +94,11 @@ func TestUnfitStays(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				m := swapped(t)
+				m := Swapped(t)
 				s, err := c.boot(t, m)
-				defer s.guard.Trial.End()
-				if err != nil || c.started || m.installed() != "1.1.0" || s.Stuck != c.stuck {
-					t.Errorf("started %v, installed %s, stuck %q: %v", c.started, m.installed(), s.Stuck, err)
+				defer GuardOf(s).Trial.End()
+				if err != nil || c.started || m.Installed() != "1.1.0" || s.Stuck != c.stuck {
+					t.Errorf("started %v, installed %s, stuck %q: %v", c.started, m.Installed(), s.Stuck, err)
 				}
 			})
 		})
@@ -115,9 +117,9 @@ func TestFit(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				m := swapped(t)
+				m := Swapped(t)
 				s, err := (&firstStart{rights: r}).boot(t, m)
-				defer s.guard.Trial.End()
+				defer GuardOf(s).Trial.End()
 				if err != nil || s.UpgradedFrom != "1.0.0" || s.Stuck != "" {
 					t.Errorf("upgraded from %q, stuck %q: %v", s.UpgradedFrom, s.Stuck, err)
 				}

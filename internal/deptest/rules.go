@@ -98,6 +98,7 @@ var table = []row{
 		"upgrade/internal/precheck", "upgrade/internal/journal", "upgrade/internal/program", "internal/..."}},
 	{Package: "upgrade/internal/turn", Ours: []string{"archive", "cluster", "tracking", "upgrade/api", "upgrade/restart",
 		"upgrade/internal/...", "internal/..."}},
+	{Package: "upgrade/internal/enginetest", Ours: []string{"..."}, Others: []string{hclog}},
 	{Package: "upgrade/internal/swaptest", Ours: []string{"archive"}},
 	{Package: "upgrade/internal/decide", Ours: []string{"internal/humanize", "internal/version", "cluster", "tracking", "upgrade/api"}, Others: []string{shellquote}},
 

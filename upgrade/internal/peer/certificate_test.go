@@ -77,7 +77,8 @@ func TestCertificateOfAMember(t *testing.T) {
 			}
 		})
 	}
-	if c, err := NewClient(nil, "").Certificate(t.Context(), cluster.Member{ID: "m1", Addr: "http://127.0.0.1:1"}, 0); err != nil || c != (Certificate{}) {
+	if c, err := NewClient(nil, "").Certificate(t.Context(), cluster.Member{ID: "m1", Addr: "http://127.0.0.1:1"},
+		0); err != nil || c != (Certificate{}) {
 		t.Errorf("without TLS %+v, %v", c, err)
 	}
 }

@@ -57,15 +57,15 @@ func (s *Stager) Close() {
 
 func (s *Stager) beginFetch(ctx context.Context, r tracking.Run) {
 	s.begin(ctx, r, func(ctx context.Context) {
-		if s.Fetch(ctx, r) == nil {
+		if s.fetch(ctx, r) == nil {
 			s.c.Log.Info("fetched the archive", "run", r.ID, "digest", r.Archive.Digest)
 		}
 	})
 }
 
-// Fetch gets the archive of r from the other members, however long that takes. It returns an error
+// fetch gets the archive of r from the other members, however long that takes. It returns an error
 // only when ctx is done.
-func (s *Stager) Fetch(ctx context.Context, r tracking.Run) error {
+func (s *Stager) fetch(ctx context.Context, r tracking.Run) error {
 	d := s.diskFor(r)
 	f := peer.Fetcher{
 		Self: s.c.Self, At: s.c.StartedAt, Peers: s.c.Peers, Record: s.c.Tracking, Cluster: s.c.Cluster,

@@ -111,7 +111,8 @@ func (c *Checker) checkTarget(ctx context.Context, v decide.View, target journal
 		return c.refuse(reasons.PreviousChanged, fmt.Sprintf("keeps something else than %s: %s has %s, not %s", to, path, d, target.Old),
 			"find out who changed it; "+forward)
 	case target.Shut:
-		return c.refuse(reasons.DataNotReadable, fmt.Sprintf("has data that %s cannot read any more, says %s", to, target.NewVersion), forward)
+		return c.refuse(reasons.DataNotReadable, fmt.Sprintf("has data that %s cannot read any more, says %s", to,
+			target.NewVersion), forward)
 	case restore:
 		return c.Data.mayRestore(v, to, c.c.Machine.Method.Overlaps)
 	case c.c.Readable == nil:

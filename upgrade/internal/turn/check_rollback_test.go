@@ -11,7 +11,8 @@ import (
 // Who goes back, and where, is decided by the journal of each member.
 func TestWhoGoesBack(t *testing.T) {
 	by := func(run, old, now string) *journal.RollbackTarget {
-		return &journal.RollbackTarget{Run: run, Old: archive.Digest("d" + old), New: archive.Digest("d" + now), OldVersion: old, NewVersion: now}
+		return &journal.RollbackTarget{Run: run, Old: archive.Digest("d" + old), New: archive.Digest("d" + now),
+			OldVersion: old, NewVersion: now}
 	}
 	rollback := tracking.Run{Kind: tracking.KindRollback, RollbackOf: "R1", From: "2", Archive: tracking.Archive{Version: "1"}}
 	same := rollback // of a release that calls itself as the one before
@@ -35,7 +36,8 @@ func TestWhoGoesBack(t *testing.T) {
 		{"on a version of its own", rollback, "7", by("R0", "6", "7"), "", "runs 7 and keeps 6, and not 1"},
 		{"on a version of its own, from the target", rollback, "7", by("R0", "1", "7"), "1", ""},
 		{"went back already", rollback, "1", by("R2", "2", "1"), "", ""},
-		{"same version, brought by that run", same, "2", &journal.RollbackTarget{Run: "R1", Old: "dother", New: "d2", OldVersion: "2", NewVersion: "2"}, "2", ""},
+		{"same version, brought by that run", same, "2", &journal.RollbackTarget{Run: "R1", Old: "dother", New: "d2",
+			OldVersion: "2", NewVersion: "2"}, "2", ""},
 		{"same version, not touched", same, "2", by("R0", "1", "2"), "", ""},
 	} {
 		w, why := rollbackTarget(journal.Journal{Kept: c.way}, c.run, archive.Digest("d"+c.runs), c.runs)

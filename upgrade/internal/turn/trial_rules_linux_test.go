@@ -29,7 +29,8 @@ func TestGuardCapabilities(t *testing.T) {
 	}
 	path := filepath.Join(t.TempDir(), "kvd")
 	p := program.Program{Path: path}
-	for name, caps := range map[string]string{path: "cap_net_bind_service,cap_net_raw=ep", p.PreviousPath(): "cap_net_raw=ep", p.NextPath(): ""} {
+	for name, caps := range map[string]string{path: "cap_net_bind_service,cap_net_raw=ep",
+		p.PreviousPath(): "cap_net_raw=ep", p.NextPath(): ""} {
 		if err := os.WriteFile(name, nil, 0o755); err != nil {
 			t.Fatal(err)
 		}

@@ -1,0 +1,88 @@
+package enginetest
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade"
+)
+
+// InBubble runs a test in a bubble of its own.
+func InBubble(t *testing.T, name string, f func(t *testing.T)) {
+	t.Helper()
+	t.Run(name, func(t *testing.T) { synctest.Test(t, f) })
+}
+
+// WantPutBack boots the old program and expects it to tell.
+func WantPutBack(t *testing.T, m *Machine, why string) {
+	t.Helper()
+	p := m.Boot()
+	defer p.End()
+	if s := p.Guard; s.PutBackFrom != "1.1.0" || !strings.Contains(s.PutBackWhy, why) || s.Identity.Version != "1.0.0" {
+		t.Errorf("runs %s, put back from %q: %q; want %q", s.Identity.Version, s.PutBackFrom, s.PutBackWhy, why)
+	}
+	r, err := p.EndOfRun()
+	if err != nil || r.Status != tracking.Failed || r.Reason != reasons.PutBack || r.FailedMember != "m1" ||
+		!strings.Contains(r.FinalState, why) {
+		t.Errorf("%v: the run is %s %s: %s", err, r.Status, r.Reason, r.FinalState)
+	}
+	synctest.Wait() // for what it writes after the end
+	if left := m.Leftovers(); len(left) > 0 {
+		t.Errorf("left beside the program: %v", left)
+	}
+	// It is remembered, and refused unless somebody means it.
+	if err := p.Unstage(t.Context(), upgrade.UnstageOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	Stage(t, p, "1.1.0")
+	_, err = p.Start(t.Context(), upgrade.StartOptions{})
+	if no := WantRefusal(t, err, upgrade.NotReady, reasons.PrerequisiteFailed); !strings.Contains(no.Message, "put back here before") {
+		t.Error(no.Message)
+	}
+	if _, err := p.Start(t.Context(), upgrade.StartOptions{Skip: []string{"failed-before"}}); err != nil {
+		t.Error(err)
+	}
+}
+
+// WantRefusal fails unless err is a refusal of that kind and reason, with a message and a remedy.
+func WantRefusal(t testing.TB, err error, kind upgrade.Kind, reason string) *upgrade.Refusal {
+	t.Helper()
+	var no *upgrade.Refusal
+	if !errors.As(err, &no) {
+		t.Fatalf("error %v is no Refusal, want %s", err, reason)
+	}
+	if no.Kind != kind || no.Reason != reason {
+		t.Fatalf("refused as %s %s (%s), want %s %s", no.Kind, no.Reason, no.Message, kind, reason)
+	}
+	if no.Message == "" || no.Remedy == "" {
+		t.Errorf("%s has no message or remedy: %+v", reason, no)
+	}
+	return no
+}
+
+// CheckOf returns the check id of member; zero if there is none.
+func CheckOf(all []upgrade.Check, member, id string) upgrade.Check {
+	i := slices.IndexFunc(all, func(k upgrade.Check) bool { return k.ID == id && k.Member == member })
+	if i < 0 {
+		return upgrade.Check{}
+	}
+	return all[i]
+}
+
+// RefusedFor fails unless err is a refusal for that reason.
+func RefusedFor(t *testing.T, err error, reason string) *upgrade.Refusal {
+	t.Helper()
+	var no *upgrade.Refusal
+	if !errors.As(err, &no) || no.Reason != reason {
+		t.Fatalf("%v, want a refusal for %s", err, reason)
+	}
+	if no.Message == "" || no.Remedy == "" {
+		t.Errorf("it does not say what happened, or what to do: %+v", no)
+	}
+	return no
+}

@@ -1,0 +1,239 @@
+package enginetest
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/archive/archivetest"
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/cluster/clustertest"
+	"github.com/leaderlast/leaderlast/internal/hosttest"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/tracking/trackingtest"
+	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/httpapi"
+	"github.com/leaderlast/leaderlast/upgrade/internal/lifecycle"
+	"github.com/leaderlast/leaderlast/upgrade/restart"
+)
+
+const peerToken = "Bearer the members' own"
+
+// A Crowd is a cluster in one process: each member with a server on loopback, an
+// archive store and an Orchestrator of its own, over one record. The first of
+// them leads.
+type Crowd struct {
+	T       testing.TB
+	Sim     *clustertest.Sim
+	Record  *trackingtest.Memory
+	Members map[string]*Member
+	Edit    func(id string, c *upgrade.Config) // of every member that is added
+	Key     archive.PrivateKey
+}
+
+type Member struct {
+	*upgrade.Orchestrator
+	id    string
+	Path  string // of its program
+	Srv   *httptest.Server
+	Blobs archive.Store
+	Wire  *Wire // its requests to others
+	Face  atomic.Pointer[httpapi.Handler]
+	Stop  func()
+	done  chan struct{}
+	boots int
+}
+
+func NewCrowd(t testing.TB, ids ...string) *Crowd {
+	t.Helper()
+	return CrowdWith(t, nil, ids...)
+}
+
+func CrowdWith(t testing.TB, edit func(id string, c *upgrade.Config), ids ...string) *Crowd {
+	t.Helper()
+	key, err := archive.GenerateKey()
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := &Crowd{T: t, Sim: clustertest.NewSim(), Record: trackingtest.NewMemory(), Members: map[string]*Member{}, Edit: edit, Key: key}
+	for i, id := range ids {
+		c.Join(id, i == 0)
+	}
+	for _, id := range ids {
+		c.Boot(c.Members[id])
+	}
+	return c
+}
+
+// Join makes a member that is in the cluster, but runs nothing yet.
+func (c *Crowd) Join(id string, leads bool) *Member {
+	c.T.Helper()
+	m := &Member{id: id, Path: filepath.Join(hosttest.FastDir(c.T), "kvd"), Blobs: &archivetest.Memory{}, Wire: &Wire{}}
+	WriteProgram(c.T, m.Path, "old")
+	m.Srv = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if h := m.Face.Load(); h != nil {
+			h.ServeHTTP(w, r)
+			return
+		}
+		http.NotFound(w, r) // a server that does not know of upgrades
+	}))
+	c.T.Cleanup(m.Srv.Close)
+	c.Members[id] = m
+	c.Sim.Add(cluster.Member{ID: cluster.MemberID(id), Addr: m.Srv.URL, Voter: true, Healthy: true, Leader: leads})
+	return m
+}
+
+func (c *Crowd) Boot(m *Member) *Member {
+	c.T.Helper()
+	started, err := upgrade.BootAt(m.Path, upgrade.Identity{Product: "kvd", Version: "1.0.0"}, upgrade.Process{})
+	if err != nil {
+		c.T.Fatal(err)
+	}
+	m.boots++
+	GuardOf(started).BootID = fmt.Sprintf("%s/%d", m.id, m.boots)
+	conf := upgrade.Config{
+		Started: started, Archives: m.Blobs, Cluster: c.Sim.Member(cluster.MemberID(m.id)), Tracking: c.Record.Handle(),
+		PeerClient: &http.Client{Transport: m.Wire}, Keys: []archive.PublicKey{c.Key.Public()},
+		StageTimeout: 20 * time.Second, Logger: hclog.NewNullLogger(),
+		Restart: restart.Method{Name: "test", Check: func(context.Context, string) error { return nil },
+			Restart: func(context.Context, string) error { return errors.New("nothing restarts here") }},
+	}
+	if c.Edit != nil {
+		c.Edit(m.id, &conf)
+	}
+	m.Blobs = conf.Archives
+	if m.Orchestrator, err = upgrade.New(conf); err != nil {
+		c.T.Fatal(err)
+	}
+	face, err := httpapi.New(httpapi.Config{Upgrader: m.Orchestrator, Authorize: func(r *http.Request, right httpapi.Right) error {
+		if right == httpapi.RightPeer && r.Header.Get("Authorization") != peerToken {
+			return httpapi.ErrUnauthenticated
+		}
+		return nil
+	}})
+	if err != nil {
+		c.T.Fatal(err)
+	}
+	m.Face.Store(face)
+	ctx, cancel := context.WithCancel(context.Background())
+	done := make(chan struct{})
+	m.done = done
+	m.Stop = func() { cancel(); <-done }
+	c.T.Cleanup(m.Stop)
+	run := m.Orchestrator
+	go func() { defer close(done); run.Run(ctx) }()
+	<-(*Private[*lifecycle.State](run)).Begun()
+	return m
+}
+
+// Release is an archive of the crowd's product with size bytes of ballast.
+func (c *Crowd) Release(version string, size int) archivetest.Packed {
+	c.T.Helper()
+	return archivetest.Pack(c.T, archivetest.Spec{
+		Product: "kvd", Program: "kvd", Version: version, Key: c.Key, Stored: true,
+		Files: map[string][]byte{"share/ballast": noise(size)},
+	})
+}
+
+// noise is the same for the same size, and cannot be compressed.
+func noise(size int) []byte {
+	b := make([]byte, 0, size+32)
+	for sum := sha256.Sum256([]byte("noise")); len(b) < size; sum = sha256.Sum256(sum[:]) {
+		b = append(b, sum[:]...)
+	}
+	return b[:size]
+}
+
+func (c *Crowd) Stage(id string, p archivetest.Packed) (upgrade.Staged, error) {
+	return c.Members[id].Stage(c.T.Context(), bytes.NewReader(p.Bytes), upgrade.StageOptions{Size: int64(len(p.Bytes)), Digest: p.Digest})
+}
+
+func (c *Crowd) Run() tracking.Run {
+	c.T.Helper()
+	data, _, err := c.Record.Load(context.Background(), tracking.KeyRun)
+	if err != nil {
+		c.T.Fatal(err)
+	}
+	r, err := tracking.DecodeRun(data)
+	if err != nil {
+		c.T.Fatal(err)
+	}
+	return r
+}
+
+func (c *Crowd) Report(id string) tracking.Report {
+	c.T.Helper()
+	data, _, err := c.Record.Load(context.Background(), tracking.KeyMember+id)
+	if err != nil {
+		c.T.Fatal(err)
+	}
+	r, err := tracking.DecodeReport(data)
+	if err != nil {
+		c.T.Fatal(err)
+	}
+	return r
+}
+
+// Until waits until the record is as ok wants it.
+func (c *Crowd) Until(what string, ok func() bool) {
+	c.T.Helper()
+	ctx, cancel := context.WithTimeout(c.T.Context(), 20*time.Second)
+	defer cancel()
+	for {
+		_, place, err := c.Record.Wait(ctx, "")
+		if ok() {
+			return
+		}
+		if err == nil {
+			_, _, err = c.Record.Wait(ctx, place)
+		}
+		if err != nil {
+			for id, m := range c.Members {
+				c.T.Logf("%s asked %q, reports %+v, lacks %+v", id, m.Wire.Asked(), c.Report(id), c.Report(id).Lacks)
+			}
+			c.T.Fatalf("never: %s\nrun %s\n%v", what, c.Run().Status, c.Run().Log)
+		}
+	}
+}
+
+// Holds reports whether the store of member has the archive, whole, and what is
+// in it.
+func (c *Crowd) Holds(id string, p archivetest.Packed) error {
+	_, err := archive.Check(c.T.Context(), noPut{c.Members[id].Blobs}, p.Digest, p.Policy)
+	return err
+}
+
+// noPut is a store that takes nothing.
+type noPut struct{ archive.Store }
+
+func (noPut) Put(context.Context, archive.Digest, io.Reader) (archive.Digest, error) {
+	return "", errors.New("was not there")
+}
+
+// Empty reports whether the store of a member is.
+func (c *Crowd) Empty(id string) bool {
+	for range c.Members[id].Blobs.List(context.Background()) {
+		return false
+	}
+	return true
+}
+
+func WriteProgram(t testing.TB, path, text string) {
+	t.Helper()
+	if err := os.WriteFile(path, archivetest.Program(Platform(), text), 0o755); err != nil {
+		t.Fatal(err)
+	}
+}

@@ -1,0 +1,9 @@
+// Package enginetest runs whole members inside one test process, so that each part of the engine is tested together
+// with the loop that drives it. It serves this module's own tests; package upgradetest is the one for applications.
+//
+//	Machine  a server alone: a directory with a program, a record and a store, which outlive each Proc
+//	Fleet    a cluster of Machines that are started again when they end; it needs a testing/synctest bubble
+//	Crowd    a cluster whose members talk over HTTP on loopback, and never restart
+//
+// It imports package upgrade, so only external test packages can use it.
+package enginetest

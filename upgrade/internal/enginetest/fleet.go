@@ -1,0 +1,210 @@
+package enginetest
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/cluster/clustertest"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/tracking/trackingtest"
+	"github.com/leaderlast/leaderlast/upgrade"
+)
+
+// A Fleet is a cluster of machines, each of which somebody starts again whenever
+// its process ends.
+type Fleet struct {
+	T        *testing.T
+	Ctx      context.Context
+	Sim      *clustertest.Sim
+	Record   *trackingtest.Memory
+	Machines map[string]*Machine
+	wg       sync.WaitGroup
+	trap     Trap
+
+	mu      sync.Mutex
+	alive   map[string]*Proc
+	left    map[string]bool // by our own hand, and not back yet
+	Out     []string        // members that went away to restart, in their order
+	down    int             // how many of them are away now
+	Away    time.Duration
+	elected time.Time // when somebody may have come to lead
+	edit    func(*upgrade.Config)
+	Fixed   bool // leadership cannot be handed over
+}
+
+// NewFleet starts a cluster of members of version 1.0.0; m1 leads. It ends with
+// the test.
+func NewFleet(t *testing.T, ids ...string) *Fleet {
+	t.Helper()
+	return NewFleetWith(t, nil, ids...)
+}
+
+// NewFleetWith is NewFleet, of members that are configured by edit.
+func NewFleetWith(t *testing.T, edit func(*upgrade.Config), ids ...string) *Fleet {
+	t.Helper()
+	f := &Fleet{T: t, edit: edit, Sim: clustertest.NewSim(), Record: trackingtest.NewMemory(),
+		Machines: map[string]*Machine{}, alive: map[string]*Proc{}, left: map[string]bool{}, Away: time.Second}
+	var stop context.CancelFunc
+	f.Ctx, stop = context.WithCancel(t.Context())
+	for _, id := range ids {
+		f.Sim.Add(cluster.Member{ID: cluster.MemberID(id), Addr: "http://" + id, Voter: true, Healthy: true, Leader: id == ids[0]})
+	}
+	for _, id := range ids {
+		f.Add(id)
+	}
+	t.Cleanup(func() { stop(); f.wg.Wait() })
+	synctest.Wait()
+	return f
+}
+
+func (f *Fleet) Add(id string) {
+	m := NewMachine(f.T)
+	m.ID, m.sim, m.Record = id, f.Sim, f.Record
+	m.peers, m.Edit = fleetWire{f}, f.edit
+	m.trap = &f.trap
+	m.booted = func(p *Proc) {
+		f.mu.Lock()
+		f.alive[id] = p
+		f.mu.Unlock()
+		f.Sim.SetHealthy(cluster.MemberID(id), true)
+		f.elect()
+	}
+	m.Leaving = func() {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.Out, f.left[m.ID] = append(f.Out, m.ID), true
+		if f.down++; f.down > 1 {
+			f.T.Errorf("%d members are away at once", f.down)
+		}
+		// Who comes to lead at this very moment could not know.
+		if f.Leader() == m.ID && len(f.Machines) > 1 && !f.Fixed && time.Since(f.elected) > 0 {
+			f.T.Errorf("%s goes away while it leads", m.ID)
+		}
+	}
+	f.Machines[id] = m
+	f.wg.Go(func() { f.supervise(m) })
+}
+
+// supervise starts the program of m again and again.
+func (f *Fleet) supervise(m *Machine) {
+	for f.Ctx.Err() == nil {
+		p := m.Boot()
+		select {
+		case <-p.Ended:
+		case <-f.Ctx.Done():
+			p.Kill(ErrKilled)
+			<-p.Ended
+			return
+		}
+		f.Sim.SetHealthy(cluster.MemberID(m.ID), false)
+		f.elect()
+		f.mu.Lock()
+		away := f.Away
+		f.mu.Unlock()
+		wait.For(f.Ctx, away)
+		f.mu.Lock()
+		if f.left[m.ID] {
+			f.down--
+		}
+		delete(f.left, m.ID)
+		f.mu.Unlock()
+	}
+}
+
+// StayAway is how long a member that ends from now on is away.
+func (f *Fleet) StayAway(d time.Duration) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.Away = d
+}
+
+func (f *Fleet) elect() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if before := f.Leader(); string(f.Sim.Elect()) != before {
+		f.elected = time.Now()
+	}
+}
+
+func (f *Fleet) Leader() string {
+	all, err := f.Sim.Handles()[0].Members(f.Ctx)
+	if err != nil {
+		return ""
+	}
+	for _, m := range all {
+		if m.Leader {
+			return string(m.ID)
+		}
+	}
+	return ""
+}
+
+func (f *Fleet) At(id string) *Proc {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.alive[id]
+}
+
+// Ends waits until the run has ended, and returns it.
+func (f *Fleet) Ends() tracking.Run {
+	f.T.Helper()
+	m := f.Machines["m1"]
+	for since := tracking.Revision(""); ; {
+		if r := m.Run(); r.Status != tracking.Working && r.Status != tracking.Staging {
+			return r
+		}
+		_, now, err := f.Record.Wait(f.Ctx, since)
+		if err != nil {
+			f.T.Fatalf("%v\n%s", err, m.Transcript())
+		}
+		since = now
+	}
+}
+
+func (f *Fleet) Versions() string {
+	var all []string
+	for id, m := range f.Machines {
+		all = append(all, id+" "+m.Installed())
+	}
+	slices.Sort(all)
+	return strings.Join(all, ", ")
+}
+
+func (f *Fleet) Start(at string, opt upgrade.StartOptions) {
+	f.T.Helper()
+	Stage(f.T, f.At(at), "1.1.0")
+	if _, err := f.At(at).Start(f.Ctx, opt); err != nil {
+		f.T.Fatal(err)
+	}
+}
+
+// TranscriptHas fails unless the transcript has a line of that type.
+func (f *Fleet) TranscriptHas(typ, text string) {
+	f.T.Helper()
+	log := f.Machines["m1"].Transcript()
+	for line := range strings.Lines(log) {
+		if strings.Contains(line, typ) && strings.Contains(line, text) {
+			return
+		}
+	}
+	f.T.Errorf("no line %s with %q:\n%s", typ, text, log)
+}
+
+// Gone waits until the record is a tombstone.
+func (f *Fleet) Gone() {
+	f.T.Helper()
+	for since := tracking.Revision(""); f.Machines["m1"].Run().Status != tracking.None; {
+		_, now, err := f.Record.Wait(f.Ctx, since)
+		if err != nil {
+			f.T.Fatal(err)
+		}
+		since = now
+	}
+}

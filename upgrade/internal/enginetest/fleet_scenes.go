@@ -1,0 +1,181 @@
+package enginetest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade"
+)
+
+// UpgradesTo starts an upgrade of the fleet to version, and returns the run once it has ended.
+func (f *Fleet) UpgradesTo(version string) tracking.Run {
+	f.T.Helper()
+	Stage(f.T, f.At("m1"), version)
+	if _, err := f.At("m1").Start(f.T.Context(), upgrade.StartOptions{By: "jane"}); err != nil {
+		f.T.Fatal(err)
+	}
+	return f.Ends()
+}
+
+// Restart ends all processes, and waits until the next ones have settled.
+func (f *Fleet) Restart() {
+	for id := range f.Machines {
+		f.At(id).Kill(ErrKilled)
+	}
+	time.Sleep(time.Minute)
+	synctest.Wait()
+}
+
+// Pastless is the record as a program uses it that knows of no history.
+type Pastless struct{ tracking.Store }
+
+var errPastless = errors.New("an earlier program does not do this")
+
+func (p Pastless) Load(ctx context.Context, key string) ([]byte, tracking.Revision, error) {
+	if key == tracking.KeyHistory {
+		return nil, "", errPastless
+	}
+	return p.Store.Load(ctx, key)
+}
+
+// Goes upgrades the fleet to version, and fails unless that finishes.
+func (f *Fleet) Goes(version string) {
+	f.T.Helper()
+	Stage(f.T, f.At("m1"), version)
+	if _, err := f.At("m1").Start(f.T.Context(), upgrade.StartOptions{}); err != nil {
+		f.T.Fatal(err)
+	}
+	if r := f.Ends(); r.Status != tracking.Finished {
+		f.T.Fatalf("to %s: %s: %s", version, r.Status, r.FinalState)
+	}
+	synctest.Wait()
+}
+
+// Stops upgrades the fleet to version, and cancels that when one member is done.
+func (f *Fleet) Stops(version string) {
+	f.T.Helper()
+	f.Sim.Lead("m1")
+	Stage(f.T, f.At("m1"), version)
+	f.Once(InState("m2", tracking.Rejoining), func() {
+		go f.At("m1").Unstage(f.T.Context(), upgrade.UnstageOptions{})
+	})
+	if _, err := f.At("m1").Start(f.T.Context(), upgrade.StartOptions{}); err != nil {
+		f.T.Fatal(err)
+	}
+	f.Gone()
+	synctest.Wait()
+	if got := f.Machines["m2"].Installed(); got != version {
+		f.T.Fatalf("m2 has %s, not %s: %s", got, version, f.Versions())
+	}
+}
+
+// Back rolls the fleet back, and fails unless all members then run version, and the
+// record says so.
+func (f *Fleet) Back(version string) {
+	f.T.Helper()
+	if _, err := f.At("m3").Rollback(f.T.Context(), upgrade.RollbackOptions{}); err != nil {
+		f.T.Fatal(err)
+	}
+	r := f.Ends()
+	all := fmt.Sprintf("m1 %s, m2 %[1]s, m3 %[1]s", version)
+	if got := f.Versions(); r.Status != tracking.Finished || got != all || r.Archive.Version != version {
+		f.T.Fatalf("back to %s: %s, want %s: %s", r.Archive.Version, got, all, r.FinalState)
+	}
+	synctest.Wait()
+}
+
+func (f *Fleet) Unstage() {
+	f.T.Helper()
+	if err := f.At("m1").Unstage(f.T.Context(), upgrade.UnstageOptions{}); err != nil {
+		f.T.Fatal(err)
+	}
+	synctest.Wait()
+}
+
+// Rest lets a member that was killed come back.
+func (f *Fleet) Rest() { time.Sleep(5 * time.Second) }
+
+// Upgraded is a fleet that has finished an upgrade to 1.1.0.
+func Upgraded(t *testing.T, ids ...string) *Fleet {
+	t.Helper()
+	f := NewFleet(t, ids...)
+	f.Start(ids[len(ids)-1], upgrade.StartOptions{By: "jane"})
+	if r := f.Ends(); r.Status != tracking.Finished {
+		t.Fatalf("ended %s: %s", r.Status, r.FinalState)
+	}
+	synctest.Wait()
+	f.Out = nil
+	return f
+}
+
+// Must fails the test on err.
+func (f *Fleet) Must(err error) {
+	f.T.Helper()
+	if err != nil {
+		f.T.Fatal(err)
+	}
+}
+
+// Install upgrades to version, and returns the run once it has ended.
+func (f *Fleet) Install(version string) tracking.Run {
+	f.T.Helper()
+	Stage(f.T, f.At("m1"), version)
+	_, err := f.At("m1").Start(f.Ctx, upgrade.StartOptions{})
+	f.Must(err)
+	r := f.Ends()
+	f.Rest()
+	return r
+}
+
+// RecordKeys is an empty record.
+func (f *Fleet) RecordKeys() map[string][]byte {
+	keys := map[string][]byte{tracking.KeyRun: nil, tracking.KeyPlan: nil, tracking.KeyHistory: nil}
+	for id := range f.Machines {
+		keys[tracking.MemberKey(id)] = nil
+	}
+	return keys
+}
+
+// BackUp returns the record as it is now.
+func (f *Fleet) BackUp() map[string][]byte {
+	saved := f.RecordKeys()
+	for key := range saved {
+		data, _, err := f.Record.Load(f.Ctx, key)
+		f.Must(err)
+		saved[key] = data
+	}
+	return saved
+}
+
+// Restore puts a record in place while all members are down.
+func (f *Fleet) Restore(saved map[string][]byte) {
+	for id := range f.Machines {
+		f.At(id).Kill(ErrKilled)
+	}
+	synctest.Wait()
+	for key, data := range saved {
+		_, rev, err := f.Record.Load(f.Ctx, key)
+		f.Must(err)
+		_, err = f.Record.Swap(f.Ctx, key, rev, data)
+		f.Must(err)
+	}
+	f.Rest()
+}
+
+// RollsBack fails unless a rollback that is asked for at a member finishes.
+func (f *Fleet) RollsBack(at string, opt upgrade.RollbackOptions) tracking.Run {
+	f.T.Helper()
+	id, err := f.At(at).Rollback(f.Ctx, opt)
+	f.Must(err)
+	r := f.Ends()
+	if r.ID != id || r.Status != tracking.Finished {
+		f.T.Fatalf("%s\n%s", r.FinalState, f.Machines["m1"].Transcript())
+	}
+	f.Rest()
+	return r
+}

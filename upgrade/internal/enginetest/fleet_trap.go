@@ -1,0 +1,81 @@
+package enginetest
+
+import (
+	"context"
+	"sync"
+
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// A Trap lets a test act at one state of the run. No member moves on from that state before
+// the test has acted, however the goroutines are scheduled.
+type Trap struct {
+	mu     sync.Mutex
+	when   func(tracking.Run) bool // nil unless the trap is set
+	act    func()
+	acting chan struct{} // is closed when act has returned; nil until a trap has sprung
+}
+
+// inLoop is the key of a value that the context of Run has, and that of an operator lacks.
+type inLoop struct{}
+
+// trapped is a store whose swaps spring a trap.
+type trapped struct {
+	tracking.Store
+	trap *Trap
+}
+
+func (s trapped) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
+	t := s.trap
+	t.hold(ctx)
+	t.mu.Lock() // over the swap too: whoever reads its value finds the trap sprung
+	rev, err := s.Store.Swap(ctx, key, old, value)
+	if err == nil && key == tracking.KeyRun && t.when != nil {
+		if r, err := tracking.DecodeRun(value); err == nil && t.when(r) {
+			t.when, t.acting = nil, make(chan struct{})
+			defer close(t.acting)
+			defer t.act()
+		}
+	}
+	t.mu.Unlock()
+	return rev, err
+}
+
+func (s trapped) Load(ctx context.Context, key string) ([]byte, tracking.Revision, error) {
+	defer s.trap.hold(ctx)
+	return s.Store.Load(ctx, key)
+}
+
+// hold keeps the loop of a member waiting while the test acts. What the test itself asks of a
+// member goes through.
+func (t *Trap) hold(ctx context.Context) {
+	t.mu.Lock()
+	acting := t.acting
+	t.mu.Unlock()
+	if acting != nil && ctx.Value(inLoop{}) != nil {
+		<-acting
+	}
+}
+
+// Once calls act when the run is as ok says, in the middle of the step that made it so.
+func (f *Fleet) Once(ok func(tracking.Run) bool, act func()) {
+	f.T.Helper()
+	done := make(chan struct{})
+	f.trap.mu.Lock()
+	f.trap.when, f.trap.act = ok, func() { act(); close(done) }
+	f.trap.mu.Unlock()
+	f.T.Cleanup(func() {
+		select {
+		case <-done:
+		default:
+			f.T.Error("the run never was in that state")
+		}
+	})
+}
+
+func InState(member string, state tracking.State) func(tracking.Run) bool {
+	return func(r tracking.Run) bool {
+		t := r.Turn(member)
+		return t != nil && t.State == state
+	}
+}

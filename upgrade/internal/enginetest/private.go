@@ -1,0 +1,44 @@
+package enginetest
+
+import (
+	"context"
+	"fmt"
+	"reflect"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/program"
+)
+
+// Private returns the one field of type T in the struct that owner points to. Package upgrade keeps
+// every exported name for ever, so it exports none for tests.
+func Private[T any](owner any) *T {
+	v := reflect.ValueOf(owner).Elem()
+	for i := range v.NumField() {
+		if f := v.Field(i); f.Type() == reflect.TypeFor[T]() {
+			return (*T)(f.Addr().UnsafePointer())
+		}
+	}
+	panic(fmt.Sprintf("%T has no field of type %v", owner, reflect.TypeFor[T]()))
+}
+
+// GuardOf returns the guard behind s.
+func GuardOf(s *upgrade.Started) *guard.Started { return *Private[*guard.Started](s) }
+
+// Hosted returns what upgrade.Boot would for the guard g, which a test has booted.
+func Hosted(g *guard.Started, err error) (*upgrade.Started, error) {
+	s := &upgrade.Started{
+		Identity: upgrade.Identity(g.Identity), Program: upgrade.Program{Path: g.Program.Path, Info: g.Program.Info},
+		BootID: g.BootID, At: g.At, UpgradedFrom: g.UpgradedFrom,
+		PutBackFrom: g.PutBackFrom, PutBackWhy: g.PutBackWhy, Stuck: g.Stuck,
+	}
+	*Private[func(context.Context) (archive.Digest, error)](&s.Program) = g.Program.Sum
+	*Private[*guard.Started](s) = g
+	return s, err
+}
+
+// Inner returns p as the parts know it.
+func Inner(p upgrade.Program) program.Program {
+	return program.Program{Path: p.Path, Info: p.Info, Sum: p.Digest}
+}

@@ -1,0 +1,117 @@
+package enginetest
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"sync"
+	"testing/synctest"
+
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/internal/binaries"
+	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/record"
+	"github.com/leaderlast/leaderlast/upgrade/internal/staging"
+)
+
+// A Proc is one life of the server.
+type Proc struct {
+	*upgrade.Orchestrator
+	Ctx   context.Context
+	Kill  context.CancelCauseFunc
+	Ended chan struct{}
+	Err   error // of Run
+
+	Guard    *guard.Started
+	Binaries *binaries.Set
+	Trust    staging.Trust
+
+	mu     sync.Mutex
+	Config upgrade.Config // of New; see Reconfigure
+}
+
+// Reconfigure changes, while the process rests, its hooks Readable, Committed, Restart.Check and
+// Restart.Restart, or the transport of its PeerClient.
+func (p *Proc) Reconfigure(edit func(*upgrade.Config)) {
+	synctest.Wait()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	edit(&p.Config)
+}
+
+// reconfigurable returns p.Config with hooks that follow Reconfigure.
+func (p *Proc) reconfigurable() upgrade.Config {
+	now := func() upgrade.Config {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		return p.Config
+	}
+	c := p.Config
+	c.Restart.Restart = func(ctx context.Context, path string) error { return now().Restart.Restart(ctx, path) }
+	if c.Restart.Check != nil {
+		c.Restart.Check = func(ctx context.Context, path string) error { return now().Restart.Check(ctx, path) }
+	}
+	c.Readable = func(ctx context.Context, version string) error {
+		if hook := now().Readable; hook != nil {
+			return hook(ctx, version)
+		}
+		return nil
+	}
+	c.Committed = func(ctx context.Context) error {
+		if hook := now().Committed; hook != nil {
+			return hook(ctx)
+		}
+		return nil
+	}
+	if c.PeerClient != nil {
+		c.PeerClient = &http.Client{Transport: transportFunc(func(r *http.Request) (*http.Response, error) {
+			return now().PeerClient.Transport.RoundTrip(r)
+		})}
+	}
+	return c
+}
+
+type transportFunc func(*http.Request) (*http.Response, error)
+
+func (f transportFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+
+var ErrKilled = errors.New("killed")
+
+// EndOfRun waits until the run has ended, or the process.
+func (p *Proc) EndOfRun() (tracking.Run, error) {
+	var last tracking.Run
+	err := p.Until(p.Ctx, func(r tracking.Run) bool {
+		last = r
+		return r.Status != tracking.Working && r.Status != tracking.Staging
+	})
+	return last, err
+}
+
+// Until waits until ok reports true for the run.
+func (p *Proc) Until(ctx context.Context, ok func(tracking.Run) bool) error {
+	return p.record().Until(ctx, ok)
+}
+
+func (p *Proc) Journal() journal.Journal { return p.Guard.Ledger.Now() }
+
+func (p *Proc) Journalize(edit func(*journal.Journal)) error { return p.Guard.Ledger.Edit(edit) }
+
+// Dies is the end of a process that nobody asked for.
+func (p *Proc) Dies() {
+	p.Guard.Trial.End()
+	p.Kill(ErrKilled)
+	<-p.Ended
+}
+
+// End ends a process that is still there.
+func (p *Proc) End() {
+	p.Kill(ErrKilled)
+	<-p.Ended
+}
+
+// Wake makes the loop observe again.
+func (p *Proc) Wake() { p.record().Wake() }
+
+func (p *Proc) record() *record.Record { return *Private[*record.Record](p.Orchestrator) }

@@ -1,0 +1,59 @@
+package enginetest
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
+)
+
+// Script is a program that answers a probe as version of kvd.
+func Script(version string) string {
+	return fmt.Sprintf(`#!/bin/sh
+if [ -n "$LEADERLAST_PROBE" ]; then
+	echo '{"nonce":"'"${LEADERLAST_PROBE#*:}"'","product":"kvd","version":"%s","os":"%s","arch":"%s","reads":[1],"writes":1}' >&3
+	exit 0
+fi
+echo %s
+`, version, guard.Goos, guard.Goarch, version)
+}
+
+// Packed is an archive of version, unsigned.
+func Packed(t *testing.T, version string) []byte {
+	t.Helper()
+	return PackedAs(t, version, Script(version))
+}
+
+func PackedAs(t *testing.T, version, program string) []byte {
+	t.Helper()
+	return PackedWith(t, archive.Manifest{Product: "kvd", Version: version, Counter: 1}, program)
+}
+
+func PackedWith(t *testing.T, manifest archive.Manifest, program string) []byte {
+	t.Helper()
+	var b bytes.Buffer
+	_, err := archive.Pack(&b, archive.PackConfig{
+		Manifest: manifest,
+		Files: []archive.PackFile{{
+			Name: "bin/" + guard.Goos + "/" + guard.Goarch + "/kvd",
+			Open: func() (io.ReadCloser, error) { return io.NopCloser(strings.NewReader(program)), nil },
+		}},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return b.Bytes()
+}
+
+func Stage(t *testing.T, p *Proc, version string) {
+	t.Helper()
+	if _, err := p.Stage(t.Context(), strings.NewReader(string(Packed(t, version))), upgrade.StageOptions{By: "jane",
+		Size: -1}); err != nil {
+		t.Fatal(err)
+	}
+}

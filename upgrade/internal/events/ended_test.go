@@ -1,0 +1,255 @@
+package events_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/tracking"
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
+)
+
+// ears hear of the ends of runs: each member has a hook of its own.
+type ears struct {
+	mu     sync.Mutex
+	heard  []string // "member result id"
+	calls  []time.Time
+	refuse int                                        // so many calls from now on
+	say    func(ctx context.Context, id string) error // in place of an answer; may be nil
+}
+
+func (e *ears) hook(c *Config) {
+	id := string(c.Cluster.Self())
+	c.Ended = func(ctx context.Context, end Ending) error {
+		e.mu.Lock()
+		e.calls = append(e.calls, time.Now())
+		refuse, say := e.refuse > 0, e.say
+		e.refuse--
+		e.mu.Unlock()
+		if refuse {
+			return errors.New("nobody answers")
+		}
+		if say != nil {
+			if err := say(ctx, id); err != nil {
+				return err
+			}
+		}
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		e.heard = append(e.heard, fmt.Sprintf("%s %s %s", id, end.Result, end.ID))
+		return nil
+	}
+}
+
+func (e *ears) all() []string {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return slices.Clone(e.heard)
+}
+
+func (e *ears) want(t *testing.T, want ...string) {
+	t.Helper()
+	if got := e.all(); !slices.Equal(got, want) {
+		t.Errorf("heard %q, want %q", got, want)
+	}
+}
+
+// Whoever coordinates tells of the end, once; it stands in the record, and nobody who is
+// started later tells it again.
+func TestEndedIsToldOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var e ears
+		f := NewFleetWith(t, e.hook, "m1", "m2", "m3")
+		r := f.UpgradesTo("1.1.0")
+		leader := f.Leader()
+		time.Sleep(time.Minute)
+		synctest.Wait()
+		e.want(t, leader+" finished "+r.ID)
+		if told := f.Machines["m1"].Run().Told; told != r.ID {
+			t.Errorf("the record says %q", told)
+		}
+		f.Restart()
+		e.want(t, leader+" finished "+r.ID)
+	})
+}
+
+// While nobody takes the news it is told again, ever later, by whoever coordinates then.
+func TestEndedIsToldInTheEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := ears{refuse: 1 << 30}
+		f := NewFleetWith(t, e.hook, "m1", "m2", "m3")
+		r := f.UpgradesTo("1.1.0")
+		time.Sleep(2 * time.Hour)
+		synctest.Wait()
+		e.mu.Lock()
+		calls := e.calls
+		e.mu.Unlock()
+		if len(calls) < 10 || len(calls) > 25 {
+			t.Errorf("%d calls in two hours", len(calls))
+		}
+		for i := 2; i < len(calls); i++ {
+			before, now := calls[i-1].Sub(calls[i-2]), calls[i].Sub(calls[i-1])
+			if now < before || now > 10*time.Minute {
+				t.Errorf("call %d comes %v after the one before, and that came after %v", i, now, before)
+			}
+		}
+		next := "m1"
+		if f.Leader() == next {
+			next = "m2"
+		}
+		f.Sim.Lead(cluster.MemberID(next))
+		time.Sleep(time.Minute) // it finds out, and tries in vain too
+		e.mu.Lock()
+		e.refuse = 0
+		e.mu.Unlock()
+		time.Sleep(time.Hour)
+		synctest.Wait()
+		e.want(t, next+" finished "+r.ID)
+	})
+}
+
+// A process that dies after the host was told, and before that is on record, leaves the
+// same end with the same ID to the next one. One that hangs is given up.
+func TestEndedAfterACrash(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var e ears
+		m := NewMachine(t)
+		m.Edit = e.hook
+		hung := 0
+		e.say = func(ctx context.Context, id string) error {
+			if hung++; hung == 1 {
+				<-ctx.Done()
+				return context.Cause(ctx)
+			}
+			if hung == 2 { // the next write is the note
+				m.Crash, m.After = int(m.Ops.Load())+1, false
+			}
+			return nil
+		}
+		p := m.Boot()
+		Stage(t, p, "1.1.0")
+		if _, err := p.Start(t.Context(), StartOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		<-p.Ended
+		p = m.Boot()
+		r, err := p.EndOfRun()
+		if err != nil {
+			t.Fatal(err)
+		}
+		select {
+		case <-p.Ended:
+		case <-time.After(time.Hour):
+			t.Fatal("the end was never noted")
+		}
+		if m.Killed.Load() != 1 || m.Run().Told != "" {
+			t.Fatalf("it has died %d times; told: %q", m.Killed.Load(), m.Run().Told)
+		}
+		p = m.Boot()
+		time.Sleep(time.Minute)
+		synctest.Wait()
+		e.want(t, "m1 finished "+r.ID, "m1 finished "+r.ID)
+		if told := m.Run().Told; told != r.ID {
+			t.Errorf("the record says %q", told)
+		}
+		p.End()
+	})
+}
+
+// What an operator cancels leaves the record at once, and is told all the same.
+func TestEndedCancelled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := ears{refuse: 3}
+		f := NewFleetWith(t, e.hook, "m1", "m2", "m3")
+		f.Stops("1.1.0")
+		before := f.Machines["m1"].Run()
+		time.Sleep(time.Hour)
+		synctest.Wait()
+		e.want(t, "m1 cancelled "+before.ID)
+		if after := f.Machines["m1"].Run(); after.Rev != before.Rev {
+			t.Errorf("written after it was removed: revision %d, then %d", before.Rev, after.Rev)
+		}
+	})
+}
+
+// Nobody need be told of what the hook gives up.
+func TestEndedGivenUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var e ears
+		e.say = func(context.Context, string) error { return fmt.Errorf("gone: %w", ErrGivenUp) }
+		f := NewFleetWith(t, e.hook, "m1")
+		r := f.UpgradesTo("1.1.0")
+		time.Sleep(time.Hour)
+		synctest.Wait()
+		if n := len(e.calls); n != 1 || f.Machines["m1"].Run().Told != r.ID {
+			t.Errorf("%d calls, told %q", n, f.Machines["m1"].Run().Told)
+		}
+	})
+}
+
+// carrying is the record as a program writes it that does not know what others have noted
+// of an end: it carries that along, also into the next run.
+type carrying struct{ tracking.Store }
+
+func (c carrying) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
+	if key != tracking.KeyRun {
+		return c.Store.Swap(ctx, key, old, value)
+	}
+	was, _, err := c.Load(ctx, key)
+	if err != nil {
+		return "", err
+	}
+	before, now := map[string]json.RawMessage{}, map[string]json.RawMessage{}
+	if len(was) > 0 {
+		err = json.Unmarshal(was, &before)
+	}
+	if err := errors.Join(err, json.Unmarshal(value, &now)); err != nil {
+		return "", err
+	}
+	delete(now, "told")
+	if told, found := before["told"]; found {
+		now["told"] = told
+	}
+	if value, err = json.Marshal(now); err != nil {
+		return "", err
+	}
+	return c.Store.Swap(ctx, key, old, value)
+}
+
+// What an old program carries along keeps nobody from hearing of the next run.
+func TestEndedBesideEarlierPrograms(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var e ears
+		f := NewFleetWith(t, func(c *Config) {
+			if c.Cluster.Self() == "m1" {
+				c.Tracking = Pastless{Store: carrying{c.Tracking}}
+				return
+			}
+			e.hook(c)
+		}, "m1", "m2", "m3")
+		told := func(r tracking.Run) {
+			t.Helper()
+			time.Sleep(time.Second) // whoever leads tells now, unless that is m1
+			f.Sim.Lead("m2")
+			time.Sleep(time.Minute)
+			synctest.Wait()
+			if n := strings.Count(strings.Join(e.all(), " "), r.ID); n != 1 || f.Machines["m1"].Run().Told != r.ID {
+				t.Errorf("run %s was told %d times; the record says %q", r.ID, n, f.Machines["m1"].Run().Told)
+			}
+		}
+		first := f.UpgradesTo("1.1.0")
+		told(first)
+		f.Once(func(r tracking.Run) bool { return r.Status == tracking.Working && r.Told == first.ID }, func() {})
+		f.Unstage()
+		told(f.UpgradesTo("1.2.0"))
+	})
+}

@@ -1,0 +1,94 @@
+package record_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leaderlast/leaderlast/tracking"
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
+)
+
+// pastCounter counts what is written to the history, and while what status that was.
+type pastCounter struct {
+	tracking.Store
+	writes *atomic.Int32
+	early  *atomic.Int32 // while a run works
+}
+
+func (c pastCounter) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
+	if key == tracking.KeyHistory {
+		c.writes.Add(1)
+		data, _, err := c.Load(ctx, tracking.KeyRun)
+		if g, e := tracking.DecodeGist(data); errors.Join(err, e) == nil && g.Status == tracking.Working {
+			c.early.Add(1)
+		}
+	}
+	return c.Store.Swap(ctx, key, old, value)
+}
+
+func pastOf(t *testing.T, p *Proc) string {
+	t.Helper()
+	runs, err := p.History(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	var all []string
+	for _, e := range runs {
+		all = append(all, strings.Join([]string{e.Kind, e.From, e.To, e.Result, e.By}, " "))
+	}
+	return strings.Join(all, "; ")
+}
+
+// What became of each run stays known, at every member and after the record of it was
+// removed. A roll writes it once, when it is over.
+func TestHistory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var writes, early atomic.Int32
+		f := NewFleetWith(t, func(c *Config) { c.Tracking = pastCounter{c.Tracking, &writes, &early} }, "m1", "m2", "m3")
+		if got := pastOf(t, f.At("m1")); got != "" {
+			t.Errorf("before anything: %s", got)
+		}
+		f.UpgradesTo("1.1.0")
+		synctest.Wait()
+		f.Unstage()
+		f.Stops("1.2.0")
+		f.Back("1.1.0")
+		const want = "rollback 1.2.0 1.1.0 finished ; upgrade 1.1.0 1.2.0 cancelled ; upgrade 1.0.0 1.1.0 finished jane"
+		f.Restart()
+		for id := range f.Machines {
+			if got := pastOf(t, f.At(id)); got != want {
+				t.Errorf("%s knows %s\nwant %s", id, got, want)
+			}
+		}
+		if writes.Load() != 3 || early.Load() != 0 {
+			t.Errorf("%d writes for 3 runs, %d of them while one worked", writes.Load(), early.Load())
+		}
+	})
+}
+
+// Programs that know no history neither lose it nor keep their runs out of it, and none
+// that cannot be written holds an upgrade up.
+func TestHistoryBesideEarlierPrograms(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := NewFleetWith(t, func(c *Config) {
+			if c.Started.Identity.Version == "1.0.0" {
+				c.Tracking = Pastless{Store: c.Tracking}
+			}
+		}, "m1", "m2", "m3")
+		f.Goes("1.1.0")
+		f.Back("1.0.0") // ended by an old program
+		f.Unstage()     // and removed by one
+		f.Goes("1.1.0") // staged by one: that the rollback ever was is lost here
+		time.Sleep(time.Minute)
+		const want = "upgrade 1.0.0 1.1.0 finished ; upgrade 1.0.0 1.1.0 finished "
+		if got := pastOf(t, f.At("m2")); got != want {
+			t.Errorf("%s\nwant %s", got, want)
+		}
+	})
+}

@@ -1,0 +1,404 @@
+package staging_test
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/archive/archivetest"
+	"github.com/leaderlast/leaderlast/internal/hosttest"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
+)
+
+// A disk is a small file system with an archive store on it. It notes how little was
+// free while something was written there.
+type disk struct {
+	archive.Store
+	t     testing.TB
+	dir   string
+	low   atomic.Int64 // bytes that were free at the worst moment
+	total int64
+	puts  atomic.Int64
+	opens atomic.Int64
+	lacks chan struct{} // has a value when its server has looked, and found no room
+}
+
+// A roomLog is the log of that server.
+type roomLog struct {
+	upgrade.Logger
+	d *disk
+}
+
+func (l roomLog) Debug(msg string, args ...any) {
+	if msg == "no free space for an archive" {
+		select {
+		case l.d.lacks <- struct{}{}:
+		default:
+		}
+	}
+}
+
+func newDisk(t testing.TB, size string) *disk {
+	t.Helper()
+	hosttest.Needs(t, os.Geteuid() == 0, "root")
+	d := &disk{t: t, dir: t.TempDir(), lacks: make(chan struct{})}
+	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", "mode=0700,size="+size, "kvd-test", d.dir).CombinedOutput(); err != nil {
+		hosttest.Needs(t, false, fmt.Sprintf("to mount a tmpfs: %v: %s", err, out))
+	}
+	t.Cleanup(func() {
+		if out, err := exec.Command("umount", "-l", d.dir).CombinedOutput(); err != nil {
+			t.Errorf("umount: %v: %s", err, out)
+		}
+	})
+	var err error
+	if d.Store, err = archive.OpenDir(filepath.Join(d.dir, "archives")); err != nil {
+		t.Fatal(err)
+	}
+	_, d.total = d.space()
+	d.low.Store(d.total)
+	return d
+}
+
+func (d *disk) space() (free, total int64) {
+	var s syscall.Statfs_t
+	if err := syscall.Statfs(d.dir, &s); err != nil {
+		d.t.Error(err)
+	}
+	return int64(s.Bavail) * s.Bsize, int64(s.Blocks) * s.Bsize
+}
+
+func (d *disk) Put(ctx context.Context, want archive.Digest, r io.Reader) (archive.Digest, error) {
+	d.puts.Add(1)
+	defer d.look()
+	return d.Store.Put(ctx, want, &looking{r, d})
+}
+
+func (d *disk) Open(ctx context.Context, digest archive.Digest) (io.ReadSeekCloser, int64, error) {
+	d.opens.Add(1)
+	return d.Store.Open(ctx, digest)
+}
+
+func (d *disk) look() {
+	free, _ := d.space()
+	for low := d.low.Load(); free < low && !d.low.CompareAndSwap(low, free); low = d.low.Load() {
+	}
+}
+
+type looking struct {
+	r io.Reader
+	d *disk
+}
+
+func (l *looking) Read(p []byte) (int, error) {
+	l.d.look()
+	return l.r.Read(p)
+}
+
+// spared fails the test if less than a twentieth of the disk was left at any time.
+func (d *disk) spared() {
+	d.t.Helper()
+	if low := d.low.Load(); low < d.total/20 {
+		d.t.Errorf("only %d of %d bytes were left to the server", low, d.total)
+	}
+}
+
+// fill takes all but free bytes of the disk, until what it returns is called.
+func (d *disk) fill(free int64) (empty func()) {
+	d.t.Helper()
+	path := filepath.Join(d.dir, "data")
+	now, _ := d.space()
+	if err := os.WriteFile(path, make([]byte, now-free), 0o600); err != nil {
+		d.t.Fatal(err)
+	}
+	return func() {
+		if err := os.Remove(path); err != nil {
+			d.t.Error(err)
+		}
+	}
+}
+
+// on gives the members with a disk in disks their stores there.
+func on(disks map[string]*disk) func(string, *upgrade.Config) {
+	return func(id string, c *upgrade.Config) {
+		if d := disks[id]; d != nil {
+			c.Archives, c.StoreDir, c.Logger = d, d.dir, roomLog{c.Logger, d}
+		}
+	}
+}
+
+// wide is an archive that is small, and unpacks to size bytes.
+func wide(c *Crowd, version string, size int) archivetest.Packed {
+	c.T.Helper()
+	return archivetest.Pack(c.T, archivetest.Spec{Product: "kvd", Program: "kvd", Version: version, Key: c.Key,
+		Files: map[string][]byte{"share/ballast": make([]byte, size)}})
+}
+
+// fullRefusal is the refusal for want of room on member.
+func fullRefusal(t testing.TB, err error, member string) {
+	t.Helper()
+	no := WantRefusal(t, err, upgrade.NoSpace, "StoreFull")
+	if no.Member != member || !strings.Contains(no.Message, "free") || !strings.Contains(no.Message, "need") {
+		t.Errorf("names %q, and not both what is free and what is needed: %s", no.Member, no.Message)
+	}
+}
+
+// A server takes no archive that leaves less than the reserve on its disk, whether the
+// archive does, or what is in it; and nothing of it stays.
+func TestRoomIsLeftAlone(t *testing.T) {
+	d := newDisk(t, "32m")
+	c := CrowdWith(t, on(map[string]*disk{"m1": d}), "m1")
+	m := c.Members["m1"]
+	_, err := m.Stage(t.Context(), Unread{T: t}, upgrade.StageOptions{Size: 31 << 20})
+	fullRefusal(t, err, "m1")
+	if d.puts.Load() > 0 {
+		t.Error("something was written for an archive that was known not to fit")
+	}
+	_, err = c.Stage("m1", wide(c, "1.1.0", 31<<20))
+	fullRefusal(t, err, "m1")
+	big := c.Release("1.1.0", 40<<20)
+	_, err = m.Stage(t.Context(), bytes.NewReader(big.Bytes), upgrade.StageOptions{Size: -1})
+	if no := WantRefusal(t, err, upgrade.NoSpace, "StoreFull"); !strings.Contains(no.Message, "nearly full") {
+		t.Errorf("%s", no.Message)
+	}
+	d.spared()
+	if !c.Empty("m1") || c.Run().Status != tracking.None {
+		t.Errorf("something is left, run %s", c.Run().Status)
+	}
+	if _, err := c.Stage("m1", c.Release("1.1.0", 10<<20)); err != nil {
+		t.Error(err)
+	}
+	d.spared()
+	if err := m.Unstage(t.Context(), upgrade.UnstageOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	// Unless somebody says by name that it is his to judge.
+	d.fill(1 << 20)
+	small := c.Release("1.1.0", 100<<10)
+	_, err = c.Stage("m1", small)
+	fullRefusal(t, err, "m1")
+	if _, err := m.Stage(t.Context(), bytes.NewReader(small.Bytes), upgrade.StageOptions{Size: -1, Skip: []string{"store-space"}}); err != nil {
+		t.Error(err)
+	}
+}
+
+// A member without room is named before anything is written anywhere: for the archive
+// by its announced size, for what is in it by its head.
+func TestRoomOnEveryMember(t *testing.T) {
+	d := newDisk(t, "32m")
+	c := CrowdWith(t, on(map[string]*disk{"m3": d}), "m1", "m2", "m3")
+	_, err := c.Members["m1"].Stage(t.Context(), Unread{T: t}, upgrade.StageOptions{Size: 31 << 20})
+	fullRefusal(t, err, "m3")
+	_, err = c.Stage("m1", wide(c, "1.1.0", 31<<20))
+	fullRefusal(t, err, "m3")
+	if r := c.Run(); r.Status != tracking.None || r.Rev != 0 || d.puts.Load() > 0 || !c.Empty("m1") {
+		t.Errorf("run %s, revision %d; %d blobs were written on m3", r.Status, r.Rev, d.puts.Load())
+	}
+	if _, err := c.Stage("m1", c.Release("1.1.0", 5<<20)); err != nil {
+		t.Error(err)
+	}
+}
+
+// silent has m ask others as an older release does, which hears nothing of their disks.
+func silent(m *Member) {
+	m.Wire.Set(nil, func(r *http.Request, resp *http.Response) {
+		if !strings.HasSuffix(r.URL.Path, "/peer/report") {
+			return
+		}
+		var p upgrade.PeerReport
+		json.NewDecoder(resp.Body).Decode(&p)
+		p.Room = nil
+		b, _ := json.Marshal(p)
+		resp.Body = io.NopCloser(bytes.NewReader(b))
+	})
+}
+
+// packs are archives of 30 MiB, and of little that unpacks to as much.
+var packs = map[string]func(*Crowd) archivetest.Packed{
+	"the archive":   func(c *Crowd) archivetest.Packed { return c.Release("1.1.0", 30<<20) },
+	"what is in it": func(c *Crowd) archivetest.Packed { return wide(c, "1.1.0", 30<<20) },
+}
+
+// What a member lacks only once the archive is on record ends the staging, for all.
+func TestRoomIsMissedLate(t *testing.T) {
+	for name, pack := range packs {
+		t.Run("for "+name, func(t *testing.T) {
+			d := newDisk(t, "32m")
+			c := CrowdWith(t, on(map[string]*disk{"m2": d}), "m1", "m2")
+			silent(c.Members["m1"])
+			_, err := c.Stage("m1", pack(c))
+			fullRefusal(t, err, "m2")
+			if r := c.Run(); r.Status != tracking.None {
+				t.Errorf("the run is %s", r.Status)
+			}
+			emptyEverywhere(c)
+			d.spared()
+			if _, err := c.Stage("m1", c.Release("1.1.0", 5<<20)); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
+
+// lastWord is a record whose user goes away once a run is staged in it.
+type lastWord struct {
+	tracking.Store
+	gone func()
+}
+
+func (l lastWord) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
+	rev, err := l.Store.Swap(ctx, key, old, value)
+	if r, _ := tracking.DecodeRun(value); key == tracking.KeyRun && r.Status == tracking.Staging {
+		l.gone()
+	}
+	return rev, err
+}
+
+// Where nobody waits for the staging any more a member without room says what it lacks,
+// writes nothing until there is some, and goes on then.
+func TestRoomIsWaitedFor(t *testing.T) {
+	t.Parallel() // it waits most of the time
+	for name, pack := range packs {
+		t.Run("for "+name, func(t *testing.T) {
+			if name == "the archive" {
+				long(t)
+			}
+			t.Parallel()
+			d := newDisk(t, "96m")
+			ctx, gone := context.WithCancel(t.Context())
+			defer gone()
+			c := CrowdWith(t, func(id string, c *upgrade.Config) {
+				on(map[string]*disk{"m2": d})(id, c)
+				if id == "m1" {
+					c.Tracking = lastWord{c.Tracking, gone}
+				}
+			}, "m1", "m2")
+			silent(c.Members["m1"])
+			empty := d.fill(20 << 20)
+			p := pack(c)
+			if _, err := c.Members["m1"].Stage(ctx, bytes.NewReader(p.Bytes), upgrade.StageOptions{Size: int64(len(p.Bytes))}); err == nil {
+				t.Fatal("staged without room")
+			}
+			c.Until("m2 says what it lacks", func() bool {
+				l := c.Report("m2").Lacks
+				return l != nil && strings.Contains(l.Text, "free") && strings.Contains(l.Text, "needed")
+			})
+			wrote, read := d.puts.Load(), d.opens.Load()
+			for range 3 {
+				select {
+				case <-d.lacks:
+				case <-time.After(20 * time.Second):
+					t.Fatal("it does not look whether there is room")
+				}
+			}
+			if now := d.puts.Load(); now != wrote || wrote > 1 {
+				t.Errorf("%d blobs were written on a disk without room for them, %d more later", wrote, now-wrote)
+			}
+			if now := d.opens.Load(); now != read {
+				t.Errorf("it was tried again without room: %d more blobs were opened", now-read)
+			}
+			empty()
+			c.Until("staged", func() bool { return c.Run().Status == tracking.Staged })
+			if err := c.Holds("m2", p); err != nil {
+				t.Error(err)
+			}
+			d.spared()
+		})
+	}
+}
+
+// An archive that was installed everywhere makes way for the next one, where the disk
+// has no room for both. That of a run which failed stays: it may be tried again.
+func TestRoomOfWhatWasStaged(t *testing.T) {
+	for _, status := range []tracking.Status{tracking.Finished, tracking.Failed} {
+		t.Run(string(status), func(t *testing.T) {
+			disks := map[string]*disk{"m1": newDisk(t, "64m"), "m2": newDisk(t, "64m")}
+			c := CrowdWith(t, on(disks), "m1", "m2")
+			first, next := c.Release("1.1.0", 20<<20), c.Release("1.2.0", 21<<20)
+			if _, err := c.Stage("m1", first); err != nil {
+				t.Fatal(err)
+			}
+			end(c, status)
+			_, err := c.Stage("m1", next)
+			if status == tracking.Failed {
+				fullRefusal(t, err, "m1")
+				if no := err.(*upgrade.Refusal); !strings.Contains(no.Remedy, "unstage") {
+					t.Errorf("does not say what else is there: %s", no.Remedy)
+				}
+				next = first
+			} else if err != nil {
+				t.Fatal(err)
+			}
+			for id, d := range disks {
+				if err := c.Holds(id, next); err != nil {
+					t.Errorf("%s: %v", id, err)
+				}
+				d.spared()
+			}
+		})
+	}
+}
+
+// end puts on record that the run has ended.
+func end(c *Crowd, status tracking.Status) {
+	c.T.Helper()
+	data, rev, err := c.Record.Load(c.T.Context(), tracking.KeyRun)
+	if err != nil {
+		c.T.Fatal(err)
+	}
+	r, err := tracking.DecodeRun(data)
+	if err != nil {
+		c.T.Fatal(err)
+	}
+	r.Status = status
+	r.Rev++
+	if data, err = r.Encode(); err == nil {
+		_, err = c.Record.Swap(c.T.Context(), tracking.KeyRun, rev, data)
+	}
+	if err != nil {
+		c.T.Fatal(err)
+	}
+}
+
+// What a record says of the size of an archive is held against the limit of the member
+// that is to fetch it, before it does.
+func TestTooLargeForAMember(t *testing.T) {
+	c := CrowdWith(t, func(id string, c *upgrade.Config) {
+		if id == "m2" {
+			c.MaxArchive = 1 << 20
+		}
+	}, "m1", "m2")
+	_, err := c.Stage("m1", c.Release("1.1.0", 2<<20))
+	no := WantRefusal(t, err, upgrade.TooLarge, archive.TooLarge)
+	if no.Member != "m2" || !strings.Contains(no.Message, "Config.MaxArchive") {
+		t.Errorf("names %q: %s", no.Member, no.Message)
+	}
+	if asked := c.Members["m2"].Wire.Asked(); len(asked) > 0 {
+		t.Errorf("m2 asked for the archive: %q", asked)
+	}
+}
+
+// The disk of an archive.Dir need not be named.
+func TestRoomOfADir(t *testing.T) {
+	store, err := archive.OpenDir(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := CrowdWith(t, func(_ string, c *upgrade.Config) { c.Archives = store }, "m1")
+	if r, err := c.Members["m1"].PeerReport(t.Context()); err != nil || r.Room == nil {
+		t.Errorf("%+v, %v", r, err)
+	}
+}

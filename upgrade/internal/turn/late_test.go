@@ -1,0 +1,46 @@
+package turn_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leaderlast/leaderlast/tracking"
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
+)
+
+// A member that comes back after it was given up changes nothing in the run that has
+// failed; a retry finds that it runs the new program, and leaves it alone.
+func TestClusterBackTooLate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := NewFleet(t, "m1", "m2", "m3")
+		f.Away = 2 * time.Hour
+		f.Start("m1", StartOptions{})
+		r := f.Ends()
+		if r.Status != tracking.Failed || r.FailedMember != "m2" || r.Reason != "MemberTimeout" {
+			t.Fatalf("ended %s at %s for %s: %s", r.Status, r.FailedMember, r.Reason, r.FinalState)
+		}
+		time.Sleep(2 * time.Hour)
+		synctest.Wait()
+		if now := f.Machines["m1"].Run(); now.FinalState != r.FinalState || now.Status != r.Status || len(now.Turns) > 0 {
+			t.Errorf("it is %s now: %s", now.Status, now.FinalState)
+		}
+		s, err := f.At("m1").Status(t.Context())
+		if err != nil || !s.Members[1].Healthy || s.Members[1].Version != "1.1.0" {
+			t.Errorf("the status does not show that m2 is back: %+v, %v", s.Members, err)
+		}
+		f.Away = time.Second
+		if _, err := f.At("m3").Retry(t.Context(), RetryOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		if r := f.Ends(); r.Status != tracking.Finished || fmt.Sprint(f.Out) != "[m2 m3 m1]" {
+			t.Errorf("ended %s: %s, after restarts of %s", r.Status, r.FinalState, f.Out)
+		}
+		if log := f.Machines["m1"].Transcript(); strings.Contains(log, "m2 member.granted") {
+			t.Errorf("m2 got a turn again:\n%s", log)
+		}
+	})
+}

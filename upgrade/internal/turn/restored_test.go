@@ -1,0 +1,105 @@
+package turn_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leaderlast/leaderlast/tracking"
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
+)
+
+// backup returns what puts the record back to how it is now.
+func backup(f *Fleet) (restore func()) {
+	keys := []string{tracking.KeyPlan, tracking.KeyHistory}
+	for id := range f.Machines {
+		keys = append(keys, tracking.MemberKey(id))
+	}
+	keys = append(keys, tracking.KeyRun)
+	values := map[string][]byte{}
+	for _, key := range keys {
+		values[key], _, _ = f.Record.Load(f.Ctx, key)
+	}
+	return func() {
+		f.T.Helper()
+		for _, key := range keys {
+			for done := false; !done && f.Ctx.Err() == nil; { // a member may write in between
+				_, rev, _ := f.Record.Load(f.Ctx, key)
+				_, err := f.Record.Swap(f.Ctx, key, rev, values[key])
+				done = err == nil
+			}
+		}
+	}
+}
+
+// A run that comes back with a backup does not go on, wherever it stood, and whatever has
+// become of it since.
+func TestRestoredRunIsEnded(t *testing.T) {
+	rollBack := func(f *Fleet) {
+		if _, err := f.At("m1").Rollback(f.Ctx, RollbackOptions{}); err != nil {
+			f.T.Fatal(err)
+		}
+		f.Ends()
+	}
+	for name, c := range map[string]struct {
+		at   func(tracking.Run) bool
+		then func(*Fleet)
+		runs string
+	}{
+		"staged, finished":        {func(r tracking.Run) bool { return r.Status == tracking.Staged }, func(*Fleet) {}, "1.1.0"},
+		"granted, finished":       {InState("m3", tracking.Granted), func(*Fleet) {}, "1.1.0"},
+		"granted, rolled back":    {InState("m2", tracking.Granted), rollBack, "1.0.0"},
+		"restarting, rolled back": {InState("m3", tracking.Restarting), rollBack, "1.0.0"},
+	} {
+		InBubble(t, name, func(t *testing.T) {
+			f := NewFleet(t, "m1", "m2", "m3")
+			backups := make(chan func(), 1)
+			f.Once(c.at, func() { backups <- backup(f) })
+			f.Start("m1", StartOptions{})
+			run := f.Ends().ID
+			c.then(f)
+			synctest.Wait()
+			restarts := len(f.Out)
+			(<-backups)()
+			time.Sleep(time.Minute)
+			synctest.Wait()
+			r := f.Machines["m1"].Run()
+			if r.ID != run || r.Status != tracking.Failed || r.Reason != "RecordRestored" || !strings.Contains(r.FinalState, run) {
+				t.Errorf("run %s is %s %s: %s", r.ID, r.Status, r.Reason, r.FinalState)
+			}
+			if s, err := f.At("m2").Status(f.Ctx); err != nil || slices.Contains(s.Actions, "retry") {
+				t.Errorf("offers %v: %v", s.Actions, err)
+			}
+			if strings.Count(f.Versions(), c.runs) != 3 || len(f.Out) != restarts {
+				t.Errorf("%s, after the restarts of %v", f.Versions(), f.Out)
+			}
+			// The next run is not taken for one that came back.
+			Stage(t, f.At("m1"), "1.2.0")
+			if _, err := f.At("m1").Start(f.Ctx, StartOptions{}); err != nil {
+				t.Fatal(err)
+			}
+			if r := f.Ends(); r.Status != tracking.Finished {
+				t.Error(r.FinalState)
+			}
+		})
+	}
+}
+
+// A member that has missed the end of its run knows it by the run that has taken its place.
+func TestRestoredRunWasReplaced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := Swapped(t)
+		working := m.Run()
+		setRun(m, tracking.Run{ID: "LATER", Status: tracking.Failed})
+		p := m.Boot()
+		synctest.Wait()
+		p.Dies()
+		setRun(m, working)
+		if r := m.Live(); r.Reason != "RecordRestored" {
+			t.Errorf("%s %s: %s", r.Status, r.Reason, r.FinalState)
+		}
+	})
+}

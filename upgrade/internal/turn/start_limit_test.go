@@ -1,0 +1,25 @@
+package turn_test
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leaderlast/leaderlast/tracking"
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
+)
+
+// A member says for how long its new program may start before it leaves: nobody can ask
+// it then.
+func TestStartLimitIsOnRecord(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := NewFleetWith(t, func(c *Config) { c.ConfirmTimeout = 7 * time.Minute }, "m1", "m2", "m3")
+		var limit time.Duration
+		f.Once(InState("m2", tracking.Restarting), func() { limit = f.Machines["m1"].Run().Turn("m2").Confirm })
+		f.Start("m1", StartOptions{})
+		if r := f.Ends(); r.Status != tracking.Finished || limit != 7*time.Minute {
+			t.Errorf("%s, and %v on record", r.Status, limit)
+		}
+	})
+}

@@ -1,0 +1,123 @@
+package turn_test
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/hosttest"
+	"github.com/leaderlast/leaderlast/tracking"
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
+)
+
+// meddled is what somebody does beside a program on trial, and what is said of a
+// program that is left in place because of it.
+var meddled = map[string]struct {
+	does func(t *testing.T, m *Machine)
+	why  string
+	runs string // lies at the path in the end
+}{
+	"another program is installed": {func(t *testing.T, m *Machine) {
+		lay(t, m.Path, Script("1.2.0"))
+	}, "was replaced by somebody else, and stays", "1.2.0"},
+	"the kept program is cut short": {func(t *testing.T, m *Machine) {
+		lay(t, previousOf(m), Script("1.0.0")[:5])
+	}, "is not the program from before", "1.1.0"},
+	"the kept program is another": {func(t *testing.T, m *Machine) {
+		lay(t, previousOf(m), Script("1.2.0"))
+	}, "is not the program from before", "1.1.0"},
+	"the kept program is gone": {func(t *testing.T, m *Machine) {
+		if err := os.Remove(previousOf(m)); err != nil {
+			t.Fatal(err)
+		}
+	}, "no program is kept to put back", "1.1.0"},
+}
+
+func previousOf(m *Machine) string { return Program{Path: m.Path}.PreviousPath() }
+
+// lay puts a program at path as a package manager does.
+func lay(t *testing.T, path, text string) {
+	t.Helper()
+	next := filepath.Join(hosttest.FastDir(t), "next")
+	if err := os.WriteFile(next, []byte(text), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Rename(next, path); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// What was put at the path by hand stays, and what is not whole is not put there:
+// a program on trial that is no good is left in place then, and its member fails
+// by name.
+func TestPutBackLooksAgain(t *testing.T) {
+	for name, c := range meddled {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				m := Swapped(t)
+				m.Edit = func(c *Config) { c.Ready = func(context.Context) error { return errors.New("no licence") } }
+				p := m.Boot()
+				defer p.End()
+				time.Sleep(time.Minute)
+				c.does(t, m)
+				r, err := p.EndOfRun()
+				if err != nil || r.Status != tracking.Failed || r.Reason != "NoWayBack" ||
+					!strings.Contains(r.FinalState, "no licence, 30m0s after its start, and is left in place") || !strings.Contains(r.FinalState, c.why) {
+					t.Errorf("%v: the run is %s %s: %s", err, r.Status, r.Reason, r.FinalState)
+				}
+				if got := m.Installed(); got != c.runs {
+					t.Errorf("%s lies at the path, want %s", got, c.runs)
+				}
+			})
+		})
+	}
+}
+
+// A program that has not come to serve by then is put back once it can be.
+func TestPutBackLooksUntil(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := Swapped(t)
+		s, err := m.Start()
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer GuardOf(s).Trial.End()
+		lay(t, previousOf(m), "oops")
+		time.Sleep(40 * time.Minute)
+		synctest.Wait()
+		if got := m.Installed(); got != "1.1.0" {
+			t.Fatalf("%s lies at the path", got)
+		}
+		lay(t, previousOf(m), Script("1.0.0"))
+		time.Sleep(5 * time.Minute)
+		synctest.Wait()
+		WantPutBack(t, m, "did not come to serve within 30m0s")
+	})
+}
+
+// Nor does a process that serves on put anything else back after a hand-over.
+func TestTakeBackLooksAgain(t *testing.T) {
+	for name, c := range meddled {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				h := Handed{}
+				h.After = func(*Proc) { c.does(t, h.Machine) }
+				p := overlapping(t, &h)
+				defer p.End()
+				r, err := p.EndOfRun()
+				if err != nil || r.Status != tracking.Failed || r.Reason != "RestartFailed" || !strings.Contains(r.FinalState, c.why) {
+					t.Errorf("%v: the run is %s %s: %s", err, r.Status, r.Reason, r.FinalState)
+				}
+				if got := h.Installed(); got != c.runs || h.Over != "" {
+					t.Errorf("%s lies at the path, want %s; started over: %q", got, c.runs, h.Over)
+				}
+			})
+		})
+	}
+}
