@@ -14,6 +14,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/examples/internal/spoil"
 	"github.com/leaderlast/leaderlast/internal/committest"
+	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
@@ -61,12 +62,32 @@ func testEarlier(t *testing.T, commit string) {
 
 			e.upload("system/upgrade/stage", packed(t, "1.1.0", 2, e.key, nil)).ok(t, http.StatusCreated)
 			e.goes(e.now, told{"finished", "upgrade", "1.0.0", "1.1.0", "1.1.0", "1.0.0"}, "start")
+			e.featuresAreOwn(true)
 			e.goes(e.old, told{"finished", "rollback", "1.1.0", "1.0.0", "1.0.0", "1.1.0"}, "rollback", "--yes")
+			e.featuresAreOwn(false)
 			e.order(e.old, "unstage", "--yes") // until then another rollback is the same one
 			e.goes(e.now, told{"finished", "rollback", "1.0.0", "1.1.0", "1.1.0", "1.0.0"}, "rollback", "--yes")
 			e.order(e.old, "commit", "--yes")
 			e.until("the way back is given up", func() bool { return digestOf(t, e.beside(".kvd.previous")) == "" })
 		})
+	}
+}
+
+// featuresAreOwn fails unless the report on record has features, which are those of the process that
+// runs or are not, as want says. An earlier program keeps them when it writes its report.
+func (e *earlier) featuresAreOwn(want bool) {
+	e.t.Helper()
+	path := filepath.Join(e.t.TempDir(), "record")
+	copyFile(e.t, filepath.Join(e.data, "upgrade.json"), path) // the server has locked its own
+	record, err := tracking.NewFile(path)
+	if err != nil {
+		e.t.Fatal(err)
+	}
+	defer record.Close()
+	data, _, err := record.Load(e.t.Context(), tracking.MemberKey(e.status().ObservedBy))
+	r, invalid := tracking.DecodeReport(data)
+	if err != nil || invalid != nil || len(r.Features) == 0 || (r.FeaturesOf == r.Boot) != want {
+		e.t.Errorf("the report is %s: %v, %v", data, err, invalid)
 	}
 }
 
