@@ -45,7 +45,7 @@
 //
 // The engine, below upgrade/internal:
 //
-//	decide                        order of the members, gates, time limits, cancellation, the rollback target; features
+//	decide                        order, gates, time limits, cancellation, the rollback target, poll intervals; features
 //	record                        reading, writing and polling the record; history; logging the transcript
 //	peer                          requests to other members: health, checks, versions, certificates, nudges, downloads
 //	staging                       which releases are accepted; receiving, serving and removing archives; free space

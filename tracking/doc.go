@@ -20,6 +20,9 @@
 // permits anything. Otherwise an operator could cancel a run and a member could begin its
 // turn at the same moment, and both would succeed.
 //
+// The run keeps only the newest 48 lines of the transcript. So a Swap costs the same for any
+// number of members.
+//
 // Values are emptied, never deleted. So a revision from before a clean-up can never be
 // taken for a later one, and a member that was away can tell that something was removed.
 //

@@ -78,6 +78,7 @@
 //     space that the archive takes.
 //   - Every member is asked before a rollback is on record: see [Orchestrator.Rollback]. The command and the status
 //     page send back the version that they have asked about, and another target is refused.
+//   - Status shows a cancelled run as cancelled, whatever it failed with.
 //   - What a machine cannot do, such as writing its journal, must not keep the run from ending. It is shown as the
 //     reason of the wait, and the time of that turn goes on.
 //   - Whenever the record or the journal cannot be written, clients are let in again. If the record cannot be written

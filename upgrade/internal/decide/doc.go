@@ -15,7 +15,16 @@
 //     permission to restart is not failed before that permission has expired.
 //   - When a turn's time is up, the coordinator may see the member back with the old binary. It then waits up to three
 //     seconds for the member's reason, and until the cluster sees the member. MemberTimeout would say less.
-//   - A step that would change only texts and times is not written.
+//
+// # Polling
+//
+//   - Who leads and who is healthy may change without a change of the record. Members poll for that every half second
+//     while an archive spreads, a run works, or a cancelled run still has to go back; less often in clusters of more
+//     than ten.
+//   - In such a cluster, members with nothing to do in the run read it rarely: every 600 ms times the number of
+//     members, and at least every ten minutes. Voters still poll who leads, since they may become the leader.
+//   - While nothing is staged no member writes by itself, except one whose trial has outlived its run. So a cluster
+//     may still have members without this library.
 //
 // # A member that waits
 //
@@ -45,8 +54,7 @@
 //     alone, and is still draining, gives its permission back.
 //   - A cancellation does not wait until a new binary is healthy. It drops that turn, and the last line of the
 //     transcript says who runs what.
-//   - A cancelled run is shown as cancelled, whatever it failed with. The record keeps the reason, because that tells
-//     whether a member may still restart.
+//   - If a cancelled run fails, the record keeps the reason, because that tells whether a member may still restart.
 //   - A retry is a new run with the same archive. Nobody gets a turn in it before every member has checked itself for
 //     this run. A member does that in the same loop in which it would restart, so nobody who still has a permission
 //     from the earlier run is overlooked.

@@ -16,8 +16,8 @@
 // The member that took the upload writes only the digest into the run. The others fetch the archive from any member
 // that has it.
 //
-//   - A download is one stream. If it breaks, it goes on from another member. Each holder serves UploadSlots at a
-//     time, two by default, so that those who have the archive soon serve the rest.
+//   - Package peer does the download. Each holder serves UploadSlots at a time, two by default, so that those who have
+//     the archive soon serve the rest.
 //   - Each member checks the signature, the policy and every digest itself before it reports that it holds the
 //     release. The status becomes "staged" when all members hold it.
 //   - A member that runs the release already counts as holding it. Its new binary may trust other keys than those
