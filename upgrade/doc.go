@@ -78,23 +78,27 @@
 //     space that the archive takes.
 //   - Every member is asked before a rollback is on record: see [Orchestrator.Rollback]. The command and the status
 //     page send back the version that they have asked about, and another target is refused.
+//   - Ready is asked when a run starts, and the loop asks it again before Prepare and before Drain.
 //   - Status shows a cancelled run as cancelled, whatever it failed with.
 //   - What a machine cannot do, such as writing its journal, must not keep the run from ending. It is shown as the
 //     reason of the wait, and the time of that turn goes on.
 //   - Whenever the record or the journal cannot be written, clients are let in again. If the record cannot be written
 //     for lack of disk space or file descriptors, the member tries again, and its own status says so (OutOfResources).
-//   - A new process writes nothing to the record in its first 250 ms, unless it is ready earlier. So its first clients
-//     do not wait for the disk.
+//   - A binary on trial leaves the record alone in the first 250 ms of Run, unless it is ready earlier. So its first
+//     clients do not wait for the disk.
 //
 // # Where to read on in the source
 //
 // DESIGN.md has the architecture, and the doc.go at the top of the module says which package has what. This package
 // has the public types, the loop of one member, and a file for each verb of the operator:
 //
+//	started.go       Probe and Boot
 //	config.go        the settings and their defaults
 //	orchestrator.go  New, which puts the parts together
 //	loop.go          Run: observe, decide, and have a part do the step
 //	stage.go, start.go, pause.go, rollback.go, commit.go, unstage.go, check.go, plan.go, status.go
+//	                 the verbs; Retry is in start.go, Resume in pause.go, History in record.go
 //	launch.go        what Start, Retry and Rollback share
+//	exclude.go       going on without a member while a run works
 //	peer.go          what this member answers to others
 package upgrade

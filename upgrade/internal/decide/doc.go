@@ -32,8 +32,9 @@
 // waits (ServerNotReady) until its time is up.
 //
 // Clients do not wait for a gate. While the pre-restart gate refuses, the member lets them in again. It also does so
-// when nobody has answered its request for five seconds, and asks again once somebody answers. A member that has
-// asked counts as reachable for RestartLease, because members may talk on the port that Drain closes.
+// when nobody has answered its request for five seconds (10, then 20, if that repeats), and asks again once somebody
+// answers. A member that has asked counts as reachable for RestartLease, because members may talk on the port that
+// Drain closes.
 //
 // # After a crash
 //

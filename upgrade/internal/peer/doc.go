@@ -15,8 +15,8 @@
 //
 //   - The cluster may not yet have seen a member that is back: raft can take ten seconds to try it again. So such a
 //     member is probed directly, and people are shown its own answer. Gates use only what the cluster says.
-//   - The coordinator nudges a member that gets its turn. A nudge permits nothing and may be lost: the member then
-//     finds its turn at its next poll.
+//   - In a cluster of more than ten the coordinator nudges a member that gets its turn. A nudge permits nothing and may
+//     be lost: the member then finds its turn at its next poll.
 //   - A download is one stream. If it breaks, it goes on at the same place from another member.
 //   - An earlier version may not know a question. It then checks itself once the run has begun, before any member is
 //     changed.

@@ -23,8 +23,9 @@
 //   - A member that runs the release already counts as holding it. Its new binary may trust other keys than those
 //     that signed the release.
 //   - A release may expire between the upload and the start. So every member checks expiry and counter again when a
-//     run begins, before anything is replaced, and the journal notes the result. A run that has begun goes on to its
-//     end, whatever expires meanwhile.
+//     run begins, before anything is replaced, and the journal notes the result. A member that has passed goes on,
+//     whatever expires meanwhile. One that checks after the first turn was granted goes by the start of the run, for
+//     24 hours: whoever can write the record can say of any run that it began earlier.
 //
 // # Free space
 //
@@ -37,9 +38,10 @@
 //   - During a write the disk is measured every 256 KiB. A size may not have been announced, and others write too.
 //   - If one member lacks space, the archive is staged on none. The upload takes it off the record, and says who lacks
 //     how much.
-//   - If no upload is waiting any more, the member measures once a second, and opens nothing until there is space.
+//   - If no upload is waiting any more, the member measures again and again, and opens nothing until there is space:
+//     every few seconds before it fetches, once a second before it unpacks.
 //   - A disk can be full although it seemed to have space, because of a quota for example. Then the member tries again
-//     after a minute, and after that with growing pauses.
+//     after a minute, and after that with pauses that grow to 16 minutes.
 //   - If two archives do not fit, the old one is removed for the next, provided it was installed everywhere. The
 //     archive of a failed run stays, because that run may be retried.
 package staging

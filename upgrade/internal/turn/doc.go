@@ -1,5 +1,5 @@
 // Package turn is this member's own part of a run. It writes this machine's journal, and calls the application's hooks
-// Drain, Stop, Readable and Committed. Package decide says when each step is due. There are four types:
+// Drain, Stop, Readable and Committed. Package decide says when each step is due. There are four main types:
 //
 //	Checker   check*.go      runs the checks of package precheck here, and probes the new binary
 //	Turn      prepare.go     the journal, and the new binary beside the old one
@@ -19,9 +19,8 @@
 //
 // # Before the restart
 //
-//   - The member calls Ready when the run starts, before Prepare, and before Drain. Two kinds of run do not wait for
-//     it: one started without that check, and a rollback, which may be the cure. The journal then notes whether the old
-//     binary was ready (was_ready). Only if it was does the new one have to be. An earlier version notes nothing.
+//   - If a run waives readiness (see package health), the journal notes whether the old binary was ready (was_ready).
+//     Only if it was does the new one have to be. An earlier version notes nothing.
 //   - The checks restart-method and next-start run again before Drain: those of the run may be hours old. If more than
 //     two seconds pass until Stop, they run once more.
 //   - A permission to restart is valid for RestartLease, counted from before the request, by both the monotonic and
@@ -72,7 +71,8 @@
 //
 // After a restart by hand-over the old process is the guard outside. It serves on until the new binary is accepted,
 // and takes over again without a restart if that ends. Only if it cannot serve on is a new process started in its
-// place, by exec with the sockets: when it did not get back what it had released, or after NoWayBack.
+// place, by exec with the sockets: when it did not get back what it had released, or the new binary was accepted or
+// has called NoWayBack.
 //
 // # Commit
 //
