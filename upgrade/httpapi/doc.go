@@ -4,52 +4,16 @@
 //	api, err := httpapi.New(httpapi.Config{Upgrader: orchestrator, Authorize: allowed})
 //	mux.Handle("/api/v3/", api)
 //
-// Authorize decides who may do what, see [Right]. docs/http.md is a shorter description, for
-// people who use the API with curl.
+// Authorize decides who may do what, see [Right]. docs/http.md has the routes, with their rights
+// and answers, how to wait for a change, and the limits on requests.
 //
 // Paths, methods, statuses and bodies are those that clients of Digital Rebar Provision's
 // self-upgrade use, such as drpcli. There are also keys, headers and routes beyond them, which
 // such clients ignore.
 //
-// # Routes
+// # Parameters
 //
-// All routes are below Config.Prefix, which is "/api/v3" unless set. HEAD works wherever GET
-// does.
-//
-//	method    path                        right       success
-//	POST      system/upgrade/stage        stage       201 BlobInfo
-//	DELETE    system/upgrade/stage        abort       204
-//	POST      system/upgrade/run          run         202, header Upgrade-Run
-//	POST      system/upgrade/pause        abort *     204
-//	POST      system/upgrade/resume       run         204
-//	POST      system/upgrade/retry        run         202, header Upgrade-Run
-//	POST      system/upgrade/rollback     run         202, header Upgrade-Run
-//	POST      system/upgrade/commit       run         204
-//	GET       system/upgrade/status       status      200 tracking.Profile, or api.Status
-//	GET       system/upgrade/history      status      200 list of tracking.Ending, the latest first
-//	POST      system/upgrade              stage, run  201 BlobInfo; one server only
-//	POST      system/upgrade/exec         run         202, or 204 if it runs already
-//	GET POST  system/upgrade/check        status      200 api.CheckReport
-//	GET POST  system/upgrade/plan         status      200 api.PlanReport
-//	GET       system/upgrade/             none        200 the status page, with Config.Page
-//	GET       system/upgrade/openapi.yaml status      200 these routes in OpenAPI 3.1
-//	GET       system/upgrade/peer/report  peer        200 api.PeerReport
-//	GET       system/upgrade/peer/blob/D  peer        200 or 206, the archive of digest D
-//	POST      system/upgrade/peer/check   peer        200 api.CheckReport of that member alone
-//	POST      system/upgrade/peer/look    peer        204
-//	GET       profiles                    status      200 list of tracking.Profile
-//	GET       profiles/NAME               status      200 tracking.Profile
-//	GET       profiles/NAME/params        status      200 its Params
-//	GET       profiles/NAME/params/KEY    status      200 the bare value
-//
-// NAME is tracking.ProfileName.
-//
-// exec starts the same run as run does, and so upgrades all members. In the reference product
-// a leader uses it to have one member replace its program.
-//
-// * The right run is enough, too: whoever may resume an upgrade may also pause it.
-//
-// Query parameters:
+// A request is named by the last part of its path; legacy is POST system/upgrade. In the query:
 //
 //	stage, legacy                      sha256=HEX      digest of the body; Content-Digest does the same
 //	run                                plan=ID         start only this plan
@@ -93,30 +57,6 @@
 // Replies must not be stored (Cache-Control: no-store).
 //
 // Requests without a body may be repeated. Clients do that when a reply was lost.
-//
-// # Waiting for a change
-//
-// Answers to GET have an ETag. A request with If-None-Match gets 304 while nothing has changed.
-// With Prefer: wait=N (RFC 7240) beside it, the server holds that answer back for up to N
-// seconds, at most 60, and answers at once when something changes.
-//
-// If the server stops or restarts meanwhile, it also answers at once: with 307 to the same
-// address, so that clients ask again by themselves, or with 304 to a client that asks for an
-// api.Status.
-//
-// # Limits
-//
-// Callers with the right run and all others are counted apart, so those who may only look
-// cannot lock operators out. The routes of members are not counted.
-//
-//   - Each of the two groups may have [MaxWaiting] requests that wait for a change.
-//   - Those who may only look may have 16 checks and plans under way. Two run at a time.
-//
-// Past a limit the answer is 429 with [ReasonTooManyWaiting] and Retry-After: 1. A request
-// that has a change to report, or does not ask to wait, is answered all the same.
-//
-// Requests of a group that arrive together share one call of the Upgrader, which begins after
-// they have arrived. For those who may only look it is made at most ten times a second.
 //
 // # Errors
 //
