@@ -1,6 +1,7 @@
 package enginetest
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"net/http"
@@ -148,7 +149,7 @@ func (m *Machine) Boot() *Proc {
 		record = trapped{record, m.trap}
 	}
 	c := upgrade.Config{
-		Started: started, Archives: m.Blobs, Cluster: m.membership(), Tracking: watched{record, m.Seen},
+		Started: started, Archives: m.Blobs, Cluster: m.membership(), Tracking: watched{record, m.T, m.Seen},
 		AllowUnsigned: true, Logger: hclog.NewNullLogger(), MemberTimeout: time.Hour,
 		Drain: func(context.Context) (func(), error) { return func() {}, nil },
 		Restart: restart.Method{
@@ -183,13 +184,18 @@ func (m *Machine) Boot() *Proc {
 	return p
 }
 
-// watched is a store that tells of the runs that are swapped into it.
+// watched is a store that tells of the runs that are swapped into it. It fails the test for a value
+// with a text that fmt could not format: vet accepts any verb for an error.
 type watched struct {
 	tracking.Store
+	t    testing.TB
 	seen func(tracking.Run)
 }
 
 func (w watched) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
+	if bytes.Contains(value, []byte("%!")) {
+		w.t.Errorf("a garbled text in %s: %s", key, value)
+	}
 	rev, err := w.Store.Swap(ctx, key, old, value)
 	if err == nil && key == tracking.KeyRun && w.seen != nil {
 		if r, err := tracking.DecodeRun(value); err == nil {

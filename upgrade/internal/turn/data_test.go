@@ -132,7 +132,7 @@ func TestRestoreIsRefused(t *testing.T) {
 
 // If the data are found unreadable only after Stop, or may still be open, the same program starts again on them.
 func TestRollbackIsCalledOffAfterStop(t *testing.T) {
-	for says, restore := range map[string]bool{"1.0.0 cannot read the data": false, "may still be open": true} {
+	for says, restore := range map[string]bool{"1.0.0 cannot read the data": false, "may still be open: busy": true} {
 		synctest.Test(t, func(t *testing.T) {
 			f, kept := dataFleet(t, func(c *Config) {
 				c.Readable = nil // as where Format waits for the server's lock
@@ -147,6 +147,20 @@ func TestRollbackIsCalledOffAfterStop(t *testing.T) {
 			}
 		})
 	}
+}
+
+// If the copies of the data cannot be prepared, the turn fails with the cause, and nothing is stopped.
+func TestDataFailTheTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, _ := dataFleet(t, nil, "m1")
+		note := filepath.Join(filepath.Dir(f.Machines["m1"].Path), ".kvd.data.json")
+		f.Once(InState("m1", tracking.Claimed), func() { f.Must(errors.Join(os.RemoveAll(note), os.Mkdir(note, 0o700))) })
+		r := f.Install("1.1.0")
+		if r.Reason != "PrepareFailed" || !strings.Contains(r.FinalState, "copies of the data: ") ||
+			!strings.Contains(r.FinalState, note) || f.Machines["m1"].Installed() != "1.0.0" {
+			t.Errorf("%s: %s", r.Reason, r.FinalState)
+		}
+	})
 }
 
 // A commit is the operator's yes to what it names. It does not count again when a backup of the record brings it back.
