@@ -72,7 +72,6 @@ func New(c Config) (*Orchestrator, error) {
 			Companions: c.Companions, Copier: c.Capabilities,
 		}
 	}
-	_, builtin := c.Replacer.(*Executable)
 	if files := c.Started.data; files != nil {
 		c.excludeOwnFiles(files)
 	}
@@ -80,7 +79,7 @@ func New(c Config) (*Orchestrator, error) {
 		c: c, self: string(c.Cluster.Self()), started: started, timers: new(timers),
 		starting: make(chan struct{}, 1), clusterChecks: newCheckQueue(), machineChecks: newCheckQueue(),
 	}
-	log, machine := c.Logger, c.machine(started, !builtin)
+	log, machine := c.Logger, c.machine(started, builtin(c.Replacer) == nil)
 	store := record.WithLoopTimeout(c.Tracking, started.OnTrial)
 	client := peer.NewClient(c.PeerClient, c.PeerPath)
 
@@ -92,7 +91,8 @@ func New(c Config) (*Orchestrator, error) {
 	o.peers = peer.NewOthers(o.self, client, log)
 	o.events = events.New(events.Config{Ended: c.Ended, Record: o.record, Log: log})
 	o.binaries = binaries.New(binaries.Config{
-		Started: started, Replacer: internalReplacer(c.Replacer), Companions: c.Companions, Copier: c.Capabilities, Log: log,
+		Started: started, Replacer: innerReplacer{c.Replacer}, Builtin: builtin(c.Replacer),
+		Companions: c.Companions, Copier: c.Capabilities, Log: log,
 	})
 	o.data = turn.NewData(c.Started.data, started)
 	o.trust = staging.Trust{Configured: c.policy(started), Journal: started.Ledger}

@@ -60,7 +60,7 @@ func backBy(own func(Program) Replacer) guard.Back {
 		return nil
 	}
 	return func(ctx context.Context, p program.Program, rollback bool) error {
-		return binaries.RestoreBy(ctx, internalReplacer(own(programOf(p))), rollback)
+		return binaries.RestoreBy(ctx, innerReplacer{own(programOf(p))}, rollback)
 	}
 }
 
@@ -71,23 +71,23 @@ type Prepared struct {
 	Notes   []string       // what was done otherwise than usual, a sentence each
 }
 
-// internalReplacer returns r as package binaries takes it.
-func internalReplacer(r Replacer) binaries.Replacer {
-	if e, builtin := r.(*Executable); builtin {
-		return e.swap()
+// builtin returns a function that gives r as package swap knows it; nil if r is the application's own.
+func builtin(r Replacer) func() *swap.Executable {
+	if e, ok := r.(*Executable); ok {
+		return e.swap
 	}
-	return ownReplacer{r}
+	return nil
 }
 
-// ownReplacer adapts a Replacer of the application's own.
-type ownReplacer struct{ Replacer }
+// innerReplacer is a Replacer as package binaries takes it.
+type innerReplacer struct{ Replacer }
 
-func (r ownReplacer) Prepare(ctx context.Context, v archive.Verified) (swap.Prepared, error) {
+func (r innerReplacer) Prepare(ctx context.Context, v archive.Verified) (swap.Prepared, error) {
 	p, err := r.Replacer.Prepare(ctx, v)
 	return swap.Prepared(p), err
 }
 
-func (r ownReplacer) PrepareBack(ctx context.Context) (swap.Prepared, error) {
+func (r innerReplacer) PrepareBack(ctx context.Context) (swap.Prepared, error) {
 	p, err := r.Replacer.PrepareBack(ctx)
 	return swap.Prepared(p), err
 }

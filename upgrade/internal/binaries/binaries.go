@@ -14,7 +14,8 @@ import (
 // A Config says whose binaries they are, and who replaces them.
 type Config struct {
 	Started    *guard.Started
-	Replacer   Replacer // a *swap.Executable, or the application's own
+	Replacer   Replacer
+	Builtin    func() *swap.Executable // returns that Replacer; nil if it is the application's own
 	Companions []string
 	Copier     capabilities.Copier
 	Log        Logger
@@ -31,8 +32,8 @@ type Set struct {
 	started  *guard.Started
 	log      Logger
 	replacer serial
-	builtin  *swap.Executable // the same Replacer, unless that is the application's own
-	files    *swap.Executable // the kept files, whoever replaces the binary
+	builtin  func() *swap.Executable // may be nil
+	files    *swap.Executable        // the kept files, whoever replaces the binary
 
 	// scratch is held while the path of the prepared binary is in use. Checks use it too, since
 	// it is the one path for which a sudoers rule grants capabilities.
@@ -47,9 +48,8 @@ type Set struct {
 
 // New returns the Set of the process c.Started.
 func New(c Config) *Set {
-	builtin, _ := c.Replacer.(*swap.Executable)
 	return &Set{
-		started: c.Started, log: c.Log, replacer: serial{c.Replacer, c.Started.Files}, builtin: builtin,
+		started: c.Started, log: c.Log, replacer: serial{c.Replacer, c.Started.Files}, builtin: c.Builtin,
 		files:   &swap.Executable{Program: c.Started.Program, Companions: c.Companions, Copier: c.Copier},
 		scratch: make(chan struct{}, 1),
 	}
