@@ -22,7 +22,10 @@
 //
 // # Where to change what
 //
-// DESIGN.md has the architecture, and the doc.go of each package its rules. What operators and applications see:
+// DESIGN.md has the architecture and the glossary, and the doc.go of each package its rules. "An earlier version" is
+// always one of this library.
+//
+// What operators and applications see:
 //
 //	upgrade                       Config, its defaults and hooks (Ready, Stop, Ended); what each verb does
 //	upgrade/api                   the fields of requests, status, checks and refusals

@@ -75,7 +75,7 @@ func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckRep
 	}
 	c.Checks = slices.Concat(c.Checks, others, certificates, o.checkCluster(ctx, v, quorum, unseen, unchecked))
 	leftOut(c.Checks, api.CheckOwn, opt.Forget)
-	leftOut(c.Checks, api.CheckMembers, decide.Union(opt.Forget, givenUp(v)))
+	leftOut(c.Checks, api.CheckMembers, decide.Union(opt.Forget, excluded(v)))
 	c.Checks = append(c.Checks, checkIdle(v, opt, c.Archive))
 	if c.Archive != nil {
 		c.Checks = append(c.Checks, checkOlder(v, c, c.Archive.Manifest.Version)...)
@@ -84,8 +84,8 @@ func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckRep
 	return c, nil
 }
 
-// givenUp returns the members that the run does not wait for.
-func givenUp(v decide.View) (ids []string) {
+// excluded returns the members that the run does not wait for.
+func excluded(v decide.View) (ids []string) {
 	for _, m := range v.Members {
 		if !slices.ContainsFunc(v.Participants(), func(p cluster.Member) bool { return p.ID == m.ID }) {
 			ids = append(ids, string(m.ID))

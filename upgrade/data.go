@@ -10,7 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/datafiles"
 )
 
-// PrepareData is for package datacopy, whose Prepare calls it. Hosts do not.
+// PrepareData is for package datacopy, whose Prepare calls it. Applications do not.
 func (s *Started) PrepareData(files *datafiles.Set) error {
 	g := s.complete()
 	j := g.Ledger.Now()

@@ -185,6 +185,6 @@ func TestPutBackToldUntilRun(t *testing.T) {
 		if err != nil || s.PutBackFrom != "" {
 			t.Errorf("told again after Run: %+v, %v", s, err)
 		}
-		GuardOf(s).Trial.End() // the run that wantPutBack began may have come to the new program
+		GuardOf(s).Trial.End() // the run that WantPutBack began may have come to the new program
 	})
 }

@@ -63,7 +63,7 @@ func (o *Orchestrator) announce() {
 	log.Info("started", "product", s.Identity.Product, "version", s.Identity.Version,
 		"program", s.Program.Path, "boot", s.BootID, "upgraded_from", s.UpgradedFrom)
 	if s.PutBackFrom != "" {
-		log.Warn("this program was put back", "in_place_of", s.PutBackFrom, "which", s.PutBackWhy)
+		log.Warn("the new binary failed, and was rolled back to this one", "in_place_of", s.PutBackFrom, "which", s.PutBackWhy)
 	} else if s.Stuck != "" {
 		log.Error("automatic rollback failed, this unhealthy binary serves on", "which", s.Stuck)
 	}
@@ -75,7 +75,7 @@ func (o *Orchestrator) announce() {
 	}
 }
 
-// firstAnswers is how long a new process leaves the record alone, unless it is ready earlier.
+// firstAnswers is how long a binary on trial leaves the record alone, unless it is ready earlier.
 // Clients have waited since the restart, and their answers go before any wait for the disk.
 const firstAnswers = 250 * time.Millisecond
 

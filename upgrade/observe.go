@@ -16,15 +16,15 @@ func (o *Orchestrator) observe(ctx context.Context) (decide.View, error) {
 
 // observeBy completes the view that read returns with what the parts know.
 //
-// Each part fills its own fields of Local under its own lock. So the view is not of one instant. That
-// is safe, because no field of one part has to agree with one of another: only the loop acts on Local,
-// and a part that changes outside the loop wakes it.
+// Each part fills its own fields of Local under its own lock, so the view is not of one instant.
+// That is safe: only the loop acts on Local, and outside the loop only staging changes its fields,
+// none of which has to agree with one of another part.
 func (o *Orchestrator) observeBy(ctx context.Context, read func(context.Context) (decide.View, error)) (decide.View, error) {
 	v, err := read(ctx)
 	if err != nil {
 		return v, err
 	}
-	if p := o.started.Program; p.Path != "" { // if it is, the checks say so
+	if p := o.started.Program; p.Path != "" { // without a path the checks refuse every run
 		digest, err := p.Digest(ctx)
 		if err != nil {
 			return v, err

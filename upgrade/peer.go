@@ -19,7 +19,7 @@ import (
 const peerPatience = 700 * time.Millisecond
 
 // PeerReport says what this member is, and whether it is ready. It waits less than a
-// second for the Ready hook of the host. An answer of the hook is used again for a
+// second for the Ready hook of the application. An answer of the hook is used again for a
 // moment, so that frequent calls cost little.
 func (o *Orchestrator) PeerReport(ctx context.Context) (PeerReport, error) {
 	s := o.started
@@ -52,7 +52,7 @@ func (o *Orchestrator) PeerReport(ctx context.Context) (PeerReport, error) {
 	return r, nil
 }
 
-// PeerLook makes this member look at the record again; until it has, its PeerReport names no
+// PeerLook makes this member read the record again; until it has, its PeerReport names no
 // leader. It permits nothing.
 func (o *Orchestrator) PeerLook(context.Context) error {
 	o.peers.InvalidateLeader()

@@ -150,12 +150,12 @@ func (o *Orchestrator) checkRollback(ctx context.Context, v decide.View, r track
 // unconfirmed refuses to roll back past an upgrade that seems to have reached nobody, while a member
 // has not just said what it runs: it may have restarted after its last report. answers is nil if
 // members cannot be asked.
-func unconfirmed(v decide.View, answers map[string]PeerReport, forget []string) error {
+func unconfirmed(v decide.View, answers map[string]PeerReport, excluded []string) error {
 	r := v.Run
 	if answers == nil || r.Kind == tracking.KindRollback || r.Status != tracking.Failed || v.AnyRuns(v.Brought()) {
 		return nil
 	}
-	for _, m := range v.Without(forget).Members {
+	for _, m := range v.Without(excluded).Members {
 		if id := string(m.ID); id != v.Self && m.Healthy && answers[id].Member == "" {
 			return &Refusal{Kind: NotReady, Reason: reasons.MemberUnhealthy, Member: id,
 				Message: id + " has not said what it runs, and where a rollback goes depends on that",

@@ -200,8 +200,8 @@ func (s *Started) AskedToEndBy(ctx context.Context) (stop func()) {
 // Platform is what the running program was built for.
 func (s *Started) Platform() archive.Platform { return guard.PlatformOf(guard.Identity(s.Identity)) }
 
-// LeavesBy is for a host that opens its data between restart.New and New. If this program
-// turns out to be no good in that time, it is replaced by the previous one as m restarts,
+// LeavesBy is for an application that opens its data between restart.New and New. If this
+// program fails its trial in that time, it is replaced by the previous one as m restarts,
 // and keeps the sockets. So clients wait while the data are opened, which may take long
 // or hang. Call it right after restart.New.
 func (s *Started) LeavesBy(m restart.Method) {

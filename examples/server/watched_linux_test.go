@@ -66,7 +66,7 @@ func TestWatched(t *testing.T) {
 			if !c.inside {
 				h.await(log, "spoilt")
 				died := time.Now()
-				h.next(log, "this program was put back")
+				h.next(log, "was rolled back to this one")
 				h.next(log, "serving:")
 				t.Logf("served %v after the new version said that it ends; the first start took %v", time.Since(died), started)
 			}

@@ -10,6 +10,6 @@
 // # Kept binaries
 //
 // A member keeps the binary of the rollback target until another version has run on all members. A swap keeps only the
-// binary that it replaces. So before a run changes a machine, both its binaries get names of their own
-// (.NAME.kept...). After the run, the right one becomes the previous binary.
+// binary that it replaces. So before a run changes a machine, the running binary and the previous one get
+// names of their own (.NAME.kept...). After the run, the one that is the rollback target becomes the previous binary.
 package binaries

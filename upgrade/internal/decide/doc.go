@@ -14,7 +14,7 @@
 //   - The turn in the run keeps two members from restarting at once; RestartLease does not. So a turn with a
 //     permission to restart is not failed before that permission has expired.
 //   - When a turn's time is up, the coordinator may see the member back with the old binary. It then waits up to three
-//     seconds for the member's reason, and until the cluster sees the member. MemberTimeout would say less.
+//     seconds for the member's reason, and until the cluster sees the member. That says more than a timeout.
 //
 // # Polling
 //
@@ -100,7 +100,7 @@
 //
 // If a rollback has ended a trial, and is then cancelled or fails at another member, that binary stays.
 //
-// No gate permits such an automatic rollback, so no turn may be in flight beside it: trial_alone.go says how that is
+// Such an automatic rollback passes no gate, so no turn may be in flight beside it: trial_alone.go says how that is
 // ensured. A commit is refused meanwhile. Nobody waits for an excluded member. An earlier version on trial knows
 // nothing of this: the end of its run accepts it.
 //
@@ -114,7 +114,8 @@
 //     one that most members run or keep.
 //   - Members that run the target are passed over.
 //   - A member that cannot go back may be excluded. The quorum still goes by who answers. If only one voter goes back,
-//     it has to transfer leadership to an excluded member. Earlier versions do not, so for them that is refused.
+//     it has to transfer leadership to an excluded member. If it runs an earlier version, which cannot, the
+//     rollback is refused.
 //   - A rollback that has finished is not repeated, since a reply may have been lost. If it undid a release that
 //     stopped half-way, the version before is still kept, and is reached by naming it.
 //   - A rollback during an upgrade is a desired state in the run: see goback.go. It counts for that run only, so it
@@ -136,7 +137,7 @@
 //	schedule.go     who gets the next turn; members that come and go
 //	gates.go        the three gates
 //	timers.go       how long things have lasted
-//	features.go     what a member's program can do
+//	features.go     what a member's program can do, and how to declare a new feature
 //	handover.go     the leader's successor
 //	start.go        whether a run may begin
 //	way_back.go     where a rollback goes, with history.go

@@ -11,7 +11,7 @@ import (
 // environment and its operators can do things, breadth first, with the shipped
 // decide in the loop. A member loads a view; later it carries out the step that
 // decide gave for it, and a swap succeeds only if the run is still the one that
-// was loaded. What actions do besides (act.go, leave.go, launch.go, unstage.go) is
+// was loaded. What actions do besides (in packages upgrade and turn) is
 // retold here, in pieces wherever the end of a process in between matters.
 //
 // There is no clock: a lease, a budget or MinHealthy may be over at any moment.

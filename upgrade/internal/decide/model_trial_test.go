@@ -15,7 +15,7 @@ func (m *model) lone(w *world, i int) bool {
 	return w.m[i].trial && (m.runs.all[w.run].Status != tracking.Working || m.turn(w, i) == nil || !w.in(i))
 }
 
-// trialView is what member i has observed of its trial, as loneTrial.observe does.
+// trialView is what member i has observed of its trial, as turn.Trial.Observe does.
 func (m *model) trialView(w *world, i int, c choice, v View) *Trial {
 	p := &w.m[i]
 	if !p.trial || !v.LostTurn() {

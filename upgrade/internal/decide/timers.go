@@ -9,18 +9,17 @@ import (
 
 // Timers measure for how long things in the record have stayed the same, for the durations in
 // Local. They use the monotonic clock of one process, whose readings the caller passes in: times in
-// the record may come from another member's clock. A new process, and so a new coordinator, starts
-// them anew.
+// the record may come from another member's clock. A new process starts them anew.
 //
 // The zero value is ready. Timers are not safe for concurrent use.
 type Timers struct {
 	spent, steady, questions, stands, waits, back stopwatches // see the fields of Local
 
 	lastRead    time.Time // of the record
-	interrupted bool      // it could not be read since
+	interrupted bool      // a step has failed since
 }
 
-// Interrupt notes that the record could not be read or written. The time from the last Observe to
+// Interrupt notes that a step has failed, for example to read the record. The time from the last Observe to
 // the next counts towards no limit: nobody could have made a step.
 func (t *Timers) Interrupt() { t.interrupted = true }
 

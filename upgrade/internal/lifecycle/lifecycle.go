@@ -1,5 +1,3 @@
-// Package lifecycle knows whether the engine's loop runs, and whether the server is shutting
-// down. Requests ask it before they begin, and end with the server if they only wait.
 package lifecycle
 
 import (

@@ -1,5 +1,6 @@
 // Package record is how one member reads and writes the shared record. Package tracking says what the record holds,
-// and package decide what is to be written, and how often to poll. Nothing is written while nothing is staged.
+// and package decide what is to be written, and how often to poll. While nothing is staged the loop writes nothing,
+// except for a trial that has outlived its run. So a cluster may still have members without this library.
 //
 //	update.go   Update, the one compare-and-swap loop of requests; the log lines of the transcript
 //	reader.go   the loop's cache of the record

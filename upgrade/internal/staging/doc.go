@@ -3,13 +3,16 @@
 //	upload.go          an operator's upload, and its size limit
 //	trust.go           which releases this machine accepts: keys, floor, latch, expiry
 //	hold.go, fetch.go  verifying the release of a run, and getting it from other members
-//	serve.go           giving it to other members
+//	serve.go           giving it to other members, and how many may fetch at once
 //	await.go           waiting until all members hold it
 //	sweep.go           deleting the archives that the record no longer names
 //	disk.go, space.go  free space
 //
-// Stager alone sets the verified release: at an upload, in Hold, and in Release. A sweep clears it once the record
-// names no archive.
+// The floor is the highest counter of a manifest that this machine has accepted: a release with a lower one is refused.
+// The latch is set once it has accepted a signed release: from then on unsigned ones are refused.
+//
+// The verified release is set by an upload, Stager.Hold and Stager.Release. A sweep clears it once the record names no
+// archive.
 //
 // # Spreading an archive
 //
@@ -29,10 +32,11 @@
 //
 // # Free space
 //
-// Nothing is written unless it is known to fit, because archives usually share a disk with the application's data.
+// Archives usually share a disk with the application's data. So what is known not to fit is not written, unless the
+// check store-space is skipped or the directory of the store is not known.
 //
 //   - Every member reports its free space. An upload is compared with it twice: by its announced size, and by its
-//     unpacked size once the beginning of the archive has arrived.
+//     unpacked size before anything is unpacked.
 //   - A member measures again before it fetches and before it unpacks: its report may be old, and earlier versions
 //     report nothing.
 //   - During a write the disk is measured every 256 KiB. A size may not have been announced, and others write too.

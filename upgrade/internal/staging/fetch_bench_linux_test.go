@@ -37,7 +37,7 @@ const ballast = 200 << 20
 // it was before. "staged" is a whole Stage of it: upload, verification and
 // unpacking included.
 //
-//	go test -run '^$' -bench Replicate -benchtime 5x ./upgrade
+//	go test -run '^$' -bench Replicate -benchtime 5x ./upgrade/internal/staging
 func BenchmarkReplicate(b *testing.B) {
 	for _, n := range []int{3, 5} {
 		b.Run(fmt.Sprintf("members=%d", n), func(b *testing.B) {

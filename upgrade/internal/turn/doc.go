@@ -47,8 +47,8 @@
 //     to its restart; its clients can use the other members.
 //   - After the first answer: removing the list of prepared files, and the first write to the record.
 //
-// A Replacer of the application's own has a single Commit, which returns when all of it is on the disk. The same is
-// done if the journal has a directory of its own: the server then waits six times.
+// A Replacer of the application's own has a single Commit, which returns when all of it is on the disk. The built-in
+// one does the same if the journal has a directory of its own. The server then waits for the disk six times.
 //
 // # A binary that somebody installs by hand
 //
@@ -61,13 +61,13 @@
 //   - A member that comes back with the old binary has to know whether the rename happened. If the new one is still
 //     beside it, it did not, or a power cut took it back. Another Replacer has other files, so for that one the journal
 //     is written once more between Commit and Restart.
-//   - The journal also has a text with which an earlier version ends its turn (trouble).
+//   - An earlier version knows nothing of this. So the journal has a text (trouble) that makes it fail its turn.
 //
 // # The end of a trial
 //
 // The floor and the latch move only once the new binary is accepted, and only by the release that this machine has
 // verified. So a release that never got healthy keeps no older one out, and somebody who can write the record cannot
-// lock a machine. restart.Method.Confirm is called, and the watchdog sent away, only when the trial has ended.
+// lock a machine. While the trial lasts, restart.Method.Confirm is not called, and the watchdog stays.
 //
 // After a restart by hand-over the old process is the guard outside. It serves on until the new binary is accepted,
 // and takes over again without a restart if that ends. Only if it cannot serve on is a new process started in its
@@ -77,6 +77,6 @@
 // # Commit
 //
 // When the operator finalizes an upgrade (commit), each member deletes what it keeps, notes that in its journal, and
-// calls Config.Committed until that succeeds. A commit counts once: the next turn notes it as ended, so it deletes
-// nothing if a backup of the record brings it back.
+// calls Config.Committed until that succeeds. A restored backup may bring an old commit back on record. The next turn
+// after a commit has noted it in the journal as done, so it is not carried out again.
 package turn
