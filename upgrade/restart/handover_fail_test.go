@@ -98,6 +98,30 @@ func TestHandOverLeavesQueue(t *testing.T) {
 	t.Error("clients still wait in the queue")
 }
 
+// A confirmation counts even if this program is so slow that it learns of it together with the
+// successor's end.
+func TestHandOverReadsLate(t *testing.T) {
+	closed, open := make(chan struct{}), make(chan struct{})
+	close(closed)
+	for name, c := range map[string]struct {
+		until     Until
+		confirmed chan struct{}
+		goesOn    bool
+	}{
+		"confirmed":           {UntilConfirmed, closed, true},
+		"only ready":          {UntilConfirmed, open, false},
+		"nobody waits for it": {UntilReady, closed, false},
+	} {
+		child := &successor{process: &os.Process{Pid: 1}, ready: closed, confirmed: c.confirmed, mute: closed, ended: closed}
+		h := &handOver{c: HandOverConfig{Until: c.until}, child: child}
+		for range 50 { // select chooses at random
+			if err := h.await(t.Context(), child.ready, false, time.Hour, "before it was ready"); (err == nil) != c.goesOn {
+				t.Fatalf("%s: %v", name, err)
+			}
+		}
+	}
+}
+
 // With Release, who is idle when the store is let go is sent away at once: what it
 // says while the successor starts would be lost.
 func TestHandOverDismissesIdle(t *testing.T) {

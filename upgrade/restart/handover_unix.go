@@ -123,7 +123,7 @@ func (h *handOver) advance(ctx context.Context, path string) (err error) {
 }
 
 // await waits for a word of the successor. The last one counts although it has
-// ended since: others may have acted on it.
+// ended since: others may have acted on it. Then so does any word before it.
 func (h *handOver) await(ctx context.Context, word <-chan struct{}, last bool, limit time.Duration, before string) error {
 	timer := time.NewTimer(limit)
 	defer timer.Stop()
@@ -133,6 +133,7 @@ func (h *handOver) await(ctx context.Context, word <-chan struct{}, last bool, l
 		if last || !isClosed(c.ended) {
 			return nil
 		}
+		closedWithin(c.mute, reapBound) // the last word may be under way
 	case <-c.ended:
 		closedWithin(c.mute, reapBound) // what it has said may be under way
 	case <-c.mute:
@@ -148,7 +149,7 @@ func (h *handOver) await(ctx context.Context, word <-chan struct{}, last bool, l
 		return fmt.Errorf("%s the successor (process %d) was ended: %w", before, c.process.Pid, context.Cause(ctx))
 	}
 	switch {
-	case last && isClosed(word):
+	case isClosed(word) && h.c.Until == UntilConfirmed && isClosed(c.confirmed):
 		return nil
 	case isClosed(c.ended):
 		return fmt.Errorf("the successor (process %d) %s, %s; see what it has written", c.process.Pid, c.fate(), before)
