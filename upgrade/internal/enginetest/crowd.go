@@ -161,30 +161,12 @@ func (c *Crowd) Stage(id string, p archivetest.Packed) (upgrade.Staged, error) {
 	return c.Members[id].Stage(c.T.Context(), bytes.NewReader(p.Bytes), upgrade.StageOptions{Size: int64(len(p.Bytes)), Digest: p.Digest})
 }
 
-func (c *Crowd) Run() tracking.Run {
-	c.T.Helper()
-	data, _, err := c.Record.Load(context.Background(), tracking.KeyRun)
-	if err != nil {
-		c.T.Fatal(err)
-	}
-	r, err := tracking.DecodeRun(data)
-	if err != nil {
-		c.T.Fatal(err)
-	}
-	return r
-}
+// Run returns the run on record.
+func (c *Crowd) Run() tracking.Run { return load(c.T, c.Record, tracking.KeyRun, tracking.DecodeRun) }
 
+// Report returns the report of the member id on record.
 func (c *Crowd) Report(id string) tracking.Report {
-	c.T.Helper()
-	data, _, err := c.Record.Load(context.Background(), tracking.KeyMember+id)
-	if err != nil {
-		c.T.Fatal(err)
-	}
-	r, err := tracking.DecodeReport(data)
-	if err != nil {
-		c.T.Fatal(err)
-	}
-	return r
+	return load(c.T, c.Record, tracking.MemberKey(id), tracking.DecodeReport)
 }
 
 // Until waits until the record is as ok wants it.

@@ -232,16 +232,21 @@ func (m *Machine) Live() tracking.Run {
 	return tracking.Run{}
 }
 
-func (m *Machine) Run() tracking.Run {
-	data, _, err := m.Record.Load(context.Background(), tracking.KeyRun)
+// Run returns the run on record.
+func (m *Machine) Run() tracking.Run { return load(m.T, m.Record, tracking.KeyRun, tracking.DecodeRun) }
+
+// load returns the value of key, and fails the test if that cannot be read.
+func load[T any](t testing.TB, store tracking.Store, key string, decode func([]byte) (T, error)) T {
+	t.Helper()
+	data, _, err := store.Load(context.Background(), key)
 	if err != nil {
-		m.T.Fatal(err)
+		t.Fatal(err)
 	}
-	r, err := tracking.DecodeRun(data)
+	value, err := decode(data)
 	if err != nil {
-		m.T.Fatal(err)
+		t.Fatal(err)
 	}
-	return r
+	return value
 }
 
 func (m *Machine) Transcript() string {
