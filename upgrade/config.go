@@ -72,6 +72,9 @@ type Config struct {
 	// process restarts. Nothing is undone after it. It has StopTimeout. It must not
 	// remove the server from its cluster.
 	//
+	// It is the place for a server's own Shutdown. What it closes of the listeners and packet
+	// connections of restart.Sockets stays open for the next program.
+	//
 	// If the old process serves on while the next one starts (Restart.Overlaps), neither
 	// Drain nor Stop is called before the restart: the Method has hooks of its own. But
 	// both are called, whatever the Method, if a new program is no good and puts the

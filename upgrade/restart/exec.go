@@ -32,6 +32,8 @@ func (s *Sockets) Exec() Method {
 		Alone:    alone,
 		Policy:   seePolicy,
 		Last:     s.Last,
+
+		KeepSockets: s.keepSockets,
 	}
 }
 

@@ -38,13 +38,8 @@ type ExitConfig struct {
 // clients are refused until the new program listens, and connections that wait in the
 // queue are lost. Last always returns the zero Report.
 func Exit(c ExitConfig) Method {
-	var become func(ctx context.Context, path string) error
-	if c.Sockets != nil {
-		become = c.Sockets.restartExec
-	}
-	return Method{
-		Name:   "exit",
-		Become: become,
+	m := Method{
+		Name: "exit",
 		Check: func(ctx context.Context, path string) error {
 			if c.Code < 0 || c.Code > 125 {
 				return fmt.Errorf("restart: exit: %d is no exit status from 0 to 125: %w", c.Code, os.ErrInvalid)
@@ -78,6 +73,10 @@ func Exit(c ExitConfig) Method {
 		},
 		Last: func() Report { return Report{} },
 	}
+	if s := c.Sockets; s != nil {
+		m.Become, m.KeepSockets = s.restartExec, s.keepSockets
+	}
+	return m
 }
 
 // lookUp looks for who would start the process again.

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"net"
 	"os"
+	"syscall"
 )
 
 // Descriptors are not inherited here: every socket is opened afresh.
@@ -20,6 +21,8 @@ func (h *inheritedFile) close() {}
 func (h *inheritedFile) open() (*os.File, error) { return nil, errors.ErrUnsupported }
 
 func dupFile(*os.File, string) (*os.File, error) { return nil, errors.ErrUnsupported }
+
+func spareOf(syscall.Conn) (*os.File, error) { return nil, nil }
 
 func (h *inheritedFile) describe() {}
 

@@ -58,6 +58,15 @@ func dupFile(f *os.File, name string) (*os.File, error) {
 	return os.NewFile(uintptr(fd), name), nil
 }
 
+// spareOf returns a second descriptor of what c has open, or nil if c is closed.
+func spareOf(c syscall.Conn) (*os.File, error) {
+	fd, err := duplicate(c)
+	if err != nil || fd < 0 {
+		return nil, err
+	}
+	return os.NewFile(uintptr(fd), "spare"), nil
+}
+
 // describe finds out what the descriptor is.
 func (h *inheritedFile) describe() {
 	h.Kind = kindFile

@@ -135,5 +135,7 @@ func (s *Sockets) HandOver(c HandOverConfig) Method {
 		},
 		Policy: seePolicy,
 		Last:   s.Last,
+
+		KeepSockets: s.keepSockets, // for Become
 	}
 }

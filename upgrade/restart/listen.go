@@ -55,7 +55,7 @@ func (h *held) managed() bool { return h.from != nil && h.from.manager }
 // Listen returns the listener for this network and address. If the previous program or
 // the service manager has passed one on, it is that one; otherwise it is new. A restart
 // never closes it, and keeps the file of a unix socket. If you close it, it is not passed
-// on any more.
+// on any more, unless you do that in the Stop of a restart: see Method.KeepSockets.
 //
 // An inherited socket is found by what it is bound to, however that is spelled:
 // "localhost:http" finds "127.0.0.1:80", but ":80" does not, nor the other way round. One
@@ -106,8 +106,10 @@ func (s *Sockets) listen(ctx context.Context, network, addr string, whenReady bo
 	return g, nil
 }
 
-// ListenPacket is Listen for packet connections. Datagrams that arrive during a restart
-// wait in the buffer of the socket. The host has to take care of those that it has read.
+// ListenPacket is Listen for packet connections. It returns the plain connection of package
+// net, such as a *net.UDPConn, which no drain pauses. So in Stop end reading, answer what
+// was read, and close it. Datagrams that arrive from then on wait for the next program, as
+// many as the receive buffer of the socket holds.
 func (s *Sockets) ListenPacket(ctx context.Context, network, addr string) (net.PacketConn, error) {
 	h := &held{key: key{kindPacket, network, addr}}
 	p, err := take(ctx, s, h, net.FilePacketConn, func() (net.PacketConn, error) {

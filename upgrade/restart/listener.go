@@ -187,7 +187,7 @@ func (g *gate) crowded() bool {
 	return time.Since(g.opened) < crowdedFor
 }
 
-// Close closes the listening socket. It is not passed on any more.
+// Close closes the listening socket. It is not passed on any more, unless keepSockets came first.
 func (g *gate) Close() (err error) {
 	err = net.ErrClosed
 	g.once.Do(func() { // whoever accepts closes as well then, and is not to come first

@@ -50,13 +50,18 @@ type Method struct {
 	// on.
 	Become func(ctx context.Context, path string) error
 
+	// KeepSockets is called right before the application stops for a restart. From then on
+	// its listeners and packet connections are passed on even if it closes them. Nothing
+	// undoes that. Nil if the Method has no sockets to pass on.
+	KeepSockets func()
+
 	// NextParent is the process that will be the parent of the next program while this
 	// one lives on beside it. Nil: this one.
 	NextParent func() int
 
-	// Lend gives copies of the listening sockets to process pid, a watcher, which may
-	// have to start this program again. When that process replaces itself by exec, it
-	// must have the copies as the descriptors from first on, and variable in its
+	// Lend gives copies of the listeners and packet connections to process pid, a watcher,
+	// which may have to start this program again. When that process replaces itself by exec,
+	// it must have the copies as the descriptors from first on, and variable in its
 	// environment. Then the program that it starts finds them as after Restart. What give
 	// gets is valid until it returns. Nil: there is nothing to lend.
 	Lend func(pid, first int, give func(variable string, descriptors []int) error) error

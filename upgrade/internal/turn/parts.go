@@ -51,3 +51,11 @@ type App struct {
 
 	DrainTimeout, StopTimeout time.Duration
 }
+
+// stop calls Stop, which may close sockets that the next program is to get.
+func (a *App) stop(ctx context.Context) error {
+	if a.Restart.KeepSockets != nil {
+		a.Restart.KeepSockets()
+	}
+	return a.Stop(ctx)
+}

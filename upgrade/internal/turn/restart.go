@@ -164,7 +164,7 @@ func (t *Turn) stop(ctx context.Context) error {
 	app := &t.c.App
 	ctx, cancel := context.WithTimeoutCause(ctx, app.StopTimeout, fmt.Errorf("not done within %v", app.StopTimeout))
 	defer cancel()
-	err := app.Stop(ctx)
+	err := app.stop(ctx)
 	if err != nil {
 		t.Log.Warn(stopFailed, "error", err)
 	}

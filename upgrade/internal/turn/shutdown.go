@@ -111,7 +111,7 @@ func (s *Shutdown) stop(ctx context.Context) {
 	if s.app.Stop == nil {
 		return
 	}
-	stop := func(ctx context.Context) (struct{}, error) { return struct{}{}, s.app.Stop(ctx) }
+	stop := func(ctx context.Context) (struct{}, error) { return struct{}{}, s.app.stop(ctx) }
 	if _, err := within(ctx, s.app.StopTimeout, "not done", stop); err != nil {
 		s.log.Warn(stopFailed, "error", err)
 	}
