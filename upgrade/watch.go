@@ -15,8 +15,8 @@ import (
 // As long as all is well a watcher does nothing. If the new program dies or hangs, the
 // watcher puts the previous program back and becomes it, with the arguments, environment
 // and working directory of the server. The process then has another PID. The watcher also
-// holds the listening sockets (restart.Method.Lend), so clients wait meanwhile and are
-// not refused.
+// holds the listeners and packet connections (restart.Method.Lend), so clients and datagrams
+// wait meanwhile and are not refused.
 //
 // It does nothing if the process was asked to end: by Started.AskedToEnd, or by SIGINT,
 // SIGTERM or SIGHUP. A terminal sends these signals to the watcher as well; otherwise it

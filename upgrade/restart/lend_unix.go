@@ -8,14 +8,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxLent is how many sockets are lent: a message carries 253 descriptors at most on
-// Linux (unix(7)), and no server listens on as many.
-const maxLent = 64
+// maxLent is how many sockets are lent, listeners first. A message carries 253 descriptors at
+// most on Linux (unix(7)), and the link to the watcher has numbers for 128.
+const maxLent = 128
 
-// lend is Method.Lend. A socket of the service manager goes by what the host has
-// asked for: LISTEN_FDS would want it to have a certain number. Packet connections and
-// other files stay with the server: a lock that two hold would keep the next from
-// starting.
+// lend is Method.Lend. A socket of the service manager goes by what the application has
+// asked for: LISTEN_FDS would want it to have a certain number. Files that are no listeners
+// stay with the server: a lock that two hold would keep the next from starting.
 func (s *Sockets) lend(pid, first int, give func(variable string, descriptors []int) error) error {
 	l := inheritedState{Format: stateFormat, PID: pid, Started: startOf(pid)}
 	var fds []int
@@ -26,7 +25,15 @@ func (s *Sockets) lend(pid, first int, give func(variable string, descriptors []
 	}()
 	s.mu.Lock()
 	s.lent = nil
+	var listeners, packets []*held
 	for _, h := range s.held {
+		if h.Kind == kindPacket {
+			packets = append(packets, h)
+		} else {
+			listeners = append(listeners, h)
+		}
+	}
+	for _, h := range append(listeners, packets...) {
 		fd, err := duplicate(h.conn)
 		if err != nil {
 			s.mu.Unlock()
@@ -35,14 +42,13 @@ func (s *Sockets) lend(pid, first int, give func(variable string, descriptors []
 		if fd < 0 {
 			continue
 		}
-		if on, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_ACCEPTCONN); err != nil || on == 0 || len(fds) == maxLent {
+		bound := inheritedFile{handoffFile: handoffFile{FD: fd}}
+		if bound.describe(); bound.Kind != kindListener && h.Kind != kindPacket || len(fds) == maxLent {
 			unix.Close(fd)
 			continue
 		}
 		l.Sockets = append(l.Sockets, h.handoff(first+len(fds)))
 		fds = append(fds, fd)
-		bound := inheritedFile{handoffFile: handoffFile{FD: fd}}
-		bound.describe()
 		s.lent = append(s.lent, lentSocket{h.Network, bound.network, bound.addr})
 	}
 	s.mu.Unlock()

@@ -16,7 +16,7 @@ const (
 	WordReturns Message = 'r' // it puts the one before back by itself
 	WordOver    Message = 'o' // nothing is to be watched any more
 
-	// WordLends comes with copies of the listening sockets, and is followed by the line
+	// WordLends comes with copies of the sockets, and is followed by the line
 	// of the environment that says what they are. The server that has started the watcher
 	// says it, right before the next program takes its place.
 	WordLends Message = 'l'

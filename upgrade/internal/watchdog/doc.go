@@ -46,9 +46,10 @@
 //
 // # Sockets
 //
-// The watchdog keeps the standard files of the server, and copies of its listening sockets. So when the new binary
-// dies, clients wait in the kernel's queue, and none is refused. It gets the copies after Stop, right before the exec;
-// what the application has closed by then is not among them. Locks and packet connections stay with the server alone.
+// The watchdog keeps the standard files of the server, and copies of its listeners and packet connections. It reads
+// from none. So when the new binary dies, clients and datagrams wait in the kernel, and none is refused. It gets the
+// copies after Stop, right before the exec; what the application has closed before Stop is not among them. Locks stay
+// with the server alone.
 //
 // Nobody else can listen where the watchdog has a socket. So it closes
 //

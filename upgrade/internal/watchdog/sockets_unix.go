@@ -16,8 +16,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 )
 
-// A reserve is the listening sockets of the server, for the program that this process
-// may become: who connects while nobody serves waits in their queues. As long as this
+// A reserve is the listeners and packet connections of the server, for the program that this
+// process may become: what arrives while nobody serves waits in their queues. As long as this
 // process has a socket nobody else can listen there, so it goes with the server's own,
 // and all go before a server ends that was asked to. A nil one is empty.
 type reserve struct {
