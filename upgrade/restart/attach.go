@@ -19,6 +19,10 @@ type request struct {
 	next, prev   *request
 	method, path string
 	since        time.Time
+
+	stream bool                    // of server-sent events
+	cancel context.CancelCauseFunc // of a stream, if CloseAfter is set
+	poll   bool                    // a long poll of package httpapi, which ends when a drain begins
 }
 
 type trackKey struct{}
@@ -26,8 +30,8 @@ type trackKey struct{}
 // Attach lets a restart see the requests of srv. Call it once for each server, before
 // Serve: it wraps Handler and chains ConnState and ConnContext, so these must be set.
 //
-// Never call Shutdown or SetKeepAlivesEnabled on srv until the process is really to end:
-// both lose requests.
+// Never call Shutdown or SetKeepAlivesEnabled on srv before a drain is done, unless the
+// process is really to end: both lose requests.
 //
 // If you wrap a listener on its way to Serve, its connections must have NetConn()
 // net.Conn, as those of package tls do; others count as the host's own. Requests of a
@@ -70,7 +74,7 @@ func (s *Sockets) Attach(srv *http.Server) error {
 		}
 		t := find(c)
 		if t == nil && reflect.TypeOf(c).Comparable() {
-			t = s.track(nil)
+			t = s.track(nil, nil)
 			s.foreign.Store(c, t)
 		}
 		if t != nil {
@@ -144,9 +148,18 @@ type handler struct {
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	t, _ := r.Context().Value(trackKey{}).(*track)
 	if t != nil {
-		q := request{method: r.Method, path: r.URL.Path, since: time.Now()}
+		q := request{method: r.Method, path: r.URL.Path, since: time.Now(), stream: isEventStream(r)}
 		if q.path == "" {
 			q.path = r.URL.Host // CONNECT
+		}
+		if q.stream && h.s.c.CloseAfter > 0 {
+			var ctx context.Context
+			ctx, q.cancel = context.WithCancelCause(r.Context())
+			defer q.cancel(nil)
+			r = r.WithContext(ctx)
+			if r.ProtoMajor < 2 { // or its client would ask this program again
+				w.Header().Set("Connection", "close")
+			}
 		}
 		t.begin(&q, r.ProtoMajor)
 		defer t.end(&q)
@@ -166,6 +179,11 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // awaited is lameduck.Awaited for the request that is being served.
 func (t *track) awaited() <-chan struct{} {
+	t.mu.Lock()
+	if t.reqs != nil {
+		t.reqs.poll = true
+	}
+	t.mu.Unlock()
 	if t.asks.Load() || t.proto.Load() == http2Proto {
 		return nil
 	}

@@ -27,8 +27,9 @@ const noState = -1
 // reads does it first and adds to seq last: a judgement over an unchanged seq
 // still holds.
 type track struct {
-	s   *Sockets
-	raw net.Conn // nil if it was accepted by a listener that is not ours
+	s    *Sockets
+	raw  net.Conn // nil if it was accepted by a listener that is not ours
+	gate *gate    // that has accepted raw
 
 	accepted int64
 	seq      atomic.Uint64
@@ -60,8 +61,8 @@ type hold struct {
 
 // watch returns c so wrapped that it is tracked until it is closed. What the
 // wrapper embeds keeps sendfile and CloseWrite working.
-func (s *Sockets) watch(c net.Conn) net.Conn {
-	t := s.track(c)
+func (g *gate) watch(c net.Conn) net.Conn {
+	t := g.s.track(c, g)
 	switch c := c.(type) {
 	case *net.TCPConn:
 		return &tcpConn{TCPConn: c, t: t}
@@ -72,8 +73,8 @@ func (s *Sockets) watch(c net.Conn) net.Conn {
 	}
 }
 
-func (s *Sockets) track(raw net.Conn) *track {
-	t := &track{s: s, raw: raw, accepted: s.now(), closed: make(chan struct{})}
+func (s *Sockets) track(raw net.Conn, g *gate) *track {
+	t := &track{s: s, raw: raw, gate: g, accepted: s.now(), closed: make(chan struct{})}
 	t.state.Store(noState)
 	s.connMu.Lock()
 	s.conns[t] = struct{}{}

@@ -1,9 +1,10 @@
 package restart
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
-	"sort"
+	"slices"
 	"strings"
 	"time"
 
@@ -25,36 +26,37 @@ type BusyError struct {
 	Restless int       // connections that have not been silent for Quiet, although nothing is under way
 
 	// Unattached are connections of servers that were not given to Attach, and on which a
-	// client speaks all the time: nobody can tell when a request ends there.
+	// client speaks all the time: nobody can tell when a request ends there. If CloseAfter
+	// is Never, silent and hijacked ones count too.
 	Unattached int
+	peers      string // of those
 }
 
 func (e *BusyError) Error() string {
 	var parts []string
-	if n := len(e.Requests); n > 0 {
-		const most = 5
-		var named []string
-		for _, r := range e.Requests[:min(n, most)] {
-			named = append(named, fmt.Sprintf("%s %s (%v)", r.Method, r.Path, r.Age.Round(time.Millisecond)))
+	add := func(n int, one, many, rest string) {
+		if n > 0 {
+			parts = append(parts, humanize.Count(n, one, many)+" "+rest)
 		}
-		if n > most {
-			named = append(named, fmt.Sprintf("%d more", n-most))
-		}
-		parts = append(parts, fmt.Sprintf("%s still in flight: %s; end such handlers when Draining is closed, raise DrainBound, or allow CutRequests",
-			humanize.Count(n, "request is", "requests are"), strings.Join(named, ", ")))
 	}
-	if e.Half > 0 {
-		parts = append(parts, fmt.Sprintf("%s half-way through a request or an answer; set ReadHeaderTimeout and WriteTimeout of the server below DrainBound",
-			humanize.Count(e.Half, "connection is", "connections are")))
-	}
-	if e.Restless > 0 {
-		parts = append(parts, fmt.Sprintf("%s never silent for long; lower Quiet", humanize.Count(e.Restless, "connection is", "connections are")))
-	}
-	if e.Unattached > 0 {
-		parts = append(parts, fmt.Sprintf("%s in use by a server that the restart does not know; give that server to Sockets.Attach (gRPC: serve it through an http.Server)",
-			humanize.Count(e.Unattached, "connection is", "connections are")))
-	}
+	add(len(e.Requests), "request is", "requests are", "still in flight: "+describeRequests(e.Requests)+
+		"; let them end, or disconnect their clients; the author of the server can end them when Draining is closed, or set CloseAfter")
+	add(e.Half, "connection is", "connections are", "half-way through a request or an answer; try again; "+
+		"the author of the server can set its ReadHeaderTimeout and WriteTimeout below DrainBound")
+	add(e.Restless, "connection is", "connections are", "never silent for long; try again; the author of the server can lower Quiet")
+	add(e.Unattached, "connection is", "connections are", "still in use ("+e.peers+"); disconnect these clients; "+
+		"the author of the server can have a restart close them, with CloseAfter")
 	return fmt.Sprintf("restart: drain: after %v %s", e.Bound, strings.Join(parts, "; and "))
+}
+
+func describeRequests(list []Request) string {
+	return someOf(list, func(r Request) string {
+		return fmt.Sprintf("%s %s (%v)", r.Method, r.Path, r.Age.Round(time.Millisecond))
+	})
+}
+
+func sortByAge(list []Request) {
+	slices.SortFunc(list, func(a, b Request) int { return cmp.Compare(b.Age, a.Age) })
 }
 
 // A verdict is what a connection is to a drain.
@@ -135,11 +137,14 @@ func (t *track) oldest() (since time.Time) {
 	return since
 }
 
-func (t *track) requests(list []Request) []Request {
+// requests adds those of t to list for which wanted is true.
+func (t *track) requests(list []Request, wanted func(*request) bool) []Request {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for q := t.reqs; q != nil; q = q.next {
-		list = append(list, Request{q.method, q.path, time.Since(q.since)})
+		if wanted(q) {
+			list = append(list, Request{q.method, q.path, time.Since(q.since)})
+		}
 	}
 	return list
 }
@@ -154,9 +159,9 @@ func (s *Sockets) connections() []*track {
 	return list
 }
 
-// settle freezes what may be frozen, and reports how many connections have
-// something under way, how many others have not been silent for long enough, how
-// many of the host's there are, and when to look again. Connections of h2c are
+// settle freezes what may be frozen, and closes what has had its grace time. It reports
+// how many connections have something under way, how many others need more time, how
+// many of the application's there are, and when to look again. Connections of h2c are
 // left out once the drain is overdue.
 func (s *Sockets) settle(overdue bool) (busy, unsettled, hostsOwn int, next int64) {
 	now := s.now()
@@ -166,6 +171,18 @@ func (s *Sockets) settle(overdue bool) (busy, unsettled, hostsOwn int, next int6
 			continue // not ours to hold, and nothing under way on it
 		}
 		if overdue && t.h2c.Load() {
+			continue
+		}
+		t.endStreams()
+		switch end, closes := s.graceEnd(t, v); {
+		case t.opaque() && s.c.CloseAfter < 0:
+			v = serving
+		case end > now:
+			v, at = recent, end
+		case closes:
+			s.closeOverdue(t)
+			continue
+		case end > 0:
 			continue
 		}
 		switch v {
@@ -188,8 +205,8 @@ func (s *Sockets) settle(overdue bool) (busy, unsettled, hostsOwn int, next int6
 }
 
 // unasked counts the connections of list that have not been asked to leave and
-// that waiting longer may help: not those that serve one long request, and not
-// HTTP/2, which is not asked yet.
+// that waiting longer may help: not those that serve one long request, not HTTP/2,
+// which is not asked yet, and not opaque ones that something else will end.
 func (s *Sockets) unasked(list []*track) (n int) {
 	now := s.now()
 	for _, t := range list {
@@ -200,6 +217,9 @@ func (s *Sockets) unasked(list []*track) (n int) {
 		}
 		v, _, _ := t.judge(now)
 		if t.told.Load() || v == hosts || t.proto.Load() == http2Proto {
+			continue
+		}
+		if end, _ := s.graceEnd(t, v); end > 0 && t.opaque() {
 			continue
 		}
 		if since := t.oldest(); !since.IsZero() && time.Since(since) > s.c.Quiet {
@@ -223,7 +243,7 @@ func (s *Sockets) countConns() (idle, cut, hostsOwn int) {
 			idle++
 		}
 	}
-	return idle, cut, hostsOwn
+	return idle, cut + int(s.long.cut.Load()), hostsOwn + int(s.long.closed.Load())
 }
 
 // dismiss closes the frozen connections whose clients have said nothing since:
@@ -244,22 +264,22 @@ func (s *Sockets) dismiss() {
 func (s *Sockets) busyError() *BusyError {
 	e := &BusyError{Bound: s.c.DrainBound}
 	now := s.now()
+	var opaque []*track
 	for _, t := range s.connections() {
-		switch v, _, _ := t.judge(now); v {
-		case serving:
-			e.Requests = t.requests(e.Requests)
-		case between:
-			e.Half++
-		case quiet, recent:
-			switch {
-			case t.raw == nil, t.h2c.Load():
-			case t.state.Load() == noState:
-				e.Unattached++
-			default:
-				e.Restless++
+		switch v, _, _ := t.judge(now); {
+		case t.opaque():
+			if end, _ := s.graceEnd(t, v); end == 0 && (v != hosts || s.c.CloseAfter < 0) {
+				opaque = append(opaque, t)
 			}
+		case v == serving:
+			e.Requests = t.requests(e.Requests, func(*request) bool { return true })
+		case v == between:
+			e.Half++
+		case (v == quiet || v == recent) && t.raw != nil && !t.h2c.Load():
+			e.Restless++
 		}
 	}
-	sort.Slice(e.Requests, func(i, j int) bool { return e.Requests[i].Age > e.Requests[j].Age })
+	e.Unattached, e.peers = len(opaque), describePeers(opaque)
+	sortByAge(e.Requests)
 	return e
 }

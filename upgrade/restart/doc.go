@@ -29,13 +29,15 @@
 //
 //  1. [New], before anything starts children or changes the working directory.
 //  2. [Sockets.Listen], ListenPacket or File for everything that is to stay open.
-//  3. [Sockets.Attach] for each http.Server, before Serve.
+//  3. [Sockets.Attach] for each http.Server, before Serve, and [Sockets.AttachStop] for other
+//     servers.
 //  4. [Sockets.Ready] when the server really serves. With [Config.AcceptWhenReady] no
 //     client is accepted before. Set it in every host that calls Ready.
 //
 // To restart: Drain, then stop stores and workers, then Restart of a Method. If that returns
-// an error, call undo. A Method that Overlaps is called without Drain, and stops what has to
-// be stopped itself.
+// an error, call undo. If the stop closes sockets, call KeepSockets of the Method before it; then
+// nothing can be undone. A Method that Overlaps is called without Drain, and stops what
+// has to be stopped itself.
 //
 // You may leave out any of this. Exec works without sockets, too, but then clients are
 // refused until the new program listens.
@@ -84,11 +86,13 @@
 //     GOAWAY counts here too: GOAWAY has told it to send that again.
 //   - Cut: requests that were in flight at the exec, also if only a part of them had arrived.
 //     This happens only with CutRequests, if a client spoke between Drain and exec, or to
-//     requests over golang.org/x/net/http2/h2c that outlast DrainBound.
+//     requests that outlast DrainBound: with CloseAfter, or over golang.org/x/net/http2/h2c.
 //   - Hijacked: WebSockets, and connections of servers that are not attached, are the host's
-//     business. They end at the exec; [Sockets.Draining] tells the host of the restart.
+//     business. They end at the exec, or after [Config.CloseAfter]; [Sockets.Draining] tells the
+//     host of the restart.
 //
 // Datagrams that the host has already read, and anything else in its memory, are not counted.
+// Nor are those that find the receive buffer full.
 //
 // After an exec there is no way back once the new program runs. So try it out first.
 //
@@ -111,15 +115,16 @@
 //     request counts as a request.
 //   - Leave IdleTimeout at 0, or longer than its clients stay idle. Otherwise connections are
 //     closed with the same race as at an exec, without any restart.
-//   - End streams and long polls when Draining is closed.
-//   - Never call Shutdown or SetKeepAlivesEnabled(false) for a restart. Both lose requests that
-//     have been read or are still in the socket.
+//   - End streams and long polls when Draining is closed, or set CloseAfter.
+//   - Never call Shutdown or SetKeepAlivesEnabled(false) of an http.Server in place of a drain. Both
+//     lose requests that have been read or are still in the socket.
 //   - Open files with close-on-exec, as package os does, and start children through packages
 //     os or syscall. Such children cannot inherit a socket by accident.
 //
 // # Where to read on in the source
 //
-// sockets.go has Config and its defaults, and drain.go lets clients finish.
+// sockets.go has Config and its defaults, and drain.go lets clients finish. longlived.go has the
+// policy for those that never do, stop.go runs a server's own stop, and keep.go keeps what that closes.
 // pass_unix.go passes files to the next program: exec_unix.go, child_unix.go (a hand-over)
 // and lend_unix.go (a watcher) carry them. inherit.go takes them over, and match.go finds
 // the one that is asked for. policy.go asks whether a supervisor starts the server again: systemd itself, others

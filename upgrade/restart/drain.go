@@ -43,8 +43,8 @@ type drain struct {
 //
 // Hijacked connections belong to the host. They get Quiet to end, and are then left
 // alone. So are connections of a server that is not attached, once they are silent for as
-// long; if one never is, Drain fails. A connection that becomes idle just before
-// DrainBound gets Quiet beyond it.
+// long; if one never is, Drain fails. Config.CloseAfter and AttachStop change both. A
+// connection that becomes idle just before DrainBound gets Quiet beyond it.
 //
 // golang.org/x/net/http2/h2c hijacks its connections too. Its requests are waited for until
 // DrainBound, and fail no drain: the restart cuts and counts what is left.
@@ -57,7 +57,12 @@ type drain struct {
 // called more than once. To replace the program, call Restart of Exec before undo. A
 // second Drain meanwhile is refused with ErrDraining.
 func (s *Sockets) Drain(ctx context.Context) (undo func(), err error) {
-	d, gates, err := s.beginDrain()
+	return s.drainBefore(ctx, s.stops.attached())
+}
+
+// drainBefore is Drain. stopFollows says that the stops of AttachStop come next.
+func (s *Sockets) drainBefore(ctx context.Context, stopFollows bool) (undo func(), err error) {
+	d, gates, err := s.beginDrain(stopFollows)
 	if err != nil {
 		return nil, fmt.Errorf("restart: drain: %w", err)
 	}
@@ -71,13 +76,14 @@ func (s *Sockets) Drain(ctx context.Context) (undo func(), err error) {
 }
 
 // beginDrain lets one at a time through.
-func (s *Sockets) beginDrain() (*drain, []*gate, error) {
+func (s *Sockets) beginDrain(stopFollows bool) (*drain, []*gate, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.drain != nil {
 		return nil, nil, ErrDraining
 	}
 	s.drain = &drain{begun: time.Now()}
+	s.long.begin(stopFollows)
 	return s.drain, s.gatesLocked(), nil
 }
 
@@ -178,11 +184,19 @@ func (s *Sockets) stopAccepting(ctx context.Context, d *drain, gates []*gate) er
 		return err
 	}
 	d.paused = markNow()
+	s.announce()
+	return nil
+}
+
+// announce tells the application and its clients that accepting has paused.
+func (s *Sockets) announce() {
+	s.long.notifiedAt.Store(s.now())
 	s.paused.Store(true)
 	s.mu.Lock()
-	close(s.draining)
-	s.mu.Unlock()
-	return nil
+	defer s.mu.Unlock()
+	if !isClosed(s.draining) {
+		close(s.draining)
+	}
 }
 
 func (s *Sockets) pause(ctx context.Context, gates []*gate) error {

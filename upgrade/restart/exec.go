@@ -22,16 +22,18 @@ import (
 // end it, as they should. On other systems signals act as on any program that starts.
 func (s *Sockets) Exec() Method {
 	return Method{
-		Name:     "exec",
-		Check:    s.checkExec,
-		Warnings: s.warnings,
-		Restart:  s.restartExec,
-		Confirm:  s.Confirm, // the program before may have handed over
-		InPlace:  true,
-		Lend:     s.lend,
-		Alone:    alone,
-		Policy:   seePolicy,
-		Last:     s.Last,
+		Name:  "exec",
+		Check: s.checkExec,
+		Warnings: func(ctx context.Context) []error {
+			return append(s.warnings(ctx), s.drainWarnings(ctx, s.stops.attached())...)
+		},
+		Restart: s.restartExec,
+		Confirm: s.Confirm, // the program before may have handed over
+		InPlace: true,
+		Lend:    s.lend,
+		Alone:   alone,
+		Policy:  seePolicy,
+		Last:    s.Last,
 
 		KeepSockets: s.keepSockets,
 	}

@@ -75,6 +75,7 @@ func Exit(c ExitConfig) Method {
 	}
 	if s := c.Sockets; s != nil {
 		m.Become, m.KeepSockets = s.restartExec, s.keepSockets
+		m.Warnings = func(ctx context.Context) []error { return s.drainWarnings(ctx, s.stops.attached()) }
 	}
 	return m
 }

@@ -94,9 +94,9 @@ func (c HandOverConfig) check() error {
 // Until the successor calls Ready it accepts nothing, and this process serves on. With
 // Release, clients wait in the queue of the kernel instead. From Ready on new connections
 // go to the successor. When it is confirmed (see Until), this process tells systemd that
-// the successor is the main process, waits for its own clients to leave, calls Stop and
-// exits with status 0. So Restart does not return, and deferred functions do not run. The
-// host must not end the process meanwhile because it has no clients.
+// the successor is the main process, waits for its own clients to leave, calls the stops of
+// AttachStop and then Stop, and exits with status 0. So Restart does not return, and deferred
+// functions do not run. The host must not end the process meanwhile because it has no clients.
 //
 // If the successor ends, or is not in time, or if ctx ends, the way back is taken:
 //
@@ -122,9 +122,14 @@ func (c HandOverConfig) check() error {
 // NOTIFY_SOCKET; and under others that cannot follow (see Trust).
 func (s *Sockets) HandOver(c HandOverConfig) Method {
 	return Method{
-		Name:     "hand-over",
-		Check:    func(ctx context.Context, path string) error { return s.checkHandOver(ctx, c.withDefaults(), path) },
-		Warnings: s.warnings,
+		Name:  "hand-over",
+		Check: func(ctx context.Context, path string) error { return s.checkHandOver(ctx, c.withDefaults(), path) },
+		Warnings: func(ctx context.Context) []error {
+			if c.Release == nil { // there is no drain that could fail
+				return s.warnings(ctx)
+			}
+			return append(s.warnings(ctx), s.drainWarnings(ctx, false)...)
+		},
 		Restart:  func(ctx context.Context, path string) error { return s.restartHandOver(ctx, c.withDefaults(), path) },
 		Overlaps: true,
 		Confirm:  s.Confirm,

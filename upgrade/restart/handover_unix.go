@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -85,7 +86,7 @@ func (h *handOver) advance(ctx context.Context, path string) (err error) {
 	var p predecessor
 	var d *drain
 	if c.Release != nil {
-		if h.undo, err = s.Drain(ctx); err != nil {
+		if h.undo, err = s.drainBefore(ctx, false); err != nil {
 			return err
 		}
 		if err := c.Release(ctx); err != nil {
@@ -96,7 +97,7 @@ func (h *handOver) advance(ctx context.Context, path string) (err error) {
 		p = s.account()
 		h.gates = s.gates()
 	} else {
-		if d, h.gates, err = s.beginDrain(); err != nil {
+		if d, h.gates, err = s.beginDrain(s.stops.attached()); err != nil {
 			return err
 		}
 		h.undo = sync.OnceFunc(func() { s.undrain(h.gates) })
@@ -202,6 +203,13 @@ func (h *handOver) leave(ctx context.Context) {
 		h.s.drainParent(linger, h.c.Linger)
 		cancel()
 	}
+	if h.s.stops.attached() {
+		stop, cancel := context.WithTimeout(ctx, hookBound)
+		if err := h.s.runStops(stop); err != nil {
+			h.s.c.Logger.Warn("restart: cannot stop the server after its hand-over", "error", err)
+		}
+		cancel()
+	}
 	r := Report{Waited: time.Since(h.begun)}
 	idle, cut, hosts := h.s.countConns()
 	r.Retired, r.Cut, r.Hijacked = int(h.s.retired.Load())+idle, cut, hosts
@@ -230,12 +238,18 @@ func (h *handOver) leave(ctx context.Context) {
 	os.Exit(0)
 }
 
-// drainParent waits until this process, the parent, has no client left. Who is idle at the end is frozen, so that
-// no request begins that this process will not answer.
+// drainParent waits until this process, the parent, has no client left but those that its stops will end. Who is
+// idle at the end is frozen, so that no request begins that this process will not answer.
 func (s *Sockets) drainParent(ctx context.Context, linger time.Duration) {
 	s.watched.Store(true)
 	defer s.watched.Store(false)
-	err := s.await(ctx, time.Now().Add(linger), func() (bool, int64) { return len(s.connections()) == 0, 0 })
+	lingers := func(t *track) bool {
+		end, closes := s.graceEnd(t, hosts)
+		return end == 0 || closes || end > s.now()
+	}
+	err := s.await(ctx, time.Now().Add(linger), func() (bool, int64) {
+		return !slices.ContainsFunc(s.connections(), lingers), s.now() + int64(s.c.Quiet)
+	})
 	if errors.Is(err, errBound) {
 		s.await(ctx, time.Now().Add(s.c.Quiet+lastWord), func() (bool, int64) {
 			_, unsettled, _, next := s.settle(false)

@@ -65,7 +65,7 @@ func (g *gate) Accept() (net.Conn, error) {
 			}
 			// Known before it leaves: there is no instant at which it is
 			// neither in the queue nor counted.
-			c = g.s.watch(c)
+			c = g.watch(c)
 		}
 		g.leave()
 		if err != nil && errors.Is(err, os.ErrDeadlineExceeded) && !g.expired() {

@@ -87,7 +87,7 @@ type Report struct {
 	Paused   time.Duration // from the last accept of the old process to Ready of the new one; 0 if one of them always accepted
 	Retired  int           // connections that were asked to leave, or were idle at the bound, and ended without a request in flight
 	Cut      int           // connections that were closed with a request, or a part of one, in flight
-	Hijacked int           // connections that belong to the host and were left to it
+	Hijacked int           // connections that belong to the host and were left to it, or closed after their grace time
 	Passed   int           // sockets that went on
 }
 

@@ -22,7 +22,8 @@ const (
 )
 
 // ErrDraining is wrapped by the error of a Drain while another one is running or not
-// undone, and by that of a restart while another one has begun.
+// undone, and by that of a restart while another one has begun. It is also the cause with
+// which the context of an event stream ends: see Config.CloseAfter.
 var ErrDraining = errors.New("a restart is already under way")
 
 // A Config says how long a restart may make clients wait, and what it may cost them. The
@@ -47,6 +48,19 @@ type Config struct {
 	// DrainBound. They go on until the program is replaced; then they are cut and
 	// counted. Without it the drain is undone, and its error names them.
 	CutRequests bool
+
+	// CloseAfter is the policy for connections that do not end by themselves: those of a
+	// protocol of your own, WebSockets, event streams.
+	//
+	//   - If it is positive, the server is told, and they are closed after that time:
+	//     Draining is closed, the context of each event stream ends, and the stops of
+	//     AttachStop are called. Any other request is closed only once it has also lasted
+	//     DrainBound. New clients wait meanwhile, so it must not exceed DrainBound.
+	//   - With Never, a drain waits for their end, and fails at DrainBound.
+	//   - If it is 0, a drain waits for requests, and for connections on which the client
+	//     speaks unless there are stops of AttachStop. Silent and hijacked ones end with the
+	//     restart.
+	CloseAfter time.Duration
 
 	// KeepChildren says that the children of this process are meant to outlive a restart, so
 	// that Method.Warnings does not name them. A restart never ends a child. After an exec
@@ -100,6 +114,9 @@ type Sockets struct {
 
 	restarting bool
 
+	long  longLived
+	stops ownStops
+
 	connMu   sync.Mutex
 	conns    map[*track]struct{}
 	foreign  sync.Map // net.Conn -> *track, of servers that listen elsewhere
@@ -131,6 +148,10 @@ func New(c Config) (*Sockets, error) {
 	}
 	if c.DrainBound == 0 {
 		c.DrainBound = DefaultDrainBound
+	}
+	if c.CloseAfter > c.DrainBound {
+		return nil, fmt.Errorf("restart: new: CloseAfter is %v, and new clients may wait only for DrainBound, %v; raise that too: %w",
+			c.CloseAfter, c.DrainBound, os.ErrInvalid)
 	}
 	if c.Quiet == 0 {
 		c.Quiet = DefaultQuiet

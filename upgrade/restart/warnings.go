@@ -16,7 +16,7 @@ import (
 // sooner.
 const childAge = 200 * time.Millisecond
 
-// warnings is Method.Warnings of an exec and of a hand-over.
+// warnings is the part of Method.Warnings that an exec and a hand-over have in common.
 func (s *Sockets) warnings(ctx context.Context) (list []error) {
 	if names := s.lastingChildren(ctx); len(names) > 0 {
 		list = append(list, fixable{

@@ -1,0 +1,181 @@
+package restart
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/humanize"
+)
+
+// Never is a value for Config.CloseAfter: a restart waits until the clients have left.
+const Never time.Duration = -1
+
+// longLived is what a drain knows of connections that do not end by themselves.
+type longLived struct {
+	notifiedAt atomic.Int64 // when Draining was closed
+	leftToStop atomic.Bool  // the stops of AttachStop follow this drain, and end opaque connections
+
+	// What the restart has closed since the drain began.
+	closed atomic.Int64 // opaque connections and event streams
+	cut    atomic.Int64 // connections with other requests
+}
+
+func (l *longLived) begin(leftToStop bool) {
+	l.leftToStop.Store(leftToStop)
+	l.closed.Store(0)
+	l.cut.Store(0)
+}
+
+// opaque reports whether nothing tells where the requests on t begin and end: it is hijacked, or
+// its server is not attached.
+func (t *track) opaque() bool {
+	state := t.state.Load()
+	return t.raw != nil && !t.h2c.Load() && (state == noState || http.ConnState(state) == http.StateHijacked)
+}
+
+// isEventStream reports whether r asks for server-sent events and nothing else, as EventSource does.
+func isEventStream(r *http.Request) bool {
+	return r.Method == http.MethodGet && r.Header.Get("Accept") == "text/event-stream"
+}
+
+// graceEnd returns until when a drain waits for t, whose verdict is v, and whether it closes t
+// then. end is 0 if neither CloseAfter nor AttachStop applies to t.
+func (s *Sockets) graceEnd(t *track, v verdict) (end int64, closes bool) {
+	grace := s.c.CloseAfter
+	end = s.long.notifiedAt.Load() + int64(grace)
+	// Time for the first request, which a graceful stop would take for an idle connection.
+	first := t.accepted + int64(s.c.Quiet)
+	switch {
+	case t.opaque() && grace >= 0 && s.long.leftToStop.Load():
+		return first, false
+	case grace <= 0 || t.raw == nil:
+		return 0, false
+	case t.opaque():
+		return max(end, first), true
+	case v != serving:
+		return 0, false
+	}
+	if since := t.newestOrdinary(); !since.IsZero() {
+		end = max(end, int64(since.Sub(s.epoch)+s.c.DrainBound))
+	}
+	return end, true
+}
+
+// newestOrdinary returns when the last request began that is no event stream, zero if there is none.
+func (t *track) newestOrdinary() time.Time {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for q := t.reqs; q != nil; q = q.next {
+		if !q.stream {
+			return q.since
+		}
+	}
+	return time.Time{}
+}
+
+// endStreams cancels the contexts of the event streams on t, if CloseAfter is set. Other requests
+// keep theirs: an answer that a handler breaks off would look complete to its client.
+func (t *track) endStreams() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for q := t.reqs; q != nil; q = q.next {
+		if q.cancel != nil {
+			q.cancel(ErrDraining)
+		}
+	}
+}
+
+// closeOverdue closes a connection whose grace time is over.
+func (s *Sockets) closeOverdue(t *track) {
+	if t.opaque() || t.newestOrdinary().IsZero() {
+		s.long.closed.Add(1)
+	} else {
+		s.long.cut.Add(1)
+	}
+	t.told.Store(false) // it has not left by itself
+	t.raw.Close()
+	t.gone()
+}
+
+// drainWarnings names the connections that would fail a drain now. stopFollows says that the stops
+// of AttachStop would follow it.
+func (s *Sockets) drainWarnings(ctx context.Context, stopFollows bool) (list []error) {
+	if s.c.CloseAfter > 0 || s.c.CutRequests {
+		return nil
+	}
+	const author = "The author of the server can have a restart close them: restart.Config.CloseAfter."
+	if s.c.CloseAfter < 0 || !stopFollows {
+		if busy := s.lastingConnections(ctx); len(busy) > 0 {
+			list = append(list, fixable{
+				error: fmt.Errorf("%s in use all the time (%s): new clients would wait %v for that to end, and then the upgrade fails",
+					humanize.Count(len(busy), "connection is", "connections are"), describePeers(busy), s.c.DrainBound),
+				text: "Disconnect these clients for the upgrade. " + author,
+			})
+		}
+	}
+	if open := s.lastingRequests(); len(open) > 0 {
+		list = append(list, fixable{
+			error: fmt.Errorf("%s open (%s): unless the server ends such requests when it drains, "+
+				"new clients would wait %v, and then the upgrade fails",
+				humanize.Count(len(open), "request stays", "requests stay"), describeRequests(open), s.c.DrainBound),
+			text: "Let these requests end, or disconnect their clients for the upgrade. " + author,
+		})
+	}
+	return list
+}
+
+// lastingConnections returns the opaque connections that keep a drain waiting now, and still do
+// after Quiet.
+func (s *Sockets) lastingConnections(ctx context.Context) []*track {
+	harmless := func(t *track) bool {
+		v, _, _ := t.judge(s.now())
+		return isClosed(t.closed) || !t.opaque() || v == hosts && s.c.CloseAfter == 0
+	}
+	list := slices.DeleteFunc(s.connections(), harmless)
+	if len(list) == 0 || pauseFor(ctx, s.c.Quiet) != nil {
+		return nil
+	}
+	return slices.DeleteFunc(list, harmless)
+}
+
+// lastingRequests returns event streams and the requests that have lasted DrainBound, oldest first.
+func (s *Sockets) lastingRequests() (list []Request) {
+	for _, t := range s.connections() {
+		list = t.requests(list, func(q *request) bool {
+			return !q.poll && (q.stream || time.Since(q.since) > s.c.DrainBound)
+		})
+	}
+	sortByAge(list)
+	return list
+}
+
+// describePeers says who is connected where, for the oldest connections of list.
+func describePeers(list []*track) string {
+	slices.SortFunc(list, func(a, b *track) int { return cmp.Compare(a.accepted, b.accepted) })
+	return someOf(list, func(t *track) string {
+		if from, ok := t.raw.RemoteAddr().(*net.TCPAddr); ok {
+			return fmt.Sprintf("from %v to %v", from, t.raw.LocalAddr())
+		}
+		return fmt.Sprintf("to %v", t.raw.LocalAddr())
+	})
+}
+
+// someOf names the first elements of list, and counts the others.
+func someOf[T any](list []T, name func(T) string) string {
+	const most = 5
+	var names []string
+	for _, v := range list[:min(len(list), most)] {
+		names = append(names, name(v))
+	}
+	if len(list) > most {
+		names = append(names, fmt.Sprintf("%d more", len(list)-most))
+	}
+	return strings.Join(names, ", ")
+}

@@ -1,0 +1,146 @@
+package restart
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"sync"
+	"time"
+)
+
+// stopGrace is ample for a stop to return once its context has ended.
+const stopGrace = time.Second
+
+// ownStops are the graceful stops of AttachStop.
+type ownStops struct {
+	mu   sync.Mutex
+	list []func(context.Context) error
+
+	once sync.Once
+	err  error
+}
+
+func (o *ownStops) all() []func(context.Context) error {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return slices.Clone(o.list)
+}
+
+func (o *ownStops) attached() bool { return len(o.all()) > 0 }
+
+// AttachStop is Attach for servers that have a graceful stop of their own, such as a gRPC or a
+// DNS server. Give what it returns to upgrade.Config.Stop. Package daemon does both for you.
+//
+// Such a stop cannot be undone. So Drain only pauses accepting for these servers, and leaves
+// their connections and hijacked ones alone, unless CloseAfter is Never. The function that is
+// returned ends them:
+//
+//  1. It pauses accepting and closes Draining, if no drain has.
+//  2. It calls the stops in their order, each when the one before has returned and the
+//     connections of the listeners that are closed by then have ended.
+//  3. It waits for the connections that are left.
+//
+// Each of these waits lasts CloseAfter at most. Then the connections are closed, so a stop
+// that waits for a stream returns too. If CloseAfter is 0, that time is DrainBound, and a
+// connection that is silent for Quiet is waited for only by the stop itself.
+//
+// A stop that has not returned a second after the end of the context is left behind, with an
+// error. The stops run once: later calls return the same result. A hand-over runs them when the
+// successor is confirmed.
+func (s *Sockets) AttachStop(stops ...func(context.Context) error) (stop func(context.Context) error) {
+	s.stops.mu.Lock()
+	defer s.stops.mu.Unlock()
+	s.stops.list = append(s.stops.list, stops...)
+	return s.runStops
+}
+
+func (s *Sockets) runStops(ctx context.Context) error {
+	s.stops.once.Do(func() {
+		s.watched.Store(true)
+		defer s.watched.Store(false)
+		if !isClosed(s.Draining()) {
+			_ = s.pause(ctx, s.gates()) // else the stops end accepting
+			s.announce()
+		}
+		begun, closed := s.now(), s.long.closed.Load()
+		for _, stop := range s.stops.all() {
+			s.stops.err = errors.Join(s.stops.err, s.runStop(ctx, stop))
+		}
+		if !s.awaitClients(ctx, begun, nil, (*track).opaque) {
+			s.closeAll((*track).opaque)
+		}
+		if n := s.long.closed.Load() - closed; n > 0 && s.c.CloseAfter <= 0 {
+			s.c.Logger.Warn("restart: connections did not end with the stop of their server, and were closed; "+
+				"set CloseAfter to say how long clients are to wait for that", "connections", n)
+		}
+	})
+	return s.stops.err
+}
+
+// runStop calls stop, and waits for the connections of the listeners that it closes.
+func (s *Sockets) runStop(ctx context.Context, stop func(context.Context) error) error {
+	closed := func(g *gate) bool { return isClosed(g.closed) }
+	orphaned := func(t *track) bool { return t.opaque() && closed(t.gate) }
+	open := slices.DeleteFunc(s.gates(), closed)
+	var err error
+	begun, returned := s.now(), make(chan struct{})
+	go func() {
+		defer s.notify()
+		defer close(returned)
+		err = stop(ctx)
+	}()
+	switch {
+	case s.awaitClients(ctx, begun, returned, orphaned):
+	case slices.ContainsFunc(open, closed) || isClosed(returned):
+		s.closeAll(orphaned)
+	default: // nothing tells which connections it waits for
+		s.closeAll((*track).opaque)
+	}
+	select {
+	case <-returned:
+		return err
+	case <-ctx.Done():
+	}
+	select {
+	case <-returned:
+		return err
+	case <-time.After(stopGrace):
+		return fmt.Errorf("restart: a stop of the server has not returned, and is left behind: %w", context.Cause(ctx))
+	}
+}
+
+// awaitClients waits until the connections for which awaited is true have ended, and returned
+// is closed unless it is nil. It reports whether that was within the grace time from begun on.
+func (s *Sockets) awaitClients(ctx context.Context, begun int64, returned <-chan struct{}, awaited func(*track) bool) bool {
+	stays := func(t *track) bool {
+		silent := s.now()-max(t.seen.Load(), begun) >= int64(s.c.Quiet)
+		return awaited(t) && !(silent && s.c.CloseAfter == 0)
+	}
+	end := s.epoch.Add(time.Duration(begun)).Add(s.stopBound(ctx))
+	return nil == s.await(ctx, end, func() (bool, int64) {
+		done := (returned == nil || isClosed(returned)) && !slices.ContainsFunc(s.connections(), stays)
+		return done, s.now() + int64(ageAgain)
+	})
+}
+
+// stopBound is the grace time of the connections of one stop.
+func (s *Sockets) stopBound(ctx context.Context) time.Duration {
+	if s.c.CloseAfter < 0 {
+		return math.MaxInt64 / 2
+	}
+	if deadline, ok := ctx.Deadline(); ok && s.c.CloseAfter == 0 {
+		return min(s.c.DrainBound, time.Until(deadline)/2) // the next stops need time too
+	}
+	return cmp.Or(s.c.CloseAfter, s.c.DrainBound)
+}
+
+func (s *Sockets) closeAll(overdue func(*track) bool) {
+	for _, t := range s.connections() {
+		if overdue(t) {
+			s.closeOverdue(t)
+		}
+	}
+}
