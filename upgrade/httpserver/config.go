@@ -1,19 +1,9 @@
 package httpserver
 
 import (
-	"cmp"
-	"errors"
-	"fmt"
-	"io/fs"
 	"net/http"
-	"os"
-	"path/filepath"
-	"strings"
 	"time"
 
-	"github.com/leaderlast/leaderlast/archive"
-	"github.com/leaderlast/leaderlast/cluster"
-	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/datacopy"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
@@ -81,99 +71,3 @@ type Config struct {
 	// if zero. Longer ones are cut off, and logged.
 	ShutdownTimeout time.Duration
 }
-
-func (c *Config) identity() upgrade.Identity {
-	return upgrade.Identity{Product: c.Product, Version: c.Version, Variant: c.Variant}
-}
-
-// variable is the name in the environment that stands for Dir.
-func (c *Config) variable() string {
-	name := strings.Map(func(r rune) rune {
-		if r >= 'a' && r <= 'z' || r >= '0' && r <= '9' {
-			return r
-		}
-		return '_'
-	}, strings.ToLower(c.Product))
-	return strings.ToUpper(name) + "_DIR"
-}
-
-func (c *Config) dir() string {
-	return cmp.Or(c.Dir, os.Getenv(c.variable()), c.Product+"-upgrades")
-}
-
-// The names of the archive store and of the record in Dir.
-const (
-	archivesName = "archives"
-	recordName   = "record.json"
-)
-
-// makeDir makes the directory, for this user alone.
-func (c *Config) makeDir(dir string) error {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("httpserver: make the directory for upgrades: %w", err)
-	}
-	info, err := os.Stat(dir)
-	if err != nil {
-		return fmt.Errorf("httpserver: %w", err)
-	}
-	if !c.NoSocket && info.Mode().Perm()&0o077 != 0 && os.PathSeparator == '/' {
-		return fmt.Errorf("httpserver: others may enter %s, and who does can upgrade this server: "+
-			"give it a directory of its own, or: chmod 700 %[1]s", dir)
-	}
-	return nil
-}
-
-// keys reads those that may sign.
-func (c *Config) keys() ([]archive.PublicKey, error) {
-	keys := c.Upgrade.Keys
-	for _, text := range c.Keys {
-		key, err := archive.ReadPublicKey(text)
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil, fmt.Errorf("httpserver: the key that signs releases: %w; if there is none yet, make it: %s upgrade keygen --out release",
-				err, filepath.Base(os.Args[0]))
-		}
-		if err != nil {
-			return nil, fmt.Errorf("httpserver: %w", err)
-		}
-		keys = append(keys, key)
-	}
-	return keys, nil
-}
-
-// complete gives the engine what a server alone needs, where nothing is set.
-func (s *Server) complete(url, dir string) (c upgrade.Config, err error) {
-	c = s.Upgrade
-	c.Started = s.Started
-	if c.Keys, err = s.keys(); err != nil {
-		return c, err
-	}
-	if c.Archives == nil {
-		archives, err := archive.OpenDir(filepath.Join(dir, archivesName))
-		if err != nil {
-			return c, err
-		}
-		c.Archives, c.StoreDir = archives, dir
-	}
-	if c.Tracking == nil {
-		record, err := tracking.NewFile(filepath.Join(dir, recordName))
-		if err != nil {
-			return c, err
-		}
-		c.Tracking = record
-	}
-	if c.Cluster == nil {
-		c.Cluster = cluster.Single(cluster.MemberID(s.Product), url)
-	}
-	if c.Restart.Restart == nil {
-		c.Restart = s.Sockets.Exec()
-	}
-	if c.Drain == nil {
-		c.Drain = s.Sockets.Drain
-	}
-	if s.data != nil {
-		s.data.Attach(&c)
-	}
-	return c, nil
-}
-
-var errNoProduct = errors.New("httpserver: Config.Product and Config.Version are required: archives name the product they are for")

@@ -23,7 +23,8 @@
 //	db := open()
 //	self.Upgrade.Stop = func(context.Context) error { return db.Close() }
 //
-// docs/server.md shows more: TLS, a login, commands of your own, other limits.
+// docs/server.md shows more: TLS, a login, commands of your own, other limits. For a server
+// that is not built around net/http there is package daemon.
 //
 // The package only calls [upgrade.New], [httpapi.New], [upgradecmd.New] and [restart.New], whose
 // settings are fields of [Config]. If your server needs something else, call them yourself.

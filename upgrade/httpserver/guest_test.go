@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -17,9 +16,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/leaderlast/leaderlast/internal/proctest"
-	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
-	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
 // With Admin set, what is not ours reaches the handler as it came.
@@ -97,26 +94,6 @@ func TestOwnShutdown(t *testing.T) {
 	}
 }
 
-// A server that was shut down for a restart ends with an error if that is called off, and not
-// before.
-func TestShutdownInARestart(t *testing.T) {
-	s, srv := config(t), &http.Server{}
-	_, ended := serving(t, s, srv)
-	c := upgrade.Config{Drain: func(context.Context) (func(), error) { return nil, srv.Close() }}
-	s.restarts.track(&c)
-	undo, err := c.Drain(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if code, text := command(t, s, "status"); code != 0 || len(ended) > 0 {
-		t.Errorf("during the restart: %d %s", code, text)
-	}
-	undo()
-	if err := <-ended; err == nil || !strings.Contains(err.Error(), "a restart that did not take place") {
-		t.Errorf("Serve returned %v", err)
-	}
-}
-
 // A lines is the output of a logger.
 type lines chan string
 
@@ -139,12 +116,13 @@ func TestSocketTrouble(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s, log := config(t), make(lines, 100)
 			s.Upgrade.Logger = hclog.New(&hclog.LoggerOptions{Output: log})
-			s.Dir = filepath.Join(t.TempDir(), "u")
+			t.Chdir(t.TempDir()) // the whole path may be too long for a socket
+			s.Dir = "u"
 			path := filepath.Join(s.Dir, socketName)
 			if err := os.Mkdir(s.Dir, 0o700); err != nil {
 				t.Fatal(err)
 			}
-			other, err := viaShortPath(path, block)
+			other, err := block(path)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -160,30 +138,5 @@ func TestSocketTrouble(t *testing.T) {
 				t.Errorf("%d %s", code, text)
 			}
 		})
-	}
-}
-
-// What the start has read is read again by the check of any restart method, from where it was.
-func TestReread(t *testing.T) {
-	t.Chdir(t.TempDir())
-	s := config(t)
-	s.Keys = []string{"release.pub"}
-	s.Upgrade.Restart = restart.Method{Restart: func(context.Context, string) error { return nil }}
-	c := s.Upgrade
-	s.reread(&c, s.Dir, nil)
-	want := fmt.Sprint(absolute("release.pub"), ": no such file")
-	t.Chdir(t.TempDir())
-	if err := c.Restart.Check(t.Context(), ""); err == nil || !strings.Contains(err.Error(), want) {
-		t.Errorf("%v, want %s", err, want)
-	}
-}
-
-// No successor could open the built-in record, which this process keeps locked.
-func TestHandOverNeedsARecordOfItsOwn(t *testing.T) {
-	s := config(t)
-	c := upgrade.Config{Restart: restart.Method{Overlaps: true}}
-	s.reread(&c, s.Dir, nil)
-	if err := c.Restart.Check(t.Context(), ""); err == nil || !strings.Contains(err.Error(), "Upgrade.Tracking") {
-		t.Error(err)
 	}
 }

@@ -7,28 +7,12 @@ import (
 	"strings"
 
 	"github.com/leaderlast/leaderlast/tracking"
-	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
 // mount puts the API beside the handler of the host, if anybody may use it there.
-func (s *Server) mount(srv *http.Server, o *upgrade.Orchestrator) error {
-	c := s.API
-	c.Upgrader = o
-	if c.Draining == nil {
-		c.Draining = s.Sockets.Draining
-	}
-	if c.Logger == nil {
-		c.Logger = s.Upgrade.Logger
-	}
+func (s *Server) mount(srv *http.Server, c httpapi.Config) error {
 	prefix := strings.TrimRight(cmp.Or(c.Prefix, httpapi.DefaultPrefix), "/")
-	members := c
-	members.Authorize = peersOnly
-	peers, err := httpapi.New(members)
-	if err != nil {
-		return err
-	}
-	s.peers.Store(peers)
 	may := c.Authorize
 	if may == nil && s.Admin != nil {
 		may = func(r *http.Request, _ httpapi.Right) error { return s.Admin(r) }
@@ -77,11 +61,3 @@ func (h *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // Unwrap lets package restart see what kind of handler the application has.
 func (h *router) Unwrap() http.Handler { return h.host }
-
-// peersOnly is for a port that only members reach.
-func peersOnly(_ *http.Request, right httpapi.Right) error {
-	if right != httpapi.RightPeer {
-		return errors.New("members ask nothing else of each other")
-	}
-	return nil
-}

@@ -4,27 +4,21 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
 	"os"
 	"os/signal"
-	"path/filepath"
-	"slices"
 	"sync/atomic"
 	"syscall"
-	"time"
 
-	"github.com/hashicorp/go-hclog"
+	"github.com/spf13/cobra"
 
-	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/certfile"
-	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/upgrade"
-	"github.com/leaderlast/leaderlast/upgrade/datacopy"
-	"github.com/leaderlast/leaderlast/upgrade/httpapi"
+	"github.com/leaderlast/leaderlast/upgrade/internal/service"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
-	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
 // A Server is a process that serves HTTP and replaces its own program. You may change its
@@ -35,34 +29,27 @@ type Server struct {
 	Started *upgrade.Started // from Boot on
 	Sockets *restart.Sockets // from Boot on: what listens by its Listen lives on
 
-	data     *datacopy.Data                       // from Boot on, if there are any
-	engine   atomic.Pointer[upgrade.Orchestrator] // once it serves
-	peers    atomic.Pointer[httpapi.Handler]      // likewise
-	restarts restarts
+	service service.Service
+}
+
+func (s *Server) settings() *service.Config {
+	return &service.Config{
+		Package: "httpserver", Product: s.Product, Version: s.Version, Variant: s.Variant,
+		Keys: s.Keys, Dir: s.Dir, NoSocket: s.NoSocket, API: s.API, Data: s.Data, Upgrade: s.Upgrade, Restart: s.Restart,
+		Serving: s.Serving, SyncTimeout: s.SyncTimeout, ShutdownTimeout: s.ShutdownTimeout,
+		Started: s.Started, Sockets: s.Sockets,
+	}
 }
 
 // Peers answers what the other members of a cluster ask of this one for upgrades, and
 // nothing else. Serve it on a port that only members reach. Also set Cluster, Tracking
 // and PeerClient of Upgrade.
-func (s *Server) Peers() http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if peers := s.peers.Load(); peers != nil {
-			peers.ServeHTTP(w, r)
-			return
-		}
-		http.Error(w, "this member is just starting", http.StatusServiceUnavailable)
-	})
-}
+func (s *Server) Peers() http.Handler { return s.service.Peers() }
 
 // Snapshot returns what this process knows of upgrades, for package metrics: see
 // [upgrade.Orchestrator.Snapshot]. Before the server serves, it has only product and
 // version.
-func (s *Server) Snapshot() upgrade.Snapshot {
-	if o := s.engine.Load(); o != nil {
-		return o.Snapshot()
-	}
-	return upgrade.Snapshot{Product: s.Product, Version: s.Version}
-}
+func (s *Server) Snapshot() upgrade.Snapshot { return s.service.Snapshot(s.Product, s.Version) }
 
 // New must be the first line of main. It records how the process was started: see
 // [upgrade.Probe]. In two cases it does not return, but ends the
@@ -73,70 +60,23 @@ func (s *Server) Snapshot() upgrade.Snapshot {
 // [upgrade.Probe] in place of New.
 func New(c Config) *Server {
 	s := &Server{Config: c}
-	s.cleanEnv()
-	upgrade.Probe(c.identity())
-	if len(os.Args) > 1 && os.Args[1] == "upgrade" {
-		ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-		code := upgradecmd.Execute(ctx, s.program())
-		stop()
-		os.Exit(code)
-	}
+	s.settings().Begin()
 	return s
 }
 
-// cleanEnv applies that setting before the engine does: New and Boot may put the previous
-// program back.
-func (s *Server) cleanEnv() {
-	if s.Upgrade.CleanEnv {
-		startup.Clean()
-	}
-}
+// Command returns the operator's commands, for a program that has commands of its own.
+// Mount them in your tree with AddCommand.
+func (s *Server) Command() *cobra.Command { return s.settings().Command() }
 
 // Boot must be called before you open anything that the next program, or the previous
 // one, opens too. If this program is no good, the previous one is put back here. After
 // Boot, Started tells which version ran before. ListenAndServe and Serve call Boot if you
 // have not.
 func (s *Server) Boot() error {
-	if s.Product == "" || s.Version == "" {
-		return errNoProduct
-	}
-	if s.Upgrade.Logger == nil {
-		s.Upgrade.Logger = hclog.Default().Named("upgrade")
-	}
-	s.cleanEnv()
-	var err error
-	if s.Started, err = upgrade.Boot(s.identity()); err != nil {
-		s.Upgrade.Logger.Warn("serves, but cannot upgrade itself", "error", err)
-	}
-	if err := s.prepareData(); err != nil {
-		return fmt.Errorf("httpserver: %w", err)
-	}
-	sockets := s.Restart
-	sockets.AcceptWhenReady = true // run says when
-	if sockets.Logger == nil {
-		sockets.Logger = s.Upgrade.Logger
-	}
-	if s.Sockets, err = restart.New(sockets); err != nil {
-		return fmt.Errorf("httpserver: %w", err)
-	}
-	s.Started.LeavesBy(s.Sockets.Exec()) // the host may open its data now
-	return nil
-}
-
-// prepareData copies the data of the host, or takes them back, if it has named them.
-func (s *Server) prepareData() error {
-	data := s.Data
-	if data.Path == "" {
-		return nil
-	}
-	data.Version = s.Version
-	dir := absolute(s.dir()) // it may be among the data, or be their directory
-	data.Skip = append(slices.Clip(data.Skip), dir, filepath.Join(dir, archivesName), filepath.Join(dir, recordName))
-	if data.Logger == nil {
-		data.Logger = s.Upgrade.Logger
-	}
-	s.data = datacopy.New(data)
-	return s.data.Prepare(s.Started)
+	c := s.settings()
+	err := s.service.Boot(c)
+	s.Started, s.Sockets, s.Upgrade.Logger = c.Started, c.Sockets, c.Upgrade.Logger
+	return err
 }
 
 // ListenAndServe serves srv on srv.Addr. It returns nil when SIGTERM, SIGINT or an
@@ -193,7 +133,7 @@ func (s *Server) ServeTLS(ctx context.Context, srv *http.Server, l net.Listener,
 		}
 		c.Certificates = []tls.Certificate{pair}
 		srv.TLSConfig = c
-		cert, key := absolute(certFile), absolute(keyFile)
+		cert, key := service.Absolute(certFile), service.Absolute(keyFile)
 		reads = append(reads, func() error { _, err := certfile.Pair(cert, key); return err })
 	}
 	return s.serve(ctx, srv, func() error { return srv.ServeTLS(l, "", "") }, "https://"+hostOf(l), reads...)
@@ -223,57 +163,29 @@ func (s *Server) serve(ctx context.Context, srv *http.Server, accept func() erro
 	if err := s.booted(); err != nil {
 		return err
 	}
-	defer s.Started.AskedToEndBy(ctx)()
-	dir := absolute(s.dir())
-	if err := s.makeDir(dir); err != nil {
-		return err
-	}
-	c, err := s.complete(url, dir)
-	if err != nil {
-		return err
-	}
-	s.reread(&c, dir, reads)
-	s.restarts.track(&c)
-	o, err := upgrade.New(c)
-	if err != nil {
-		return err
-	}
-	r := running{s: s, engine: o, public: srv, accept: accept}
-	if !s.NoSocket {
-		if r.commands, err = s.commandSocket(o, dir); err != nil {
-			return err
-		}
-		r.commands.listen(ctx)
-	}
-	s.catchUp(ctx, c.Cluster) // before members are answered: they would take this one for ready
-	s.engine.Store(o)
-	if err := s.mount(srv, o); err != nil {
-		return err
-	}
-	if err := s.Sockets.Attach(srv); err != nil {
-		return fmt.Errorf("httpserver: %w", err)
-	}
-	return r.run(ctx, func() error {
-		s.Upgrade.Logger.Info("serving", "url", url, "version", s.Version, "pid", os.Getpid(), "upgrades", dir)
-		if s.Serving == nil {
+	c := s.settings()
+	var shutDown atomic.Bool
+	return s.service.Run(ctx, c, service.App{
+		URL: url, Rereads: reads,
+		Mount: func(o *upgrade.Orchestrator) error {
+			if err := s.mount(srv, c.APIConfig(o)); err != nil {
+				return err
+			}
+			if err := s.Sockets.Attach(srv); err != nil {
+				return fmt.Errorf("httpserver: %w", err)
+			}
 			return nil
-		}
-		return s.Serving()
+		},
+		Servers: []func() error{func() error {
+			err := accept()
+			shutDown.Store(errors.Is(err, http.ErrServerClosed))
+			return err
+		}},
+		Shutdown: func(ctx context.Context) error {
+			if shutDown.Load() { // the application waits for its requests as long as it likes, and its hooks run once
+				return nil
+			}
+			return c.ShutdownHTTP(ctx, srv)
+		},
 	})
 }
-
-// catchUp waits until this member has what the others have. The port is open by then, and
-// clients wait in its queue: a member that joins by a request to this one is not refused.
-func (s *Server) catchUp(ctx context.Context, members cluster.Membership) {
-	most := cmp.Or(s.SyncTimeout, syncTimeout)
-	if most < 0 {
-		return
-	}
-	limit, cancel := context.WithTimeoutCause(ctx, most, fmt.Errorf("not within %v", most))
-	defer cancel()
-	if err := members.Sync(limit); err != nil && ctx.Err() == nil {
-		s.Upgrade.Logger.Warn("serves what it has, and may be behind the other members", "because", err)
-	}
-}
-
-const syncTimeout = 10 * time.Second

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -20,6 +19,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/spf13/cobra"
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/proctest"
@@ -29,6 +29,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
+
+// socketName is that of the socket for commands in Dir.
+const socketName = "socket"
 
 // config is that of a server whose program is a file of the test.
 func config(t *testing.T) *Server {
@@ -41,7 +44,7 @@ func config(t *testing.T) *Server {
 	s.Upgrade.AllowUnsigned, s.Upgrade.Watch = true, upgrade.WatchNever
 	s.Upgrade.Logger = hclog.NewNullLogger()
 	var err error
-	if s.Started, err = upgrade.BootAt(program, s.identity(), upgrade.Process{}); err != nil {
+	if s.Started, err = upgrade.BootAt(program, upgrade.Identity{Product: s.Product, Version: s.Version}, upgrade.Process{}); err != nil {
 		t.Fatal(err)
 	}
 	if s.Sockets, err = restart.New(s.Restart); err != nil {
@@ -160,7 +163,8 @@ func command(t *testing.T, s *Server, args ...string) (int, string) {
 	other := &Server{Config: Config{Product: s.Product, Version: s.Version}}
 	t.Setenv("HELLO_DIR", s.Dir)
 	var out bytes.Buffer
-	root := other.program()
+	root := &cobra.Command{Use: "hello"}
+	root.AddCommand(other.Command())
 	root.SetOut(&out)
 	root.SetErr(&out)
 	root.SetArgs(append([]string{"upgrade"}, args...))
@@ -201,11 +205,6 @@ func TestCommandsElsewhere(t *testing.T) {
 	for _, dir := range []string{"", "data"} {
 		asked(dir, upgradecmd.CodeUnknown, "export HELLO_DIR=data/upgrades")
 	}
-	var no *upgrade.Refusal
-	if err := s.noServer("data", fs.ErrPermission); !errors.As(err, &no) || no.Kind != upgrade.Forbidden ||
-		!strings.Contains(no.Message, "only the user of the server") {
-		t.Errorf("a directory of another user: %v", err)
-	}
 }
 
 // The commands find the server by its directory, whatever it serves on, and need no
@@ -238,33 +237,6 @@ func TestCommands(t *testing.T) {
 	}
 	if err := stop(); err != nil {
 		t.Error(err)
-	}
-}
-
-// The data that the host names are copied for the version from before, and the copy goes
-// with the commit.
-func TestData(t *testing.T) {
-	s := config(t)
-	s.Data.Path = filepath.Join(t.TempDir(), "notes.db")
-	if err := os.WriteFile(s.Data.Path, []byte("notes"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	s.Started.UpgradedFrom = "0.9.0"
-	if err := s.prepareData(); err != nil {
-		t.Fatal(err)
-	}
-	if b, err := os.ReadFile(s.Data.Path + ".copy.0.9.0"); err != nil || string(b) != "notes" {
-		t.Errorf("the copy is %q: %v", b, err)
-	}
-	c, err := s.complete("http://127.0.0.1", t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := c.Committed(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := os.Stat(s.Data.Path + ".copy.0.9.0"); !os.IsNotExist(err) {
-		t.Errorf("the copy is still there: %v", err)
 	}
 }
 
@@ -308,7 +280,7 @@ func TestSettings(t *testing.T) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
-	if err := (&Server{}).Boot(); !errors.Is(err, errNoProduct) {
+	if err := (&Server{}).Boot(); err == nil || !strings.HasPrefix(err.Error(), "httpserver: Config.Product and Config.Version are") {
 		t.Errorf("nothing set: %v", err)
 	}
 }

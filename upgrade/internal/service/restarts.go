@@ -1,4 +1,4 @@
-package httpserver
+package service
 
 import (
 	"context"
@@ -7,7 +7,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// restarts knows whether a restart is under way. The application may shut its http.Server
+// restarts knows whether a restart is under way. The application may shut its servers
 // down as a part of one, and main must not end then.
 type restarts struct {
 	mu    sync.Mutex

@@ -1,4 +1,4 @@
-package httpserver
+package service
 
 import (
 	"cmp"
@@ -32,8 +32,9 @@ const socketCheck = time.Second
 // logged, and never ends the server.
 type commandSocket struct {
 	*http.Server
-	s   *Server
-	dir string
+	config   *Config
+	restarts *restarts
+	dir      string
 
 	listener net.Listener // nil while there is none
 	file     fs.FileInfo
@@ -41,19 +42,20 @@ type commandSocket struct {
 	failure  string        // that was logged last
 }
 
-func (s *Server) commandSocket(o *upgrade.Orchestrator, dir string) (*commandSocket, error) {
+func (s *Service) commandSocket(config *Config, o *upgrade.Orchestrator, dir string) (*commandSocket, error) {
 	api, err := httpapi.New(httpapi.Config{
 		Upgrader:  o,
 		Authorize: func(*http.Request, httpapi.Right) error { return nil },
 		Principal: func(r *http.Request) string { return cmp.Or(r.Header.Get(operatorHeader), "local") },
-		Draining:  s.Sockets.Draining,
-		Logger:    s.Upgrade.Logger,
+		Draining:  config.Sockets.Draining,
+		Logger:    config.Upgrade.Logger,
 	})
 	if err != nil {
 		return nil, err
 	}
-	c := &commandSocket{Server: &http.Server{Handler: api, ReadHeaderTimeout: 5 * time.Second}, s: s, dir: dir}
-	return c, s.Sockets.Attach(c.Server)
+	srv := &http.Server{Handler: api, ReadHeaderTimeout: 5 * time.Second}
+	c := &commandSocket{Server: srv, config: config, restarts: &s.restarts, dir: dir}
+	return c, config.Sockets.Attach(c.Server)
 }
 
 // serve accepts commands until ctx is done. It makes the socket again whenever that is gone:
@@ -61,11 +63,11 @@ func (s *Server) commandSocket(o *upgrade.Orchestrator, dir string) (*commandSoc
 func (c *commandSocket) serve(ctx context.Context) {
 	c.accept()
 	for wait.For(ctx, socketCheck) == nil {
-		if c.s.restarts.underWay() || c.works() {
+		if c.restarts.underWay() || c.works() {
 			continue
 		}
 		if c.listen(ctx); c.listener != nil {
-			c.s.Upgrade.Logger.Info("made the socket for the operator's commands again", "socket", c.path())
+			c.config.Upgrade.Logger.Info("made the socket for the operator's commands again", "socket", c.path())
 			c.accept()
 		}
 	}
@@ -105,16 +107,16 @@ func (c *commandSocket) listen(ctx context.Context) {
 		c.failure = ""
 	} else if err.Error() != c.failure && ctx.Err() == nil {
 		c.failure = err.Error()
-		c.s.Upgrade.Logger.Warn("no socket for the operator's commands: the server serves, but they cannot reach it",
+		c.config.Upgrade.Logger.Warn("no socket for the operator's commands: the server serves, but they cannot reach it",
 			"socket", c.path(), "error", err)
 	}
 }
 
 func (c *commandSocket) bind(ctx context.Context) (net.Listener, error) {
-	if err := c.s.makeDir(c.dir); err != nil {
+	if err := c.config.makeDir(c.dir); err != nil {
 		return nil, err
 	}
-	l, err := viaShortPath(c.path(), func(addr string) (net.Listener, error) { return c.s.Sockets.Listen(ctx, "unix", addr) })
+	l, err := viaShortPath(c.path(), func(addr string) (net.Listener, error) { return c.config.Sockets.Listen(ctx, "unix", addr) })
 	var op *net.OpError
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):

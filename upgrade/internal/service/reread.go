@@ -1,4 +1,4 @@
-package httpserver
+package service
 
 import (
 	"context"
@@ -16,25 +16,25 @@ import (
 // reread makes the Check of the restart method repeat what this package has read at the start:
 // the keys and the directory. more has further reads, such as that of the certificate. If the
 // next program failed there, so would this one when it is put back.
-func (s *Server) reread(c *upgrade.Config, dir string, more []func() error) {
+func (c *Config) reread(u *upgrade.Config, dir string, more []func() error) {
 	reads := slices.Clone(more)
-	for _, text := range s.Keys {
+	for _, text := range c.Keys {
 		if _, err := archive.ParsePublicKey(text); err != nil {
-			file := absolute(text)
+			file := Absolute(text)
 			reads = append(reads, func() error { _, err := archive.ReadPublicKey(file); return err })
 		}
 	}
-	reads = append(reads, func() error { return s.makeDir(dir) })
-	if s.Upgrade.Archives == nil {
+	reads = append(reads, func() error { return c.makeDir(dir) })
+	if c.Upgrade.Archives == nil {
 		reads = append(reads, func() error { _, err := archive.OpenDir(filepath.Join(dir, archivesName)); return err })
 	}
-	method, start := c.Restart, startup.Get()
+	method, start := u.Restart, startup.Get()
 	// A supervisor starts the next program with the rights that this one may have dropped.
 	regains := func() bool {
 		return !method.InPlace && !method.Overlaps && start.Rights != nil && start.Rights.UID != startup.CurrentRights().UID
 	}
-	locked := method.Overlaps && s.Upgrade.Tracking == nil
-	c.Restart.Check = func(ctx context.Context, path string) error {
+	locked := method.Overlaps && c.Upgrade.Tracking == nil
+	u.Restart.Check = func(ctx context.Context, path string) error {
 		if locked {
 			return errors.New("this process keeps its record of upgrades locked, so no successor could open it: " +
 				"restart by exec, or set Upgrade.Tracking and close that in HandOverConfig.Release")
@@ -51,8 +51,8 @@ func (s *Server) reread(c *upgrade.Config, dir string, more []func() error) {
 	}
 }
 
-// absolute names the file that path names now, wherever the working directory is later.
-func absolute(path string) string {
+// Absolute names the file that path names now, wherever the working directory is later.
+func Absolute(path string) string {
 	if whole, err := filepath.Abs(path); err == nil {
 		return whole
 	}

@@ -1,4 +1,4 @@
-package httpserver
+package service
 
 import (
 	"cmp"
@@ -26,39 +26,38 @@ import (
 // operatorHeader says who types a command at this machine.
 const operatorHeader = "Upgrade-Operator"
 
-// Command returns the operator's commands, for a program that has commands of its own.
-// Mount them in your tree with AddCommand.
-func (s *Server) Command() *cobra.Command {
-	dir := cmp.Or(os.Getenv(s.variable()), s.dir()) // the server may have been given another one by a flag
+// Command returns the operator's commands, which find the server by its directory.
+func (c *Config) Command() *cobra.Command {
+	dir := cmp.Or(os.Getenv(c.variable()), c.dir()) // the server may have been given another one by a flag
 	socket := filepath.Join(dir, socketName)
-	here := "http://" + s.Product
+	here := "http://" + c.Product
 	return upgradecmd.New(upgradecmd.Config{
-		Product:   s.Product,
+		Product:   c.Product,
 		Endpoints: []string{here},
-		EnvPrefix: s.variable()[:len(s.variable())-len("DIR")],
+		EnvPrefix: c.variable()[:len(c.variable())-len("DIR")],
 		Connect: func(ctx context.Context, t upgradecmd.Target) (httpapi.ClientConfig, error) {
-			c := httpapi.ClientConfig{Servers: t.Endpoints}
+			client := httpapi.ClientConfig{Servers: t.Endpoints}
 			if t.Token != "" {
-				c.Auth = httpapi.BearerAuth(t.Token)
+				client.Auth = httpapi.BearerAuth(t.Token)
 			}
 			if len(t.Endpoints) != 1 || t.Endpoints[0] != here {
-				return c, nil
+				return client, nil
 			}
 			if err := awaitSocket(ctx, socket); err != nil {
-				return c, s.noServer(dir, err)
+				return client, c.noServer(dir, err)
 			}
-			c.OnlyServers = true
-			c.Auth = func(r *http.Request) error {
+			client.OnlyServers = true
+			client.Auth = func(r *http.Request) error {
 				r.Header.Set(operatorHeader, operator())
 				return nil
 			}
-			c.HTTP = &http.Client{Transport: &http.Transport{
+			client.HTTP = &http.Client{Transport: &http.Transport{
 				DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 					return dialSocket(ctx, socket)
 				},
 				ExpectContinueTimeout: 5 * time.Second, // a refusal of an upload comes before the body
 			}}
-			return c, nil
+			return client, nil
 		},
 	})
 }
@@ -76,7 +75,7 @@ func awaitSocket(ctx context.Context, path string) error {
 }
 
 // noServer says why no server is found by the directory dir, and how to name the right one.
-func (s *Server) noServer(dir string, err error) error {
+func (c *Config) noServer(dir string, err error) error {
 	if whole, err := filepath.Abs(dir); err == nil {
 		dir = whole
 	}
@@ -86,14 +85,14 @@ func (s *Server) noServer(dir string, err error) error {
 			Remedy:  "give the command as one of them, with sudo for example"}
 	}
 	lacks := "there is no " + socketName + " in it"
-	todo := "start the server; if it runs, name its directory, which it logs as upgrades=DIR:  export " + s.variable() + "=DIR"
+	todo := "start the server; if it runs, name its directory, which it logs as upgrades=DIR:  export " + c.variable() + "=DIR"
 	if _, err := os.Stat(dir); err != nil {
 		lacks = "there is no such directory"
 	} else {
 		todo += " ; if this is that directory, its log says why it has no socket"
 	}
-	if others := s.others(dir); len(others) > 0 {
-		todo = "name the directory of the server that runs here:  export " + s.variable() + "=" + strings.Join(others, "  or  "+s.variable()+"=")
+	if others := c.others(dir); len(others) > 0 {
+		todo = "name the directory of the server that runs here:  export " + c.variable() + "=" + strings.Join(others, "  or  "+c.variable()+"=")
 	}
 	return &upgrade.Refusal{Kind: upgrade.Unavailable, Reason: reasons.NoServer,
 		Message: "no server was found with " + dir + " as its directory for upgrades: " + lacks, Remedy: todo}
@@ -101,7 +100,7 @@ func (s *Server) noServer(dir string, err error) error {
 
 // others are directories for upgrades in which a server answers, near dir and where the
 // command was given. It looks only where servers usually have them.
-func (s *Server) others(dir string) (found []string) {
+func (c *Config) others(dir string) (found []string) {
 	var near []string
 	if entries, err := os.ReadDir("."); err == nil {
 		for _, e := range entries[:min(len(entries), 100)] {
@@ -112,7 +111,7 @@ func (s *Server) others(dir string) (found []string) {
 		near = append(near, dir)
 	}
 	for _, parent := range near {
-		for _, name := range []string{"upgrades", s.Product + "-upgrades"} {
+		for _, name := range []string{"upgrades", c.Product + "-upgrades"} {
 			other := filepath.Join(parent, name)
 			info, err := os.Stat(filepath.Join(other, socketName))
 			if err != nil || info.Mode()&fs.ModeSocket == 0 || slices.Contains(found, other) {
@@ -142,10 +141,10 @@ func operator() string {
 }
 
 // program is the root of the commands where the host has none.
-func (s *Server) program() *cobra.Command {
+func (c *Config) program() *cobra.Command {
 	root := &cobra.Command{Use: filepath.Base(os.Args[0]), SilenceUsage: true}
 	root.SetErrPrefix("error:")
 	root.SetFlagErrorFunc(upgradecmd.FlagError)
-	root.AddCommand(s.Command())
+	root.AddCommand(c.Command())
 	return root
 }

@@ -1,0 +1,160 @@
+package service
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/datacopy"
+	"github.com/leaderlast/leaderlast/upgrade/httpapi"
+	"github.com/leaderlast/leaderlast/upgrade/restart"
+)
+
+// A Config is a copy of the public fields of a httpserver.Server or a daemon.Server, which
+// describe them. Applications change those between calls, so each call gets a new copy.
+type Config struct {
+	Package string // the one that the application has called; errors begin with it
+
+	Product, Version, Variant string
+
+	Keys     []string
+	Dir      string
+	NoSocket bool
+	API      httpapi.Config
+	Data     datacopy.Config
+	Upgrade  upgrade.Config
+	Restart  restart.Config
+	Serving  func() error
+
+	SyncTimeout, ShutdownTimeout time.Duration
+
+	// Boot sets these, and Upgrade.Logger if that is nil.
+	Started *upgrade.Started
+	Sockets *restart.Sockets
+}
+
+// defaultTimeout stands for a SyncTimeout or ShutdownTimeout of zero.
+const defaultTimeout = 10 * time.Second
+
+// ShutdownLimit is ShutdownTimeout, or its default.
+func (c *Config) ShutdownLimit() time.Duration { return cmp.Or(c.ShutdownTimeout, defaultTimeout) }
+
+// APIConfig is API for the engine o, with the defaults that it has for every port.
+func (c *Config) APIConfig(o *upgrade.Orchestrator) httpapi.Config {
+	api := c.API
+	api.Upgrader = o
+	if api.Draining == nil {
+		api.Draining = c.Sockets.Draining
+	}
+	if api.Logger == nil {
+		api.Logger = c.Upgrade.Logger
+	}
+	return api
+}
+
+func (c *Config) errorf(format string, args ...any) error {
+	return fmt.Errorf("%s: %w", c.Package, fmt.Errorf(format, args...))
+}
+
+func (c *Config) identity() upgrade.Identity {
+	return upgrade.Identity{Product: c.Product, Version: c.Version, Variant: c.Variant}
+}
+
+// variable is the name in the environment that stands for Dir.
+func (c *Config) variable() string {
+	name := strings.Map(func(r rune) rune {
+		if r >= 'a' && r <= 'z' || r >= '0' && r <= '9' {
+			return r
+		}
+		return '_'
+	}, strings.ToLower(c.Product))
+	return strings.ToUpper(name) + "_DIR"
+}
+
+func (c *Config) dir() string {
+	return cmp.Or(c.Dir, os.Getenv(c.variable()), c.Product+"-upgrades")
+}
+
+// The names of the archive store and of the record in Dir.
+const (
+	archivesName = "archives"
+	recordName   = "record.json"
+)
+
+// makeDir makes the directory, for this user alone.
+func (c *Config) makeDir(dir string) error {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return c.errorf("make the directory for upgrades: %w", err)
+	}
+	info, err := os.Stat(dir)
+	if err != nil {
+		return c.errorf("%w", err)
+	}
+	if !c.NoSocket && info.Mode().Perm()&0o077 != 0 && os.PathSeparator == '/' {
+		return c.errorf("others may enter %s, and who does can upgrade this server: "+
+			"give it a directory of its own, or: chmod 700 %[1]s", dir)
+	}
+	return nil
+}
+
+// keys reads those that may sign.
+func (c *Config) keys() ([]archive.PublicKey, error) {
+	keys := c.Upgrade.Keys
+	for _, text := range c.Keys {
+		key, err := archive.ReadPublicKey(text)
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil, c.errorf("the key that signs releases: %w; if there is none yet, make it: %s upgrade keygen --out release",
+				err, filepath.Base(os.Args[0]))
+		}
+		if err != nil {
+			return nil, c.errorf("%w", err)
+		}
+		keys = append(keys, key)
+	}
+	return keys, nil
+}
+
+// complete gives the engine what a server alone needs, where nothing is set.
+func (s *Service) complete(c *Config, url, dir string) (u upgrade.Config, err error) {
+	u = c.Upgrade
+	u.Started = c.Started
+	if u.Keys, err = c.keys(); err != nil {
+		return u, err
+	}
+	if u.Archives == nil {
+		archives, err := archive.OpenDir(filepath.Join(dir, archivesName))
+		if err != nil {
+			return u, err
+		}
+		u.Archives, u.StoreDir = archives, dir
+	}
+	if u.Tracking == nil {
+		record, err := tracking.NewFile(filepath.Join(dir, recordName))
+		if err != nil {
+			return u, err
+		}
+		u.Tracking = record
+	}
+	if u.Cluster == nil {
+		u.Cluster = cluster.Single(cluster.MemberID(c.Product), url)
+	}
+	if u.Restart.Restart == nil {
+		u.Restart = c.Sockets.Exec()
+	}
+	if u.Drain == nil {
+		u.Drain = c.Sockets.Drain
+	}
+	if s.data != nil {
+		s.data.Attach(&u)
+	}
+	return u, nil
+}

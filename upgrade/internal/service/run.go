@@ -1,0 +1,200 @@
+package service
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"sync"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/httpapi"
+)
+
+// errShutDown is why Run ends if the application has shut one of its servers down.
+var errShutDown = errors.New("the server was shut down")
+
+// An App is what Run serves.
+type App struct {
+	URL     string         // at which operators reach it; may be ""
+	Rereads []func() error // repeat what the caller has read from files
+
+	// Mount is called when the engine is there, before any client is accepted. It may be nil.
+	Mount func(*upgrade.Orchestrator) error
+
+	// Servers run side by side. One that returns nil or http.ErrServerClosed was shut down by
+	// the application.
+	Servers []func() error
+
+	// Shutdown ends the servers when the process is to end.
+	Shutdown func(context.Context) error
+}
+
+// running is what a Service has while it serves.
+type running struct {
+	*Service
+	c        *Config
+	app      App
+	dir      string
+	o        *upgrade.Orchestrator
+	commands *commandSocket // nil with NoSocket
+
+	keepSockets func() // of the restart method; may be nil
+}
+
+// Run serves until ctx is done, which counts as a request to end, or until a server of app has
+// returned. Boot has been called.
+func (s *Service) Run(ctx context.Context, c *Config, app App) error {
+	defer c.Started.AskedToEndBy(ctx)()
+	if s.booted != nil && *s.booted != c.bootSettings() {
+		c.Upgrade.Logger.Warn("changes of Config.Restart or Config.Data have no effect: make them before Boot and the first Listen")
+	}
+	r := &running{Service: s, c: c, app: app, dir: Absolute(c.dir())}
+	if err := r.prepare(ctx); err != nil {
+		return err
+	}
+	return r.serve(ctx)
+}
+
+// prepare does all that may fail before the first client is accepted.
+func (r *running) prepare(ctx context.Context) error {
+	c := r.c
+	if err := c.makeDir(r.dir); err != nil {
+		return err
+	}
+	u, err := r.complete(c, r.app.URL, r.dir)
+	if err != nil {
+		return err
+	}
+	c.reread(&u, r.dir, r.app.Rereads)
+	r.restarts.track(&u)
+	r.keepSockets = u.Restart.KeepSockets
+	if r.o, err = upgrade.New(u); err != nil {
+		return err
+	}
+	if !c.NoSocket {
+		if r.commands, err = r.commandSocket(c, r.o, r.dir); err != nil {
+			return err
+		}
+		r.commands.listen(ctx)
+	}
+	c.catchUp(ctx, u.Cluster) // before members are answered: they would take this one for ready
+	r.engine.Store(r.o)
+	members := c.APIConfig(r.o)
+	members.Authorize = peersOnly
+	peers, err := httpapi.New(members)
+	if err != nil {
+		return err
+	}
+	r.peers.Store(peers)
+	if r.app.Mount == nil {
+		return nil
+	}
+	return r.app.Mount(r.o)
+}
+
+// catchUp waits until this member has what the others have. The port is open by then, and
+// clients wait in its queue: a member that joins by a request to this one is not refused.
+func (c *Config) catchUp(ctx context.Context, members cluster.Membership) {
+	most := cmp.Or(c.SyncTimeout, defaultTimeout)
+	if most < 0 {
+		return
+	}
+	limit, cancel := context.WithTimeoutCause(ctx, most, fmt.Errorf("not within %v", most))
+	defer cancel()
+	if err := members.Sync(limit); err != nil && ctx.Err() == nil {
+		c.Upgrade.Logger.Warn("serves what it has, and may be behind the other members", "because", err)
+	}
+}
+
+// peersOnly is for a port that only members reach.
+func peersOnly(_ *http.Request, right httpapi.Right) error {
+	if right != httpapi.RightPeer {
+		return errors.New("members ask nothing else of each other")
+	}
+	return nil
+}
+
+func (r *running) serve(asked context.Context) error {
+	ctx, cancel := context.WithCancelCause(asked)
+	var keeper sync.WaitGroup
+	defer keeper.Wait()
+	defer cancel(nil)
+	for _, serve := range r.app.Servers {
+		go func() { cancel(r.afterServer(ctx, serve())) }()
+	}
+	if r.commands != nil {
+		keeper.Go(func() { r.commands.serve(ctx) })
+	}
+	if err := r.begin(); err != nil {
+		cancel(err)
+	}
+	if err := r.o.Run(ctx); err != nil {
+		return err
+	}
+	var failed []error
+	if why := context.Cause(ctx); asked.Err() == nil && why != errShutDown {
+		failed = append(failed, why)
+		if r.c.Started.UpgradedFrom != "" && r.keepSockets != nil {
+			r.keepSockets() // the watchdog closes what this process closes, and the previous binary needs them
+		}
+	}
+	last, stop := context.WithTimeout(context.WithoutCancel(ctx), r.c.ShutdownLimit())
+	defer stop()
+	failed = append(failed, r.app.Shutdown(last))
+	if keeper.Wait(); r.commands != nil {
+		failed = append(failed, r.c.ShutdownHTTP(last, r.commands.Server))
+	}
+	return errors.Join(failed...)
+}
+
+// begin lets clients in, and says so.
+func (r *running) begin() error {
+	c := r.c
+	if err := c.Sockets.Ready(); err != nil {
+		c.Upgrade.Logger.Warn("the service manager was not told that the server serves", "error", err)
+	}
+	facts := []any{"version", c.Version, "pid", os.Getpid(), "upgrades", r.dir}
+	if r.app.URL != "" {
+		facts = append([]any{"url", r.app.URL}, facts...)
+	}
+	c.Upgrade.Logger.Info("serving", facts...)
+	if c.Serving == nil {
+		return nil
+	}
+	return c.Serving()
+}
+
+// afterServer returns why Run ends, now that a server has returned err. In a restart it returns
+// only when that is called off.
+func (r *running) afterServer(ctx context.Context, err error) error {
+	if calledOff := r.restarts.calledOff(); calledOff != nil {
+		select {
+		case <-calledOff:
+		case <-ctx.Done():
+		}
+		if shutDown(err) {
+			return r.c.errorf("the server was shut down for a restart that did not take place; start it again, " +
+				"and call Shutdown in Upgrade.Stop, not before")
+		}
+	}
+	if shutDown(err) {
+		return errShutDown
+	}
+	return r.c.errorf("serve: %w", err)
+}
+
+func shutDown(err error) bool { return err == nil || errors.Is(err, http.ErrServerClosed) }
+
+// ShutdownHTTP shuts srv down, and cuts off the requests that outlast ctx.
+func (c *Config) ShutdownHTTP(ctx context.Context, srv *http.Server) error {
+	err := srv.Shutdown(ctx)
+	if errors.Is(err, context.DeadlineExceeded) {
+		c.Upgrade.Logger.Warn("requests did not end in time, and are cut off", "after", c.ShutdownLimit())
+		return srv.Close()
+	}
+	return err
+}

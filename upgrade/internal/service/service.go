@@ -1,0 +1,129 @@
+package service
+
+import (
+	"context"
+	"net/http"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/leaderlast/leaderlast/internal/startup"
+	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/datacopy"
+	"github.com/leaderlast/leaderlast/upgrade/httpapi"
+	"github.com/leaderlast/leaderlast/upgrade/restart"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
+)
+
+// A Service is the state of a process that replaces its own program. The zero value has not
+// booted.
+type Service struct {
+	booted   *bootSettings                        // from Boot on
+	data     *datacopy.Data                       // likewise, if there are any
+	engine   atomic.Pointer[upgrade.Orchestrator] // once it serves
+	peers    atomic.Pointer[httpapi.Handler]      // likewise
+	restarts restarts
+}
+
+// bootSettings are those that only Boot reads, as far as they can be compared.
+type bootSettings struct {
+	data                                    string
+	lameDuck, drainBound, quiet, closeAfter time.Duration
+	cutRequests, keepChildren               bool
+}
+
+func (c *Config) bootSettings() bootSettings {
+	r := c.Restart
+	return bootSettings{c.Data.Path, r.LameDuck, r.DrainBound, r.Quiet, r.CloseAfter, r.CutRequests, r.KeepChildren}
+}
+
+// Begin is the first line of main. It does not return if this process is a probe, a watchdog or
+// a command of the operator.
+func (c *Config) Begin() {
+	c.cleanEnv()
+	upgrade.Probe(c.identity())
+	if len(os.Args) > 1 && os.Args[1] == "upgrade" {
+		ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+		code := upgradecmd.Execute(ctx, c.program())
+		stop()
+		os.Exit(code)
+	}
+}
+
+// cleanEnv applies that setting before the engine does: Begin and Boot may roll back.
+func (c *Config) cleanEnv() {
+	if c.Upgrade.CleanEnv {
+		startup.Clean()
+	}
+}
+
+// Boot reads the journal, which may roll back, prepares the data and takes the sockets over.
+func (s *Service) Boot(c *Config) error {
+	if c.Product == "" || c.Version == "" {
+		return c.errorf("Config.Product and Config.Version are required: archives name the product they are for")
+	}
+	if c.Upgrade.Logger == nil {
+		c.Upgrade.Logger = hclog.Default().Named("upgrade")
+	}
+	c.cleanEnv()
+	var err error
+	if c.Started, err = upgrade.Boot(c.identity()); err != nil {
+		c.Upgrade.Logger.Warn("serves, but cannot upgrade itself", "error", err)
+	}
+	if err := s.prepareData(c); err != nil {
+		return c.errorf("%w", err)
+	}
+	sockets := c.Restart
+	sockets.AcceptWhenReady = true // Run says when
+	if sockets.Logger == nil {
+		sockets.Logger = c.Upgrade.Logger
+	}
+	if c.Sockets, err = restart.New(sockets); err != nil {
+		return c.errorf("%w", err)
+	}
+	c.Started.LeavesBy(c.Sockets.Exec()) // the application may open its data now
+	booted := c.bootSettings()
+	s.booted = &booted
+	return nil
+}
+
+// prepareData copies the application's data, or restores them, if it has named them.
+func (s *Service) prepareData(c *Config) error {
+	data := c.Data
+	if data.Path == "" {
+		return nil
+	}
+	data.Version = c.Version
+	dir := Absolute(c.dir()) // it may be among the data, or be their directory
+	data.Skip = append(slices.Clip(data.Skip), dir, filepath.Join(dir, archivesName), filepath.Join(dir, recordName))
+	if data.Logger == nil {
+		data.Logger = c.Upgrade.Logger
+	}
+	s.data = datacopy.New(data)
+	return s.data.Prepare(c.Started)
+}
+
+// Peers answers the requests of other members, once this one serves.
+func (s *Service) Peers() http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if peers := s.peers.Load(); peers != nil {
+			peers.ServeHTTP(w, r)
+			return
+		}
+		http.Error(w, "this member is just starting", http.StatusServiceUnavailable)
+	})
+}
+
+// Snapshot is that of the engine. Until there is one, it has only product and version.
+func (s *Service) Snapshot(product, version string) upgrade.Snapshot {
+	if o := s.engine.Load(); o != nil {
+		return o.Snapshot()
+	}
+	return upgrade.Snapshot{Product: product, Version: version}
+}

@@ -1,0 +1,166 @@
+package service
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/restart"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
+)
+
+// config is that of a booted server whose program is a file of the test.
+func config(t *testing.T) *Config {
+	t.Helper()
+	program := filepath.Join(t.TempDir(), "hello")
+	if err := os.WriteFile(program, []byte("program"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	c := &Config{Package: "test", Product: "hello", Version: "1.0.0", Dir: filepath.Join(t.TempDir(), "u")}
+	c.Upgrade = upgrade.Config{AllowUnsigned: true, Watch: upgrade.WatchNever, Logger: hclog.NewNullLogger()}
+	var err error
+	if c.Started, err = upgrade.BootAt(program, c.identity(), upgrade.Process{}); err != nil {
+		t.Fatal(err)
+	}
+	if c.Sockets, err = restart.New(c.Restart); err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+// run runs s with one server, and returns once it serves. What Run returns comes on the channel.
+func run(t *testing.T, s *Service, c *Config, server func() error) <-chan error {
+	t.Helper()
+	serves, result := make(chan struct{}), make(chan error, 1)
+	c.Serving = func() error { close(serves); return nil }
+	app := App{Servers: []func() error{server}, Shutdown: func(context.Context) error { return nil }}
+	go func() { result <- s.Run(t.Context(), c, app); close(result) }()
+	t.Cleanup(func() { <-result })
+	select {
+	case <-serves:
+	case err := <-result:
+		t.Fatalf("Run returned %v", err)
+	}
+	return result
+}
+
+// A server that returns in a restart, in whatever way, ends Run only when that is called off.
+func TestServerReturnsInARestart(t *testing.T) {
+	for returns, want := range map[error]string{
+		nil:                  "a restart that did not take place",
+		http.ErrServerClosed: "a restart that did not take place",
+		net.ErrClosed:        "test: serve: " + net.ErrClosed.Error(),
+	} {
+		s, c, shut := new(Service), config(t), make(chan struct{})
+		ended := run(t, s, c, func() error { <-shut; return returns })
+		u := upgrade.Config{Drain: func(context.Context) (func(), error) { close(shut); return nil, nil }}
+		s.restarts.track(&u)
+		undo, err := u.Drain(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		var out bytes.Buffer
+		root := c.program()
+		root.SetOut(&out)
+		root.SetErr(&out)
+		root.SetArgs([]string{"upgrade", "status"})
+		if code := upgradecmd.Execute(t.Context(), root); code != 0 || len(ended) > 0 {
+			t.Errorf("%v, during the restart: %d %s", returns, code, &out)
+		}
+		undo()
+		if err := <-ended; err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v: Run returned %v, want %q", returns, err, want)
+		}
+	}
+}
+
+// A setting that only Boot reads is not passed over in silence if it comes later.
+func TestSettingAfterBoot(t *testing.T) {
+	for _, late := range []bool{false, true} {
+		var log bytes.Buffer
+		c := config(t)
+		c.Upgrade.Logger = hclog.New(&hclog.LoggerOptions{Output: &log, Level: hclog.Warn})
+		booted := c.bootSettings()
+		if late {
+			c.Restart.CloseAfter = time.Second
+		}
+		shut := make(chan struct{})
+		ended := run(t, &Service{booted: &booted}, c, func() error { <-shut; return nil })
+		close(shut)
+		if err := <-ended; err != nil || strings.Contains(log.String(), "have no effect") != late {
+			t.Errorf("late %v: Run returned %v, and logged:\n%s", late, err, &log)
+		}
+	}
+}
+
+func TestDirectoryOfAnotherUser(t *testing.T) {
+	var no *upgrade.Refusal
+	if err := config(t).noServer("data", fs.ErrPermission); !errors.As(err, &no) || no.Kind != upgrade.Forbidden ||
+		!strings.Contains(no.Message, "only the user of the server") {
+		t.Error(err)
+	}
+}
+
+// What the start has read is read again by the check of any restart method, from where it was.
+func TestReread(t *testing.T) {
+	t.Chdir(t.TempDir())
+	c := config(t)
+	c.Keys = []string{"release.pub"}
+	c.Upgrade.Restart = restart.Method{Restart: func(context.Context, string) error { return nil }}
+	u := c.Upgrade
+	c.reread(&u, c.Dir, nil)
+	want := fmt.Sprint(Absolute("release.pub"), ": no such file")
+	t.Chdir(t.TempDir())
+	if err := u.Restart.Check(t.Context(), ""); err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("%v, want %s", err, want)
+	}
+}
+
+// No successor could open the built-in record, which this process keeps locked.
+func TestHandOverNeedsARecordOfItsOwn(t *testing.T) {
+	c := config(t)
+	u := upgrade.Config{Restart: restart.Method{Overlaps: true}}
+	c.reread(&u, c.Dir, nil)
+	if err := u.Restart.Check(t.Context(), ""); err == nil || !strings.Contains(err.Error(), "Upgrade.Tracking") {
+		t.Error(err)
+	}
+}
+
+// The data that the application names are copied for the version from before, and the copy goes
+// with the commit.
+func TestData(t *testing.T) {
+	c, service := config(t), new(Service)
+	c.Data.Path = filepath.Join(t.TempDir(), "notes.db")
+	if err := os.WriteFile(c.Data.Path, []byte("notes"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c.Started.UpgradedFrom = "0.9.0"
+	if err := service.prepareData(c); err != nil {
+		t.Fatal(err)
+	}
+	if b, err := os.ReadFile(c.Data.Path + ".copy.0.9.0"); err != nil || string(b) != "notes" {
+		t.Errorf("the copy is %q: %v", b, err)
+	}
+	u, err := service.complete(c, "http://127.0.0.1", t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := u.Committed(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := os.Stat(c.Data.Path + ".copy.0.9.0"); !os.IsNotExist(err) {
+		t.Errorf("the copy is still there: %v", err)
+	}
+}
