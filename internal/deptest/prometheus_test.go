@@ -14,7 +14,8 @@ func TestNoPrometheus(t *testing.T) {
 		t.Fatal(err)
 	}
 	for pkg, links := range map[string]bool{
-		"upgrade": false, "upgrade/httpapi": false, "upgrade/httpserver": false, "upgrade/notify": false, "upgrade/metrics": true,
+		"upgrade": false, "upgrade/httpapi": false, "upgrade/httpserver": false, "upgrade/daemon": false,
+		"upgrade/notify": false, "upgrade/metrics": true,
 	} {
 		_, others := Reach(files, pkg)
 		if got := strings.Contains(strings.Join(others, " "), prometheus); got != links {

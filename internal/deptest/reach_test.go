@@ -18,7 +18,7 @@ func TestNoRaft(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, pkg := range []string{
-		"upgrade", "upgrade/restart", "upgrade/httpapi", "upgrade/httpserver", "upgrade/upgradecmd",
+		"upgrade", "upgrade/restart", "upgrade/httpapi", "upgrade/httpserver", "upgrade/daemon", "upgrade/upgradecmd",
 	} {
 		ours, others := Reach(files, pkg)
 		if len(others) == 0 {

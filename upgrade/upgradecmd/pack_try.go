@@ -157,7 +157,8 @@ func (t *trial) ask(ctx context.Context, f archive.PackFile) error {
 	case err != nil:
 		return t.untried(name, err)
 	case !answers:
-		t.warn("%s was not tried: its main seems not to begin with httpserver.New, or upgrade.Probe. Without that no server takes this archive", name)
+		t.warn("%s was not tried: its main seems not to begin with httpserver.New, daemon.New or upgrade.Probe. "+
+			"Without that no server takes this archive", name)
 		return nil
 	}
 	a, err := guard.Ask(ctx, copied.Name(), tryTime)

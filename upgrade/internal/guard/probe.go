@@ -138,7 +138,8 @@ func ask(ctx context.Context, path, dir string, env []string, limit time.Duratio
 	case readErr != nil:
 		return a, fmt.Errorf("upgrade: probe: %w", readErr)
 	case len(data) == 0:
-		return a, fmt.Errorf("upgrade: probe: the new program ends without an answer; does its main begin with httpserver.New, or upgrade.Probe?%s", words)
+		return a, fmt.Errorf("upgrade: probe: the new program ends without an answer; "+
+			"does its main begin with httpserver.New, daemon.New or upgrade.Probe?%s", words)
 	}
 	if err := json.Unmarshal(data, &a); err != nil || a.Nonce != nonce {
 		return a, fmt.Errorf("upgrade: probe: the new program answers %.80q, which is no answer to this probe%s", data, words)

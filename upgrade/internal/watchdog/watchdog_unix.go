@@ -29,6 +29,8 @@ const WatchEnv = "LEADERLAST_WATCH"
 // CanWatch reports whether this operating system has what a watcher needs.
 const CanWatch = true
 
+const mainHint = "does main begin with httpserver.New, daemon.New or upgrade.Probe?"
+
 // Start starts the program of s, which is this very one, once more, and returns when it watches.
 func Start(ctx context.Context, s *guard.Started, c Config) (*guard.Link, error) {
 	dir, err := s.Start.WorkDir()
@@ -79,9 +81,9 @@ func Start(ctx context.Context, s *guard.Started, c Config) (*guard.Link, error)
 			return k, nil
 		}
 	case <-k.Ended:
-		err = fmt.Errorf("it ended at once (%s); does main begin with httpserver.New, or upgrade.Probe?", fateText(k.Fate))
+		err = fmt.Errorf("it ended at once (%s); %s", fateText(k.Fate), mainHint)
 	case <-t.C:
-		err = fmt.Errorf("it did not watch within %v: %w; does main begin with httpserver.New, or upgrade.Probe?", watchReady, os.ErrDeadlineExceeded)
+		err = fmt.Errorf("it did not watch within %v: %w; %s", watchReady, os.ErrDeadlineExceeded, mainHint)
 	case <-ctx.Done():
 		err = context.Cause(ctx)
 	}

@@ -1,0 +1,119 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
+)
+
+// A framework is the function that Main runs, as Run sees it.
+type framework struct {
+	returned chan struct{} // closed when it has
+	ran      chan error    // gets the result of Run
+}
+
+// Main runs a framework that owns main, such as the Execute of a cobra root. Where that begins to
+// serve, call Listen, and then Run in a goroutine. Main returns the errors of both.
+//
+// It keeps the process alive while it is needed: if start returns because a restart has shut its
+// server down, Main does not. If start returns at another time, Main ends Run and waits for it.
+// If Run fails, Main returns at once. If a signal ends Run, start has ShutdownTimeout to return.
+func (s *Server) Main(start func() error) error {
+	f := &framework{returned: make(chan struct{}), ran: make(chan error, 1)}
+	s.mu.Lock()
+	early := s.running
+	s.framework = f
+	s.mu.Unlock()
+	if early {
+		return errors.New("daemon: Run was called before Main; call it from the function that Main runs")
+	}
+	var failed error
+	go func() {
+		defer close(f.returned)
+		failed = start()
+	}()
+	select {
+	case <-f.returned:
+	case err := <-f.ran:
+		if err != nil {
+			return err
+		}
+		select {
+		case <-f.returned:
+			return failed
+		case <-time.After(s.settings().ShutdownLimit()):
+			return nil
+		}
+	}
+	s.command.Lock() // at Ctrl-C a framework may return before the command has its exit code
+	defer s.command.Unlock()
+	s.mu.Lock()
+	running := s.running
+	s.mu.Unlock()
+	if !running {
+		return failed
+	}
+	return errors.Join(failed, <-f.ran)
+}
+
+// asServer returns a server that ends with the framework. ctx is that of Run. If the framework has
+// returned because of a signal, the server waits until ctx has ended by the same one: a binary on
+// trial that ends without being asked to has failed.
+func (f *framework) asServer(ctx context.Context) func() error {
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
+	context.AfterFunc(ctx, func() { signal.Stop(signals) })
+	return func() error {
+		select {
+		case <-f.returned:
+		case <-ctx.Done():
+		}
+		if signal.Stop(signals); len(signals) > 0 { // Stop returns when all signals are delivered
+			<-ctx.Done()
+		}
+		return nil
+	}
+}
+
+// Command returns the operator's commands, to be mounted in a cobra tree with AddCommand. They
+// work without that too, since New runs them; mounted, they show in the help, and may follow
+// flags of the root.
+//
+// A command that does not succeed ends the process with its exit code. Frameworks drop the error
+// of a command, or end with 1 for each.
+func (s *Server) Command() *cobra.Command {
+	group := s.settings().Command()
+	flagError := group.FlagErrorFunc()
+	group.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return exitOn(flagError(cmd, err)) })
+	s.keepExitCodes(group)
+	return group
+}
+
+func (s *Server) keepExitCodes(cmd *cobra.Command) {
+	if run := cmd.RunE; run != nil {
+		cmd.RunE = func(cmd *cobra.Command, args []string) error {
+			s.command.Lock()
+			defer s.command.Unlock()
+			return exitOn(run(cmd, args))
+		}
+	}
+	for _, sub := range cmd.Commands() {
+		s.keepExitCodes(sub)
+	}
+}
+
+// exitOn ends the process if err has an exit code. The command has printed it.
+func exitOn(err error) error {
+	var exit *upgradecmd.ExitError
+	if errors.As(err, &exit) {
+		os.Exit(exit.Code)
+	}
+	return err
+}

@@ -1,0 +1,126 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"slices"
+	"syscall"
+
+	"github.com/leaderlast/leaderlast/upgrade/internal/service"
+)
+
+// Add has Run call serve, in a goroutine, once this program is ready. stop is the server's own
+// graceful stop, such as its Shutdown: it ends accepting or reading, and makes serve return. It
+// is called as one of OnStop is, and the next stop waits until serve has returned.
+//
+// If serve returns by itself, Run calls the stops and returns its error. In a restart it does not.
+//
+// Add panics if a function is nil, or Run has been called.
+func (s *Server) Add(serve func() error, stop func(context.Context) error) {
+	if serve == nil || stop == nil {
+		panic("daemon: Add needs a function that serves, and one that makes it return")
+	}
+	returned := make(chan struct{})
+	s.register(func(ctx context.Context) error {
+		if err := stop(ctx); err != nil {
+			return err
+		}
+		select {
+		case <-returned:
+			return nil
+		case <-ctx.Done():
+			return fmt.Errorf("daemon: a server serves on after its stop, which has to make it return: %w", context.Cause(ctx))
+		}
+	}, func() error {
+		defer close(returned)
+		return serve()
+	})
+}
+
+// OnStop registers a stop, such as one that closes a database. The stops are called once: before
+// a restart, when nothing can refuse that any more, or when Run ends, as at SIGTERM. They run one
+// after the other, the last one that was registered first, like deferred functions.
+//
+// A stop may close what Listen and ListenPacket have returned. In a restart the next program
+// gets these sockets all the same. The next stop then waits for the connections of that
+// listener, which are closed after Restart.CloseAfter: see [restart.Sockets.AttachStop].
+//
+// OnStop panics if stop is nil, or Run has been called.
+func (s *Server) OnStop(stop func(context.Context) error) {
+	if stop == nil {
+		panic("daemon: OnStop needs a function")
+	}
+	s.register(stop)
+}
+
+func (s *Server) register(stop func(context.Context) error, servers ...func() error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.running {
+		panic("daemon: call Add and OnStop before Run")
+	}
+	s.stops = slices.Insert(s.stops, 0, stop)
+	s.servers = append(s.servers, servers...)
+}
+
+// Run starts the servers of Add, lets clients in, and does this member's part in upgrades. It
+// serves the operator's commands on a socket in Dir, and opens no port. Call it once. main must
+// not return before Run has: see Main if a framework decides that.
+//
+// At SIGTERM or SIGINT, or when ctx is done, Run calls the stops and returns their errors; that
+// they take too long is only logged. It does not return in a restart, unless no program could be
+// started. After an error, end the process with a status other than 0.
+func (s *Server) Run(ctx context.Context) (err error) {
+	s.mu.Lock()
+	again, framework := s.running, s.framework
+	s.running = true
+	s.mu.Unlock()
+	if again {
+		return errors.New("daemon: Run was called before")
+	}
+	ctx, unregister := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+	defer unregister()
+	app := service.App{Servers: s.servers, Shutdown: func(context.Context) error { return nil }}
+	if framework != nil {
+		defer func() { framework.ran <- err }()
+		app.Servers = append(app.Servers, framework.asServer(ctx))
+	}
+	if err := s.Boot(); err != nil {
+		return err
+	}
+	c := s.settings()
+	if len(s.stops) > 0 {
+		stop := s.Sockets.AttachStop(s.stops...)
+		c.Upgrade.Stop = beforeRestart(stop, c.Upgrade.Stop)
+		app.Shutdown = func(ctx context.Context) error {
+			err := stop(ctx)
+			if errors.Is(err, context.DeadlineExceeded) {
+				c.Upgrade.Logger.Warn("the server did not stop in time, and is cut off", "after", c.ShutdownLimit(), "error", err)
+				return nil
+			}
+			return err
+		}
+	}
+	return s.service.Run(ctx, c, app)
+}
+
+// beforeRestart is the Stop of the engine: stop, and then last, which may be nil. A SIGTERM in
+// the middle does not hurry stop, since it is not called again.
+func beforeRestart(stop, last func(context.Context) error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		graceful := context.WithoutCancel(ctx)
+		if deadline, ok := ctx.Deadline(); ok {
+			var cancel context.CancelFunc
+			graceful, cancel = context.WithDeadline(graceful, deadline)
+			defer cancel()
+		}
+		err := stop(graceful)
+		if last != nil {
+			err = errors.Join(err, last(ctx))
+		}
+		return err
+	}
+}

@@ -1,0 +1,98 @@
+package daemon
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"sync"
+
+	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/internal/service"
+	"github.com/leaderlast/leaderlast/upgrade/restart"
+)
+
+// A Server is a process that replaces its own program. You may change Data and Restart of its
+// Config until Boot or the first Listen, and the rest until Run.
+type Server struct {
+	Config
+
+	Started *upgrade.Started // from Boot on
+	Sockets *restart.Sockets // from Boot on
+
+	service service.Service
+
+	mu        sync.Mutex // for Boot and the fields below
+	servers   []func() error
+	stops     []func(context.Context) error // in the order in which they are called
+	running   bool
+	framework *framework // nil unless Main was called
+
+	command sync.Mutex // held while a command of Command runs
+}
+
+func (s *Server) settings() *service.Config {
+	return &service.Config{
+		Package: "daemon", Product: s.Product, Version: s.Version, Variant: s.Variant,
+		Keys: s.Keys, Dir: s.Dir, Data: s.Data, Upgrade: s.Upgrade, Restart: s.Restart,
+		Serving: s.Serving, SyncTimeout: s.SyncTimeout, ShutdownTimeout: s.ShutdownTimeout,
+		Started: s.Started, Sockets: s.Sockets,
+	}
+}
+
+// New must be the first line of main. It records how the process was started: see
+// [upgrade.Probe]. In two cases it does not return, but ends the process: if the old program
+// has started this one to ask for its version, and if the program was started as
+// "PROGRAM upgrade ...", which is a command of the operator.
+//
+// If your program has a command "upgrade" of its own, call [upgrade.Probe] in place of New, make
+// the Server by a literal, and mount its Command under another name.
+func New(c Config) *Server {
+	s := &Server{Config: c}
+	s.settings().Begin()
+	return s
+}
+
+// Boot must be called before you open anything that the next program, or the previous one, opens
+// too, and only if this process is to serve. If this program has failed, the previous one is put
+// back here. After Boot, Started tells which version ran before. Listen, ListenPacket and Run
+// call Boot if you have not. A second call does nothing.
+func (s *Server) Boot() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.Sockets != nil {
+		return nil
+	}
+	c := s.settings()
+	err := s.service.Boot(c)
+	s.Started, s.Sockets, s.Upgrade.Logger = c.Started, c.Sockets, c.Upgrade.Logger
+	return err
+}
+
+// Listen is [net.Listen] for a socket that stays open when the program is replaced: see
+// [restart.Sockets.Listen]. Call it before Run, which closes the inherited sockets that nobody
+// has asked for. The listener accepts from Run on.
+func (s *Server) Listen(network, address string) (net.Listener, error) {
+	if err := s.Boot(); err != nil {
+		return nil, err
+	}
+	return s.Sockets.Listen(context.Background(), network, address)
+}
+
+// ListenPacket is [net.ListenPacket] for such a socket, and returns the same type, such as a
+// *net.UDPConn. Datagrams that nobody has read wait for the next program, as many as the receive
+// buffer holds. Call it before Run, and read in a function that you give to Add.
+func (s *Server) ListenPacket(network, address string) (net.PacketConn, error) {
+	if err := s.Boot(); err != nil {
+		return nil, err
+	}
+	return s.Sockets.ListenPacket(context.Background(), network, address)
+}
+
+// Peers answers what the other members of a cluster ask of this one for upgrades, and
+// nothing else. Serve it on a port that only members reach. Also set Cluster, Tracking
+// and PeerClient of Upgrade.
+func (s *Server) Peers() http.Handler { return s.service.Peers() }
+
+// Snapshot returns what this process knows of upgrades, for package metrics: see
+// [upgrade.Orchestrator.Snapshot]. Before Run it has only product and version.
+func (s *Server) Snapshot() upgrade.Snapshot { return s.service.Snapshot(s.Product, s.Version) }
