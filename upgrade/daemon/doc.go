@@ -19,7 +19,7 @@
 //	dnsd upgrade keygen --out release     # once: the key that signs releases
 //	dnsd upgrade dnsd-1.1.0.zip           # check, stage, start and watch
 //
-// docs/daemon.md has recipes for UDP, plain TCP, gRPC and frameworks. For a server that is built
+// docs/server.md has recipes for UDP, plain TCP, gRPC and frameworks. For a server that is built
 // around net/http there is package httpserver.
 //
 // # A restart

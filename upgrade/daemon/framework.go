@@ -20,7 +20,7 @@ type framework struct {
 }
 
 // Main runs a framework that owns main, such as the Execute of a cobra root. Where that begins to
-// serve, call Listen, and then Run in a goroutine. Main returns the errors of both.
+// serve, call Listen and then Start. Main returns the errors of start and of Run.
 //
 // It keeps the process alive while it is needed: if start returns because a restart has shut its
 // server down, Main does not. If start returns at another time, Main ends Run and waits for it.
@@ -32,7 +32,7 @@ func (s *Server) Main(start func() error) error {
 	s.framework = f
 	s.mu.Unlock()
 	if early {
-		return errors.New("daemon: Run was called before Main; call it from the function that Main runs")
+		return errors.New("daemon: Run was called before Main; call Start from the function that Main runs")
 	}
 	var failed error
 	go func() {
@@ -61,6 +61,22 @@ func (s *Server) Main(start func() error) error {
 		return failed
 	}
 	return errors.Join(failed, <-f.ran)
+}
+
+// Start calls Run in the background, for a framework that serves by itself and that Main runs.
+// The result of Run goes to Main.
+func (s *Server) Start() error {
+	s.mu.Lock()
+	alone := s.framework == nil
+	s.mu.Unlock()
+	if alone {
+		return errors.New("daemon: Start is for a framework that Main runs; without one call Run")
+	}
+	f, err := s.begin()
+	if err == nil {
+		go s.run(context.Background(), f)
+	}
+	return err
 }
 
 // asServer returns a server that ends with the framework. ctx is that of Run. If the framework has

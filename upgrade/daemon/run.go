@@ -60,7 +60,7 @@ func (s *Server) register(stop func(context.Context) error, servers ...func() er
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.running {
-		panic("daemon: call Add and OnStop before Run")
+		panic("daemon: call Add and OnStop before Run or Start")
 	}
 	s.stops = slices.Insert(s.stops, 0, stop)
 	s.servers = append(s.servers, servers...)
@@ -73,14 +73,26 @@ func (s *Server) register(stop func(context.Context) error, servers ...func() er
 // At SIGTERM or SIGINT, or when ctx is done, Run calls the stops and returns their errors; that
 // they take too long is only logged. It does not return in a restart, unless no program could be
 // started. After an error, end the process with a status other than 0.
-func (s *Server) Run(ctx context.Context) (err error) {
-	s.mu.Lock()
-	again, framework := s.running, s.framework
-	s.running = true
-	s.mu.Unlock()
-	if again {
-		return errors.New("daemon: Run was called before")
+func (s *Server) Run(ctx context.Context) error {
+	framework, err := s.begin()
+	if err != nil {
+		return err
 	}
+	return s.run(ctx, framework)
+}
+
+// begin lets one call of Run or Start through, and returns what Main runs, if anything.
+func (s *Server) begin() (*framework, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.running {
+		return nil, errors.New("daemon: Run or Start was called before")
+	}
+	s.running = true
+	return s.framework, nil
+}
+
+func (s *Server) run(ctx context.Context, framework *framework) (err error) {
 	ctx, unregister := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer unregister()
 	app := service.App{Servers: s.servers, Shutdown: func(context.Context) error { return nil }}
