@@ -4,7 +4,8 @@
 // Start here:
 //
 //	upgrade/httpserver  a server with net/http, in two calls
-//	upgrade             the engine, for all other servers
+//	upgrade/daemon      any other server: UDP, plain TCP, gRPC, a framework
+//	upgrade             the engine, to wire by hand
 //
 // To see an upgrade from start to finish:
 //
@@ -31,11 +32,12 @@
 //	upgrade/api                   the fields of requests, status, checks and refusals
 //	upgrade/httpapi               routes, rights, limits, the client, the status page, the OpenAPI description
 //	upgrade/upgradecmd            commands, flags, output, exit codes
-//	upgrade/httpserver            the wiring of all this for net/http; the local socket of the commands
+//	upgrade/httpserver            the wiring of all this for net/http; the API on the application's port
+//	upgrade/daemon                the wiring for other servers: their stops, frameworks that own main
 //	upgrade/metrics               metrics for Prometheus
 //	upgrade/notify                the webhook for the end of a run
 //	upgrade/datacopy              the settings for copies of the application's data
-//	upgrade/restart               draining, inherited sockets, the ways to restart, a supervisor's restart policy
+//	upgrade/restart               draining, long-lived connections, inherited sockets, the ways to restart, restart policies
 //
 // The contracts and their backends:
 //
@@ -48,6 +50,7 @@
 //
 // The engine, below upgrade/internal:
 //
+//	service                       what httpserver and daemon share: their directory, defaults, the commands' socket
 //	decide                        order, gates, time limits, cancellation, the rollback target, poll intervals; features
 //	record                        reading, writing and polling the record; history; logging the transcript
 //	peer                          requests to other members: health, checks, versions, certificates, nudges, downloads

@@ -1,7 +1,7 @@
 // Package upgrade replaces the program of a running server, alone or as one
 // member of its cluster.
 //
-// A server with net/http needs only package httpserver, which calls all of this.
+// Most servers need only package httpserver or package daemon, which call all of this.
 // The example of the package shows a whole server that makes the calls itself.
 //
 // # What a host does

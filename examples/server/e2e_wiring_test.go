@@ -6,14 +6,14 @@ import (
 	"github.com/leaderlast/leaderlast/examples/internal/showtest"
 )
 
-// docs/server.md shows wiring that is compiled: this server's, and that of one which does
-// without package httpserver.
+// The manual shows wiring that is compiled: this server's, and that of one which does without
+// package httpserver.
 func TestWiring(t *testing.T) {
-	const page = "../../docs/server.md"
+	const page, byHand = "../../docs/server.md", "../../docs/by-hand.md"
 	if !showtest.Wiring(t, "upgrade.go", 25, page, "wire") {
 		t.Errorf("no Go block of %s shows func (s *server) wire", page)
 	}
-	if !showtest.Wiring(t, "../../upgrade/example_test.go", 70, page, "serve", "upgrades") {
-		t.Errorf("no Go block of %s shows func serve", page)
+	if !showtest.Wiring(t, "../../upgrade/example_test.go", 70, byHand, "serve", "upgrades") {
+		t.Errorf("no Go block of %s shows func serve", byHand)
 	}
 }

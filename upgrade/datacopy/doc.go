@@ -13,7 +13,7 @@
 //	...
 //	data.Attach(&config) // of upgrade.New
 //
-// With package httpserver it is httpserver.Config.Data. docs/data.md is the manual.
+// With the packages httpserver and daemon it is their Config.Data. docs/data.md is the manual.
 //
 // It is for data that one process has to itself, small enough to be copied at a start. A
 // file system that can share blocks (Btrfs, XFS) copies any size at once.

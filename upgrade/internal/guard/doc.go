@@ -64,7 +64,7 @@
 //     their limits, and what is not done by then is left behind.
 //   - If the exec fails after Stop, Run returns an error and the application ends.
 //   - Before Run, neither hook is called. The sockets are passed on, except between restart.New, which takes them out
-//     of the environment, and upgrade.New. Started.LeavesBy closes that gap, and package httpserver calls it.
+//     of the environment, and upgrade.New. Started.LeavesBy closes that gap, and package service calls it.
 //   - After a restart by hand-over, while the old process still waits, the new one only writes the reason into the
 //     journal and ends. If the old process is gone, it rolls back as after an exec.
 //
