@@ -1,0 +1,92 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// patience is how long a client of the demo waits for a datagram.
+const patience = time.Minute
+
+// fetch gets a file, with a pause before each acknowledgement. Unlike real clients it never repeats
+// its request, so one that is lost shows.
+func fetch(ctx context.Context, server *net.UDPAddr, name, mode string, pause time.Duration) ([]byte, error) {
+	conn, err := net.ListenUDP("udp", &net.UDPAddr{IP: server.IP})
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	if _, err := conn.WriteTo(fmt.Appendf([]byte{0, opRead}, "%s\x00%s\x00", name, mode), server); err != nil {
+		return nil, err
+	}
+	var file []byte
+	for number, buf := uint16(1), make([]byte, 4+blockSize); ; {
+		conn.SetReadDeadline(time.Now().Add(patience))
+		n, from, err := conn.ReadFrom(buf)
+		if err != nil {
+			return nil, fmt.Errorf("%s, block %d: %w", name, number, err)
+		}
+		if n >= 4 && buf[1] == opError {
+			return nil, fmt.Errorf("%s: error %d: %q", name, buf[3], bytes.TrimRight(buf[4:n], "\x00"))
+		}
+		block, next := bytes.CutPrefix(buf[:n], packet(opData, number, nil))
+		if !next {
+			continue
+		}
+		time.Sleep(pause)
+		if _, err := conn.WriteTo(packet(opAck, number, nil), from); err != nil {
+			return nil, err
+		}
+		if file = append(file, block...); len(block) < blockSize {
+			return file, nil
+		}
+		number++
+	}
+}
+
+// A load is clients that fetch the same file again and again.
+type load struct {
+	whole   atomic.Int64 // files that have arrived as they should
+	ending  atomic.Bool
+	clients sync.WaitGroup
+	failed  chan error
+}
+
+// startLoad calls each function over and over, until it fails or returns something else than want.
+func startLoad(want []byte, fetchers ...func() ([]byte, error)) *load {
+	l := &load{failed: make(chan error, len(fetchers))}
+	for _, fetch := range fetchers {
+		l.clients.Go(func() {
+			for !l.ending.Load() {
+				got, err := fetch()
+				if err == nil && !bytes.Equal(got, want) {
+					err = fmt.Errorf("%d bytes have arrived that are not the %d of the file", len(got), len(want))
+				}
+				if err != nil {
+					l.failed <- err
+					return
+				}
+				l.whole.Add(1)
+			}
+		})
+	}
+	return l
+}
+
+// stop waits for the transfers under way, and returns the first failure.
+func (l *load) stop() error {
+	l.ending.Store(true)
+	l.clients.Wait()
+	select {
+	case err := <-l.failed:
+		return err
+	default:
+		return nil
+	}
+}

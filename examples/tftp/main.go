@@ -1,0 +1,69 @@
+// Command tftp is tftpd, a read-only TFTP server that replaces its own program without losing a
+// request or breaking off a transfer. This file has all of that wiring.
+//
+//	tftpd [-listen :69] [-root files] [-key release.pub]   serve
+//	tftpd upgrade ...                                      the operator's commands
+//	tftpd demo                                             an upgrade during transfers
+//
+// An ordinary user can serve port 69 after: setcap cap_net_bind_service=ep tftpd
+//
+// A restart waits for the transfers under way, 30 s at most, and new requests wait in the
+// kernel for as long. If your transfers take longer, raise StopTimeout and RestartLease.
+package main
+
+import (
+	"context"
+	"flag"
+	"log"
+	"os"
+
+	"github.com/leaderlast/leaderlast/upgrade/daemon"
+)
+
+// Set when the program is linked: go build -ldflags '-X main.version=1.1.0'
+var (
+	version = "1.0.0"
+	crashes string // if set, this release crashes at its start, for the demo and the tests
+)
+
+func main() {
+	self := daemon.New(daemon.Config{Product: "tftpd", Version: version})
+	addr := flag.String("listen", ":69", "UDP `address` to listen on")
+	dir := flag.String("root", "files", "`directory` whose files are served")
+	key := flag.String("key", "release.pub", "public key that signs releases, or its `file`")
+	flag.DurationVar(&self.Upgrade.MinHealthy, "min-healthy", 0, "how long a new version must run to be accepted (default 10s)")
+	flag.Parse()
+	self.Keys = []string{*key}
+
+	var err error
+	switch {
+	case flag.NArg() == 0:
+		err = serve(self, *addr, *dir)
+	case flag.NArg() == 1 && flag.Arg(0) == "demo":
+		err = runDemo()
+	default:
+		log.Printf("%q is no command: there are demo and upgrade, which comes before any flag", flag.Args())
+		os.Exit(2)
+	}
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+func serve(self *daemon.Server, addr, dir string) error {
+	requests, err := self.ListenPacket("udp", addr)
+	if err != nil {
+		return err
+	}
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return err
+	}
+	if crashes != "" {
+		panic("this release crashes at its start")
+	}
+	srv := &server{requests: requests, root: root}
+	self.Add(srv.serve, srv.stop)
+	self.Upgrade.Startable = func(context.Context) error { _, err := os.Stat(dir); return err }
+	return self.Run(context.Background())
+}

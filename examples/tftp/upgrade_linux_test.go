@@ -1,0 +1,195 @@
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"flag"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/leaderlast/leaderlast/examples/internal/linktest"
+	"github.com/leaderlast/leaderlast/examples/internal/showtest"
+	"github.com/leaderlast/leaderlast/internal/hosttest"
+	"github.com/leaderlast/leaderlast/internal/proctest"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
+)
+
+var full = flag.Bool("tftp.full", false, "also run the demo, which builds the server twice")
+
+func TestMain(m *testing.M) {
+	proctest.Guard()
+	os.Exit(m.Run())
+}
+
+const nobody = 65534
+
+// A site is a directory of the user nobody with tftpd in it.
+type site struct {
+	*testing.T
+	dir string
+	log *showtest.Output
+
+	starts int // of the server, that serves has seen
+}
+
+func (s *site) must(err error) {
+	s.Helper()
+	if err != nil {
+		s.Fatal(err)
+	}
+}
+
+func (s *site) path(name string) string { return filepath.Join(s.dir, name) }
+
+// upgrade runs a command of the operator, and returns what it has written.
+func (s *site) upgrade(code int, line string) string {
+	s.Helper()
+	ctx, cancel := context.WithTimeout(s.Context(), showtest.Patience)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, s.path("tftpd"), strings.Fields("upgrade "+line)...)
+	cmd.Dir = s.dir
+	out, err := cmd.CombinedOutput()
+	if cmd.ProcessState.ExitCode() != code {
+		s.Fatalf("upgrade %s: %v, want exit code %d\n%s\nthe log of the server:\n%s", line, err, code, out, s.log.Text())
+	}
+	return string(out)
+}
+
+// install makes version 1.0.0 with its capability, a good release 1.1.0, and 1.2.0, which crashes.
+func install(t *testing.T, image []byte) *site {
+	dir, err := os.MkdirTemp("", "tftpd-") // nobody cannot enter that of the test
+	s := &site{T: t, dir: dir, log: showtest.NewOutput(t)}
+	s.must(err)
+	t.Cleanup(func() { os.RemoveAll(dir) })
+	program, err := linktest.Link(".", nil, "main.version", "main.crashes")
+	s.must(err)
+	s.must(program.Write(s.path("tftpd"), map[string]string{"main.version": "1.0.0"}))
+	s.upgrade(0, "keygen --no-password --out release")
+	for i, crashes := range []string{"", "yes"} {
+		v := fmt.Sprintf("1.%d.0", i+1)
+		s.must(program.Write(s.path(v+"/bin/linux/"+runtime.GOARCH+"/tftpd"), map[string]string{"main.version": v, "main.crashes": crashes}))
+		s.upgrade(0, fmt.Sprintf("pack --stored --version %s --counter %d --out %[1]s.zip %[1]s", v, i+1))
+		s.upgrade(0, "sign --key release.key "+v+".zip")
+	}
+	hosttest.WriteFile(t, dir, "files/boot.img", string(image))
+	s.must(filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error { return os.Chown(path, nobody, nobody) }))
+	hosttest.Setcap(t, "cap_net_bind_service=ep", s.path("tftpd"))
+	return s
+}
+
+// start runs the server as nobody, with the rule for sudo that check asks for. Only the server sees
+// that rule.
+func (s *site) start(addr string) {
+	rules := s.TempDir()
+	rule := `nobody ALL=(root) NOPASSWD: /usr/sbin/setcap cap_net_bind_service\=ep ` + s.path(".tftpd.upgrade") + "\n"
+	s.must(os.WriteFile(filepath.Join(rules, "tftpd"), []byte(rule), 0o440))
+	cmd := exec.Command("unshare", "--mount", "--propagation", "private", "sh", "-c",
+		`mount --bind "$1" /etc/sudoers.d && shift && exec "$@"`, "-", rules,
+		"setpriv", fmt.Sprint("--reuid=", nobody), fmt.Sprint("--regid=", nobody), "--clear-groups",
+		s.path("tftpd"), "-listen", addr, "-min-healthy", "300ms")
+	cmd.Dir, cmd.Stdout, cmd.Stderr = s.dir, s.log, s.log
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), proctest.Variable + "=" + os.Getenv(proctest.Variable)}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	s.must(cmd.Start())
+	s.Cleanup(func() {
+		syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
+		cmd.Wait()
+	})
+}
+
+// serves wants the next program that begins to serve to be this version, as nobody and with one capability.
+func (s *site) serves(version string) {
+	s.Helper()
+	var starts [][]string
+	for end := time.Now().Add(showtest.Patience); len(starts) <= s.starts; time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(end) {
+			s.Fatalf("%s does not serve:\n%s", version, s.log.Text())
+		}
+		starts = regexp.MustCompile(`serving: version=(\S+) pid=(\d+) `).FindAllStringSubmatch(s.log.Text(), -1)
+	}
+	s.starts++
+	last := starts[len(starts)-1]
+	status, err := os.ReadFile("/proc/" + last[2] + "/status")
+	s.must(err)
+	if !regexp.MustCompile(`(?s)Uid:(\t65534){4}\n.*CapEff:\t0+400\n`).Match(status) || last[1] != version {
+		s.Fatalf("%s serves, want %s as nobody with cap_net_bind_service:\n%s", last[1], version, status)
+	}
+}
+
+// On port 69, as an ordinary user, every file arrives whole through an upgrade, a rollback and a
+// release that crashes: at curl, and at slow clients that never repeat a request.
+func TestPort69(t *testing.T) {
+	if testing.Short() {
+		t.Skip("links a program, and upgrades it")
+	}
+	t.Parallel()
+	hosttest.Needs(t, os.Getuid() == 0, "root")
+	for _, tool := range []string{"curl", "sudo", "unshare", "setpriv"} {
+		hosttest.Tool(t, tool)
+	}
+	features, _ := exec.Command("curl", "--version").Output()
+	hosttest.Needs(t, strings.Contains(string(features), " tftp"), "a curl with TFTP")
+	image := make([]byte, 30_000)
+	rand.Read(image)
+	s, addr := install(t, image), &net.UDPAddr{IP: loopback(t), Port: 69}
+	s.start(addr.String())
+	s.serves("1.0.0")
+
+	slow := func() ([]byte, error) { return fetch(t.Context(), addr, "boot.img", "octet", 3*time.Millisecond) }
+	curl := func() ([]byte, error) {
+		time.Sleep(20 * time.Millisecond) // leaves the processors to the server
+		return exec.CommandContext(t.Context(), "curl", "-sS", "--noproxy", "*", "tftp://"+addr.IP.String()+"/boot.img").Output()
+	}
+	for _, step := range []struct {
+		command string
+		code    int
+		then    string
+	}{
+		{"./1.1.0.zip", 0, "1.1.0"},
+		{"rollback --yes --watch", 0, "1.0.0"},
+		{"./1.2.0.zip", upgradecmd.CodeFailed, "1.0.0"},
+	} {
+		real, strict := startLoad(image, curl, curl), startLoad(image, slow, slow, slow)
+		s.upgrade(step.code, step.command)
+		for name, clients := range map[string]*load{"curl": real, "the slow clients": strict} {
+			if err := clients.stop(); err != nil || clients.whole.Load() == 0 {
+				t.Fatalf("upgrade %s: %s, after %d files: %v\n%s", step.command, name, clients.whole.Load(), err, s.log.Text())
+			}
+		}
+		t.Logf("upgrade %s: %d files by curl, %d by slow clients", step.command, real.whole.Load(), strict.whole.Load())
+		s.serves(step.then)
+	}
+	if text := s.log.Text(); !strings.Contains(text, "panic: this release crashes") {
+		t.Errorf("1.2.0 has not crashed:\n%s", text)
+	}
+}
+
+func TestDemo(t *testing.T) {
+	if !*full {
+		t.Skip("builds the server twice: needs -tftp.full")
+	}
+	t.Parallel()
+	program, err := linktest.Link(".", nil, "main.version")
+	path := filepath.Join(t.TempDir(), "tftp")
+	if err == nil {
+		err = program.Write(path, map[string]string{"main.version": "1.0.0"})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := showtest.Start(t, path, nil, "demo")
+	if err := d.Wait(); err != nil || !regexp.MustCompile(`all [1-9]\d* files have arrived whole`).MatchString(d.Out.Text()) {
+		t.Fatalf("the demo ends with %v:\n%s%s", err, d.Out.Text(), d.Errs.Text())
+	}
+	d.Gone()
+}
