@@ -89,6 +89,9 @@ func TestHandOverLeavesQueue(t *testing.T) {
 			}
 			return
 		}
+		if errors.Is(err, syscall.ECONNRESET) { // it was in the queue at the very moment of the close
+			continue
+		}
 		if err != nil {
 			t.Fatal(err)
 		}
