@@ -62,6 +62,7 @@ type serverConfig struct {
 	Network                     string // tcp
 	Addr                        string // any port of an address of its own
 	Raw                         bool   // no http.Server: echo each connection
+	OwnStop                     bool   // with Raw: AttachStop has one that closes the listener, and says so
 	TLS                         bool
 	H2C                         bool
 	UDP                         string
@@ -145,6 +146,9 @@ func serve(config string) {
 		h.Addr = l.Addr().String()
 		if c.Raw {
 			go echo(l)
+			if c.OwnStop {
+				s.AttachStop(func(context.Context) error { fmt.Fprintln(os.Stderr, "stopped:", l.Close()); return nil })
+			}
 		} else {
 			if err := s.Attach(srv); err != nil {
 				die(err)

@@ -193,7 +193,9 @@ func (g *gate) Close() (err error) {
 	g.once.Do(func() { // whoever accepts closes as well then, and is not to come first
 		close(g.closed)
 		g.file.remove()
-		err = g.acceptor.Close()
+		if err = g.acceptor.Close(); errors.Is(err, net.ErrClosed) { // by a hand-over, before the server's own stop
+			err = nil
+		}
 	})
 	return err
 }

@@ -1,0 +1,317 @@
+//go:build unix
+
+package restart
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/lameduck"
+	"github.com/leaderlast/leaderlast/internal/proctest"
+)
+
+// forever is longer than any test: a limit that must not be what ends a wait.
+const forever = time.Hour
+
+func newSockets(t *testing.T, c Config) *Sockets {
+	t.Helper()
+	s, err := New(c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+func ownAddr(t *testing.T) string {
+	return net.JoinHostPort(proctest.Listen(t).Addr().(*net.TCPAddr).IP.String(), "0")
+}
+
+// lineServer is a server that is not attached. It answers each line with that line.
+func lineServer(t *testing.T, s *Sockets) net.Listener {
+	t.Helper()
+	l, err := s.Listen(t.Context(), "tcp", ownAddr(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { l.Close() })
+	go func() {
+		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
+			go func() {
+				defer c.Close()
+				for lines := bufio.NewScanner(c); lines.Scan(); {
+					fmt.Fprintln(c, lines.Text())
+				}
+			}()
+		}
+	}()
+	return l
+}
+
+func ping(c net.Conn) error {
+	if _, err := io.WriteString(c, "ping\n"); err != nil {
+		return err
+	}
+	_, err := io.ReadFull(c, make([]byte, len("ping\n")))
+	return err
+}
+
+// connected returns a client that has had one answer.
+func connected(t *testing.T, l net.Listener) net.Conn {
+	t.Helper()
+	c := dial(t, l.Addr().String())
+	if err := ping(c); err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+// talk keeps c busy. The channel is closed when the connection has ended.
+func talk(t *testing.T, c net.Conn) <-chan struct{} {
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		for ping(c) == nil {
+			time.Sleep(time.Millisecond)
+		}
+	}()
+	t.Cleanup(func() { c.Close(); <-ended })
+	return ended
+}
+
+// hijacks is a handler that takes the connection, as for a WebSocket, and then answers lines.
+func hijacks(w http.ResponseWriter, _ *http.Request) {
+	c, rw, _ := http.NewResponseController(w).Hijack()
+	defer c.Close()
+	io.WriteString(c, "HTTP/1.1 101 Switching Protocols\r\n\r\n")
+	io.Copy(c, rw)
+}
+
+// streams is a handler that begins an answer, and goes on until its context ends.
+func streams(w http.ResponseWriter, r *http.Request) {
+	http.NewResponseController(w).Flush()
+	<-r.Context().Done()
+	fmt.Fprint(w, context.Cause(r.Context()))
+}
+
+func begin(t *testing.T, addr, accept string) *http.Response {
+	t.Helper()
+	c := dial(t, addr)
+	fmt.Fprintf(c, "GET /events HTTP/1.1\r\nHost: a\r\nAccept: %s\r\n\r\n", accept)
+	resp, err := http.ReadResponse(bufio.NewReader(c), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return resp
+}
+
+func wantClosed(t *testing.T, c net.Conn) {
+	t.Helper()
+	if _, err := io.Copy(io.Discard, c); errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Errorf("the connection from %v is still open", c.LocalAddr())
+	}
+}
+
+// Busy, silent and hijacked connections are served for their grace time, and then closed. Who
+// connects again meanwhile is not refused.
+func TestCloseAfter(t *testing.T) {
+	t.Parallel()
+	const grace = 300 * time.Millisecond
+	s, addr := local(t, Config{LameDuck: -1, CloseAfter: grace, DrainBound: forever, Quiet: time.Millisecond}, hijacks)
+	l := lineServer(t, s)
+	busy, silent, socket := talk(t, connected(t, l)), connected(t, l), dial(t, addr)
+	roundTrip(t, socket)
+
+	begun := time.Now()
+	undo := drained(t, s)
+	if took := time.Since(begun); took < grace {
+		t.Errorf("the drain was over after %v", took)
+	}
+	<-busy
+	wantClosed(t, silent)
+	wantClosed(t, socket)
+	if r := s.account().Counts; r.Hijacked != 3 || r.Cut != 0 || r.Retired != 0 {
+		t.Errorf("counted %+v", r)
+	}
+	again := dial(t, l.Addr().String())
+	undo()
+	if err := ping(again); err != nil {
+		t.Error(err)
+	}
+}
+
+// A drain waits neither for the grace time once all have left, nor for connections to be asked that
+// cannot be.
+func TestCloseAfterEndsEarly(t *testing.T) {
+	t.Parallel()
+	s := newSockets(t, Config{LameDuck: forever, CloseAfter: forever, DrainBound: forever, Quiet: forever})
+	c := connected(t, lineServer(t, s))
+	talk(t, c)
+	go func() { <-s.Draining(); c.Close() }()
+	drained(t, s)()
+}
+
+// An event stream is told by its context, and ends cleanly.
+func TestEventStreamIsTold(t *testing.T) {
+	t.Parallel()
+	s, addr := local(t, Config{LameDuck: -1, CloseAfter: forever, DrainBound: forever, Quiet: forever}, streams)
+	resp := begin(t, addr, "text/event-stream")
+	drained(t, s)()
+	if text, err := io.ReadAll(resp.Body); err != nil || string(text) != ErrDraining.Error() {
+		t.Errorf("the stream ends with %q, %v", text, err)
+	}
+}
+
+// An event stream that ignores its context gets the grace time alone.
+func TestDeafEventStreamIsClosed(t *testing.T) {
+	t.Parallel()
+	s, addr := local(t, Config{LameDuck: -1, CloseAfter: time.Millisecond, DrainBound: forever}, func(w http.ResponseWriter, _ *http.Request) {
+		http.NewResponseController(w).Flush()
+		<-t.Context().Done()
+	})
+	resp := begin(t, addr, "text/event-stream")
+	drained(t, s)()
+	if _, err := io.ReadAll(resp.Body); !errors.Is(err, io.ErrUnexpectedEOF) {
+		t.Errorf("the stream ends with %v", err)
+	}
+}
+
+// Any other request has DrainBound, however short the grace time. It is then cut so that its
+// client sees that, and counted.
+func TestOrdinaryRequestHasDrainBound(t *testing.T) {
+	t.Parallel()
+	const bound = 300 * time.Millisecond
+	s, addr := local(t, Config{LameDuck: -1, CloseAfter: time.Millisecond, DrainBound: bound}, streams)
+	begun := time.Now()
+	resp := begin(t, addr, "application/json, text/event-stream")
+	undo := drained(t, s)
+	defer undo()
+	if took := time.Since(begun); took < bound {
+		t.Errorf("it was ended after %v", took)
+	}
+	if text, err := io.ReadAll(resp.Body); !errors.Is(err, io.ErrUnexpectedEOF) {
+		t.Errorf("the answer ends with %q, %v", text, err)
+	}
+	if r := s.account().Counts; r.Cut != 1 || r.Hijacked != 0 {
+		t.Errorf("counted %+v", r)
+	}
+}
+
+// With Never a silent or hijacked connection fails the drain, whatever stops there are, and stays.
+func TestNever(t *testing.T) {
+	t.Parallel()
+	s, addr := local(t, Config{LameDuck: -1, CloseAfter: Never, DrainBound: 50 * time.Millisecond, Quiet: time.Millisecond}, hijacks)
+	s.AttachStop(func(context.Context) error { return nil })
+	silent, socket := connected(t, lineServer(t, s)), dial(t, addr)
+	roundTrip(t, socket)
+	_, err := s.Drain(t.Context())
+	if busy := new(BusyError); !errors.As(err, &busy) || busy.Unattached != 2 {
+		t.Fatalf("Drain returned %v", err)
+	}
+	for _, c := range []net.Conn{silent, socket} {
+		if err := ping(c); err != nil {
+			t.Error(err)
+		}
+		if !strings.Contains(err.Error(), fmt.Sprintf("from %v to %v", c.LocalAddr(), c.RemoteAddr())) {
+			t.Errorf("%v is not named: %v", c.LocalAddr(), err)
+		}
+		c.Close()
+	}
+	for len(s.connections()) > 0 {
+		time.Sleep(time.Millisecond)
+	}
+	drained(t, s)()
+}
+
+func TestCloseAfterBeyondDrainBound(t *testing.T) {
+	_, err := New(Config{CloseAfter: time.Minute})
+	if !errors.Is(err, os.ErrInvalid) || !strings.Contains(err.Error(), "DrainBound, 10s") {
+		t.Error(err)
+	}
+}
+
+// The warnings name a client if, and only if, it then fails the drain.
+func TestWarningsForetellTheDrain(t *testing.T) {
+	t.Parallel()
+	const limit = 700 * time.Millisecond // also how long a busy client may stall on a busy machine
+	clients := map[string]func(t *testing.T, s *Sockets, addr string) (named string){
+		"busy": func(t *testing.T, s *Sockets, _ string) string {
+			c := connected(t, lineServer(t, s))
+			talk(t, c)
+			return c.LocalAddr().String()
+		},
+		"silent": func(t *testing.T, s *Sockets, _ string) string {
+			return connected(t, lineServer(t, s)).LocalAddr().String()
+		},
+		"stream": func(t *testing.T, _ *Sockets, addr string) string {
+			begin(t, addr, "text/event-stream")
+			return "GET /events"
+		},
+		"download": func(t *testing.T, _ *Sockets, addr string) string {
+			begin(t, addr, "*/*")
+			time.Sleep(limit)
+			return "GET /events"
+		},
+	}
+	for _, c := range []struct {
+		closeAfter time.Duration
+		stop       bool
+		failing    string
+	}{
+		{0, false, "busy stream download"},
+		{0, true, "stream download"},
+		{Never, true, "busy silent stream download"},
+		{time.Millisecond, false, ""},
+	} {
+		for name, connect := range clients {
+			t.Run(fmt.Sprint(c.closeAfter, ",", c.stop, ",", name), func(t *testing.T) {
+				t.Parallel()
+				s, addr := local(t, Config{LameDuck: -1, CloseAfter: c.closeAfter, DrainBound: limit, Quiet: limit, KeepChildren: true}, streams)
+				if c.stop {
+					s.AttachStop(func(context.Context) error { return nil })
+				}
+				named, fails := connect(t, s, addr), strings.Contains(c.failing, name)
+				warned := errors.Join(s.Exec().Warnings(t.Context())...)
+				_, failed := s.Drain(t.Context())
+				for what, err := range map[string]error{"Warnings": warned, "Drain": failed} {
+					if (err != nil) != fails || fails && !strings.Contains(err.Error(), named) {
+						t.Errorf("%s: %v; want that it fails for %s: %v", what, err, named, fails)
+					}
+				}
+			})
+		}
+	}
+}
+
+// Each method that drains warns, and none of the library's own long polls.
+func TestWhichMethodsWarn(t *testing.T) {
+	t.Parallel()
+	s, addr := local(t, Config{KeepChildren: true}, func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Accept") == "poll" {
+			lameduck.Awaited(r.Context())
+		}
+		streams(w, r)
+	})
+	s.c.DrainBound = 0 // every request has lasted that long
+	begin(t, addr, "poll")
+	if list := s.Exec().Warnings(t.Context()); list != nil {
+		t.Errorf("of a long poll: %v", list)
+	}
+	begin(t, addr, "*/*")
+	nothing := func(context.Context) error { return nil }
+	for i, m := range []Method{
+		s.HandOver(HandOverConfig{}), s.HandOver(HandOverConfig{Release: nothing, Reacquire: nothing}), Exit(ExitConfig{Sockets: s}),
+	} {
+		if list := m.Warnings(t.Context()); len(list) != min(i, 1) {
+			t.Errorf("%d, %s: %v", i, m.Name, list)
+		}
+	}
+}

@@ -1,0 +1,170 @@
+//go:build unix
+
+package restart
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+func closes(l net.Listener) func(context.Context) error {
+	return func(context.Context) error { return l.Close() }
+}
+
+// waitsFor is a graceful stop that returns when a connection has ended. It first closes l, if any.
+func waitsFor(l net.Listener, ended <-chan struct{}) func(context.Context) error {
+	return func(context.Context) error {
+		if l != nil {
+			l.Close()
+		}
+		<-ended
+		return nil
+	}
+}
+
+// A drain that a stop follows ends no connection, and so can be undone. It leaves one that has
+// just come the time for its first request.
+func TestDrainBeforeAStop(t *testing.T) {
+	t.Parallel()
+	const quiet = 200 * time.Millisecond
+	for _, closeAfter := range []time.Duration{0, time.Millisecond} {
+		s := newSockets(t, Config{LameDuck: forever, DrainBound: forever, CloseAfter: closeAfter, Quiet: quiet})
+		s.AttachStop(func(context.Context) error { t.Error("a drain calls the stop"); return nil })
+		l, begun := lineServer(t, s), time.Now()
+		silent := connected(t, l)
+		talk(t, connected(t, l))
+		undo := drained(t, s)
+		if took := time.Since(begun); took < quiet {
+			t.Errorf("CloseAfter %v: the drain was over %v after a client came", closeAfter, took)
+		}
+		undo()
+		if err := ping(silent); err != nil {
+			t.Errorf("CloseAfter %v: %v", closeAfter, err)
+		}
+	}
+}
+
+// Each stop comes when the connections of the one before have ended. Those of a later server stay
+// until its own stop, and the stops run once.
+func TestStopsOneAfterTheOther(t *testing.T) {
+	t.Parallel()
+	s := newSockets(t, Config{CloseAfter: 20 * time.Millisecond})
+	plain, graceful, later := lineServer(t, s), lineServer(t, s), lineServer(t, s)
+	first, stream, last := connected(t, plain), talk(t, connected(t, graceful)), connected(t, later)
+	failed, calls := errors.New("the database is gone"), 0
+	stop := s.AttachStop(closes(plain), func(context.Context) error {
+		if !isClosed(s.Draining()) || ping(first) == nil {
+			t.Error("the second stop begins before the clients of the first were told and closed")
+		}
+		return nil
+	}, waitsFor(graceful, stream), func(context.Context) error {
+		if err := ping(last); err != nil {
+			t.Errorf("the client of a server that has not stopped yet: %v", err)
+		}
+		calls++
+		return failed
+	})
+	for range 2 {
+		if err := stop(t.Context()); !errors.Is(err, failed) || calls != 1 {
+			t.Errorf("%v, after %d calls", err, calls)
+		}
+	}
+	wantClosed(t, last)
+}
+
+// Without CloseAfter a stop that waits for a stream is freed all the same, also if it closes no
+// listener, and in time for the next stop. The log says what to set.
+func TestStopWithoutCloseAfter(t *testing.T) {
+	t.Parallel()
+	var log bytes.Buffer
+	s := newSockets(t, Config{DrainBound: forever, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	stream := talk(t, connected(t, lineServer(t, s)))
+	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second)
+	defer cancel()
+	if err := s.AttachStop(waitsFor(nil, stream), context.Cause)(ctx); err != nil || !strings.Contains(log.String(), "set CloseAfter") {
+		t.Errorf("%v, and the log has: %s", err, &log)
+	}
+}
+
+// Without CloseAfter nobody waits for a silent connection that the stop has left.
+func TestStopLeavesSilentConnections(t *testing.T) {
+	t.Parallel()
+	s := newSockets(t, Config{DrainBound: forever, Quiet: time.Millisecond})
+	l := lineServer(t, s)
+	connected(t, l)
+	if err := s.AttachStop(closes(l))(t.Context()); err != nil {
+		t.Error(err)
+	}
+}
+
+// A stop that hangs does not keep the next one from being called.
+func TestStopThatHangs(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithCancel(t.Context())
+	next := make(chan struct{})
+	err := newSockets(t, Config{}).AttachStop(
+		func(context.Context) error { cancel(); <-next; return nil },
+		func(context.Context) error { close(next); return nil },
+	)(ctx)
+	if !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "is left behind") {
+		t.Error(err)
+	}
+}
+
+// A hand-over does not linger for the connections that the stop will end, and calls that.
+func TestHandOverCallsTheStop(t *testing.T) {
+	t.Parallel()
+	p := run(t, serverConfig{Raw: true, OwnStop: true, Until: UntilReady, Linger: forever, Quiet: 10 * time.Millisecond}, nil)
+	c := dial(t, p.first.Addr)
+	if err := ping(c); err != nil {
+		t.Fatal(err)
+	}
+	p.handOver()
+	wantClosed(t, c)
+	if err := ping(dial(t, p.first.Addr)); err != nil {
+		t.Error(err)
+	}
+	for end := time.Now().Add(time.Minute); !strings.Contains(p.stderr.String(), "stopped: <nil>"); time.Sleep(time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatalf("the server has written: %s", p.stderr)
+		}
+	}
+}
+
+// After KeepSockets, Close leaves sockets and the file of a unix socket for the next program and the
+// watcher. It still closes files, and before KeepSockets it closes everything.
+func TestKeepSockets(t *testing.T) {
+	for _, keep := range []bool{false, true} {
+		s, path := newSockets(t, Config{}), filepath.Join(shortDir(t), "socket")
+		l, err1 := s.Listen(t.Context(), "tcp", ownAddr(t))
+		u, err2 := s.Listen(t.Context(), "unix", path)
+		p, err3 := s.ListenPacket(t.Context(), "udp", ownAddr(t))
+		f, err4 := s.File("lock", func() (*os.File, error) { return os.Open(os.DevNull) })
+		if err := errors.Join(err1, err2, err3, err4); err != nil {
+			t.Fatal(err)
+		}
+		want := 0
+		if keep {
+			s.Exec().KeepSockets()
+			want = 3
+		}
+		if err := errors.Join(l.Close(), u.Close(), p.(*net.UDPConn).Close(), f.Close()); err != nil {
+			t.Fatal(err)
+		}
+		var next inheritedState
+		lent := 0
+		_, err1 = s.passFiles(&next, os.DevNull, func(fd int) (int, error) { return fd, nil })
+		err2 = s.lend(os.Getpid(), firstFD, func(_ string, fds []int) error { lent = len(fds); return nil })
+		if err := errors.Join(err1, err2); err != nil || len(next.Sockets) != want || lent != want || exists(path) != keep {
+			t.Errorf("keep %v: %d are passed on and %d lent, the file exists: %v; %v", keep, len(next.Sockets), lent, exists(path), err)
+		}
+	}
+}
