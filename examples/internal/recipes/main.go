@@ -1,0 +1,74 @@
+//go:build linux
+
+// Command recipes is the recipes of docs/server.md as a server; the variable RECIPE names one. Its
+// test holds that page to this source, and upgrades each recipe under load.
+package main
+
+import (
+	"context"
+	"errors"
+	"log"
+	"os"
+	"time"
+
+	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/daemon"
+)
+
+// version and flaw are set when the program is linked. The flaw of a release is "", "crashes",
+// "fails" or "never ready".
+var version, flaw string
+
+func main() {
+	addr := os.Getenv("ADDR")
+	if os.Getenv("RECIPE") == "httpserver" {
+		must(besideHTTPServer(addr))
+		return
+	}
+	self := daemon.New(daemon.Config{Product: "app", Version: version, Keys: []string{"release.pub"}})
+	configure(&self.Upgrade)
+	self.OnStop(func(context.Context) error { pause("closes its database"); return nil })
+	switch os.Getenv("RECIPE") {
+	case "framework":
+		must(underFramework(self, addr))
+		return
+	case "udp":
+		serveUDP(self, addr)
+	case "tcp":
+		serveTCP(self, addr)
+	}
+	switch flaw {
+	case "crashes":
+		pause("crashes")
+		panic("this release crashes")
+	case "fails":
+		self.Serving = func() error { return errors.New("this release fails") }
+	}
+	must(self.Run(context.Background()))
+}
+
+func configure(c *upgrade.Config) {
+	c.MinHealthy = 100 * time.Millisecond
+	if d, err := time.ParseDuration(os.Getenv("MIN_HEALTHY")); err == nil {
+		c.MinHealthy = d
+	}
+	c.ConfirmTimeout, _ = time.ParseDuration(os.Getenv("CONFIRM"))
+	if flaw == "never ready" {
+		c.Ready = func(context.Context) error { return errors.New("this release is never ready") }
+	}
+}
+
+// pause logs the version and how far the server is, and waits as long as a file has that line as its name.
+func pause(where string) {
+	line := version + " " + where
+	log.Print(line)
+	for _, err := os.Stat(line); err == nil; _, err = os.Stat(line) {
+		time.Sleep(5 * time.Millisecond)
+	}
+}
+
+func must(err error) {
+	if err != nil {
+		log.Fatal(version, ": ", err)
+	}
+}

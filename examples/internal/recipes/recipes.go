@@ -1,0 +1,130 @@
+//go:build linux
+
+package main
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"net"
+	"net/http"
+	"os"
+	"os/signal"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leaderlast/leaderlast/upgrade/daemon"
+	"github.com/leaderlast/leaderlast/upgrade/httpserver"
+)
+
+// answer takes a while, so that a restart finds queries that are read and not answered.
+func answer(query []byte) []byte {
+	time.Sleep(20 * time.Millisecond)
+	return fmt.Appendf(nil, "%s %s\n", query, version)
+}
+
+func serveUDP(self *daemon.Server, addr string) {
+	pc, err := self.ListenPacket("udp", addr)
+	if err != nil {
+		log.Fatal(err)
+	}
+	self.Add(func() error {
+		var answering sync.WaitGroup
+		defer answering.Wait()
+		for {
+			query := make([]byte, 1500)
+			n, from, err := pc.ReadFrom(query)
+			if err != nil {
+				return err
+			}
+			answering.Go(func() { pc.WriteTo(answer(query[:n]), from) })
+		}
+	}, func(context.Context) error { return pc.SetReadDeadline(time.Now()) }) // Close would keep the answers from going out
+}
+
+func handle(c net.Conn) {
+	defer c.Close()
+	for lines := bufio.NewScanner(c); lines.Scan(); {
+		c.Write(answer(lines.Bytes()))
+	}
+}
+
+func serveTCP(self *daemon.Server, addr string) {
+	self.Restart.CloseAfter = time.Second
+	l, err := self.Listen("tcp", addr)
+	if err != nil {
+		log.Fatal(err)
+	}
+	self.Add(func() error {
+		for {
+			c, err := l.Accept()
+			if err != nil {
+				return err
+			}
+			go handle(c)
+		}
+	}, func(context.Context) error { return l.Close() })
+}
+
+// besideHTTPServer serves UDP beside an HTTP server of package httpserver. Its Stop closes the socket,
+// as the Shutdown of a DNS server does, and the listener of the HTTP server too.
+func besideHTTPServer(addr string) error {
+	self := httpserver.New(httpserver.Config{Product: "app", Version: version, Keys: []string{"release.pub"}})
+	configure(&self.Upgrade)
+	must(self.Boot())
+	pc, err1 := self.Sockets.ListenPacket(context.Background(), "udp", addr)
+	l, err2 := self.Sockets.Listen(context.Background(), "tcp", addr)
+	must(errors.Join(err1, err2))
+	returned := make(chan struct{})
+	go func() {
+		defer close(returned)
+		query := make([]byte, 1500)
+		for n, from, err := pc.ReadFrom(query); err == nil; n, from, err = pc.ReadFrom(query) {
+			pc.WriteTo(fmt.Appendf(nil, "%s %s\n", query[:n], version), from)
+		}
+	}()
+	self.Upgrade.Stop = func(context.Context) error {
+		pc.SetReadDeadline(time.Now())
+		<-returned
+		defer pause("closes its database")
+		return errors.Join(pc.Close(), l.Close())
+	}
+	return self.Serve(context.Background(), &http.Server{Handler: http.HandlerFunc(serveHTTP)}, l)
+}
+
+func serveHTTP(w http.ResponseWriter, r *http.Request) { w.Write(answer([]byte(r.URL.Path[1:]))) }
+
+// underFramework has a framework with the habits of real ones. It owns the cobra root and drops
+// the errors of commands, it returns at SIGTERM without waiting for anybody, and so it does when its
+// server is shut down.
+func underFramework(self *daemon.Server, addr string) error {
+	root := &cobra.Command{Use: "app"}
+	root.PersistentFlags().String("dir", "", "the framework's own")
+	root.AddCommand(self.Command(), &cobra.Command{Use: "serve", RunE: func(*cobra.Command, []string) error {
+		l, err := self.Listen("tcp", addr)
+		if err != nil {
+			return err
+		}
+		srv := &http.Server{Handler: http.HandlerFunc(serveHTTP)}
+		self.OnStop(srv.Shutdown)
+		if err := errors.Join(self.Sockets.Attach(srv), self.Start()); err != nil || flaw == "fails" {
+			return err
+		}
+		return srv.Serve(l)
+	}})
+	return self.Main(func() error {
+		signals, done := make(chan os.Signal, 1), make(chan error, 1)
+		signal.Notify(signals, syscall.SIGTERM)
+		go func() { done <- root.Execute() }()
+		select {
+		case <-signals:
+		case <-done:
+		}
+		return nil
+	})
+}

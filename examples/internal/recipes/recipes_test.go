@@ -1,0 +1,215 @@
+//go:build linux
+
+package main
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
+)
+
+// A protocol is how a client asks for the version of the server.
+type protocol struct{ network, query string }
+
+var (
+	overUDP  = protocol{"udp", "query"}
+	overTCP  = protocol{"tcp", "query\n"}
+	overHTTP = protocol{"tcp", "GET /query HTTP/1.0\r\n\r\n"}
+)
+
+// send sends one query, and never a second one. receive returns the version that has answered.
+func (p protocol) send(addr string) (receive func() (string, error)) {
+	c, err := net.Dial(p.network, addr)
+	if err == nil {
+		c.SetDeadline(time.Now().Add(patience))
+		_, err = io.WriteString(c, p.query)
+	}
+	return func() (string, error) {
+		if err != nil {
+			return "", err
+		}
+		defer c.Close()
+		if p != overHTTP {
+			return versionIn(c)
+		}
+		resp, err := http.ReadResponse(bufio.NewReader(c), nil)
+		if err != nil {
+			return "", err
+		}
+		return versionIn(resp.Body)
+	}
+}
+
+func versionIn(r io.Reader) (string, error) {
+	text, err := bufio.NewReader(r).ReadString('\n')
+	return strings.TrimSpace(strings.TrimPrefix(text, "query")), err
+}
+
+var protocols = map[string][]protocol{"udp": {overUDP}, "tcp": {overTCP}, "framework": {overHTTP}, "httpserver": {overUDP, overHTTP}}
+
+// ask sends a query in each protocol of a recipe. The function that it returns wants version to answer.
+func (s *site) ask(recipe string) (answeredBy func(version string)) {
+	var receivers []func() (string, error)
+	for _, p := range protocols[recipe] {
+		receivers = append(receivers, p.send(s.addr))
+	}
+	return func(version string) {
+		s.Helper()
+		for _, receive := range receivers {
+			if got, err := receive(); err != nil || got != version {
+				s.Fatalf("%q has answered, want %s: %v", got, version, err)
+			}
+		}
+	}
+}
+
+// load has clients ask all the time, until the function that it returns is called. None may fail.
+func (s *site) load(recipe string) (stop func()) {
+	var clients sync.WaitGroup
+	var over atomic.Bool
+	for _, p := range protocols[recipe] {
+		for range 3 {
+			clients.Go(func() {
+				for ; !over.Load(); time.Sleep(5 * time.Millisecond) {
+					if _, err := p.send(s.addr)(); err != nil {
+						s.Errorf("a query is lost: %v", err)
+						return
+					}
+				}
+			})
+		}
+	}
+	stop = func() { over.Store(true); clients.Wait() }
+	s.Cleanup(stop)
+	return stop
+}
+
+// No query is lost in an upgrade, in the automatic rollback of a release that never gets ready, and in
+// an operator's rollback. What arrives when the stops have closed the sockets is for the next program.
+func TestNothingIsLost(t *testing.T) {
+	for recipe := range protocols {
+		t.Run(recipe, func(t *testing.T) {
+			s := start(t, recipe)
+			stop := s.load(recipe)
+			finish := s.upgradeUntil(good, "1.0.0 closes its database")
+			late := s.ask(recipe)
+			if out := finish(0); strings.Contains(out, "warning") {
+				t.Error(out)
+			}
+			late(good)
+			s.begin("upgrade", "rollback", "--yes", "--watch")(0)
+			s.ask(recipe)("1.0.0")
+			stop()
+		})
+		t.Run(recipe+" never ready", func(t *testing.T) {
+			s := start(t, recipe, "CONFIRM=4s")
+			stop := s.load(recipe)
+			finish := s.upgradeUntil(neverReady, neverReady+" closes its database")
+			late := s.ask(recipe)
+			finish(upgradecmd.CodeFailed)
+			late("1.0.0")
+			stop()
+		})
+	}
+}
+
+// What a release has not read when it crashes or fails is answered by the program that comes back.
+func TestReleaseEnds(t *testing.T) {
+	for _, c := range []struct{ recipe, release, at string }{
+		{"udp", crashes, "crashes"},
+		{"tcp", fails, "closes its database"},
+	} {
+		t.Run(c.recipe, func(t *testing.T) {
+			s := start(t, c.recipe)
+			finish := s.upgradeUntil(c.release, c.release+" "+c.at)
+			time.Sleep(500 * time.Millisecond) // in which the watcher would let go of a closed socket
+			late := s.ask(c.recipe)
+			finish(upgradecmd.CodeFailed)
+			late("1.0.0")
+		})
+	}
+}
+
+// If the new program cannot be installed after the stops, the old one starts again, with its sockets.
+func TestRestartFailsAfterTheStops(t *testing.T) {
+	s := start(t, "tcp")
+	finish := s.upgradeUntil(good, "1.0.0 closes its database")
+	late := s.ask("tcp")
+	s.must(os.Remove(s.path(".app.upgrade")))
+	finish(upgradecmd.CodeFailed)
+	late("1.0.0")
+}
+
+// A client that never stops talking fails no upgrade, and is served again by the next program.
+func TestBusyClient(t *testing.T) {
+	s := start(t, "tcp")
+	c, err := net.Dial("tcp", s.addr)
+	s.must(err)
+	defer c.Close()
+	upgraded := s.upgrade(good)
+	for c.SetDeadline(time.Now().Add(patience)); err == nil; _, err = versionIn(c) {
+		fmt.Fprintln(c, "query")
+	}
+	s.ask("tcp")(good)
+	upgraded(0)
+}
+
+// At SIGTERM the stops run, and the process ends well. On trial that is no failure: the watcher ends too.
+func TestSIGTERM(t *testing.T) {
+	for _, recipe := range []string{"udp", "framework"} {
+		t.Run(recipe, func(t *testing.T) {
+			s := start(t, recipe, "MIN_HEALTHY=10m")
+			s.begin("upgrade", "stage", made+"/"+good+".zip")(0)
+			s.begin("upgrade", "start")(0)
+			s.log.Await("serving: version=" + good)
+			s.terminate()
+			if log := s.log.Text(); strings.Count(log, good+" closes its database") != 1 || strings.Contains(log, "that watched") {
+				t.Error("the stop has not run once, or the watcher has acted")
+			}
+		})
+	}
+}
+
+// A framework that ends without an error, and unasked, has failed its trial.
+func TestFrameworkGivesUp(t *testing.T) {
+	s := start(t, "framework")
+	s.upgrade(fails)(upgradecmd.CodeFailed)
+	s.ask("framework")("1.0.0")
+}
+
+// Below a root that drops errors, the commands keep their exit codes.
+func TestExitCodesUnderAFramework(t *testing.T) {
+	s := start(t, "framework")
+	for line, code := range map[string]int{
+		"status": 0, "rollback --yes": upgradecmd.CodeRefused, "status --nosuch": upgradecmd.CodeUsage, "nosuch": upgradecmd.CodeUsage,
+	} {
+		s.begin(strings.Fields("--dir data upgrade " + line)...)(code)
+	}
+}
+
+// The recipes of the manual that need no other module are those that are tested here.
+func TestManual(t *testing.T) {
+	page, err1 := os.ReadFile("../../../docs/server.md")
+	source, err2 := os.ReadFile("recipes.go")
+	if err1 != nil || err2 != nil {
+		t.Fatal(err1, err2)
+	}
+	words := func(s string) string { return strings.Join(strings.Fields(s), " ") }
+	for _, title := range []string{"UDP", "Plain TCP"} {
+		_, code, _ := strings.Cut(string(page), "\n### "+title+"\n")
+		_, code, _ = strings.Cut(code, "```go\n")
+		if code, _, _ = strings.Cut(code, "```"); code == "" || !strings.Contains(words(string(source)), words(code)) {
+			t.Errorf("recipes.go does not have the recipe %s:\n%s", title, code)
+		}
+	}
+}
