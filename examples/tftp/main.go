@@ -7,8 +7,8 @@
 //
 // An ordinary user can serve port 69 after: setcap cap_net_bind_service=ep tftpd
 //
-// A restart waits for the transfers under way, 30 s at most, and new requests wait in the
-// kernel for as long. If your transfers take longer, raise StopTimeout and RestartLease.
+// A restart waits for the transfers under way, 20 s at most, and new requests wait in the
+// kernel for as long. If your transfers take longer, raise Upgrade.StopTimeout.
 package main
 
 import (

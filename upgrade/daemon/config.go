@@ -48,6 +48,6 @@ type Config struct {
 	Serving func() error
 
 	// ShutdownTimeout is how long the stops may take together when the server ends; 10 s if
-	// zero. Before a restart they have Upgrade.StopTimeout.
+	// zero. Before a restart they have Upgrade.StopTimeout, which is 20 s if zero.
 	ShutdownTimeout time.Duration
 }

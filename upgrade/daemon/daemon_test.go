@@ -101,6 +101,16 @@ func TestStopsBeforeARestart(t *testing.T) {
 	}
 }
 
+// The permission to restart outlasts stops that take all of their time.
+func TestStopsFitIntoTheLease(t *testing.T) {
+	for _, timeout := range []time.Duration{0, time.Second, time.Hour} {
+		c := upgrade.Config{StopTimeout: timeout}
+		if fitIntoLease(&c); c.StopTimeout == 0 || c.RestartLease < max(30*time.Second, c.StopTimeout+5*time.Second) {
+			t.Errorf("StopTimeout %v has become %v, with a lease of %v", timeout, c.StopTimeout, c.RestartLease)
+		}
+	}
+}
+
 // A server that returns by itself ends Run, after the stops.
 func TestServerReturns(t *testing.T) {
 	for _, returns := range []error{nil, errors.New("too many open files")} {

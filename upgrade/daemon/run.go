@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,7 +9,9 @@ import (
 	"os/signal"
 	"slices"
 	"syscall"
+	"time"
 
+	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/internal/service"
 )
 
@@ -107,6 +110,7 @@ func (s *Server) run(ctx context.Context, framework *framework) (err error) {
 	if len(s.stops) > 0 {
 		stop := s.Sockets.AttachStop(s.stops...)
 		c.Upgrade.Stop = beforeRestart(stop, c.Upgrade.Stop)
+		fitIntoLease(&c.Upgrade)
 		app.Shutdown = func(ctx context.Context) error {
 			err := stop(ctx)
 			if errors.Is(err, context.DeadlineExceeded) {
@@ -117,6 +121,14 @@ func (s *Server) run(ctx context.Context, framework *framework) (err error) {
 		}
 	}
 	return s.service.Run(ctx, c, app)
+}
+
+// fitIntoLease gives the stops less time than the permission to restart lasts. One that takes all of its
+// time is then cut off; with the engine's defaults the permission would expire, and nothing be installed.
+func fitIntoLease(c *upgrade.Config) {
+	const stopTimeout, margin = 20 * time.Second, 10 * time.Second
+	c.StopTimeout = cmp.Or(c.StopTimeout, stopTimeout)
+	c.RestartLease = cmp.Or(c.RestartLease, max(c.StopTimeout, stopTimeout)+margin)
 }
 
 // beforeRestart is the Stop of the engine: stop, and then last, which may be nil. A SIGTERM in

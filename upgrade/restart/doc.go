@@ -92,7 +92,7 @@
 //     host of the restart.
 //
 // Datagrams that the host has already read, and anything else in its memory, are not counted.
-// Nor are those that find the receive buffer full.
+// Those that find the receive buffer full are logged by Ready, on Linux.
 //
 // After an exec there is no way back once the new program runs. So try it out first.
 //

@@ -71,8 +71,9 @@ const stateFormat = 1
 type handoffFile struct {
 	FD int `json:"fd"`
 	key
-	Aliases []key  `json:"socket_aliases,omitempty"` // how programs before the last one have spelled it
-	File    fileID `json:"file,omitzero"`            // of a unix socket
+	Aliases []key   `json:"socket_aliases,omitempty"` // how programs before the last one have spelled it
+	File    fileID  `json:"file,omitzero"`            // of a unix socket
+	Drops   *uint32 `json:"drops,omitempty"`          // of a packet connection, before the restart
 }
 
 // A predecessor is the word of the program that ran before in this process.

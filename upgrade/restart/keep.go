@@ -10,6 +10,7 @@ func (s *Sockets) keepSockets() {
 		if h.Kind == kindFile || h.managed() {
 			continue
 		}
+		h.drops = h.dropsBefore()
 		switch spare, err := spareOf(h.conn); {
 		case err != nil:
 			s.c.Logger.Warn("restart: cannot keep a socket open, so its clients are refused if the server closes it",

@@ -231,10 +231,11 @@ func TestNever(t *testing.T) {
 	drained(t, s)()
 }
 
-func TestCloseAfterBeyondDrainBound(t *testing.T) {
-	_, err := New(Config{CloseAfter: time.Minute})
-	if !errors.Is(err, os.ErrInvalid) || !strings.Contains(err.Error(), "DrainBound, 10s") {
-		t.Error(err)
+func TestCloseAfterOutOfRange(t *testing.T) {
+	for d, want := range map[time.Duration]string{time.Minute: "DrainBound, 10s", -time.Second: "Never"} {
+		if _, err := New(Config{CloseAfter: d}); !errors.Is(err, os.ErrInvalid) || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v: %v", d, err)
+		}
 	}
 }
 

@@ -117,3 +117,20 @@ func setAction(sig syscall.Signal, act, old *sigaction) error {
 	}
 	return nil
 }
+
+// dropCount returns how many datagrams the kernel has dropped for a socket since it was opened. The
+// count wraps around. Linux tells it from 4.12 on.
+func dropCount(c syscall.Conn) (n uint32, ok bool) {
+	raw, err := c.SyscallConn()
+	if err != nil {
+		return 0, false
+	}
+	var info [unix.SK_MEMINFO_VARS]uint32
+	size := uint32(unsafe.Sizeof(info))
+	raw.Control(func(fd uintptr) {
+		_, _, errno := unix.Syscall6(unix.SYS_GETSOCKOPT, fd, unix.SOL_SOCKET, unix.SO_MEMINFO,
+			uintptr(unsafe.Pointer(&info)), uintptr(unsafe.Pointer(&size)), 0)
+		ok = errno == 0
+	})
+	return info[unix.SK_MEMINFO_DROPS], ok
+}

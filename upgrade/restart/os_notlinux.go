@@ -2,6 +2,8 @@
 
 package restart
 
+import "syscall"
+
 // What this process needs Linux for. A PID alone names the process here, the wall
 // clock measures the pause, and signals act as on any program that starts.
 
@@ -16,3 +18,5 @@ func noExec(string) bool { return false }
 func ignoreSignals() ([]int, func()) { return nil, func() {} }
 
 func restoreIgnored([]int) {}
+
+func dropCount(syscall.Conn) (uint32, bool) { return 0, false }

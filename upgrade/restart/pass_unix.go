@@ -62,7 +62,7 @@ func (s *Sockets) passFiles(l *inheritedState, path string, give func(fd int) (t
 
 // handoff describes h for the next program, which has it as descriptor fd.
 func (h *held) handoff(fd int) handoffFile {
-	f := handoffFile{FD: fd, key: h.key, File: h.file.id()}
+	f := handoffFile{FD: fd, key: h.key, File: h.file.id(), Drops: h.dropsBefore()}
 	if h.from == nil || h.managed() {
 		return f
 	}

@@ -79,7 +79,8 @@ type Config struct {
 
 	// Logger is told of variables of the service manager that do not hold, such as a
 	// NOTIFY_SOCKET that nobody listens on: the server goes on without it. It is also told
-	// of requests that the last restart has cut. slog's default if nil; an hclog.Logger will do.
+	// of requests that the last restart has cut, and on Linux of datagrams that it has lost.
+	// slog's default if nil; an hclog.Logger will do.
 	Logger interface {
 		Warn(msg string, args ...any)
 	}
@@ -149,6 +150,9 @@ func New(c Config) (*Sockets, error) {
 	if c.DrainBound == 0 {
 		c.DrainBound = DefaultDrainBound
 	}
+	if c.CloseAfter < Never {
+		return nil, fmt.Errorf("restart: new: CloseAfter is %v; to close no connection, set it to Never: %w", c.CloseAfter, os.ErrInvalid)
+	}
 	if c.CloseAfter > c.DrainBound {
 		return nil, fmt.Errorf("restart: new: CloseAfter is %v, and new clients may wait only for DrainBound, %v; raise that too: %w",
 			c.CloseAfter, c.DrainBound, os.ErrInvalid)
@@ -212,6 +216,7 @@ func (s *Sockets) Ready() error {
 	if cut > 0 {
 		s.c.Logger.Warn("restart: connections were cut with a request in flight", "connections", cut)
 	}
+	s.logDrops()
 	if parent != nil {
 		parent.tell(saysReady)
 		return nil

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"sync"
 	"time"
@@ -43,9 +42,10 @@ func (o *ownStops) attached() bool { return len(o.all()) > 0 }
 //     connections of the listeners that are closed by then have ended.
 //  3. It waits for the connections that are left.
 //
-// Each of these waits lasts CloseAfter at most. Then the connections are closed, so a stop
-// that waits for a stream returns too. If CloseAfter is 0, that time is DrainBound, and a
-// connection that is silent for Quiet is waited for only by the stop itself.
+// Each of these waits lasts CloseAfter at most, or DrainBound if that is not positive, and takes no
+// more than half of the time that the context has left. Then the connections are closed, so a stop
+// that waits for a stream returns too. If CloseAfter is 0, a connection that has been silent for
+// Quiet is waited for only by the stop itself.
 //
 // A stop that has not returned a second after the end of the context is left behind, with an
 // error. The stops run once: later calls return the same result. A hand-over runs them when the
@@ -72,7 +72,7 @@ func (s *Sockets) runStops(ctx context.Context) error {
 		if !s.awaitClients(ctx, begun, nil, (*track).opaque) {
 			s.closeAll((*track).opaque)
 		}
-		if n := s.long.closed.Load() - closed; n > 0 && s.c.CloseAfter <= 0 {
+		if n := s.long.closed.Load() - closed; n > 0 && s.c.CloseAfter == 0 {
 			s.c.Logger.Warn("restart: connections did not end with the stop of their server, and were closed; "+
 				"set CloseAfter to say how long clients are to wait for that", "connections", n)
 		}
@@ -116,7 +116,7 @@ func (s *Sockets) runStop(ctx context.Context, stop func(context.Context) error)
 // is closed unless it is nil. It reports whether that was within the grace time from begun on.
 func (s *Sockets) awaitClients(ctx context.Context, begun int64, returned <-chan struct{}, awaited func(*track) bool) bool {
 	stays := func(t *track) bool {
-		silent := s.now()-max(t.seen.Load(), begun) >= int64(s.c.Quiet)
+		silent := s.now()-max(t.seen.Load(), s.long.notifiedAt.Load()) >= int64(s.c.Quiet)
 		return awaited(t) && !(silent && s.c.CloseAfter == 0)
 	}
 	end := s.epoch.Add(time.Duration(begun)).Add(s.stopBound(ctx))
@@ -128,13 +128,11 @@ func (s *Sockets) awaitClients(ctx context.Context, begun int64, returned <-chan
 
 // stopBound is the grace time of the connections of one stop.
 func (s *Sockets) stopBound(ctx context.Context) time.Duration {
-	if s.c.CloseAfter < 0 {
-		return math.MaxInt64 / 2
+	bound := cmp.Or(max(s.c.CloseAfter, 0), s.c.DrainBound)
+	if deadline, ok := ctx.Deadline(); ok {
+		return min(bound, time.Until(deadline)/2) // the next stops need time too
 	}
-	if deadline, ok := ctx.Deadline(); ok && s.c.CloseAfter == 0 {
-		return min(s.c.DrainBound, time.Until(deadline)/2) // the next stops need time too
-	}
-	return cmp.Or(s.c.CloseAfter, s.c.DrainBound)
+	return bound
 }
 
 func (s *Sockets) closeAll(overdue func(*track) bool) {

@@ -80,17 +80,23 @@ func TestStopsOneAfterTheOther(t *testing.T) {
 	wantClosed(t, last)
 }
 
-// Without CloseAfter a stop that waits for a stream is freed all the same, also if it closes no
-// listener, and in time for the next stop. The log says what to set.
-func TestStopWithoutCloseAfter(t *testing.T) {
+// Whatever the policy, a stop that waits for a stream is freed in time for the next stop, also if it
+// closes no listener. Without a policy the log says what to set.
+func TestStopThatWaitsForAStream(t *testing.T) {
 	t.Parallel()
-	var log bytes.Buffer
-	s := newSockets(t, Config{DrainBound: forever, Logger: slog.New(slog.NewTextHandler(&log, nil))})
-	stream := talk(t, connected(t, lineServer(t, s)))
-	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second)
-	defer cancel()
-	if err := s.AttachStop(waitsFor(nil, stream), context.Cause)(ctx); err != nil || !strings.Contains(log.String(), "set CloseAfter") {
-		t.Errorf("%v, and the log has: %s", err, &log)
+	for _, closeAfter := range []time.Duration{0, Never, forever} {
+		t.Run(closeAfter.String(), func(t *testing.T) {
+			t.Parallel()
+			var log bytes.Buffer
+			s := newSockets(t, Config{CloseAfter: closeAfter, DrainBound: forever, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+			stream := talk(t, connected(t, lineServer(t, s)))
+			ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second)
+			defer cancel()
+			err := s.AttachStop(waitsFor(nil, stream), context.Cause)(ctx)
+			if err != nil || strings.Contains(log.String(), "set CloseAfter") != (closeAfter == 0) {
+				t.Errorf("%v, and the log has: %s", err, &log)
+			}
+		})
 	}
 }
 

@@ -102,7 +102,7 @@ func (t *Turn) NoteEnded(r tracking.Run) {
 // the data that no rollback can go to any more.
 func Pruner(set *binaries.Set, data *Data, log Logger) func(context.Context, tracking.Run) {
 	return func(ctx context.Context, r tracking.Run) {
-		if err := set.Prune(ctx, r); err != nil {
+		if err := set.Prune(ctx, r); err != nil && ctx.Err() == nil {
 			log.Warn("cannot prune the kept binaries", "error", err)
 		}
 		if err := data.prune(r); err != nil {
