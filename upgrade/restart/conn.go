@@ -37,6 +37,7 @@ type track struct {
 	proto    atomic.Int32
 	seen     atomic.Int64 // when it last read a byte or fell idle
 	dirty    atomic.Bool  // bytes were read since it was new or idle
+	reading  atomic.Bool  // the server is in Read
 	told     atomic.Bool  // an answer that asks the client to leave is on its way
 	asks     atomic.Bool  // like told, but also if the request itself said Connection: close
 	h2c      atomic.Bool  // it was hijacked to speak HTTP/2
@@ -100,7 +101,9 @@ func (t *track) gone() {
 
 func (t *track) read(p []byte) (int, error) {
 	for {
+		t.reading.Store(true)
 		n, err := t.raw.Read(p)
+		t.reading.Store(false)
 		if n > 0 {
 			t.got(p[:n])
 			return n, err

@@ -193,8 +193,8 @@ func (g *gate) Close() (err error) {
 	g.once.Do(func() { // whoever accepts closes as well then, and is not to come first
 		close(g.closed)
 		g.file.remove()
-		if err = g.acceptor.Close(); errors.Is(err, net.ErrClosed) { // by a hand-over, before the server's own stop
-			err = nil
+		if err = g.acceptor.Close(); errors.Is(err, net.ErrClosed) {
+			err = nil // a hand-over closes the socket before it calls the server's stop
 		}
 	})
 	return err

@@ -114,8 +114,8 @@ func (s *Sockets) drainWarnings(ctx context.Context, stopFollows bool) (list []e
 	if s.c.CloseAfter < 0 || !stopFollows {
 		if busy := s.lastingConnections(ctx); len(busy) > 0 {
 			list = append(list, fixable{
-				error: fmt.Errorf("%s in use all the time (%s): new clients would wait %v for that to end, and then the upgrade fails",
-					humanize.Count(len(busy), "connection is", "connections are"), describePeers(busy), s.c.DrainBound),
+				error: fmt.Errorf("%s in use (%s): if that lasts, new clients wait %v, and then the upgrade fails",
+					humanize.Count(len(busy), "connection stays", "connections stay"), describePeers(busy), s.c.DrainBound),
 				text: "Disconnect these clients for the upgrade. " + author,
 			})
 		}

@@ -60,6 +60,9 @@ type Config struct {
 	//   - If it is 0, a drain waits for requests, and for connections on which the client
 	//     speaks unless there are stops of AttachStop. Silent and hijacked ones end with the
 	//     restart.
+	//
+	// In a hand-over without Release nobody waits, so connections get its Linger first,
+	// unless they are left to a stop.
 	CloseAfter time.Duration
 
 	// KeepChildren says that the children of this process are meant to outlive a restart, so

@@ -44,12 +44,13 @@ func (o *ownStops) attached() bool { return len(o.all()) > 0 }
 //
 // Each of these waits lasts CloseAfter at most, or DrainBound if that is not positive, and takes no
 // more than half of the time that the context has left. Then the connections are closed, so a stop
-// that waits for a stream returns too. If CloseAfter is 0, a connection that has been silent for
-// Quiet is waited for only by the stop itself.
+// that waits for a stream returns too, provided that it has closed its listener first. If CloseAfter
+// is 0, only the stop itself waits for an idle connection: one on which the server reads, and the
+// client has been silent for Quiet.
 //
 // A stop that has not returned a second after the end of the context is left behind, with an
 // error. The stops run once: later calls return the same result. A hand-over runs them when the
-// successor is confirmed.
+// successor is confirmed. Until then both programs read datagrams, also after its Release.
 func (s *Sockets) AttachStop(stops ...func(context.Context) error) (stop func(context.Context) error) {
 	s.stops.mu.Lock()
 	defer s.stops.mu.Unlock()
@@ -62,7 +63,7 @@ func (s *Sockets) runStops(ctx context.Context) error {
 		s.watched.Store(true)
 		defer s.watched.Store(false)
 		if !isClosed(s.Draining()) {
-			_ = s.pause(ctx, s.gates()) // else the stops end accepting
+			_ = s.pause(ctx, s.gates()) // if it fails, accepting ends when the stops close the listeners
 			s.announce()
 		}
 		begun, closed := s.now(), s.long.closed.Load()
@@ -80,11 +81,10 @@ func (s *Sockets) runStops(ctx context.Context) error {
 	return s.stops.err
 }
 
-// runStop calls stop, and waits for the connections of the listeners that it closes.
+// runStop calls stop, and waits for the connections of the listeners that are closed. Those of the other
+// listeners belong to a later stop, unless they are hijacked: nothing tells which stop ends these.
 func (s *Sockets) runStop(ctx context.Context, stop func(context.Context) error) error {
-	closed := func(g *gate) bool { return isClosed(g.closed) }
-	orphaned := func(t *track) bool { return t.opaque() && closed(t.gate) }
-	open := slices.DeleteFunc(s.gates(), closed)
+	orphaned := func(t *track) bool { return t.opaque() && isClosed(t.gate.closed) }
 	var err error
 	begun, returned := s.now(), make(chan struct{})
 	go func() {
@@ -92,12 +92,8 @@ func (s *Sockets) runStop(ctx context.Context, stop func(context.Context) error)
 		defer close(returned)
 		err = stop(ctx)
 	}()
-	switch {
-	case s.awaitClients(ctx, begun, returned, orphaned):
-	case slices.ContainsFunc(open, closed) || isClosed(returned):
-		s.closeAll(orphaned)
-	default: // nothing tells which connections it waits for
-		s.closeAll((*track).opaque)
+	if !s.awaitClients(ctx, begun, returned, orphaned) {
+		s.closeAll(func(t *track) bool { return orphaned(t) || t.opaque() && t.state.Load() != noState })
 	}
 	select {
 	case <-returned:
@@ -116,8 +112,8 @@ func (s *Sockets) runStop(ctx context.Context, stop func(context.Context) error)
 // is closed unless it is nil. It reports whether that was within the grace time from begun on.
 func (s *Sockets) awaitClients(ctx context.Context, begun int64, returned <-chan struct{}, awaited func(*track) bool) bool {
 	stays := func(t *track) bool {
-		silent := s.now()-max(t.seen.Load(), s.long.notifiedAt.Load()) >= int64(s.c.Quiet)
-		return awaited(t) && !(silent && s.c.CloseAfter == 0)
+		idle := t.reading.Load() && s.now()-max(t.seen.Load(), s.long.notifiedAt.Load()) >= int64(s.c.Quiet)
+		return awaited(t) && !(idle && s.c.CloseAfter == 0)
 	}
 	end := s.epoch.Add(time.Duration(begun)).Add(s.stopBound(ctx))
 	return nil == s.await(ctx, end, func() (bool, int64) {

@@ -19,12 +19,10 @@ func closes(l net.Listener) func(context.Context) error {
 	return func(context.Context) error { return l.Close() }
 }
 
-// waitsFor is a graceful stop that returns when a connection has ended. It first closes l, if any.
+// waitsFor is a graceful stop: it closes l, and returns when a connection has ended.
 func waitsFor(l net.Listener, ended <-chan struct{}) func(context.Context) error {
 	return func(context.Context) error {
-		if l != nil {
-			l.Close()
-		}
+		l.Close()
 		<-ended
 		return nil
 	}
@@ -66,6 +64,7 @@ func TestStopsOneAfterTheOther(t *testing.T) {
 		}
 		return nil
 	}, waitsFor(graceful, stream), func(context.Context) error {
+		time.Sleep(100 * time.Millisecond) // a slow stop that closes no listener
 		if err := ping(last); err != nil {
 			t.Errorf("the client of a server that has not stopped yet: %v", err)
 		}
@@ -80,8 +79,8 @@ func TestStopsOneAfterTheOther(t *testing.T) {
 	wantClosed(t, last)
 }
 
-// Whatever the policy, a stop that waits for a stream is freed in time for the next stop, also if it
-// closes no listener. Without a policy the log says what to set.
+// Whatever the policy, a stop that waits for a stream is freed in time for the next stop.
+// Without a policy the log says what to set.
 func TestStopThatWaitsForAStream(t *testing.T) {
 	t.Parallel()
 	for _, closeAfter := range []time.Duration{0, Never, forever} {
@@ -89,10 +88,11 @@ func TestStopThatWaitsForAStream(t *testing.T) {
 			t.Parallel()
 			var log bytes.Buffer
 			s := newSockets(t, Config{CloseAfter: closeAfter, DrainBound: forever, Logger: slog.New(slog.NewTextHandler(&log, nil))})
-			stream := talk(t, connected(t, lineServer(t, s)))
+			l := lineServer(t, s)
+			stream := talk(t, connected(t, l))
 			ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second)
 			defer cancel()
-			err := s.AttachStop(waitsFor(nil, stream), context.Cause)(ctx)
+			err := s.AttachStop(waitsFor(l, stream), context.Cause)(ctx)
 			if err != nil || strings.Contains(log.String(), "set CloseAfter") != (closeAfter == 0) {
 				t.Errorf("%v, and the log has: %s", err, &log)
 			}
@@ -100,15 +100,36 @@ func TestStopThatWaitsForAStream(t *testing.T) {
 	}
 }
 
-// Without CloseAfter nobody waits for a silent connection that the stop has left.
-func TestStopLeavesSilentConnections(t *testing.T) {
+// Without CloseAfter a stop is not followed by a wait for idle connections, but by one for a request that
+// the server works on.
+func TestStopWithoutCloseAfter(t *testing.T) {
 	t.Parallel()
 	s := newSockets(t, Config{DrainBound: forever, Quiet: time.Millisecond})
-	l := lineServer(t, s)
-	connected(t, l)
-	if err := s.AttachStop(closes(l))(t.Context()); err != nil {
-		t.Error(err)
+	idle := lineServer(t, s)
+	connected(t, idle)
+	l, err := s.Listen(t.Context(), "tcp", ownAddr(t))
+	if err != nil {
+		t.Fatal(err)
 	}
+	dial(t, l.Addr().String())
+	working, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	answered := make(chan struct{})
+	time.AfterFunc(200*time.Millisecond, func() { close(answered); working.Close() })
+	if err := s.AttachStop(closes(idle), closes(l))(t.Context()); err != nil || !isClosed(answered) {
+		t.Errorf("%v; the request was answered: %v", err, isClosed(answered))
+	}
+}
+
+// A stop that waits for a WebSocket closes no listener, and is freed all the same.
+func TestStopThatWaitsForAHijackedConnection(t *testing.T) {
+	t.Parallel()
+	s, addr := local(t, Config{CloseAfter: time.Millisecond}, hijacks)
+	socket := dial(t, addr)
+	roundTrip(t, socket)
+	s.AttachStop(func(context.Context) error { wantClosed(t, socket); return nil })(t.Context())
 }
 
 // A stop that hangs does not keep the next one from being called.
