@@ -1,20 +1,25 @@
 package daemon
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"reflect"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/leaderlast/leaderlast/internal/proctest"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
@@ -59,20 +64,22 @@ func TestEverySettingIsPassedOn(t *testing.T) {
 	}
 }
 
-// The stops run the last one first, each when the server before has returned, and give their errors.
+// The stops run the last one first, each when the server before has returned, even if its stop failed.
 // Upgrade.Stop is for restarts alone.
 func TestStopsAtTheEnd(t *testing.T) {
 	s, events, full := booted(t), make(chan string, 10), errors.New("the disk is full")
 	s.Upgrade.Stop = func(context.Context) error { events <- "Upgrade.Stop"; return nil }
 	s.OnStop(func(ctx context.Context) error { events <- "database"; return errors.Join(ctx.Err(), full) })
-	stopped := make(chan struct{})
+	ctx, cancel := context.WithCancel(t.Context())
+	stopped, clumsy := make(chan struct{}), errors.New("closed twice")
 	s.Add(func() error {
+		cancel()
 		<-stopped
 		time.Sleep(50 * time.Millisecond) // answers what it has read
 		events <- "returned"
 		return errors.New("closed")
-	}, func(context.Context) error { events <- "stop"; close(stopped); return nil })
-	if err := s.Run(briefly(t, s)); err == nil || err.Error() != full.Error() {
+	}, func(context.Context) error { events <- "stop"; close(stopped); return clumsy })
+	if err := s.Run(ctx); err == nil || err.Error() != errors.Join(clumsy, full).Error() {
 		t.Errorf("Run returned %v", err)
 	}
 	close(events)
@@ -122,23 +129,86 @@ func TestServerReturns(t *testing.T) {
 	}
 }
 
-// A server that its stop does not end is cut off, and the end is no failure.
+// A server that its stop does not end is cut off. That is no failure, and hides none.
 func TestStopIsTooSlow(t *testing.T) {
-	s := booted(t)
-	s.ShutdownTimeout = time.Millisecond
-	s.Add(func() error { <-t.Context().Done(); return nil }, func(context.Context) error { return nil })
-	if err := s.Run(briefly(t, s)); err != nil {
-		t.Error(err)
+	for _, other := range []error{nil, errors.New("the disk is full")} {
+		s := booted(t)
+		s.ShutdownTimeout = time.Millisecond
+		ctx, cancel := context.WithCancel(t.Context())
+		s.Add(func() error { cancel(); <-t.Context().Done(); return nil }, func(context.Context) error { return nil })
+		s.OnStop(func(context.Context) error { return other })
+		if err := s.Run(ctx); !errors.Is(err, other) {
+			t.Errorf("Run returned %v, want %v", err, other)
+		}
 	}
 }
 
-// A program that cannot serve reads nothing: what waits is for the one that comes back.
-func TestNothingIsServedBeforeItIsReady(t *testing.T) {
-	s := booted(t)
-	s.Keys = []string{"nosuch.pub"}
-	s.Add(func() error { t.Error("it serves"); return nil }, func(context.Context) error { return nil })
-	if err := s.Run(t.Context()); err == nil || !strings.HasPrefix(err.Error(), "daemon: the key that signs releases") {
-		t.Errorf("Run returned %v", err)
+// A program that cannot serve, or is asked to end before it does, reads nothing: what waits is for the
+// next one. It calls the stops of OnStop alone.
+func TestEndBeforeServing(t *testing.T) {
+	for _, keys := range [][]string{nil, {"nosuch.pub"}} {
+		s, closed := booted(t), false
+		ctx, cancel := context.WithCancel(t.Context())
+		if s.Keys = keys; keys == nil {
+			cancel()
+		}
+		s.OnStop(func(context.Context) error { closed = true; return nil })
+		s.Add(func() error { t.Error("it serves"); return nil }, func(context.Context) error { return errors.New("not started") })
+		err := s.Run(ctx)
+		cancel()
+		if !closed || (err != nil) != (keys != nil) || err != nil && !strings.HasPrefix(err.Error(), "daemon: the key that signs") {
+			t.Errorf("keys %q: Run returned %v; the database is closed: %v", keys, err, closed)
+		}
+	}
+}
+
+// When Run fails, Close closes, unless this binary is on trial.
+func TestCloseAfterAFailure(t *testing.T) {
+	for _, from := range []string{"", "0.9.0"} {
+		s, addr := booted(t), proctest.Listen(t).Addr().String()
+		s.Started.UpgradedFrom, s.Keys = from, []string{"nosuch.pub"}
+		pc, err := s.ListenPacket("udp", addr)
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.OnStop(func(context.Context) error { return pc.Close() })
+		s.Run(t.Context())
+		again, err := net.ListenPacket("udp", addr)
+		if (err == nil) != (from == "") {
+			t.Errorf("upgraded from %q: %v", from, err)
+		}
+		if err == nil {
+			again.Close()
+		}
+		runtime.KeepAlive(s)
+	}
+}
+
+// Clients that wait because nobody has called Run are explained in the log.
+func TestRunIsForgotten(t *testing.T) {
+	var log bytes.Buffer
+	s, addr := booted(t), proctest.Listen(t).Addr().(*net.TCPAddr).IP.String()
+	s.Upgrade.Logger = hclog.New(&hclog.LoggerOptions{Output: &log})
+	synctest.Test(t, func(t *testing.T) {
+		l, err := s.Listen("tcp", addr+":0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer l.Close()
+		time.Sleep(2 * runWithin)
+	})
+	if !strings.Contains(log.String(), "until the server calls Run or Start") {
+		t.Errorf("the log has: %s", &log)
+	}
+}
+
+// Under a framework, data that Boot would copy only after they are opened are refused.
+func TestDataNeedAnEarlyBoot(t *testing.T) {
+	s := &Server{Config: Config{Product: "hello", Version: "1.0.0"}}
+	s.Data.Path = filepath.Join(t.TempDir(), "data")
+	err := s.Main(func() error { _, err := s.Listen("tcp", "127.0.0.1:0"); return err })
+	if err == nil || !strings.Contains(err.Error(), "call Boot before the framework opens") {
+		t.Error(err)
 	}
 }
 

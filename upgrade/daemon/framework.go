@@ -13,10 +13,10 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
-// A framework is the function that Main runs, as Run sees it.
+// A framework connects Main with Run.
 type framework struct {
-	returned chan struct{} // closed when it has
-	ran      chan error    // gets the result of Run
+	returned chan struct{} // closed when the function that Main runs has returned
+	result   chan error    // of Run
 }
 
 // Main runs a framework that owns main, such as the Execute of a cobra root. Where that begins to
@@ -25,8 +25,10 @@ type framework struct {
 // It keeps the process alive while it is needed: if start returns because a restart has shut its
 // server down, Main does not. If start returns at another time, Main ends Run and waits for it.
 // If Run fails, Main returns at once. If a signal ends Run, start has ShutdownTimeout to return.
+//
+// With Config.Data, call Boot yourself, before the framework opens the data.
 func (s *Server) Main(start func() error) error {
-	f := &framework{returned: make(chan struct{}), ran: make(chan error, 1)}
+	f := &framework{returned: make(chan struct{}), result: make(chan error, 1)}
 	s.mu.Lock()
 	early := s.running
 	s.framework = f
@@ -41,7 +43,7 @@ func (s *Server) Main(start func() error) error {
 	}()
 	select {
 	case <-f.returned:
-	case err := <-f.ran:
+	case err := <-f.result:
 		if err != nil {
 			return err
 		}
@@ -60,7 +62,7 @@ func (s *Server) Main(start func() error) error {
 	if !running {
 		return failed
 	}
-	return errors.Join(failed, <-f.ran)
+	return errors.Join(failed, <-f.result)
 }
 
 // Start calls Run in the background, for a framework that serves by itself and that Main runs.

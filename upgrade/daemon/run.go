@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/signal"
 	"slices"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -17,7 +18,7 @@ import (
 
 // Add has Run call serve, in a goroutine, once this program is ready. stop is the server's own
 // graceful stop, such as its Shutdown: it ends accepting or reading, and makes serve return. It
-// is called as one of OnStop is, and the next stop waits until serve has returned.
+// is called as one of OnStop is, unless serve never was. The next stop waits until serve has returned.
 //
 // If serve returns by itself, Run calls the stops and returns its error. In a restart it does not.
 //
@@ -26,18 +27,23 @@ func (s *Server) Add(serve func() error, stop func(context.Context) error) {
 	if serve == nil || stop == nil {
 		panic("daemon: Add needs a function that serves, and one that makes it return")
 	}
+	var begun atomic.Bool // serve was called, or is not to be any more
 	returned := make(chan struct{})
 	s.register(func(ctx context.Context) error {
-		if err := stop(ctx); err != nil {
-			return err
+		if !begun.Swap(true) {
+			return nil
 		}
+		err := stop(ctx)
 		select {
 		case <-returned:
-			return nil
 		case <-ctx.Done():
-			return fmt.Errorf("daemon: a server serves on after its stop, which has to make it return: %w", context.Cause(ctx))
+			err = errors.Join(err, fmt.Errorf("daemon: a server has not returned after its stop: %w", context.Cause(ctx)))
 		}
-	}, func() error {
+		return err
+	}, func(ctx context.Context) error {
+		if ctx.Err() != nil || begun.Swap(true) {
+			return nil
+		}
 		defer close(returned)
 		return serve()
 	})
@@ -59,7 +65,7 @@ func (s *Server) OnStop(stop func(context.Context) error) {
 	s.register(stop)
 }
 
-func (s *Server) register(stop func(context.Context) error, servers ...func() error) {
+func (s *Server) register(stop func(context.Context) error, servers ...func(context.Context) error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.running {
@@ -98,29 +104,49 @@ func (s *Server) begin() (*framework, error) {
 func (s *Server) run(ctx context.Context, framework *framework) (err error) {
 	ctx, unregister := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer unregister()
-	app := service.App{Servers: s.servers, Shutdown: func(context.Context) error { return nil }}
+	var app service.App
+	for _, serve := range s.servers {
+		app.Servers = append(app.Servers, func() error { return serve(ctx) })
+	}
 	if framework != nil {
-		defer func() { framework.ran <- err }()
+		defer func() { framework.result <- err }()
 		app.Servers = append(app.Servers, framework.asServer(ctx))
 	}
-	if err := s.Boot(); err != nil {
+	if err := s.bootImplicitly(); err != nil {
 		return err
 	}
 	c := s.settings()
-	if len(s.stops) > 0 {
-		stop := s.Sockets.AttachStop(s.stops...)
-		c.Upgrade.Stop = beforeRestart(stop, c.Upgrade.Stop)
-		fitIntoLease(&c.Upgrade)
-		app.Shutdown = func(ctx context.Context) error {
-			err := stop(ctx)
-			if errors.Is(err, context.DeadlineExceeded) {
-				c.Upgrade.Logger.Warn("the server did not stop in time, and is cut off", "after", c.ShutdownLimit(), "error", err)
-				return nil
-			}
-			return err
-		}
+	if len(s.stops) == 0 {
+		app.Shutdown = func(context.Context) error { return nil }
+		return s.service.Run(ctx, c, app)
 	}
+	stop := s.Sockets.AttachStop(s.stops...)
+	c.Upgrade.Stop = beforeRestart(stop, c.Upgrade.Stop)
+	fitIntoLease(&c.Upgrade)
+	app.Shutdown = func(last context.Context) error {
+		if ctx.Err() == nil && s.service.OnTrial(c) {
+			s.Sockets.Exec().KeepSockets() // else the watchdog would close them too, and the previous binary needs them
+		}
+		err := stop(last)
+		if errors.Is(err, context.DeadlineExceeded) {
+			c.Upgrade.Logger.Warn("the server did not stop in time, and is cut off", "after", c.ShutdownLimit(), "error", err)
+		}
+		return withoutTimeouts(err)
+	}
+	app.Abort = app.Shutdown
 	return s.service.Run(ctx, c, app)
+}
+
+// withoutTimeouts returns those of the errors joined in err that are no timeouts.
+func withoutTimeouts(err error) (rest error) {
+	if joined, ok := err.(interface{ Unwrap() []error }); ok {
+		for _, err := range joined.Unwrap() {
+			rest = errors.Join(rest, withoutTimeouts(err))
+		}
+	} else if !errors.Is(err, context.DeadlineExceeded) {
+		rest = err
+	}
+	return rest
 }
 
 // fitIntoLease gives the stops less time than the permission to restart lasts. One that takes all of its

@@ -2,9 +2,11 @@ package daemon
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"net/http"
 	"sync"
+	"time"
 
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/internal/service"
@@ -21,8 +23,8 @@ type Server struct {
 
 	service service.Service
 
-	mu        sync.Mutex // for Boot and the fields below
-	servers   []func() error
+	mu        sync.Mutex                    // for Boot and the fields below
+	servers   []func(context.Context) error // each gets the context of Run
 	stops     []func(context.Context) error // in the order in which they are called
 	running   bool
 	framework *framework // nil unless Main was called
@@ -68,13 +70,37 @@ func (s *Server) Boot() error {
 	return err
 }
 
+// bootImplicitly is Boot for the calls that need it. A framework has opened the data by then, and
+// may have migrated them, so that a copy would be worthless.
+func (s *Server) bootImplicitly() error {
+	s.mu.Lock()
+	late := s.Sockets == nil && s.framework != nil && s.Data.Path != ""
+	s.mu.Unlock()
+	if late {
+		return fmt.Errorf("daemon: Config.Data is set: call Boot before the framework opens %s, or no copy is made in time", s.Data.Path)
+	}
+	return s.Boot()
+}
+
+// runWithin is how long clients wait in the queue of a listener until the log says why.
+const runWithin = 30 * time.Second
+
+func (s *Server) warnUnlessRunning() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.running {
+		s.Upgrade.Logger.Warn("clients are not accepted until the server calls Run or Start", "listens_for", runWithin)
+	}
+}
+
 // Listen is [net.Listen] for a socket that stays open when the program is replaced: see
 // [restart.Sockets.Listen]. Call it before Run, which closes the inherited sockets that nobody
 // has asked for. The listener accepts from Run on.
 func (s *Server) Listen(network, address string) (net.Listener, error) {
-	if err := s.Boot(); err != nil {
+	if err := s.bootImplicitly(); err != nil {
 		return nil, err
 	}
+	time.AfterFunc(runWithin, s.warnUnlessRunning)
 	return s.Sockets.Listen(context.Background(), network, address)
 }
 
@@ -82,7 +108,7 @@ func (s *Server) Listen(network, address string) (net.Listener, error) {
 // *net.UDPConn. Datagrams that nobody has read wait for the next program, as many as the receive
 // buffer holds. Call it before Run, and read in a function that you give to Add.
 func (s *Server) ListenPacket(network, address string) (net.PacketConn, error) {
-	if err := s.Boot(); err != nil {
+	if err := s.bootImplicitly(); err != nil {
 		return nil, err
 	}
 	return s.Sockets.ListenPacket(context.Background(), network, address)

@@ -111,7 +111,7 @@ func underFramework(self *daemon.Server, addr string) error {
 			return err
 		}
 		srv := &http.Server{Handler: http.HandlerFunc(serveHTTP)}
-		self.OnStop(srv.Shutdown)
+		self.OnStop(func(ctx context.Context) error { defer l.Close(); return srv.Shutdown(ctx) })
 		if err := errors.Join(self.Sockets.Attach(srv), self.Start()); err != nil || flaw == "fails" {
 			return err
 		}

@@ -128,6 +128,7 @@ func TestReleaseEnds(t *testing.T) {
 	for _, c := range []struct{ recipe, release, at string }{
 		{"udp", crashes, "crashes"},
 		{"tcp", fails, "closes its database"},
+		{"framework", fails, "closes its database"}, // it ends without an error, but unasked
 	} {
 		t.Run(c.recipe, func(t *testing.T) {
 			s := start(t, c.recipe)
@@ -178,13 +179,6 @@ func TestSIGTERM(t *testing.T) {
 			}
 		})
 	}
-}
-
-// A framework that ends without an error, and unasked, has failed its trial.
-func TestFrameworkGivesUp(t *testing.T) {
-	s := start(t, "framework")
-	s.upgrade(fails)(upgradecmd.CodeFailed)
-	s.ask("framework")("1.0.0")
 }
 
 // Below a root that drops errors, the commands keep their exit codes.

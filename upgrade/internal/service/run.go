@@ -29,8 +29,9 @@ type App struct {
 	// the application.
 	Servers []func() error
 
-	// Shutdown ends the servers when the process is to end.
-	Shutdown func(context.Context) error
+	// Shutdown ends the servers when the process is to end. Abort is called in its place if Run
+	// fails before it has started them, and may be nil.
+	Shutdown, Abort func(context.Context) error
 }
 
 // running is what a Service has while it serves.
@@ -41,8 +42,6 @@ type running struct {
 	dir      string
 	o        *upgrade.Orchestrator
 	commands *commandSocket // nil with NoSocket
-
-	keepSockets func() // of the restart method; may be nil
 }
 
 // Run serves until ctx is done, which counts as a request to end, or until a server of app has
@@ -53,11 +52,20 @@ func (s *Service) Run(ctx context.Context, c *Config, app App) error {
 		c.Upgrade.Logger.Warn("changes of Config.Restart or Config.Data have no effect: make them before Boot and the first Listen")
 	}
 	r := &running{Service: s, c: c, app: app, dir: Absolute(c.dir())}
-	if err := r.prepare(ctx); err != nil {
+	err := r.prepare(ctx)
+	switch {
+	case err == nil:
+		return r.serve(ctx)
+	case app.Abort == nil:
 		return err
 	}
-	return r.serve(ctx)
+	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.ShutdownLimit())
+	defer cancel()
+	return errors.Join(err, app.Abort(last))
 }
+
+// OnTrial reports whether this binary has yet to be accepted.
+func (s *Service) OnTrial(c *Config) bool { return c.Started.UpgradedFrom != "" && !s.accepted.Load() }
 
 // prepare does all that may fail before the first client is accepted.
 func (r *running) prepare(ctx context.Context) error {
@@ -71,7 +79,12 @@ func (r *running) prepare(ctx context.Context) error {
 	}
 	c.reread(&u, r.dir, r.app.Rereads)
 	r.restarts.track(&u)
-	r.keepSockets = u.Restart.KeepSockets
+	confirm := u.Restart.Confirm
+	u.Restart.Confirm = func() {
+		if r.accepted.Store(true); confirm != nil {
+			confirm()
+		}
+	}
 	if r.o, err = upgrade.New(u); err != nil {
 		return err
 	}
@@ -138,9 +151,6 @@ func (r *running) serve(asked context.Context) error {
 	var failed []error
 	if why := context.Cause(ctx); asked.Err() == nil && why != errShutDown {
 		failed = append(failed, why)
-		if r.c.Started.UpgradedFrom != "" && r.keepSockets != nil {
-			r.keepSockets() // the watchdog closes what this process closes, and the previous binary needs them
-		}
 	}
 	last, stop := context.WithTimeout(context.WithoutCancel(ctx), r.c.ShutdownLimit())
 	defer stop()

@@ -28,6 +28,7 @@ type Service struct {
 	data     *datacopy.Data                       // likewise, if there are any
 	engine   atomic.Pointer[upgrade.Orchestrator] // once it serves
 	peers    atomic.Pointer[httpapi.Handler]      // likewise
+	accepted atomic.Bool                          // the trial of this binary is over
 	restarts restarts
 }
 

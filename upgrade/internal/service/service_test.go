@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -162,5 +163,20 @@ func TestData(t *testing.T) {
 	}
 	if _, err := os.Stat(c.Data.Path + ".copy.0.9.0"); !os.IsNotExist(err) {
 		t.Errorf("the copy is still there: %v", err)
+	}
+}
+
+// The trial ends when the engine confirms the binary, and the restart method still learns of that.
+func TestOnTrial(t *testing.T) {
+	s, c, confirmed := new(Service), config(t), make(chan struct{})
+	c.Started.UpgradedFrom = "0.9.0"
+	c.Upgrade.Restart = c.Sockets.Exec()
+	c.Upgrade.Restart.Confirm = sync.OnceFunc(func() { close(confirmed) })
+	if !s.OnTrial(c) {
+		t.Error("it is not on trial at first")
+	}
+	run(t, s, c, func() error { <-t.Context().Done(); return nil })
+	if <-confirmed; s.OnTrial(c) {
+		t.Error("it is still on trial")
 	}
 }
