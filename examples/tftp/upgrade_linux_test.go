@@ -77,7 +77,8 @@ func install(t *testing.T, image []byte) *site {
 	s.upgrade(0, "keygen --no-password --out release")
 	for i, crashes := range []string{"", "yes"} {
 		v := fmt.Sprintf("1.%d.0", i+1)
-		s.must(program.Write(s.path(v+"/bin/linux/"+runtime.GOARCH+"/tftpd"), map[string]string{"main.version": v, "main.crashes": crashes}))
+		path := s.path(v + "/bin/linux/" + runtime.GOARCH + "/tftpd")
+		s.must(program.Write(path, map[string]string{"main.version": v, "main.crashes": crashes}))
 		s.upgrade(0, fmt.Sprintf("pack --stored --version %s --counter %d --out %[1]s.zip %[1]s", v, i+1))
 		s.upgrade(0, "sign --key release.key "+v+".zip")
 	}

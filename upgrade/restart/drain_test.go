@@ -128,7 +128,8 @@ func TestDrainNamesUnattachedServers(t *testing.T) {
 	<-speaks
 	_, err = s.Drain(t.Context())
 	var busy *BusyError
-	if !errors.As(err, &busy) || busy.Unattached != 1 || busy.Restless != 0 || !strings.Contains(err.Error(), "from "+c.LocalAddr().String()) {
+	if !errors.As(err, &busy) || busy.Unattached != 1 || busy.Restless != 0 ||
+		!strings.Contains(err.Error(), "from "+c.LocalAddr().String()) {
 		t.Errorf("Drain returned %v", err)
 	}
 	c.Close()

@@ -173,7 +173,8 @@ func TestEventStreamIsTold(t *testing.T) {
 // An event stream that ignores its context gets the grace time alone.
 func TestDeafEventStreamIsClosed(t *testing.T) {
 	t.Parallel()
-	s, addr := local(t, Config{LameDuck: -1, CloseAfter: time.Millisecond, DrainBound: forever}, func(w http.ResponseWriter, _ *http.Request) {
+	c := Config{LameDuck: -1, CloseAfter: time.Millisecond, DrainBound: forever}
+	s, addr := local(t, c, func(w http.ResponseWriter, _ *http.Request) {
 		http.NewResponseController(w).Flush()
 		<-t.Context().Done()
 	})
@@ -275,7 +276,8 @@ func TestWarningsForetellTheDrain(t *testing.T) {
 		for name, connect := range clients {
 			t.Run(fmt.Sprint(c.closeAfter, ",", c.stop, ",", name), func(t *testing.T) {
 				t.Parallel()
-				s, addr := local(t, Config{LameDuck: -1, CloseAfter: c.closeAfter, DrainBound: limit, Quiet: limit, KeepChildren: true}, streams)
+				config := Config{LameDuck: -1, CloseAfter: c.closeAfter, DrainBound: limit, Quiet: limit, KeepChildren: true}
+				s, addr := local(t, config, streams)
 				if c.stop {
 					s.AttachStop(func(context.Context) error { return nil })
 				}

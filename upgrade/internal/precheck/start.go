@@ -135,7 +135,8 @@ func (p Machine) newProgramStarts(ctx context.Context) finding {
 	case err != nil:
 		return fails("The new program does not start on this machine.", err.Error(),
 			fmt.Sprintf("Fix the error shown above: its main has to begin with httpserver.New, daemon.New or upgrade.Probe, "+
-				"and it has to be built for %s as this machine has it (C library, processor level). Then upgrade with the new archive.", p.Platform), "")
+				"and it has to be built for %s as this machine has it (C library, processor level). "+
+				"Then upgrade with the new archive.", p.Platform), "")
 	}
 	return passes("it started as a probe and answered")
 }

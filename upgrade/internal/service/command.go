@@ -92,7 +92,8 @@ func (c *Config) noServer(dir string, err error) error {
 		todo += " ; if this is that directory, its log says why it has no socket"
 	}
 	if others := c.others(dir); len(others) > 0 {
-		todo = "name the directory of the server that runs here:  export " + c.variable() + "=" + strings.Join(others, "  or  "+c.variable()+"=")
+		todo = "name the directory of the server that runs here:  export " + c.variable() + "=" +
+			strings.Join(others, "  or  "+c.variable()+"=")
 	}
 	return &upgrade.Refusal{Kind: upgrade.Unavailable, Reason: reasons.NoServer,
 		Message: "no server was found with " + dir + " as its directory for upgrades: " + lacks, Remedy: todo}
