@@ -188,12 +188,3 @@ func (c *successor) fate() string {
 	}
 	return fmt.Sprintf("%s after %v", how, time.Since(c.began).Round(time.Millisecond))
 }
-
-func closedWithin(c <-chan struct{}, d time.Duration) bool {
-	select {
-	case <-c:
-		return true
-	case <-time.After(d):
-		return false
-	}
-}

@@ -29,7 +29,7 @@ const noState = -1
 type track struct {
 	s    *Sockets
 	raw  net.Conn // nil if it was accepted by a listener that is not ours
-	gate *gate    // that has accepted raw
+	gate *gate    // the listener that has accepted raw
 
 	accepted int64
 	seq      atomic.Uint64

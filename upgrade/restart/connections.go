@@ -29,7 +29,7 @@ type BusyError struct {
 	// client speaks all the time: nobody can tell when a request ends there. If CloseAfter
 	// is Never, silent and hijacked ones count too.
 	Unattached int
-	peers      string // of those
+	peers      string // the addresses of those connections
 }
 
 func (e *BusyError) Error() string {
@@ -176,14 +176,14 @@ func (s *Sockets) settle(overdue bool) (busy, unsettled, hostsOwn int, next int6
 		t.endStreams()
 		switch end, closes := s.graceEnd(t, v); {
 		case t.opaque() && s.c.CloseAfter < 0:
-			v = serving
+			v = serving // it fails the drain, as a request does
 		case end > now:
-			v, at = recent, end
+			v, at = recent, end // its grace time is not over
 		case closes:
 			s.closeOverdue(t)
 			continue
 		case end > 0:
-			continue
+			continue // a stop will end it
 		}
 		switch v {
 		case frozen:

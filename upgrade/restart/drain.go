@@ -239,3 +239,12 @@ func isClosed(c <-chan struct{}) bool {
 		return false
 	}
 }
+
+func closedWithin(c <-chan struct{}, d time.Duration) bool {
+	select {
+	case <-c:
+		return true
+	case <-time.After(d):
+		return false
+	}
+}

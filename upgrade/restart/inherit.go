@@ -73,7 +73,7 @@ type handoffFile struct {
 	key
 	Aliases []key   `json:"socket_aliases,omitempty"` // how programs before the last one have spelled it
 	File    fileID  `json:"file,omitzero"`            // of a unix socket
-	Drops   *uint32 `json:"drops,omitempty"`          // of a packet connection, before the restart
+	Drops   *uint32 `json:"drops,omitempty"`          // the kernel's count of dropped datagrams before the restart
 }
 
 // A predecessor is the word of the program that ran before in this process.

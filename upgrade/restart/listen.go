@@ -45,7 +45,7 @@ type held struct {
 	gate *gate       // nil unless it is a listener
 	file *socketFile // nil unless it is a unix socket with a path
 
-	drops *uint32 // of a packet connection when the application began to stop; nil before
+	drops *uint32 // the kernel's count of dropped datagrams when the application began to stop; nil before
 
 	from      *inheritedFile // nil if it was opened anew
 	displaced bool           // it was, after an inherited socket had made way for it

@@ -100,12 +100,10 @@ func (s *Sockets) runStop(ctx context.Context, stop func(context.Context) error)
 		return err
 	case <-ctx.Done():
 	}
-	select {
-	case <-returned:
+	if closedWithin(returned, stopGrace) {
 		return err
-	case <-time.After(stopGrace):
-		return fmt.Errorf("restart: a stop of the server has not returned, and is left behind: %w", context.Cause(ctx))
 	}
+	return fmt.Errorf("restart: a stop of the server has not returned, and is left behind: %w", context.Cause(ctx))
 }
 
 // awaitClients waits until the connections for which awaited is true have ended, and returned
@@ -116,10 +114,11 @@ func (s *Sockets) awaitClients(ctx context.Context, begun int64, returned <-chan
 		return awaited(t) && !(idle && s.c.CloseAfter == 0)
 	}
 	end := s.epoch.Add(time.Duration(begun)).Add(s.stopBound(ctx))
-	return nil == s.await(ctx, end, func() (bool, int64) {
+	err := s.await(ctx, end, func() (bool, int64) {
 		done := (returned == nil || isClosed(returned)) && !slices.ContainsFunc(s.connections(), stays)
 		return done, s.now() + int64(ageAgain)
 	})
+	return err == nil
 }
 
 // stopBound is the grace time of the connections of one stop.

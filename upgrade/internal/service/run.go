@@ -81,7 +81,8 @@ func (r *running) prepare(ctx context.Context) error {
 	r.restarts.track(&u)
 	confirm := u.Restart.Confirm
 	u.Restart.Confirm = func() {
-		if r.accepted.Store(true); confirm != nil {
+		r.accepted.Store(true)
+		if confirm != nil {
 			confirm()
 		}
 	}
