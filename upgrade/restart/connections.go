@@ -45,7 +45,7 @@ func (e *BusyError) Error() string {
 		"the author of the server can set its ReadHeaderTimeout and WriteTimeout below DrainBound")
 	add(e.Restless, "connection is", "connections are", "never silent for long; try again; the author of the server can lower Quiet")
 	add(e.Unattached, "connection is", "connections are", "still in use ("+e.peers+"); disconnect these clients; "+
-		"the author of the server can have a restart close them, with CloseAfter")
+		"the author of the server can have a restart close them, with CloseAfter, or Attach the server if it is an http.Server")
 	return fmt.Sprintf("restart: drain: after %v %s", e.Bound, strings.Join(parts, "; and "))
 }
 
