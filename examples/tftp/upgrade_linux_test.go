@@ -11,7 +11,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -74,14 +73,9 @@ func install(t *testing.T, image []byte) *site {
 	program, err := linktest.Link(".", nil, "main.version", "main.crashes")
 	s.must(err)
 	s.must(program.Write(s.path("tftpd"), map[string]string{"main.version": "1.0.0"}))
-	s.upgrade(0, "keygen --no-password --out release")
-	for i, crashes := range []string{"", "yes"} {
-		v := fmt.Sprintf("1.%d.0", i+1)
-		path := s.path(v + "/bin/linux/" + runtime.GOARCH + "/tftpd")
-		s.must(program.Write(path, map[string]string{"main.version": v, "main.crashes": crashes}))
-		s.upgrade(0, fmt.Sprintf("pack --stored --version %s --counter %d --out %[1]s.zip %[1]s", v, i+1))
-		s.upgrade(0, "sign --key release.key "+v+".zip")
-	}
+	_, err = program.Releases(dir, "tftpd",
+		map[string]string{"main.version": "1.1.0"}, map[string]string{"main.version": "1.2.0", "main.crashes": "yes"})
+	s.must(err)
 	hosttest.WriteFile(t, dir, "files/boot.img", string(image))
 	s.must(filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error { return os.Chown(path, nobody, nobody) }))
 	hosttest.Setcap(t, "cap_net_bind_service=ep", s.path("tftpd"))

@@ -7,13 +7,11 @@ import (
 	"crypto/tls"
 	"encoding/json"
 	"flag"
-	"fmt"
 	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"strconv"
 	"strings"
 	"sync"
@@ -51,24 +49,10 @@ var build = sync.OnceValues(func() (*linktest.Program, error) {
 	if err := program.Write(filepath.Join(made, "app"), map[string]string{"main.version": "1.0.0"}); err != nil {
 		return nil, err
 	}
-	commands := []string{"keygen --no-password --out release"}
-	for i, flaw := range []string{"", map[bool]string{false: "crashes", true: "never ready"}[*full]} {
-		v := fmt.Sprintf("1.%d.0", i+1)
-		path := filepath.Join(made, v, "bin/linux", runtime.GOARCH, "app")
-		if err := program.Write(path, map[string]string{"main.version": v, "main.flaw": flaw}); err != nil {
-			return nil, err
-		}
-		commands = append(commands, fmt.Sprintf("pack --stored --version %s --counter %d --out %[1]s.zip %[1]s", v, i+1),
-			"sign --key release.key "+v+".zip")
-	}
-	for _, line := range commands {
-		cmd := exec.Command("./app", strings.Fields("upgrade "+line)...)
-		cmd.Dir = made
-		if out, err := cmd.CombinedOutput(); err != nil {
-			return nil, fmt.Errorf("%s: %w\n%s", line, err, out)
-		}
-	}
-	return program, nil
+	flaw := map[bool]string{false: "crashes", true: "never ready"}[*full]
+	_, err = program.Releases(made, "app",
+		map[string]string{"main.version": "1.1.0"}, map[string]string{"main.version": "1.2.0", "main.flaw": flaw})
+	return program, err
 })
 
 // patience is how long anything may take before a test gives up.

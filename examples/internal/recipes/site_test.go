@@ -5,11 +5,9 @@ package main
 import (
 	"context"
 	"flag"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"sync"
 	"syscall"
@@ -21,8 +19,10 @@ import (
 	"github.com/leaderlast/leaderlast/internal/proctest"
 )
 
-// made is the directory of the programs, their archives and the key.
-var made string
+var (
+	made string // the directory of the programs, their archives and the key
+	tool string // the program that runs the operator's commands; build sets it
+)
 
 func TestMain(m *testing.M) {
 	proctest.Guard()
@@ -49,24 +49,12 @@ var build = sync.OnceValues(func() (*linktest.Program, error) {
 	if err != nil {
 		return nil, err
 	}
-	commands := []string{"keygen --no-password --out release"}
-	for i, flaw := range []string{"", "crashes", "fails", "never ready"} {
-		v := fmt.Sprintf("1.%d.0", i+1)
-		path := filepath.Join(made, v, "bin/linux", runtime.GOARCH, "app")
-		if err := program.Write(path, map[string]string{"main.version": v, "main.flaw": flaw}); err != nil {
-			return nil, err
-		}
-		commands = append(commands, fmt.Sprintf("pack --stored --version %s --counter %d --out %[1]s.zip %[1]s", v, i+1),
-			"sign --key release.key "+v+".zip")
+	var releases []map[string]string
+	for _, r := range [][2]string{{good, ""}, {crashes, "crashes"}, {fails, "fails"}, {neverReady, "never ready"}} {
+		releases = append(releases, map[string]string{"main.version": r[0], "main.flaw": r[1]})
 	}
-	for _, line := range commands {
-		cmd := exec.Command(filepath.Join(made, good, "bin/linux", runtime.GOARCH, "app"), strings.Fields("upgrade "+line)...)
-		cmd.Dir = made
-		if out, err := cmd.CombinedOutput(); err != nil {
-			return nil, fmt.Errorf("%s: %w\n%s", line, err, out)
-		}
-	}
-	return program, nil
+	tool, err = program.Releases(made, "app", releases...)
+	return program, err
 })
 
 const patience = 90 * time.Second
@@ -137,7 +125,7 @@ func (s *site) upgradeUntil(release, line string) (finish func(code int) string)
 func (s *site) begin(args ...string) (wait func(code int) string) {
 	ctx, cancel := context.WithTimeout(s.Context(), patience)
 	var out strings.Builder
-	cmd := exec.CommandContext(ctx, filepath.Join(made, good, "bin/linux", runtime.GOARCH, "app"), args...)
+	cmd := exec.CommandContext(ctx, tool, args...)
 	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = s.dir, s.env, &out, &out
 	s.must(cmd.Start())
 	return func(code int) string {
