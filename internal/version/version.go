@@ -7,8 +7,6 @@ import (
 	"strconv"
 	"strings"
 
-	"golang.org/x/mod/semver"
-
 	"github.com/leaderlast/leaderlast/internal/lazy"
 )
 
@@ -44,12 +42,7 @@ func Compare(a, b string) (order int, ok bool) {
 		}
 	}
 	if x.pre != y.pre {
-		p, q := "v1.0.0"+x.pre, "v1.0.0"+y.pre
-		// 1.2.0-1 is before 1.2.0 for some, and its first package for others.
-		if !semver.IsValid(p) || !semver.IsValid(q) || (x.pre == "" || y.pre == "") && isNumber(x.pre+y.pre) {
-			return 0, false
-		}
-		return semver.Compare(p, q), true
+		return comparePre(x.pre, y.pre)
 	}
 	if c := cmp.Compare(x.commits, y.commits); c != 0 {
 		return c, true

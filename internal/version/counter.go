@@ -1,0 +1,41 @@
+package version
+
+import "strconv"
+
+// Numbers returns major, minor and patch of v; ok is false if it is no version of at most three numbers.
+func Numbers(v string) (n [3]uint64, ok bool) {
+	x, ok := parse(v)
+	copy(n[:], x.numbers)
+	return n, ok && len(x.numbers) <= len(n)
+}
+
+// Prerelease reports whether v is known to come before the release with its numbers.
+func Prerelease(v string) bool {
+	x, ok := parse(v)
+	return ok && early(x.pre)
+}
+
+// Counter returns a number that is in the same order as the versions: major×10¹² + minor×10⁸ + patch×10⁴, plus 9999
+// for a release, or less for alpha, beta and rc with a number up to 2999. ok is false for any other version, and if
+// major is above 8999, or minor or patch above 9999.
+func Counter(v string) (counter uint64, ok bool) {
+	x, _ := parse(v)
+	n, ok := Numbers(v)
+	if !ok || x.commits > 0 || x.rest != "" && x.rest[0] != '+' || n[0] > 8999 || n[1] > 9999 || n[2] > 9999 {
+		return 0, false
+	}
+	counter = n[0]*1e12 + n[1]*1e8 + n[2]*1e4
+	if x.pre == "" {
+		return counter + 9999, true
+	}
+	words := tokens(x.pre)
+	if len(words) == 0 || len(words) > 2 || stage(words[0]) == 0 {
+		return 0, false
+	}
+	counter += uint64(stage(words[0])-1) * 3001
+	if len(words) == 1 {
+		return counter, true
+	}
+	number, err := strconv.ParseUint(words[1], 10, 64)
+	return counter + number + 1, err == nil && number < 3000
+}
