@@ -282,6 +282,9 @@ type Rules struct {
 	// the kept program, and put them aside.
 	RestoreData bool `json:"restore_data,omitempty"`
 
+	// BakeTime is how long each member watches the new version after an upgrade has ended.
+	BakeTime time.Duration `json:"bake_time,omitempty"`
+
 	Extra Extra `json:"-"`
 }
 

@@ -83,6 +83,8 @@ type CheckOptions struct {
 	Forget      []string // as in StartOptions
 	Replace     string   // as in StageOptions
 
+	BakeTime time.Duration // as in StartOptions; for a plan
+
 	// Here leaves out the other members and the cluster: members ask it of each other.
 	Here bool
 	// Probe also starts the new program of what is staged once, as a run does first.
@@ -138,6 +140,8 @@ type PlanReport struct {
 	Ready    bool             `json:"ready"`
 	Archive  *archive.Release `json:"archive,omitempty"`
 	Problems []Check          `json:"problems,omitempty"` // checks that failed
+
+	Bake []string `json:"bake,omitempty"` // a sentence each; none without a bake time
 }
 
 // A PlanStep is the turn of one member.

@@ -1,6 +1,10 @@
 package api
 
-import "time"
+import (
+	"time"
+
+	"github.com/leaderlast/leaderlast/tracking"
+)
 
 // A PeerReport is what a member says of itself when another asks. It is asked
 // for also while nothing is staged, and nothing is written for it.
@@ -31,6 +35,27 @@ type PeerReport struct {
 	Data *StatusData `json:"data,omitempty"` // as in StatusMember
 
 	Room *PeerRoom `json:"room,omitempty"` // for a new archive; nil if that is not known
+
+	Floor  uint64      `json:"floor,omitempty"`  // the lowest counter that it accepts
+	Failed []string    `json:"failed,omitempty"` // versions that were put back on its machine
+	Bake   *StatusBake `json:"bake,omitempty"`
+	Feed   *PeerFeed   `json:"feed,omitempty"` // nil if it follows none
+}
+
+// A PeerFeed is what a member knows of the feed.
+type PeerFeed struct {
+	Serial    uint64            `json:"serial"`
+	CheckedAt time.Time         `json:"checked_at,omitzero"` // when it last asked the source itself
+	Failures  int               `json:"failures,omitempty"`  // of those requests, in a row
+	Problem   *tracking.Waiting `json:"problem,omitempty"`   // with the last one
+	Obstacle  *tracking.Waiting `json:"obstacle,omitempty"`  // that its last automatic step has met
+	Received  int64             `json:"received,omitempty"`  // bytes of the download that it is making
+}
+
+// A SignedFeed is the feed as one member gives it to another, which verifies it for itself.
+type SignedFeed struct {
+	File []byte               `json:"file"`
+	Seen map[string]time.Time `json:"seen"` // when each release was first seen
 }
 
 // PeerRoom is the room on the disk of a member's archive store.

@@ -1,6 +1,10 @@
 package api
 
-import "github.com/leaderlast/leaderlast/archive"
+import (
+	"time"
+
+	"github.com/leaderlast/leaderlast/archive"
+)
 
 // StageOptions go with an upload.
 type StageOptions struct {
@@ -34,6 +38,9 @@ type StartOptions struct {
 
 	Forget     []string // members that are gone for good: nobody waits for them
 	PauseAfter int      // pause once so many members have been upgraded; 0 is never
+
+	// BakeTime takes the place of the server's Config.BakeTime, unless it is zero. Negative is none.
+	BakeTime time.Duration
 }
 
 // RetryOptions go with a retry.

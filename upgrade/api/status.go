@@ -40,6 +40,9 @@ type Status struct {
 
 	// Rollback is what a rollback would do now. It is nil from a server with an earlier version.
 	Rollback *StatusRollback `json:"rollback,omitempty"`
+
+	// Feed is nil if the member asked follows none.
+	Feed *StatusFeed `json:"feed,omitempty"`
 }
 
 // StatusRollback says where a rollback would go, by what the members run and keep. A member in
@@ -164,6 +167,18 @@ type StatusMember struct {
 
 	// Data are there while no run works, if the library keeps copies of this member's data.
 	Data *StatusData `json:"data,omitempty"`
+
+	// Bake is there while the member is in a bake time, or has failed the last one; not while a run is under way.
+	Bake *StatusBake `json:"bake,omitempty"`
+}
+
+// StatusBake is the bake time of one member: after the run it watches the new version, and has it rolled
+// back if that keeps crashing or stays unhealthy.
+type StatusBake struct {
+	Version string    `json:"version"`
+	Until   time.Time `json:"until,omitzero"`  // at the earliest; zero once it is over
+	Crashes int       `json:"crashes"`         // so far
+	Alarm   string    `json:"alarm,omitempty"` // what is wrong, and what was done about it; "" if nothing is
 }
 
 // What may lie at the path of a program that runs, besides that.

@@ -1,0 +1,249 @@
+package download
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/plaintext"
+)
+
+const (
+	silence       = time.Minute    // without a byte, after which a request is given up
+	maxRetryAfter = 24 * time.Hour // that is obeyed
+	maxRedirects  = 10
+)
+
+var errSilent = fmt.Errorf("nothing has arrived for %v", silence)
+
+// A failure is an error after which asking again at once does not help.
+type failure struct {
+	err     error
+	remedy  string
+	retryAt time.Time // as the source has asked; zero if it has not
+	missing bool      // the source does not have the file, or does not admit that it has
+}
+
+func (f *failure) Error() string { return f.err.Error() }
+func (f *failure) Unwrap() error { return f.err }
+
+// A web makes the requests of one source.
+type web struct {
+	client http.Client
+
+	mu   sync.Mutex
+	busy *failure // the last answer with Retry-After
+}
+
+func newWeb(origin *url.URL, o Options) *web {
+	w := &web{}
+	if o.Client != nil {
+		w.client = *o.Client
+	}
+	next := w.client.Transport
+	if next == nil {
+		next = &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, ForceAttemptHTTP2: true}
+	}
+	w.client.Timeout, w.client.CheckRedirect = 0, checkRedirect
+	w.client.Transport = authorizer{next: next, origin: origin, tokenFile: o.TokenFile}
+	return w
+}
+
+func checkRedirect(r *http.Request, via []*http.Request) error {
+	r.Header.Del("Referer") // it would have the query
+	switch {
+	case len(via) >= maxRedirects:
+		return &failure{err: errors.New("it redirects in a circle")}
+	case via[len(via)-1].URL.Scheme == "https" && r.URL.Scheme != "https":
+		return &failure{err: fmt.Errorf("it redirects from https to %s", shown(r.URL)), remedy: "have it redirect to https"}
+	}
+	return nil
+}
+
+// An authorizer adds the credentials to the requests that go to the origin of the feed.
+type authorizer struct {
+	next      http.RoundTripper
+	origin    *url.URL
+	tokenFile string
+}
+
+func (a authorizer) RoundTrip(r *http.Request) (*http.Response, error) {
+	if originOf(r.URL) != originOf(a.origin) {
+		return a.next.RoundTrip(r)
+	}
+	r = r.Clone(r.Context())
+	if user := a.origin.User; user != nil {
+		password, _ := user.Password()
+		r.SetBasicAuth(user.Username(), password)
+	}
+	if a.tokenFile != "" {
+		token, err := readToken(a.tokenFile)
+		if err != nil {
+			return nil, &failure{err: err, remedy: "put the token alone into that file, and let the server read it"}
+		}
+		r.Header.Set("Authorization", "Bearer "+token)
+	}
+	return a.next.RoundTrip(r)
+}
+
+func readToken(path string) (string, error) {
+	r, err := openFile(path, 0)
+	if err != nil {
+		return "", fmt.Errorf("read the token: %w", err)
+	}
+	defer r.Close()
+	data, err := io.ReadAll(io.LimitReader(r, 64<<10))
+	token := strings.TrimPrefix(plaintext.Cell(string(plaintext.Trimmed(data))), "Bearer ")
+	if err == nil && (token == "" || strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' })) {
+		err = &os.PathError{Op: "read the token in", Path: path, Err: errors.New("it is not one word of ASCII characters")}
+	}
+	return token, err
+}
+
+func originOf(u *url.URL) string {
+	return u.Scheme + " " + strings.ToLower(u.Hostname()) + " " + cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme])
+}
+
+// shown is u without what may be secret.
+func shown(u *url.URL) string {
+	return (&url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path}).String()
+}
+
+// get asks for u, with the headers that are not empty. The caller closes the response.
+func (w *web) get(ctx context.Context, u *url.URL, header http.Header) (*response, error) {
+	w.mu.Lock()
+	busy := w.busy
+	w.mu.Unlock()
+	if busy != nil && time.Now().Before(busy.retryAt) {
+		return nil, busy
+	}
+	bare := *u
+	bare.User = nil
+	body := &watched{}
+	body.ctx, body.cancel = context.WithCancelCause(ctx)
+	body.timer = time.AfterFunc(silence, func() { body.cancel(errSilent) })
+	r, err := http.NewRequestWithContext(body.ctx, http.MethodGet, bare.String(), nil)
+	var a *http.Response
+	if err == nil {
+		r.Header.Set("User-Agent", "leaderlast")
+		for name := range header {
+			if value := header.Get(name); value != "" {
+				r.Header.Set(name, value)
+			}
+		}
+		a, err = w.client.Do(r)
+	}
+	if err != nil {
+		err = body.explain(err)
+		body.Close()
+		return nil, err
+	}
+	body.body = a.Body
+	got, err := w.accept(r, a)
+	if err != nil {
+		body.Close()
+		return nil, err
+	}
+	got.ReadCloser = body
+	return got, nil
+}
+
+// accept says which part of the file the answer a to r has.
+func (w *web) accept(r *http.Request, a *http.Response) (*response, error) {
+	got := &response{size: a.ContentLength, etag: a.Header.Get("ETag")}
+	f := &failure{err: fmt.Errorf("the answer is %d %s", a.StatusCode, http.StatusText(a.StatusCode))}
+	switch code := a.StatusCode; {
+	case code == http.StatusOK, code == http.StatusNonAuthoritativeInfo:
+		return got, nil
+	case code == http.StatusNotModified && r.Header.Get("If-None-Match") != "":
+		got.unchanged = true
+		return got, nil
+	case code == http.StatusPartialContent:
+		var last int64
+		if _, err := fmt.Sscanf(a.Header.Get("Content-Range"), "bytes %d-%d/%d", &got.offset, &last, &got.size); err != nil {
+			return nil, errRange
+		}
+		return got, nil
+	case code == http.StatusRequestedRangeNotSatisfiable:
+		return nil, errRange
+	case code == http.StatusUnauthorized, code == http.StatusForbidden:
+		f.remedy, f.missing = "see that it is there, and that the token is right", true // a bucket says 403 of a missing file
+	case code == http.StatusNotFound, code == http.StatusGone:
+		f.remedy, f.missing = "see that the address is right, and that the file was uploaded", true
+	}
+	if f.retryAt = retryAt(a.Header.Get("Retry-After")); !f.retryAt.IsZero() {
+		f.remedy, f.missing = "wait: the source has asked for that", false
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.busy = f
+	} else if a.StatusCode >= 500 || a.StatusCode == http.StatusTooManyRequests || a.StatusCode == http.StatusRequestTimeout {
+		return nil, f.err
+	}
+	return nil, f
+}
+
+// errRange says that the source did not give the part that was asked for.
+var errRange = errors.New("it gives another part of the file than was asked for")
+
+// retryAt reads Retry-After, which is in seconds or a date (RFC 9110, 10.2.3); zero if it is neither.
+func retryAt(header string) time.Time {
+	now := time.Now()
+	if seconds, err := strconv.ParseUint(header, 10, 64); err == nil {
+		return now.Add(time.Duration(min(seconds, uint64(maxRetryAfter/time.Second))) * time.Second)
+	}
+	if at, err := http.ParseTime(header); err == nil {
+		return now.Add(min(at.Sub(now), maxRetryAfter))
+	}
+	return time.Time{}
+}
+
+// A watched is a body whose request ends after silence.
+type watched struct {
+	body   io.ReadCloser // nil until there is an answer
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+	timer  *time.Timer
+}
+
+func (b *watched) Read(p []byte) (int, error) {
+	b.timer.Reset(silence)
+	n, err := b.body.Read(p)
+	if err != nil && err != io.EOF {
+		err = b.explain(err)
+	}
+	return n, err
+}
+
+// explain returns the cause of err, without the URL.
+func (b *watched) explain(err error) error {
+	if b.ctx.Err() != nil {
+		return context.Cause(b.ctx)
+	}
+	var request *url.Error
+	if errors.As(err, &request) {
+		err = request.Err
+	}
+	if errors.As(err, new(*tls.CertificateVerificationError)) {
+		return &failure{err: err, remedy: "if its authority is your own, name the certificate of that in SSL_CERT_FILE"}
+	}
+	return err
+}
+
+func (b *watched) Close() error {
+	b.timer.Stop()
+	b.cancel(nil)
+	if b.body == nil {
+		return nil
+	}
+	return b.body.Close()
+}

@@ -1,0 +1,193 @@
+package feed
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/lazy"
+)
+
+const (
+	Format  = 1
+	MaxSize = 128 << 10 // bytes of the file
+	Suffix  = ".feed"   // of its name, after the product
+	Stable  = "stable"  // the channel that every server follows
+
+	MaxRollout = 90 * 24 * time.Hour
+	maxCounter = 1 << 53 // as in a manifest
+)
+
+// A Feed lists the releases of a product.
+type Feed struct {
+	Format  int       `json:"feed"`
+	Product string    `json:"product"`
+	Serial  uint64    `json:"serial"` // grows with every change
+	Issued  time.Time `json:"issued"`
+	Expires time.Time `json:"expires"`
+
+	// CounterBase is added to the counter that follows from a version. It is nil if the maintainer gives each counter.
+	CounterBase *uint64 `json:"counter_base,omitempty"`
+
+	Releases []Release `json:"releases"` // the highest counter first
+}
+
+// A Release is one version in a Feed.
+type Release struct {
+	Version      string    `json:"version"`
+	Counter      uint64    `json:"counter"`
+	Published    time.Time `json:"published"` // its roll-out begins then
+	Channels     []string  `json:"channels"`
+	Notes        string    `json:"notes,omitempty"`
+	RolloutHours float64   `json:"rollout_hours,omitempty"`
+	Required     bool      `json:"required,omitempty"` // no server may skip it
+	Commit       bool      `json:"commit,omitempty"`   // and it has to be committed before a later one
+	Paused       bool      `json:"paused,omitempty"`
+	Withdrawn    string    `json:"withdrawn,omitempty"` // why; "" if it is not
+	Archives     []Archive `json:"archives"`
+}
+
+// An Archive is one file of a Release.
+type Archive struct {
+	Platforms []string `json:"platforms"`
+	Path      string   `json:"path"`          // relative to the feed
+	URL       string   `json:"url,omitempty"` // where it is if it is not there
+	Size      int64    `json:"size"`
+	SHA256    string   `json:"sha256"`
+}
+
+// Digest is that of the file.
+func (a Archive) Digest() archive.Digest { return archive.Digest("sha256:" + a.SHA256) }
+
+// serves reports whether a has a program for platform: of its variant, or the plain build.
+func (a Archive) serves(platform string) bool {
+	parts := strings.Split(platform, "/")
+	return slices.Contains(a.Platforms, platform) || slices.Contains(a.Platforms, strings.Join(parts[:min(2, len(parts))], "/"))
+}
+
+// For returns the smallest archive that serves all platforms.
+func (r Release) For(platforms []string) (best Archive, ok bool) {
+	for _, a := range r.Archives {
+		if !slices.ContainsFunc(platforms, func(p string) bool { return !a.serves(p) }) && (!ok || a.Size < best.Size) {
+			best, ok = a, true
+		}
+	}
+	return best, ok
+}
+
+// In reports whether a server that follows channel is offered r.
+func (r Release) In(channel string) bool {
+	return slices.Contains(r.Channels, Stable) || slices.Contains(r.Channels, channel)
+}
+
+// Rollout is how long it takes until every cluster is offered r.
+func (r Release) Rollout() time.Duration { return time.Duration(r.RolloutHours * float64(time.Hour)) }
+
+// Find returns the release of a version, with or without a v in front; nil if there is none. f may be nil.
+func (f *Feed) Find(version string) *Release {
+	if f == nil {
+		return nil
+	}
+	for i, r := range f.Releases {
+		if strings.TrimPrefix(r.Version, "v") == strings.TrimPrefix(version, "v") {
+			return &f.Releases[i]
+		}
+	}
+	return nil
+}
+
+var (
+	word    = lazy.Regexp(`^[!-~]{1,128}$`)
+	channel = lazy.Regexp(`^[a-z0-9][a-z0-9.-]{0,31}$`)
+	path    = lazy.Regexp(`^[A-Za-z0-9._+/-]{1,400}$`)
+)
+
+// CheckChannel says how the name of a channel is written, if this is none.
+func CheckChannel(name string) error {
+	if !channel().MatchString(name) {
+		return fmt.Errorf("the channel %.40q is no name of at most 32 small letters, digits, dots and hyphens", name)
+	}
+	return nil
+}
+
+// normalize sorts the releases and cleans their texts. The error says which value no feed may have.
+func (f *Feed) normalize() error {
+	if !word().MatchString(f.Product) || f.Serial == 0 || f.Serial > maxCounter || f.Expires.IsZero() {
+		return errors.New("its product, serial or expiry is missing or not valid")
+	}
+	slices.SortStableFunc(f.Releases, func(a, b Release) int { return cmp.Compare(b.Counter, a.Counter) })
+	versions := map[string]bool{}
+	for i := range f.Releases {
+		r := &f.Releases[i]
+		if err := r.normalize(); err != nil {
+			return fmt.Errorf("release %.130q: %w", r.Version, err)
+		}
+		plain := strings.TrimPrefix(r.Version, "v")
+		if versions[plain] || i > 0 && f.Releases[i-1].Counter == r.Counter {
+			return fmt.Errorf("release %s: another one has the same version or counter", r.Version)
+		}
+		versions[plain] = true
+	}
+	return nil
+}
+
+func (r *Release) normalize() error {
+	switch {
+	case !word().MatchString(r.Version):
+		return errors.New("that is no version")
+	case r.Counter == 0 || r.Counter > maxCounter:
+		return fmt.Errorf("its counter is %d", r.Counter)
+	case r.RolloutHours < 0 || r.RolloutHours > MaxRollout.Hours():
+		return fmt.Errorf("its roll-out takes %v hours", r.RolloutHours)
+	}
+	for _, name := range r.Channels {
+		if err := CheckChannel(name); err != nil {
+			return err
+		}
+	}
+	for _, a := range r.Archives {
+		if err := a.check(); err != nil {
+			return err
+		}
+	}
+	r.Notes = PlainText(r.Notes)
+	if r.Withdrawn != "" {
+		r.Withdrawn = cmp.Or(strings.Join(strings.Fields(PlainText(r.Withdrawn)), " "), "no reason is given")
+	}
+	return nil
+}
+
+func (a Archive) check() error {
+	if !path().MatchString(a.Path) || !fs.ValidPath(a.Path) || a.Path == "." {
+		return fmt.Errorf("the path %.80q is not that of a file beside or below the feed", a.Path)
+	}
+	if u, err := url.Parse(a.URL); a.URL != "" && (err != nil || u.Host == "" || u.Scheme != "https" && u.Scheme != "http") {
+		return fmt.Errorf("%.80q is no http or https URL", a.URL)
+	}
+	if a.Size <= 0 || a.Size > 4<<30 || !a.Digest().Valid() {
+		return fmt.Errorf("size or digest of %s is not valid", a.Path)
+	}
+	return nil
+}
+
+// PlainText returns s without what could steer a terminal or reorder the text. Line ends stay.
+func PlainText(s string) string {
+	return strings.TrimSpace(strings.Map(func(r rune) rune {
+		switch {
+		case r == '\n':
+			return r
+		case r == '\t', unicode.Is(unicode.Zs, r):
+			return ' '
+		case !unicode.IsPrint(r):
+			return -1
+		}
+		return r
+	}, s))
+}

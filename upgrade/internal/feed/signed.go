@@ -1,0 +1,210 @@
+package feed
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"aead.dev/minisign"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/plaintext"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+const (
+	signatureStart = "untrusted comment: " // no line of JSON begins so
+	signatureLines = 4
+	maxSignatures  = 16
+)
+
+// A Signed is a feed that a trusted key has signed.
+type Signed struct {
+	Feed
+	File    []byte   // all of it
+	Payload []byte   // the part that is signed
+	Signers []string // IDs of the keys in its signatures, trusted or not
+}
+
+// Sign returns the file of f, signed by all keys. The error is a refusal if servers would not accept it.
+func Sign(f Feed, keys []archive.PrivateKey) ([]byte, error) {
+	f.Format, f.Releases = Format, append([]Release{}, f.Releases...)
+	if err := f.normalize(); err != nil {
+		return nil, invalid("cannot be written: " + err.Error())
+	}
+	payload, err := json.MarshalIndent(f, "", "\t")
+	if err != nil {
+		return nil, invalid("cannot be written: " + err.Error())
+	}
+	payload = append(payload, '\n')
+	file := slices.Clone(payload)
+	for _, key := range keys {
+		text, err := key.Text("")
+		var private minisign.PrivateKey
+		if err == nil {
+			err = private.UnmarshalText([]byte(strings.TrimSpace(text)))
+		}
+		if err != nil {
+			return nil, fmt.Errorf("sign the feed: %w", err)
+		}
+		comment := fmt.Sprintf("feed of %s, serial %d", f.Product, f.Serial)
+		file = append(file, hashed(payload).SignWithComments(private, comment, "signature by the key "+key.ID())...)
+	}
+	if len(file) > MaxSize {
+		return nil, tooLarge()
+	}
+	return file, nil
+}
+
+// hashed returns a reader that has read b, which is how minisign signs and verifies.
+func hashed(b []byte) *minisign.Reader {
+	r := minisign.NewReader(bytes.NewReader(b))
+	_, _ = io.Copy(io.Discard, r)
+	return r
+}
+
+// Open verifies and parses the file of a feed. product may be "" for any. The error is a refusal, whose
+// message begins with "the feed".
+func Open(file []byte, product string, keys []archive.PublicKey) (*Signed, error) {
+	if IsWebPage(file) {
+		return nil, WebPage("the feed")
+	}
+	if len(file) > MaxSize+MaxSize/8 { // line ends may have grown
+		return nil, tooLarge()
+	}
+	s := &Signed{File: append(bytes.TrimRight(bytes.Clone(plaintext.Unix(file)), " \t\n"), '\n')}
+	if len(s.File) > MaxSize {
+		return nil, tooLarge()
+	}
+	if err := s.verify(keys); err != nil {
+		return nil, err
+	}
+	var head struct {
+		Format int `json:"feed"`
+	}
+	err := json.Unmarshal(s.Payload, &head)
+	if err == nil && head.Format != Format {
+		no := invalid(fmt.Sprintf("has format %d, and this program reads format %d", head.Format, Format))
+		no.Remedy = "install a newer release by hand"
+		return nil, no
+	}
+	if err == nil {
+		err = json.Unmarshal(s.Payload, &s.Feed)
+	}
+	if err == nil {
+		err = s.normalize()
+	}
+	switch {
+	case err != nil:
+		return nil, invalid("cannot be read: " + PlainText(err.Error()))
+	case product != "" && s.Product != product:
+		return nil, invalid(fmt.Sprintf("is that of %s, not of %s", s.Product, product))
+	}
+	return s, nil
+}
+
+// verify splits the file, and returns nil if one of keys has signed it. A wrong signature in the name of a
+// trusted key is an error, however many others are right.
+func (s *Signed) verify(keys []archive.PublicKey) error {
+	if len(s.File) > 1 && s.File[0] != '{' {
+		return invalid(fmt.Sprintf("is no feed: it begins with %.20q", s.File))
+	}
+	end := bytes.Index(s.File, []byte("\n"+signatureStart)) + 1
+	lines := slices.Collect(bytes.Lines(s.File[end:]))
+	if end == 0 || len(lines)%signatureLines != 0 {
+		return cutOff()
+	}
+	if len(lines) > maxSignatures*signatureLines {
+		return invalid(fmt.Sprintf("has more than %d signatures", maxSignatures))
+	}
+	s.Payload = s.File[:end]
+	trusted := false
+	for block := range slices.Chunk(lines, signatureLines) {
+		text := bytes.Join(block, nil)
+		var signature minisign.Signature
+		if signature.UnmarshalText(text) != nil {
+			return cutOff()
+		}
+		id := fmt.Sprintf("%016X", signature.KeyID)
+		s.Signers = append(s.Signers, id)
+		i := slices.IndexFunc(keys, func(k archive.PublicKey) bool { return k.ID() == id })
+		if i < 0 {
+			continue
+		}
+		var key minisign.PublicKey
+		if key.UnmarshalText([]byte(keys[i].String())) != nil || signature.Algorithm != minisign.HashEdDSA ||
+			!hashed(s.Payload).Verify(key, text) {
+			return untrusted("was changed since the key "+id+" has signed it",
+				"publish the file as it was written, and change it only with the feed commands")
+		}
+		trusted = true
+	}
+	if !trusted {
+		return untrusted("is signed by "+strings.Join(s.Signers, ", ")+", which is not trusted here",
+			"sign it with a trusted key too: feed renew")
+	}
+	return nil
+}
+
+// IsWebPage reports whether a file that begins so is HTML.
+func IsWebPage(start []byte) bool {
+	text := plaintext.Decode(start[:min(len(start), 512)])
+	kind := http.DetectContentType(text)
+	return strings.HasPrefix(kind, "text/html") || strings.HasPrefix(kind, "text/xml") && bytes.Contains(text, []byte("html"))
+}
+
+// WebPage is the refusal of a web page in place of what.
+func WebPage(what string) *api.Refusal {
+	return &api.Refusal{Kind: api.Invalid, Reason: reasons.WebPage, Message: what + " is a web page, perhaps that of a login or a proxy",
+		Remedy: "see that the address is right, and that it is served without a login or for the token"}
+}
+
+func invalid(text string) *api.Refusal {
+	return &api.Refusal{Kind: api.Invalid, Reason: reasons.FeedInvalid, Message: "the feed " + text,
+		Remedy: "see that it is the file that publish has written for this product"}
+}
+
+func untrusted(text, remedy string) *api.Refusal {
+	return &api.Refusal{Kind: api.Untrusted, Reason: reasons.FeedUntrusted, Message: "the feed " + text, Remedy: remedy}
+}
+
+func cutOff() *api.Refusal {
+	return &api.Refusal{Kind: api.Invalid, Reason: reasons.FeedCutOff,
+		Message: "the feed does not end with a whole signature: it was cut off, or is no feed", Remedy: "upload the feed again"}
+}
+
+func tooLarge() *api.Refusal {
+	return &api.Refusal{Kind: api.TooLarge, Reason: reasons.FeedTooLarge, Message: fmt.Sprintf("the feed has more than %d KiB", MaxSize>>10),
+		Remedy: "see that it is the file that publish has written"}
+}
+
+// Follows returns a refusal unless s is the feed last, or a later one. last is kept in the file at path.
+func (s *Signed) Follows(last *Signed, path string) error {
+	no := &api.Refusal{Kind: api.Untrusted, Reason: reasons.FeedReplayed,
+		Remedy: "update the mirror or cache that serves it; if you have moved to another feed, remove " + path}
+	switch {
+	case s.Serial < last.Serial:
+		no.Message = fmt.Sprintf("the feed has the serial %d, and %d was seen here before", s.Serial, last.Serial)
+	case s.Serial == last.Serial && !bytes.Equal(s.Payload, last.Payload):
+		no.Message = fmt.Sprintf("the feed is another than the one with its serial, %d, that was seen here before", s.Serial)
+	default:
+		return nil
+	}
+	return no
+}
+
+// Expired returns a refusal if nothing may be installed from f any more.
+func (f *Feed) Expired(now time.Time) *api.Refusal {
+	if now.Before(f.Expires) {
+		return nil
+	}
+	return &api.Refusal{Kind: api.Untrusted, Reason: reasons.FeedExpired,
+		Message: "the feed has expired on " + f.Expires.UTC().Format(time.RFC3339) + ", so nothing is installed from it",
+		Remedy:  "update the mirror, or have the maintainer renew it; see that the clock of this machine is right"}
+}

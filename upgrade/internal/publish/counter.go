@@ -1,0 +1,52 @@
+package publish
+
+import (
+	"fmt"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/version"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+// MaxCounterBase leaves room below 2^53 for every counter that follows from a version.
+const MaxCounterBase = 1<<53 - 9000e12
+
+// Counter returns that of a release of v. given is the one that the maintainer has chosen; 0 if none.
+func (f *Folder) Counter(v string, given uint64) (uint64, error) {
+	counter := given
+	if base := f.Feed.CounterBase; base != nil {
+		derived, ok := version.Counter(v)
+		if !ok {
+			return 0, counterRefusal("no counter follows from the version "+v,
+				"give it a version such as 1.4.2 or 1.5.0-rc.1 (also alpha, beta); with GoReleaser, build a tag and no snapshot")
+		}
+		if counter = *base + derived; given != 0 && given != counter {
+			return 0, counterRefusal(fmt.Sprintf("in this feed counters follow from versions: that of %s is %d, not %d", v, counter, given),
+				fmt.Sprintf("leave --counter out; or, for an archive that you pack yourself, give --counter %d", counter))
+		}
+	}
+	if counter == 0 {
+		return 0, counterRefusal("this feed was begun with --counter, so each release needs one", "give --counter")
+	}
+	if f.Feed.Find(v) != nil { // Add compares it with what is published
+		return counter, nil
+	}
+	for _, r := range f.Feed.Releases {
+		order, known := version.Compare(v, r.Version)
+		switch {
+		case counter == r.Counter:
+			return 0, counterRefusal(fmt.Sprintf("%s would have the counter of %s, %d", v, r.Version, counter), "give it another version")
+		case known && order < 0 && counter > r.Counter:
+			return 0, counterRefusal(fmt.Sprintf("with the counter %d, a server that installs %s could never install %s, which has %d",
+				counter, v, r.Version, r.Counter), "give it a counter between those of the versions before and after it")
+		case counter < r.Counter && (!known || order > 0):
+			return 0, counterRefusal(fmt.Sprintf("with the counter %d, a server that has installed %s, which has %d, could never install %s",
+				counter, r.Version, r.Counter, v), "give it a higher counter")
+		}
+	}
+	return counter, nil
+}
+
+func counterRefusal(text, remedy string) error {
+	return &api.Refusal{Kind: api.Conflict, Reason: reasons.CounterOrder, Message: text, Remedy: remedy}
+}

@@ -1,0 +1,255 @@
+package publish
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"io"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/durable"
+	"github.com/leaderlast/leaderlast/internal/humanize"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/version"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/feed"
+)
+
+const maxNotes = 4 << 10 // bytes
+
+// A Draft is a release before it is published.
+type Draft struct {
+	Manifest archive.Manifest
+	Files    []archive.PackFile // to pack and sign; or else
+	Archive  string             // the path of an archive that is signed already
+
+	Channel    string // stable, or beta for a pre-release, if ""
+	Notes      string
+	Rollout    time.Duration
+	ArchiveURL string // of a folder that has the archives too; may be ""
+}
+
+// Add writes the archives of d, and adds it to the feed, which Save writes. added is false if the feed has this very
+// release already.
+func (f *Folder) Add(ctx context.Context, d Draft) (r feed.Release, added bool, err error) {
+	m := &d.Manifest
+	if m.Counter, err = f.Counter(m.Version, m.Counter); err != nil {
+		return r, false, err
+	}
+	r = feed.Release{
+		Version: m.Version, Counter: m.Counter, Published: time.Now().UTC().Truncate(time.Second), Notes: f.notes(d.Notes),
+		Channels: []string{cmp.Or(d.Channel, feed.Stable)}, RolloutHours: d.Rollout.Hours(),
+	}
+	if d.Channel == "" && version.Prerelease(m.Version) {
+		r.Channels = []string{"beta"}
+	}
+	work, err := os.MkdirTemp(f.c.Dir, ".publish-")
+	if err != nil {
+		return r, false, err
+	}
+	defer os.RemoveAll(work)
+	if r.Archives, err = f.build(ctx, d, work); err != nil {
+		return r, false, err
+	}
+	old := f.Feed.Find(m.Version)
+	same := func(a, b feed.Archive) bool { return a.Path == b.Path && a.SHA256 == b.SHA256 }
+	if old != nil && !slices.EqualFunc(old.Archives, r.Archives, same) {
+		return r, false, &api.Refusal{Kind: api.Conflict, Reason: reasons.ReleaseExists,
+			Message: old.Version + " is published already, with other programs or signatures",
+			Remedy:  "publish this build as a new version; if the published one is bad: feed withdraw"}
+	}
+	for _, a := range r.Archives {
+		if err := f.place(filepath.Join(work, path.Base(a.Path)), a); err != nil {
+			return r, false, err
+		}
+	}
+	if old != nil {
+		return *old, false, nil
+	}
+	f.insert(r)
+	return r, true, nil
+}
+
+// insert puts r in its place, and warns if that is behind a newer release.
+func (f *Folder) insert(r feed.Release) {
+	i, _ := slices.BinarySearchFunc(f.Feed.Releases, r, func(a, b feed.Release) int { return cmp.Compare(b.Counter, a.Counter) })
+	for _, newer := range slices.Backward(f.Feed.Releases[:i]) {
+		if newer.Withdrawn == "" {
+			f.warn("%s is a backport. Servers that have installed %s or later never take it. Servers that take it still accept %[2]s, "+
+				"which may lack its fix: publish the fix for the later versions too, and withdraw those with the hole", r.Version, newer.Version)
+			break
+		}
+	}
+	f.Feed.Releases = slices.Insert(f.Feed.Releases, i, r)
+}
+
+func (f *Folder) notes(text string) string {
+	if text = feed.PlainText(text); len(text) <= maxNotes {
+		return text
+	}
+	f.warn("the notes are cut after %d KiB", maxNotes>>10)
+	return strings.ToValidUTF8(text[:maxNotes], "") + "\n[...]"
+}
+
+// build writes the archives of d into the directory work.
+func (f *Folder) build(ctx context.Context, d Draft, work string) (all []feed.Archive, err error) {
+	// Static hosts disagree about other characters in a path, such as the plus sign.
+	safe := strings.NewReplacer("+", "_", "/", "_", "~", "_", ":", "_")
+	dir := safe.Replace(d.Manifest.Version)
+	add := func(suffix string, write func(path string) error) error {
+		name := safe.Replace(d.Manifest.Product) + "-" + dir + "-" + suffix
+		if err := cmp.Or(context.Cause(ctx), write(filepath.Join(work, name))); err != nil {
+			return err
+		}
+		a, err := f.describe(filepath.Join(work, name))
+		if a.Path = dir + "/" + name; d.ArchiveURL != "" {
+			a.URL = strings.TrimRight(d.ArchiveURL, "/") + "/" + name
+		}
+		all = append(all, a)
+		return err
+	}
+	if d.Archive != "" {
+		err := add("all"+extension(d.Archive), func(to string) error { return f.copySigned(to, d.Archive) })
+		return all, err
+	}
+	builds := byPlatform(d.Files)
+	if len(builds) != 1 {
+		builds = append(builds, build{"all", d.Files})
+	}
+	for _, b := range builds {
+		config := archive.PackConfig{Manifest: d.Manifest, Files: b.files}
+		if err := add(b.name+".zip", func(to string) error { return f.pack(to, config) }); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+func extension(name string) string {
+	if strings.HasSuffix(strings.ToLower(name), "gz") {
+		return ".tar.gz"
+	}
+	return ".zip"
+}
+
+// A build is the files of one archive.
+type build struct {
+	name  string
+	files []archive.PackFile
+}
+
+// byPlatform returns a build for each os and arch. Each has all variants, and the files that are no programs.
+func byPlatform(files []archive.PackFile) (builds []build) {
+	platform := func(f archive.PackFile) string {
+		if parts := strings.Split(f.Name, "/"); len(parts) > 3 && parts[0] == "bin" {
+			return parts[1] + "-" + parts[2]
+		}
+		return ""
+	}
+	for _, f := range files {
+		if name := platform(f); name != "" && !slices.ContainsFunc(builds, func(b build) bool { return b.name == name }) {
+			own := slices.DeleteFunc(slices.Clone(files), func(f archive.PackFile) bool { return platform(f) != "" && platform(f) != name })
+			builds = append(builds, build{name, own})
+		}
+	}
+	slices.SortFunc(builds, func(a, b build) int { return strings.Compare(a.name, b.name) })
+	return builds
+}
+
+// pack writes the archive of c, signed by every key.
+func (f *Folder) pack(to string, c archive.PackConfig) error {
+	err := create(to, func(w io.Writer) error { _, err := archive.Pack(w, c); return err })
+	for _, key := range f.c.Keys {
+		if err == nil {
+			err = withFile(to, func(src *os.File, size int64) error {
+				return create(to+".signed", func(w io.Writer) error { return archive.Sign(w, src, size, key, "") })
+			})
+		}
+		if err == nil {
+			err = os.Rename(to+".signed", to)
+		}
+	}
+	return err
+}
+
+// copySigned copies an archive whose contents are as its sums say.
+func (f *Folder) copySigned(to, from string) error {
+	return withFile(from, func(src *os.File, size int64) error {
+		if err := archive.Sign(io.Discard, src, size, f.c.Keys[0], ""); err != nil { // which compares every file
+			return err
+		}
+		return create(to, func(w io.Writer) error { _, err := io.Copy(w, io.NewSectionReader(src, 0, size)); return err })
+	})
+}
+
+// describe reads the archive at path, for the feed.
+func (f *Folder) describe(path string) (a feed.Archive, err error) {
+	err = withFile(path, func(src *os.File, size int64) error {
+		head, err := archive.ReadHead(src, size)
+		if err != nil {
+			return err
+		}
+		if len(head.Signers()) == 0 {
+			return &api.Refusal{Kind: api.Untrusted, Reason: reasons.Unsigned, Message: "nobody has signed the archive",
+				Remedy: "sign it first: a feed has signed archives only"}
+		}
+		for name := range head.Sizes {
+			if platform, ok := strings.CutPrefix(name, "bin/"); ok {
+				a.Platforms = append(a.Platforms, platform[:max(0, strings.LastIndexByte(platform, '/'))])
+			}
+		}
+		slices.Sort(a.Platforms)
+		h := sha256.New()
+		_, err = io.Copy(h, io.NewSectionReader(src, 0, size))
+		a.Platforms, a.Size, a.SHA256 = slices.Compact(a.Platforms), size, hex.EncodeToString(h.Sum(nil))
+		return err
+	})
+	if a.Size > archive.DefaultMaxSize {
+		f.warn("%s has %s: servers take it only if their MaxArchive is raised", filepath.Base(path), humanize.Bytes(a.Size))
+	}
+	return a, err
+}
+
+// place moves the file from to where the feed says that a is.
+func (f *Folder) place(from string, a feed.Archive) error {
+	to := filepath.Join(f.c.Dir, filepath.FromSlash(a.Path))
+	if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil {
+		return err
+	}
+	if err := errors.Join(os.Chmod(from, 0o644), os.Rename(from, to)); err != nil {
+		return err
+	}
+	return durable.SyncDir(filepath.Dir(to))
+}
+
+func create(path string, write func(io.Writer) error) error {
+	file, err := os.Create(path)
+	if err != nil {
+		return err
+	}
+	if err = write(file); err == nil {
+		err = file.Sync()
+	}
+	return cmp.Or(err, file.Close())
+}
+
+func withFile(path string, use func(f *os.File, size int64) error) error {
+	file, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	info, err := file.Stat()
+	if err != nil {
+		return err
+	}
+	return use(file, info.Size())
+}

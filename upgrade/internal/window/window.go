@@ -1,0 +1,132 @@
+// Package window is a maintenance window: days of the week, a start, a length and a time zone.
+//
+// The length is real time, so a window never shrinks or vanishes when the clocks change. A start that the clocks skip
+// moves to the first instant after the gap. One that they repeat counts the first time.
+package window
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/plaintext"
+)
+
+// A Window is made by Parse.
+type Window struct {
+	days   [7]bool       // by time.Weekday
+	start  time.Duration // on the clock, after midnight
+	length time.Duration
+	zone   *time.Location
+}
+
+const (
+	day       = 24 * time.Hour
+	maxLength = 7 * day
+	example   = "write it as 'Sat,Sun 02:00 2h Europe/Berlin'; days and zone may be left out"
+)
+
+// Parse reads "[DAYS] HH:MM LENGTH [ZONE]". DAYS is a list such as Mon-Thu,Sat; every day if it is left out.
+// ZONE is UTC if it is left out.
+func Parse(text string) (Window, error) {
+	w, err := parse(strings.Fields(strings.ReplaceAll(plaintext.Value(text), ", ", ",")))
+	if what := plaintext.Strange(text); err != nil && what != "" {
+		err = fmt.Errorf("it has %s in it", what)
+	}
+	if err != nil {
+		return Window{}, fmt.Errorf("the window %.80q: %w", text, err)
+	}
+	return w, nil
+}
+
+func parse(words []string) (w Window, err error) {
+	days := "daily"
+	if len(words) > 0 && !strings.Contains(words[0], ":") {
+		days, words = words[0], words[1:]
+	}
+	if len(words) < 2 || len(words) > 3 {
+		return w, errors.New(example)
+	}
+	if w.days, err = parseDays(days); err != nil {
+		return w, err
+	}
+	clock, err := time.Parse("15:04", words[0])
+	if err != nil {
+		return w, fmt.Errorf("%q is no time from 00:00 to 23:59; %s", words[0], example)
+	}
+	w.start = time.Duration(clock.Hour())*time.Hour + time.Duration(clock.Minute())*time.Minute
+	if w.length, err = time.ParseDuration(words[1]); err != nil || w.length < time.Minute || w.length > maxLength {
+		return w, fmt.Errorf("%q is no length from 1m to 168h; %s", words[1], example)
+	}
+	if w.zone = time.UTC; len(words) == 2 {
+		return w, nil
+	}
+	// Members may be in different zones, so Local would mean another window with each leader.
+	if w.zone, err = time.LoadLocation(words[2]); err != nil || words[2] == "Local" {
+		return w, fmt.Errorf("the zone %q is not known here: name one such as Europe/Berlin; "+
+			"a program on a machine without zone files has to import time/tzdata", words[2])
+	}
+	return w, nil
+}
+
+func parseDays(list string) (days [7]bool, err error) {
+	if strings.EqualFold(list, "daily") {
+		list = "Sun-Sat"
+	}
+	for part := range strings.SplitSeq(list, ",") {
+		first, last, isRange := strings.Cut(part, "-")
+		if !isRange {
+			last = first
+		}
+		from, to := weekday(first), weekday(last)
+		if from < 0 || to < 0 {
+			return days, fmt.Errorf("%q is no day such as Sat, and no range such as Mon-Fri", part)
+		}
+		for days[to] = true; from != to; from = (from + 1) % 7 {
+			days[from] = true
+		}
+	}
+	return days, nil
+}
+
+func weekday(name string) int {
+	for d := range 7 {
+		if full := time.Weekday(d).String(); strings.EqualFold(name, full) || strings.EqualFold(name, full[:3]) {
+			return d
+		}
+	}
+	return -1
+}
+
+// Next returns the first instant from now on at which the window is open: now itself, if it is.
+func (w Window) Next(now time.Time) time.Time {
+	y, m, d := now.In(w.zone).Date()
+	for date := time.Date(y, m, d, 0, 0, 0, 0, time.UTC).Add(-maxLength - day); ; date = date.Add(day) {
+		if !w.days[date.Weekday()] {
+			continue
+		}
+		switch opens := w.instant(date.Add(w.start)); {
+		case opens.After(now):
+			return opens
+		case now.Before(opens.Add(w.length)):
+			return now
+		}
+	}
+}
+
+// instant returns the first instant at which the clocks of the zone show at least clock, which is written as UTC.
+// time.Date does not say what it makes of a time that is skipped or repeated.
+func (w Window) instant(clock time.Time) time.Time {
+	for t := clock.Add(-2 * day).In(w.zone); ; {
+		_, offset := t.Zone()
+		_, end := t.ZoneBounds()
+		switch at := clock.Add(-time.Duration(offset) * time.Second); {
+		case at.Before(t): // the clocks have jumped over it at t
+			return t.UTC()
+		case end.IsZero() || at.Before(end) || !end.After(t):
+			return at
+		}
+		t = end
+	}
+}
