@@ -6,6 +6,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/record"
 )
 
 // Commit gives up the way back after a run that has finished, and returns once that is on
@@ -15,18 +16,27 @@ import (
 // It also works if the record of that run was removed, as long as the members answer and
 // all run one version. Repeating it succeeds. The error is a *Refusal if members may
 // still run different programs (NotFinished), or if nothing is kept (NothingToCommit).
+//
+// A bake time is ended on every member first. If one does not confirm that, the commit is
+// refused (Baking).
 func (o *Orchestrator) Commit(ctx context.Context, opt CommitOptions) error {
 	if err := o.life.AwaitRunning(); err != nil {
 		return err
 	}
 	return o.update(ctx, func(v decide.View) (*tracking.Run, error) {
-		o.askVersions(ctx, v)
+		answers := o.askVersions(ctx, v)
 		if v.Committed() {
 			return nil, nil
 		}
 		kept, err := v.Committable(o.binaries.PreviousVersion())
 		if err != nil {
 			return nil, err
+		}
+		switch ended, err := o.bake.EndAll(ctx, v, answers); {
+		case err != nil:
+			return nil, record.Unavailable(err)
+		case ended: // a member may have gone back just before
+			return nil, record.ErrRetry
 		}
 		r := v.Draft()
 		r.Committed, r.CommittedBy, r.Ran = v.Now, opt.By, []string{v.Local.Version}

@@ -61,6 +61,18 @@ type Config struct {
 	Threshold     int
 	AllowUnsigned bool
 
+	// Feed is the URL or the directory of the signed list of releases that "upgrade publish"
+	// writes; "" for none. The variable PRODUCT_FEED of the environment goes first: KVD_FEED for
+	// the product kvd. With "off" no request is ever made. The server only tells of new releases
+	// until an operator sets a policy, and always needs signatures for them.
+	Feed        string
+	FeedOptions FeedOptions
+
+	// Notify is told of a new release, of trouble with the feed or an automatic upgrade, and of
+	// an alarm in the bake time. It has thirty seconds. After an error it is called again, as
+	// Ended is. It may be called twice for one Notice.ID, and by two goroutines at once.
+	Notify func(ctx context.Context, n Notice) error
+
 	// Drain makes clients leave. It returns when no request is in flight any more, with a
 	// function that lets clients in again. A member of a cluster asks for its restart
 	// after Drain, and calls undo if that is refused. A server that is alone calls Drain
@@ -105,8 +117,9 @@ type Config struct {
 
 	// Readable reports whether the program of the given version, which ran before, can
 	// read the data of the server as they are now. A rollback asks this on each member
-	// before it changes any, and is refused with the error that Readable returns. If it
-	// is nil, every version can read them, unless NoWayBack was called.
+	// before it changes any, and is refused with the error that Readable returns. In a bake
+	// time it is also asked every half minute. If it is nil, every version can read them,
+	// unless NoWayBack was called.
 	Readable func(ctx context.Context, version string) error
 
 	// Committed is called after Orchestrator.Commit: no member runs the previous program
@@ -151,6 +164,11 @@ type Config struct {
 	StopTimeout   time.Duration // for Stop; 30 s if zero
 	ProbeTimeout  time.Duration // for the trial start of a new program; 10 s if zero
 	GraceTime     time.Duration // before a restart without Drain; 2 s if zero
+
+	// BakeTime is how long all members watch a new program after its upgrade; not at all if zero,
+	// except for an hour after an automatic run. If it crashes StartLimit times, or is not ready for
+	// five minutes or half of that time, it is rolled back once.
+	BakeTime time.Duration
 
 	// StartLimit is how many starts of a new program may fail before the previous one is
 	// put back; 3 if zero. If it is negative, nothing is put back by itself.
@@ -280,5 +298,5 @@ func (c Config) withDefaults() (Config, error) {
 	if c.StartLimit == 0 {
 		c.StartLimit = 3
 	}
-	return c, c.watchable()
+	return c.withFeed(), c.watchable()
 }

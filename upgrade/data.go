@@ -20,9 +20,11 @@ func (s *Started) PrepareData(files *datafiles.Set) error {
 	err := files.Prepare(datafiles.Start{
 		Program: s.Program.Path, UpgradedFrom: s.UpgradedFrom, PutBackFrom: s.PutBackFrom,
 		Run: j.Run, Rollback: j.Back && s.UpgradedFrom != "", Earlier: j.Run != "" && !j.KeepsCopies, Optional: j.CopyOptional,
-		Beside: errors.Is(j.Broken, fs.ErrExist), AtWork: s.StillStarting,
+		Beside: errors.Is(j.Broken, fs.ErrExist), AtWork: s.StillStarting, Baked: g.BackFromBake(),
 	})
 	switch {
+	case g.BackFromBake() && errors.Is(err, datafiles.ErrUnreadable):
+		return errors.Join(err, g.UndoBakeFailure(err))
 	case s.UpgradedFrom == "":
 	case errors.Is(err, datafiles.ErrNoCopy):
 		return errors.Join(err, g.Withdraw("was not tried, through no fault of its own: "+err.Error(), true))
@@ -35,6 +37,7 @@ func (s *Started) PrepareData(files *datafiles.Set) error {
 // excludeOwnFiles keeps what the library stores out of the copies of the application's data.
 func (c Config) excludeOwnFiles(files *datafiles.Set) {
 	files.Exclude(c.StoreDir)
+	files.Exclude(c.FeedOptions.Dir)
 	excludeCompanions(files, c.Started.Program.Path, c.Companions)
 	if file, ok := c.Tracking.(*tracking.File); ok {
 		files.Exclude(file.Path())

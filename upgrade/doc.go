@@ -57,6 +57,14 @@
 // If nobody starts the server again after a crash, a process of the previous program
 // watches over the trial ([Config.Watch]). That process begins in Probe.
 //
+// With [Config.BakeTime] the program is still watched after its run, and rolled back if it keeps
+// crashing or stays unhealthy.
+//
+// # Releases that come by themselves
+//
+// With [Config.Feed] the server follows the signed list of its releases. It tells of new ones, and
+// downloads and installs them as far as an operator's policy says: see [Orchestrator.Feed].
+//
 // # The way back
 //
 // [Orchestrator.Rollback] brings all members back to the last version that ran on all
@@ -100,5 +108,6 @@
 //	                 the verbs; Retry is in start.go, Resume in pause.go, History in record.go
 //	launch.go        what Start, Retry and Rollback share
 //	exclude.go       going on without a member while a run works
+//	feed.go          the settings of the feed
 //	peer.go          what this member answers to others
 package upgrade

@@ -110,6 +110,13 @@ func (o *Orchestrator) begin(ctx context.Context, v decide.View, l *decide.Launc
 			Remedy:  "look at the plan again and start that one"}
 	}
 	l.RestoreData = l.RestoreData || l.Again && v.Run.Rules.RestoreData
+	switch {
+	case r.Kind == tracking.KindRollback:
+	case l.Again:
+		l.BakeTime = v.Run.Rules.BakeTime
+	default:
+		l.BakeTime = cmp.Or(l.BakeTime, o.c.BakeTime)
+	}
 	l.Decide(&plan)
 	r.Rules = plan.Rules
 	if l.PauseAfter > 0 {

@@ -34,7 +34,6 @@ func (o *Orchestrator) Run(ctx context.Context) error {
 	o.binaries.RemoveLeftovers()
 
 	looping, cancel := context.WithCancel(record.ForLoop(ctx))
-	defer cancel()
 	go func() {
 		select {
 		case <-o.shutdown.Requested():
@@ -44,6 +43,9 @@ func (o *Orchestrator) Run(ctx context.Context) error {
 	}()
 	go o.health.MeasureStart(looping, o.started.At)
 	go o.events.Run(looping)
+	defer beside(looping, o.bake.Run)()
+	defer beside(looping, o.feed.Run)()
+	defer cancel()
 	err := o.loop(looping)
 	if err == nil {
 		err = o.shutdown.Park(ctx)
@@ -54,6 +56,22 @@ func (o *Orchestrator) Run(ctx context.Context) error {
 	o.turn.LogInterrupted()
 	o.turn.Undrain()
 	return nil
+}
+
+// beside calls run in a goroutine. await waits for its end, since it writes files; but not for a disk
+// or a hook that hangs.
+func beside(ctx context.Context, run func(context.Context)) (await func()) {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		run(ctx)
+	}()
+	return func() {
+		select {
+		case <-done:
+		case <-time.After(5 * time.Second):
+		}
+	}
 }
 
 // announce logs how this process has started, and notes that the application knows of an automatic
@@ -87,6 +105,8 @@ func (o *Orchestrator) loop(ctx context.Context) error {
 		if o.started.UpgradedFrom != "" && reader.Cold() {
 			_ = o.health.ReadyWithin(ctx, firstAnswers)
 		}
+		o.trial.WatchBake(ctx)
+		o.bake.Wake()
 		timeout, err := o.step(ctx, reader)
 		if err == nil {
 			backoff = 0

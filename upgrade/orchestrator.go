@@ -7,8 +7,10 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/bake"
 	"github.com/leaderlast/leaderlast/upgrade/internal/binaries"
 	"github.com/leaderlast/leaderlast/upgrade/internal/events"
+	"github.com/leaderlast/leaderlast/upgrade/internal/follow"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/health"
 	"github.com/leaderlast/leaderlast/upgrade/internal/lifecycle"
@@ -45,6 +47,10 @@ type Orchestrator struct {
 	shutdown *turn.Shutdown
 	turn     *turn.Turn
 
+	// These two use the verbs, as an operator does.
+	bake *bake.Monitor
+	feed *follow.Follower
+
 	// The state of the loop.
 	timers   *timers
 	snapshot atomic.Pointer[Snapshot]         // written by New, and then by the loop alone
@@ -80,6 +86,9 @@ func New(c Config) (*Orchestrator, error) {
 		starting: make(chan struct{}, 1), clusterChecks: newCheckQueue(), machineChecks: newCheckQueue(),
 	}
 	log, machine := c.Logger, c.machine(started, builtin(c.Replacer) == nil)
+	if c.Feed != "" {
+		machine.Withdrawn = func(version string) string { return o.feed.Withdrawn(version) }
+	}
 	store := record.WithLoopTimeout(c.Tracking, started.OnTrial)
 	client := peer.NewClient(c.PeerClient, c.PeerPath)
 
@@ -109,13 +118,20 @@ func New(c Config) (*Orchestrator, error) {
 	app := turn.App{Restart: c.Restart, Drain: c.Drain, Stop: c.Stop, DrainTimeout: c.DrainTimeout, StopTimeout: c.StopTimeout}
 	o.checker = turn.NewChecker(parts, turn.CheckConfig{Machine: machine, ProbeTimeout: c.ProbeTimeout, Readable: c.Readable})
 	o.trial = turn.NewTrial(parts, turn.TrialConfig{
-		Limits: c.limits(), Checker: o.checker, Watched: machine.Watched, Confirm: c.Restart.Confirm,
+		Limits: c.limits(), Checker: o.checker, Watched: machine.Watched, Confirm: c.Restart.Confirm, Lend: c.Restart.Lend,
 	})
 	o.shutdown = turn.NewShutdown(app, o.life, log)
 	o.turn = turn.New(parts, turn.Config{
 		App: app, Committed: c.Committed, RestartLease: c.RestartLease, GraceTime: c.GraceTime,
 		Checker: o.checker, Trial: o.trial, Shutdown: o.shutdown,
 	})
+	notices := &events.Notices{Product: started.Identity.Product, Hook: c.Notify, Log: log}
+	o.bake = bake.New(bake.Config{
+		Self: o.self, Started: started, LastRun: func() tracking.Run { return o.snapshot.Load().Run }, Observe: o.observe,
+		NoWayBack: o.checker.NoWayBack, Rollback: o.Rollback,
+		Cluster: c.Cluster, Record: o.record, Health: o.health, Peers: o.peers, Notices: notices, Log: log,
+	})
+	o.feed = o.newFollower(notices)
 	o.shutdown.Register(started, o.binaries.ForGuard())
 	o.snapshot.Store(o.localSnapshot())
 	return o, nil

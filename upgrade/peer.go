@@ -23,11 +23,7 @@ const peerPatience = 700 * time.Millisecond
 // moment, so that frequent calls cost little.
 func (o *Orchestrator) PeerReport(ctx context.Context) (PeerReport, error) {
 	s := o.started
-	r := PeerReport{
-		Member: o.self, Boot: s.BootID, Version: s.Identity.Version, Platform: s.Platform().String(),
-		Previous: o.binaries.PreviousVersion(), Revoked: o.trust.Revoked(),
-		Reads: []int{tracking.Format}, Writes: tracking.Format, Features: decide.Features(),
-	}
+	r := o.localReport()
 	if broken := o.started.Ledger.Now().Broken; broken != nil {
 		r.Journal = broken.Error()
 	}
@@ -52,11 +48,27 @@ func (o *Orchestrator) PeerReport(ctx context.Context) (PeerReport, error) {
 	return r, nil
 }
 
+// localReport is the part of PeerReport that this process knows without asking.
+func (o *Orchestrator) localReport() PeerReport {
+	s, j := o.started, o.started.Ledger.Now()
+	r := PeerReport{
+		Member: o.self, Boot: s.BootID, Version: s.Identity.Version, Platform: s.Platform().String(),
+		Previous: o.binaries.PreviousVersion(), Revoked: o.trust.Revoked(),
+		Reads: []int{tracking.Format}, Writes: tracking.Format, Features: decide.Features(),
+		Floor: j.Floor, Bake: o.bake.Status(), Feed: o.feed.Report(),
+	}
+	for _, failed := range j.Failed {
+		r.Failed = append(r.Failed, failed.Version)
+	}
+	return r
+}
+
 // PeerLook makes this member read the record again; until it has, its PeerReport names no
 // leader. It permits nothing.
 func (o *Orchestrator) PeerLook(context.Context) error {
 	o.peers.InvalidateLeader()
 	o.record.Wake()
+	o.feed.Wake()
 	return nil
 }
 

@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/bake"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/record"
 )
@@ -66,6 +68,9 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 		p.WayBack += " on every member"
 	}
 	p.Data = o.data.Describe(p, said)
+	if length := cmp.Or(opt.BakeTime, o.c.BakeTime); length > 0 {
+		p.Bake = bake.Describe(v, length, p.To, opt.Head == nil && o.checker.StagedIsEarlier(ctx, v.Run))
+	}
 	for _, k := range c.Checks {
 		if k.Result == Fail {
 			p.Problems = append(p.Problems, k)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 )
 
@@ -32,12 +33,16 @@ type Snapshot struct {
 	Previous string             // version that is kept to go back to; "" if none is
 	Rejected int                // programs that were put back on this machine and are remembered
 	Last     *tracking.LastWord // how the last turn of this member has ended; nil if it had none
+
+	Bake *api.StatusBake // of this member; nil if there is nothing to say
+	Feed *api.StatusFeed // at most a few minutes old; nil if it follows none, or has just started
 }
 
 // Snapshot returns what this process knows. It asks nobody, never waits, and may be
 // called at any time. Do not change what the result points to: it is shared.
 func (o *Orchestrator) Snapshot() Snapshot {
 	s := *o.snapshot.Load()
+	s.Bake, s.Feed = o.bake.Status(), o.feed.Snapshot()
 	if !s.PutBack.After(time.Now()) {
 		s.PutBack = time.Time{}
 	}

@@ -71,6 +71,9 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 		if sm.Data = said[sm.ID].Data; sm.ID == o.self && r.Status != tracking.Working {
 			sm.Data = o.data.Status()
 		}
+		if sm.Bake = said[sm.ID].Bake; sm.ID == o.self && r.Status != tracking.Working {
+			sm.Bake = o.bake.Status()
+		}
 		s.Members = append(s.Members, sm)
 		if sm.Version != "" {
 			s.Versions[sm.Version]++
@@ -87,7 +90,7 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 	}
 	kept := slices.ContainsFunc(s.Members, func(m StatusMember) bool { return m.Previous != nil })
 	way := v.WayBack()
-	s.Rollback = &way
+	s.Rollback, s.Feed = &way, o.feed.Status(ctx, v, said)
 	s.Actions = decide.Actions(r, kept && !v.Committed(), len(way.Members) > 0 && !v.ResumesRollback())
 	if x := r.Archive.Expires; !x.IsZero() && !v.Now.Before(x) { // both would be refused
 		s.Actions = slices.DeleteFunc(s.Actions, func(verb string) bool { return verb == "start" || verb == "retry" })

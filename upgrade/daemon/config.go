@@ -19,6 +19,10 @@ type Config struct {
 	// name of a file with one.
 	Keys []string
 
+	// Feed is the URL or directory in which new releases are published: see upgrade.Config.Feed.
+	// The server only tells of them until an operator says otherwise.
+	Feed string
+
 	// Dir is the directory for archives, the record of upgrades, and the socket of the
 	// operator's commands. Only the user of the server can enter it. If it is empty, it
 	// is the directory that the environment names, in HELLO_DIR for the product hello, or

@@ -35,11 +35,15 @@ type Server struct {
 func (s *Server) settings() *service.Config {
 	return &service.Config{
 		Package: "daemon", Product: s.Product, Version: s.Version, Variant: s.Variant,
-		Keys: s.Keys, Dir: s.Dir, Data: s.Data, Upgrade: s.Upgrade, Restart: s.Restart,
+		Keys: s.Keys, Feed: s.Feed, Dir: s.Dir, Data: s.Data, Upgrade: s.Upgrade, Restart: s.Restart,
 		Serving: s.Serving, SyncTimeout: s.SyncTimeout, ShutdownTimeout: s.ShutdownTimeout,
 		Started: s.Started, Sockets: s.Sockets,
 	}
 }
+
+// Orchestrator returns the engine, with which your own code can stage and start an upgrade. It is
+// nil until Serving is called, or would be.
+func (s *Server) Orchestrator() *upgrade.Orchestrator { return s.service.Orchestrator() }
 
 // New must be the first line of main. It records how the process was started: see
 // [upgrade.Probe]. In two cases it does not return, but ends the process: if the old program

@@ -35,7 +35,7 @@ type Server struct {
 func (s *Server) settings() *service.Config {
 	return &service.Config{
 		Package: "httpserver", Product: s.Product, Version: s.Version, Variant: s.Variant,
-		Keys: s.Keys, Dir: s.Dir, NoSocket: s.NoSocket, API: s.API, Data: s.Data, Upgrade: s.Upgrade, Restart: s.Restart,
+		Keys: s.Keys, Feed: s.Feed, Dir: s.Dir, NoSocket: s.NoSocket, API: s.API, Data: s.Data, Upgrade: s.Upgrade, Restart: s.Restart,
 		Serving: s.Serving, SyncTimeout: s.SyncTimeout, ShutdownTimeout: s.ShutdownTimeout,
 		Started: s.Started, Sockets: s.Sockets,
 	}
@@ -50,6 +50,10 @@ func (s *Server) Peers() http.Handler { return s.service.Peers() }
 // [upgrade.Orchestrator.Snapshot]. Before the server serves, it has only product and
 // version.
 func (s *Server) Snapshot() upgrade.Snapshot { return s.service.Snapshot(s.Product, s.Version) }
+
+// Orchestrator returns the engine, with which your own code can stage and start an upgrade. It is
+// nil until Serving is called, or would be.
+func (s *Server) Orchestrator() *upgrade.Orchestrator { return s.service.Orchestrator() }
 
 // New must be the first line of main. It records how the process was started: see
 // [upgrade.Probe]. In two cases it does not return, but ends the

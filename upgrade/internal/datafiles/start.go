@@ -18,6 +18,7 @@ type Start struct {
 	Rollback bool   // the trial is that of a rollback
 	Earlier  bool   // the program before is of an earlier version of the library
 	Optional bool   // the operator has agreed to a trial without a copy
+	Baked    bool   // PutBackFrom has failed its bake time: its data are not replaced by their copy
 	Beside   bool   // another process has the data
 
 	AtWork func() // is called while a copy makes progress
@@ -44,6 +45,12 @@ func (s *Set) Prepare(start Start) error {
 	if !announced && !s.NoCopy && (start.UpgradedFrom != "" || len(l.all()) > 0) {
 		if err := l.location.write(); err != nil {
 			s.Logger.Warn("note where the data lie: put-back cannot restore them", "error", err)
+		}
+	}
+	if start.Baked {
+		k, _ := l.latest(s.Version)
+		if v, _ := s.judge(l, k.path); v.bad != nil {
+			return v.bad
 		}
 	}
 	if start.UpgradedFrom == "" {

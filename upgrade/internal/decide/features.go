@@ -10,10 +10,14 @@ import "slices"
 const (
 	FeaturePauseAfter    = "pause-after"    // it obeys Rules.PauseAfter
 	FeatureRollbackCheck = "rollback-check" // it answers a check with CheckOptions.Rollback
+	FeatureFeed          = "feed"           // it obeys the policy of the feed, if it follows one
+	FeatureBake          = "bake"           // it obeys Rules.BakeTime
 )
 
 // Features returns those of this program.
-func Features() []string { return []string{FeaturePauseAfter, FeatureRollbackCheck} }
+func Features() []string {
+	return []string{FeaturePauseAfter, FeatureRollbackCheck, FeatureFeed, FeatureBake}
+}
 
 // Supports reports whether the process that wrote the last report of member has the feature. A list
 // that an earlier process has left there does not count: the member may have been rolled back to a

@@ -133,7 +133,7 @@ type Launch struct {
 // Decide puts what the operator decided into the plan, and its id.
 func (l Launch) Decide(p *tracking.Plan) {
 	p.Forgotten, p.Rules.AllowOutage, p.Rules.PauseAfter = l.Forget, l.AllowOutage, l.PauseAfter
-	p.Rules.RestoreData = l.RestoreData
+	p.Rules.RestoreData, p.Rules.BakeTime = l.RestoreData, max(l.BakeTime, 0)
 	if l.AllowOutage || len(l.Forget) > 0 || l.RestoreData {
 		h := sha256.New()
 		json.NewEncoder(h).Encode([]any{p.ID, p.Forgotten, p.Rules})

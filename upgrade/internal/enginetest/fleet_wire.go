@@ -76,6 +76,18 @@ func (w fleetWire) RoundTrip(r *http.Request) (*http.Response, error) {
 			return nil, err
 		}
 		return reply(http.StatusOK, io.NopCloser(bytes.NewReader(b)), nil)
+	case "feed":
+		signed, err := p.Feed().Signed(r.Context(), r.Method == http.MethodPost)
+		if err != nil {
+			return refused(err)
+		}
+		b, _ := json.Marshal(signed)
+		return reply(http.StatusOK, io.NopCloser(bytes.NewReader(b)), nil)
+	case "bake":
+		if err := p.PeerEndBake(r.Context()); err != nil {
+			return nil, err
+		}
+		return reply(http.StatusNoContent, http.NoBody, nil)
 	case "look":
 		if err := p.PeerLook(r.Context()); err != nil {
 			return refused(err)

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"sync/atomic"
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
@@ -44,6 +45,9 @@ type Started struct {
 	Start startup.Start // of the process
 	waits string        // what the program before said of itself, WaitsEnv
 	begun bool          // Probe has counted this start
+
+	beside bool        // another process of this binary is the server, in its bake time
+	ending atomic.Bool // it was asked to end
 
 	Lock   *host.ProgramLock // while this process lives; nil if it could not be had
 	passed int               // descriptor of the lock that Probe has taken, or -1
@@ -131,6 +135,8 @@ func (s *Started) BootAs(p program.Program) error {
 		return err
 	}
 	switch f.Recovery() {
+	case journal.StartServes:
+		_, err = s.startBaking()
 	case journal.StartOnTrial:
 		s.UpgradedFrom = j.OldVersion
 		s.Program = p.WithDigest(j.New) // to read it takes the time of a core from the clients that have waited
@@ -159,7 +165,7 @@ func (s *Started) BootAs(p program.Program) error {
 	if t := j.Tell; t != nil && t.To == s.Identity.Version {
 		s.PutBackFrom, s.PutBackWhy = t.From, t.Why
 	}
-	return nil
+	return err
 }
 
 // Told notes that the host has heard what Boot had to tell it.

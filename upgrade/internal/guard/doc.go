@@ -89,6 +89,7 @@
 //	boot.go          Boot, and the rollback at a start: start here
 //	start_count.go   counting starts, with boot_late.go
 //	trial.go         the verdict on a binary that runs, with deadline.go and outage.go
+//	bake.go          counting crashes in the bake time, and going back then: see package bake
 //	stop.go          a stop that counts
 //	selfcheck.go     version and capabilities
 //	shutdown.go      Drain, Stop and exec for a rollback

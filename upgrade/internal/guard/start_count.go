@@ -74,7 +74,7 @@ func guards(args []string) bool {
 		return false
 	}
 	j, err := journal.Load(program.Program{Path: path})
-	return err == nil && !j.Confirmed && j.Guard.OfServer(args)
+	return err == nil && (!j.Confirmed && j.Guard.OfServer(args) || j.Bake.OfServer(args))
 }
 
 // BeginAs is the part of begin that tests call with a program of their own.
@@ -97,17 +97,23 @@ func (s *Started) begins() bool {
 		return false
 	}
 	switch f.Recovery() {
+	case journal.StartServes:
+		if counted, _ := s.startBaking(); !counted {
+			return false
+		}
 	case journal.StartOnTrial:
 		if s.count() != nil {
 			return false
 		}
-		startup.Setenv(BegunEnv, fmt.Sprintf("%d:%d", os.Getpid(), s.Lock.Fd()))
 		time.AfterFunc(j.Guard.Confirm, func() { s.startupTimeout(j.Guard.Confirm) })
-		return true
 	case journal.StartPutsBack:
 		_ = s.putBack(why(j, "")) // Boot tries again, and tells
+		return false
+	default:
+		return false
 	}
-	return false
+	startup.Setenv(BegunEnv, fmt.Sprintf("%d:%d", os.Getpid(), s.Lock.Fd()))
+	return true
 }
 
 // count counts this start, durably, unless Probe has.

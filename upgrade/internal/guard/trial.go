@@ -202,7 +202,9 @@ func (t *trial) Failure() error {
 
 // AskedToEnd is that of upgrade.Started.
 func (s *Started) AskedToEnd() {
+	s.ending.Store(true)
 	s.Life.Over()
+	s.stopBaking()
 	if s.UpgradedFrom == "" {
 		return
 	}

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -33,6 +34,8 @@ type Link struct {
 
 	// Lend is restart.Method.Lend, nil in a program that has not started the watcher.
 	Lend func(pid, first int, give func(variable string, descriptors []int) error) error
+
+	lent atomic.Bool // by LendOnce
 
 	Ready chan struct{}   // closed when the watcher says that it watches
 	Ended chan struct{}   // closed when it has ended and was waited for
@@ -222,4 +225,28 @@ func (k *Link) lend(variable string, descriptors []int) error {
 		_, err = k.File.Write(text[n:])
 	}
 	return err
+}
+
+// Watched reports whether there is a watcher that has not ended.
+func (l *WatchdogConn) Watched() bool {
+	k := l.Get()
+	if k == nil {
+		return false
+	}
+	select {
+	case <-k.Ended:
+		return false
+	default:
+		return true
+	}
+}
+
+// LendOnce gives the watcher copies of the sockets by lend, which may be nil, unless it has them. It is for a server
+// that goes on serving.
+func (l *WatchdogConn) LendOnce(lend func(pid, first int, give func(variable string, descriptors []int) error) error) {
+	if k := l.Get(); k != nil && lend != nil && !k.lent.Swap(true) {
+		_ = lend(k.Watcher, LentFrom, k.lend) // else clients are refused while nobody listens
+		k.Say(WordTells)
+		k.Say(WordBooted)
+	}
 }

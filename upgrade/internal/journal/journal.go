@@ -73,6 +73,8 @@ type Journal struct {
 	// companions of the server, and whether it is in a cluster. Programs of an earlier version drop it.
 	LastGuard *Guard `json:"last_guard,omitempty"`
 
+	Bake Bake `json:"bake,omitzero"` // of the binary that was accepted last
+
 	// Commit names the last commit that was carried out here. The next turn moves it to Ended.
 	Commit string `json:"commit,omitempty"`
 
@@ -174,7 +176,7 @@ func (j Journal) ReplacedByHand(runs archive.Digest, waits func() bool) bool {
 // Accept notes that New has passed its trial. The trust of this machine moves on, by what
 // was verified here: the record does not speak for trust.
 func (j *Journal) Accept() {
-	j.Floor = max(j.Floor, j.Counter)
+	j.Floor, j.Bake = max(j.Floor, j.Counter), Bake{}
 	j.Signed = j.Signed || j.NewSigned
 	// One that was put back here, tried again and accepted is as good as any.
 	j.Failed = slices.DeleteFunc(slices.Clone(j.Failed), func(f FailedProgram) bool { return f.Program == j.New })
@@ -183,7 +185,7 @@ func (j *Journal) Accept() {
 // Closed is the journal with nothing of a turn in it.
 func (j Journal) Closed() Journal {
 	n := Journal{Kept: j.Target(), Tell: j.Tell, Floor: j.Floor, Signed: j.Signed, Failed: j.Failed, Signers: j.Signers,
-		Ended: j.Ended, Commit: j.Commit, Broken: j.Broken}
+		Ended: j.Ended, Commit: j.Commit, Bake: j.Bake, Broken: j.Broken}
 	if g := cmp.Or(j.Guard, j.LastGuard); g != nil {
 		last := *g
 		last.Args = nil // they may hold a password

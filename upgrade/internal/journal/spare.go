@@ -15,7 +15,7 @@ const journalRoom = 8 << 10
 
 // InFlight reports whether it may become necessary to put a program back.
 func (j Journal) InFlight() bool {
-	return j.Phase != PhaseNone && (j.Phase != PhaseRunning || !j.Confirmed)
+	return !j.Idle() || j.Bake.Watches(j.Bake.Version)
 }
 
 // write writes data durably, on a full disk as well. The journal has to count the

@@ -29,6 +29,13 @@ const (
 	haste = time.Second
 )
 
+// IDs of checks that other packages ask about.
+const (
+	Container = "container"
+	InPackage = "binary-in-package"
+	Withdrawn = "archive-withdrawn"
+)
+
 // A Machine judges whether an upgrade of the local member can succeed. Judging
 // changes nothing that outlives it, save for what probe does, and may be done
 // at any time, also while another does.
@@ -55,6 +62,8 @@ type Machine struct {
 
 	Data    func() datafiles.Needs // looks at the data of the server; nil if the library keeps no copies of them
 	Earlier func() bool            // reports whether the next program has an earlier version of the library; may be nil
+
+	Withdrawn func(version string) string // says why the feed has withdrawn a release; nil if the server follows none
 
 	StartLimit int         // as in upgrade.Config
 	Watched    func() bool // reports whether a watcher will stay beside a new program; nil: none will
@@ -151,11 +160,13 @@ func (p Machine) list() []prereq {
 			why: "nothing else can be installed here", judge: p.archivePlatform},
 		{id: "failed-before", severity: api.Blocker, skippable: true, title: "The new program was not put back here before.",
 			why: "one that was no good on this machine is hardly better now", judge: p.failedBefore},
-		{id: "container", severity: api.Blocker, skippable: true, title: "The program does not belong to a container image.",
+		{id: Withdrawn, severity: api.Blocker, skippable: true, title: "The feed has not withdrawn the release.",
+			why: "its maintainer knows of a fault in it", judge: p.withdrawn},
+		{id: Container, severity: api.Blocker, skippable: true, title: "The program does not belong to a container image.",
 			why: "what is replaced in a container is gone with the container", judge: p.container},
 		{id: "binary-shared", severity: api.Blocker, skippable: true, title: "No other server runs from the same file.",
 			why: "it would start with the new program at a time of its own, outside the upgrade", judge: p.binaryShared},
-		{id: "binary-in-package", severity: api.Warning, skippable: true, title: "Neither dpkg nor rpm claims the program.",
+		{id: InPackage, severity: api.Warning, skippable: true, title: "Neither dpkg nor rpm claims the program.",
 			why: "its next upgrade puts its own version back", judge: p.binaryInPackage},
 		{id: "restart-method", severity: api.Blocker, skippable: true, title: "The server can be started over.",
 			why: "the new program runs only after a restart", judge: p.restartMethod},
@@ -178,7 +189,7 @@ func (p Machine) list() []prereq {
 func (p Machine) Run(ctx context.Context) []api.Check {
 	var checks []api.Check
 	for _, q := range p.list() {
-		if q.id == DataCopy && p.Data == nil {
+		if q.id == DataCopy && p.Data == nil || q.id == Withdrawn && p.Withdrawn == nil {
 			continue
 		}
 		began := time.Now()

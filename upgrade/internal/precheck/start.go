@@ -141,6 +141,16 @@ func (p Machine) newProgramStarts(ctx context.Context) finding {
 	return passes("it started as a probe and answered")
 }
 
+func (p Machine) withdrawn(context.Context) finding {
+	if p.Release == nil {
+		return unjudged("there is no archive yet")
+	}
+	if why := p.Withdrawn(p.Release.Manifest.Version); why != "" {
+		return fails("The maintainer has withdrawn this release.", why, "Install another release. If you know better, skip this check.", "")
+	}
+	return passes("as far as the last poll tells")
+}
+
 // failedBefore: the program of the release is not one that was put back here.
 func (p Machine) failedBefore(context.Context) finding {
 	todo := "Build another release. If what went wrong was not the program's fault, skip this check."

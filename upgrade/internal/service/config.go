@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
@@ -16,6 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/datacopy"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
+	"github.com/leaderlast/leaderlast/upgrade/internal/program"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
@@ -27,6 +27,7 @@ type Config struct {
 	Product, Version, Variant string
 
 	Keys     []string
+	Feed     string
 	Dir      string
 	NoSocket bool
 	API      httpapi.Config
@@ -70,23 +71,16 @@ func (c *Config) identity() upgrade.Identity {
 }
 
 // variable is the name in the environment that stands for Dir.
-func (c *Config) variable() string {
-	name := strings.Map(func(r rune) rune {
-		if r >= 'a' && r <= 'z' || r >= '0' && r <= '9' {
-			return r
-		}
-		return '_'
-	}, strings.ToLower(c.Product))
-	return strings.ToUpper(name) + "_DIR"
-}
+func (c *Config) variable() string { return program.Variable(c.Product, "DIR") }
 
 func (c *Config) dir() string {
 	return cmp.Or(c.Dir, os.Getenv(c.variable()), c.Product+"-upgrades")
 }
 
-// The names of the archive store and of the record in Dir.
+// The names of the archive store, of the record and of the files of the feed in Dir.
 const (
 	archivesName = "archives"
+	feedName     = "feed"
 	recordName   = "record.json"
 )
 
@@ -126,7 +120,8 @@ func (c *Config) keys() ([]archive.PublicKey, error) {
 // complete gives the engine what a server alone needs, where nothing is set.
 func (s *Service) complete(c *Config, url, dir string) (u upgrade.Config, err error) {
 	u = c.Upgrade
-	u.Started = c.Started
+	u.Started, u.Feed = c.Started, cmp.Or(c.Feed, u.Feed)
+	u.FeedOptions.Dir = cmp.Or(u.FeedOptions.Dir, filepath.Join(dir, feedName))
 	if u.Keys, err = c.keys(); err != nil {
 		return u, err
 	}

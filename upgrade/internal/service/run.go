@@ -152,6 +152,8 @@ func (r *running) serve(asked context.Context) error {
 	var failed []error
 	if why := context.Cause(ctx); asked.Err() == nil && why != errShutDown {
 		failed = append(failed, why)
+	} else if !r.OnTrial(r.c) { // in a bake time, an end that the application has chosen is no crash
+		r.c.Started.AskedToEnd()
 	}
 	last, stop := context.WithTimeout(context.WithoutCancel(ctx), r.c.ShutdownLimit())
 	defer stop()

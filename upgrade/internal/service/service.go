@@ -102,7 +102,8 @@ func (s *Service) prepareData(c *Config) error {
 	}
 	data.Version = c.Version
 	dir := Absolute(c.dir()) // it may be among the data, or be their directory
-	data.Skip = append(slices.Clip(data.Skip), dir, filepath.Join(dir, archivesName), filepath.Join(dir, recordName))
+	data.Skip = append(slices.Clip(data.Skip), dir, filepath.Join(dir, archivesName), filepath.Join(dir, recordName),
+		filepath.Join(dir, feedName))
 	if data.Logger == nil {
 		data.Logger = c.Upgrade.Logger
 	}
@@ -120,6 +121,9 @@ func (s *Service) Peers() http.Handler {
 		http.Error(w, "this member is just starting", http.StatusServiceUnavailable)
 	})
 }
+
+// Orchestrator returns the engine; nil until the server is about to serve.
+func (s *Service) Orchestrator() *upgrade.Orchestrator { return s.engine.Load() }
 
 // Snapshot is that of the engine. Until there is one, it has only product and version.
 func (s *Service) Snapshot(product, version string) upgrade.Snapshot {

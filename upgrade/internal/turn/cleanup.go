@@ -62,7 +62,7 @@ func (t *Turn) finalize(ctx context.Context, key string) error {
 	}
 	err := t.editJournal(func(j *journal.Journal) {
 		*j = j.Forgotten()
-		j.Commit = key
+		j.Commit, j.Bake = key, journal.Bake{}
 	})
 	if err != nil || t.c.Committed == nil {
 		return err

@@ -12,7 +12,7 @@
 //	Trial     trial*.go      whether the new binary is healthy, its limits, and the end of its trial
 //	Shutdown  shutdown.go    ending this server for an automatic rollback, which package guard makes
 //
-// data.go has the moments of a turn at which package datafiles is called.
+// bake.go begins the bake time. data.go has the moments of a turn at which package datafiles is called.
 //
 // The Checker keeps one result, for one run. The request that starts the run sets it on that member, and Turn.Check or
 // Turn.Hold on the others. Parts.Started is set by Boot, and its journal and trial have locks of their own.

@@ -77,6 +77,9 @@ func (t *Turn) Prepare(ctx context.Context, v decide.View) error {
 	err := t.editJournal(func(j *journal.Journal) {
 		*j = j.Closed()
 		j.EndCommit()
+		if j.Bake.Failed != "" {
+			j.Bake = journal.Bake{}
+		}
 		j.Phase, j.Run, j.Origin, j.Attempt = journal.PhaseClaimed, v.Run.ID, v.Run.Origin, own.Attempt
 		j.Old, j.OldVersion = archive.Digest(v.Local.Program), v.Local.Version
 		j.OldFile = program.StampOf(program.Info(t.Started.Program))

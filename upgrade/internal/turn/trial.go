@@ -24,6 +24,8 @@ type TrialConfig struct {
 	Checker *Checker
 	Watched func() bool // reports whether a watchdog is to watch the next process
 	Confirm func()      // restart.Method.Confirm; may be nil
+
+	Lend func(pid, first int, give func(variable string, descriptors []int) error) error // of restart.Method
 }
 
 // A Trial judges the running binary while that is on trial, and ends the trial. The automatic
@@ -32,6 +34,8 @@ type TrialConfig struct {
 type Trial struct {
 	Parts
 	c TrialConfig
+
+	watchFailed time.Time // when the watchdog of the bake time last could not be started
 }
 
 // NewTrial returns the Trial of the process p.Started.
@@ -44,7 +48,7 @@ func (t *Trial) RecordRead() {
 		select {
 		case <-trial.Over:
 		default:
-			t.ended()
+			t.ended(t.Started.Baking())
 		}
 		return
 	}
@@ -176,24 +180,34 @@ func (t *Trial) advance(ctx context.Context, own tracking.Turn, r tracking.Run) 
 			t.Log.Warn("cannot remove what the installation has left", "error", err)
 		}
 	}
+	var bake journal.Bake
+	if accepted {
+		bake = t.newBake(ctx, own, r)
+	}
 	err := t.editJournal(func(j *journal.Journal) {
 		j.Phase, j.Confirmed, j.Run, j.Origin, j.Attempt = journal.PhaseRunning, accepted, r.ID, r.Origin, own.Attempt
 		j.New, j.NewVersion = archive.Digest(own.Digest), t.Started.Identity.Version
 		if accepted {
 			j.Accept()
+			j.Bake = bake
 		}
 	})
 	if err == nil && accepted {
-		t.ended()
+		t.Started.Life.Over()
+		t.WatchBake(ctx)
+		t.ended(true)
 	}
 	return err
 }
 
 // ended releases the guard, the watchdog and an old process that waits: the running binary stays.
-func (t *Trial) ended() {
+// With baking, a watchdog is that of the bake time, and stays too.
+func (t *Trial) ended(baking bool) {
 	t.Started.Trial.Settle()
 	t.Started.Trial.End()
-	t.Started.Life.Over()
+	if !baking {
+		t.Started.Life.Over()
+	}
 	if t.c.Confirm != nil {
 		t.c.Confirm()
 	}

@@ -5,18 +5,20 @@ package turn
 import (
 	"context"
 	"fmt"
+	"time"
 
+	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/watchdog"
 )
 
 // startWatchdog starts a process that watches the next one, if there is to be one, and returns when
 // it is ready. stop ends it, and may be called repeatedly.
 func (t *Turn) startWatchdog(ctx context.Context) (stop func(), err error) {
+	t.Started.Life.Over() // there is one at most, and that of a bake time knows no trial
 	if !t.c.Trial.c.Watched() {
 		return func() {}, nil
 	}
 	s, app := t.Started, &t.c.App
-	s.Life.Over()                        // there is one at most
 	confirm := t.journal().Guard.Confirm // the limit that the next process has too
 	w, err := watchdog.Start(ctx, s, watchdog.Config{Confirm: confirm, Stop: app.DrainTimeout + app.StopTimeout})
 	if err != nil {
@@ -27,4 +29,28 @@ func (t *Turn) startWatchdog(ctx context.Context) (stop func(), err error) {
 	t.Log.Info("a process of this program watches the next one until that is confirmed",
 		"pid", w.Watcher, "confirm_timeout", confirm)
 	return s.Life.Over, nil
+}
+
+// WatchBake sees to it that a watchdog stays through the bake time, if there is to be one. Only the loop calls it, so
+// it cannot get in the way of the watchdog of a turn. The watchdog ends by itself.
+func (t *Trial) WatchBake(ctx context.Context) {
+	s := t.Started
+	if !s.Baking() || !t.journal().Idle() || s.Ending() {
+		return
+	}
+	if !s.Life.Watched() && t.c.Watched() && time.Since(t.watchFailed) > time.Minute {
+		w, err := watchdog.Start(ctx, s, watchdog.Config{Bake: true})
+		if err != nil {
+			t.watchFailed = time.Now()
+			t.Log.Warn("cannot start the watcher for the bake time, nobody starts this server again if it crashes", "error", err)
+			return
+		}
+		s.Life.Over()
+		s.Life.Set(w)
+		_ = t.editJournal(func(j *journal.Journal) { j.Bake.Watcher = w.Watcher }) // for the command put-back to name
+		t.Log.Info("a process of this program watches it through its bake time", "pid", w.Watcher)
+	}
+	if s.Life.LendOnce(t.c.Lend); s.Ending() {
+		s.Life.Over()
+	}
 }

@@ -44,6 +44,12 @@
 // watchdog, which stays in the process group. After SIGTERM, SIGINT or SIGHUP it starts nothing, as far as the kernel
 // tells: before Linux 6.15 nobody can see how a process ended once its parent has reaped it.
 //
+// # In the bake time
+//
+// The accepted binary starts a watchdog of its own, since that of the trial may be of an earlier version. This one has
+// no deadline, and ends when the journal says that the bake time is over. If the server dies, it counts the crash and
+// becomes the server, or the previous binary if that was one crash too many.
+//
 // # Sockets
 //
 // The watchdog keeps the standard files of the server, and copies of its listeners and packet connections. It reads
@@ -58,7 +64,7 @@
 //     neither shows it, all are closed at Boot;
 //   - all sockets before a server ends that was asked to: AskedToEnd returns when the watchdog has ended. Between
 //     Probe and Boot there may be no signal handler yet, so there Probe tells the watchdog;
-//   - all sockets when the new binary is accepted.
+//   - all sockets when the new binary is accepted, or its bake time is over.
 //
 // # Files
 //

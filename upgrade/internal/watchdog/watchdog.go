@@ -12,6 +12,7 @@ const watchReady = 30 * time.Second
 type Config struct {
 	Confirm time.Duration // from a start to its confirmation
 	Stop    time.Duration // until the next program takes the place of this one
+	Bake    bool          // it watches this program through its bake time, and no trial
 }
 
 // A charge is the first line that a watcher reads. What comes from the operating system is in

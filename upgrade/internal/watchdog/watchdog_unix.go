@@ -57,7 +57,11 @@ func Start(ctx context.Context, s *guard.Started, c Config) (*guard.Link, error)
 		return nil, os.NewSyscallError("socketpair", err)
 	}
 	start := s.Start
-	start.Args = []string{start.Args[0], "(watches process " + pid + " until its upgrade is confirmed)"}
+	until := "until its upgrade is confirmed"
+	if c.Bake {
+		until = "through its bake time"
+	}
+	start.Args = []string{start.Args[0], "(watches process " + pid + " " + until + ")"}
 	watcher, err := start.ForkExec(selfPath(s.Program), &syscall.ProcAttr{
 		Dir: dir,
 		Env: append(env, WatchEnv+"=3:"+pid),
@@ -216,6 +220,9 @@ func (w *watcher) run(heard <-chan message, signals <-chan os.Signal) int {
 	defer deadline.Stop()
 	look := time.NewTicker(guard.LookEvery)
 	defer look.Stop()
+	if w.Bake {
+		look.Reset(bakePoll)
+	}
 	asked := false
 	for {
 		select {
@@ -231,7 +238,9 @@ func (w *watcher) run(heard <-chan message, signals <-chan os.Signal) int {
 			asked = true
 			w.lent.release()
 		case <-look.C:
-			w.letGoOfClosed()
+			if w.letGoOfClosed(); w.Bake && !w.bakes() {
+				return 0
+			}
 		case <-w.server.gone:
 			fate := w.server.fate()
 			if asked || fate.Signaled() && asksToEnd(fate.Signal()) || !w.lastWords(heard, deadline) {
@@ -242,8 +251,14 @@ func (w *watcher) run(heard <-chan message, signals <-chan os.Signal) int {
 				return 0
 			default:
 			}
+			if w.Bake {
+				return w.restart(fate, signals)
+			}
 			return w.act(w.died(fate), signals, false)
 		case <-deadline.C:
+			if w.Bake {
+				continue
+			}
 			if asked {
 				return 0
 			}

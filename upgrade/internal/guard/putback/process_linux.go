@@ -119,6 +119,9 @@ func (p *process) starter(j journal.Journal) (who Starter, name string, by int) 
 			return Watcher, "", watcher
 		}
 	}
+	if watcher := j.Bake.Watcher; j.Bake.Active() && watcher != 0 && (&process{pid: watcher}).parent() == p.pid {
+		return Watcher, "", watcher
+	}
 	if name := p.supervisor(); name != "" {
 		return Supervisor, name, 0
 	}

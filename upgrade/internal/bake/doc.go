@@ -1,0 +1,27 @@
+// Package bake watches a binary after its upgrade, and has it rolled back if it keeps crashing or stays unhealthy. A
+// trial is short, since members have theirs one after the other. All members bake at the same time.
+//
+// # Who does what
+//
+//   - The new binary writes the bake time into its journal when it is accepted. The time begins to run when the run has
+//     ended, and runs only while the server does. A server that was down leaves it by the clock, [Grace] later.
+//   - Crashes are counted by the next start, or by the watchdog. After StartLimit of them the machine goes back by its
+//     journal (package guard), which needs no record.
+//   - A member that has gone back, or has been unhealthy for long, asks for an ordinary rollback. Unhealthy time counts
+//     toward that only while the record can be read: an outage is no fault of the release.
+//   - A member that has gone back to an earlier version of the library cannot ask. So the leader and the first two
+//     members look out for those.
+//   - There is one rollback for a run, which the record and the history show. It has the options of that run, and no others.
+//
+// # What only raises the alarm
+//
+// An outage of the record; a previous binary that cannot read the data, or whose key is revoked; a member that is down;
+// another upgrade that is under way; a rollback that has failed. A start cannot ask the application whether the data
+// are readable, so the running server notes the answer in the journal. If the previous binary finds at its start that it
+// would need the copy of the data, it makes way for the new one again.
+//
+// # Commit
+//
+// A member that goes back by its journal does not know of a commit. So a commit first ends the bake time on every
+// member, and is refused if one does not confirm that.
+package bake

@@ -1,0 +1,255 @@
+package bake
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/events"
+	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/health"
+	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
+	"github.com/leaderlast/leaderlast/upgrade/internal/record"
+)
+
+// Grace is for how long a server may be down in its bake time, and still have the rest of it.
+const Grace = time.Hour
+
+const (
+	maxTick      = 5 * time.Second
+	slowTicks    = 6               // between two of the costly steps: asking the application about its data, and other members
+	maxUnhealthy = 5 * time.Minute // or half of the bake time, if that is less
+)
+
+// A Config has the parts that a Monitor uses.
+type Config struct {
+	Self    string
+	Started *guard.Started
+
+	LastRun   func() tracking.Run // as the loop has seen it
+	Observe   func(context.Context) (decide.View, error)
+	NoWayBack func(context.Context) string
+	Rollback  func(context.Context, api.RollbackOptions) (string, error)
+
+	Cluster cluster.Membership
+	Record  *record.Record
+	Health  *health.Monitor
+	Peers   *peer.Others
+	Notices *events.Notices
+	Log     record.Logger
+}
+
+// A Monitor is the bake time of one process. It is safe for concurrent use.
+type Monitor struct {
+	c      Config
+	wakeup chan struct{}
+
+	mu    sync.Mutex
+	spent time.Duration // of the time left in the journal
+}
+
+// New returns a Monitor that does nothing until Run.
+func New(c Config) *Monitor { return &Monitor{c: c, wakeup: make(chan struct{}, 1)} }
+
+// Wake says that a bake time may have begun.
+func (m *Monitor) Wake() {
+	select {
+	case m.wakeup <- struct{}{}:
+	default:
+	}
+}
+
+func (m *Monitor) bake() journal.Bake { return m.c.Started.Ledger.Now().Bake }
+
+// Status says how the bake time of this member stands; nil if there is nothing to say.
+func (m *Monitor) Status() *api.StatusBake {
+	b := m.bake()
+	if !b.Active() && b.Failed == "" {
+		return nil
+	}
+	s := &api.StatusBake{Version: b.Version, Crashes: b.Crashes, Alarm: b.Alarm}
+	if b.Failed != "" && s.Alarm == "" {
+		s.Alarm = m.wentBack(b)
+	}
+	if b.Watches(m.c.Started.Identity.Version) {
+		s.Until = time.Now().Add(max(m.left(b), 0)).UTC()
+	}
+	return s
+}
+
+func (m *Monitor) left(b journal.Bake) time.Duration {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return b.Left - m.spent
+}
+
+// edit changes the bake time b in the journal, unless that has ended meanwhile.
+func (m *Monitor) edit(b journal.Bake, change func(*journal.Bake)) {
+	next := b
+	if change(&next); next == b {
+		return
+	}
+	err := m.c.Started.Ledger.Note(func(j *journal.Journal) {
+		if j.Bake.Run == b.Run {
+			change(&j.Bake)
+		}
+	})
+	if err != nil {
+		m.c.Log.Warn("cannot note the bake time in the journal", "error", err)
+	}
+}
+
+// Run watches until ctx is done.
+func (m *Monitor) Run(ctx context.Context) {
+	for ctx.Err() == nil {
+		if b := m.bake(); b.Active() && m.c.Started.IsServer() {
+			m.watch(ctx, b)
+			continue
+		}
+		select {
+		case <-m.wakeup:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// A spell is how long the binary has been unhealthy without a break.
+type spell struct {
+	cause    error
+	all      time.Duration
+	recorded time.Duration // at its end, with the record readable
+}
+
+// watch returns when the bake time that began as first is over.
+func (m *Monitor) watch(ctx context.Context, first journal.Bake) {
+	tick, patience := min(max(first.Time/20, 50*time.Millisecond), maxTick), min(first.Time/2, maxUnhealthy)
+	var ill spell
+	last, fault := time.Now(), ""
+	for n := 0; ctx.Err() == nil; n++ {
+		j, passed := m.c.Started.Ledger.Now(), min(time.Since(last), 3*maxTick) // the process may have been frozen
+		last = time.Now()
+		b := j.Bake
+		switch {
+		case !b.Active() || b.Run != first.Run:
+			return
+		case !j.Idle(): // the next turn has begun here
+		case b.Failed == "" && b.Version != m.c.Started.Identity.Version: // a person has replaced the binary
+			m.edit(b, func(b *journal.Bake) { *b = journal.Bake{} })
+		default:
+			m.count(b, passed)
+			m.probe(ctx, b, &ill, passed)
+			if now := m.fault(b, ill, patience); n%slowTicks == 0 || (now == "") != (fault == "") {
+				m.judge(ctx, now, ill.all >= patience && ill.recorded < patience)
+				fault = now
+			}
+			m.notify(ctx)
+			// A spell that has begun in time is followed to its end.
+			if b = m.bake(); m.left(b) <= 0 && (ill.all == 0 || ill.all > 2*patience) {
+				m.finish(b)
+			}
+		}
+		wait.For(ctx, tick)
+	}
+}
+
+// count takes the time that has passed off the bake time, unless its run still works.
+func (m *Monitor) count(b journal.Bake, passed time.Duration) {
+	r := m.c.LastRun()
+	rolling := r.Chain() == b.Run && r.Status == tracking.Working
+	m.mu.Lock()
+	if m.spent += passed; rolling {
+		m.spent = 0
+	}
+	spent, due := m.spent, m.spent >= min(b.Time/10, time.Minute)
+	if due {
+		m.spent = 0
+	}
+	m.mu.Unlock()
+	lapses := time.Now().Add(b.Time + Grace).UTC()
+	m.edit(b, func(b *journal.Bake) {
+		switch b.Running = b.Running || m.c.Started.Baking() && !m.c.Started.Ending(); {
+		case rolling && (b.Left != b.Time || lapses.Sub(b.Lapses) > time.Minute):
+			b.Left, b.Lapses = b.Time, lapses
+		case due:
+			b.Left -= spent
+		}
+	})
+}
+
+// probe asks the application whether it is ready.
+func (m *Monitor) probe(ctx context.Context, b journal.Bake, ill *spell, passed time.Duration) {
+	var err error
+	if b.WasReady && b.Failed == "" {
+		err = m.c.Health.Ready(ctx)
+	}
+	if err == nil || ctx.Err() != nil {
+		*ill = spell{}
+		return
+	}
+	if ill.cause == nil {
+		passed = 1 // it may have begun just now
+	}
+	limit, cancel := wait.Within(ctx, health.Timeout)
+	defer cancel()
+	ill.cause, ill.all, ill.recorded = err, ill.all+passed, ill.recorded+passed
+	if _, err := m.c.Record.Revision(limit); err != nil {
+		ill.recorded = 0
+	}
+}
+
+// fault says why the release has failed on this member; "" if it has not.
+func (m *Monitor) fault(b journal.Bake, ill spell, patience time.Duration) string {
+	switch {
+	case b.Failed != "":
+		return m.wentBack(b)
+	case b.Crashing() != "":
+		return fmt.Sprintf("%s %s on %s", b.Version, b.Crashing(), m.c.Self)
+	case ill.all >= patience:
+		return fmt.Sprintf("%s has not been ready on %s for %v: %v", b.Version, m.c.Self, patience, ill.cause)
+	}
+	return ""
+}
+
+func (m *Monitor) wentBack(b journal.Bake) string {
+	return fmt.Sprintf("%s %s on %s, which went back to %s", b.Version, b.Failed, m.c.Self, m.c.Started.Identity.Version)
+}
+
+// notify tells the application of the alarm, once for each.
+func (m *Monitor) notify(ctx context.Context) {
+	b := m.bake()
+	if b.Alarm == "" {
+		return
+	}
+	n := api.Notice{ID: m.noticeID(b), Type: "bake.alarm", Version: b.Version, Reason: reasons.Baking, Text: b.Alarm}
+	if b.Notified != n.ID && m.c.Notices.Send(ctx, n) {
+		m.edit(b, func(b *journal.Bake) { b.Notified = n.ID })
+	}
+}
+
+func (m *Monitor) noticeID(b journal.Bake) string { return events.NoticeID(b.Run, m.c.Self, b.Failed) }
+
+// finish ends the bake time. That a binary has failed it stays known until the next upgrade.
+func (m *Monitor) finish(b journal.Bake) {
+	if b.Run == "" {
+		return
+	}
+	if b.Alarm == "" {
+		m.c.Log.Info("bake.passed", "run", b.Run, "version", b.Version, "crashes", b.Crashes)
+	}
+	m.edit(b, func(b *journal.Bake) {
+		if b.Over = true; b.Failed == "" {
+			*b = journal.Bake{}
+		}
+	})
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.spent = 0
+}

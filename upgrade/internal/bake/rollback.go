@@ -1,0 +1,133 @@
+package bake
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
+)
+
+const judgeTimeout = 2 * time.Minute
+
+// judge brings the alarm up to date, and asks for a rollback if the release has failed. fault is why it has here; ""
+// if it has not. With outage, the record was not readable for long enough to blame the release.
+func (m *Monitor) judge(ctx context.Context, fault string, outage bool) {
+	ctx, cancel := wait.Within(ctx, judgeTimeout)
+	defer cancel()
+	b := m.bake()
+	if b.Failed == "" {
+		noWay := m.c.NoWayBack(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		m.edit(b, func(b *journal.Bake) { b.NoWay = noWay })
+		b = m.bake()
+	}
+	if fault == "" {
+		fault = m.othersFault(ctx, b)
+	}
+	outcome := ""
+	switch noWay := cmp.Or(b.NoWay, b.Barred); {
+	case fault == "" || !b.Active():
+	case noWay != "" && b.Failed == "":
+		outcome = "it is not rolled back: " + noWay
+	case outage && b.Crashing() == "":
+		outcome = "it is not rolled back: the record could not be read meanwhile, so the release may not be at fault"
+	default:
+		outcome = m.rollBack(ctx, b, fault)
+	}
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return
+	}
+	m.edit(b, func(b *journal.Bake) {
+		if b.Alarm = fault; outcome != "" {
+			b.Alarm += "; " + outcome
+		}
+	})
+}
+
+// othersFault finds a member that has gone back to an earlier version of the library, and so cannot say why.
+func (m *Monitor) othersFault(ctx context.Context, b journal.Bake) string {
+	members, err := m.c.Cluster.Members(ctx)
+	i := slices.IndexFunc(members, func(member cluster.Member) bool { return string(member.ID) == m.c.Self })
+	if err != nil || len(members) < 2 || i < 0 || i > 1 && !members[i].Leader {
+		return ""
+	}
+	if r := m.c.LastRun(); r.Chain() != b.Run || r.Status == tracking.Working {
+		return ""
+	}
+	answers := m.c.Peers.Ask(ctx, members)
+	for _, member := range members {
+		a, answered := answers[string(member.ID)]
+		if !answered || a.Version == b.Version || slices.Contains(a.Features, decide.FeatureBake) {
+			continue
+		}
+		v, err := m.c.Observe(ctx)
+		if last := v.Reports[a.Member].Last; err == nil && last != nil && last.State == tracking.Done && last.Version == b.Version &&
+			(last.Run == v.Run.ID || last.Run == b.Run) {
+			return fmt.Sprintf("%s went back from %s to %s in the bake time", a.Member, b.Version, a.Version)
+		}
+	}
+	return ""
+}
+
+// rollBack asks for the rollback of the release of b, and says what came of it; "" if there is nothing to roll back.
+func (m *Monitor) rollBack(ctx context.Context, b journal.Bake, fault string) string {
+	const not = "it is not rolled back: "
+	v, err := m.c.Observe(ctx)
+	var history []tracking.Ending
+	if err == nil {
+		history, err = m.c.Record.History(ctx)
+	}
+	if err != nil {
+		return "no rollback can begin while the record cannot be read"
+	}
+	answers, r := m.c.Peers.Versions(ctx, v), v.Run
+	ours := r.Chain() == b.Run
+	switch way := v.WayBack(); {
+	case r.Kind == tracking.KindRollback && r.Status == tracking.Working || r.GoesBack():
+		return "it is being rolled back"
+	case !v.AnyRuns(b.Version):
+		return ""
+	case rolledBack(history, b):
+		return "its rollback has not brought all members back, and is not tried again"
+	case r.Status == tracking.Working && !ours:
+		return not + "another upgrade is under way"
+	case way.To == "" || way.To == b.Version:
+		return not + "there is no version that all members can go back to"
+	default:
+		for _, member := range v.Members {
+			if keys := answers[string(member.ID)].Revoked; len(keys) > 0 {
+				return fmt.Sprintf("%s%s does not trust %s any more, which has signed %s", not, member.ID, strings.Join(keys, " and "), way.To)
+			}
+		}
+		o := api.RollbackOptions{By: "the bake time (" + fault + ")", To: way.To, Now: r.Status == tracking.Working}
+		if ours {
+			o.Skip, o.AllowOutage, o.Forget = r.Overrides, r.Rules.AllowOutage, slices.DeleteFunc(slices.Clone(r.Forgotten), v.Healthy)
+		}
+		if _, err := m.c.Rollback(ctx, o); err != nil {
+			return not + err.Error()
+		}
+		return "it is being rolled back"
+	}
+}
+
+// rolledBack reports whether history, the latest first, has a rollback since the run of b.
+func rolledBack(history []tracking.Ending, b journal.Bake) bool {
+	for _, e := range history {
+		if e.Kind == tracking.KindRollback || e.ID == b.Run {
+			return e.Kind == tracking.KindRollback
+		}
+	}
+	return false
+}

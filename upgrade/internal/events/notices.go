@@ -1,0 +1,76 @@
+package events
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+// Notices calls the hook Notify. Who sends a notice remembers whether it was delivered. It is safe for concurrent use.
+type Notices struct {
+	Product string
+	Hook    func(context.Context, api.Notice) error // of the application; may be nil
+	Log     Logger
+
+	mu      sync.Mutex
+	pending map[string]attempt // by ID
+}
+
+// An attempt is the last call for a notice that is not delivered yet.
+type attempt struct {
+	first, next time.Time
+	backoff     time.Duration
+}
+
+// NoticeID returns the same ID on every member for the same parts.
+func NoticeID(parts ...string) string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q", parts))
+	return fmt.Sprintf("%x", sum[:10])
+}
+
+// Send logs n and calls the hook, unless it is too early to try again. It reports whether n is done with.
+func (s *Notices) Send(ctx context.Context, n api.Notice) bool {
+	s.mu.Lock()
+	last, again := s.pending[n.ID]
+	s.mu.Unlock()
+	if time.Now().Before(last.next) {
+		return false
+	}
+	if !again {
+		last.first = time.Now().UTC()
+		log := s.Log.Warn
+		if n.Reason == "" {
+			log = s.Log.Info
+		}
+		log(n.Type, "version", n.Version, "reason", n.Reason, "text", n.Text)
+	}
+	var err error
+	if s.Hook != nil {
+		call, cancel := wait.Within(ctx, hookTimeout)
+		defer cancel()
+		n.Product, n.At = s.Product, last.first
+		err = s.Hook(call, n)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err != nil {
+		s.Log.Warn("notification failed", "type", n.Type, "retrying", !errors.Is(err, ErrGivenUp), "error", err)
+	}
+	if err == nil || errors.Is(err, ErrGivenUp) {
+		delete(s.pending, n.ID)
+		return true
+	}
+	if s.pending == nil {
+		s.pending = map[string]attempt{}
+	}
+	last.backoff = min(max(2*last.backoff, minBackoff), maxBackoff)
+	last.next = time.Now().Add(last.backoff)
+	s.pending[n.ID] = last
+	return false
+}

@@ -1,0 +1,157 @@
+package follow
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/precheck"
+)
+
+const (
+	takeoverAfter = 2 * time.Minute // for which the member that downloads may be away
+	obstaclePause = 5 * time.Minute // before a step is tried again that a check has stopped
+)
+
+// lead does the steps that are the leader's. It writes nothing unless a person has had the key written before.
+func (f *Follower) lead(ctx context.Context, s *survey) error {
+	if s.shared.rev == "" || s.shared.unreadable != nil {
+		return nil
+	}
+	if changed, err := f.tidy(ctx, s); changed || err != nil {
+		if err == nil {
+			f.wakeAll(ctx, s.view.Members)
+		}
+		return err
+	}
+	step, obstacle := s.step(), s.answers[f.c.Self].Feed.Obstacle
+	var err error
+	switch {
+	case step.why != nil:
+	case obstacle != nil && s.now.Before(obstacle.Until):
+		return nil
+	case step.start:
+		err = f.start(ctx)
+	default:
+		if !s.staged() { // or else that was checked before, and its faults are no reason to leave its successor alone
+			_, err = f.cleared(ctx)
+		}
+		if err == nil {
+			_, err = f.request(ctx, s, *step.release, job{FeedDownload: api.FeedDownload{By: autoBy}})
+		}
+	}
+	if obstacle = nil; err != nil && !errors.Is(err, errChanged) && ctx.Err() == nil {
+		obstacle = until(time.Now().Add(min(obstaclePause, f.c.Interval)), asWaiting(err))
+		obstacle.Message = step.release.Version + " is not installed by itself: " + obstacle.Message
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.own.Obstacle = obstacle
+	return nil
+}
+
+// tidy brings the record up to date, and reports whether it has changed that.
+func (f *Follower) tidy(ctx context.Context, s *survey) (changed bool, err error) {
+	j := s.shared.Download
+	if ours := j != nil && j.Run == s.run.ID || s.run.By == autoBy; ours && s.staged() && f.Withdrawn(s.run.Archive.Version) != "" {
+		if err := f.unstage(ctx, s.run.ID); err != nil {
+			return false, err
+		}
+		return true, f.edit(ctx, s, func(sh *shared) { // or else a person would seem to have unstaged it
+			if !sh.Download.running() {
+				sh.Download = nil
+			}
+		})
+	}
+	if !j.running() || s.answers[j.Member].Feed != nil {
+		f.absentSince = time.Time{}
+	} else if f.absentSince.IsZero() {
+		f.absentSince = s.now
+	} else if s.now.Sub(f.absentSince) >= takeoverAfter && s.reaches != "" && s.run.Status != tracking.Working {
+		return true, f.edit(ctx, s, func(sh *shared) { sh.Download.Member = s.reaches })
+	}
+	// Only releases that could still be chosen are kept, so the value stays small.
+	tried := map[string]string{}
+	for version, why := range s.tried {
+		if r := s.feed.Find(version); r != nil && s.forward(*r) || s.feed == nil {
+			tried[version] = why
+		}
+	}
+	if s.run.Status == tracking.Working || s.unready != nil || maps.Equal(tried, s.shared.Tried) {
+		return false, nil
+	}
+	return true, f.edit(ctx, s, func(sh *shared) { sh.Tried = tried })
+}
+
+// edit changes the shared value, unless somebody else has since s.
+func (f *Follower) edit(ctx context.Context, s *survey, change func(*shared)) error {
+	return f.update(ctx, func(sh *shared) (bool, error) {
+		if sh.rev != s.shared.rev {
+			return false, nil
+		}
+		change(sh)
+		return true, nil
+	})
+}
+
+// unstage removes the run with that ID, unless it has begun.
+func (f *Follower) unstage(ctx context.Context, run string) error {
+	defer f.c.Record.Wake()
+	return f.c.Record.Update(ctx, f.c.Observe, func(v decide.View) (*tracking.Run, error) {
+		if v.Run.ID != run || v.Run.Status != tracking.Staged && v.Run.Status != tracking.Staging {
+			return nil, nil
+		}
+		next := v.Tombstone("the feed, which has withdrawn it").Run
+		return &next, nil
+	})
+}
+
+// cleared checks every member, and returns a refusal for anything that a person would have to decide.
+func (f *Follower) cleared(ctx context.Context) (api.CheckReport, error) {
+	report, err := f.c.Engine.Check(ctx, api.CheckOptions{Probe: true})
+	if err != nil {
+		return report, err
+	}
+	checks := slices.Clone(report.Checks)
+	for i, k := range checks {
+		asks := k.ID == api.CheckNextStart || k.ID == api.CheckOlder || k.ID == api.CheckSignature
+		// Whoever owns the program would put their own version back. To skip that check is not enough for a machine.
+		owned := k.ID == precheck.Container || k.ID == precheck.InPackage
+		if k.Result == api.Fail && (asks || owned) || k.Result == api.Skipped && owned || k.Result == api.NotRun && k.ID == api.CheckOwn {
+			checks[i].Severity, checks[i].Result = api.Blocker, api.Fail
+		}
+		if k.Member == "" {
+			checks[i].Member = "the cluster"
+		}
+	}
+	return report, precheck.Refuse(checks)
+}
+
+// start begins the run of what is staged, if it is still the step to take after all checks and a fresh poll.
+func (f *Follower) start(ctx context.Context) error {
+	report, err := f.cleared(ctx)
+	if err != nil {
+		return err
+	}
+	plan, err := f.c.Engine.Plan(ctx, api.CheckOptions{})
+	if err != nil {
+		return err
+	}
+	f.poll(ctx)
+	s, err := f.survey(ctx)
+	if err != nil {
+		return err
+	}
+	same := func(r *archive.Release) bool { return r != nil && string(r.Archive) == s.run.Archive.Digest }
+	if !s.step().start || !s.view.Leads() || !same(report.Archive) || !same(plan.Archive) {
+		return errChanged
+	}
+	_, err = f.c.Engine.Start(ctx, api.StartOptions{By: autoBy, Plan: plan.ID, BakeTime: s.shared.policy.BakeTime})
+	return err
+}

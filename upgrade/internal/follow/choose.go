@@ -1,0 +1,299 @@
+package follow
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/version"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/feed"
+	"github.com/leaderlast/leaderlast/upgrade/internal/window"
+)
+
+// autoBy is who stages and starts by the policy. No login has such a name.
+const autoBy = "the automatic upgrade"
+
+// autoGap is the least time between two automatic runs: only one way back is kept.
+const autoGap = 24 * time.Hour
+
+// facts are all that a choice rests on.
+type facts struct {
+	now     time.Time
+	feed    *feed.Feed           // nil before the first one is read
+	seen    map[string]time.Time // by seenKey
+	problem *tracking.Waiting    // with the source
+	shared  shared
+
+	run       tracking.Run
+	lastAuto  time.Time         // when the last automatic run began
+	tried     map[string]string // why a version is not tried again
+	versions  []string          // that run, each once
+	platforms []string
+	floor     uint64
+	kept      bool              // a member keeps a binary to go back to
+	unready   *tracking.Waiting // why the members are not ready for an automatic run
+}
+
+func waiting(reason, do, format string, args ...any) *tracking.Waiting {
+	return &tracking.Waiting{Reason: reason, Message: fmt.Sprintf(format, args...), Do: do}
+}
+
+func until(at time.Time, w *tracking.Waiting) *tracking.Waiting {
+	w.Until = at.UTC()
+	return w
+}
+
+// compare says whether r is newer than the version that runs. The counters decide if the feed lists that too.
+func (x *facts) compare(r feed.Release, runs string) (order int, known bool) {
+	if own := x.feed.Find(runs); own != nil {
+		return cmp.Compare(r.Counter, own.Counter), true
+	}
+	return version.Compare(r.Version, runs)
+}
+
+// newer returns the releases of the channel that would take a member forward and none back, the newest first.
+func (x *facts) newer() (all []feed.Release) {
+	if x.feed == nil {
+		return nil
+	}
+	for _, r := range x.feed.Releases {
+		if r.In(x.shared.policy.Channel) && x.forward(r) {
+			all = append(all, r)
+		}
+	}
+	return all
+}
+
+func (x *facts) forward(r feed.Release) (forward bool) {
+	for _, runs := range x.versions {
+		order, known := x.compare(r, runs)
+		if known && order < 0 {
+			return false
+		}
+		forward = forward || !known || order > 0
+	}
+	return forward
+}
+
+// withdrawn returns the release that runs although it was withdrawn; nil if there is none.
+func (x *facts) withdrawn() *feed.Release {
+	for _, runs := range x.versions {
+		if r := x.feed.Find(runs); r != nil && r.Withdrawn != "" {
+			return r
+		}
+	}
+	return nil
+}
+
+// forbidden says why nobody gets r from the feed, even by name; nil if they do.
+func (x *facts) forbidden(r feed.Release) *tracking.Waiting {
+	_, served := r.For(x.platforms)
+	switch {
+	case r.Withdrawn != "":
+		return waiting(reasons.Withdrawn, "wait for the next release", "%s was withdrawn: %s", r.Version, r.Withdrawn)
+	case r.Paused:
+		return waiting(reasons.ReleasePaused, "wait until it goes on", "the maintainer has paused %s", r.Version)
+	case r.Counter < x.floor:
+		return waiting(reasons.BelowFloor, "wait for a later release; if none was rolled back, tell the maintainer these counters",
+			"%s has the counter %d, and %d was installed here: after a rollback, only releases from the one that was rolled back upward install",
+			r.Version, r.Counter, x.floor)
+	case !served:
+		return waiting(reasons.NoPlatform, "ask the maintainer for that build", "%s has no archive for %s", r.Version, strings.Join(x.platforms, " and "))
+	}
+	for _, step := range slices.Backward(x.newer()) {
+		if step.Required && step.Withdrawn == "" && step.Counter < r.Counter && step.Counter >= x.floor {
+			return waiting(reasons.RequiredFirst, "install that one", "%s has to be installed before %s", step.Version, r.Version)
+		}
+	}
+	for _, runs := range x.versions {
+		if own := x.feed.Find(runs); own != nil && own.Required && own.Commit && own.Withdrawn == "" && own.Counter < r.Counter && x.kept {
+			return waiting(reasons.AwaitsCommit, "if all is well: commit", "%s has to be committed before %s is installed", runs, r.Version)
+		}
+	}
+	return nil
+}
+
+// unfit says why r is not what a person gets as the latest.
+func (x *facts) unfit(r feed.Release) *tracking.Waiting {
+	if why, tried := x.tried[r.Version]; tried && r.Withdrawn == "" {
+		return waiting(reasons.TriedBefore, "wait for the next release, or name this one to try it again: latest --version "+r.Version,
+			"%s %s, and is not tried again", r.Version, why)
+	}
+	return x.forbidden(r)
+}
+
+// held says why r is not installed by itself now.
+func (x *facts) held(r feed.Release) *tracking.Waiting {
+	if why := x.unfit(r); why != nil {
+		return why
+	}
+	const byHand = "to have it now: latest"
+	p := x.shared.policy
+	for _, runs := range x.versions {
+		_, ordered := x.compare(r, runs)
+		switch allowed, measured := within(p.Only, runs, r.Version); {
+		case !ordered || !measured:
+			return waiting(reasons.VersionUnknown, byHand, "it cannot be told how far it is from %s to %s", runs, r.Version)
+		case !allowed:
+			return waiting(reasons.BeyondPolicy, byHand, "from %s to %s is a larger step than the policy allows", runs, r.Version)
+		}
+	}
+	old, turn := x.now.Add(minAge(p)), x.turn(r)
+	if seen, ok := x.seen[seenKey(r)]; ok {
+		old = seen.Add(minAge(p))
+	}
+	switch {
+	case turn.After(x.now) && turn.After(old):
+		return until(turn, waiting(reasons.NotInPhase, byHand, "the roll-out of %s has not reached this cluster yet", r.Version))
+	case old.After(x.now) && minAge(p) > 0:
+		return until(old, waiting(reasons.TooYoung, byHand, "%s has not been known here for the minimum age yet", r.Version))
+	}
+	return nil
+}
+
+// within reports whether the step between two versions is at most only.
+func within(only, from, to string) (allowed, measured bool) {
+	a, aok := version.Numbers(from)
+	b, bok := version.Numbers(to)
+	if only == "patch" || only == "" && a[0] == 0 {
+		return a[0] == b[0] && a[1] == b[1], aok && bok
+	}
+	return only == "major" || a[0] == b[0], only == "major" || aok && bok
+}
+
+// turn is when the phased roll-out of r reaches this cluster. One that runs a withdrawn release need not wait.
+func (x *facts) turn(r feed.Release) time.Time {
+	if r.Rollout() == 0 || x.withdrawn() != nil {
+		return time.Time{}
+	}
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s %d", x.shared.Cluster, r.Counter))
+	share := float64(binary.BigEndian.Uint32(sum[:])) / (1 << 32)
+	if w := x.shared.policy.Wariness; w != nil {
+		share = *w
+	}
+	return r.Published.Add(time.Duration(share * float64(r.Rollout()))).Truncate(time.Second)
+}
+
+// pick returns the newest release that nothing is against. If there is none, it says what is against the one that
+// comes soonest.
+func (x *facts) pick(against func(feed.Release) *tracking.Waiting) (*feed.Release, *tracking.Waiting) {
+	var best *tracking.Waiting
+	for _, r := range x.newer() {
+		switch why := against(r); {
+		case why == nil:
+			return &r, nil
+		case best == nil, best.Reason == reasons.RequiredFirst, !why.Until.IsZero() && (best.Until.IsZero() || why.Until.Before(best.Until)):
+			best = why
+		}
+	}
+	return nil, cmp.Or(best, waiting(reasons.UpToDate, "", "the feed has nothing newer than %s", strings.Join(x.versions, " and ")))
+}
+
+// unusable says why nothing at all is installed from the feed.
+func (x *facts) unusable() *tracking.Waiting {
+	switch {
+	case x.problem != nil:
+		return x.problem
+	case x.feed == nil:
+		return waiting(reasons.FeedNotRead, "to read it now: available", "the feed has not been read yet")
+	}
+	return nil
+}
+
+// latest is what a person gets.
+func (x *facts) latest() (*feed.Release, *tracking.Waiting) {
+	if why := x.unusable(); why != nil {
+		return nil, why
+	}
+	return x.pick(x.unfit)
+}
+
+// A step is what the policy asks for now: to stage release, or to start it. Otherwise why is set.
+type step struct {
+	release *feed.Release
+	start   bool
+	why     *tracking.Waiting
+}
+
+func (x *facts) step() step {
+	p, job := x.shared.policy, x.shared.Download
+	latest, why := x.latest()
+	switch {
+	case x.shared.unreadable != nil:
+		why = x.shared.unreadable
+	case job.running():
+		why = waiting(reasons.Downloading, "", "%s is downloading %s", job.Member, job.Version)
+	case p.Mode == api.AutoOff:
+		why = waiting(reasons.PolicyTells, "to look now: available", "the policy is off: the feed is not read")
+	case x.run.Status == tracking.Working:
+		why = waiting(reasons.RunInProgress, "", "run %s is under way", x.run.ID)
+	case latest != nil && x.staged() && x.run.By != autoBy:
+		why = waiting(reasons.AlreadyStaged, "start it, or unstage it", "%s was staged by a person, and is left to them", x.run.Archive.Version)
+	case latest != nil && p.Mode == api.AutoNotify:
+		why = waiting(reasons.PolicyTells, "to install it: latest", "%s is available; the policy is to notify", latest.Version)
+	case p.Mode == api.AutoNotify, len(x.newer()) == 0, x.unusable() != nil:
+	case x.unready != nil:
+		why = x.unready
+	case len(x.versions) > 1:
+		why = waiting(reasons.MixedVersions, "bring them to one version: retry, rollback or latest",
+			"the members run %s, so nothing is installed by itself", strings.Join(x.versions, " and "))
+	default:
+		return x.automatic()
+	}
+	return step{why: why}
+}
+
+func (x *facts) staged() bool {
+	return x.run.Status == tracking.Staging || x.run.Status == tracking.Staged
+}
+
+// automatic is step for a cluster that is at rest.
+func (x *facts) automatic() step {
+	r, why := x.pick(x.held)
+	if r == nil {
+		return step{why: why}
+	}
+	a, _ := r.For(x.platforms)
+	job, again := x.shared.Download, x.lastAuto.Add(autoGap)
+	switch ours := x.staged() && x.run.Archive.Digest == string(a.Digest()); {
+	case ours && x.run.Status == tracking.Staging:
+		why = waiting(reasons.StillStaging, "", "the members are fetching %s", r.Version)
+	case ours && x.shared.policy.Mode == api.AutoDownload:
+		why = waiting(reasons.PolicyTells, "to install it: start", "%s is staged; the policy is to download", r.Version)
+	case ours:
+		if why = x.closed(r.Version); why == nil {
+			return step{release: r, start: true}
+		}
+	case again.After(x.now) && x.run.Committed.IsZero() && !x.staged():
+		why = until(again, waiting(reasons.DailyLimit, "if all is well: commit; or, to have it now: latest",
+			"%s waits: the last automatic upgrade began less than a day ago", r.Version))
+	case job != nil && job.Failed != nil && job.Digest == string(a.Digest()) && job.Failed.Until.After(x.now):
+		why = job.Failed
+	default:
+		return step{release: r}
+	}
+	return step{why: why}
+}
+
+// closed says why no automatic run begins at this time of the week.
+func (x *facts) closed(staged string) *tracking.Waiting {
+	text := x.shared.policy.Window
+	if text == "" {
+		return nil
+	}
+	w, err := window.Parse(text)
+	if err != nil {
+		return waiting(reasons.OutsideWindow, "set the policy again", "%v", err)
+	}
+	if opens := w.Next(x.now); opens.After(x.now) {
+		return until(opens, waiting(reasons.OutsideWindow, "to install it now: start", "%s is staged, and waits for the window %s", staged, text))
+	}
+	return nil
+}

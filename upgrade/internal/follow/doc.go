@@ -1,0 +1,30 @@
+// Package follow follows the feed of the product: it polls, tells, downloads and starts runs, as far as the policy
+// says. It asks the engine for each of these as an operator would. docs/feed.md has the rules for users.
+//
+// # Who does what
+//
+//   - The leader polls. If it has failed three times, or follows no feed, the first three other members do too.
+//   - Members take the signed feed from each other, and each verifies it for itself. It is never on record: it is
+//     large, and telling must write nothing there, since a member without this library could not read raft's log.
+//   - Each machine keeps the newest feed that it has seen in a file, and with it the highest serial. The file is verified
+//     when it is read, so the serial is forgotten once its key is not trusted any more.
+//   - The record has the policy, the releases that are not tried again, and the last download. That key is first
+//     written for a person's request, and only once every member has answered. It never holds an address.
+//   - The member that the download names finishes it, whoever leads, and also after a restart. The leader takes it over
+//     if that member stays away.
+//   - Only the leader stages and starts by itself. It starts only what it has staged, by the ID of its plan, after the
+//     source has been asked once more.
+//
+// Nothing here can fail the server: every error becomes a part of the status.
+//
+// # Files
+//
+//	choose.go    which release comes next, and why nothing happens: no I/O; start here
+//	follower.go  the loop
+//	poll.go      the source, and the feeds of other members; memory.go has this machine's file
+//	survey.go    gathering the facts; the status
+//	shared.go    the value on record; policy.go sets the policy
+//	fetch.go     asking for a download; worker.go makes it
+//	auto.go      the steps of the leader
+//	notices.go   telling the application
+package follow

@@ -1,0 +1,130 @@
+package follow
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/durable"
+	"github.com/leaderlast/leaderlast/upgrade/internal/feed"
+)
+
+// memory is what this machine keeps of the feed. It is not in the journal: earlier versions drop there what they do
+// not know, and a server in a container may not be able to write it.
+type memory struct {
+	File      []byte               `json:"file"`       // the newest feed that was seen
+	Seen      map[string]time.Time `json:"seen"`       // when each release was first offered, by seenKey
+	CheckedAt time.Time            `json:"checked_at"` // when the source last gave a good one
+	Notified  []string             `json:"notified"`   // IDs of the latest notices
+}
+
+// seenKey names a release with its archives and channels. So one that was changed or promoted is young again.
+func seenKey(r feed.Release) string {
+	h := sha256.New()
+	for _, a := range r.Archives {
+		fmt.Fprintln(h, a.SHA256)
+	}
+	fmt.Fprintln(h, r.Channels)
+	return fmt.Sprintf("%s %x", r.Version, h.Sum(nil)[:8])
+}
+
+func (f *Follower) memoryPath() string { return filepath.Join(f.c.Dir, "feed.json") }
+
+// recall reads this machine's file, once. mu is held.
+func (f *Follower) recall() {
+	if f.recalled || f.c.Dir == "" {
+		return
+	}
+	f.recalled = true
+	data, err := os.ReadFile(f.memoryPath())
+	if err == nil {
+		err = json.Unmarshal(data, &f.memory)
+	}
+	if err == nil && len(f.memory.File) > 0 {
+		f.signed, err = feed.Open(f.memory.File, f.c.Product, f.c.Keys)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		f.c.Log.Warn("cannot use the feed that was seen last, and forgets its serial", "file", f.memoryPath(), "error", err)
+		f.memory = memory{Notified: f.memory.Notified}
+	}
+	f.own.CheckedAt, f.stored = f.memory.CheckedAt, f.signed != nil
+}
+
+// remember writes this machine's file. mu is held.
+func (f *Follower) remember() error {
+	if f.c.Dir == "" {
+		return errNoDir
+	}
+	data, err := json.Marshal(f.memory)
+	if err == nil {
+		err = os.MkdirAll(f.c.Dir, 0o700)
+	}
+	if err == nil {
+		err = durable.WriteFile(f.memoryPath(), data, 0o600)
+	}
+	if err != nil {
+		f.c.Log.Warn("cannot store the feed, the next start forgets its serial", "error", err)
+	}
+	return err
+}
+
+var errNoDir = errors.New("there is no directory for it: set FeedOptions.Dir")
+
+// accept verifies a feed from the source or another member, and keeps it unless it is older than the one here. seen
+// is when that member first saw each release. The error is a refusal.
+func (f *Follower) accept(file []byte, seen map[string]time.Time) error {
+	s, err := feed.Open(file, f.c.Product, f.c.Keys)
+	if err != nil {
+		return err
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.recall()
+	if _, err := os.Stat(f.memoryPath()); f.stored && errors.Is(err, fs.ErrNotExist) { // the operator has moved to another feed
+		f.signed = nil
+	}
+	if f.signed != nil {
+		if err := s.Follows(f.signed, f.memoryPath()); err != nil {
+			return err
+		}
+	}
+	first := map[string]time.Time{}
+	for _, r := range s.Releases {
+		key := seenKey(r)
+		first[key] = time.Now().UTC()
+		for _, at := range []time.Time{f.memory.Seen[key], seen[key]} {
+			if !at.IsZero() && at.Before(first[key]) {
+				first[key] = at
+			}
+		}
+	}
+	if changed := f.signed == nil || f.signed.Serial != s.Serial || !maps.Equal(first, f.memory.Seen); changed || !f.stored {
+		f.signed, f.memory.File, f.memory.Seen = s, s.File, first
+		f.stored = f.remember() == nil
+	}
+	return nil
+}
+
+// Withdrawn says why the maintainer has withdrawn a version; "" if that is not known to be so.
+func (f *Follower) Withdrawn(version string) string {
+	if list, _ := f.known(); list.Find(version) != nil {
+		return list.Find(version).Withdrawn
+	}
+	return ""
+}
+
+// known returns the newest feed here, which may be nil, and when its releases were first seen. Neither is changed later.
+func (f *Follower) known() (*feed.Feed, map[string]time.Time) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.recall(); f.signed == nil {
+		return nil, nil
+	}
+	return &f.signed.Feed, f.memory.Seen
+}

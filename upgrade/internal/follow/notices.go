@@ -1,0 +1,56 @@
+package follow
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/events"
+)
+
+// maxNotified is how many notices a machine remembers having sent.
+const maxNotified = 64
+
+// notices returns what there is to tell now.
+func (s *survey) notices(product string, status api.StatusFeed) (all []api.Notice) {
+	add := func(kind, version, reason, when, text string) {
+		all = append(all, api.Notice{ID: events.NoticeID(product, kind, version, reason, when), Type: kind, Version: version, Reason: reason, Text: text})
+	}
+	if status.Policy.Mode == api.AutoOff {
+		return nil
+	}
+	if status.Latest != "" {
+		add("release.available", status.Latest, "", "", status.Latest+" is available")
+	}
+	if r := s.withdrawn(); r != nil {
+		add("release.withdrawn", r.Version, reasons.Withdrawn, "", status.Withdrawn+"; it runs here")
+	}
+	// A source that is down for a moment wakes nobody.
+	if p := s.problem; p != nil && (p.Reason != reasons.FeedUnreachable || s.answers[s.view.Self].Feed.Failures >= maxFailures) {
+		add("feed.failing", "", p.Reason, p.Since.Format(time.DateOnly), p.Message)
+	}
+	w, failed := status.Waiting, s.shared.Download != nil && s.shared.Download.Failed != nil
+	if w != nil && acts(status.Policy) && (w.Reason == reasons.MixedVersions || w.Reason == reasons.AwaitsCommit ||
+		w == s.answers[s.view.Self].Feed.Obstacle || failed && w == s.shared.Download.Failed) {
+		add("auto.stopped", status.Latest, w.Reason, "", w.Message)
+	}
+	return all
+}
+
+// notify tells the application and the log what they have not heard yet. After an error the next round tries again.
+func (f *Follower) notify(ctx context.Context, s *survey, status api.StatusFeed) {
+	for _, n := range s.notices(f.c.Product, status) {
+		f.mu.Lock()
+		told := slices.Contains(f.memory.Notified, n.ID)
+		f.mu.Unlock()
+		if told || !f.c.Notices.Send(ctx, n) {
+			continue
+		}
+		f.mu.Lock()
+		f.memory.Notified = append(slices.Clone(f.memory.Notified[max(0, len(f.memory.Notified)-maxNotified+1):]), n.ID)
+		_ = f.remember()
+		f.mu.Unlock()
+	}
+}

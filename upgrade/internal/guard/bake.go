@@ -1,0 +1,121 @@
+package guard
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/swap"
+)
+
+// Baking reports whether this process is the server, and its binary is in its bake time.
+func (s *Started) Baking() bool { return !s.beside && s.Ledger.Now().Bake.Watches(s.Identity.Version) }
+
+// IsServer is false for a process that was started beside the server in its bake time.
+func (s *Started) IsServer() bool { return !s.beside }
+
+// Ending reports whether this process was asked to end.
+func (s *Started) Ending() bool { return s.ending.Load() }
+
+// startBaking counts the crash before this start, if there was one, and rolls back if that was one too many. It
+// reports whether the start is one in a bake time.
+func (s *Started) startBaking() (bool, error) {
+	if j := s.Ledger.Now(); !j.Bake.Watches(s.Identity.Version) || !j.Idle() {
+		return false, nil
+	}
+	if s.beside = s.Lock.Besides(); s.beside {
+		return false, nil
+	}
+	if !s.begun {
+		err := s.Ledger.Note(func(j *journal.Journal) {
+			if j.Bake.Running {
+				j.Bake.Crashes++
+			}
+			j.Bake.Running = true
+		})
+		if err != nil {
+			return false, fmt.Errorf("upgrade: count this start: %w", err)
+		}
+	}
+	why, err := s.FailBake(context.Background())
+	if why != "" {
+		err = s.putBack(why)
+	}
+	return true, err
+}
+
+// FailBake writes into the journal that the previous binary is being put back, if this one has crashed too often and
+// there is a way back. It returns why; "" if the binary stays. The caller puts the files back.
+func (s *Started) FailBake(ctx context.Context) (why string, err error) {
+	j := s.Ledger.Now()
+	b, way := j.Bake, j.Target()
+	if why = b.Crashing(); why == "" || cmp.Or(b.NoWay, b.Barred) != "" || way == nil || way.Shut {
+		return "", nil
+	}
+	if err := s.holds(ctx, b.Program, way.Old); err != nil {
+		return "", s.Ledger.Edit(func(j *journal.Journal) { j.Bake.Barred = err.Error() })
+	}
+	err = s.Ledger.Edit(func(j *journal.Journal) {
+		*j = j.Revoked(*way, why)
+		j.NewFile, j.Bake.Failed = program.StampOf(program.Info(s.Program)), why
+	})
+	if err != nil {
+		return "", err
+	}
+	// A name that a later run has given it would make it the target of a rollback.
+	_ = swap.DropVersions(j.Executable(s.Program), func(v program.Version) bool { return !v.Is(b.Program) })
+	return why, nil
+}
+
+// holds returns an error unless the running and the previous binary have these digests.
+func (s *Started) holds(ctx context.Context, running, previous archive.Digest) error {
+	if d, err := s.Program.Digest(ctx); err != nil || d != running {
+		return errors.Join(errors.New("the program was replaced by hand"), err)
+	}
+	if d, err := (&swap.Executable{Program: s.Program}).Previous(ctx); err != nil || d != previous {
+		return errors.New("the previous program is gone, or was changed")
+	}
+	return nil
+}
+
+// BackFromBake reports whether this binary was put back in place of one that had failed its bake time.
+func (s *Started) BackFromBake() bool {
+	b := s.Ledger.Now().Bake
+	return b.Failed != "" && !b.Over && b.Version == s.PutBackFrom
+}
+
+// UndoBakeFailure starts the binary that failed its bake time again, since this one cannot read its data. Clients
+// have written those for a long time, so only a person may replace them by their copy. If it returns, this binary is
+// still in place.
+func (s *Started) UndoBakeFailure(cause error) error {
+	ctx, b := context.Background(), s.Ledger.Now().Bake
+	own, err := s.Program.Digest(ctx)
+	if err == nil {
+		err = s.holds(ctx, own, b.Program)
+	}
+	if err != nil {
+		return err
+	}
+	why := "cannot read the data: " + cause.Error()
+	err = s.Ledger.Edit(func(j *journal.Journal) {
+		*j = j.Revoked(journal.RollbackTarget{Old: b.Program, OldVersion: b.Version, New: own, NewVersion: s.Identity.Version}, why)
+		j.Kept = &journal.RollbackTarget{Run: b.Run, Old: own, OldVersion: s.Identity.Version, New: b.Program, NewVersion: b.Version}
+		j.Excused, j.Tell = true, nil
+		j.Bake.Failed, j.Bake.Running, j.Bake.Barred = "", false, s.Identity.Version+" "+why
+	})
+	if err != nil {
+		return err
+	}
+	return s.putBack(why)
+}
+
+// stopBaking notes that this process ends on request. If that cannot be written, it counts as a crash.
+func (s *Started) stopBaking() {
+	if s.Baking() {
+		_ = s.Ledger.Edit(func(j *journal.Journal) { j.Bake.Running = false })
+	}
+}

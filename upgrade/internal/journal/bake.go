@@ -1,0 +1,60 @@
+package journal
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/leaderlast/leaderlast/archive"
+)
+
+// A Bake is the time after an upgrade in which the accepted binary is still watched: see package bake. That binary
+// writes it when it is accepted, so the one before need not know of it. The zero Bake is none.
+type Bake struct {
+	Run     string         `json:"run"` // the first of those that went on with one another
+	Version string         `json:"version"`
+	Program archive.Digest `json:"program"`
+
+	Time   time.Duration `json:"time"`
+	Left   time.Duration `json:"left"`   // in which the server runs
+	Lapses time.Time     `json:"lapses"` // it is over then, however long the server was down
+
+	Limit    int    `json:"limit"` // of crashes
+	ArgsSum  string `json:"args_sum"`
+	WasReady bool   `json:"was_ready,omitempty"` // the binary before was, so this one has to be
+
+	Running bool `json:"running,omitempty"` // a start that finds this counts a crash
+	Watcher int  `json:"watcher,omitempty"` // the process that the server has started to watch it
+	Crashes int  `json:"crashes,omitempty"`
+
+	// Why the machine may not go back. A start cannot ask the application, so the running server keeps NoWay up to
+	// date. Barred is what a start has found itself, and stays.
+	NoWay  string `json:"no_way,omitempty"`
+	Barred string `json:"barred,omitempty"`
+
+	Failed   string `json:"failed,omitempty"` // why the machine has gone back by itself
+	Alarm    string `json:"alarm,omitempty"`
+	Notified string `json:"notified,omitempty"` // ID of the last notice
+	Over     bool   `json:"over,omitempty"`     // only Alarm is still of use
+}
+
+// Active reports whether the bake time goes on.
+func (b Bake) Active() bool { return b.Run != "" && !b.Over && time.Now().Before(b.Lapses) }
+
+// Watches reports whether the bake time goes on for a process of that version.
+func (b Bake) Watches(version string) bool {
+	return b.Active() && b.Failed == "" && b.Version == version
+}
+
+// Crashing says that the binary has crashed too often, as the end of a sentence that begins with its version; ""
+// if it has not.
+func (b Bake) Crashing() string {
+	if b.Crashes < b.Limit {
+		return ""
+	}
+	return fmt.Sprintf("crashed %d times in its bake time", b.Crashes)
+}
+
+// OfServer reports whether the bake time goes on, and args are those of the server.
+func (b Bake) OfServer(args []string) bool {
+	return b.Active() && (&Guard{ArgsSum: b.ArgsSum}).OfServer(args)
+}

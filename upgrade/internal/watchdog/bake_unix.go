@@ -1,0 +1,81 @@
+//go:build unix
+
+package watchdog
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/leaderlast/leaderlast/internal/startup"
+	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/program"
+)
+
+const (
+	bakePoll     = time.Second      // how often the journal is asked whether the bake time goes on
+	maxBakePause = 10 * time.Second // before a binary is started again that has crashed too often, and has to stay
+)
+
+// bakes reports whether the journal says that the bake time goes on, or cannot be read at this moment.
+func (w *watcher) bakes() bool {
+	j, err := journal.Load(program.Program{Path: w.program})
+	return err != nil || j.Bake.Active()
+}
+
+// restart follows the death of a server in its bake time. This process counts the crash, rolls back if that was one
+// too many, and becomes the server. Before that it starts its own successor, so no start goes unwatched.
+func (w *watcher) restart(fate unix.WaitStatus, signals <-chan os.Signal) int {
+	ctx := context.Background()
+	s, _, err := w.look()
+	if err != nil {
+		return w.complain(fmt.Errorf("it died in its bake time, and is not started again: %w; start it", err))
+	}
+	j := s.Ledger.Now()
+	if !j.Bake.Active() {
+		return 0
+	}
+	why := ""
+	if j.Idle() { // or else a turn or the command put-back has changed the files, and the next start sees to that
+		if err = s.Ledger.Note(func(j *journal.Journal) { j.Bake.Crashes, j.Bake.Running = j.Bake.Crashes+1, false }); err == nil {
+			why, err = s.FailBake(ctx)
+		}
+	}
+	if why != "" {
+		w.say("it " + why + "; this process puts the program from before back, and becomes it")
+		err = s.PutFilesBack(ctx, why)
+	} else {
+		w.say(fmt.Sprintf("it died in its bake time (%s); this process becomes the server", fateText(fate)))
+	}
+	if err != nil {
+		w.complain(err)
+	}
+	if b := j.Bake; why == "" && b.Crashes >= b.Limit {
+		select {
+		case <-signals:
+			return 0
+		case <-time.After(min(time.Duration(1+b.Crashes-b.Limit)*time.Second, maxBakePause)):
+		}
+	}
+	env := w.env
+	if why == "" && j.Idle() {
+		if next, err := Start(ctx, s, w.Config); err != nil {
+			w.complain(fmt.Errorf("its next start is not watched: %w", err))
+		} else {
+			s.Life.Set(next)
+			s.Life.Hand()
+			env = append(env, guard.LifeEnv+"="+startup.Getenv(guard.LifeEnv))
+		}
+	}
+	if len(signals) > 0 {
+		s.Life.Over()
+		return 0
+	}
+	err = s.ExecAgain(append(env, w.lent.pass()...))
+	s.Life.Over()
+	return w.complain(fmt.Errorf("%s could not be started again: %w; start it", w.program, err))
+}
