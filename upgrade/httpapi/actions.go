@@ -97,6 +97,8 @@ func (h *Handler) run(c *call) (reply, error) {
 		AllowOutage bool     `json:"allow_outage"`
 		Forget      []string `json:"forget"`
 		PauseAfter  int      `json:"pause_after"`
+
+		BakeTime time.Duration `json:"bake_time_ns"`
 	}
 	if err := h.options(c, &sent); err != nil {
 		return reply{}, err
@@ -111,7 +113,7 @@ func (h *Handler) run(c *call) (reply, error) {
 		o.Plan = sent.Plan
 	}
 	o.Skip, o.Forget, o.PauseAfter = append(o.Skip, sent.Skip...), append(o.Forget, sent.Forget...), sent.PauseAfter
-	o.AllowOutage = o.AllowOutage || sent.AllowOutage
+	o.AllowOutage, o.BakeTime = o.AllowOutage || sent.AllowOutage, sent.BakeTime
 	return h.start(c, o)
 }
 
@@ -224,6 +226,9 @@ func (h *Handler) checkOptions(c *call) (api.CheckOptions, error) {
 		return o, err
 	}
 	if o.Probe, err = asked(q, "probe"); err != nil {
+		return o, err
+	}
+	if o.BakeTime, err = bakeTime(q); err != nil {
 		return o, err
 	}
 	// Only who could start the new program anyway has it started for a check.

@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/reasons"
@@ -59,8 +60,11 @@ func (c *Client) Run(ctx context.Context, o api.StartOptions) (string, error) {
 	}
 	allow(q, o.AllowOutage)
 	ask := question{method: http.MethodPost, path: "system/upgrade/run", query: q, changes: true}
-	if o.PauseAfter > 0 { // a server of an earlier version refuses that there, and would pass over it in the query
-		ask.body = fmt.Appendf(nil, `{"pause_after":%d}`, o.PauseAfter)
+	if o.PauseAfter > 0 || o.BakeTime != 0 { // a server of an earlier version refuses these there, and would pass over them in the query
+		ask.body, _ = json.Marshal(struct {
+			PauseAfter int           `json:"pause_after,omitempty"`
+			BakeTime   time.Duration `json:"bake_time_ns,omitempty"`
+		}{max(o.PauseAfter, 0), o.BakeTime})
 	}
 	a, err := c.ask(ctx, ask)
 	return a.header.Get(headerRun), err
@@ -146,6 +150,9 @@ func (c *Client) report(ctx context.Context, path string, o api.CheckOptions, in
 	}
 	if o.Replace != "" {
 		q.query.Set("replace", o.Replace)
+	}
+	if o.BakeTime != 0 {
+		q.query.Set("bake-time", o.BakeTime.String())
 	}
 	if o.Head != nil {
 		var err error

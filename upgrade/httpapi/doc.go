@@ -27,11 +27,14 @@
 //	rollback                           now=1           cancel a run that works first; takes the right abort too
 //	rollback                           to=VERSION      refuse if it would go to another version
 //	rollback                           restore-data=1  replace the data by their copy, and put them aside
+//	plan                               bake-time=1h    as bake_time_ns of run
 //	status                             view=2          api.Status in place of the profile
 //
 // Some requests take a JSON body in place of the query:
 //
 //	run              {"plan":"ID","skip":["ID"],"forget":["MEMBER"],"allow_outage":true,"pause_after":1}
+//	run              also "bake_time_ns":3600000000000; negative for none
+//	latest           {"version":"VERSION","skip":["ID"],"forget":["MEMBER"]}
 //	retry, rollback  {"skip":["ID"],"forget":["MEMBER"],"allow_outage":true}
 //	rollback         also "now":true, "to":"VERSION" and "restore_data":true
 //

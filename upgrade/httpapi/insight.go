@@ -108,6 +108,8 @@ func systemWord(err error) error {
 // aPath is an absolute path in a sentence. That of a URL follows its host.
 var aPath = lazy.Regexp(`(^|[\s(="])/[^\s"'(),;:/]+(/[^\s"'(),;:/]*)*`)
 
+var aURL = lazy.Regexp(`https?://[^\s]*[^\s:,;]`)
+
 // withoutPaths returns text, which may come from any member, without the names of files.
 func withoutPaths(text string) string {
 	return aPath().ReplaceAllStringFunc(text, func(found string) string {
@@ -129,7 +131,7 @@ func recorded(text string) string { return withoutPaths(aSeen().ReplaceAllString
 
 // statusFor hides in s what only those see who may run upgrades.
 func statusFor(s api.Status) api.Status {
-	s.ProgramPath = ""
+	s.ProgramPath, s.Feed = "", feedFor(s.Feed)
 	hide := func(text *string) *string {
 		if text == nil {
 			return nil
@@ -146,6 +148,9 @@ func statusFor(s api.Status) api.Status {
 	s.Members = slices.Clone(s.Members)
 	for i := range s.Members {
 		s.Members[i].Message = hide(s.Members[i].Message)
+		if b := s.Members[i].Bake; b != nil {
+			s.Members[i].Bake = &api.StatusBake{Version: b.Version, Until: b.Until, Crashes: b.Crashes, Alarm: recorded(b.Alarm)}
+		}
 	}
 	s.Transcript.Lines = slices.Clone(s.Transcript.Lines)
 	for i := range s.Transcript.Lines {

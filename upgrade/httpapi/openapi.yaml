@@ -96,6 +96,7 @@ paths:
                 forget: { $ref: "#/components/schemas/Texts" }
                 allow_outage: { type: boolean }
                 pause_after: { type: integer, minimum: 0, description: Pause once so many members are upgraded }
+                bake_time_ns: { type: integer, description: "In place of that of the server; negative for none" }
       responses:
         "202": { $ref: "#/components/responses/Begun" }
         default: { $ref: "#/components/responses/Refused" }
@@ -213,6 +214,49 @@ paths:
               schema: { type: array, items: { $ref: "#/components/schemas/Ending" } }
         "304": { $ref: "#/components/responses/Unchanged" }
         default: { $ref: "#/components/responses/Refused" }
+  /system/upgrade/available:
+    post:
+      summary: What the feed offers
+      description: Needs the right status. For a caller with the right run the server reads the feed first.
+      responses:
+        "200":
+          description: The releases, and why they wait
+          content:
+            application/json: { schema: { $ref: "#/components/schemas/Feed" } }
+        default: { $ref: "#/components/responses/Refused" }
+  /system/upgrade/latest:
+    post:
+      summary: Download and stage a release of the feed
+      description: Needs the rights stage and run. The status shows how far it is. Nothing is started.
+      requestBody:
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                version: { type: string, description: The latest if it is left out }
+                skip: { $ref: "#/components/schemas/Texts" }
+                forget: { $ref: "#/components/schemas/Texts" }
+      responses:
+        "202":
+          description: The download is on record
+          content:
+            application/json: { schema: { $ref: "#/components/schemas/Download" } }
+        default: { $ref: "#/components/responses/Refused" }
+  /system/upgrade/auto:
+    post:
+      summary: Say what the cluster does by itself
+      description: Needs the rights stage and run.
+      requestBody:
+        required: true
+        content:
+          application/json: { schema: { $ref: "#/components/schemas/Policy" } }
+      responses:
+        "200":
+          description: The policy, with its defaults
+          content:
+            application/json: { schema: { $ref: "#/components/schemas/Policy" } }
+        default: { $ref: "#/components/responses/Refused" }
   /system/upgrade/check:
     get:
       summary: Would it work
@@ -253,6 +297,7 @@ paths:
         - $ref: "#/components/parameters/Forget"
         - $ref: "#/components/parameters/Probe"
         - $ref: "#/components/parameters/AllowOutage"
+        - $ref: "#/components/parameters/BakeTime"
       responses:
         "200":
           description: The plan
@@ -268,6 +313,7 @@ paths:
         - $ref: "#/components/parameters/Forget"
         - $ref: "#/components/parameters/Probe"
         - $ref: "#/components/parameters/AllowOutage"
+        - $ref: "#/components/parameters/BakeTime"
       responses:
         "200":
           description: The plan
@@ -307,6 +353,32 @@ paths:
           description: What was found
           content:
             application/json: { schema: { $ref: "#/components/schemas/CheckReport" } }
+        default: { $ref: "#/components/responses/Refused" }
+  /system/upgrade/peer/feed:
+    get:
+      summary: The feed as a member has it
+      description: For other members. Needs the right peer.
+      responses:
+        "200":
+          description: The signed file
+          content:
+            application/json: { schema: { $ref: "#/components/schemas/SignedFeed" } }
+        default: { $ref: "#/components/responses/Refused" }
+    post:
+      summary: The same, after the member has read its source
+      description: For other members. Needs the right peer.
+      responses:
+        "200":
+          description: The signed file
+          content:
+            application/json: { schema: { $ref: "#/components/schemas/SignedFeed" } }
+        default: { $ref: "#/components/responses/Refused" }
+  /system/upgrade/peer/bake:
+    delete:
+      summary: End the bake time of a member, before a commit
+      description: For other members. Needs the right peer.
+      responses:
+        "204": { $ref: "#/components/responses/Done" }
         default: { $ref: "#/components/responses/Refused" }
   /system/upgrade/peer/look:
     post:
@@ -443,6 +515,7 @@ components:
       description: Although nobody can write while a member restarts
       allowEmptyValue: true
       schema: { $ref: "#/components/schemas/Flag" }
+    BakeTime: { name: bake-time, in: query, description: A duration such as 1h, schema: { type: string } }
     IfNoneMatch: { name: If-None-Match, in: header, schema: { type: string } }
     Prefer: { name: Prefer, in: header, description: wait=N, schema: { type: string } }
 
@@ -719,6 +792,7 @@ components:
         ready: { type: boolean }
         archive: { $ref: "#/components/schemas/Release" }
         problems: { $ref: "#/components/schemas/Checks" }
+        bake: { $ref: "#/components/schemas/Texts" }
     PeerReport:
       type: object
       required: [member, boot, version, ready]
@@ -746,6 +820,79 @@ components:
           properties:
             free: { type: integer }
             most: { type: integer }
+        floor: { type: integer }
+        failed: { $ref: "#/components/schemas/Texts" }
+        bake: { $ref: "#/components/schemas/Bake" }
+        feed:
+          type: object
+          properties:
+            serial: { type: integer }
+            checked_at: { $ref: "#/components/schemas/Time" }
+            failures: { type: integer }
+            problem: { $ref: "#/components/schemas/Waiting" }
+            obstacle: { $ref: "#/components/schemas/Waiting" }
+            received: { type: integer }
+    SignedFeed:
+      type: object
+      properties:
+        file: { type: [string, "null"], description: In base64 }
+        seen: { type: [object, "null"], additionalProperties: { type: string } }
+    Bake:
+      type: object
+      description: The bake time of a member
+      properties:
+        version: { type: string }
+        until: { type: string, format: date-time, description: Left out once it is over }
+        crashes: { type: integer }
+        alarm: { type: string }
+    Policy:
+      type: object
+      required: [mode]
+      properties:
+        mode: { type: string, description: "off, notify, download or install" }
+        channel: { type: string, description: Followed besides stable }
+        window: { type: string, description: "Such as Sat,Sun 02:00 2h Europe/Berlin" }
+        only: { type: string, description: "patch, minor or major" }
+        min_age_ns: { type: integer, description: Negative for none }
+        bake_time_ns: { type: integer, description: Negative for none }
+        wariness: { type: number, description: From 0 to 1 }
+        by: { type: string, description: Set by the server }
+    Download:
+      type: object
+      properties:
+        version: { type: string }
+        digest: { type: string }
+        size: { type: integer }
+        received: { type: integer }
+        member: { type: string }
+        by: { type: string }
+        run: { type: string, description: As which it was staged }
+        failed: { $ref: "#/components/schemas/Waiting" }
+    Feed:
+      type: object
+      description: What the feed offers, and why nothing happens
+      properties:
+        source: { type: string }
+        serial: { type: integer }
+        checked_at: { $ref: "#/components/schemas/Time" }
+        expires: { $ref: "#/components/schemas/Time" }
+        policy: { $ref: "#/components/schemas/Policy" }
+        latest: { type: string, description: Version that the route latest would stage }
+        withdrawn: { type: string, description: Why a version that runs was withdrawn }
+        problem: { $ref: "#/components/schemas/Waiting" }
+        waiting: { $ref: "#/components/schemas/Waiting" }
+        download: { $ref: "#/components/schemas/Download" }
+        releases:
+          type: array
+          description: Only from the route available
+          items:
+            type: object
+            properties:
+              version: { type: string }
+              published: { $ref: "#/components/schemas/Time" }
+              notes: { type: string }
+              required: { type: boolean }
+              waiting: { $ref: "#/components/schemas/Waiting" }
     Profile:
       type: object
       required: [Name, Params]
@@ -847,6 +994,7 @@ components:
             cut: { type: integer }
             retired: { type: integer }
         program_path: { type: string }
+        feed: { $ref: "#/components/schemas/Feed" }
     Run:
       type: [object, "null"]
       required: [id, kind, from, to]
@@ -938,4 +1086,5 @@ components:
         expected_version: { type: string, description: "What the last run left, if the member runs another version" }
         at_path: { type: string, description: "other or none: what lies in place of the program that runs" }
         previous_revoked: { $ref: "#/components/schemas/Texts" }
+        bake: { $ref: "#/components/schemas/Bake" }
         data: { $ref: "#/components/schemas/Data" }

@@ -44,6 +44,12 @@ func (h *Handler) table() map[string]resource {
 			http.MethodGet: check, http.MethodPost: check}),
 		"system/upgrade/plan": at("system", "upgrade", map[string]endpoint{
 			http.MethodGet: plan, http.MethodPost: plan}),
+		"system/upgrade/available": at("system", "upgrade", map[string]endpoint{
+			http.MethodPost: h.subscribed(h.available, RightStatus)}),
+		"system/upgrade/latest": at("system", "upgrade", map[string]endpoint{
+			http.MethodPost: h.subscribed(h.latest, RightStage, RightRun)}),
+		"system/upgrade/auto": at("system", "upgrade", map[string]endpoint{
+			http.MethodPost: h.subscribed(h.auto, RightStage, RightRun)}),
 		"system/upgrade/openapi.yaml": at("system", "upgrade", map[string]endpoint{
 			http.MethodGet: {rights: read, serve: h.describe}}),
 		"system/upgrade/peer/report": at("system", "upgrade", map[string]endpoint{
@@ -52,6 +58,10 @@ func (h *Handler) table() map[string]resource {
 			http.MethodPost: {rights: []Right{RightPeer}, serve: h.peerCheck}}),
 		"system/upgrade/peer/look": at("system", "upgrade", map[string]endpoint{
 			http.MethodPost: {rights: []Right{RightPeer}, serve: h.peerLook}}),
+		"system/upgrade/peer/feed": at("system", "upgrade", map[string]endpoint{
+			http.MethodGet: h.subscribed(peerFeed, RightPeer), http.MethodPost: h.subscribed(peerFeed, RightPeer)}),
+		"system/upgrade/peer/bake": at("system", "upgrade", map[string]endpoint{
+			http.MethodDelete: h.subscribed(peerEndBake, RightPeer)}),
 		"profiles": at("profiles", "", map[string]endpoint{
 			http.MethodGet: {rights: read, serve: h.profiles}}),
 	}

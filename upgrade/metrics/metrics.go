@@ -12,6 +12,7 @@
 package metrics
 
 import (
+	"cmp"
 	"crypto/x509"
 	"strings"
 	"time"
@@ -62,6 +63,13 @@ func New(c Config) prometheus.Collector {
 		{&m.previous, "previous_program_info", "The program that this member keeps to go back to.", []string{"version"}},
 		{&m.drift, "version_drift_info", "This member runs another version than the last run left.", []string{"version", "expected"}},
 		{&m.failing, "record_unreachable_timestamp_seconds", "Since when this member cannot read the record.", nil},
+		{&m.feed, "feed_info", "This member follows a feed: the mode of the policy, and why nothing is installed.", []string{"mode", "reason"}},
+		{&m.available, "feed_available_info", "The newer release that the feed offers.", []string{"version"}},
+		{&m.problem, "feed_problem_timestamp_seconds", "Since when the feed cannot be used, by the reason.", []string{"reason"}},
+		{&m.feedExpiry, "feed_expiry_timestamp_seconds", "When the feed expires.", nil},
+		{&m.withdrawn, "feed_withdrawn", "1 if a version runs that the feed has withdrawn.", nil},
+		{&m.bake, "bake_end_timestamp_seconds", "When the bake time of this member ends.", []string{"version"}},
+		{&m.alarm, "bake_alarm", "1 if the version has failed its bake time on this member.", []string{"version"}},
 		{&m.expiry, "certificate_expiry_timestamp_seconds", "When the first certificate runs out that this member needs to come back.", nil},
 	} {
 		*d.to = prometheus.NewDesc("leaderlast_"+d.name, d.help, d.labels, nil)
@@ -76,6 +84,7 @@ type collector struct {
 
 	program, status, run, started, ended, waiting, turn, deadline *prometheus.Desc
 	trial, rejected, took, away, previous, drift, failing, expiry *prometheus.Desc
+	feed, available, problem, feedExpiry, withdrawn, bake, alarm  *prometheus.Desc
 }
 
 // Describe implements prometheus.Collector.
@@ -102,11 +111,7 @@ func (m *collector) Collect(to chan<- prometheus.Metric) {
 	}
 	set(m.program, 1, s.Product, s.Version)
 	for _, status := range []tracking.Status{tracking.None, tracking.Staging, tracking.Staged, tracking.Working, tracking.Finished, tracking.Failed} {
-		is := 0.0
-		if r.Status == status {
-			is = 1
-		}
-		set(m.status, is, name(status))
+		set(m.status, oneIf(r.Status == status), name(status))
 	}
 	if r.Status != tracking.None {
 		set(m.run, 1, r.Kind, r.From, r.Archive.Version, r.Reason)
@@ -129,6 +134,21 @@ func (m *collector) Collect(to chan<- prometheus.Metric) {
 		set(m.drift, 1, s.Version, s.Expected)
 	}
 	moment(m.failing, s.Failing)
+	if b := s.Bake; b != nil {
+		moment(m.bake, b.Until, b.Version)
+		set(m.alarm, oneIf(b.Alarm != ""), b.Version)
+	}
+	if f := s.Feed; f != nil {
+		set(m.feed, 1, f.Policy.Mode, cmp.Or(f.Waiting, &tracking.Waiting{}).Reason)
+		set(m.withdrawn, oneIf(f.Withdrawn != ""))
+		moment(m.feedExpiry, f.Expires)
+		if f.Latest != "" {
+			set(m.available, 1, f.Latest)
+		}
+		if f.Problem != nil {
+			moment(m.problem, f.Problem.Since, f.Problem.Reason)
+		}
+	}
 	if m.Certificates != nil {
 		moment(m.expiry, firstExpiry(m.Certificates()))
 	}
@@ -148,6 +168,13 @@ func (m *collector) collectTurns(r tracking.Run, moment func(*prometheus.Desc, t
 			moment(m.deadline, t.Began.Add(r.Rules.MemberTimeout), t.Member)
 		}
 	}
+}
+
+func oneIf(is bool) float64 {
+	if is {
+		return 1
+	}
+	return 0
 }
 
 func name(s tracking.Status) string {

@@ -3,6 +3,10 @@
 //
 //	config.Ended, err = notify.Webhook(address, secret)
 //
+// and for upgrade.Config.Notify, which tell of releases and alarms:
+//
+//	config.Notify, err = notify.Notices(address, secret)
+//
 // docs/monitoring.md shows the request that is sent.
 package notify
 
@@ -53,6 +57,29 @@ type Event struct {
 // Take address and secret from the configuration of the server, never from users of its
 // API: the request is sent from within your network.
 func Webhook(address, secret string) (func(context.Context, upgrade.Ending) error, error) {
+	w, err := newWebhook(address, secret)
+	if err != nil {
+		return nil, err
+	}
+	return w.send, nil
+}
+
+// Notices is Webhook for upgrade.Config.Notify. The body has the same keys as an Event: type
+// and timestamp are those of the upgrade.Notice, which is its data.
+func Notices(address, secret string) (func(context.Context, upgrade.Notice) error, error) {
+	w, err := newWebhook(address, secret)
+	if err != nil {
+		return nil, err
+	}
+	return func(ctx context.Context, n upgrade.Notice) error {
+		if time.Since(n.At) > lastRequest {
+			return fmt.Errorf("notify: %s is more than a day old: %w", n.Type, upgrade.ErrGivenUp)
+		}
+		return w.post(ctx, n.ID, map[string]any{"type": n.Type, "timestamp": n.At, "data": n})
+	}, nil
+}
+
+func newWebhook(address, secret string) (*webhook, error) {
 	u, err := url.Parse(strings.TrimSpace(address))
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
 		// Not the address itself: whoever knows it may often post there.
@@ -63,11 +90,10 @@ func Webhook(address, secret string) (func(context.Context, upgrade.Ending) erro
 		return nil, fmt.Errorf("notify: the secret of the webhook is not %s and the base64 of %d bytes or more; "+
 			"take the one that the receiver shows, or make one: echo %[1]s$(openssl rand -base64 32)", secretPrefix, leastSecret)
 	}
-	w := &webhook{to: u, key: key, client: &http.Client{
+	return &webhook{to: u, key: key, client: &http.Client{
 		Timeout:       requestTime,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}}
-	return w.send, nil
+	}}, nil
 }
 
 type webhook struct {
@@ -80,9 +106,13 @@ func (w *webhook) send(ctx context.Context, e upgrade.Ending) error {
 	if age := time.Since(e.Ended); age > lastRequest {
 		return fmt.Errorf("notify: run %s has ended %v ago: %w", e.ID, age.Round(time.Minute), upgrade.ErrGivenUp)
 	}
-	body, err := json.Marshal(Event{Type: "upgrade." + e.Result, Timestamp: e.Ended, Data: e})
+	return w.post(ctx, e.ID, Event{Type: "upgrade." + e.Result, Timestamp: e.Ended, Data: e})
+}
+
+func (w *webhook) post(ctx context.Context, id string, event any) error {
+	body, err := json.Marshal(event)
 	if err != nil {
-		return fmt.Errorf("notify: encode the end of run %s: %w", e.ID, err)
+		return fmt.Errorf("notify: encode %s: %w", id, err)
 	}
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, w.to.String(), bytes.NewReader(body))
 	if err != nil {
@@ -91,9 +121,9 @@ func (w *webhook) send(ctx context.Context, e upgrade.Ending) error {
 	now := strconv.FormatInt(time.Now().Unix(), 10)
 	r.Header.Set("Content-Type", "application/json")
 	r.Header.Set("User-Agent", "leaderlast")
-	r.Header.Set("webhook-id", e.ID)
+	r.Header.Set("webhook-id", id)
 	r.Header.Set("webhook-timestamp", now)
-	r.Header.Set("webhook-signature", "v1,"+sign(w.key, e.ID, now, body))
+	r.Header.Set("webhook-signature", "v1,"+sign(w.key, id, now, body))
 	r.Close = true // the next one may be in a year
 	a, err := w.client.Do(r)
 	if err != nil {

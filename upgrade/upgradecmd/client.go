@@ -28,6 +28,9 @@ type client interface {
 	Plan(ctx context.Context, o api.CheckOptions) (api.PlanReport, error)
 	Status(ctx context.Context) (api.Status, error)
 	History(ctx context.Context) ([]tracking.Ending, error)
+	Available(ctx context.Context) (api.StatusFeed, error)
+	Fetch(ctx context.Context, o api.FetchOptions) (api.FeedDownload, error)
+	SetPolicy(ctx context.Context, p api.FeedPolicy) (api.FeedPolicy, error)
 	Watch(ctx context.Context, o httpapi.WatchOptions) iter.Seq2[httpapi.Event, error]
 }
 

@@ -77,6 +77,9 @@ func (s *session) against(ctx context.Context, args []string) (o api.CheckOption
 	}
 	o.Skip, o.AllowOutage = flagList(s.cmd, "skip-check"), flagBool(s.cmd, "allow-outage")
 	o.Forget = flagList(s.cmd, "forget")
+	if o.BakeTime, err = flagSpan(s.cmd, "bake-time"); err != nil {
+		return o, "", err
+	}
 	s.ifLeft("Nothing was changed.")
 	if len(args) == 0 {
 		o.Probe = true

@@ -2,6 +2,7 @@ package upgradecmd
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -77,6 +78,9 @@ func (s *session) confirmCommit(ctx context.Context, before api.Status, kept []k
 		s.stay(func(v term.View) []string { return amissLines(v, before, "") })
 	}
 	all := append(amiss(before), means)
+	if slices.ContainsFunc(before.Members, func(m api.StatusMember) bool { return m.Bake != nil && !m.Bake.Until.IsZero() }) {
+		all, to = append(all, "It ends the bake time."), to+"\nIt ends the bake time."
+	}
 	for _, file := range dataFiles(before) {
 		all, to = append(all, "It removes "+file+"."), to+"\nIt removes "+file+"."
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -153,6 +154,7 @@ be used.`)
 	cmd.Flags().String("key", "", "file of the key that signs; nobody else may read it")
 	cmd.Flags().String("out", "", "file to write in place of ARCHIVE")
 	addPassword(cmd)
+	addKeyEnv(cmd)
 	cmd.ValidArgsFunction = completeArchive
 	cmd.RunE = t.verb(false, runSign)
 	return cmd
@@ -165,8 +167,12 @@ type signResult struct {
 }
 
 func runSign(ctx context.Context, s *session, args []string) error {
-	if len(args) != 1 || flagText(s.cmd, "key") == "" {
+	keyFiles := slices.DeleteFunc([]string{flagText(s.cmd, "key")}, func(file string) bool { return file == "" })
+	if len(args) != 1 || (len(keyFiles) == 0) == (flagText(s.cmd, "key-env") == "") {
 		return usagef("give --key FILE and one archive to sign")
+	}
+	if isStream(args[0]) && flagText(s.cmd, "out") == "" {
+		return usagef("give --out FILE: what is signed is no file")
 	}
 	file, err := openArchive(ctx, s, args[0])
 	if err != nil {
@@ -179,10 +185,11 @@ func runSign(ctx context.Context, s *session, args []string) error {
 			Remedy:  "pack it again with a later --expires"}
 	}
 	s.ifLeft("The archive is as it was.")
-	key, err := readKey(ctx, s, flagText(s.cmd, "key"))
+	keys, err := readKeys(ctx, s, keyFiles)
 	if err != nil {
 		return err
 	}
+	key := keys[0]
 	info, err := file.Stat()
 	if err != nil {
 		return fmt.Errorf("sign: %w", err)
@@ -204,40 +211,4 @@ func runSign(ctx context.Context, s *session, args []string) error {
 		return []string{s.outView(0).Step("signed", "by "+key.ID()+", "+validText(manifest))}
 	})
 	return nil
-}
-
-// readKey reads a key that signs, and asks for its password if it has one.
-func readKey(ctx context.Context, s *session, file string) (archive.PrivateKey, error) {
-	data, err := readOwn(file)
-	if err != nil {
-		return archive.PrivateKey{}, err
-	}
-	text := string(data)
-	password, from := "", flagText(s.cmd, "password-file")
-	if from != "" {
-		if password, err = readSecret(from); err != nil {
-			return archive.PrivateKey{}, err
-		}
-	}
-	s.reporter.doing("reading the key")
-	key, err := archive.ParsePrivateKey(text, password)
-	if !errors.Is(err, archive.ErrPassword) {
-		var bad *archive.Error
-		if errors.As(err, &bad) {
-			bad.Name, bad.Detail = file, "holds no key that can be used: "+bad.Detail
-		}
-		return key, err
-	}
-	if password != "" {
-		return key, wrongPassword(from, password)
-	}
-	if !s.asks() {
-		return key, usagef("the key has a password, and there is no terminal to ask for it on: give --password-file FILE")
-	}
-	s.reporter.doing("")
-	if password, err = s.askSecret(ctx, "Password of "+term.Clean(file)+": "); err != nil {
-		return key, err
-	}
-	s.reporter.doing("decrypting the key")
-	return archive.ParsePrivateKey(text, password)
 }

@@ -1,6 +1,7 @@
 package upgradecmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/publish"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -22,7 +24,7 @@ func (t *tree) pack() *cobra.Command {
 		`Make an archive of the files in DIR, which holds bin/<os>/<arch>/<name>, or is
 that bin itself; or of FILES that lie so, or are given as NAME=FILE, NAME being
 the name in the archive. The same input makes the same bytes. What comes out is
-not signed.
+not signed. DIR may also be the dist of GoReleaser, which has the version.
 
 All of DIR is taken, but secret keys, archives that pack made, and what version
 control, desktops and editors keep there; what is left out is named. NAME=FILE
@@ -65,10 +67,8 @@ func runPack(ctx context.Context, s *session, args []string) error {
 		return refusePack(err)
 	}
 	s.ifLeft("Nothing was written.")
-	own, _, _ := strings.Cut(s.path(), " ")
-	t := trial{manifest: &config.Manifest, names: []string{config.Manifest.Product, own}}
-	s.reporter.doing("trying the program")
-	if err := t.programs(ctx, config.Files); err != nil {
+	t, err := tryPrograms(ctx, s, &config.Manifest, config.Files)
+	if err != nil {
 		return refusePack(err)
 	}
 	s.reporter.doing("packing")
@@ -152,6 +152,17 @@ func packConfig(s *session, args []string) (c archive.PackConfig, out string, le
 	c.Manifest.Counter, _ = s.cmd.Flags().GetUint64("counter")
 	c.Stored = flagBool(s.cmd, "stored")
 	out = flagText(s.cmd, "out")
+	p := packer{out: out}
+	for _, arg := range args {
+		if err = p.add(arg); err != nil {
+			break // what is wrong with the flags comes first
+		}
+	}
+	unread := err
+	c.Manifest.Product, c.Manifest.Version = cmp.Or(c.Manifest.Product, p.dist.Project), cmp.Or(c.Manifest.Version, p.dist.Version)
+	if unread != nil && slices.ContainsFunc(args, publish.IsDist) {
+		return c, out, nil, unread
+	}
 	for _, need := range []struct{ name, value string }{
 		{"product", c.Manifest.Product}, {"version", c.Manifest.Version}, {"out", out},
 	} {
@@ -185,14 +196,8 @@ func packConfig(s *session, args []string) (c archive.PackConfig, out string, le
 	default:
 		return c, out, nil, usagef("the format %s is neither zip nor tar.gz", term.Quote(format))
 	}
-	p := packer{out: out}
-	for _, arg := range args {
-		if err := p.add(arg); err != nil {
-			return c, out, nil, err
-		}
-	}
 	c.Files = p.files
-	return c, out, p.left, nil
+	return c, out, p.left, unread
 }
 
 // parseExpiry reads a day, a time, or a number of days from now. A day counts to

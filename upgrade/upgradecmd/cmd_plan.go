@@ -22,6 +22,7 @@ is not trusted.`)
 	addChecks(cmd)
 	addOutage(cmd)
 	t.addForget(cmd)
+	addBake(cmd)
 	cmd.ValidArgsFunction = completeArchive
 	cmd.RunE = t.verb(false, runPlan)
 	return cmd
@@ -84,6 +85,11 @@ func planText(v term.View, p api.PlanReport, file string) []string {
 	}
 	word := "Data"
 	for _, text := range plannedData(p) {
+		say(word, term.Clean(text))
+		word = ""
+	}
+	word = "Bake"
+	for _, text := range p.Bake {
 		say(word, term.Clean(text))
 		word = ""
 	}

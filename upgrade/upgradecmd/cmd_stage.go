@@ -23,7 +23,7 @@ Nothing runs it yet; "start" does that. Staging the archive that is staged
 already is fine. It takes the place of another one that was not started, and
 asks first if somebody else has staged that. Ctrl-C aborts the upload, and the
 server keeps nothing of it; once all of it is sent the members go on, and Ctrl-C
-says what they do.`)
+says what they do. FILE may be a URL, or - for the standard input.`)
 	addChecks(cmd)
 	t.addForget(cmd)
 	cmd.ValidArgsFunction = completeArchive

@@ -25,6 +25,7 @@ Starting an upgrade that is under way is fine, and changes nothing.
 	addOutage(cmd)
 	t.addForget(cmd)
 	addPause(cmd)
+	addBake(cmd)
 	cmd.RunE = t.verb(true, runStart)
 	return cmd
 }
@@ -33,7 +34,7 @@ func runStart(ctx context.Context, s *session, args []string) error {
 	if len(args) > 0 {
 		return usagef("start takes no words; to stage and start FILE in one:  %s", s.tree.hint(s.cmd, fileWord(args[0])))
 	}
-	if err := checkPause(s.cmd); err != nil {
+	if err := checkStart(s.cmd); err != nil {
 		return err
 	}
 	c, err := s.connect(ctx)

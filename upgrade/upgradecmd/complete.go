@@ -99,7 +99,7 @@ func completeGroup(cmd *cobra.Command, args []string, word string) ([]string, co
 // isArchiveName reports whether a word can only mean a file: it has a slash in
 // it, or ends as archives do. Everything else is a verb, known or not.
 func isArchiveName(word string) bool {
-	if strings.ContainsAny(word, `/\`) {
+	if strings.ContainsAny(word, `/\`) || word == "-" {
 		return true
 	}
 	for _, end := range archiveEndings {

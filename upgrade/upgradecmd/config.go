@@ -84,6 +84,7 @@ func New(c Config) *cobra.Command {
 		t.pack(), t.keygen(), t.sign(), t.inspect(),
 		t.stage(), t.start(), t.status(), t.pause(), t.resume(), t.retry(),
 		t.rollback(), t.commit(), t.unstage(), t.history(),
+		t.publish(), t.feed(), t.available(), t.latest(), t.auto(),
 	)
 	return group
 }
@@ -145,6 +146,9 @@ func (t *tree) hint(cmd *cobra.Command, words ...string) string {
 		words = append(words, serverFlags(cmd, words)...)
 	}
 	if begins(words[0]) {
+		if text := flagText(cmd, "bake-time"); text != "" && cmd.Name() != "auto" && words[0] != "check" && words[0] != "retry" {
+			words = append(words, "--bake-time", text)
+		}
 		words = append(words, chosen(cmd, words)...)
 	}
 	for i, w := range words {
@@ -174,7 +178,7 @@ func serverFlags(cmd *cobra.Command, there []string) (words []string) {
 // begins reports whether a command begins a run, or says what that would be like.
 func begins(word string) bool {
 	switch word {
-	case "check", "plan", "start", "retry":
+	case "check", "plan", "start", "retry", "latest":
 		return true
 	}
 	return isArchiveName(word)
@@ -202,7 +206,7 @@ func chosen(cmd *cobra.Command, there []string) (words []string) {
 // local reports whether a command needs no server.
 func local(words []string) bool {
 	switch words[0] {
-	case "pack", "keygen", "sign", "inspect", "put-back":
+	case "pack", "keygen", "sign", "inspect", "put-back", "publish", "feed":
 		return true
 	}
 	return false

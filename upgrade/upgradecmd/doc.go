@@ -7,9 +7,11 @@
 // commands:
 //
 //	check, plan, stage, start, status, history,
+//	available, latest, auto,
 //	pause, resume, retry, rollback, commit, unstage  speak to a server, through package httpapi
 //	put-back                                         works on the machine of a server that hangs or crashes
 //	keygen, pack, sign, inspect                      make and read releases, and need no server
+//	publish, feed                                    write and change the feed that servers follow
 //
 // With Config.Connect they find your server, and log in, by themselves.
 //

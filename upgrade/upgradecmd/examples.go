@@ -27,6 +27,22 @@ func examples(command string) []string {
 		return []string{"rollback --watch", "rollback --now"}
 	case "pause", "resume", "commit", "unstage", "put-back", "history":
 		return []string{command}
+	case "available":
+		return []string{"available"}
+	case "latest":
+		return []string{"latest", "latest --bake-time 1h"}
+	case "auto":
+		return []string{"auto install --window 'Sat 02:00 2h' --min-age 3d", "auto notify"}
+	case "publish":
+		return []string{"publish dist --key release.key --to site --new"}
+	case "feed", "feed withdraw":
+		return []string{"feed withdraw 1.1.0 --reason slow --key KEY --to site"}
+	case "feed promote", "feed pause", "feed require":
+		return []string{command + " 1.1.0 --key release.key --to site"}
+	case "feed renew":
+		return []string{"feed renew --key release.key --to site"}
+	case "feed mirror":
+		return []string{"feed mirror URL --pub release.pub --to site"}
 	case "keygen":
 		return []string{"keygen --out release"}
 	case "pack":
@@ -43,10 +59,7 @@ func examples(command string) []string {
 // the host has mounted the group.
 func (t *tree) help(cmd *cobra.Command, args []string) {
 	if cmd.Example == "" {
-		name := cmd.Name()
-		if cmd == t.root {
-			name = ""
-		}
+		name := strings.TrimSpace(strings.TrimPrefix(cmd.CommandPath(), t.root.CommandPath()))
 		var lines []string
 		for _, words := range examples(name) {
 			lines = append(lines, "  "+t.path()+" "+words)

@@ -189,3 +189,9 @@ func isConnection(err error) bool {
 	)
 	return errors.As(err, &op) || errors.As(err, &call)
 }
+
+// asRefusal returns the refusal in err; nil if there is none.
+func asRefusal(err error) (no *api.Refusal) {
+	errors.As(err, &no)
+	return no
+}

@@ -18,7 +18,8 @@ const groupHelp = `Replace the program of a running server by a newer one.
 
 With FILE, an archive, everything in one: check, upload, start, and watch until
 the upgrade finished or failed. FILE has a / in it or ends in .zip, .tgz or
-.tar.gz; any other word is a command.
+.tar.gz; any other word is a command. It may be a URL, which this command
+downloads, or - for the standard input.
 
 ` + outageHelp + `
 
@@ -53,6 +54,7 @@ func (t *tree) group() *cobra.Command {
 	addOutage(cmd)
 	t.addForget(cmd)
 	addPause(cmd)
+	addBake(cmd)
 	cmd.AddCommand(t.putBack())
 	whole := t.verb(true, upgradeFile)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -154,7 +156,7 @@ func upgradeFile(ctx context.Context, s *session, args []string) error {
 	if len(args) > 1 {
 		return usagef("one FILE at a time, and flags go after it")
 	}
-	if err := checkPause(s.cmd); err != nil {
+	if err := checkStart(s.cmd); err != nil {
 		return err
 	}
 	file, c, before, err := s.openUpload(ctx, args[0])
@@ -275,9 +277,10 @@ func (s *session) startAndWatch(ctx context.Context, c client) error {
 func (s *session) run(ctx context.Context, c client, before api.Status) error {
 	s.ifLeft("Whether it was started is not known.", "Look:  "+s.tree.hint(s.cmd, "status"))
 	s.reporter.doing("starting")
+	bake, _ := flagSpan(s.cmd, "bake-time") // checkStart has refused a wrong one
 	_, err := c.Run(ctx, api.StartOptions{
 		Plan: flagText(s.cmd, "plan"), Skip: flagList(s.cmd, "skip-check"), AllowOutage: flagBool(s.cmd, "allow-outage"),
-		Forget: flagList(s.cmd, "forget"), PauseAfter: pauseAfter(s.cmd),
+		Forget: flagList(s.cmd, "forget"), PauseAfter: pauseAfter(s.cmd), BakeTime: bake,
 	})
 	var no *api.Refusal
 	if errors.As(err, &no) && before.Status == string(tracking.Staged) && staysStaged(no.Kind) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/litter"
+	"github.com/leaderlast/leaderlast/upgrade/internal/publish"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -21,6 +22,7 @@ type packer struct {
 	out   string // the archive to write
 	files []archive.PackFile
 	left  []leftOut
+	dist  publish.Dist // if that of GoReleaser was among them
 }
 
 // A leftOut is a file or directory that pack did not take.
@@ -42,11 +44,17 @@ func (p *packer) add(arg string) error {
 	if err != nil {
 		return fmt.Errorf("pack: %w", err)
 	}
+	if info.IsDir() && publish.IsDist(arg) {
+		return p.addDist(arg)
+	}
 	if info.IsDir() {
 		return p.addDir(arg, full)
 	}
 	slashed := filepath.ToSlash(full)
 	i := strings.LastIndex(slashed, "/bin/")
+	if i < 0 && isArchiveName(filepath.Base(arg)) {
+		return usagef("%s is an archive, and no program\nIf GoReleaser has made it, give its directory dist.", term.Clean(arg))
+	}
 	if i < 0 {
 		return usagef("where %s belongs in the archive cannot be told from its path\nSay it:  bin/<os>/<arch>/%s=%s",
 			term.Clean(arg), term.Clean(filepath.Base(arg)), term.Clean(arg))
@@ -80,6 +88,17 @@ func (p *packer) addAs(name, file string) error {
 		return usagef("%s is a secret key that signs releases\nWhoever gets the archive could sign in your name: keep it away from what is packed.", term.Clean(file))
 	}
 	p.files = append(p.files, archive.PackFile{Name: name, Path: file})
+	return nil
+}
+
+func (p *packer) addDist(dir string) (err error) {
+	if p.dist, err = publish.ReadDist(dir); err != nil {
+		return fmt.Errorf("pack: %w", err)
+	}
+	for _, name := range p.dist.LeftOut {
+		p.leave(name, "for no one os and arch")
+	}
+	p.files = append(p.files, p.dist.Files...)
 	return nil
 }
 

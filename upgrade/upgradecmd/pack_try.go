@@ -33,6 +33,15 @@ type trial struct {
 	warnings []string // for which servers refuse the archive, unless it is so on this machine alone
 }
 
+// tryPrograms looks at the programs among files, which are to be released with m.
+func tryPrograms(ctx context.Context, s *session, m *archive.Manifest, files []archive.PackFile) (trial, error) {
+	own, _, _ := strings.Cut(s.path(), " ")
+	t := trial{manifest: m, names: []string{m.Product, own}}
+	s.reporter.doing("trying the program")
+	err := t.programs(ctx, files)
+	return t, err
+}
+
 // platformIn takes the name of a program in an archive apart.
 func platformIn(name string) (p archive.Platform, base string, ok bool) {
 	parts := strings.Split(name, "/")

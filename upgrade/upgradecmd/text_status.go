@@ -19,8 +19,17 @@ const lastLines = 6
 // statusText is what `status` prints.
 func statusText(v term.View, s api.Status) []string {
 	if v.Plain {
-		return statusPlain(v, s)
+		return append(statusPlain(v, s), feedPlain(s)...)
 	}
+	lines := runText(v, s)
+	if more := append(bakeLines(v, s), feedLines(v, s.Feed)...); len(more) > 0 && s.Status != string(tracking.Working) {
+		lines = append(append(lines, ""), more...)
+	}
+	return lines
+}
+
+// runText is the part of the status that is about the run and the members.
+func runText(v term.View, s api.Status) []string {
 	var lines []string
 	if s.Run == nil || idle(s) && goesBack(s) == nil {
 		lines = append(lines, "No upgrade is staged or running. "+runningText(s)+".")

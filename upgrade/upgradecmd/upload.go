@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"time"
 
@@ -32,8 +33,16 @@ type archiveFile struct {
 // archive need not travel.
 func openArchive(ctx context.Context, s *session, name string) (_ *archiveFile, err error) {
 	s.ifLeft("Nothing was changed.")
-	s.reporter.doing("reading " + term.Clean(filepath.Base(name)))
-	f, err := os.Open(name)
+	path, shown := name, name
+	if isStream(name) {
+		if path, err = s.spool(ctx, name); err != nil {
+			return nil, err
+		}
+		defer os.Remove(path) // it stays as long as it is open
+		shown, _, _ = strings.Cut(name, "?")
+	}
+	s.reporter.doing("reading " + term.Clean(filepath.Base(shown)))
+	f, err := os.Open(path)
 	if err != nil {
 		return nil, fmt.Errorf("open the archive: %w", err)
 	}
@@ -51,11 +60,11 @@ func openArchive(ctx context.Context, s *session, name string) (_ *archiveFile, 
 	}
 	a := &archiveFile{File: f, name: name, size: info.Size()}
 	if a.head, err = archive.ReadHead(f, a.size); err != nil {
-		return nil, fmt.Errorf("read the archive %s: %w", name, err)
+		return nil, fmt.Errorf("read the archive %s: %w", shown, err)
 	}
 	h := sha256.New()
 	if _, err := io.Copy(h, &contextReader{ctx, io.NewSectionReader(f, 0, a.size)}); err != nil {
-		return nil, fmt.Errorf("read the archive %s: %w", name, err)
+		return nil, fmt.Errorf("read the archive %s: %w", shown, err)
 	}
 	a.digest = archive.Digest("sha256:" + hex.EncodeToString(h.Sum(nil)))
 	return a, nil

@@ -1,0 +1,175 @@
+package upgradecmd
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leaderlast/leaderlast/upgrade/internal/download"
+	"github.com/leaderlast/leaderlast/upgrade/internal/feed"
+	"github.com/leaderlast/leaderlast/upgrade/internal/publish"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
+)
+
+func (t *tree) feed() *cobra.Command {
+	cmd := leaf("feed", "Change a feed that publish has written, or copy it",
+		`Change the feed in a folder, and sign it again. Copy it to its host afterwards.
+Servers see the change at their next poll, within an hour.`)
+	cmd.RunE = t.verb(false, func(_ context.Context, s *session, args []string) error {
+		if len(args) == 0 {
+			return cmd.Help()
+		}
+		return usagef("feed has no command %s", term.Quote(args[0]))
+	})
+	promote := t.feedEdit("promote", "Offer a release in another channel",
+		`Offer VERSION in one more channel. Its roll-out begins anew, and so does its
+age on the servers.`, promoteRelease)
+	addOffer(promote, feed.Stable)
+	pause := t.feedEdit("pause", "Stop offering a release for now",
+		`No server fetches or starts VERSION from the feed until --undo. Those that run
+it are not alerted.`, func(s *session, r *feed.Release) (string, error) {
+			r.Paused = !flagBool(s.cmd, "undo")
+			return isOrNot(r.Paused, "paused"), nil
+		})
+	withdraw := t.feedEdit("withdraw", "Take a bad release back",
+		`No server fetches VERSION any more, and one that has staged it from the feed
+removes it. Servers that run it raise an alert with the reason, and take the
+next release without waiting for its roll-out. They do not go back.`, withdrawRelease)
+	withdraw.Flags().String("reason", "", "what operators are told")
+	require := t.feedEdit("require", "Let no server skip a release",
+		`Servers install VERSION before any later release, for example because it
+migrates the data or brings a new key.`, func(s *session, r *feed.Release) (string, error) {
+			r.Required = !flagBool(s.cmd, "undo")
+			r.Commit = r.Required && flagBool(s.cmd, "commit")
+			if r.Commit {
+				return "is required, and has to be committed", nil
+			}
+			return isOrNot(r.Required, "required"), nil
+		})
+	require.Flags().Bool("commit", false, "the operator also has to commit it first")
+	for _, c := range []*cobra.Command{pause, withdraw, require} {
+		c.Flags().Bool("undo", false, "take that back")
+	}
+	cmd.AddCommand(promote, pause, withdraw, require, t.feedRenew(), t.feedMirror())
+	return cmd
+}
+
+func isOrNot(is bool, what string) string {
+	if is {
+		return "is " + what
+	}
+	return "is not " + what
+}
+
+// feedEdit returns the command that changes one release. edit says what that is now, after its version.
+func (t *tree) feedEdit(name, short, long string, edit func(*session, *feed.Release) (string, error)) *cobra.Command {
+	cmd := leaf(name+" VERSION --key FILE --to FOLDER", short, long)
+	t.addFeedFlags(cmd)
+	cmd.RunE = t.verb(false, func(ctx context.Context, s *session, args []string) error {
+		if len(args) != 1 {
+			return usagef("give one VERSION")
+		}
+		return changeFeed(ctx, s, func(f *publish.Folder) (*feed.Release, string, error) {
+			r, err := f.Release(args[0])
+			if err != nil {
+				return nil, "", err
+			}
+			text, err := edit(s, r)
+			changed := *r
+			return &changed, r.Version + " " + text, err
+		})
+	})
+	return cmd
+}
+
+func changeFeed(ctx context.Context, s *session, change func(*publish.Folder) (*feed.Release, string, error)) error {
+	c, err := signingConfig(ctx, s)
+	if err != nil {
+		return err
+	}
+	f, err := publish.Open(ctx, c)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	r, text, err := change(f)
+	if err == nil {
+		err = f.Save()
+	}
+	if err == nil {
+		s.sayFeed(f, feedResult{Release: r}, step{word: "signed", text: text})
+	}
+	return err
+}
+
+func promoteRelease(s *session, r *feed.Release) (string, error) {
+	channel, rollout, err := offerFlags(s.cmd)
+	if channel = cmp.Or(channel, feed.Stable); !slices.Contains(r.Channels, channel) {
+		r.Channels, r.Published, r.RolloutHours = append(r.Channels, channel), time.Now().UTC().Truncate(time.Second), 0
+	}
+	if s.cmd.Flags().Changed("rollout") {
+		r.RolloutHours = rollout.Hours()
+	}
+	return "is in " + strings.Join(r.Channels, " and "), err
+}
+
+func withdrawRelease(s *session, r *feed.Release) (string, error) {
+	r.Withdrawn = strings.TrimSpace(flagText(s.cmd, "reason"))
+	switch undo := flagBool(s.cmd, "undo"); {
+	case undo == (r.Withdrawn != ""):
+		return "", usagef("give either --reason, which operators are told, or --undo")
+	case len(r.Withdrawn) > 500:
+		return "", usagef("--reason has more than 500 bytes")
+	}
+	return isOrNot(r.Withdrawn != "", "withdrawn"), nil
+}
+
+func (t *tree) feedRenew() *cobra.Command {
+	cmd := leaf("renew --key FILE --to FOLDER", "Sign a feed again, before it expires",
+		`Give the feed a new expiry, as every other change does too. Servers install
+nothing from a feed that has expired. It is signed by the keys that are given.`)
+	t.addFeedFlags(cmd)
+	cmd.RunE = t.verb(false, func(ctx context.Context, s *session, args []string) error {
+		if len(args) > 0 {
+			return usagef("renew takes no words")
+		}
+		return changeFeed(ctx, s, func(*publish.Folder) (*feed.Release, string, error) { return nil, "renewed", nil })
+	})
+	return cmd
+}
+
+func (t *tree) feedMirror() *cobra.Command {
+	cmd := leaf("mirror SOURCE --pub KEY --to FOLDER", "Copy a feed and its archives into a folder",
+		`Fetch the feed at SOURCE, a URL or a directory, and the archives that FOLDER
+lacks. Serve that folder, or carry it over an air gap. It needs no secret key.
+With --token-file that token is sent to SOURCE.`)
+	t.addFolderFlags(cmd, "public key, or its file, that has signed the feed; may be repeated")
+	cmd.RunE = t.verb(false, func(ctx context.Context, s *session, args []string) error {
+		c, err := folderConfig(s)
+		if err != nil {
+			return err
+		}
+		if len(args) != 1 || len(c.Trusted) == 0 {
+			return usagef("give one SOURCE, and --pub with the key that has signed its feed")
+		}
+		source, err := download.Open(args[0], c.Product, download.Options{TokenFile: s.tokenFile})
+		if err != nil {
+			return usagef("%v", err)
+		}
+		s.ifLeft("The feed there is as it was. The same command goes on where this one has stopped.")
+		var steps []step
+		f, err := publish.Mirror(ctx, source, c, func(path string) {
+			s.reporter.doing("fetching " + path)
+			steps = append(steps, step{word: "fetched", text: path})
+		})
+		if err == nil {
+			s.sayFeed(f, feedResult{}, steps...)
+		}
+		return err
+	})
+	return cmd
+}

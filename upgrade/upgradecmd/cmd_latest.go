@@ -1,0 +1,133 @@
+package upgradecmd
+
+import (
+	"context"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
+)
+
+func (t *tree) available() *cobra.Command {
+	cmd := leaf("available", "See which releases the feed offers",
+		`Have the server read its feed now. Show the newer releases with their notes, why
+each waits, and until when. Nothing is changed. The exit code is 0 whether or
+not there is a newer release, 3 if the feed cannot be used, and 6 if it is not
+trusted or has expired.`)
+	cmd.RunE = t.verb(false, func(ctx context.Context, s *session, args []string) error {
+		c, err := s.connectAlone(ctx, args, "available takes no words")
+		if err != nil {
+			return err
+		}
+		s.reporter.doing("reading the feed")
+		f, err := c.Available(ctx)
+		if err != nil {
+			return err
+		}
+		s.reporter.doing("")
+		s.document(f, func() []string { return availableText(s.outView(0), f) })
+		if f.Problem != nil {
+			no := api.RefuseFeed(f.Problem)
+			return &ExitError{Code: codeOfRefusal(no), Err: no}
+		}
+		return nil
+	})
+	return cmd
+}
+
+func (t *tree) latest() *cobra.Command {
+	cmd := leaf("latest", "Upgrade to the newest release of the feed",
+		`Have the cluster download the newest release of its feed, then check, start and
+watch as with FILE. It does not wait for a roll-out, a minimum age or a window.
+A release that was put back or rolled back here is taken only by --version. If
+there is nothing newer, it says so, and the exit code is 0.`)
+	cmd.Flags().String("version", "", "install this release of the feed")
+	addChecks(cmd)
+	addOutage(cmd)
+	t.addForget(cmd)
+	addPause(cmd)
+	addBake(cmd)
+	cmd.RunE = t.verb(true, runLatest)
+	return cmd
+}
+
+func runLatest(ctx context.Context, s *session, args []string) error {
+	if err := checkStart(s.cmd); err != nil {
+		return err
+	}
+	c, err := s.connectAlone(ctx, args, "latest takes no words; to name a release: --version VERSION")
+	if err != nil {
+		return err
+	}
+	s.ifLeft("A download may go on; nothing is started.", "Look:  "+s.tree.hint(s.cmd, "status"))
+	s.reporter.doing("reading the feed")
+	version := flagText(s.cmd, "version")
+	d, err := c.Fetch(ctx, api.FetchOptions{Version: version, Skip: flagList(s.cmd, "skip-check"), Forget: flagList(s.cmd, "forget")})
+	if no := asRefusal(err); no != nil && no.Reason == reasons.UpToDate && version == "" {
+		s.reporter.done(step{word: "current", text: term.Clean(no.Message)})
+		return nil
+	}
+	if err != nil {
+		return s.inTheWay(ctx, c, err)
+	}
+	s.ifLeft("The download goes on, and is staged; nothing is started.", "Go on:  "+s.tree.hint(s.cmd, "latest"))
+	now, err := s.awaitDownload(ctx, c, d)
+	if err != nil {
+		return err
+	}
+	if now.Status != string(tracking.Staged) { // somebody else has started it
+		s.reporter.done(step{word: "running", text: "run " + term.ShortRun(now.Run.ID) + " of " + term.Clean(d.Version) + " has begun already"})
+		return (&watch{s: s, c: c, last: now}).toEnd(ctx)
+	}
+	s.reporter.done(step{"staged", term.Clean(d.Version) + " from the feed, " + term.SizeText(d.Size) + "; signature and digest checked",
+		map[string]any{"run": now.Run.ID, "digest": d.Digest, "version": d.Version}})
+	if err := s.checkFirst(ctx, c, nil); err != nil {
+		return err
+	}
+	return s.startAndWatch(ctx, c)
+}
+
+// downloadPoll is how often the status is read during a download, whose progress is not on record.
+const downloadPoll = time.Second / 2
+
+// awaitDownload returns the status once the archive of d is staged.
+func (s *session) awaitDownload(ctx context.Context, c client, d api.FeedDownload) (api.Status, error) {
+	for said := ""; ; {
+		now, err := c.Status(ctx)
+		if err != nil {
+			return now, err
+		}
+		ours := now.Run != nil && now.Run.Archive == d.Digest && !idle(now)
+		if ours && (now.Status == string(tracking.Staged) || now.Status == string(tracking.Working)) {
+			return now, nil
+		}
+		text := said
+		if now.Feed != nil && now.Feed.Download != nil {
+			switch on := now.Feed.Download; {
+			case on.Digest == d.Digest && on.Failed != nil:
+				return now, api.RefuseFeed(on.Failed)
+			case on.Digest == d.Digest && ours && on.Run == now.Run.ID:
+				return now, nil
+			case on.Digest != d.Digest || on.Run != "" && d.Run != "":
+				return now, &api.Refusal{Kind: api.Conflict, Reason: reasons.Downloading, Remedy: "look at the status",
+					Message: "somebody has removed " + d.Version + ", or asked for another release"}
+			default:
+				d.Run = on.Run // the status may be from a moment before that
+				// In tenths, since each new text is a line where there is no terminal.
+				text = term.Clean(on.Member+" downloads "+on.Version) + ", " + term.SizeOf(on.Received*10/max(on.Size, 1)*on.Size/10, on.Size)
+			}
+		}
+		if text != said {
+			said = text
+			s.reporter.doing(text)
+		}
+		if err := wait.For(ctx, downloadPoll); err != nil {
+			return now, err
+		}
+	}
+}

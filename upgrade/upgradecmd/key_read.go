@@ -1,0 +1,95 @@
+package upgradecmd
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
+)
+
+func addKeyEnv(cmd *cobra.Command) {
+	cmd.Flags().String("key-env", "", "variable of the environment that holds a key, for CI")
+	cmd.Flags().String("password-env", "", "variable of the environment that holds the password of the key")
+}
+
+// readKeys reads the keys in files, and that of --key-env, each once. There is at least one.
+func readKeys(ctx context.Context, s *session, files []string) (keys []archive.PrivateKey, err error) {
+	add := func(name, text string) error {
+		key, err := unlockKey(ctx, s, name, text, len(files) > 1 || len(files) == 1 && flagText(s.cmd, "key-env") != "")
+		if err == nil && !slices.ContainsFunc(keys, func(k archive.PrivateKey) bool { return k.ID() == key.ID() }) {
+			keys = append(keys, key)
+		}
+		return err
+	}
+	for _, file := range files {
+		data, err := readOwn(file)
+		if err == nil {
+			err = add(file, string(data))
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	name, text, err := s.secretOf("key-env")
+	switch {
+	case err == nil && name != "":
+		err = add(name, text)
+	case err == nil && len(keys) == 0:
+		err = usagef("give --key FILE, or --key-env NAME")
+	}
+	return keys, err
+}
+
+// secretOf returns the variable of the environment that flag names; "" if the flag is not given.
+func (s *session) secretOf(flag string) (name, value string, err error) {
+	if name = flagText(s.cmd, flag); name == "" {
+		return "", "", nil
+	}
+	if value = s.Getenv(name); value == "" { // the name is not shown: it may be the secret itself
+		return "", "", usagef("--%s takes the name of a variable of the environment, and that one is not set or empty", flag)
+	}
+	return "$" + name, value, nil
+}
+
+// unlockKey parses the key from name, and asks for its password if it has one. With several keys, the password that is
+// given need not be for this one.
+func unlockKey(ctx context.Context, s *session, name, text string, several bool) (archive.PrivateKey, error) {
+	from, password, err := s.secretOf("password-env")
+	password = strings.TrimRight(password, "\r\n")
+	if file := flagText(s.cmd, "password-file"); err == nil && file != "" {
+		from = file
+		password, err = readSecret(file)
+	}
+	if err != nil {
+		return archive.PrivateKey{}, err
+	}
+	s.reporter.doing("reading the key")
+	if key, err := archive.ParsePrivateKey(text, ""); err == nil && several {
+		return key, nil
+	}
+	key, err := archive.ParsePrivateKey(text, password)
+	if !errors.Is(err, archive.ErrPassword) {
+		var bad *archive.Error
+		if errors.As(err, &bad) {
+			bad.Name, bad.Detail = name, "holds no key that can be used: "+bad.Detail
+		}
+		return key, err
+	}
+	if password != "" && !(several && s.asks()) {
+		return key, wrongPassword(from, password)
+	}
+	if !s.asks() {
+		return key, usagef("the key has a password, and there is no terminal to ask for it on: give --password-file FILE")
+	}
+	s.reporter.doing("")
+	if password, err = s.askSecret(ctx, "Password of "+term.Clean(name)+": "); err != nil {
+		return key, err
+	}
+	s.reporter.doing("decrypting the key")
+	return archive.ParsePrivateKey(text, password)
+}

@@ -1,0 +1,60 @@
+package upgradecmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+
+	"github.com/leaderlast/leaderlast/upgrade/internal/download"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
+)
+
+// maxSpooled is the most that an archive can have.
+const maxSpooled = 4 << 30
+
+// isStream reports whether name is a URL, or the standard input.
+func isStream(name string) bool { return name == "-" || download.IsURL(name) }
+
+// spool copies a stream into a temporary file, since an archive is read more than once. The caller removes the file.
+// It is this command that downloads: no server can be aimed at an address.
+func (s *session) spool(ctx context.Context, name string) (path string, err error) {
+	f, err := os.CreateTemp("", "upgrade-*")
+	if err != nil {
+		return "", fmt.Errorf("keep the archive on this machine: %w; TMPDIR names the directory for it", err)
+	}
+	defer f.Close()
+	if name == "-" {
+		err = s.readInput(ctx, f)
+	} else {
+		s.reporter.doing("downloading")
+		const piece = 16 << 20 // each new text is a line where there is no terminal
+		shown := int64(0)
+		err = download.File(ctx, name, f.Name(), maxSpooled, func(n int64) {
+			if n/piece != shown {
+				shown = n / piece
+				s.reporter.doing("downloading, " + term.SizeText(n))
+			}
+		})
+	}
+	if err != nil {
+		os.Remove(f.Name())
+	}
+	return f.Name(), err
+}
+
+func (s *session) readInput(ctx context.Context, to io.Writer) error {
+	if _, _, terminal := s.Terminal(s.cmd.InOrStdin()); terminal {
+		return usagef("- stands for an archive on the standard input, and that is a terminal")
+	}
+	s.reporter.doing("reading the standard input")
+	_, err := s.read(ctx, func() (string, error) {
+		n, err := io.Copy(to, io.LimitReader(s.cmd.InOrStdin(), maxSpooled+1))
+		if err == nil && (n == 0 || n > maxSpooled) {
+			err = fmt.Errorf("the standard input has %d bytes, and so no archive: %w", n, fs.ErrInvalid)
+		}
+		return "", err
+	})
+	return err
+}

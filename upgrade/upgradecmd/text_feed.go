@@ -1,0 +1,187 @@
+package upgradecmd
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/lazy"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
+)
+
+// labelled is a paragraph behind a label.
+func labelled(v term.View, label, text string) []string {
+	return term.Wrap(term.Pad(label, 8)+" ", "         ", commandLast(text), v.Width)
+}
+
+// policyText writes a policy as it is typed.
+func policyText(p api.FeedPolicy) string {
+	text := p.Mode
+	add := func(flag, value string, given bool) {
+		if given {
+			text += " --" + flag + " " + value
+		}
+	}
+	add("window", "'"+p.Window+"'", p.Window != "")
+	add("min-age", spanText(p.MinAge), p.MinAge != 0)
+	add("only", p.Only, p.Only != "")
+	add("channel", p.Channel, p.Channel != "")
+	if p.Wariness != nil {
+		add("wariness", fmt.Sprint(*p.Wariness), true)
+	}
+	add("bake-time", spanText(p.BakeTime), p.BakeTime != 0)
+	return term.Clean(text)
+}
+
+// feedCommand is a command at the end of what a server advises.
+var feedCommand = lazy.Regexp(`: (latest( --version \S+)?|available|start|commit|rollback)$`)
+
+// whyLines say why something waits, until when, and what can be done.
+func whyLines(v term.View, label string, w *tracking.Waiting) []string {
+	text := term.Clean(w.Message) + " (" + term.Clean(w.Reason) + ")"
+	if w.Until.After(v.Now) {
+		text += "; until " + v.Clock(w.Until)
+	}
+	lines := labelled(v, label, text)
+	if do := term.Clean(w.Do); do != "" {
+		do = feedCommand().ReplaceAllStringFunc(do, func(found string) string { return ":  " + v.Hint(strings.Fields(found[1:])...) })
+		lines = append(lines, labelled(v, "", do)...)
+	}
+	return lines
+}
+
+// feedHead says where the feed is, what the policy is, and what is wrong.
+func feedHead(v term.View, f *api.StatusFeed) []string {
+	text := cmp.Or(term.Clean(f.Source), "followed")
+	if !f.CheckedAt.IsZero() {
+		text += ", asked " + v.Clock(f.CheckedAt)
+	}
+	lines := labelled(v, "Feed", text)
+	if f.Policy.Mode != "" {
+		lines = append(lines, labelled(v, "Policy", policyText(f.Policy))...)
+	}
+	if f.Withdrawn != "" {
+		lines = append(lines, labelled(v, "ALERT", term.Clean(f.Withdrawn)+"; it runs here")...)
+	}
+	if f.Problem != nil {
+		p := *f.Problem
+		p.Until = time.Time{} // it is tried again then, and may well last
+		lines = append(lines, whyLines(v, "Problem", &p)...)
+	}
+	return lines
+}
+
+// feedLines are the part of the feed in a status.
+func feedLines(v term.View, f *api.StatusFeed) []string {
+	if f == nil {
+		return nil
+	}
+	lines, w, d := feedHead(v, f), f.Waiting, f.Download
+	switch {
+	case w == nil:
+		return append(lines, labelled(v, "Next", "the next step is about to be taken")...)
+	case f.Problem != nil && w.Reason == f.Problem.Reason:
+		return lines
+	case w.Reason == reasons.Downloading && d != nil:
+		return append(lines, labelled(v, "Next", term.Clean(w.Message)+", "+term.SizeOf(d.Received, d.Size))...)
+	case d != nil && d.Failed != nil && d.Version == f.Latest && d.Failed.Reason != w.Reason:
+		lines = append(lines, labelled(v, "Failed", term.Clean(d.Failed.Message+" ("+d.Failed.Reason+")"))...)
+	}
+	return append(lines, whyLines(v, "Next", w)...)
+}
+
+// maxShown is how many releases available shows.
+const maxShown = 10
+
+// availableText is what `available` prints.
+func availableText(v term.View, f api.StatusFeed) []string {
+	lines := feedLines(v, &f)
+	for _, r := range f.Releases[:min(len(f.Releases), maxShown)] {
+		head := term.Clean(r.Version) + "   published " + v.Clock(r.Published)
+		if r.Required {
+			head += "   required"
+		}
+		lines = append(lines, "", head)
+		if w := r.Waiting; w != nil && (f.Waiting == nil || w.Message != f.Waiting.Message) {
+			lines = append(lines, whyLines(v, "  waits", w)...)
+		}
+		for line := range strings.Lines(r.Notes) { // the bar keeps them from passing for our own words
+			lines = append(lines, term.Wrap("  | ", "  | ", term.Clean(strings.TrimRight(line, "\n")), v.Width)...)
+		}
+	}
+	if more := len(f.Releases) - maxShown; more > 0 {
+		lines = append(lines, "", fmt.Sprintf("And %d more; -o json has them all.", more))
+	}
+	if slices.ContainsFunc(f.Releases, func(r api.FeedRelease) bool { return r.Waiting != nil && r.Waiting.Reason == reasons.TriedBefore }) {
+		lines = append(append(lines, ""), term.Wrap("", "", "After a rollback only releases from the one that was rolled back upward install.", v.Width)...)
+	}
+	if f.Latest != "" {
+		lines = append(lines, "", "Install "+term.Clean(f.Latest)+":  "+v.Hint("latest"))
+	}
+	return lines
+}
+
+// bakeLines say until when the members bake, and what has gone wrong in that time.
+func bakeLines(v term.View, s api.Status) (lines []string) {
+	var last *api.StatusBake
+	crashes := 0
+	for _, m := range s.Members {
+		if m.Bake == nil {
+			continue
+		}
+		if m.Bake.Alarm != "" {
+			lines = append(lines, labelled(v, "ALARM", term.Clean(m.Bake.Alarm))...)
+		}
+		if crashes += m.Bake.Crashes; !m.Bake.Until.IsZero() && (last == nil || m.Bake.Until.After(last.Until)) {
+			last = m.Bake
+		}
+	}
+	if last == nil {
+		return lines
+	}
+	text := term.Clean(last.Version) + " is watched until " + v.Clock(last.Until) + ", and rolled back if it keeps crashing or stays unhealthy"
+	if crashes > 0 {
+		text += fmt.Sprintf("; crashes so far: %d", crashes)
+	}
+	return append(labelled(v, "Bake", text), lines...)
+}
+
+// feedPlain is bakeLines and feedLines for programs.
+func feedPlain(s api.Status) (lines []string) {
+	stamp := func(name string, t time.Time) string {
+		if t.IsZero() {
+			return ""
+		}
+		return "  " + name + "=" + term.Stamp(t)
+	}
+	for _, m := range s.Members {
+		if b := m.Bake; b != nil {
+			line := fmt.Sprintf("bake=%s  on=%s  crashes=%d%s", term.Clean(b.Version), term.Clean(m.ID), b.Crashes, stamp("until", b.Until))
+			if b.Alarm != "" {
+				line += "  alarm=" + term.Quote(b.Alarm)
+			}
+			lines = append(lines, line)
+		}
+	}
+	f := s.Feed
+	if f == nil {
+		return lines
+	}
+	line := fmt.Sprintf("feed=%s  serial=%d  latest=%s%s", term.Clean(f.Policy.Mode), f.Serial, cmp.Or(term.Clean(f.Latest), "none"),
+		stamp("asked", f.CheckedAt))
+	if f.Withdrawn != "" {
+		line += "  withdrawn=" + term.Quote(f.Withdrawn)
+	}
+	lines = append(lines, line)
+	for name, w := range []*tracking.Waiting{f.Problem, f.Waiting} {
+		if w != nil && (name == 0 || f.Problem == nil || w.Reason != f.Problem.Reason) {
+			lines = append(lines, []string{"feed-problem=", "feed-waiting="}[name]+term.Clean(w.Reason)+stamp("until", w.Until)+"  "+term.Quote(w.Message))
+		}
+	}
+	return lines
+}
