@@ -41,6 +41,7 @@ type server struct {
 
 	logging    web.Logging
 	monitoring web.Monitoring
+	releases   web.Releases
 	ended      func(context.Context, upgrade.Ending) error
 
 	log     hclog.Logger
@@ -127,6 +128,7 @@ func serveCommand() *cobra.Command {
 	f.IntVar(&s.startLimit, "start-limit", 0, "crashes allowed before the old version comes back (default 3)")
 	f.DurationVar(&s.startTime, "start-time", 0, "time that a start must last, else it counts as a crash (default 1m)")
 	f.DurationVar(&s.confirmTimeout, "confirm-timeout", 0, "time from a start of a new version until it must have been well, or the old one is put back (default ten times what this version took, at least two minutes, at most half of --member-timeout)")
+	s.releases.Flags(f)
 	s.monitoring.Flags(f)
 	s.logging.Flags(f)
 	return cmd

@@ -37,7 +37,7 @@ func (s *server) upgrades(mux, peers *http.ServeMux, started *upgrade.Started, s
 	if err != nil {
 		return nil, err
 	}
-	o, err := upgrade.New(held(upgrade.Config{
+	o, err := upgrade.New(held(s.releases.With(upgrade.Config{
 		Started:    started,
 		Archives:   archives,
 		Cluster:    s.node.Membership(),
@@ -46,13 +46,13 @@ func (s *server) upgrades(mux, peers *http.ServeMux, started *upgrade.Started, s
 		Restart:    s.method(sockets), // sockets.Exec(), unless a flag says otherwise
 		Drain:      sockets.Drain,
 		Stop:       s.node.Close,
-		Ready:      s.ready, Startable: s.startable(), Ended: s.ended,
+		Ready:      s.ready, Startable: s.startable(), Ended: s.ended, Notify: s.monitoring.Notify(),
 		Keys: s.keys, AllowUnsigned: s.allowUnsigned,
 		StoreDir:   s.dir,
 		MinHealthy: s.minHealthy, MemberTimeout: s.memberTimeout, RestartLease: s.restartLease,
 		StartLimit: s.startLimit, StartTime: s.startTime, ConfirmTimeout: s.confirmTimeout, Watch: s.watch(),
 		Logger: s.log.Named("upgrade"),
-	}))
+	})))
 	if err != nil {
 		return nil, err
 	}

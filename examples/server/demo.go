@@ -25,6 +25,7 @@ const (
 type demo struct {
 	json bool
 	keep bool
+	feed bool
 
 	show.Scene
 	server *show.Process
@@ -83,6 +84,8 @@ func demoCommand() *cobra.Command {
 	}
 	cmd.Flags().BoolVar(&d.json, "json", false, "print the summary as one JSON object, and nothing else")
 	cmd.Flags().BoolVar(&d.keep, "keep", false, "leave the server running, and say how to go on by hand")
+	cmd.Flags().BoolVar(&d.feed, "feed", false, "show releases that come by themselves, and a bad one that is rolled back")
+	cmd.MarkFlagsMutuallyExclusive("feed", "keep")
 	return cmd
 }
 
@@ -104,13 +107,16 @@ func (d *demo) run(ctx context.Context) (err error) {
 		}
 		d.clean(ctx.Err() != nil)
 	}()
+	if d.feed {
+		return d.followFeed(ctx)
+	}
 	if err := d.build(ctx); err != nil {
 		return err
 	}
 	if err := d.sign(ctx); err != nil {
 		return err
 	}
-	if err := d.start(ctx); err != nil {
+	if err := d.start(ctx, "--min-healthy", "2s"); err != nil {
 		return err
 	}
 	load, err := d.startLoad(ctx)
@@ -155,9 +161,9 @@ func (d *demo) sign(ctx context.Context) error {
 }
 
 // start runs the old version as a process of its own, and waits until it serves.
-func (d *demo) start(ctx context.Context) error {
-	cmd := exec.Command(d.Program, "serve", "--data", filepath.Join(d.Dir, "data"),
-		"--listen", "127.0.0.1:0", "--upgrade-key", filepath.Join(d.Dir, "release.pub"), "--min-healthy", "2s")
+func (d *demo) start(ctx context.Context, flags ...string) error {
+	cmd := exec.Command(d.Program, append([]string{"serve", "--data", filepath.Join(d.Dir, "data"),
+		"--listen", "127.0.0.1:0", "--upgrade-key", filepath.Join(d.Dir, "release.pub")}, flags...)...)
 	cmd.Dir = d.Dir
 	var err error
 	if d.server, err = show.Start(cmd, filepath.Join(d.Dir, "kvd.log")); err != nil {
@@ -204,6 +210,9 @@ func (d *demo) upgrade(ctx context.Context) error {
 func (d *demo) clean(interrupted bool) {
 	if d.server != nil {
 		d.server.Stop()
+	}
+	if d.server != nil && d.feed {
+		d.stopSuccessor()
 	}
 	if interrupted || d.sum.OK {
 		os.RemoveAll(d.Dir)

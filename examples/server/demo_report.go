@@ -67,7 +67,7 @@ func (d *demo) report(stdout io.Writer) error {
 		if err := enc.Encode(d.sum); err != nil {
 			return err
 		}
-	} else if d.sum.VersionAfter != "" {
+	} else if d.sum.VersionAfter != "" && !d.feed {
 		d.table()
 	}
 	if !d.sum.OK {

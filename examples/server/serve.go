@@ -47,6 +47,7 @@ type server struct {
 
 	logging    web.Logging
 	monitoring web.Monitoring
+	releases   web.Releases
 	ended      func(context.Context, upgrade.Ending) error
 
 	log    hclog.Logger
@@ -85,6 +86,7 @@ func serveCommand() *cobra.Command {
 	f.DurationVar(&s.confirmTimeout, "confirm-timeout", 0, "time from a start of a new version until it must have been well, or the old one is put back (default ten times what this version took, at least two minutes, at most half of --member-timeout)")
 	f.StringArrayVar(&s.skipChecks, "skip-check", nil, "check that upgrades go on without, as of \"kvd upgrade check\" (repeatable)")
 	f.BoolVar(&s.noWayBack, "no-way-back", false, "keep no copy of the data for the old version, and do not put it back once their format has changed")
+	s.releases.Flags(f)
 	s.monitoring.Flags(f)
 	s.logging.Flags(f)
 	return cmd
@@ -128,6 +130,7 @@ func (s *server) serve(ctx context.Context) (err error) {
 	(&api{store: s.store, auth: s.auth, boot: self.Started.BootID, since: self.Started.At}).mount(mux)
 	(&web.API{Accounts: s.auth, Realm: "kvd"}).Metrics(mux, self, s.cert, s.key)
 	s.wire(self, mux)
+	s.spoilt.Attach(&self.Upgrade)
 	srv := &http.Server{Handler: mux, TLSConfig: s.tls, ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 8 * time.Second, IdleTimeout: 2 * time.Minute, ErrorLog: s.log.StandardLogger(nil)}
 	if s.tls != nil {
 		return self.ServeTLS(ctx, srv, l, "", "")

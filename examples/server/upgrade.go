@@ -19,20 +19,20 @@ func (s *server) wire(self *httpserver.Server, mux *http.ServeMux) {
 		Authorize: s.auth.May, // all may look, administrators alone do more
 		Principal: func(r *http.Request) string { user, _ := s.auth.User(r); return user },
 	}
-	self.Upgrade = upgrade.Config{
-		Tracking:   s.record,               // from tracking.NewFile
-		Restart:    s.method(self.Sockets), // Sockets.Exec(), unless a flag says otherwise
-		Drain:      s.drain(self.Sockets),  // compacts the data, then Sockets.Drain
-		Stop:       s.stop,
-		Ready:      s.ready,
-		Startable:  s.startable(), // reads keys, certificate and users again
-		Ended:      s.ended,       // a webhook, if a flag names one
+	self.Upgrade = s.releases.With(upgrade.Config{ // Feed and BakeTime, if flags say so
+		Tracking:  s.record,               // from tracking.NewFile
+		Restart:   s.method(self.Sockets), // Sockets.Exec(), unless a flag says otherwise
+		Drain:     s.drain(self.Sockets),  // compacts the data, then Sockets.Drain
+		Stop:      s.stop,
+		Ready:     s.ready,
+		Startable: s.startable(),                          // reads keys, certificate and users again
+		Ended:     s.ended, Notify: s.monitoring.Notify(), // a webhook, if a flag names one
 		Companions: []string{"kvctl"},
 		Keys:       s.keys, AllowUnsigned: s.allowUnsigned,
 		MinHealthy: s.minHealthy, MemberTimeout: s.memberTimeout, ConfirmTimeout: s.confirmTimeout,
 		StartLimit: s.startLimit, StartTime: s.startTime, Watch: s.watch(),
 		SkipChecks: s.skipChecks,
 		Logger:     s.log.Named("upgrade"),
-	}
+	})
 	s.copies.Attach(&self.Upgrade) // as long as the version from before may come back
 }

@@ -40,6 +40,8 @@ const (
 	Flaps      Way = "flaps"       // is ready one time, and not the next
 	NoCatchUp  Way = "no-catch-up" // a member that does not apply what the others have agreed upon
 	StopPanics Way = "stop-panics" // panics when it is to close its data for the next version
+
+	EndsAccepted Way = "ends-accepted" // ends with status 3 a moment after its trial, and after each later start
 )
 
 // ways are all that there are.
@@ -49,7 +51,7 @@ var ways = map[Way]string{
 	Corrupts: "it overwrites its data and ends", CorruptsHangs: "it overwrites its data and hangs",
 	Start: "it ends as soon as it serves", EndsLate: "it ends after 2 s", NeverReady: "it is never ready",
 	Flaps: "it is ready one time and not the next", NoCatchUp: "it never catches up",
-	StopPanics: "it panics when it is to close its data",
+	StopPanics: "it panics when it is to close its data", EndsAccepted: "it ends once it was accepted",
 }
 
 // late is after how long a version that is EndsLate ends.
@@ -150,6 +152,18 @@ func (p *Program) Serving() error {
 		time.AfterFunc(late, p.end)
 	}
 	return nil
+}
+
+// Attach is called with the settings of the engine, once they are complete.
+func (p *Program) Attach(c *upgrade.Config) {
+	if confirm := c.Restart.Confirm; p.way == EndsAccepted {
+		c.Restart.Confirm = func() {
+			if confirm != nil {
+				confirm()
+			}
+			time.AfterFunc(late/2, p.end)
+		}
+	}
 }
 
 // Ready returns an error in place of what the server says of its readiness, if it

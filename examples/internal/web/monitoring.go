@@ -27,7 +27,8 @@ type Monitoring struct {
 
 // Flags adds those that m needs.
 func (m *Monitoring) Flags(f *pflag.FlagSet) {
-	f.StringVar(&m.webhook, "webhook", "", "URL that is told how each upgrade has ended; its secret is in the environment, as "+webhookSecret)
+	f.StringVar(&m.webhook, "webhook", "",
+		"URL that is told how each upgrade has ended, and of new releases; its secret is in the environment, as "+webhookSecret)
 }
 
 // Ended is for upgrade.Config: it tells the webhook how each upgrade has ended. It is nil if
@@ -41,6 +42,13 @@ func (m *Monitoring) Ended() (func(context.Context, upgrade.Ending) error, error
 		return nil, fmt.Errorf("--webhook and %s: %w", webhookSecret, err)
 	}
 	return hook, nil
+}
+
+// Notify is for upgrade.Config: it tells the same webhook of releases and alarms. It is nil if
+// there is none, or Ended returns an error.
+func (m *Monitoring) Notify() func(context.Context, upgrade.Notice) error {
+	hook, _ := notify.Notices(Typed(m.webhook), os.Getenv(webhookSecret))
+	return hook
 }
 
 // Metrics serves those of source at /metrics, to users alone. The files cert and key are

@@ -1,0 +1,28 @@
+package web
+
+import (
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/leaderlast/leaderlast/upgrade"
+)
+
+// Releases is where the examples look for new versions, and how long they watch one.
+type Releases struct {
+	feed               string
+	interval, bakeTime time.Duration
+}
+
+// Flags adds those that r needs.
+func (r *Releases) Flags(f *pflag.FlagSet) {
+	f.StringVar(&r.feed, "feed", "", "URL or directory of the feed of releases")
+	f.DurationVar(&r.interval, "feed-interval", 0, "time between two polls of the feed (default 1h)")
+	f.DurationVar(&r.bakeTime, "bake-time", 0, "time for which a new version is watched after its upgrade (default none)")
+}
+
+// With returns c with these settings.
+func (r *Releases) With(c upgrade.Config) upgrade.Config {
+	c.Feed, c.FeedOptions.Interval, c.BakeTime = r.feed, r.interval, r.bakeTime
+	return c
+}
