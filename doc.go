@@ -35,7 +35,7 @@
 //	upgrade/httpserver            the wiring of all this for net/http; the API on the application's port
 //	upgrade/daemon                the wiring for other servers: their stops, frameworks that own main
 //	upgrade/metrics               metrics for Prometheus
-//	upgrade/notify                the webhook for the end of a run
+//	upgrade/notify                the webhooks for the end of a run, for releases and for alarms
 //	upgrade/datacopy              the settings for copies of the application's data
 //	upgrade/restart               draining, long-lived connections, inherited sockets, the ways to restart, restart policies
 //
@@ -58,7 +58,7 @@
 //	turn                          the steps of this member's own turn, its report, and judging a binary on trial
 //	binaries                      which old binaries are kept; binaries installed by hand; calling the Replacer
 //	health                        calling the hook Ready
-//	events                        calling the hook Ended, with retries
+//	events                        calling the hooks Ended and Notify, with retries
 //	lifecycle                     what requests get before Run, and when the server shuts down
 //	precheck                      the prerequisite checks of a machine, their texts and remedies
 //	swap                          writing the new binary, its owner and mode, the rename, and undoing it
@@ -67,6 +67,12 @@
 //	guard                         when a binary on trial has failed; its automatic rollback; the version probe
 //	guard/putback                 the manual rollback of one machine (put-back)
 //	watchdog                      the process that watches a server without a supervisor
+//	bake                          watching a binary after its run, and having it rolled back
+//	follow                        following the feed: polling, the policy, which release is next, one download
+//	feed                          the format of the feed, and its signatures
+//	download                      getting a feed or an archive from a URL or a directory: resuming, tokens, redirects
+//	window                        maintenance windows, and the days when clocks change
+//	publish                       the maintainer's folder: GoReleaser's dist, counters, mirrors
 //	datafiles                     making and restoring copies of the application's data
 //	host                          what the operating system says of disks, mounts and processes
 //
@@ -78,10 +84,8 @@
 //	startup                       arguments, environment and directory of the next program
 //	supervisor                    recognizing a supervisor by its process
 //	plaintext, certfile           reading files that people edit
-//	version                       comparing versions
+//	version                       comparing versions, and the counter that follows from one
 //
 // The others there are small, or serve tests. deptest holds the rules about imports, and surface the list of public
 // names. The tests with real processes are in examples/server and examples/raftserver.
-//
-// Releases come in by upload alone, through Stage of package upgrade. No package downloads them from a release server.
 package leaderlast

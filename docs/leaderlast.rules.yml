@@ -75,3 +75,24 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "{{ $labels.instance }}: after a restart it may not come back in {{ $value | humanizeDuration }}"
+  - alert: UpgradeBakeFailed
+    expr: leaderlast_bake_alarm == 1
+    labels: {severity: critical}
+    annotations:
+      summary: "{{ $labels.instance }}: {{ $labels.version }} has failed its bake time. Next: upgrade status"
+  - alert: UpgradeWithdrawnReleaseRuns
+    expr: max by (job) (leaderlast_feed_withdrawn) == 1
+    labels: {severity: critical}
+    annotations:
+      summary: "{{ $labels.job }} runs a release that was withdrawn. Next: upgrade available"
+  - alert: UpgradeFeedFails
+    expr: time() - min by (job, reason) (leaderlast_feed_problem_timestamp_seconds) > 6 * 3600
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $labels.job }}: the feed cannot be used for {{ $value | humanizeDuration }}: {{ $labels.reason }}"
+  - alert: UpgradeAvailable
+    expr: max by (job) (leaderlast_feed_available_info)
+    for: 7d
+    labels: {severity: info}
+    annotations:
+      summary: "{{ $labels.job }}: a newer release is available for a week. Next: upgrade available"
