@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"time"
 
 	"github.com/leaderlast/leaderlast/examples/internal/show"
@@ -104,7 +105,7 @@ func (d *demo) surviveBad(ctx context.Context) error {
 		return err
 	}
 	refused := func(s upgrade.Status) bool {
-		return s.Members[0].Version == demoNew && s.Feed.Waiting != nil && s.Feed.Waiting.Reason == "TriedBefore"
+		return s.Members[0].Version == demoNew && s.Feed.Waiting != nil && strings.Contains(s.Feed.Waiting.Message, "not tried again")
 	}
 	var back upgrade.Status
 	err := d.await(ctx, demoBad+" was installed by itself and accepted, crashed three times, and "+demoNew+" is back",

@@ -90,7 +90,7 @@ func feedLines(v term.View, f *api.StatusFeed) []string {
 	case w.Reason == reasons.Downloading && d != nil:
 		return append(lines, labelled(v, "Next", term.Clean(w.Message)+", "+term.SizeOf(d.Received, d.Size))...)
 	case d != nil && d.Failed != nil && d.Version == f.Latest && d.Failed.Reason != w.Reason:
-		lines = append(lines, labelled(v, "Failed", term.Clean(d.Failed.Message+" ("+d.Failed.Reason+")"))...)
+		lines = append(lines, labelled(v, "Download", term.Clean(d.Failed.Message+" ("+d.Failed.Reason+")"))...)
 	}
 	return append(lines, whyLines(v, "Next", w)...)
 }

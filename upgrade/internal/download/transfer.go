@@ -198,7 +198,7 @@ func (t transfer) mismatch(text string) error {
 }
 
 func unwritable(err error) error {
-	no := &api.Refusal{Kind: api.NotReady, Reason: reasons.StoreFailed, Message: "the download cannot be written: " + err.Error(),
+	no := &api.Refusal{Kind: api.Unavailable, Reason: reasons.StoreFailed, Message: "the download cannot be written: " + err.Error(),
 		Remedy: "see to that directory"}
 	if durable.NoRoom(err) {
 		no.Kind, no.Reason, no.Remedy = api.NoSpace, reasons.StoreFull, "free space there"

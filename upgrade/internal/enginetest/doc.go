@@ -4,6 +4,7 @@
 //	Machine  a server alone: a directory with a program, a record and a store, which outlive each Proc
 //	Fleet    a cluster of Machines that are started again when they end; it needs a testing/synctest bubble
 //	Crowd    a cluster whose members talk over HTTP on loopback, and never restart
+//	Site     the static host of a feed that members can follow
 //
 // It imports package upgrade, so only external test packages can use it.
 package enginetest

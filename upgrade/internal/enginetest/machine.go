@@ -3,6 +3,7 @@ package enginetest
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -124,6 +125,10 @@ func (m *Machine) Boot() *Proc {
 	program, err := upgrade.ProgramAt(m.Path)
 	if err == nil {
 		err = own.BootAs(Inner(program))
+	}
+	if errors.Is(err, ErrKilled) && !m.Damaged { // this start has put the previous program back
+		p.Kill(ErrKilled)
+		return m.Boot()
 	}
 	started, _ := Hosted(own, nil)
 	if err != nil && !m.Damaged {

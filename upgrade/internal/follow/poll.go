@@ -68,13 +68,15 @@ func (f *Follower) poll(ctx context.Context) {
 
 // asWaiting returns err as a part of the status.
 func asWaiting(err error) *tracking.Waiting {
-	no := &api.Refusal{Reason: reasons.Internal, Message: err.Error()}
-	if errors.As(err, &no) && no.Err != nil {
-		cause := *no
-		cause.Message += ": " + no.Err.Error()
-		no = &cause
+	w := &tracking.Waiting{Reason: reasons.Internal, Message: err.Error(), Do: "look at the log of the server", Since: time.Now().UTC()}
+	var no *api.Refusal
+	if errors.As(err, &no) {
+		w.Reason, w.Member, w.Message, w.Do, w.Until = no.Reason, no.Member, no.Message, no.Remedy, no.Until
+		if no.Err != nil {
+			w.Message += ": " + no.Err.Error()
+		}
 	}
-	return &tracking.Waiting{Reason: no.Reason, Member: no.Member, Message: no.Message, Do: no.Remedy, Since: time.Now().UTC(), Until: no.Until}
+	return w
 }
 
 // Report is what this member tells others of the feed; nil if it follows none.

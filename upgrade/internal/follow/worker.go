@@ -157,7 +157,7 @@ func (f *Follower) makeRoom(path string, a feed.Archive, skip []string) error {
 		err = os.MkdirAll(f.c.Dir, 0o700)
 	}
 	if err != nil || f.source == nil {
-		return &api.Refusal{Kind: api.NotReady, Reason: reasons.StoreFailed, Member: f.c.Self, Err: err,
+		return &api.Refusal{Kind: api.Unavailable, Reason: reasons.StoreFailed, Member: f.c.Self, Err: err,
 			Message: f.c.Self + " cannot download", Remedy: "see its log"}
 	}
 	need := 2 * a.Size

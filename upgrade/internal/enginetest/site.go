@@ -1,0 +1,121 @@
+package enginetest
+
+import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/hosttest"
+	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/internal/feed"
+	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/publish"
+)
+
+// A Site is the static host of a feed of kvd. It needs no network, so it works in a bubble.
+type Site struct {
+	T   *testing.T
+	Dir string
+	Key archive.PrivateKey
+
+	mu    sync.Mutex
+	asked []string // "MEMBER PATH"
+	edit  func(member string, r *http.Request, a *http.Response)
+}
+
+// NewSite returns a Site whose feed has no release yet.
+func NewSite(t *testing.T) *Site {
+	key, err := archive.GenerateKey()
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &Site{T: t, Dir: hosttest.FastDir(t), Key: key}
+	s.change(true, func(*publish.Folder) error { return nil })
+	return s
+}
+
+func (s *Site) change(begin bool, edit func(*publish.Folder) error) {
+	s.T.Helper()
+	f, err := publish.Open(s.T.Context(), publish.Config{
+		Dir: s.Dir, Product: "kvd", Keys: []archive.PrivateKey{s.Key}, New: begin, CounterBase: new(uint64),
+	})
+	if err == nil {
+		defer f.Close()
+		if err = edit(f); err == nil {
+			err = f.Save()
+		}
+	}
+	if err != nil {
+		s.T.Fatal(err)
+	}
+}
+
+// Publish adds a release of each version.
+func (s *Site) Publish(versions ...string) {
+	s.T.Helper()
+	for _, version := range versions {
+		s.change(false, func(f *publish.Folder) error {
+			_, _, err := f.Add(s.T.Context(), publish.Draft{Manifest: archive.Manifest{Product: "kvd", Version: version}, Notes: "Notes of " + version,
+				Files: []archive.PackFile{{
+					Name: "bin/" + guard.Goos + "/" + guard.Goarch + "/kvd",
+					Open: func() (io.ReadCloser, error) { return io.NopCloser(strings.NewReader(Script(version))), nil },
+				}}})
+			return err
+		})
+	}
+}
+
+// Edit changes a release, and signs the feed again.
+func (s *Site) Edit(version string, edit func(*feed.Release)) {
+	s.T.Helper()
+	s.change(false, func(f *publish.Folder) error {
+		r, err := f.Release(version)
+		if err == nil {
+			edit(r)
+		}
+		return err
+	})
+}
+
+// Answer has edit change each answer from now on; nil ends that.
+func (s *Site) Answer(edit func(member string, r *http.Request, a *http.Response)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.edit = edit
+}
+
+// Asked returns who has asked for a file with that ending, once for each request.
+func (s *Site) Asked(ending string) (members []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, line := range s.asked {
+		if member, path, _ := strings.Cut(line, " "); strings.HasSuffix(path, ending) {
+			members = append(members, member)
+		}
+	}
+	return members
+}
+
+// Follow makes a member follow the site.
+func (s *Site) Follow(c *upgrade.Config) {
+	member := string(c.Cluster.Self())
+	c.Keys, c.Feed, c.FeedOptions.Dir = []archive.PublicKey{s.Key.Public()}, "https://site", filepath.Join(s.Dir, "machines", member)
+	c.FeedOptions.Client = &http.Client{Transport: transportFunc(func(r *http.Request) (*http.Response, error) {
+		s.mu.Lock()
+		s.asked = append(s.asked, member+" "+r.URL.Path)
+		edit := s.edit
+		s.mu.Unlock()
+		w := httptest.NewRecorder()
+		http.ServeFile(w, r, filepath.Join(s.Dir, filepath.FromSlash(r.URL.Path)))
+		a := w.Result()
+		if edit != nil {
+			edit(member, r, a)
+		}
+		return a, nil
+	})}
+}
