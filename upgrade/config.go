@@ -167,7 +167,8 @@ type Config struct {
 
 	// BakeTime is how long all members watch a new program after its upgrade; not at all if zero,
 	// except for an hour after an automatic run. If it crashes StartLimit times, or is not ready for
-	// five minutes or half of that time, it is rolled back once.
+	// five minutes or half of that time, it is rolled back once. Every end of the process is a crash,
+	// unless Started.AskedToEnd was called.
 	BakeTime time.Duration
 
 	// StartLimit is how many starts of a new program may fail before the previous one is

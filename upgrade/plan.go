@@ -69,7 +69,8 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 	}
 	p.Data = o.data.Describe(p, said)
 	if length := cmp.Or(opt.BakeTime, o.c.BakeTime); length > 0 {
-		p.Bake = bake.Describe(v, length, p.To, opt.Head == nil && o.checker.StagedIsEarlier(ctx, v.Run))
+		earlier := opt.Head == nil && o.checker.StagedIsEarlier(ctx, v.Run)
+		p.Bake = bake.Describe(v, length, p.To, earlier, o.data.Copies(), o.c.StartLimit < 0)
 	}
 	for _, k := range c.Checks {
 		if k.Result == Fail {

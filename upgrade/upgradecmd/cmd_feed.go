@@ -114,7 +114,7 @@ func promoteRelease(s *session, r *feed.Release) (string, error) {
 	if s.cmd.Flags().Changed("rollout") {
 		r.RolloutHours = rollout.Hours()
 	}
-	return "is in " + strings.Join(r.Channels, " and "), err
+	return "is in " + channelsOf(*r), err
 }
 
 func withdrawRelease(s *session, r *feed.Release) (string, error) {
@@ -124,6 +124,8 @@ func withdrawRelease(s *session, r *feed.Release) (string, error) {
 		return "", usagef("give either --reason, which operators are told, or --undo")
 	case len(r.Withdrawn) > 500:
 		return "", usagef("--reason has more than 500 bytes")
+	case r.Required && !undo:
+		return "is withdrawn, so servers may skip it now: require the release that takes its place", nil
 	}
 	return isOrNot(r.Withdrawn != "", "withdrawn"), nil
 }
@@ -145,8 +147,8 @@ nothing from a feed that has expired. It is signed by the keys that are given.`)
 func (t *tree) feedMirror() *cobra.Command {
 	cmd := leaf("mirror SOURCE --pub KEY --to FOLDER", "Copy a feed and its archives into a folder",
 		`Fetch the feed at SOURCE, a URL or a directory, and the archives that FOLDER
-lacks. Serve that folder, or carry it over an air gap. It needs no secret key.
-With --token-file that token is sent to SOURCE.`)
+lacks, except withdrawn ones. Serve that folder, or carry it over an air gap.
+It needs no secret key. With --token-file that token is sent to SOURCE.`)
 	t.addFolderFlags(cmd, "public key, or its file, that has signed the feed; may be repeated")
 	cmd.RunE = t.verb(false, func(ctx context.Context, s *session, args []string) error {
 		c, err := folderConfig(s)

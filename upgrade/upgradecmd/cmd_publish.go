@@ -179,8 +179,8 @@ func runPublish(ctx context.Context, s *session, args []string) error {
 	}
 	defer f.Close()
 	s.reporter.doing("packing and signing")
-	release, added, err := f.Add(ctx, d)
-	if err == nil && added {
+	release, changed, err := f.Add(ctx, d)
+	if err == nil && changed {
 		err = cmp.Or(context.Cause(ctx), f.Save())
 	}
 	if err != nil {
@@ -190,12 +190,24 @@ func runPublish(ctx context.Context, s *session, args []string) error {
 	for _, a := range release.Archives {
 		steps = append(steps, step{word: "archive", text: a.Path + ", " + term.SizeText(a.Size)})
 	}
-	text := fmt.Sprintf("%s in %s, counter %d", release.Version, strings.Join(release.Channels, " and "), release.Counter)
-	if r.Release = &release; !added {
+	text := fmt.Sprintf("%s in %s, counter %d", release.Version, channelsOf(release), release.Counter)
+	if r.Release = &release; !changed {
 		text += ", as it was before; the feed is not changed"
 	}
 	s.sayFeed(f, r, append(steps, step{word: "published", text: text})...)
 	return nil
+}
+
+// channelsOf says where r is offered.
+func channelsOf(r feed.Release) string {
+	switch text := strings.Join(r.Channels, " and "); {
+	case r.Withdrawn != "":
+		return text + ", but withdrawn"
+	case r.Paused:
+		return text + ", but paused"
+	default:
+		return text
+	}
 }
 
 // draft finds out what is to be published.

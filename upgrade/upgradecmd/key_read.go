@@ -84,7 +84,7 @@ func unlockKey(ctx context.Context, s *session, name, text string, several bool)
 		return key, wrongPassword(from, password)
 	}
 	if !s.asks() {
-		return key, usagef("the key has a password, and there is no terminal to ask for it on: give --password-file FILE")
+		return key, usagef("the key has a password, and there is no terminal to ask for it on: give --password-file FILE, or --password-env NAME")
 	}
 	s.reporter.doing("")
 	if password, err = s.askSecret(ctx, "Password of "+term.Clean(name)+": "); err != nil {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 
 	"github.com/leaderlast/leaderlast/upgrade/internal/download"
@@ -49,12 +48,13 @@ func (s *session) readInput(ctx context.Context, to io.Writer) error {
 		return usagef("- stands for an archive on the standard input, and that is a terminal")
 	}
 	s.reporter.doing("reading the standard input")
-	_, err := s.read(ctx, func() (string, error) {
-		n, err := io.Copy(to, io.LimitReader(s.cmd.InOrStdin(), maxSpooled+1))
-		if err == nil && (n == 0 || n > maxSpooled) {
-			err = fmt.Errorf("the standard input has %d bytes, and so no archive: %w", n, fs.ErrInvalid)
-		}
+	var n int64
+	_, err := s.read(ctx, func() (_ string, err error) {
+		n, err = io.Copy(to, io.LimitReader(s.cmd.InOrStdin(), maxSpooled+1))
 		return "", err
 	})
+	if err == nil && (n == 0 || n > maxSpooled) {
+		return usagef("- stands for an archive on the standard input, and that is empty, or has more than 4 GiB")
+	}
 	return err
 }

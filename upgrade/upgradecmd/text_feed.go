@@ -11,6 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/feed"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -111,7 +112,7 @@ func availableText(v term.View, f api.StatusFeed) []string {
 			lines = append(lines, whyLines(v, "  waits", w)...)
 		}
 		for line := range strings.Lines(r.Notes) { // the bar keeps them from passing for our own words
-			lines = append(lines, term.Wrap("  | ", "  | ", term.Clean(strings.TrimRight(line, "\n")), v.Width)...)
+			lines = append(lines, term.Wrap("  | ", "  | ", feed.PlainText(line), v.Width)...)
 		}
 	}
 	if more := len(f.Releases) - maxShown; more > 0 {

@@ -172,7 +172,7 @@ func TestStaysUnhealthy(t *testing.T) {
 		s.faults.Store("unready m3", true)
 		s.after(10 * time.Minute)
 		s.runs(allOld, 1)
-		if by := s.Machines["m1"].Run().By; !strings.Contains(by, "1.1.0 has not been ready on m3 for 5m0s") {
+		if by := s.Machines["m1"].Run().By; by != "the bake time (1.1.0 has not been ready on m3 for 5m0s)" {
 			t.Errorf("by %s", by)
 		}
 	})
@@ -272,5 +272,41 @@ func TestNextUpgrade(t *testing.T) {
 		s.crash("m2", 3)
 		s.after(10 * time.Minute)
 		s.runs("m1 1.2.0, m2 1.2.0, m3 1.2.0", 1)
+	})
+}
+
+// A watcher leaves the journal so, and the previous binary goes on with the bake time.
+func TestAfterTheWatcherWentBack(t *testing.T) {
+	play(t, three[:1], func(t *testing.T, s *scene) {
+		s.crash("m1", 3)
+		s.Must(s.At("m1").Journalize(func(j *journal.Journal) { j.Bake.Running = false }))
+		s.after(5 * time.Minute)
+		s.runs("m1 1.0.0", 0)
+		s.alarmed("went back to 1.0.0")
+	})
+}
+
+func TestCrashesWhileTheNextTurnPrepares(t *testing.T) {
+	play(t, three[:1], func(t *testing.T, s *scene) {
+		for range 3 {
+			s.Must(s.At("m1").Journalize(func(j *journal.Journal) { *j = j.Closed(); j.Phase = journal.PhaseClaimed }))
+			s.crash("m1", 1)
+		}
+		s.runs("m1 1.0.0", 0)
+	})
+}
+
+func TestCanaryAfterAnEarlierRollback(t *testing.T) {
+	play(t, three, func(t *testing.T, s *scene) {
+		s.Back("1.0.0")
+		enginetest.Stage(t, s.At("m1"), "1.1.0")
+		_, err := s.At("m1").Start(s.Ctx, upgrade.StartOptions{PauseAfter: 1})
+		s.Must(err)
+		s.after(2 * time.Minute)
+		for _, id := range three {
+			s.faults.Store("unready "+id, true)
+		}
+		s.after(15 * time.Minute)
+		s.runs(allOld, 2)
 	})
 }

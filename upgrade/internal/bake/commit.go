@@ -51,15 +51,20 @@ func (m *Monitor) EndAll(ctx context.Context, v decide.View, answers map[string]
 }
 
 // Describe says what a bake time of that length means for an upgrade of the members of v, a sentence each. With
-// earlier, the new binary has an earlier version of the library.
-func Describe(v decide.View, length time.Duration, to string, earlier bool) []string {
+// earlier, the new binary has an earlier version of the library. With copies, the library keeps copies of the data.
+// With stays, StartLimit forbids going back.
+func Describe(v decide.View, length time.Duration, to string, earlier, copies, stays bool) []string {
 	switch {
 	case length <= 0:
 		return nil
 	case earlier:
 		return []string{to + " has an earlier version of the library, which knows no bake time: it is not watched after the run"}
 	}
-	text := []string{"after the run " + to + " is watched for " + length.String() + ", and rolled back once if it keeps crashing or stays unhealthy"}
+	watched := "after the run " + to + " is watched for " + length.String()
+	if stays {
+		return []string{watched + "; a failure only raises the alarm, since StartLimit says that nothing is put back by itself"}
+	}
+	text := []string{watched + ", and rolled back once if it keeps crashing or stays unhealthy"}
 	var old []string
 	for _, member := range v.Members {
 		if id := string(member.ID); id != v.Self && v.Reports[id].Version != "" && !v.Supports(id, decide.FeatureBake) {
@@ -69,6 +74,9 @@ func Describe(v decide.View, length time.Duration, to string, earlier bool) []st
 	if len(old) > 0 {
 		text = append(text, "with an earlier version of the library, "+strings.Join(old, " and ")+" cannot keep the bake time in a retry, "+
 			"nor ask for the rollback or raise the alarm after going back: the other members do that")
+		if copies {
+			text = append(text, "that version might replace the data by their copy, so a failure there only raises the alarm")
+		}
 	}
 	return text
 }

@@ -91,7 +91,8 @@ func (m *Monitor) left(b journal.Bake) time.Duration {
 	return b.Left - m.spent
 }
 
-// edit changes the bake time b in the journal, unless that has ended meanwhile.
+// edit changes the bake time b in the journal, unless that has ended meanwhile. change must not read the journal,
+// which is locked.
 func (m *Monitor) edit(b journal.Bake, change func(*journal.Bake)) {
 	next := b
 	if change(&next); next == b {
@@ -173,9 +174,9 @@ func (m *Monitor) count(b journal.Bake, passed time.Duration) {
 		m.spent = 0
 	}
 	m.mu.Unlock()
-	lapses := time.Now().Add(b.Time + Grace).UTC()
+	lapses, baking := time.Now().Add(b.Time+Grace).UTC(), m.c.Started.Baking()
 	m.edit(b, func(b *journal.Bake) {
-		switch b.Running = b.Running || m.c.Started.Baking() && !m.c.Started.Ending(); {
+		switch b.Running = b.Running || baking && !m.c.Started.Ending(); {
 		case rolling && (b.Left != b.Time || lapses.Sub(b.Lapses) > time.Minute):
 			b.Left, b.Lapses = b.Time, lapses
 		case due:

@@ -99,7 +99,7 @@ func (m *Monitor) rollBack(ctx context.Context, b journal.Bake, fault string) st
 		return "it is being rolled back"
 	case !v.AnyRuns(b.Version):
 		return ""
-	case rolledBack(history, b):
+	case (!ours || r.Status != tracking.Working) && rolledBack(history, b): // a run enters the history when it ends
 		return "its rollback has not brought all members back, and is not tried again"
 	case r.Status == tracking.Working && !ours:
 		return not + "another upgrade is under way"
@@ -111,7 +111,8 @@ func (m *Monitor) rollBack(ctx context.Context, b journal.Bake, fault string) st
 				return fmt.Sprintf("%s%s does not trust %s any more, which has signed %s", not, member.ID, strings.Join(keys, " and "), way.To)
 			}
 		}
-		o := api.RollbackOptions{By: "the bake time (" + fault + ")", To: way.To, Now: r.Status == tracking.Working}
+		what, _, _ := strings.Cut(fault, ": ") // an error of the application is not for all who see the status
+		o := api.RollbackOptions{By: "the bake time (" + what + ")", To: way.To, Now: r.Status == tracking.Working}
 		if ours {
 			o.Skip, o.AllowOutage, o.Forget = r.Overrides, r.Rules.AllowOutage, slices.DeleteFunc(slices.Clone(r.Forgotten), v.Healthy)
 		}

@@ -49,8 +49,8 @@ func (s *Set) Prepare(start Start) error {
 	}
 	if start.Baked {
 		k, _ := l.latest(s.Version)
-		if v, _ := s.judge(l, k.path); v.bad != nil {
-			return v.bad
+		if v, err := s.judge(l, k.path); err != nil || v.bad != nil {
+			return cmp.Or(err, v.bad)
 		}
 	}
 	if start.UpgradedFrom == "" {

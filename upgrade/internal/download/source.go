@@ -136,16 +136,17 @@ type response struct {
 }
 
 func openFile(path string, offset int64) (*response, error) {
+	const remedy = "see that the file is there, and can be read; the address of a web server begins with https://"
 	info, err := os.Stat(path)
 	if err == nil && !info.Mode().IsRegular() { // to open a pipe would block
 		err = errors.New("it is no regular file")
 	}
 	if err != nil {
-		return nil, &failure{err: err}
+		return nil, &failure{err: err, remedy: remedy}
 	}
 	f, err := os.Open(path)
 	if err != nil {
-		return nil, &failure{err: err}
+		return nil, &failure{err: err, remedy: remedy}
 	}
 	return &response{ReadCloser: struct {
 		io.Reader

@@ -189,7 +189,8 @@ func (x *facts) pick(against func(feed.Release) *tracking.Waiting) (*feed.Releas
 		switch why := against(r); {
 		case why == nil:
 			return &r, nil
-		case best == nil, best.Reason == reasons.RequiredFirst, !why.Until.IsZero() && (best.Until.IsZero() || why.Until.Before(best.Until)):
+		case best == nil, best.Reason == reasons.RequiredFirst, why.Reason == reasons.AwaitsCommit,
+			!why.Until.IsZero() && (best.Until.IsZero() || why.Until.Before(best.Until)):
 			best = why
 		}
 	}

@@ -382,6 +382,11 @@ func TestNeverAgain(t *testing.T) {
 			s.Unstage()
 			s.policy(atOnce)
 		}},
+		"fetched and unstaged by a person": {story: func(s *scene) {
+			s.Must(s.fetch("m2", ""))
+			s.Unstage()
+			s.policy(atOnce)
+		}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			play(t, three, c.edit, func(t *testing.T, s *scene) {

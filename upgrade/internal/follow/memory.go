@@ -36,8 +36,11 @@ func seenKey(r feed.Release) string {
 
 func (f *Follower) memoryPath() string { return filepath.Join(f.c.Dir, "feed.json") }
 
-// recall reads this machine's file, once. mu is held.
+// recall reads this machine's file, once, and forgets the feed if the operator has removed it. mu is held.
 func (f *Follower) recall() {
+	if _, err := os.Stat(f.memoryPath()); f.stored && errors.Is(err, fs.ErrNotExist) {
+		f.signed, f.memory.File, f.stored = nil, nil, false
+	}
 	if f.recalled || f.c.Dir == "" {
 		return
 	}
@@ -86,9 +89,6 @@ func (f *Follower) accept(file []byte, seen map[string]time.Time) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.recall()
-	if _, err := os.Stat(f.memoryPath()); f.stored && errors.Is(err, fs.ErrNotExist) { // the operator has moved to another feed
-		f.signed = nil
-	}
 	if f.signed != nil {
 		if err := s.Follows(f.signed, f.memoryPath()); err != nil {
 			return err

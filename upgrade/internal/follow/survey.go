@@ -181,8 +181,11 @@ func (s *survey) recallRuns(history []tracking.Ending) {
 			s.tried[version] = "was put back on " + id
 		}
 	}
-	if job, r := s.shared.Download, s.run; job != nil && job.By == autoBy && job.Run == r.ID && r.ID != "" &&
-		r.Status == tracking.None && r.Started.IsZero() {
+	job, r := s.shared.Download, s.run
+	if job == nil || r.Status != tracking.None || !r.Started.IsZero() || r.Archive.Version != job.Version {
+		return
+	}
+	if job.Run == r.ID || job.Failed != nil && job.Failed.Reason != reasons.StoreFull { // the latter while the members fetched it
 		s.tried[job.Version] = "was unstaged by a person"
 	}
 }

@@ -24,7 +24,7 @@ func (s *Started) Ending() bool { return s.ending.Load() }
 // startBaking counts the crash before this start, if there was one, and rolls back if that was one too many. It
 // reports whether the start is one in a bake time.
 func (s *Started) startBaking() (bool, error) {
-	if j := s.Ledger.Now(); !j.Bake.Watches(s.Identity.Version) || !j.Idle() {
+	if j := s.Ledger.Now(); !j.Bake.Watches(s.Identity.Version) || !j.Bakes() {
 		return false, nil
 	}
 	if s.beside = s.Lock.Besides(); s.beside {

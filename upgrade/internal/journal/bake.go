@@ -58,3 +58,7 @@ func (b Bake) Crashing() string {
 func (b Bake) OfServer(args []string) bool {
 	return b.Active() && (&Guard{ArgsSum: b.ArgsSum}).OfServer(args)
 }
+
+// Bakes reports whether the crashes of the binary in place count. They also do while the next turn only prepares, or a
+// server that can no longer start would never go back.
+func (j Journal) Bakes() bool { return j.Bake.Active() && (j.Idle() || j.Phase == PhaseClaimed) }

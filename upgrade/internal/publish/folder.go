@@ -64,7 +64,7 @@ func Open(ctx context.Context, c Config) (_ *Folder, err error) {
 			return nil, &api.Refusal{Kind: api.Conflict, Reason: reasons.FeedExists, Message: f.Path() + " is there already",
 				Remedy: "leave out --new"}
 		}
-		f.Feed = feed.Feed{Product: c.Product, Serial: uint64(time.Now().Unix()), CounterBase: c.CounterBase}
+		f.Feed = feed.Feed{Product: c.Product, CounterBase: c.CounterBase}
 		return f, nil
 	}
 	signed, err := read(ctx, f.Path(), c.Product, slices.Concat(c.Trusted, f.publicKeys()))
@@ -141,9 +141,11 @@ func (f *Folder) Save() error {
 		lifetime = f.Feed.Expires.Sub(f.Feed.Issued)
 	}
 	if f.Feed.Issued, f.Feed.Expires = now, f.c.Expires; f.c.Expires.IsZero() {
-		f.Feed.Expires = now.Add(lifetime)
+		if f.Feed.Expires = now.Add(lifetime); lifetime < 7*24*time.Hour {
+			f.warn("the feed lasts as long as last time, which is less than a week: --expires gives it longer")
+		}
 	}
-	f.Feed.Serial++
+	f.Feed.Serial = max(f.Feed.Serial+1, uint64(now.Unix()))
 	file, err := feed.Sign(f.Feed, f.c.Keys)
 	for no := new(api.Refusal); errors.As(err, &no) && no.Reason == reasons.FeedTooLarge; file, err = feed.Sign(f.Feed, f.c.Keys) {
 		if !f.shrink() {

@@ -2,6 +2,7 @@ package publish
 
 import (
 	"context"
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -9,6 +10,8 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/durable"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/download"
 	"github.com/leaderlast/leaderlast/upgrade/internal/feed"
 )
@@ -21,6 +24,9 @@ func Mirror(ctx context.Context, source *download.Source, c Config, fetching fun
 		return nil, err
 	}
 	signed, err := feed.Open(file, c.Product, c.Trusted)
+	if no := new(api.Refusal); errors.As(err, &no) && no.Reason == reasons.FeedUntrusted {
+		no.Remedy = "give --pub the key that the maintainer has announced"
+	}
 	if err != nil {
 		return nil, err
 	}

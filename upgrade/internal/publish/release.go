@@ -18,6 +18,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/scan"
 	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/feed"
@@ -37,9 +38,9 @@ type Draft struct {
 	ArchiveURL string // of a folder that has the archives too; may be ""
 }
 
-// Add writes the archives of d, and adds it to the feed, which Save writes. added is false if the feed has this very
-// release already.
-func (f *Folder) Add(ctx context.Context, d Draft) (r feed.Release, added bool, err error) {
+// Add writes the archives of d, and adds it to the feed, which Save writes. If the feed has these very archives already,
+// only their notes and URLs are corrected.
+func (f *Folder) Add(ctx context.Context, d Draft) (r feed.Release, changed bool, err error) {
 	m := &d.Manifest
 	if m.Counter, err = f.Counter(m.Version, m.Counter); err != nil {
 		return r, false, err
@@ -64,7 +65,8 @@ func (f *Folder) Add(ctx context.Context, d Draft) (r feed.Release, added bool, 
 	if old != nil && !slices.EqualFunc(old.Archives, r.Archives, same) {
 		return r, false, &api.Refusal{Kind: api.Conflict, Reason: reasons.ReleaseExists,
 			Message: old.Version + " is published already, with other programs or signatures",
-			Remedy:  "publish this build as a new version; if the published one is bad: feed withdraw"}
+			Remedy: "publish this build as a new version, and if the published one is bad: feed withdraw. " +
+				"A rebuild is the same only without the date in its ldflags"}
 	}
 	for _, a := range r.Archives {
 		if err := f.place(filepath.Join(work, path.Base(a.Path)), a); err != nil {
@@ -72,10 +74,44 @@ func (f *Folder) Add(ctx context.Context, d Draft) (r feed.Release, added bool, 
 		}
 	}
 	if old != nil {
-		return *old, false, nil
+		if !slices.Contains(old.Channels, r.Channels[0]) || r.RolloutHours != 0 && r.RolloutHours != old.RolloutHours {
+			f.warn("channel and roll-out of a published release stay as they are: feed promote changes them")
+		}
+		changed = correct(old, r)
+		return *old, changed, nil
 	}
+	known := func(other feed.Release) bool { return slices.Contains(other.Channels, d.Channel) }
+	if !slices.Contains([]string{"", feed.Stable, "beta"}, d.Channel) && !slices.ContainsFunc(f.Feed.Releases, known) {
+		f.warn("the channel %s is new: only servers that name it in their policy see this release", d.Channel)
+	}
+	f.checkKeys(d.Files)
 	f.insert(r)
 	return r, true, nil
+}
+
+// correct gives old the notes and URLs that r has, and reports whether one differed.
+func correct(old *feed.Release, r feed.Release) (changed bool) {
+	set := func(text *string, to string) {
+		if to != "" && to != *text {
+			*text, changed = to, true
+		}
+	}
+	set(&old.Notes, r.Notes)
+	for i, a := range r.Archives {
+		set(&old.Archives[i].URL, a.URL)
+	}
+	return changed
+}
+
+// checkKeys warns if no file names a key that signs it. Most programs have the keys that they trust built in.
+func (f *Folder) checkKeys(files []archive.PackFile) {
+	for _, k := range f.c.Keys {
+		if files == nil || slices.ContainsFunc(files, func(file archive.PackFile) bool { return scan.File(file.Path, k.Public().String()) }) {
+			return
+		}
+	}
+	f.warn("the program does not have the key %s in it, which signs this release: servers take it only if they have that key "+
+		"from elsewhere. If it is the wrong key, do not copy this feed to its host", f.c.Keys[0].ID())
 }
 
 // insert puts r in its place, and warns if that is behind a newer release.

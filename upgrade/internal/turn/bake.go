@@ -41,7 +41,7 @@ func (c *Checker) NoWayBack(ctx context.Context) string {
 		return target.OldVersion + " cannot read the data any more"
 	case len(revoked) > 0:
 		return fmt.Sprintf("%s was signed by %s, which is not trusted any more", target.OldVersion, strings.Join(revoked, " and "))
-	case c.Data != nil && !c.Data.files.NoCopy && c.Data.files.Format == nil && c.Data.previousIsEarlier():
+	case c.Data.Copies() && c.Data.previousIsEarlier():
 		return target.OldVersion + " has an earlier version of the library, and might replace the data by their copy"
 	case c.c.Readable == nil:
 		return ""

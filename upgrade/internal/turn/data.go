@@ -53,6 +53,9 @@ func (d *Data) Status() *api.StatusData {
 	return &s
 }
 
+// Copies reports whether the data are copied for a trial.
+func (d *Data) Copies() bool { return d != nil && !d.files.NoCopy }
+
 // previousIsEarlier reports whether there is a previous binary, with an earlier version of the library.
 func (d *Data) previousIsEarlier() bool {
 	target := d.started.Ledger.Now().Target()

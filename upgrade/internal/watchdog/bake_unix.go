@@ -40,7 +40,7 @@ func (w *watcher) restart(fate unix.WaitStatus, signals <-chan os.Signal) int {
 		return 0
 	}
 	why := ""
-	if j.Idle() { // or else a turn or the command put-back has changed the files, and the next start sees to that
+	if j.Bakes() { // or else a turn or the command put-back has changed the files, and the next start sees to that
 		if err = s.Ledger.Note(func(j *journal.Journal) { j.Bake.Crashes, j.Bake.Running = j.Bake.Crashes+1, false }); err == nil {
 			why, err = s.FailBake(ctx)
 		}
@@ -62,10 +62,11 @@ func (w *watcher) restart(fate unix.WaitStatus, signals <-chan os.Signal) int {
 		}
 	}
 	env := w.env
-	if why == "" && j.Idle() {
+	if why == "" && j.Bakes() {
 		if next, err := Start(ctx, s, w.Config); err != nil {
 			w.complain(fmt.Errorf("its next start is not watched: %w", err))
 		} else {
+			_ = s.Ledger.Note(func(j *journal.Journal) { j.Bake.Watcher = next.Watcher }) // for the command put-back to name
 			s.Life.Set(next)
 			s.Life.Hand()
 			env = append(env, guard.LifeEnv+"="+startup.Getenv(guard.LifeEnv))

@@ -236,7 +236,9 @@ func (w *watcher) run(heard <-chan message, signals <-chan os.Signal) int {
 			}
 		case <-signals:
 			asked = true
-			w.lent.release()
+			if w.lent.release(); w.Bake { // a server that only reloads starts another watcher
+				return 0
+			}
 		case <-look.C:
 			if w.letGoOfClosed(); w.Bake && !w.bakes() {
 				return 0
