@@ -137,19 +137,22 @@ func bakeTime(q url.Values) (time.Duration, error) {
 
 // Available says what the feed offers. The server asks its source first, if the caller has the right run.
 func (c *Client) Available(ctx context.Context) (f api.StatusFeed, err error) {
-	return f, c.askFeed(ctx, question{method: http.MethodPost, path: "system/upgrade/available"}, nil, &f)
+	err = c.askFeed(ctx, question{method: http.MethodPost, path: "system/upgrade/available"}, nil, &f)
+	return f, err
 }
 
 // Fetch has the cluster download and stage a release of the feed. It returns once that is on record: the status shows
 // how it goes on. The server ignores By and Wait.
 func (c *Client) Fetch(ctx context.Context, o api.FetchOptions) (d api.FeedDownload, err error) {
 	q := question{method: http.MethodPost, path: "system/upgrade/latest", changes: true}
-	return d, c.askFeed(ctx, q, latestBody{o.Version, o.Skip, o.Forget}, &d)
+	err = c.askFeed(ctx, q, latestBody{o.Version, o.Skip, o.Forget}, &d)
+	return d, err
 }
 
 // SetPolicy says what the cluster does by itself, and returns p with its defaults.
 func (c *Client) SetPolicy(ctx context.Context, p api.FeedPolicy) (set api.FeedPolicy, err error) {
-	return set, c.askFeed(ctx, question{method: http.MethodPost, path: "system/upgrade/auto", changes: true}, p, &set)
+	err = c.askFeed(ctx, question{method: http.MethodPost, path: "system/upgrade/auto", changes: true}, p, &set)
+	return set, err
 }
 
 func (c *Client) askFeed(ctx context.Context, q question, body, into any) (err error) {

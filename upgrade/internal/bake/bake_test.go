@@ -73,7 +73,8 @@ func (s *scene) runs(versions string, rollbacks int) {
 		}
 	}
 	if got := s.Versions(); got != versions || n != rollbacks {
-		s.T.Fatalf("%s after %d rollbacks, want %s after %d; alarm: %q\n%s", got, n, versions, rollbacks, s.alarms(), s.Machines["m1"].Transcript())
+		s.T.Fatalf("%s after %d rollbacks, want %s after %d; alarm: %q\n%s", got, n, versions, rollbacks, s.alarms(),
+			s.Machines["m1"].Transcript())
 	}
 }
 

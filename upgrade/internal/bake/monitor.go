@@ -51,6 +51,7 @@ type Config struct {
 type Monitor struct {
 	c      Config
 	wakeup chan struct{}
+	looks  int // calls of othersFault
 
 	mu    sync.Mutex
 	spent time.Duration // of the time left in the journal

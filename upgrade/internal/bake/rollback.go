@@ -60,7 +60,8 @@ func (m *Monitor) judge(ctx context.Context, fault string, outage bool) {
 func (m *Monitor) othersFault(ctx context.Context, b journal.Bake) string {
 	members, err := m.c.Cluster.Members(ctx)
 	i := slices.IndexFunc(members, func(member cluster.Member) bool { return string(member.ID) == m.c.Self })
-	if err != nil || len(members) < 2 || i < 0 || i > 1 && !members[i].Leader {
+	// The members take turns, about three at a time, so that the work does not grow with the square of their number.
+	if m.looks++; err != nil || len(members) < 2 || i < 0 || (m.looks+i)%max(1, len(members)/3) != 0 {
 		return ""
 	}
 	if r := m.c.LastRun(); r.Chain() != b.Run || r.Status == tracking.Working {
@@ -94,6 +95,7 @@ func (m *Monitor) rollBack(ctx context.Context, b journal.Bake, fault string) st
 	}
 	answers, r := m.c.Peers.Versions(ctx, v), v.Run
 	ours := r.Chain() == b.Run
+	silent := func(o cluster.Member) bool { return string(o.ID) != m.c.Self && answers[string(o.ID)].Member == "" }
 	switch way := v.WayBack(); {
 	case r.Kind == tracking.KindRollback && r.Status == tracking.Working || r.GoesBack():
 		return "it is being rolled back"
@@ -103,6 +105,8 @@ func (m *Monitor) rollBack(ctx context.Context, b journal.Bake, fault string) st
 		return "its rollback has not brought all members back, and is not tried again"
 	case r.Status == tracking.Working && !ours:
 		return not + "another upgrade is under way"
+	case (way.To == "" || way.To == b.Version) && slices.ContainsFunc(v.Members, silent): // as all are just after a start
+		return "its rollback waits until the members answer"
 	case way.To == "" || way.To == b.Version:
 		return not + "there is no version that all members can go back to"
 	default:
@@ -117,7 +121,7 @@ func (m *Monitor) rollBack(ctx context.Context, b journal.Bake, fault string) st
 			o.Skip, o.AllowOutage, o.Forget = r.Overrides, r.Rules.AllowOutage, slices.DeleteFunc(slices.Clone(r.Forgotten), v.Healthy)
 		}
 		if _, err := m.c.Rollback(ctx, o); err != nil {
-			return not + err.Error()
+			return "it is not rolled back yet: " + err.Error()
 		}
 		return "it is being rolled back"
 	}

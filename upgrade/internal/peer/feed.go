@@ -3,6 +3,7 @@ package peer
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -48,6 +49,9 @@ func (o *Others) Feed(ctx context.Context, m cluster.Member, fresh bool) (f api.
 // RequireFeed is RequireAnswer, and also refuses if a member would ignore the policy once it leads.
 func (o *Others) RequireFeed(ctx context.Context, v decide.View) error {
 	if err := o.RequireAnswer(ctx, v, 0); err != nil {
+		if no := new(api.Refusal); errors.As(err, &no) && no.Reason == reasons.MemberUnhealthy {
+			no.Remedy = "bring it back, or remove it from the cluster" // a policy cannot leave a member out
+		}
 		return err
 	}
 	for _, a := range o.reports(ctx, v.Members) {
