@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"testing"
 	"time"
 
@@ -140,4 +141,56 @@ func toldBy(t *testing.T, status []byte) told {
 		got.Members += fmt.Sprintf("%s runs %s and keeps %s; ", m.ID, m.Version, keeps)
 	}
 	return got
+}
+
+// One member has this library and starts the upgrade, which a released commit coordinates. Another crashes in the bake
+// time and goes back to that commit, which cannot say why. The others follow.
+func TestEarlierBake(t *testing.T) {
+	if testing.Short() || isPlain() {
+		t.Skip("builds an earlier version, and upgrades a cluster of it: try -raftserver.full -run TestEarlierBake")
+	}
+	t.Parallel()
+	committest.Each(t, func(t *testing.T, commit string) {
+		ctx, d := t.Context(), newTestDemo(t)
+		must := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		runs := func(n *node, version string) {
+			t.Helper()
+			limit, cancel := context.WithTimeout(ctx, waitLimit)
+			defer cancel()
+			for i, err := n.info(limit, n.fresh); err != nil || i.Version != version; i, err = n.info(limit, n.fresh) {
+				must(wait.For(limit, 50*time.Millisecond))
+			}
+		}
+		now := filepath.Join(d.Dir, "release", "bin", runtime.GOOS, runtime.GOARCH, product)
+		must(copyFile(committest.Build(t, t.TempDir(), commit, "examples/raftserver", "main.version="+demoOld), d.Program))
+		must(d.Build(ctx, now, module, "main.version="+demoNew))
+		must(d.sign(ctx))
+		must(d.start(ctx))
+		must(d.healthy(ctx))
+		crashing, first := d.nodes[0], d.nodes[2]
+		first.stop()
+		must(d.Build(ctx, first.program, module, "main.version="+demoOld))
+		must(first.start())
+		must(d.healthy(ctx))
+		for _, line := range []string{"stage " + d.archive, "plan --bake-time 1h", "start --bake-time 1h --watch"} {
+			out, err := d.order(t, now, first, strings.Fields(line)...)
+			if err != nil || strings.HasPrefix(line, "plan") && !strings.Contains(string(out), "earlier version of the library") {
+				t.Fatalf("%s: %v\n%s", line, err, out)
+			}
+		}
+		for range 3 {
+			runs(crashing, demoNew)
+			p := crashing.running()
+			crashing.kill()
+			<-p.Ended
+		}
+		for _, n := range d.nodes {
+			runs(n, demoOld)
+		}
+	})
 }

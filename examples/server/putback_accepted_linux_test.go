@@ -34,7 +34,7 @@ func accepted(t *testing.T, commit string, start func(*hosted)) *hosted {
 }
 
 // says fails unless a command has written all of want, wherever it broke its lines.
-func says(t *testing.T, out string, want ...string) {
+func says(t testing.TB, out string, want ...string) {
 	t.Helper()
 	for _, text := range want {
 		if !strings.Contains(strings.Join(strings.Fields(out), " "), text) {

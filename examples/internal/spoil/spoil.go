@@ -41,7 +41,7 @@ const (
 	NoCatchUp  Way = "no-catch-up" // a member that does not apply what the others have agreed upon
 	StopPanics Way = "stop-panics" // panics when it is to close its data for the next version
 
-	EndsAccepted Way = "ends-accepted" // ends with status 3 a moment after its trial, and after each later start
+	EndsAccepted Way = "ends-accepted" // ends with status 3 a moment after its trial, and before Boot at each later start
 )
 
 // ways are all that there are.
@@ -56,6 +56,9 @@ var ways = map[Way]string{
 
 // late is after how long a version that is EndsLate ends.
 const late = 2 * time.Second
+
+// acceptedMark is the file in the working directory by which a version that is EndsAccepted knows to end before Boot.
+const acceptedMark = "spoilt-accepted"
 
 // status is that with which a spoilt version ends.
 const status = 3
@@ -86,6 +89,10 @@ func (p *Program) Begin() error {
 	switch p.way {
 	case EndsBeforeBoot:
 		p.end()
+	case EndsAccepted:
+		if _, err := os.Stat(acceptedMark); err == nil {
+			p.end()
+		}
 	case NoCapabilities:
 		if err := dropCapabilities(); err != nil {
 			return p.err(err)
@@ -161,6 +168,7 @@ func (p *Program) Attach(c *upgrade.Config) {
 			if confirm != nil {
 				confirm()
 			}
+			_ = os.WriteFile(acceptedMark, nil, 0o644)
 			time.AfterFunc(late/2, p.end)
 		}
 	}

@@ -1,0 +1,133 @@
+package main
+
+import (
+	"net/http"
+	"os"
+	"regexp"
+	"syscall"
+	"testing"
+
+	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/upgrade"
+)
+
+// baking is a server that start has started, in the bake time of b.
+func baking(t *testing.T, b build, start func(*hosted)) *hosted {
+	if testing.Short() {
+		t.Skip("builds two versions")
+	}
+	h := install(t, t.TempDir(), os.Getuid(), os.Getgid())
+	h.env, h.args = unsupervised(h.marked()), []string{"--bake-time", "1h"}
+	start(h)
+	h.upgradeTo(b, 2)
+	h.put("key", "written by a client")
+	return h
+}
+
+// alarm waits until version serves what a client has written, with an alarm that says want.
+func (h *hosted) alarm(version, want string) {
+	h.t.Helper()
+	var s upgrade.Status
+	h.until(version+" serves with an alarm", func() bool {
+		var err error
+		s, err = h.client().Status(h.t.Context())
+		return err == nil && s.Members[0].Version == version && s.Members[0].Bake != nil && s.Members[0].Bake.Alarm != ""
+	})
+	says(h.t, s.Members[0].Bake.Alarm, want)
+	says(h.t, h.get("key"), "written by a client")
+}
+
+// watcher waits until the server has another watcher than not, and returns both.
+func (h *hosted) watcher(not int) (server, watcher int) {
+	h.t.Helper()
+	watches := regexp.MustCompile(`through its bake time`)
+	h.until("the server is watched", func() bool {
+		all := h.alive()
+		for pid, line := range all {
+			if watches.MatchString(line) && pid != not && len(all) == 2 {
+				watcher = pid
+			}
+		}
+		_, err := h.client().Status(h.t.Context())
+		return watcher != 0 && err == nil
+	})
+	return h.info().PID, watcher
+}
+
+func TestBakeWithoutASupervisor(t *testing.T) {
+	t.Parallel()
+	h := baking(t, build{version: "1.1.0"}, (*hosted).serve)
+	_, watcher := h.watcher(0)
+	syscall.Kill(watcher, syscall.SIGHUP) // as killall does, for a reload
+	for range 3 {
+		var server int
+		server, watcher = h.watcher(watcher)
+		h.holds("1.1.0")
+		killed(t, server)
+	}
+	h.alarm("1.0.0", "1.1.0 crashed 3 times in its bake time")
+	h.holds("1.0.0")
+	h.until("nobody watches the previous version", func() bool { return len(h.alive()) == 1 })
+}
+
+func TestBakeEndsOnRequest(t *testing.T) {
+	long(t)
+	t.Parallel()
+	h := baking(t, build{version: "1.1.0"}, (*hosted).serve)
+	for range 4 {
+		h.watcher(0)
+		h.cmd.Process.Signal(syscall.SIGTERM)
+		h.gone()
+		h.serve()
+	}
+	h.watcher(0)
+	h.holds("1.1.0")
+	h.operate(0, "commit", "--yes")
+	h.until("the watcher has ended", func() bool { return len(h.alive()) == 1 })
+}
+
+// A supervisor starts a version again and again that no longer comes to Boot.
+func TestBakeUnderASupervisor(t *testing.T) {
+	long(t)
+	t.Parallel()
+	h := install(t, t.TempDir(), os.Getuid(), os.Getgid())
+	h.env, h.args = append(h.marked(), "SUPERVISOR_ENABLED=1"), []string{"--bake-time", "1h"}
+	s := h.supervise(0)
+	h.put("key", "written by a client")
+	h.upload("system/upgrade/stage", packedAs(t, build{version: "1.1.0", spoilt: spoil.EndsAccepted}, 2, h.key, nil)).ok(t, http.StatusCreated)
+	h.run()
+	h.alarm("1.0.0", "1.1.0 crashed 3 times in its bake time")
+	if ends := s.ended(); len(ends) != 3 {
+		t.Errorf("the server has ended so: %q", ends)
+	}
+}
+
+// What clients have written is never replaced by its copy, even if it shows too late that the previous version
+// cannot read it.
+func TestBakeKeepsTheData(t *testing.T) {
+	long(t)
+	t.Parallel()
+	for name, known := range map[string]bool{"known before": true, "found out by the previous version": false} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			h := baking(t, build{version: "1.1.0", format: "2"}, func(h *hosted) {
+				h.env = append(h.env, "SUPERVISOR_ENABLED=1")
+				h.serve()
+			})
+			for range 3 {
+				if h.kill(); !known {
+					journal, err := os.ReadFile(h.beside(".kvd.upgrade.json"))
+					if err != nil {
+						t.Fatal(err)
+					}
+					write(t, h.beside(".kvd.upgrade.json"), regexp.MustCompile(`"no_way":"[^"]*"`).ReplaceAllString(string(journal), `"no_way":""`))
+				}
+				h.serve()
+			}
+			h.alarm("1.1.0", "it is not rolled back: 1.0.0 cannot read the data")
+			if s, err := h.client().Status(t.Context()); err != nil || s.Members[0].Bake.Crashes != 3 {
+				t.Errorf("%v, %+v", err, s.Members[0].Bake)
+			}
+		})
+	}
+}
