@@ -57,6 +57,7 @@ func TestPageStates(t *testing.T) {
 		buttons     string
 	}{
 		{"none", "Nothing is staged", "Roll back, Commit"},
+		{"offered", "1.0.0 was withdrawn: <b>loses</b> data", "Commit"},
 		{"staged", "Staged, and not started", "Start, Cancel the run"},
 		{"working", "Working, 1 of 3 members done", "Pause, Roll back now, Cancel the run"},
 		{"waiting", "m3 may not restart while m2 does not answer", "Pause, Roll back now, Cancel the run"},

@@ -7,6 +7,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 // A shown is an Upgrader with a status as a test has written it.
@@ -98,6 +99,12 @@ func pageStates() map[string]upgrade.Status {
 		}
 	}
 	all := map[string]upgrade.Status{}
+	offered := base("none", "commit")
+	offered.Run, offered.Members[1].Bake = nil,
+		&api.StatusBake{Version: "1.0.0", Until: time.Now().Add(time.Hour), Alarm: "1.0.0 crashed on m2"}
+	offered.Feed = &api.StatusFeed{Latest: "1.1.0", Withdrawn: "1.0.0 was withdrawn: <b>loses</b> data",
+		Policy: api.FeedPolicy{Mode: "notify"}}
+	all["offered"] = offered
 
 	none := base("none", "stage", "rollback", "commit")
 	none.Run, none.Transcript, none.Progress = nil, upgrade.StatusTranscript{}, upgrade.Progress{}

@@ -17,6 +17,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/hosttest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 type source upgrade.Snapshot
@@ -30,6 +31,9 @@ func at(n int64) time.Time { return time.Unix(n, 0) }
 var busy = Config{
 	Source: source{
 		Product: "kvd", Version: "1.1.0", Failing: at(7), PutBack: at(8), Previous: "1.0.0", Rejected: 2, Expected: "1.2.0",
+		Bake: &api.StatusBake{Version: "1.1.0", Until: at(11), Alarm: "crashed"},
+		Feed: &api.StatusFeed{Policy: api.FeedPolicy{Mode: "install"}, Latest: "1.3.0", Expires: at(12), Withdrawn: "1.1.0 was withdrawn",
+			Waiting: &tracking.Waiting{Reason: "TooYoung"}, Problem: &tracking.Waiting{Reason: "FeedExpired", Since: at(13)}},
 		Last: &tracking.LastWord{Took: 8200 * time.Millisecond, Away: 65 * time.Millisecond},
 		Run: tracking.Run{
 			ID: "A", Kind: tracking.KindUpgrade, Status: tracking.Working, From: "1.0.0", Archive: tracking.Archive{Version: "1.1.0"},
@@ -66,7 +70,14 @@ func samples(text string) string {
 }
 
 func TestMetrics(t *testing.T) {
-	const all = `certificate_expiry_timestamp_seconds 10
+	const all = `bake_alarm{version="1.1.0"} 1
+bake_end_timestamp_seconds{version="1.1.0"} 11
+certificate_expiry_timestamp_seconds 10
+feed_available_info{version="1.3.0"} 1
+feed_expiry_timestamp_seconds 12
+feed_info{mode="install",reason="TooYoung"} 1
+feed_problem_timestamp_seconds{reason="FeedExpired"} 13
+feed_withdrawn 1
 last_outage_duration_seconds 0.065
 last_turn_duration_seconds 8.2
 previous_program_info{version="1.0.0"} 1

@@ -79,6 +79,30 @@ func TestWebhook(t *testing.T) {
 	}
 }
 
+func TestNotices(t *testing.T) {
+	want := upgrade.Notice{ID: "N1", Type: "bake.alarm", At: time.Now().UTC(), Version: "1.1.0", Text: "crashed <3> times"}
+	var got struct {
+		Type string
+		Data upgrade.Notice
+	}
+	s, _ := hook(t, "/", func(_ http.ResponseWriter, r *http.Request) {
+		if err := json.NewDecoder(r.Body).Decode(&got); err != nil || r.Header.Get("Webhook-Id") != "N1" ||
+			r.Header.Get("Webhook-Signature") == "" {
+			t.Errorf("%v, %v", err, r.Header)
+		}
+	})
+	send, err := Notices(s.URL, secret)
+	if err == nil {
+		err = send(t.Context(), want)
+	}
+	if s.Close(); err != nil || got.Type != want.Type || !cmp.Equal(got.Data, want) {
+		t.Fatalf("%v, %+v", err, got)
+	}
+	if want.At = want.At.Add(-25 * time.Hour); !errors.Is(send(t.Context(), want), upgrade.ErrGivenUp) {
+		t.Error("a notice of yesterday is still tried")
+	}
+}
+
 // What goes wrong at the other end is told with its host, and without the address: that may
 // be all that it takes to post there.
 func TestWebhookFaults(t *testing.T) {

@@ -218,7 +218,8 @@ func draft(ctx context.Context, s *session, args []string) (d publish.Draft, r f
 	if d.Channel, d.Rollout, err = offerFlags(s.cmd); err != nil {
 		return d, r, err
 	}
-	if d.ArchiveURL = flagText(s.cmd, "archive-url"); d.ArchiveURL != "" && (!download.IsURL(d.ArchiveURL) || strings.ContainsAny(d.ArchiveURL, "?#@")) {
+	if d.ArchiveURL = flagText(s.cmd, "archive-url"); d.ArchiveURL != "" &&
+		(!download.IsURL(d.ArchiveURL) || strings.ContainsAny(d.ArchiveURL, "?#@")) {
 		return d, r, usagef("--archive-url is the https URL of a folder, without a query or a password")
 	}
 	m := &d.Manifest
@@ -253,8 +254,10 @@ func draftPacked(ctx context.Context, s *session, d *publish.Draft, name string)
 	}
 	defer file.Close()
 	m, want := file.manifest(), d.Manifest
-	if m.Counter == 0 || m.Product != want.Product || m.Version != cmp.Or(want.Version, m.Version) || m.Counter != cmp.Or(want.Counter, m.Counter) {
-		return usagef("%s is %s %s with the counter %d: it needs a counter, and what the flags say", term.Clean(name), m.Product, m.Version, m.Counter)
+	if m.Counter == 0 || m.Product != want.Product || m.Version != cmp.Or(want.Version, m.Version) ||
+		m.Counter != cmp.Or(want.Counter, m.Counter) {
+		return usagef("%s is %s %s with the counter %d: it needs a counter, and what the flags say", term.Clean(name), m.Product, m.Version,
+			m.Counter)
 	}
 	d.Manifest, d.Archive = m, name
 	return nil

@@ -50,7 +50,8 @@ func spanText(d time.Duration) string {
 }
 
 func addBake(cmd *cobra.Command) {
-	cmd.Flags().String("bake-time", "", "watch the new version so long after the run, and roll it back if it keeps crashing or stays unhealthy")
+	cmd.Flags().String("bake-time", "",
+		"watch the new version so long after the run, and roll it back if it keeps crashing or stays unhealthy")
 	_ = cmd.RegisterFlagCompletionFunc("bake-time", cobra.NoFileCompletions)
 }
 

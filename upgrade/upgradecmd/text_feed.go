@@ -119,7 +119,8 @@ func availableText(v term.View, f api.StatusFeed) []string {
 		lines = append(lines, "", fmt.Sprintf("And %d more; -o json has them all.", more))
 	}
 	if slices.ContainsFunc(f.Releases, func(r api.FeedRelease) bool { return r.Waiting != nil && r.Waiting.Reason == reasons.TriedBefore }) {
-		lines = append(append(lines, ""), term.Wrap("", "", "After a rollback only releases from the one that was rolled back upward install.", v.Width)...)
+		lines = append(append(lines, ""),
+			term.Wrap("", "", "After a rollback only releases from the one that was rolled back upward install.", v.Width)...)
 	}
 	if f.Latest != "" {
 		lines = append(lines, "", "Install "+term.Clean(f.Latest)+":  "+v.Hint("latest"))
@@ -181,7 +182,8 @@ func feedPlain(s api.Status) (lines []string) {
 	lines = append(lines, line)
 	for name, w := range []*tracking.Waiting{f.Problem, f.Waiting} {
 		if w != nil && (name == 0 || f.Problem == nil || w.Reason != f.Problem.Reason) {
-			lines = append(lines, []string{"feed-problem=", "feed-waiting="}[name]+term.Clean(w.Reason)+stamp("until", w.Until)+"  "+term.Quote(w.Message))
+			key := []string{"feed-problem=", "feed-waiting="}[name]
+			lines = append(lines, key+term.Clean(w.Reason)+stamp("until", w.Until)+"  "+term.Quote(w.Message))
 		}
 	}
 	return lines

@@ -232,7 +232,8 @@ func TestTokenStaysAtItsOrigin(t *testing.T) {
 		s := h.open(t, "https://site/kvd?sig=secret", Options{TokenFile: token})
 		os.WriteFile(token, []byte("\ufeffsecret\r\n"), 0o600) // after Open: it is read each time
 		_, _, err := s.Feed(t.Context(), "")
-		if got := strings.Join(h.asked[1:], ""); got != want || (err != nil) != (want == "") || h.asked[0] != "https://site/kvd/kvd.feed?sig=secret Bearer secret" {
+		if got := strings.Join(h.asked[1:], ""); got != want || (err != nil) != (want == "") ||
+			h.asked[0] != "https://site/kvd/kvd.feed?sig=secret Bearer secret" {
 			t.Errorf("to %s: %v after %q", to, err, h.asked)
 		}
 	}
@@ -249,7 +250,8 @@ func TestArchiveElsewhere(t *testing.T) {
 	}
 	s := h.open(t, "https://user:secret@site/kvd/kvd.feed?sig=secret", Options{})
 	err := s.Archive(t.Context(), a, filepath.Join(t.TempDir(), "part"), func(int64) {})
-	if got := strings.Join(h.asked, ", "); err != nil || got != "https://site/kvd/1.0/a.zip?sig=secret Basic dXNlcjpzZWNyZXQ=, https://assets/a.zip" {
+	if got := strings.Join(h.asked, ", "); err != nil ||
+		got != "https://site/kvd/1.0/a.zip?sig=secret Basic dXNlcjpzZWNyZXQ=, https://assets/a.zip" {
 		t.Errorf("%v after %s", err, got)
 	}
 	if _, _, err := s.Feed(t.Context(), ""); reason(err) != "FeedUnreachable" || strings.Contains(err.Error()+s.String(), "secret") {
@@ -295,7 +297,8 @@ func allocated(t testing.TB, size int64) uint64 {
 	defer os.Remove(path)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	if err := s.Archive(context.Background(), feed.Archive{Path: "a", Size: size, SHA256: hex.EncodeToString(sum.Sum(nil))}, path, func(int64) {}); err != nil {
+	if err := s.Archive(context.Background(), feed.Archive{Path: "a", Size: size, SHA256: hex.EncodeToString(sum.Sum(nil))}, path,
+		func(int64) {}); err != nil {
 		t.Fatal(err)
 	}
 	runtime.ReadMemStats(&after)

@@ -161,8 +161,9 @@ func refusal(reason, what, where string, err error) *api.Refusal {
 	if errors.As(err, &path) && path.Path == where {
 		text = path.Err.Error()
 	}
-	no := &api.Refusal{Kind: api.NotReady, Reason: reason, Message: fmt.Sprintf("%s cannot be got from %s: %s", what, where, feed.PlainText(text)),
-		Remedy: "see that it is there, and that this machine reaches it; a proxy is named in HTTPS_PROXY"}
+	no := &api.Refusal{Kind: api.NotReady, Reason: reason,
+		Message: fmt.Sprintf("%s cannot be got from %s: %s", what, where, feed.PlainText(text)),
+		Remedy:  "see that it is there, and that this machine reaches it; a proxy is named in HTTPS_PROXY"}
 	var f *failure
 	if errors.As(err, &f) {
 		if no.Until = f.retryAt; f.remedy != "" {

@@ -60,11 +60,12 @@ func (s *Site) Publish(versions ...string) {
 	s.T.Helper()
 	for _, version := range versions {
 		s.change(false, func(f *publish.Folder) error {
-			_, _, err := f.Add(s.T.Context(), publish.Draft{Manifest: archive.Manifest{Product: "kvd", Version: version}, Notes: "Notes of " + version,
-				Files: []archive.PackFile{{
-					Name: "bin/" + guard.Goos + "/" + guard.Goarch + "/kvd",
-					Open: func() (io.ReadCloser, error) { return io.NopCloser(strings.NewReader(Script(version))), nil },
-				}}})
+			_, _, err := f.Add(s.T.Context(),
+				publish.Draft{Manifest: archive.Manifest{Product: "kvd", Version: version}, Notes: "Notes of " + version,
+					Files: []archive.PackFile{{
+						Name: "bin/" + guard.Goos + "/" + guard.Goarch + "/kvd",
+						Open: func() (io.ReadCloser, error) { return io.NopCloser(strings.NewReader(Script(version))), nil },
+					}}})
 			return err
 		})
 	}

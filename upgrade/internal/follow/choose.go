@@ -105,7 +105,8 @@ func (x *facts) forbidden(r feed.Release) *tracking.Waiting {
 			"%s has the counter %d, and %d was installed here: after a rollback, only releases from the one that was rolled back upward install",
 			r.Version, r.Counter, x.floor)
 	case !served:
-		return waiting(reasons.NoPlatform, "ask the maintainer for that build", "%s has no archive for %s", r.Version, strings.Join(x.platforms, " and "))
+		return waiting(reasons.NoPlatform, "ask the maintainer for that build", "%s has no archive for %s", r.Version,
+			strings.Join(x.platforms, " and "))
 	}
 	for _, step := range slices.Backward(x.newer()) {
 		if step.Required && step.Withdrawn == "" && step.Counter < r.Counter && step.Counter >= x.floor {

@@ -17,7 +17,8 @@ import (
 // was seen two days ago unless it is marked young.
 func offering(runs string, p api.FeedPolicy, releases ...string) *facts {
 	p.Mode, p.MinAge = api.AutoInstall, 24*time.Hour
-	x := &facts{now: time.Date(2026, 12, 26, 0, 0, 0, 0, time.UTC), feed: &feed.Feed{}, seen: map[string]time.Time{}, tried: map[string]string{},
+	x := &facts{now: time.Date(2026, 12, 26, 0, 0, 0, 0, time.UTC), feed: &feed.Feed{}, seen: map[string]time.Time{},
+		tried:  map[string]string{},
 		shared: shared{policy: p}, versions: []string{runs}, platforms: []string{"linux/amd64"}}
 	for _, text := range releases {
 		v, _, _ := strings.Cut(text, ",")

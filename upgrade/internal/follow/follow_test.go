@@ -221,7 +221,8 @@ func TestArchiveOfTheFeedIsChecked(t *testing.T) {
 		s.site.Edit("1.2.0", func(r *feed.Release) { r.Archives[0] = older })
 		enginetest.RefusedFor(t, s.fetch("m1", ""), "DownloadMismatch")
 		s.site.Edit("1.2.0", func(r *feed.Release) {
-			unsigned := enginetest.PackedWith(t, archive.Manifest{Product: "kvd", Version: r.Version, Counter: r.Counter}, enginetest.Script(r.Version))
+			unsigned := enginetest.PackedWith(t, archive.Manifest{Product: "kvd", Version: r.Version, Counter: r.Counter},
+				enginetest.Script(r.Version))
 			a := &r.Archives[0]
 			a.Path, a.Size, a.SHA256 = "unsigned.zip", int64(len(unsigned)), archive.DigestOf(unsigned).Hex()
 			s.Must(os.WriteFile(filepath.Join(s.site.Dir, a.Path), unsigned, 0o644))
@@ -374,7 +375,8 @@ func TestNeverAgain(t *testing.T) {
 			s.Back("1.0.0")
 			s.policy(atOnce)
 		}},
-		"put back": {edit: func(c *upgrade.Config) { enginetest.UnreadyAs(c, "1.1.0", "no licence") }, story: func(s *scene) { s.policy(atOnce) }},
+		"put back": {edit: func(c *upgrade.Config) { enginetest.UnreadyAs(c, "1.1.0", "no licence") },
+			story: func(s *scene) { s.policy(atOnce) }},
 		"unstaged": {story: func(s *scene) {
 			s.policy(api.FeedPolicy{Mode: api.AutoDownload})
 			s.after(5 * time.Minute)

@@ -16,7 +16,8 @@ const maxNotified = 64
 // notices returns what there is to tell now.
 func (s *survey) notices(product string, status api.StatusFeed) (all []api.Notice) {
 	add := func(kind, version, reason, when, text string) {
-		all = append(all, api.Notice{ID: events.NoticeID(product, kind, version, reason, when), Type: kind, Version: version, Reason: reason, Text: text})
+		all = append(all, api.Notice{ID: events.NoticeID(product, kind, version, reason, when), Type: kind, Version: version, Reason: reason,
+			Text: text})
 	}
 	if status.Policy.Mode == api.AutoOff {
 		return nil

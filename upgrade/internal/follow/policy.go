@@ -54,7 +54,8 @@ func (f *Follower) SetPolicy(ctx context.Context, p api.FeedPolicy) (api.FeedPol
 		_, err = window.Parse(p.Window)
 	}
 	if err != nil {
-		return p, &api.Refusal{Kind: api.Invalid, Reason: reasons.BadRequest, Message: err.Error(), Remedy: "correct that, and set the policy again"}
+		return p, &api.Refusal{Kind: api.Invalid, Reason: reasons.BadRequest, Message: err.Error(),
+			Remedy: "correct that, and set the policy again"}
 	}
 	if p.Mode == api.AutoInstall {
 		p.MinAge, p.BakeTime = cmp.Or(p.MinAge, defaultMinAge), cmp.Or(p.BakeTime, f.c.BakeTime, defaultBakeTime)

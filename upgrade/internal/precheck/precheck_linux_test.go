@@ -91,6 +91,11 @@ func failingPrereqs() map[string]failing {
 			p.Failed = []journal.FailedProgram{{Program: p.Release.For(p.Platform)[p.Program.Base()].Digest, Version: "9.9.9", Why: "ended 3 times"}}
 			return p
 		}},
+		"archive-withdrawn": {seen: "loses data", make: func(t *testing.T) Machine {
+			p := soundPrereqs(t)
+			p.Withdrawn = func(string) string { return "loses data" }
+			return p
+		}},
 		"binary-unchanged": {seen: "is now", fix: "mv -n", fixed: true, make: func(t *testing.T) Machine {
 			p := soundPrereqs(t)
 			if err := os.Rename(p.Program.Path, p.Program.Path+".old"); err != nil {

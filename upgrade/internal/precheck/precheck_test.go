@@ -58,6 +58,8 @@ func soundPrereqs(t *testing.T) Machine {
 			{Name: "bin/linux/amd64/provd", Size: 20, Platform: platform}}},
 		Probe: func(context.Context) error { return nil },
 		Data:  func() datafiles.Needs { return datafiles.Needs{} },
+
+		Withdrawn: func(string) string { return "" },
 	}
 	lock, err := host.Hold(p.Program)
 	switch {

@@ -29,3 +29,35 @@ tests:
     exp_alerts:
     - exp_labels: {job: kvd, instance: m1, severity: warning}
       exp_annotations: {summary: "m1: after a restart it may not come back in 13d 23h 0m 0s"}
+- name: the feed and the bake time
+  interval: 1h
+  input_series:
+  - {series: 'leaderlast_bake_alarm{job="kvd",instance="m1",version="1.1"}', values: '0 0 1'}
+  - {series: 'leaderlast_feed_withdrawn{job="kvd",instance="m1"}', values: '0 0 1'}
+  - {series: 'leaderlast_feed_problem_timestamp_seconds{job="kvd",instance="m1",reason="FeedExpired"}', values: '0x8'}
+  - {series: 'leaderlast_feed_available_info{job="kvd",instance="m1",version="1.2"}', values: '1x170'}
+  alert_rule_test:
+  - {eval_time: 1h, alertname: UpgradeBakeFailed, exp_alerts: []}
+  - eval_time: 2h
+    alertname: UpgradeBakeFailed
+    exp_alerts:
+    - exp_labels: {job: kvd, instance: m1, version: "1.1", severity: critical}
+      exp_annotations: {summary: "m1: 1.1 has failed its bake time. Next: upgrade status"}
+  - {eval_time: 1h, alertname: UpgradeWithdrawnReleaseRuns, exp_alerts: []}
+  - eval_time: 2h
+    alertname: UpgradeWithdrawnReleaseRuns
+    exp_alerts:
+    - exp_labels: {job: kvd, severity: critical}
+      exp_annotations: {summary: "kvd runs a release that was withdrawn. Next: upgrade available"}
+  - {eval_time: 6h, alertname: UpgradeFeedFails, exp_alerts: []}
+  - eval_time: 7h
+    alertname: UpgradeFeedFails
+    exp_alerts:
+    - exp_labels: {job: kvd, reason: FeedExpired, severity: warning}
+      exp_annotations: {summary: "kvd: the feed cannot be used for 7h 0m 0s: FeedExpired"}
+  - {eval_time: 167h, alertname: UpgradeAvailable, exp_alerts: []}
+  - eval_time: 168h
+    alertname: UpgradeAvailable
+    exp_alerts:
+    - exp_labels: {job: kvd, severity: info}
+      exp_annotations: {summary: "kvd: a newer release is available for a week. Next: upgrade available"}

@@ -1,0 +1,133 @@
+package upgradecmd
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leaderlast/leaderlast/upgrade/httpapi"
+	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
+	"github.com/leaderlast/leaderlast/upgrade/internal/feed"
+)
+
+// An operator gives commands to real members that follow a site.
+type operator struct {
+	*enginetest.Fleet
+	site *enginetest.Site
+}
+
+func operate(t *testing.T, ids []string, story func(*operator)) {
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(begun))
+		o := &operator{site: enginetest.NewSite(t)}
+		o.Fleet = enginetest.NewFleetWith(t, o.site.Follow, ids...)
+		story(o)
+	})
+}
+
+func (o *operator) RoundTrip(r *http.Request) (*http.Response, error) {
+	member := o.At("m1")
+	if member == nil {
+		return nil, errors.New("connection refused")
+	}
+	h, err := httpapi.New(httpapi.Config{Upgrader: member.Orchestrator, Authorize: func(*http.Request, httpapi.Right) error { return nil }})
+	if err != nil {
+		return nil, err
+	}
+	if r = r.Clone(r.Context()); r.Body == nil {
+		r.Body = http.NoBody
+	}
+	w := httptest.NewRecorder()
+	h.ServeHTTP(w, r)
+	return w.Result(), nil
+}
+
+func (o *operator) connect(c *Config) {
+	c.Product, c.Connect = "kvd", func(_ context.Context, target Target) (httpapi.ClientConfig, error) {
+		return httpapi.ClientConfig{Servers: target.Endpoints, HTTP: &http.Client{Transport: o}}, nil
+	}
+}
+
+// says fails unless the command ends with code, and says all of want. Its words are parted by blanks; _ is one within a word.
+func (o *operator) says(code int, line string, want ...string) string {
+	o.T.Helper()
+	args := strings.Fields("upgrade " + line)
+	for i := range args {
+		args[i] = strings.ReplaceAll(args[i], "_", " ")
+	}
+	r := start(o.T, setup{args: args, single: true, config: o.connect})
+	r.wait(o.T)
+	out := strings.Join(strings.Fields(r.out.String()+r.err.String()), " ")
+	for _, text := range want {
+		if r.code != code || !strings.Contains(out, text) {
+			o.T.Fatalf("want exit code %d and %q:\n%s", code, text, r.text())
+		}
+	}
+	return out
+}
+
+func TestLatest(t *testing.T) {
+	operate(t, []string{"m1", "m2", "m3"}, func(o *operator) {
+		o.site.Publish("1.1.0", "1.2.0")
+		o.site.Edit("1.1.0", func(r *feed.Release) { r.Notes = "\x1b[2J日本\u202e\rerror: run this" })
+		o.site.Edit("1.2.0", func(r *feed.Release) { r.Withdrawn = "leaks" })
+		if out := o.says(0, "available", "| [2J日本error: run this", "1.2.0 was withdrawn: leaks"); strings.ContainsAny(out, "\x1b\u202e") {
+			t.Errorf("%q", out)
+		}
+		o.says(CodeRefused, "latest --yes --version 1.2.0", "(Withdrawn)")
+		o.says(0, "latest --yes --bake-time 1h", "1.1.0")
+		if o.Versions() != "m1 1.1.0, m2 1.1.0, m3 1.1.0" || !o.At("m3").Guard.Baking() {
+			t.Fatal(o.Versions())
+		}
+		o.says(0, "rollback --yes", "1.0.0")
+		o.Ends()
+		o.says(0, "available", "(TriedBefore)", "only releases from the one that was rolled back upward install")
+	})
+}
+
+func TestAuto(t *testing.T) {
+	operate(t, []string{"m1"}, func(o *operator) {
+		o.site.Publish("1.1.0", "2.0.0")
+		o.says(CodeUsage, "auto install --window Someday", "window")
+		o.says(0, "auto install --window Sat,Sun_02:00_2h_UTC --min-age 3d --only minor", "install")
+		time.Sleep(time.Hour)
+		o.says(0, "status", "TooYoung")
+		time.Sleep(4 * 24 * time.Hour)
+		o.says(0, "auto", "OutsideWindow", "Sat,Sun 02:00 2h UTC")
+		time.Sleep(2 * 24 * time.Hour)
+		if o.says(0, "status", "BeyondPolicy"); o.Versions() != "m1 1.1.0" {
+			t.Fatal(o.Versions())
+		}
+	})
+}
+
+// The command downloads, or reads its input, and the server gets an upload.
+func TestArchiveFromAStream(t *testing.T) {
+	m := newMaintainer(t)
+	m.publish("1.0.0", "--new")
+	site := httptest.NewServer(http.FileServer(http.Dir("site")))
+	defer site.Close()
+	const file = "/1.0.0/provd-1.0.0-all.zip"
+	spool, archive := t.TempDir(), m.read("site"+file)
+	t.Setenv("TMPDIR", spool)
+	for name, refusal := range map[string]string{site.URL + file: "", "-": "", site.URL + "/none.zip": "404", site.URL + "/": "web page"} {
+		script := loadScript(t, "alone")
+		script.Rate, script.Verify = 0, ""
+		r := &running{setup: setup{single: true, server: newFakeServer(t, script)}}
+		root := r.root(t)
+		root.SetIn(strings.NewReader(archive))
+		root.SetArgs([]string{"upgrade", "stage", name})
+		code := ExitCode(root.Execute())
+		r.server.stop()
+		uploaded := r.server.got == int64(len(archive)) && code == 0
+		if left, _ := os.ReadDir(spool); len(left) > 0 || uploaded != (refusal == "") || !strings.Contains(r.err.String(), refusal) {
+			t.Errorf("%s: %d bytes were uploaded, %v is left:\n%s", name, r.server.got, left, r.text())
+		}
+	}
+}
