@@ -19,6 +19,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/proctest"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
@@ -288,5 +289,31 @@ func TestMainEnds(t *testing.T) {
 	ctx := briefly(t, deaf)
 	if err := deaf.Main(func() error { defer func() { <-t.Context().Done() }(); return deaf.Run(ctx) }); err != nil {
 		t.Errorf("the framework does not end with Run: %v", err)
+	}
+}
+
+func TestHostAsksTheFeed(t *testing.T) {
+	s := booted(t)
+	if s.Orchestrator() != nil {
+		t.Error("there is an orchestrator before Run")
+	}
+	key, err := archive.GenerateKey()
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.Feed, s.Keys, s.Upgrade.AllowUnsigned = t.TempDir(), []string{key.Public().String()}, false
+	ctx, cancel := context.WithCancel(t.Context())
+	s.Serving = func() error {
+		go func() {
+			defer cancel()
+			got, err := s.Orchestrator().Feed().Available(ctx, true)
+			if err != nil || got.Source != filepath.Join(s.Feed, "hello.feed") || got.Problem == nil {
+				t.Errorf("%v, %+v", err, got)
+			}
+		}()
+		return nil
+	}
+	if err := s.Run(ctx); err != nil {
+		t.Fatal(err)
 	}
 }

@@ -204,3 +204,18 @@ func TestOwnFilesAreNoData(t *testing.T) {
 		t.Errorf("%d files would be copied", n)
 	}
 }
+
+// An earlier library restores the copy of data that it cannot read, also if their format is the same.
+func TestBakeStaysAwayFromAnEarlierLibrary(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, _ := dataFleet(t, func(c *Config) { c.BakeTime, c.Readable = time.Hour, nil }, "m1")
+		f.Install("1.1.0")
+		for range 3 {
+			f.At("m1").Kill(ErrKilled)
+			time.Sleep(time.Minute)
+		}
+		if b := f.At("m1").Snapshot().Bake; f.Versions() != "m1 1.1.0" || !strings.Contains(b.Alarm, "might replace the data by their copy") {
+			t.Errorf("%s, %+v", f.Versions(), b)
+		}
+	})
+}
