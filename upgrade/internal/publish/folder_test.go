@@ -37,6 +37,7 @@ func TestRestoredFeedOvertakesANewOne(t *testing.T) {
 		right.mustSave(t)
 		time.Sleep(90 * 24 * time.Hour)
 		mistake.mustSave(t)
+		mistake.mustSave(t)
 		time.Sleep(time.Minute)
 		if right.mustSave(t); right.Feed.Serial <= mistake.Feed.Serial {
 			t.Errorf("serial %d after %d", right.Feed.Serial, mistake.Feed.Serial)
