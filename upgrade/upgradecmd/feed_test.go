@@ -95,12 +95,12 @@ func TestAuto(t *testing.T) {
 	operate(t, []string{"m1"}, func(o *operator) {
 		o.site.Publish("1.1.0", "2.0.0")
 		o.says(CodeUsage, "auto install --window Someday", "window")
-		o.says(0, "auto install --window Sat,Sun_02:00_2h_UTC --min-age 3d --only minor", "install")
+		o.says(0, "auto install --window Sat,Sun_20:00_2h_UTC --min-age 3h --only minor", "install")
 		time.Sleep(time.Hour)
 		o.says(0, "status", "TooYoung")
-		time.Sleep(4 * 24 * time.Hour)
-		o.says(0, "auto", "OutsideWindow", "Sat,Sun 02:00 2h UTC")
-		time.Sleep(2 * 24 * time.Hour)
+		time.Sleep(4 * time.Hour)
+		o.says(0, "auto", "OutsideWindow", "Sat,Sun 20:00 2h UTC")
+		time.Sleep(5 * time.Hour)
 		if o.says(0, "status", "BeyondPolicy"); o.Versions() != "m1 1.1.0" {
 			t.Fatal(o.Versions())
 		}
