@@ -517,3 +517,32 @@ func TestRecordOfALaterVersion(t *testing.T) {
 		}
 	})
 }
+
+// The operator removes the file that the refusal names, and members take an older feed, or the same one again.
+func TestForgetsARemovedFeed(t *testing.T) {
+	play(t, three, nil, func(t *testing.T, s *scene) {
+		forget := func() {
+			for _, id := range three {
+				s.Must(os.Remove(filepath.Join(s.site.Dir, "machines", id, "feed.json")))
+			}
+			s.after(poll)
+		}
+		path := filepath.Join(s.site.Dir, "kvd.feed")
+		older, err := os.ReadFile(path)
+		s.Must(err)
+		s.site.Publish("1.1.0")
+		s.after(poll)
+		s.Must(os.WriteFile(path, older, 0o644))
+		s.after(poll)
+		s.waits("1.0.0", "FeedReplayed")
+		s.site.Answer(func(_ string, r *http.Request, a *http.Response) {
+			if a.Header.Set("ETag", `"older"`); r.Header.Get("If-None-Match") == `"older"` {
+				a.StatusCode = http.StatusNotModified
+			}
+		})
+		for range 2 {
+			forget()
+			s.waits("1.0.0", "UpToDate")
+		}
+	})
+}

@@ -39,7 +39,7 @@ func (f *Follower) memoryPath() string { return filepath.Join(f.c.Dir, "feed.jso
 // recall reads this machine's file, once, and forgets the feed if the operator has removed it. mu is held.
 func (f *Follower) recall() {
 	if _, err := os.Stat(f.memoryPath()); f.stored && errors.Is(err, fs.ErrNotExist) {
-		f.signed, f.memory.File, f.stored = nil, nil, false
+		f.signed, f.memory.File, f.stored, f.etag = nil, nil, false, ""
 	}
 	if f.recalled || f.c.Dir == "" {
 		return

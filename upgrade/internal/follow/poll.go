@@ -35,6 +35,7 @@ func (f *Follower) poll(ctx context.Context) {
 		return
 	}
 	f.mu.Lock()
+	f.recall()
 	etag := f.etag
 	f.mu.Unlock()
 	file, etag, err := f.source.Feed(ctx, etag)
