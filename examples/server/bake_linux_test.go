@@ -1,8 +1,10 @@
 package main
 
 import (
+	"fmt"
 	"net/http"
 	"os"
+	"os/signal"
 	"regexp"
 	"syscall"
 	"testing"
@@ -57,11 +59,16 @@ func (h *hosted) watcher(not int) (server, watcher int) {
 func TestBakeWithoutASupervisor(t *testing.T) {
 	t.Parallel()
 	h := baking(t, build{version: "1.1.0"}, (*hosted).serve)
-	_, watcher := h.watcher(0)
-	syscall.Kill(watcher, syscall.SIGHUP) // as killall does, for a reload
+	watcher := 0
 	for range 3 {
+		if _, watcher = h.watcher(watcher); signal.Ignored(syscall.SIGHUP) {
+			killed(t, watcher)
+		} else {
+			syscall.Kill(watcher, syscall.SIGHUP) // as killall does, for a reload
+		}
 		var server int
 		server, watcher = h.watcher(watcher)
+		h.await(0, fmt.Sprintf("through its bake time: pid=%d", watcher)) // and is ready
 		h.holds("1.1.0")
 		killed(t, server)
 	}

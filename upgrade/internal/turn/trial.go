@@ -36,6 +36,7 @@ type Trial struct {
 	c TrialConfig
 
 	watchFailed time.Time // when the watchdog of the bake time last could not be started
+	bakeWatcher int       // the process whose end wakes the loop
 }
 
 // NewTrial returns the Trial of the process p.Started.

@@ -38,10 +38,11 @@ func (t *Trial) WatchBake(ctx context.Context) {
 	if !s.Baking() || !t.journal().Idle() || s.Ending() {
 		return
 	}
-	if !s.Life.Watched() && t.c.Watched() && time.Since(t.watchFailed) > time.Minute {
+	if !s.Life.Watched() && t.c.Watched() && time.Since(t.watchFailed) >= time.Minute {
 		w, err := watchdog.Start(ctx, s, watchdog.Config{Bake: true})
 		if err != nil {
 			t.watchFailed = time.Now()
+			time.AfterFunc(time.Minute, t.Record.Wake)
 			t.Log.Warn("cannot start the watcher for the bake time, nobody starts this server again if it crashes", "error", err)
 			return
 		}
@@ -49,6 +50,10 @@ func (t *Trial) WatchBake(ctx context.Context) {
 		s.Life.Set(w)
 		_ = t.editJournal(func(j *journal.Journal) { j.Bake.Watcher = w.Watcher }) // for the command put-back to name
 		t.Log.Info("a process of this program watches it through its bake time", "pid", w.Watcher)
+	}
+	if k := s.Life.Get(); k != nil && k.Watcher != t.bakeWatcher {
+		t.bakeWatcher = k.Watcher
+		go func() { <-k.Ended; t.Record.Wake() }() // an idle loop would not replace it
 	}
 	if s.Life.LendOnce(t.c.Lend); s.Ending() {
 		s.Life.Over()
