@@ -301,8 +301,9 @@ func TestOthersPollIfTheLeaderCannot(t *testing.T) {
 		})
 		s.policy(atOnce)
 		s.after(poll)
-		if s.waits("1.1.0", "UpToDate"); !slices.Equal(s.site.Asked(".zip"), []string{"m2"}) {
-			t.Errorf("%v have downloaded", s.site.Asked(".zip"))
+		s.waits("1.1.0", "UpToDate")
+		if asked := s.site.Asked(".zip"); len(asked) != 1 || asked[0] == "m1" { // whoever has got through first
+			t.Errorf("%v have downloaded", asked)
 		}
 	})
 }
