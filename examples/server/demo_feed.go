@@ -130,10 +130,10 @@ func (d *demo) surviveBad(ctx context.Context) error {
 func (d *demo) await(ctx context.Context, means string, ok func(upgrade.Status) bool) error {
 	limit, cancel := context.WithTimeoutCause(ctx, 2*time.Minute, errors.New("not within two minutes"))
 	defer cancel()
-	c, err := show.NewCaller(filepath.Join(d.Dir, "data"))
-	for last := []byte(nil); err == nil; {
+	for last := []byte(nil); ; {
 		var s upgrade.Status
-		if c.Call(limit, show.Client(true, nil), http.MethodGet, "/api/v3/system/upgrade/status?view=2", "", &s) == nil {
+		c, err := show.NewCaller(filepath.Join(d.Dir, "data")) // each time: after crashes, port 0 may give it another port
+		if err == nil && c.Call(limit, show.Client(true, nil), http.MethodGet, "/api/v3/system/upgrade/status?view=2", "", &s) == nil {
 			if last, _ = json.Marshal(s.Feed); ok(s) {
 				fmt.Fprintln(d.Out)
 				d.Say("✓", "%s", means)
@@ -143,10 +143,9 @@ func (d *demo) await(ctx context.Context, means string, ok func(upgrade.Status) 
 		select {
 		case <-time.After(100 * time.Millisecond):
 		case <-limit.Done():
-			err = fmt.Errorf("%s: %w; the feed: %s; the log:\n%s", means, context.Cause(limit), last, d.server.LastLog())
+			return fmt.Errorf("%s: %w; the feed: %s; the log:\n%s", means, context.Cause(limit), last, d.server.LastLog())
 		}
 	}
-	return err
 }
 
 // stopSuccessor ends the process that serves now. After a crash that is not the one that the demo has started.
