@@ -103,10 +103,11 @@ func correct(old *feed.Release, r feed.Release) (changed bool) {
 	return changed
 }
 
-// checkKeys warns if no file names a key that signs it. Most programs have the keys that they trust built in.
+// checkKeys warns if the keys are new to the feed, and no file names one. Most programs have their keys built in.
 func (f *Folder) checkKeys(files []archive.PackFile) {
 	for _, k := range f.c.Keys {
-		if files == nil || slices.ContainsFunc(files, func(file archive.PackFile) bool { return scan.File(file.Path, k.Public().String()) }) {
+		names := func(file archive.PackFile) bool { return scan.File(file.Path, k.Public().String()) }
+		if files == nil || slices.Contains(f.signers, k.ID()) || slices.ContainsFunc(files, names) {
 			return
 		}
 	}
