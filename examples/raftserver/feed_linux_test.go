@@ -124,13 +124,16 @@ func TestFeedBehindNginx(t *testing.T) {
 	first.thaw()
 	close(n.goOn)
 
-	s := f.statusWhen("all run the release", func(s upgrade.Status) bool { return s.Status == "finished" || s.Status == "failed" })
-	f.everybodyRuns(versionName(1))
+	// The recorder looks at the processes when it sees a run end. No member may crash before it has.
+	s := f.record.await(t, "the run is over", func(s upgrade.Status) bool { return s.FinalState != nil })
+	if s.Status != "finished" || s.Run.To != versionName(1) {
+		t.Fatalf("%s\n%s", *s.FinalState, f.story())
+	}
 	log, err := os.ReadFile(filepath.Join(f.d.Dir, "access.log"))
 	f.must(err)
 	t.Logf("%d bytes were fetched for an archive of %d", n.carried.Load(), size)
-	if got := n.carried.Load(); s.Status != "finished" || got < size || got > size*11/10 || !strings.Contains(string(log), "206 /") {
-		t.Fatalf("%s; nginx says:\n%s\n%s", s.Status, log, f.story())
+	if got := n.carried.Load(); got < size || got > size*11/10 || !strings.Contains(string(log), "206 /") {
+		t.Fatalf("nginx says:\n%s\n%s", log, f.story())
 	}
 
 	for range 3 {
@@ -140,9 +143,8 @@ func TestFeedBehindNginx(t *testing.T) {
 	f.statusWhen("all are back", func(s upgrade.Status) bool {
 		return s.Status == "finished" && s.Run.Kind == "rollback" && s.Feed.Waiting != nil && s.Feed.Waiting.Reason == "TriedBefore"
 	})
-	if f.everybodyRuns(versionName(0)); len(f.problems) > 0 {
-		t.Errorf("%s\n%s", f.problems, f.story())
-	}
+	f.everybodyRuns(versionName(0))
+	f.judge()
 }
 
 // publish puts the next version into a new feed in site, and returns the size of its archive.

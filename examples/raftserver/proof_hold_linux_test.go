@@ -52,7 +52,7 @@ func (p *prisoner) release() {
 
 func newWarden(t *testing.T, dir string, size int) *warden {
 	t.Helper()
-	w := &warden{socket: filepath.Join(dir, "hold"), size: size}
+	w := &warden{socket: filepath.Join(dir, "hold"), size: size, began: time.Now()}
 	l, err := net.Listen("unix", w.socket)
 	if err != nil {
 		t.Fatal(err)
