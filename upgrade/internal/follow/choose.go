@@ -195,7 +195,19 @@ func (x *facts) pick(against func(feed.Release) *tracking.Waiting) (*feed.Releas
 			best = why
 		}
 	}
-	return nil, cmp.Or(best, waiting(reasons.UpToDate, "", "the feed has nothing newer than %s", strings.Join(x.versions, " and ")))
+	return nil, cmp.Or(best, x.upToDate())
+}
+
+// upToDate says that there is nothing newer. A channel that the feed lacks may be a typing error, or yet to come.
+func (x *facts) upToDate() *tracking.Waiting {
+	why := waiting(reasons.UpToDate, "", "the feed has nothing newer than %s", strings.Join(x.versions, " and "))
+	channel := cmp.Or(x.shared.policy.Channel, feed.Stable)
+	known := func(r feed.Release) bool { return slices.Contains(r.Channels, channel) }
+	if channel != feed.Stable && x.feed != nil && !slices.ContainsFunc(x.feed.Releases, known) {
+		why.Message += ", and no release in the channel " + channel
+		why.Do = "if that name is wrong, set the policy again"
+	}
+	return why
 }
 
 // unusable says why nothing at all is installed from the feed.

@@ -90,6 +90,15 @@ func TestChoice(t *testing.T) {
 	}
 }
 
+func TestChannelThatTheFeedLacks(t *testing.T) {
+	for channel, named := range map[string]bool{"": false, "stable": false, "beta": false, "btea": true} {
+		why := offering("1.3.0", api.FeedPolicy{Channel: channel}, "1.2.0-rc.1,beta").step().why
+		if why.Reason != "UpToDate" || strings.Contains(why.Message, "no release in the channel "+channel) != named {
+			t.Errorf("%q: %+v", channel, why)
+		}
+	}
+}
+
 // Whatever the feed has, what is chosen is newer, above the floor and unmarked, and skips nothing that is required.
 // Otherwise there is a reason.
 func TestChoiceAtRandom(t *testing.T) {
