@@ -70,7 +70,7 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 	p.Data = o.data.Describe(p, said)
 	if length := cmp.Or(opt.BakeTime, o.c.BakeTime); length > 0 {
 		earlier := opt.Head == nil && o.checker.StagedIsEarlier(ctx, v.Run)
-		p.Bake = bake.Describe(v, length, p.To, earlier, o.data.Copies(), o.c.StartLimit < 0)
+		p.Bake = bake.Plan{Length: length, To: p.To, Earlier: earlier, Copies: o.data.Copies(), Stays: o.c.StartLimit < 0}.Describe(v)
 	}
 	for _, k := range c.Checks {
 		if k.Result == Fail {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
@@ -48,35 +47,4 @@ func (m *Monitor) EndAll(ctx context.Context, v decide.View, answers map[string]
 	}
 	ended = len(baking) > 0 || m.c.Started.Baking()
 	return ended, m.End()
-}
-
-// Describe says what a bake time of that length means for an upgrade of the members of v, a sentence each. With
-// earlier, the new binary has an earlier version of the library. With copies, the library keeps copies of the data.
-// With stays, StartLimit forbids going back.
-func Describe(v decide.View, length time.Duration, to string, earlier, copies, stays bool) []string {
-	switch {
-	case length <= 0:
-		return nil
-	case earlier:
-		return []string{to + " has an earlier version of the library, which knows no bake time: it is not watched after the run"}
-	}
-	watched := "after the run " + to + " is watched for " + length.String()
-	if stays {
-		return []string{watched + "; a failure only raises the alarm, since StartLimit says that nothing is put back by itself"}
-	}
-	text := []string{watched + ", and rolled back once if it keeps crashing or stays unhealthy"}
-	var old []string
-	for _, member := range v.Members {
-		if id := string(member.ID); id != v.Self && v.Reports[id].Version != "" && !v.Supports(id, decide.FeatureBake) {
-			old = append(old, id)
-		}
-	}
-	if len(old) > 0 {
-		text = append(text, "with an earlier version of the library, "+strings.Join(old, " and ")+" cannot keep the bake time in a retry, "+
-			"nor ask for the rollback or raise the alarm after going back: the other members do that")
-		if copies {
-			text = append(text, "that version might replace the data by their copy, so a failure there only raises the alarm")
-		}
-	}
-	return text
 }
