@@ -167,6 +167,21 @@ func TestGoesBackWithoutTheRecord(t *testing.T) {
 	})
 }
 
+// A member that has just started often cannot read the record yet. The others run the bad release until it can.
+func TestAsksAgainSoon(t *testing.T) {
+	play(t, three, func(t *testing.T, s *scene) {
+		s.crash("m2", 2)
+		s.faults.Store("record", true)
+		s.At("m2").Kill(enginetest.ErrKilled)
+		s.after(8 * time.Second)
+		s.alarmed("no rollback can begin while the record cannot be read")
+		s.faults.Clear()
+		if s.after(6 * time.Second); s.Machines["m1"].Run().Kind != tracking.KindRollback {
+			t.Errorf("no rollback has begun; the alarm: %s", s.alarms())
+		}
+	})
+}
+
 func TestStaysUnhealthy(t *testing.T) {
 	play(t, three, func(t *testing.T, s *scene) {
 		s.after(57 * time.Minute) // a spell that begins in time is followed to its end

@@ -134,7 +134,7 @@ type spell struct {
 func (m *Monitor) watch(ctx context.Context, first journal.Bake) {
 	tick, patience := min(max(first.Time/20, 50*time.Millisecond), maxTick), min(first.Time/2, maxUnhealthy)
 	var ill spell
-	last, fault := time.Now(), ""
+	last, faulty := time.Now(), false
 	for n := 0; ctx.Err() == nil; n++ {
 		j, passed := m.c.Started.Ledger.Now(), min(time.Since(last), 3*maxTick) // the process may have been frozen
 		last = time.Now()
@@ -148,9 +148,13 @@ func (m *Monitor) watch(ctx context.Context, first journal.Bake) {
 		default:
 			m.count(b, passed)
 			m.probe(ctx, b, &ill, passed)
-			if now := m.fault(b, ill, patience); n%slowTicks == 0 || (now == "") != (fault == "") {
-				m.judge(ctx, now, ill.all >= patience && ill.recorded < patience)
-				fault = now
+			fault := m.fault(b, ill, patience)
+			if faulty != (fault != "") {
+				faulty, n = !faulty, 0
+			}
+			// A new fault is judged at every tick: just after a start, the record or the members may not answer yet.
+			if n%slowTicks == 0 || faulty && n < slowTicks {
+				m.judge(ctx, fault, ill.all >= patience && ill.recorded < patience)
 			}
 			m.notify(ctx)
 			// A spell that has begun in time is followed to its end.
