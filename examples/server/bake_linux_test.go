@@ -5,7 +5,10 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"regexp"
+	"slices"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -56,6 +59,21 @@ func (h *hosted) watcher(not int) (server, watcher int) {
 	return h.info().PID, watcher
 }
 
+// shareSocket reports whether two processes have a socket in common.
+func shareSocket(a, b int) bool {
+	sockets := func(pid int) (all []string) {
+		files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid))
+		for _, file := range files {
+			if to, _ := os.Readlink(file); strings.HasPrefix(to, "socket:") {
+				all = append(all, to)
+			}
+		}
+		return all
+	}
+	others := sockets(b)
+	return slices.ContainsFunc(sockets(a), func(s string) bool { return slices.Contains(others, s) })
+}
+
 func TestBakeWithoutASupervisor(t *testing.T) {
 	t.Parallel()
 	h := baking(t, build{version: "1.1.0"}, (*hosted).serve)
@@ -70,7 +88,11 @@ func TestBakeWithoutASupervisor(t *testing.T) {
 		server, watcher = h.watcher(watcher)
 		h.await(0, fmt.Sprintf("through its bake time: pid=%d", watcher)) // and is ready
 		h.holds("1.1.0")
+		h.until("the watcher has the server's socket", func() bool { return shareSocket(server, watcher) })
 		killed(t, server)
+		h.until("the server has ended", func() bool { return h.alive()[server] == "" })
+		h.http.CloseIdleConnections()
+		says(t, h.get("key"), "written by a client") // at the first try: clients wait meanwhile
 	}
 	h.alarm("1.0.0", "1.1.0 crashed 3 times in its bake time")
 	h.holds("1.0.0")
