@@ -106,27 +106,37 @@ type pend struct {
 }
 
 // A table interns values.
-type table[T any] struct {
-	ids map[string]uint32
+type table[T comparable] struct {
+	ids map[T]uint32
 	all []T
 }
 
 func (t *table[T]) id(v T) uint32 {
-	key := fmt.Sprintf("%+v", v)
-	if r, ok := any(v).(tracking.Run); ok && r.Waiting != nil {
-		w := *r.Waiting
-		r.Waiting = nil
-		key = fmt.Sprintf("%+v waiting %+v", r, w)
-	}
-	if id, ok := t.ids[key]; ok {
+	if id, ok := t.ids[v]; ok {
 		return id
 	}
 	if t.ids == nil {
-		t.ids = map[string]uint32{}
+		t.ids = map[T]uint32{}
 	}
 	id := uint32(len(t.all))
-	t.ids[key] = id
+	t.ids[v] = id
 	t.all = append(t.all, v)
+	return id
+}
+
+// A runTable interns runs. They are not comparable, so it tells them apart by how they print.
+type runTable struct {
+	printed table[string]
+	all     []tracking.Run
+}
+
+func (t *runTable) id(r tracking.Run) uint32 {
+	flat := r
+	flat.Waiting = nil // within a struct, a pointer prints as its address
+	id := t.printed.id(fmt.Sprintf("%+v waiting %+v", flat, r.Waiting))
+	if int(id) == len(t.all) {
+		t.all = append(t.all, r)
+	}
 	return id
 }
 
@@ -177,7 +187,12 @@ func memberName(i int) string { return modelNames[i] }
 func memberIndex(name string) int { return int(name[1] - '0') }
 
 // bootName names processes of member i by their age: 0 is the one that runs now.
-func bootName(i, age int) string { return "b" + modelNames[i][1:] + "." + strconv.Itoa(age) }
+func bootName(i, age int) string {
+	if age == 0 { // as most are: this saves the search an allocation
+		return "b0.0b1.0b2.0b3.0b4.0"[4*i:][:4]
+	}
+	return "b" + modelNames[i][1:] + "." + strconv.Itoa(age)
+}
 
 // older renames the processes of member i when it starts another one.
 func older(boot string, i int) string {
@@ -201,7 +216,7 @@ func olderRun(r tracking.Run, i int) tracking.Run {
 	return r
 }
 
-func runName(n int) string { return fmt.Sprintf("R%d", n) }
+func runName(n int) string { return "R0R1R2R3R4R5R6R7R8R9"[2*n:][:2] }
 
 func runNumber(id string) int { return int(id[1] - '0') }
 

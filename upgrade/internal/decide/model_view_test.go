@@ -28,7 +28,7 @@ type model struct {
 	modelConfig
 	n       int
 	plan    tracking.Plan
-	runs    table[tracking.Run]
+	runs    runTable
 	pends   table[pend]
 	reports table[reportState]
 	reads   table[[modelMax]uint32]
