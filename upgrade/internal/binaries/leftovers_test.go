@@ -1,12 +1,15 @@
 package binaries_test
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
@@ -107,6 +110,37 @@ func TestDiscardWaitsForChecks(t *testing.T) {
 		release()
 		if err := <-swept; err != nil {
 			t.Error(err)
+		}
+	})
+}
+
+// A request can remove a failed run, and sweep, before the loop has closed the turn in the journal. Nothing can be
+// pruned then, so the loop does it afterwards.
+func TestRemovedBeforeTheTurnIsClosed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := NewMachine(t)
+		m.Edit = func(c *Config) {
+			c.Restart.Restart = func(context.Context, string) error { return errors.New("it cannot be started") }
+		}
+		var p *Proc
+		var early []string
+		m.Seen = func(r tracking.Run) { // the loop waits for this
+			if r.Status == tracking.Failed && !p.Journal().Idle() {
+				if err := p.Unstage(t.Context(), UnstageOptions{}); err != nil {
+					t.Error(err)
+				}
+				early = m.Beside()
+			}
+		}
+		p = m.Boot()
+		defer p.Dies()
+		Stage(t, p, "1.1.0")
+		if _, err := p.Start(t.Context(), StartOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		if synctest.Wait(); len(early) == 0 || len(m.Beside()) > 0 {
+			t.Errorf("the request has left %q, and the loop %q\n%s", early, m.Beside(), m.Transcript())
 		}
 	})
 }

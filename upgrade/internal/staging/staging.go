@@ -52,7 +52,7 @@ type Stager struct {
 
 	mu       sync.Mutex
 	verified archive.Verified // the release that this process has verified last
-	sweptFor string           // decide.SweepKey of the run at the last sweep; "" if one is due
+	sweptFor string           // sweepKey at the last sweep; "" if one is due
 	task     *task            // nil if there is none
 	progress progress
 	space    *measurement // the last one; nil if there was none
@@ -65,6 +65,7 @@ func New(c Config) *Stager {
 
 // Observe sets the fields of v.Local that are about the release and the store.
 func (s *Stager) Observe(v *decide.View) {
+	key := s.sweepKey(v.Run)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	l := &v.Local
@@ -78,7 +79,7 @@ func (s *Stager) Observe(v *decide.View) {
 	}
 	l.Pulling = s.task != nil
 	uploading := len(s.exclusive) > 0 // an upload sweeps for itself
-	l.StaleBlobs = s.sweptFor != decide.SweepKey(v.Run) && !uploading && !l.Pulling
+	l.StaleBlobs = s.sweptFor != key && !uploading && !l.Pulling
 }
 
 // Verified returns the release that this process has verified last; zero if there is none.

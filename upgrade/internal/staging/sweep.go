@@ -35,8 +35,11 @@ func (s *Stager) AwaitSweep(ctx context.Context) error {
 	}
 }
 
-// SweepAgain asks the loop for another sweep, although the record has not changed.
-func (s *Stager) SweepAgain() { s.setSweptFor("") }
+// sweepKey names the state that a sweep is for. The journal is part of it, since Prune leaves everything during a turn
+// or a trial, and either can outlast the run.
+func (s *Stager) sweepKey(r tracking.Run) string {
+	return fmt.Sprint(decide.SweepKey(r), " ", s.c.Trust.Journal.Now().Idle())
+}
 
 func (s *Stager) setSweptFor(key string) {
 	s.mu.Lock()
@@ -50,6 +53,7 @@ func (s *Stager) sweep(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	key := s.sweepKey(r)
 	s.c.Prune(ctx, r)
 	keep, err := s.referenced(ctx, r)
 	if err != nil {
@@ -63,7 +67,7 @@ func (s *Stager) sweep(ctx context.Context) error {
 			return fmt.Errorf("upgrade: sweep the archive store: %w", err)
 		}
 	}
-	s.setSweptFor(decide.SweepKey(r))
+	s.setSweptFor(key)
 	return nil
 }
 

@@ -80,7 +80,6 @@ func (t *Trial) End(accepted bool) error {
 	} else {
 		t.Log.Warn("trial ended without acceptance: a rollback takes over, or none is possible", "version", version)
 	}
-	t.Staging.SweepAgain() // kept binaries are not pruned during a trial
 	t.ended(false)
 	return nil
 }
