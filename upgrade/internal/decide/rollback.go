@@ -114,9 +114,3 @@ func (v View) Tombstone(who string) Step {
 	r.Archive, r.Back = tracking.Archive{Product: r.Archive.Product, Version: r.Archive.Version}, tracking.Back{}
 	return commit(r)
 }
-
-// SweepKey names the state of the record that a sweep was for: the archive, and whether
-// the run has ended, which decides about the programs that are kept.
-func SweepKey(r tracking.Run) string {
-	return fmt.Sprint(r.ID, " ", r.Archive.Digest, " ", !r.Ended.IsZero())
-}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/tracking"
-	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/record"
 )
 
@@ -35,10 +34,10 @@ func (s *Stager) AwaitSweep(ctx context.Context) error {
 	}
 }
 
-// sweepKey names the state that a sweep is for. The journal is part of it, since Prune leaves everything during a turn
-// or a trial, and either can outlast the run.
+// sweepKey names the state that a sweep is for: the archive, whether the run has ended, and whether the journal is
+// idle. Prune removes nothing before both are so, and a turn or a trial can outlast its run.
 func (s *Stager) sweepKey(r tracking.Run) string {
-	return fmt.Sprint(decide.SweepKey(r), " ", s.c.Trust.Journal.Now().Idle())
+	return fmt.Sprint(r.ID, " ", r.Archive.Digest, " ", !r.Ended.IsZero(), " ", s.c.Trust.Journal.Now().Idle())
 }
 
 func (s *Stager) setSweptFor(key string) {
