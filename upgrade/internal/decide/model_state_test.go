@@ -180,7 +180,12 @@ func canonRun(r tracking.Run) tracking.Run {
 	return r
 }
 
-var modelNames = [modelMax]string{"m0", "m1", "m2", "m3", "m4"}
+// The usual names are in tables, which saves the search an allocation for each use.
+var (
+	modelNames   = [modelMax]string{"m0", "m1", "m2", "m3", "m4"}
+	runningBoots = [modelMax]string{"b0.0", "b1.0", "b2.0", "b3.0", "b4.0"}
+	runNames     = [...]string{"R0", "R1", "R2", "R3", "R4", "R5", "R6", "R7", "R8", "R9"}
+)
 
 func memberName(i int) string { return modelNames[i] }
 
@@ -188,8 +193,8 @@ func memberIndex(name string) int { return int(name[1] - '0') }
 
 // bootName names processes of member i by their age: 0 is the one that runs now.
 func bootName(i, age int) string {
-	if age == 0 { // as most are: this saves the search an allocation
-		return "b0.0b1.0b2.0b3.0b4.0"[4*i:][:4]
+	if age == 0 {
+		return runningBoots[i]
 	}
 	return "b" + modelNames[i][1:] + "." + strconv.Itoa(age)
 }
@@ -216,7 +221,7 @@ func olderRun(r tracking.Run, i int) tracking.Run {
 	return r
 }
 
-func runName(n int) string { return "R0R1R2R3R4R5R6R7R8R9"[2*n:][:2] }
+func runName(n int) string { return runNames[n] }
 
 func runNumber(id string) int { return int(id[1] - '0') }
 
