@@ -152,7 +152,7 @@ func (m *Monitor) watch(ctx context.Context, first journal.Bake) {
 			if faulty != (fault != "") {
 				faulty, n = !faulty, 0
 			}
-			// A new fault is judged at every tick: just after a start, the record or the members may not answer yet.
+			// At first a fault is judged at every tick: just after a start, the record or the members may not answer yet.
 			if n%slowTicks == 0 || faulty && n < slowTicks {
 				m.judge(ctx, fault, ill.all >= patience && ill.recorded < patience)
 			}
