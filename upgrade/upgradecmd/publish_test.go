@@ -117,6 +117,19 @@ func TestPublishDist(t *testing.T) {
 	m.says(0, "bin/linux/arm/v7/provd", "pack moved --counter 7 --out provd.zip")
 }
 
+// Servers of a program without built-in keys have them from elsewhere. Its maintainer is warned once, not at each release.
+func TestPublishWarnsOnlyOfANewKey(t *testing.T) {
+	const warning = "does not have the key"
+	m := newMaintainer(t)
+	m.says(0, "", "keygen --no-password --out other")
+	m.build("1.0.0")
+	m.says(0, warning, "publish dist --key other.key --to site --new")
+	m.build("1.1.0")
+	if out := m.says(0, "published", "publish dist --key other.key --to site"); strings.Contains(out, warning) {
+		t.Error(out)
+	}
+}
+
 func TestPublishAgain(t *testing.T) {
 	m := newMaintainer(t)
 	m.publish("1.0.0", "--new")
