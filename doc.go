@@ -85,6 +85,7 @@
 //	supervisor                    recognizing a supervisor by its process
 //	plaintext, certfile           reading files that people edit
 //	version                       comparing versions, and the counter that follows from one
+//	localpg                       a throw-away PostgreSQL for demos and tests
 //
 // The others there are small, or serve tests. deptest holds the rules about imports, and surface the list of public
 // names. The tests with real processes are in examples/server and examples/raftserver.

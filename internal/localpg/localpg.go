@@ -1,0 +1,209 @@
+// Package localpg starts a throw-away PostgreSQL from the installed programs, for demos and tests.
+//
+// The server listens on 127.0.0.1, lets everybody in without a password, and does not fsync: keep nothing in it that matters.
+// PostgreSQL refuses to run as root, so root starts it as the user postgres or nobody. On Linux and FreeBSD it ends with the
+// process that started it, however that ends.
+package localpg
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/wait"
+)
+
+// A Server is one PostgreSQL with its data. Its methods must not be called concurrently, but for Addr and URL.
+type Server struct {
+	bin   string // the directory of the programs
+	dir   string // holds the data and the log
+	port  int
+	owner owner
+	ended chan struct{} // closed once the process has ended; nil while it is stopped
+}
+
+// Start makes an empty database in a new directory below dir, and returns once it accepts connections. The temporary directory
+// of the system is used if dir is "", or if the user that the server runs as cannot reach it. The server outlives ctx.
+//
+// If PostgreSQL is not installed, the error wraps exec.ErrNotFound.
+func Start(ctx context.Context, dir string) (*Server, error) {
+	bin, err := find()
+	if err != nil {
+		return nil, err
+	}
+	return create(ctx, bin, dir, "initdb", "--username=postgres", "--auth=trust", "--encoding=UTF8", "--locale=C", "--no-sync")
+}
+
+// Replica starts a read-only standby that follows s, on a port of its own. What s commits while the replica is stopped is
+// lost if the replica then takes over.
+func (s *Server) Replica(ctx context.Context) (*Server, error) {
+	return create(ctx, s.bin, filepath.Dir(s.dir), "pg_basebackup", "--dbname="+s.URL(), "--write-recovery-conf", "--checkpoint=fast",
+		"--no-sync")
+}
+
+// create has tool fill a new data directory, and starts a server on it.
+func create(ctx context.Context, bin, parent, tool string, args ...string) (*Server, error) {
+	owner, err := findOwner()
+	if err != nil {
+		return nil, err
+	}
+	dir, err := owner.makeDir(parent)
+	if err != nil {
+		return nil, fmt.Errorf("localpg: make a directory for the database: %w", err)
+	}
+	s := &Server{bin: bin, dir: dir, owner: owner}
+	if err := s.run(ctx, tool, args...); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	for range 5 { // somebody else may take the port before the server does
+		s.port = freePort()
+		if err = s.Resume(ctx); err == nil {
+			return s, nil
+		}
+	}
+	return nil, errors.Join(err, s.Close())
+}
+
+// freePort picks a port below those that systems give to outgoing connections, so that none takes it while the server is stopped.
+func freePort() (port int) {
+	for range 100 {
+		port = 20000 + rand.IntN(12000)
+		if l, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(port)); err == nil {
+			l.Close()
+			break
+		}
+	}
+	return port
+}
+
+// Addr returns the host and port of the server.
+func (s *Server) Addr() string { return "127.0.0.1:" + strconv.Itoa(s.port) }
+
+// URL returns what a driver needs to connect to the database postgres, as its superuser. It has a query, so further options
+// are appended with "&".
+func (s *Server) URL() string { return "postgres://postgres@" + s.Addr() + "/postgres?sslmode=disable" }
+
+// Resume starts a stopped server again, with the same data and port, and returns once it accepts connections.
+func (s *Server) Resume(ctx context.Context) error { return s.start(ctx) }
+
+// TakeOver is a failover: it stops the replica s and then primary, and promotes s on the port that primary had.
+func (s *Server) TakeOver(ctx context.Context, primary *Server) error {
+	if err := errors.Join(s.Stop(), primary.Stop()); err != nil {
+		return err
+	}
+	s.port = primary.port
+	if err := s.start(ctx, "primary_conninfo="); err != nil {
+		return err
+	}
+	return s.run(ctx, "pg_ctl", "promote", "--wait")
+}
+
+func (s *Server) start(ctx context.Context, settings ...string) error {
+	if s.ended != nil {
+		return nil
+	}
+	logName := filepath.Join(s.dir, "log")
+	log, err := os.Create(logName)
+	if err != nil {
+		return fmt.Errorf("localpg: %w", err)
+	}
+	defer log.Close()
+	cmd := s.command(context.WithoutCancel(ctx), "postgres", "-D", s.data())
+	for _, setting := range append(settings, "listen_addresses=127.0.0.1", "port="+strconv.Itoa(s.port), "unix_socket_directories=",
+		"fsync=off", "full_page_writes=off", "shared_buffers=32MB", "max_connections=400") {
+		cmd.Args = append(cmd.Args, "-c", setting)
+	}
+	cmd.Stdout, cmd.Stderr = log, log
+	started, ended := make(chan error), make(chan struct{})
+	go func() {
+		defer close(ended)
+		// Linux signals the child when the thread that started it ends, so that thread is kept.
+		runtime.LockOSThread()
+		defer runtime.UnlockOSThread()
+		err := cmd.Start()
+		if started <- err; err == nil {
+			_ = cmd.Wait() // the log says more than the exit status
+		}
+	}()
+	if err := <-started; err != nil {
+		return fmt.Errorf("localpg: start PostgreSQL: %w", err)
+	}
+	s.ended = ended
+	for !s.ready(cmd.Process.Pid) {
+		select {
+		case <-ended:
+			s.ended = nil
+			text, _ := os.ReadFile(logName)
+			return fmt.Errorf("localpg: PostgreSQL ended while it started: %s", strings.TrimSpace(string(text)))
+		default:
+		}
+		if err := wait.For(ctx, 10*time.Millisecond); err != nil {
+			_ = cmd.Process.Kill() // it may have ended by itself
+			<-ended
+			s.ended = nil
+			return fmt.Errorf("localpg: wait for PostgreSQL to start: %w", err)
+		}
+	}
+	return nil
+}
+
+// ready reads the state that the process pid has written to its lock file, as pg_ctl does.
+func (s *Server) ready(pid int) bool {
+	text, _ := os.ReadFile(filepath.Join(s.data(), "postmaster.pid"))
+	lines := strings.Split(string(text), "\n")
+	return len(lines) > 7 && strings.TrimSpace(lines[0]) == strconv.Itoa(pid) && strings.TrimSpace(lines[7]) == "ready"
+}
+
+// Stop ends all connections and the server, and keeps the data. It does nothing if the server is stopped.
+func (s *Server) Stop() error { return s.stop("fast") }
+
+// Close ends the server and removes its data.
+func (s *Server) Close() error { return errors.Join(s.stop("immediate"), os.RemoveAll(s.dir)) }
+
+func (s *Server) stop(mode string) error {
+	if s.ended == nil {
+		return nil
+	}
+	ctx, cancel := wait.Within(context.Background(), time.Minute)
+	defer cancel()
+	err := s.run(ctx, "pg_ctl", "stop", "--no-wait", "--mode="+mode) // fails if the server has ended by itself
+	select {
+	case <-s.ended:
+		s.ended = nil
+		return nil
+	case <-ctx.Done():
+		return fmt.Errorf("localpg: stop PostgreSQL in %s: %w", s.dir, errors.Join(err, context.Cause(ctx)))
+	}
+}
+
+func (s *Server) data() string { return filepath.Join(s.dir, "data") }
+
+// run runs one of PostgreSQL's tools on the data directory.
+func (s *Server) run(ctx context.Context, tool string, args ...string) error {
+	if out, err := s.command(ctx, tool, append(args, "--pgdata="+s.data())...).CombinedOutput(); err != nil {
+		return fmt.Errorf("localpg: %s: %w: %s", tool, errors.Join(context.Cause(ctx), err), strings.TrimSpace(string(out)))
+	}
+	return nil
+}
+
+func (s *Server) command(ctx context.Context, tool string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, filepath.Join(s.bin, tool), args...)
+	cmd.Dir = s.dir
+	for _, entry := range os.Environ() {
+		if !strings.HasPrefix(entry, "PG") { // such settings are meant for the user's own database
+			cmd.Env = append(cmd.Env, entry)
+		}
+	}
+	cmd.Env = append(cmd.Env, "LC_ALL=C") // on macOS the server does not start without a valid locale
+	s.owner.apply(cmd)
+	return cmd
+}

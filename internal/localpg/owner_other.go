@@ -1,0 +1,24 @@
+//go:build !unix
+
+package localpg
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+)
+
+// An owner is the user that PostgreSQL runs as: here always that of this process.
+type owner struct{}
+
+func findOwner() (owner, error) { return owner{}, nil }
+
+func (owner) makeDir(parent string) (string, error) {
+	dir, err := os.MkdirTemp(parent, "postgres")
+	if err != nil {
+		return "", err
+	}
+	return filepath.Abs(dir)
+}
+
+func (owner) apply(*exec.Cmd) {}

@@ -1,0 +1,72 @@
+//go:build unix
+
+package localpg
+
+import (
+	"errors"
+	"os"
+	"os/exec"
+	"os/user"
+	"path/filepath"
+	"strconv"
+	"syscall"
+)
+
+// An owner is the user that PostgreSQL runs as. The zero owner is the user of this process.
+type owner struct{ other *syscall.Credential }
+
+func findOwner() (owner, error) {
+	if os.Geteuid() != 0 {
+		return owner{}, nil
+	}
+	for _, name := range []string{"postgres", "nobody"} {
+		u, err := user.Lookup(name)
+		if err != nil {
+			continue
+		}
+		uid, badUser := strconv.ParseInt(u.Uid, 10, 64)
+		gid, badGroup := strconv.ParseInt(u.Gid, 10, 64)
+		if badUser == nil && badGroup == nil {
+			return owner{&syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}}, nil
+		}
+	}
+	return owner{}, errors.New("localpg: PostgreSQL does not run as root, and there is no user postgres or nobody: run as another user")
+}
+
+// makeDir makes a directory of o below parent, or below the temporary directory if o cannot reach parent.
+func (o owner) makeDir(parent string) (string, error) {
+	if parent == "" {
+		parent = os.TempDir()
+	}
+	parent, err := filepath.Abs(parent)
+	if err != nil {
+		return "", err
+	}
+	if o.other == nil {
+		return os.MkdirTemp(parent, "postgres")
+	}
+	for _, parent = range []string{parent, os.TempDir(), "/tmp"} {
+		if reachable(parent) {
+			break
+		}
+	}
+	dir, err := os.MkdirTemp(parent, "postgres")
+	if err != nil {
+		return "", err
+	}
+	if err := os.Chown(dir, int(o.other.Uid), int(o.other.Gid)); err != nil {
+		return "", errors.Join(err, os.Remove(dir))
+	}
+	return dir, nil
+}
+
+// reachable reports whether every user may enter dir.
+func reachable(dir string) bool {
+	info, err := os.Stat(dir)
+	return err == nil && info.Mode()&0o001 != 0 && (filepath.Dir(dir) == dir || reachable(filepath.Dir(dir)))
+}
+
+func (o owner) apply(cmd *exec.Cmd) {
+	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: o.other}
+	endWithParent(cmd.SysProcAttr)
+}
