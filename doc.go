@@ -19,6 +19,7 @@
 //	cluster       who is in the cluster            cluster/clustertest
 //	tracking      how far an upgrade has come      tracking/trackingtest
 //	upgrade       how a program is replaced        upgrade/upgradetest
+//	upgrade       what a fleet of servers shares   upgrade/fleettest
 //	capabilities  how it keeps its capabilities    capabilities/capabilitiestest
 //
 // # Where to change what

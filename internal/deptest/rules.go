@@ -140,6 +140,7 @@ var table = []row{
 	{Package: "capabilities/capabilitiestest", Ours: []string{"capabilities"}},
 	{Package: "cluster/clustertest", Ours: []string{"cluster"}, Others: []string{goCmp}},
 	{Package: "tracking/trackingtest", Ours: []string{"tracking"}, Others: []string{goCmp}},
+	{Package: "upgrade/fleettest", Ours: []string{"upgrade", "archive/...", "cluster", "cluster/clustertest", "tracking/..."}},
 	{Package: "upgrade/upgradetest", Ours: []string{"..."}, Others: []string{goCmp, hclog, xsys}},
 
 	// The nested module for what only tests depend on.

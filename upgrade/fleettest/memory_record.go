@@ -1,0 +1,114 @@
+package fleettest
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// A value is what a key holds. The zero value is that of a key that has none.
+type value struct {
+	swap uint64 // the counter of the swap that wrote it
+	data []byte // never changed
+}
+
+func (v value) revision() tracking.Revision {
+	if v.swap == 0 {
+		return ""
+	}
+	return tracking.Revision(strconv.FormatUint(v.swap, 10))
+}
+
+// Backup notes what the record holds. Each call of restore takes the record back to that, as a failover does that
+// loses commits. No revision is issued twice, and a Wait from any earlier place reports that any key may have changed.
+// Members and archives stay as they are.
+func (m *Memory) Backup() (restore func()) {
+	m.lock()
+	defer m.mu.Unlock()
+	values := maps.Clone(m.values)
+	return func() {
+		m.change(func() {
+			m.values = maps.Clone(values)
+			m.restores++
+		})
+	}
+}
+
+// A record is what Handle.Record returns.
+type record struct{ h *Handle }
+
+func (r record) Load(ctx context.Context, key string) (data []byte, rev tracking.Revision, err error) {
+	err = r.h.do(ctx, "load "+key, func() error {
+		v := r.h.m.values[key]
+		data, rev = bytes.Clone(v.data), v.revision()
+		return tracking.Check(key, nil)
+	})
+	return data, rev, err
+}
+
+func (r record) Swap(ctx context.Context, key string, old tracking.Revision, data []byte) (rev tracking.Revision, err error) {
+	m := r.h.m
+	err = r.h.do(ctx, "swap "+key, func() error {
+		if err := tracking.Check(key, data); err != nil {
+			return err
+		}
+		if now := m.values[key].revision(); now != old {
+			return fmt.Errorf("revision %q, not %q: %w", now, old, tracking.ErrConflict)
+		}
+		m.counter++
+		m.values[key] = value{swap: m.counter, data: append([]byte{}, data...)}
+		rev = m.values[key].revision()
+		m.wake()
+		return nil
+	})
+	return rev, err
+}
+
+// Wait has places that begin with the numbers of restores and of this process's evictions, so that it knows none from
+// before either.
+func (r record) Wait(ctx context.Context, since tracking.Revision) (keys []string, now tracking.Revision, err error) {
+	m := r.h.m
+	for {
+		var changed chan struct{}
+		err := r.h.do(ctx, "wait", func() error {
+			era := fmt.Sprintf("%d.%d.", m.restores, r.h.rejoins)
+			now = tracking.Revision(era + strconv.FormatUint(m.counter, 10))
+			if now == since {
+				changed = m.changed
+				return nil
+			}
+			counter, known := strings.CutPrefix(string(since), era)
+			if seen, err := strconv.ParseUint(counter, 10, 64); known && err == nil {
+				keys = m.writtenAfter(seen)
+			}
+			return nil
+		})
+		if err != nil {
+			return nil, "", err
+		}
+		if changed == nil {
+			return keys, now, nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// writtenAfter returns the keys that swaps after the one numbered seen have written, sorted.
+func (m *Memory) writtenAfter(seen uint64) (keys []string) {
+	for key, v := range m.values {
+		if v.swap > seen {
+			keys = append(keys, key)
+		}
+	}
+	slices.Sort(keys)
+	return keys
+}
