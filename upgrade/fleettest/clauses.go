@@ -1,0 +1,351 @@
+package fleettest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+func fleetClauses() []clause {
+	return []clause{
+		{"join", "Join makes id a member at any time, and all come to see it as healthy.", joins, once},
+		{"whole view", "Members waits for the first attempt to join: it never shows a part of the fleet as the whole.", wholeView, timed},
+		{"voters", "Every member is a voter, healthy or not.", voters, once},
+		{"heartbeats", "A member is healthy, and keeps its keys, until the ctx of its Join is done.", heartbeats, timed},
+		{"silent", "A member that falls silent is not healthy, and stays a member for a while.", fallsSilent, timed},
+		{"restart", "A silent member stays for long enough to restart, and so do its keys.", restarts, timed},
+		{"evicted", "A member that stays silent is evicted. Its keys are removed with it, and no others.", evicted, timed},
+		{"leave", "Leave removes the member and its keys at once, and no others.", leaves, timed},
+		{"leave of nobody", "It is no error if the member that leaves is not there.", nobodyLeaves, once},
+		{"leave is lasting", "No heartbeat that is still under way brings back a member that has left.", leaveLasts, once},
+		{"silent leader", "If the leader falls silent a healthy member takes over, before the eviction.", silentLeader, timed},
+		{"leader leaves", "If the leader leaves, a healthy member takes over.", leaderLeaves, once},
+		{"joins again", "A process that finds itself removed joins again; its next Wait reports any key.", rejoins, once},
+		{"barrier", "Two calls of Wait from \"\" return the same place if no key has changed between them, and only then.", barrier, timed},
+		{"shared archives", "All processes share the archives.", sharedArchives, once},
+	}
+}
+
+func joins(ctx context.Context, f backend) error {
+	var all []*process
+	for _, id := range []cluster.MemberID{"b", "host-1.example:7001", "a 'ü' \\%"} {
+		p := &process{Fleet: f.handle(), id: id}
+		p.view = p.Join(ctx, id, nil)
+		if self := p.view.Self(); self != id {
+			return fmt.Errorf("Self = %q after a Join as %q", self, id)
+		}
+		all = append(all, p)
+		if err := acquainted(ctx, all...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func wholeView(ctx context.Context, f backend) error {
+	if _, err := f.form(ctx, "a", "b"); err != nil {
+		return err
+	}
+	members, err := f.start(ctx, "c").members(ctx)
+	if err != nil {
+		return fmt.Errorf("right after Join: %w", err)
+	}
+	if len(members) != 3 {
+		return fmt.Errorf("the first view of the third member is %+v", members)
+	}
+	return nil
+}
+
+func voters(ctx context.Context, f backend) error {
+	all, err := f.form(ctx, "a", "b")
+	if err != nil {
+		return err
+	}
+	vote := func() error {
+		members, err := all[0].members(ctx)
+		if i := slices.IndexFunc(members, func(m cluster.Member) bool { return !m.Voter }); i >= 0 {
+			return fmt.Errorf("%+v is no voter", members[i])
+		}
+		return err
+	}
+	if err := vote(); err != nil {
+		return err
+	}
+	all[1].stop()
+	if err := all[0].comesToSee(ctx, "b", silent, gone); err != nil {
+		return err
+	}
+	return vote()
+}
+
+// heartbeats looks at two members for as long as it takes to evict a third.
+func heartbeats(ctx context.Context, f backend) error {
+	all, err := f.form(ctx, "a", "b", "c")
+	if err != nil {
+		return err
+	}
+	a, b := all[0], all[1]
+	all[2].stop()
+	var wrong error
+	_ = until(ctx, func() error { // that it is evicted is another clause's
+		if wrong = errors.Join(a.sees(ctx, "b", healthy), b.sees(ctx, "a", healthy)); wrong != nil {
+			return nil
+		}
+		return a.sees(ctx, "c", gone)
+	})
+	return errors.Join(wrong, a.finds(ctx, true, keysOf("a")...), a.finds(ctx, true, keysOf("b")...))
+}
+
+func fallsSilent(ctx context.Context, f backend) error {
+	all, err := f.form(ctx, "a", "b")
+	if err != nil {
+		return err
+	}
+	all[1].stop()
+	if err := all[0].comesToSee(ctx, "b", silent, gone); err != nil {
+		return err
+	}
+	return throughout(quiet, func() error { return all[0].sees(ctx, "b", silent) })
+}
+
+func restarts(ctx context.Context, f backend) error {
+	all, err := f.form(ctx, "a", "b", "c")
+	if err != nil {
+		return err
+	}
+	a := all[0]
+	all[1].stop()
+	all[2].stop()
+	if err := a.comesToSee(ctx, "b", silent, gone); err != nil {
+		return err
+	}
+	b := f.start(ctx, "b")
+	if err := acquainted(ctx, a, b); err != nil {
+		return err
+	}
+	_ = a.comesToSee(ctx, "c", gone) // by now the silence of the first b would have evicted it
+	return errors.Join(a.sees(ctx, "b", healthy), b.finds(ctx, true, keysOf("b")...))
+}
+
+// removed has the member b of a fleet removed, and looks at what is left of it and of others. The ID of one that stays
+// begins like b's, and so do its keys.
+func removed(ctx context.Context, f backend, remove func(a, b *process) error) error {
+	all, err := f.form(ctx, "a", "b", "b2")
+	if err != nil {
+		return err
+	}
+	a, b := all[0], all[1]
+	if err := b.write(ctx, "run"); err != nil {
+		return err
+	}
+	b.stop()
+	if err := remove(a, b); err != nil {
+		return err
+	}
+	return errors.Join(
+		a.finds(ctx, false, keysOf("b")...),
+		a.finds(ctx, true, slices.Concat(keysOf("a"), keysOf("b2"), []string{"run"})...),
+		f.start(ctx, "new").sees(ctx, "b", gone), // the views of the others may be stale
+		all[2].comesToSee(ctx, "b", gone),
+		a.write(ctx, keysOf("b")...), // the ID may be used again
+	)
+}
+
+func evicted(ctx context.Context, f backend) error {
+	return removed(ctx, f, func(a, _ *process) error { return a.comesToSee(ctx, "b", gone) })
+}
+
+func leaves(ctx context.Context, f backend) error {
+	return removed(ctx, f, func(_, b *process) error { return b.leave(ctx) })
+}
+
+// leave does what a process does when it is told to end.
+func (p *process) leave(ctx context.Context) error {
+	p.stop()
+	if err := p.Leave(ctx, p.id); err != nil {
+		return fmt.Errorf("Leave of %s: %w", p.id, err)
+	}
+	return nil
+}
+
+func nobodyLeaves(ctx context.Context, f backend) error {
+	if err := f.handle().Leave(ctx, "nobody"); err != nil {
+		return fmt.Errorf("Leave in an empty fleet, without a Join: %w", err)
+	}
+	all, err := f.form(ctx, "a")
+	if err != nil {
+		return err
+	}
+	return errors.Join(all[0].leave(ctx), all[0].leave(ctx))
+}
+
+// leaveLasts has members leave at several moments, most of them while their first heartbeat may be under way.
+func leaveLasts(ctx context.Context, f backend) error {
+	var left []cluster.MemberID
+	for _, after := range []time.Duration{0, 200 * time.Microsecond, time.Millisecond, 5 * time.Millisecond, 100 * time.Millisecond} {
+		p := f.start(ctx, cluster.MemberID(fmt.Sprint("after-", after.Microseconds())))
+		time.Sleep(after)
+		if err := p.leave(ctx); err != nil {
+			return err
+		}
+		left = append(left, p.id)
+	}
+	a := f.start(ctx, "a")
+	return throughout(quiet, func() error {
+		for _, id := range left {
+			if err := a.sees(ctx, id, gone); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// leaderOf waits until all see the same one of them lead, and returns it and the others.
+func leaderOf(ctx context.Context, all []*process) (leader *process, others []*process, err error) {
+	err = until(ctx, func() error {
+		var seen []cluster.MemberID
+		for _, p := range all {
+			members, err := p.members(ctx)
+			if err != nil {
+				return err
+			}
+			i := slices.IndexFunc(members, func(m cluster.Member) bool { return m.Leader })
+			if i < 0 {
+				return fmt.Errorf("%s sees no leader", p.id)
+			}
+			seen = append(seen, members[i].ID)
+		}
+		i := slices.IndexFunc(all, func(p *process) bool { return p.id == seen[0] })
+		if i < 0 || len(slices.Compact(slices.Clone(seen))) > 1 {
+			return fmt.Errorf("the members that are there see the leaders %q", seen)
+		}
+		leader, others = all[i], slices.Delete(slices.Clone(all), i, i+1)
+		return nil
+	})
+	return leader, others, err
+}
+
+func silentLeader(ctx context.Context, f backend) error {
+	all, err := f.form(ctx, "a", "b", "c")
+	if err != nil {
+		return err
+	}
+	old, others, err := leaderOf(ctx, all)
+	if err != nil {
+		return err
+	}
+	old.stop()
+	leader, _, err := leaderOf(ctx, others)
+	if err != nil {
+		return fmt.Errorf("%s led and has fallen silent: %w", old.id, err)
+	}
+	if err := leader.sees(ctx, old.id, healthy, silent); err != nil {
+		return fmt.Errorf("when %s has taken over: %w", leader.id, err)
+	}
+	return nil
+}
+
+func leaderLeaves(ctx context.Context, f backend) error {
+	all, err := f.form(ctx, "a", "b", "c")
+	if err != nil {
+		return err
+	}
+	for len(all) > 0 {
+		leader, others, err := leaderOf(ctx, all)
+		if err != nil {
+			return fmt.Errorf("with %d of 3 members left: %w", len(all), err)
+		}
+		if err := leader.leave(ctx); err != nil {
+			return err
+		}
+		all = others
+	}
+	return nil
+}
+
+// here returns the place from which p would wait now.
+func (p *process) here(ctx context.Context) (tracking.Revision, error) {
+	_, now, err := p.Record().Wait(ctx, "")
+	if err != nil {
+		return "", fmt.Errorf("Wait of %s from \"\": %w", p.id, err)
+	}
+	return now, nil
+}
+
+// rejoins has another process remove the member, which to its own process is the same as an eviction.
+func rejoins(ctx context.Context, f backend) error {
+	all, err := f.form(ctx, "a", "b")
+	if err != nil {
+		return err
+	}
+	a, b := all[0], all[1]
+	since, err := b.here(ctx)
+	if err != nil {
+		return err
+	}
+	if err := a.Leave(ctx, "b"); err != nil {
+		return fmt.Errorf("Leave of b by a: %w", err)
+	}
+	if err := acquainted(ctx, f.start(ctx, "new"), b); err != nil { // no view of "new" is from before the removal
+		return fmt.Errorf("b was removed while its process lives: %w", err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	if keys, _, err := b.Record().Wait(ctx, since); keys != nil || err != nil {
+		return fmt.Errorf("Wait of a process that has joined again = %q, %v; want nil for any key", keys, err)
+	}
+	return nil
+}
+
+func barrier(ctx context.Context, f backend) error {
+	all, err := f.form(ctx, "a", "b")
+	if err != nil {
+		return err
+	}
+	a, b := all[0], all[1]
+	for _, writer := range []*process{b, a, b, nil} {
+		before, err := a.here(ctx)
+		if err != nil {
+			return err
+		}
+		if writer == nil {
+			time.Sleep(quiet)
+		} else if err := writer.write(ctx, "run"); err != nil {
+			return err
+		}
+		switch now, err := a.here(ctx); {
+		case err != nil:
+			return err
+		case writer == nil && now != before:
+			return fmt.Errorf("the place has moved from %q to %q with nothing but heartbeats", before, now)
+		case writer != nil && now == before:
+			return fmt.Errorf("a is still at the place %q after a swap of %s", now, writer.id)
+		}
+	}
+	return nil
+}
+
+func sharedArchives(ctx context.Context, f backend) error {
+	const content = "an archive"
+	d, err := f.handle().Archives().Put(ctx, "", strings.NewReader(content))
+	if err != nil {
+		return fmt.Errorf("Put: %w", err)
+	}
+	r, _, err := f.handle().Archives().Open(ctx, d)
+	if err != nil {
+		return fmt.Errorf("Open by another process: %w", err)
+	}
+	defer r.Close()
+	if got, err := io.ReadAll(r); string(got) != content || err != nil {
+		return fmt.Errorf("another process reads %q, %v; want %q", got, err, content)
+	}
+	return nil
+}

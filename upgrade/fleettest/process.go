@@ -1,0 +1,182 @@
+package fleettest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/upgrade"
+)
+
+const (
+	patience = 30 * time.Second       // for what must come about
+	quiet    = 500 * time.Millisecond // for what must not: several heartbeats, and far less than an eviction takes
+	glance   = 10 * time.Millisecond  // between two looks
+)
+
+// A backend is the fleet that a clause works with.
+type backend struct {
+	handle  func() upgrade.Fleet
+	setAway func(bool) // only for the clauses of outages
+}
+
+// A process is one that has joined.
+type process struct {
+	upgrade.Fleet
+	id   cluster.MemberID
+	view cluster.Membership
+	stop context.CancelFunc // ends its heartbeats
+}
+
+// keysOf returns the keys that belong to a member.
+func keysOf(id cluster.MemberID) []string {
+	return []string{"report/" + string(id), "other/" + string(id)}
+}
+
+// start has one more process join, until ctx is done.
+func (f backend) start(ctx context.Context, id cluster.MemberID) *process {
+	p := &process{Fleet: f.handle(), id: id}
+	ctx, p.stop = context.WithCancel(ctx)
+	p.view = p.Join(ctx, id, keysOf(id))
+	return p
+}
+
+// form starts members, and returns once they all know each other and have written their keys.
+func (f backend) form(ctx context.Context, ids ...cluster.MemberID) (all []*process, err error) {
+	for _, id := range ids {
+		all = append(all, f.start(ctx, id))
+	}
+	if err := acquainted(ctx, all...); err != nil {
+		return nil, err
+	}
+	for _, p := range all {
+		if err := p.write(ctx, keysOf(p.id)...); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+// acquainted waits until each of all sees each as healthy.
+func acquainted(ctx context.Context, all ...*process) error {
+	return until(ctx, func() error {
+		for _, p := range all {
+			for _, other := range all {
+				if err := p.sees(ctx, other.id, healthy); err != nil {
+					return err
+				}
+			}
+		}
+		return nil
+	})
+}
+
+// A standing is what a view says of a member.
+type standing string
+
+const (
+	healthy standing = "healthy"
+	silent  standing = "listed, and not healthy"
+	gone    standing = "not listed"
+)
+
+func (p *process) members(ctx context.Context) ([]cluster.Member, error) {
+	members, err := p.view.Members(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("Members of %s: %w", p.id, err)
+	}
+	return members, nil
+}
+
+// sees returns nil if id has one of the standings in the view of p.
+func (p *process) sees(ctx context.Context, id cluster.MemberID, want ...standing) error {
+	members, err := p.members(ctx)
+	if err != nil {
+		return err
+	}
+	got := gone
+	if i := slices.IndexFunc(members, func(m cluster.Member) bool { return m.ID == id }); i >= 0 {
+		got = silent
+		if members[i].Healthy {
+			got = healthy
+		}
+	}
+	if !slices.Contains(want, got) {
+		return fmt.Errorf("in the view of %s, %s is %s; want %q", p.id, id, got, want)
+	}
+	return nil
+}
+
+// comesToSee waits until id has one of the standings in the view of p.
+func (p *process) comesToSee(ctx context.Context, id cluster.MemberID, want ...standing) error {
+	return until(ctx, func() error { return p.sees(ctx, id, want...) })
+}
+
+// write gives keys a value.
+func (p *process) write(ctx context.Context, keys ...string) error {
+	for _, key := range keys {
+		_, old, err := p.Record().Load(ctx, key)
+		if err == nil {
+			_, err = p.Record().Swap(ctx, key, old, []byte("value"))
+		}
+		if err != nil {
+			return fmt.Errorf("%s writes %q: %w", p.id, key, err)
+		}
+	}
+	return nil
+}
+
+// finds returns nil if the keys hold what write has written, or if they are empty and should not be kept.
+func (p *process) finds(ctx context.Context, kept bool, keys ...string) error {
+	for _, key := range keys {
+		value, _, err := p.Record().Load(ctx, key)
+		switch {
+		case err != nil:
+			return fmt.Errorf("%s loads %q: %w", p.id, key, err)
+		case kept && string(value) != "value":
+			return fmt.Errorf("the key %q has lost its value", key)
+		case !kept && len(value) > 0:
+			return fmt.Errorf("the key %q is still there", key)
+		}
+	}
+	return nil
+}
+
+// until asks again and again until ok returns nil, and otherwise reports its last word.
+func until(ctx context.Context, ok func() error) error {
+	for end := time.Now().Add(patience); ; time.Sleep(glance) {
+		err := ok()
+		if err == nil {
+			return nil
+		}
+		if time.Now().After(end) || ctx.Err() != nil {
+			return fmt.Errorf("after %v still: %w", patience, err)
+		}
+	}
+}
+
+// throughout returns the first error of ok within d.
+func throughout(d time.Duration, ok func() error) error {
+	for end := time.Now().Add(d); ; time.Sleep(glance) {
+		if err := ok(); err != nil || time.Now().After(end) {
+			return err
+		}
+	}
+}
+
+var errHangs = errors.New("the call does not return")
+
+// within calls f, and gives up on it after d.
+func within(d time.Duration, f func() error) error {
+	done := make(chan error, 1)
+	go func() { done <- f() }()
+	select {
+	case err := <-done:
+		return err
+	case <-time.After(d):
+		return errHangs
+	}
+}
