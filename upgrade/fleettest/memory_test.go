@@ -54,11 +54,11 @@ func TestMemoryCountsSilenceWithoutOutages(t *testing.T) {
 		time.Sleep(time.Hour)
 		m.SetAway(false)
 		sees(t, b, "a* b")
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		sees(t, b, "a? b*")
 		time.Sleep(5*time.Minute - 5*time.Second - 1)
 		sees(t, b, "a? b*")
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		sees(t, b, "b*")
 	})
 }
