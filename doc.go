@@ -47,6 +47,7 @@
 //	cluster                       membership, quorum arithmetic, a fixed list of servers
 //	cluster/raftcluster           membership and record over the application's own raft
 //	cluster/raftcluster/raftnode  a complete raft node: stores, transport, mutual TLS
+//	cluster/sqlcluster            a fleet in the application's PostgreSQL: membership, record and archives
 //	capabilities                  Linux file capabilities, setcap and sudo
 //
 // The engine, below upgrade/internal:

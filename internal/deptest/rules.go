@@ -60,6 +60,9 @@ var table = []row{
 	{Package: "cluster/raftcluster/raftnode", Ours: []string{"cluster", "cluster/raftcluster", "internal/certfile"}, Others: []string{raft, raftBolt, bbolt, hclog}},
 	{Package: "cluster/raftcluster/raftnode/democerts", Ours: []string{"cluster/raftcluster/raftnode"}, Others: []string{raft}},
 
+	// And over PostgreSQL, without a driver.
+	{Package: "cluster/sqlcluster", Ours: []string{"archive", "cluster", "tracking", "internal/wait"}},
+
 	// What joins them, and its faces.
 	{Package: "upgrade", Ours: []string{"archive", "cluster", "tracking", "capabilities",
 		"upgrade/api", "upgrade/restart", "upgrade/internal/...", "internal/..."}, Others: []string{hclog, shellquote, xsys}},

@@ -1,0 +1,158 @@
+package sqlcluster
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+
+	"github.com/leaderlast/leaderlast/archive"
+)
+
+// chunkSize is the size of every chunk of an archive but the last. It is part of the schema.
+const chunkSize = 256 << 10
+
+// uploadExpires is SQL for when an upload counts as abandoned, unless another chunk comes.
+const uploadExpires = `now() + interval '10 minutes'`
+
+// archives implements archive.Store.
+//
+// Each Put writes a row of its own, which gets its digest only when it is complete. A row without a digest is invisible, and is
+// swept away once nobody writes or reads it.
+type archives struct{ *Fleet }
+
+var errAbandoned = errors.New("the database no longer has the upload, after a long pause or a failover: try again")
+
+func (a archives) Put(ctx context.Context, want archive.Digest, r io.Reader) (archive.Digest, error) {
+	id := newTag()
+	got, err := a.upload(ctx, id, want, r)
+	if err == nil {
+		a.sweep(ctx)
+		return got, nil
+	}
+	detach(ctx, func() {
+		// If this fails too, the upload expires.
+		_ = a.db.run(context.WithoutCancel(ctx), a.db.work, &statement{
+			text: `, gone AS (DELETE FROM @archives WHERE id = $2 AND digest IS NULL) SELECT true FROM here`,
+			args: []any{id}, into: []any{new(bool)},
+		})
+	})
+	return "", fmt.Errorf("sqlcluster: store an archive: %w", err)
+}
+
+func (a archives) upload(ctx context.Context, id string, want archive.Digest, r io.Reader) (archive.Digest, error) {
+	step := func(text string, args ...any) error {
+		var ok bool
+		err := a.db.run(ctx, a.db.work, &statement{text: text, args: append([]any{id}, args...), into: []any{&ok}})
+		if err == nil && !ok {
+			return errAbandoned
+		}
+		return err
+	}
+	if err := step(`,
+		begun AS (INSERT INTO @archives (id, fleet, size, expires) SELECT $2::text, $1, 0, ` + uploadExpires + ` FROM here
+			ON CONFLICT DO NOTHING)
+		SELECT true FROM here`); err != nil {
+		return "", err
+	}
+	hash, buffer, size := sha256.New(), make([]byte, chunkSize), int64(0)
+	for {
+		chunk, err := fill(ctx, r, buffer)
+		if err != nil {
+			return "", err
+		}
+		if len(chunk) > 0 {
+			if err := step(`,
+				upload AS (UPDATE @archives SET expires = `+uploadExpires+` WHERE id = $2 RETURNING id),
+				added AS (INSERT INTO @chunks (archive, n, data) SELECT id, $3::bigint, $4::bytea FROM upload ON CONFLICT DO NOTHING)
+				SELECT EXISTS (TABLE upload) FROM here`, size/chunkSize, chunk); err != nil {
+				return "", err
+			}
+		}
+		hash.Write(chunk)
+		if size += int64(len(chunk)); len(chunk) < chunkSize {
+			break
+		}
+	}
+	got := archive.Digest(fmt.Sprintf("sha256:%x", hash.Sum(nil)))
+	if want != "" && want != got {
+		return "", fmt.Errorf("have %s, want %s: %w", got, want, archive.ErrDigest)
+	}
+	// The chunks are counted, since a failover may have lost some. The new copy replaces earlier ones, which may have rotted.
+	return got, step(`,
+		complete AS (UPDATE @archives SET digest = $3, size = $4::bigint, expires = now()
+			WHERE id = $2 AND $4 = (SELECT coalesce(sum(length(data)), 0) FROM @chunks WHERE archive = $2) RETURNING id),
+		replaced AS (UPDATE @archives SET digest = NULL WHERE fleet = $1 AND digest = $3 AND id <> $2 AND EXISTS (TABLE complete))
+		SELECT EXISTS (TABLE complete) FROM here`, string(got), size)
+}
+
+// fill reads until buffer is full or r has ended. Unlike io.ReadFull it tells the end of r from an io.ErrUnexpectedEOF of r.
+func fill(ctx context.Context, r io.Reader, buffer []byte) ([]byte, error) {
+	filled := 0
+	for filled < len(buffer) && ctx.Err() == nil {
+		n, err := r.Read(buffer[filled:])
+		if filled += n; err == io.EOF {
+			break
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	return buffer[:filled], context.Cause(ctx)
+}
+
+func (a archives) Delete(ctx context.Context, d archive.Digest) error {
+	if !d.Valid() {
+		d = "" // it names nothing, and may be no text that PostgreSQL takes
+	}
+	err := a.db.run(ctx, a.db.work, &statement{
+		text: `, hidden AS (UPDATE @archives SET digest = NULL WHERE fleet = $1 AND digest = $2) SELECT true FROM here`,
+		args: []any{string(d)}, into: []any{new(bool)},
+	})
+	if err != nil {
+		return fmt.Errorf("sqlcluster: delete archive %s: %w", d, err)
+	}
+	a.sweep(ctx)
+	return nil
+}
+
+// sweep removes the archives that were deleted, replaced or abandoned, unless somebody still reads them. What one sweep fails
+// to remove is left to the next.
+func (a archives) sweep(ctx context.Context) {
+	_ = a.db.run(ctx, a.db.work, &statement{
+		text: `,
+		gone AS (DELETE FROM @archives a WHERE fleet = $1 AND digest IS NULL AND expires <= now()
+			AND NOT EXISTS (SELECT FROM @readers r WHERE r.fleet = $1 AND r.archive = a.id AND r.expires > now())),
+		dead AS (DELETE FROM @readers WHERE fleet = $1 AND expires <= now())
+		SELECT true FROM here`,
+		into: []any{new(bool)},
+	})
+}
+
+func (a archives) List(ctx context.Context) iter.Seq2[archive.Info, error] {
+	return func(yield func(archive.Info, error) bool) {
+		var (
+			answer []byte
+			sizes  map[archive.Digest]int64
+		)
+		err := a.db.run(ctx, a.db.work, &statement{
+			text: ` SELECT coalesce((SELECT json_object_agg(digest, size) FROM @archives WHERE fleet = $1 AND digest IS NOT NULL), '{}')::text
+				FROM here`,
+			into: []any{&answer},
+		})
+		if err == nil {
+			err = json.Unmarshal(answer, &sizes)
+		}
+		if err != nil {
+			yield(archive.Info{}, fmt.Errorf("sqlcluster: list the archives: %w", err))
+			return
+		}
+		for d, size := range sizes {
+			if !yield(archive.Info{Digest: d, Size: size}, nil) {
+				return
+			}
+		}
+	}
+}

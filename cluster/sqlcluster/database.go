@@ -1,0 +1,165 @@
+package sqlcluster
+
+import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math/rand/v2"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/wait"
+)
+
+// A database runs the statements of one Fleet.
+type database struct {
+	pool     *sql.DB
+	fleet    string
+	schema   string
+	invalid  error       // what is wrong with the arguments of New
+	prepared atomic.Bool // the tables and the fleet's rows were there when last needed
+
+	beats lane // for what the poller asks, and changes of the membership
+	work  lane // for the record and the archives
+}
+
+// A lane is the right to use one connection of the pool.
+type lane struct {
+	taken chan struct{}
+	limit time.Duration // for a statement, with its wait for the lane and its repetitions
+}
+
+func newDatabase(pool *sql.DB, c Config) *database {
+	d := &database{
+		pool: pool, fleet: c.Name, schema: c.Schema, invalid: c.check(),
+		beats: lane{make(chan struct{}, 1), 5 * time.Second},
+		work:  lane{make(chan struct{}, 1), 15 * time.Second},
+	}
+	if pool == nil {
+		d.invalid = fmt.Errorf("New was given a nil *sql.DB: %w", fs.ErrInvalid)
+	}
+	return d
+}
+
+// A statement is SQL that yields one row, and does no harm if it is repeated.
+//
+// Its text continues withHere, and selects from here. "@" stands for the schema and the prefix of the tables, $1 is the name of
+// the fleet, and args begin at $2. After an error, args and into may still be in use: neither change the one nor read the other.
+type statement struct {
+	text string
+	args []any
+	into []any
+
+	repeated bool // set if a connection broke, so that an earlier attempt may have taken effect
+}
+
+// withHere begins every statement. The table here has the fleet's counters, or no row if the database is not fit for use.
+const withHere = `WITH here AS (
+	SELECT f.rev, f.tag, f.leader, f.leaves, h.rev AS record_rev, h.tag AS record_tag FROM @fleets f, @heads h
+	WHERE f.fleet = $1 AND h.fleet = $1 AND NOT pg_is_in_recovery() AND (SELECT max(needs) FROM @version) <= ` + schemaVersion + `)`
+
+// run runs s on a lane.
+//
+// The end of ctx ends the wait for s, but not s: drivers cancel a statement by giving up its connection. Nor does run wait for
+// a driver that overlooks the deadline, as lib/pq does if the network is silent. The lane is taken until the driver returns.
+func (d *database) run(ctx context.Context, l lane, s *statement) error {
+	if err := errors.Join(d.invalid, context.Cause(ctx)); err != nil {
+		return err
+	}
+	limit, cancel := wait.Within(context.WithoutCancel(ctx), l.limit)
+	late := func() error { return fmt.Errorf("PostgreSQL: %w", context.Cause(limit)) }
+	select {
+	case l.taken <- struct{}{}:
+	case <-limit.Done():
+		cancel()
+		return late()
+	case <-ctx.Done():
+		cancel()
+		return context.Cause(ctx)
+	}
+	done := make(chan error, 1)
+	go func() {
+		defer cancel()
+		err := d.persist(limit, s)
+		if err != nil && limit.Err() != nil {
+			err = late()
+		}
+		<-l.taken
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case <-limit.Done():
+		if errors.Is(limit.Err(), context.Canceled) {
+			return <-done
+		}
+		return late()
+	}
+}
+
+// persist repeats s while its failures are of a kind that passes.
+func (d *database) persist(ctx context.Context, s *statement) error {
+	broken, unprepared := 0, 0
+	for try := 0; ; try++ {
+		conn, err := d.pool.Conn(ctx)
+		if err != nil {
+			return err
+		}
+		err = d.attempt(ctx, conn, s)
+		code := sqlState(err)
+		unfit := errors.Is(err, errStandby) || code == readOnly
+		if unfit {
+			// After a failover the pool may hold connections to the former primary. This has it dial anew.
+			_ = conn.Raw(func(any) error { return driver.ErrBadConn })
+		}
+		conn.Close()
+		switch {
+		case err == nil:
+			return nil
+		case code == serializationFailure || code == deadlock:
+			if wait.For(ctx, jitter(time.Millisecond<<min(try, 6))) != nil {
+				return err
+			}
+		case errors.Is(err, sql.ErrNoRows) || code == noTable || code == noSchema || errors.Is(err, errRaced):
+			d.prepared.Store(false)
+			if unprepared++; unprepared > 5 {
+				return err
+			}
+		case unfit || isBroken(err):
+			// Connections that were idle while the server restarted fail at their next use.
+			s.repeated = s.repeated || !unfit
+			if broken++; broken > 3 {
+				return d.explain(err)
+			}
+		default:
+			return d.explain(err)
+		}
+	}
+}
+
+func (d *database) attempt(ctx context.Context, conn *sql.Conn, s *statement) error {
+	if !d.prepared.Load() {
+		if err := d.prepare(ctx, conn); err != nil {
+			return err
+		}
+		d.prepared.Store(true)
+	}
+	return conn.QueryRowContext(ctx, d.expand(withHere+s.text), append([]any{d.fleet}, s.args...)...).Scan(s.into...)
+}
+
+// expand puts the names of the tables into text.
+func (d *database) expand(text string) string {
+	return strings.ReplaceAll(text, "@", quote(d.schema)+"."+tablePrefix)
+}
+
+func quote(identifier string) string { return `"` + strings.ReplaceAll(identifier, `"`, `""`) + `"` }
+
+// jitter returns between half of d and d, so that those who have collided do not meet again.
+func jitter(d time.Duration) time.Duration { return d/2 + rand.N(d/2+1) }

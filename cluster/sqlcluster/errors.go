@@ -1,0 +1,64 @@
+package sqlcluster
+
+import (
+	"database/sql/driver"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+)
+
+// The codes of PostgreSQL's errors that matter here.
+const (
+	protocolViolation    = "08P01"
+	duplicateKey         = "23505"
+	readOnly             = "25006"
+	noStatement          = "26000"
+	noSchema             = "3F000"
+	serializationFailure = "40001"
+	deadlock             = "40P01"
+	noPrivilege          = "42501"
+	duplicateObject      = "42710"
+	noTable              = "42P01"
+	duplicateStatement   = "42P05"
+	duplicateSchema      = "42P06"
+	duplicateTable       = "42P07"
+	shutdownClass        = "57P"
+)
+
+var (
+	errStandby = errors.New("the database is a standby, whose rows may be stale: connect to the primary")
+	errRaced   = errors.New("another process makes the tables")
+)
+
+// sqlState returns the code of an error that the server has sent, and "" for any other.
+func sqlState(err error) string {
+	var coded interface{ SQLState() string }
+	if errors.As(err, &coded) {
+		return coded.SQLState()
+	}
+	return ""
+}
+
+// isBroken reports whether err says that a connection has ended.
+func isBroken(err error) bool {
+	var network *net.OpError
+	return errors.Is(err, driver.ErrBadConn) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
+		errors.As(err, &network) || strings.HasPrefix(sqlState(err), shutdownClass)
+}
+
+// explain adds what to do about err, if that is known.
+func (d *database) explain(err error) error {
+	switch code := sqlState(err); {
+	case code == noPrivilege:
+		return fmt.Errorf("%w; to use the tables, the role needs GRANT USAGE ON SCHEMA %[2]s TO <role>; "+
+			"GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA %[2]s TO <role>", err, quote(d.schema))
+	case code == readOnly:
+		return fmt.Errorf("%w; the database is a standby or read-only: connect to the primary", err)
+	case code == duplicateStatement, code == noStatement, code == protocolViolation && strings.Contains(err.Error(), "prepared statement"):
+		return fmt.Errorf("%w; behind a pooler in transaction mode, add default_query_exec_mode=exec (pgx) or "+
+			"binary_parameters=yes (lib/pq) to the URL of the database", err)
+	}
+	return err
+}

@@ -1,0 +1,128 @@
+package sqlcluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// membership implements cluster.Membership.
+type membership struct {
+	*Fleet
+	ctx        context.Context // of Join
+	id         cluster.MemberID
+	keys       []string
+	refused    error // why it has not joined, and never will
+	firstRound int   // of the poller, that sends its heartbeat
+
+	// These belong to the poller's goroutine.
+	entered bool      // it has written its row
+	swept   time.Time // when it last swept the archives
+}
+
+// Join makes id a member and sends its heartbeats, in the background, until ctx is done. It returns at once. keys are those of
+// the record that are removed with the member. A Fleet joins at most once.
+func (f *Fleet) Join(ctx context.Context, id cluster.MemberID, keys []string) cluster.Membership {
+	m := &membership{Fleet: f, ctx: ctx, id: id, keys: slices.Clone(keys), swept: time.Now()}
+	m.refused = errors.Join(f.db.invalid, id.Check())
+	for _, key := range keys {
+		m.refused = errors.Join(m.refused, tracking.Check(key, nil))
+	}
+	if m.refused == nil {
+		m.refused = f.poller.join(m)
+	}
+	return m
+}
+
+// Leave removes the member id and its keys at once, and hands its leadership on. It is no error if there is no such member. End
+// the context of its Join first, or it joins again.
+func (f *Fleet) Leave(ctx context.Context, id cluster.MemberID) error {
+	err := id.Check()
+	if err == nil {
+		err = f.remove(ctx, id)
+	}
+	if err != nil {
+		return fmt.Errorf("sqlcluster: remove member %s: %w", id, err)
+	}
+	return nil
+}
+
+// isLive reports whether there is a member, and it sends heartbeats.
+func (m *membership) isLive() bool { return m != nil && m.ctx.Err() == nil }
+
+// check returns why a call cannot begin.
+func (m *membership) check(ctx context.Context) error {
+	if !m.isLive() && ctx.Err() == nil {
+		return fmt.Errorf("member %s has stopped its heartbeats: %w", m.id, context.Cause(m.ctx))
+	}
+	return errors.Join(m.refused, context.Cause(ctx))
+}
+
+func (m *membership) Self() cluster.MemberID { return m.id }
+
+func (m *membership) Members(ctx context.Context) ([]cluster.Member, error) {
+	members, err := m.list(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("sqlcluster: list the members: %w", err)
+	}
+	slices.SortFunc(members, func(a, b cluster.Member) int { return cmp.Compare(a.ID, b.ID) })
+	return members, nil
+}
+
+func (m *membership) list(ctx context.Context) ([]cluster.Member, error) {
+	p := m.poller
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for round := m.firstRound; ; round = p.ended + 1 {
+		if err := m.check(ctx); err != nil {
+			return nil, err
+		}
+		if err := p.await(ctx, round); err != nil {
+			return nil, err
+		}
+		// Otherwise it was evicted, and the round that is under way joins again.
+		if _, listed := p.view.healthy[m.id]; listed {
+			break
+		}
+	}
+	members := make([]cluster.Member, 0, len(p.view.healthy))
+	for id, healthy := range p.view.healthy {
+		members = append(members, cluster.Member{ID: id, Voter: true, Leader: id == p.view.leader, Healthy: healthy})
+	}
+	return members, nil
+}
+
+// Sync sends a heartbeat now, which brings the view up to date.
+func (m *membership) Sync(ctx context.Context) error {
+	err := m.check(ctx)
+	if err == nil {
+		err = m.poller.refresh(ctx)
+	}
+	if err != nil {
+		return fmt.Errorf("sqlcluster: send a heartbeat: %w", err)
+	}
+	return nil
+}
+
+func (m *membership) TransferLeadership(ctx context.Context, to cluster.MemberID) error {
+	if to.Check() != nil {
+		to = "" // a wish for nobody
+	}
+	err := m.check(ctx)
+	if err == nil {
+		err = m.handOver(ctx, to)
+	}
+	if err == nil {
+		err = m.poller.refresh(ctx)
+	}
+	if err != nil {
+		return fmt.Errorf("sqlcluster: transfer the leadership: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,189 @@
+package sqlcluster
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"io/fs"
+	"time"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/wait"
+)
+
+// leaseExpires is SQL for when a reader loses its slot, unless it reads another chunk.
+const leaseExpires = `now() + interval '30 seconds'`
+
+// A reader reads one stored copy of an archive, chunk by chunk, while it holds one of the fleet's slots.
+type reader struct {
+	archives
+	ctx      context.Context // of Open
+	holder   string          // names this reader in its slot
+	digest   archive.Digest
+	id       string // of the copy
+	size     int64
+	offset   int64
+	chunk    []byte // the one that was fetched last
+	chunkAt  int64  // its offset
+	verified io.Reader
+	closed   bool
+}
+
+func (a archives) Open(ctx context.Context, d archive.Digest) (io.ReadSeekCloser, int64, error) {
+	if !d.Valid() {
+		return nil, 0, fmt.Errorf("sqlcluster: open archive %.80q: %w", d, fs.ErrNotExist)
+	}
+	r := &reader{archives: a, ctx: ctx, holder: newTag(), digest: d}
+	if err := r.acquire(); err != nil {
+		if ctx.Err() != nil {
+			go r.release() // the statement that was under way may have got a slot
+		}
+		return nil, 0, fmt.Errorf("sqlcluster: open archive %s: %w", d, err)
+	}
+	r.verified = archive.Verify(readerFunc(r.read), d)
+	return r, r.size, nil
+}
+
+// acquire waits for a slot. The first time it also chooses the copy.
+func (r *reader) acquire() error {
+	for began := time.Now(); ; {
+		var (
+			id   string
+			size int64
+			got  bool
+		)
+		err := r.db.run(r.ctx, r.db.work, &statement{
+			text: `,
+			copy AS (SELECT id, size FROM @archives WHERE fleet = $1 AND CASE $3::text WHEN '' THEN digest = $2 ELSE id = $3 END LIMIT 1),
+			free AS (SELECT n FROM generate_series(1, $5::integer) n LEFT JOIN @readers r ON r.fleet = $1 AND r.slot = n
+				WHERE r.slot IS NULL OR r.expires <= now() OR r.holder = $4 ORDER BY (r.holder = $4) IS TRUE DESC, random() LIMIT 1),
+			taken AS (INSERT INTO @readers AS r (fleet, slot, holder, archive, expires) SELECT $1, n, $4, id, ` + leaseExpires + ` FROM free, copy
+				ON CONFLICT (fleet, slot) DO UPDATE SET holder = excluded.holder, archive = excluded.archive, expires = excluded.expires
+				WHERE r.expires <= now() OR r.holder = $4 RETURNING slot)
+			SELECT coalesce(id, ''), coalesce(size, 0), EXISTS (TABLE taken) FROM here LEFT JOIN copy ON true`,
+			args: []any{string(r.digest), r.id, r.holder, int64(r.config.Readers)}, into: []any{&id, &size, &got},
+		})
+		switch {
+		case err != nil:
+			return err
+		case id == "":
+			return fs.ErrNotExist
+		case got:
+			r.id, r.size = id, size
+			return nil
+		}
+		// Those who have waited long ask about as often as they send heartbeats.
+		if err := wait.For(r.ctx, jitter(2*pause(time.Since(began), r.poller.interval()))); err != nil {
+			return fmt.Errorf("wait for one of %d other readers to finish: %w", r.config.Readers, err)
+		}
+	}
+}
+
+// fetch gets the chunk that holds r.offset, and renews the lease.
+func (r *reader) fetch() error {
+	n := r.offset / chunkSize
+	for {
+		var (
+			held bool
+			data []byte
+		)
+		err := r.db.run(r.ctx, r.db.work, &statement{
+			text: `,
+			lease AS (UPDATE @readers SET expires = ` + leaseExpires + ` WHERE fleet = $1 AND holder = $2 RETURNING archive)
+			SELECT EXISTS (TABLE lease), (SELECT data FROM @chunks WHERE archive = (TABLE lease LIMIT 1) AND n = $3::bigint) FROM here`,
+			args: []any{r.holder, n}, into: []any{&held, &data},
+		})
+		if err != nil {
+			return err
+		}
+		if want := min(chunkSize, r.size-n*chunkSize); held && int64(len(data)) != want {
+			return fmt.Errorf("chunk %d has %d bytes, want %d: %w", n, len(data), want, archive.ErrDigest)
+		}
+		if held {
+			r.chunk, r.chunkAt = data, n*chunkSize
+			return nil
+		}
+		if err := r.acquire(); err != nil {
+			return err
+		}
+	}
+}
+
+type readerFunc func([]byte) (int, error)
+
+func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
+
+func (r *reader) Read(p []byte) (int, error) {
+	switch {
+	case r.closed:
+		return 0, fs.ErrClosed
+	case r.verified != nil:
+		return r.verified.Read(p)
+	}
+	return r.read(p)
+}
+
+func (r *reader) read(p []byte) (int, error) {
+	if r.offset >= r.size {
+		return 0, io.EOF
+	}
+	if r.offset < r.chunkAt || r.offset >= r.chunkAt+int64(len(r.chunk)) {
+		if err := r.fetch(); err != nil {
+			return 0, fmt.Errorf("sqlcluster: read archive %s: %w", r.digest, err)
+		}
+	}
+	n := copy(p, r.chunk[r.offset-r.chunkAt:])
+	r.offset += int64(n)
+	return n, nil
+}
+
+func (r *reader) Seek(offset int64, whence int) (int64, error) {
+	switch whence {
+	case io.SeekCurrent:
+		offset += r.offset
+	case io.SeekEnd:
+		offset += r.size
+	}
+	if offset < 0 || whence < io.SeekStart || whence > io.SeekEnd {
+		return 0, fmt.Errorf("sqlcluster: seek to %d in archive %s: %w", offset, r.digest, fs.ErrInvalid)
+	}
+	if offset != r.offset {
+		r.offset, r.verified = offset, nil
+	}
+	return offset, nil
+}
+
+// Close gives the slot back. It never fails: the lease would expire by itself.
+func (r *reader) Close() error {
+	if !r.closed {
+		r.closed = true
+		detach(r.ctx, r.release)
+	}
+	return nil
+}
+
+func (r *reader) release() {
+	var deleted bool
+	ctx := context.WithoutCancel(r.ctx)
+	err := r.db.run(ctx, r.db.work, &statement{
+		text: `, lease AS (DELETE FROM @readers WHERE fleet = $1 AND holder = $2 RETURNING archive)
+			SELECT EXISTS (SELECT FROM @archives a, lease WHERE a.id = lease.archive AND a.digest IS NULL) FROM here`,
+		args: []any{r.holder}, into: []any{&deleted},
+	})
+	if err == nil && deleted {
+		r.sweep(ctx)
+	}
+}
+
+// detach calls cleanUp, and waits for it only until ctx is done.
+func detach(ctx context.Context, cleanUp func()) {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		cleanUp()
+	}()
+	select {
+	case <-done:
+	case <-ctx.Done():
+	}
+}

@@ -1,0 +1,75 @@
+package sqlcluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// record implements tracking.Store.
+type record struct{ *Fleet }
+
+func (r record) Load(ctx context.Context, key string) ([]byte, tracking.Revision, error) {
+	if err := tracking.Check(key, nil); err != nil {
+		return nil, "", err
+	}
+	var (
+		value []byte
+		rev   string
+	)
+	err := r.db.run(ctx, r.db.work, &statement{
+		text: ` SELECT r.value, coalesce(r.revision, '') FROM here LEFT JOIN @record r ON r.fleet = $1 AND r.key = $2`,
+		args: []any{key}, into: []any{&value, &rev},
+	})
+	if err != nil {
+		return nil, "", fmt.Errorf("sqlcluster: load %s: %w", key, err)
+	}
+	return value, tracking.Revision(rev), nil
+}
+
+func (r record) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
+	if err := tracking.Check(key, value); err != nil {
+		return "", err
+	}
+	if old != "" && tracking.Check(string(old), nil) != nil {
+		old = "foreign" // none of ours, and perhaps no text that PostgreSQL takes
+	}
+	var rev string
+	tag := newTag()
+	// The lock on the counter is held until the commit, so revisions become visible in their order. The first comparison spares
+	// most conflicts that lock. The one that counts is made on the row itself.
+	s := &statement{
+		text: `,
+		found AS (SELECT coalesce((SELECT revision FROM @record WHERE fleet = $1 AND key = $2), '') AS revision FROM here),
+		head AS (UPDATE @heads SET rev = rev + 1, tag = $4 WHERE fleet = $1 AND $3::text = (TABLE found) RETURNING rev, tag),
+		replaced AS (UPDATE @record SET revision = head.rev || '-' || head.tag, value = $5::bytea FROM head
+			WHERE fleet = $1 AND key = $2 AND revision = $3 RETURNING revision),
+		added AS (INSERT INTO @record (fleet, key, revision, value) SELECT $1, $2, rev || '-' || tag, $5 FROM head WHERE $3 = ''
+			ON CONFLICT DO NOTHING RETURNING revision)` + logChange("record", "ARRAY[$2]") + `
+		SELECT coalesce((TABLE replaced), (TABLE added), (TABLE found)) FROM here`,
+		args: []any{key, string(old), tag, append([]byte{}, value...)}, into: []any{&rev},
+	}
+	err := r.db.run(ctx, r.db.work, s)
+	switch {
+	case err != nil:
+	case strings.HasSuffix(rev, "-"+tag):
+		r.poller.swapped()
+		return tracking.Revision(rev), nil
+	case s.repeated: // the value that is there now may have replaced this one
+		err = errors.New("the connection to the database broke, and it is not known whether the value was written")
+	default:
+		err = tracking.ErrConflict
+	}
+	return "", fmt.Errorf("sqlcluster: swap %s: %w", key, err)
+}
+
+func (r record) Wait(ctx context.Context, since tracking.Revision) ([]string, tracking.Revision, error) {
+	keys, now, err := r.poller.wait(ctx, string(since))
+	if err != nil {
+		return nil, "", fmt.Errorf("sqlcluster: wait for the record: %w", err)
+	}
+	return keys, tracking.Revision(now), nil
+}

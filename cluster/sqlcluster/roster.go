@@ -1,0 +1,114 @@
+package sqlcluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/wait"
+)
+
+// This file has the statements that change the membership. Each first raises the counter in the fleet's row, which orders them.
+
+// Conditions on a member m, as the member me with the ID $2 judges it. Only time counts in which me was in touch itself.
+const (
+	isOther      = `m.fleet = $1 AND m.id <> $2`
+	isSilent     = `greatest(m.seen, me.since) + m.silent_after < me.seen`
+	isOverdue    = `greatest(m.seen, me.since) + greatest(m.silent_after, m.evict_after) < me.seen`
+	needsJudging = isOther + ` AND (m.healthy AND ` + isSilent + ` OR ` + isOverdue + `)`
+	lacksLeader  = `NOT EXISTS (SELECT FROM @members m, me WHERE m.fleet = $1 AND m.id = here.leader AND NOT (` + isSilent + `))`
+)
+
+// isCurrent holds for the fleet's row f if no other change has come between the start of the statement and its lock on f. Without
+// it a statement would decide on members as they were before that change.
+const isCurrent = `f.fleet = $1 AND f.rev = here.rev`
+
+// removeKeys is the part of a statement that removes the keys of the members in its table gone.
+const removeKeys = `,
+	emptied AS (DELETE FROM @record WHERE fleet = $1 AND key = ANY (ARRAY(SELECT unnest(keys) FROM gone)))`
+
+// enter writes the row of m as healthy, and has it lead if nobody does. It does nothing if there has been a Leave since the
+// count leaves was read: that may have been its own.
+func (m *membership) enter(ctx context.Context, leaves int64, interval time.Duration) error {
+	var entered bool
+	err := m.db.run(ctx, m.db.beats, &statement{
+		text: `,
+		head AS (UPDATE @fleets f SET rev = f.rev + 1, tag = $3, leader = CASE f.leader WHEN '' THEN $2::text ELSE f.leader END
+			FROM here WHERE f.fleet = $1 AND f.leaves = $4::bigint RETURNING f.rev, f.tag),
+		entered AS (INSERT INTO @members (fleet, id, keys, healthy, since, seen, silent_after, evict_after)
+			SELECT $1, $2, string_to_array($5::text, ' '), true, now(), now(), make_interval(secs => $6::float8),
+				make_interval(secs => $7::float8) FROM head
+			ON CONFLICT (fleet, id) DO UPDATE SET keys = excluded.keys, healthy = true, evict_after = excluded.evict_after)` +
+			logChange("members", "ARRAY[$2]") + `
+		SELECT EXISTS (TABLE head) FROM here`,
+		args: []any{string(m.id), newTag(), leaves, strings.Join(m.keys, " "), (missedBeats * interval).Seconds(), m.config.Evict.Seconds()},
+		into: []any{&entered},
+	})
+	if err == nil && entered {
+		m.entered = true
+	}
+	return err
+}
+
+// judge has m lead if the leader is silent or gone. If it leads, it marks the silent and evicts the overdue.
+func (m *membership) judge(ctx context.Context) error {
+	return m.db.run(ctx, m.db.beats, &statement{
+		// A heartbeat that arrives meanwhile saves its member: the conditions are tried again on a row that has changed.
+		text: `,
+		me AS (SELECT since, seen FROM @members WHERE fleet = $1 AND id = $2 AND healthy),
+		head AS (UPDATE @fleets f SET rev = f.rev + 1, tag = $3, leader = $2 FROM here
+			WHERE ` + isCurrent + ` AND EXISTS (TABLE me) AND (here.leader = $2 OR ` + lacksLeader + `) RETURNING f.rev, f.tag),
+		gone AS (DELETE FROM @members m USING me, head WHERE ` + isOther + ` AND ` + isOverdue + ` RETURNING m.id, m.keys),
+		silent AS (UPDATE @members m SET healthy = false FROM me, head
+			WHERE ` + isOther + ` AND m.healthy AND ` + isSilent + ` AND NOT (` + isOverdue + `) RETURNING m.id)` +
+			removeKeys + logChange("members", "ARRAY(SELECT id FROM gone UNION ALL TABLE silent)") + `
+		SELECT true FROM here`,
+		args: []any{string(m.id), newTag()}, into: []any{new(bool)},
+	})
+}
+
+// remove deletes a member and its keys. If it has led, the healthy member that was heard last takes over.
+func (f *Fleet) remove(ctx context.Context, id cluster.MemberID) error {
+	return f.untilCurrent(ctx, `,
+		head AS (UPDATE @fleets f SET rev = f.rev + 1, tag = $3, leaves = f.leaves + 1, leader = CASE WHEN f.leader <> $2 THEN f.leader
+				ELSE coalesce((SELECT id FROM @members m WHERE `+isOther+` AND healthy ORDER BY seen DESC LIMIT 1), '') END
+			FROM here WHERE `+isCurrent+` RETURNING f.rev, f.tag),
+		gone AS (DELETE FROM @members USING head WHERE fleet = $1 AND id = $2 RETURNING keys)`+
+		removeKeys+logChange("members", "ARRAY[$2]")+`
+		SELECT CASE WHEN EXISTS (TABLE head) THEN 'done' ELSE 'again' END FROM here`, string(id), newTag())
+}
+
+// handOver has another healthy member lead if m does: to, if that is one and not late.
+func (m *membership) handOver(ctx context.Context, to cluster.MemberID) error {
+	return m.untilCurrent(ctx, `,
+		heir AS (SELECT id FROM @members m WHERE `+isOther+` AND healthy
+			ORDER BY id = $4 AND seen + silent_after > now() DESC, seen DESC LIMIT 1),
+		head AS (UPDATE @fleets f SET rev = f.rev + 1, tag = $3, leader = heir.id FROM here, heir
+			WHERE `+isCurrent+` AND here.leader = $2 AND $4 <> $2 RETURNING f.rev, f.tag)`+logChange("members", "'{}'")+`
+		SELECT CASE WHEN leader <> $2 THEN 'done' WHEN NOT EXISTS (TABLE heir) THEN 'alone'
+			WHEN $4 = $2 OR EXISTS (TABLE head) THEN 'done' ELSE 'again' END FROM here`, string(m.id), newTag(), string(to))
+}
+
+// untilCurrent repeats a statement that answers "again" because another change of the membership came between.
+func (f *Fleet) untilCurrent(ctx context.Context, text string, args ...any) error {
+	ctx, cancel := wait.Within(ctx, f.db.work.limit)
+	defer cancel()
+	for try := 0; ; try++ {
+		var outcome string
+		if err := f.db.run(ctx, f.db.beats, &statement{text: text, args: args, into: []any{&outcome}}); err != nil {
+			return err
+		}
+		switch outcome {
+		case "done":
+			return nil
+		case "alone":
+			return fmt.Errorf("no other member is healthy: %w", errors.ErrUnsupported)
+		}
+		if err := wait.For(ctx, jitter(time.Millisecond<<min(try, 9))); err != nil {
+			return err
+		}
+	}
+}

@@ -1,0 +1,114 @@
+package sqlcluster
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// schemaVersion is that of the tables below. A later version that only adds to them leaves the column needs as it is, so that
+// older programs go on working: during an upgrade they run side by side, and a rollback brings them back.
+const schemaVersion = "1"
+
+// tablePrefix keeps the tables apart from the host's own, if they share a schema.
+const tablePrefix = "upgrade_"
+
+type table struct{ name, definition string }
+
+// tables returns all tables, in the order in which they are made. doc.go says what they hold.
+func tables() []table {
+	return []table{
+		{"version", `(version integer PRIMARY KEY, needs integer NOT NULL)`},
+		{"fleets", `(fleet text PRIMARY KEY, rev bigint NOT NULL, tag text NOT NULL, leader text NOT NULL, leaves bigint NOT NULL)`},
+		{"heads", `(fleet text PRIMARY KEY, rev bigint NOT NULL, tag text NOT NULL)`},
+		{"changes", `(fleet text, topic text, rev bigint, tag text NOT NULL, names text[] NOT NULL, PRIMARY KEY (fleet, topic, rev))`},
+		// With room in each page and no index on the times, a heartbeat touches no index.
+		{"members", `(fleet text, id text, keys text[] NOT NULL, healthy boolean NOT NULL, since timestamptz NOT NULL,
+			seen timestamptz NOT NULL, silent_after interval NOT NULL, evict_after interval NOT NULL, PRIMARY KEY (fleet, id))
+			WITH (fillfactor = 50)`},
+		{"record", `(fleet text, key text, revision text NOT NULL, value bytea NOT NULL, PRIMARY KEY (fleet, key))`},
+		{"archives", `(id text PRIMARY KEY, fleet text NOT NULL, digest text, size bigint NOT NULL, expires timestamptz NOT NULL)`},
+		// Archives are compressed already.
+		{"chunks", `(archive text REFERENCES @archives ON DELETE CASCADE, n bigint, data bytea NOT NULL, PRIMARY KEY (archive, n));
+			ALTER TABLE @chunks ALTER data SET STORAGE EXTERNAL`},
+		{"readers", `(fleet text, slot integer, holder text NOT NULL, archive text NOT NULL, expires timestamptz NOT NULL,
+			PRIMARY KEY (fleet, slot))`},
+	}
+}
+
+// prepare makes what is missing of the tables and of the fleet's rows, or says why the database cannot be used.
+func (d *database) prepare(ctx context.Context, conn *sql.Conn) error {
+	var (
+		standby, hasSchema bool
+		present            string
+	)
+	err := conn.QueryRowContext(ctx, `SELECT pg_is_in_recovery(), EXISTS (SELECT FROM pg_catalog.pg_namespace WHERE nspname = $1::text),
+		array_to_string(ARRAY(SELECT c.relname::text FROM pg_catalog.pg_class c, pg_catalog.pg_namespace n
+			WHERE c.relnamespace = n.oid AND n.nspname = $1::text AND c.relname ~ '^`+tablePrefix+`[a-z]+$'), ' ')`,
+		d.schema).Scan(&standby, &hasSchema, &present)
+	if err != nil {
+		return err
+	}
+	if standby {
+		return errStandby
+	}
+	has := func(t table) bool { return slices.Contains(strings.Fields(present), tablePrefix+t.name) }
+	if has(table{name: "version"}) {
+		if err := d.checkVersion(ctx, conn); err != nil {
+			return err
+		}
+	}
+	if missing := slices.DeleteFunc(tables(), has); len(missing) > 0 {
+		if err := d.create(ctx, conn, hasSchema, missing); err != nil {
+			return err
+		}
+	}
+	_, err = conn.ExecContext(ctx, d.expand(`WITH
+		v AS (INSERT INTO @version SELECT `+schemaVersion+`, `+schemaVersion+` WHERE NOT EXISTS (SELECT FROM @version) ON CONFLICT DO NOTHING),
+		f AS (INSERT INTO @fleets (fleet, rev, tag, leader, leaves) VALUES ($1, 0, $2, '', 0) ON CONFLICT DO NOTHING RETURNING 'members'::text),
+		h AS (INSERT INTO @heads (fleet, rev, tag) VALUES ($1, 0, $2) ON CONFLICT DO NOTHING RETURNING 'record'::text),
+		made (topic) AS (TABLE f UNION ALL TABLE h),
+		stale AS (DELETE FROM @changes WHERE fleet = $1 AND topic IN (TABLE made) AND rev > 0)
+		INSERT INTO @changes (fleet, topic, rev, tag, names) SELECT $1, topic, 0, $2, '{}' FROM made
+		ON CONFLICT (fleet, topic, rev) DO UPDATE SET tag = excluded.tag`), d.fleet, newTag())
+	return err
+}
+
+func (d *database) checkVersion(ctx context.Context, conn *sql.Conn) error {
+	var (
+		version int
+		tooNew  bool
+	)
+	err := conn.QueryRowContext(ctx, d.expand(`SELECT coalesce(max(version), 0), coalesce(max(needs), 0) > `+schemaVersion+` FROM @version`)).
+		Scan(&version, &tooNew)
+	if err == nil && tooNew {
+		err = fmt.Errorf("the tables in schema %s have version %d, which this program, at version %s, cannot use: "+
+			"install a newer program, or give this one another Config.Schema", quote(d.schema), version, schemaVersion)
+	}
+	return err
+}
+
+// create makes tables in one transaction, which is what a text of several statements without arguments is. Of two processes
+// that do so at once, one fails at the first name and looks again.
+func (d *database) create(ctx context.Context, conn *sql.Conn, hasSchema bool, missing []table) error {
+	script, grant := "", "GRANT USAGE, CREATE ON SCHEMA "+quote(d.schema)+" TO <role>"
+	if !hasSchema {
+		script, grant = "CREATE SCHEMA "+quote(d.schema)+";\n", "GRANT CREATE ON DATABASE <database> TO <role>, or CREATE SCHEMA "+
+			quote(d.schema)+" AUTHORIZATION <role>"
+	}
+	for _, t := range missing {
+		script += d.expand("CREATE TABLE @" + t.name + " " + t.definition + ";\n")
+	}
+	// If only some tables were dropped, the log must not say that nothing has changed.
+	script += d.expand(`DELETE FROM @changes; UPDATE @fleets SET tag = tag || '+'; UPDATE @heads SET tag = tag || '+'`)
+	_, err := conn.ExecContext(ctx, script)
+	switch sqlState(err) {
+	case duplicateKey, duplicateObject, duplicateSchema, duplicateTable:
+		return fmt.Errorf("%w: %w", errRaced, err)
+	case noPrivilege:
+		return fmt.Errorf("the tables are missing, and to make them the role needs %s: %v", grant, err) // not wrapped: it is explained
+	}
+	return err
+}
