@@ -66,7 +66,7 @@ const (
 // on the number of members.
 type Run struct {
 	Format   int    `json:"format"`
-	Rev      uint64 `json:"rev"`      // grows by one with every swap, also across emptying
+	Rev      uint64 `json:"rev"`      // grows with every swap, also across emptying
 	Takeover uint64 `json:"takeover"` // grows whenever another process begins to coordinate
 	Leader   string `json:"leader"`   // member that coordinates, "" if none did yet
 	Boot     string `json:"boot"`     // boot id of the coordinating process
@@ -105,6 +105,8 @@ type Run struct {
 	Joined []string `json:"joined,omitempty"`
 	Left   []string `json:"left,omitempty"`
 
+	Stalled []string `json:"stalled,omitempty"` // members of a fleet that did not get on with their turn, and get no other
+
 	Turns   []Turn   `json:"turns,omitempty"`
 	Waiting *Waiting `json:"waiting,omitempty"`
 
@@ -139,6 +141,8 @@ type Run struct {
 	// Data says what became of the data of a member that went back: see NoteData. The transcript
 	// says so of each.
 	Data DataOutcome `json:"data,omitzero"`
+
+	Fleet FleetState `json:"fleet,omitzero"`
 
 	Lines int    `json:"lines"` // transcript lines ever written for this run
 	Log   []Line `json:"log,omitempty"`
@@ -319,6 +323,8 @@ type Report struct {
 	// is Boot: a program that does not know these two fields keeps them as they are.
 	Features   []string `json:"features,omitempty"`
 	FeaturesOf string   `json:"features_of,omitempty"`
+
+	Presence Presence `json:"presence,omitzero"` // in a fleet
 
 	Extra Extra `json:"-"` // fields of newer releases, kept
 }

@@ -92,7 +92,7 @@ func TestBuildsWithFurtherFields(t *testing.T) {
 	for _, later := range []string{"1.1.0", "1.0.0"} {
 		for _, state := range []tracking.State{"", tracking.Granted, tracking.Prepared, tracking.Rejoining} {
 			InBubble(t, fmt.Sprintf("%s has more, the leader dies while m3 is %q", later, state), func(t *testing.T) {
-				f := NewFleet(t, "m1", "m2", "m3")
+				f := NewCluster(t, "m1", "m2", "m3")
 				all := &builds{t: t, marks: map[string]bool{}}
 				for id, m := range f.Machines {
 					m.Edit = func(c *Config) { c.Tracking = build{c.Tracking, c.Started.Identity.Version == later, all} }
@@ -128,7 +128,7 @@ func TestBuildsWithFurtherFields(t *testing.T) {
 func TestBuildsWithFurtherFormat(t *testing.T) {
 	for _, state := range []tracking.State{tracking.Granted, tracking.Prepared, tracking.Rejoining} {
 		InBubble(t, string(state), func(t *testing.T) {
-			f := NewFleet(t, "m1", "m2", "m3")
+			f := NewCluster(t, "m1", "m2", "m3")
 			swap := func(old, by string) (before []byte) {
 				before, rev, err := f.Record.Load(t.Context(), tracking.KeyRun)
 				if err != nil {

@@ -17,7 +17,7 @@ import (
 // why, and not to cancel.
 func TestBeginWhileCancelling(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleet(t, "m1", "m2", "m3")
+		f := NewCluster(t, "m1", "m2", "m3")
 		f.Once(InState("m2", tracking.Restarting), func() {
 			go func() { _ = f.At("m3").Unstage(t.Context(), UnstageOptions{By: "jane"}) }()
 			synctest.Wait() // it is on record
@@ -55,7 +55,7 @@ func TestBeginWhileCancelling(t *testing.T) {
 // back by then. Nobody is advised to go on with an archive that is gone.
 func TestCancelledForAll(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleet(t, "m1", "m2", "m3")
+		f := NewCluster(t, "m1", "m2", "m3")
 		f.Machines["m2"].Edit = func(c *Config) {
 			c.ConfirmTimeout = time.Minute
 			if c.Started.Identity.Version == "1.1.0" { // it cannot even say that it is back

@@ -42,7 +42,7 @@ func (c clocked) Swap(ctx context.Context, key string, old tracking.Revision, va
 }
 
 // clocks gives each member of f a clock, which shows the true time at first.
-func clocks(f *Fleet) map[string]*atomic.Int64 {
+func clocks(f *Cluster) map[string]*atomic.Int64 {
 	all := map[string]*atomic.Int64{}
 	for id, m := range f.Machines {
 		ahead := &atomic.Int64{}
@@ -57,7 +57,7 @@ func clocks(f *Fleet) map[string]*atomic.Int64 {
 }
 
 // settles waits until all members are back; m1 leads then.
-func settles(f *Fleet) {
+func settles(f *Cluster) {
 	time.Sleep(5 * time.Second)
 	f.Sim.Lead("m1")
 }
@@ -67,7 +67,7 @@ func settles(f *Fleet) {
 // time that has passed.
 func TestClocksJump(t *testing.T) {
 	for _, by := range []time.Duration{time.Hour, -time.Hour} {
-		ends := func(t *testing.T, f *Fleet, within time.Duration) {
+		ends := func(t *testing.T, f *Cluster, within time.Duration) {
 			t.Helper()
 			began := time.Now()
 			r := f.Ends()
@@ -79,7 +79,7 @@ func TestClocksJump(t *testing.T) {
 			}
 		}
 		InBubble(t, fmt.Sprintf("it differs by %v from that of the member that is asked", by), func(t *testing.T) {
-			f := NewFleet(t, "m1", "m2", "m3")
+			f := NewCluster(t, "m1", "m2", "m3")
 			clocks(f)["m1"].Store(int64(by))
 			f.Start("m3", StartOptions{})
 			ends(t, f, time.Minute)
@@ -91,7 +91,7 @@ func TestClocksJump(t *testing.T) {
 					name = fmt.Sprintf("the leader dies while m2 is %s, and the clocks of the others differ by %v", state, by)
 				}
 				InBubble(t, name, func(t *testing.T) {
-					f := NewFleet(t, "m1", "m2", "m3")
+					f := NewCluster(t, "m1", "m2", "m3")
 					clocks := clocks(f)
 					f.Once(InState("m2", state), func() {
 						if !dies {

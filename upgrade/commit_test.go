@@ -27,7 +27,7 @@ func keeps(m *Machine) bool {
 // back, and tells each host until it has heard.
 func TestClusterCommit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleet(t, "m1", "m2", "m3")
+		f := NewCluster(t, "m1", "m2", "m3")
 		var told, deaf atomic.Int64
 		for _, m := range f.Machines {
 			m.Edit = func(c *Config) {
@@ -104,7 +104,7 @@ func TestClusterCommit(t *testing.T) {
 
 func TestClusterCommitRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleet(t, "m1", "m2", "m3")
+		f := NewCluster(t, "m1", "m2", "m3")
 		RefusedFor(t, f.At("m1").Commit(t.Context(), CommitOptions{}), "NothingToCommit")
 		Stage(t, f.At("m1"), "1.1.0")
 		RefusedFor(t, f.At("m1").Commit(t.Context(), CommitOptions{}), "NotFinished")

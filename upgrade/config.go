@@ -21,13 +21,25 @@ import (
 
 // A Config says how an Orchestrator works. Started, Archives, Cluster, Tracking and
 // Restart are required, and either Keys or AllowUnsigned. In a cluster PeerClient is
-// required, too.
+// required, too. Fleet takes the place of Cluster, Tracking and PeerClient.
 type Config struct {
 	Started  *Started           // from Boot
 	Archives archive.Store      // where the local member keeps archives
 	Cluster  cluster.Membership // the local member's view
 	Tracking tracking.Store     // shared by all members
 	Restart  restart.Method     // starts the server over with the program then at its path
+
+	// Fleet makes this server one of equal ones that come and go: see docs/fleet.md. It joins when Run
+	// begins, and leaves when the context of Run is done, unless it is restarting.
+	//
+	// MemberID names it there. If it is empty, it is the host name and a random part, which is kept
+	// beside the program. No two servers that run may have the same one.
+	//
+	// MinAvailable is how many others must serve while one restarts: a number such as "3", or a share of
+	// all members such as "75%", rounded up. If it is empty, it is half of them, rounded down.
+	Fleet        Fleet
+	MemberID     cluster.MemberID
+	MinAvailable string
 
 	// PeerClient makes the requests between members: how a member is, and archives. Its
 	// transport carries the credentials that the Authorize function of the others accepts
@@ -68,8 +80,9 @@ type Config struct {
 	Feed        string
 	FeedOptions FeedOptions
 
-	// Notify is told of a new release, of trouble with the feed or an automatic upgrade, and of
-	// an alarm in the bake time. It has thirty seconds. After an error it is called again, as
+	// Notify is told of a new release, of trouble with the feed or an automatic upgrade, of
+	// an alarm in the bake time, and that this member is too old for the data of its fleet.
+	// It has thirty seconds. After an error it is called again, as
 	// Ended is. It may be called twice for one Notice.ID, and by two goroutines at once.
 	Notify func(ctx context.Context, n Notice) error
 
@@ -240,8 +253,9 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	need(c.Started != nil, "Started")
 	need(c.Archives != nil, "Archives")
-	need(c.Cluster != nil, "Cluster")
-	need(c.Tracking != nil, "Tracking")
+	need(c.Cluster != nil || c.Fleet != nil, "Cluster")
+	need(c.Tracking != nil || c.Fleet != nil, "Tracking")
+	missing = append(missing, c.checkFleet())
 	need(c.Restart.Restart != nil, "Restart")
 	if len(c.Keys) == 0 && !c.AllowUnsigned {
 		missing = append(missing, errors.New("upgrade: Config.Keys is empty: nothing could ever be installed; "+

@@ -18,7 +18,7 @@ import (
 )
 
 // same fails unless all members give the same status, and returns it.
-func same(f *Fleet) Status {
+func same(f *Cluster) Status {
 	f.T.Helper()
 	var first Status
 	for i, id := range []string{"m1", "m2", "m3"} {
@@ -50,7 +50,7 @@ func states(s Status) string {
 // Before, in the middle and after: whoever is asked says the same.
 func TestClusterStatus(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleet(t, "m1", "m2", "m3")
+		f := NewCluster(t, "m1", "m2", "m3")
 		// Nothing is on record, so each member is asked for what it runs.
 		s := same(f)
 		if got := states(s); s.Status != "none" || got != "m1 1.0.0 pending, m2 1.0.0 pending, m3 1.0.0 pending" || s.Versions["1.0.0"] != 3 || len(s.Versions) != 1 {
@@ -103,7 +103,7 @@ func TestClusterStatus(t *testing.T) {
 // is.
 func TestClusterPlanBeforeStaging(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleet(t, "m1", "m2", "m3")
+		f := NewCluster(t, "m1", "m2", "m3")
 		data := Packed(t, "1.1.0")
 		head, err := archive.ReadHead(bytes.NewReader(data), int64(len(data)))
 		if err != nil {
@@ -167,7 +167,7 @@ func TestRetryRepeated(t *testing.T) {
 // Paused, resumed, and the words for it.
 func TestClusterPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleet(t, "m1", "m2", "m3")
+		f := NewCluster(t, "m1", "m2", "m3")
 		f.Once(InState("m2", tracking.Rejoining), func() {
 			if err := f.At("m3").Pause(f.Ctx, PauseOptions{By: "jane"}); err != nil {
 				t.Error(err)

@@ -65,6 +65,11 @@
 // With [Config.Feed] the server follows the signed list of its releases. It tells of new ones, and
 // downloads and installs them as far as an operator's policy says: see [Orchestrator.Feed].
 //
+// # Servers that come and go
+//
+// With [Config.Fleet] the members are equal servers that share a database and need not reach each other. Those that
+// are silent are passed over, and late ones catch up by themselves: see docs/fleet.md.
+//
 // # The way back
 //
 // [Orchestrator.Rollback] brings all members back to the last version that ran on all
@@ -109,5 +114,6 @@
 //	launch.go        what Start, Retry and Rollback share
 //	exclude.go       going on without a member while a run works
 //	feed.go          the settings of the feed
+//	fleet*.go        the contract of a fleet, and how package fleet is put to work
 //	peer.go          what this member answers to others
 package upgrade

@@ -10,7 +10,7 @@ import (
 )
 
 // drifts fails unless every member names the same ones as drifted, and each knows it of itself.
-func drifts(f *Fleet, when, want string) {
+func drifts(f *Cluster, when, want string) {
 	f.T.Helper()
 	synctest.Wait()
 	for id := range f.Machines {
@@ -32,7 +32,7 @@ func drifts(f *Fleet, when, want string) {
 }
 
 // startsAs restarts a member with a program that somebody has put there.
-func startsAs(f *Fleet, id, version string) {
+func startsAs(f *Cluster, id, version string) {
 	f.Machines[id].Put(version)
 	f.At(id).Kill(ErrKilled)
 	f.Rest()
@@ -42,7 +42,7 @@ func startsAs(f *Fleet, id, version string) {
 func TestDrift(t *testing.T) {
 	for _, ids := range [][]string{{"m1"}, {"m1", "m2", "m3"}} {
 		InBubble(t, strings.Join(ids, " "), func(t *testing.T) {
-			f := NewFleet(t, ids...)
+			f := NewCluster(t, ids...)
 			drifts(f, "before any run", "")
 			f.Install("1.1.0")
 			drifts(f, "finished", "")

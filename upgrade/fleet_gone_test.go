@@ -13,9 +13,9 @@ import (
 )
 
 // waitsForTheDead is a cluster whose run waits because m5 has died before its turn.
-func waitsForTheDead(t *testing.T) *Fleet {
+func waitsForTheDead(t *testing.T) *Cluster {
 	t.Helper()
-	f := NewFleet(t, "m1", "m2", "m3", "m4", "m5")
+	f := NewCluster(t, "m1", "m2", "m3", "m4", "m5")
 	f.Once(InState("m2", tracking.Accepted), func() { f.Sim.SetHealthy("m5", false) })
 	f.Start("m1", StartOptions{})
 	if err := f.At("m1").Until(f.Ctx, func(r tracking.Run) bool { return r.Waiting != nil && r.Waiting.Gate == "A" }); err != nil {
@@ -77,7 +77,7 @@ func TestClusterGivesTheDeadUp(t *testing.T) {
 // and it can be given up as one that died before.
 func TestClusterGivesUpWhoHasAGrant(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleet(t, "m1", "m2", "m3", "m4", "m5")
+		f := NewCluster(t, "m1", "m2", "m3", "m4", "m5")
 		f.Once(InState("m5", tracking.Granted), func() {
 			f.StayAway(24 * time.Hour)
 			f.At("m5").Kill(ErrKilled)
@@ -102,7 +102,7 @@ func TestClusterGivesUpWhoHasAGrant(t *testing.T) {
 func TestClusterGivesUpWhoHasItsTurn(t *testing.T) {
 	for _, state := range []tracking.State{tracking.Claimed, tracking.Restarting} {
 		InBubble(t, string(state), func(t *testing.T) {
-			f := NewFleet(t, "m1", "m2", "m3", "m4", "m5")
+			f := NewCluster(t, "m1", "m2", "m3", "m4", "m5")
 			f.Once(InState("m3", state), func() {
 				f.StayAway(24 * time.Hour)
 				f.At("m3").Kill(ErrKilled)
@@ -136,7 +136,7 @@ func TestClusterGivesUpWhoHasItsTurn(t *testing.T) {
 // says that an outage can be allowed, and that is taken while the run works.
 func TestClusterAllowsAnOutageLater(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleet(t, "m1", "m2", "m3")
+		f := NewCluster(t, "m1", "m2", "m3")
 		f.Once(InState("m2", tracking.Accepted), func() {
 			f.StayAway(24 * time.Hour)
 			f.At("m3").Kill(ErrKilled)

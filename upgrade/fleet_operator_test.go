@@ -17,7 +17,7 @@ import (
 
 func TestClusterPauseResume(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleet(t, "m1", "m2", "m3")
+		f := NewCluster(t, "m1", "m2", "m3")
 		f.Once(InState("m2", tracking.Claimed), func() {
 			if err := f.At("m3").Pause(t.Context(), PauseOptions{By: "jane"}); err != nil {
 				t.Error(err)
@@ -44,7 +44,7 @@ func TestClusterCancel(t *testing.T) {
 		for _, state := range []tracking.State{tracking.Granted, tracking.Claimed, tracking.Prepared, tracking.Restarting, tracking.Rejoining, tracking.Accepted} {
 			t.Run(member+" "+string(state), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					f := NewFleet(t, "m1", "m2", "m3")
+					f := NewCluster(t, "m1", "m2", "m3")
 					removed := make(chan error, 1)
 					f.Once(InState(member, state), func() {
 						go func() { removed <- f.At("m3").Unstage(t.Context(), UnstageOptions{By: "jane"}) }()
@@ -75,7 +75,7 @@ func TestClusterCancel(t *testing.T) {
 // it is mended, a retry goes on with those that still need it.
 func TestClusterFailsAndRetries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleet(t, "m1", "m2", "m3")
+		f := NewCluster(t, "m1", "m2", "m3")
 		var mended atomic.Bool
 		f.Machines["m3"].Edit = func(c *Config) {
 			c.Ready = func(context.Context) error {

@@ -16,7 +16,7 @@ import (
 // onePort has the members of f ask each other on the port that Drain closes:
 // who drains seems to be away. closed counts those that have let nobody in, and
 // longest is for how long one of them did, in a row, without going away.
-func onePort(f *Fleet) (closed *atomic.Int32, longest *atomic.Int64) {
+func onePort(f *Cluster) (closed *atomic.Int32, longest *atomic.Int64) {
 	closed, longest = new(atomic.Int32), new(atomic.Int64)
 	for id, m := range f.Machines {
 		m.Edit = func(c *Config) {
@@ -41,7 +41,7 @@ func onePort(f *Fleet) (closed *atomic.Int32, longest *atomic.Int64) {
 // A member that drains, and answers nobody for that, gets its answer.
 func TestClusterOnOnePort(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleet(t, "m1", "m2", "m3")
+		f := NewCluster(t, "m1", "m2", "m3")
 		_, longest := onePort(f)
 		began := time.Now()
 		f.Start(f.Leader(), StartOptions{})
@@ -59,7 +59,7 @@ func TestClusterOnOnePort(t *testing.T) {
 // again later.
 func TestClusterNobodyAnswers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleet(t, "m1", "m2", "m3")
+		f := NewCluster(t, "m1", "m2", "m3")
 		closed, longest := onePort(f)
 		leader := cluster.MemberID(f.Leader())
 		silent := make(chan struct{})

@@ -15,7 +15,7 @@ import (
 
 func TestUpgradeCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleet(t, "m1", "m2", "m3")
+		f := NewCluster(t, "m1", "m2", "m3")
 		begin := time.Now()
 		f.Start("m2", StartOptions{By: "jane"})
 		r := f.Ends()
@@ -37,7 +37,7 @@ func TestUpgradeCluster(t *testing.T) {
 
 func TestClusterLeaderCannotLetGo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleet(t, "m1", "m2", "m3")
+		f := NewCluster(t, "m1", "m2", "m3")
 		f.Fixed = true
 		f.Sim.RefuseTransfers(errors.ErrUnsupported)
 		f.Start("m2", StartOptions{})
@@ -57,7 +57,7 @@ func TestClusterLeaderDies(t *testing.T) {
 		for _, member := range []string{"m2", "m1"} {
 			t.Run(member+" "+string(state), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					f := NewFleet(t, "m1", "m2", "m3")
+					f := NewCluster(t, "m1", "m2", "m3")
 					f.Once(InState(member, state), func() { f.At(f.Leader()).Kill(ErrKilled) })
 					f.Start("m3", StartOptions{})
 					if r := f.Ends(); r.Status != tracking.Finished {
@@ -74,7 +74,7 @@ func TestClusterLeaderDies(t *testing.T) {
 
 func TestClusterNewcomer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleet(t, "m1", "m2", "m3")
+		f := NewCluster(t, "m1", "m2", "m3")
 		f.Once(InState("m2", tracking.Rejoining), func() {
 			f.Sim.Add(cluster.Member{ID: "m4", Addr: "http://m4", Voter: true})
 			f.Add("m4")
@@ -95,7 +95,7 @@ func TestClusterNewcomer(t *testing.T) {
 
 func TestClusterRefusesToStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleet(t, "m1", "m2", "m3")
+		f := NewCluster(t, "m1", "m2", "m3")
 		Stage(t, f.At("m1"), "1.1.0")
 		f.Sim.SetHealthy("m3", false)
 		var no *Refusal
@@ -121,7 +121,7 @@ func TestClusterRefusesToStart(t *testing.T) {
 // However slow the test is, the member that was permitted to restart has not done so yet.
 func TestTrapHoldsTheMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleet(t, "m1", "m2", "m3")
+		f := NewCluster(t, "m1", "m2", "m3")
 		f.Once(InState("m2", tracking.Restarting), func() {
 			synctest.Wait() // everybody has gone as far as it can
 			if got := f.Versions(); got != "m1 1.0.0, m2 1.0.0, m3 1.0.0" {

@@ -61,7 +61,7 @@ func (f forgetful) Swap(ctx context.Context, key string, old tracking.Revision, 
 func TestRollbackPastEarlierPrograms(t *testing.T) {
 	for _, version := range []string{"1.0.0", "1.1.0"} {
 		InBubble(t, version, func(t *testing.T) {
-			f := NewFleet(t, "m1", "m2", "m3")
+			f := NewCluster(t, "m1", "m2", "m3")
 			for id, m := range f.Machines {
 				earlier(m, version)
 				f.At(id).Kill(ErrKilled)
@@ -74,7 +74,7 @@ func TestRollbackPastEarlierPrograms(t *testing.T) {
 		})
 	}
 	InBubble(t, "all ran it", func(t *testing.T) {
-		f := NewFleet(t, "m1", "m2", "m3")
+		f := NewCluster(t, "m1", "m2", "m3")
 		for _, m := range f.Machines {
 			earlier(m, "1.1.0")
 		}

@@ -14,7 +14,7 @@ import (
 // right before the next one.
 func TestRollbackPastAReleaseThatStopped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleet(t, "m1", "m2", "m3")
+		f := NewCluster(t, "m1", "m2", "m3")
 		f.Stops("1.1.0")
 		f.Goes("1.2.0")
 		f.Back("1.0.0")

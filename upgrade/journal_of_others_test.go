@@ -14,7 +14,7 @@ import (
 // check does not call ready what the start refuses.
 func TestJournalOfAnotherMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleet(t, "m1", "m2", "m3")
+		f := NewCluster(t, "m1", "m2", "m3")
 		if c, err := f.At("m1").Check(t.Context(), CheckOptions{}); err != nil || !c.Ready {
 			t.Fatalf("%+v, %v", c.Checks, err)
 		}

@@ -164,7 +164,7 @@ func (o *Orchestrator) newRun(ctx context.Context, v decide.View, l decide.Launc
 	}
 	if r.ID == "" {
 		r.ID, r.Takeover, r.Leader, r.Boot, r.Rev, r.Extra = runID(), old.Takeover, old.Leader, old.Boot, old.Rev, old.Extra
-		r.Ran = old.Ran
+		r.Ran, r.Fleet = old.Ran, old.Fleet
 	}
 	if err == nil && r.Kind != tracking.KindRollback {
 		if rel, err = o.staging.Release(ctx, v.Run); err == nil {

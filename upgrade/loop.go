@@ -32,6 +32,9 @@ func (o *Orchestrator) Run(ctx context.Context) error {
 	defer o.staging.Close()
 	defer o.life.Begin(ctx)()
 	o.binaries.RemoveLeftovers()
+	if o.fleet != nil {
+		defer o.fleet.Join(ctx)()
+	}
 
 	looping, cancel := context.WithCancel(record.ForLoop(ctx))
 	go func() {
@@ -114,7 +117,11 @@ func (o *Orchestrator) loop(ctx context.Context) error {
 			reader.Await(ctx, timeout)
 			continue
 		}
-		reader.Invalidate()
+		if o.fleet != nil && errors.Is(err, tracking.ErrConflict) { // its leader would read every report again
+			reader.InvalidateOwn()
+		} else {
+			reader.Invalidate()
+		}
 		if errors.As(err, new(*turn.FatalError)) {
 			return err
 		}
@@ -144,6 +151,10 @@ func (o *Orchestrator) step(ctx context.Context, reader *record.Reader) (time.Du
 		return 0, o.readFailed(ctx, err)
 	}
 	o.updateSnapshot(v)
+	if o.fleet != nil {
+		o.fleet.Follow(ctx, v)
+		o.fleet.Observe(&v)
+	}
 	if v.Run.Status != tracking.None && v.Leads() {
 		o.record.AddToHistory(ctx, v.Run)
 	}
@@ -180,7 +191,7 @@ func (o *Orchestrator) step(ctx context.Context, reader *record.Reader) (time.Du
 func (o *Orchestrator) decide(ctx context.Context, v *decide.View) decide.Step {
 	s := decide.Next(*v)
 	// A server that is not ready gets no new binary.
-	if (s.Do == decide.ActPrepare || s.Do == decide.ActAsk && !v.Local.Drained) && !health.Waives(v.Run) {
+	if (s.Do == decide.ActPrepare || s.Do == decide.ActAsk && !v.Local.Drained) && !health.Waives(v.Run) && v.Outdated() == "" {
 		if err := o.health.Ready(ctx); err != nil {
 			v.Local.Unwell = err.Error()
 			s = decide.Next(*v)
@@ -201,43 +212,18 @@ func (o *Orchestrator) decide(ctx context.Context, v *decide.View) decide.Step {
 // do has the part that owns it do the step s, which was decided from v.
 func (o *Orchestrator) do(ctx context.Context, v decide.View, s decide.Step) error {
 	switch s.Do {
-	case decide.ActSwap:
-		err := o.turn.Apply(ctx, v, s)
-		if err == nil && s.Run.ID != v.Run.ID && len(v.Members) > decide.LargeCluster {
-			o.peers.Nudge(ctx, v.Members) // idle members would learn late of the new run
-		}
-		return err
-	case decide.ActFreeze:
-		return o.record.FreezePlan(ctx, v)
 	case decide.ActSweep:
 		return o.staging.Sweep(ctx)
-	case decide.ActReport:
-		return o.turn.Report(ctx, v)
-	case decide.ActHold:
-		return o.turn.Hold(ctx, v)
-	case decide.ActCheck:
-		return o.turn.Check(ctx, v)
-	case decide.ActPrepare:
-		return o.turn.Prepare(ctx, v)
-	case decide.ActAsk:
-		return o.turn.Ask(ctx, v)
-	case decide.ActUndrain:
-		if s.Wait > 0 {
-			o.turn.Postpone(s.Wait)
-		}
-		o.turn.Undrain()
-	case decide.ActHandOver:
-		return o.turn.HandOver(ctx, s.To)
-	case decide.ActLeave:
-		return o.turn.Restart(ctx, v)
-	case decide.ActCleanUp:
-		return o.turn.CleanUp(ctx)
-	case decide.ActForget:
-		return o.turn.Finalize(ctx, v)
-	case decide.ActAccept, decide.ActEndTrial:
-		return o.trial.End(s.Do == decide.ActAccept)
+	case decide.ActCatchUp:
+		return o.fleet.CatchUp(ctx, v)
+	case decide.ActShut:
+		return o.fleet.Shut()
 	}
-	return nil
+	err := o.turn.Do(ctx, v, s)
+	if err == nil && s.Do == decide.ActSwap && s.Run.ID != v.Run.ID && len(v.Members) > decide.LargeCluster {
+		o.peers.Nudge(ctx, v.Members) // idle members would learn late of the new run
+	}
+	return err
 }
 
 // noteShortage remembers whether the last step has failed for lack of disk space or of file

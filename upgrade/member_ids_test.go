@@ -18,7 +18,7 @@ import (
 func TestMemberIDs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ids := []string{"m1", "127.0.0.1:4112", "[::1]:4112"}
-		f := NewFleet(t, ids...)
+		f := NewCluster(t, ids...)
 		f.Start(ids[1], StartOptions{})
 		if r := f.Ends(); r.Status != tracking.Finished {
 			t.Fatalf("ended %s: %s\n%s", r.Status, r.FinalState, f.Machines["m1"].Transcript())

@@ -7,6 +7,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/health"
 )
 
 // observe reads the whole record anew, for a request.
@@ -37,6 +38,7 @@ func (o *Orchestrator) observeBy(ctx context.Context, read func(context.Context)
 	o.timers.observe(&v)
 	o.peers.ObserveLeader(v)
 	o.health.Observe(v.Run)
+	v.Local.Waived = health.Waives(v.Run)
 	return v, nil
 }
 

@@ -37,7 +37,7 @@ func demand(t *testing.T, p *Proc, what string) (id string, err error) {
 
 // beingPutBack is an upgraded fleet at the moment when m3 has put 1.1.0 back and
 // its process is gone: nobody knows of it yet.
-func beingPutBack(t *testing.T) *Fleet {
+func beingPutBack(t *testing.T) *Cluster {
 	f := Upgraded(t, "m1", "m2", "m3")
 	f.Sim.Lead("m1")
 	badOn3(f)
@@ -64,12 +64,12 @@ func beingPutBack(t *testing.T) *Fleet {
 func TestTwoOperators(t *testing.T) {
 	for _, c := range []struct {
 		when  string
-		fleet func(*testing.T) *Fleet
+		fleet func(*testing.T) *Cluster
 		asks  []string
 		none  bool // of them but unstage can have it
 	}{
 		{"after one was put back", failed12, []string{"retry", "rollback", "unstage", "stage"}, false},
-		{"after all went well", func(t *testing.T) *Fleet {
+		{"after all went well", func(t *testing.T) *Cluster {
 			return Upgraded(t, "m1", "m2", "m3")
 		}, []string{"rollback", "commit", "unstage", "stage"}, false},
 		{"while one is put back", beingPutBack, []string{"retry", "rollback", "unstage", "commit"}, true},
@@ -126,7 +126,7 @@ func TestTwoOperators(t *testing.T) {
 }
 
 // settled waits until nothing goes on any more, and looks at what there is.
-func settled(f *Fleet, t *testing.T, said string) {
+func settled(f *Cluster, t *testing.T, said string) {
 	t.Helper()
 	f.Ends()
 	time.Sleep(10 * time.Minute)

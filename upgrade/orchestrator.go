@@ -1,8 +1,11 @@
 package upgrade
 
 import (
+	"context"
+	"io"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/startup"
@@ -10,6 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/bake"
 	"github.com/leaderlast/leaderlast/upgrade/internal/binaries"
 	"github.com/leaderlast/leaderlast/upgrade/internal/events"
+	"github.com/leaderlast/leaderlast/upgrade/internal/fleet"
 	"github.com/leaderlast/leaderlast/upgrade/internal/follow"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/health"
@@ -51,6 +55,8 @@ type Orchestrator struct {
 	bake *bake.Monitor
 	feed *follow.Follower
 
+	fleet *fleet.Member // nil in any other cluster
+
 	// The state of the loop.
 	timers   *timers
 	snapshot atomic.Pointer[Snapshot]         // written by New, and then by the loop alone
@@ -81,8 +87,14 @@ func New(c Config) (*Orchestrator, error) {
 	if files := c.Started.data; files != nil {
 		c.excludeOwnFiles(files)
 	}
+	member, inFleet := c.enterFleet()
+	var relay peer.Relay
+	var shared func(context.Context, archive.Digest) (io.ReadCloser, error)
+	if member != nil {
+		relay, shared = member, member.Open
+	}
 	o := &Orchestrator{
-		c: c, self: string(c.Cluster.Self()), started: started, timers: new(timers),
+		c: c, fleet: member, self: string(c.Cluster.Self()), started: started, timers: new(timers),
 		starting: make(chan struct{}, 1), clusterChecks: newCheckQueue(), machineChecks: newCheckQueue(),
 	}
 	log, machine := c.Logger, c.machine(started, builtin(c.Replacer) == nil)
@@ -94,10 +106,10 @@ func New(c Config) (*Orchestrator, error) {
 
 	o.life = lifecycle.New(o.self)
 	o.record = record.New(record.Config{
-		Self: o.self, Boot: started.BootID, Store: store, Cluster: c.Cluster, Life: o.life, Log: log,
+		Self: o.self, Boot: started.BootID, Store: store, Cluster: c.Cluster, Life: o.life, Log: log, Fleet: inFleet,
 	})
 	o.health = health.New(health.Config{Ready: c.Ready, Cluster: c.Cluster, Life: o.life})
-	o.peers = peer.NewOthers(o.self, client, log)
+	o.peers = peer.NewOthers(o.self, client, relay, log)
 	o.events = events.New(events.Config{Ended: c.Ended, Record: o.record, Log: log})
 	o.binaries = binaries.New(binaries.Config{
 		Started: started, Replacer: innerReplacer{c.Replacer}, Builtin: builtin(c.Replacer),
@@ -108,12 +120,12 @@ func New(c Config) (*Orchestrator, error) {
 	o.staging = staging.New(staging.Config{
 		Self: o.self, StartedAt: started.At, Archives: c.Archives, Machine: machine, Trust: o.trust,
 		Slots: c.UploadSlots, Timeout: c.StageTimeout, Prune: turn.Pruner(o.binaries, o.data, log),
-		Record: o.record, Tracking: store, Cluster: c.Cluster, Peers: client, Life: o.life, Log: log,
+		Record: o.record, Tracking: store, Cluster: c.Cluster, Peers: client, Shared: shared, Life: o.life, Log: log,
 	})
 
 	parts := turn.Parts{
 		Self: o.self, Started: started, Cluster: c.Cluster, Log: log, Record: o.record, Peers: o.peers,
-		Health: o.health, Staging: o.staging, Trust: o.trust, Binaries: o.binaries, Data: o.data,
+		Health: o.health, Staging: o.staging, Release: o.staging.Verified, Trust: o.trust, Binaries: o.binaries, Data: o.data,
 	}
 	app := turn.App{Restart: c.Restart, Drain: c.Drain, Stop: c.Stop, DrainTimeout: c.DrainTimeout, StopTimeout: c.StopTimeout}
 	o.checker = turn.NewChecker(parts, turn.CheckConfig{Machine: machine, ProbeTimeout: c.ProbeTimeout, Readable: c.Readable})
@@ -133,7 +145,11 @@ func New(c Config) (*Orchestrator, error) {
 	})
 	o.feed = o.newFollower(notices)
 	o.shutdown.Register(started, o.binaries.ForGuard())
-	o.snapshot.Store(o.localSnapshot())
+	first := o.localSnapshot()
+	if member != nil {
+		member.Parts, first.joining = o.fleetParts(notices), time.Now().Add(firstLook)
+	}
+	o.snapshot.Store(first)
 	return o, nil
 }
 

@@ -28,7 +28,12 @@ func (o *Orchestrator) Pause(ctx context.Context, opt PauseOptions) error {
 }
 
 // Resume lets a paused run go on. Resuming a run that is not paused succeeds.
+//
+// It also lets a fleet go on that is halted since its record has lost commits. A pause stays then.
 func (o *Orchestrator) Resume(ctx context.Context, opt PauseOptions) error {
+	if halted, err := o.resumeFleet(ctx, opt); halted || err != nil {
+		return err
+	}
 	return o.setDesired(ctx, func(v decide.View, r *tracking.Run) bool {
 		if r.Wish != tracking.Pause {
 			return false
@@ -40,6 +45,23 @@ func (o *Orchestrator) Resume(ctx context.Context, opt PauseOptions) error {
 		r.Add(v.Now, "", "run.resumed", "resumed"+decide.By(opt.By))
 		return true
 	})
+}
+
+// resumeFleet ends the halt of a fleet, and reports whether there was one.
+func (o *Orchestrator) resumeFleet(ctx context.Context, opt PauseOptions) (halted bool, err error) {
+	if o.fleet == nil {
+		return false, nil
+	}
+	err = o.update(ctx, func(v decide.View) (*tracking.Run, error) {
+		if halted = v.Run.Fleet.Halted != ""; !halted {
+			return nil, nil
+		}
+		r := v.Draft()
+		r.Fleet.Halted = ""
+		r.Add(v.Now, "", "fleet.resumed", "resumed after lost commits"+decide.By(opt.By))
+		return &r, nil
+	})
+	return halted, err
 }
 
 // setDesired edits the desired state of the run that works; edit returns false if there is

@@ -22,17 +22,9 @@ const peerPatience = 700 * time.Millisecond
 // second for the Ready hook of the application. An answer of the hook is used again for a
 // moment, so that frequent calls cost little.
 func (o *Orchestrator) PeerReport(ctx context.Context) (PeerReport, error) {
-	s := o.started
-	r := o.localReport()
-	if broken := o.started.Ledger.Now().Broken; broken != nil {
-		r.Journal = broken.Error()
-	}
-	if s.Program.Path != "" {
-		program, err := s.Program.Digest(ctx)
-		if err != nil {
-			return r, record.Unavailable(err)
-		}
-		r.Program, r.AtPath = string(program), o.binaries.AtPath(ctx)
+	r, err := o.machineReport(ctx)
+	if err != nil {
+		return r, record.Unavailable(err)
 	}
 	switch err := o.health.ReadyWithin(ctx, peerPatience); {
 	case ctx.Err() != nil:
@@ -43,9 +35,24 @@ func (o *Orchestrator) PeerReport(ctx context.Context) (PeerReport, error) {
 		r.Ready = true
 	}
 	r.Leader, r.Members = o.peers.Leader()
-	r.Room, r.Data = o.staging.FreeSpace(ctx), o.data.Status()
-	r.At = time.Now().UTC()
+	r.Room, r.At = o.staging.FreeSpace(ctx), time.Now().UTC()
 	return r, nil
+}
+
+// machineReport is the part of PeerReport that seldom changes.
+func (o *Orchestrator) machineReport(ctx context.Context) (PeerReport, error) {
+	s, r := o.started, o.localReport()
+	if broken := s.Ledger.Now().Broken; broken != nil {
+		r.Journal = broken.Error()
+	}
+	if r.Data = o.data.Status(); s.Program.Path == "" {
+		return r, nil
+	}
+	program, err := s.Program.Digest(ctx)
+	if err == nil {
+		r.Program, r.AtPath = string(program), o.binaries.AtPath(ctx)
+	}
+	return r, err
 }
 
 // localReport is the part of PeerReport that this process knows without asking.

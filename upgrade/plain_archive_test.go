@@ -60,7 +60,7 @@ func TestPlainArchive(t *testing.T) {
 			if err := archive.Sign(signed, bytes.NewReader(b), int64(len(b)), key, ""); err != nil {
 				t.Fatal(err)
 			}
-			f := NewFleetWith(t, func(c *Config) {
+			f := NewClusterWith(t, func(c *Config) {
 				c.Keys, c.AllowUnsigned = []archive.PublicKey{key.Public()}, false
 			}, strings.Fields(members)...)
 			if _, err := f.At("m1").Stage(f.Ctx, signed, StageOptions{Size: -1}); err != nil {

@@ -54,6 +54,8 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 		}
 		if s.Program != "" && s.Program == step.Then {
 			step.Because = "runs it already: nothing to do"
+		} else if v.Fleet && !m.Healthy {
+			step.Because = "does not answer: passed over unless it is back in time"
 		}
 		p.Steps = append(p.Steps, step)
 	}
@@ -107,9 +109,7 @@ func (o *Orchestrator) costAlone() []string {
 
 // plan is what a run of rel would freeze now.
 func (o *Orchestrator) plan(v decide.View, rel archive.Release) tracking.Plan {
-	p := tracking.Plan{Run: v.Run.ID, Rules: tracking.Rules{
-		MaxUnavailable: 1, MemberTimeout: o.c.MemberTimeout, RestartLease: o.c.RestartLease, MinHealthy: o.c.MinHealthy,
-	}}
+	p := tracking.Plan{Run: v.Run.ID, Rules: o.c.rules()}
 	h := sha256.New()
 	json.NewEncoder(h).Encode(rel.Sums)
 	json.NewEncoder(h).Encode(p.Rules)
@@ -119,7 +119,9 @@ func (o *Orchestrator) plan(v decide.View, rel archive.Release) tracking.Plan {
 		if string(m.ID) == o.self {
 			program = v.Local.Program
 		}
-		json.NewEncoder(h).Encode([]any{m.ID, m.Voter, program})
+		if !v.Fleet { // its members may change at any moment
+			json.NewEncoder(h).Encode([]any{m.ID, m.Voter, program})
+		}
 	}
 	p.ID = hex.EncodeToString(h.Sum(nil))[:8]
 	return p

@@ -205,7 +205,7 @@ func TestPutBackAcceptedRefused(t *testing.T) {
 // A member that was put back stays so while the others run the release, and a rollback takes them along.
 func TestPutBackAcceptedInCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleet(t, "m1", "m2", "m3")
+		f := NewCluster(t, "m1", "m2", "m3")
 		f.Start("m1", StartOptions{})
 		f.Ends()
 		time.Sleep(time.Minute)
@@ -258,7 +258,7 @@ func TestPutBackAcceptedCompanions(t *testing.T) {
 // A member that is put back after its turn, while the run still works, is not upgraded again by that run.
 func TestPutBackAcceptedDuringRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleet(t, "m1", "m2", "m3")
+		f := NewCluster(t, "m1", "m2", "m3")
 		f.Start("m1", StartOptions{PauseAfter: 1})
 		time.Sleep(10 * time.Minute)
 		m := f.Machines["m2"]

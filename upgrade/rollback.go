@@ -81,7 +81,7 @@ func (o *Orchestrator) Rollback(ctx context.Context, opt RollbackOptions) (strin
 		case way.To == "":
 			return false, o.nothingKept(ctx, v, "no member keeps a version that ran on all of them before "+v.Local.Version)
 		}
-		return false, otherTarget(opt.To, way.To)
+		return false, cmp.Or(otherTarget(opt.To, way.To), v.Unreadable(way.To))
 	})
 }
 

@@ -123,7 +123,7 @@ func TestClusterRollbackAfterOneByHand(t *testing.T) {
 }
 
 // badOn3 makes 1.2.0 a program that never gets well on m3.
-func badOn3(f *Fleet) {
+func badOn3(f *Cluster) {
 	f.Machines["m3"].Edit = func(c *Config) {
 		c.ConfirmTimeout = 2 * time.Minute // simulated time is not free: all members poll meanwhile
 		c.Ready = func(context.Context) error {
@@ -137,7 +137,7 @@ func badOn3(f *Fleet) {
 
 // failed12 has the upgrade of an upgraded fleet to 1.2.0 fail at m3: m2 runs it, m3
 // was put back, m1 was not touched and keeps 1.0.0 from before.
-func failed12(t *testing.T) *Fleet {
+func failed12(t *testing.T) *Cluster {
 	t.Helper()
 	f := Upgraded(t, "m1", "m2", "m3")
 	f.Sim.Lead("m1")

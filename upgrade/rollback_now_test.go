@@ -19,7 +19,7 @@ import (
 
 // goesBack waits for the end of the rollback run, and fails unless it has finished and all
 // members run version.
-func goesBack(f *Fleet, run, version string) tracking.Run {
+func goesBack(f *Cluster, run, version string) tracking.Run {
 	f.T.Helper()
 	startsUpgrade(f, run)
 	r := f.Ends()
@@ -30,7 +30,7 @@ func goesBack(f *Fleet, run, version string) tracking.Run {
 }
 
 // startsUpgrade waits until run is on record.
-func startsUpgrade(f *Fleet, run string) {
+func startsUpgrade(f *Cluster, run string) {
 	f.T.Helper()
 	ctx, cancel := context.WithTimeout(f.Ctx, 3*time.Hour)
 	defer cancel()
@@ -48,14 +48,14 @@ func startsUpgrade(f *Fleet, run string) {
 
 // wantsBack upgrades to 1.1.0, and asks the member at for a rollback when the run is as
 // when says. It returns the name that the rollback will have.
-func wantsBack(f *Fleet, at string, when func(tracking.Run) bool, then func(*Proc)) string {
+func wantsBack(f *Cluster, at string, when func(tracking.Run) bool, then func(*Proc)) string {
 	f.T.Helper()
 	asked := asksBack(f, at, when, then)
 	f.Start("m1", StartOptions{})
 	return <-asked
 }
 
-func asksBack(f *Fleet, at string, when func(tracking.Run) bool, then func(*Proc)) <-chan string {
+func asksBack(f *Cluster, at string, when func(tracking.Run) bool, then func(*Proc)) <-chan string {
 	f.T.Helper()
 	asked := make(chan string, 1)
 	f.Once(when, func() {
@@ -89,7 +89,7 @@ func TestRollbackNow(t *testing.T) {
 		{"the leader in its turn, and dies", "m1", InState("m1", tracking.Prepared), true},
 	} {
 		InBubble(t, c.name, func(t *testing.T) {
-			f := NewFleet(t, "m1", "m2", "m3")
+			f := NewCluster(t, "m1", "m2", "m3")
 			run := wantsBack(f, c.at, c.when, func(p *Proc) {
 				if c.kills {
 					p.Kill(ErrKilled)
@@ -162,7 +162,7 @@ func TestRollbackNowAfterCancel(t *testing.T) {
 // is undone as ever.
 func TestRollbackNowOrNot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleet(t, "m1", "m2", "m3")
+		f := NewCluster(t, "m1", "m2", "m3")
 		f.Once(InState("m2", tracking.Rejoining), func() {
 			_, err := f.At("m3").Rollback(t.Context(), RollbackOptions{})
 			if no := WantRefusal(t, err, Conflict, "RunInProgress"); !strings.Contains(no.Remedy, "rollback --now") {
@@ -184,7 +184,7 @@ func TestRollbackNowOrNot(t *testing.T) {
 // removes it as soon as it has failed.
 func TestRollbackNowAfterFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleet(t, "m1", "m2", "m3")
+		f := NewCluster(t, "m1", "m2", "m3")
 		f.Machines["m3"].Edit = func(c *Config) {
 			c.ConfirmTimeout = time.Minute
 			if c.Started.Identity.Version == "1.1.0" { // it cannot even say that it is back
@@ -216,7 +216,7 @@ func TestRollbackNowAfterFailure(t *testing.T) {
 // While it is going back nothing else begins, and whoever wants it to is told why.
 func TestBeginWhileGoingBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleet(t, "m1", "m2", "m3")
+		f := NewCluster(t, "m1", "m2", "m3")
 		run := wantsBack(f, "m1", InState("m2", tracking.Restarting), func(p *Proc) {
 			_, err := p.Start(t.Context(), StartOptions{})
 			_, err2 := p.Stage(t.Context(), strings.NewReader("something else"), StageOptions{Size: -1})
@@ -238,7 +238,7 @@ func TestBeginWhileGoingBack(t *testing.T) {
 // Who cannot go back is named in the run, and nobody tries for ever.
 func TestRollbackNowRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleet(t, "m1", "m2", "m3")
+		f := NewCluster(t, "m1", "m2", "m3")
 		run := wantsBack(f, "m1", InState("m3", tracking.Restarting), func(*Proc) {
 			if err := f.At("m2").Journalize(func(j *journal.Journal) { *j = j.Forgotten() }); err != nil {
 				t.Error(err)
@@ -268,7 +268,7 @@ func TestRollbackNowRefused(t *testing.T) {
 func TestRollbackNowWithEarlierPrograms(t *testing.T) {
 	for name, ids := range map[string][]string{"leader": {"m1"}, "all": {"m1", "m2", "m3"}} {
 		InBubble(t, name, func(t *testing.T) {
-			f := NewFleet(t, "m1", "m2", "m3")
+			f := NewCluster(t, "m1", "m2", "m3")
 			for _, id := range ids {
 				m := f.Machines[id]
 				earlier(m, "1.0.0")
@@ -308,7 +308,7 @@ func TestRollbackNowAlone(t *testing.T) {
 		tracking.Rejoining: "rolled back from 1.1.0",
 	} {
 		InBubble(t, string(state), func(t *testing.T) {
-			f := NewFleet(t, "m1")
+			f := NewCluster(t, "m1")
 			run := wantsBack(f, "m1", InState("m1", state), func(*Proc) {})
 			startsUpgrade(f, run)
 			if r := f.Ends(); r.Status != tracking.Finished || !strings.Contains(r.FinalState, want) || f.Versions() != "m1 1.0.0" {

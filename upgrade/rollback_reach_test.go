@@ -20,7 +20,7 @@ import (
 )
 
 // failsEverywhere installs a 1.2.0 that the first member puts back.
-func failsEverywhere(f *Fleet) {
+func failsEverywhere(f *Cluster) {
 	f.T.Helper()
 	for _, m := range f.Machines {
 		m.Edit = func(c *Config) {
@@ -36,7 +36,7 @@ func failsEverywhere(f *Fleet) {
 func noSupervisor(context.Context, string) error { return errors.New("no supervisor") }
 
 // offers fails unless the status of every member says want of a rollback: "to members cannot".
-func offers(f *Fleet, want string) {
+func offers(f *Cluster, want string) {
 	f.T.Helper()
 	for id := range f.Machines {
 		s, err := f.At(id).Status(f.Ctx)
@@ -55,7 +55,7 @@ func offers(f *Fleet, want string) {
 }
 
 // replace makes a member one on a new machine, which keeps nothing.
-func replace(f *Fleet, id string) {
+func replace(f *Cluster, id string) {
 	f.T.Helper()
 	f.Must(f.At(id).Journalize(func(j *journal.Journal) { *j = journal.Journal{} }))
 	for _, name := range append(f.Machines[id].Beside(), ".kvd.previous") {
@@ -68,8 +68,8 @@ func replace(f *Fleet, id string) {
 // Whatever came after the upgrade from 1.0.0 to 1.1.0, the status names the kept program, and
 // the rollback goes there.
 func TestKeptProgramIsReached(t *testing.T) {
-	restored := func(before func(*Fleet), since ...string) func(*Fleet) {
-		return func(f *Fleet) {
+	restored := func(before func(*Cluster), since ...string) func(*Cluster) {
+		return func(f *Cluster) {
 			before(f)
 			synctest.Wait()
 			saved := f.BackUp()
@@ -79,17 +79,17 @@ func TestKeptProgramIsReached(t *testing.T) {
 			f.Restore(saved)
 		}
 	}
-	nothing := func(*Fleet) {}
-	staged := func(f *Fleet) { Stage(f.T, f.At("m1"), "1.2.0") }
-	commit := func(f *Fleet) { f.Must(f.At("m1").Commit(f.Ctx, CommitOptions{})) }
+	nothing := func(*Cluster) {}
+	staged := func(f *Cluster) { Stage(f.T, f.At("m1"), "1.2.0") }
+	commit := func(f *Cluster) { f.Must(f.At("m1").Commit(f.Ctx, CommitOptions{})) }
 	for name, c := range map[string]struct {
 		cluster  bool // too
-		then     func(*Fleet)
+		then     func(*Cluster)
 		from, to string
 	}{
 		"a release was put back": {true, failsEverywhere, "1.1.0", "1.0.0"},
 		"a release is staged":    {true, staged, "1.1.0", "1.0.0"},
-		"a release was cancelled": {false, func(f *Fleet) {
+		"a release was cancelled": {false, func(f *Cluster) {
 			f.Once(InState("m1", tracking.Claimed), func() {
 				go f.At("m1").Unstage(f.Ctx, UnstageOptions{})
 				synctest.Wait()
@@ -97,7 +97,7 @@ func TestKeptProgramIsReached(t *testing.T) {
 			f.Install("1.2.0")
 			f.Gone()
 		}, "1.1.0", "1.0.0"},
-		"a release failed the checks of a member": {true, func(f *Fleet) {
+		"a release failed the checks of a member": {true, func(f *Cluster) {
 			last := f.At(fmt.Sprint("m", len(f.Machines)))
 			check := last.Config.Restart.Check
 			last.Reconfigure(func(c *Config) { c.Restart.Check = noSupervisor })
@@ -109,8 +109,8 @@ func TestKeptProgramIsReached(t *testing.T) {
 			f.Rest()
 			last.Reconfigure(func(c *Config) { c.Restart.Check = check })
 		}, "1.1.0", "1.0.0"},
-		"the record is missing": {true, func(f *Fleet) { f.Restore(f.RecordKeys()) }, "1.1.0", "1.0.0"},
-		"a program was installed by hand": {false, func(f *Fleet) {
+		"the record is missing": {true, func(f *Cluster) { f.Restore(f.RecordKeys()) }, "1.1.0", "1.0.0"},
+		"a program was installed by hand": {false, func(f *Cluster) {
 			f.Machines["m1"].Put("1.3.0")
 			f.At("m1").Kill(ErrKilled)
 			f.Rest()
@@ -121,7 +121,7 @@ func TestKeptProgramIsReached(t *testing.T) {
 		"the old record says committed":     {true, restored(commit, "1.2.0"), "1.2.0", "1.1.0"},
 		"the old record says failed":        {false, restored(failsEverywhere, "1.3.0"), "1.3.0", "1.1.0"},
 		"the old record says rolled back": {false,
-			restored(func(f *Fleet) { f.RollsBack("m1", RollbackOptions{}) }, "1.2.0", "1.3.0"), "1.3.0", "1.2.0"},
+			restored(func(f *Cluster) { f.RollsBack("m1", RollbackOptions{}) }, "1.2.0", "1.3.0"), "1.3.0", "1.2.0"},
 	} {
 		for _, ids := range [][]string{{"m1"}, {"m1", "m2", "m3"}} {
 			if len(ids) > 1 && (!c.cluster || testing.Short()) {
@@ -232,7 +232,7 @@ func TestRollbackWithoutWhoKeepsNothing(t *testing.T) {
 // A rollback that cancels an upgrade names such a member before it cancels.
 func TestRollbackNowWithoutWhoKeepsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleet(t, "m1", "m2", "m3")
+		f := NewCluster(t, "m1", "m2", "m3")
 		f.Start("m1", StartOptions{PauseAfter: 2})
 		time.Sleep(time.Minute)
 		replace(f, "m3")
@@ -264,7 +264,7 @@ func (w earlierWire) RoundTrip(r *http.Request) (*http.Response, error) {
 // Members that cannot be asked are judged by their reports, and by what they find in the run.
 func TestRollbackAmongEarlierMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleetWith(t, func(c *Config) { c.PeerClient.Transport = earlierWire{c.PeerClient.Transport} }, "m1", "m2", "m3")
+		f := NewClusterWith(t, func(c *Config) { c.PeerClient.Transport = earlierWire{c.PeerClient.Transport} }, "m1", "m2", "m3")
 		f.Install("1.1.0")
 		replace(f, "m3")
 		_, err := f.At("m1").Rollback(t.Context(), RollbackOptions{})

@@ -17,7 +17,7 @@ import (
 // A run that brought nothing leaves nothing to undo.
 func TestRollbackOfNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleet(t, "m1")
+		f := NewCluster(t, "m1")
 		_, err := f.At("m1").Rollback(t.Context(), RollbackOptions{})
 		RefusedFor(t, err, "NoPrevious")
 		f.Machines["m1"].Edit = func(c *Config) {
@@ -64,7 +64,7 @@ func TestRollbackAfterItsCommit(t *testing.T) {
 // Where everybody was put back there is nothing to commit, and one version runs.
 func TestCommitAfterPutBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleet(t, "m1", "m2", "m3")
+		f := NewCluster(t, "m1", "m2", "m3")
 		for _, m := range f.Machines {
 			m.Edit = func(c *Config) {
 				c.Ready = func(context.Context) error {
@@ -99,18 +99,18 @@ func TestCommitAfterPutBack(t *testing.T) {
 func TestClusterRollbackRefused(t *testing.T) {
 	for _, c := range []struct {
 		reason string
-		spoil  func(f *Fleet, m *Machine)
+		spoil  func(f *Cluster, m *Machine)
 		cause  string // of the host
 	}{
-		{"NoPrevious", func(f *Fleet, m *Machine) { m.Spoil(".kvd.previous", "") }, ""},
-		{"PreviousIsRunning", func(f *Fleet, m *Machine) { m.Spoil(".kvd.previous", Script("1.1.0")) }, ""},
-		{"PreviousChanged", func(f *Fleet, m *Machine) { m.Spoil(".kvd.previous", Script("1.3.0")) }, ""},
-		{"DataNotReadable", func(f *Fleet, m *Machine) {
+		{"NoPrevious", func(f *Cluster, m *Machine) { m.Spoil(".kvd.previous", "") }, ""},
+		{"PreviousIsRunning", func(f *Cluster, m *Machine) { m.Spoil(".kvd.previous", Script("1.1.0")) }, ""},
+		{"PreviousChanged", func(f *Cluster, m *Machine) { m.Spoil(".kvd.previous", Script("1.3.0")) }, ""},
+		{"DataNotReadable", func(f *Cluster, m *Machine) {
 			if err := f.At(m.ID).Config.Started.NoWayBack(f.Ctx); err != nil {
 				f.T.Fatal(err)
 			}
 		}, ""},
-		{"DataNotReadable", func(f *Fleet, m *Machine) {
+		{"DataNotReadable", func(f *Cluster, m *Machine) {
 			f.At(m.ID).Config.Readable = func(_ context.Context, version string) error {
 				return fmt.Errorf("%s knows nothing of tables", version)
 			}

@@ -22,7 +22,7 @@ func TestSkippedToTheEnd(t *testing.T) {
 		"by the servers": {nil, nil, []string{"restart-method"}},
 	} {
 		InBubble(t, name, func(t *testing.T) {
-			f := NewFleet(t, "m1", "m2", "m3")
+			f := NewCluster(t, "m1", "m2", "m3")
 			for _, id := range []string{"m3", "m2", "m1"} {
 				f.Machines[id].Edit = func(cfg *Config) {
 					cfg.SkipChecks = c.server

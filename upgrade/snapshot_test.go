@@ -17,7 +17,7 @@ import (
 // the turn of this member went.
 func TestSnapshot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleet(t, "m1", "m2", "m3")
+		f := NewCluster(t, "m1", "m2", "m3")
 		if s := f.At("m2").Snapshot(); s.Product != "kvd" || s.Version != "1.0.0" || s.Run.ID != "" || s.Last != nil || s.Previous != "" {
 			t.Errorf("nothing is staged: %+v", s)
 		}
@@ -47,7 +47,7 @@ func illAs1_1(c *Config) {
 // back then.
 func TestPutBackAt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleetWith(t, illAs1_1, "m1", "m2", "m3")
+		f := NewClusterWith(t, illAs1_1, "m1", "m2", "m3")
 		f.Start("m1", StartOptions{})
 		time.Sleep(3 * time.Minute)
 		synctest.Wait()
@@ -89,7 +89,7 @@ func TestPutBackAt(t *testing.T) {
 // and not more often than once a minute.
 func TestPutBackAtMoves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleetWith(t, illAs1_1, "m1", "m2", "m3")
+		f := NewClusterWith(t, illAs1_1, "m1", "m2", "m3")
 		f.Start("m1", StartOptions{})
 		time.Sleep(time.Minute)
 		synctest.Wait()

@@ -162,7 +162,7 @@ func (o *Orchestrator) publish(ctx context.Context, v decide.View, upload *stagi
 				Remedy:  "start it, or unstage it first"}
 		}
 		r := tracking.Run{
-			Takeover: v.Run.Takeover, Leader: v.Run.Leader, Boot: v.Run.Boot, Ran: v.Run.Ran,
+			Takeover: v.Run.Takeover, Leader: v.Run.Leader, Boot: v.Run.Boot, Ran: v.Run.Ran, Fleet: v.Run.Fleet,
 			ID: run, Kind: tracking.KindUpgrade, Status: tracking.Staging, From: o.started.Identity.Version,
 			By: opt.By, Overrides: opt.Skip, Forgotten: opt.Forget,
 			Archive: tracking.Archive{

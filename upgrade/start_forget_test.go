@@ -28,7 +28,7 @@ func headIn(t *testing.T, text []byte) *archive.Head {
 // it, and whoever does not give it up is told how.
 func TestClusterStartsWithoutTheDead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleet(t, "m1", "m2", "m3", "m4", "m5")
+		f := NewCluster(t, "m1", "m2", "m3", "m4", "m5")
 		f.StayAway(24 * time.Hour)
 		f.At("m5").Kill(ErrKilled)
 		synctest.Wait()
@@ -67,7 +67,7 @@ func TestClusterStartsWithoutTheDead(t *testing.T) {
 // One that died once the archive was staged is given up at the start, or while the run works.
 func TestClusterStartForgets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleet(t, "m1", "m2", "m3", "m4", "m5")
+		f := NewCluster(t, "m1", "m2", "m3", "m4", "m5")
 		Stage(t, f.At("m1"), "1.1.0")
 		f.Sim.SetHealthy("m5", false)
 		f.StayAway(24 * time.Hour)
@@ -91,7 +91,7 @@ func TestClusterStartForgets(t *testing.T) {
 // A run pauses by itself once as many members are upgraded as the start said, and once only.
 func TestClusterPausesAfter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleet(t, "m1", "m2", "m3")
+		f := NewCluster(t, "m1", "m2", "m3")
 		f.Start("m1", StartOptions{By: "jane", PauseAfter: 1})
 		time.Sleep(time.Hour)
 		if got := f.Versions(); got != "m1 1.0.0, m2 1.1.0, m3 1.0.0" {

@@ -9,6 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/upgrade/internal/datafiles"
+	"github.com/leaderlast/leaderlast/upgrade/internal/fleet"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/lifecycle"
 	"github.com/leaderlast/leaderlast/upgrade/internal/turn"
@@ -84,6 +85,7 @@ type Started struct {
 
 	guard *guard.Started // nil of one that a test has written by hand, until New completes it
 	data  *datafiles.Set // nil unless package datacopy keeps copies of the data
+	fleet func() Fleet   // nil unless InFleet was called
 }
 
 // A Process says how a server starts again and ends, if it is simulated or is not its own
@@ -162,7 +164,24 @@ func (s *Started) complete() *guard.Started {
 //
 // If NoWayBack returns an error, the way back is still open: do not migrate. If no
 // previous program is kept, it changes nothing.
-func (s *Started) NoWayBack(ctx context.Context) error { return s.complete().NoWayBack(ctx) }
+//
+// In a fleet the data are shared, so it holds for all members, whatever this one keeps: from then on
+// those with an older program are out of service until they have caught up. After an error it may hold
+// for the others all the same.
+func (s *Started) NoWayBack(ctx context.Context) error {
+	if s.fleet != nil && ctx.Err() == nil {
+		if f := s.fleet(); f != nil {
+			if err := fleet.NoWayBack(ctx, f, s.Identity.Version, hclog.NewNullLogger()); err != nil {
+				return err
+			}
+		}
+	}
+	return s.complete().NoWayBack(ctx)
+}
+
+// InFleet says where NoWayBack finds the fleet of this server before New is called; get may return nil.
+// Without it the fleet is told only once Run has begun. Packages httpserver and daemon call it for you.
+func (s *Started) InFleet(get func() Fleet) { s.fleet = get }
 
 // StillStarting gives a new program more time to start, for work that takes long once,
 // such as a migration or a replay. Each call starts Config.ConfirmTimeout anew. Call it

@@ -113,6 +113,7 @@ var table = []row{
 	{Package: "upgrade/internal/follow", Ours: []string{"archive", "cluster", "tracking", "upgrade/api", "upgrade/internal/decide",
 		"upgrade/internal/download", "upgrade/internal/events", "upgrade/internal/feed", "upgrade/internal/lifecycle",
 		"upgrade/internal/peer", "upgrade/internal/precheck", "upgrade/internal/record", "upgrade/internal/window", "internal/..."}},
+	{Package: "upgrade/internal/fleet", Ours: []string{"archive", "cluster", "tracking", "upgrade/api", "upgrade/internal/...", "internal/..."}},
 	{Package: "upgrade/internal/enginetest", Ours: []string{"..."}, Others: []string{hclog}},
 	{Package: "upgrade/internal/swaptest", Ours: []string{"archive"}},
 	{Package: "upgrade/internal/decide", Ours: []string{"internal/humanize", "internal/version", "cluster", "tracking", "upgrade/api"}, Others: []string{shellquote}},

@@ -28,4 +28,6 @@ const (
 	ArchiveLost = "ArchiveLost"
 	// A run that had ended came back with a restored backup of the record.
 	RecordRestored = "RecordRestored"
+	// A member of a fleet was lost while its new program was on trial.
+	Vanished = "Vanished"
 )

@@ -38,4 +38,8 @@ const (
 	CancelPending = "CancelPending"
 	// An operator has excluded this member from the run.
 	Forgotten = "Forgotten"
+	// The database of a fleet has lost commits, so nobody restarts.
+	CommitsLost = "CommitsLost"
+	// A member of a fleet is too old for the shared data.
+	Outdated = "Outdated"
 )

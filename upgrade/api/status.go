@@ -142,6 +142,8 @@ type StatusMember struct {
 	// Expected is the version that the last run left, if the member runs another one (drift).
 	// It is "" while a run works, and for a member that does not answer.
 	Expected string `json:"expected_version,omitempty"`
+	// Behind says why a member of a fleet has not caught up by itself.
+	Behind string `json:"behind,omitempty"`
 
 	// PutBackAt is when the program from before is put back, unless the new one is well by
 	// then. It is there while a member is on trial, or about to be.

@@ -29,6 +29,14 @@ type Config struct {
 	// else hello-upgrades in the working directory.
 	Dir string
 
+	// Fleet makes this server one of equal ones that share a database, and come and go: see package
+	// sqlcluster. Set it before you call Started.NoWayBack. Upgrade has MemberID and MinAvailable.
+	Fleet upgrade.Fleet
+
+	// HealthDelay is how long the handler of Health answers 503 before a restart or the end; 3 s if
+	// zero, and none if negative. Nothing waits unless Health was called.
+	HealthDelay time.Duration
+
 	// Data names your data, if its Path is set. They are copied before a new version
 	// opens them. Set its Check too: it decides whether a version that comes back gets the
 	// copy. Open them once Boot has returned, and close them in a stop.

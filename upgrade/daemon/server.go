@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -37,6 +38,7 @@ func (s *Server) settings() *service.Config {
 		Package: "daemon", Product: s.Product, Version: s.Version, Variant: s.Variant,
 		Keys: s.Keys, Feed: s.Feed, Dir: s.Dir, Data: s.Data, Upgrade: s.Upgrade, Restart: s.Restart,
 		Serving: s.Serving, SyncTimeout: s.SyncTimeout, ShutdownTimeout: s.ShutdownTimeout,
+		Fleet: func() upgrade.Fleet { return cmp.Or(s.Fleet, s.Upgrade.Fleet) }, HealthDelay: s.HealthDelay,
 		Started: s.Started, Sockets: s.Sockets,
 	}
 }
@@ -122,6 +124,11 @@ func (s *Server) ListenPacket(network, address string) (net.PacketConn, error) {
 // nothing else. Serve it on a port that only members reach. Also set Cluster, Tracking
 // and PeerClient of Upgrade.
 func (s *Server) Peers() http.Handler { return s.service.Peers() }
+
+// Health returns a handler for your load balancer; call it before Run. It answers 200, or 503 while
+// Upgrade.Ready fails, while this program is too old for the data of its fleet, and for HealthDelay before
+// a restart or the end.
+func (s *Server) Health() http.Handler { return s.service.Health() }
 
 // Snapshot returns what this process knows of upgrades, for package metrics: see
 // [upgrade.Orchestrator.Snapshot]. Before Run it has only product and version.

@@ -46,6 +46,16 @@ type Config struct {
 	// the routes for upgrades are added to the handler of the host.
 	Mux *http.ServeMux
 
+	// Fleet makes this server one of equal ones that share a database, and come and go: see package
+	// sqlcluster. Set it before you call Started.NoWayBack. Upgrade has MemberID and MinAvailable.
+	Fleet upgrade.Fleet
+
+	// Health is the path of a route for your load balancer, such as "/healthz"; "" for none. It answers
+	// 200, or 503 while Upgrade.Ready fails, while this program is too old for the data of its fleet, and
+	// for HealthDelay before a restart or the end. HealthDelay is 3 s if zero, and none if negative.
+	Health      string
+	HealthDelay time.Duration
+
 	// Data names your data, if its Path is set. They are copied before a new version
 	// opens them. Set its Check too: it decides whether a version that comes back gets the
 	// copy. They are ready once Boot has returned.

@@ -3,6 +3,7 @@ package httpserver
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"net/http"
 	"strings"
 
@@ -34,22 +35,42 @@ func (s *Server) mount(srv *http.Server, c httpapi.Config) error {
 		s.Mux.Handle(prefix+"/", api)
 		return nil
 	}
-	r := &router{host: srv.Handler, api: api, roots: []string{prefix + "/system/upgrade", prefix + "/profiles/" + tracking.ProfileName}}
-	if r.host == nil {
-		r.host = http.DefaultServeMux
-	}
-	srv.Handler = r
+	roots := []string{prefix + "/system/upgrade", prefix + "/profiles/" + tracking.ProfileName}
+	srv.Handler = &router{host: handlerOf(srv), api: api, roots: roots}
 	return nil
+}
+
+func handlerOf(srv *http.Server) http.Handler {
+	if srv.Handler == nil {
+		return http.DefaultServeMux
+	}
+	return srv.Handler
+}
+
+// health returns the handler of the route Health; nil if there is none.
+func (s *Server) health() (http.Handler, error) {
+	switch {
+	case s.Health == "":
+		return nil, nil
+	case !strings.HasPrefix(s.Health, "/") || strings.ContainsAny(s.Health, " ?#"):
+		return nil, fmt.Errorf("httpserver: Config.Health is %q, and has to be a path such as /healthz", s.Health)
+	}
+	return s.service.Health(), nil
 }
 
 // A router gives the API its own routes, and the application every other request as it came.
 // An http.ServeMux would redirect paths with // or .., and refuse CONNECT and the preface of h2c.
 type router struct {
 	host, api http.Handler
-	roots     []string
+	roots     []string // of the routes of api
+	exact     string   // one more of them; may be ""
 }
 
 func (h *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if h.exact != "" && r.URL.Path == h.exact {
+		h.api.ServeHTTP(w, r)
+		return
+	}
 	for _, root := range h.roots {
 		if rest, below := strings.CutPrefix(r.URL.Path, root); below && (rest == "" || rest[0] == '/') {
 			h.api.ServeHTTP(w, r)
@@ -60,4 +81,9 @@ func (h *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // Unwrap lets package restart see what kind of handler the application has.
-func (h *router) Unwrap() http.Handler { return h.host }
+func (h *router) Unwrap() http.Handler {
+	if inner, ok := h.host.(*router); ok {
+		return inner.host
+	}
+	return h.host
+}

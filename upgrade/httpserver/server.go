@@ -37,6 +37,7 @@ func (s *Server) settings() *service.Config {
 		Package: "httpserver", Product: s.Product, Version: s.Version, Variant: s.Variant,
 		Keys: s.Keys, Feed: s.Feed, Dir: s.Dir, NoSocket: s.NoSocket, API: s.API, Data: s.Data, Upgrade: s.Upgrade, Restart: s.Restart,
 		Serving: s.Serving, SyncTimeout: s.SyncTimeout, ShutdownTimeout: s.ShutdownTimeout,
+		Fleet: func() upgrade.Fleet { return cmp.Or(s.Fleet, s.Upgrade.Fleet) }, HealthDelay: s.HealthDelay,
 		Started: s.Started, Sockets: s.Sockets,
 	}
 }
@@ -167,6 +168,10 @@ func (s *Server) serve(ctx context.Context, srv *http.Server, accept func() erro
 	if err := s.booted(); err != nil {
 		return err
 	}
+	health, err := s.health()
+	if err != nil {
+		return err
+	}
 	c := s.settings()
 	var shutDown atomic.Bool
 	return s.service.Run(ctx, c, service.App{
@@ -174,6 +179,9 @@ func (s *Server) serve(ctx context.Context, srv *http.Server, accept func() erro
 		Mount: func(o *upgrade.Orchestrator) error {
 			if err := s.mount(srv, c.APIConfig(o)); err != nil {
 				return err
+			}
+			if health != nil {
+				srv.Handler = &router{host: handlerOf(srv), api: health, exact: s.Health}
 			}
 			if err := s.Sockets.Attach(srv); err != nil {
 				return fmt.Errorf("httpserver: %w", err)

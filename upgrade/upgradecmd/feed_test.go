@@ -18,7 +18,7 @@ import (
 
 // An operator gives commands to real members that follow a site.
 type operator struct {
-	*enginetest.Fleet
+	*enginetest.Cluster
 	site *enginetest.Site
 }
 
@@ -26,7 +26,7 @@ func operate(t *testing.T, ids []string, story func(*operator)) {
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(begun))
 		o := &operator{site: enginetest.NewSite(t)}
-		o.Fleet = enginetest.NewFleetWith(t, o.site.Follow, ids...)
+		o.Cluster = enginetest.NewClusterWith(t, o.site.Follow, ids...)
 		story(o)
 	})
 }

@@ -19,7 +19,7 @@ import (
 
 // A scene is a fleet that has been upgraded to 1.1.0 with a bake time of an hour.
 type scene struct {
-	*enginetest.Fleet
+	*enginetest.Cluster
 	faults  sync.Map // "unready MEMBER", "unreadable MEMBER", "record"
 	notices chan string
 }
@@ -36,7 +36,7 @@ func (s *scene) fault(name string) error {
 func play(t *testing.T, ids []string, story func(*testing.T, *scene)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &scene{notices: make(chan string, 100)}
-		s.Fleet = enginetest.NewFleetWith(t, func(c *upgrade.Config) {
+		s.Cluster = enginetest.NewClusterWith(t, func(c *upgrade.Config) {
 			id := string(c.Cluster.Self())
 			c.BakeTime = time.Hour
 			c.Notify = func(_ context.Context, n upgrade.Notice) error { s.notices <- n.Text; return nil }

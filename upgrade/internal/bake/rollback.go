@@ -58,6 +58,9 @@ func (m *Monitor) judge(ctx context.Context, fault string, outage bool) {
 
 // othersFault finds a member that has gone back to an earlier version of the library, and so cannot say why.
 func (m *Monitor) othersFault(ctx context.Context, b journal.Bake) string {
+	if m.c.Peers.Relayed() { // no such version joins a fleet
+		return ""
+	}
 	members, err := m.c.Cluster.Members(ctx)
 	i := slices.IndexFunc(members, func(member cluster.Member) bool { return string(member.ID) == m.c.Self })
 	// The members take turns, about three at a time, so that the work does not grow with the square of their number.

@@ -48,7 +48,7 @@ func TestStatusAfterProgramsWereReplaced(t *testing.T) {
 // A run that ends while a member is down says so.
 func TestFinishedWithoutAnAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleet(t, "m1", "m2", "m3")
+		f := NewCluster(t, "m1", "m2", "m3")
 		f.Once(InState("m1", tracking.Accepted), func() {
 			f.StayAway(1 << 40)
 			f.At("m2").Kill(ErrKilled)

@@ -59,7 +59,10 @@ func (v View) Coordinate() Step {
 		r := v.Draft()
 		return v.FailRun(r, "", reasons.Cancelled, "cancelled"+By(r.CancelledBy))
 	}
-	if v.Run.Wish == tracking.Go && len(v.Run.Turns) < max(1, v.Plan.Rules.MaxUnavailable) {
+	if v.Run.Kind == tracking.KindRollback && v.tooOld(v.Run.Archive.Version) && len(v.Run.Turns) == 0 {
+		return v.FailRun(v.Draft(), "", reasons.DataNotReadable, v.Run.Archive.Version+" cannot read the shared data any more")
+	}
+	if v.Run.Wish == tracking.Go && v.Run.Fleet.Halted == "" && len(v.Run.Turns) < max(1, v.Plan.Rules.MaxUnavailable) {
 		return v.grant()
 	}
 	return Step{Wait: v.look()}
@@ -139,8 +142,8 @@ func (v View) staging() Step {
 		}
 	}
 	switch from := v.Uploader(); {
-	case holding == len(v.Participants()):
-	case holding == 0 && v.lostAt(from):
+	case holding == len(v.Participants()), v.Fleet && v.stagedInFleet():
+	case holding == 0 && v.lostAt(from) && (!v.Fleet || v.Local.Waits[""] >= Patience): // a fleet may have its copy
 		return v.FailRun(v.Draft(), from, reasons.ArchiveLost,
 			"nobody holds the archive any more: "+from+", which took it, has lost it or left the cluster")
 	default:
@@ -148,7 +151,14 @@ func (v View) staging() Step {
 	}
 	r := v.Draft()
 	r.Status, r.Phase, r.Staged = tracking.Staged, "", v.Now
-	r.Add(v.Now, "", "run.staged", fmt.Sprintf("staged %s on %s; %s", Title(r.Archive), names(v.Members), signedBy(r.Archive)))
+	on := names(v.Members)
+	if v.Fleet {
+		on = list(those(v.Members, func(id string) bool { return v.Holds(v.Reports[id]) }), " ")
+		if lacking := those(v.Members, func(id string) bool { return !v.Holds(v.Reports[id]) }); len(lacking) > 0 {
+			on += ", not yet on " + list(lacking, " ")
+		}
+	}
+	r.Add(v.Now, "", "run.staged", fmt.Sprintf("staged %s on %s; %s", Title(r.Archive), on, signedBy(r.Archive)))
 	return commit(r)
 }
 

@@ -25,6 +25,10 @@ type View struct {
 	Local   Local
 	Rev     tracking.Revision // of run
 
+	Fleet        bool // members come and go
+	MinAvailable int  // of a fleet: so many others must serve while one restarts
+	Rewound      bool // the run of a fleet lacks a swap that this member has seen
+
 	AsPlanned bool               // PlannedMembers, where that is known already
 	Codec     *tracking.RunCodec // that has decoded run; nil if none did
 }
@@ -69,6 +73,13 @@ type Local struct {
 	OnTrial      bool                     // the program that runs is neither confirmed nor put back yet
 	Trial        *Trial                   // how it does, as just observed; nil unless it has lost its turn
 
+	// In a fleet.
+	Presence   tracking.Presence // as the report has to say it
+	Waived     bool              // the run goes on with members that are not ready
+	CanCatchUp bool              // this member has what it needs for that, and may try now
+	NoWayBack  bool              // the application has said so of the program that runs
+	Fallback   string            // the version that this machine would go back to by itself; "" if none
+
 	// Of the leadership that this member has to hand over before its restart.
 	Fixed     bool          // the backend says that it cannot be
 	Handovers int           // tries so far, in this process
@@ -96,6 +107,8 @@ const (
 	ActForget   action = "forget"    // remove the program from before, and tell the host
 	ActAccept   action = "accept"    // end a trial without a turn: the program has passed
 	ActEndTrial action = "end-trial" // end it without accepting the program
+	ActCatchUp  action = "catch-up"  // install the target of the fleet, without a run
+	ActShut     action = "shut"      // note that the previous program cannot read the shared data
 )
 
 // A Step is what decide wants done next.
@@ -112,13 +125,17 @@ func commit(r tracking.Run) Step { return Step{Do: ActSwap, Run: r} }
 // gives the same step. The member's own part comes first, so that nothing that
 // is already permitted waits for a new permission.
 func Next(v View) Step {
+	next := v.next
+	if v.Fleet {
+		next = func() Step { return v.inFleet(v.next) }
+	}
 	t := v.Local.Trial
 	if t == nil {
-		return v.next()
+		return next()
 	}
 	s := t.Verdict()
 	if s.Do == ActNothing {
-		s = v.next()
+		s = next()
 	}
 	if s.Do == ActNothing {
 		s.Wait = Soonest(s.Wait, v.healthyPace())
@@ -173,13 +190,16 @@ func (v View) pace() time.Duration {
 	r := v.Run
 	goesOn := r.Status == tracking.Staging || r.Status == tracking.Working ||
 		r.Status == tracking.Failed && (r.GoesBack() || r.Wish == tracking.Cancel) // the leader begins the rollback, or removes the run
-	if !goesOn || v.Alone() && v.Leads() {
+	if !goesOn || v.Alone() && v.Leads() && !v.Fleet {
 		return 0
 	}
 	for _, t := range v.Run.Turns {
 		if t.To == v.Self && t.State == tracking.Prepared {
 			return 20 * time.Millisecond // leadership is coming here
 		}
+	}
+	if v.Fleet { // it answers from memory
+		return 500 * time.Millisecond
 	}
 	return max(500*time.Millisecond, time.Duration(len(v.Members))*50*time.Millisecond)
 }
@@ -229,7 +249,7 @@ func (v View) Changes(r tracking.Run) bool {
 func bare(r tracking.Run) tracking.Run {
 	r.Format, r.Rev, r.Lines, r.Log, r.LastMember, r.LastAddr, r.LastState = 0, 0, 0, nil, "", "", ""
 	turns := r.Turns
-	r.Turns = nil
+	r.Turns, r.Fleet.Trail = nil, nil
 	for _, t := range turns {
 		t.Since, t.Text, t.Addr = time.Time{}, "", ""
 		r.Turns = append(r.Turns, t)

@@ -88,6 +88,21 @@
 //   - Of two voters, neither can restart without an outage. That is refused unless the operator allows it, and even
 //     then no other member may be down.
 //
+// # Fleets
+//
+// In a fleet ([View.Fleet]) nobody is indispensable, and the rules above give way to these:
+//
+//   - The gates ask only that MinAvailable others serve. One serves if it sends heartbeats, is ready, is not too old
+//     for the shared data, and is neither on trial nor catching up.
+//   - A member that is silent or not ready is passed over, and gets its turn if it is back in time. So is one that
+//     takes longer than [Patience] to check itself, or in a rollback keeps nothing. Any other failed check ends the run.
+//   - A member that leaves gives up its turn ([View.Goodbye]). One that falls silent after its permission to restart
+//     keeps its turn, so nobody else gets one. The run fails once it is evicted and the time of its trial is up.
+//   - A finished run sets the target. A late member catches up while no run works, by a slot in the run: every permission
+//     is in that one value. A run that begins meanwhile makes it give the slot back, unless it has restarted.
+//   - After lost commits ([View.Rewound]) turns without a permission to restart are taken back, and nothing is granted
+//     until an operator resumes.
+//
 // # A trial without a turn
 //
 // A run may end while a binary is on trial, or its member may be removed. The member then judges the binary itself,
@@ -135,6 +150,7 @@
 //	member.go       the member's own part
 //	coordinate.go   the coordinator's part
 //	schedule.go     who gets the next turn; members that come and go
+//	fleet*.go       passing members over; the target and the shared data; catching up
 //	gates.go        the three gates
 //	timers.go       how long things have lasted
 //	features.go     what a member's program can do, and how to declare a new feature

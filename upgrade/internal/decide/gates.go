@@ -42,6 +42,9 @@ func (v View) ill(member string) []string {
 // cannot, and is restarted all the same: that outage was announced. So is one
 // that the operator allowed, but then nobody else may be down.
 func (v View) quorumWithout(gate, member string) *tracking.Waiting {
+	if v.Fleet {
+		return v.tooFewWithout(gate, member)
+	}
 	if v.Alone() {
 		return nil
 	}

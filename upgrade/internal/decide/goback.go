@@ -33,6 +33,9 @@ func (v View) WantBack(b tracking.Back) (tracking.Run, error) {
 			Message: "there is nothing to go back to: no version is known to have run on all members before " + r.Archive.Version,
 			Remedy:  "cancel the run with unstage; then install a release that brings all members to one version"}
 	}
+	if err := v.Unreadable(b.To); err != nil {
+		return r, err
+	}
 	b.Of = r.ID
 	r.Back = b
 	if r.Wish != tracking.Cancel {
@@ -60,7 +63,7 @@ func (v View) leaves() string {
 func (v View) goBack() Step {
 	old, b := v.Run, v.Run.Back
 	r := tracking.Run{
-		Takeover: old.Takeover, Leader: old.Leader, Boot: old.Boot, Rev: old.Rev, Extra: old.Extra, Ran: old.Ran,
+		Takeover: old.Takeover, Leader: old.Leader, Boot: old.Boot, Rev: old.Rev, Extra: old.Extra, Ran: old.Ran, Fleet: old.Fleet,
 		ID: b.Run, Kind: tracking.KindRollback, Status: tracking.Working, RollbackOf: old.Chain(), From: old.Archive.Version,
 		Archive: tracking.Archive{Product: old.Archive.Product, Version: b.To},
 		By:      b.By, Plan: b.Plan, Rules: b.Rules, Forgotten: b.Forgotten, Overrides: b.Overrides, Started: v.Now,

@@ -34,6 +34,9 @@ func (v View) BackTo() string {
 	if all != "" {
 		return v.before(all)
 	}
+	if target := v.Run.Fleet.Target.Version; target != "" && finished(v.Run) { // whatever else some members run
+		return v.before(target)
+	}
 	if now := v.settled(); now != "" {
 		return v.before(now)
 	}

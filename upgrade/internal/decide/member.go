@@ -53,6 +53,7 @@ func (v View) member() Step {
 	switch unchecked := v.checked(v.Self) == nil && v.LastWord(v.Self) == nil; {
 	case unchecked && v.Local.Trial != nil:
 		return v.withhold(*v.Local.Trial)
+	case unchecked && v.Fleet && v.unready(v.Self): // it may still be warming up, and its check would fail
 	case unchecked:
 		return Step{Do: ActCheck}
 	case v.waitsForTrialOf(v.Self):

@@ -28,7 +28,7 @@ const (
 //	debounce      let changes that do not concern it come together for so long
 func (v View) Polling(s Step) (idleFor, pollInterval, debounce time.Duration) {
 	n := len(v.Members)
-	if n <= LargeCluster {
+	if n <= LargeCluster && !v.Fleet {
 		return 0, 0, 0
 	}
 	if m, _ := v.MemberOf(v.Self); m.Voter {
@@ -36,12 +36,12 @@ func (v View) Polling(s Step) (idleFor, pollInterval, debounce time.Duration) {
 	}
 	debounce = time.Duration(n) * debounceShare
 	idle := s.Do == ActNothing && v.Run.Status == tracking.Working && !v.Leads() && !v.Local.OnTrial &&
-		v.Run.Turn(v.Self) == nil && (v.checked(v.Self) != nil || v.LastWord(v.Self) != nil)
+		v.Run.Turn(v.Self) == nil && (v.checked(v.Self) != nil || v.LastWord(v.Self) != nil || v.Fleet && v.Reports[v.Self].Boot == v.Boot)
 	for _, t := range v.Run.Turns {
 		idle = idle && t.To != v.Self // leadership may be coming here
 	}
 	if idle {
-		idleFor = min(time.Duration(n)*idleShare, idleMax)
+		idleFor = min(time.Duration(max(n, LargeCluster))*idleShare, idleMax)
 	}
 	return idleFor, pollInterval, debounce
 }

@@ -45,6 +45,8 @@ func (v View) nextAfter(member, reason string) string {
 		return "look at the log of " + member + "; then retry"
 	case reason == reasons.MemberUnhealthy:
 		return "bring " + member + " back, then retry" + orGiveUp(member)
+	case reason == reasons.Vanished:
+		return "find out what became of " + member + "; then retry if the release is not at fault, or else go back with rollback"
 	case reason == reasons.RemovedByTheCluster:
 		return "retry, which goes on without " + member
 	}

@@ -55,6 +55,8 @@ func (v View) Committable(own string) (kept string, err error) {
 			version, previous = v.Local.Version, own
 		}
 		switch {
+		case v.Fleet && !v.Healthy(id): // it finds the commit when it is back
+			continue
 		case version == "" || v.Run.Status == tracking.None && !v.Healthy(id):
 			return "", notFinished(id, id+" does not say what it runs")
 		case v.onTrial(id):
@@ -68,6 +70,9 @@ func (v View) Committable(own string) (kept string, err error) {
 			versions = append(versions, previous)
 			kept = strings.Join(versions, " ")
 		}
+	}
+	if kept == "" && v.Fleet && v.Run.Fleet.Oldest != v.Local.Version {
+		return "an older program", nil // those who start with one have to know
 	}
 	if kept == "" {
 		return "", &api.Refusal{Kind: api.Conflict, Reason: reasons.NothingToCommit,
@@ -90,7 +95,8 @@ func (v View) oneVersion() bool {
 // givesUp reports whether the local member has yet to give the way back up.
 func (v View) givesUp() bool {
 	ended := v.Run.Status == tracking.Finished || v.Run.Status == tracking.None
-	return ended && !v.Run.Committed.IsZero() && !v.Local.Forgot && !v.upgradedSinceCommit(v.Self) && !v.Local.OnTrial
+	return ended && !v.Run.Committed.IsZero() && !v.Local.Forgot && !v.upgradedSinceCommit(v.Self) && !v.Local.OnTrial &&
+		v.Outdated() == ""
 }
 
 // ForgetKey names the commit on record, "" if there is none.

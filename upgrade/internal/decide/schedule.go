@@ -38,6 +38,12 @@ func (v View) Without(gone []string) View {
 // of it ends the run, because nobody knows whether it is coming back.
 func (v View) membership() Step {
 	for _, t := range v.Run.Turns {
+		if v.Fleet {
+			if s := v.turnInFleet(t); s.Do != ActNothing {
+				return s
+			}
+			continue
+		}
 		_, found := v.MemberOf(t.Member)
 		if !found && t.State == tracking.Granted {
 			return v.dropTurn(t.Member, "member.revoked", "grant taken back: it was removed from the cluster")
@@ -102,6 +108,9 @@ func (v View) othersDone(member string) bool {
 // grant gives the next member its turn, or ends the run. Members without a vote
 // come first, whoever leads now comes last.
 func (v View) grant() Step {
+	if v.Fleet {
+		return v.grantInFleet()
+	}
 	var next, last string
 	done, all := 0, v.Participants()
 	for _, voters := range []bool{false, true} {
@@ -140,13 +149,21 @@ func (v View) grant() Step {
 	if w := v.gateA(next); w != nil {
 		return v.beforeTurn(w)
 	}
+	return v.grantTo(next, done, len(all))
+}
+
+// grantTo gives the member next its turn; done of all have had theirs.
+func (v View) grantTo(next string, done, all int) Step {
 	r := v.Draft()
 	r.Ran = v.ran(v.allRun(v.everybody()))
+	if v.Fleet {
+		v.noteGrant(&r.Fleet, v.runs(next))
+	}
 	r.Turns = append(r.Turns, tracking.Turn{
 		Member: next, Addr: v.Addr(next), Attempt: 1, State: tracking.Granted, Since: v.Now, Began: v.Now,
 		Budget: v.Plan.Rules.MemberTimeout, Digest: v.checked(next).Target, From: v.Reports[next].Version,
 	})
-	text := fmt.Sprintf("granted (%d of %d)", done+1, len(all))
+	text := fmt.Sprintf("granted (%d of %d)", done+1, all)
 	r.LastMember, r.LastAddr, r.LastState = next, v.Addr(next), text
 	r.Add(v.Now, next, "member.granted", text)
 	return commit(r)
@@ -241,7 +258,12 @@ func nobodyMoved(r tracking.Run) bool { return len(r.Turns) == 0 && r.LastMember
 func (v View) finish() Step {
 	r := v.Draft()
 	r.Status, r.Phase, r.Ended, r.Archive.Version = tracking.Finished, "", v.Now, v.Brought()
-	r.FinalState = fmt.Sprintf("finished: %s on %s in %s", Title(r.Archive), names(v.Participants()), seconds(v.Now.Sub(r.Started)))
+	on := names(v.Participants())
+	if v.Fleet {
+		on = list(those(v.Participants(), v.arrived), " ")
+		v.setTarget(&r)
+	}
+	r.FinalState = fmt.Sprintf("finished: %s on %s in %s", Title(r.Archive), on, seconds(v.Now.Sub(r.Started)))
 	if r.Kind == tracking.KindRollback {
 		r.FinalState += fmt.Sprintf(" (rolled back from %s)", r.From)
 	}
@@ -259,7 +281,14 @@ func (v View) finish() Step {
 	default:
 		r.FinalState += "; it ran there already, nothing was replaced"
 	}
-	if down := v.ill(""); len(down) > 0 { // since its turn
+	down := v.ill("")
+	if v.Fleet {
+		down = slices.DeleteFunc(down, func(id string) bool { return !v.arrived(id) })
+		if skipped := v.skipped(); skipped != "" {
+			r.FinalState += "; passed over: " + skipped
+		}
+	}
+	if len(down) > 0 { // since its turn
 		r.FinalState += "; no answer from " + strings.Join(down, " ") + " now"
 	}
 	r.Add(v.Now, "", "run.finished", r.FinalState)

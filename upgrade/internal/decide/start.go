@@ -27,6 +27,12 @@ func (v View) MembersHealthy() api.Check {
 		}
 		k.Fix = api.Fix{Text: "bring " + it + " back" + OrWithout("go on without "+it+":", ill...)}
 	}
+	if v.Fleet {
+		k.Severity, k.Skippable, k.Why = api.Warning, true, "a member that is silent is passed over, and catches up when it is back"
+		if k.Result == api.Fail {
+			k.Seen, k.Fix = "no heartbeat", api.Fix{Text: "nothing, if enough others serve"}
+		}
+	}
 	return k
 }
 
@@ -85,6 +91,9 @@ func (v View) Sparable(allowed bool) []api.Check {
 
 // unsparable returns the members without which there would be no quorum.
 func (v View) unsparable() []string {
+	if v.Fleet {
+		return those(v.Members, func(string) bool { return len(v.Members) <= v.MinAvailable })
+	}
 	members := slices.Clone(v.Members)
 	for i := range members {
 		members[i].Healthy = true
@@ -104,6 +113,9 @@ func (v View) Voters() (all, needed int) {
 			all++
 		}
 	}
+	if v.Fleet {
+		return all, v.MinAvailable
+	}
 	return all, cluster.Needed(v.Members)
 }
 
@@ -111,7 +123,7 @@ func (v View) Voters() (all, needed int) {
 // between them and a write: then configuration says how many are enough.
 func (v View) alike() bool {
 	voters, _ := v.Voters()
-	return voters > 0 && !slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return m.Voter && m.MinAvailable == 0 })
+	return v.Fleet || voters > 0 && !slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return m.Voter && m.MinAvailable == 0 })
 }
 
 // Unvoted reports whether there is nobody whom leadership could go to.
@@ -148,6 +160,9 @@ func (v View) Startable(l Launch) error {
 	}
 	if err := v.Forgettable(l.Forget); err != nil {
 		return err
+	}
+	if v.Fleet {
+		return v.startableFleet(l)
 	}
 	members := slices.Clone(v.Members)
 	var down []string
@@ -195,6 +210,17 @@ func (v View) Startable(l Launch) error {
 		}
 	}
 	return nil
+}
+
+// startableFleet refuses a run only if no member could be spared.
+func (v View) startableFleet(l Launch) error {
+	up := len(those(v.Members, v.Healthy))
+	if l.AllowOutage || up > v.MinAvailable {
+		return nil
+	}
+	return &api.Refusal{Kind: api.NotReady, Reason: reasons.QuorumAtRisk,
+		Message: fmt.Sprintf("too few servers would be up while one restarts: %d of %d, and %d must be", up-1, len(v.Members), v.MinAvailable),
+		Remedy:  "bring back or add a server; or allow the outage (--allow-outage) if your clients can wait"}
 }
 
 // GiveUp says why a run that works cannot go on without the members gone.

@@ -68,7 +68,7 @@ func (v View) StatusMember(m cluster.Member) api.StatusMember {
 		ID: id, URL: m.Addr, Role: roleOf(m, len(v.Members)), Healthy: m.Healthy,
 		Version: rep.Version, Program: rep.Program, Boot: rep.Boot, State: string(tracking.Pending),
 		Previous: Some(rep.Previous), Revoked: rep.Revoked, Holds: v.Holds(rep), Expected: v.Drift(id),
-		OnTrial: v.onTrial(id) && r.Turn(id) == nil,
+		OnTrial: v.onTrial(id) && r.Turn(id) == nil, Behind: rep.Presence.Behind,
 	}
 	if id == v.Self {
 		s.Version, s.Program, s.Boot = v.Local.Version, v.Local.Program, v.Boot
@@ -100,6 +100,8 @@ func (v View) StatusMember(m cluster.Member) api.StatusMember {
 		}
 	case v.atTarget(id, s.Program):
 		s.State = string(tracking.Skipped)
+	case v.Fleet && r.Status == tracking.Finished: // passed over, or has joined since
+		s.State = string(tracking.Skipped)
 	case rep.Lacks != nil && rep.Lacks.Run == r.ID:
 		s.Reason, s.Message = Some(rep.Lacks.Reason), Some(rep.Lacks.Text)
 	case r.Status == tracking.Staged || r.Status == tracking.Working:
@@ -125,7 +127,7 @@ func (v View) atTarget(id, program string) bool {
 
 // Waiting is what the run waits for, until the first of the limits that hold for it.
 func (v View) Waiting() *tracking.Waiting {
-	w := v.Run.Waiting
+	w := cmp.Or(v.halted(), v.Run.Waiting)
 	if w == nil {
 		return nil
 	}
@@ -223,6 +225,7 @@ func Actions(r tracking.Run, kept, moves bool) []string {
 			all = append(all, verbs...)
 		}
 	}
+	add(r.Fleet.Halted != "" && r.Wish != tracking.Pause, "resume")
 	switch r.Status {
 	case tracking.None:
 		add(true, "stage")

@@ -68,7 +68,12 @@ func (t *Timers) observeTurns(now time.Time, v *View) {
 
 // observeWaits is the part that only the coordinator needs. A pause starts these timers anew.
 func (t *Timers) observeWaits(now time.Time, v *View) {
-	if !v.Leads() || v.Run.Status != tracking.Working || v.Run.Wish == tracking.Pause {
+	if v.Fleet && v.Leads() && v.Run.Status == tracking.Staging {
+		_, holding := v.spread()
+		t.waits.track(now, "", fmt.Sprint(v.Run.ID, holding))
+		return
+	}
+	if !v.Leads() || v.Run.Status != tracking.Working || v.Run.Fleet.Halted != "" || v.Run.Wish == tracking.Pause {
 		clear(t.waits)
 		return
 	}

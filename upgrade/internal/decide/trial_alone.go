@@ -75,7 +75,7 @@ func (v View) withhold(t Trial) Step {
 	}
 	// A coordinator of an earlier version would wait in silence. Another reason is not
 	// replaced: whoever wrote it would write it again.
-	if v.Run.Waiting != nil {
+	if v.Run.Waiting != nil || v.Fleet { // a fleet goes on without this member
 		return Step{}
 	}
 	w := trialWait(v.Self, v.Local.Version)

@@ -25,6 +25,8 @@ func (v View) WayBack() api.StatusRollback {
 		case slices.Contains(r.Forgotten, id) && (r.Status == tracking.Working || !v.Healthy(id)):
 		case v.runs(id) == "":
 		case v.runs(id) == w.To && (!rebuilt || r.Kind == tracking.KindRollback && v.Finished(id)):
+		case v.tooOld(w.To):
+			w.Cannot = append(w.Cannot, id)
 		case slices.Contains(has, w.To), r.Turn(id) != nil: // a report is incomplete during a turn
 			w.Members = append(w.Members, id)
 		default:
@@ -143,6 +145,13 @@ func ByHandOrForward(id, to string) string {
 // that the operator goes on without. A member that answers is left out only if it cannot go
 // back. It still counts for the quorum.
 func (v View) Leavable(cannot []*api.Refusal, without []string) error {
+	if v.Fleet { // it leaves out those that keep nothing, unasked
+		for _, no := range cannot {
+			if keepsNothing(no) {
+				without = Union(without, []string{no.Member})
+			}
+		}
+	}
 	var stay, lacking, why []string
 	var first *api.Refusal
 	for _, no := range cannot {
@@ -175,9 +184,11 @@ func (v View) Leavable(cannot []*api.Refusal, without []string) error {
 	return &all
 }
 
-func keepsNothing(no *api.Refusal) bool {
-	return no.Reason == reasons.NoPrevious || no.Reason == reasons.PreviousIsRunning ||
-		no.Reason == reasons.PreviousChanged
+func keepsNothing(no *api.Refusal) bool { return lacksTarget(no.Reason) }
+
+// lacksTarget reports whether reason says that a member has no program to go back to.
+func lacksTarget(reason string) bool {
+	return reason == reasons.NoPrevious || reason == reasons.PreviousIsRunning || reason == reasons.PreviousChanged
 }
 
 // OnlyVoter returns the one voter that takes part in a run without those members, if the

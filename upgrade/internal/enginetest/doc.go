@@ -2,7 +2,8 @@
 // with the loop that drives it. It serves this module's own tests; package upgradetest is the one for applications.
 //
 //	Machine  a server alone: a directory with a program, a record and a store, which outlive each Proc
-//	Fleet    a cluster of Machines that are started again when they end; it needs a testing/synctest bubble
+//	Cluster  a cluster of Machines that are started again when they end; it needs a testing/synctest bubble
+//	Fleet    Machines that come and go, and share only a backend; it needs a bubble too
 //	Crowd    a cluster whose members talk over HTTP on loopback, and never restart
 //	Site     the static host of a feed that members can follow
 //

@@ -44,7 +44,7 @@ type Machine struct {
 	booted  func(*Proc)           // is called before the loop of a new process begins
 	Leaving func()                // is called when a process is about to restart
 	Seen    func(tracking.Run)    // is called when a swap of the run has happened, before its caller knows
-	trap    *Trap                 // of the fleet that it is a part of, if any
+	trap    *Trap                 // of the cluster that it is a part of, if any
 	Edit    func(*upgrade.Config) // of every process that boots
 	Damaged bool                  // the journal is, and the start says so
 	Boots   int

@@ -68,7 +68,7 @@ func (e *ears) want(t *testing.T, want ...string) {
 func TestEndedIsToldOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var e ears
-		f := NewFleetWith(t, e.hook, "m1", "m2", "m3")
+		f := NewClusterWith(t, e.hook, "m1", "m2", "m3")
 		r := f.UpgradesTo("1.1.0")
 		leader := f.Leader()
 		time.Sleep(time.Minute)
@@ -86,7 +86,7 @@ func TestEndedIsToldOnce(t *testing.T) {
 func TestEndedIsToldInTheEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := ears{refuse: 1 << 30}
-		f := NewFleetWith(t, e.hook, "m1", "m2", "m3")
+		f := NewClusterWith(t, e.hook, "m1", "m2", "m3")
 		r := f.UpgradesTo("1.1.0")
 		time.Sleep(2 * time.Hour)
 		synctest.Wait()
@@ -169,7 +169,7 @@ func TestEndedAfterACrash(t *testing.T) {
 func TestEndedCancelled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := ears{refuse: 3}
-		f := NewFleetWith(t, e.hook, "m1", "m2", "m3")
+		f := NewClusterWith(t, e.hook, "m1", "m2", "m3")
 		f.Stops("1.1.0")
 		before := f.Machines["m1"].Run()
 		time.Sleep(time.Hour)
@@ -186,7 +186,7 @@ func TestEndedGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var e ears
 		e.say = func(context.Context, string) error { return fmt.Errorf("gone: %w", ErrGivenUp) }
-		f := NewFleetWith(t, e.hook, "m1")
+		f := NewClusterWith(t, e.hook, "m1")
 		r := f.UpgradesTo("1.1.0")
 		time.Sleep(time.Hour)
 		synctest.Wait()
@@ -229,7 +229,7 @@ func (c carrying) Swap(ctx context.Context, key string, old tracking.Revision, v
 func TestEndedBesideEarlierPrograms(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var e ears
-		f := NewFleetWith(t, func(c *Config) {
+		f := NewClusterWith(t, func(c *Config) {
 			if c.Cluster.Self() == "m1" {
 				c.Tracking = Pastless{Store: carrying{c.Tracking}}
 				return

@@ -25,6 +25,7 @@
 //	survey.go    gathering the facts; the status
 //	shared.go    the value on record; policy.go sets the policy
 //	fetch.go     asking for a download; worker.go makes it
+//	archive.go   a download for a member of a fleet, which each makes for itself
 //	auto.go      the steps of the leader
 //	notices.go   telling the application
 package follow

@@ -26,7 +26,7 @@ import (
 
 // A scene is a fleet that follows a site. Time begins on a Saturday at midnight, UTC.
 type scene struct {
-	*enginetest.Fleet
+	*enginetest.Cluster
 	site *enginetest.Site
 
 	mu      sync.Mutex
@@ -38,7 +38,7 @@ var three = []string{"m1", "m2", "m3"}
 func play(t *testing.T, ids []string, edit func(*upgrade.Config), story func(*testing.T, *scene)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &scene{site: enginetest.NewSite(t)}
-		s.Fleet = enginetest.NewFleetWith(t, func(c *upgrade.Config) {
+		s.Cluster = enginetest.NewClusterWith(t, func(c *upgrade.Config) {
 			s.site.Follow(c)
 			c.Notify = func(_ context.Context, n upgrade.Notice) error {
 				s.mu.Lock()

@@ -69,6 +69,7 @@ type Follower struct {
 	source   *download.Source // nil if there is none, or its location is not valid
 	wakeup   chan struct{}
 	polling  chan struct{}                  // held during a poll
+	fetching chan struct{}                  // held while a download of Archive exists
 	last     atomic.Pointer[api.StatusFeed] // as the loop saw it last
 	received atomic.Int64                   // of the download that this member makes
 
@@ -91,7 +92,7 @@ func New(c Config) *Follower {
 	if c.Interval <= 0 {
 		c.Interval = defaultInterval
 	}
-	f := &Follower{c: c, wakeup: make(chan struct{}, 1), polling: make(chan struct{}, 1)}
+	f := &Follower{c: c, wakeup: make(chan struct{}, 1), polling: make(chan struct{}, 1), fetching: make(chan struct{}, 1)}
 	if c.Location == "" {
 		return f
 	}

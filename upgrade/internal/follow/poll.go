@@ -123,7 +123,7 @@ func (f *Follower) refresh(ctx context.Context) (*survey, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !s.view.Leads() && s.leader() != nil {
+	if !s.view.Leads() && s.leader() != nil && !f.c.Peers.Relayed() {
 		asked := f.take(ctx, s, s.leaderID(), true)
 		if s, err = f.survey(ctx); err != nil || asked && s.leader() != nil && s.leader().Problem == nil && s.feed != nil {
 			return s, err

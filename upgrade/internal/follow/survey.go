@@ -94,7 +94,13 @@ func (f *Follower) adopt(ctx context.Context, s *survey) {
 			newest = id
 		}
 	}
-	if newest != f.c.Self {
+	switch {
+	case newest == f.c.Self:
+	case f.c.Peers.Relayed(): // a feed is too large for the record
+		if f.mayPollAgain() {
+			f.pollSoon(ctx)
+		}
+	default:
 		f.take(ctx, s, newest, false)
 	}
 }
@@ -140,6 +146,7 @@ func (s *survey) countMembers() {
 		}
 		s.floor, s.kept = max(s.floor, a.Floor), s.kept || a.Previous != ""
 		switch {
+		case s.view.Fleet && a.Version == "": // it is passed over, or has only just joined
 		case !m.Healthy && !answered || s.view.Reports != nil && a.Version == "":
 			s.unready = waiting(reasons.MemberUnhealthy, "bring it back, or remove it from the cluster", "%s does not answer", id)
 		case m.Leader && answered && a.Feed == nil:

@@ -46,8 +46,9 @@ type Started struct {
 	waits string        // what the program before said of itself, WaitsEnv
 	begun bool          // Probe has counted this start
 
-	beside bool        // another process of this binary is the server, in its bake time
-	ending atomic.Bool // it was asked to end
+	beside    bool        // another process of this binary is the server, in its bake time
+	ending    atomic.Bool // it was asked to end
+	noWayBack atomic.Bool // NoWayBack has succeeded
 
 	Lock   *host.ProgramLock // while this process lives; nil if it could not be had
 	passed int               // descriptor of the lock that Probe has taken, or -1
@@ -284,6 +285,7 @@ func (s *Started) NoWayBack(ctx context.Context) error {
 	}
 	j := s.Ledger.Now()
 	if j.New == "" && j.Kept == nil {
+		s.noWayBack.Store(true)
 		return nil
 	}
 	d, err := s.Program.Digest(ctx)
@@ -300,8 +302,12 @@ func (s *Started) NoWayBack(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("upgrade: close the way back: %w", err)
 	}
+	s.noWayBack.Store(true)
 	return nil
 }
+
+// SaidNoWayBack reports whether NoWayBack has succeeded in this process.
+func (s *Started) SaidNoWayBack() bool { return s.noWayBack.Load() }
 
 // Platform is what the running program was built for.
 func (s *Started) Platform() archive.Platform { return PlatformOf(s.Identity) }

@@ -91,7 +91,7 @@ func TestUnreadyBeforeAndAfter(t *testing.T) {
 // check. So does a check.
 func TestStartAsksAllWhetherTheyAreReady(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleet(t, "m1", "m2", "m3")
+		f := NewCluster(t, "m1", "m2", "m3")
 		var ill atomic.Bool
 		f.Machines["m3"].Edit = func(c *Config) {
 			c.Ready = func(context.Context) error {
@@ -134,7 +134,7 @@ func TestStartAsksAllWhetherTheyAreReady(t *testing.T) {
 // it is touched before.
 func TestTurnWaitsUntilReady(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleet(t, "m1", "m2", "m3")
+		f := NewCluster(t, "m1", "m2", "m3")
 		var ill atomic.Bool
 		for _, id := range []string{"m2", "m3", "m1"} {
 			f.Machines[id].Edit = func(c *Config) {
@@ -242,7 +242,7 @@ func TestUnreadyAfterAnEarlierVersion(t *testing.T) {
 // on with one that is not ready does not wait for it.
 func TestUnreadyInAFixedCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleet(t, "m1", "m2", "m3")
+		f := NewCluster(t, "m1", "m2", "m3")
 		f.Fixed = true
 		var all []cluster.Member
 		for _, id := range []string{"m1", "m2", "m3"} {

@@ -75,6 +75,8 @@ type Journal struct {
 
 	Bake Bake `json:"bake,omitzero"` // of the binary that was accepted last
 
+	Fleet Fleet `json:"fleet,omitzero"`
+
 	// Commit names the last commit that was carried out here. The next turn moves it to Ended.
 	Commit string `json:"commit,omitempty"`
 
@@ -185,7 +187,7 @@ func (j *Journal) Accept() {
 // Closed is the journal with nothing of a turn in it.
 func (j Journal) Closed() Journal {
 	n := Journal{Kept: j.Target(), Tell: j.Tell, Floor: j.Floor, Signed: j.Signed, Failed: j.Failed, Signers: j.Signers,
-		Ended: j.Ended, Commit: j.Commit, Bake: j.Bake, Broken: j.Broken}
+		Ended: j.Ended, Commit: j.Commit, Bake: j.Bake, Fleet: j.Fleet, Broken: j.Broken}
 	if g := cmp.Or(j.Guard, j.LastGuard); g != nil {
 		last := *g
 		last.Args = nil // they may hold a password

@@ -32,16 +32,17 @@ func (o *Others) Check(ctx context.Context, v decide.View, opt api.CheckOptions,
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	found, why := make([][]api.Check, len(v.Members)), make([]string, len(v.Members))
+	check := o.checker(ctx, v.Members, opt)
 	o.each(v.Members, func(i int, m cluster.Member) {
 		switch {
-		case !o.Reachable():
+		case !o.Reachable() && !o.Relayed():
 			why[i] = "cannot be asked: Config.PeerClient of " + o.self + " is not set"
 			return
 		case !m.Healthy && !slices.Contains(unseen, string(m.ID)):
 			why[i] = "does not answer"
 			return
 		}
-		report, err := o.checkOne(ctx, m, opt)
+		report, err := check(m)
 		if found[i] = report.Checks; err == nil {
 			return
 		}

@@ -8,6 +8,7 @@
 //	nudge.go              making them read the record now
 //	isolation.go          why this member cannot read the record
 //	fetch.go              whom to download from, resuming, pauses
+//	relay.go              asking through the record, in a fleet
 //	silent.go             plain words for why a member does not answer
 //	leader.go             who this member tells the others is the leader
 //

@@ -23,7 +23,7 @@ func askingM2(h http.HandlerFunc) *Others {
 		h(w, r)
 		return w.Result(), nil
 	})}
-	return NewOthers("m1", NewClient(client, ""), slog.New(slog.DiscardHandler))
+	return NewOthers("m1", NewClient(client, ""), nil, slog.New(slog.DiscardHandler))
 }
 
 func pair(m2 tracking.Report) decide.View {

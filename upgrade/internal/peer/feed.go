@@ -66,10 +66,18 @@ func (o *Others) RequireFeed(ctx context.Context, v decide.View) error {
 
 // EndBake has the members end their bake time, and returns those that have not confirmed it.
 func (o *Others) EndBake(ctx context.Context, members []cluster.Member) (unconfirmed []string) {
+	var relayed map[string]Answer
+	if o.Relayed() {
+		relayed = o.relay.EndBake(ctx, members)
+	}
 	ctx, cancel := context.WithTimeout(ctx, 5*askTimeout)
 	defer cancel()
 	failed := make([]bool, len(members))
 	o.each(members, func(i int, m cluster.Member) {
+		if a, answered := relayed[string(m.ID)]; o.Relayed() {
+			failed[i] = !answered || a.Error != ""
+			return
+		}
 		resp, err := o.client.ask(ctx, http.MethodDelete, m, "bake", nil, nil)
 		if failed[i] = err != nil; err == nil {
 			resp.Body.Close()

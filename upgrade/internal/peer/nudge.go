@@ -15,6 +15,9 @@ const nudgeTimeout = time.Second
 // Nudge makes the other members read the record now, in the background. A nudge permits nothing,
 // and may be lost.
 func (o *Others) Nudge(ctx context.Context, members []cluster.Member) {
+	if o.Relayed() {
+		o.relay.NudgeAll()
+	}
 	if len(members) <= 1 || !o.Reachable() {
 		return
 	}

@@ -26,13 +26,14 @@ type Logger interface {
 type Others struct {
 	self   string
 	client Client
+	relay  Relay // nil unless members cannot reach each other
 	log    Logger
 	leader atomic.Pointer[leader] // as this member has seen it last; may be nil
 }
 
-// NewOthers returns the Others of the member self.
-func NewOthers(self string, client Client, log Logger) *Others {
-	return &Others{self: self, client: client, log: log}
+// NewOthers returns the Others of the member self. relay may be nil.
+func NewOthers(self string, client Client, relay Relay, log Logger) *Others {
+	return &Others{self: self, client: client, relay: relay, log: log}
 }
 
 // Reachable reports whether this member has a client to ask with.
@@ -60,6 +61,9 @@ type answer struct {
 func (o *Others) reports(ctx context.Context, members []cluster.Member) []answer {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
+	if o.Relayed() {
+		return o.relayedReports(ctx, members)
+	}
 	answers := make([]answer, len(members))
 	o.each(members, func(i int, m cluster.Member) {
 		answers[i].member = m

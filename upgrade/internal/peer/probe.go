@@ -95,7 +95,7 @@ func DescribeUnseen(unseen []string) (text, remedy string) {
 // have no report on record. At other times no reports are written, and somebody may have replaced a
 // binary by hand. A member that does not answer within a second stays as it is.
 func (o *Others) Versions(ctx context.Context, v decide.View) map[string]api.PeerReport {
-	if !o.Reachable() {
+	if !o.Reachable() && !o.Relayed() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)

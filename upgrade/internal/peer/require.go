@@ -18,7 +18,7 @@ import (
 // RequireAnswer returns a refusal unless every other member of v answers, reads the format of the
 // record, and has need bytes free for an archive. Nothing is put on record before that is so.
 func (o *Others) RequireAnswer(ctx context.Context, v decide.View, need int64) error {
-	if v.Alone() {
+	if v.Alone() || v.Fleet { // a fleet goes on without those that are silent
 		return nil
 	}
 	if !o.Reachable() {

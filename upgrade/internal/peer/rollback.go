@@ -23,12 +23,13 @@ func (o *Others) CheckRollback(ctx context.Context, v decide.View, to string,
 	defer cancel()
 	opt := api.CheckOptions{Here: true, Skip: l.Skip, Rollback: to, RestoreData: l.RestoreData}
 	cannot, onlyVoter := make([]*api.Refusal, len(v.Members)), v.OnlyVoter(l.Forget)
+	check := o.checker(ctx, v.Members, opt)
 	o.each(v.Members, func(i int, m cluster.Member) {
 		if !m.Healthy {
 			return
 		}
 		id := string(m.ID)
-		report, err := o.checkOne(ctx, m, opt)
+		report, err := check(m)
 		if err == nil && report.Rollback != nil {
 			cannot[i] = refusalIn(report, id)
 			return

@@ -34,7 +34,7 @@ func (d deaf) Members(ctx context.Context) ([]cluster.Member, error) {
 // who serves: not in the verdict on a run, not in the status, and not to who begins.
 func TestServesButUnheard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleet(t, "m1", "m2", "m3")
+		f := NewCluster(t, "m1", "m2", "m3")
 		var unheard atomic.Bool
 		for _, id := range []string{"m2", "m3", "m1"} {
 			f.Machines[id].Edit = func(c *Config) {
@@ -104,7 +104,7 @@ func (a apart) Members(ctx context.Context) ([]cluster.Member, error) {
 // A member that is back does not say of itself that it does not answer.
 func TestNotInTouchYet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleet(t, "m1", "m2", "m3")
+		f := NewCluster(t, "m1", "m2", "m3")
 		var yes atomic.Bool
 		f.Machines["m3"].Edit = func(c *Config) { c.Cluster = apart{c.Cluster, &yes} }
 		f.At("m3").Kill(ErrKilled)

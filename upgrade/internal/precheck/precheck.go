@@ -21,6 +21,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
+// FailedBefore is the ID of the check that a program was not put back on this machine.
+const FailedBefore = "failed-before"
+
 // Limit bounds a prerequisite that has no limit of its own: a dead network file system must
 // delay an answer, never withhold it, and a machine that is busy must not refuse an upgrade.
 // Once one has taken so long, the others have the time of haste.
@@ -158,7 +161,7 @@ func (p Machine) list() []prereq {
 			why: "the program that runs gets the copy back if the new one spoils them", judge: p.dataCopy},
 		{id: "archive-platform", severity: api.Blocker, title: "The archive has a program for this machine.",
 			why: "nothing else can be installed here", judge: p.archivePlatform},
-		{id: "failed-before", severity: api.Blocker, skippable: true, title: "The new program was not put back here before.",
+		{id: FailedBefore, severity: api.Blocker, skippable: true, title: "The new program was not put back here before.",
 			why: "one that was no good on this machine is hardly better now", judge: p.failedBefore},
 		{id: Withdrawn, severity: api.Blocker, skippable: true, title: "The feed has not withdrawn the release.",
 			why: "its maintainer knows of a fault in it", judge: p.withdrawn},

@@ -36,7 +36,7 @@ func (c *Reader) SetPolling(idleFor, pollInterval, debounce time.Duration) {
 // have written the run or its report.
 func (c *Reader) Await(ctx context.Context, timeout time.Duration) {
 	if timeout < 0 {
-		c.markStale([]string{tracking.KeyRun, tracking.MemberKey(c.record.c.Self)})
+		c.InvalidateOwn()
 		return
 	}
 	if c.idleFor > 0 {

@@ -7,6 +7,8 @@
 //	await.go    waiting for a change, and polling in a large cluster
 //	members.go  the list of members, with those that a run excludes
 //	report.go, plan.go, history.go  the other keys
+//	fleet.go    noticing lost commits; one cache for all requests
+//	private.go  a record in memory, for a member that catches up
 //	timeout.go  the time limit on the store during a trial
 //
 // # Writing

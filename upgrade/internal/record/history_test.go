@@ -50,7 +50,7 @@ func pastOf(t *testing.T, p *Proc) string {
 func TestHistory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var writes, early atomic.Int32
-		f := NewFleetWith(t, func(c *Config) { c.Tracking = pastCounter{c.Tracking, &writes, &early} }, "m1", "m2", "m3")
+		f := NewClusterWith(t, func(c *Config) { c.Tracking = pastCounter{c.Tracking, &writes, &early} }, "m1", "m2", "m3")
 		if got := pastOf(t, f.At("m1")); got != "" {
 			t.Errorf("before anything: %s", got)
 		}
@@ -76,7 +76,7 @@ func TestHistory(t *testing.T) {
 // that cannot be written holds an upgrade up.
 func TestHistoryBesideEarlierPrograms(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleetWith(t, func(c *Config) {
+		f := NewClusterWith(t, func(c *Config) {
 			if c.Started.Identity.Version == "1.0.0" {
 				c.Tracking = Pastless{Store: c.Tracking}
 			}

@@ -23,7 +23,7 @@ func TestClusterOfMany(t *testing.T) {
 					ids = append(ids, fmt.Sprintf("m%02d", i+1))
 				}
 				ids[0] = "m1" // whose record the fleet reads
-				f := NewFleet(t, ids...)
+				f := NewCluster(t, ids...)
 				limit := time.Duration(len(ids)) * 11150 * time.Millisecond
 				if dies {
 					f.Once(InState("m06", tracking.Claimed), func() { f.At(f.Leader()).Kill(ErrKilled) })

@@ -26,6 +26,7 @@ type Reader struct {
 	codec   tracking.RunCodec
 	run     tracking.Run
 	runRev  tracking.Revision
+	rewound bool // run lacks a swap that this process has seen
 	plan    tracking.Plan
 	reports map[string]tracking.Report
 	members []cluster.Member // whose reports are all cached or marked stale
@@ -43,6 +44,9 @@ func (r *Record) NewReader() *Reader {
 
 // ReadAll reads the run, the members, the plan and all reports. Now and Local of the view are zero.
 func (r *Record) ReadAll(ctx context.Context) (decide.View, error) {
+	if r.c.Fleet != nil {
+		return r.readShared(ctx)
+	}
 	return r.NewReader().read(ctx, true)
 }
 
@@ -54,9 +58,18 @@ func (r *Record) ReadRun(ctx context.Context) (decide.View, error) { return r.Ne
 func (c *Reader) Read(ctx context.Context) (decide.View, error) {
 	select {
 	case <-c.record.wakeup: // this read covers it
+		c.InvalidateRun()
 	default:
 	}
 	return c.read(ctx, false)
+}
+
+// ReadOwn is Read beside the loop: it leaves a Wake to that.
+func (c *Reader) ReadOwn(ctx context.Context) (decide.View, error) { return c.read(ctx, false) }
+
+// InvalidateOwn makes the next Read ask the store for what this member may just have tried to write.
+func (c *Reader) InvalidateOwn() {
+	c.markStale([]string{tracking.KeyRun, tracking.MemberKey(c.record.c.Self)})
 }
 
 // Invalidate empties the cache.
@@ -71,7 +84,7 @@ func (c *Reader) markStale(keys []string) {
 		c.allStale = true
 	}
 	for _, k := range keys {
-		if k != tracking.KeyHistory { // no decision depends on it
+		if k == tracking.KeyRun || k == tracking.KeyPlan || strings.HasPrefix(k, tracking.KeyMember) { // no step depends on others
 			c.stale[k] = true
 		}
 	}
@@ -85,12 +98,15 @@ func (c *Reader) read(ctx context.Context, allReports bool) (decide.View, error)
 	if v.Members, err = c.record.Members(ctx, v.Run); err != nil {
 		return v, err
 	}
+	if v.Fleet {
+		v.MinAvailable = c.record.c.Fleet.MinAvailable(len(v.Members))
+	}
 	err = c.readPlanAndReports(ctx, &v, allReports)
 	return v, err
 }
 
 func (c *Reader) readRun(ctx context.Context) (decide.View, error) {
-	v := decide.View{Self: c.record.c.Self, Boot: c.record.c.Boot}
+	v := decide.View{Self: c.record.c.Self, Boot: c.record.c.Boot, Fleet: c.record.c.Fleet != nil}
 	if c.allStale {
 		clear(c.stale)
 		clear(c.reports)
@@ -99,6 +115,7 @@ func (c *Reader) readRun(ctx context.Context) (decide.View, error) {
 		c.allStale = false
 	}
 	if c.stale[tracking.KeyRun] {
+		seen := c.record.lastSeen()
 		data, rev, err := c.record.c.Store.Load(ctx, tracking.KeyRun)
 		if err != nil {
 			return v, fmt.Errorf("upgrade: read the run: %w", err)
@@ -113,10 +130,12 @@ func (c *Reader) readRun(ctx context.Context) (decide.View, error) {
 				return v, err
 			}
 		}
-		c.runRev = rev
+		if c.runRev, c.rewound = rev, v.Fleet && !seen.leadsTo(c.run); v.Fleet && !c.rewound {
+			c.record.see(c.run)
+		}
 		delete(c.stale, tracking.KeyRun)
 	}
-	v.Run, v.Rev, v.Codec = c.run, c.runRev, &c.codec
+	v.Run, v.Rev, v.Codec, v.Rewound = c.run, c.runRev, &c.codec, c.rewound
 	return v, nil
 }
 
@@ -165,6 +184,9 @@ func (c *Reader) readPlanAndReports(ctx context.Context, v *decide.View, allRepo
 		}
 		v.AsPlanned = v.Plan.ID != "" && c.matchingPlan == v.Plan.ID
 		return nil
+	}
+	if v.Fleet { // the reports of those who have left are gone, and Wait need not say so
+		maps.DeleteFunc(c.reports, func(id string, _ tracking.Report) bool { _, member := v.MemberOf(id); return !member })
 	}
 	for _, m := range v.Members {
 		if err := c.readReport(ctx, string(m.ID)); err != nil {

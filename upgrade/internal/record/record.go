@@ -14,7 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/lifecycle"
 )
 
-// A Config says whose view of which record it is. All fields are required.
+// A Config says whose view of which record it is. All fields but Fleet are required.
 type Config struct {
 	Self    string // ID of this member
 	Boot    string // ID of this process
@@ -22,6 +22,7 @@ type Config struct {
 	Cluster cluster.Membership
 	Life    *lifecycle.State
 	Log     Logger
+	Fleet   *Fleet // nil in any other cluster
 }
 
 // A Logger takes a message, and keys and values in turn.
@@ -35,6 +36,7 @@ type Logger interface {
 type Record struct {
 	c      Config
 	wakeup chan struct{} // something local has changed
+	shared chan *Reader  // holds the cache of the requests in a fleet, while none uses it
 
 	mu        sync.Mutex
 	run       tracking.Run // as this process wrote it last
@@ -42,13 +44,21 @@ type Record struct {
 	report    tracking.Report // as this process wrote it last
 	reportRev tracking.Revision
 	inHistory string // ID of the run that the history has, or cannot take
+	seen      mark   // the latest swap of the run that this process knows
 
 	excludedAskedAt time.Time // when the excluded members were last asked for their health
 	excludedBack    bool      // they were all healthy then
 }
 
 // New returns a Record that has read nothing yet.
-func New(c Config) *Record { return &Record{c: c, wakeup: make(chan struct{}, 1)} }
+func New(c Config) *Record {
+	r := &Record{c: c, wakeup: make(chan struct{}, 1), shared: make(chan *Reader, 1)}
+	if c.Fleet != nil {
+		r.seen.rev = c.Fleet.Seen
+		r.shared <- r.NewReader()
+	}
+	return r
+}
 
 // Unavailable returns err as a refusal: its own if it has one, or else that the record cannot be
 // reached.

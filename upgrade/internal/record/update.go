@@ -58,7 +58,9 @@ func (r *Record) Swap(ctx context.Context, v decide.View, next tracking.Run) err
 	if next.ID != old.ID { // the last chance to keep its result
 		r.AddToHistory(ctx, old)
 	}
-	next.Rev = old.Rev + 1
+	if next.Rev = old.Rev + 1; r.c.Fleet != nil {
+		extendTrail(v, &next)
+	}
 	if v.Codec == nil {
 		v.Codec = &tracking.RunCodec{}
 	}
@@ -75,6 +77,10 @@ func (r *Record) Swap(ctx context.Context, v decide.View, next tracking.Run) err
 	r.run, r.runRev = next, rev
 	r.mu.Unlock()
 	r.logChange(old, next)
+	if r.c.Fleet != nil {
+		r.see(next)
+		r.c.Fleet.Swapped(old, next)
+	}
 	return nil
 }
 
@@ -98,7 +104,7 @@ func (r *Record) logChange(old, next tracking.Run) {
 		}
 		log := r.c.Log.Info
 		switch l.Type {
-		case "run.failed", "member.failed", decide.LinePutBack:
+		case "run.failed", "fleet.halted", "member.failed", decide.LinePutBack:
 			log = r.c.Log.Error
 		}
 		log(l.Type, "run", next.ID, "seq", l.Seq, "member", l.Member, "text", l.Text)

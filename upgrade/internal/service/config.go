@@ -36,7 +36,9 @@ type Config struct {
 	Restart  restart.Config
 	Serving  func() error
 
-	SyncTimeout, ShutdownTimeout time.Duration
+	Fleet func() upgrade.Fleet // as it is set at that moment: applications open their database after Boot
+
+	SyncTimeout, ShutdownTimeout, HealthDelay time.Duration
 
 	// Boot sets these, and Upgrade.Logger if that is nil.
 	Started *upgrade.Started
@@ -120,7 +122,7 @@ func (c *Config) keys() ([]archive.PublicKey, error) {
 // complete gives the engine what a server alone needs, where nothing is set.
 func (s *Service) complete(c *Config, url, dir string) (u upgrade.Config, err error) {
 	u = c.Upgrade
-	u.Started, u.Feed = c.Started, cmp.Or(c.Feed, u.Feed)
+	u.Started, u.Feed, u.Fleet = c.Started, cmp.Or(c.Feed, u.Feed), c.Fleet()
 	u.FeedOptions.Dir = cmp.Or(u.FeedOptions.Dir, filepath.Join(dir, feedName))
 	if u.Keys, err = c.keys(); err != nil {
 		return u, err
@@ -132,14 +134,14 @@ func (s *Service) complete(c *Config, url, dir string) (u upgrade.Config, err er
 		}
 		u.Archives, u.StoreDir = archives, dir
 	}
-	if u.Tracking == nil {
+	if u.Tracking == nil && u.Fleet == nil {
 		record, err := tracking.NewFile(filepath.Join(dir, recordName))
 		if err != nil {
 			return u, err
 		}
 		u.Tracking = record
 	}
-	if u.Cluster == nil {
+	if u.Cluster == nil && u.Fleet == nil {
 		u.Cluster = cluster.Single(cluster.MemberID(c.Product), url)
 	}
 	if u.Restart.Restart == nil {

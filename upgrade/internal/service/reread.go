@@ -33,7 +33,7 @@ func (c *Config) reread(u *upgrade.Config, dir string, more []func() error) {
 	regains := func() bool {
 		return !method.InPlace && !method.Overlaps && start.Rights != nil && start.Rights.UID != startup.CurrentRights().UID
 	}
-	locked := method.Overlaps && c.Upgrade.Tracking == nil
+	locked := method.Overlaps && c.Upgrade.Tracking == nil && u.Fleet == nil
 	u.Restart.Check = func(ctx context.Context, path string) error {
 		if locked {
 			return errors.New("this process keeps its record of upgrades locked, so no successor could open it: " +

@@ -78,6 +78,9 @@ func (r *running) prepare(ctx context.Context) error {
 		return err
 	}
 	c.reread(&u, r.dir, r.app.Rereads)
+	if r.balanced.Load() {
+		r.warnBeforeDrain(c, &u)
+	}
 	r.restarts.track(&u)
 	confirm := u.Restart.Confirm
 	u.Restart.Confirm = func() {
@@ -95,7 +98,9 @@ func (r *running) prepare(ctx context.Context) error {
 		}
 		r.commands.listen(ctx)
 	}
-	c.catchUp(ctx, u.Cluster) // before members are answered: they would take this one for ready
+	if u.Fleet == nil { // its members have no data of their own
+		c.catchUp(ctx, u.Cluster) // before members are answered: they would take this one for ready
+	}
 	r.engine.Store(r.o)
 	members := c.APIConfig(r.o)
 	members.Authorize = peersOnly
@@ -146,9 +151,11 @@ func (r *running) serve(asked context.Context) error {
 	if err := r.begin(); err != nil {
 		cancel(err)
 	}
+	warned := r.warnAtEnd(asked)
 	if err := r.o.Run(ctx); err != nil {
 		return err
 	}
+	warned()
 	var failed []error
 	if why := context.Cause(ctx); asked.Err() == nil && why != errShutDown {
 		failed = append(failed, why)

@@ -29,7 +29,9 @@ type Service struct {
 	engine   atomic.Pointer[upgrade.Orchestrator] // once it serves
 	peers    atomic.Pointer[httpapi.Handler]      // likewise
 	accepted atomic.Bool                          // the trial of this binary is over
+	balanced atomic.Bool                          // the application has a route for a load balancer
 	restarts restarts
+	warning  warning
 }
 
 // bootSettings are those that only Boot reads, as far as they can be compared.
@@ -77,6 +79,7 @@ func (s *Service) Boot(c *Config) error {
 	if c.Started, err = upgrade.Boot(c.identity()); err != nil {
 		c.Upgrade.Logger.Warn("serves, but cannot upgrade itself", "error", err)
 	}
+	c.Started.InFleet(c.Fleet)
 	if err := s.prepareData(c); err != nil {
 		return c.errorf("%w", err)
 	}

@@ -60,7 +60,7 @@ func TestExpiredWhileStaged(t *testing.T) {
 // members start anew and verify the release again.
 func TestExpiresWhileWorking(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleet(t, "m1", "m2", "m3", "m4")
+		f := NewCluster(t, "m1", "m2", "m3", "m4")
 		stageUntil(t, f.At("m1"), 3*time.Second)
 		if _, err := f.At("m1").Start(f.Ctx, StartOptions{}); err != nil {
 			t.Fatal(err)
@@ -96,7 +96,7 @@ func TestExpiresWhileWorking(t *testing.T) {
 // Each member asks for itself before anybody is touched: one refuses the counter by now.
 func TestAdmittedByEachMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleet(t, "m1", "m2", "m3")
+		f := NewCluster(t, "m1", "m2", "m3")
 		Stage(t, f.At("m1"), "1.1.0")
 		if err := f.At("m3").Journalize(func(j *journal.Journal) { j.Floor = 2 }); err != nil {
 			t.Fatal(err)

@@ -3,6 +3,7 @@
 //	upload.go          an operator's upload, and its size limit
 //	trust.go           which releases this machine accepts: keys, floor, latch, expiry
 //	hold.go, fetch.go  verifying the release of a run, and getting it from other members
+//	shared.go          getting it in a fleet, also for a member that catches up
 //	serve.go           giving it to other members, and how many may fetch at once
 //	await.go           waiting until all members hold it
 //	sweep.go           deleting the archives that the record no longer names

@@ -66,6 +66,9 @@ func (s *Stager) beginFetch(ctx context.Context, r tracking.Run) {
 // fetch gets the archive of r from the other members, however long that takes. It returns an error
 // only when ctx is done.
 func (s *Stager) fetch(ctx context.Context, r tracking.Run) error {
+	if s.c.Shared != nil {
+		return s.fetchShared(ctx, r)
+	}
 	d := s.diskFor(r)
 	f := peer.Fetcher{
 		Self: s.c.Self, At: s.c.StartedAt, Peers: s.c.Peers, Record: s.c.Tracking, Cluster: s.c.Cluster,

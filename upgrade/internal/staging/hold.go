@@ -49,7 +49,8 @@ func (s *Stager) Hold(ctx context.Context, v decide.View) (rejected *tracking.La
 	}
 	missing := errors.Is(err, fs.ErrNotExist)
 	invalid := errors.As(err, new(*archive.Error)) || errors.Is(err, archive.ErrDigest)
-	refetch := invalid && !v.Alone() && s.corrupt(ctx, digest) // then the disk is at fault, not the archive
+	fetchable := !v.Alone() || v.Fleet
+	refetch := invalid && fetchable && s.corrupt(ctx, digest) // then the disk is at fault, not the archive
 
 	s.mu.Lock()
 	s.sweptFor = "" // the record may have changed, and name nothing of what was unpacked
@@ -70,7 +71,7 @@ func (s *Stager) Hold(ctx context.Context, v decide.View) (rejected *tracking.La
 		return nil, nil
 	case ctx.Err() != nil:
 		return nil, err
-	case missing && !v.Alone():
+	case missing && fetchable:
 		if size, most := r.Archive.Size, s.c.Trust.maxArchive(); size > most {
 			return rejection(r, &archive.Error{Reason: archive.TooLarge, Limit: "Config.MaxArchive",
 				Detail: fmt.Sprintf("the record names an archive of %d bytes, more than the %d allowed here", size, most)}), nil

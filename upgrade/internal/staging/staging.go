@@ -2,7 +2,9 @@ package staging
 
 import (
 	"context"
+	"io"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
@@ -33,6 +35,9 @@ type Config struct {
 	Life     *lifecycle.State
 	Log      Logger
 
+	// Shared opens an archive in a fleet, whose members do not fetch from each other. It is nil in any other cluster.
+	Shared func(context.Context, archive.Digest) (io.ReadCloser, error)
+
 	// Prune is called at each sweep, to remove what else the run on record makes obsolete.
 	Prune func(context.Context, tracking.Run)
 }
@@ -49,6 +54,7 @@ type Stager struct {
 	c         Config
 	exclusive chan struct{} // held by an upload, and by whoever deletes from the store
 	slots     chan struct{} // one is held for each member that fetches from this one
+	pinned    atomic.Bool   // the store has what Obtain has got
 
 	mu       sync.Mutex
 	verified archive.Verified // the release that this process has verified last

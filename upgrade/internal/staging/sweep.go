@@ -59,7 +59,7 @@ func (s *Stager) sweep(ctx context.Context) error {
 		return err
 	}
 	for info, err := range s.c.Archives.List(ctx) {
-		if err == nil && keep != nil && !keep[info.Digest] {
+		if err == nil && keep != nil && !keep[info.Digest] && !s.pinned.Load() {
 			err = s.c.Archives.Delete(ctx, info.Digest)
 		}
 		if err != nil {

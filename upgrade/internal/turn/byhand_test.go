@@ -147,7 +147,7 @@ func TestForeignProgramStays(t *testing.T) {
 				// Another copy of the program that runs is displaced only if it was there before the new one was prepared.
 				stays := version == "1.3.0" || version == same && !started && (when.name == "prepared" || when.name == "restarting")
 				InBubble(t, name, func(t *testing.T) {
-					f := NewFleet(t, "m1", "m2", "m3")
+					f := NewCluster(t, "m1", "m2", "m3")
 					m3 := f.Machines["m3"]
 					f.Once(when.is, func() {
 						m3.Put(version)
@@ -192,7 +192,7 @@ func TestForeignProgramStays(t *testing.T) {
 // release when the run ends.
 func TestForeignProgramAfterTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleet(t, "m1", "m2", "m3")
+		f := NewCluster(t, "m1", "m2", "m3")
 		f.Once(InState("m3", tracking.Claimed), func() {
 			f.Machines["m2"].Put("1.0.0")
 			f.At("m2").Kill(ErrKilled)
@@ -300,7 +300,7 @@ func TestForeignProgramStaysInRollback(t *testing.T) {
 // tells the one that somebody has put in its place.
 func TestForeignProgramAfterEarlierVersion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleet(t, "m1", "m2", "m3")
+		f := NewCluster(t, "m1", "m2", "m3")
 		m3 := f.Machines["m3"]
 		f.Once(InState("m2", tracking.Claimed), func() {
 			m3.Spoil(".kvd.upgrade.json", "")

@@ -118,8 +118,11 @@ func (c *Checker) ForRun(ctx context.Context, run string, rel archive.Verified, 
 
 // upgrade checks this machine for the upgrade that works.
 func (c *Checker) upgrade(ctx context.Context, v decide.View) tracking.Checked {
-	rel := c.Staging.Verified()
-	result, checks := c.ForRun(ctx, v.Run.ID, rel, v.Run.Overrides)
+	rel, skip := c.Release(), v.Run.Overrides
+	if v.Outdated() != "" { // it may never get ready with the shared data
+		skip = decide.Union(skip, []string{precheck.ServerReady})
+	}
+	result, checks := c.ForRun(ctx, v.Run.ID, rel, skip)
 	var no *api.Refusal
 	if errors.As(precheck.Refuse(checks), &no) {
 		result.Reason, result.Text, result.Check = no.Reason, no.Message, onlyCheck(no)

@@ -20,13 +20,13 @@ import (
 
 // dataFleet is a fleet whose members have data, into which each version writes its name as their format.
 // edit may be nil.
-func dataFleet(t *testing.T, edit func(*Config), ids ...string) (f *Fleet, data func() string) {
+func dataFleet(t *testing.T, edit func(*Config), ids ...string) (f *Cluster, data func() string) {
 	dir := t.TempDir()
 	read := func(path string) (string, error) {
 		b, err := os.ReadFile(path)
 		return string(b), err
 	}
-	f = NewFleetWith(t, func(c *Config) {
+	f = NewClusterWith(t, func(c *Config) {
 		path, version := filepath.Join(dir, string(c.Cluster.Self())), c.Started.Identity.Version
 		files := datafiles.New(datafiles.Config{Path: path, Version: version, Format: read, Logger: c.Logger}, "")
 		if err := c.Started.PrepareData(files); err != nil {
@@ -53,7 +53,7 @@ func dataFleet(t *testing.T, edit func(*Config), ids ...string) (f *Fleet, data 
 	}
 }
 
-func refusesBack(f *Fleet, opt RollbackOptions, reason, member, remedy string) {
+func refusesBack(f *Cluster, opt RollbackOptions, reason, member, remedy string) {
 	f.T.Helper()
 	before := f.Machines["m1"].Run().ID
 	_, err := f.At("m1").Rollback(f.Ctx, opt)

@@ -12,6 +12,7 @@
 //	Trial     trial*.go      whether the new binary is healthy, its limits, and the end of its trial
 //	Shutdown  shutdown.go    ending this server for an automatic rollback, which package guard makes
 //
+// step.go calls the method for a step, and solo.go makes a whole turn without a record, for a member that catches up.
 // bake.go begins the bake time. data.go has the moments of a turn at which package datafiles is called.
 //
 // The Checker keeps one result, for one run. The request that starts the run sets it on that member, and Turn.Check or

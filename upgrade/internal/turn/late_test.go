@@ -16,7 +16,7 @@ import (
 // failed; a retry finds that it runs the new program, and leaves it alone.
 func TestClusterBackTooLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleet(t, "m1", "m2", "m3")
+		f := NewCluster(t, "m1", "m2", "m3")
 		f.Away = 2 * time.Hour
 		f.Start("m1", StartOptions{})
 		r := f.Ends()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/upgrade/internal/binaries"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
@@ -26,6 +27,7 @@ type Parts struct {
 	Peers    *peer.Others
 	Health   *health.Monitor
 	Staging  *staging.Stager
+	Release  func() archive.Verified // that is to be installed; zero if there is none
 	Trust    staging.Trust
 	Binaries *binaries.Set
 	Data     *Data // may be nil

@@ -60,7 +60,7 @@ func (t *Turn) Check(ctx context.Context, v decide.View) error {
 
 // Prepare writes the journal, and puts the new binary beside the running one.
 func (t *Turn) Prepare(ctx context.Context, v decide.View) error {
-	own, rel := *v.Run.Turn(t.Self), t.Staging.Verified()
+	own, rel := *v.Run.Turn(t.Self), t.Release()
 	rollback, target := v.Run.Kind == tracking.KindRollback, archive.Digest(own.Digest)
 	if j := t.journal(); !rollback && !(j.Run == v.Run.ID && j.Admitted) {
 		var no *api.Refusal

@@ -48,7 +48,7 @@ func (t *Turn) Report(ctx context.Context, v decide.View) error {
 			v.Run.Status == tracking.Working && own == nil { // its turn is still to come
 			t.Binaries.KeepBoth(ctx, archive.Digest(v.Local.Program))
 		}
-		r.Keeps = t.Binaries.Kept()
+		r.Keeps, r.Presence = t.Binaries.Kept(), v.Local.Presence
 		return nil
 	})
 }

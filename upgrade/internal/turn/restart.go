@@ -30,6 +30,9 @@ func (t *Turn) Restart(ctx context.Context, v decide.View) error {
 		const text = "let the permission to restart lapse: the run was cancelled"
 		return t.Apply(ctx, v, v.TurnStep(t.Self, tracking.Prepared, text, func(own *tracking.Turn) { own.Asked, own.Answer = "", "" }))
 	}
+	if err := t.permitted(ctx); err != nil {
+		return err
+	}
 	// The rename installs this file, or none if it is not what Prepare has left.
 	next, _ := durable.OS{}.Lstat(t.Started.Program.NextPath())
 	if s := t.replacedByHand(ctx, v); s.Do != decide.ActNothing {
@@ -251,6 +254,9 @@ func (t *Turn) checkPermission(ctx context.Context, v decide.View) (decide.Step,
 // nothing has changed, its lease counts from now: it would ask nobody but itself.
 func (t *Turn) renewPermission(ctx context.Context, v decide.View) error {
 	now := time.Now()
+	if err := t.permitted(ctx); err != nil {
+		return err
+	}
 	rev, err := t.Record.Revision(ctx)
 	if err != nil {
 		return err

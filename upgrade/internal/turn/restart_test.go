@@ -93,7 +93,7 @@ func TestRecordFailsWhileDrained(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var broken atomic.Bool
 		drained, undone := 0, 0
-		f := NewFleetWith(t, func(c *Config) {
+		f := NewClusterWith(t, func(c *Config) {
 			if c.Cluster.Self() != "m2" {
 				return
 			}

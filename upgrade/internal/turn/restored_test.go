@@ -13,7 +13,7 @@ import (
 )
 
 // backup returns what puts the record back to how it is now.
-func backup(f *Fleet) (restore func()) {
+func backup(f *Cluster) (restore func()) {
 	keys := []string{tracking.KeyPlan, tracking.KeyHistory}
 	for id := range f.Machines {
 		keys = append(keys, tracking.MemberKey(id))
@@ -38,7 +38,7 @@ func backup(f *Fleet) (restore func()) {
 // A run that comes back with a backup does not go on, wherever it stood, and whatever has
 // become of it since.
 func TestRestoredRunIsEnded(t *testing.T) {
-	rollBack := func(f *Fleet) {
+	rollBack := func(f *Cluster) {
 		if _, err := f.At("m1").Rollback(f.Ctx, RollbackOptions{}); err != nil {
 			f.T.Fatal(err)
 		}
@@ -46,16 +46,16 @@ func TestRestoredRunIsEnded(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		at   func(tracking.Run) bool
-		then func(*Fleet)
+		then func(*Cluster)
 		runs string
 	}{
-		"staged, finished":        {func(r tracking.Run) bool { return r.Status == tracking.Staged }, func(*Fleet) {}, "1.1.0"},
-		"granted, finished":       {InState("m3", tracking.Granted), func(*Fleet) {}, "1.1.0"},
+		"staged, finished":        {func(r tracking.Run) bool { return r.Status == tracking.Staged }, func(*Cluster) {}, "1.1.0"},
+		"granted, finished":       {InState("m3", tracking.Granted), func(*Cluster) {}, "1.1.0"},
 		"granted, rolled back":    {InState("m2", tracking.Granted), rollBack, "1.0.0"},
 		"restarting, rolled back": {InState("m3", tracking.Restarting), rollBack, "1.0.0"},
 	} {
 		InBubble(t, name, func(t *testing.T) {
-			f := NewFleet(t, "m1", "m2", "m3")
+			f := NewCluster(t, "m1", "m2", "m3")
 			backups := make(chan func(), 1)
 			f.Once(c.at, func() { backups <- backup(f) })
 			f.Start("m1", StartOptions{})

@@ -14,7 +14,7 @@ import (
 // it then.
 func TestStartLimitIsOnRecord(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFleetWith(t, func(c *Config) { c.ConfirmTimeout = 7 * time.Minute }, "m1", "m2", "m3")
+		f := NewClusterWith(t, func(c *Config) { c.ConfirmTimeout = 7 * time.Minute }, "m1", "m2", "m3")
 		var limit time.Duration
 		f.Once(InState("m2", tracking.Restarting), func() { limit = f.Machines["m1"].Run().Turn("m2").Confirm })
 		f.Start("m1", StartOptions{})

@@ -22,7 +22,7 @@ import (
 // A sickBay is a cluster of three whose member m2 has 1.1.0 on trial, and is not ready
 // with it until it is cured.
 type sickBay struct {
-	*Fleet
+	*Cluster
 	began     time.Time    // of the trial
 	cured     atomic.Bool  // 1.1.0 is ready
 	cutOff    atomic.Bool  // 1.1.0 cannot read the record
@@ -41,7 +41,7 @@ func newSickBay(t *testing.T, edit func(*Config)) *sickBay { return newSickBayWi
 // newSickBayWith is newSickBay, whose members are all changed by all.
 func newSickBayWith(t *testing.T, all, edit func(*Config)) *sickBay {
 	b := &sickBay{}
-	b.Fleet = NewFleetWith(t, func(c *Config) {
+	b.Cluster = NewClusterWith(t, func(c *Config) {
 		c.ConfirmTimeout = trialTime
 		if all != nil {
 			all(c)
@@ -208,7 +208,7 @@ func TestTrialOfAStranger(t *testing.T) {
 		b.cured.Store(true)
 		b.cutOff.Store(true)
 		b.stranger.Store(true)
-		b.Fleet = NewFleetWith(t, func(c *Config) {
+		b.Cluster = NewClusterWith(t, func(c *Config) {
 			if c.ConfirmTimeout = trialTime; c.Started.Identity.Version == "1.1.0" {
 				b.sicken(c)
 			}
@@ -379,7 +379,7 @@ func TestRefusedRollbackEndsNoTrial(t *testing.T) {
 			c.Readable = func(context.Context, string) error { return errors.New("unknown column") }
 		})
 		b.cancel()
-		refusesBack(b.Fleet, RollbackOptions{}, "DataNotReadable", "m2", "newer release")
+		refusesBack(b.Cluster, RollbackOptions{}, "DataNotReadable", "m2", "newer release")
 		b.want("1.1.0", false, false)
 	})
 }

@@ -21,7 +21,7 @@ func TestShutOut(t *testing.T) {
 	for name, cut := range map[string]bool{"others answer": false, "nobody answers": true} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				f := NewFleet(t, "m1", "m2", "m3")
+				f := NewCluster(t, "m1", "m2", "m3")
 				var out atomic.Bool
 				out.Store(true)
 				f.Machines["m2"].Edit = func(c *Config) {

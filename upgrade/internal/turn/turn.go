@@ -22,6 +22,8 @@ type Config struct {
 	Checker  *Checker
 	Trial    *Trial
 	Shutdown *Shutdown
+
+	permitted func(context.Context) error // Solo.Permitted; nil in a run on record
 }
 
 // A Turn does the steps that package decide asks of this member. Only the loop calls its methods,

@@ -51,7 +51,7 @@ func TestEndInTurnIsLogged(t *testing.T) {
 	} {
 		InBubble(t, name, func(t *testing.T) {
 			log, want := &fleetLog{}, 0
-			f := NewFleetWith(t, func(c *Config) { c.Logger = log.logger() }, "m1", "m2", "m3")
+			f := NewClusterWith(t, func(c *Config) { c.Logger = log.logger() }, "m1", "m2", "m3")
 			if when != nil {
 				want = 1
 				f.Once(when, func() { f.At("m2").Kill(ErrKilled) })

@@ -58,7 +58,7 @@ func (t *Trap) hold(ctx context.Context) {
 }
 
 // Once calls act when the run is as ok says, in the middle of the step that made it so.
-func (f *Fleet) Once(ok func(tracking.Run) bool, act func()) {
+func (f *Cluster) Once(ok func(tracking.Run) bool, act func()) {
 	f.T.Helper()
 	done := make(chan struct{})
 	f.trap.mu.Lock()

@@ -15,13 +15,13 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// A fleetWire takes requests between the members of a fleet to the methods that
+// A clusterWire takes requests between the members of a cluster to the methods that
 // a handler would call: no sockets, so that it works in a bubble.
-type fleetWire struct{ f *Fleet }
+type clusterWire struct{ f *Cluster }
 
 var ErrAway = errors.New("connection refused")
 
-func (w fleetWire) RoundTrip(r *http.Request) (*http.Response, error) {
+func (w clusterWire) RoundTrip(r *http.Request) (*http.Response, error) {
 	w.f.mu.Lock()
 	p := w.f.alive[r.URL.Host]
 	w.f.mu.Unlock()

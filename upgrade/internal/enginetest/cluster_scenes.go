@@ -12,8 +12,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// UpgradesTo starts an upgrade of the fleet to version, and returns the run once it has ended.
-func (f *Fleet) UpgradesTo(version string) tracking.Run {
+// UpgradesTo starts an upgrade of the cluster to version, and returns the run once it has ended.
+func (f *Cluster) UpgradesTo(version string) tracking.Run {
 	f.T.Helper()
 	Stage(f.T, f.At("m1"), version)
 	if _, err := f.At("m1").Start(f.T.Context(), upgrade.StartOptions{By: "jane"}); err != nil {
@@ -23,7 +23,7 @@ func (f *Fleet) UpgradesTo(version string) tracking.Run {
 }
 
 // Restart ends all processes, and waits until the next ones have settled.
-func (f *Fleet) Restart() {
+func (f *Cluster) Restart() {
 	for id := range f.Machines {
 		f.At(id).Kill(ErrKilled)
 	}
@@ -43,8 +43,8 @@ func (p Pastless) Load(ctx context.Context, key string) ([]byte, tracking.Revisi
 	return p.Store.Load(ctx, key)
 }
 
-// Goes upgrades the fleet to version, and fails unless that finishes.
-func (f *Fleet) Goes(version string) {
+// Goes upgrades the cluster to version, and fails unless that finishes.
+func (f *Cluster) Goes(version string) {
 	f.T.Helper()
 	Stage(f.T, f.At("m1"), version)
 	if _, err := f.At("m1").Start(f.T.Context(), upgrade.StartOptions{}); err != nil {
@@ -56,8 +56,8 @@ func (f *Fleet) Goes(version string) {
 	synctest.Wait()
 }
 
-// Stops upgrades the fleet to version, and cancels that when one member is done.
-func (f *Fleet) Stops(version string) {
+// Stops upgrades the cluster to version, and cancels that when one member is done.
+func (f *Cluster) Stops(version string) {
 	f.T.Helper()
 	f.Sim.Lead("m1")
 	Stage(f.T, f.At("m1"), version)
@@ -74,9 +74,9 @@ func (f *Fleet) Stops(version string) {
 	}
 }
 
-// Back rolls the fleet back, and fails unless all members then run version, and the
+// Back rolls the cluster back, and fails unless all members then run version, and the
 // record says so.
-func (f *Fleet) Back(version string) {
+func (f *Cluster) Back(version string) {
 	f.T.Helper()
 	if _, err := f.At("m3").Rollback(f.T.Context(), upgrade.RollbackOptions{}); err != nil {
 		f.T.Fatal(err)
@@ -89,7 +89,7 @@ func (f *Fleet) Back(version string) {
 	synctest.Wait()
 }
 
-func (f *Fleet) Unstage() {
+func (f *Cluster) Unstage() {
 	f.T.Helper()
 	if err := f.At("m1").Unstage(f.T.Context(), upgrade.UnstageOptions{}); err != nil {
 		f.T.Fatal(err)
@@ -98,12 +98,12 @@ func (f *Fleet) Unstage() {
 }
 
 // Rest lets a member that was killed come back.
-func (f *Fleet) Rest() { time.Sleep(5 * time.Second) }
+func (f *Cluster) Rest() { time.Sleep(5 * time.Second) }
 
-// Upgraded is a fleet that has finished an upgrade to 1.1.0.
-func Upgraded(t *testing.T, ids ...string) *Fleet {
+// Upgraded is a cluster that has finished an upgrade to 1.1.0.
+func Upgraded(t *testing.T, ids ...string) *Cluster {
 	t.Helper()
-	f := NewFleet(t, ids...)
+	f := NewCluster(t, ids...)
 	f.Start(ids[len(ids)-1], upgrade.StartOptions{By: "jane"})
 	if r := f.Ends(); r.Status != tracking.Finished {
 		t.Fatalf("ended %s: %s", r.Status, r.FinalState)
@@ -114,7 +114,7 @@ func Upgraded(t *testing.T, ids ...string) *Fleet {
 }
 
 // Must fails the test on err.
-func (f *Fleet) Must(err error) {
+func (f *Cluster) Must(err error) {
 	f.T.Helper()
 	if err != nil {
 		f.T.Fatal(err)
@@ -122,7 +122,7 @@ func (f *Fleet) Must(err error) {
 }
 
 // Install upgrades to version, and returns the run once it has ended.
-func (f *Fleet) Install(version string) tracking.Run {
+func (f *Cluster) Install(version string) tracking.Run {
 	f.T.Helper()
 	Stage(f.T, f.At("m1"), version)
 	_, err := f.At("m1").Start(f.Ctx, upgrade.StartOptions{})
@@ -133,7 +133,7 @@ func (f *Fleet) Install(version string) tracking.Run {
 }
 
 // RecordKeys is an empty record.
-func (f *Fleet) RecordKeys() map[string][]byte {
+func (f *Cluster) RecordKeys() map[string][]byte {
 	keys := map[string][]byte{tracking.KeyRun: nil, tracking.KeyPlan: nil, tracking.KeyHistory: nil}
 	for id := range f.Machines {
 		keys[tracking.MemberKey(id)] = nil
@@ -142,7 +142,7 @@ func (f *Fleet) RecordKeys() map[string][]byte {
 }
 
 // BackUp returns the record as it is now.
-func (f *Fleet) BackUp() map[string][]byte {
+func (f *Cluster) BackUp() map[string][]byte {
 	saved := f.RecordKeys()
 	for key := range saved {
 		data, _, err := f.Record.Load(f.Ctx, key)
@@ -153,7 +153,7 @@ func (f *Fleet) BackUp() map[string][]byte {
 }
 
 // Restore puts a record in place while all members are down.
-func (f *Fleet) Restore(saved map[string][]byte) {
+func (f *Cluster) Restore(saved map[string][]byte) {
 	for id := range f.Machines {
 		f.At(id).Kill(ErrKilled)
 	}
@@ -168,7 +168,7 @@ func (f *Fleet) Restore(saved map[string][]byte) {
 }
 
 // RollsBack fails unless a rollback that is asked for at a member finishes.
-func (f *Fleet) RollsBack(at string, opt upgrade.RollbackOptions) tracking.Run {
+func (f *Cluster) RollsBack(at string, opt upgrade.RollbackOptions) tracking.Run {
 	f.T.Helper()
 	id, err := f.At(at).Rollback(f.Ctx, opt)
 	f.Must(err)

@@ -17,9 +17,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// A Fleet is a cluster of machines, each of which somebody starts again whenever
+// A Cluster is a cluster of machines, each of which somebody starts again whenever
 // its process ends.
-type Fleet struct {
+type Cluster struct {
 	T        *testing.T
 	Ctx      context.Context
 	Sim      *clustertest.Sim
@@ -39,17 +39,17 @@ type Fleet struct {
 	Fixed   bool // leadership cannot be handed over
 }
 
-// NewFleet starts a cluster of members of version 1.0.0; m1 leads. It ends with
+// NewCluster starts a cluster of members of version 1.0.0; m1 leads. It ends with
 // the test.
-func NewFleet(t *testing.T, ids ...string) *Fleet {
+func NewCluster(t *testing.T, ids ...string) *Cluster {
 	t.Helper()
-	return NewFleetWith(t, nil, ids...)
+	return NewClusterWith(t, nil, ids...)
 }
 
-// NewFleetWith is NewFleet, of members that are configured by edit.
-func NewFleetWith(t *testing.T, edit func(*upgrade.Config), ids ...string) *Fleet {
+// NewClusterWith is NewCluster, of members that are configured by edit.
+func NewClusterWith(t *testing.T, edit func(*upgrade.Config), ids ...string) *Cluster {
 	t.Helper()
-	f := &Fleet{T: t, edit: edit, Sim: clustertest.NewSim(), Record: trackingtest.NewMemory(),
+	f := &Cluster{T: t, edit: edit, Sim: clustertest.NewSim(), Record: trackingtest.NewMemory(),
 		Machines: map[string]*Machine{}, alive: map[string]*Proc{}, left: map[string]bool{}, Away: time.Second}
 	var stop context.CancelFunc
 	f.Ctx, stop = context.WithCancel(t.Context())
@@ -64,10 +64,10 @@ func NewFleetWith(t *testing.T, edit func(*upgrade.Config), ids ...string) *Flee
 	return f
 }
 
-func (f *Fleet) Add(id string) {
+func (f *Cluster) Add(id string) {
 	m := NewMachine(f.T)
 	m.ID, m.sim, m.Record = id, f.Sim, f.Record
-	m.peers, m.Edit = fleetWire{f}, f.edit
+	m.peers, m.Edit = clusterWire{f}, f.edit
 	m.trap = &f.trap
 	m.booted = func(p *Proc) {
 		f.mu.Lock()
@@ -93,7 +93,7 @@ func (f *Fleet) Add(id string) {
 }
 
 // supervise starts the program of m again and again.
-func (f *Fleet) supervise(m *Machine) {
+func (f *Cluster) supervise(m *Machine) {
 	for f.Ctx.Err() == nil {
 		p := m.Boot()
 		select {
@@ -119,13 +119,13 @@ func (f *Fleet) supervise(m *Machine) {
 }
 
 // StayAway is how long a member that ends from now on is away.
-func (f *Fleet) StayAway(d time.Duration) {
+func (f *Cluster) StayAway(d time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.Away = d
 }
 
-func (f *Fleet) elect() {
+func (f *Cluster) elect() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if before := f.Leader(); string(f.Sim.Elect()) != before {
@@ -133,7 +133,7 @@ func (f *Fleet) elect() {
 	}
 }
 
-func (f *Fleet) Leader() string {
+func (f *Cluster) Leader() string {
 	all, err := f.Sim.Handles()[0].Members(f.Ctx)
 	if err != nil {
 		return ""
@@ -146,14 +146,14 @@ func (f *Fleet) Leader() string {
 	return ""
 }
 
-func (f *Fleet) At(id string) *Proc {
+func (f *Cluster) At(id string) *Proc {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.alive[id]
 }
 
 // Ends waits until the run has ended, and returns it.
-func (f *Fleet) Ends() tracking.Run {
+func (f *Cluster) Ends() tracking.Run {
 	f.T.Helper()
 	m := f.Machines["m1"]
 	for since := tracking.Revision(""); ; {
@@ -168,7 +168,7 @@ func (f *Fleet) Ends() tracking.Run {
 	}
 }
 
-func (f *Fleet) Versions() string {
+func (f *Cluster) Versions() string {
 	var all []string
 	for id, m := range f.Machines {
 		all = append(all, id+" "+m.Installed())
@@ -177,7 +177,7 @@ func (f *Fleet) Versions() string {
 	return strings.Join(all, ", ")
 }
 
-func (f *Fleet) Start(at string, opt upgrade.StartOptions) {
+func (f *Cluster) Start(at string, opt upgrade.StartOptions) {
 	f.T.Helper()
 	Stage(f.T, f.At(at), "1.1.0")
 	if _, err := f.At(at).Start(f.Ctx, opt); err != nil {
@@ -186,7 +186,7 @@ func (f *Fleet) Start(at string, opt upgrade.StartOptions) {
 }
 
 // TranscriptHas fails unless the transcript has a line of that type.
-func (f *Fleet) TranscriptHas(typ, text string) {
+func (f *Cluster) TranscriptHas(typ, text string) {
 	f.T.Helper()
 	log := f.Machines["m1"].Transcript()
 	for line := range strings.Lines(log) {
@@ -198,7 +198,7 @@ func (f *Fleet) TranscriptHas(typ, text string) {
 }
 
 // Gone waits until the record is a tombstone.
-func (f *Fleet) Gone() {
+func (f *Cluster) Gone() {
 	f.T.Helper()
 	for since := tracking.Revision(""); f.Machines["m1"].Run().Status != tracking.None; {
 		_, now, err := f.Record.Wait(f.Ctx, since)

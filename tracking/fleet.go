@@ -1,0 +1,48 @@
+package tracking
+
+// A FleetState is what members that come and go have to know beyond one run. It is passed on from
+// run to run, and is zero in any other cluster.
+type FleetState struct {
+	// Target is the release that all members should run, as the finished run SetBy has left it.
+	// After a rollback it may have no digest: then its archive is not kept.
+	Target Archive  `json:"target,omitzero"`
+	SetBy  string   `json:"set_by,omitempty"`
+	Skip   []string `json:"skip,omitempty"` // IDs of the checks that this run went without
+
+	Before Archive  `json:"before,omitzero"`  // the target before, while a rollback can go there
+	Undone string   `json:"undone,omitempty"` // the version that a rollback has taken away
+	Past   []string `json:"past,omitempty"`   // versions that upgrades have replaced, the latest last
+
+	// Oldest is the oldest version that can use the shared data; "" if any can.
+	Oldest string `json:"oldest,omitempty"`
+
+	// CatchingUp are the members that may restart into Target now, without a run.
+	CatchingUp []string `json:"catching_up,omitempty"`
+
+	// Trail has a random mark of each of the last swaps of the run, the latest last. A member that
+	// misses a mark which it has seen knows that commits were lost, and says so in Halted. Nobody
+	// restarts then, until an operator resumes.
+	Trail  []string `json:"trail,omitempty"`
+	Halted string   `json:"halted,omitempty"`
+
+	Extra Extra `json:"-"`
+}
+
+type plainFleetState FleetState
+
+// MarshalJSON implements json.Marshaler; it adds f.Extra.
+func (f FleetState) MarshalJSON() ([]byte, error) { return encode(plainFleetState(f), f.Extra) }
+
+// UnmarshalJSON implements json.Unmarshaler; it fills f.Extra.
+func (f *FleetState) UnmarshalJSON(data []byte) (err error) {
+	*f = FleetState{}
+	f.Extra, err = nested(data, (*plainFleetState)(f))
+	return err
+}
+
+// A Presence is what a member of a fleet keeps up to date in its Report, since nobody can ask it.
+type Presence struct {
+	Unready bool   `json:"unready,omitempty"` // by the word of the application
+	Behind  string `json:"behind,omitempty"`  // why it has not caught up
+	Peer    string `json:"peer,omitempty"`    // its report for other members, as JSON
+}

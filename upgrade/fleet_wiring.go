@@ -1,0 +1,79 @@
+package upgrade
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/events"
+	"github.com/leaderlast/leaderlast/upgrade/internal/fleet"
+	"github.com/leaderlast/leaderlast/upgrade/internal/record"
+)
+
+// checkFleet returns what is wrong with the settings of c for a fleet, or with their use without one.
+func (c Config) checkFleet() error {
+	if c.Fleet == nil {
+		if c.MemberID != "" || c.MinAvailable != "" {
+			return errors.New("upgrade: Config.MemberID and Config.MinAvailable are for a Config.Fleet, and there is none")
+		}
+		return nil
+	}
+	var wrong []error
+	if c.Cluster != nil || c.Tracking != nil || c.PeerClient != nil {
+		wrong = append(wrong, errors.New("upgrade: Config.Fleet takes the place of Cluster, Tracking and PeerClient: leave those nil"))
+	}
+	if err := c.MemberID.Check(); err != nil && c.MemberID != "" {
+		wrong = append(wrong, fmt.Errorf("upgrade: Config.MemberID: %w", err))
+	}
+	if _, err := fleet.MinAvailable(c.MinAvailable); err != nil {
+		wrong = append(wrong, fmt.Errorf("upgrade: Config.MinAvailable: %w", err))
+	}
+	return errors.Join(wrong...)
+}
+
+// enterFleet gives c the record and the membership of its fleet. The results are nil if it has none.
+func (c *Config) enterFleet() (*fleet.Member, *record.Fleet) {
+	if c.Fleet == nil {
+		return nil, nil
+	}
+	started, id, backend := c.Started.complete(), string(c.MemberID), c.Fleet
+	if id == "" {
+		var err error
+		if id, err = fleet.ID(started); err != nil {
+			c.Logger.Warn("cannot keep the ID of this member, its next start gets another", "member", id, "error", err)
+		}
+	}
+	member := fleet.New(backend, id, started, c.Logger)
+	c.Cluster, c.Tracking = member, backend.Record()
+	c.Started.InFleet(func() Fleet { return backend })
+	least, _ := fleet.MinAvailable(c.MinAvailable) // checkFleet has seen it
+	return member, &record.Fleet{MinAvailable: least, Swapped: member.Swapped, Seen: started.Ledger.Now().Fleet.Rev}
+}
+
+// fleetParts are the parts that the member of a fleet uses, once all are there.
+func (o *Orchestrator) fleetParts(notices *events.Notices) fleet.Parts {
+	return fleet.Parts{
+		Record: o.record, Health: o.health, Staging: o.staging, Archives: o.c.Archives, Turn: o.turn, Notices: notices,
+		Rules: o.c.rules(), Check: o.Check, EndBake: o.bake.End, FromFeed: o.feed.Archive,
+		Look: func() { _ = o.PeerLook(context.Background()) },
+		Observe: func(ctx context.Context) (decide.View, error) {
+			return o.observeBy(ctx, o.record.NewReader().ReadOwn)
+		},
+		Report: func(ctx context.Context) PeerReport {
+			r, _ := o.machineReport(ctx) // the loop meets the same error
+			return r
+		},
+	}
+}
+
+// rules are those of a run that begins here.
+func (c Config) rules() tracking.Rules {
+	return tracking.Rules{MaxUnavailable: 1, MemberTimeout: c.MemberTimeout, RestartLease: c.RestartLease, MinHealthy: c.MinHealthy}
+}
+
+// firstLook is how long a member of a fleet that starts is out of service while it does not know whether it
+// is outdated. It serves after that, and at once if the backend refuses: an outage blocks no start.
+const firstLook = 3 * time.Second

@@ -1,0 +1,237 @@
+package decide
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// Patience is how long a fleet waits for a member that sends heartbeats and does not get on: with
+// the archive, with its checks, or with a turn in which it has changed nothing.
+const Patience = 30 * time.Second
+
+// serves reports whether a member of a fleet can be relied on to serve clients. It needs the reports.
+func (v View) serves(id string) bool {
+	r := v.Reports[id]
+	return v.Healthy(id) && r.Boot != "" && !r.Presence.Unready && !v.tooOld(v.runs(id)) &&
+		!v.onTrial(id) && !slices.Contains(v.Run.Fleet.CatchingUp, id)
+}
+
+// tooFewWithout says that too few would serve while member restarts; nil if enough would. One that
+// does not serve can always be spared.
+func (v View) tooFewWithout(gate, member string) *tracking.Waiting {
+	if v.Plan.Rules.AllowOutage || v.Reports[member].Presence.Unready || v.tooOld(v.runs(member)) {
+		return nil
+	}
+	left, down := 0, []string(nil)
+	for _, m := range v.Members {
+		switch id := string(m.ID); {
+		case id == member:
+		case v.serves(id):
+			left++
+		default:
+			down = append(down, id)
+		}
+	}
+	if left >= v.MinAvailable {
+		return nil
+	}
+	w := &tracking.Waiting{
+		Gate: gate, Reason: reasons.QuorumAtRisk, Member: member, Because: down[:min(len(down), maxNamed)],
+		Message: fmt.Sprintf("%d of %d servers would serve while %s restarts, and %d must", left, len(v.Members), member, v.MinAvailable),
+		Do:      "bring a server back, or add one; the upgrade then goes on by itself",
+	}
+	if len(down) > 0 {
+		w.Message += "; not serving: " + list(down, " ")
+	}
+	return w
+}
+
+// passedOver says why a member of a fleet gets no turn now; "" if it may get one.
+func (v View) passedOver(id string) string {
+	r, c := v.Reports[id], v.checked(id)
+	switch {
+	case !v.Healthy(id):
+		return "does not answer"
+	case slices.Contains(v.Run.Stalled, id):
+		return "did not get on with its turn"
+	case v.astray(id, r) != "", c != nil && lacksTarget(c.Reason):
+		return "does not keep " + v.Run.Archive.Version
+	case v.unready(id) && c != nil, c != nil && c.Check == checkReady:
+		return "is not ready"
+	case c != nil || v.Local.Waits[id] < Patience:
+		return ""
+	case v.unready(id):
+		return "is not ready"
+	}
+	return "has not checked itself in time"
+}
+
+// checkReady is the ID of the check that asks the application whether it is ready.
+const checkReady = "server-ready"
+
+// unready reports whether a member of a fleet has to get ready before it takes part in the run. One
+// that is too old for the data never would.
+func (v View) unready(id string) bool {
+	return v.Reports[id].Presence.Unready && !v.Local.Waived && !v.tooOld(v.runs(id))
+}
+
+// grantInFleet is grant where nobody is indispensable. The members of the plan get a moment to check
+// themselves before the first turn, and all others before that of the leader.
+func (v View) grantInFleet() Step {
+	var due, last []string
+	done, all, awaited := 0, v.Participants(), false
+	for _, m := range all {
+		switch id, c := string(m.ID), v.checked(string(m.ID)); {
+		case v.arrived(id):
+			done++
+		case v.passedOver(id) != "":
+		case c == nil && nobodyMoved(v.Run) && slices.Contains(v.Plan.Members, id):
+			return Step{Wait: Patience - v.Local.Waits[id]}
+		case c == nil:
+			awaited = true
+		case c.Text != "":
+			return v.notReady(id, c.Reason, c.Text, v.upgraded(all))
+		case m.Leader:
+			last = []string{id}
+		default:
+			due = append(due, id)
+		}
+	}
+	// A leader that does not serve need not wait: it may be what keeps the others from their turns.
+	if len(due) == 0 && !awaited || len(last) > 0 && len(due) > 0 && !v.serves(last[0]) {
+		due = append(due, last...)
+	}
+	switch n := v.Run.Rules.PauseAfter; {
+	case len(due) == 0 && awaited:
+		return Step{Wait: time.Second}
+	case len(due) == 0 && done == 0:
+		return v.beforeTurn(&tracking.Waiting{
+			Gate: "A", Reason: reasons.ServerNotReady, Member: v.Self, Message: "no member can take a turn: " + v.skipped(),
+			Do: "mend that; the upgrade then goes on by itself",
+		})
+	case len(due) == 0:
+		return v.finish()
+	case n > 0 && v.upgraded(all) >= n:
+		return v.pauseAfter(n)
+	}
+	w := v.tooFewWithout("A", due[0])
+	if w == nil {
+		return v.grantTo(due[0], done, len(all))
+	}
+	if i := slices.IndexFunc(due, func(id string) bool { return !v.serves(id) && v.tooFewWithout("A", id) == nil }); i >= 0 {
+		return v.grantTo(due[i], done, len(all))
+	}
+	return v.beforeTurn(w)
+}
+
+// arrived reports whether a member is done with the run, and has the version that it is about.
+func (v View) arrived(id string) bool { return v.Finished(id) && v.astray(id, v.Reports[id]) == "" }
+
+// turnInFleet ends a turn that is not going to be completed; the step is zero for any other. A member
+// that has no permission to restart is passed over. One that vanishes after that has failed.
+func (v View) turnInFleet(t tracking.Turn) Step {
+	_, member := v.MemberOf(t.Member)
+	stands := v.Local.Stands[t.Member]
+	switch t.State {
+	case tracking.Restarting, tracking.Rejoining:
+		if !member && stands >= t.Confirm { // it would have put the previous program back by now
+			return v.FailRun(v.Draft(), t.Member, reasons.Vanished,
+				fmt.Sprintf("%s fell silent after its restart into %s, and was evicted; the release may have killed it", t.Member, v.Brought()))
+		}
+	case tracking.Accepted:
+		if !member || v.silent(t) || stands >= Patience {
+			return v.dropTurn(t.Member, "member.abandoned", "was accepted, and says no more; no longer waited for")
+		}
+	case tracking.Granted, tracking.Claimed, tracking.Prepared:
+		switch {
+		case !member || v.silent(t):
+			return v.dropTurn(t.Member, "member.revoked", "passed over: it does not answer")
+		case v.Run.Fleet.Halted != "":
+			return v.dropTurn(t.Member, "member.revoked", "grant taken back: the fleet is halted")
+		case stands < Patience:
+		case v.unready(t.Member):
+			return v.dropTurn(t.Member, "member.revoked", "passed over: it is not ready")
+		case t.State == tracking.Granted, stands >= t.Budget/2 && v.Run.Waiting == nil:
+			s := v.dropTurn(t.Member, "member.revoked", fmt.Sprintf("passed over: it has been %s for %s", t.State, seconds(stands)))
+			s.Run.Stalled = append(slices.Clone(s.Run.Stalled), t.Member)
+			return s
+		}
+	}
+	return Step{}
+}
+
+// Goodbye is what a member of a fleet writes before it leaves; the step is zero if there is nothing.
+// It gives up its turn, unless its new program has long been unhealthy: a platform replaces such servers
+// politely, and would otherwise let a bad release go through the whole fleet.
+func (v View) Goodbye() Step {
+	t, e := v.Run.Turn(v.Self), v.Reports[v.Self].Rejoin
+	switch {
+	case t == nil && slices.Contains(v.Run.Fleet.CatchingUp, v.Self):
+		return v.freeSlot()
+	case t == nil || t.State == tracking.TurnFailed || v.Run.Status != tracking.Working:
+		return Step{}
+	case t.State == tracking.Rejoining && v.evidence(*t) && e.Trouble != "" && v.Local.Stands[v.Self] >= Patience:
+		return v.FailTurn(*t, reasons.Vanished, fmt.Sprintf("was ended while it ran %s, which %s", v.Local.Version, e.Trouble))
+	}
+	return v.dropTurn(v.Self, "member.discarded", fmt.Sprintf("leaves the fleet; it was %s", t.State))
+}
+
+// stagedInFleet reports whether the archive has spread far enough: to all members that answer, or to half
+// of them if no further one has got it for a while. The others go on fetching it.
+func (v View) stagedInFleet() bool {
+	answering, holding := v.spread()
+	return holding > 0 && (holding == answering || 2*holding >= answering && v.Local.Waits[""] >= Patience)
+}
+
+// spread counts the members that answer, and those of them that hold the release.
+func (v View) spread() (answering, holding int) {
+	for _, id := range v.answering() {
+		if answering++; v.Holds(v.Reports[id]) {
+			holding++
+		}
+	}
+	return answering, holding
+}
+
+// skipped names the members that the run has passed over, and why.
+func (v View) skipped() string {
+	var all []string
+	for _, id := range v.everybody() {
+		if !v.arrived(id) {
+			all = append(all, id+" "+v.passedOver(id))
+		}
+	}
+	for _, id := range v.Run.Left {
+		if _, back := v.MemberOf(id); !back {
+			all = append(all, id+" has left")
+		}
+	}
+	return list(all, ", ")
+}
+
+// those returns the IDs of the members for which ok reports true.
+func those(members []cluster.Member, ok func(id string) bool) (ids []string) {
+	for _, m := range members {
+		if ok(string(m.ID)) {
+			ids = append(ids, string(m.ID))
+		}
+	}
+	return ids
+}
+
+// maxNamed is how many members of a fleet one line names.
+const maxNamed = 12
+
+// list joins the first of items, and counts the rest.
+func list(items []string, separator string) string {
+	if len(items) <= maxNamed {
+		return strings.Join(items, separator)
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(items[:maxNamed], separator), len(items)-maxNamed)
+}

@@ -1,0 +1,149 @@
+package decide
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/version"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+// maxPast is how many replaced versions a fleet remembers.
+const maxPast = 20
+
+// precedes reports whether the version a is older than b: by their names or, if those have no order,
+// by the upgrades of the fleet.
+func (v View) precedes(a, b string) bool {
+	if a == "" || b == "" || a == b {
+		return false
+	}
+	if order, ok := version.Compare(a, b); ok {
+		return order < 0
+	}
+	i, j := slices.Index(v.Run.Fleet.Past, a), slices.Index(v.Run.Fleet.Past, b)
+	return i >= 0 && (j < 0 || i < j)
+}
+
+// tooOld reports whether a program of that version cannot use the shared data.
+func (v View) tooOld(version string) bool { return v.precedes(version, v.Run.Fleet.Oldest) }
+
+// Outdated says why the local member must not serve the shared data; "" if it may.
+func (v View) Outdated() string {
+	if !v.tooOld(v.Local.Version) {
+		return ""
+	}
+	return fmt.Sprintf("%s runs %s, and the shared data need %s or later", v.Self, v.Local.Version, v.Run.Fleet.Oldest)
+}
+
+// Unreadable refuses a rollback to a version that cannot use the shared data; it is nil for any other.
+func (v View) Unreadable(to string) error {
+	if !v.tooOld(to) {
+		return nil
+	}
+	return &api.Refusal{Kind: api.NotReady, Reason: reasons.DataNotReadable,
+		Message: fmt.Sprintf("%s cannot read the shared data any more, says %s", to, v.Run.Fleet.Oldest),
+		Remedy:  "build a newer release instead, and install that"}
+}
+
+// CloseWayBack notes in r that no program older than that of the local member can use the shared data.
+// It reports false if r says so already.
+func (v View) CloseWayBack(r *tracking.Run) bool {
+	own := v.Local.Version
+	if !v.Fleet || own == r.Fleet.Oldest || v.tooOld(own) {
+		return false
+	}
+	r.Fleet.Oldest = own
+	if v.precedes(r.Fleet.Before.Version, own) {
+		r.Fleet.Before = tracking.Archive{}
+	}
+	return true
+}
+
+// Unshared reports whether the fleet does not know yet that version cannot read the data.
+func (v View) Unshared(version string) bool { return !v.tooOld(version) }
+
+// ShareNoWayBack is the swap that makes the local member's NoWayBack hold for all; zero if it does.
+func (v View) ShareNoWayBack() Step {
+	r := v.Draft()
+	if !v.CloseWayBack(&r) {
+		return Step{}
+	}
+	r.Waiting = v.Run.Waiting
+	r.Add(v.Now, v.Self, "member.note", "older programs than "+v.Local.Version+" cannot read the shared data any more")
+	return commit(r)
+}
+
+// noteGrant is what a fleet remembers of a grant to a member that runs the version from.
+func (v View) noteGrant(f *tracking.FleetState, from string) {
+	switch {
+	case v.Run.Kind != tracking.KindRollback:
+		f.Past = withPast(f.Past, from)
+	case v.Run.From == f.Target.Version: // nobody catches up to it any more, even if the rollback does not finish
+		f.Undone = v.Run.From
+	}
+}
+
+func withPast(past []string, version string) []string {
+	if version == "" || slices.Contains(past, version) {
+		return past
+	}
+	return append(slices.Clone(past[max(0, len(past)-maxPast+1):]), version)
+}
+
+// setTarget makes the release of r, which has finished, the one that the fleet should run.
+func (v View) setTarget(r *tracking.Run) {
+	f, was := &r.Fleet, r.Fleet.Target
+	f.SetBy, f.Skip, f.Undone = r.ID, r.Overrides, ""
+	switch to := r.Archive.Version; {
+	case r.Kind != tracking.KindRollback:
+		if f.Target = r.Archive; was.Version != to {
+			f.Before, f.Past = was, withPast(f.Past, was.Version)
+		}
+	case to == was.Version: // it has undone an upgrade that stopped half-way
+	case to == f.Before.Version:
+		f.Target, f.Before = f.Before, tracking.Archive{}
+	default:
+		f.Target, f.Before = r.Archive, tracking.Archive{}
+	}
+	if r.Kind == tracking.KindRollback && r.From != f.Target.Version {
+		f.Undone = r.From
+	}
+	if v.tooOld(f.Target.Version) { // an operator has installed it all the same, and it was healthy
+		f.Oldest = f.Target.Version
+	}
+	if v.precedes(f.Before.Version, f.Oldest) {
+		f.Before = tracking.Archive{}
+	}
+	f.Past = slices.DeleteFunc(slices.Clone(f.Past), func(past string) bool { return past == f.Target.Version })
+}
+
+// Needed returns the digests of the archives that a member of a fleet may still have to fetch.
+func Needed(r tracking.Run) []string {
+	return slices.DeleteFunc([]string{r.Archive.Digest, r.Fleet.Target.Digest, r.Fleet.Before.Digest}, func(d string) bool { return d == "" })
+}
+
+// Halt notes in r that the record has lost commits, as the local member has found.
+func (v View) Halt(r *tracking.Run) {
+	r.Fleet.Halted = fmt.Sprintf("the record has lost commits, as %s found at %s", v.Self, v.Now.Format(time.RFC3339))
+	r.Add(v.Now, v.Self, "fleet.halted", "the record has lost commits; nobody restarts until an operator resumes")
+}
+
+// halted is what a fleet waits for after lost commits; nil if it is not halted.
+func (v View) halted() *tracking.Waiting {
+	if v.Run.Fleet.Halted == "" {
+		return nil
+	}
+	w := &tracking.Waiting{
+		Reason: reasons.CommitsLost, Since: v.Now, Message: v.Run.Fleet.Halted + "; nobody is upgraded or catches up",
+		Do: "see that the status shows the run and the versions that you want, and repeat what is missing; then resume",
+	}
+	for _, l := range v.Run.Log {
+		if l.Type == "fleet.halted" {
+			w.Since = l.At
+		}
+	}
+	return w
+}

@@ -1,0 +1,114 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
+)
+
+// Open returns the archive d: from the feed if that has it, or else from the backend.
+func (m *Member) Open(ctx context.Context, d archive.Digest) (io.ReadCloser, error) {
+	body, err := m.FromFeed(ctx, d)
+	if err == nil {
+		m.log.Info("fetched the archive from the feed", "digest", d)
+		return body, nil
+	}
+	if !errors.Is(err, fs.ErrNotExist) && ctx.Err() == nil {
+		m.log.Warn("cannot get the archive from the feed, asking the fleet", "digest", d, "error", err)
+	}
+	shared, _, err := m.backend.Archives().Open(ctx, d)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, errors.New("the fleet does not have it")
+	}
+	return shared, err
+}
+
+// archivesRetry is the time until the shared archives are looked at again, after a failure or while an
+// archive is being staged.
+const archivesRetry = 5 * time.Second
+
+// keepArchives sees to it that the backend has the archives that members may need, and no others.
+func (m *Member) keepArchives(ctx context.Context) {
+	var done string // the state for which that is so
+	var retry time.Time
+	tick := time.NewTicker(presenceInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-m.viewChanged:
+		case <-tick.C:
+		case <-ctx.Done():
+			return
+		}
+		v := m.lastView()
+		var err error
+		if v.Members, err = m.Members(ctx); err != nil || v.Self == "" {
+			continue
+		}
+		uploads := v.Run.Status == tracking.Staging && v.Uploader() == m.id
+		state := fmt.Sprint(v.Run.ID, v.Run.Status, decide.Needed(v.Run), v.Run.Fleet.Halted, v.Leads())
+		if !uploads && !v.Leads() || state == done && (retry.IsZero() || time.Now().Before(retry)) {
+			continue
+		}
+		// The leader holds the archive too by the time it is staged, and need not share it a second time.
+		err = m.tendArchives(ctx, uploads || v.Run.Status != tracking.Staging, v.Leads())
+		if err != nil && ctx.Err() == nil {
+			m.log.Warn("cannot bring the archives of the fleet up to date, retrying", "error", err)
+		}
+		if done, retry = state, (time.Time{}); err != nil || uploads {
+			retry = time.Now().Add(archivesRetry)
+		}
+	}
+}
+
+// tendArchives shares what is needed and missing, as far as this machine has it, and removes the rest.
+func (m *Member) tendArchives(ctx context.Context, share, remove bool) error {
+	shared := m.backend.Archives()
+	var there []string
+	for info, err := range shared.List(ctx) {
+		if err != nil {
+			return err
+		}
+		there = append(there, string(info.Digest))
+	}
+	r, err := m.Record.Run(ctx)
+	if err != nil {
+		return err
+	}
+	needed := slices.Compact(decide.Needed(r))
+	for _, d := range needed {
+		if share && !slices.Contains(there, d) {
+			err = errors.Join(err, m.share(ctx, archive.Digest(d)))
+		}
+	}
+	for _, d := range there {
+		if remove && !slices.Contains(needed, d) && r.Fleet.Halted == "" { // what was lost may be repeated
+			err = errors.Join(err, shared.Delete(ctx, archive.Digest(d)))
+		}
+	}
+	return err
+}
+
+func (m *Member) share(ctx context.Context, d archive.Digest) error {
+	own, size, err := m.Archives.Open(ctx, d)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer own.Close()
+	if _, err := m.backend.Archives().Put(ctx, d, own); err != nil {
+		return err
+	}
+	m.log.Info("shared the archive with the fleet", "digest", d, "bytes", size)
+	return nil
+}

@@ -1,0 +1,179 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/precheck"
+	"github.com/leaderlast/leaderlast/upgrade/internal/turn"
+)
+
+// The pause after a try to catch up doubles from the first of these to the second.
+const firstPause, maxPause = 2 * time.Second, 10 * time.Minute
+
+// late is how far this member is with catching up to one target.
+type late struct {
+	target   string // the run that has set it
+	why      string // it has not caught up; "" if nothing is in the way
+	failures int
+
+	stop    func() // ends the fetch that is under way, and waits for it; nil if none was begun
+	ready   bool   // it has what it needs
+	release archive.Verified
+}
+
+// Follow is called by the loop with each view. It brings the journal up to date, and gets the release
+// in the background if this member is late.
+func (m *Member) Follow(ctx context.Context, v decide.View) {
+	m.remember(v)
+	wants, why := m.wants(v)
+	m.mu.Lock()
+	m.view, m.view.Reports = v, nil
+	other, begun := m.late.target != v.Run.Fleet.SetBy, m.late.stop != nil
+	m.mu.Unlock()
+	select {
+	case m.viewChanged <- struct{}{}:
+	default:
+	}
+	if other || !wants {
+		m.stopFetching()
+		m.mu.Lock()
+		m.late, begun = late{target: v.Run.Fleet.SetBy, why: why}, false
+		m.mu.Unlock()
+	}
+	if wants && !begun {
+		m.beginFetch(ctx, v, 0)
+	}
+}
+
+// remember notes in the journal which program runs here, and how far the record has come.
+func (m *Member) remember(v decide.View) {
+	j, state := m.started.Ledger.Now(), v.Run.Fleet
+	next, running := j.Fleet, archive.Digest(v.Local.Program)
+	upgraded := j.New == running && !j.Back && j.Phase != journal.PhaseNone || m.started.PutBackFrom != ""
+	if next.Program != "" && next.Program != running && !upgraded {
+		next.Pinned = state.SetBy
+	}
+	next.Program = running
+	if seen := fmt.Sprint(state.SetBy, " ", state.Oldest, " ", state.Halted); seen != next.Seen && !v.Rewound {
+		next.Rev, next.Seen = v.Run.Rev, seen
+	}
+	if next == j.Fleet || j.Broken != nil || m.started.Program.Path == "" {
+		return
+	}
+	if err := m.started.Ledger.Note(func(j *journal.Journal) { j.Fleet = next }); err != nil && !errors.Is(err, journal.ErrReturning) {
+		m.log.Warn("cannot note the state of the fleet in the journal", "error", err)
+	}
+}
+
+// wants reports whether this member is to catch up. If it is late and is not, why says what it is kept by.
+func (m *Member) wants(v decide.View) (ok bool, why string) {
+	j, state, kind := m.started.Ledger.Now(), v.Run.Fleet, v.Late()
+	to := state.Target.Version
+	failed := slices.IndexFunc(j.Failed, func(f journal.FailedProgram) bool { return f.Version == to })
+	switch {
+	case kind == "" || v.Local.OnTrial || v.Run.Status == tracking.Working:
+		return false, ""
+	case failed >= 0:
+		return false, fmt.Sprintf("%s was put back here, and is not tried again: it %s", to, j.Failed[failed].Why)
+	case j.Fleet.Pinned == state.SetBy:
+		return false, "its program was put there by hand or by a rollback, and stays"
+	case kind == tracking.KindUpgrade && state.Target.Digest == "":
+		return false, "the fleet has no archive of " + to
+	}
+	return true, ""
+}
+
+// beginFetch gets ready to catch up to the target of v, after pause.
+func (m *Member) beginFetch(ctx context.Context, v decide.View, pause time.Duration) {
+	ctx, cancel := context.WithCancel(ctx)
+	done := make(chan struct{})
+	m.mu.Lock()
+	m.late.stop = func() { cancel(); <-done }
+	m.mu.Unlock()
+	go func() {
+		defer close(done)
+		for state := v.Run.Fleet; pause == 0 || wait.For(ctx, pause) == nil; {
+			var rel archive.Verified
+			var err error
+			if v.Late() == tracking.KindUpgrade {
+				rel, err = m.Staging.Obtain(ctx, state.Target, state.Skip)
+			}
+			if ctx.Err() != nil {
+				return
+			}
+			if err != nil {
+				pause = m.failed(state.Target.Version, err)
+				continue
+			}
+			m.mu.Lock()
+			m.late.ready, m.late.release = true, rel
+			m.mu.Unlock()
+			m.Record.Wake()
+			return
+		}
+	}()
+}
+
+func (m *Member) stopFetching() {
+	m.mu.Lock()
+	stop := m.late.stop
+	m.late.stop = nil
+	m.mu.Unlock()
+	if stop != nil {
+		stop()
+		m.Staging.Unpin()
+	}
+}
+
+// failed notes why a try to catch up to version has failed, and returns the pause until the next.
+func (m *Member) failed(version string, err error) time.Duration {
+	defer m.Record.Wake()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	pause := min(firstPause<<min(m.late.failures, 10), maxPause)
+	m.late.failures++
+	m.late.ready, m.late.why = false, fmt.Sprintf("%.400s", err)
+	m.log.Warn("cannot catch up with the fleet, retrying", "to", version, "after", pause, "error", err)
+	return pause
+}
+
+// CatchUp installs the target of v and restarts. This member has a slot for that. Only a *turn.FatalError
+// is returned: after any other failure it serves on, and tries again later.
+func (m *Member) CatchUp(ctx context.Context, v decide.View) error {
+	state := v.Run.Fleet
+	r := tracking.Run{
+		ID: "late-" + guard.NewID(4), Kind: v.Late(), Status: tracking.Working, Started: v.Now, Rules: m.Rules,
+		Archive: state.Target, From: v.Local.Version, By: "the fleet",
+		Overrides: slices.DeleteFunc(slices.Clone(state.Skip), func(id string) bool { return id == precheck.FailedBefore }),
+	}
+	if v.Outdated() != "" { // it may never get ready with these data
+		r.Overrides = decide.Union(r.Overrides, []string{precheck.ServerReady})
+	}
+	m.mu.Lock()
+	rel := m.late.release
+	m.mu.Unlock()
+	m.log.Info("catching up with the fleet", "from", v.Local.Version, "to", state.Target.Version)
+	err := m.Turn.Solo(ctx, v, turn.Solo{Run: r, Release: rel, Permitted: func(ctx context.Context) error {
+		now, err := m.Parts.Observe(ctx)
+		if err == nil && (!now.MayCatchUp() || now.Run.Fleet.SetBy != state.SetBy || !slices.Contains(now.Run.Fleet.CatchingUp, m.id)) {
+			err = errors.New("the fleet cannot spare it now")
+		}
+		return err
+	}})
+	if err == nil || errors.As(err, new(*turn.FatalError)) {
+		return err
+	}
+	m.stopFetching()
+	m.beginFetch(ctx, v, m.failed(state.Target.Version, err))
+	return nil
+}

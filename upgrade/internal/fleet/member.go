@@ -1,0 +1,190 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"io"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/events"
+	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/health"
+	"github.com/leaderlast/leaderlast/upgrade/internal/record"
+	"github.com/leaderlast/leaderlast/upgrade/internal/staging"
+	"github.com/leaderlast/leaderlast/upgrade/internal/turn"
+)
+
+// A Backend is upgrade.Fleet, which has the contract.
+type Backend interface {
+	Record() tracking.Store
+	Archives() archive.Store
+	Join(ctx context.Context, id cluster.MemberID, keys []string) cluster.Membership
+	Leave(ctx context.Context, id cluster.MemberID) error
+}
+
+// Parts are those of the engine that a Member uses. They are built on it, and so are attached later.
+type Parts struct {
+	Record   *record.Record
+	Health   *health.Monitor
+	Staging  *staging.Stager
+	Archives archive.Store // of this machine
+	Turn     *turn.Turn
+	Notices  *events.Notices
+	Rules    tracking.Rules // of a run that begins here
+
+	Observe func(context.Context) (decide.View, error) // the run, the members and this machine
+	Report  func(context.Context) api.PeerReport       // of this member, without its readiness
+	Check   func(context.Context, api.CheckOptions) (api.CheckReport, error)
+	EndBake func() error
+	Look    func() // makes the engine read the record again
+
+	FromFeed func(context.Context, archive.Digest) (io.ReadCloser, error)
+}
+
+// A Member is this process in its fleet, and the cluster.Membership of its engine. It is safe for
+// concurrent use.
+type Member struct {
+	Parts
+	backend Backend
+	id      string
+	started *guard.Started
+	log     record.Logger
+
+	joined      chan struct{} // closed once membership is set
+	membership  cluster.Membership
+	nudges      nudges
+	viewChanged chan struct{} // the loop has observed
+	answering   sync.Mutex    // held while the answers are written
+
+	mu       sync.Mutex
+	view     decide.View // as the loop has seen it last, without the reports
+	presence tracking.Presence
+	peer     api.PeerReport // as in presence
+	late     late
+}
+
+// New returns the Member id of backend, which has not joined yet. Set its Parts before it is used.
+func New(backend Backend, id string, started *guard.Started, log record.Logger) *Member {
+	return &Member{
+		backend: backend, id: id, started: started, log: log, joined: make(chan struct{}), viewChanged: make(chan struct{}, 1),
+		nudges: nudges{added: make(chan struct{}, 1)}, presence: tracking.Presence{Unready: true},
+	}
+}
+
+// Join makes this a member until end, which the engine calls once its loop has returned. The member
+// then leaves, unless it is only restarting.
+func (m *Member) Join(ctx context.Context) (end func()) {
+	beating, silence := context.WithCancel(context.WithoutCancel(ctx))
+	m.membership = m.backend.Join(beating, cluster.MemberID(m.id), []string{tracking.MemberKey(m.id), answerKey(m.id)})
+	close(m.joined)
+	m.refresh(ctx)
+	ctx, cancel := context.WithCancel(ctx)
+	var all sync.WaitGroup
+	for _, run := range []func(context.Context){m.keepPresence, m.listen, m.sendNudges, m.keepArchives} {
+		all.Go(func() { run(ctx) })
+	}
+	return func() {
+		cancel()
+		all.Wait()
+		m.stopFetching()
+		defer silence()
+		if m.Turn.Restarting() || !m.askedToEnd() {
+			return
+		}
+		last, cancel := wait.Within(context.WithoutCancel(ctx), leaveTimeout)
+		defer cancel()
+		err := m.sayGoodbye(last)
+		if silence(); err == nil {
+			err = m.backend.Leave(last, cluster.MemberID(m.id))
+		}
+		if err != nil {
+			m.log.Warn("cannot leave the fleet, the others will evict this member", "member", m.id, "error", err)
+			return
+		}
+		m.log.Info("left the fleet", "member", m.id)
+	}
+}
+
+// leaveTimeout is how long the end of the server waits for the backend.
+const leaveTimeout = 3 * time.Second
+
+// askedToEnd reports whether this end is a goodbye. A program on trial that ends by itself has failed,
+// and must not be taken for one that was scaled in.
+func (m *Member) askedToEnd() bool {
+	for range 20 { // the application says so in another goroutine
+		if !m.started.OnTrial() || m.started.Ending() {
+			return true
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+	return false
+}
+
+// sayGoodbye gives up what this member holds in the run.
+func (m *Member) sayGoodbye(ctx context.Context) error {
+	err := m.Record.Update(ctx, m.Parts.Observe, func(v decide.View) (*tracking.Run, error) {
+		if s := v.Goodbye(); s.Do == decide.ActSwap {
+			return &s.Run, nil
+		}
+		return nil, nil
+	})
+	return errors.Join(err, m.nudges.flush(ctx, m.backend.Record()))
+}
+
+// Self implements cluster.Membership.
+func (m *Member) Self() cluster.MemberID { return cluster.MemberID(m.id) }
+
+// Members implements cluster.Membership.
+func (m *Member) Members(ctx context.Context) ([]cluster.Member, error) {
+	if err := m.awaitJoin(ctx); err != nil {
+		return nil, err
+	}
+	return m.membership.Members(ctx)
+}
+
+// Sync implements cluster.Membership. Members hold no replica, so there is nothing to wait for.
+func (m *Member) Sync(ctx context.Context) error { return context.Cause(ctx) }
+
+// TransferLeadership implements cluster.Membership.
+func (m *Member) TransferLeadership(ctx context.Context, to cluster.MemberID) error {
+	if err := m.awaitJoin(ctx); err != nil {
+		return err
+	}
+	return m.membership.TransferLeadership(ctx, to)
+}
+
+// awaitJoin is for requests that come a moment before the engine runs.
+func (m *Member) awaitJoin(ctx context.Context) error {
+	select {
+	case <-m.joined:
+		return nil
+	default:
+	}
+	select {
+	case <-m.joined:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case <-time.After(2 * time.Second):
+		return errors.New("this server has not joined its fleet: it does not call Run of its Orchestrator")
+	}
+}
+
+// lastView returns what the loop has seen last; its Self is "" before the first look.
+func (m *Member) lastView() decide.View {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.view
+}
+
+func answerKey(id string) string {
+	return keyAnswer + strings.TrimPrefix(tracking.MemberKey(id), tracking.KeyMember)
+}

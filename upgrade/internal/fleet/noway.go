@@ -1,0 +1,37 @@
+package fleet
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/record"
+)
+
+// NoWayBack puts on record that no program older than version can use the shared data. It needs no
+// engine: applications migrate their data before they start one.
+func NoWayBack(ctx context.Context, backend Backend, version string, log record.Logger) error {
+	look := nudges{added: make(chan struct{}, 1)}
+	rec := record.New(record.Config{Store: backend.Record(), Log: log, Fleet: &record.Fleet{
+		Swapped: func(old, next tracking.Run) { look.add(concerned(old, next)...) },
+	}})
+	err := rec.Update(ctx, rec.ReadRun, func(v decide.View) (*tracking.Run, error) {
+		v.Local.Version = version
+		if s := v.ShareNoWayBack(); s.Do == decide.ActSwap {
+			return &s.Run, nil
+		}
+		return nil, nil
+	})
+	if err == nil {
+		err = look.flush(ctx, backend.Record())
+	}
+	if err != nil {
+		return fmt.Errorf("upgrade: tell the fleet that the way back is closed: %w", err)
+	}
+	return nil
+}
+
+// Shut notes in the journal that the previous program cannot read the shared data, as another member has said.
+func (m *Member) Shut() error { return m.started.Ledger.Edit((*journal.Journal).Shut) }

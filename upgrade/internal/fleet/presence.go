@@ -1,0 +1,132 @@
+package fleet
+
+import (
+	"context"
+	"encoding/json"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/events"
+	"github.com/leaderlast/leaderlast/upgrade/internal/health"
+)
+
+const (
+	presenceInterval = time.Second
+	// idleReadiness is the time between two calls of the Ready hook while nothing depends on it: it may
+	// cost a statement.
+	idleReadiness = time.Minute
+)
+
+// Observe sets the fields of v.Local that are about the fleet.
+func (m *Member) Observe(v *decide.View) {
+	l, j := &v.Local, m.started.Ledger.Now()
+	l.NoWayBack = m.started.SaidNoWayBack()
+	switch target := j.Target(); {
+	case l.OnTrial && !j.NoWayBack:
+		l.Fallback = j.OldVersion
+	case target == nil:
+	case target.Shut: // by the word of another member, unless the fleet does not know of it
+		l.NoWayBack = l.NoWayBack || string(target.New) == l.Program && v.Unshared(target.OldVersion)
+	case j.Idle():
+		l.Fallback = target.OldVersion
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	l.Presence = m.presence
+	l.Presence.Behind, l.CanCatchUp = m.late.why, m.late.ready && m.late.target == v.Run.Fleet.SetBy
+}
+
+// keepPresence brings the presence up to date until ctx is done. The loop writes it.
+func (m *Member) keepPresence(ctx context.Context) {
+	var asked time.Time
+	told := ""
+	for began := time.Now(); ctx.Err() == nil; {
+		v, pause := m.lastView(), presenceInterval
+		m.mu.Lock()
+		unready := m.presence.Unready
+		m.mu.Unlock()
+		if unready || decide.UnderWay(v.Run) || time.Since(asked) >= idleReadiness {
+			unready, asked = m.Health.Ready(ctx) != nil, time.Now()
+			m.setPresence(func(p *tracking.Presence) { p.Unready = unready })
+		}
+		if unready { // a server that starts is ready soon
+			pause = min(pause, max(time.Since(began)/4, health.MaxAge/5))
+		}
+		m.refresh(ctx)
+		if why := v.Outdated(); why != "" && why != told && m.Notices.Send(ctx, outdated(v)) {
+			told = why
+		}
+		wait.For(ctx, pause)
+	}
+}
+
+func outdated(v decide.View) api.Notice {
+	return api.Notice{
+		ID: events.NoticeID(v.Self, v.Local.Version, v.Run.Fleet.Oldest), Type: "fleet.outdated", Version: v.Local.Version,
+		Reason: reasons.Outdated, Text: v.Outdated() + "; it should get no clients until it has caught up",
+	}
+}
+
+// refresh brings the report for other members up to date.
+func (m *Member) refresh(ctx context.Context) {
+	r := m.Report(ctx)
+	m.mu.Lock()
+	// The end of the bake time moves all the time: by moments, and by minutes while its run works.
+	if was := m.peer.Bake; was != nil && r.Bake != nil && !was.Until.IsZero() && !r.Bake.Until.IsZero() &&
+		(m.view.Run.Status == tracking.Working || r.Bake.Until.Sub(was.Until).Abs() < time.Minute) {
+		r.Bake.Until = was.Until
+	}
+	m.peer = r
+	m.mu.Unlock()
+	if text, err := json.Marshal(r); err == nil {
+		m.setPresence(func(p *tracking.Presence) { p.Peer = string(text) })
+	}
+}
+
+func (m *Member) setPresence(edit func(*tracking.Presence)) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	was := m.presence
+	if edit(&m.presence); m.presence != was {
+		m.Record.Wake()
+	}
+}
+
+// Reports implements peer.Relay.
+func (m *Member) Reports(ctx context.Context, members []cluster.Member) map[string]api.PeerReport {
+	ids, found := m.others(members), map[string]api.PeerReport{}
+	var all decide.View
+	if len(ids) > 2 { // a follower that asks only the leader is not to read all reports
+		var err error
+		if all, err = m.Record.ReadAll(ctx); err != nil {
+			return found
+		}
+	}
+	for _, id := range ids {
+		r, cached := all.Reports[id]
+		if !cached {
+			r, _ = m.Record.Report(ctx, id) // without it the member has not answered
+		}
+		var peer api.PeerReport
+		if json.Unmarshal([]byte(r.Presence.Peer), &peer) == nil && peer.Member == id {
+			peer.Ready, peer.At = !r.Presence.Unready, r.At
+			found[id] = peer
+		}
+	}
+	return found
+}
+
+// others returns the IDs of the healthy ones among members, but for this one.
+func (m *Member) others(members []cluster.Member) (ids []string) {
+	for _, other := range members {
+		if other.Healthy && string(other.ID) != m.id {
+			ids = append(ids, string(other.ID))
+		}
+	}
+	return ids
+}

@@ -1,0 +1,62 @@
+package peer
+
+import (
+	"context"
+	"errors"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+// A Relay stands in for requests where members cannot reach each other: see package fleet. Each method
+// is about all of members at once, and leaves out those that are silent.
+type Relay interface {
+	Reports(ctx context.Context, members []cluster.Member) map[string]api.PeerReport
+	Check(ctx context.Context, members []cluster.Member, opt api.CheckOptions) map[string]Answer
+	EndBake(ctx context.Context, members []cluster.Member) map[string]Answer
+	NudgeAll()
+}
+
+// An Answer is what a member has said through a Relay.
+type Answer struct {
+	Report api.CheckReport `json:"report,omitzero"`
+	Error  string          `json:"error,omitempty"`
+}
+
+// Relayed reports whether members are asked through a Relay.
+func (o *Others) Relayed() bool { return o.relay != nil }
+
+// errNoAnswer says that a member has not answered through the Relay.
+var errNoAnswer = errors.New("no answer in time")
+
+// checker returns a function that gives the result of the check opt of one of members.
+func (o *Others) checker(ctx context.Context, members []cluster.Member, opt api.CheckOptions) func(cluster.Member) (api.CheckReport, error) {
+	if !o.Relayed() {
+		return func(m cluster.Member) (api.CheckReport, error) { return o.checkOne(ctx, m, opt) }
+	}
+	answers := o.relay.Check(ctx, members, opt)
+	return func(m cluster.Member) (api.CheckReport, error) {
+		a, answered := answers[string(m.ID)]
+		switch {
+		case !answered:
+			return a.Report, errNoAnswer
+		case a.Error != "":
+			return a.Report, errors.New(a.Error)
+		}
+		for i := range a.Report.Checks { // whoever it says they are about
+			a.Report.Checks[i].Member = string(m.ID)
+		}
+		return a.Report, nil
+	}
+}
+
+// relayedReports is reports through the Relay.
+func (o *Others) relayedReports(ctx context.Context, members []cluster.Member) (answers []answer) {
+	reports := o.relay.Reports(ctx, members)
+	for _, m := range members {
+		if r, found := reports[string(m.ID)]; found {
+			answers = append(answers, answer{member: m, report: r})
+		}
+	}
+	return answers
+}

@@ -1,0 +1,50 @@
+package record
+
+import (
+	"context"
+	"errors"
+	"strconv"
+	"sync"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// Private returns an empty Record in memory, in which this member is alone. Nobody can wait on it.
+func (r *Record) Private() *Record {
+	c := r.c
+	c.Store, c.Cluster, c.Fleet = &memory{values: map[string]value{}}, cluster.Single(cluster.MemberID(c.Self), ""), nil
+	return New(c)
+}
+
+type memory struct {
+	mu     sync.Mutex
+	swaps  int
+	values map[string]value
+}
+
+type value struct {
+	data []byte
+	rev  tracking.Revision
+}
+
+func (m *memory) Load(_ context.Context, key string) ([]byte, tracking.Revision, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.values[key].data, m.values[key].rev, nil
+}
+
+func (m *memory) Swap(_ context.Context, key string, old tracking.Revision, data []byte) (tracking.Revision, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.values[key].rev != old {
+		return "", tracking.ErrConflict
+	}
+	m.swaps++
+	m.values[key] = value{data, tracking.Revision(strconv.Itoa(m.swaps))}
+	return m.values[key].rev, nil
+}
+
+func (*memory) Wait(context.Context, tracking.Revision) ([]string, tracking.Revision, error) {
+	return nil, "", errors.ErrUnsupported
+}

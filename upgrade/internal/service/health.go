@@ -1,0 +1,118 @@
+package service
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/upgrade"
+)
+
+// defaultHealthDelay stands for a HealthDelay of zero. It suits a load balancer that asks every second, and
+// takes a server out after two failures.
+const defaultHealthDelay = 3 * time.Second
+
+// warning is what a load balancer is told ahead of a drain or of the end.
+type warning struct {
+	mu    sync.Mutex
+	count int       // of reasons
+	since time.Time // of the first of them
+}
+
+// begin makes the route fail until end is called, and returns when it will have done so for delay.
+func (w *warning) begin(delay time.Duration) (until time.Time, end func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.count++; w.count == 1 {
+		w.since = time.Now()
+	}
+	return w.since.Add(delay), sync.OnceFunc(func() {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.count--
+	})
+}
+
+func (w *warning) active() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.count > 0
+}
+
+// healthDelay is how long the route fails before clients are affected.
+func (c *Config) healthDelay() time.Duration {
+	return max(0, cmp.Or(c.HealthDelay, defaultHealthDelay))
+}
+
+// warnBeforeDrain makes the Drain of u wait for the load balancer first.
+func (s *Service) warnBeforeDrain(c *Config, u *upgrade.Config) {
+	delay, drain := c.healthDelay(), u.Drain
+	u.DrainTimeout = cmp.Or(u.DrainTimeout, 30*time.Second) + delay
+	u.Drain = func(ctx context.Context) (func(), error) {
+		until, end := s.warning.begin(delay)
+		var undo func()
+		err := wait.For(ctx, time.Until(until))
+		if err == nil {
+			undo, err = drain(ctx)
+		}
+		if err != nil {
+			end()
+			return nil, err
+		}
+		return func() {
+			if undo != nil {
+				undo()
+			}
+			end()
+		}, nil
+	}
+}
+
+// Health returns the route for a load balancer. Call it before Run. The reasons that it gives are fixed words: anybody may ask.
+func (s *Service) Health() http.Handler {
+	s.balanced.Store(true)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		status, word := http.StatusServiceUnavailable, ""
+		switch o := s.engine.Load(); {
+		case o == nil:
+			word = "starting"
+		case s.warning.active():
+			word = "draining"
+		case o.Snapshot().OutOfService != "":
+			word = "not up to date"
+		case !isReady(r.Context(), o):
+			word = "not ready"
+		default:
+			status, word = http.StatusOK, "ok"
+		}
+		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+		w.Header().Set("Cache-Control", "no-store")
+		w.WriteHeader(status)
+		fmt.Fprintln(w, word)
+	})
+}
+
+// isReady asks the engine, which shares one call of the application's hook among all who ask.
+func isReady(ctx context.Context, o *upgrade.Orchestrator) bool {
+	r, err := o.PeerReport(ctx)
+	return err == nil && r.Trouble == ""
+}
+
+// warnAtEnd makes the route fail as soon as the server is asked to end. await waits for the load balancer
+// then, unless a restart has drained the server already.
+func (r *running) warnAtEnd(asked context.Context) (await func()) {
+	until := sync.OnceValue(func() time.Time {
+		until, _ := r.warning.begin(r.c.healthDelay())
+		return until
+	})
+	stop := context.AfterFunc(asked, func() { until() })
+	return func() {
+		if stop(); asked.Err() != nil && r.balanced.Load() {
+			time.Sleep(time.Until(until()))
+		}
+	}
+}

@@ -1,0 +1,43 @@
+package turn
+
+import (
+	"context"
+
+	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
+)
+
+// Do does the step s, which was decided from v, if it is one of a turn or of the record.
+func (t *Turn) Do(ctx context.Context, v decide.View, s decide.Step) error {
+	switch s.Do {
+	case decide.ActSwap:
+		return t.Apply(ctx, v, s)
+	case decide.ActFreeze:
+		return t.Record.FreezePlan(ctx, v)
+	case decide.ActReport:
+		return t.Report(ctx, v)
+	case decide.ActHold:
+		return t.Hold(ctx, v)
+	case decide.ActCheck:
+		return t.Check(ctx, v)
+	case decide.ActPrepare:
+		return t.Prepare(ctx, v)
+	case decide.ActAsk:
+		return t.Ask(ctx, v)
+	case decide.ActUndrain:
+		if s.Wait > 0 {
+			t.Postpone(s.Wait)
+		}
+		t.Undrain()
+	case decide.ActHandOver:
+		return t.HandOver(ctx, s.To)
+	case decide.ActLeave:
+		return t.Restart(ctx, v)
+	case decide.ActCleanUp:
+		return t.CleanUp(ctx)
+	case decide.ActForget:
+		return t.Finalize(ctx, v)
+	case decide.ActAccept, decide.ActEndTrial:
+		return t.c.Trial.End(s.Do == decide.ActAccept)
+	}
+	return nil
+}
