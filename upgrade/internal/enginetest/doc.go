@@ -3,7 +3,7 @@
 //
 //	Machine  a server alone: a directory with a program, a record and a store, which outlive each Proc
 //	Cluster  a cluster of Machines that are started again when they end; it needs a testing/synctest bubble
-//	Fleet    Machines that come and go, and share only a backend; it needs a bubble too
+//	Servers  Machines in a fleet, which come and go, and share only a backend; it needs a bubble too
 //	Crowd    a cluster whose members talk over HTTP on loopback, and never restart
 //	Site     the static host of a feed that members can follow
 //

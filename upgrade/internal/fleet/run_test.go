@@ -1,0 +1,300 @@
+package fleet_test
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
+)
+
+// scene runs f in a bubble, beside the other tests.
+func scene(t *testing.T, name string, f func(t *testing.T)) {
+	t.Run(name, func(t *testing.T) {
+		t.Parallel()
+		synctest.Test(t, f)
+	})
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func says(t *testing.T, text string, wants ...string) {
+	t.Helper()
+	for _, want := range wants {
+		if !strings.Contains(text, want) {
+			t.Errorf("%q lacks %q", text, want)
+		}
+	}
+}
+
+// unreadyWhile makes a member say that it is not ready while ill is set.
+func unreadyWhile(member string, ill *atomic.Bool) func(string, *upgrade.Config) {
+	return func(id string, c *upgrade.Config) {
+		c.Ready = func(context.Context) error {
+			if id == member && ill.Load() {
+				return errors.New("warming up")
+			}
+			return nil
+		}
+	}
+}
+
+func TestMembersComeAndGo(t *testing.T) {
+	scene(t, "all take their turn, the leader last", func(t *testing.T) {
+		f := NewServers(t, nil, "a", "b", "c")
+		began := time.Now()
+		r := f.Upgrade("b", "1.1.0")
+		if got := f.Restarts(); got != "b c a" || r.Fleet.Target.Version != "1.1.0" || strings.Contains(r.FinalState, "passed over") {
+			t.Errorf("restarts %q, target %q: %s", got, r.Fleet.Target.Version, r.FinalState)
+		}
+		if took := time.Since(began); took > 40*time.Second { // in the bubble: nobody has waited for a poll
+			t.Errorf("three turns of 11 s took %v", took)
+		}
+	})
+	scene(t, "a member alone", func(t *testing.T) {
+		f := NewServers(t, nil, "a")
+		f.Upgrade("a", "1.1.0")
+		f.Add("b", "1.0.0")
+		f.Rest(time.Minute)
+		f.Have("a 1.1.0, b 1.1.0")
+	})
+	scene(t, "a silent one is passed over and named, and catches up", func(t *testing.T) {
+		f := NewServers(t, nil, "a", "b", "c")
+		f.Kill("b")
+		says(t, f.Upgrade("c", "1.1.0").FinalState, "on a c in", "passed over: b does not answer")
+		f.Start("b")
+		f.Rest(time.Minute)
+		f.Have("a 1.1.0, b 1.1.0, c 1.1.0")
+	})
+	scene(t, "one is added and one scaled in", func(t *testing.T) {
+		f := NewServers(t, nil, "a", "b", "c")
+		f.Begin("a", "1.1.0")
+		f.Until(InState("b", tracking.Rejoining))
+		f.Terminate("c")
+		f.Add("d", "1.0.0")
+		says(t, f.Ends(tracking.Finished).FinalState, "on a b d in", "passed over: c has left")
+	})
+	scene(t, "scaled in on trial", func(t *testing.T) {
+		f := NewServers(t, nil, "a", "b", "c")
+		f.Begin("a", "1.1.0")
+		f.Until(InState("b", tracking.Rejoining))
+		f.Terminate("b")
+		says(t, f.Ends(tracking.Finished).FinalState, "b has left")
+	})
+	scene(t, "ended after it was long unhealthy on trial", func(t *testing.T) {
+		f := NewServers(t, func(_ string, c *upgrade.Config) { UnreadyAs(c, "1.1.0", "no licence") }, "a", "b", "c")
+		f.Begin("a", "1.1.0")
+		f.Until(InState("b", tracking.Rejoining))
+		f.Rest(time.Minute)
+		f.Terminate("b")
+		says(t, f.Ends(tracking.Failed).FinalState, "b was ended while it ran 1.1.0", "no licence")
+	})
+	scene(t, "silent on trial", func(t *testing.T) {
+		f := NewServers(t, nil, "a", "b", "c", "d", "e")
+		f.Begin("a", "1.1.0")
+		f.Until(InState("b", tracking.Rejoining))
+		f.Kill("b")
+		if r := f.Ends(tracking.Failed); r.Reason != reasons.Vanished || r.FailedMember != "b" || f.Restarts() != "b" {
+			t.Errorf("%s of %s: %v", r.Reason, r.FailedMember, r.Log)
+		}
+	})
+	scene(t, "a program on trial that ends by itself says no goodbye", func(t *testing.T) {
+		f := NewServers(t, nil, "a", "b", "c")
+		f.Begin("a", "1.1.0")
+		f.Until(InState("b", tracking.Rejoining))
+		f.At("b").Dies()
+		if f.Run().Turn("b") == nil {
+			t.Errorf("its turn was given up: %v", f.Run().Log)
+		}
+	})
+	scene(t, "the leader is killed", func(t *testing.T) {
+		f := NewServers(t, nil, "a", "b", "c", "d")
+		f.Begin("b", "1.1.0")
+		f.Until(InState("b", tracking.Rejoining))
+		f.Kill("a")
+		says(t, f.Ends(tracking.Finished).FinalState, "on b c d in", "a does not answer")
+	})
+	scene(t, "one that is not ready is passed over", func(t *testing.T) {
+		var ill atomic.Bool
+		ill.Store(true)
+		f := NewServers(t, unreadyWhile("b", &ill), "a", "b", "c")
+		says(t, f.Upgrade("a", "1.1.0").FinalState, "passed over: b is not ready")
+		f.Rest(time.Minute)
+		says(t, f.Status("a", "b").Behind, "warming up")
+		ill.Store(false)
+		f.Rest(15 * time.Minute)
+		f.Have("a 1.1.0, b 1.1.0, c 1.1.0")
+	})
+	scene(t, "one that hangs in its check is passed over", func(t *testing.T) {
+		hangs := make(chan struct{})
+		defer close(hangs)
+		f := NewServers(t, func(id string, c *upgrade.Config) {
+			if id == "b" {
+				c.Replacer = hanging{&upgrade.Executable{Program: c.Started.Program}, hangs}
+			}
+		}, "a", "b", "c")
+		says(t, f.Upgrade("a", "1.1.0").FinalState, "passed over: b has not checked itself in time")
+	})
+	scene(t, "an evicted process joins again", func(t *testing.T) {
+		f := NewServers(t, nil, "a", "b", "c")
+		f.Link("b").SetAway(true)
+		f.Upgrade("a", "1.1.0")
+		f.Rest(10 * time.Minute)
+		f.Link("b").SetAway(false)
+		f.Rest(time.Minute)
+		if m := f.Status("a", "b"); m.Version != "1.1.0" {
+			t.Errorf("b runs %q", m.Version)
+		}
+	})
+	scene(t, "an outage puts no good release back", func(t *testing.T) {
+		f := NewServers(t, nil, "a", "b", "c")
+		f.Begin("a", "1.1.0")
+		f.Until(InState("b", tracking.Restarting))
+		synctest.Wait()
+		f.Backend.SetAway(true)
+		f.Rest(50 * time.Minute)
+		f.Backend.SetAway(false)
+		f.Ends(tracking.Finished)
+		if got := f.Restarts(); got != "b c a" {
+			t.Errorf("restarts: %s", got)
+		}
+	})
+}
+
+// hanging is a Replacer that keeps the loop waiting at its start.
+type hanging struct {
+	upgrade.Replacer
+	until chan struct{}
+}
+
+func (h hanging) Discard(context.Context) error {
+	<-h.until
+	return nil
+}
+
+func TestMinAvailable(t *testing.T) {
+	least := func(setting string) func(string, *upgrade.Config) {
+		return func(_ string, c *upgrade.Config) { c.MinAvailable = setting }
+	}
+	scene(t, "above a majority the run waits until one is added", func(t *testing.T) {
+		f := NewServers(t, least("4"), "a", "b", "c", "d", "e")
+		f.Begin("a", "1.1.0")
+		f.Until(InState("b", tracking.Rejoining))
+		f.Terminate("e")
+		r := f.Until(func(r tracking.Run) bool { return r.Waiting != nil && r.Waiting.Reason == reasons.QuorumAtRisk })
+		says(t, r.Waiting.Message, "3 of 4 servers would serve while c restarts, and 4 must")
+		if f.Rest(10 * time.Minute); f.Restarts() != "b" {
+			t.Fatal("another one has restarted")
+		}
+		f.Add("f", "1.1.0")
+		f.Ends(tracking.Finished)
+	})
+	scene(t, "a start is refused if nobody can be spared", func(t *testing.T) {
+		f := NewServers(t, least("70%"), "a", "b", "c")
+		Stage(t, f.At("a"), "1.1.0")
+		_, err := f.At("a").Start(f.Ctx, upgrade.StartOptions{})
+		says(t, RefusedFor(t, err, reasons.QuorumAtRisk).Message, "2 of 3, and 3 must be")
+		_, err = f.At("a").Start(f.Ctx, upgrade.StartOptions{AllowOutage: true})
+		must(t, err)
+		f.Ends(tracking.Finished)
+	})
+	scene(t, "a number holds for the last one too", func(t *testing.T) {
+		f := NewServers(t, least("1"), "a", "b")
+		Stage(t, f.At("a"), "1.1.0")
+		f.Terminate("b")
+		_, err := f.At("a").Start(f.Ctx, upgrade.StartOptions{})
+		RefusedFor(t, err, reasons.QuorumAtRisk)
+	})
+}
+
+func TestOperatorNeedsNoPeers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := NewServers(t, func(id string, c *upgrade.Config) {
+			if c.BakeTime = time.Hour; id == "c" {
+				c.SkipChecks, c.Startable = []string{"next-start"}, func(context.Context) error { return errors.New("its settings are gone") }
+			}
+		}, "a", "b", "c", "d")
+		f.Kill("d")
+		Stage(t, f.At("b"), "1.1.0")
+		c, err := f.At("b").Check(f.Ctx, upgrade.CheckOptions{})
+		must(t, err)
+		says(t, CheckOf(c.Checks, "c", "next-start").Seen, "its settings are gone")
+		if k := CheckOf(c.Checks, "", api.CheckMembers); !c.Ready || k.Severity != upgrade.Warning || k.Result != upgrade.Fail {
+			t.Errorf("ready: %v, %+v", c.Ready, k)
+		}
+		p, err := f.At("b").Plan(f.Ctx, upgrade.CheckOptions{})
+		must(t, err)
+		f.Add("e", "1.0.0") // the plan holds all the same
+		_, err = f.At("b").Start(f.Ctx, upgrade.StartOptions{Plan: p.ID})
+		must(t, err)
+		f.Ends(tracking.Finished)
+		if m := f.Status("b", "c"); m.Version != "1.1.0" || m.Bake == nil {
+			t.Errorf("c: %+v", m)
+		}
+		f.Rest(10 * time.Minute)
+		must(t, f.At("b").Commit(f.Ctx, upgrade.CommitOptions{}))
+		f.Rest(2 * time.Second)
+		s, err := f.At("e").Status(f.Ctx)
+		must(t, err)
+		if len(s.Members) != 4 || slices.ContainsFunc(s.Members, func(m upgrade.StatusMember) bool { return m.Bake != nil || m.Previous != nil }) {
+			t.Errorf("after the commit: %+v", s.Members)
+		}
+	})
+}
+
+func TestLostCommits(t *testing.T) {
+	halted := func(r tracking.Run) bool { return r.Fleet.Halted != "" }
+	scene(t, "nothing is granted until an operator resumes", func(t *testing.T) {
+		f := NewServers(t, nil, "a", "b", "c")
+		f.Begin("a", "1.1.0")
+		f.Until(InState("b", tracking.Rejoining))
+		restore := f.Backend.Backup()
+		f.Until(InState("c", tracking.Rejoining))
+		restore()
+		f.Until(halted)
+		f.Rest(3 * time.Hour)
+		s, err := f.At("b").Status(f.Ctx)
+		must(t, err)
+		if got := f.Restarts(); got != "b c" || s.Waiting.Reason != reasons.CommitsLost || !slices.Contains(s.Actions, "resume") {
+			t.Fatalf("restarts %q, waits for %+v, actions %v", got, s.Waiting, s.Actions)
+		}
+		must(t, f.At("b").Resume(f.Ctx, upgrade.PauseOptions{}))
+		f.Ends(tracking.Finished)
+		f.Have("a 1.1.0, b 1.1.0, c 1.1.0")
+	})
+	scene(t, "nobody catches up to what was rolled back", func(t *testing.T) {
+		f := NewServers(t, nil, "a", "b")
+		f.Upgrade("a", "1.1.0")
+		restore := f.Backend.Backup()
+		_, err := f.At("a").Rollback(f.Ctx, upgrade.RollbackOptions{})
+		must(t, err)
+		f.Ends(tracking.Finished)
+		f.Terminate("a") // only their journals know
+		f.Terminate("b")
+		restore()
+		f.Start("a")
+		f.Until(halted)
+		f.Add("c", "1.0.0")
+		f.Rest(time.Hour)
+		f.Have("a 1.0.0, b 1.0.0, c 1.0.0")
+		must(t, f.At("c").Resume(f.Ctx, upgrade.PauseOptions{}))
+		f.Start("b")
+		if f.Rest(time.Minute); halted(f.Run()) {
+			t.Error("a member that was away has found the same loss again")
+		}
+	})
+}
