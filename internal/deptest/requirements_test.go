@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"golang.org/x/mod/modfile"
 
+	"github.com/leaderlast/leaderlast/internal/hosttest"
 	"github.com/leaderlast/leaderlast/internal/tooltest"
 )
 
@@ -95,15 +96,26 @@ func TestUnneeded(t *testing.T) {
 	}
 }
 
-// The rules hold in the nested module too, which Load leaves out of the library.
+// The rules hold in nested modules too, which Load leaves out of the library.
 func TestToolsModule(t *testing.T) {
 	tooltest.Need(t)
-	files, err := Load(os.DirFS("../../" + toolsModule))
+	checkNested(t, toolsModule)
+}
+
+func TestFleetModule(t *testing.T) {
+	_, err := os.Stat("../../" + fleetModule)
+	hosttest.Needs(t, err == nil, "a checkout: the module cache has no nested modules")
+	checkNested(t, fleetModule)
+}
+
+func checkNested(t *testing.T, dir string) {
+	t.Helper()
+	files, err := Load(os.DirFS("../../" + dir))
 	if err != nil || len(files) == 0 {
 		t.Fatalf("read %d files: %v", len(files), err)
 	}
 	for i := range files {
-		files[i].Package = path.Join(toolsModule, files[i].Package)
+		files[i].Package = path.Join(dir, files[i].Package)
 	}
 	for _, line := range Check(files) {
 		t.Error(line)

@@ -13,6 +13,9 @@ const Module = "github.com/leaderlast/leaderlast"
 // toolsModule is the directory of the nested module whose programs tests run.
 const toolsModule = "internal/testtools"
 
+// fleetModule is the directory of the example that is a module of its own, because it needs a database driver.
+const fleetModule = "examples/fleet"
+
 // Modules of others that parts of this one are built on.
 const (
 	afero       = "github.com/spf13/afero"
@@ -30,6 +33,7 @@ const (
 	xtext       = "golang.org/x/text"
 	xmod        = "golang.org/x/mod"
 	prometheus  = "github.com/prometheus/client_golang"
+	pgx         = "github.com/jackc/pgx/v5"
 	chromedp    = "github.com/chromedp"
 	openapi     = "github.com/getkin/kin-openapi"
 )
@@ -156,6 +160,8 @@ var table = []row{
 	{Package: "internal/...", Ours: []string{"internal/..."}, Others: []string{xsys, xtext, xmod}},
 	{Package: "examples/raftserver", Ours: []string{"archive", "cluster/...", "tracking", "upgrade", "upgrade/...", "examples/..."},
 		Others: []string{hclog, raft, cobra, xterm, prometheus, shellquote}},
+	{Package: fleetModule, Ours: []string{"archive", "cluster", "cluster/sqlcluster", "upgrade", "upgrade/...", "examples/internal/show",
+		"internal/localpg"}, Others: []string{cobra, pgx}},
 	{Package: "examples/raftkv/...", Ours: []string{"cluster/raftcluster", "upgrade/httpserver"}, Others: []string{raft, raftBolt}},
 	{Package: "examples/internal/notes", Ours: []string{"upgrade/..."}, Others: []string{shellquote}},
 	{Package: "examples/internal/showtest", Ours: []string{"internal/proctest"}},

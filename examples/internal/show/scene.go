@@ -19,6 +19,7 @@ type Scene struct {
 	Dir     string
 	Program string   // path
 	Env     []string // besides the present one, for its commands
+	Module  string   // the directory below Source in which Build runs; "" for the library's own module
 }
 
 // Say prints a line.
@@ -48,7 +49,7 @@ func (s *Scene) Build(ctx context.Context, out, pkg string, values ...string) er
 	// Without -trimpath the build cache has all of it, from the build of this very program.
 	cmd := exec.CommandContext(ctx, "go", "build", "-mod=readonly", "-buildvcs=false",
 		"-ldflags", flags, "-o", out, pkg)
-	cmd.Dir = source
+	cmd.Dir = filepath.Join(source, s.Module)
 	// What it leaves when it is interrupted goes with the rest.
 	cmd.Env = append(os.Environ(), "GOWORK=off", "GOTMPDIR="+s.Dir)
 	Interruptible(cmd)

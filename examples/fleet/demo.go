@@ -1,0 +1,249 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/leaderlast/leaderlast/examples/internal/show"
+	"github.com/leaderlast/leaderlast/upgrade"
+)
+
+const (
+	demoOld     = "1.0.0"
+	demoNew     = "1.1.0"
+	demoArchive = "./shop-" + demoNew + ".zip"
+
+	demoPatience = 3 * time.Minute // for anything that is to happen
+)
+
+// A demo shows how a fleet upgrades itself while servers come and go, on real processes.
+type demo struct {
+	show.Scene
+	size  int
+	json  bool
+	given string // URL of a database
+
+	database database
+	servers  []*server
+	killed   *server
+	balancer balancer
+	load     *load // nil unless it runs
+	sum      summary
+}
+
+// run does everything but the report. What it started has ended when it returns.
+func (d *demo) run(asked context.Context) {
+	ctx, cancel := context.WithCancel(asked)
+	var err error
+	for _, step := range []func(context.Context) error{
+		d.prepare, d.build, d.sign, d.start, d.begin, d.disturb, d.finish, d.comeBack, d.judge,
+	} {
+		if err = step(ctx); err != nil {
+			d.sum.problem("%v", err)
+			break
+		}
+	}
+	show.AwaitInterrupt(asked, err)
+	cancel()
+	d.clean(asked.Err() != nil)
+}
+
+// prepare makes the directory and the database.
+func (d *demo) prepare(ctx context.Context) (err error) {
+	if d.Dir, err = os.MkdirTemp("", "shop-demo-"); err != nil {
+		return err
+	}
+	d.sum.Dir, d.Program, d.Module = d.Dir, filepath.Join(d.Dir, "shop"), "examples/fleet"
+	if err := d.database.open(ctx, d.given); err != nil {
+		return err
+	}
+	d.Say("✓", "database  PostgreSQL at %s, schema %s", d.database.where, d.database.schema)
+	return nil
+}
+
+// build makes both versions.
+func (d *demo) build(ctx context.Context) error {
+	begin := time.Now()
+	if err := d.Build(ctx, d.Program, ".", "main.version="+demoOld); err != nil {
+		return err
+	}
+	next := filepath.Join(d.Dir, "release", "bin", runtime.GOOS, runtime.GOARCH, "shop")
+	if err := d.Build(ctx, next, ".", "main.version="+demoNew); err != nil {
+		return err
+	}
+	d.Say("✓", "built     shop %s and %s from source in %s", demoOld, demoNew, show.Took(begin))
+	return nil
+}
+
+// sign makes a key, and a signed archive of the new version.
+func (d *demo) sign(ctx context.Context) error {
+	return d.operate(ctx,
+		[]string{"keygen", "--no-password", "--out", "release"},
+		[]string{"pack", "--version", demoNew, "--counter", "2", "--out", demoArchive, "release"},
+		[]string{"sign", "--key", "release.key", demoArchive})
+}
+
+// operate shows commands of the operator, one after the other.
+func (d *demo) operate(ctx context.Context, commands ...[]string) error {
+	for _, args := range commands {
+		if err := d.Command(ctx, append([]string{"upgrade"}, args...)...); err != nil {
+			return err
+		}
+	}
+	fmt.Fprintln(d.Out)
+	return nil
+}
+
+// start runs the fleet and its clients.
+func (d *demo) start(ctx context.Context) error {
+	for range d.size {
+		if _, err := d.add(ctx, "serving "); err != nil {
+			return err
+		}
+	}
+	d.Env = []string{"SHOP_DIR=" + d.servers[0].upgrades()} // any server would do
+	d.load = startLoad(4, 10*time.Millisecond, func() error { return d.balancer.order(ctx) })
+	d.Say("✓", "ordering  4 clients that never try again, through a balancer that asks /healthz every %v", checkEvery)
+	_, err := d.awaitStatus(ctx, "not all servers have joined", func(s upgrade.Status) bool { return s.Versions[demoOld] == d.size })
+	return err
+}
+
+// add starts one more server with the old version, as a machine would from an image, and gives it to the balancer.
+func (d *demo) add(ctx context.Context, as string) (s *server, err error) {
+	id := fmt.Sprintf("m%d", len(d.servers)+1)
+	s = &server{dir: filepath.Join(d.Dir, id), database: d.database.url, rehearsal: rehearsal{
+		ID: id, Schema: d.database.schema, Unwatched: true,
+		Heartbeat: 500 * time.Millisecond, HealthDelay: 5 * checkEvery, MinHealthy: time.Second,
+	}}
+	if s.addr, err = freeAddress(); err != nil {
+		return nil, err
+	}
+	if err := errors.Join(s.install(d.Program, filepath.Join(d.Dir, "release.pub")), s.start()); err != nil {
+		return nil, err
+	}
+	d.servers = append(d.servers, s)
+	if err := await(ctx, demoPatience, func() error { return s.health(ctx) }); err != nil {
+		return nil, fmt.Errorf("%s does not serve: %w; its log:\n%s", id, err, s.process.LastLog())
+	}
+	d.balancer.add(ctx, s)
+	d.Say("✓", "%s  %s  shop %s, http://%s", as, id, demoOld, s.addr)
+	return s, nil
+}
+
+// begin starts the upgrade. It pauses after the first server, so that what follows meets no server in its turn.
+func (d *demo) begin(ctx context.Context) error {
+	return d.operate(ctx, []string{"stage", demoArchive}, []string{"start", "--pause-after", "1"})
+}
+
+// disturb kills a server that still waits for its turn, and adds one.
+func (d *demo) disturb(ctx context.Context) error {
+	status, err := d.awaitStatus(ctx, "the upgrade does not pause", func(s upgrade.Status) bool {
+		return s.Status != "working" || s.Paused != nil && s.Progress.Done > 0
+	})
+	if err != nil {
+		return err
+	}
+	for _, s := range d.servers[1:] { // the operator works at the first
+		if slices.ContainsFunc(status.Members, func(m upgrade.StatusMember) bool { return m.ID == s.ID && m.State == "pending" }) {
+			d.killed = s
+		}
+	}
+	if status.Status != "working" || d.killed == nil {
+		return fmt.Errorf("the upgrade did not pause after one server: it is %s", status.Status)
+	}
+	d.Say("✓", "paused    one server runs %s", demoNew)
+	d.balancer.excuse(d.killed)
+	d.killed.process.Kill()
+	d.Say("!", "killed    %s  with SIGKILL, before its turn", d.killed.ID)
+	added, err := d.add(ctx, "added   ")
+	if err != nil {
+		return err
+	}
+	d.sum.Killed, d.sum.Added = d.killed.ID, added.ID
+	return nil
+}
+
+// finish lets the upgrade go on to its end.
+func (d *demo) finish(ctx context.Context) error {
+	if err := d.operate(ctx, []string{"resume"}, []string{"status", "--watch"}); err != nil {
+		return err
+	}
+	status, err := d.awaitStatus(ctx, "the upgrade has not ended", func(s upgrade.Status) bool { return s.FinalState != nil })
+	if err != nil {
+		return err
+	}
+	d.sum.Status, d.sum.FinalState = status.Status, *status.FinalState
+	return nil
+}
+
+// comeBack starts the server that was killed, and waits until it has caught up.
+func (d *demo) comeBack(ctx context.Context) error {
+	d.balancer.excuse(nil)
+	if err := d.killed.start(); err != nil {
+		return err
+	}
+	begin := time.Now()
+	d.Say("✓", "started   %s  again, with shop %s", d.killed.ID, demoOld)
+	_, err := d.awaitStatus(ctx, "not all servers catch up", func(s upgrade.Status) bool {
+		return s.Versions[demoNew] == len(d.servers) && !slices.ContainsFunc(s.Members, func(m upgrade.StatusMember) bool { return m.OnTrial })
+	})
+	if err != nil {
+		return err
+	}
+	d.Say("✓", "caught up %s  has installed %s by itself, in %s", d.killed.ID, demoNew, show.Took(begin))
+	fmt.Fprintln(d.Out)
+	return nil
+}
+
+// awaitStatus asks the first server until is says yes. problem says what is wrong if it never does.
+func (d *demo) awaitStatus(ctx context.Context, problem string, is func(upgrade.Status) bool) (s upgrade.Status, err error) {
+	err = await(ctx, demoPatience, func() (err error) {
+		if s, err = d.servers[0].status(ctx); err == nil && !is(s) {
+			return errors.New(problem)
+		}
+		return err
+	})
+	return s, err
+}
+
+// clean ends the servers and the database, and removes the files unless there is something to look at.
+func (d *demo) clean(interrupted bool) {
+	if d.load != nil {
+		d.load.stop()
+	}
+	d.balancer.checks.Wait()
+	var stopping sync.WaitGroup
+	for _, s := range d.servers {
+		stopping.Go(s.process.Stop)
+	}
+	stopping.Wait()
+	if err := d.database.close(); err != nil {
+		d.sum.problem("%v", err)
+	}
+	if d.sum.OK = len(d.sum.Problems) == 0; d.sum.OK || interrupted || len(d.servers) == 0 {
+		os.RemoveAll(d.Dir)
+	} else {
+		d.Say("✗", "left for a look: %s", d.Dir)
+	}
+}
+
+// freeAddress returns one on loopback where nobody listens. Its port lies below those that the system gives to outgoing
+// connections: one of these could take it while the server is down.
+func freeAddress() (addr string, err error) {
+	for range 100 {
+		var l net.Listener
+		if l, err = net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", 10_000+rand.IntN(10_000))); err == nil {
+			return l.Addr().String(), l.Close()
+		}
+	}
+	return "", fmt.Errorf("find a free port: %w", err)
+}

@@ -1,0 +1,63 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leaderlast/leaderlast/upgrade/httpserver"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
+)
+
+// commands runs what the command line asks for, and returns the exit code.
+func commands(self *httpserver.Server) int {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	root := &cobra.Command{
+		Use:          "shop",
+		Long:         "A server over PostgreSQL that upgrades itself. Without a command it serves at SHOP_ADDR, from DATABASE_URL.",
+		SilenceUsage: true,
+	}
+	root.SetErrPrefix("error:") // as the upgrade commands have it
+	root.SetFlagErrorFunc(upgradecmd.FlagError)
+	root.AddCommand(demoCommand(), self.Command())
+	return upgradecmd.Execute(ctx, root)
+}
+
+func demoCommand() *cobra.Command {
+	d := &demo{sum: summary{Problems: []string{}}}
+	cmd := &cobra.Command{
+		Use:   "demo",
+		Short: "Build two versions, run a fleet of the first, and let it upgrade itself to the second",
+		Long: "Builds two versions of this server from source, starts a PostgreSQL and a fleet of real processes on\n" +
+			"loopback, and upgrades the fleet while clients keep placing orders. Meanwhile one server is killed\n" +
+			"and one is added. The one that was killed comes back afterwards, and catches up by itself. Ends with\n" +
+			"0 only if everything went as promised. Needs Go, and the programs of PostgreSQL or --database.",
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if d.size < 3 || d.size > 20 {
+				return fmt.Errorf("--members %d: a demo has 3 to 20", d.size)
+			}
+			if d.Out = cmd.OutOrStdout(); d.json {
+				d.Out = io.Discard
+			}
+			d.run(cmd.Context())
+			if cmd.Context().Err() != nil {
+				fmt.Fprintln(cmd.ErrOrStderr(), "demo: interrupted; everything it started has ended and its files are gone")
+				cmd.SilenceErrors = true // that was the word
+				return cmd.Context().Err()
+			}
+			return d.report(cmd.OutOrStdout())
+		},
+	}
+	f := cmd.Flags()
+	f.IntVar(&d.size, "members", 5, "servers at the beginning: 3 to 20")
+	f.BoolVar(&d.json, "json", false, "print the summary as one JSON object, and nothing else")
+	f.StringVar(&d.given, "database", "", "`URL` of a PostgreSQL to use, in which the demo makes a schema and drops it again")
+	return cmd
+}

@@ -1,0 +1,79 @@
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"database/sql"
+	"errors"
+	"fmt"
+	"net/url"
+	"os/exec"
+	"strings"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/localpg"
+)
+
+// A database is a schema of the demo's own, in a PostgreSQL that may be its own too.
+type database struct {
+	url    string // for the servers: their tables go into the schema
+	where  string // for people
+	schema string
+	db     *sql.DB         // nil until the schema is made
+	own    *localpg.Server // nil if one was given
+}
+
+// open starts a PostgreSQL unless one is given, and makes the schema. Call close even after an error.
+func (b *database) open(ctx context.Context, given string) (err error) {
+	if given == "" {
+		if b.own, err = localpg.Start(ctx, ""); errors.Is(err, exec.ErrNotFound) {
+			return errors.New("the demo needs a PostgreSQL, and none is installed: install one (apt-get install postgresql, or " +
+				"brew install postgresql), or name one that runs: --database postgres://USER:PASSWORD@HOST/DATABASE")
+		} else if err != nil {
+			return err
+		}
+		given = b.own.URL()
+	}
+	u, err := url.Parse(given)
+	if err != nil || u.Scheme != "postgres" && u.Scheme != "postgresql" {
+		return errors.New("--database is no URL such as postgres://USER:PASSWORD@HOST/DATABASE")
+	}
+	b.schema, b.where = "shop_demo_"+strings.ToLower(rand.Text()[:8]), u.Host
+	query := u.Query()
+	query.Set("search_path", b.schema)
+	u.RawQuery = strings.ReplaceAll(query.Encode(), "+", "%20")
+	b.url = u.String()
+	db, err := sql.Open("pgx", b.url)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	if _, err := db.ExecContext(ctx, "CREATE SCHEMA "+b.schema); err != nil {
+		return errors.Join(fmt.Errorf("make a schema for the demo: %w", err), db.Close())
+	}
+	b.db = db
+	return nil
+}
+
+// orders counts those that are stored.
+func (b *database) orders(ctx context.Context) (n int, err error) {
+	err = b.db.QueryRowContext(ctx, "SELECT count(*) FROM orders").Scan(&n)
+	return n, err
+}
+
+// close removes all that open has made.
+func (b *database) close() (err error) {
+	if b.db != nil {
+		ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+		defer cancel()
+		if _, err = b.db.ExecContext(ctx, "DROP SCHEMA "+b.schema+" CASCADE"); err != nil {
+			err = fmt.Errorf("drop the schema %s: %w", b.schema, err)
+		}
+		b.db.Close()
+	}
+	if b.own != nil {
+		return b.own.Close()
+	}
+	return err
+}

@@ -1,0 +1,121 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+)
+
+// A load is clients that place one order after the other, and never try one again.
+type load struct {
+	end     chan struct{}
+	clients sync.WaitGroup
+
+	mu     sync.Mutex
+	sent   int
+	failed []error
+}
+
+// startLoad has so many clients call order, each with a pause between two calls.
+func startLoad(clients int, pause time.Duration, order func() error) *load {
+	l := &load{end: make(chan struct{})}
+	for range clients {
+		l.clients.Go(func() {
+			for {
+				err := order()
+				l.mu.Lock()
+				if l.sent++; err != nil {
+					l.failed = append(l.failed, err)
+				}
+				l.mu.Unlock()
+				select {
+				case <-l.end:
+					return
+				case <-time.After(pause):
+				}
+			}
+		})
+	}
+	return l
+}
+
+// stop lets the orders in flight end. Call it once.
+func (l *load) stop() (sent int, failed []error) {
+	close(l.end)
+	l.clients.Wait()
+	return l.sent, l.failed
+}
+
+// order places one at a server, or at a load balancer.
+func order(ctx context.Context, addr string) error {
+	_, err := call(ctx, http.MethodPost, "http://"+addr+"/orders?item=tea")
+	return err
+}
+
+// checkEvery is how often a balancer asks each server for its health.
+const checkEvery = 100 * time.Millisecond
+
+// errKilled marks an order that failed at a server that was killed: no upgrade can help that.
+var errKilled = errors.New("its server was killed")
+
+// A balancer stands for a load balancer. It sends orders in turn to the servers whose last answer at /healthz was 200.
+type balancer struct {
+	checks sync.WaitGroup
+
+	mu     sync.Mutex
+	up     []*server
+	killed *server
+	turn   int
+}
+
+// add checks the health of s until ctx is done, for the first time before it returns.
+func (b *balancer) add(ctx context.Context, s *server) {
+	b.check(ctx, s)
+	b.checks.Go(func() {
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(checkEvery):
+				b.check(ctx, s)
+			}
+		}
+	})
+}
+
+func (b *balancer) check(ctx context.Context, s *server) {
+	well := s.health(ctx) == nil
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.up = slices.DeleteFunc(b.up, func(other *server) bool { return other == s && !well }); well && !slices.Contains(b.up, s) {
+		b.up = append(b.up, s)
+	}
+}
+
+// excuse has failures at s wrap errKilled, or at no server if it is nil. It does not change where orders go.
+func (b *balancer) excuse(s *server) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.killed = s
+}
+
+func (b *balancer) order(ctx context.Context) error {
+	b.mu.Lock()
+	if len(b.up) == 0 {
+		b.mu.Unlock()
+		return errors.New("no server is healthy")
+	}
+	b.turn++
+	s := b.up[b.turn%len(b.up)]
+	b.mu.Unlock()
+	err := order(ctx, s.addr)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if err != nil && s == b.killed {
+		return errors.Join(errKilled, err)
+	}
+	return err
+}

@@ -1,0 +1,112 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+)
+
+// summary is what the demo found; --json prints it.
+type summary struct {
+	OK             bool            `json:"ok"`
+	Problems       []string        `json:"problems"`
+	Members        []memberSummary `json:"members"`
+	Killed         string          `json:"killed"`
+	Added          string          `json:"added"`
+	Requests       int             `json:"requests"`
+	Failed         int             `json:"requests_failed"`           // but for the next
+	FailedAtKilled int             `json:"requests_failed_at_killed"` // until the balancer had noticed its death
+	FirstFailure   string          `json:"first_failure,omitempty"`
+	Orders         int             `json:"orders_stored"`
+	Status         string          `json:"status"`
+	FinalState     string          `json:"final_state"`
+	Dir            string          `json:"dir"`
+}
+
+type memberSummary struct {
+	ID            string `json:"id"`
+	VersionBefore string `json:"version_before"`
+	VersionAfter  string `json:"version_after"`
+}
+
+func (s *summary) problem(format string, args ...any) {
+	s.Problems = append(s.Problems, fmt.Sprintf(format, args...))
+}
+
+// judge ends the load, looks at what is there now, and holds it against the promises.
+func (d *demo) judge(ctx context.Context) (err error) {
+	s := &d.sum
+	sent, failed := d.load.stop()
+	d.load = nil
+	answered := sent - len(failed)
+	failed = slices.DeleteFunc(failed, func(err error) bool { return errors.Is(err, errKilled) })
+	s.Requests, s.Failed, s.FailedAtKilled = sent, len(failed), sent-answered-len(failed)
+	if s.Failed > 0 {
+		s.FirstFailure = failed[0].Error()
+		s.problem("%d of %d requests failed, first: %s", s.Failed, sent, s.FirstFailure)
+	}
+	if s.Orders, err = d.database.orders(ctx); err != nil {
+		return err
+	}
+	if s.Orders < answered || answered == 0 {
+		s.problem("%d orders were confirmed, and %d are stored", answered, s.Orders)
+	}
+	if s.Status != "finished" || !strings.Contains(s.FinalState, s.Killed) {
+		s.problem("the upgrade was to finish and to name %s; it says: %s", s.Killed, s.FinalState)
+	}
+	for _, server := range d.servers {
+		version, err := server.version(ctx)
+		if err != nil {
+			return err
+		}
+		if version != demoNew {
+			s.problem("%s is version %s now, not %s", server.ID, version, demoNew)
+		}
+		s.Members = append(s.Members, memberSummary{ID: server.ID, VersionBefore: demoOld, VersionAfter: version})
+	}
+	return nil
+}
+
+// report prints the summary; the error, if any, says what was not as promised.
+func (d *demo) report(stdout io.Writer) error {
+	if d.json {
+		enc := json.NewEncoder(stdout)
+		enc.SetIndent("", "  ")
+		if err := enc.Encode(d.sum); err != nil {
+			return err
+		}
+	} else if d.sum.Members != nil {
+		d.table()
+	}
+	switch problems := strings.Join(d.sum.Problems, "; "); {
+	case d.sum.OK:
+		return nil
+	case d.servers == nil: // it has not begun
+		return errors.New(problems)
+	default:
+		return errors.New("not as promised: " + problems)
+	}
+}
+
+func (d *demo) table() {
+	s := d.sum
+	row := func(name, format string, args ...any) {
+		fmt.Fprintf(d.Out, "  %-22s%s\n", name, fmt.Sprintf(format, args...))
+	}
+	fmt.Fprintln(d.Out, "What happened")
+	story := map[string]string{s.Killed: ", killed and passed over; caught up when it came back", s.Added: ", added during the upgrade"}
+	for _, m := range s.Members {
+		row("server "+m.ID, "%s -> %s%s", m.VersionBefore, m.VersionAfter, story[m.ID])
+	}
+	row("requests", "%d sent, %d orders stored", s.Requests, s.Orders)
+	row("failed by the upgrade", "%d", s.Failed)
+	row("failed by the kill", "%d, sent to %s before the balancer had noticed", s.FailedAtKilled, s.Killed)
+	row("final state", "%s", s.FinalState)
+	if s.OK {
+		row("everything lay in", "%s, removed", s.Dir)
+	}
+}

@@ -1,0 +1,141 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/leaderlast/leaderlast/examples/internal/show"
+	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/httpapi"
+)
+
+// A server is a shop as a process of its own, in a directory that stands for its machine.
+type server struct {
+	rehearsal
+	dir, addr, database string
+
+	process *show.Process // the last one that was started
+}
+
+// fresh asks on a new connection each time. So it never sends a request twice, as net/http may on one that it has kept.
+var fresh = show.Client(true, nil)
+
+func (s *server) program() string  { return filepath.Join(s.dir, "shop") }
+func (s *server) upgrades() string { return filepath.Join(s.dir, "shop-upgrades") }
+func (s *server) log() string      { return filepath.Join(s.dir, "shop.log") }
+
+// mark is in the environment of the server, and of nobody else's processes.
+func (s *server) mark() string { return "SHOP_ADDR=" + s.addr }
+
+// install gives the server the key, and a copy of the program that is its own to replace.
+func (s *server) install(program, key string) error {
+	if err := os.MkdirAll(s.dir, 0o700); err != nil {
+		return err
+	}
+	return errors.Join(copyFile(program, s.program(), 0o755), copyFile(key, filepath.Join(s.dir, "release.pub"), 0o644))
+}
+
+// start runs the installed program, and does not wait for it.
+func (s *server) start() error {
+	settings, err := json.Marshal(s.rehearsal)
+	if err != nil {
+		return err
+	}
+	cmd := exec.Command(s.program())
+	cmd.Dir = s.dir
+	cmd.Env = append(os.Environ(), s.mark(), "SHOP_DIR="+s.upgrades(), "DATABASE_URL="+s.database, rehearsalVariable+"="+string(settings))
+	process, err := show.Start(cmd, s.log())
+	if err == nil {
+		s.process = process
+	}
+	return err
+}
+
+// health returns nil if the server wants clients from its load balancer.
+func (s *server) health(ctx context.Context) error {
+	_, err := call(ctx, http.MethodGet, "http://"+s.addr+"/healthz")
+	return err
+}
+
+// version returns that of the program that answers.
+func (s *server) version(ctx context.Context) (string, error) {
+	return call(ctx, http.MethodGet, "http://"+s.addr+"/version")
+}
+
+// status asks what "shop upgrade status" asks, through the socket of this server.
+func (s *server) status(ctx context.Context) (upgrade.Status, error) {
+	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "unix", filepath.Join(s.upgrades(), "socket"))
+	}
+	client, err := httpapi.NewClient(httpapi.ClientConfig{Servers: []string{"http://shop"}, OnlyServers: true,
+		HTTP: &http.Client{Timeout: 30 * time.Second, Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}})
+	if err != nil {
+		return upgrade.Status{}, err
+	}
+	return client.Status(ctx)
+}
+
+// call makes one request. An answer other than 200 is a *show.StatusError.
+func call(ctx context.Context, method, url string) (string, error) {
+	r, err := http.NewRequestWithContext(ctx, method, url, nil)
+	if err != nil {
+		return "", err
+	}
+	res, err := fresh.Do(r)
+	if err != nil {
+		return "", err
+	}
+	defer res.Body.Close()
+	body, err := io.ReadAll(res.Body)
+	text := strings.TrimSpace(string(body))
+	if err == nil && res.StatusCode != http.StatusOK {
+		err = &show.StatusError{Method: method, Path: url, Status: res.Status, Code: res.StatusCode, Body: text}
+	}
+	return text, err
+}
+
+// await calls done until it returns nil. After the limit it returns what done said last.
+func await(ctx context.Context, limit time.Duration, done func() error) error {
+	for end := time.Now().Add(limit); ; {
+		err := done()
+		if err == nil {
+			return nil
+		}
+		if time.Now().After(end) {
+			return fmt.Errorf("after %v: %w", limit, err)
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(100 * time.Millisecond):
+		}
+	}
+}
+
+// copyFile starts no child meanwhile: that would hold the copy open for writing, and nobody could run it (golang/go#22315).
+func copyFile(from, to string, mode os.FileMode) error {
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	r, err := os.Open(from)
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	w, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(w, r)
+	return errors.Join(err, w.Close())
+}

@@ -1,0 +1,82 @@
+// Command fleet is shop, one of several equal servers behind a load balancer that share a PostgreSQL and upgrade themselves
+// one after the other. This file is all of the server. The other files are its demo:
+//
+//	go -C examples/fleet run . demo
+package main
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"fmt"
+	"log"
+	"net/http"
+	"os"
+	"sync/atomic"
+
+	_ "github.com/jackc/pgx/v5/stdlib"
+
+	"github.com/leaderlast/leaderlast/cluster/sqlcluster"
+	"github.com/leaderlast/leaderlast/upgrade/httpserver"
+)
+
+var version = "1.0.0" // go build -ldflags '-X main.version=1.1.0'
+
+func main() {
+	self := httpserver.New(httpserver.Config{Product: "shop", Version: version, Keys: []string{"release.pub"}})
+	db, err := sql.Open("pgx", os.Getenv("DATABASE_URL")) // connects later: the server starts while the database is away
+	if err != nil {
+		log.Fatal(err)
+	}
+	db.SetMaxOpenConns(10) // the fleet takes two of them at most
+	db.SetMaxIdleConns(10)
+	s := &shop{db: db}
+	http.HandleFunc("POST /orders", s.order)
+
+	self.Fleet = sqlcluster.New(db, sqlcluster.Config{})
+	self.Health = "/healthz"       // for the load balancer: 503 from a few seconds before a restart
+	self.Upgrade.Ready = s.migrate // a release that cannot make its tables gets no clients, and is put back
+
+	rehearse(self, db) // for the demo and the tests: leave this line out of your copy
+	if err := self.ListenAndServe(&http.Server{Addr: cmp.Or(os.Getenv("SHOP_ADDR"), "127.0.0.1:8080")}); err != nil {
+		log.Fatal(err)
+	}
+}
+
+// A shop takes orders.
+type shop struct {
+	db       *sql.DB
+	migrated atomic.Bool
+}
+
+// migrate makes the tables, once for each process. Old and new versions serve side by side, so a release only adds to them.
+func (s *shop) migrate(ctx context.Context) error {
+	if s.migrated.Load() {
+		return nil
+	}
+	_, err := s.db.ExecContext(ctx, `DO $$ BEGIN
+		PERFORM pg_advisory_xact_lock(hashtext('shop')); -- other servers may be starting too
+		CREATE TABLE IF NOT EXISTS orders (id bigserial PRIMARY KEY, item text NOT NULL, taken_by text NOT NULL);
+	END $$`)
+	if err != nil {
+		return fmt.Errorf("make the tables: %w", err)
+	}
+	s.migrated.Store(true)
+	return nil
+}
+
+// order stores an order, and answers with its number.
+func (s *shop) order(w http.ResponseWriter, r *http.Request) {
+	var id int64
+	err := s.migrate(r.Context())
+	if err == nil {
+		const insert = `INSERT INTO orders (item, taken_by) VALUES ($1, $2) RETURNING id`
+		err = s.db.QueryRowContext(r.Context(), insert, r.FormValue("item"), version).Scan(&id)
+	}
+	if err != nil {
+		log.Printf("take an order: %v", err)
+		http.Error(w, "the order was not taken", http.StatusInternalServerError)
+		return
+	}
+	fmt.Fprintf(w, "order %d taken by shop %s\n", id, version)
+}

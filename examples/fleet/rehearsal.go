@@ -1,0 +1,88 @@
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"database/sql"
+	"encoding/json"
+	"log"
+	"net/http"
+	"os"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/cluster/sqlcluster"
+	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/daemon"
+	"github.com/leaderlast/leaderlast/upgrade/httpserver"
+)
+
+// rehearsalVariable holds a rehearsal as JSON, in the environment of a server that the demo or a test has started.
+const rehearsalVariable = "SHOP_REHEARSAL"
+
+// A rehearsal has the settings in which a server of the demo or of a test differs from a real one. Zero is the default.
+type rehearsal struct {
+	Fleet, Schema string
+	ID            string
+	MinAvailable  string
+
+	Heartbeat, Evict, HealthDelay, MinHealthy, ConfirmTimeout time.Duration
+
+	Unwatched bool // nothing starts it again if it dies on trial
+	NewID     bool // its host makes up another ID at every start
+	Daemon    bool // it serves by package daemon
+}
+
+// rehearse runs the demo and ends the process, if the command line asks for that. In a server that the demo or a test has
+// started it shortens the waits, and lets things go wrong. In any other it does nothing.
+func rehearse(self *httpserver.Server, db *sql.DB) {
+	if len(os.Args) > 1 {
+		os.Exit(commands(self))
+	}
+	text := os.Getenv(rehearsalVariable)
+	if text == "" {
+		return
+	}
+	var r rehearsal
+	must(json.Unmarshal([]byte(text), &r))
+	self.Fleet = sqlcluster.New(db, sqlcluster.Config{Name: r.Fleet, Schema: r.Schema, Heartbeat: r.Heartbeat, Evict: r.Evict})
+	self.HealthDelay = r.HealthDelay
+	u := &self.Upgrade
+	u.MemberID, u.MinAvailable, u.MinHealthy, u.ConfirmTimeout = cluster.MemberID(r.ID), r.MinAvailable, r.MinHealthy, r.ConfirmTimeout
+	if r.NewID {
+		u.MemberID += cluster.MemberID("-" + rand.Text()[:6])
+	}
+	if r.Unwatched {
+		u.Watch = upgrade.WatchNever
+	}
+	u.Notify = func(_ context.Context, n upgrade.Notice) error {
+		log.Printf("notice: %s: %s", n.Type, n.Text)
+		return nil
+	}
+	http.HandleFunc("GET /version", func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte(version)) })
+	if r.Daemon {
+		must(serveAsDaemon(self.Config))
+		os.Exit(0)
+	}
+	invite(self)
+}
+
+// serveAsDaemon serves the same routes as a server would that is not built around net/http.
+func serveAsDaemon(c httpserver.Config) error {
+	self := daemon.New(daemon.Config{Product: c.Product, Version: c.Version, Keys: c.Keys, Upgrade: c.Upgrade})
+	self.Fleet, self.HealthDelay = c.Fleet, c.HealthDelay
+	l, err := self.Listen("tcp", os.Getenv("SHOP_ADDR"))
+	if err != nil {
+		return err
+	}
+	http.Handle(c.Health, self.Health())
+	srv := &http.Server{}
+	self.Add(func() error { return srv.Serve(l) }, srv.Shutdown)
+	return self.Run(context.Background())
+}
+
+func must(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+}

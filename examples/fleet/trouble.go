@@ -1,0 +1,79 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log"
+	"os"
+	"time"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/httpserver"
+)
+
+// A trouble befalls one version of a server while the file TROUBLE-VERSION lies in its working directory.
+type trouble string
+
+const (
+	slowStart trouble = "slow-start"  // it does not begin to serve until the file is gone
+	slowFetch trouble = "slow-fetch"  // it gets no archive until the file is gone, and its heartbeats go on
+	notReady  trouble = "not-ready"   // it serves, and says that it is not ready
+	dies      trouble = "dies"        // it is killed when it begins to serve
+	noWayBack trouble = "no-way-back" // it closes the way back before it serves
+)
+
+func (t trouble) file(version string) string { return string(t) + "-" + version }
+
+func (t trouble) befalls() bool {
+	if _, err := os.Stat(t.file(version)); err != nil {
+		return false
+	}
+	log.Print("trouble: ", t.file(version))
+	return true
+}
+
+// pass waits until the trouble is over, or ctx is done.
+func (t trouble) pass(ctx context.Context) {
+	for t.befalls() && ctx.Err() == nil {
+		time.Sleep(100 * time.Millisecond)
+	}
+}
+
+// invite lets the troubles befall the server.
+func invite(self *httpserver.Server) {
+	ready := self.Upgrade.Ready
+	self.Upgrade.Ready = func(ctx context.Context) error {
+		if notReady.befalls() {
+			return errors.New("a test has made it ill")
+		}
+		return ready(ctx)
+	}
+	self.Serving = func() error {
+		if !dies.befalls() {
+			return nil
+		}
+		p, err := os.FindProcess(os.Getpid())
+		must(err)
+		return p.Kill()
+	}
+	self.Fleet = slowFleet{self.Fleet}
+	must(self.Boot())
+	slowStart.pass(context.Background())
+	if noWayBack.befalls() {
+		must(self.Started.NoWayBack(context.Background()))
+	}
+}
+
+// A slowFleet is one whose archives suffer from slowFetch.
+type slowFleet struct{ upgrade.Fleet }
+
+func (f slowFleet) Archives() archive.Store { return slowArchives{f.Fleet.Archives()} }
+
+type slowArchives struct{ archive.Store }
+
+func (a slowArchives) Open(ctx context.Context, d archive.Digest) (io.ReadSeekCloser, int64, error) {
+	slowFetch.pass(ctx)
+	return a.Store.Open(ctx, d)
+}
