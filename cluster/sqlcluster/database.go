@@ -106,7 +106,8 @@ func (d *database) run(ctx context.Context, l lane, s *statement) error {
 
 // persist repeats s while its failures are of a kind that passes.
 func (d *database) persist(ctx context.Context, s *statement) error {
-	broken, unprepared := 0, 0
+	// Each connection that was idle while the server restarted or failed over fails once.
+	spare, unprepared := d.pool.Stats().Idle+1, 0
 	for try := 0; ; try++ {
 		conn, err := d.pool.Conn(ctx)
 		if err != nil {
@@ -133,9 +134,8 @@ func (d *database) persist(ctx context.Context, s *statement) error {
 				return err
 			}
 		case unfit || isBroken(err):
-			// Connections that were idle while the server restarted fail at their next use.
 			s.repeated = s.repeated || !unfit
-			if broken++; broken > 3 {
+			if spare--; spare < 0 {
 				return d.explain(err)
 			}
 		default:

@@ -63,7 +63,7 @@
 // A swap raises its fleet's counter in the same statement, so revisions become visible in their order. Each also draws a random tag,
 // which is part of the revision: after a failover that has lost commits the counter repeats itself, but no revision does. A poll
 // names the counter and the tag that it saw last. If the log does not have those, Wait reports that any key may have changed, and
-// all members are read anew.
+// all members are read anew. Wait also reports that whenever the server is another one, or has restarted.
 //
 // # Archives
 //

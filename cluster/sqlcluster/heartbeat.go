@@ -12,6 +12,8 @@ import (
 
 // news is what a poll brings.
 type news struct {
+	Started float64 // when the server was, in seconds
+
 	Record point
 	Keys   []string // that have changed; nil if that is not known
 
@@ -77,6 +79,7 @@ func (p *poller) poll(ctx context.Context, m *membership) (news, error) {
 			WHERE fleet = $1 AND id = $2 AND EXISTS (TABLE here) RETURNING healthy, since, seen),
 		known AS (SELECT tag = $7 OR ` + isLogged("members", "$6::bigint", "$7") + ` AS members FROM here)
 		SELECT json_build_object(
+			'Started', extract(epoch FROM pg_postmaster_start_time()),
 			'Record', json_build_object('Rev', record_rev, 'Tag', record_tag),
 			'Keys', CASE WHEN record_tag = $5 THEN '{}'
 				WHEN ` + isLogged("record", "$4::bigint", "$5") + ` THEN ARRAY(` + namesAfter("record", "$4") + `) END,
@@ -107,11 +110,13 @@ func (p *poller) poll(ctx context.Context, m *membership) (news, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.promised = promise
-	if n.Keys == nil || evicted { // its keys went with it
+	// The keys of an evicted member went with it. Another server may lack a commit that a Load has seen, and no poll.
+	if n.Keys == nil || evicted || n.Started != p.started {
 		p.history.restart(n.Record)
 	} else {
 		p.history.advance(n.Record, n.Keys)
 	}
+	p.started = n.Started
 	if m != nil && n.Leader == id && p.view.leader != id {
 		p.active = time.Now()
 	}

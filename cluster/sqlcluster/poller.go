@@ -36,6 +36,7 @@ type poller struct {
 	active   time.Time     // when this process last swapped, or came to lead
 	promised time.Duration // the interval that the last heartbeat has announced
 
+	started float64 // tells apart the servers that have answered
 	history history
 	view    view
 }

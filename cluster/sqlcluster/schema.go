@@ -65,10 +65,13 @@ func (d *database) prepare(ctx context.Context, conn *sql.Conn) error {
 			return err
 		}
 	}
+	// ON CONFLICT alone would wait for whoever is changing the row.
 	_, err = conn.ExecContext(ctx, d.expand(`WITH
 		v AS (INSERT INTO @version SELECT `+schemaVersion+`, `+schemaVersion+` WHERE NOT EXISTS (SELECT FROM @version) ON CONFLICT DO NOTHING),
-		f AS (INSERT INTO @fleets (fleet, rev, tag, leader, leaves) VALUES ($1, 0, $2, '', 0) ON CONFLICT DO NOTHING RETURNING 'members'::text),
-		h AS (INSERT INTO @heads (fleet, rev, tag) VALUES ($1, 0, $2) ON CONFLICT DO NOTHING RETURNING 'record'::text),
+		f AS (INSERT INTO @fleets (fleet, rev, tag, leader, leaves) SELECT $1::text, 0, $2::text, '', 0
+			WHERE NOT EXISTS (SELECT FROM @fleets WHERE fleet = $1) ON CONFLICT DO NOTHING RETURNING 'members'::text),
+		h AS (INSERT INTO @heads (fleet, rev, tag) SELECT $1, 0, $2
+			WHERE NOT EXISTS (SELECT FROM @heads WHERE fleet = $1) ON CONFLICT DO NOTHING RETURNING 'record'::text),
 		made (topic) AS (TABLE f UNION ALL TABLE h),
 		stale AS (DELETE FROM @changes WHERE fleet = $1 AND topic IN (TABLE made) AND rev > 0)
 		INSERT INTO @changes (fleet, topic, rev, tag, names) SELECT $1, topic, 0, $2, '{}' FROM made

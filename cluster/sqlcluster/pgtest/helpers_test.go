@@ -26,8 +26,7 @@ func quick() sqlcluster.Config {
 	return sqlcluster.Config{Name: unique(), Heartbeat: 200 * time.Millisecond, Evict: 2500 * time.Millisecond}
 }
 
-// still is the Config of a new fleet in which nobody falls silent. A few seconds after their last swap, its members do nothing by
-// themselves.
+// still is the Config of a new fleet in which nobody falls silent. Its members poll by themselves only after a swap, or as the leader.
 func still() sqlcluster.Config { return sqlcluster.Config{Name: unique(), Heartbeat: time.Hour} }
 
 func must(t *testing.T, err error) {
@@ -125,12 +124,17 @@ type member struct {
 	stop context.CancelFunc // ends its heartbeats
 }
 
-// join returns once f is a member, whose key is "member/" and its ID.
+// start has f join. Its key is "member/" and its ID.
+func start(t *testing.T, f *sqlcluster.Fleet, id cluster.MemberID) member {
+	ctx, stop := context.WithCancel(t.Context())
+	return member{f, f.Join(ctx, id, []string{"member/" + string(id)}), stop}
+}
+
+// join returns once f is a member.
 func join(t *testing.T, f *sqlcluster.Fleet, id cluster.MemberID) member {
 	t.Helper()
-	ctx, stop := context.WithCancel(t.Context())
-	m := member{f, f.Join(ctx, id, []string{"member/" + string(id)}), stop}
-	_, err := m.Members(ctx)
+	m := start(t, f, id)
+	_, err := m.Members(t.Context())
 	must(t, err)
 	return m
 }

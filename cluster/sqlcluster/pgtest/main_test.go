@@ -79,7 +79,9 @@ func open(t *testing.T, driver, url string) *sql.DB {
 	return db
 }
 
-func urlOf(user, addr string) string { return "postgres://" + user + "@" + addr + "/postgres?sslmode=disable" }
+func urlOf(user, addr string) string {
+	return "postgres://" + user + "@" + addr + "/postgres?sslmode=disable"
+}
 
 // ownServer starts a server that the test may stop.
 func ownServer(t *testing.T) *localpg.Server {
@@ -143,6 +145,7 @@ type wire struct {
 	addr string
 
 	mu     sync.Mutex
+	to     string
 	cut    bool
 	silent chan struct{} // while it is not nil, bytes wait for it to be closed
 	conns  []net.Conn
@@ -150,7 +153,7 @@ type wire struct {
 
 func newWire(t *testing.T) *wire {
 	l := proctest.Listen(t)
-	w := &wire{addr: l.Addr().String()}
+	w := &wire{addr: l.Addr().String(), to: shared.Addr()}
 	t.Cleanup(func() { w.setCut(true) })
 	go func() {
 		for {
@@ -171,7 +174,7 @@ func (w *wire) connect(client net.Conn) {
 		client.Close()
 		return
 	}
-	server, err := net.Dial("tcp", shared.Addr())
+	server, err := net.Dial("tcp", w.to)
 	if err != nil {
 		client.Close()
 		return
@@ -196,6 +199,13 @@ func (w *wire) carry(from, to net.Conn) {
 			return
 		}
 	}
+}
+
+// lead has new connections go to another server.
+func (w *wire) lead(to string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.to = to
 }
 
 // setCut ends all connections and refuses new ones, or accepts them again.

@@ -47,7 +47,6 @@ func TestRestartOfTheDatabase(t *testing.T) {
 	for _, driver := range []string{"pgx", "postgres"} {
 		t.Run(driver, func(t *testing.T) {
 			db := open(t, driver, server.URL())
-			db.SetMaxIdleConns(2)
 			trackingtest.TestRestart(t, func(t *testing.T) (tracking.Store, func() tracking.Store) {
 				f := sqlcluster.New(db, quick())
 				return f.Record(), func() tracking.Store {

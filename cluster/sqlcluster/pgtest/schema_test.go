@@ -1,0 +1,143 @@
+package pgtest
+
+import (
+	"errors"
+	"io/fs"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/leaderlast/leaderlast/cluster/sqlcluster"
+)
+
+func TestConcurrentFirstStarts(t *testing.T) {
+	eachDriver(t, func(t *testing.T, driver string) {
+		db, c := open(t, driver, shared.URL()), still()
+		c.Schema = unique()
+		var wg sync.WaitGroup
+		for range 6 {
+			wg.Go(func() { wantValue(t, sqlcluster.New(db, c), "k", "") })
+		}
+		wg.Wait()
+	})
+}
+
+func TestOddNames(t *testing.T) {
+	eachDriver(t, func(t *testing.T, driver string) {
+		c := still()
+		c.Schema = unique() + ` "Ü"; --'$1 $$ @ \ %s.`
+		c.Name = c.Schema
+		busy(t, join(t, sqlcluster.New(open(t, driver, shared.URL()), c), "a"))
+		must(t, admin.QueryRow(`SELECT true FROM pg_namespace WHERE nspname = $1`, c.Schema).Scan(new(bool)))
+	})
+}
+
+func TestTwoFleetsStayApart(t *testing.T) {
+	begin(t)
+	c := still()
+	c.Readers = 1
+	one := join(t, sqlcluster.New(admin, c), "a")
+	c.Name = unique()
+	two := join(t, sqlcluster.New(admin, c), "a")
+	write(t, two.Fleet, "member/a", "two")
+	since := place(t, two.Fleet)
+
+	write(t, one.Fleet, "member/a", "one")
+	join(t, sqlcluster.New(admin, c), "b")
+	one.wantView(t, "a*")
+	d := put(t, one.Fleet, []byte("archive"))
+	if _, _, err := two.Archives().Open(t.Context(), d); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("Open of another fleet's archive = %v", err)
+	}
+	put(t, two.Fleet, []byte("archive"))
+	openArchive(t, one.Fleet, d)
+	must(t, one.Archives().Delete(t.Context(), d))
+	openArchive(t, two.Fleet, d)
+	one.stop()
+	must(t, one.Leave(t.Context(), "a"))
+
+	two.wantView(t, "a* b")
+	wantValue(t, two.Fleet, "member/a", "two")
+	if place(t, two.Fleet) != since {
+		t.Error("another fleet has moved the place")
+	}
+}
+
+func TestGrants(t *testing.T) {
+	eachDriver(t, func(t *testing.T, driver string) {
+		c, role := still(), unique()
+		c.Schema = unique()
+		execute(t, `CREATE ROLE `+role+` LOGIN`)
+		db := open(t, driver, urlOf(role, shared.Addr()))
+		// grant wants an error that has a statement, and runs that.
+		grant := func(statement string) {
+			t.Helper()
+			_, _, err := sqlcluster.New(db, c).Record().Load(t.Context(), "k")
+			wantError(t, err, statement)
+			execute(t, strings.ReplaceAll(statement, "<role>", role))
+		}
+		grant(`CREATE SCHEMA "` + c.Schema + `" AUTHORIZATION <role>`)
+		wantValue(t, sqlcluster.New(db, c), "k", "")
+
+		c.Schema = unique()
+		execute(t, `CREATE SCHEMA `+c.Schema)
+		grant(`GRANT USAGE, CREATE ON SCHEMA "` + c.Schema + `" TO <role>`)
+		wantValue(t, sqlcluster.New(db, c), "k", "")
+
+		c.Schema = unique()
+		wantValue(t, sqlcluster.New(admin, c), "k", "")
+		c.Name = unique()
+		grant(`GRANT USAGE ON SCHEMA "` + c.Schema + `" TO <role>`)
+		grant(`GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA "` + c.Schema + `" TO <role>`)
+		a := join(t, sqlcluster.New(db, c), "a")
+		busy(t, a)
+		must(t, a.Archives().Delete(t.Context(), put(t, a.Fleet, []byte("archive"))))
+	})
+}
+
+func TestDroppedTablesAreMadeAgain(t *testing.T) {
+	eachDriver(t, func(t *testing.T, driver string) {
+		c := still()
+		c.Schema = unique()
+		a := join(t, sqlcluster.New(open(t, driver, shared.URL()), c), "a")
+		for _, drop := range []string{"DROP SCHEMA @ CASCADE", "DROP TABLE @.upgrade_record", "TRUNCATE @.upgrade_record, @.upgrade_heads"} {
+			write(t, a.Fleet, "k", "value")
+			since := place(t, a.Fleet)
+			until(t, func() error { // it may be the victim of a deadlock with a heartbeat
+				_, err := admin.Exec(strings.ReplaceAll(drop, "@", c.Schema))
+				return err
+			})
+			wantValue(t, a.Fleet, "k", "")
+			a.wantView(t, "a*")
+			wantChanged(t, a.Fleet, since, "any")
+		}
+	})
+}
+
+func TestTablesOfALaterVersion(t *testing.T) {
+	begin(t)
+	c := still()
+	c.Schema = unique()
+	running := sqlcluster.New(admin, c)
+	rev := write(t, running, "k", "value")
+	execute(t, `UPDATE `+c.Schema+`.upgrade_version SET version = 2; ALTER TABLE `+c.Schema+`.upgrade_members ADD zone text`)
+	wantValue(t, join(t, sqlcluster.New(admin, c), "a").Fleet, "k", "value")
+
+	execute(t, `UPDATE `+c.Schema+`.upgrade_version SET version = 3, needs = 2`)
+	for _, f := range []*sqlcluster.Fleet{running, sqlcluster.New(admin, c)} {
+		_, err := f.Record().Swap(t.Context(), "k", rev, nil)
+		wantError(t, err, c.Schema, "version 3", "newer program")
+	}
+	execute(t, `UPDATE `+c.Schema+`.upgrade_version SET needs = 1`)
+	wantValue(t, running, "k", "value")
+}
+
+// Two clients prepare the same statement on the one connection that PgBouncer has.
+func TestErrorNamesTheOptionForPgBouncer(t *testing.T) {
+	begin(t)
+	url, c := urlOf("postgres", bouncer(t, 1)), still()
+	wantValue(t, sqlcluster.New(open(t, "pgx", url), c), "k", "")
+	if _, _, err := sqlcluster.New(open(t, "pgx", url), c).Record().Load(t.Context(), "k"); err != nil { // since 1.24 it copes by itself
+		wantError(t, err, "default_query_exec_mode=exec")
+	}
+}

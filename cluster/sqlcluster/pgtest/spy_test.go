@@ -1,0 +1,154 @@
+package pgtest
+
+import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/lib/pq"
+)
+
+// A spy is a pool on the shared server that counts what passes, and can interfere.
+type spy struct {
+	driver.Connector
+	db *sql.DB
+
+	mu          sync.Mutex
+	connections int
+	statements  []string
+	received    int                                        // bytes of values
+	intercept   func(text string, send func() error) error // nil to send all
+}
+
+func newSpy(t *testing.T) *spy {
+	connector, err := pq.NewConnector(shared.URL())
+	must(t, err)
+	s := &spy{Connector: connector}
+	s.db = sql.OpenDB(s)
+	s.db.SetMaxIdleConns(10)
+	t.Cleanup(func() { s.db.Close() })
+	return s
+}
+
+// Parts of the statements that tests interfere with.
+const (
+	swapping = "found AS"
+	entering = "entered AS"
+	polling  = "'Duty'"
+)
+
+// once has around called for the next statement with that part. It decides when the statement is sent, and what its error is.
+func (s *spy) once(part string, around func(send func() error) error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var first sync.Once
+	s.intercept = func(text string, send func() error) error {
+		f := func(send func() error) error { return send() }
+		if strings.Contains(text, part) {
+			first.Do(func() { f = around })
+		}
+		return f(send)
+	}
+}
+
+// hold keeps the next statement with that part back until release is called. arrived is closed when it has come.
+func (s *spy) hold(t *testing.T, part string) (arrived chan struct{}, release func()) {
+	arrived, released := make(chan struct{}), make(chan struct{})
+	s.once(part, func(send func() error) error {
+		close(arrived)
+		<-released
+		return send()
+	})
+	release = sync.OnceFunc(func() { close(released) })
+	t.Cleanup(release)
+	return arrived, release
+}
+
+// take returns what has passed since the last call.
+func (s *spy) take() (statements []string, received int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	statements, received = s.statements, s.received
+	s.statements, s.received = nil, 0
+	return statements, received
+}
+
+func (s *spy) Connect(ctx context.Context) (driver.Conn, error) {
+	conn, err := s.Connector.Connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.connections++
+	return spyConn{conn, s}, nil
+}
+
+func (s *spy) pass(text string, send func() error) error {
+	s.mu.Lock()
+	s.statements = append(s.statements, text)
+	intercept := s.intercept
+	s.mu.Unlock()
+	if intercept == nil {
+		return send()
+	}
+	return intercept(text, send)
+}
+
+type spyConn struct {
+	driver.Conn
+	spy *spy
+}
+
+func (c spyConn) ExecContext(ctx context.Context, text string, args []driver.NamedValue) (result driver.Result, err error) {
+	err = c.spy.pass(text, func() (err error) {
+		result, err = c.Conn.(driver.ExecerContext).ExecContext(ctx, text, args)
+		return err
+	})
+	return result, err
+}
+
+// QueryContext reads the answer ahead, so that the statement has committed when send returns.
+func (c spyConn) QueryContext(ctx context.Context, text string, args []driver.NamedValue) (driver.Rows, error) {
+	var row spyRow
+	err := c.spy.pass(text, func() error {
+		rows, err := c.Conn.(driver.QueryerContext).QueryContext(ctx, text, args)
+		if err != nil {
+			return err
+		}
+		row.columns = rows.Columns()
+		row.values = make([]driver.Value, len(row.columns))
+		row.err = rows.Next(row.values)
+		c.spy.mu.Lock()
+		for i, value := range row.values {
+			switch value := value.(type) {
+			case string:
+				c.spy.received += len(value)
+			case []byte:
+				c.spy.received += len(value)
+				row.values[i] = append([]byte{}, value...)
+			}
+		}
+		c.spy.mu.Unlock()
+		return rows.Close()
+	})
+	return &row, err
+}
+
+// A spyRow is an answer of at most one row, which is all that is ever read.
+type spyRow struct {
+	columns []string
+	values  []driver.Value
+	err     error
+}
+
+func (r *spyRow) Columns() []string { return r.columns }
+func (r *spyRow) Close() error      { return nil }
+
+func (r *spyRow) Next(into []driver.Value) error {
+	copy(into, r.values)
+	return r.err
+}
