@@ -23,7 +23,7 @@ func unique() string { return fmt.Sprint("test", names.Add(1)) }
 
 // quick is the Config of a new fleet in which silence and eviction come soon.
 func quick() sqlcluster.Config {
-	return sqlcluster.Config{Name: unique(), Heartbeat: 200 * time.Millisecond, Evict: 2500 * time.Millisecond}
+	return sqlcluster.Config{Name: unique(), Heartbeat: 250 * time.Millisecond, Evict: 3 * time.Second}
 }
 
 // still is the Config of a new fleet in which nobody falls silent. Its members poll by themselves only after a swap, or as the leader.

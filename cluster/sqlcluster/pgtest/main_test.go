@@ -44,7 +44,8 @@ func run(m *testing.M) (err error) {
 			return err
 		}
 		defer admin.Close()
-		admin.SetMaxIdleConns(20)
+		admin.SetMaxOpenConns(8)
+		admin.SetMaxIdleConns(8)
 	} else if !errors.Is(err, exec.ErrNotFound) {
 		return err
 	}
@@ -81,15 +82,6 @@ func open(t *testing.T, driver, url string) *sql.DB {
 
 func urlOf(user, addr string) string {
 	return "postgres://" + user + "@" + addr + "/postgres?sslmode=disable"
-}
-
-// ownServer starts a server that the test may stop.
-func ownServer(t *testing.T) *localpg.Server {
-	t.Helper()
-	s, err := localpg.Start(t.Context(), "")
-	must(t, err)
-	t.Cleanup(func() { must(t, s.Close()) })
-	return s
 }
 
 // bouncer starts a PgBouncer in transaction mode before the shared server, and returns its address. It hands out its connections

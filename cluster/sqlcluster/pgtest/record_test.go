@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/cluster/sqlcluster"
+	"github.com/leaderlast/leaderlast/internal/localpg"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -81,9 +82,9 @@ func TestSwapWhoseAnswerIsLost(t *testing.T) {
 	}
 }
 
-func TestFailoverThatLosesCommits(t *testing.T) {
-	begin(t)
-	primary, c := ownServer(t), still()
+// testFailover has a replica take over that lacks the last commits.
+func testFailover(t *testing.T, primary *localpg.Server) {
+	c := still()
 	pgx, pq := open(t, "pgx", primary.URL()), open(t, "postgres", primary.URL())
 	a, b := join(t, sqlcluster.New(pgx, c), "a"), join(t, sqlcluster.New(pq, c), "b")
 	kept := write(t, a.Fleet, "k", "kept")
@@ -96,6 +97,18 @@ func TestFailoverThatLosesCommits(t *testing.T) {
 		_, _, err = standby.Record().Load(t.Context(), "k")
 		wantError(t, err, "standby", "primary")
 	}
+	// A pool that has worked comes to lead to the standby, and then to the primary again.
+	w := newWire(t)
+	w.lead(primary.Addr())
+	moved := sqlcluster.New(open(t, "pgx", urlOf("postgres", w.addr)), c)
+	wantValue(t, moved, "k", "kept")
+	w.lead(replica.Addr())
+	w.setCut(true)
+	w.setCut(false)
+	_, _, err = moved.Record().Load(t.Context(), "k")
+	wantError(t, err, "standby")
+	w.lead(primary.Addr()) // connections to the standby stay open
+	wantValue(t, moved, "k", "kept")
 	must(t, replica.Stop())
 
 	reader := sqlcluster.New(pq, c) // sees a commit that is lost, but does not poll after it
@@ -126,20 +139,4 @@ func TestFailoverThatLosesCommits(t *testing.T) {
 	join(t, sqlcluster.New(pgx, c), "other") // the counter of the membership is what b has seen
 	b.wantView(t, "a* b late other")
 	wantChanged(t, b.Fleet, since, "any")
-
-	// A pool that has worked, and comes to lead to a standby.
-	next, err := replica.Replica(t.Context())
-	must(t, err)
-	defer next.Close()
-	w := newWire(t)
-	w.lead(replica.Addr())
-	moved := sqlcluster.New(open(t, "pgx", urlOf("postgres", w.addr)), c)
-	wantValue(t, moved, "k", "new")
-	w.lead(next.Addr())
-	w.setCut(true)
-	w.setCut(false)
-	_, _, err = moved.Record().Load(t.Context(), "k")
-	wantError(t, err, "standby")
-	w.lead(replica.Addr()) // connections to the standby stay open
-	wantValue(t, moved, "k", "new")
 }

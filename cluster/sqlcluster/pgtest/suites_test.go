@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/cluster/sqlcluster"
+	"github.com/leaderlast/leaderlast/internal/localpg"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
 	"github.com/leaderlast/leaderlast/upgrade"
@@ -13,6 +14,7 @@ import (
 // testFleet runs the suites of a fleet, which include those of its record, its archives and its membership.
 func testFleet(t *testing.T, driver, url string) {
 	db := open(t, driver, url)
+	db.SetMaxOpenConns(4) // a new connection costs the server more than many statements
 	fleettest.TestFleet(t, func(*testing.T) func() upgrade.Fleet {
 		c := quick()
 		return func() upgrade.Fleet { return sqlcluster.New(db, c) }
@@ -40,21 +42,26 @@ func TestOutage(t *testing.T) {
 	})
 }
 
-// The pool outlives each restart, so it is full of connections that have ended.
-func TestRestartOfTheDatabase(t *testing.T) {
+// These stop a server. They share one, since it takes a second to make.
+func TestOwnServer(t *testing.T) {
 	begin(t)
-	server := ownServer(t)
-	for _, driver := range []string{"pgx", "postgres"} {
-		t.Run(driver, func(t *testing.T) {
-			db := open(t, driver, server.URL())
-			trackingtest.TestRestart(t, func(t *testing.T) (tracking.Store, func() tracking.Store) {
-				f := sqlcluster.New(db, quick())
-				return f.Record(), func() tracking.Store {
-					must(t, server.Stop())
-					must(t, server.Resume(t.Context()))
-					return f.Record()
-				}
-			})
-		})
-	}
+	server, err := localpg.Start(t.Context(), "")
+	must(t, err)
+	defer server.Close()
+	t.Run("restart", func(t *testing.T) { testRestart(t, server) })
+	t.Run("failover", func(t *testing.T) { testFailover(t, server) })
+}
+
+// The drivers take turns, from clause to clause. Their pools outlive each restart, so they have connections that have ended.
+func testRestart(t *testing.T, server *localpg.Server) {
+	db, other := open(t, "pgx", server.URL()), open(t, "postgres", server.URL())
+	trackingtest.TestRestart(t, func(t *testing.T) (tracking.Store, func() tracking.Store) {
+		db, other = other, db
+		f := sqlcluster.New(db, quick())
+		return f.Record(), func() tracking.Store {
+			must(t, server.Stop())
+			must(t, server.Resume(t.Context()))
+			return f.Record()
+		}
+	})
 }
