@@ -1,5 +1,7 @@
 package tracking
 
+import "time"
+
 // A FleetState is what members that come and go have to know beyond one run. It is passed on from
 // run to run, and is zero in any other cluster.
 type FleetState struct {
@@ -22,8 +24,9 @@ type FleetState struct {
 	// Trail has a random mark of each of the last swaps of the run, the latest last. A member that
 	// misses a mark which it has seen knows that commits were lost, and says so in Halted. Nobody
 	// restarts then, until an operator resumes.
-	Trail  []string `json:"trail,omitempty"`
-	Halted string   `json:"halted,omitempty"`
+	Trail    []string  `json:"trail,omitempty"`
+	Halted   string    `json:"halted,omitempty"`
+	HaltedAt time.Time `json:"halted_at,omitzero"`
 
 	Extra Extra `json:"-"`
 }

@@ -57,7 +57,7 @@ func (o *Orchestrator) resumeFleet(ctx context.Context, opt PauseOptions) (halte
 			return nil, nil
 		}
 		r := v.Draft()
-		r.Fleet.Halted = ""
+		r.Fleet.Halted, r.Fleet.HaltedAt = "", time.Time{}
 		r.Add(v.Now, "", "fleet.resumed", "resumed after lost commits"+decide.By(opt.By))
 		return &r, nil
 	})

@@ -117,7 +117,7 @@ type FeedDownload struct {
 // A Notice tells of something that is not the end of a run.
 type Notice struct {
 	ID      string    `json:"id"`   // the same if it is sent again, also by another member
-	Type    string    `json:"type"` // release.available, release.withdrawn, feed.failing, auto.stopped or bake.alarm
+	Type    string    `json:"type"` // release.available, release.withdrawn, feed.failing, auto.stopped, bake.alarm or fleet.outdated
 	Product string    `json:"product"`
 	Version string    `json:"version,omitempty"` // that it is about
 	Reason  string    `json:"reason,omitempty"`  // CamelCase

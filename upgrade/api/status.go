@@ -43,6 +43,17 @@ type Status struct {
 
 	// Feed is nil if the member asked follows none.
 	Feed *StatusFeed `json:"feed,omitempty"`
+
+	// Fleet is nil unless members come and go.
+	Fleet *StatusFleet `json:"fleet,omitempty"`
+}
+
+// StatusFleet is what holds for a fleet beyond one run.
+type StatusFleet struct {
+	Target       string   `json:"target"`        // version that late members catch up to; "" until a run has finished
+	Oldest       string   `json:"oldest"`        // version that can still use the shared data; "" if any can
+	MinAvailable int      `json:"min_available"` // members that must serve while another one restarts
+	CatchingUp   []string `json:"catching_up"`   // members that do so now
 }
 
 // StatusRollback says where a rollback would go, by what the members run and keep. A member in

@@ -995,6 +995,14 @@ components:
             retired: { type: integer }
         program_path: { type: string }
         feed: { $ref: "#/components/schemas/Feed" }
+        fleet:
+          type: object
+          description: Only where members come and go
+          properties:
+            target: { type: string, description: Version that late members catch up to; empty until a run has finished }
+            oldest: { type: string, description: Version that can still use the shared data; empty if any can }
+            min_available: { type: integer, description: Members that must serve while another one restarts }
+            catching_up: { $ref: "#/components/schemas/Texts" }
     Run:
       type: [object, "null"]
       required: [id, kind, from, to]
@@ -1084,6 +1092,7 @@ components:
         no_answer: { type: string, description: Why it does not answer }
         certificate_until: { type: string, format: date-time, description: "When its certificate ends, if it should have been renewed" }
         expected_version: { type: string, description: "What the last run left, if the member runs another version" }
+        behind: { type: string, description: Why a member of a fleet has not caught up by itself }
         at_path: { type: string, description: "other or none: what lies in place of the program that runs" }
         previous_revoked: { $ref: "#/components/schemas/Texts" }
         bake: { $ref: "#/components/schemas/Bake" }

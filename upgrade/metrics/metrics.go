@@ -118,6 +118,7 @@ func (m *collector) Collect(to chan<- prometheus.Metric) {
 		moment(m.started, r.Started)
 		moment(m.ended, r.Ended)
 	}
+	moment(m.waiting, r.Fleet.HaltedAt, reasons.CommitsLost)
 	if r.Status == tracking.Working {
 		m.collectTurns(r, moment)
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
@@ -22,7 +23,7 @@ Pausing an upgrade that is paused is fine, and changes nothing.`)
 func (t *tree) resume() *cobra.Command {
 	cmd := leaf("resume", "Let a paused upgrade go on",
 		`Let members begin again after "pause". Resuming an upgrade that is not paused is
-fine, and changes nothing.`)
+fine, and changes nothing. It also lets a fleet go on whose database has lost commits.`)
 	cmd.RunE = t.verb(true, runResume)
 	return cmd
 }
@@ -64,6 +65,9 @@ func runResume(ctx context.Context, s *session, args []string) error {
 	if now, err := c.Status(ctx); err == nil && now.Run != nil {
 		fields["run"] = now.Run.ID
 		text = "run " + term.ShortRun(now.Run.ID) + " goes on"
+		if now.Fleet != nil && (now.Status != string(tracking.Working) || now.Paused != nil) {
+			text = "the fleet is not halted any more"
+		}
 	}
 	s.reporter.done(step{"resumed", text, fields})
 	s.stay(func(v term.View) []string { return []string{"Watch it:  " + v.Hint("status", "--watch")} })

@@ -98,7 +98,7 @@ func watchStatus(ctx context.Context, s *session, args []string) error {
 	s.ended(status)
 	s.stay(func(v term.View) []string { return statusText(v, status) })
 	code := stateCode(status)
-	if code == CodeDrift && !flagBool(s.cmd, "exit-code") { // a watch says how the run ended
+	if (code == CodeDrift || code == CodePaused) && !flagBool(s.cmd, "exit-code") { // a watch says how the run ended
 		if code = CodeOK; ended(status) {
 			code = endCode(status)
 		}
@@ -112,6 +112,8 @@ func watchStatus(ctx context.Context, s *session, args []string) error {
 // stateCode is the exit code that a state has for status --exit-code.
 func stateCode(s api.Status) int {
 	switch {
+	case halted(s):
+		return CodePaused
 	case (idle(s) || s.Status == string(tracking.Finished)) && drifts(s):
 		return CodeDrift
 	case ended(s):

@@ -30,7 +30,7 @@ func driftText(s api.Status) []string {
 			who = "the server"
 		}
 		if version := expected(s, m); version != "" {
-			all = append(all, who+" runs "+versionOf(m)+", another version than the last run left ("+term.Clean(version)+").")
+			all = append(all, who+" runs "+versionOf(m)+", another version than the last run left ("+term.Clean(version)+")."+catchUpText(s, m))
 		}
 	}
 	return all

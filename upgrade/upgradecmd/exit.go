@@ -33,7 +33,7 @@ const (
 	CodeStaged  = 20 // staging or staged
 	CodeWorking = 21
 	CodeWaiting = 22 // working, and a gate holds it
-	CodePaused  = 23 // working, and somebody holds it
+	CodePaused  = 23 // working, and somebody holds it; or a fleet is halted
 	CodeStalled = 24 // working, and a member does not answer that it waits for
 	CodeDrift   = 25 // none or finished, and a member runs another version than the last run left
 

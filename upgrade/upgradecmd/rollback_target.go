@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
@@ -51,7 +52,7 @@ func rollbackWords(s api.Status) []string {
 	if further(s) {
 		words = append(words, "--to", s.Rollback.To)
 	}
-	if s.Rollback != nil && len(s.Rollback.Members) > 0 {
+	if s.Rollback != nil && len(s.Rollback.Members) > 0 && s.Fleet == nil {
 		for _, id := range s.Rollback.Cannot {
 			words = append(words, "--forget", id)
 		}
@@ -112,6 +113,14 @@ func (s *session) foreseenRefusal(before api.Status) error {
 	if way.To == "" {
 		no.Message = "there is nothing to go back to: no member keeps a version that ran on all of them before"
 		return s.advise(no)
+	}
+	if f := before.Fleet; f != nil {
+		if order, ok := version.Compare(way.To, f.Oldest); ok && order < 0 {
+			no.Reason, no.Remedy = reasons.DataNotReadable, "build a newer release instead, and install that"
+			no.Message = term.Clean(way.To) + " cannot read the shared data any more, says " + term.Clean(f.Oldest)
+			return no
+		}
+		return nil // the server leaves out those that keep nothing
 	}
 	var why []string
 	for _, m := range before.Members {

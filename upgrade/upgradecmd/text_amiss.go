@@ -17,7 +17,7 @@ func amiss(s api.Status) []string {
 			who = "the server"
 		}
 		switch {
-		case givenUp(s, m):
+		case givenUp(s, m), !m.Healthy && s.Fleet != nil && (s.Run == nil || m.Version != s.Run.To): // the latter was passed over
 		case !m.Healthy && !alone(s) && m.Certificate != nil && m.Certificate.Before(time.Now()):
 			all = append(all, who+" does not answer: its certificate has expired. Renew it, and restart the server there.")
 		case !m.Healthy && !alone(s):

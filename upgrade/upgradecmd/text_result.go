@@ -107,9 +107,12 @@ func finishedText(v term.View, s api.Status) []string {
 	if s.Run != nil && len(s.Run.Forgotten) > 0 {
 		text += ", without " + term.Clean(strings.Join(s.Run.Forgotten, " "))
 	}
-	text += "."
+	text += "." + passedOverText(s)
 	if away := elsewhere(s); len(away) > 0 {
 		lines := []string{v.Sign(isRollback(s.Run) && !leftOver(s), text+" Not everywhere: "+strings.Join(away, ", ")+".")}
+		if s.Fleet != nil {
+			return slices.Concat(lines, driftLines(v, s), amissLines(v, s, "  "))
+		}
 		lines = append(append(lines, amissLines(v, s, "  ")...), "  Bring all to one version:  "+v.Hint("FILE"))
 		if may(s, "rollback") || takesAlong(s) {
 			lines = append(lines, "  Or go back:                "+v.Hint(rollbackWords(s)...))

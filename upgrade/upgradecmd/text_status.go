@@ -34,7 +34,9 @@ func runText(v term.View, s api.Status) []string {
 	if s.Run == nil || idle(s) && goesBack(s) == nil {
 		lines = append(lines, "No upgrade is staged or running. "+runningText(s)+".")
 		lines = append(lines, memberNotes(v, s)...)
-		lines = append(lines, driftLines(v, s)...)
+		if lines = append(lines, driftLines(v, s)...); halted(s) {
+			lines = append(lines, waitingLines(v, s)...)
+		}
 		if kept := keptPhrase(s); kept != "" && (may(s, "rollback") || may(s, "commit")) {
 			lines = append(lines, "Not committed: "+kept+".")
 			if len(down(s)) == 0 { // else both would be refused
@@ -417,6 +419,8 @@ func nextPlain(v term.View, s api.Status) (lines []string) {
 	}
 	defer func() { lines = append(lines, hung...) }()
 	switch {
+	case halted(s):
+		lines = append(lines, "next  "+v.Hint("resume"))
 	case s.Status == string(tracking.Failed) && endCode(s) != CodeCancelled:
 		for _, next := range nextCommands(v, s, down(s)) {
 			lines = append(lines, "next  "+next[0])

@@ -1,9 +1,9 @@
 package decide
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/version"
@@ -127,7 +127,7 @@ func Needed(r tracking.Run) []string {
 
 // Halt notes in r that the record has lost commits, as the local member has found.
 func (v View) Halt(r *tracking.Run) {
-	r.Fleet.Halted = fmt.Sprintf("the record has lost commits, as %s found at %s", v.Self, v.Now.Format(time.RFC3339))
+	r.Fleet.Halted, r.Fleet.HaltedAt = "the record has lost commits, as "+cmp.Or(v.Self, "a member")+" has found", v.Now
 	r.Add(v.Now, v.Self, "fleet.halted", "the record has lost commits; nobody restarts until an operator resumes")
 }
 
@@ -136,14 +136,17 @@ func (v View) halted() *tracking.Waiting {
 	if v.Run.Fleet.Halted == "" {
 		return nil
 	}
-	w := &tracking.Waiting{
-		Reason: reasons.CommitsLost, Since: v.Now, Message: v.Run.Fleet.Halted + "; nobody is upgraded or catches up",
+	return &tracking.Waiting{
+		Reason: reasons.CommitsLost, Since: v.Run.Fleet.HaltedAt, Message: v.Run.Fleet.Halted + "; nobody is upgraded or catches up",
 		Do: "see that the status shows the run and the versions that you want, and repeat what is missing; then resume",
 	}
-	for _, l := range v.Run.Log {
-		if l.Type == "fleet.halted" {
-			w.Since = l.At
-		}
+}
+
+// StatusFleet is the part of the status that is about a fleet; nil in any other cluster.
+func (v View) StatusFleet() *api.StatusFleet {
+	if !v.Fleet {
+		return nil
 	}
-	return w
+	f := v.Run.Fleet
+	return &api.StatusFleet{Target: f.Target.Version, Oldest: f.Oldest, MinAvailable: v.MinAvailable, CatchingUp: append([]string{}, v.slots()...)}
 }

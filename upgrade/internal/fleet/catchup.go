@@ -64,7 +64,7 @@ func (m *Member) remember(v decide.View) {
 		next.Pinned = state.SetBy
 	}
 	next.Program = running
-	if seen := fmt.Sprint(state.SetBy, " ", state.Oldest, " ", state.Halted); seen != next.Seen && !v.Rewound {
+	if seen := fmt.Sprint(state.SetBy, " ", state.Oldest, " ", state.HaltedAt.Unix()); seen != next.Seen && !v.Rewound {
 		next.Rev, next.Seen = v.Run.Rev, seen
 	}
 	if next == j.Fleet || j.Broken != nil || m.started.Program.Path == "" {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -227,7 +228,7 @@ func TestArchives(t *testing.T) {
 		f.Add("late", "1.0.0")
 		f.Rest(time.Minute)
 		f.Have("a 1.1.0, b 1.1.0, late 1.1.0, offline 1.1.0")
-		if got := fmt.Sprint(site.Asked(".zip")); got != "[a b late]" {
+		if got := fmt.Sprint(slices.Sorted(slices.Values(site.Asked(".zip")))); got != "[a b late]" {
 			t.Errorf("the feed has served the archive to %s", got)
 		}
 	})

@@ -3,6 +3,7 @@ package fleet
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
@@ -18,7 +19,7 @@ func NoWayBack(ctx context.Context, backend Backend, version string, log record.
 		Swapped: func(old, next tracking.Run) { look.add(concerned(old, next)...) },
 	}})
 	err := rec.Update(ctx, rec.ReadRun, func(v decide.View) (*tracking.Run, error) {
-		v.Local.Version = version
+		v.Now, v.Local.Version = time.Now().UTC(), version
 		if s := v.ShareNoWayBack(); s.Do == decide.ActSwap {
 			return &s.Run, nil
 		}

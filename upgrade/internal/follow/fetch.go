@@ -87,6 +87,9 @@ func (x *facts) has(digest string) bool {
 func (f *Follower) request(ctx context.Context, s *survey, r feed.Release, j job) (job, error) {
 	a, _ := r.For(s.platforms)
 	j.ID, j.Version, j.Digest, j.Size, j.Member = rand.Text(), r.Version, string(a.Digest()), a.Size, s.reaches
+	if s.view.Fleet && f.Report().Problem == nil { // the others have not seen the feed that this one has just read
+		j.Member = f.c.Self
+	}
 	if s.has(j.Digest) {
 		j.Run, j.Received = s.run.ID, j.Size
 		return j, nil

@@ -141,7 +141,8 @@ func (s *survey) countMembers() {
 		if r := s.view.Reports[id]; !answered && m.Healthy {
 			a.Version, a.Platform, a.Previous = r.Version, r.Platform, r.Previous
 		}
-		if a.Version != "" {
+		// A member of a fleet that cannot catch up must not keep releases from all others.
+		if late := s.view.Fleet && s.view.Drift(id) != "" && s.view.AnyRuns(s.view.Drift(id)); a.Version != "" && !late {
 			s.versions, s.platforms = append(s.versions, a.Version), append(s.platforms, a.Platform)
 		}
 		s.floor, s.kept = max(s.floor, a.Floor), s.kept || a.Previous != ""
