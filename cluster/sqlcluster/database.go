@@ -9,7 +9,6 @@ import (
 	"io/fs"
 	"math/rand/v2"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/wait"
@@ -17,11 +16,10 @@ import (
 
 // A database runs the statements of one Fleet.
 type database struct {
-	pool     *sql.DB
-	fleet    string
-	schema   string
-	invalid  error       // what is wrong with the arguments of New
-	prepared atomic.Bool // the tables and the fleet's rows were there when last needed
+	pool    *sql.DB
+	fleet   string
+	schema  string
+	invalid error // what is wrong with the arguments of New
 
 	beats lane // for what the poller asks, and changes of the membership
 	work  lane // for the record and the archives
@@ -104,16 +102,22 @@ func (d *database) run(ctx context.Context, l lane, s *statement) error {
 	}
 }
 
-// persist repeats s while its failures are of a kind that passes.
+// persist repeats s while its failures are of a kind that passes. It looks at the tables only after a failure that they may
+// explain, so that a start costs nothing where they exist.
 func (d *database) persist(ctx context.Context, s *statement) error {
-	// Each connection that was idle while the server restarted or failed over fails once.
-	spare, unprepared := d.pool.Stats().Idle+1, 0
+	spare := d.pool.Stats().Idle + 1 // each connection that was idle while the server restarted or failed over fails once
+	suspect, looks := false, 0
 	for try := 0; ; try++ {
 		conn, err := d.pool.Conn(ctx)
 		if err != nil {
 			return err
 		}
-		err = d.attempt(ctx, conn, s)
+		if suspect {
+			err = d.prepare(ctx, conn)
+		}
+		if err == nil {
+			err = conn.QueryRowContext(ctx, d.expand(withHere+s.text), append([]any{d.fleet}, s.args...)...).Scan(s.into...)
+		}
 		code := sqlState(err)
 		unfit := errors.Is(err, errStandby) || code == readOnly
 		if unfit {
@@ -128,10 +132,10 @@ func (d *database) persist(ctx context.Context, s *statement) error {
 			if wait.For(ctx, jitter(time.Millisecond<<min(try, 6))) != nil {
 				return err
 			}
-		case errors.Is(err, sql.ErrNoRows) || code == noTable || code == noSchema || errors.Is(err, errRaced):
-			d.prepared.Store(false)
-			if unprepared++; unprepared > 5 {
-				return err
+		case errors.Is(err, sql.ErrNoRows) || errors.Is(err, errRaced) || code == noTable || code == noSchema,
+			!suspect && strings.HasPrefix(code, accessClass):
+			if suspect, looks = true, looks+1; looks > 5 {
+				return fmt.Errorf("the tables in schema %s keep changing, or rows in them are hidden from the role: %w", quote(d.schema), err)
 			}
 		case unfit || isBroken(err):
 			s.repeated = s.repeated || !unfit
@@ -142,16 +146,6 @@ func (d *database) persist(ctx context.Context, s *statement) error {
 			return d.explain(err)
 		}
 	}
-}
-
-func (d *database) attempt(ctx context.Context, conn *sql.Conn, s *statement) error {
-	if !d.prepared.Load() {
-		if err := d.prepare(ctx, conn); err != nil {
-			return err
-		}
-		d.prepared.Store(true)
-	}
-	return conn.QueryRowContext(ctx, d.expand(withHere+s.text), append([]any{d.fleet}, s.args...)...).Scan(s.into...)
 }
 
 // expand puts the names of the tables into text.

@@ -17,7 +17,7 @@
 //
 // # Tables and grants
 //
-// The first call makes the schema and the tables if they are missing, and so does any later one that finds them gone. That takes
+// Any call that finds the schema or the tables missing makes them, also if they were dropped under a running process. That takes
 // CREATE on the database, or a schema in which the role may create. If they exist, no DDL is run, and this is enough:
 //
 //	GRANT USAGE ON SCHEMA leaderlast TO app;

@@ -24,7 +24,9 @@ const (
 	duplicateStatement   = "42P05"
 	duplicateSchema      = "42P06"
 	duplicateTable       = "42P07"
-	shutdownClass        = "57P"
+
+	accessClass   = "42" // a name or a right is missing
+	shutdownClass = "57P"
 )
 
 var (

@@ -86,8 +86,8 @@ func (p *poller) poll(ctx context.Context, m *membership) (news, error) {
 			'Members', json_build_object('Rev', rev, 'Tag', tag),
 			'All', NOT known.members,
 			'Changed', CASE WHEN tag = $7 THEN NULL
-				WHEN known.members THEN (SELECT json_object_agg(name, (SELECT healthy FROM @members WHERE fleet = $1 AND id = name))
-					FROM (` + namesAfter("members", "$6") + `) changed)
+				WHEN known.members THEN (SELECT json_object_agg(name, healthy)
+					FROM (` + namesAfter("members", "$6") + `) changed LEFT JOIN @members ON fleet = $1 AND id = name)
 				ELSE (SELECT json_object_agg(id, healthy) FROM @members WHERE fleet = $1) END,
 			'Leader', leader,
 			'Leaves', leaves,

@@ -140,8 +140,7 @@ func TestIdleMemberSendsOneStatementPerHeartbeat(t *testing.T) {
 func TestHeartbeatOfALargeFleet(t *testing.T) {
 	begin(t)
 	c, s := quick(), newSpy(t)
-	invent(t, c, 2399)
-	join(t, sqlcluster.New(admin, c), "leader")
+	invent(t, c, 2400)
 	a := join(t, sqlcluster.New(s.db, c), "a")
 	var silentAfter float64
 	must(t, admin.QueryRow(`SELECT extract(epoch FROM silent_after) FROM leaderlast.upgrade_members WHERE fleet = $1 AND id = 'a'`, c.Name).
@@ -157,6 +156,18 @@ func TestHeartbeatOfALargeFleet(t *testing.T) {
 	}
 	if statements, received := s.take(); received > 400*len(statements) {
 		t.Errorf("%d heartbeats have brought %d bytes", len(statements), received)
+	}
+
+	// PostgreSQL compiles a statement that it expects to be costly, which takes seconds. It must not for one who is far behind.
+	execute(t, `INSERT INTO leaderlast.upgrade_changes SELECT $1, topic, -n, 'tag', ARRAY['invented-' || n]
+		FROM generate_series(1, 8192) n, unnest('{record,members}'::text[]) topic`, c.Name)
+	execute(t, `ANALYZE leaderlast.upgrade_changes, leaderlast.upgrade_members`)
+	must(t, a.Sync(t.Context()))
+	statements, _ := s.take()
+	var plan string
+	must(t, admin.QueryRow(`EXPLAIN (FORMAT JSON) `+statements[0], c.Name, "a", 40.0, -8192, "tag", -8192, "tag").Scan(&plan))
+	if strings.Contains(plan, `"JIT"`) {
+		t.Errorf("the heartbeat would be compiled: %.500s", plan)
 	}
 }
 

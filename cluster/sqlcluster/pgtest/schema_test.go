@@ -7,6 +7,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster/sqlcluster"
 )
 
@@ -123,11 +124,11 @@ func TestTablesOfALaterVersion(t *testing.T) {
 	execute(t, `UPDATE `+c.Schema+`.upgrade_version SET version = 2; ALTER TABLE `+c.Schema+`.upgrade_members ADD zone text`)
 	wantValue(t, join(t, sqlcluster.New(admin, c), "a").Fleet, "k", "value")
 
-	execute(t, `UPDATE `+c.Schema+`.upgrade_version SET version = 3, needs = 2`)
-	for _, f := range []*sqlcluster.Fleet{running, sqlcluster.New(admin, c)} {
-		_, err := f.Record().Swap(t.Context(), "k", rev, nil)
-		wantError(t, err, c.Schema, "version 3", "newer program")
-	}
+	execute(t, `UPDATE `+c.Schema+`.upgrade_version SET version = 3, needs = 2; ALTER TABLE `+c.Schema+`.upgrade_readers DROP slot`)
+	_, err := running.Record().Swap(t.Context(), "k", rev, nil)
+	wantError(t, err, c.Schema, "version 3", "newer program")
+	_, _, err = running.Archives().Open(t.Context(), archive.DigestOf(nil))
+	wantError(t, err, c.Schema, "version 3", "newer program")
 	execute(t, `UPDATE `+c.Schema+`.upgrade_version SET needs = 1`)
 	wantValue(t, running, "k", "value")
 }
