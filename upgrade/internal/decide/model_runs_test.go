@@ -126,9 +126,14 @@ func (c modelConfig) String() string {
 	return s
 }
 
-func (c modelConfig) run(t *testing.T, size int) {
+// searched reports whether searches of that size are made in this run of the tests.
+func searched(size int) bool {
 	larger := *modelFlag == "large"
-	if size == large && !larger || size == slow && !larger && !*full || size >= middle && modelRace {
+	return !(size == large && !larger || size == slow && !larger && !*full || size >= middle && modelRace)
+}
+
+func (c modelConfig) run(t *testing.T, size int) {
+	if !searched(size) {
 		return
 	}
 	t.Run(c.String(), func(t *testing.T) {

@@ -1,0 +1,178 @@
+package decide
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// there reports whether p has a process that answers. Nobody can know yet that one which has said goodbye is about to leave.
+func (p server) there() bool { return p.at == running || p.at == ending }
+
+// serving reports whether clients can rely on p.
+func (p server) serving() bool { return p.at == ending || p.at == running && !p.trial && !p.unready }
+
+// count returns for how many servers, other than the one numbered but, is holds.
+func (w *fleetWorld) count(but int, is func(server) bool) (n int) {
+	for k, p := range w.m {
+		if k != but && is(p) {
+			n++
+		}
+	}
+	return n
+}
+
+// setRun is the swap s by member i. It returns the invariant that is broken, if one is.
+func (m *fleetModel) setRun(w *fleetWorld, i int, s fleetStep) string {
+	old, r := m.run(w), &m.runs.all[s.run]
+	bad := m.judgeSwap(w, i, old, r, s)
+	w.run = s.run
+	for k := range m.n {
+		t := r.Turn(memberName(k))
+		if r.Status != tracking.Working || r.Wish == tracking.Cancel || t != nil && t.State == tracking.Accepted {
+			w.m[k].owes = false
+		}
+	}
+	if r.Status != tracking.Working {
+		w.planned = 0
+	}
+	return bad
+}
+
+func (m *fleetModel) judgeSwap(w *fleetWorld, i int, old, r *tracking.Run, s fleetStep) string {
+	owing := slices.IndexFunc(w.m[:], func(p server) bool { return p.owes })
+	halted := old.Fleet.Halted != "" || w.m[i].rewound
+	for _, t := range r.Turns {
+		k, before := memberIndex(t.Member), old.Turn(t.Member)
+		permitted := t.State == tracking.Restarting && (before == nil || before.State != t.State)
+		switch left := w.count(k, server.serving); {
+		case (before == nil || permitted) && halted:
+			return fmt.Sprintf("F7: %s is %s while the fleet is halted", t.Member, t.State)
+		case before == nil && owing >= 0:
+			return fmt.Sprintf("F3: %s gets a turn, and the trial of %s has not ended", t.Member, memberName(owing))
+		case permitted && left < m.min && !m.reports.all[w.m[k].report].unready:
+			return fmt.Sprintf("F2: %s may restart, and %d others serve", t.Member, left)
+		}
+	}
+	switch slots := r.Fleet.CatchingUp; {
+	case len(slots) > MaxCatchingUp:
+		return fmt.Sprintf("F5: %d members have a slot", len(slots))
+	case slices.Contains(slots, memberName(i)) && !slices.Contains(old.Fleet.CatchingUp, memberName(i)):
+		return m.judgeSlot(w, i, "gets a slot")
+	case r.Status == tracking.Finished && old.Status == tracking.Working && owing >= 0:
+		return fmt.Sprintf("F3: the run finishes, and the trial of %s has not ended", memberName(owing))
+	case r.Status == tracking.Finished && old.Status == tracking.Working:
+		return m.judgeFinish(w, r, s.named)
+	case s.fails && !m.mayFail(w, old):
+		return "F4: the run fails for " + r.Reason
+	}
+	return ""
+}
+
+// judgeSlot judges that member i gets a slot, or uses it.
+func (m *fleetModel) judgeSlot(w *fleetWorld, i int, does string) string {
+	// One that puts its program back asks nobody, and may look healthy meanwhile.
+	left := w.count(i, func(p server) bool { return p.there() || p.at == restarting && p.seen && !p.trial })
+	switch r := m.run(w); {
+	case r.Status == tracking.Working:
+		return fmt.Sprintf("F6: %s %s while a run works", memberName(i), does)
+	case r.Fleet.Halted != "" || w.m[i].rewound:
+		return fmt.Sprintf("F7: %s %s while the fleet is halted", memberName(i), does)
+	case left < m.min:
+		return fmt.Sprintf("F2: %s %s, and %d others are there", memberName(i), does, left)
+	}
+	return ""
+}
+
+func (m *fleetModel) judgeCatchUp(w *fleetWorld, i int) string {
+	if !slices.Contains(m.run(w).Fleet.CatchingUp, memberName(i)) {
+		return fmt.Sprintf("F5: %s catches up without a slot", memberName(i))
+	}
+	return m.judgeSlot(w, i, "catches up")
+}
+
+func (m *fleetModel) judgeLeave(w *fleetWorld, i int) string {
+	if w.count(i, func(p server) bool { return p.at == restarting && p.byTurn }) > 0 {
+		return fmt.Sprintf("F1: %s restarts while another member does", memberName(i))
+	}
+	return ""
+}
+
+// namedPassedOver are the members of whom a final line says that they were passed over.
+func (m *fleetModel) namedPassedOver(line string) (mask uint8) {
+	_, passed, _ := strings.Cut(line, "; passed over: ")
+	for i := range m.n {
+		mask |= bit(strings.Contains(passed, memberName(i)+" "), uint8(i))
+	}
+	return mask
+}
+
+func (m *fleetModel) judgeFinish(w *fleetWorld, r *tracking.Run, named uint8) string {
+	target := targetOf(runNumber(r.ID))
+	if r.Fleet.Target.Version != modelDigest[target] {
+		return fmt.Sprintf("F8: the run has finished, and the target is %q", r.Fleet.Target.Version)
+	}
+	for i, p := range w.m[:m.n] {
+		if p.in && p.prog != target && named>>i&1 == 0 {
+			return fmt.Sprintf("F8: the run has finished, and does not say that %s was passed over", memberName(i))
+		}
+	}
+	return ""
+}
+
+// mayFail reports whether there is a cause for the end of r: an operator, a member that had its permission to restart
+// and is lost or not well, or that no member can be spared.
+func (m *fleetModel) mayFail(w *fleetWorld, r *tracking.Run) bool {
+	for _, t := range r.Turns {
+		p := w.m[memberIndex(t.Member)]
+		if t.State == tracking.TurnFailed || (t.State == tracking.Restarting || t.State == tracking.Rejoining) && p.at != running {
+			return true
+		}
+	}
+	return r.Wish == tracking.Cancel || m.sparable(w, r) <= m.min
+}
+
+// sparable counts the members that serve, without those that still have a slot, or have let a turn of theirs run out.
+func (m *fleetModel) sparable(w *fleetWorld, r *tracking.Run) (n int) {
+	for i, p := range w.m[:m.n] {
+		if p.serving() && !slices.Contains(r.Fleet.CatchingUp, memberName(i)) && !slices.Contains(r.Stalled, memberName(i)) {
+			n++
+		}
+	}
+	return n
+}
+
+// judgeRest judges a world in which nothing happens any more, unless the environment does something.
+func (m *fleetModel) judgeRest(w *fleetWorld) string {
+	r := m.run(w)
+	if w.count(-1, server.there) == 0 || r.Fleet.Halted != "" {
+		return ""
+	}
+	if r.Status == tracking.Working {
+		return "F9: the run works, and nothing happens any more"
+	}
+	taken := 0 // slots of members that are silent, until these are evicted
+	for _, id := range r.Fleet.CatchingUp {
+		if p := w.m[memberIndex(id)]; p.there() {
+			return fmt.Sprintf("F9: %s keeps its slot", id)
+		} else if p.in {
+			taken++
+		}
+	}
+	f := r.Fleet
+	for i, p := range w.m[:m.n] {
+		// The first target is the new program, which a rollback undoes from its first turn on.
+		late := f.Target.Version == modelDigest[newProgram] && f.Undone == "" && p.prog == oldProgram ||
+			f.Target.Version == modelDigest[oldProgram] && p.prog == newProgram
+		switch {
+		case !p.there():
+		case p.trial || p.drained || p.prepared:
+			return fmt.Sprintf("F9: %s stays in the middle of a turn or a trial", memberName(i))
+		case late && p.putBack == 0 && taken < MaxCatchingUp && w.count(i, server.there) >= m.min:
+			return fmt.Sprintf("F9: %s does not catch up", memberName(i))
+		}
+	}
+	return ""
+}

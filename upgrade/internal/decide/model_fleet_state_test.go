@@ -1,0 +1,260 @@
+package decide
+
+import (
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// A fleetConfig is what one search of a fleet is about.
+type fleetConfig struct {
+	members int // at first
+	min     int // MinAvailable
+	budget  fleetBudgets
+	checked bool // begin when all members have looked at their machines
+	fixed   bool // the backend cannot hand leadership over
+	late    int  // begin after a finished run, which so many members have missed
+
+	next func(View) Step // in place of Next
+	only string          // the only invariant that is looked at; "" for all
+}
+
+// fleetBudgets are how often the environment may still do something.
+type fleetBudgets struct {
+	join, goodbye, crash, freeze uint8
+	slow                         uint8 // a time limit is over although members could move
+	ill                          uint8 // a new program does not get ready
+	unready                      uint8 // any other program stops being ready
+	lose                         uint8 // commits
+	cancel, retry, back          uint8
+}
+
+// A fleetWorld is everything that the search knows at one moment.
+type fleetWorld struct {
+	run     uint32 // in fleetModel.runs
+	planned uint8  // the members of the run's plan; 0 until that is frozen
+	leader  int8   // -1: nobody
+	budget  fleetBudgets
+	m       [modelMax]server
+}
+
+// A server is one member of a fleet: what the backend says of it, its files, and its process.
+type server struct {
+	at       life
+	in, seen bool   // it is a member; it is healthy
+	report   uint32 // in fleetModel.reports; 0: it has none
+
+	prog, was uint8 // what runs or will be started, and what its trial would put back
+	trial     bool
+	byTurn    bool  // its last restart was for a turn
+	owes      bool  // it has restarted in this run, and was not accepted yet
+	putBack   uint8 // number of the run on record when it put its program back, plus one
+
+	memory
+}
+
+// memory is what ends with a process.
+type memory struct {
+	holds, drained, prepared bool
+	unready                  bool
+	fixed                    bool  // it was told that leadership cannot be handed over
+	rewound                  bool  // it has found that commits were lost
+	stale                    bool  // the lease of its question is over
+	nonce                    uint8 // of that question
+	checked                  uint8 // number of the run, plus one
+}
+
+// A life is how far the process of a server is.
+type life uint8
+
+const (
+	unborn     life = iota
+	running         // and only then it takes steps
+	restarting      // by its own hand
+	frozen          // or cut off; it may go on
+	crashed         // it may be started again
+	ending          // it has said goodbye, and not left yet
+	departed
+)
+
+// A fleetReport is what a report says, as far as anybody looks.
+type fleetReport struct {
+	reportState
+	written, unready bool
+}
+
+// A fleetModel is one search's machine.
+type fleetModel struct {
+	fleetConfig
+	n       int // members, with those that may join
+	rules   tracking.Rules
+	runs    runTable
+	reports table[fleetReport]
+	memo    map[fleetLook]fleetStep
+	edits   map[nextKey]uint32
+}
+
+// trialLimit is the time that a new program has to become healthy.
+const trialLimit = 5 * time.Minute
+
+func newFleetModel(c fleetConfig) *fleetModel {
+	m := &fleetModel{fleetConfig: c, n: c.members + int(c.budget.join), memo: map[fleetLook]fleetStep{}, edits: map[nextKey]uint32{}}
+	m.rules = tracking.Rules{MaxUnavailable: 1, MemberTimeout: time.Hour, RestartLease: Patience, MinHealthy: 10 * time.Second}
+	m.reports.id(fleetReport{}) // 0 is none
+	if m.next == nil {
+		m.next = Next
+	}
+	return m
+}
+
+// start is an upgrade that has just begun or, if there are late members, has finished. m0 leads.
+func (m *fleetModel) start() fleetWorld {
+	r := tracking.Run{
+		ID: "R0", Kind: "upgrade", Status: tracking.Working, Leader: "m0", Boot: bootName(0, 0), Started: modelNow, Rules: m.rules,
+		Archive: tracking.Archive{Sums: "sums", Version: modelDigest[newProgram]}, Ran: []string{modelDigest[oldProgram]},
+	}
+	if m.late > 0 {
+		r.Status, r.Ran = tracking.Finished, append(r.Ran, r.Archive.Version)
+		r.Fleet = tracking.FleetState{Target: r.Archive, SetBy: r.ID, Past: r.Ran[:1]}
+	}
+	w := fleetWorld{run: m.intern(r), budget: m.budget}
+	for i := range m.members {
+		p := &w.m[i]
+		*p = server{at: running, in: true, seen: true, memory: memory{holds: true, checked: bit(m.checked || i == 0, 0)}}
+		if m.late > 0 && i < m.members-m.late {
+			p.prog = newProgram
+		}
+		m.writeReport(&w, i, nil)
+	}
+	return w
+}
+
+func (m *fleetModel) run(w *fleetWorld) *tracking.Run { return &m.runs.all[w.run] }
+
+// intern keeps what canonRun does, and what the rules for fleets look at besides.
+func (m *fleetModel) intern(r tracking.Run) uint32 {
+	c := canonRun(r)
+	if r.Status == tracking.Working && r.LastMember != "" {
+		c.LastMember = "somebody"
+	}
+	if r.Status != tracking.Working {
+		c.Leader, c.Boot, c.Joined, c.Left, c.Stalled = "", "", nil, nil, nil
+	}
+	if w := r.Waiting; w != nil {
+		c.Waiting = &tracking.Waiting{Gate: w.Gate, Reason: w.Reason, Member: w.Member, Message: w.Message, Until: canonTime(w.Until)}
+	}
+	if c.From = r.From; c.Fleet.Halted != "" {
+		c.Fleet.Halted = "commits were lost"
+	}
+	for i := range c.Turns {
+		c.Turns[i].Confirm = trialLimit
+	}
+	return m.runs.id(c)
+}
+
+// edit returns the run of w after change, which depends on nothing but that run and k.
+func (m *fleetModel) edit(w *fleetWorld, k nextKey, change func(View) tracking.Run) uint32 {
+	k.run = w.run
+	id, known := m.edits[k]
+	if !known {
+		v := View{Now: modelNow, Run: *m.run(w)}
+		if k.who >= 0 {
+			v.Self, v.Boot = memberName(k.who), bootName(k.who, 0)
+		}
+		id = m.intern(change(v))
+		m.edits[k] = id
+	}
+	return id
+}
+
+// A fleetLook is everything that a view is made of.
+type fleetLook struct {
+	run, planned uint32
+	leader       int8
+	in, seen     uint8
+	who          int
+	own          server
+	reports      [modelMax]uint32
+	waited       time.Duration // for which nothing has changed
+	goodbye      bool          // the member is asked for that, and not for its next step
+}
+
+// look is what member i finds in w. Only the leader reads the reports of others.
+func (m *fleetModel) look(w *fleetWorld, i int, waited time.Duration) fleetLook {
+	l := fleetLook{run: w.run, planned: uint32(w.planned), leader: w.leader, who: i, own: w.m[i], waited: waited}
+	for k, p := range w.m[:m.n] {
+		l.in, l.seen = l.in|bit(p.in, uint8(k)), l.seen|bit(p.seen, uint8(k))
+		if k == i || int(w.leader) == i {
+			l.reports[k] = p.report
+		}
+	}
+	return l
+}
+
+func (m *fleetModel) view(l fleetLook) View {
+	r, p := m.runs.all[l.run], l.own
+	v := View{
+		Now: modelNow, Self: memberName(l.who), Boot: bootName(l.who, 0), Run: r, Reports: map[string]tracking.Report{},
+		Fleet: true, MinAvailable: m.min, Rewound: p.rewound,
+	}
+	if l.planned != 0 {
+		v.Plan = tracking.Plan{Run: r.ID, Rules: m.rules}
+	}
+	waits, stands := map[string]time.Duration{"": l.waited}, map[string]time.Duration{}
+	for k := range m.n {
+		name := memberName(k)
+		if l.planned>>k&1 > 0 {
+			v.Plan.Members = append(v.Plan.Members, name)
+		}
+		if l.in>>k&1 > 0 {
+			member := cluster.Member{ID: cluster.MemberID(name), Voter: true, Leader: int(l.leader) == k, Healthy: l.seen>>k&1 > 0}
+			v.Members, waits[name] = append(v.Members, member), l.waited
+		}
+		if said := m.reports.all[l.reports[k]]; said.written {
+			report := said.report(k)
+			report.Presence.Unready = said.unready
+			v.Reports[name] = report
+		}
+	}
+	for _, t := range r.Turns {
+		stands[t.Member] = l.waited
+	}
+	v.Local = Local{
+		Program: modelDigest[p.prog], Version: modelDigest[p.prog], Addr: "http://" + v.Self,
+		NeedsCleanup: p.prepared || p.drained, Drained: p.drained, Stale: p.stale, OnTrial: p.trial, Fixed: p.fixed,
+		Waits: waits, Stands: stands, Steady: stands, Questions: stands,
+		Presence: tracking.Presence{Unready: p.unready}, CanCatchUp: p.putBack == 0,
+	}
+	m.local(&v, l)
+	return v
+}
+
+// local fills in what a process knows only at times.
+func (m *fleetModel) local(v *View, l fleetLook) {
+	p, r, own := l.own, v.Run, &v.Local
+	if l.waited >= m.rules.MemberTimeout {
+		own.Spent = own.Stands
+	}
+	if p.holds {
+		own.Holds = "sums"
+	}
+	if p.nonce > 0 {
+		own.Nonce = nonceName(p.nonce)
+	}
+	if p.unready {
+		own.Unwell = "overloaded"
+	}
+	if int(p.putBack) == runNumber(r.ID)+1 {
+		own.PutBack = "was not healthy"
+	}
+	if t := r.Turn(v.Self); t != nil && t.State == tracking.Rejoining && t.NewBoot == v.Boot {
+		own.Rejoin = evidence(r.ID, t.Attempt, v.Boot, p.prog, p.unready)
+	}
+	if p.trial && v.LostTurn() {
+		own.Trial = &Trial{Passed: !p.unready && l.waited >= m.rules.MinHealthy}
+		if n := runNumber(r.ID); int(p.checked) == n+1 {
+			own.Trial.Checked = &tracking.Checked{Run: r.ID, Target: modelDigest[targetOf(n)]}
+		}
+	}
+}

@@ -1,0 +1,232 @@
+package decide
+
+import (
+	"time"
+
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// moment is what may pass between any two events: enough to miss a member, and to have been well for MinHealthy.
+const moment = 10 * time.Second
+
+// limits are the times that pass, one after the other, while nothing else happens.
+func (m *fleetModel) limits() [4]time.Duration {
+	return [...]time.Duration{Patience, trialLimit, m.rules.MemberTimeout / 2, m.rules.MemberTimeout}
+}
+
+// successors calls emit for everything that may happen next in w. It reports whether the members have come to rest.
+func (m *fleetModel) successors(w fleetWorld, emit func(fleetEvent, fleetWorld)) (rest bool) {
+	rest = true
+	moves := func(e fleetEvent, next fleetWorld) {
+		if next != w {
+			rest = false
+			emit(e, next)
+		}
+	}
+	for i := range m.n {
+		m.byItself(w, i, moves)
+	}
+	busy := !rest
+	if w.leader >= 0 && w.m[w.leader].at == running && (rest || w.budget.slow > 0) {
+		m.timePasses(w, busy, moves)
+	}
+	m.environment(w, emit)
+	return rest
+}
+
+// timePasses has the leader act on the first limit that makes a difference.
+func (m *fleetModel) timePasses(w fleetWorld, busy bool, emit func(fleetEvent, fleetWorld)) {
+	i, by := int(w.leader), byTimeout
+	if busy {
+		w.budget.slow--
+		by = byOthers
+	}
+	for k := range m.n {
+		w.m[k].stale = w.m[k].nonce > 0
+	}
+	plain := m.decide(m.look(&w, i, moment))
+	for _, waited := range m.limits() {
+		if s := m.decide(m.look(&w, i, waited)); s != plain && !(busy && s.fails) {
+			m.act(w, i, s, by, emit)
+			return
+		}
+	}
+}
+
+// byItself is what server i does when it is left to itself.
+func (m *fleetModel) byItself(w fleetWorld, i int, emit func(fleetEvent, fleetWorld)) {
+	switch p := w.m[i]; p.at {
+	case running:
+		m.act(w, i, m.decide(m.look(&w, i, moment)), byProtocol, emit)
+		if next := w; w.leader < 0 {
+			next.leader = int8(i)
+			emit(fleetEvent{who: i, what: "takes over"}, next)
+		}
+		if q := &w.m[i]; p.trial && p.unready {
+			q.at, q.prog, q.trial, q.byTurn, q.memory = restarting, p.was, false, false, memory{}
+			q.putBack = uint8(runNumber(m.run(&w).ID)) + 1
+			emit(fleetEvent{who: i, what: "puts the previous program back"}, w)
+		}
+	case restarting:
+		emit(fleetEvent{who: i, what: "starts"}, m.boot(w, i))
+	case ending:
+		w.remove(i)
+		w.m[i] = server{at: departed}
+		emit(fleetEvent{who: i, what: "leaves"}, w)
+	}
+}
+
+// A fleetStep is what decide says to one view.
+type fleetStep struct {
+	do    action
+	run   uint32 // ActSwap: the next one
+	fails bool   // that one has failed, and the one before had not
+	named uint8  // the members that its final line names as passed over
+	to    string // ActHandOver
+	says  reportNews
+}
+
+// reportNews is what a member has to say of its turn and trial, should it write its report.
+type reportNews struct {
+	rejoin    rejoinState
+	last      int // attempt that was accepted, 0 for none
+	withholds bool
+}
+
+func (m *fleetModel) decide(l fleetLook) fleetStep {
+	d, known := m.memo[l]
+	if known {
+		return d
+	}
+	v, next := m.view(l), m.next
+	if l.goodbye {
+		next = View.Goodbye
+	}
+	s := next(v)
+	d = fleetStep{do: s.Do, to: s.To}
+	switch s.Do {
+	case ActSwap:
+		d.run, d.named = m.intern(s.Run), m.namedPassedOver(s.Run.FinalState)
+		d.fails = s.Run.Status == tracking.Failed && v.Run.Status != tracking.Failed
+	case ActReport, ActCheck:
+		d.says.withholds = v.Local.OnTrial && v.Withholds(v.Run.ID)
+		if e := v.Local.Rejoin; e != nil {
+			d.says.rejoin = rejoinState{id: runNumber(e.Run) + 1, attempt: e.Attempt, ill: e.Trouble != ""}
+		}
+		if t := v.Run.Turn(v.Self); t != nil && t.State == tracking.Accepted {
+			d.says.last = t.Attempt
+		}
+	}
+	m.memo[l] = d
+	return d
+}
+
+// act has member i carry out s, as packages upgrade and turn do.
+func (m *fleetModel) act(w fleetWorld, i int, s fleetStep, by class, emit func(fleetEvent, fleetWorld)) {
+	e, p := fleetEvent{who: i, what: string(s.do), by: by}, &w.m[i]
+	switch s.do {
+	case ActNothing:
+		return
+	case ActSwap:
+		e.bad, p.rewound = m.setRun(&w, i, s), false
+	case ActFreeze:
+		w.planned = m.look(&w, i, 0).in
+	case ActHold:
+		p.holds = true
+	case ActCheck:
+		p.checked = uint8(runNumber(m.run(&w).ID)) + 1
+		m.writeReport(&w, i, &s.says)
+	case ActReport:
+		m.writeReport(&w, i, &s.says)
+	case ActPrepare:
+		p.prepared = true
+		w.run = m.edit(&w, nextKey{what: "prepared", who: i}, func(v View) tracking.Run {
+			return v.TurnStep(v.Self, tracking.Prepared, "prepared", nil).Run
+		})
+	case ActAsk:
+		m.ask(&w, i)
+	case ActCleanUp:
+		p.prepared, p.drained, p.nonce, p.stale = false, false, 0, false
+	case ActUndrain:
+		p.drained, p.nonce, p.stale = false, 0, false
+	case ActHandOver:
+		if p.fixed = m.fixed; !m.fixed {
+			w.leader = int8(memberIndex(s.to))
+		}
+	case ActAccept, ActEndTrial:
+		p.trial, p.was = false, 0
+	case ActLeave:
+		e.bad = m.judgeLeave(&w, i)
+		p.restart(targetOf(runNumber(m.run(&w).ID)), true)
+	case ActCatchUp:
+		e.bad = m.judgeCatchUp(&w, i)
+		p.restart(programOf(m.run(&w).Fleet.Target.Version), false)
+	default:
+		panic("the search of fleets does not know the action " + s.do)
+	}
+	emit(e, w)
+}
+
+func programOf(version string) uint8 {
+	if version == modelDigest[newProgram] {
+		return newProgram
+	}
+	return oldProgram
+}
+
+// restart ends the process, with the program to on trial.
+func (p *server) restart(to uint8, byTurn bool) {
+	p.at, p.prog, p.was, p.trial, p.byTurn, p.owes, p.memory = restarting, to, p.prog, true, byTurn, byTurn, memory{}
+}
+
+// ask makes the clients leave, and asks for the restart.
+func (m *fleetModel) ask(w *fleetWorld, i int) {
+	p, nonce := &w.m[i], uint8(1)
+	for nonce == p.nonce || m.run(w).Turn(memberName(i)).Asked == nonceName(nonce) {
+		nonce++
+	}
+	p.drained, p.nonce, p.stale = true, nonce, false
+	w.run = m.edit(w, nextKey{what: "ask", who: i, nonce: nonce}, func(v View) tracking.Run {
+		r := v.Draft()
+		t := r.Turn(v.Self)
+		t.Asked, t.Answer = nonceName(nonce), ""
+		return r
+	})
+}
+
+// writeReport writes what member i says of itself; with nil, it says of its turn what it said before.
+func (m *fleetModel) writeReport(w *fleetWorld, i int, says *reportNews) {
+	p, id := &w.m[i], runNumber(m.run(w).ID)+1
+	r := m.reports.all[p.report]
+	r.written, r.boot, r.prog, r.unready = true, 0, p.prog, p.unready
+	if p.holds {
+		r.holds = id
+	}
+	if int(p.checked) == id {
+		r.checked = id
+	}
+	if says != nil {
+		if r.rejoin = says.rejoin; says.last > 0 {
+			r.last, p.trial, p.was = [2]int{id, says.last}, false, 0
+		}
+		if says.withholds && r.checked == id {
+			r.checked = 0
+		}
+	}
+	r.trial = p.trial
+	p.report = m.reports.id(r)
+}
+
+// boot starts a process on server i, which joins. Its earlier processes are one older, wherever they are named.
+func (m *fleetModel) boot(w fleetWorld, i int) fleetWorld {
+	p := &w.m[i]
+	p.at, p.in, p.seen, p.byTurn = running, true, true, false
+	w.run = m.edit(&w, nextKey{what: "boot", who: i}, func(v View) tracking.Run { return olderRun(v.Run, i) })
+	if r := m.reports.all[p.report]; r.written {
+		if r.boot++; r.rejoin.id > 0 {
+			r.rejoin.boot++
+		}
+		p.report = m.reports.id(r)
+	}
+	return w
+}

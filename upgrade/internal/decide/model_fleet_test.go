@@ -1,0 +1,118 @@
+package decide
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// The search for fleets: every order in which a few equal members restart, come, go, fall silent and are evicted, with
+// the shipped decide in the loop. It is coarser than the search for clusters, which covers what both have in common:
+//
+//   - A look at the record and the step that follows from it are one event. A member that decides to restart is down
+//     from then on.
+//   - A time limit is over only when nothing else can happen, or as often as the budget "slow" says. So a run that fails
+//     does so for what the environment has done.
+//   - A crash is seen at once. A member that restarts may look healthy all the while.
+//   - Commits are not really lost: a member finds that they were. The rest is for the simulation.
+//
+// The invariants:
+//
+//	F1  no two members are down for their turns at once
+//	F2  a permission to restart leaves MinAvailable members that serve, and a slot as many that are there
+//	F3  nobody else gets a turn, and the run does not finish, while a member owes the trial of its turn
+//	F4  a run fails only by a member in its turn, because too few serve, or because it is cancelled
+//	F5  at most MaxCatchingUp members have a slot, and nobody catches up without one
+//	F6  nobody gets a slot or catches up while a run works
+//	F7  nobody gets a turn, a permission or a slot while the fleet is halted
+//	F8  a finished run sets the target, and names each member that it has passed over
+//	F9  when the members have come to rest no run works, and each that could catch up has done so
+//	FL  they can always come to rest, without anybody coming back or being evicted
+
+// A fleetEvent is what leads from one fleetWorld to the next.
+type fleetEvent struct {
+	who  int // -1: no member
+	what string
+	by   class
+	bad  string // the invariant that it breaks, and how
+}
+
+// explore searches everything that m can reach.
+func (m *fleetModel) explore() (v verdict) {
+	worlds := []fleetWorld{m.start()}
+	index := map[fleetWorld]uint32{worlds[0]: 0}
+	r := &reached{parent: []uint32{0}}
+	var rests []bool
+	for i := 0; i < len(worlds) && v.broken == ""; i++ {
+		w := worlds[i]
+		r.first = append(r.first, uint32(len(r.edges)))
+		broken := func(bad string, last ...string) {
+			if number, _, _ := strings.Cut(bad, ":"); bad != "" && v.broken == "" && (m.only == "" || m.only == number) {
+				v.broken, v.trace = bad, append(m.way(worlds, r.parent, i), last...)
+			}
+		}
+		rest := m.successors(w, func(e fleetEvent, next fleetWorld) {
+			to, known := index[next]
+			if !known {
+				to = uint32(len(worlds))
+				index[next], worlds, r.parent = to, append(worlds, next), append(r.parent, uint32(i))
+			}
+			r.edges = append(r.edges, to|uint32(e.by)<<edgeBits)
+			if e.bad != "" {
+				broken(e.bad, m.describe(e, w, next))
+			}
+		})
+		if rests = append(rests, rest); rest {
+			broken(m.judgeRest(&w))
+		}
+	}
+	v.states, v.edges = len(worlds), len(r.edges)
+	if v.broken == "" {
+		r.first = append(r.first, uint32(len(r.edges)))
+		if i := slices.Index(r.canReach(rests, byTimeout), false); i >= 0 {
+			v.broken, v.trace = "FL: the members go round in circles", m.way(worlds, r.parent, i)
+		}
+	}
+	return v
+}
+
+// way returns the events that lead to world i.
+func (m *fleetModel) way(worlds []fleetWorld, parent []uint32, i int) (steps []string) {
+	for ; i != 0; i = int(parent[i]) {
+		from, step := worlds[parent[i]], ""
+		m.successors(from, func(e fleetEvent, next fleetWorld) {
+			if step == "" && next == worlds[i] {
+				step = m.describe(e, from, next)
+			}
+		})
+		steps = append(steps, step)
+	}
+	slices.Reverse(steps)
+	return steps
+}
+
+// describe tells an event, and the run if that has changed.
+func (m *fleetModel) describe(e fleetEvent, from, to fleetWorld) string {
+	s := e.what
+	if e.who >= 0 {
+		s = memberName(e.who) + " " + s
+	}
+	if e.by == byTimeout {
+		s += " (a time is up)"
+	}
+	if from.run == to.run {
+		return s
+	}
+	r := m.run(&to)
+	s += fmt.Sprintf(" -> %s %s %s", r.ID, r.Status, r.Reason)
+	for _, t := range r.Turns {
+		s += fmt.Sprintf(", %s %s", t.Member, t.State)
+	}
+	if len(r.Fleet.CatchingUp) > 0 {
+		s += fmt.Sprint(", slots ", r.Fleet.CatchingUp)
+	}
+	if r.Waiting != nil {
+		s += ", waits: " + r.Waiting.Message
+	}
+	return s
+}
