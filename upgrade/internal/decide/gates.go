@@ -93,7 +93,11 @@ func (v View) gateB(t tracking.Turn) Step {
 // mayLeadAway reports whether the member of t, which leads, may restart all the
 // same: where leadership cannot be handed over, because the backend does not let
 // go or nobody else has a vote, it goes last. It is the only one who can know.
+// In a fleet it waits neither for a silent member to take over, nor for those that were passed over.
 func (v View) mayLeadAway(t tracking.Turn) bool {
+	if v.Fleet {
+		return t.Member == v.Self && (v.Local.Fixed || len(v.successors(t.Member)) == 0)
+	}
 	nobody := !slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return m.Voter && string(m.ID) != t.Member })
 	return t.Member == v.Self && (v.Local.Fixed || nobody) && v.othersDone(t.Member)
 }

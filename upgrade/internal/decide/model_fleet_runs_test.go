@@ -15,6 +15,9 @@ func TestFleetModel(t *testing.T) {
 		size int
 	}{
 		{fleetConfig{members: 3, min: 2}, small},
+		{fleetConfig{members: 1, budget: b{join: 1, crash: 1}}, middle},
+		{fleetConfig{members: 2, budget: b{freeze: 1}}, small},
+		{fleetConfig{members: 2, fixed: true, budget: b{freeze: 1}}, small},
 		{fleetConfig{members: 2, min: 1, budget: b{join: 1}}, small},
 		{fleetConfig{members: 3, min: 1, budget: b{goodbye: 1}}, small},
 		{fleetConfig{members: 3, min: 1, budget: b{slow: 1}}, small},
@@ -35,6 +38,7 @@ func TestFleetModel(t *testing.T) {
 		{fleetConfig{members: 3, min: 1, checked: true, budget: b{freeze: 1, lose: 1}}, slow},
 		{fleetConfig{members: 3, min: 2, checked: true, budget: b{freeze: 1, goodbye: 1}}, slow},
 		{fleetConfig{members: 3, min: 2, checked: true, budget: b{crash: 1, slow: 1}}, slow},
+		{fleetConfig{members: 3, min: 1, checked: true, fixed: true, budget: b{crash: 1}}, slow},
 		{fleetConfig{members: 2, min: 1, budget: b{join: 1, freeze: 1}}, slow},
 		{fleetConfig{members: 4, min: 2, checked: true, budget: b{freeze: 1}}, slow},
 		{fleetConfig{members: 3, min: 1, late: 2, budget: b{back: 1, freeze: 1}}, slow},
