@@ -109,7 +109,9 @@ func (m *fleetModel) operates(w fleetWorld, emit func(fleetEvent, fleetWorld)) {
 		})
 		w.planned = 0
 	}
-	try(mishap{"an operator resumes", r.Fleet.Halted != "", nil}, func() { change("resume", func(r *tracking.Run) { r.Fleet.Halted = "" }) })
+	try(mishap{"an operator resumes", r.Fleet.Halted != "", nil}, func() {
+		change("resume", func(r *tracking.Run) { r.Fleet.Halted = "" })
+	})
 	try(mishap{"an operator cancels", r.Status == tracking.Working, &b.cancel}, func() {
 		change("cancel", func(r *tracking.Run) { r.Wish = tracking.Cancel })
 	})

@@ -44,7 +44,7 @@ import (
 //	L1  an end can always be reached, by the members alone
 //	L2  without a cancel, and if all are well, "finished" can, and no limit is needed
 //
-// The larger searches run with -upgrade.model=large.
+// The larger searches run with -upgrade.model=large. Fleets have a search of their own: see model_fleet_test.go.
 
 // An event is what leads from one world to the next.
 type event struct {
