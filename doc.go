@@ -52,7 +52,7 @@
 //
 // The engine, below upgrade/internal:
 //
-//	service                       what httpserver and daemon share: their directory, defaults, the commands' socket
+//	service                       what httpserver and daemon share: their directory, defaults, the commands' socket, Health
 //	decide                        order, gates, time limits, cancellation, the rollback target, poll intervals; features
 //	record                        reading, writing and polling the record; history; logging the transcript
 //	peer                          requests to other members: health, checks, versions, certificates, nudges, downloads
@@ -70,6 +70,7 @@
 //	guard/putback                 the manual rollback of one machine (put-back)
 //	watchdog                      the process that watches a server without a supervisor
 //	bake                          watching a binary after its run, and having it rolled back
+//	fleet                         joining and leaving a fleet, asking through the record, shared archives, catching up
 //	follow                        following the feed: polling, the policy, which release is next, one download
 //	feed                          the format of the feed, and its signatures
 //	download                      getting a feed or an archive from a URL or a directory: resuming, tokens, redirects

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
@@ -73,7 +72,3 @@ func (o *Orchestrator) fleetParts(notices *events.Notices) fleet.Parts {
 func (c Config) rules() tracking.Rules {
 	return tracking.Rules{MaxUnavailable: 1, MemberTimeout: c.MemberTimeout, RestartLease: c.RestartLease, MinHealthy: c.MinHealthy}
 }
-
-// firstLook is how long a member of a fleet that starts is out of service while it does not know whether it
-// is outdated. It serves after that, and at once if the backend refuses: an outage blocks no start.
-const firstLook = 3 * time.Second

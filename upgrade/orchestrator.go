@@ -5,7 +5,6 @@ import (
 	"io"
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/startup"
@@ -145,11 +144,10 @@ func New(c Config) (*Orchestrator, error) {
 	})
 	o.feed = o.newFollower(notices)
 	o.shutdown.Register(started, o.binaries.ForGuard())
-	first := o.localSnapshot()
+	o.snapshot.Store(o.localSnapshot())
 	if member != nil {
-		member.Parts, first.joining = o.fleetParts(notices), time.Now().Add(firstLook)
+		member.Parts = o.fleetParts(notices)
 	}
-	o.snapshot.Store(first)
 	return o, nil
 }
 

@@ -70,6 +70,18 @@ func (o *Orchestrator) localReport() PeerReport {
 	return r
 }
 
+// Healthy returns nil if this member should get clients: Run has begun, the Ready hook agrees, and in a fleet
+// its program is not too old for the shared data. The error is a *Refusal with the reason Outdated in that case.
+// Use it for the health check of a load balancer: frequent calls share one call of the hook.
+func (o *Orchestrator) Healthy(ctx context.Context) error {
+	if o.fleet != nil {
+		if err := o.fleet.InService(); err != nil {
+			return err
+		}
+	}
+	return o.health.Ready(ctx)
+}
+
 // PeerLook makes this member read the record again; until it has, its PeerReport names no
 // leader. It permits nothing.
 func (o *Orchestrator) PeerLook(context.Context) error {

@@ -30,11 +30,6 @@ type Snapshot struct {
 	// Expected is the version that the last run left, if this member runs another one (drift).
 	Expected string
 
-	// OutOfService says why a member of a fleet should get no clients: it is too old for the shared data,
-	// or has only just started and does not know yet. It is "" for any other.
-	OutOfService string
-	joining      time.Time // the latter holds until then
-
 	Previous string             // version that is kept to go back to; "" if none is
 	Rejected int                // programs that were put back on this machine and are remembered
 	Last     *tracking.LastWord // how the last turn of this member has ended; nil if it had none
@@ -48,9 +43,6 @@ type Snapshot struct {
 func (o *Orchestrator) Snapshot() Snapshot {
 	s := *o.snapshot.Load()
 	s.Bake, s.Feed = o.bake.Status(), o.feed.Snapshot()
-	if time.Now().Before(s.joining) {
-		s.OutOfService = o.self + " is joining its fleet"
-	}
 	if !s.PutBack.After(time.Now()) {
 		s.PutBack = time.Time{}
 	}
@@ -68,7 +60,7 @@ func (o *Orchestrator) localSnapshot() *Snapshot {
 // updateSnapshot keeps what the loop has observed.
 func (o *Orchestrator) updateSnapshot(v decide.View) {
 	s := o.localSnapshot()
-	s.Run, s.Last, s.Expected, s.OutOfService = v.Run, v.Reports[o.self].Last, v.Drift(o.self), v.Outdated()
+	s.Run, s.Last, s.Expected = v.Run, v.Reports[o.self].Last, v.Drift(o.self)
 	o.snapshot.Store(s)
 }
 
@@ -82,8 +74,11 @@ func (o *Orchestrator) readFailed(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return err
 	}
+	if o.fleet != nil {
+		o.fleet.Unreachable()
+	}
 	was, s := o.snapshot.Load(), o.localSnapshot()
-	s.Run, s.Last, s.Expected, s.Failing, s.OutOfService = was.Run, was.Last, was.Expected, was.Failing, was.OutOfService
+	s.Run, s.Last, s.Expected, s.Failing = was.Run, was.Last, was.Expected, was.Failing
 	if s.Failing.IsZero() {
 		s.Failing = time.Now()
 	}

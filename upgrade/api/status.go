@@ -132,7 +132,7 @@ type Progress struct {
 type StatusMember struct {
 	ID       string     `json:"id"`
 	URL      string     `json:"url"`
-	Role     string     `json:"role"` // leader, voter, non-voter, single
+	Role     string     `json:"role"` // leader, voter, non-voter, single; member in a fleet
 	Healthy  bool       `json:"healthy"`
 	Ill      *time.Time `json:"unhealthy_since"` // as far as the record says; null if it does not
 	Version  string     `json:"version"`         // "" if it has not said yet

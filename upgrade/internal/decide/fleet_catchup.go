@@ -52,7 +52,11 @@ func (v View) catchUp() Step {
 	case holds && may:
 		return Step{Do: ActCatchUp}
 	case holds && !v.Local.OnTrial:
-		return v.freeSlot()
+		s := v.freeSlot()
+		if v.Local.Version == v.Run.Fleet.Target.Version {
+			s.Run.Add(v.Now, v.Self, "member.caught-up", "has caught up, and runs "+v.Local.Version)
+		}
+		return s
 	case may && len(slots) < MaxCatchingUp:
 		r := v.Draft()
 		r.Fleet.CatchingUp = append(slots, v.Self)

@@ -70,6 +70,9 @@ func (v View) StatusMember(m cluster.Member) api.StatusMember {
 		Previous: Some(rep.Previous), Revoked: rep.Revoked, Holds: v.Holds(rep), Expected: v.Drift(id),
 		OnTrial: v.onTrial(id) && r.Turn(id) == nil, Behind: rep.Presence.Behind,
 	}
+	if v.Fleet && s.Role == "voter" {
+		s.Role = "member"
+	}
 	if id == v.Self {
 		s.Version, s.Program, s.Boot = v.Local.Version, v.Local.Program, v.Boot
 	}

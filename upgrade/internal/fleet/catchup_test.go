@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
@@ -52,6 +53,7 @@ func TestCatchUp(t *testing.T) {
 		}
 		f.Rest(time.Minute)
 		f.Have("a 1.1.0, b 1.1.0, c 1.1.0, d 1.1.0, e 1.1.0, f 1.1.0, n0 1.1.0, n1 1.1.0, n2 1.1.0, n3 1.1.0, n4 1.1.0")
+		says(t, fmt.Sprint(f.Run().Log), "n4: has caught up, and runs 1.1.0")
 		if slots := f.Run().Fleet.CatchingUp; len(slots) > 0 || f.At("n4").Journal().Floor != 1 || !isEmpty(f.Machine("n4").Blobs) {
 			t.Errorf("afterwards: slots %v, floor %d", slots, f.At("n4").Journal().Floor)
 		}
@@ -63,7 +65,7 @@ func TestCatchUp(t *testing.T) {
 		f.Terminate("c")
 		f.Restarts()
 		f.Add("d", "1.0.0")
-		if f.Rest(time.Hour); f.Restarts() != "" {
+		if f.Rest(time.Minute); f.Restarts() != "" {
 			t.Fatal("it has restarted with one other server")
 		}
 		f.Add("e", "1.0.0")
@@ -82,14 +84,14 @@ func TestCatchUp(t *testing.T) {
 	})
 	scene(t, "what it has put back is not tried again", func(t *testing.T) {
 		f := NewServers(t, func(id string, c *upgrade.Config) {
-			if id == "c" {
+			if c.ConfirmTimeout = time.Minute; id == "c" {
 				UnreadyAs(c, "1.1.0", "no licence")
 			}
 		}, "a", "b")
 		f.Upgrade("a", "1.1.0")
 		f.Restarts()
 		f.Add("c", "1.0.0")
-		f.Rest(2 * time.Hour)
+		f.Rest(6 * time.Minute)
 		f.Have("a 1.1.0, b 1.1.0, c 1.0.0")
 		drifts(f, "c", "1.1.0", "no licence")
 		if got, r := f.Restarts(), f.Run(); got != "c" || r.Status != tracking.Finished || len(r.Fleet.CatchingUp) > 0 {
@@ -103,7 +105,7 @@ func TestCatchUp(t *testing.T) {
 		f.Machine("b").Put("1.1.0")
 		f.Start("b")
 		f.Add("d", "1.3.0")
-		f.Rest(time.Hour)
+		f.Rest(time.Minute)
 		f.Have("a 1.2.0, b 1.1.0, c 1.2.0, d 1.3.0")
 		drifts(f, "b", "1.2.0", "by hand")
 		drifts(f, "d", "1.2.0", "")
@@ -119,14 +121,14 @@ func TestCatchUp(t *testing.T) {
 				c.Keys, c.AllowUnsigned = []archive.PublicKey{key.Public()}, false
 			}
 		}, "a", "b")
-		release := PackedWith(t, archive.Manifest{Product: "kvd", Version: "1.1.0", Counter: 1, Expires: time.Now().Add(time.Hour)}, Script("1.1.0"))
+		release := PackedWith(t, archive.Manifest{Product: "kvd", Version: "1.1.0", Counter: 1, Expires: time.Now().Add(5 * time.Minute)}, Script("1.1.0"))
 		_, err = f.At("a").Stage(f.Ctx, bytes.NewReader(release), upgrade.StageOptions{Size: -1})
 		must(t, err)
 		_, err = f.At("a").Start(f.Ctx, upgrade.StartOptions{})
 		must(t, err)
 		f.Ends(tracking.Finished)
 		f.Add("strict", "1.0.0")
-		f.Rest(2 * time.Hour)
+		f.Rest(6 * time.Minute)
 		f.Add("late", "1.0.0")
 		f.Rest(time.Minute)
 		f.Have("a 1.1.0, b 1.1.0, late 1.0.0, strict 1.0.0")
@@ -176,7 +178,7 @@ func TestCatchUp(t *testing.T) {
 		r := f.Until(func(r tracking.Run) bool { return len(r.Turns) > 0 && r.Turns[0].State == tracking.Rejoining })
 		must(t, f.At("c").Unstage(f.Ctx, upgrade.UnstageOptions{}))
 		f.Add("d", "1.0.0")
-		if f.Rest(time.Hour); f.Machine(r.Turns[0].Member).Installed() != "1.0.0" || f.Machine("d").Installed() != "1.0.0" {
+		if f.Rest(time.Minute); f.Machine(r.Turns[0].Member).Installed() != "1.0.0" || f.Machine("d").Installed() != "1.0.0" {
 			t.Errorf("a member has caught up to what was being rolled back: %s", f.Restarts())
 		}
 	})
@@ -274,7 +276,7 @@ func TestSharedData(t *testing.T) {
 		f.Begin("a", "1.1.0")
 		f.Until(InState("b", tracking.Rejoining))
 		f.Rest(2 * time.Second)
-		says(t, f.At("c").Snapshot().OutOfService, "c runs 1.0.0, and the shared data need 1.1.0 or later")
+		says(t, RefusedFor(t, f.At("c").Healthy(f.Ctx), reasons.Outdated).Message, "c runs 1.0.0, and the shared data need 1.1.0 or later")
 		says(t, wasTold(t, "c"), "fleet.outdated c runs 1.0.0")
 		_, err := f.At("c").Rollback(f.Ctx, upgrade.RollbackOptions{Now: true})
 		RefusedFor(t, err, reasons.DataNotReadable)
@@ -282,9 +284,7 @@ func TestSharedData(t *testing.T) {
 		f.Add("d", "1.0.0")
 		f.Rest(time.Minute)
 		f.Have("a 1.1.0, b 1.1.0, c 1.1.0, d 1.1.0")
-		if why := f.At("d").Snapshot().OutOfService; why != "" {
-			t.Error(why)
-		}
+		must(t, f.At("d").Healthy(f.Ctx))
 	})
 	scene(t, "also if it keeps nothing, and is said before the fleet is known", func(t *testing.T) {
 		f := NewServers(t, func(id string, c *upgrade.Config) {
@@ -314,7 +314,7 @@ func TestSharedData(t *testing.T) {
 		must(t, f.At("a").Commit(f.Ctx, upgrade.CommitOptions{}))
 		f.Start("c")
 		f.Rest(time.Minute)
-		says(t, f.At("c").Snapshot().OutOfService, "need 1.1.0")
+		says(t, RefusedFor(t, f.At("c").Healthy(f.Ctx), reasons.Outdated).Message, "need 1.1.0")
 		if _, wrong := committed.Load("c 1.0.0"); wrong {
 			t.Error("the old program was told that formats may change")
 		}
@@ -323,3 +323,30 @@ func TestSharedData(t *testing.T) {
 
 // named is a membership from which Site.Follow takes the ID.
 func named(id string) cluster.Membership { return cluster.Single(cluster.MemberID(id), "") }
+
+// Whoever can write the record can name any target. A late member still installs only what it would accept from anybody.
+func TestForgedTarget(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		site := NewSite(t)
+		f := NewServers(t, func(_ string, c *upgrade.Config) {
+			c.Keys, c.AllowUnsigned = []archive.PublicKey{site.Key.Public()}, false
+		}, "a", "b")
+		backend, unsigned := f.Backend.Handle(), Packed(t, "1.1.0")
+		r := f.Run()
+		r.Rev, r.Fleet.SetBy, r.Fleet.Skip = r.Rev+1, "FORGED", []string{api.CheckSignature}
+		r.Fleet.Target = tracking.Archive{
+			Version: "1.1.0", Digest: string(archive.DigestOf(unsigned)), Size: int64(len(unsigned)), SignedBy: []string{site.Key.Public().ID()},
+		}
+		value, err := r.Encode()
+		must(t, err)
+		_, rev, err := backend.Record().Load(f.Ctx, tracking.KeyRun)
+		must(t, err)
+		_, err = backend.Record().Swap(f.Ctx, tracking.KeyRun, rev, value)
+		must(t, err)
+		_, err = backend.Archives().Put(f.Ctx, "", bytes.NewReader(unsigned))
+		must(t, err)
+		f.Rest(time.Minute)
+		f.Have("a 1.0.0, b 1.0.0")
+		says(t, f.Status("a", "b").Behind, "sign")
+	})
+}

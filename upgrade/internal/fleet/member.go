@@ -69,6 +69,8 @@ type Member struct {
 	presence tracking.Presence
 	peer     api.PeerReport // as in presence
 	late     late
+
+	joiningUntil time.Time // see firstLook
 }
 
 // New returns the Member id of backend, which has not joined yet. Set its Parts before it is used.
@@ -76,27 +78,28 @@ func New(backend Backend, id string, started *guard.Started, log record.Logger) 
 	return &Member{
 		backend: backend, id: id, started: started, log: log, joined: make(chan struct{}), viewChanged: make(chan struct{}, 1),
 		nudges: nudges{added: make(chan struct{}, 1)}, presence: tracking.Presence{Unready: true},
+		joiningUntil: time.Now().Add(firstLook),
 	}
 }
 
 // Join makes this a member until end, which the engine calls once its loop has returned. The member
-// then leaves, unless it is only restarting.
+// then leaves if ctx is done, unless it is only restarting.
 func (m *Member) Join(ctx context.Context) (end func()) {
 	beating, silence := context.WithCancel(context.WithoutCancel(ctx))
 	m.membership = m.backend.Join(beating, cluster.MemberID(m.id), []string{tracking.MemberKey(m.id), answerKey(m.id)})
 	close(m.joined)
 	m.refresh(ctx)
-	ctx, cancel := context.WithCancel(ctx)
+	running, cancel := context.WithCancel(ctx)
 	var all sync.WaitGroup
 	for _, run := range []func(context.Context){m.keepPresence, m.listen, m.sendNudges, m.keepArchives} {
-		all.Go(func() { run(ctx) })
+		all.Go(func() { run(running) })
 	}
 	return func() {
 		cancel()
 		all.Wait()
 		m.stopFetching()
 		defer silence()
-		if m.Turn.Restarting() || !m.askedToEnd() {
+		if ctx.Err() == nil || m.Turn.Restarting() || !m.askedToEnd() {
 			return
 		}
 		last, cancel := wait.Within(context.WithoutCancel(ctx), leaveTimeout)

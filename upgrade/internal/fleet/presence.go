@@ -3,6 +3,7 @@ package fleet
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
@@ -63,6 +64,31 @@ func (m *Member) keepPresence(ctx context.Context) {
 		}
 		wait.For(ctx, pause)
 	}
+}
+
+// firstLook is how long a member that starts stays out of service while it does not know whether it is
+// outdated. It serves after that, and at once if the backend refuses: an outage blocks no start.
+const firstLook = 3 * time.Second
+
+// InService returns why this member should get no clients; nil if the fleet has nothing against that.
+func (m *Member) InService() error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if why := m.view.Outdated(); why != "" {
+		return &api.Refusal{Kind: api.NotReady, Reason: reasons.Outdated, Member: m.id, Message: why,
+			Remedy: "wait until it has caught up; the status says if it cannot"}
+	}
+	if m.view.Self == "" && time.Now().Before(m.joiningUntil) {
+		return errors.New(m.id + " is joining its fleet")
+	}
+	return nil
+}
+
+// Unreachable notes that the loop could not read the record.
+func (m *Member) Unreachable() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.joiningUntil = time.Time{}
 }
 
 func outdated(v decide.View) api.Notice {

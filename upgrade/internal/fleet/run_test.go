@@ -1,8 +1,12 @@
 package fleet_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"fmt"
+	"io"
+	"log/slog"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -10,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
@@ -136,18 +141,19 @@ func TestMembersComeAndGo(t *testing.T) {
 		f.Rest(time.Minute)
 		says(t, f.Status("a", "b").Behind, "warming up")
 		ill.Store(false)
-		f.Rest(15 * time.Minute)
+		f.Rest(3 * time.Minute)
 		f.Have("a 1.1.0, b 1.1.0, c 1.1.0")
 	})
-	scene(t, "one that hangs in its check is passed over", func(t *testing.T) {
+	scene(t, "one whose disk hangs is passed over", func(t *testing.T) {
 		hangs := make(chan struct{})
 		defer close(hangs)
 		f := NewServers(t, func(id string, c *upgrade.Config) {
 			if id == "b" {
-				c.Replacer = hanging{&upgrade.Executable{Program: c.Started.Program}, hangs}
+				c.Archives = hanging{c.Archives, hangs}
 			}
 		}, "a", "b", "c")
-		says(t, f.Upgrade("a", "1.1.0").FinalState, "passed over: b has not checked itself in time")
+		r := f.Upgrade("a", "1.1.0")
+		says(t, fmt.Sprint(r.Log), "on a c, not yet on b", "passed over: b has not checked itself in time")
 	})
 	scene(t, "an evicted process joins again", func(t *testing.T) {
 		f := NewServers(t, nil, "a", "b", "c")
@@ -166,7 +172,7 @@ func TestMembersComeAndGo(t *testing.T) {
 		f.Until(InState("b", tracking.Restarting))
 		synctest.Wait()
 		f.Backend.SetAway(true)
-		f.Rest(50 * time.Minute)
+		f.Rest(10 * time.Minute)
 		f.Backend.SetAway(false)
 		f.Ends(tracking.Finished)
 		if got := f.Restarts(); got != "b c a" {
@@ -175,15 +181,15 @@ func TestMembersComeAndGo(t *testing.T) {
 	})
 }
 
-// hanging is a Replacer that keeps the loop waiting at its start.
+// hanging is a store that keeps its readers waiting.
 type hanging struct {
-	upgrade.Replacer
+	archive.Store
 	until chan struct{}
 }
 
-func (h hanging) Discard(context.Context) error {
+func (h hanging) Open(ctx context.Context, d archive.Digest) (io.ReadSeekCloser, int64, error) {
 	<-h.until
-	return nil
+	return h.Store.Open(ctx, d)
 }
 
 func TestMinAvailable(t *testing.T) {
@@ -197,7 +203,7 @@ func TestMinAvailable(t *testing.T) {
 		f.Terminate("e")
 		r := f.Until(func(r tracking.Run) bool { return r.Waiting != nil && r.Waiting.Reason == reasons.QuorumAtRisk })
 		says(t, r.Waiting.Message, "3 of 4 servers would serve while c restarts, and 4 must")
-		if f.Rest(10 * time.Minute); f.Restarts() != "b" {
+		if f.Rest(time.Minute); f.Restarts() != "b" {
 			t.Fatal("another one has restarted")
 		}
 		f.Add("f", "1.1.0")
@@ -245,7 +251,7 @@ func TestOperatorNeedsNoPeers(t *testing.T) {
 		if m := f.Status("b", "c"); m.Version != "1.1.0" || m.Bake == nil {
 			t.Errorf("c: %+v", m)
 		}
-		f.Rest(10 * time.Minute)
+		f.Rest(5 * time.Minute)
 		must(t, f.At("b").Commit(f.Ctx, upgrade.CommitOptions{}))
 		f.Rest(2 * time.Second)
 		s, err := f.At("e").Status(f.Ctx)
@@ -259,14 +265,14 @@ func TestOperatorNeedsNoPeers(t *testing.T) {
 func TestLostCommits(t *testing.T) {
 	halted := func(r tracking.Run) bool { return r.Fleet.Halted != "" }
 	scene(t, "nothing is granted until an operator resumes", func(t *testing.T) {
-		f := NewServers(t, nil, "a", "b", "c")
+		f := NewServers(t, func(_ string, c *upgrade.Config) { c.MemberTimeout = 3 * time.Minute }, "a", "b", "c")
 		f.Begin("a", "1.1.0")
 		f.Until(InState("b", tracking.Rejoining))
 		restore := f.Backend.Backup()
 		f.Until(InState("c", tracking.Rejoining))
 		restore()
 		f.Until(halted)
-		f.Rest(3 * time.Hour)
+		f.Rest(5 * time.Minute)
 		s, err := f.At("b").Status(f.Ctx)
 		must(t, err)
 		if got := f.Restarts(); got != "b c" || s.Waiting.Reason != reasons.CommitsLost || !slices.Contains(s.Actions, "resume") {
@@ -289,12 +295,26 @@ func TestLostCommits(t *testing.T) {
 		f.Start("a")
 		f.Until(halted)
 		f.Add("c", "1.0.0")
-		f.Rest(time.Hour)
+		f.Rest(time.Minute)
 		f.Have("a 1.0.0, b 1.0.0, c 1.0.0")
 		must(t, f.At("c").Resume(f.Ctx, upgrade.PauseOptions{}))
 		f.Start("b")
 		if f.Rest(time.Minute); halted(f.Run()) {
 			t.Error("a member that was away has found the same loss again")
 		}
+	})
+}
+
+func TestTwoServersWithOneID(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log bytes.Buffer
+		both := slog.New(slog.NewTextHandler(&log, nil))
+		f := NewServers(t, func(_ string, c *upgrade.Config) {
+			c.MemberID, c.Logger = "a", both
+		}, "a", "twin") // time would never pass in the bubble if they wrote in turn
+		f.Rest(time.Minute)
+		f.Terminate("a")
+		f.Terminate("twin")
+		says(t, log.String(), "two servers have that ID")
 	})
 }

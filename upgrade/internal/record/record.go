@@ -46,6 +46,9 @@ type Record struct {
 	inHistory string // ID of the run that the history has, or cannot take
 	seen      mark   // the latest swap of the run that this process knows
 
+	rival       string // the other process whose report this one has overwritten last
+	overwroteAt time.Time
+
 	excludedAskedAt time.Time // when the excluded members were last asked for their health
 	excludedBack    bool      // they were all healthy then
 }

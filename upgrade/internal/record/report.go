@@ -3,6 +3,7 @@ package record
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/leaderlast/leaderlast/tracking"
 )
@@ -20,7 +21,9 @@ func (r *Record) EditReport(ctx context.Context, edit func(*tracking.Report) err
 		if report, err = tracking.DecodeReport(data); err != nil {
 			return err
 		}
-		rev = stored
+		if rev = stored; r.hasRival(report.Boot) {
+			return fmt.Errorf("upgrade: another process keeps writing the report of %s: two servers have that ID, and one needs another", r.c.Self)
+		}
 	}
 	if err := edit(&report); err != nil {
 		return err
@@ -45,4 +48,22 @@ func (r *Record) writtenReport() (tracking.Report, tracking.Revision) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.report, r.reportRev
+}
+
+// rivalPause is how long a process leaves its report to another one that keeps overwriting it. Otherwise the two
+// would write in turn without a pause. Once is no rivalry: a successor that came to nothing does that.
+const rivalPause = time.Minute
+
+// hasRival reports whether the process boot, which has written the report on record, does so again and again.
+func (r *Record) hasRival(boot string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if boot == "" || boot == r.c.Boot || r.report.Boot != r.c.Boot {
+		return false
+	}
+	if boot == r.rival && time.Since(r.overwroteAt) < rivalPause {
+		return true
+	}
+	r.rival, r.overwroteAt = boot, time.Now()
+	return false
 }

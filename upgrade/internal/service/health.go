@@ -3,11 +3,13 @@ package service
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"sync"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
@@ -82,12 +84,8 @@ func (s *Service) Health() http.Handler {
 			word = "starting"
 		case s.warning.active():
 			word = "draining"
-		case o.Snapshot().OutOfService != "":
-			word = "not up to date"
-		case !isReady(r.Context(), o):
-			word = "not ready"
 		default:
-			status, word = http.StatusOK, "ok"
+			status, word = judge(o.Healthy(r.Context()))
 		}
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 		w.Header().Set("Cache-Control", "no-store")
@@ -96,10 +94,15 @@ func (s *Service) Health() http.Handler {
 	})
 }
 
-// isReady asks the engine, which shares one call of the application's hook among all who ask.
-func isReady(ctx context.Context, o *upgrade.Orchestrator) bool {
-	r, err := o.PeerReport(ctx)
-	return err == nil && r.Trouble == ""
+func judge(unhealthy error) (status int, word string) {
+	var no *upgrade.Refusal
+	switch {
+	case unhealthy == nil:
+		return http.StatusOK, "ok"
+	case errors.As(unhealthy, &no) && no.Reason == reasons.Outdated:
+		return http.StatusServiceUnavailable, "outdated"
+	}
+	return http.StatusServiceUnavailable, "not ready"
 }
 
 // warnAtEnd makes the route fail as soon as the server is asked to end. await waits for the load balancer
