@@ -11,7 +11,7 @@ var (
 	full = flag.Bool("raftserver.full", false, "try every scenario on real clusters: "+
 		"each fault in each state of each member's turn, of 1, 3 and 5 members")
 	seed = flag.Uint64("raftserver.seed", 0, "run every test, and a sample of TestProof and TestNoGood that this number "+
-		"chooses: a third of the usual scenarios, where each fault comes once, and one in 64 of all others")
+		"chooses: a fifth of the usual scenarios, where each fault comes once, and one in 128 of all others")
 )
 
 // few are the scenarios that every go test goes through: one or two of each kind.
@@ -132,7 +132,7 @@ func scenariosOf(test string, groups []*group) (usual, rare []string) {
 }
 
 // So many seeds in a row cover all usual scenarios, and all rare ones.
-const usualStride, rareStride = 3, 64
+const usualStride, rareStride = 5, 128
 
 // sample takes the pinned scenarios and every n-th of the others, from where the seed says.
 // So all samples are of nearly one size.

@@ -119,7 +119,7 @@ type CheckReport struct {
 // A MemberBrief is one line of a table of members.
 type MemberBrief struct {
 	ID      string `json:"id"`
-	Role    string `json:"role"` // leader, voter, non-voter, single
+	Role    string `json:"role"` // as in StatusMember
 	Version string `json:"version"`
 	Healthy bool   `json:"healthy"`
 }

@@ -1068,7 +1068,7 @@ components:
       properties:
         id: { type: string }
         url: { type: string }
-        role: { type: string, description: "leader, voter, non-voter or single" }
+        role: { type: string, description: "leader, voter, non-voter or single; member in a fleet" }
         healthy: { type: boolean }
         unhealthy_since: { $ref: "#/components/schemas/TimeOrNull" }
         version: { type: string }
