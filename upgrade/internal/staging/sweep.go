@@ -80,6 +80,7 @@ func (s *Stager) referenced(ctx context.Context, r tracking.Run) (map[archive.Di
 	keep[archive.Digest(r.Archive.Digest)] = true
 	rel := s.Verified()
 	if !isOf(r, rel) {
+		s.setVerified(archive.Verified{}) // its blobs are about to go, and it may be staged again
 		var err error
 		rel, _, err = s.diskFor(r).verify(ctx, archive.Digest(r.Archive.Digest))
 		switch ended := r.Status == tracking.Finished || r.Status == tracking.Failed; {
