@@ -32,7 +32,7 @@ func (o *Orchestrator) Check(ctx context.Context, opt CheckOptions) (CheckReport
 }
 
 func (o *Orchestrator) checkMachine(ctx context.Context, opt CheckOptions) (CheckReport, error) {
-	v, err := o.observe(ctx)
+	v, err := o.observeOwn(ctx)
 	if err != nil {
 		return CheckReport{}, record.Unavailable(err)
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"github.com/leaderlast/leaderlast/tracking"
-	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/events"
 	"github.com/leaderlast/leaderlast/upgrade/internal/fleet"
 	"github.com/leaderlast/leaderlast/upgrade/internal/record"
@@ -57,10 +56,8 @@ func (o *Orchestrator) fleetParts(notices *events.Notices) fleet.Parts {
 	return fleet.Parts{
 		Record: o.record, Health: o.health, Staging: o.staging, Archives: o.c.Archives, Turn: o.turn, Notices: notices,
 		Rules: o.c.rules(), Check: o.Check, EndBake: o.bake.End, FromFeed: o.feed.Archive,
-		Look: func() { _ = o.PeerLook(context.Background()) },
-		Observe: func(ctx context.Context) (decide.View, error) {
-			return o.observeBy(ctx, o.record.NewReader().ReadOwn)
-		},
+		Look:    func() { _ = o.PeerLook(context.Background()) },
+		Observe: o.observeOwn,
 		Report: func(ctx context.Context) PeerReport {
 			r, _ := o.machineReport(ctx) // the loop meets the same error
 			return r

@@ -15,6 +15,11 @@ func (o *Orchestrator) observe(ctx context.Context) (decide.View, error) {
 	return o.observeBy(ctx, o.record.ReadAll)
 }
 
+// observeOwn is observe for what every member may do at once: only the leader reads the reports of others.
+func (o *Orchestrator) observeOwn(ctx context.Context) (decide.View, error) {
+	return o.observeBy(ctx, o.record.NewReader().ReadOwn)
+}
+
 // observeBy completes the view that read returns with what the parts know.
 //
 // Each part fills its own fields of Local under its own lock, so the view is not of one instant.

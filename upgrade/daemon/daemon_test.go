@@ -53,7 +53,7 @@ func briefly(t *testing.T, s *Server) context.Context {
 // Each setting reaches the code that httpserver uses too.
 func TestEverySettingIsPassedOn(t *testing.T) {
 	s := &Server{Config: Config{
-		Product: "p", Version: "v", Variant: "x", Keys: []string{"k"}, Dir: "d", Feed: "f", SyncTimeout: 1, ShutdownTimeout: 1,
+		Product: "p", Version: "v", Variant: "x", Keys: []string{"k"}, Dir: "d", Feed: "f", SyncTimeout: 1, ShutdownTimeout: 1, HealthDelay: 1,
 		Serving: func() error { return nil },
 	}}
 	s.Data.Path, s.Upgrade.StartLimit, s.Restart.CloseAfter = "data", 1, 1

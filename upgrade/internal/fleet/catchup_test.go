@@ -286,6 +286,22 @@ func TestSharedData(t *testing.T) {
 		f.Have("a 1.1.0, b 1.1.0, c 1.1.0, d 1.1.0")
 		must(t, f.At("d").Healthy(f.Ctx))
 	})
+	scene(t, "until an operator installs the older release again", func(t *testing.T) {
+		f := NewServers(t, func(id string, c *upgrade.Config) {
+			migrating(t)(id, c)
+			UnreadyAs(c, "1.1.0", "the migration has failed")
+			c.ConfirmTimeout = time.Minute
+		}, "a", "b", "c")
+		f.Begin("a", "1.1.0")
+		f.Ends(tracking.Failed)
+		RefusedFor(t, f.At("a").Healthy(f.Ctx), reasons.Outdated)
+		Stage(t, f.At("a"), "1.0.0")
+		_, err := f.At("a").Start(f.Ctx, upgrade.StartOptions{Skip: []string{"server-ready"}})
+		must(t, err)
+		f.Ends(tracking.Finished)
+		f.Have("a 1.0.0, b 1.0.0, c 1.0.0")
+		must(t, f.At("b").Healthy(f.Ctx))
+	})
 	scene(t, "also if it keeps nothing, and is said before the fleet is known", func(t *testing.T) {
 		f := NewServers(t, func(id string, c *upgrade.Config) {
 			if id == "born" {

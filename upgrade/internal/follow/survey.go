@@ -50,7 +50,7 @@ func (f *Follower) glance(ctx context.Context) (*survey, error) {
 	if err != nil {
 		return nil, record.Unavailable(err)
 	}
-	v := decide.View{Self: f.c.Self, Members: members}
+	v := decide.View{Self: f.c.Self, Members: members, Fleet: f.c.Peers.Relayed()}
 	if v.Leads() {
 		return f.survey(ctx)
 	}
