@@ -126,8 +126,9 @@ func (m *fleetModel) judgeFinish(w *fleetWorld, r *tracking.Run, named uint8) st
 // and is lost or not well, or that no member can be spared.
 func (m *fleetModel) mayFail(w *fleetWorld, r *tracking.Run) bool {
 	for _, t := range r.Turns {
-		p := w.m[memberIndex(t.Member)]
-		if t.State == tracking.TurnFailed || (t.State == tracking.Restarting || t.State == tracking.Rejoining) && p.at != running {
+		at := w.m[memberIndex(t.Member)].at
+		permitted := t.State == tracking.Restarting || t.State == tracking.Rejoining
+		if t.State == tracking.TurnFailed || permitted && (at == frozen || at == crashed) {
 			return true
 		}
 	}
