@@ -1,0 +1,230 @@
+package upgradetest
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
+)
+
+// What must hold in a simulated fleet, by the numbers of the search in package decide:
+//
+//	F1  nobody restarts for a turn while another member is in the trial of its own, or without a permission
+//	F2  a permission to restart leaves MinAvailable members that send heartbeats and are not on trial
+//	F3  nobody else gets a turn, and the run does not finish, while a member owes the trial of its turn
+//	F4  a run fails only by a member in its turn, because too few serve, or for what the backend has lost
+//	F5  at most MaxCatchingUp members have a slot, and nobody catches up without one
+//	F6  nobody gets a slot while a run works
+//	F7  nobody gets a turn, a permission or a slot while the fleet is halted, or from a member that knows of lost commits
+//	F8  a finished run sets the target, which is no bad release
+//	F9  in the end each living member runs the target, or says truly why not; and nothing is left over
+
+// watch is what the checks remember.
+type watch struct {
+	losses int       // of commits
+	lostAt time.Time // the last time
+}
+
+// rewind notes that the record is back at run. Who has restarted since is not known to it.
+func (f *fleetSim) rewind(run tracking.Run) {
+	f.run, f.lostAt = run, time.Now()
+	f.losses++
+	for _, s := range f.servers {
+		if t := run.Turn(s.id); t == nil || !inTrial(*t) {
+			s.owes = ""
+		}
+	}
+}
+
+// unsure reports whether members may still act on commits that were lost.
+func (f *fleetSim) unsure() bool {
+	return f.losses > 0 && time.Since(f.lostAt) < 2*fleetEvict+fleetTrial
+}
+
+// swapped judges a swap of the run by p.
+func (f *fleetSim) swapped(p *fleetProcess, value []byte) {
+	now, err := tracking.DecodeRun(value)
+	if err != nil {
+		f.violate("%s writes a run that cannot be read: %w", p.s.id, err)
+	}
+	old := f.run
+	f.log.add(p.s.id, "%sslots %v", describe(old, now), now.Fleet.CatchingUp)
+	if p.knows > old.Rev && now.Fleet.Halted == "" {
+		f.violate("F7: %s has written revision %d, and writes over %d without halting the fleet", p.s.id, p.knows, old.Rev)
+	}
+	if now.Fleet.Halted != "" && old.Fleet.Halted == "" {
+		f.seen["the fleet is halted"]++
+	}
+	f.checkTurns(p, old, now)
+	f.checkSlots(old, now)
+	if old.Status != now.Status && old.ID == now.ID {
+		f.checkEnd(old, now)
+	}
+	f.run, p.knows = now, now.Rev
+	select {
+	case f.moved <- struct{}{}:
+	default:
+	}
+}
+
+func (f *fleetSim) checkTurns(p *fleetProcess, old, now tracking.Run) {
+	for _, t := range now.Turns {
+		before := old.Turn(t.Member)
+		granted, permitted := before == nil, t.State == tracking.Restarting && (before == nil || before.State != t.State)
+		if (granted || permitted) && now.Fleet.Halted != "" {
+			f.violate("F7: %s is %s while the fleet is halted", t.Member, t.State)
+		}
+		if s := f.owing(now); granted && s != nil {
+			f.violate("F3: %s gets a turn, and the trial of %s has not ended", t.Member, s.id)
+		}
+		if permitted && !f.unsure() && !slices.ContainsFunc(p.views, func(v []cluster.Member) bool { return f.spares(v, t.Member) }) {
+			f.violate("F2: %s may restart, and too few others serve: %+v", t.Member, p.views[len(p.views)-1])
+		}
+		if t.State == tracking.Accepted {
+			f.server(t.Member).owes = ""
+		}
+	}
+	if p.s.gone && p.s.owes != "" && now.Turn(p.s.id) == nil {
+		p.s.owes = ""
+		f.seen["a member says goodbye on trial"]++
+	}
+}
+
+// owing returns the server that has restarted in run, and was not accepted; nil if there is none.
+func (f *fleetSim) owing(run tracking.Run) *server {
+	return cmp.Or(f.those(func(s *server) bool { return s.owes == run.ID })...)
+}
+
+// spares reports whether enough members of view serve beside id. One that runs a bad release can always be spared.
+func (f *fleetSim) spares(view []cluster.Member, id string) bool {
+	serving := 0
+	for _, m := range view {
+		if s := f.server(string(m.ID)); s.id != id && m.Healthy && (s.gone || !s.trial && versionAt(s.path) != f.bad) {
+			serving++
+		}
+	}
+	return serving >= f.needed.of(len(view)) || versionAt(f.server(id).path) == f.bad
+}
+
+func (f *fleetSim) checkSlots(old, now tracking.Run) {
+	slots := now.Fleet.CatchingUp
+	switch i := slices.IndexFunc(slots, func(id string) bool { return !slices.Contains(old.Fleet.CatchingUp, id) }); {
+	case i < 0:
+	case len(slots) > decide.MaxCatchingUp:
+		f.violate("F5: %v have a slot", slots)
+	case now.Status == tracking.Working:
+		f.violate("F6: %s gets a slot while a run works", slots[i])
+	case now.Fleet.Halted != "":
+		f.violate("F7: %s gets a slot while the fleet is halted", slots[i])
+	case len(slots) == decide.MaxCatchingUp:
+		f.seen["all slots are taken"]++
+	}
+}
+
+// checkRestart judges that s ends its process for another program.
+func (f *fleetSim) checkRestart(s *server) {
+	switch t := f.run.Turn(s.id); {
+	case t != nil && t.State == tracking.Restarting:
+		if other := f.owing(f.run); other != nil && other != s {
+			f.violate("F1: %s restarts, and the trial of %s has not ended", s.id, other.id)
+		}
+		s.owes = f.run.ID
+		f.note(s.id, "restarts in its turn")
+	case slices.Contains(f.run.Fleet.CatchingUp, s.id) && versionAt(s.path) < s.proc.version:
+		f.note(s.id, "goes back by itself")
+	case slices.Contains(f.run.Fleet.CatchingUp, s.id):
+		f.note(s.id, "catches up")
+	case !f.unsure():
+		f.violate("F1, F5: %s restarts without a permission or a slot", s.id)
+	}
+}
+
+// checkEnd judges a change of the status.
+func (f *fleetSim) checkEnd(old, now tracking.Run) {
+	switch now.Status {
+	case tracking.Finished:
+		f.seen["finished: "+now.Kind]++
+		if s := f.owing(now); s != nil {
+			f.violate("F3: the run finishes, and the trial of %s has not ended", s.id)
+		}
+		if to := now.Fleet.Target.Version; to != now.Archive.Version || to == f.bad {
+			f.violate("F8: the run to %s has finished, the target is %q, and the bad release %q", now.Archive.Version, to, f.bad)
+		}
+		if strings.Contains(now.FinalState, "passed over") {
+			f.seen["a member is passed over"]++
+		}
+	case tracking.Failed:
+		f.seen["failed: "+now.Reason]++
+		if !f.mayFail(old, now) {
+			f.violate("F4: the run has failed for %s: %s", now.Reason, now.FinalState)
+		}
+	}
+}
+
+// mayFail reports whether there is a cause for the failure of old.
+func (f *fleetSim) mayFail(old, now tracking.Run) bool {
+	t, tooFew := old.Turn(now.FailedMember), old.Waiting != nil && old.Waiting.Reason == reasons.QuorumAtRisk
+	switch now.Reason {
+	case reasons.RecordRestored:
+		return f.losses > 0
+	case reasons.ArchiveLost:
+		return !f.server(now.FailedMember).answers() || f.losses > 0
+	case reasons.QuorumAtRisk:
+		return tooFew
+	case reasons.MemberTimeout:
+		return t != nil && (inTrial(*t) || tooFew)
+	}
+	return t != nil && (inTrial(*t) || t.State == tracking.TurnFailed)
+}
+
+// settled returns what still has to happen once nothing goes wrong any more; nil if nothing.
+func (f *fleetSim) settled() error {
+	r, living := f.run, f.those(func(s *server) bool { return !s.gone })
+	if r.Status == tracking.Working || r.Status == tracking.Staging || r.Fleet.Halted != "" {
+		return fmt.Errorf("F9: run %s is %q, halted: %q", r.ID, r.Status, r.Fleet.Halted)
+	}
+	var wrong error
+	for _, s := range living {
+		switch p := s.proc; {
+		case p == nil || s.trial || p.drained > 0 || slices.Contains(r.Fleet.CatchingUp, s.id):
+			wrong = errors.Join(wrong, fmt.Errorf("F9: %s is down, on trial or drained, or has a slot", s.id))
+		case p.version == f.bad:
+			wrong = errors.Join(wrong, fmt.Errorf("F9: %s stays with the bad release", s.id))
+		case len(p.views) == 0 || len(p.views[len(p.views)-1]) != len(living):
+			wrong = errors.Join(wrong, fmt.Errorf("F9: %s does not see %d members", s.id, len(living)))
+		case len(living) > f.needed.of(len(living)):
+			wrong = errors.Join(wrong, f.onTarget(s))
+		}
+	}
+	return wrong
+}
+
+// onTarget returns nil if s runs the target, or has a reason not to that it states in its report.
+func (f *fleetSim) onTarget(s *server) error {
+	state, runs := f.run.Fleet, s.proc.version
+	to := cmp.Or(state.Target.Version, versions[0])
+	if runs == to || runs > to && f.losses > 0 { // the run that has brought it may be lost
+		return nil
+	}
+	value, _, err := f.backend.Handle().Record().Load(f.t.Context(), tracking.MemberKey(s.id))
+	if err != nil {
+		return err
+	}
+	report, err := tracking.DecodeReport(value)
+	if err != nil {
+		return err
+	}
+	why := report.Presence.Behind
+	if why == "" || !slices.Contains(s.putBack, to) && (runs < to || s.hasRun(to)) {
+		return fmt.Errorf("F9: %s runs %s and not %s, and says %q; it has run %v, and put back %v", s.id, runs, to, why, s.ran, s.putBack)
+	}
+	f.seen["a member says why it is behind"]++
+	return nil
+}

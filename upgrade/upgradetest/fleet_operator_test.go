@@ -1,0 +1,123 @@
+package upgradetest
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/leaderlast/leaderlast/archive/archivetest"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade"
+)
+
+// goBack is the goal of a rollback. Any other is the version to upgrade to.
+const goBack = "back"
+
+// A fleetOperator works through goals. It repeats a good release until that is installed, and gives a bad one up.
+type fleetOperator struct {
+	goals    []string
+	archives map[string][]byte
+	before   string    // the run on record when the first of goals was taken up
+	busy     bool      // a request is under way
+	rests    time.Time // until then
+}
+
+func (f *fleetSim) planWork() {
+	one, two := versions[1], versions[2]
+	f.goals = draw(f, []string{one}, []string{one, goBack}, []string{one, two}, []string{one, two, goBack}, []string{one, goBack, two})
+	f.archives = map[string][]byte{}
+	for i, v := range versions[1:] {
+		f.archives[v] = archivetest.Pack(f.t, archivetest.Spec{
+			Product: "kvd", Program: "kvd", Version: v, Counter: uint64(i + 1), Unsigned: true,
+			Files: map[string][]byte{"bin/" + hostPlatform.String() + "/kvd": []byte(script(v))},
+		}).Bytes
+	}
+}
+
+// nextGoal is taken up at once, or after late members have had time to catch up.
+func (f *fleetSim) nextGoal() {
+	f.goals, f.before, f.rests = f.goals[1:], f.run.ID, time.Now().Add(draw(f, 0, 5*time.Second, time.Minute))
+}
+
+// operate has some member asked for what comes next, if anything does.
+func (f *fleetSim) operate() {
+	up := f.those((*server).answers)
+	if f.busy || len(up) == 0 || time.Now().Before(f.rests) {
+		return
+	}
+	verb := f.wanted()
+	if verb == "" {
+		return
+	}
+	p, goal := draw(f, up...).proc, ""
+	if len(f.goals) > 0 {
+		goal = f.goals[0]
+	}
+	f.busy = true
+	f.all.Go(func() {
+		ctx, cancel := context.WithTimeout(p.ctx, 2*time.Minute)
+		defer cancel()
+		err := p.request(ctx, verb, f.archives[goal])
+		f.locked(func() {
+			f.log.add(p.s.id, "is asked to %s: %v", verb, err)
+			if f.busy = false; err != nil {
+				f.rests = time.Now().Add(10 * time.Second)
+			}
+			var no *upgrade.Refusal
+			if verb == "rollback" && errors.As(err, &no) && (no.Reason == reasons.NoPrevious || no.Reason == reasons.PreviousIsRunning) {
+				f.goals = f.goals[1:]
+			}
+		})
+	})
+}
+
+// wanted returns the verb that the operator uses next, "" for none.
+func (f *fleetSim) wanted() string {
+	r := f.run
+	switch {
+	case r.Fleet.Halted != "":
+		if f.rng.IntN(8) == 0 {
+			return "resume"
+		}
+		return ""
+	case len(f.goals) == 0, r.Status == tracking.Staging, r.Status == tracking.Working:
+		return ""
+	}
+	goal, back := f.goals[0], r.Kind == tracking.KindRollback
+	ours := r.ID != f.before && r.Status != tracking.None && (goal == goBack && back || !back && r.Archive.Version == goal)
+	switch {
+	case ours && (r.Status == tracking.Finished || r.Status == tracking.Failed && goal == f.bad):
+		f.nextGoal()
+		return ""
+	case ours && r.Status == tracking.Staged:
+		return "start"
+	case ours && !r.Started.IsZero() && r.Reason != reasons.RecordRestored:
+		return "retry"
+	case ours, r.Status == tracking.Staged:
+		return "unstage"
+	case goal == goBack:
+		return "rollback"
+	}
+	return "stage"
+}
+
+func (p *fleetProcess) request(ctx context.Context, verb string, archive []byte) (err error) {
+	again := []string{"failed-before"} // a good program that was frozen on trial was put back
+	switch verb {
+	case "stage":
+		_, err = p.Stage(ctx, bytes.NewReader(archive), upgrade.StageOptions{By: "jane", Size: -1, Skip: again})
+	case "start":
+		_, err = p.Start(ctx, upgrade.StartOptions{By: "jane", Skip: again})
+	case "retry":
+		_, err = p.Retry(ctx, upgrade.RetryOptions{By: "jane", Skip: again})
+	case "rollback":
+		_, err = p.Rollback(ctx, upgrade.RollbackOptions{By: "jane", Skip: again})
+	case "unstage":
+		err = p.Unstage(ctx, upgrade.UnstageOptions{By: "jane"})
+	case "resume":
+		err = p.Resume(ctx, upgrade.PauseOptions{By: "jane"})
+	}
+	return err
+}

@@ -1,0 +1,207 @@
+package upgradetest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/leaderlast/leaderlast/archive/archivetest"
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/fleettest"
+	"github.com/leaderlast/leaderlast/upgrade/restart"
+)
+
+// A server is one member of a simulated fleet: what outlives its processes.
+type server struct {
+	f        *fleetSim
+	id, path string
+	blobs    archivetest.Memory
+	rng      *rand.Rand // for how long things take here
+
+	proc    *fleetProcess // nil while it is down
+	gone    bool          // for good, or about to be
+	trial   bool          // from its restart until its program is confirmed or put back
+	owes    string        // the run in whose turn it has restarted, until it is accepted
+	ran     []string      // versions
+	putBack []string      // versions
+}
+
+// A fleetProcess is one life of a server.
+type fleetProcess struct {
+	*upgrade.Orchestrator
+	s       *server
+	version string
+	started *upgrade.Started
+	handle  *fleettest.Handle
+	ctx     context.Context
+	cancel  context.CancelFunc
+	died    chan struct{}
+	ended   chan struct{} // Run has returned
+
+	dead    bool
+	cutOff  bool
+	thawed  chan struct{} // nil unless it is frozen
+	drained int
+	views   [][]cluster.Member // the last that it was given
+	knows   uint64             // the latest revision of the run that it has written
+}
+
+// add starts one more server, with the oldest program.
+func (f *fleetSim) add() {
+	n := len(f.servers) + 1
+	s := &server{f: f, id: fmt.Sprintf("s%02d", n), rng: rand.New(rand.NewPCG(f.seed, uint64(n)))}
+	s.path = filepath.Join(f.dir, s.id, "kvd")
+	if err := errors.Join(os.Mkdir(filepath.Dir(s.path), 0o755), os.WriteFile(s.path, []byte(script(versions[0])), 0o755)); err != nil {
+		f.violate("%w", err)
+		return
+	}
+	f.servers = append(f.servers, s)
+	s.boot()
+}
+
+// takes draws how long something takes on s.
+func (s *server) takes(most time.Duration) time.Duration {
+	return 1 + time.Duration(s.rng.Int64N(int64(most)))
+}
+
+// boot starts the program at the path.
+func (s *server) boot() {
+	f := s.f
+	p := &fleetProcess{s: s, version: versionAt(s.path), handle: f.backend.Handle(), died: make(chan struct{}), ended: make(chan struct{})}
+	var err error
+	booting := true
+	p.started, err = upgrade.BootAt(s.path, upgrade.Identity{Product: "kvd", Version: p.version}, upgrade.Process{
+		Gone: p.died,
+		Start: func(string) error {
+			if !booting {
+				f.locked(p.startsOver)
+			}
+			return errStartsOver
+		},
+	})
+	if booting = false; errors.Is(err, errStartsOver) {
+		s.wentBack(p.version)
+		s.boot()
+		return
+	}
+	if err == nil {
+		p.Orchestrator, err = upgrade.New(p.config())
+	}
+	if err != nil {
+		f.violate("%s cannot be started as %q: %w", s.id, p.version, err)
+		return
+	}
+	p.ctx, p.cancel = context.WithCancel(context.Background())
+	s.proc, s.ran = p, append(s.ran, p.version)
+	f.log.add(s.id, "starts as %s", p.version)
+	f.all.Go(func() {
+		defer close(p.ended)
+		err := p.Run(p.ctx)
+		f.locked(func() {
+			if !p.dead && !s.gone {
+				f.violate("Run of %s has returned by itself: %v", s.id, err)
+			}
+			p.die()
+		})
+	})
+}
+
+func (p *fleetProcess) config() upgrade.Config {
+	s, f := p.s, p.s.f
+	c := upgrade.Config{
+		Started: p.started, Archives: &s.blobs, AllowUnsigned: true, Logger: hclog.NewNullLogger(),
+		Fleet: wire{p.handle, p}, MemberID: cluster.MemberID(s.id), MinAvailable: f.needed.setting,
+		MemberTimeout: fleetTurn, ConfirmTimeout: fleetTrial, MinHealthy: 4 * time.Second,
+		Ready: func(context.Context) error {
+			if p.version == f.bad {
+				return errors.New("answers 500")
+			}
+			return nil
+		},
+		Drain: func(context.Context) (func(), error) {
+			f.locked(func() { p.drained++ })
+			return func() { f.locked(func() { p.drained-- }) }, nil
+		},
+		Restart: restart.Method{
+			Name:    "simulated",
+			Check:   func(context.Context, string) error { return nil },
+			Confirm: func() { f.locked(p.confirms) },
+			Restart: func(context.Context, string) error {
+				f.locked(p.restarts)
+				return nil
+			},
+		},
+	}
+	if f.configure != nil {
+		f.configure(&c)
+	}
+	return c
+}
+
+// die ends the process without a word to the backend.
+func (p *fleetProcess) die() {
+	if !p.dead {
+		p.dead, p.s.proc = true, nil
+		p.handle.SetAway(true)
+		close(p.died)
+		p.cancel()
+	}
+}
+
+// comesBack ends the process, and starts the next one after d.
+func (p *fleetProcess) comesBack(d time.Duration) {
+	s, f := p.s, p.s.f
+	p.die()
+	f.all.Go(func() {
+		<-p.ended
+		f.after(d, func() {
+			if !s.gone {
+				s.boot()
+			}
+		})
+	})
+}
+
+func (p *fleetProcess) restarts() {
+	if !p.dead {
+		p.s.f.checkRestart(p.s)
+		p.s.trial = true
+		p.comesBack(p.s.takes(2 * fleetSilence)) // some are missed, and some look healthy all the while
+	}
+}
+
+// startsOver is the process becoming the program that it has put back.
+func (p *fleetProcess) startsOver() {
+	if !p.dead {
+		p.s.wentBack(p.version)
+		p.comesBack(p.s.takes(time.Second))
+	}
+}
+
+func (s *server) wentBack(from string) {
+	s.trial, s.putBack = false, append(s.putBack, from)
+	s.f.note(s.id, "puts a program back")
+}
+
+func (p *fleetProcess) confirms() {
+	s := p.s
+	if p.dead || !s.trial {
+		return
+	}
+	s.trial = false
+	s.f.log.add(s.id, "confirms %s", p.version)
+}
+
+// answers reports whether s has a process that can reach the backend, if that is there.
+func (s *server) answers() bool { return !s.gone && s.proc != nil && !s.proc.cutOff }
+
+// hasRun reports whether version has ever run on s.
+func (s *server) hasRun(version string) bool { return slices.Contains(s.ran, version) }

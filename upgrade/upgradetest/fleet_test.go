@@ -1,0 +1,100 @@
+package upgradetest
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"io"
+	"io/fs"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/upgrade"
+)
+
+var fleetSeeds = flag.String("upgradetest.fleet", "", "simulate the fleets of these seeds: one, or a range such as 100-200")
+
+// rareInFleets is what some of the seeds must show that -upgradetest.full tries.
+var rareInFleets = []string{
+	"a member is passed over", "catches up", "goes back by itself", "all slots are taken", "a member says why it is behind",
+	"failed: PutBack", "failed: Vanished", "finished: rollback", "the fleet is halted",
+}
+
+// The first seeds, or those that are asked for. With -upgradetest.full they are more, and go on until all that is rare
+// was seen.
+func TestFleetSimulation(t *testing.T) {
+	first, least, most := uint64(1), uint64(10), uint64(0)
+	switch {
+	case *fleetSeeds != "":
+		n, err := fmt.Sscanf(*fleetSeeds, "%d-%d", &first, &least)
+		if n == 0 {
+			t.Fatalf("-upgradetest.fleet=%s: %v", *fleetSeeds, err)
+		} else if n == 1 {
+			least = first
+		}
+	case testing.Short(), raceEnabled:
+		least = 2
+	case *full:
+		least, most = 40, 200
+	}
+	seen := map[string]int{}
+	missing := func(what string) bool { return seen[what] == 0 }
+	for seed := first; seed <= least || seed <= most && slices.ContainsFunc(rareInFleets, missing); seed++ {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			out := simulateFleet(t, seed, nil)
+			if out.err != nil {
+				t.Errorf("seed %d: %v\n%s\nagain: go test ./upgrade/upgradetest -run TestFleetSimulation -upgradetest.fleet=%[1]d",
+					seed, out.err, out.log)
+			}
+			for what, n := range out.seen {
+				seen[what] += n
+			}
+		})
+	}
+	told(t, seen)
+	if most > 0 && slices.ContainsFunc(rareInFleets, missing) {
+		t.Errorf("%d seeds do not show all of %q", most, rareInFleets)
+	}
+}
+
+// The simulation has to find hosts that are put together wrongly within a few seeds, and to say what they break.
+func TestBrokenFleetsAreFound(t *testing.T) {
+	if testing.Short() || raceEnabled {
+		t.Skip("takes several simulations")
+	}
+	for _, tc := range []struct {
+		name, want string
+		seed       uint64 // one that has found it, and is tried first
+		configure  func(*upgrade.Config)
+	}{
+		{"nobody has to serve", "F2", 1, func(c *upgrade.Config) { c.MinAvailable = "0" }},
+		{"no member is ever ill", "F8", 3, func(c *upgrade.Config) { c.Ready = nil }},
+		{"newcomers get no archive", "F9", 2, func(c *upgrade.Config) {
+			if c.MemberID > "s05" {
+				c.Fleet = withoutArchives{c.Fleet}
+			}
+		}},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			for seed := tc.seed; seed < tc.seed+60; seed++ {
+				if out := simulateFleet(t, seed, tc.configure); out.err != nil && strings.Contains(out.err.Error(), tc.want) {
+					t.Logf("seed %d: %v", seed, out.err)
+					return
+				}
+			}
+			t.Errorf("no seed breaks %s", tc.want)
+		})
+	}
+}
+
+type withoutArchives struct{ upgrade.Fleet }
+
+func (f withoutArchives) Archives() archive.Store { return neverOpens{f.Fleet.Archives()} }
+
+type neverOpens struct{ archive.Store }
+
+func (neverOpens) Open(context.Context, archive.Digest) (io.ReadSeekCloser, int64, error) {
+	return nil, 0, fs.ErrNotExist
+}

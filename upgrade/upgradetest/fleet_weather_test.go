@@ -1,0 +1,157 @@
+package upgradetest
+
+import (
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// weather is what goes wrong in a simulated fleet.
+type weather struct {
+	mishaps  int // that are still to come
+	troubles int // that have begun, and will end by themselves
+	away     bool
+}
+
+// blow may let something go wrong. It is called at each change of the run, and every few seconds.
+func (f *fleetSim) blow() {
+	if there := f.those(func(s *server) bool { return !s.gone }); len(there) <= max(2, f.needed.of(len(there))) && f.rng.IntN(20) == 0 {
+		f.add() // the platform replaces what is lost, but is in no hurry
+	}
+	if f.mishaps == 0 || len(f.goals) == 0 || f.rng.IntN(16) > 0 {
+		return
+	}
+	f.mishaps--
+	s := f.victim()
+	switch kind := f.rng.IntN(13); {
+	case kind < 2 || s == nil:
+		f.note("", "a server is added")
+		f.add()
+	case kind < 4:
+		f.scaleIn(s)
+	case kind < 6:
+		f.kill(s)
+	case kind < 7:
+		f.note(s.id, "crashes")
+		if s.proc != nil {
+			s.proc.comesBack(f.lasts())
+		}
+	case kind < 10:
+		f.freeze(s, kind == 9)
+	case kind < 12:
+		f.outage(func() {})
+	default:
+		f.failOver()
+	}
+}
+
+// victim is the member whose turn it is, the coordinator, or any; nil if that one has its trouble already.
+func (f *fleetSim) victim() *server {
+	s := draw(f, f.servers...)
+	switch n := f.rng.IntN(4); {
+	case n < 2 && len(f.run.Turns) > 0:
+		s = f.server(f.run.Turns[0].Member)
+	case n == 2 && f.run.Leader != "":
+		s = f.server(f.run.Leader)
+	}
+	if s.gone || s.proc != nil && s.proc.cutOff {
+		return nil
+	}
+	return s
+}
+
+// lasts draws how long a trouble lasts: less than a silence, less than an eviction, or longer.
+func (f *fleetSim) lasts() time.Duration {
+	return f.between(time.Second, draw(f, fleetSilence, fleetEvict, 2*fleetEvict))
+}
+
+// until has end called when a trouble that begins now is over.
+func (f *fleetSim) until(d time.Duration, end func()) {
+	f.troubles++
+	f.after(d, func() {
+		f.troubles--
+		end()
+	})
+}
+
+// scaleIn is SIGTERM.
+func (f *fleetSim) scaleIn(s *server) {
+	p := s.proc
+	if p == nil {
+		f.kill(s)
+		return
+	}
+	f.note(s.id, "is scaled in")
+	s.gone = true
+	f.all.Go(func() {
+		p.started.AskedToEnd()
+		p.cancel()
+	})
+}
+
+func (f *fleetSim) kill(s *server) {
+	f.note(s.id, "is killed for good")
+	if s.gone = true; s.proc != nil {
+		s.proc.die()
+	}
+}
+
+// freeze ends the heartbeats of s for a while. Its calls hang meanwhile, or fail if it is only cut off.
+func (f *fleetSim) freeze(s *server, onlyCutOff bool) {
+	p := s.proc
+	if p == nil {
+		return
+	}
+	thawed := make(chan struct{})
+	if onlyCutOff {
+		f.note(s.id, "is cut off")
+	} else {
+		f.note(s.id, "is frozen")
+		p.thawed = thawed
+	}
+	p.cutOff = true
+	p.handle.SetAway(true)
+	f.until(f.lasts(), func() {
+		f.log.add(s.id, "goes on")
+		p.cutOff, p.thawed = false, nil
+		p.handle.SetAway(p.dead)
+		close(thawed)
+	})
+}
+
+// outage takes the backend away for a while, and calls meanwhile.
+func (f *fleetSim) outage(meanwhile func()) {
+	if f.away {
+		return
+	}
+	f.note("", "the backend is away")
+	f.away = true
+	f.backend.SetAway(true)
+	meanwhile()
+	f.until(f.lasts(), func() {
+		f.log.add("", "the backend is back")
+		f.away = false
+		f.backend.SetAway(false)
+	})
+}
+
+// failOver is an outage after which the commits of the last seconds are lost.
+func (f *fleetSim) failOver() {
+	restore, run := f.backend.Backup(), f.run
+	f.until(f.between(time.Second, 15*time.Second), func() {
+		if f.losses > 0 {
+			return
+		}
+		f.outage(func() {
+			f.note("", "commits are lost")
+			restore()
+			f.rewind(run)
+		})
+	})
+}
+
+// inTrial reports whether the member of t has been permitted to restart, and was not accepted yet.
+func inTrial(t tracking.Turn) bool {
+	return slices.Contains([]tracking.State{tracking.Restarting, tracking.Rejoining}, t.State)
+}
