@@ -176,6 +176,8 @@ func (v View) Goodbye() Step {
 		return v.freeSlot()
 	case t == nil || t.State == tracking.TurnFailed || v.Run.Status != tracking.Working:
 		return Step{}
+	case v.ownWord(*t).Do != ActNothing: // nobody else could tell that it has failed
+		return v.ownWord(*t)
 	case t.State == tracking.Rejoining && v.evidence(*t) && e.Trouble != "" && v.Local.Stands[v.Self] >= Patience:
 		return v.FailTurn(*t, reasons.Vanished, fmt.Sprintf("was ended while it ran %s, which %s", v.Local.Version, e.Trouble))
 	}

@@ -20,6 +20,7 @@ func TestFleetModel(t *testing.T) {
 		{fleetConfig{members: 2, fixed: true, budget: b{freeze: 1}}, small},
 		{fleetConfig{members: 2, min: 1, budget: b{join: 1}}, small},
 		{fleetConfig{members: 3, min: 1, budget: b{goodbye: 1}}, small},
+		{fleetConfig{members: 2, min: 1, budget: b{goodbye: 1, ill: 1}}, small},
 		{fleetConfig{members: 3, min: 1, budget: b{slow: 1}}, small},
 		{fleetConfig{members: 3, min: 1, budget: b{unready: 1}}, small},
 		{fleetConfig{members: 3, min: 2, budget: b{unready: 1}}, small},
