@@ -19,7 +19,8 @@ import (
 // An operator gives commands to real members that follow a site.
 type operator struct {
 	*enginetest.Cluster
-	site *enginetest.Site
+	site  *enginetest.Site
+	fleet *enginetest.Servers // is asked in place of the Cluster, if it is set
 }
 
 func operate(t *testing.T, ids []string, story func(*operator)) {
@@ -32,7 +33,11 @@ func operate(t *testing.T, ids []string, story func(*operator)) {
 }
 
 func (o *operator) RoundTrip(r *http.Request) (*http.Response, error) {
-	member := o.At("m1")
+	at := o.At
+	if o.fleet != nil {
+		at = o.fleet.At
+	}
+	member := at("m1")
 	if member == nil {
 		return nil, errors.New("connection refused")
 	}

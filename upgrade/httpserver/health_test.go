@@ -1,0 +1,74 @@
+package httpserver
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/proctest"
+	"github.com/leaderlast/leaderlast/upgrade/fleettest"
+)
+
+// awaitAnswer asks for path until the answer is want, such as "200 ok".
+func awaitAnswer(t *testing.T, host, path, want string) {
+	t.Helper()
+	got := ""
+	for end := time.Now().Add(time.Minute); got != want; time.Sleep(5 * time.Millisecond) {
+		r, err := http.Get("http://" + host + path)
+		if err != nil || time.Now().After(end) {
+			t.Fatalf("%s answers %q, want %q: %v", path, got, want, err)
+		}
+		body, _ := io.ReadAll(r.Body)
+		r.Body.Close()
+		got = r.Status[:4] + strings.TrimSpace(string(body))
+	}
+}
+
+func TestHealth(t *testing.T) {
+	backend := fleettest.NewMemory(fleettest.MemoryConfig{})
+	backend.SetAway(true) // that blocks no start
+	var ill atomic.Bool
+	s := config(t)
+	s.Fleet, s.Health, s.HealthDelay = backend.Handle(), "/healthz", 2*time.Second
+	s.Upgrade.Ready = func(context.Context) error {
+		if ill.Load() {
+			return errors.New("a secret")
+		}
+		return nil
+	}
+	host, stop := begin(t, s, &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "own") })})
+	awaitAnswer(t, host, "/healthz", "200 ok")
+	awaitAnswer(t, host, "/healthz/more", "200 own")
+	ill.Store(true)
+	awaitAnswer(t, host, "/healthz", "503 not ready")
+
+	ended := make(chan error, 1)
+	go func() { ended <- stop() }()
+	awaitAnswer(t, host, "/healthz", "503 draining")
+	awaitAnswer(t, host, "/", "200 own")
+	if err := <-ended; err != nil {
+		t.Error(err)
+	}
+}
+
+func TestFleetSettingsAreRefusedByName(t *testing.T) {
+	fleet := fleettest.NewMemory(fleettest.MemoryConfig{}).Handle()
+	for want, edit := range map[string]func(*Server){
+		"Config.Health is \"healthz\"":     func(s *Server) { s.Health = "healthz" },
+		"Config.MinAvailable: \"half\"":    func(s *Server) { s.Fleet, s.Upgrade.MinAvailable = fleet, "half" },
+		"Config.MemberID: cluster:":        func(s *Server) { s.Fleet, s.Upgrade.MemberID = fleet, "a\nb" },
+		"Fleet takes the place of Cluster": func(s *Server) { s.Fleet, s.Upgrade.Tracking = fleet, fleet.Record() },
+		"and there is none":                func(s *Server) { s.Upgrade.MinAvailable = "2" },
+	} {
+		s := config(t)
+		edit(s)
+		if err := s.Serve(t.Context(), &http.Server{}, proctest.Listen(t)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v, want %s", err, want)
+		}
+	}
+}

@@ -1,0 +1,46 @@
+package upgradecmd
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
+)
+
+func TestCommandsInAFleet(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(begun))
+		f := enginetest.NewServers(t, nil, "m1", "m2", "m3", "m4")
+		o := &operator{Cluster: &enginetest.Cluster{T: t}, fleet: f}
+		f.Kill("m4")
+		enginetest.Stage(t, f.At("m1"), "1.1.0")
+		o.says(0, "plan", "passed over unless it is back in time")
+		out := o.says(0, "start --yes --watch", "Passed over: m4, which catches up if it comes back")
+		if strings.Contains(out, "start it again") {
+			t.Errorf("the operator is sent to a member that needs nobody: %s", out)
+		}
+
+		f.Add("born", "1.1.0")
+		f.Rest(time.Second)
+		o.says(0, "rollback --yes", "back from 1.1.0 to 1.0.0 on m1 m2 m3")
+		f.Ends(tracking.Finished)
+		o.says(CodeDrift, "status --exit-code", "It has not caught up:", "does not keep 1.0.0")
+
+		f.Terminate("born")
+		restore := f.Backend.Backup()
+		o.says(0, "unstage --yes", "")
+		restore()
+		f.Rest(time.Second)
+		o.says(CodePaused, "status --exit-code", "CommitsLost", "upgrade resume")
+		o.says(0, "resume", "the fleet is not halted any more")
+
+		f.Upgrade("m1", "1.2.0")
+		if err := f.At("m2").Config.Started.NoWayBack(f.Ctx); err != nil {
+			t.Fatal(err)
+		}
+		o.says(CodeRefused, "rollback --yes", "1.0.0 cannot read the shared data any more, says 1.2.0")
+	})
+}
