@@ -138,8 +138,8 @@ func (a archives) List(ctx context.Context) iter.Seq2[archive.Info, error] {
 			sizes  map[archive.Digest]int64
 		)
 		err := a.db.run(ctx, a.db.work, &statement{
-			text: ` SELECT coalesce((SELECT json_object_agg(digest, size) FROM @archives WHERE fleet = $1 AND digest IS NOT NULL), '{}')::text
-				FROM here`,
+			text: ` SELECT coalesce((SELECT json_object_agg(digest, size) FROM @archives WHERE fleet = $1 AND digest IS NOT NULL),
+				'{}')::text FROM here`,
 			into: []any{&answer},
 		})
 		if err == nil {

@@ -135,7 +135,7 @@ func (d *database) persist(ctx context.Context, s *statement) error {
 		case errors.Is(err, sql.ErrNoRows) || errors.Is(err, errRaced) || code == noTable || code == noSchema,
 			!suspect && strings.HasPrefix(code, accessClass):
 			if suspect, looks = true, looks+1; looks > 5 {
-				return fmt.Errorf("the tables in schema %s keep changing, or rows in them are hidden from the role: %w", quote(d.schema), err)
+				return fmt.Errorf("the tables in schema %s keep changing, or hide their rows from the role: %w", quote(d.schema), err)
 			}
 		case unfit || isBroken(err):
 			s.repeated = s.repeated || !unfit

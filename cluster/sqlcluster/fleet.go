@@ -61,7 +61,7 @@ func (c Config) check() error {
 	default:
 		return nil
 	}
-	return fmt.Errorf("Config.%s: %w", wrong, fs.ErrInvalid)
+	return fmt.Errorf("bad setting: Config.%s: %w", wrong, fs.ErrInvalid)
 }
 
 // A Fleet is one process's handle on a fleet in PostgreSQL. It implements upgrade.Fleet, and is safe for concurrent use.

@@ -126,7 +126,7 @@ func (p *poller) poll(ctx context.Context, m *membership) (news, error) {
 
 func (v *view) update(n news) {
 	v.at, v.leader = n.Members, n.Leader
-	if n.All {
+	if n.All || v.healthy == nil {
 		v.healthy = make(map[cluster.MemberID]bool, len(n.Changed))
 	}
 	for id, healthy := range n.Changed {

@@ -32,7 +32,7 @@ type poller struct {
 	roundEnd chan struct{} // closed and replaced when a round ends
 	err      error         // of the last round
 	urgent   bool          // the next round is due at once
-	last     time.Time     // when the last round ended
+	last     time.Time     // when the last round began
 	active   time.Time     // when this process last swapped, or came to lead
 	promised time.Duration // the interval that the last heartbeat has announced
 
@@ -96,12 +96,12 @@ func (p *poller) loop() {
 			continue
 		}
 		p.begun++
-		p.urgent = false
+		p.urgent, p.last = false, time.Now()
 		m := p.member
 		p.mu.Unlock()
 		err := p.round(m)
 		p.mu.Lock()
-		p.ended, p.err, p.last = p.begun, err, time.Now()
+		p.ended, p.err = p.begun, err
 		close(p.roundEnd)
 		p.roundEnd = make(chan struct{})
 	}

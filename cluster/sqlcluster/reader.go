@@ -57,7 +57,8 @@ func (r *reader) acquire() error {
 			copy AS (SELECT id, size FROM @archives WHERE fleet = $1 AND CASE $3::text WHEN '' THEN digest = $2 ELSE id = $3 END LIMIT 1),
 			free AS (SELECT n FROM generate_series(1, $5::integer) n LEFT JOIN @readers r ON r.fleet = $1 AND r.slot = n
 				WHERE r.slot IS NULL OR r.expires <= now() OR r.holder = $4 ORDER BY (r.holder = $4) IS TRUE DESC, random() LIMIT 1),
-			taken AS (INSERT INTO @readers AS r (fleet, slot, holder, archive, expires) SELECT $1, n, $4, id, ` + leaseExpires + ` FROM free, copy
+			taken AS (INSERT INTO @readers AS r (fleet, slot, holder, archive, expires)
+				SELECT $1, n, $4, id, ` + leaseExpires + ` FROM free, copy
 				ON CONFLICT (fleet, slot) DO UPDATE SET holder = excluded.holder, archive = excluded.archive, expires = excluded.expires
 				WHERE r.expires <= now() OR r.holder = $4 RETURNING slot)
 			SELECT coalesce(id, ''), coalesce(size, 0), EXISTS (TABLE taken) FROM here LEFT JOIN copy ON true`,

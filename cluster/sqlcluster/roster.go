@@ -44,7 +44,8 @@ func (m *membership) enter(ctx context.Context, leaves int64, interval time.Dura
 			ON CONFLICT (fleet, id) DO UPDATE SET keys = excluded.keys, healthy = true, evict_after = excluded.evict_after)` +
 			logChange("members", "ARRAY[$2]") + `
 		SELECT EXISTS (TABLE head) FROM here`,
-		args: []any{string(m.id), newTag(), leaves, strings.Join(m.keys, " "), (missedBeats * interval).Seconds(), m.config.Evict.Seconds()},
+		args: []any{string(m.id), newTag(), leaves, strings.Join(m.keys, " "),
+			(missedBeats * interval).Seconds(), m.config.Evict.Seconds()},
 		into: []any{&entered},
 	})
 	if err == nil && entered {

@@ -67,7 +67,8 @@ func (d *database) prepare(ctx context.Context, conn *sql.Conn) error {
 	}
 	// ON CONFLICT alone would wait for whoever is changing the row.
 	_, err = conn.ExecContext(ctx, d.expand(`WITH
-		v AS (INSERT INTO @version SELECT `+schemaVersion+`, `+schemaVersion+` WHERE NOT EXISTS (SELECT FROM @version) ON CONFLICT DO NOTHING),
+		v AS (INSERT INTO @version SELECT `+schemaVersion+`, `+schemaVersion+`
+			WHERE NOT EXISTS (SELECT FROM @version) ON CONFLICT DO NOTHING),
 		f AS (INSERT INTO @fleets (fleet, rev, tag, leader, leaves) SELECT $1::text, 0, $2::text, '', 0
 			WHERE NOT EXISTS (SELECT FROM @fleets WHERE fleet = $1) ON CONFLICT DO NOTHING RETURNING 'members'::text),
 		h AS (INSERT INTO @heads (fleet, rev, tag) SELECT $1, 0, $2
@@ -84,8 +85,8 @@ func (d *database) checkVersion(ctx context.Context, conn *sql.Conn) error {
 		version int
 		tooNew  bool
 	)
-	err := conn.QueryRowContext(ctx, d.expand(`SELECT coalesce(max(version), 0), coalesce(max(needs), 0) > `+schemaVersion+` FROM @version`)).
-		Scan(&version, &tooNew)
+	const text = `SELECT coalesce(max(version), 0), coalesce(max(needs), 0) > ` + schemaVersion + ` FROM @version`
+	err := conn.QueryRowContext(ctx, d.expand(text)).Scan(&version, &tooNew)
 	if err == nil && tooNew {
 		err = fmt.Errorf("the tables in schema %s have version %d, which this program, at version %s, cannot use: "+
 			"install a newer program, or give this one another Config.Schema", quote(d.schema), version, schemaVersion)

@@ -95,7 +95,8 @@ func TestSlowSwapDelaysNoHeartbeat(t *testing.T) {
 func awaitLock(t *testing.T, name string) {
 	t.Helper()
 	until(t, func() error {
-		return admin.QueryRow(`SELECT true FROM pg_stat_activity WHERE application_name = $1 AND wait_event_type = 'Lock'`, name).Scan(new(bool))
+		const text = `SELECT true FROM pg_stat_activity WHERE application_name = $1 AND wait_event_type = 'Lock'`
+		return admin.QueryRow(text, name).Scan(new(bool))
 	})
 }
 
@@ -154,7 +155,7 @@ func TestHeartbeatOfALargeFleet(t *testing.T) {
 	if members, err := a.Members(t.Context()); len(members) != 2400 || err != nil {
 		t.Errorf("Members = %d, %v; want 2400", len(members), err)
 	}
-	if statements, received := s.take(); received > 400*len(statements) {
+	if statements, received := s.take(); received > 400*(len(statements)+1) { // one may have been under way
 		t.Errorf("%d heartbeats have brought %d bytes", len(statements), received)
 	}
 

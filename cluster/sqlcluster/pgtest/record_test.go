@@ -30,6 +30,18 @@ func TestWaitNamesJustTheKeysThatHaveChanged(t *testing.T) {
 	wantChanged(t, b, third, "own")
 }
 
+// With a heartbeat of an hour, nothing but the faster polls can bring the news in time.
+func TestWhoHasSwappedOrComeToLeadHearsOfAnswersSoon(t *testing.T) {
+	begin(t)
+	c := still()
+	leader, swapper := join(t, sqlcluster.New(admin, c), "leader"), join(t, sqlcluster.New(admin, c), "swapper")
+	write(t, swapper.Fleet, "question", "value")
+	leaderSince, swapperSince := place(t, leader.Fleet), place(t, swapper.Fleet)
+	write(t, sqlcluster.New(admin, c), "answer", "value")
+	wantChanged(t, leader.Fleet, leaderSince, "answer")
+	wantChanged(t, swapper.Fleet, swapperSince, "answer")
+}
+
 func TestWhoIsBehindTheLogReadsAllAnew(t *testing.T) {
 	begin(t)
 	c := still()

@@ -101,7 +101,8 @@ func TestDroppedTablesAreMadeAgain(t *testing.T) {
 		c := still()
 		c.Schema = unique()
 		a := join(t, sqlcluster.New(open(t, driver, shared.URL()), c), "a")
-		for _, drop := range []string{"DROP SCHEMA @ CASCADE", "DROP TABLE @.upgrade_record", "TRUNCATE @.upgrade_record, @.upgrade_heads"} {
+		drops := []string{"DROP SCHEMA @ CASCADE", "DROP TABLE @.upgrade_record", "TRUNCATE @.upgrade_record, @.upgrade_heads"}
+		for _, drop := range drops {
 			write(t, a.Fleet, "k", "value")
 			since := place(t, a.Fleet)
 			until(t, func() error { // it may be the victim of a deadlock with a heartbeat
