@@ -57,7 +57,7 @@ func (o *Orchestrator) fleetParts(notices *events.Notices) fleet.Parts {
 		Record: o.record, Health: o.health, Staging: o.staging, Archives: o.c.Archives, Turn: o.turn, Notices: notices,
 		Rules: o.c.rules(), Check: o.Check, EndBake: o.bake.End, FromFeed: o.feed.Archive,
 		Look:    func() { _ = o.PeerLook(context.Background()) },
-		Observe: o.observeOwn,
+		Observe: o.observeOwn, ObserveAll: o.observe,
 		Report: func(ctx context.Context) PeerReport {
 			r, _ := o.machineReport(ctx) // the loop meets the same error
 			return r

@@ -77,7 +77,7 @@ type Local struct {
 	Presence   tracking.Presence // as the report has to say it
 	Waived     bool              // the run goes on with members that are not ready
 	CanCatchUp bool              // this member has what it needs for that, and may try now
-	NoWayBack  bool              // the application has said so of the program that runs
+	NoWayBack  bool              // the application has said so of the program that runs, and the fleet has yet to hear it
 	Fallback   string            // the version that this machine would go back to by itself; "" if none
 
 	// Of the leadership that this member has to hand over before its restart.

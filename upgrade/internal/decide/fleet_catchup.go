@@ -1,6 +1,7 @@
 package decide
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -39,9 +40,18 @@ func (v View) MayCatchUp() bool {
 	if v.tooOld(v.Local.Version) {
 		return true // it does not serve
 	}
-	// Only the leader has the reports, so this goes by heartbeats.
+	// A follower has no reports, so this goes by heartbeats. Spared is exact.
 	others := those(v.Members, func(id string) bool { return id != v.Self && v.Healthy(id) && !slices.Contains(r.Fleet.CatchingUp, id) })
 	return len(others) >= v.MinAvailable
+}
+
+// Spared returns why the fleet cannot do without the local member now; nil if it can. It needs the reports.
+func (v View) Spared() error {
+	v.Plan = tracking.Plan{} // what a run was allowed does not hold for this
+	if w := v.tooFewWithout("", v.Self); w != nil {
+		return errors.New(w.Message)
+	}
+	return nil
 }
 
 // catchUp takes a slot for the local member, has it catch up, and frees the slot after its trial.

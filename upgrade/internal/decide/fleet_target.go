@@ -80,9 +80,19 @@ func (v View) ShareNoWayBack() Step {
 func (v View) noteGrant(f *tracking.FleetState, from string) {
 	switch {
 	case v.Run.Kind != tracking.KindRollback:
-		f.Past = withPast(f.Past, from)
+		if f.Past = withPast(f.Past, from); f.Undone == v.Brought() && f.Undone != f.Target.Version {
+			f.Undone = "" // it is wanted again, even if this run does not finish
+		}
 	case v.Run.From == f.Target.Version: // nobody catches up to it any more, even if the rollback does not finish
 		f.Undone = v.Run.From
+	}
+}
+
+// noteHealthy notes that the release of the run was healthy on a member. If it was too old for the shared data,
+// an operator has installed it all the same, and knows better.
+func (v View) noteHealthy(f *tracking.FleetState) {
+	if v.Run.Kind != tracking.KindRollback && v.tooOld(v.Brought()) {
+		f.Oldest = v.Brought()
 	}
 }
 
@@ -111,9 +121,7 @@ func (v View) setTarget(r *tracking.Run) {
 	if r.Kind == tracking.KindRollback && r.From != f.Target.Version {
 		f.Undone = r.From
 	}
-	if v.tooOld(f.Target.Version) { // an operator has installed it all the same, and it was healthy
-		f.Oldest = f.Target.Version
-	}
+	v.noteHealthy(f)
 	if v.precedes(f.Before.Version, f.Oldest) {
 		f.Before = tracking.Archive{}
 	}

@@ -131,7 +131,9 @@ func (v View) gateC(t tracking.Turn) Step {
 			Do: "nothing",
 		})
 	}
-	return v.TurnStep(t.Member, tracking.Accepted, "accepted, was well for "+seconds(v.Plan.Rules.MinHealthy), nil)
+	s := v.TurnStep(t.Member, tracking.Accepted, "accepted, was well for "+seconds(v.Plan.Rules.MinHealthy), nil)
+	v.noteHealthy(&s.Run.Fleet)
+	return s
 }
 
 func (v View) Healthy(id string) bool {

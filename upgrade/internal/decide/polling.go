@@ -37,6 +37,9 @@ func (v View) Polling(s Step) (idleFor, pollInterval, debounce time.Duration) {
 	debounce = time.Duration(n) * debounceShare
 	idle := s.Do == ActNothing && v.Run.Status == tracking.Working && !v.Leads() && !v.Local.OnTrial &&
 		v.Run.Turn(v.Self) == nil && (v.checked(v.Self) != nil || v.LastWord(v.Self) != nil || v.Fleet && v.Reports[v.Self].Boot == v.Boot)
+	if v.Run.Status != tracking.Working && len(v.Run.Fleet.CatchingUp) > 0 { // each late member swaps the run twice
+		idle = s.Do == ActNothing && !v.Leads() && !v.Local.OnTrial && v.Late() == "" && v.Reports[v.Self].Boot == v.Boot
+	}
 	for _, t := range v.Run.Turns {
 		idle = idle && t.To != v.Self // leadership may be coming here
 	}

@@ -63,6 +63,10 @@ func (v View) Committable(own string) (kept string, err error) {
 			return "", &api.Refusal{Kind: api.Conflict, Reason: reasons.NotFinished, Member: id,
 				Message: fmt.Sprintf("%s is still on trial with %s, and may have to put the previous program back", id, version),
 				Remedy:  "wait for the end of its trial; then commit"}
+		case version != v.Local.Version && v.Fleet && v.Run.Fleet.Target.Version != "":
+			return "", &api.Refusal{Kind: api.Conflict, Reason: reasons.NotFinished, Member: id,
+				Message: fmt.Sprintf("%s runs %s, and %s %s; the way back is kept until all run one version", id, version, v.Self, v.Local.Version),
+				Remedy:  "wait until the late one has caught up, or end it if the status says that it cannot; then commit"}
 		case version != v.Local.Version:
 			return "", notFinished(id, fmt.Sprintf("%s runs %s, and %s %s", id, version, v.Self, v.Local.Version))
 		}
@@ -96,7 +100,7 @@ func (v View) oneVersion() bool {
 func (v View) givesUp() bool {
 	ended := v.Run.Status == tracking.Finished || v.Run.Status == tracking.None
 	return ended && !v.Run.Committed.IsZero() && !v.Local.Forgot && !v.upgradedSinceCommit(v.Self) && !v.Local.OnTrial &&
-		v.Outdated() == ""
+		(!v.Fleet || v.Local.Version == commonVersion(v.Run)) // a member may have started with any version
 }
 
 // ForgetKey names the commit on record, "" if there is none.

@@ -57,8 +57,10 @@ func (v View) membership() Step {
 		return Step{} // as it was; a large cluster is looked through once
 	}
 	known := append(slices.Clone(v.Plan.Members), v.Run.Joined...)
+	sorted := slices.Sorted(slices.Values(known))
 	for _, m := range v.Members {
-		if id := string(m.ID); !slices.Contains(known, id) {
+		id := string(m.ID)
+		if _, found := slices.BinarySearch(sorted, id); !found {
 			r := v.Draft()
 			r.Joined = append(slices.Clone(r.Joined), id)
 			r.Add(v.Now, id, "member.joined", "joined the cluster; it gets its turn as well")

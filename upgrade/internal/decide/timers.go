@@ -29,6 +29,9 @@ func (t *Timers) Observe(now time.Time, v *View) {
 		outage := now.Sub(t.lastRead)
 		t.spent.skip(outage)
 		t.waits.skip(outage)
+		if v.Fleet { // it passes members over by these
+			t.stands.skip(outage)
+		}
 		clear(t.steady) // nobody saw whether those members stayed healthy
 	}
 	t.lastRead, t.interrupted = now, false

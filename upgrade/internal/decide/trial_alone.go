@@ -123,7 +123,7 @@ func (v View) stillOnTrial() (text string) {
 	for _, t := range v.Run.Turns {
 		_, member := v.MemberOf(t.Member)
 		switch {
-		case t.State == tracking.TurnFailed:
+		case t.State == tracking.TurnFailed, v.Fleet && !member:
 		case v.onTrial(t.Member), !member && t.State == tracking.Rejoining:
 			say(t.Member, "is still")
 		case t.State == tracking.Restarting, t.State == tracking.Rejoining && v.Reports[t.Member].Boot != t.NewBoot:

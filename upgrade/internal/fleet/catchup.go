@@ -164,11 +164,14 @@ func (m *Member) CatchUp(ctx context.Context, v decide.View) error {
 	m.mu.Unlock()
 	m.log.Info("catching up with the fleet", "from", v.Local.Version, "to", state.Target.Version)
 	err := m.Turn.Solo(ctx, v, turn.Solo{Run: r, Release: rel, Permitted: func(ctx context.Context) error {
-		now, err := m.Parts.Observe(ctx)
-		if err == nil && (!now.MayCatchUp() || now.Run.Fleet.SetBy != state.SetBy || !slices.Contains(now.Run.Fleet.CatchingUp, m.id)) {
-			err = errors.New("the fleet cannot spare it now")
+		now, err := m.ObserveAll(ctx)
+		if err != nil {
+			return err
 		}
-		return err
+		if !now.MayCatchUp() || now.Run.Fleet.SetBy != state.SetBy || !slices.Contains(now.Run.Fleet.CatchingUp, m.id) {
+			return errors.New("the fleet has changed meanwhile")
+		}
+		return now.Spared()
 	}})
 	if err == nil || errors.As(err, new(*turn.FatalError)) {
 		return err

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -71,6 +72,33 @@ func TestCatchUp(t *testing.T) {
 		f.Add("e", "1.0.0")
 		if f.Rest(8 * time.Second); len(f.Restarts()) != 1 {
 			t.Fatal("not exactly one of the two has restarted")
+		}
+	})
+	scene(t, "those that are not ready do not count", func(t *testing.T) {
+		var ill atomic.Bool
+		f := NewServers(t, func(id string, c *upgrade.Config) {
+			unreadyWhile("b", &ill)(id, c)
+			c.MinAvailable = "2"
+		}, "a", "b", "c")
+		f.Upgrade("a", "1.1.0")
+		f.Terminate("c")
+		ill.Store(true)
+		f.Rest(time.Minute)
+		f.Add("d", "1.0.0")
+		f.Rest(10 * time.Second)
+		drifts(f, "d", "1.1.0", "1 of 3 servers would serve while d restarts")
+	})
+	scene(t, "a release that was rolled back and is wanted again stays", func(t *testing.T) {
+		f := NewServers(t, nil, "a", "b", "c")
+		f.Upgrade("a", "1.1.0")
+		rollBack(f, "a")
+		f.Begin("a", "1.1.0")
+		r := f.Until(func(r tracking.Run) bool { return len(r.Turns) > 0 && r.Turns[0].State == tracking.Rejoining })
+		must(t, f.At("a").Pause(f.Ctx, upgrade.PauseOptions{}))
+		f.Rest(time.Minute)
+		must(t, f.At("a").Unstage(f.Ctx, upgrade.UnstageOptions{}))
+		if f.Rest(time.Minute); f.Machine(r.Turns[0].Member).Installed() != "1.1.0" {
+			t.Error("it has gone back by itself")
 		}
 	})
 	scene(t, "while something else is staged", func(t *testing.T) {
@@ -302,6 +330,17 @@ func TestSharedData(t *testing.T) {
 		f.Have("a 1.0.0, b 1.0.0, c 1.0.0")
 		must(t, f.At("b").Healthy(f.Ctx))
 	})
+	scene(t, "which works with healthy members too, and with one that is away", func(t *testing.T) {
+		f := NewServers(t, nil, "a", "b", "c", "d", "e")
+		f.Upgrade("a", "1.1.0")
+		must(t, f.At("e").Config.Started.NoWayBack(f.Ctx))
+		f.Rest(time.Second)
+		f.Link("e").SetAway(true)
+		f.Upgrade("a", "1.0.0")
+		f.Link("e").SetAway(false)
+		f.Rest(10 * time.Second)
+		must(t, f.At("a").Healthy(f.Ctx))
+	})
 	scene(t, "also if it keeps nothing, and is said before the fleet is known", func(t *testing.T) {
 		f := NewServers(t, func(id string, c *upgrade.Config) {
 			if id == "born" {
@@ -329,10 +368,13 @@ func TestSharedData(t *testing.T) {
 		f.Upgrade("a", "1.1.0")
 		must(t, f.At("a").Commit(f.Ctx, upgrade.CommitOptions{}))
 		f.Start("c")
+		f.Add("early", "1.2.0")
 		f.Rest(time.Minute)
 		says(t, RefusedFor(t, f.At("c").Healthy(f.Ctx), reasons.Outdated).Message, "need 1.1.0")
-		if _, wrong := committed.Load("c 1.0.0"); wrong {
-			t.Error("the old program was told that formats may change")
+		for who, want := range map[string]bool{"b 1.1.0": true, "c 1.0.0": false, "early 1.2.0": false} {
+			if _, got := committed.Load(who); got != want {
+				t.Errorf("%s was told that formats may change: %v", who, got)
+			}
 		}
 	})
 }

@@ -15,7 +15,7 @@
 // Every member waits on the record at all times, which tells it the names of the keys that change. It reads only those
 // that concern it. So a run costs a member the same in a fleet of any size.
 //
-//	look         is written when a run that works changes for everybody: it ends, pauses, or is halted
+//	look         is written when the run changes for everybody, while it works or members catch up
 //	look/N       is written when a member whose ID hashes to N gets a turn; there are at most 1,024
 //	ask          the open questions of operators: a check, or the end of the bake time
 //	answer/<id>  the last answers of that member

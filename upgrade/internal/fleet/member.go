@@ -40,11 +40,12 @@ type Parts struct {
 	Notices  *events.Notices
 	Rules    tracking.Rules // of a run that begins here
 
-	Observe func(context.Context) (decide.View, error) // the run, the members and this machine
-	Report  func(context.Context) api.PeerReport       // of this member, without its readiness
-	Check   func(context.Context, api.CheckOptions) (api.CheckReport, error)
-	EndBake func() error
-	Look    func() // makes the engine read the record again
+	Observe    func(context.Context) (decide.View, error) // the run, the members and this machine
+	ObserveAll func(context.Context) (decide.View, error) // with the reports
+	Report     func(context.Context) api.PeerReport       // of this member, without its readiness
+	Check      func(context.Context, api.CheckOptions) (api.CheckReport, error)
+	EndBake    func() error
+	Look       func() // makes the engine read the record again
 
 	FromFeed func(context.Context, archive.Digest) (io.ReadCloser, error)
 }
@@ -58,11 +59,12 @@ type Member struct {
 	started *guard.Started
 	log     record.Logger
 
-	joined      chan struct{} // closed once membership is set
-	membership  cluster.Membership
-	nudges      nudges
-	viewChanged chan struct{} // the loop has observed
-	answering   sync.Mutex    // held while the answers are written
+	joined          chan struct{} // closed once membership is set
+	membership      cluster.Membership
+	nudges          nudges
+	viewChanged     chan struct{} // the loop has observed
+	sharedNoWayBack bool          // the fleet has heard what this process has said; only the loop uses it
+	answering       sync.Mutex    // held while the answers are written
 
 	mu       sync.Mutex
 	view     decide.View // as the loop has seen it last, without the reports

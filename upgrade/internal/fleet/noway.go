@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
@@ -36,3 +37,23 @@ func NoWayBack(ctx context.Context, backend Backend, version string, log record.
 
 // Shut notes in the journal that the previous program cannot read the shared data, as another member has said.
 func (m *Member) Shut() error { return m.started.Ledger.Edit((*journal.Journal).Shut) }
+
+// owesNoWayBack reports whether the fleet has yet to hear of this program's NoWayBack. It hears it once: an
+// operator may open the way again, and versions without an order would overwrite each other for ever.
+// Only the loop calls it.
+func (m *Member) owesNoWayBack(v decide.View) bool {
+	j, running := m.started.Ledger.Now(), archive.Digest(v.Local.Program)
+	known := v.ShareNoWayBack().Do == decide.ActNothing
+	said := m.started.SaidNoWayBack() && !m.sharedNoWayBack
+	m.sharedNoWayBack = m.sharedNoWayBack || said && known
+	// An earlier process may have said so, and have ended before it ran the engine.
+	target := j.Target()
+	if target == nil || !target.Shut || target.New != running || j.Fleet.Shared == running {
+		return said
+	}
+	if !known && v.Unshared(target.OldVersion) {
+		return true
+	}
+	_ = m.started.Ledger.Note(func(j *journal.Journal) { j.Fleet.Shared = running }) // or else the next process says it again
+	return said
+}

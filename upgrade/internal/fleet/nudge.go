@@ -71,14 +71,16 @@ func (n *nudges) flush(ctx context.Context, store tracking.Store) error {
 	return nil
 }
 
-// concerned returns the keys of those who have to look, now that next has replaced old. Only while a run
-// works do members not follow it by themselves.
+// concerned returns the keys of those who have to look, now that next has replaced old. Members follow the run
+// by themselves, except while it works or some catch up.
 func concerned(old, next tracking.Run) (keys []string) {
-	if old.Status != tracking.Working {
+	catching := len(old.Fleet.CatchingUp) > 0
+	if old.Status != tracking.Working && !catching {
 		return nil
 	}
 	if old.ID != next.ID || old.Status != next.Status || old.Wish != next.Wish || old.Takeover != next.Takeover ||
-		old.Fleet.Oldest != next.Fleet.Oldest || old.Fleet.Halted != next.Fleet.Halted {
+		old.Fleet.Oldest != next.Fleet.Oldest || old.Fleet.Halted != next.Fleet.Halted || !old.Committed.Equal(next.Committed) ||
+		catching && len(next.Fleet.CatchingUp) == 0 {
 		return []string{keyLook}
 	}
 	for _, t := range next.Turns {

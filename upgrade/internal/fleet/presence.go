@@ -16,26 +16,28 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/health"
 )
 
-const (
-	presenceInterval = time.Second
-	// idleReadiness is the time between two calls of the Ready hook while nothing depends on it: it may
-	// cost a statement.
-	idleReadiness = time.Minute
-)
+const presenceInterval = time.Second
+
+// readinessInterval is the time between two calls of the Ready hook, which may cost a statement. A run takes longer
+// with each member, and so does this: it costs a member the same in a fleet of any size.
+func readinessInterval(v decide.View) time.Duration {
+	busy := time.Duration(len(v.Members)) * 100 * time.Millisecond
+	if v.Run.Status == tracking.Working || len(v.Run.Fleet.CatchingUp) > 0 {
+		return busy
+	}
+	return max(time.Minute, 2*busy)
+}
 
 // Observe sets the fields of v.Local that are about the fleet.
 func (m *Member) Observe(v *decide.View) {
 	l, j := &v.Local, m.started.Ledger.Now()
-	l.NoWayBack = m.started.SaidNoWayBack()
 	switch target := j.Target(); {
 	case l.OnTrial && !j.NoWayBack:
 		l.Fallback = j.OldVersion
-	case target == nil:
-	case target.Shut: // by the word of another member, unless the fleet does not know of it
-		l.NoWayBack = l.NoWayBack || string(target.New) == l.Program && v.Unshared(target.OldVersion)
-	case j.Idle():
+	case target != nil && !target.Shut && j.Idle():
 		l.Fallback = target.OldVersion
 	}
+	l.NoWayBack = m.owesNoWayBack(*v)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	l.Presence = m.presence
@@ -51,7 +53,7 @@ func (m *Member) keepPresence(ctx context.Context) {
 		m.mu.Lock()
 		unready := m.presence.Unready
 		m.mu.Unlock()
-		if unready || decide.UnderWay(v.Run) || time.Since(asked) >= idleReadiness {
+		if unready || time.Since(asked) >= readinessInterval(v) {
 			unready, asked = m.Health.Ready(ctx) != nil, time.Now()
 			m.setPresence(func(p *tracking.Presence) { p.Unready = unready })
 		}

@@ -166,6 +166,21 @@ func TestMembersComeAndGo(t *testing.T) {
 			t.Errorf("b runs %q", m.Version)
 		}
 	})
+	scene(t, "an outage makes nobody look stalled", func(t *testing.T) {
+		f := NewServers(t, nil, "a", "b", "c")
+		f.Begin("a", "1.1.0")
+		f.Until(InState("b", tracking.Rejoining))
+		f.Rest(7 * time.Second)
+		f.Link("c").SetAway(true) // it does not see its grant, and is not silent yet
+		f.Until(InState("c", tracking.Granted))
+		f.Backend.SetAway(true)
+		f.Rest(time.Minute)
+		f.Backend.SetAway(false)
+		f.Until(func(r tracking.Run) bool { return r.Turn("c") == nil })
+		if stalled := f.Run().Stalled; len(stalled) > 0 {
+			t.Errorf("%v: %v", stalled, f.Run().Log)
+		}
+	})
 	scene(t, "an outage puts no good release back", func(t *testing.T) {
 		f := NewServers(t, nil, "a", "b", "c")
 		f.Begin("a", "1.1.0")

@@ -10,7 +10,8 @@ type Fleet struct {
 	Program archive.Digest `json:"program,omitempty"` // that ran when it last looked
 	// Pinned is the run that had set the target when a person or a rollback put Program here. The
 	// member does not catch up to that target.
-	Pinned string `json:"pinned,omitempty"`
+	Pinned string         `json:"pinned,omitempty"`
+	Shared archive.Digest `json:"shared,omitempty"` // the program whose NoWayBack the fleet has heard of
 
 	// Rev is a revision of the run that it has seen, when the fleet was last in the state Seen. If the
 	// record has a lower one, commits were lost.

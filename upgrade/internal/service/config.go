@@ -122,7 +122,9 @@ func (c *Config) keys() ([]archive.PublicKey, error) {
 // complete gives the engine what a server alone needs, where nothing is set.
 func (s *Service) complete(c *Config, url, dir string) (u upgrade.Config, err error) {
 	u = c.Upgrade
-	u.Started, u.Feed, u.Fleet = c.Started, cmp.Or(c.Feed, u.Feed), c.Fleet()
+	if u.Started, u.Feed = c.Started, cmp.Or(c.Feed, u.Feed); c.Fleet != nil {
+		u.Fleet = c.Fleet()
+	}
 	u.FeedOptions.Dir = cmp.Or(u.FeedOptions.Dir, filepath.Join(dir, feedName))
 	if u.Keys, err = c.keys(); err != nil {
 		return u, err
