@@ -25,7 +25,7 @@ func TestCommandsInAFleet(t *testing.T) {
 
 		f.Add("born", "1.1.0")
 		f.Rest(time.Second)
-		o.says(0, "rollback --yes", "back from 1.1.0 to 1.0.0 on m1 m2 m3")
+		o.says(0, "rollback --yes --watch", "back from 1.1.0 to 1.0.0 on m1 m2 m3", "Not everywhere: born runs 1.1.0")
 		f.Ends(tracking.Finished)
 		o.says(CodeDrift, "status --exit-code", "It has not caught up:", "does not keep 1.0.0")
 

@@ -174,9 +174,9 @@ func elsewhere(s api.Status) []string {
 	return all
 }
 
-// leftOver reports whether such a member was not left out by the operator.
+// leftOver reports whether such a member was not left out by the operator. A fleet leaves members out by itself.
 func leftOver(s api.Status) bool {
-	return slices.ContainsFunc(s.Members, func(m api.StatusMember) bool {
+	return s.Fleet == nil && slices.ContainsFunc(s.Members, func(m api.StatusMember) bool {
 		return isElsewhere(s, m) && !slices.Contains(s.Run.Forgotten, m.ID)
 	})
 }
