@@ -111,7 +111,7 @@ func (d *demo) start(ctx context.Context) error {
 		}
 	}
 	d.Env = []string{"SHOP_DIR=" + d.servers[0].upgrades()} // any server would do
-	d.load = startLoad(4, 10*time.Millisecond, func() error { return d.balancer.order(ctx) })
+	d.load = startLoad(4, 100*time.Millisecond, func() error { return d.balancer.order(ctx) })
 	d.Say("✓", "ordering  4 clients that never try again, through a balancer that asks /healthz every %v", checkEvery)
 	_, err := d.awaitStatus(ctx, "not all servers have joined", func(s upgrade.Status) bool { return s.Versions[demoOld] == d.size })
 	return err
@@ -122,7 +122,7 @@ func (d *demo) add(ctx context.Context, as string) (s *server, err error) {
 	id := fmt.Sprintf("m%d", len(d.servers)+1)
 	s = &server{dir: filepath.Join(d.Dir, id), database: d.database.url, rehearsal: rehearsal{
 		ID: id, Schema: d.database.schema, Unwatched: true,
-		Heartbeat: 500 * time.Millisecond, HealthDelay: 5 * checkEvery, MinHealthy: time.Second,
+		Heartbeat: 500 * time.Millisecond, HealthDelay: 3 * checkEvery, MinHealthy: time.Second,
 	}}
 	if s.addr, err = freeAddress(); err != nil {
 		return nil, err

@@ -56,7 +56,7 @@ func order(ctx context.Context, addr string) error {
 }
 
 // checkEvery is how often a balancer asks each server for its health.
-const checkEvery = 100 * time.Millisecond
+const checkEvery = 200 * time.Millisecond
 
 // errKilled marks an order that failed at a server that was killed: no upgrade can help that.
 var errKilled = errors.New("its server was killed")

@@ -46,7 +46,7 @@ func rehearse(self *httpserver.Server, db *sql.DB) {
 	var r rehearsal
 	must(json.Unmarshal([]byte(text), &r))
 	self.Fleet = sqlcluster.New(db, sqlcluster.Config{Name: r.Fleet, Schema: r.Schema, Heartbeat: r.Heartbeat, Evict: r.Evict})
-	self.HealthDelay = r.HealthDelay
+	self.HealthDelay, self.Restart.LameDuck = r.HealthDelay, r.HealthDelay
 	u := &self.Upgrade
 	u.MemberID, u.MinAvailable, u.MinHealthy, u.ConfirmTimeout = cluster.MemberID(r.ID), r.MinAvailable, r.MinHealthy, r.ConfirmTimeout
 	if r.NewID {

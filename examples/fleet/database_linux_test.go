@@ -1,0 +1,134 @@
+package main
+
+import (
+	"context"
+	"database/sql"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/leaderlast/leaderlast/examples/internal/show"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/upgrade"
+)
+
+// The database is away for 20 s, which is longer than a trial may take and than a member may be silent. In one fleet a new program
+// is on trial then, in another it starts, and in a third a server starts for the first time. Nothing is put back, nothing ends,
+// and both runs go on afterwards.
+func TestDatabaseAway(t *testing.T) {
+	t.Parallel()
+	pg := ownPostgres(t)
+	settings := quick
+	settings.Evict, settings.ConfirmTimeout = 15*time.Second, 19*time.Second
+	trying, starting := newFleet(t, pg.URL(), settings).grow(2), newFleet(t, pg.URL(), settings).grow(2)
+	born := newFleet(t, pg.URL(), settings).machine(v0)
+	for _, f := range []*fleet{trying, starting} {
+		f.members[0].do("stage", release(v1)) // now, so that the first trial does not wait for it
+	}
+	onTrial, getWell, _ := trying.firstToSuffer(notReady, v1)
+	starter, goOn, _ := starting.firstToSuffer(slowStart, v1)
+
+	check(t, pg.Stop())
+	back := time.After(20 * time.Second)
+	getWell()
+	goOn()
+	born.boot().shuns(v0) // it has no tables yet
+	starter.shuns(v1)
+	<-back
+	check(t, pg.Resume(t.Context()))
+
+	born.f.settled(v0, born)
+	for _, first := range []*member{onTrial, starter} {
+		first.ends("finished")
+		first.f.settled(v1, first.f.members...)
+		for _, m := range first.f.members {
+			if m.starts(v0) != 1 || m.starts(v1) != 1 {
+				t.Errorf("%s has started %s %d times and %s %d times, want each once", m.ID, v0, m.starts(v0), v1, m.starts(v1))
+			}
+		}
+	}
+}
+
+// A failover loses the last commits, by which a release was staged. The members notice that. Nobody catches up until an
+// operator resumes, and then the fleet works as before.
+func TestFailoverLosesCommits(t *testing.T) {
+	t.Parallel()
+	pg := ownPostgres(t)
+	f := newFleet(t, pg.URL(), quick).grow(2)
+	m1 := f.members[0]
+	m1.roll(v1)
+	f.settled(v1, f.members...)
+	replica, err := pg.Replica(t.Context())
+	check(t, err)
+	t.Cleanup(func() { check(t, replica.Close()) })
+	check(t, replica.Stop())
+	m1.do("stage", release(v2))
+	check(t, replica.TakeOver(t.Context(), pg))
+
+	halted := func(s upgrade.Status) bool { return s.Waiting != nil && s.Waiting.Reason == reasons.CommitsLost }
+	for _, m := range f.members {
+		m.awaitStatus("the fleet is halted", halted)
+	}
+	late := f.machine(v0).boot()
+	late.awaitStatus("the newcomer knows of the halt", halted)
+	says(t, late.do("status"), "upgrade resume")
+	time.Sleep(5 * quick.Heartbeat) // for the newcomer to do wrong
+	if late.serves(v0); late.starts(v1) > 0 {
+		t.Errorf("%s has caught up in a halted fleet", late.ID)
+	}
+
+	m1.do("resume")
+	f.settled(v1, f.members...)
+	m1.roll(v2)
+	f.settled(v2, f.members...)
+}
+
+// The rows of a member go with it, whether it leaves or is evicted. An archive stays while a latecomer may need it, and no longer.
+func TestNothingIsLeftInTheDatabase(t *testing.T) {
+	settings := quick
+	settings.Evict = 4 * time.Second
+	f := startFleet(t, 4, settings)
+	db, err := sql.Open("pgx", f.database)
+	check(t, err)
+	defer db.Close()
+	holds := func(query string, texts ...string) {
+		t.Helper()
+		slices.Sort(texts)
+		f.await(func(ctx context.Context) error {
+			var got string
+			err := db.QueryRowContext(ctx, "SELECT array_to_string(ARRAY("+query+" ORDER BY 1), ' ')", f.settings.Fleet).Scan(&got)
+			check(t, err)
+			return want(got == strings.Join(texts, " "), "%s: %q, want %q", query, got, texts)
+		})
+	}
+	const (
+		members  = `SELECT id FROM leaderlast.upgrade_members WHERE fleet = $1`
+		owners   = `SELECT DISTINCT substring(key from '\mm\d$') FROM leaderlast.upgrade_record WHERE fleet = $1`
+		archives = `SELECT coalesce(digest, 'unfinished') FROM leaderlast.upgrade_archives WHERE fleet = $1`
+	)
+	digest := func(version string) string {
+		d, err := show.FileDigest(release(version))
+		check(t, err)
+		return d
+	}
+	m1, m2 := f.members[0], f.members[1]
+	m1.do("stage", release(v2))
+	holds(archives, digest(v2))
+	holds(owners, "m1", "m2", "m3", "m4")
+	m1.do("unstage")
+	holds(archives)
+
+	f.members[2].terminate()
+	f.members[3].crash()
+	holds(members, "m1", "m2")
+	holds(owners, "m1", "m2")
+
+	for _, version := range []string{v1, v2} {
+		m1.roll(version)
+		f.settled(version, m1, m2)
+	}
+	holds(archives, digest(v1), digest(v2)) // a rollback would make v1 the target again
+	m1.do("commit")
+	holds(archives, digest(v2))
+}

@@ -1,0 +1,80 @@
+package main
+
+import (
+	"database/sql"
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"syscall"
+	"testing"
+
+	"github.com/leaderlast/leaderlast/examples/internal/showtest"
+)
+
+// startDemo starts the demo, with a go command that only hands out the programs that were linked before.
+func startDemo(t *testing.T, args ...string) *showtest.Demo {
+	t.Helper()
+	shop, bin := program(t, v0), t.TempDir()
+	script := `#!/bin/sh
+for arg; do
+	case $last in
+	-o) out=$arg ;;
+	-ldflags) version=${arg##*main.version=} ;;
+	esac
+	last=$arg
+done
+test -f trouble.go && mkdir -p "${out%/*}" && cp '` + shared.dir + `'/"$version"/bin/linux/` + runtime.GOARCH + `/shop "$out"
+`
+	syscall.ForkLock.RLock()
+	err := os.WriteFile(filepath.Join(bin, "go"), []byte(script), 0o755)
+	syscall.ForkLock.RUnlock()
+	check(t, err)
+	return showtest.Start(t, shop, []string{"PATH=" + bin + ":" + os.Getenv("PATH")}, append([]string{"demo"}, args...)...)
+}
+
+func TestDemo(t *testing.T) {
+	t.Parallel()
+	sharedPostgres(t) // it starts its own, from the same programs
+	d := startDemo(t, "--json")
+	if err := d.Wait(); err != nil {
+		t.Fatalf("the demo ends with %v", err)
+	}
+	var s summary
+	d.Summary(&s)
+	if !s.OK || len(s.Problems) > 0 || len(s.Members) != 6 || s.Killed == "" || s.Added != "m6" || s.Requests == 0 || s.Failed != 0 ||
+		s.Orders == 0 || s.Status != "finished" {
+		t.Errorf("summary: %+v", s)
+	}
+	if d.Errs.Text() != "" {
+		t.Errorf("--json also says: %s", d.Errs.Text())
+	}
+	d.Gone()
+}
+
+// Ctrl-C in the middle of the upgrade leaves nothing, not even in a database that the demo was given.
+func TestDemoInterrupted(t *testing.T) {
+	t.Parallel()
+	url := sharedPostgres(t).URL()
+	db, err := sql.Open("pgx", url)
+	check(t, err)
+	defer db.Close()
+	schemas := func() (n int) {
+		check(t, db.QueryRowContext(t.Context(), "SELECT count(*) FROM pg_namespace WHERE nspname LIKE 'shop_demo_%'").Scan(&n))
+		return n
+	}
+	d := startDemo(t, "--members", "3", "--database", url)
+	d.Out.Await("$ shop upgrade status --watch")
+	if schemas() != 1 {
+		t.Error("the demo does not use the database that it was given")
+	}
+	d.Interrupt()
+	var exit *exec.ExitError
+	if err := d.Wait(); !errors.As(err, &exit) || !exit.Exited() {
+		t.Errorf("the demo ends with %v, want a code of its own", err)
+	}
+	if d.Gone(); schemas() != 0 {
+		t.Error("its schema is left")
+	}
+}

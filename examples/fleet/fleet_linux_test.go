@@ -1,0 +1,271 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/proctest"
+	"github.com/leaderlast/leaderlast/upgrade"
+)
+
+// patience is how long anything may take before a test gives up. Nothing comes near it unless it hangs.
+const patience = 4 * time.Minute
+
+// Exit codes of the operator's commands.
+const exitOK, exitRefused, exitDrift = 0, 3, 25
+
+// quick are the settings of most tests. Nobody is evicted or put back within patience: a run that waited for that would fail its test.
+var quick = rehearsal{
+	Heartbeat: 750 * time.Millisecond, Evict: time.Hour,
+	HealthDelay: time.Millisecond, MinHealthy: 200 * time.Millisecond, ConfirmTimeout: 20 * time.Minute,
+}
+
+// A fleet is servers as real processes, with a name of their own in a real PostgreSQL.
+type fleet struct {
+	t        testing.TB
+	settings rehearsal // of the members that are made from now on
+	database string    // URL
+	dir      string
+	members  []*member // all that there ever were
+}
+
+// newFleet returns one without members. They end with the test.
+func newFleet(t testing.TB, database string, settings rehearsal) *fleet {
+	t.Helper()
+	program(t, v0)
+	dir, err := os.MkdirTemp(shared.dir, "f") // short, for the sockets
+	check(t, err)
+	settings.Fleet = filepath.Base(dir)
+	f := &fleet{t: t, settings: settings, database: database, dir: dir}
+	t.Cleanup(func() {
+		for _, m := range f.members {
+			if m.process == nil {
+				continue
+			}
+			if m.crash(); t.Failed() {
+				t.Logf("the log of %s ends:\n%s", m.ID, m.process.LastLog())
+			}
+		}
+		os.RemoveAll(dir)
+	})
+	return f
+}
+
+// startFleet returns a fleet of n members that run v0, in the shared database. It makes the test parallel.
+func startFleet(t *testing.T, n int, settings rehearsal) *fleet {
+	t.Helper()
+	t.Parallel()
+	return newFleet(t, sharedPostgres(t).URL(), settings).grow(n)
+}
+
+// grow starts n members that run v0, and waits until all have joined.
+func (f *fleet) grow(n int) *fleet {
+	f.t.Helper()
+	for range n {
+		check(f.t, f.machine(v0).start())
+	}
+	f.settled(v0, f.members...)
+	return f
+}
+
+// machine makes a member with a version installed, and does not start it.
+func (f *fleet) machine(version string) *member {
+	f.t.Helper()
+	free := proctest.Listen(f.t)
+	defer free.Close()
+	m := &member{f: f, server: &server{rehearsal: f.settings, database: f.database, addr: free.Addr().String()}}
+	m.ID = fmt.Sprintf("m%d", len(f.members)+1)
+	m.dir = filepath.Join(f.dir, m.ID)
+	check(f.t, m.install(program(f.t, version), filepath.Join(shared.dir, "release.pub")))
+	f.members = append(f.members, m)
+	return m
+}
+
+// want returns an error unless ok.
+func want(ok bool, format string, args ...any) error {
+	if ok {
+		return nil
+	}
+	return fmt.Errorf(format, args...)
+}
+
+func (f *fleet) await(done func(context.Context) error) {
+	f.t.Helper()
+	check(f.t, await(f.t.Context(), patience, func() error { return done(f.t.Context()) }))
+}
+
+// awaitStatus asks the member until is says yes.
+func (m *member) awaitStatus(what string, is func(upgrade.Status) bool) (s upgrade.Status) {
+	m.f.t.Helper()
+	m.f.await(func(ctx context.Context) (err error) {
+		if s, err = m.status(ctx); err != nil || is(s) {
+			return err
+		}
+		text, _ := json.Marshal(s)
+		return fmt.Errorf("want that %s; %s says %s", what, m.ID, text)
+	})
+	return s
+}
+
+// settled waits until these members serve a version, and the status shows that with nobody on trial or in a turn.
+func (f *fleet) settled(version string, members ...*member) upgrade.Status {
+	f.t.Helper()
+	for _, m := range members {
+		m.serves(version)
+	}
+	return members[0].awaitStatus(fmt.Sprintf("%d members have settled on %s", len(members), version), func(s upgrade.Status) bool {
+		n := 0
+		for _, m := range s.Members {
+			if m.Healthy && m.Version == version && !m.OnTrial && m.PutBackAt == nil {
+				n++
+			}
+		}
+		return n >= len(members) && s.Status != "working"
+	})
+}
+
+// row returns what a status says of the member with an ID.
+func row(s upgrade.Status, id string) (m upgrade.StatusMember, listed bool) {
+	i := slices.IndexFunc(s.Members, func(m upgrade.StatusMember) bool { return m.ID == id })
+	if i < 0 {
+		return m, false
+	}
+	return s.Members[i], true
+}
+
+// command returns one of the operator, on the machine of the member.
+func (m *member) command(ctx context.Context, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, program(m.f.t, v0), append([]string{"upgrade"}, args...)...)
+	cmd.Env = append(os.Environ(), "SHOP_DIR="+m.upgrades(), "SHOP_YES=1")
+	return cmd
+}
+
+// try gives a command, and returns what it prints and its exit code.
+func (m *member) try(args ...string) (string, int) {
+	m.f.t.Helper()
+	ctx, cancel := context.WithTimeout(m.f.t.Context(), patience)
+	defer cancel()
+	cmd := m.command(ctx, args...)
+	out, err := cmd.CombinedOutput()
+	if exit := new(exec.ExitError); err != nil && !errors.As(err, &exit) {
+		m.f.t.Fatal(err)
+	}
+	return string(out), cmd.ProcessState.ExitCode()
+}
+
+// do gives a command that has to succeed. On a stalled machine most members may look silent for a moment, which rightly refuses
+// an upgrade. So a refusal, which changes nothing, counts only if it lasts.
+func (m *member) do(args ...string) (out string) {
+	m.f.t.Helper()
+	m.f.await(func(context.Context) error {
+		var code int
+		out, code = m.try(args...)
+		err := want(code == exitOK, "upgrade %v at %s: exit code %d\n%s", args, m.ID, code, out)
+		if code != exitRefused {
+			check(m.f.t, err)
+		} else {
+			m.f.t.Log(err)
+			time.Sleep(m.Heartbeat)
+		}
+		return err
+	})
+	return out
+}
+
+// roll upgrades the fleet to a version, and returns the status at the end.
+func (m *member) roll(version string) upgrade.Status {
+	m.f.t.Helper()
+	m.do(release(version))
+	return m.ends("finished")
+}
+
+// begin starts an upgrade.
+func (m *member) begin(version string, flags ...string) {
+	m.f.t.Helper()
+	m.do("stage", release(version))
+	m.do(append([]string{"start"}, flags...)...)
+}
+
+// pause starts an upgrade, and returns once it has paused: with the member that is done, and those that wait for their turn.
+func (f *fleet) pause(version string) (done *member, pending []*member) {
+	f.t.Helper()
+	f.members[0].begin(version, "--pause-after", "1")
+	s := f.members[0].awaitStatus("the run pauses", func(s upgrade.Status) bool { return s.Paused != nil && s.Progress.Done == 1 })
+	for _, m := range f.members {
+		if r, _ := row(s, m.ID); r.State == "done" {
+			done = m
+		} else {
+			pending = append(pending, m)
+		}
+	}
+	return done, pending
+}
+
+// ends waits until the run has ended, which has to be with this status.
+func (m *member) ends(status string) upgrade.Status {
+	m.f.t.Helper()
+	s := m.awaitStatus("the run ends", func(s upgrade.Status) bool { return s.Status == "finished" || s.Status == "failed" })
+	if s.Status != status {
+		m.f.t.Fatalf("the run is %s, want %s: %s", s.Status, status, *s.FinalState)
+	}
+	m.f.t.Log(*s.FinalState)
+	return s
+}
+
+// names checks that the final line of a run names the members.
+func (f *fleet) names(s upgrade.Status, members ...*member) {
+	f.t.Helper()
+	for _, m := range members {
+		if !regexp.MustCompile(`\b` + m.ID + `\b`).MatchString(*s.FinalState) {
+			f.t.Errorf("the final line does not name %s: %s", m.ID, *s.FinalState)
+		}
+	}
+}
+
+// firstToSuffer lets a trouble befall a version of all members, starts an upgrade to it, and returns the member that meets the
+// trouble first. The others are spared.
+func (f *fleet) firstToSuffer(t trouble, version string) (first *member, cure func(), others []*member) {
+	f.t.Helper()
+	cures := map[*member]func(){}
+	for _, m := range f.members {
+		cures[m] = m.suffer(t, version)
+	}
+	f.members[0].begin(version)
+	f.await(func(context.Context) error {
+		i := slices.IndexFunc(f.members, func(m *member) bool { return m.logged(t.file(version)) > 0 })
+		if i >= 0 {
+			first = f.members[i]
+		}
+		return want(i >= 0, "nobody has met %s", t.file(version))
+	})
+	others = f.but(first)
+	for _, m := range others {
+		cures[m]()
+	}
+	return first, cures[first], others
+}
+
+// but returns all other members.
+func (f *fleet) but(members ...*member) []*member {
+	return slices.DeleteFunc(slices.Clone(f.members), func(m *member) bool { return slices.Contains(members, m) })
+}
+
+// says checks that a text has all the parts.
+func says(t testing.TB, text string, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if !strings.Contains(text, part) {
+			t.Errorf("%q is missing in:\n%s", part, text)
+		}
+	}
+}

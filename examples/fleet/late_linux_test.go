@@ -1,0 +1,120 @@
+package main
+
+import (
+	"context"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/leaderlast/leaderlast/upgrade"
+)
+
+// drifts waits until the status shows that the member runs another version than the fleet should.
+func (m *member) drifts(from string) {
+	m.f.t.Helper()
+	m.awaitStatus(m.ID+" drifts", func(s upgrade.Status) bool { r, _ := row(s, m.ID); return r.Expected == from })
+	m.f.await(func(context.Context) error {
+		out, code := m.try("status", "--exit-code")
+		return want(code == exitDrift, "exit code %d, want that of drift:\n%s", code, out)
+	})
+}
+
+// stays checks that the member does not restart within five heartbeats.
+func (m *member) stays(version string) {
+	m.f.t.Helper()
+	before := m.logged(" pid=")
+	time.Sleep(5 * m.Heartbeat)
+	if got, err := m.version(m.f.t.Context()); got != version || m.logged(" pid=") != before {
+		m.f.t.Errorf("%s has not stayed on %s: it runs %q (%v)", m.ID, version, got, err)
+	}
+}
+
+// A rollback sets what the fleet should run too. Who was away meanwhile goes to its kept program, and who is older comes up to
+// it. Who was born with what was rolled back keeps nothing: it stops nobody, is named, and shows as drift.
+func TestCatchUpAfterRollback(t *testing.T) {
+	f := startFleet(t, 3, quick)
+	m1, m2, away := f.members[0], f.members[1], f.members[2]
+	m1.roll(v1)
+	f.settled(v1, f.members...)
+	m1.roll(v2)
+	born := f.machine(v2).boot()
+	f.settled(v2, f.members...)
+	away.crash()
+	m1.do("rollback", "--watch")
+	f.names(m1.ends("finished"), away, born)
+	f.settled(v1, m1, m2)
+
+	away.boot()
+	older := f.machine(v0).boot()
+	f.settled(v1, m1, m2, away, older)
+	born.serves(v2)
+	born.drifts(v1)
+}
+
+// A latecomer on which the release is no good puts it back and does not try it again, not even after a restart. A program that
+// was installed by hand stays too. Both serve, and show as drift.
+func TestWhoDoesNotCatchUp(t *testing.T) {
+	f := startFleet(t, 2, quick)
+	f.members[0].roll(v1)
+	f.settled(v1, f.members...)
+
+	f.settings.ConfirmTimeout = 3 * time.Second
+	unlucky := f.machine(v0)
+	unlucky.suffer(notReady, v1)
+	unlucky.boot().awaitLog(notReady.file(v1))
+	unlucky.serves(v0)
+	unlucky.terminate()
+	unlucky.boot().drifts(v1)
+	if unlucky.stays(v0); unlucky.starts(v1) != 1 {
+		t.Errorf("%s has tried %s %d times, want once", unlucky.ID, v1, unlucky.starts(v1))
+	}
+	unlucky.terminate()
+
+	byHand := f.members[1]
+	byHand.terminate()
+	check(t, os.Remove(byHand.program()))
+	check(t, copyFile(program(t, v0), byHand.program(), 0o755))
+	byHand.boot().drifts(v1)
+	byHand.stays(v0)
+	byHand.serves(v0)
+}
+
+// The data are shared. Once one member has closed the way back, older ones send their clients away and tell their hosts, until
+// they have had their turn. A rollback is refused.
+func TestNoWayBackHoldsForAll(t *testing.T) {
+	f := startFleet(t, 3, quick)
+	for _, m := range f.members {
+		m.suffer(noWayBack, v1)
+	}
+	done, pending := f.pause(v1)
+	done.serves(v1)
+	for _, m := range pending {
+		m.shuns(v0)
+		m.awaitLog("notice: fleet.outdated")
+	}
+	done.do("resume")
+	done.ends("finished")
+	f.settled(v1, f.members...)
+	if out, code := done.try("rollback"); code != exitRefused {
+		t.Errorf("a rollback ends with %d:\n%s", code, out)
+	}
+}
+
+// Before a commit an older member serves while it has not caught up. After one it sends its clients
+// away and tells its host, until it has caught up.
+func TestCommitOutdatesOlderMembers(t *testing.T) {
+	f := startFleet(t, 2, quick)
+	f.members[0].roll(v1)
+	f.settled(v1, f.members...)
+	late := f.machine(v0)
+	cure := late.suffer(slowFetch, v0)
+	late.boot().awaitLog(slowFetch.file(v0))
+	late.serves(v0)
+	late.terminate()
+
+	f.members[0].do("commit")
+	late.boot().shuns(v0)
+	late.awaitLog("notice: fleet.outdated")
+	cure()
+	f.settled(v1, f.members...)
+}

@@ -1,0 +1,111 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"github.com/leaderlast/leaderlast/examples/internal/show"
+	"github.com/leaderlast/leaderlast/internal/proctest"
+)
+
+// A member is a server of a fleet, with what a test can do to it.
+type member struct {
+	*server
+	f *fleet
+}
+
+// boot starts the member, and waits until its program answers.
+func (m *member) boot() *member {
+	m.f.t.Helper()
+	check(m.f.t, m.start())
+	m.f.await(func(ctx context.Context) error { _, err := m.version(ctx); return err })
+	return m
+}
+
+// signal reaches the server and its watcher, if it has one.
+func (m *member) signal(sig syscall.Signal) {
+	for _, p := range proctest.Marked(m.mark()) {
+		p.Signal(sig)
+		p.Release()
+	}
+}
+
+// terminate is what scaling in does.
+func (m *member) terminate() {
+	m.f.t.Helper()
+	m.signal(syscall.SIGTERM)
+	m.f.await(m.ended)
+}
+
+// crash is the end of its machine: no watcher is left to start it again.
+func (m *member) crash() {
+	m.f.t.Helper()
+	check(m.f.t, await(context.Background(), patience, func() error {
+		m.signal(syscall.SIGSTOP)
+		m.signal(syscall.SIGKILL)
+		return m.ended(context.Background())
+	}))
+}
+
+func (m *member) ended(context.Context) error {
+	select {
+	case <-m.process.Ended:
+		if len(proctest.Marked(m.mark())) == 0 {
+			return nil
+		}
+	default:
+	}
+	return fmt.Errorf("%s has not ended", m.ID)
+}
+
+// suffer lets a trouble befall a version of the member, until cure is called.
+func (m *member) suffer(t trouble, version string) (cure func()) {
+	m.f.t.Helper()
+	path := filepath.Join(m.dir, t.file(version))
+	check(m.f.t, os.WriteFile(path, nil, 0o644))
+	return func() { check(m.f.t, os.Remove(path)) }
+}
+
+// logged counts how often the log has a text.
+func (m *member) logged(text string) int {
+	log, _ := os.ReadFile(m.log())
+	return strings.Count(string(log), text)
+}
+
+func (m *member) awaitLog(text string) {
+	m.f.t.Helper()
+	m.f.await(func(context.Context) error { return want(m.logged(text) > 0, "%s has not logged %q", m.ID, text) })
+}
+
+// starts counts how often a version has begun to serve.
+func (m *member) starts(version string) int { return m.logged(" version=" + version + " pid=") }
+
+// serves waits until the member runs a version, is healthy, and takes an order.
+func (m *member) serves(version string) {
+	m.f.t.Helper()
+	m.f.await(func(ctx context.Context) error {
+		got, err := m.version(ctx)
+		if err := errors.Join(err, want(got == version, "%s runs %q, want %s", m.ID, got, version)); err != nil {
+			return err
+		}
+		return errors.Join(m.health(ctx), order(ctx, m.addr))
+	})
+}
+
+// shuns waits until the member runs a version and answers 503 to its load balancer.
+func (m *member) shuns(version string) {
+	m.f.t.Helper()
+	m.f.await(func(ctx context.Context) error {
+		var no *show.StatusError
+		err := m.health(ctx)
+		got, _ := m.version(ctx)
+		return want(errors.As(err, &no) && no.Code == http.StatusServiceUnavailable && got == version,
+			"%s runs %q, and its health is %v; want %s and 503", m.ID, got, err, version)
+	})
+}
