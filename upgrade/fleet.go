@@ -18,7 +18,8 @@ type Fleet interface {
 	// Record returns the record of the fleet, which works with or without Join. No revision is
 	// issued twice, even after the backend has lost writes: the engine notices such a loss itself.
 	// Every member waits on it at all times, so Wait should name the keys that have changed, and
-	// cost an idle member nothing beyond its heartbeat.
+	// cost an idle member nothing beyond its heartbeat. Wait with "" returns the same position again
+	// as long as nothing has changed.
 	Record() tracking.Store
 
 	// Archives returns the archives that all members share. Open may wait while many others read.

@@ -23,7 +23,8 @@ Pausing an upgrade that is paused is fine, and changes nothing.`)
 func (t *tree) resume() *cobra.Command {
 	cmd := leaf("resume", "Let a paused upgrade go on",
 		`Let members begin again after "pause". Resuming an upgrade that is not paused is
-fine, and changes nothing. It also lets a fleet go on whose database has lost commits.`)
+fine, and changes nothing. It also lets a fleet go on whose database has
+lost commits.`)
 	cmd.RunE = t.verb(true, runResume)
 	return cmd
 }
