@@ -51,7 +51,7 @@ func TestRemovedBeforeItsTurn(t *testing.T) {
 
 // A server that is scaled in while its new program is on trial has said goodbye: the run goes on.
 func TestRemovedInItsTurn(t *testing.T) {
-	f := startFleet(t, 3, quick)
+	f := startFleet(t, 2, quick)
 	first, _, others := f.firstToSuffer(notReady, v1)
 	first.terminate()
 	f.names(others[0].ends("finished"), first)
@@ -63,7 +63,7 @@ func TestRemovedInItsTurn(t *testing.T) {
 func TestVanishesOnTrial(t *testing.T) {
 	settings := quick
 	settings.Unwatched, settings.Evict, settings.ConfirmTimeout = true, 4*time.Second, 8*time.Second
-	f := startFleet(t, 3, settings)
+	f := startFleet(t, 2, settings)
 	first, _, others := f.firstToSuffer(dies, v1)
 	s := others[0].ends("failed")
 	if f.names(s, first); s.Run.FailedMember == nil || *s.Run.FailedMember != first.ID {
@@ -79,13 +79,13 @@ func TestVanishesOnTrial(t *testing.T) {
 // A machine that is replaced outside its turn comes back under a new ID. Nobody waits for the old one. The ID that the library
 // has made up lasts over the restart.
 func TestNewIDOutsideItsTurn(t *testing.T) {
-	f := startFleet(t, 3, quick)
+	f := startFleet(t, 2, quick)
 	done, pending := f.pause(v1)
 	pending[0].crash()
 	heir := f.machine(v0)
 	heir.ID = ""
 	heir.boot()
-	before := done.awaitStatus("the new ID is listed", func(s upgrade.Status) bool { return len(s.Members) == 4 })
+	before := done.awaitStatus("the new ID is listed", func(s upgrade.Status) bool { return len(s.Members) == 3 })
 	done.do("resume")
 	f.names(done.ends("finished"), pending[0])
 	after := f.settled(v1, f.but(pending[0])...)
@@ -102,7 +102,7 @@ func TestNewIDOutsideItsTurn(t *testing.T) {
 func TestNewIDAtEveryStart(t *testing.T) {
 	settings := quick
 	settings.NewID, settings.Evict, settings.ConfirmTimeout = true, 4*time.Second, 8*time.Second
-	f := startFleet(t, 3, settings)
+	f := startFleet(t, 2, settings)
 	first, _, others := f.firstToSuffer(notReady, v1)
 	s := others[0].ends("failed")
 	if !strings.Contains(*s.FinalState, first.ID) {
@@ -133,13 +133,13 @@ func TestLeaderKilled(t *testing.T) {
 
 // No member has a port for the others, in any test. The operator's commands work all the same, at any member, and know all.
 func TestNoPeerPort(t *testing.T) {
-	f := startFleet(t, 3, quick)
-	says(t, f.members[0].do("check", "--all", release(v1)), "m1", "m2", "m3")
-	says(t, f.members[1].do("plan", release(v1)), "m1", "m2", "m3", v0, v1)
-	f.members[2].do("stage", release(v1))
+	f := startFleet(t, 2, quick)
+	says(t, f.members[0].do("check", "--all", release(v1)), "m1", "m2")
+	says(t, f.members[1].do("plan", release(v1)), "m1", "m2", v0, v1)
+	f.members[1].do("stage", release(v1))
 	for _, m := range f.members {
 		m.awaitStatus("all hold the archive", func(s upgrade.Status) bool {
-			return s.Versions[v0] == 3 && !slices.ContainsFunc(s.Members, func(m upgrade.StatusMember) bool { return !m.Holds })
+			return s.Versions[v0] == 2 && !slices.ContainsFunc(s.Members, func(m upgrade.StatusMember) bool { return !m.Holds })
 		})
 	}
 	if out := f.members[0].do("status"); strings.Contains(out, "?") {

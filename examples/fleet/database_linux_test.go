@@ -13,40 +13,36 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// The database is away for 20 s, which is longer than a trial may take and than a member may be silent. In one fleet a new program
-// is on trial then, in another it starts, and in a third a server starts for the first time. Nothing is put back, nothing ends,
-// and both runs go on afterwards.
+// The database is away for 20 s, which is longer than a trial may take and than a member may be silent. A new program is on trial
+// then, or it starts. It is not put back, no server ends, and the run goes on afterwards.
 func TestDatabaseAway(t *testing.T) {
 	t.Parallel()
-	pg := ownPostgres(t)
-	settings := quick
-	settings.Evict, settings.ConfirmTimeout = 15*time.Second, 19*time.Second
-	trying, starting := newFleet(t, pg.URL(), settings).grow(2), newFleet(t, pg.URL(), settings).grow(2)
-	born := newFleet(t, pg.URL(), settings).machine(v0)
-	for _, f := range []*fleet{trying, starting} {
-		f.members[0].do("stage", release(v1)) // now, so that the first trial does not wait for it
-	}
-	onTrial, getWell, _ := trying.firstToSuffer(notReady, v1)
-	starter, goOn, _ := starting.firstToSuffer(slowStart, v1)
+	for name, held := range map[string]trouble{"on trial": notReady, "at the start": slowStart} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			pg := ownPostgres(t)
+			settings := quick
+			settings.Evict, settings.ConfirmTimeout = 15*time.Second, 19*time.Second
+			f := newFleet(t, pg.URL(), settings).grow(2)
+			first, cure, _ := f.firstToSuffer(held, v1)
 
-	check(t, pg.Stop())
-	back := time.After(20 * time.Second)
-	getWell()
-	goOn()
-	born.boot().shuns(v0) // it has no tables yet
-	starter.shuns(v1)
-	<-back
-	check(t, pg.Resume(t.Context()))
+			check(t, pg.Stop())
+			back := time.After(20 * time.Second)
+			cure()
+			born := newFleet(t, pg.URL(), settings).machine(v0) // a server starts all the same, and says that it has no tables yet
+			born.boot().shuns(v0)
+			<-back
+			check(t, pg.Resume(t.Context()))
 
-	born.f.settled(v0, born)
-	for _, first := range []*member{onTrial, starter} {
-		first.ends("finished")
-		first.f.settled(v1, first.f.members...)
-		for _, m := range first.f.members {
-			if m.starts(v0) != 1 || m.starts(v1) != 1 {
-				t.Errorf("%s has started %s %d times and %s %d times, want each once", m.ID, v0, m.starts(v0), v1, m.starts(v1))
+			born.f.settled(v0, born)
+			first.ends("finished")
+			f.settled(v1, f.members...)
+			for _, m := range f.members {
+				if m.starts(v0) != 1 || m.starts(v1) != 1 {
+					t.Errorf("%s has started %s %d times and %s %d times, want each once", m.ID, v0, m.starts(v0), v1, m.starts(v1))
+				}
 			}
-		}
+		})
 	}
 }
 

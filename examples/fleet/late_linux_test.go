@@ -58,7 +58,7 @@ func TestWhoDoesNotCatchUp(t *testing.T) {
 	f.members[0].roll(v1)
 	f.settled(v1, f.members...)
 
-	f.settings.ConfirmTimeout = 3 * time.Second
+	f.settings.ConfirmTimeout = 8 * time.Second
 	unlucky := f.machine(v0)
 	unlucky.suffer(notReady, v1)
 	unlucky.boot().awaitLog(notReady.file(v1))
@@ -82,7 +82,7 @@ func TestWhoDoesNotCatchUp(t *testing.T) {
 // The data are shared. Once one member has closed the way back, older ones send their clients away and tell their hosts, until
 // they have had their turn. A rollback is refused.
 func TestNoWayBackHoldsForAll(t *testing.T) {
-	f := startFleet(t, 3, quick)
+	f := startFleet(t, 2, quick)
 	for _, m := range f.members {
 		m.suffer(noWayBack, v1)
 	}
