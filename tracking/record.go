@@ -364,6 +364,10 @@ type Rejoin struct {
 	Reason  string `json:"reason,omitempty"`
 	Trouble string `json:"trouble,omitempty"` // "" while all is well
 
+	// Soaking says that a member of a fleet has not been healthy for MinHealthy yet, by its own clock. Its
+	// death is noticed only some heartbeats later, so the clock of the coordinator is not enough.
+	Soaking bool `json:"soaking,omitempty"`
+
 	// PutBackAt is when that process puts the previous program back, unless it is healthy
 	// by then; zero if it does not.
 	PutBackAt time.Time `json:"put_back_at,omitzero"`

@@ -106,6 +106,10 @@ func leftOut(checks []Check, id string, gone []string) {
 // checkIdle says whether a run is in the way.
 func checkIdle(v decide.View, opt CheckOptions, rel *archive.Release) Check {
 	k := Check{ID: api.CheckIdle, Member: v.Self, Severity: Blocker, Result: Pass, Title: "no run is in the way", At: v.Now}
+	if w := v.Waiting(); v.Run.Fleet.Halted != "" && v.Run.Status != tracking.Working {
+		k.Severity, k.Result, k.Title, k.Fix = Warning, Fail, "The fleet is halted: "+w.Message+".", Fix{Text: w.Do}
+		return k
+	}
 	if rel != nil && string(rel.Sums) == v.Run.Archive.Sums && v.Run.Status == tracking.Staged {
 		k.Title = "it is staged already"
 		return k

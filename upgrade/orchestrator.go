@@ -127,7 +127,9 @@ func New(c Config) (*Orchestrator, error) {
 		Health: o.health, Staging: o.staging, Release: o.staging.Verified, Trust: o.trust, Binaries: o.binaries, Data: o.data,
 	}
 	app := turn.App{Restart: c.Restart, Drain: c.Drain, Stop: c.Stop, DrainTimeout: c.DrainTimeout, StopTimeout: c.StopTimeout}
-	o.checker = turn.NewChecker(parts, turn.CheckConfig{Machine: machine, ProbeTimeout: c.ProbeTimeout, Readable: c.Readable})
+	o.checker = turn.NewChecker(parts, turn.CheckConfig{
+		Machine: machine, ProbeTimeout: c.ProbeTimeout, Readable: c.Readable, InFleet: member != nil,
+	})
 	o.trial = turn.NewTrial(parts, turn.TrialConfig{
 		Limits: c.limits(), Checker: o.checker, Watched: machine.Watched, Confirm: c.Restart.Confirm, Lend: c.Restart.Lend,
 	})

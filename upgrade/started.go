@@ -171,7 +171,7 @@ func (s *Started) complete() *guard.Started {
 func (s *Started) NoWayBack(ctx context.Context) error {
 	if s.fleet != nil && ctx.Err() == nil {
 		if f := s.fleet(); f != nil {
-			if err := fleet.NoWayBack(ctx, f, s.Identity.Version, hclog.NewNullLogger()); err != nil {
+			if err := fleet.NoWayBack(ctx, f, s.Identity.Product, s.Identity.Version, hclog.NewNullLogger()); err != nil {
 				return err
 			}
 		}

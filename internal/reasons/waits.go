@@ -40,6 +40,8 @@ const (
 	Forgotten = "Forgotten"
 	// The database of a fleet has lost commits, so nobody restarts.
 	CommitsLost = "CommitsLost"
+	// The fleet that this server is to join is that of another product.
+	OtherFleet = "OtherFleet"
 	// A member of a fleet is too old for the shared data.
 	Outdated = "Outdated"
 )

@@ -120,7 +120,7 @@ func (v View) look() time.Duration {
 	for _, t := range v.Run.Turns {
 		spent := v.Local.Spent[t.Member]
 		d = Soonest(d, max(min(t.Budget-spent, budgetRewrite-spent), time.Millisecond))
-		if t.State == tracking.Rejoining {
+		if t.State == tracking.Rejoining && (!v.Fleet || v.Local.Steady[t.Member] < v.Plan.Rules.MinHealthy) { // then its report decides
 			d = Soonest(d, max(v.Plan.Rules.MinHealthy-v.Local.Steady[t.Member], time.Millisecond))
 		}
 	}

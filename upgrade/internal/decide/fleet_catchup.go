@@ -64,7 +64,7 @@ func (v View) catchUp() Step {
 	case holds && !v.Local.OnTrial:
 		s := v.freeSlot()
 		if v.Local.Version == v.Run.Fleet.Target.Version {
-			s.Run.Add(v.Now, v.Self, "member.caught-up", "has caught up, and runs "+v.Local.Version)
+			s.Run.Add(v.Now, v.Self, "member.caught-up", "runs the target, "+v.Local.Version)
 		}
 		return s
 	case may && len(slots) < MaxCatchingUp:

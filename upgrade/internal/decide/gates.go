@@ -123,7 +123,7 @@ func (v View) gateC(t tracking.Turn) Step {
 			Gate: "C", Reason: e.Reason, Member: t.Member, Message: t.Member + " " + e.Trouble,
 			Do: "look at the log of " + t.Member,
 		})
-	case v.Local.Steady[t.Member] < v.Plan.Rules.MinHealthy:
+	case v.Local.Steady[t.Member] < v.Plan.Rules.MinHealthy, e.Soaking:
 		return v.waiting(&tracking.Waiting{
 			Gate: "C", Reason: reasons.Soaking, Member: t.Member,
 			Message: fmt.Sprintf("%s is well; it has to stay so for %s", t.Member, seconds(v.Plan.Rules.MinHealthy)),

@@ -39,6 +39,8 @@ func (v View) Committable(own string) (kept string, err error) {
 			Remedy:  "finish the upgrade, or go back; then commit"}
 	}
 	switch r := v.Run; {
+	case r.Fleet.Halted != "":
+		return "", &api.Refusal{Kind: api.Conflict, Reason: reasons.NotFinished, Message: r.Fleet.Halted, Remedy: "resume first"}
 	case r.Status == tracking.Finished, r.Status == tracking.None:
 	case r.Status == tracking.Failed && v.oneVersion():
 		return "", &api.Refusal{Kind: api.Conflict, Reason: reasons.NotFinished,

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"time"
 
@@ -55,6 +56,9 @@ func (m *Member) Follow(ctx context.Context, v decide.View) {
 	}
 }
 
+// maxRan is of how many programs the journal knows that they were members: more than a kept one can be behind.
+const maxRan = 32
+
 // remember notes in the journal which program runs here, and how far the record has come.
 func (m *Member) remember(v decide.View) {
 	j, state := m.started.Ledger.Now(), v.Run.Fleet
@@ -63,11 +67,13 @@ func (m *Member) remember(v decide.View) {
 	if next.Program != "" && next.Program != running && !upgraded {
 		next.Pinned = state.SetBy
 	}
-	next.Program = running
+	if next.Program = running; !slices.Contains(next.Ran, running) {
+		next.Ran = append(slices.Clone(next.Ran[max(0, len(next.Ran)-maxRan+1):]), running)
+	}
 	if seen := fmt.Sprint(state.SetBy, " ", state.Oldest, " ", state.HaltedAt.Unix()); seen != next.Seen && !v.Rewound {
 		next.Rev, next.Seen = v.Run.Rev, seen
 	}
-	if next == j.Fleet || j.Broken != nil || m.started.Program.Path == "" {
+	if reflect.DeepEqual(next, j.Fleet) || j.Broken != nil || m.started.Program.Path == "" {
 		return
 	}
 	if err := m.started.Ledger.Note(func(j *journal.Journal) { j.Fleet = next }); err != nil && !errors.Is(err, journal.ErrReturning) {

@@ -54,7 +54,7 @@ func TestCatchUp(t *testing.T) {
 		}
 		f.Rest(time.Minute)
 		f.Have("a 1.1.0, b 1.1.0, c 1.1.0, d 1.1.0, e 1.1.0, f 1.1.0, n0 1.1.0, n1 1.1.0, n2 1.1.0, n3 1.1.0, n4 1.1.0")
-		says(t, fmt.Sprint(f.Run().Log), "n4: has caught up, and runs 1.1.0")
+		says(t, fmt.Sprint(f.Run().Log), "n4: runs the target, 1.1.0")
 		if slots := f.Run().Fleet.CatchingUp; len(slots) > 0 || f.At("n4").Journal().Floor != 1 || !isEmpty(f.Machine("n4").Blobs) {
 			t.Errorf("afterwards: slots %v, floor %d", slots, f.At("n4").Journal().Floor)
 		}

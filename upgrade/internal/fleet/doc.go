@@ -3,6 +3,7 @@
 //
 //	member.go     joining and leaving; start here
 //	identity.go   the ID of the member, and how many must serve
+//	product.go    keeping two products out of one fleet
 //	presence.go   what it keeps up to date in its report; telling the application that it is outdated
 //	nudge.go      making others read the record
 //	questions.go  asking others, and answering them

@@ -7,6 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking/trackingtest"
 	"github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/fleet"
@@ -49,4 +51,35 @@ func TestMinAvailableSetting(t *testing.T) {
 			t.Errorf("%q: %v", setting, err)
 		}
 	}
+}
+
+func TestAnotherProductStaysOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := NewServers(t, func(id string, c *upgrade.Config) {
+			if id == "other" {
+				c.Started.Identity.Product, GuardOf(c.Started).Identity.Product = "billing", "billing"
+			}
+		}, "a", "b")
+		f.Add("other", "1.3.0")
+		says(t, f.Upgrade("a", "1.1.0").FinalState, "on a b in")
+		_, err := f.At("other").Rollback(f.Ctx, upgrade.RollbackOptions{})
+		says(t, RefusedFor(t, err, reasons.OtherFleet).Message, `billing, and has not joined: its fleet is that of "kvd"`)
+		RefusedFor(t, f.At("other").Config.Started.NoWayBack(f.Ctx), reasons.OtherFleet)
+		must(t, f.At("other").Healthy(f.Ctx))
+	})
+}
+
+func TestNoRollbackOutOfTheFleet(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		alone := trackingtest.NewMemory()
+		f := NewServers(t, func(_ string, c *upgrade.Config) {
+			if c.Started.Identity.Version == "1.0.0" {
+				c.Fleet, c.MemberID, c.Cluster, c.Tracking = nil, "", named("kvd"), alone
+			}
+		}, "a")
+		f.Begin("a", "1.1.0")
+		f.Rest(time.Minute)
+		_, err := f.At("a").Rollback(f.Ctx, upgrade.RollbackOptions{})
+		says(t, RefusedFor(t, err, reasons.NoPrevious).Message, "1.0.0, which has never been a member")
+	})
 }

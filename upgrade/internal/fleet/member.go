@@ -6,6 +6,7 @@ import (
 	"io"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
@@ -59,8 +60,8 @@ type Member struct {
 	started *guard.Started
 	log     record.Logger
 
-	joined          chan struct{} // closed once membership is set
-	membership      cluster.Membership
+	attempted       chan struct{} // closed once entry is set
+	entry           atomic.Pointer[entry]
 	nudges          nudges
 	viewChanged     chan struct{} // the loop has observed
 	sharedNoWayBack bool          // the fleet has heard what this process has said; only the loop uses it
@@ -78,7 +79,7 @@ type Member struct {
 // New returns the Member id of backend, which has not joined yet. Set its Parts before it is used.
 func New(backend Backend, id string, started *guard.Started, log record.Logger) *Member {
 	return &Member{
-		backend: backend, id: id, started: started, log: log, joined: make(chan struct{}), viewChanged: make(chan struct{}, 1),
+		backend: backend, id: id, started: started, log: log, attempted: make(chan struct{}), viewChanged: make(chan struct{}, 1),
 		nudges: nudges{added: make(chan struct{}, 1)}, presence: tracking.Presence{Unready: true},
 		joiningUntil: time.Now().Add(firstLook),
 	}
@@ -88,20 +89,23 @@ func New(backend Backend, id string, started *guard.Started, log record.Logger) 
 // then leaves if ctx is done, unless it is only restarting.
 func (m *Member) Join(ctx context.Context) (end func()) {
 	beating, silence := context.WithCancel(context.WithoutCancel(ctx))
-	m.membership = m.backend.Join(beating, cluster.MemberID(m.id), []string{tracking.MemberKey(m.id), answerKey(m.id)})
-	close(m.joined)
 	m.refresh(ctx)
 	running, cancel := context.WithCancel(ctx)
 	var all sync.WaitGroup
-	for _, run := range []func(context.Context){m.keepPresence, m.listen, m.sendNudges, m.keepArchives} {
-		all.Go(func() { run(running) })
-	}
+	all.Go(func() { m.keepPresence(running) })
+	all.Go(func() {
+		if m.enter(running, beating) {
+			all.Go(func() { m.sendNudges(running) })
+			all.Go(func() { m.keepArchives(running) })
+			m.listen(running)
+		}
+	})
 	return func() {
 		cancel()
 		all.Wait()
 		m.stopFetching()
 		defer silence()
-		if ctx.Err() == nil || m.Turn.Restarting() || !m.askedToEnd() {
+		if m.entry.Load().membership == nil || ctx.Err() == nil || m.Turn.Restarting() || !m.askedToEnd() {
 			return
 		}
 		last, cancel := wait.Within(context.WithoutCancel(ctx), leaveTimeout)
@@ -115,6 +119,34 @@ func (m *Member) Join(ctx context.Context) (end func()) {
 			return
 		}
 		m.log.Info("left the fleet", "member", m.id)
+	}
+}
+
+// An entry is the result of the last attempt to join.
+type entry struct {
+	membership cluster.Membership
+	err        error
+}
+
+// enter joins as soon as the fleet is known to be that of this product, and reports whether that was before the end
+// of ctx. The heartbeats go on until the end of beating.
+func (m *Member) enter(ctx, beating context.Context) bool {
+	for first := true; ; first = false {
+		e := &entry{err: claim(ctx, m.backend.Record(), m.started.Identity.Product)}
+		if e.err == nil {
+			e.membership = m.backend.Join(beating, cluster.MemberID(m.id), []string{tracking.MemberKey(m.id), answerKey(m.id)})
+			m.log.Info("joining the fleet", "member", m.id)
+		}
+		if m.entry.Store(e); first {
+			close(m.attempted)
+		}
+		pause := retryPause
+		if errors.As(e.err, new(*api.Refusal)) {
+			pause = time.Minute
+		}
+		if e.err == nil || wait.For(ctx, pause) != nil {
+			return e.err == nil
+		}
 	}
 }
 
@@ -149,10 +181,11 @@ func (m *Member) Self() cluster.MemberID { return cluster.MemberID(m.id) }
 
 // Members implements cluster.Membership.
 func (m *Member) Members(ctx context.Context) ([]cluster.Member, error) {
-	if err := m.awaitJoin(ctx); err != nil {
+	membership, err := m.joined(ctx)
+	if err != nil {
 		return nil, err
 	}
-	return m.membership.Members(ctx)
+	return membership.Members(ctx)
 }
 
 // Sync implements cluster.Membership. Members hold no replica, so there is nothing to wait for.
@@ -160,27 +193,26 @@ func (m *Member) Sync(ctx context.Context) error { return context.Cause(ctx) }
 
 // TransferLeadership implements cluster.Membership.
 func (m *Member) TransferLeadership(ctx context.Context, to cluster.MemberID) error {
-	if err := m.awaitJoin(ctx); err != nil {
+	membership, err := m.joined(ctx)
+	if err != nil {
 		return err
 	}
-	return m.membership.TransferLeadership(ctx, to)
+	return membership.TransferLeadership(ctx, to)
 }
 
-// awaitJoin is for requests that come a moment before the engine runs.
-func (m *Member) awaitJoin(ctx context.Context) error {
-	select {
-	case <-m.joined:
-		return nil
-	default:
+// joined returns the membership, or why there is none. It waits a moment for the first attempt.
+func (m *Member) joined(ctx context.Context) (cluster.Membership, error) {
+	if m.entry.Load() == nil {
+		select {
+		case <-m.attempted:
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		case <-time.After(firstLook):
+			return nil, errors.New("this server has not joined its fleet yet")
+		}
 	}
-	select {
-	case <-m.joined:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-time.After(2 * time.Second):
-		return errors.New("this server has not joined its fleet: it does not call Run of its Orchestrator")
-	}
+	e := m.entry.Load()
+	return e.membership, e.err
 }
 
 // lastView returns what the loop has seen last; its Self is "" before the first look.

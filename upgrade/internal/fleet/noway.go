@@ -14,7 +14,10 @@ import (
 
 // NoWayBack puts on record that no program older than version can use the shared data. It needs no
 // engine: applications migrate their data before they start one.
-func NoWayBack(ctx context.Context, backend Backend, version string, log record.Logger) error {
+func NoWayBack(ctx context.Context, backend Backend, product, version string, log record.Logger) error {
+	if err := claim(ctx, backend.Record(), product); err != nil {
+		return fmt.Errorf("upgrade: tell the fleet that the way back is closed: %w", err)
+	}
 	look := nudges{added: make(chan struct{}, 1)}
 	rec := record.New(record.Config{Store: backend.Record(), Log: log, Fleet: &record.Fleet{
 		Swapped: func(old, next tracking.Run) { look.add(concerned(old, next)...) },

@@ -117,6 +117,16 @@ func TestMembersComeAndGo(t *testing.T) {
 			t.Errorf("%s of %s: %v", r.Reason, r.FailedMember, r.Log)
 		}
 	})
+	scene(t, "dead just before the end of its trial", func(t *testing.T) {
+		f := NewServers(t, nil, "a", "b", "c", "d", "e")
+		f.Begin("a", "1.1.0")
+		f.Until(InState("b", tracking.Rejoining))
+		f.Rest(8 * time.Second) // its silence shows after the ten seconds
+		f.Kill("b")
+		if r := f.Ends(tracking.Failed); r.Reason != reasons.Vanished {
+			t.Error(r.FinalState)
+		}
+	})
 	scene(t, "a program on trial that ends by itself says no goodbye", func(t *testing.T) {
 		f := NewServers(t, nil, "a", "b", "c")
 		f.Begin("a", "1.1.0")

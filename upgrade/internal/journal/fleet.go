@@ -7,7 +7,9 @@ type Fleet struct {
 	Member string `json:"member,omitempty"` // its ID, unless the application names one
 	Host   string `json:"host,omitempty"`   // the name that the machine had when Member was made
 
-	Program archive.Digest `json:"program,omitempty"` // that ran when it last looked
+	Program archive.Digest   `json:"program,omitempty"` // that ran when it last looked
+	Ran     []archive.Digest `json:"ran,omitempty"`     // the last programs that were members here
+
 	// Pinned is the run that had set the target when a person or a rollback put Program here. The
 	// member does not catch up to that target.
 	Pinned string         `json:"pinned,omitempty"`

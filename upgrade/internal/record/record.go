@@ -109,6 +109,9 @@ func (r *Record) Wait(ctx context.Context, since tracking.Revision) (tracking.Re
 	if no := r.c.Life.ShuttingDown(); err != nil && ctx.Err() == nil && no != nil {
 		return "", no
 	}
+	if err != nil && ctx.Err() == nil && r.c.Fleet != nil { // an outage of its database is no fault of the server
+		return "", Unavailable(err)
+	}
 	return now, err
 }
 

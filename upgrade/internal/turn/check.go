@@ -24,6 +24,7 @@ import (
 type CheckConfig struct {
 	Machine      precheck.Machine // with the fields that never change
 	ProbeTimeout time.Duration
+	InFleet      bool
 	Readable     func(ctx context.Context, version string) error // may be nil
 }
 

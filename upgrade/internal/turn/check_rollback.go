@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/reasons"
@@ -110,6 +111,8 @@ func (c *Checker) checkTarget(ctx context.Context, v decide.View, target journal
 	case d != target.Old:
 		return c.refuse(reasons.PreviousChanged, fmt.Sprintf("keeps something else than %s: %s has %s, not %s", to, path, d, target.Old),
 			"find out who changed it; "+forward)
+	case c.c.InFleet && !slices.Contains(c.journal().Fleet.Ran, target.Old):
+		return c.refuse(reasons.NoPrevious, "keeps "+to+", which has never been a member of the fleet", forward)
 	case target.Shut:
 		return c.refuse(reasons.DataNotReadable, fmt.Sprintf("has data that %s cannot read any more, says %s", to,
 			target.NewVersion), forward)

@@ -36,6 +36,7 @@ type Trial struct {
 	c TrialConfig
 
 	watchFailed time.Time // when the watchdog of the bake time last could not be started
+	healthyAt   time.Time // since when the binary is healthy in its turn; zero if it is not
 	bakeWatcher int       // the process whose end wakes the loop
 }
 
@@ -121,6 +122,12 @@ func (t *Trial) observeRejoin(ctx context.Context, v decide.View) (*tracking.Rej
 		}
 	}
 	t.Started.Trial.Judged(time.Now(), e.Trouble)
+	if e.Trouble != "" {
+		t.healthyAt = time.Time{}
+	} else if t.healthyAt.IsZero() {
+		t.healthyAt = time.Now()
+	}
+	e.Soaking = v.Fleet && e.Trouble == "" && time.Since(t.healthyAt) < r.Rules.MinHealthy
 	e.PutBackAt = t.reportedDeadline(v.Reports[t.Self].Rejoin)
 	return &e, ctx.Err()
 }

@@ -1,0 +1,35 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+// keyProduct has the name of the product whose fleet this is. The first member writes it.
+const keyProduct = "product"
+
+// claim returns nil if the fleet of store is that of product, and a refusal if it is another's. Two products in one
+// fleet would roll back, and outdate, each other.
+func claim(ctx context.Context, store tracking.Store, product string) error {
+	for {
+		owner, rev, err := store.Load(ctx, keyProduct)
+		switch {
+		case err != nil:
+			return err
+		case string(owner) == product:
+			return nil
+		case len(owner) > 0:
+			return &api.Refusal{Kind: api.Conflict, Reason: reasons.OtherFleet,
+				Message: fmt.Sprintf("this server is %s, and has not joined: its fleet is that of %.100q", product, owner),
+				Remedy:  "give each product a fleet of its own: set Name in sqlcluster.Config"}
+		}
+		if _, err := store.Swap(ctx, keyProduct, rev, []byte(product)); !errors.Is(err, tracking.ErrConflict) {
+			return err
+		}
+	}
+}
