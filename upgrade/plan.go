@@ -32,7 +32,7 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 		return PlanReport{}, nothingStaged("stage an archive, or name one")
 	}
 	p := PlanReport{
-		Product: c.Product, From: c.Version, To: v.Run.Archive.Version, Ready: c.Ready, Archive: c.Archive,
+		Product: c.Product, From: c.Version, To: v.Run.Archive.Version, Ready: c.Ready, Archive: c.Archive, Fleet: v.Fleet,
 		Limits: PlanLimits{Member: o.c.MemberTimeout, MinHealthy: o.c.MinHealthy},
 	}
 	if c.Archive != nil {

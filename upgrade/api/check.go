@@ -142,6 +142,8 @@ type PlanReport struct {
 	Problems []Check          `json:"problems,omitempty"` // checks that failed
 
 	Bake []string `json:"bake,omitempty"` // a sentence each; none without a bake time
+
+	Fleet bool `json:"fleet,omitempty"` // members come and go; Quorum is how many must serve beside one that restarts
 }
 
 // A PlanStep is the turn of one member.

@@ -768,6 +768,7 @@ components:
         to: { type: string }
         voters: { type: integer }
         quorum: { type: integer }
+        fleet: { type: boolean, description: "Members come and go; quorum is how many must serve beside one that restarts" }
         steps:
           type: [array, "null"]
           items:

@@ -47,6 +47,8 @@ func planText(v term.View, p api.PlanReport, file string) []string {
 	head := "Plan " + term.Clean(p.ID) + "   " + strings.TrimSpace(term.Clean(p.Product)+" "+versions(p.From, p.To))
 	if single {
 		head += "   one server, alone"
+	} else if p.Fleet {
+		head += fmt.Sprintf("   %s, one at a time", humanize.Count(p.Voters, "server", "servers"))
 	} else {
 		head += fmt.Sprintf("   %s, quorum %d, one at a time", humanize.Count(p.Voters, "voter", "voters"), p.Quorum)
 	}
@@ -64,6 +66,11 @@ func planText(v term.View, p api.PlanReport, file string) []string {
 	if single {
 		say("Gates", "done when         restarted, new program runs, ready for "+steady)
 		say("Limits", term.LimitText(p.Limits.Member)+" (then: the run fails)")
+	} else if p.Fleet {
+		say("Gates", "start a member    it answers and is ready, nobody else in flight")
+		say("", fmt.Sprintf("restart it        it does not lead, %s without it", humanize.Count(p.Quorum, "server serves", "servers serve")))
+		say("", "done when         restarted, new program runs, ready for "+steady)
+		say("Limits", term.LimitText(p.Limits.Member)+" a member (then: the run fails)")
 	} else {
 		say("Gates", "start a member    all others healthy, nobody else in flight")
 		say("", fmt.Sprintf("restart it        it does not lead, %s up without it", humanize.Count(p.Quorum, "voter", "voters")))

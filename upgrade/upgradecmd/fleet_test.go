@@ -17,7 +17,7 @@ func TestCommandsInAFleet(t *testing.T) {
 		o := &operator{Cluster: &enginetest.Cluster{T: t}, fleet: f}
 		f.Kill("m4")
 		enginetest.Stage(t, f.At("m1"), "1.1.0")
-		o.says(0, "plan", "passed over unless it is back in time")
+		o.says(0, "plan", "4 servers, one at a time", "2 servers serve without it", "passed over unless it is back in time")
 		out := o.says(0, "start --yes --watch", "Passed over: m4, which catches up if it comes back")
 		if strings.Contains(out, "start it again") {
 			t.Errorf("the operator is sent to a member that needs nobody: %s", out)

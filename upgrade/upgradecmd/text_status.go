@@ -133,6 +133,9 @@ func idle(s api.Status) bool { return s.Status == "" || s.Status == "none" }
 
 // statusEnd is the last part of a status: how it ended, or what to type next.
 func statusEnd(v term.View, s api.Status) []string {
+	if halted(s) {
+		return []string{"Go on:  " + v.Hint("resume")}
+	}
 	switch tracking.Status(s.Status) {
 	case tracking.Staged:
 		if x := expired(s); x != nil {

@@ -87,6 +87,9 @@ func (v View) Cost(turns []api.PlanStep, method string, fixed bool) []string {
 	voters, needed := v.Voters()
 	spare := voters - needed
 	text := fmt.Sprintf("tolerance %d -> %d while a voter restarts", spare, spare-1)
+	if v.Fleet {
+		text = fmt.Sprintf("tolerance %d -> %d while a server restarts", spare, spare-1)
+	}
 	switch {
 	case spare == 1 && v.alike():
 		text += ": if another one fails in those seconds, too few are up until one of the two is back"
