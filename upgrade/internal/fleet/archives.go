@@ -26,7 +26,7 @@ func (m *Member) Open(ctx context.Context, d archive.Digest) (io.ReadCloser, err
 	}
 	shared, _, err := m.backend.Archives().Open(ctx, d)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, errors.New("the fleet does not have it")
+		return nil, errors.New("the fleet does not have it, or not yet")
 	}
 	return shared, err
 }

@@ -95,6 +95,8 @@ func (m *Member) wants(v decide.View) (ok bool, why string) {
 		return false, "its program was put there by hand or by a rollback, and stays"
 	case kind == tracking.KindUpgrade && state.Target.Digest == "":
 		return false, "the fleet has no archive of " + to
+	case kind == tracking.KindRollback && (j.Target() == nil || j.Target().OldVersion != to):
+		return false, "it does not keep " + to
 	}
 	return true, ""
 }

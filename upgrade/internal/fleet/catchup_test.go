@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -185,7 +187,12 @@ func TestCatchUp(t *testing.T) {
 		f.Have("a 1.2.0, b 1.2.0, c 1.2.0")
 	})
 	scene(t, "after a rollback", func(t *testing.T) {
-		f := NewServers(t, nil, "a", "b", "c", "d")
+		var log bytes.Buffer
+		f := NewServers(t, func(id string, c *upgrade.Config) {
+			if id == "born" {
+				c.Logger = slog.New(slog.NewTextHandler(&log, nil))
+			}
+		}, "a", "b", "c", "d")
 		f.Upgrade("a", "1.1.0")
 		f.Upgrade("a", "1.2.0")
 		f.Terminate("d")
@@ -197,6 +204,9 @@ func TestCatchUp(t *testing.T) {
 		f.Rest(time.Minute)
 		f.Have("a 1.1.0, b 1.1.0, born 1.2.0, c 1.1.0, d 1.1.0, old 1.1.0")
 		drifts(f, "born", "1.1.0", "does not keep 1.1.0")
+		if f.Terminate("born"); strings.Contains(log.String(), "catching up") {
+			t.Errorf("it has tried in vain:\n%s", &log)
+		}
 	})
 	scene(t, "a rollback that was cancelled is not undone", func(t *testing.T) {
 		f := NewServers(t, nil, "a", "b", "c")
