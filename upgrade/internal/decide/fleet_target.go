@@ -130,7 +130,8 @@ func (v View) setTarget(r *tracking.Run) {
 
 // Needed returns the digests of the archives that a member of a fleet may still have to fetch.
 func Needed(r tracking.Run) []string {
-	return slices.DeleteFunc([]string{r.Archive.Digest, r.Fleet.Target.Digest, r.Fleet.Before.Digest}, func(d string) bool { return d == "" })
+	return slices.DeleteFunc([]string{r.Archive.Digest, r.Fleet.Target.Digest, r.Fleet.Before.Digest},
+		func(d string) bool { return d == "" })
 }
 
 // Halt notes in r that the record has lost commits, as the local member has found.
@@ -156,5 +157,6 @@ func (v View) StatusFleet() *api.StatusFleet {
 		return nil
 	}
 	f := v.Run.Fleet
-	return &api.StatusFleet{Target: f.Target.Version, Oldest: f.Oldest, MinAvailable: v.MinAvailable, CatchingUp: append([]string{}, v.slots()...)}
+	return &api.StatusFleet{Target: f.Target.Version, Oldest: f.Oldest, MinAvailable: v.MinAvailable,
+		CatchingUp: append([]string{}, v.slots()...)}
 }

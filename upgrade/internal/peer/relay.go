@@ -30,7 +30,8 @@ func (o *Others) Relayed() bool { return o.relay != nil }
 var errNoAnswer = errors.New("no answer in time")
 
 // checker returns a function that gives the result of the check opt of one of members.
-func (o *Others) checker(ctx context.Context, members []cluster.Member, opt api.CheckOptions) func(cluster.Member) (api.CheckReport, error) {
+func (o *Others) checker(ctx context.Context, members []cluster.Member,
+	opt api.CheckOptions) func(cluster.Member) (api.CheckReport, error) {
 	if !o.Relayed() {
 		return func(m cluster.Member) (api.CheckReport, error) { return o.checkOne(ctx, m, opt) }
 	}
