@@ -41,7 +41,8 @@ func TestHealth(t *testing.T) {
 		}
 		return nil
 	}
-	host, stop := begin(t, s, &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "own") })})
+	own := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "own") })
+	host, stop := begin(t, s, &http.Server{Handler: own})
 	awaitAnswer(t, host, "/healthz", "200 ok")
 	awaitAnswer(t, host, "/healthz/more", "200 own")
 	ill.Store(true)

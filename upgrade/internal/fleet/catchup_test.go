@@ -151,7 +151,8 @@ func TestCatchUp(t *testing.T) {
 				c.Keys, c.AllowUnsigned = []archive.PublicKey{key.Public()}, false
 			}
 		}, "a", "b")
-		release := PackedWith(t, archive.Manifest{Product: "kvd", Version: "1.1.0", Counter: 1, Expires: time.Now().Add(5 * time.Minute)}, Script("1.1.0"))
+		release := PackedWith(t, archive.Manifest{Product: "kvd", Version: "1.1.0", Counter: 1, Expires: time.Now().Add(5 * time.Minute)},
+			Script("1.1.0"))
 		_, err = f.At("a").Stage(f.Ctx, bytes.NewReader(release), upgrade.StageOptions{Size: -1})
 		must(t, err)
 		_, err = f.At("a").Start(f.Ctx, upgrade.StartOptions{})

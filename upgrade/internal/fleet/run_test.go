@@ -281,7 +281,8 @@ func TestOperatorNeedsNoPeers(t *testing.T) {
 		f.Rest(2 * time.Second)
 		s, err := f.At("e").Status(f.Ctx)
 		must(t, err)
-		if len(s.Members) != 4 || slices.ContainsFunc(s.Members, func(m upgrade.StatusMember) bool { return m.Bake != nil || m.Previous != nil }) {
+		if len(s.Members) != 4 ||
+			slices.ContainsFunc(s.Members, func(m upgrade.StatusMember) bool { return m.Bake != nil || m.Previous != nil }) {
 			t.Errorf("after the commit: %+v", s.Members)
 		}
 	})
