@@ -109,6 +109,7 @@ type Run struct {
 
 	Turns   []Turn   `json:"turns,omitempty"`
 	Waiting *Waiting `json:"waiting,omitempty"`
+	Wave    Wave     `json:"wave,omitzero"`
 
 	FinalState   string   `json:"final_state,omitempty"`
 	Reason       string   `json:"reason,omitempty"`        // why it failed, CamelCase
@@ -215,6 +216,10 @@ type Turn struct {
 	// that the member puts the previous one back. 0 if that is not known.
 	Confirm time.Duration `json:"confirm,omitempty"`
 
+	// Waiting takes the place of that of the Run while several turns are in flight.
+	Waiting *Waiting `json:"waiting,omitempty"`
+	Zone    string   `json:"zone,omitempty"` // of the member at its grant
+
 	// Leadership that stands in the way of the restart.
 	To        string `json:"to,omitempty"`        // member that it is being handed to
 	Handovers int    `json:"handovers,omitempty"` // how often that was tried
@@ -255,8 +260,8 @@ type Line struct {
 type Plan struct {
 	Format  int      `json:"format"`
 	Run     string   `json:"run"`
-	ID      string   `json:"id"` // hash over archive, members and policy
-	Members []string `json:"members"`
+	ID      string   `json:"id"`      // hash over archive, members and policy
+	Members []string `json:"members"` // empty in a large fleet
 	Rules   Rules    `json:"rules"`
 
 	// Forgotten are members that are gone for good, by the word of an operator:
@@ -269,6 +274,8 @@ type Plan struct {
 // Rules are the limits and options of a run. They are copied into the plan, so that a
 // coordinator of another release keeps to them.
 type Rules struct {
+	// MaxUnavailable is 1 for ever. Earlier versions obey it, and with 2 would restart two of three voters
+	// together. Waves are in Rollout, which they ignore.
 	MaxUnavailable int           `json:"max_unavailable"`
 	MemberTimeout  time.Duration `json:"member_timeout"`
 	RestartLease   time.Duration `json:"restart_lease"`
@@ -289,6 +296,8 @@ type Rules struct {
 	// BakeTime is how long each member watches the new version after an upgrade has ended.
 	BakeTime time.Duration `json:"bake_time,omitempty"`
 
+	Rollout Rollout `json:"rollout,omitzero"`
+
 	Extra Extra `json:"-"`
 }
 
@@ -298,6 +307,7 @@ type Report struct {
 	Format   int       `json:"format"`
 	Member   string    `json:"member"`
 	Addr     string    `json:"addr,omitempty"`
+	Zone     string    `json:"zone,omitempty"`
 	Boot     string    `json:"boot"`
 	Version  string    `json:"version"`
 	Program  string    `json:"program"` // digest of what runs
@@ -347,6 +357,9 @@ type Checked struct {
 	Target string `json:"target"` // digest of the program this member must run
 
 	Version string `json:"version,omitempty"` // of that program, if it is not that of the archive
+
+	// Waves says that both the program that has checked and its target can have a turn beside others.
+	Waves bool `json:"waves,omitempty"`
 
 	Reason string `json:"reason,omitempty"`
 	Text   string `json:"text,omitempty"`  // what is wrong; "" if nothing

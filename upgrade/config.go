@@ -41,6 +41,14 @@ type Config struct {
 	MemberID     cluster.MemberID
 	MinAvailable string
 
+	// Rollout is how runs that begin here go through the members, where the operator does not say: see
+	// docs/waves.md. The zero value is one at a time.
+	//
+	// Zone is the failure domain of this server, for Rollout.ByZone: at most 63 letters, digits and ._-/:
+	// characters. Servers without one count as one zone.
+	Rollout tracking.Rollout
+	Zone    string
+
 	// PeerClient makes the requests between members: how a member is, and archives. Its
 	// transport carries the credentials that the Authorize function of the others accepts
 	// for RightPeer. PeerPath is the path of these routes below the Addr of a member;

@@ -10,4 +10,6 @@ type Answer struct {
 	Arch    string `json:"arch"`
 	Reads   []int  `json:"reads"`  // record formats
 	Writes  int    `json:"writes"` // record format
+
+	Features string `json:"features,omitempty"` // as in tracking.Report, separated by spaces
 }

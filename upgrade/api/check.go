@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/tracking"
 )
 
 // Severity of a Check.
@@ -83,7 +84,8 @@ type CheckOptions struct {
 	Forget      []string // as in StartOptions
 	Replace     string   // as in StageOptions
 
-	BakeTime time.Duration // as in StartOptions; for a plan
+	BakeTime time.Duration    // as in StartOptions; for a plan
+	Rollout  tracking.Rollout // likewise
 
 	// Here leaves out the other members and the cluster: members ask it of each other.
 	Here bool
@@ -144,6 +146,8 @@ type PlanReport struct {
 	Bake []string `json:"bake,omitempty"` // a sentence each; none without a bake time
 
 	Fleet bool `json:"fleet,omitempty"` // members come and go; Quorum is how many must serve beside one that restarts
+
+	Waves *Waves `json:"waves,omitempty"` // nil without a tracking.Rollout
 }
 
 // A PlanStep is the turn of one member.
@@ -156,6 +160,7 @@ type PlanStep struct {
 	Then    string        `json:"digest_then"`
 	Because string        `json:"because"`
 	Last    time.Duration `json:"last_time_ns"` // of its last turn, 0 if unknown
+	Zone    string        `json:"zone,omitempty"`
 }
 
 // PlanLimits are the limits of a run.

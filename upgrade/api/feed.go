@@ -62,6 +62,9 @@ type FeedPolicy struct {
 	MinAge   time.Duration `json:"min_age_ns,omitempty"`
 	BakeTime time.Duration `json:"bake_time_ns,omitempty"`
 
+	// Rollout is that of automatic runs, as in StartOptions.
+	Rollout tracking.Rollout `json:"rollout,omitzero"`
+
 	// Wariness is the place of this cluster in a phased roll-out, from 0, the first, to 1. If it is nil, the
 	// place is another for each release.
 	Wariness *float64 `json:"wariness,omitempty"`

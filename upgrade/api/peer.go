@@ -26,6 +26,8 @@ type PeerReport struct {
 
 	Features []string `json:"features,omitempty"` // as in tracking.Report, of the process Boot
 
+	Zone string `json:"zone,omitempty"` // as in StatusMember
+
 	AtPath string `json:"at_path,omitempty"` // as in StatusMember
 
 	// Members are the IDs of the cluster, if this member is Leader. A member that was removed

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/tracking"
 )
 
 // StageOptions go with an upload.
@@ -41,9 +42,12 @@ type StartOptions struct {
 
 	// BakeTime takes the place of the server's Config.BakeTime, unless it is zero. Negative is none.
 	BakeTime time.Duration
+
+	// Rollout has the waves and their limits. What it leaves out is taken from the server's Config.Rollout.
+	Rollout tracking.Rollout
 }
 
-// RetryOptions go with a retry.
+// RetryOptions go with a retry. It keeps the waves and limits of the run that has failed.
 type RetryOptions struct {
 	By   string
 	Skip []string // ids of checks to go on without
@@ -84,6 +88,9 @@ type RollbackOptions struct {
 	// RestoreData replaces the data of each member by the copy that belongs to the kept
 	// program. What was written since is put aside, and stays until a commit.
 	RestoreData bool
+
+	// Rollout is as in StartOptions. With Now, what it leaves out is taken from the upgrade that is cancelled.
+	Rollout tracking.Rollout
 }
 
 // CommitOptions go with a commit.

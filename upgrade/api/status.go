@@ -46,6 +46,9 @@ type Status struct {
 
 	// Fleet is nil unless members come and go.
 	Fleet *StatusFleet `json:"fleet,omitempty"`
+
+	// Waves is nil unless a run with a tracking.Rollout has begun.
+	Waves *Waves `json:"waves,omitempty"`
 }
 
 // StatusFleet is what holds for a fleet beyond one run.
@@ -149,6 +152,8 @@ type StatusMember struct {
 	Reason   *string    `json:"reason"`   // why it is in this state, or what it waits for
 	Message  *string    `json:"message"`  // the same as a sentence
 	Previous *string    `json:"previous"` // version of the program that is kept
+
+	Zone string `json:"zone,omitempty"` // as the member says
 
 	// Expected is the version that the last run left, if the member runs another one (drift).
 	// It is "" while a run works, and for a member that does not answer.

@@ -1,0 +1,133 @@
+// Package rollout reads a tracking.Rollout: it validates what an operator has typed, and turns sizes and
+// shares into numbers of members. Package decide enforces them.
+package rollout
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+const (
+	// MaxInFlight is how many turns a run has at a time, however large its wave: they all swap one value.
+	MaxInFlight = 50
+	// MaxFailures is the largest budget of failures: the run names each of them.
+	MaxFailures = 200
+
+	maxSizes = 20 // in the list of waves
+)
+
+// A quantity is a number of members, or a share of them in percent.
+type quantity struct {
+	n       int
+	percent bool
+}
+
+func parseQuantity(text string) (q quantity, ok bool) {
+	digits, percent := strings.CutSuffix(strings.TrimSpace(text), "%")
+	n, err := strconv.ParseUint(strings.TrimSpace(digits), 10, 31)
+	return quantity{int(n), percent}, err == nil && n > 0 && (!percent || n <= 100)
+}
+
+func (q quantity) String() string {
+	if q.percent {
+		return strconv.Itoa(q.n) + "%"
+	}
+	return strconv.Itoa(q.n)
+}
+
+// Validate returns a refusal that names what is wrong with r; nil if nothing is.
+func Validate(r tracking.Rollout) error {
+	refuse := func(remedy, format string, args ...any) error {
+		return &api.Refusal{Kind: api.Invalid, Reason: reasons.BadRequest, Message: fmt.Sprintf(format, args...), Remedy: remedy}
+	}
+	const neither = "%s: %.40q is neither a number of members from 1 nor a whole share from 1%% to 100%%"
+	if n := strings.Count(r.Waves, ",") + 1; n > maxSizes {
+		return refuse("leave out the last ones: the last size repeats", "waves: %d sizes are more than %d", n, maxSizes)
+	}
+	for size := range strings.SplitSeq(r.Waves, ",") {
+		if _, ok := parseQuantity(size); !ok && r.Waves != "" {
+			return refuse("write them as in --waves 1,5%,25%", neither, "waves", size)
+		}
+	}
+	if _, ok := parseQuantity(r.MaxDown); !ok && r.MaxDown != "" {
+		return refuse("write it as in --max-down 3 or --max-down 10%", neither, "max-down", r.MaxDown)
+	}
+	if r.MaxFailures > MaxFailures {
+		return refuse("give a smaller number", "max-failures: %d is more than %d", r.MaxFailures, MaxFailures)
+	}
+	return nil
+}
+
+// Resolve returns what a run goes by: r, with the settings of defaults for those that it leaves out, and
+// without spaces. Both must be valid.
+func Resolve(r, defaults tracking.Rollout) tracking.Rollout {
+	return tracking.Rollout{
+		Waves:       canonical(cmp.Or(r.Waves, defaults.Waves)),
+		ByZone:      r.ByZone || defaults.ByZone,
+		MaxDown:     canonical(cmp.Or(r.MaxDown, defaults.MaxDown)),
+		MaxFailures: max(0, cmp.Or(r.MaxFailures, defaults.MaxFailures)),
+	}
+}
+
+func canonical(list string) string {
+	var all []string
+	for text := range strings.SplitSeq(list, ",") {
+		if q, ok := parseQuantity(text); ok {
+			all = append(all, q.String())
+		}
+	}
+	return strings.Join(all, ",")
+}
+
+// Size is how many of members the wave with that number has; the first is 1. A size that this program
+// cannot read counts as one member.
+func Size(r tracking.Rollout, number, members int) int {
+	sizes := strings.Split(r.Waves, ",")
+	switch q, ok := parseQuantity(sizes[min(max(number, 1), len(sizes))-1]); {
+	case !ok:
+		return 1
+	case q.percent:
+		return max(1, (members*q.n+99)/100)
+	default:
+		return q.n
+	}
+}
+
+// MaxDown is how many of members may be out of service. A limit that this program cannot read counts as one.
+func MaxDown(r tracking.Rollout, members int) int {
+	switch q, ok := parseQuantity(r.MaxDown); {
+	case r.MaxDown == "":
+		return math.MaxInt
+	case !ok:
+		return 1
+	case q.percent:
+		return max(1, members*q.n/100)
+	default:
+		return q.n
+	}
+}
+
+// Flags returns r as the flags of a command; "" for the zero value.
+func Flags(r tracking.Rollout) string {
+	var flags []string
+	if r.Waves != "" {
+		flags = append(flags, "--waves "+canonical(r.Waves))
+	}
+	if r.ByZone {
+		flags = append(flags, "--by-zone")
+	}
+	if r.MaxDown != "" {
+		flags = append(flags, "--max-down "+canonical(r.MaxDown))
+	}
+	if r.MaxFailures != 0 {
+		flags = append(flags, "--max-failures "+strconv.Itoa(max(0, r.MaxFailures)))
+	}
+	return strings.Join(flags, " ")
+}
