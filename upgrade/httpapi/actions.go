@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
@@ -98,7 +99,8 @@ func (h *Handler) run(c *call) (reply, error) {
 		Forget      []string `json:"forget"`
 		PauseAfter  int      `json:"pause_after"`
 
-		BakeTime time.Duration `json:"bake_time_ns"`
+		BakeTime time.Duration    `json:"bake_time_ns"`
+		Rollout  tracking.Rollout `json:"rollout"`
 	}
 	if err := h.options(c, &sent); err != nil {
 		return reply{}, err
@@ -113,15 +115,15 @@ func (h *Handler) run(c *call) (reply, error) {
 		o.Plan = sent.Plan
 	}
 	o.Skip, o.Forget, o.PauseAfter = append(o.Skip, sent.Skip...), append(o.Forget, sent.Forget...), sent.PauseAfter
-	o.AllowOutage, o.BakeTime = o.AllowOutage || sent.AllowOutage, sent.BakeTime
+	o.AllowOutage, o.BakeTime, o.Rollout = o.AllowOutage || sent.AllowOutage, sent.BakeTime, sent.Rollout
 	return h.start(c, o)
 }
 
 // options reads the JSON body that may be in place of the query. An option that
 // is not understood must not be passed over: it was meant to hold the run back.
 func (h *Handler) options(c *call, into any) error {
-	if c.r.ContentLength == 0 {
-		return nil
+	if err := noRolloutIn(c.r.URL); err != nil || c.r.ContentLength == 0 {
+		return err
 	}
 	return h.decode(c, maxOptions, into, true)
 }
@@ -145,7 +147,7 @@ func (h *Handler) start(c *call, o api.StartOptions) (reply, error) {
 		return reply{}, err
 	}
 	h.log.Info("upgrade API: started", "by", c.by, "remote", c.r.RemoteAddr, "run", run, "plan", o.Plan, "skip", o.Skip, "allow_outage", o.AllowOutage,
-		"forget", o.Forget, "pause_after", o.PauseAfter)
+		"forget", o.Forget, "pause_after", o.PauseAfter, "rollout", o.Rollout)
 	return runReply(run), nil
 }
 
@@ -206,7 +208,7 @@ func (h *Handler) check(c *call) (reply, error) {
 		return reply{}, err
 	}
 	report.Checks = h.checksFor(c.r, report.Checks)
-	return jsonReply(http.StatusOK, report), nil
+	return confirmRollout(c, jsonReply(http.StatusOK, report)), nil
 }
 
 func (h *Handler) plan(c *call) (reply, error) {
@@ -215,7 +217,7 @@ func (h *Handler) plan(c *call) (reply, error) {
 		return reply{}, err
 	}
 	report.Problems = h.checksFor(c.r, report.Problems)
-	return jsonReply(http.StatusOK, report), nil
+	return confirmRollout(c, jsonReply(http.StatusOK, report)), nil
 }
 
 func (h *Handler) checkOptions(c *call) (api.CheckOptions, error) {
@@ -229,6 +231,9 @@ func (h *Handler) checkOptions(c *call) (api.CheckOptions, error) {
 		return o, err
 	}
 	if o.BakeTime, err = bakeTime(q); err != nil {
+		return o, err
+	}
+	if o.Rollout, err = rolloutIn(c.r.URL); err != nil {
 		return o, err
 	}
 	// Only who could start the new program anyway has it started for a check.

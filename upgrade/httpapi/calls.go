@@ -52,7 +52,7 @@ func (c *Client) Legacy(ctx context.Context, body io.Reader, size int64, o Uploa
 }
 
 // Run starts what is staged, and returns the ID of the run. The server ignores
-// StartOptions.By: it knows who asks.
+// StartOptions.By: it knows who asks. One with an earlier version refuses a Rollout.
 func (c *Client) Run(ctx context.Context, o api.StartOptions) (string, error) {
 	q := url.Values{"skip": o.Skip, "forget": o.Forget}
 	if o.Plan != "" {
@@ -60,14 +60,16 @@ func (c *Client) Run(ctx context.Context, o api.StartOptions) (string, error) {
 	}
 	allow(q, o.AllowOutage)
 	ask := question{method: http.MethodPost, path: "system/upgrade/run", query: q, changes: true}
-	if o.PauseAfter > 0 || o.BakeTime != 0 { // a server of an earlier version refuses these there, and would pass over them in the query
+	// A server of an earlier version refuses these in the body, and would pass over them in the query.
+	if o.PauseAfter > 0 || o.BakeTime != 0 || o.Rollout != (tracking.Rollout{}) {
 		ask.body, _ = json.Marshal(struct {
-			PauseAfter int           `json:"pause_after,omitempty"`
-			BakeTime   time.Duration `json:"bake_time_ns,omitempty"`
-		}{max(o.PauseAfter, 0), o.BakeTime})
+			Rollout    tracking.Rollout `json:"rollout,omitzero"` // first: a refusal names the first unknown field
+			PauseAfter int              `json:"pause_after,omitempty"`
+			BakeTime   time.Duration    `json:"bake_time_ns,omitempty"`
+		}{o.Rollout, max(o.PauseAfter, 0), o.BakeTime})
 	}
 	a, err := c.ask(ctx, ask)
-	return a.header.Get(headerRun), err
+	return a.header.Get(headerRun), explainRollout(err)
 }
 
 func allow(q url.Values, outage bool) {
@@ -83,7 +85,7 @@ func (c *Client) Retry(ctx context.Context, o api.RetryOptions) (string, error) 
 
 // Rollback goes back to the previous version, and returns the ID of the run that does it.
 // A server with an earlier version does not know Now: it refuses a rollback while an
-// upgrade works. It refuses RestoreData too.
+// upgrade works. It refuses RestoreData and Rollout too.
 func (c *Client) Rollback(ctx context.Context, o api.RollbackOptions) (string, error) {
 	q := url.Values{}
 	if o.Now {
@@ -93,8 +95,11 @@ func (c *Client) Rollback(ctx context.Context, o api.RollbackOptions) (string, e
 		q.Set("to", o.To)
 	}
 	var body []byte
-	if o.RestoreData { // in the query, an earlier version would pass it over and go back without
-		body = []byte(`{"restore_data":true}`)
+	if o.RestoreData || o.Rollout != (tracking.Rollout{}) { // in the query, an earlier version would pass them over and go back without
+		body, _ = json.Marshal(struct {
+			Rollout     tracking.Rollout `json:"rollout,omitzero"`
+			RestoreData bool             `json:"restore_data,omitempty"`
+		}{o.Rollout, o.RestoreData})
 	}
 	return c.follow(ctx, "system/upgrade/rollback", api.RetryOptions{Skip: o.Skip, Forget: o.Forget, AllowOutage: o.AllowOutage}, q, body)
 }
@@ -103,7 +108,7 @@ func (c *Client) follow(ctx context.Context, path string, o api.RetryOptions, q 
 	q["skip"], q["forget"] = o.Skip, o.Forget
 	allow(q, o.AllowOutage)
 	a, err := c.ask(ctx, question{method: http.MethodPost, path: path, query: q, body: body, changes: true})
-	return a.header.Get(headerRun), err
+	return a.header.Get(headerRun), explainRollout(err)
 }
 
 // Commit gives up the way back: the programs that are kept for it are removed.
@@ -154,6 +159,7 @@ func (c *Client) report(ctx context.Context, path string, o api.CheckOptions, in
 	if o.BakeTime != 0 {
 		q.query.Set("bake-time", o.BakeTime.String())
 	}
+	addRollout(q.query, o.Rollout)
 	if o.Head != nil {
 		var err error
 		if q.body, err = json.Marshal(o.Head); err != nil {
@@ -164,6 +170,9 @@ func (c *Client) report(ctx context.Context, path string, o api.CheckOptions, in
 	a, err := c.ask(ctx, q)
 	if err != nil {
 		return err
+	}
+	if o.Rollout != (tracking.Rollout{}) && a.header.Get(headerRollout) == "" {
+		return knowsNoRollout()
 	}
 	return a.into(into)
 }

@@ -152,7 +152,7 @@ func (c *Client) Fetch(ctx context.Context, o api.FetchOptions) (d api.FeedDownl
 // SetPolicy says what the cluster does by itself, and returns p with its defaults.
 func (c *Client) SetPolicy(ctx context.Context, p api.FeedPolicy) (set api.FeedPolicy, err error) {
 	err = c.askFeed(ctx, question{method: http.MethodPost, path: "system/upgrade/auto", changes: true}, p, &set)
-	return set, err
+	return set, explainRollout(err)
 }
 
 func (c *Client) askFeed(ctx context.Context, q question, body, into any) (err error) {

@@ -84,7 +84,7 @@ paths:
         - $ref: "#/components/parameters/Forget"
         - $ref: "#/components/parameters/AllowOutage"
       requestBody:
-        description: The same as the query, and pause_after
+        description: The same as the query, and what only the body takes
         content:
           application/json:
             schema:
@@ -97,6 +97,7 @@ paths:
                 allow_outage: { type: boolean }
                 pause_after: { type: integer, minimum: 0, description: Pause once so many members are upgraded }
                 bake_time_ns: { type: integer, description: "In place of that of the server; negative for none" }
+                rollout: { $ref: "#/components/schemas/Rollout" }
       responses:
         "202": { $ref: "#/components/responses/Begun" }
         default: { $ref: "#/components/responses/Refused" }
@@ -160,7 +161,7 @@ paths:
         - $ref: "#/components/parameters/Forget"
         - $ref: "#/components/parameters/AllowOutage"
       requestBody:
-        description: The same as the query
+        description: The same as the query, and rollout
         content:
           application/json: { schema: { $ref: "#/components/schemas/Rollback" } }
       responses:
@@ -266,9 +267,14 @@ paths:
         - $ref: "#/components/parameters/Forget"
         - $ref: "#/components/parameters/Probe"
         - $ref: "#/components/parameters/AllowOutage"
+        - $ref: "#/components/parameters/Waves"
+        - $ref: "#/components/parameters/ByZone"
+        - $ref: "#/components/parameters/MaxDown"
+        - $ref: "#/components/parameters/MaxFailures"
       responses:
         "200":
           description: What was found
+          headers: { Upgrade-Rollout: { $ref: "#/components/headers/Rollout" } }
           content:
             application/json: { schema: { $ref: "#/components/schemas/CheckReport" } }
         default: { $ref: "#/components/responses/Refused" }
@@ -282,9 +288,14 @@ paths:
         - $ref: "#/components/parameters/Replace"
         - $ref: "#/components/parameters/Probe"
         - $ref: "#/components/parameters/AllowOutage"
+        - $ref: "#/components/parameters/Waves"
+        - $ref: "#/components/parameters/ByZone"
+        - $ref: "#/components/parameters/MaxDown"
+        - $ref: "#/components/parameters/MaxFailures"
       responses:
         "200":
           description: What was found
+          headers: { Upgrade-Rollout: { $ref: "#/components/headers/Rollout" } }
           content:
             application/json: { schema: { $ref: "#/components/schemas/CheckReport" } }
         default: { $ref: "#/components/responses/Refused" }
@@ -298,9 +309,14 @@ paths:
         - $ref: "#/components/parameters/Probe"
         - $ref: "#/components/parameters/AllowOutage"
         - $ref: "#/components/parameters/BakeTime"
+        - $ref: "#/components/parameters/Waves"
+        - $ref: "#/components/parameters/ByZone"
+        - $ref: "#/components/parameters/MaxDown"
+        - $ref: "#/components/parameters/MaxFailures"
       responses:
         "200":
           description: The plan
+          headers: { Upgrade-Rollout: { $ref: "#/components/headers/Rollout" } }
           content:
             application/json: { schema: { $ref: "#/components/schemas/PlanReport" } }
         default: { $ref: "#/components/responses/Refused" }
@@ -314,9 +330,14 @@ paths:
         - $ref: "#/components/parameters/Probe"
         - $ref: "#/components/parameters/AllowOutage"
         - $ref: "#/components/parameters/BakeTime"
+        - $ref: "#/components/parameters/Waves"
+        - $ref: "#/components/parameters/ByZone"
+        - $ref: "#/components/parameters/MaxDown"
+        - $ref: "#/components/parameters/MaxFailures"
       responses:
         "200":
           description: The plan
+          headers: { Upgrade-Rollout: { $ref: "#/components/headers/Rollout" } }
           content:
             application/json: { schema: { $ref: "#/components/schemas/PlanReport" } }
         default: { $ref: "#/components/responses/Refused" }
@@ -481,6 +502,9 @@ components:
 
   headers:
     ETag: { schema: { type: string } }
+    Rollout:
+      description: The server has read waves, by-zone, max-down or max-failures. An earlier version ignores them, and does not send this.
+      schema: { type: string }
 
   parameters:
     Name: { name: name, in: path, required: true, description: rackn-system-upgrade-tracking, schema: { type: string } }
@@ -516,6 +540,10 @@ components:
       allowEmptyValue: true
       schema: { $ref: "#/components/schemas/Flag" }
     BakeTime: { name: bake-time, in: query, description: A duration such as 1h, schema: { type: string } }
+    Waves: { name: waves, in: query, description: As in Rollout, schema: { type: string } }
+    ByZone: { name: by-zone, in: query, description: As in Rollout, allowEmptyValue: true, schema: { $ref: "#/components/schemas/Flag" } }
+    MaxDown: { name: max-down, in: query, description: As in Rollout, schema: { type: string } }
+    MaxFailures: { name: max-failures, in: query, description: As in Rollout, schema: { type: integer } }
     IfNoneMatch: { name: If-None-Match, in: header, schema: { type: string } }
     Prefer: { name: Prefer, in: header, description: wait=N, schema: { type: string } }
 
@@ -654,6 +682,28 @@ components:
         now: { type: boolean }
         to: { type: string }
         restore_data: { type: boolean }
+        rollout: { $ref: "#/components/schemas/Rollout" }
+    Rollout:
+      type: object
+      description: Waves and their limits. What a request leaves out is the default of the server.
+      additionalProperties: false
+      properties:
+        waves: { type: string, description: "Sizes such as 1,5%,25%; the first is the canary, the last repeats" }
+        by_zone: { type: boolean, description: Never touch two zones at once }
+        max_down: { type: string, description: "Members that may be out of service at a time, such as 3 or 10%" }
+        max_failures: { type: integer, description: "Members that may fail before the run does; in a request, negative for none" }
+    Waves:
+      type: object
+      description: How a run with a rollout goes through its members
+      required: [rollout, sizes, current, at_once, left_ns]
+      properties:
+        rollout: { $ref: "#/components/schemas/Rollout" }
+        sizes: { type: [array, "null"], items: { type: integer }, description: "Members of each wave, as far as can be foreseen" }
+        current: { type: integer, description: "Wave that was begun last, from 1; 0 before the first" }
+        at_once: { type: integer, description: Most turns in flight at a time }
+        left_ns: { type: integer, description: "Estimate, without pauses" }
+        notes: { $ref: "#/components/schemas/Texts" }
+        failed: { $ref: "#/components/schemas/Texts" }
     BlobInfo:
       type: object
       required: [Path, Size]
@@ -782,6 +832,7 @@ components:
               digest_then: { type: string }
               because: { type: string }
               last_time_ns: { type: integer }
+              zone: { type: string }
         limits:
           type: object
           properties:
@@ -794,6 +845,7 @@ components:
         archive: { $ref: "#/components/schemas/Release" }
         problems: { $ref: "#/components/schemas/Checks" }
         bake: { $ref: "#/components/schemas/Texts" }
+        waves: { $ref: "#/components/schemas/Waves" }
     PeerReport:
       type: object
       required: [member, boot, version, ready]
@@ -856,6 +908,7 @@ components:
         only: { type: string, description: "patch, minor or major" }
         min_age_ns: { type: integer, description: Negative for none }
         bake_time_ns: { type: integer, description: Negative for none }
+        rollout: { $ref: "#/components/schemas/Rollout" }
         wariness: { type: number, description: From 0 to 1 }
         by: { type: string, description: Set by the server }
     Download:
@@ -996,6 +1049,7 @@ components:
             retired: { type: integer }
         program_path: { type: string }
         feed: { $ref: "#/components/schemas/Feed" }
+        waves: { $ref: "#/components/schemas/Waves" }
         fleet:
           type: object
           description: Only where members come and go
@@ -1088,6 +1142,7 @@ components:
         reason: { $ref: "#/components/schemas/Text" }
         message: { $ref: "#/components/schemas/Text" }
         previous: { type: [string, "null"], description: Version of the program that is kept }
+        zone: { type: string }
         put_back_at: { type: string, format: date-time, description: When that is put back unless the new one is well by then }
         on_trial: { type: boolean, description: "Its program is on trial without a turn, and it finishes that trial by itself" }
         no_answer: { type: string, description: Why it does not answer }

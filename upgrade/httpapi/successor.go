@@ -3,6 +3,7 @@ package httpapi
 import (
 	"cmp"
 
+	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
@@ -41,6 +42,8 @@ func (h *Handler) rollback(c *call) (reply, error) {
 		Now         bool   `json:"now"`
 		To          string `json:"to"`
 		RestoreData bool   `json:"restore_data"`
+
+		Rollout tracking.Rollout `json:"rollout"`
 	}
 	q, err := h.successor(c, &sent, &sent.successor)
 	if err != nil {
@@ -48,7 +51,7 @@ func (h *Handler) rollback(c *call) (reply, error) {
 	}
 	o := api.RollbackOptions{By: q.By, Skip: q.Skip, Forget: q.Forget, AllowOutage: q.AllowOutage, Now: now || sent.Now}
 	o.To = cmp.Or(c.r.URL.Query().Get("to"), sent.To)
-	o.RestoreData = restore || sent.RestoreData
+	o.RestoreData, o.Rollout = restore || sent.RestoreData, sent.Rollout
 	if o.Now { // that cancels
 		if err := h.permit(c.r, endpoint{rights: []Right{RightAbort}}); err != nil {
 			return reply{}, err
@@ -59,7 +62,7 @@ func (h *Handler) rollback(c *call) (reply, error) {
 		return reply{}, err
 	}
 	h.log.Info("upgrade API: rolled back", "by", c.by, "remote", c.r.RemoteAddr, "run", run, "skip", o.Skip, "forget", o.Forget,
-		"allow_outage", o.AllowOutage, "now", o.Now, "restore_data", o.RestoreData)
+		"allow_outage", o.AllowOutage, "now", o.Now, "restore_data", o.RestoreData, "rollout", o.Rollout)
 	return runReply(run), nil
 }
 
