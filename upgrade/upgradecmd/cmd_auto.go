@@ -1,6 +1,7 @@
 package upgradecmd
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/spf13/cobra"
@@ -30,6 +31,7 @@ committed by itself. "status" says why nothing happens, and until when.`)
 	f.String("channel", "", "channel to follow besides stable, such as beta")
 	f.Float64("wariness", 0, "place in a phased roll-out, from 0 (first) to 1 (last); another for each release if not given")
 	f.String("bake-time", "", "how long a new version is watched after its run; 1h if neither this nor the server says")
+	addRollout(cmd)
 	_ = cmd.RegisterFlagCompletionFunc("only", fixed("patch", "minor", "major"))
 	cmd.ValidArgsFunction = fixed(api.AutoOff, api.AutoNotify, api.AutoDownload, api.AutoInstall)
 	cmd.RunE = t.verb(false, runAuto)
@@ -82,5 +84,6 @@ func policyFlags(cmd *cobra.Command) (p api.FeedPolicy, err error) {
 	if p.MinAge, err = flagSpan(cmd, "min-age"); err == nil {
 		p.BakeTime, err = flagSpan(cmd, "bake-time")
 	}
-	return p, err
+	p.Rollout = flagRollout(cmd)
+	return p, cmp.Or(err, checkRollout(cmd))
 }

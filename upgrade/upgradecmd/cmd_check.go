@@ -80,6 +80,10 @@ func (s *session) against(ctx context.Context, args []string) (o api.CheckOption
 	if o.BakeTime, err = flagSpan(s.cmd, "bake-time"); err != nil {
 		return o, "", err
 	}
+	if err := checkRollout(s.cmd); err != nil {
+		return o, "", err
+	}
+	o.Rollout = flagRollout(s.cmd)
 	s.ifLeft("Nothing was changed.")
 	if len(args) == 0 {
 		o.Probe = true

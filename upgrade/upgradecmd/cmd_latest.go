@@ -52,6 +52,7 @@ there is nothing newer, it says so, and the exit code is 0.`)
 	t.addForget(cmd)
 	addPause(cmd)
 	addBake(cmd)
+	addRollout(cmd)
 	cmd.RunE = t.verb(true, runLatest)
 	return cmd
 }
@@ -81,6 +82,9 @@ func runLatest(ctx context.Context, s *session, args []string) error {
 		return err
 	}
 	if now.Status != string(tracking.Staged) { // somebody else has started it
+		if err := s.checkRunning(now); err != nil {
+			return err
+		}
 		s.reporter.done(step{word: "running", text: "run " + term.ShortRun(now.Run.ID) + " of " + term.Clean(d.Version) + " has begun already"})
 		return (&watch{s: s, c: c, last: now}).toEnd(ctx)
 	}

@@ -23,6 +23,7 @@ is not trusted.`)
 	addOutage(cmd)
 	t.addForget(cmd)
 	addBake(cmd)
+	addRollout(cmd)
 	cmd.ValidArgsFunction = completeArchive
 	cmd.RunE = t.verb(false, runPlan)
 	return cmd

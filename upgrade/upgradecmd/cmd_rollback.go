@@ -18,7 +18,7 @@ func (t *tree) rollback() *cobra.Command {
 	cmd := leaf("rollback", "Go back to the version from before",
 		`Bring all members back to the last version that ran on all of them before what
 runs now; each member keeps its program. That is a run as any other: one member
-at a time, with the same gates and limits, the leader last; members that run
+at a time or in waves, with the same gates, the leader last; members that run
 that version already are skipped. There is a way back until "commit" gives it up
 or another version has run on all members: a release that failed, was cancelled
 or is only staged does not count, and its archive is removed. What it means is
@@ -37,6 +37,7 @@ itself: it can be asked for through any member, and nobody has to stay.
 
 `+outageHelp)
 	t.addSuccessor(cmd)
+	addRollout(cmd)
 	cmd.Flags().Bool("now", false, "cancel an upgrade that works, and then go back")
 	cmd.Flags().Bool(restoreFlag, false, "replace the data by their copy, and put them aside")
 	cmd.Flags().String("to", "", "go back only if it is to this version")
@@ -47,6 +48,9 @@ itself: it can be asked for through any member, and nobody has to stay.
 }
 
 func runRollback(ctx context.Context, s *session, args []string) error {
+	if err := checkRollout(s.cmd); err != nil {
+		return err
+	}
 	c, before, err := s.beginRollback(ctx, args, "rollback takes no words; it goes back to what each member keeps")
 	if err != nil {
 		return err
@@ -63,6 +67,9 @@ func runRollback(ctx context.Context, s *session, args []string) error {
 	}
 	if goesBack(before) != nil || now && mayGoBackNow(before) {
 		return s.rollbackNow(ctx, c, before)
+	}
+	if err := s.checkRunning(before); err != nil && isRollback(before.Run) {
+		return err
 	}
 	to, way := flagText(s.cmd, "to"), backOf(before)
 	if !s.nothingToAsk(before) {
@@ -82,7 +89,7 @@ func runRollback(ctx context.Context, s *session, args []string) error {
 		begin: func(ctx context.Context, c client) (string, error) {
 			return c.Rollback(ctx, api.RollbackOptions{
 				Skip: flagList(s.cmd, "skip-check"), Forget: flagList(s.cmd, "forget"), AllowOutage: flagBool(s.cmd, "allow-outage"), Now: now,
-				To: to, RestoreData: restore,
+				To: to, RestoreData: restore, Rollout: flagRollout(s.cmd),
 			})
 		},
 		become: func(run *api.StatusRun, of *string) {

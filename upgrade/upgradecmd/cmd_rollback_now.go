@@ -47,12 +47,14 @@ func (s *session) rollbackNow(ctx context.Context, c client, before api.Status) 
 		if err := s.confirmBackNow(ctx, before); err != nil {
 			return err
 		}
+	} else {
+		s.warnGoingBack()
 	}
 	s.ifLeft("Whether it is going back is not known.", "Look:  "+s.tree.hint(s.cmd, "status"))
 	s.reporter.doing("cancelling")
 	id, err := c.Rollback(ctx, api.RollbackOptions{
 		Skip: flagList(s.cmd, "skip-check"), Forget: flagList(s.cmd, "forget"), AllowOutage: flagBool(s.cmd, "allow-outage"), Now: true,
-		To: target(before),
+		To: target(before), Rollout: flagRollout(s.cmd),
 	})
 	var no *api.Refusal
 	if errors.As(err, &no) && no.Reason == reasons.RunInProgress { // it does not know what was asked for

@@ -26,6 +26,7 @@ Starting an upgrade that is under way is fine, and changes nothing.
 	t.addForget(cmd)
 	addPause(cmd)
 	addBake(cmd)
+	addRollout(cmd)
 	cmd.RunE = t.verb(true, runStart)
 	return cmd
 }

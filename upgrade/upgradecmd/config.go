@@ -151,6 +151,9 @@ func (t *tree) hint(cmd *cobra.Command, words ...string) string {
 		}
 		words = append(words, chosen(cmd, words)...)
 	}
+	if takesRollout(words[0]) && cmd.Name() != "auto" {
+		words = withRollout(words, flagRollout(cmd))
+	}
 	for i, w := range words {
 		words[i] = term.Clean(w)
 	}

@@ -18,7 +18,7 @@ func examples(command string) []string {
 	case "stage":
 		return []string{"stage ./server-1.1.0.zip"}
 	case "start":
-		return []string{"start --watch", "start --pause-after 1", "start --forget m3"}
+		return []string{"start --watch", "start --pause-after 1", "start --forget m3", "start --waves 1,5%,25% --max-down 10%"}
 	case "status":
 		return []string{"status", "status --watch", "status --exit-code -o json"}
 	case "retry":

@@ -55,6 +55,7 @@ func (t *tree) group() *cobra.Command {
 	t.addForget(cmd)
 	addPause(cmd)
 	addBake(cmd)
+	addRollout(cmd)
 	cmd.AddCommand(t.putBack())
 	whole := t.verb(true, upgradeFile)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -166,6 +167,9 @@ func upgradeFile(ctx context.Context, s *session, args []string) error {
 	defer file.Close()
 	switch same := before.Run != nil && before.Run.Archive == string(file.digest) && !cancelling(before); {
 	case same && before.Status == string(tracking.Working):
+		if err := s.checkRunning(before); err != nil {
+			return err
+		}
 		s.reporter.done(step{word: "running", text: "run " + term.ShortRun(before.Run.ID) + " of this archive is under way; nothing is sent"})
 		return (&watch{s: s, c: c, last: before}).toEnd(ctx)
 	case same && before.Status == string(tracking.Staging):
@@ -200,6 +204,7 @@ func (s *session) checkFirst(ctx context.Context, c client, file *archiveFile) e
 	s.ifLeft("Nothing was changed.")
 	s.reporter.doing("checking")
 	o := api.CheckOptions{Skip: flagList(s.cmd, "skip-check"), AllowOutage: flagBool(s.cmd, "allow-outage"), Forget: flagList(s.cmd, "forget")}
+	o.Rollout = flagRollout(s.cmd) // a server that cannot do that says so before the upload
 	if o.Probe = file == nil; !o.Probe {
 		o.Head, o.Replace = &file.head, file.replaces
 	}
@@ -265,6 +270,8 @@ func (s *session) startAndWatch(ctx context.Context, c client) error {
 			if err := s.run(ctx, c, now); err != nil {
 				return err
 			}
+		} else if err := s.checkRunning(now); err != nil {
+			return err
 		}
 		s.ifLeft("The upgrade goes on.", "Come back:  "+s.tree.hint(s.cmd, "status", "--watch"))
 		w.acted = s.sayStarted
@@ -275,12 +282,15 @@ func (s *session) startAndWatch(ctx context.Context, c client) error {
 
 // run asks for the start.
 func (s *session) run(ctx context.Context, c client, before api.Status) error {
+	if err := s.checkRunning(before); err != nil {
+		return err
+	}
 	s.ifLeft("Whether it was started is not known.", "Look:  "+s.tree.hint(s.cmd, "status"))
 	s.reporter.doing("starting")
 	bake, _ := flagSpan(s.cmd, "bake-time") // checkStart has refused a wrong one
 	_, err := c.Run(ctx, api.StartOptions{
 		Plan: flagText(s.cmd, "plan"), Skip: flagList(s.cmd, "skip-check"), AllowOutage: flagBool(s.cmd, "allow-outage"),
-		Forget: flagList(s.cmd, "forget"), PauseAfter: pauseAfter(s.cmd), BakeTime: bake,
+		Forget: flagList(s.cmd, "forget"), PauseAfter: pauseAfter(s.cmd), BakeTime: bake, Rollout: flagRollout(s.cmd),
 	})
 	var no *api.Refusal
 	if errors.As(err, &no) && before.Status == string(tracking.Staged) && staysStaged(no.Kind) {

@@ -46,7 +46,7 @@ func takesAlong(s api.Status) bool {
 	})
 }
 
-// rollbackWords is the rollback that the server of s would not refuse.
+// rollbackWords is the rollback that the server of s would not refuse, in the waves of the last run.
 func rollbackWords(s api.Status) []string {
 	words := []string{"rollback"}
 	if further(s) {
@@ -57,7 +57,7 @@ func rollbackWords(s api.Status) []string {
 			words = append(words, "--forget", id)
 		}
 	}
-	return words
+	return withRollout(words, rolloutOf(s))
 }
 
 // furtherLines say how to reach the kept version, after a request that did not go there.

@@ -35,6 +35,7 @@ type script struct {
 
 	LoseRun bool // the answer to run is lost, and for 20 seconds there is none
 	Accept  bool // but the run begins
+	Earlier bool // the server knows no rollout
 	Already bool // what is uploaded was staged before
 
 	Begin  change   `json:"begin"`
@@ -76,6 +77,7 @@ type fakeServer struct {
 	tokens  []string
 	got     int64    // bytes of uploads
 	queries []string // of run, retry, rollback, commit, pause and resume
+	waves   []string // requests with a rollout: the verb, and its query or body
 	stop    context.CancelFunc
 	ctx     context.Context
 }

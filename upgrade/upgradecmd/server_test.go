@@ -36,14 +36,15 @@ func (f *fakeServer) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.Method == http.MethodDelete {
 		verb = "unstage"
 	}
+	f.noteRollout(r)
 	if no, ok := f.script.Refuse[verb]; ok {
 		return reply(no.Code, no, ""), nil
 	}
 	switch verb {
 	case "check":
-		return reply(http.StatusOK, f.script.Check, ""), nil
+		return f.report(f.script.Check), nil
 	case "plan":
-		return reply(http.StatusOK, f.script.Plan, ""), nil
+		return f.report(f.script.Plan), nil
 	case "history":
 		return reply(http.StatusOK, append([]tracking.Ending{}, f.script.Past...), ""), nil
 	case "status":

@@ -58,5 +58,5 @@ func addBake(cmd *cobra.Command) {
 // checkStart refuses flags of a start that are not valid.
 func checkStart(cmd *cobra.Command) error {
 	_, err := flagSpan(cmd, "bake-time")
-	return cmp.Or(err, checkPause(cmd))
+	return cmp.Or(err, checkPause(cmd), checkRollout(cmd))
 }

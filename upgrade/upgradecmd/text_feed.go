@@ -36,7 +36,7 @@ func policyText(p api.FeedPolicy) string {
 		add("wariness", fmt.Sprint(*p.Wariness), true)
 	}
 	add("bake-time", spanText(p.BakeTime), p.BakeTime != 0)
-	return term.Clean(text)
+	return term.Clean(strings.Join(withRollout([]string{text}, p.Rollout), " "))
 }
 
 // feedCommand is a command at the end of what a server advises.

@@ -37,7 +37,7 @@ func (f *Follower) lead(ctx context.Context, s *survey) error {
 	case obstacle != nil && s.now.Before(obstacle.Until):
 		return nil
 	case step.start:
-		err = f.start(ctx)
+		err = f.start(ctx, s.shared.policy.Rollout)
 	default:
 		if !s.staged() { // or else that was checked before, and its faults are no reason to leave its successor alone
 			_, err = f.cleared(ctx)
@@ -134,12 +134,12 @@ func (f *Follower) cleared(ctx context.Context) (api.CheckReport, error) {
 }
 
 // start begins the run of what is staged, if it is still the step to take after all checks and a fresh poll.
-func (f *Follower) start(ctx context.Context) error {
+func (f *Follower) start(ctx context.Context, waves tracking.Rollout) error {
 	report, err := f.cleared(ctx)
 	if err != nil {
 		return err
 	}
-	plan, err := f.c.Engine.Plan(ctx, api.CheckOptions{})
+	plan, err := f.c.Engine.Plan(ctx, api.CheckOptions{Rollout: waves})
 	if err != nil {
 		return err
 	}
@@ -149,9 +149,9 @@ func (f *Follower) start(ctx context.Context) error {
 		return err
 	}
 	same := func(r *archive.Release) bool { return r != nil && string(r.Archive) == s.run.Archive.Digest }
-	if !s.step().start || !s.view.Leads() || !same(report.Archive) || !same(plan.Archive) {
+	if !s.step().start || !s.view.Leads() || !same(report.Archive) || !same(plan.Archive) || s.shared.policy.Rollout != waves {
 		return errChanged
 	}
-	_, err = f.c.Engine.Start(ctx, api.StartOptions{By: autoBy, Plan: plan.ID, BakeTime: s.shared.policy.BakeTime})
+	_, err = f.c.Engine.Start(ctx, api.StartOptions{By: autoBy, Plan: plan.ID, BakeTime: s.shared.policy.BakeTime, Rollout: waves})
 	return err
 }

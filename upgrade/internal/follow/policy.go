@@ -11,8 +11,10 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/feed"
+	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
 	"github.com/leaderlast/leaderlast/upgrade/internal/window"
 )
 
@@ -36,6 +38,8 @@ func checkPolicy(p api.FeedPolicy) (err error) {
 		return fmt.Errorf("the wariness is %v, and not from 0 to 1", *p.Wariness)
 	case p.Mode != api.AutoInstall && (p.Window != "" || p.BakeTime != 0):
 		return errors.New("window and bake time are those of automatic runs, which only the mode install begins")
+	case p.Mode != api.AutoInstall && p.Rollout != tracking.Rollout{}:
+		return errors.New("waves, zones and their limits are those of automatic runs, which only the mode install begins")
 	case !acts(p) && (p.Only != "" || p.MinAge != 0 || p.Wariness != nil):
 		return errors.New("largest step, minimum age and wariness count only in the modes download and install")
 	case p.Channel != "":
@@ -59,6 +63,9 @@ func (f *Follower) SetPolicy(ctx context.Context, p api.FeedPolicy) (api.FeedPol
 	}
 	if p.Mode == api.AutoInstall {
 		p.MinAge, p.BakeTime = cmp.Or(p.MinAge, defaultMinAge), cmp.Or(p.BakeTime, f.c.BakeTime, defaultBakeTime)
+	}
+	if err := rollout.Validate(p.Rollout); err != nil {
+		return p, err
 	}
 	s, err := f.survey(ctx)
 	if err != nil {

@@ -1,0 +1,114 @@
+package upgradecmd
+
+import (
+	"cmp"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leaderlast/leaderlast/internal/plaintext"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
+)
+
+// addRollout adds the flags of a tracking.Rollout.
+func addRollout(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.String("waves", "", "go in waves of these sizes, such as 1,5%,25%; the first is the canary, the last repeats")
+	f.Bool("by-zone", false, "finish one zone before the next is touched")
+	f.String("max-down", "", "most members out of service at a time, for whatever reason: N or N%")
+	f.Int("max-failures", 0, "go on until more than so many members have failed; a canary may not")
+	for _, name := range []string{"waves", "max-down", "max-failures"} {
+		_ = cmd.RegisterFlagCompletionFunc(name, cobra.NoFileCompletions)
+	}
+}
+
+// flagRollout reads those flags. It is the zero value for a command without them.
+func flagRollout(cmd *cobra.Command) tracking.Rollout {
+	r := tracking.Rollout{Waves: plaintext.Value(flagText(cmd, "waves")), ByZone: flagBool(cmd, "by-zone"),
+		MaxDown: plaintext.Value(flagText(cmd, "max-down"))}
+	if cmd.Flags().Changed("max-failures") {
+		n, _ := cmd.Flags().GetInt("max-failures")
+		r.MaxFailures = cmp.Or(n, -1) // to a server, zero is its default
+	}
+	return r
+}
+
+// checkRollout refuses those flags if they are not valid.
+func checkRollout(cmd *cobra.Command) error {
+	r := flagRollout(cmd)
+	switch n, _ := cmd.Flags().GetInt("max-failures"); {
+	case n < 0:
+		return usagef("--max-failures %d: give a number of members, 0 or more", n)
+	case r.Waves == "" && cmd.Flags().Changed("waves"): // as from a variable that is not set
+		return usagef("--waves is empty: write it as in --waves 1,5%%,25%%")
+	case r.MaxDown == "" && cmd.Flags().Changed("max-down"):
+		return usagef("--max-down is empty: write it as in --max-down 3 or --max-down 10%%")
+	}
+	if no := asRefusal(rollout.Validate(r)); no != nil {
+		return usagef("--%s; %s", term.Clean(no.Message), no.Remedy)
+	}
+	return nil
+}
+
+// withRollout adds the flags of r to the words of a command, except for those that it has.
+func withRollout(words []string, r tracking.Rollout) []string {
+	if slices.Contains(words, "--waves") {
+		r.Waves = ""
+	}
+	if slices.Contains(words, "--by-zone") {
+		r.ByZone = false
+	}
+	if slices.Contains(words, "--max-down") {
+		r.MaxDown = ""
+	}
+	if slices.Contains(words, "--max-failures") {
+		r.MaxFailures = 0
+	}
+	return append(words, strings.Fields(rollout.Flags(r))...)
+}
+
+// takesRollout reports whether the command that begins with word has those flags. A retry keeps them by itself.
+func takesRollout(word string) bool {
+	return word == "rollback" || begins(word) && word != "check" && word != "retry"
+}
+
+// rolloutOf is what the run of s goes by.
+func rolloutOf(s api.Status) tracking.Rollout {
+	if s.Waves == nil {
+		return tracking.Rollout{}
+	}
+	return s.Waves.Rollout
+}
+
+// checkRunning refuses to join a run that works with other waves or limits than the flags ask for: they are fixed
+// when it begins. The same flags again are fine.
+func (s *session) checkRunning(now api.Status) error {
+	asked, has := flagRollout(s.cmd), rolloutOf(now)
+	if now.Run == nil || now.Status != string(tracking.Working) || rollout.Resolve(asked, has) == rollout.Resolve(has, has) {
+		return nil
+	}
+	with := "without waves or limits"
+	if flags := rollout.Flags(has); flags != "" {
+		with = "with " + flags
+	}
+	no := &api.Refusal{Kind: api.Conflict, Reason: reasons.RunInProgress,
+		Message: "run " + term.ShortRun(now.Run.ID) + " is under way " + with + ", and cannot take " + rollout.Flags(asked) + " any more"}
+	return &advised{no, "to change them, cancel it and begin again:  " + s.tree.hint(s.cmd, "unstage"), true}
+}
+
+// warnGoingBack says that the flags come too late for a rollback that waits for its upgrade to be cancelled. The status
+// does not show what that was asked for with, so this may be the same command again.
+func (s *session) warnGoingBack() {
+	if flags := rollout.Flags(flagRollout(s.cmd)); flags != "" {
+		text := "warning: the rollback was asked for before, and keeps the waves and limits of then; " + flags + " changes nothing"
+		s.reporter.aside(func() {
+			_, _ = io.WriteString(s.err, strings.Join(term.Wrap("", "  ", text, s.errView(0).Width), "\n")+"\n")
+		})
+	}
+}
