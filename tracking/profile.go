@@ -104,8 +104,8 @@ func (r Run) Profile() (Profile, bool) {
 	text(ParamPhase, r.Phase)
 	text(ParamReason, r.Reason)
 	text(ParamFailedMember, r.FailedMember)
-	if r.Waiting != nil {
-		text(ParamWaiting, r.Waiting.Message)
+	if w := r.WaitsFor(); w != nil {
+		text(ParamWaiting, w.Message)
 	}
 	text(ParamStartedAt, stamp(r.Started))
 	text(ParamEndedAt, stamp(r.Ended))
@@ -164,6 +164,9 @@ func (r Run) working() (node, state string) {
 	state = t.Member + " " + string(t.State)
 	if t.Text != "" {
 		state += ": " + t.Text
+	}
+	if others := len(r.Turns) - 1; others > 0 && r.Wave.Of == r.ID {
+		state += fmt.Sprintf(" (wave %d, with %d more in flight)", r.Wave.Number, others)
 	}
 	return node, state
 }

@@ -6,6 +6,8 @@ import (
 	"time"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
 )
 
 const (
@@ -39,6 +41,18 @@ func (r Run) Turn(member string) *Turn {
 		}
 	}
 	return nil
+}
+
+// WaitsFor returns what r waits for; nil if nothing. Where several turns wait, it is the first that is held up by
+// more than the time for which a program has to be healthy.
+func (r Run) WaitsFor() *Waiting {
+	w := r.Waiting
+	for _, t := range r.Turns {
+		if t.Waiting != nil && (w == nil || w.Reason == reasons.Soaking && t.Waiting.Reason != reasons.Soaking) {
+			w = t.Waiting
+		}
+	}
+	return w
 }
 
 // oneLine returns s with everything escaped that does not print as itself.

@@ -263,7 +263,7 @@ func (c Config) withDefaults() (Config, error) {
 	need(c.Archives != nil, "Archives")
 	need(c.Cluster != nil || c.Fleet != nil, "Cluster")
 	need(c.Tracking != nil || c.Fleet != nil, "Tracking")
-	missing = append(missing, c.checkFleet())
+	missing = append(missing, c.checkFleet(), c.checkRollout())
 	need(c.Restart.Restart != nil, "Restart")
 	if len(c.Keys) == 0 && !c.AllowUnsigned {
 		missing = append(missing, errors.New("upgrade: Config.Keys is empty: nothing could ever be installed; "+

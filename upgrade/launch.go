@@ -18,6 +18,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/precheck"
 	"github.com/leaderlast/leaderlast/upgrade/internal/record"
+	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
 )
 
 // launch begins a run, and returns its ID. may is asked first, with each new view. It returns done if
@@ -29,7 +30,7 @@ func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, may func(dec
 	case <-ctx.Done():
 		return "", record.Unavailable(context.Cause(ctx))
 	}
-	if err := precheck.ValidateSkip(l.Skip); err != nil {
+	if err := cmp.Or(precheck.ValidateSkip(l.Skip), rollout.Validate(l.Rollout)); err != nil {
 		return "", err
 	}
 	l.Skip = decide.Union(l.Skip, o.c.SkipChecks)
@@ -103,7 +104,11 @@ func (o *Orchestrator) begin(ctx context.Context, v decide.View, l *decide.Launc
 	if err != nil {
 		return r, err
 	}
-	plan := o.plan(v, rel.Release())
+	defaults := o.c.Rollout
+	if r.RetryOf != "" {
+		defaults = v.Run.Rules.Rollout
+	}
+	plan := o.plan(v, rel.Release(), rollout.Resolve(l.Rollout, defaults))
 	if l.Plan != "" && l.Plan != plan.ID {
 		return r, &Refusal{Kind: NotReady, Reason: reasons.PlanChanged,
 			Message: fmt.Sprintf("plan %s is no longer what would be done; it is %s now", l.Plan, plan.ID),
@@ -130,6 +135,9 @@ func (o *Orchestrator) begin(ctx context.Context, v decide.View, l *decide.Launc
 		if now, e := o.Record(ctx); e == nil && (now.ID != v.Run.ID || now.Status != v.Run.Status) {
 			return r, record.ErrRetry
 		}
+		return r, err
+	}
+	if err := v.Plannable(checked); err != nil {
 		return r, err
 	}
 	o.checker.SetResult(checked)

@@ -117,7 +117,7 @@ func (o *Orchestrator) loop(ctx context.Context) error {
 			reader.Await(ctx, timeout)
 			continue
 		}
-		if o.fleet != nil && errors.Is(err, tracking.ErrConflict) { // its leader would read every report again
+		if errors.Is(err, tracking.ErrConflict) { // a leader would read every report again
 			reader.InvalidateOwn()
 		} else {
 			reader.Invalidate()

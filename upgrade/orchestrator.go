@@ -123,7 +123,7 @@ func New(c Config) (*Orchestrator, error) {
 	})
 
 	parts := turn.Parts{
-		Self: o.self, Started: started, Cluster: c.Cluster, Log: log, Record: o.record, Peers: o.peers,
+		Self: o.self, Zone: c.Zone, Started: started, Cluster: c.Cluster, Log: log, Record: o.record, Peers: o.peers,
 		Health: o.health, Staging: o.staging, Release: o.staging.Verified, Trust: o.trust, Binaries: o.binaries, Data: o.data,
 	}
 	app := turn.App{Restart: c.Restart, Drain: c.Drain, Stop: c.Stop, DrainTimeout: c.DrainTimeout, StopTimeout: c.StopTimeout}

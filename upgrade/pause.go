@@ -10,7 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 )
 
-// Pause lets no further member begin its turn. A turn that has begun is completed. Pause
+// Pause lets no further member begin its turn. Turns that have begun are completed. Pause
 // returns once it is on record. Pausing a paused run succeeds.
 func (o *Orchestrator) Pause(ctx context.Context, opt PauseOptions) error {
 	return o.setDesired(ctx, func(v decide.View, r *tracking.Run) bool {
@@ -19,8 +19,10 @@ func (o *Orchestrator) Pause(ctx context.Context, opt PauseOptions) error {
 		}
 		r.Wish, r.PausedBy, r.PausedAt = tracking.Pause, opt.By, v.Now
 		text := "paused" + decide.By(opt.By) + "; no member starts"
-		for _, t := range r.Turns {
-			text += fmt.Sprintf(", %s is in flight and will be completed", t.Member)
+		if n := len(r.Turns); n == 1 {
+			text += fmt.Sprintf(", %s is in flight and will be completed", r.Turns[0].Member)
+		} else if n > 1 {
+			text += fmt.Sprintf(", %d are in flight and will be completed", n)
 		}
 		r.Add(v.Now, "", "run.paused", text)
 		return true

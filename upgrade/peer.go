@@ -59,7 +59,7 @@ func (o *Orchestrator) machineReport(ctx context.Context) (PeerReport, error) {
 func (o *Orchestrator) localReport() PeerReport {
 	s, j := o.started, o.started.Ledger.Now()
 	r := PeerReport{
-		Member: o.self, Boot: s.BootID, Version: s.Identity.Version, Platform: s.Platform().String(),
+		Member: o.self, Zone: o.c.Zone, Boot: s.BootID, Version: s.Identity.Version, Platform: s.Platform().String(),
 		Previous: o.binaries.PreviousVersion(), Revoked: o.trust.Revoked(),
 		Reads: []int{tracking.Format}, Writes: tracking.Format, Features: decide.Features(),
 		Floor: j.Floor, Bake: o.bake.Status(), Feed: o.feed.Report(),

@@ -15,10 +15,16 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/bake"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/record"
+	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
 )
 
 // Plan says what a run would do. It changes nothing.
 func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, error) {
+	if err := rollout.Validate(opt.Rollout); err != nil {
+		return PlanReport{}, err
+	}
+	rules := o.c.rules()
+	rules.Rollout = rollout.Resolve(opt.Rollout, o.c.Rollout)
 	c, err := o.Check(ctx, opt)
 	if err != nil {
 		return PlanReport{}, err
@@ -40,15 +46,16 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 		if p.To == "" && v.Run.Archive.Sums == string(c.Archive.Sums) {
 			p.To = v.Brought() // it was started before
 		}
-		p.ID = o.plan(v, *c.Archive).ID
+		p.ID = o.plan(v, *c.Archive, rules.Rollout).ID
 	}
 	p.From = v.UpgradeFrom(p.To)
 	p.WayBack = p.From + " is kept beside the program"
 	p.Voters, p.Quorum = v.Voters()
 	fixed := errors.Is(o.canHandOver(ctx, v), errors.ErrUnsupported)
-	for _, m := range v.Order() {
+	for _, m := range v.Order(rules.Rollout) {
 		s := v.StatusMember(m)
-		step := PlanStep{Member: s.ID, Addr: s.URL, From: s.Version, To: p.To, Now: s.Program, Then: targetIn(c, v.Reports[s.ID]), Because: v.Because(m, len(p.Steps) == 0, fixed)}
+		step := PlanStep{Member: s.ID, Addr: s.URL, Zone: s.Zone, From: s.Version, To: p.To, Now: s.Program,
+			Then: targetIn(c, v.Reports[s.ID]), Because: v.Because(m, len(p.Steps) == 0, fixed)}
 		if w := v.Reports[s.ID].Last; w != nil {
 			step.Last = w.Took
 		}
@@ -60,13 +67,17 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 		p.Steps = append(p.Steps, step)
 	}
 	busy := slices.DeleteFunc(slices.Clone(p.Steps), func(s PlanStep) bool { return s.Now != "" && s.Now == s.Then })
+	atOnce := 1
+	if p.Waves = o.planWaves(ctx, v, rules, opt, p, busy); p.Waves != nil {
+		atOnce = p.Waves.AtOnce
+	}
 	switch {
 	case len(busy) == 0:
 		p.Cost, p.WayBack = []string{"none: every member runs it already"}, "as it is now"
 	case v.Alone():
 		p.Cost = o.costAlone()
 	default:
-		p.Cost = v.Cost(busy, o.c.Restart.Name, fixed)
+		p.Cost = v.Cost(busy, atOnce, o.c.Restart.Name, fixed)
 		p.WayBack += " on every member"
 	}
 	p.Data = o.data.Describe(p, said)
@@ -107,9 +118,10 @@ func (o *Orchestrator) costAlone() []string {
 	return []string{cost + "new connections wait meanwhile, requests in flight are finished first"}
 }
 
-// plan is what a run of rel would freeze now.
-func (o *Orchestrator) plan(v decide.View, rel archive.Release) tracking.Plan {
+// plan is what a run of rel with the rollout r would freeze now.
+func (o *Orchestrator) plan(v decide.View, rel archive.Release, r tracking.Rollout) tracking.Plan {
 	p := tracking.Plan{Run: v.Run.ID, Rules: o.c.rules()}
+	p.Rules.Rollout = r
 	h := sha256.New()
 	json.NewEncoder(h).Encode(rel.Sums)
 	json.NewEncoder(h).Encode(p.Rules)

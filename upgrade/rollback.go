@@ -18,7 +18,7 @@ import (
 // All members go to the last version that ran on all of them before the present one;
 // Status.Rollback names it. Releases that failed, were cancelled or are only staged do not
 // count. Members that run that version already are passed over. It is a run like any other:
-// one member at a time, the leader last, and each program is on trial. An archive that is
+// one member at a time or in waves, the leader last, and each program is on trial. An archive that is
 // still there is removed.
 //
 // The error is a *Refusal, and nothing is changed, for the same reasons as with Start,
@@ -46,7 +46,8 @@ import (
 // has ended, in whatever way, and has the ID that was returned. All of this is on record,
 // so neither the caller nor this process has to stay. Asking again changes nothing.
 func (o *Orchestrator) Rollback(ctx context.Context, opt RollbackOptions) (string, error) {
-	l := decide.Launch{StartOptions: StartOptions{By: opt.By, Skip: opt.Skip, AllowOutage: opt.AllowOutage}, Forget: opt.Forget, Back: true}
+	l := decide.Launch{Forget: opt.Forget, Back: true}
+	l.StartOptions = StartOptions{By: opt.By, Skip: opt.Skip, AllowOutage: opt.AllowOutage, Rollout: opt.Rollout}
 	if l.RestoreData = opt.RestoreData; opt.Now && opt.RestoreData {
 		return "", &Refusal{Kind: Invalid, Reason: reasons.BadRequest,
 			Message: "data are not restored while an upgrade works: which copy that would be is not known yet",

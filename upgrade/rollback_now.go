@@ -1,19 +1,21 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/precheck"
+	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
 )
 
 // rollbackNow writes down that the working upgrade is cancelled and that a rollback follows, and
 // returns the ID that the rollback will have. It waits for neither: the coordinator does both.
 // If no upgrade works, it returns "" and no error: that is a case for an ordinary rollback.
 func (o *Orchestrator) rollbackNow(ctx context.Context, opt RollbackOptions) (run string, err error) {
-	if err := precheck.ValidateSkip(opt.Skip); err != nil {
+	if err := cmp.Or(precheck.ValidateSkip(opt.Skip), rollout.Validate(opt.Rollout)); err != nil {
 		return "", err
 	}
 	if err := o.life.AwaitRunning(); err != nil {
@@ -46,7 +48,7 @@ func (o *Orchestrator) rollbackNow(ctx context.Context, opt RollbackOptions) (ru
 			StartOptions: StartOptions{By: opt.By, Skip: opt.Skip, AllowOutage: opt.AllowOutage || r.Rules.AllowOutage},
 			Forget:       decide.Union(r.Forgotten, opt.Forget),
 		}
-		plan := o.plan(v, archive.Release{})
+		plan := o.plan(v, archive.Release{}, rollout.Resolve(opt.Rollout, r.Rules.Rollout))
 		l.Decide(&plan)
 		next, err := v.WantBack(tracking.Back{
 			Run: id, By: l.By, Plan: plan.ID, Rules: plan.Rules, Forgotten: plan.Forgotten, Overrides: l.Skip,

@@ -9,6 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/upgrade/internal/datafiles"
+	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/fleet"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/lifecycle"
@@ -48,7 +49,7 @@ func Probe(id Identity) { ProbeWith(id, nil) }
 func ProbeWith(id Identity, own func(Program) Replacer) {
 	startup.Record()
 	watchdog.Run(guard.Identity(id), backBy(own))
-	guard.AnswerProbe(guard.Identity(id))
+	guard.AnswerProbe(guard.Identity(id), decide.Features()...)
 	guard.Begin(guard.Identity(id), backBy(own))
 }
 

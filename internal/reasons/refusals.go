@@ -24,6 +24,8 @@ const (
 	PlanChanged = "PlanChanged"
 	// The cluster has two voters, so nobody can write while one restarts.
 	TwoVoters = "TwoVoters"
+	// There are more members than a run takes.
+	TooManyMembers = "TooManyMembers"
 	// The member to exclude does not exist.
 	NoSuchMember = "NoSuchMember"
 	// The member to exclude still answers.

@@ -26,6 +26,10 @@ const (
 	MemberUnhealthy = "MemberUnhealthy"
 	// Too few members would be up while one restarts.
 	QuorumAtRisk = "QuorumAtRisk"
+	// More members would be out of service than the run allows.
+	TooManyDown = "TooManyDown"
+	// A member of another zone is being upgraded.
+	OtherZone = "OtherZone"
 	// The member that answers lacks disk space or file descriptors.
 	OutOfResources = "OutOfResources"
 	// The record holds a state that a newer release wrote, and that this member does not know.

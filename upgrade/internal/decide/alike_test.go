@@ -39,7 +39,7 @@ func TestMinAvailable(t *testing.T) {
 				t.Errorf("%+v: gate %s %+v", c, gate, w)
 			}
 		}
-		costs := strings.Join(v.Cost([]api.PlanStep{{Member: "m1"}, {Member: "m2"}}, "exec", c.fixed), "\n")
+		costs := strings.Join(v.Cost([]api.PlanStep{{Member: "m1"}, {Member: "m2"}}, 1, "exec", c.fixed), "\n")
 		if !strings.Contains(costs, c.cost) || strings.Contains(costs, "writes") == (c.enough > 0 && c.others > 0) {
 			t.Errorf("%+v: cost\n%s", c, costs)
 		}

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 )
@@ -47,13 +46,12 @@ func (v View) Coordinate() Step {
 	if v.Plan.Run == "" {
 		return Step{Do: ActFreeze}
 	}
+	v.census = &outage{}
 	if s := v.membership(); s.Do != ActNothing {
 		return s
 	}
-	for _, t := range v.Run.Turns {
-		if s := v.turnOf(t); s.Do != ActNothing {
-			return s
-		}
+	if s := v.eachTurn(View.turnOf); s.Do != ActNothing {
+		return s
 	}
 	if v.Run.Wish == tracking.Cancel && len(v.Run.Turns) == 0 {
 		r := v.Draft()
@@ -62,10 +60,29 @@ func (v View) Coordinate() Step {
 	if v.Run.Kind == tracking.KindRollback && v.tooOld(v.Run.Archive.Version) && len(v.Run.Turns) == 0 {
 		return v.FailRun(v.Draft(), "", reasons.DataNotReadable, v.Run.Archive.Version+" cannot read the shared data any more")
 	}
-	if v.Run.Wish == tracking.Go && v.Run.Fleet.Halted == "" && len(v.Run.Turns) < max(1, v.Plan.Rules.MaxUnavailable) {
-		return v.grant()
+	if v.Run.Wish == tracking.Go && v.Run.Fleet.Halted == "" && (len(v.Run.Turns) == 0 || v.room() > 0) {
+		if s := v.grant(); s.Do != ActNothing || len(v.Run.Turns) == 0 {
+			return s
+		}
 	}
 	return Step{Wait: v.look()}
+}
+
+// maxLinesPerSwap ends a swap that has many steps before its first lines would drop out of the transcript, unlogged.
+const maxLinesPerSwap = 40
+
+// eachTurn returns one swap with the steps that judge has for the turns in flight; the step is zero if it has none.
+// Each turn is judged by the run as the steps before have left it.
+func (v View) eachTurn(judge func(View, tracking.Turn) Step) (all Step) {
+	lines := v.Run.Lines
+	for _, t := range v.Run.Turns {
+		if s := judge(v, t); s.Do == ActSwap {
+			if all, v.Run = s, s.Run; v.Run.Status != tracking.Working || v.Run.Lines-lines >= maxLinesPerSwap {
+				break
+			}
+		}
+	}
+	return all
 }
 
 // backWithin is how long the coordinator waits for a member that came back with the
@@ -151,9 +168,9 @@ func (v View) staging() Step {
 	}
 	r := v.Draft()
 	r.Status, r.Phase, r.Staged = tracking.Staged, "", v.Now
-	on := names(v.Members)
+	on := counted(names(v.Members))
 	if v.Fleet {
-		on = list(those(v.Members, func(id string) bool { return v.Holds(v.Reports[id]) }), " ")
+		on = counted(those(v.Members, func(id string) bool { return v.Holds(v.Reports[id]) }))
 		if lacking := those(v.Members, func(id string) bool { return !v.Holds(v.Reports[id]) }); len(lacking) > 0 {
 			on += ", not yet on " + list(lacking, " ")
 		}
@@ -187,18 +204,20 @@ func (v View) turnOf(t tracking.Turn) Step {
 	case t.State == tracking.TurnFailed && !v.Healthy(t.Member) && v.justBack(t) > 0:
 		return Step{Wait: v.justBack(t)}
 	case t.State == tracking.TurnFailed:
-		return v.FailRun(v.Draft(), t.Member, t.Reason, t.Member+" "+t.Text)
+		return v.turnFailed(t, t.Reason, t.Member+" "+t.Text)
+	case !restarts(t) && t.State != tracking.Accepted && v.doomed():
+		return v.dropTurn(t.Member, "member.revoked", "grant taken back: another member has failed")
 	case t.Budget <= spent && v.mayStillLeave(t):
 		// Whoever is told that the run has failed must not restart after it.
 		return Step{Wait: v.Plan.Rules.RestartLease}
 	case t.Budget <= spent && v.justBack(t) > 0:
 		return Step{Wait: v.justBack(t)}
 	case t.Budget == 0: // by EndTurns
-		return v.FailRun(v.Draft(), t.Member, reasons.MemberTimeout,
+		return v.turnFailed(t, reasons.MemberTimeout,
 			fmt.Sprintf("%s was %s when it was given up", t.Member, t.State))
 	case t.Budget <= spent:
-		return v.FailRun(v.Draft(), t.Member, reasons.MemberTimeout,
-			fmt.Sprintf("%s was %s when its time of %v was up%s", t.Member, t.State, v.Plan.Rules.MemberTimeout, because(v.Run.Waiting)))
+		return v.turnFailed(t, reasons.MemberTimeout,
+			fmt.Sprintf("%s was %s when its time of %v was up%s", t.Member, t.State, v.Plan.Rules.MemberTimeout, because(v.waitOf(t.Member))))
 	case spent >= budgetRewrite:
 		r := v.Draft()
 		r.Waiting = v.Run.Waiting
@@ -246,35 +265,6 @@ func (v View) turnOf(t tracking.Turn) Step {
 func (v View) isLeader(id string) bool {
 	m, _ := v.MemberOf(id)
 	return m.Leader
-}
-
-// waiting writes down why nothing moves, once per reason.
-func (v View) waiting(w *tracking.Waiting) Step {
-	if old := v.Run.Waiting; old != nil && old.Gate == w.Gate && old.Reason == w.Reason && old.Member == w.Member && old.Message == w.Message &&
-		(w.Until.IsZero() || !old.Until.IsZero()) {
-		return Step{Wait: v.look()}
-	}
-	r := v.Draft()
-	w.Since = v.Now
-	if t := v.Run.Turn(w.Member); t != nil && w.Until.IsZero() {
-		w.Until, w.Owner = v.Now.Add(t.Budget-v.Local.Spent[w.Member]), "the run's limit for "+w.Member
-	}
-	if old := v.Run.Waiting; old != nil && old.Gate == w.Gate && (old.Reason == w.Reason || w.Gate == "A") {
-		w.Since = old.Since
-	}
-	r.Waiting = w
-	return commit(r)
-}
-
-func names(members []cluster.Member) string {
-	s := ""
-	for i, m := range members {
-		if i > 0 {
-			s += " "
-		}
-		s += string(m.ID)
-	}
-	return s
 }
 
 func signedBy(a tracking.Archive) string {

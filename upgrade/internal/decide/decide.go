@@ -31,6 +31,8 @@ type View struct {
 
 	AsPlanned bool               // PlannedMembers, where that is known already
 	Codec     *tracking.RunCodec // that has decoded run; nil if none did
+
+	census *outage // of this step of the coordinator, once it was taken
 }
 
 // Local is what only this process knows. Limits are held against the durations in it,
@@ -42,6 +44,7 @@ type Local struct {
 	Previous     string                   // of what is kept beside it; "" if nothing is known to be
 	Rebuilt      bool                     // that is another build of the version that runs
 	Addr         string                   // of this member's API
+	Zone         string                   // of this member
 	Holds        string                   // sums of the release that was verified here and is held
 	Lost         bool                     // it was not in the store when it was last looked for, or is not taken
 	Lacks        *tracking.Lack           // what keeps it from being held
@@ -68,6 +71,7 @@ type Local struct {
 	Stands       map[string]time.Duration // for which the turn of each member has been in its state
 	Waits        map[string]time.Duration // for which the run has waited: for the word of a member that is to say whether it is ready, by its ID; at a gate, under ""
 	Back         map[string]time.Duration // for which each member in its turn has been back with another program than that of the turn
+	Led          time.Duration            // for which this member has coordinated the run, since its last pause
 	Rejoin       *tracking.Rejoin         // own evidence, as just observed; nil outside rejoining
 	SawEnd       bool                     // the journal says that the run on record has ended
 	OnTrial      bool                     // the program that runs is neither confirmed nor put back yet
@@ -271,7 +275,7 @@ func (v View) Draft() tracking.Run {
 func (v View) TurnStep(member string, state tracking.State, text string, edit func(*tracking.Turn)) Step {
 	r := v.Draft()
 	t := r.Turn(member)
-	t.State, t.Since, t.Text, t.Reason = state, v.Now, text, ""
+	t.State, t.Since, t.Text, t.Reason, t.Waiting = state, v.Now, text, "", nil
 	if edit != nil {
 		edit(t)
 	}
@@ -300,27 +304,16 @@ func (v View) FailRun(r tracking.Run, member, reason, text string) Step {
 	if r.Wish == tracking.Cancel && reason != reasons.Cancelled { // its archive is removed at once
 		text, next = "cancelled"+By(r.CancelledBy)+"; "+text, ""
 	}
+	others := v.otherFailures(&r, member)
 	r.Status, r.Phase, r.Reason, r.FailedMember, r.Ended = tracking.Failed, "", reason, member, v.Now
-	r.Turns, r.Waiting = nil, nil
-	r.FinalState = fmt.Sprintf("failed: %s%s. Now: %s.", text, trials, v.versions())
+	r.Turns, r.Waiting, r.Wave.Next = nil, nil, nil
+	r.FinalState = fmt.Sprintf("failed: %s%s%s. Now: %s.", text, others, trials, v.versions())
 	if next != "" {
 		r.FinalState += " Next: " + next + "."
 	}
 	r.LastState = text
 	r.Add(v.Now, member, "run.failed", r.FinalState)
 	return commit(r)
-}
-
-// versions says which member runs what, from the members' own reports.
-func (v View) versions() string {
-	var s string
-	for i, m := range v.Members {
-		if i > 0 {
-			s += ", "
-		}
-		s += string(m.ID) + " " + v.versionOf(string(m.ID))
-	}
-	return s
 }
 
 func (v View) versionOf(id string) string {

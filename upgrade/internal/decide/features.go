@@ -1,6 +1,10 @@
 package decide
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/leaderlast/leaderlast/tracking"
+)
 
 // Features are what other members have to know of a program before they rely on it, for example that
 // it obeys a new field of the run once it leads. The names are stored in reports, and never change.
@@ -12,17 +16,22 @@ const (
 	FeatureRollbackCheck = "rollback-check" // it answers a check with CheckOptions.Rollback
 	FeatureFeed          = "feed"           // it obeys the policy of the feed, if it follows one
 	FeatureBake          = "bake"           // it obeys Rules.BakeTime
+	FeatureWaves         = "waves"          // it obeys Rules.Rollout, and can have its turn beside others
 )
+
+// WavesMark is in the file of every program that has FeatureWaves, for those who cannot ask it.
+const WavesMark = `json:"by_zone,`
 
 // Features returns those of this program.
 func Features() []string {
-	return []string{FeaturePauseAfter, FeatureRollbackCheck, FeatureFeed, FeatureBake}
+	return []string{FeaturePauseAfter, FeatureRollbackCheck, FeatureFeed, FeatureBake, FeatureWaves}
 }
 
 // Supports reports whether the process that wrote the last report of member has the feature. A list
 // that an earlier process has left there does not count: the member may have been rolled back to a
 // program that keeps the field without knowing it.
-func (v View) Supports(member, feature string) bool {
-	r := v.Reports[member]
+func (v View) Supports(member, feature string) bool { return supports(v.Reports[member], feature) }
+
+func supports(r tracking.Report, feature string) bool {
 	return r.FeaturesOf != "" && r.FeaturesOf == r.Boot && slices.Contains(r.Features, feature)
 }

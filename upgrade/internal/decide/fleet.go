@@ -3,7 +3,6 @@ package decide
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
@@ -22,34 +21,9 @@ func (v View) serves(id string) bool {
 		!v.onTrial(id) && !slices.Contains(v.Run.Fleet.CatchingUp, id)
 }
 
-// tooFewWithout says that too few would serve while member restarts; nil if enough would. One that
-// does not serve can always be spared.
-func (v View) tooFewWithout(gate, member string) *tracking.Waiting {
-	if v.Plan.Rules.AllowOutage || v.Reports[member].Presence.Unready || v.tooOld(v.runs(member)) {
-		return nil
-	}
-	left, down := 0, []string(nil)
-	for _, m := range v.Members {
-		switch id := string(m.ID); {
-		case id == member:
-		case v.serves(id):
-			left++
-		default:
-			down = append(down, id)
-		}
-	}
-	if left >= v.MinAvailable {
-		return nil
-	}
-	w := &tracking.Waiting{
-		Gate: gate, Reason: reasons.QuorumAtRisk, Member: member, Because: down[:min(len(down), maxNamed)],
-		Message: fmt.Sprintf("%d of %d servers would serve while %s restarts, and %d must", left, len(v.Members), member, v.MinAvailable),
-		Do:      "bring a server back, or add one; the upgrade then goes on by itself",
-	}
-	if len(down) > 0 {
-		w.Message += "; not serving: " + list(down, " ")
-	}
-	return w
+// fleetPatience is Patience with the time that a member of a large fleet takes to hear of anything.
+func (v View) fleetPatience() time.Duration {
+	return max(Patience, time.Duration(len(v.Members))*10*time.Millisecond)
 }
 
 // passedOver says why a member of a fleet gets no turn now; "" if it may get one.
@@ -64,7 +38,7 @@ func (v View) passedOver(id string) string {
 		return "does not keep " + v.Run.Archive.Version
 	case v.unready(id) && c != nil, c != nil && c.Check == checkReady:
 		return "is not ready"
-	case c != nil || v.Local.Waits[id] < Patience:
+	case c != nil || v.Local.Waits[id] < v.fleetPatience():
 		return ""
 	case v.unready(id):
 		return "is not ready"
@@ -85,18 +59,19 @@ func (v View) unready(id string) bool {
 // themselves before the first turn, and all others before that of the leader.
 func (v View) grantInFleet() Step {
 	var due, last []string
-	done, all, awaited := 0, v.Participants(), false
+	done, all, engaged, awaited := 0, v.Participants(), v.engaged(), false
 	for _, m := range all {
 		switch id, c := string(m.ID), v.checked(string(m.ID)); {
+		case engaged[id]:
 		case v.arrived(id):
 			done++
 		case v.passedOver(id) != "":
-		case c == nil && nobodyMoved(v.Run) && slices.Contains(v.Plan.Members, id):
-			return Step{Wait: Patience - v.Local.Waits[id]}
+		case c == nil && nobodyMoved(v.Run) && v.Local.Led < v.fleetPatience() && !slices.Contains(v.Run.Joined, id):
+			return Step{Wait: v.fleetPatience() - max(v.Local.Waits[id], v.Local.Led)}
 		case c == nil:
 			awaited = true
 		case c.Text != "":
-			return v.notReady(id, c.Reason, c.Text, v.upgraded(all))
+			return v.checkFailed(id, *c, v.upgraded(all))
 		case m.Leader:
 			last = []string{id}
 		default:
@@ -107,27 +82,18 @@ func (v View) grantInFleet() Step {
 	if len(due) == 0 && !awaited || len(last) > 0 && len(due) > 0 && !v.serves(last[0]) {
 		due = append(due, last...)
 	}
-	switch n := v.Run.Rules.PauseAfter; {
+	switch {
 	case len(due) == 0 && awaited:
 		return Step{Wait: time.Second}
-	case len(due) == 0 && done == 0:
+	case len(due) == 0 && done == 0 && len(engaged) == 0:
 		return v.beforeTurn(&tracking.Waiting{
 			Gate: "A", Reason: reasons.ServerNotReady, Member: v.Self, Message: "no member can take a turn: " + v.skipped(),
 			Do: "mend that; the upgrade then goes on by itself",
 		})
 	case len(due) == 0:
-		return v.finish()
-	case n > 0 && v.upgraded(all) >= n:
-		return v.pauseAfter(n)
+		return v.finish(done)
 	}
-	w := v.tooFewWithout("A", due[0])
-	if w == nil {
-		return v.grantTo(due[0], done, len(all))
-	}
-	if i := slices.IndexFunc(due, func(id string) bool { return !v.serves(id) && v.tooFewWithout("A", id) == nil }); i >= 0 {
-		return v.grantTo(due[i], done, len(all))
-	}
-	return v.beforeTurn(w)
+	return v.grantAmong(due, done, len(all))
 }
 
 // arrived reports whether a member is done with the run, and has the version that it is about.
@@ -141,7 +107,7 @@ func (v View) turnInFleet(t tracking.Turn) Step {
 	switch t.State {
 	case tracking.Restarting, tracking.Rejoining:
 		if !member && stands >= t.Confirm { // it would have put the previous program back by now
-			return v.FailRun(v.Draft(), t.Member, reasons.Vanished,
+			return v.turnFailed(t, reasons.Vanished,
 				fmt.Sprintf("%s fell silent after its restart into %s, and was evicted; the release may have killed it", t.Member, v.Brought()))
 		}
 	case tracking.Accepted:
@@ -154,10 +120,11 @@ func (v View) turnInFleet(t tracking.Turn) Step {
 			return v.dropTurn(t.Member, "member.revoked", "passed over: it does not answer")
 		case v.Run.Fleet.Halted != "":
 			return v.dropTurn(t.Member, "member.revoked", "grant taken back: the fleet is halted")
-		case stands < Patience:
+		case stands < Patience, t.State == tracking.Granted && stands < v.fleetPatience():
 		case v.unready(t.Member):
 			return v.dropTurn(t.Member, "member.revoked", "passed over: it is not ready")
-		case t.State == tracking.Granted, stands >= t.Budget/2 && v.Run.Waiting == nil:
+		case len(v.Run.Stalled) >= maxListed: // it fails when its time is up
+		case t.State == tracking.Granted, stands >= t.Budget/2 && v.waitOf(t.Member) == nil:
 			s := v.dropTurn(t.Member, "member.revoked", fmt.Sprintf("passed over: it has been %s for %s", t.State, seconds(stands)))
 			s.Run.Stalled = append(slices.Clone(s.Run.Stalled), t.Member)
 			return s
@@ -205,7 +172,7 @@ func (v View) spread() (answering, holding int) {
 func (v View) skipped() string {
 	var all []string
 	for _, id := range v.everybody() {
-		if !v.arrived(id) {
+		if !v.arrived(id) && v.failure(id) == nil {
 			all = append(all, id+" "+v.passedOver(id))
 		}
 	}
@@ -225,15 +192,4 @@ func those(members []cluster.Member, ok func(id string) bool) (ids []string) {
 		}
 	}
 	return ids
-}
-
-// maxNamed is how many members of a fleet one line names.
-const maxNamed = 12
-
-// list joins the first of items, and counts the rest.
-func list(items []string, separator string) string {
-	if len(items) <= maxNamed {
-		return strings.Join(items, separator)
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(items[:maxNamed], separator), len(items)-maxNamed)
 }

@@ -48,7 +48,7 @@ func (v View) MayCatchUp() bool {
 // Spared returns why the fleet cannot do without the local member now; nil if it can. It needs the reports.
 func (v View) Spared() error {
 	v.Plan = tracking.Plan{} // what a run was allowed does not hold for this
-	if w := v.tooFewWithout("", v.Self); w != nil {
+	if w := v.quorumWithout("", v.Self); w != nil {
 		return errors.New(w.Message)
 	}
 	return nil

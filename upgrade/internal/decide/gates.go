@@ -3,7 +3,6 @@ package decide
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
@@ -12,19 +11,22 @@ import (
 
 // gateA says what keeps member from being granted its turn; nil if nothing.
 func (v View) gateA(member string) *tracking.Waiting {
-	ill := v.ill(member)
-	who := strings.Join(ill, " ")
+	if v.Fleet {
+		return v.limits("A", member)
+	}
+	ill := slices.DeleteFunc(v.ill(member), func(id string) bool { return v.Run.Turn(id) != nil })
+	who := few(ill)
 	if len(ill) == 0 && !v.Healthy(member) {
 		ill, who = []string{member}, "it"
 	}
 	if len(ill) > 0 {
 		return &tracking.Waiting{
-			Gate: "A", Reason: reasons.MemberUnhealthy, Member: member, Because: ill,
+			Gate: "A", Reason: reasons.MemberUnhealthy, Member: member, Because: ill[:min(len(ill), namedAll)],
 			Message: fmt.Sprintf("%s gets no turn while %s does not answer", member, who),
 			Do:      "bring it back; the upgrade then goes on by itself",
 		}
 	}
-	return v.quorumWithout("A", member)
+	return v.limits("A", member)
 }
 
 // ill returns the members beside member that do not answer.
@@ -43,7 +45,7 @@ func (v View) ill(member string) []string {
 // that the operator allowed, but then nobody else may be down.
 func (v View) quorumWithout(gate, member string) *tracking.Waiting {
 	if v.Fleet {
-		return v.tooFewWithout(gate, member)
+		return v.tooFewWithout(gate, member, len(v.Members), v.MinAvailable)
 	}
 	if v.Alone() {
 		return nil
@@ -52,8 +54,9 @@ func (v View) quorumWithout(gate, member string) *tracking.Waiting {
 	if err == nil || v.Plan.Rules.AllowOutage && len(v.ill(member)) == 0 {
 		return nil
 	}
+	ill := v.ill(member)
 	w := &tracking.Waiting{
-		Gate: gate, Reason: reasons.QuorumAtRisk, Member: member, Message: err.Error(), Because: v.ill(member),
+		Gate: gate, Reason: reasons.QuorumAtRisk, Member: member, Message: err.Error(), Because: ill[:min(len(ill), namedAll)],
 		Do: "bring the other members back; the upgrade then goes on by itself",
 	}
 	if len(w.Because) == 0 && len(v.Plan.Forgotten) > 0 {
@@ -70,7 +73,7 @@ func (v View) gateB(t tracking.Turn) Step {
 	}
 	text := "restarting into " + v.TargetVersion(t.Member)
 	if v.isLeader(t.Member) && !v.Alone() {
-		if w := v.Run.Waiting; w != nil && w.Reason == reasons.HandOverRefused && w.Member == t.Member {
+		if w := v.waitOf(t.Member); w != nil && w.Reason == reasons.HandOverRefused {
 			return Step{Wait: v.look()} // that says more: two words for one wait would take turns for ever
 		}
 		if !v.mayLeadAway(t) {
@@ -82,7 +85,7 @@ func (v View) gateB(t tracking.Turn) Step {
 		}
 		text += " while it leads: leadership cannot be handed over here"
 	}
-	if w := v.quorumWithout("B", t.Member); w != nil {
+	if w := v.limits("B", t.Member); w != nil {
 		return v.waiting(w)
 	}
 	return v.TurnStep(t.Member, tracking.Restarting, text, func(n *tracking.Turn) {
@@ -116,7 +119,7 @@ func (v View) gateC(t tracking.Turn) Step {
 			Do:      "look at the log of " + t.Member,
 		})
 	case e.Boot == t.OldBoot || e.Program != t.Digest:
-		return v.FailRun(v.Draft(), t.Member, reasons.WrongDigest,
+		return v.turnFailed(t, reasons.WrongDigest,
 			fmt.Sprintf("%s came back, but its process does not run the program of this run", t.Member))
 	case e.Trouble != "":
 		return v.waiting(&tracking.Waiting{
@@ -133,6 +136,7 @@ func (v View) gateC(t tracking.Turn) Step {
 	}
 	s := v.TurnStep(t.Member, tracking.Accepted, "accepted, was well for "+seconds(v.Plan.Rules.MinHealthy), nil)
 	v.noteHealthy(&s.Run.Fleet)
+	v.endInWave(&s.Run)
 	return s
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
 )
 
 // A rollback can be asked for while an upgrade works. The wish stands in the run
@@ -122,6 +123,9 @@ func Begun(r tracking.Run) string {
 	}
 	if r.Rules.RestoreData {
 		text += ", with the copies of the data"
+	}
+	if flags := rollout.Flags(r.Rules.Rollout); flags != "" {
+		text += ", with " + flags
 	}
 	if n := r.Rules.PauseAfter; n > 0 {
 		text += ", until " + humanize.Count(n, "member is", "members are") + " upgraded"

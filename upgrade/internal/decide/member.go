@@ -1,6 +1,7 @@
 package decide
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -16,7 +17,8 @@ const MaxAttempts = 3
 func (v View) member() Step {
 	r, own := v.Run, v.Reports[v.Self]
 	t := r.Turn(v.Self)
-	if r.Removed.IsZero() && (own.Boot != v.Boot || v.untold(own) || own.Addr != v.Local.Addr || t == nil && own.Previous != v.Local.Previous) {
+	if r.Removed.IsZero() && (own.Boot != v.Boot || v.untold(own) || own.Addr != v.Local.Addr ||
+		t == nil && own.Previous != v.Local.Previous) {
 		return Step{Do: ActReport}
 	}
 	if t == nil && v.Local.NeedsCleanup {
@@ -143,6 +145,9 @@ func (v View) turn(t tracking.Turn) Step {
 		if cancelled {
 			return Step{} // the coordinator takes the grant back
 		}
+		if f := v.failure(v.Self); f != nil { // a leader of an earlier version does not know that
+			return v.FailTurn(t, f.Reason, cmp.Or(f.Text, "has failed in this run before"))
+		}
 		return v.TurnStep(v.Self, tracking.Claimed, "claimed its turn", func(n *tracking.Turn) {
 			n.OldBoot, n.From = v.Boot, v.Local.Version
 			if target {
@@ -173,7 +178,7 @@ func (v View) turn(t tracking.Turn) Step {
 		switch {
 		case t.OldBoot != v.Boot:
 			return v.Again(t, "came back as "+v.Local.Version+": the process ended before the new program was in place")
-		case t.Answer == v.Local.Nonce && v.Local.Nonce != "" && !v.Local.Stale && !v.MustHandOver(t):
+		case t.Answer == v.Local.Nonce && v.Local.Nonce != "" && !v.Local.Stale && !v.MustHandOver(t) && v.rival(v.Self) == "":
 			return Step{Do: ActLeave}
 		}
 		return v.Lapse(t)
@@ -183,6 +188,10 @@ func (v View) turn(t tracking.Turn) Step {
 		if w := v.LastWord(v.Self); w == nil || w.Attempt != t.Attempt {
 			return Step{Do: ActReport}
 		}
+	case tracking.TurnFailed: // it stays in the run until the other turns have ended
+		if v.Local.Drained && len(v.Run.Turns) > 1 {
+			return Step{Do: ActUndrain}
+		}
 	}
 	return Step{}
 }
@@ -190,8 +199,8 @@ func (v View) turn(t tracking.Turn) Step {
 // refusedB reports whether gate B has refused the restart that the turn asked
 // for, and still does.
 func (v View) refusedB(t tracking.Turn) bool {
-	w := v.Run.Waiting
-	return t.Asked != "" && w != nil && w.Gate == "B" && w.Member == t.Member
+	w := v.waitOf(t.Member)
+	return t.Asked != "" && w != nil && w.Gate == "B"
 }
 
 // Lapse gives a permission to restart back, and says why it is not used.
@@ -202,6 +211,8 @@ func (v View) Lapse(t tracking.Turn) Step {
 		why = "leadership came here"
 	case v.Local.Stale:
 		why = "it was asked for too long ago"
+	case v.rival(t.Member) != "":
+		why = v.rival(t.Member) + " restarts, and has a vote too"
 	}
 	return v.TurnStep(v.Self, tracking.Prepared, "let the permission to restart lapse: "+why+"; asks again", func(n *tracking.Turn) {
 		n.Asked, n.Answer = "", ""
@@ -228,7 +239,7 @@ func (v View) prepared(t tracking.Turn) Step {
 		return Step{Wait: v.pace()}
 	case v.Local.Grace > 0:
 		return Step{Wait: v.Local.Grace}
-	case v.refusedB(t):
+	case v.refusedB(t), v.rival(v.Self) != "":
 		// Clients do not wait for what is in the way. When it is gone the question
 		// is answered, and asked once more because nobody is drained then.
 		if v.Local.Drained {
@@ -290,4 +301,13 @@ func (v View) rejoining(t tracking.Turn) Step {
 	}
 	// Soon at first, so that a quick start is not held up; then ever less often.
 	return Step{Wait: min(max(v.Local.Stands[t.Member]/20, 50*time.Millisecond), time.Second)}
+}
+
+// SameTurn reports whether the local member would still decide its step from v if the run were r: others
+// have changed their own turns at most, or what is only shown of its own.
+func (v View) SameTurn(r tracking.Run) bool {
+	was, is := v.Run.Turn(v.Self), r.Turn(v.Self)
+	return was != nil && is != nil && r.ID == v.Run.ID && r.Status == v.Run.Status &&
+		(r.Wish == tracking.Cancel) == (v.Run.Wish == tracking.Cancel) && is.Began.Equal(was.Began) &&
+		is.State == was.State && is.Attempt == was.Attempt && is.OldBoot == was.OldBoot && is.Asked == was.Asked && is.Answer == was.Answer
 }

@@ -139,7 +139,7 @@ func (m *model) broken(v View) Step {
 		}
 	case "early":
 		if coordinates && v.Plan.Run != "" && len(v.Run.Turns) == 0 {
-			return v.finish()
+			return v.finish(1)
 		}
 	case "first coordinator":
 		if v.Leads() && v.Run.Boot != v.Boot {

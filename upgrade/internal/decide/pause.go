@@ -16,8 +16,11 @@ func (v View) upgraded(members []cluster.Member) (n int) {
 	return n
 }
 
-// pauseAfter pauses the run, as was asked for when it was started. That is done once.
+// pauseAfter pauses the run, as was asked for when it was started. That is done once, after the turns in flight.
 func (v View) pauseAfter(n int) Step {
+	if len(v.Run.Turns) > 0 {
+		return Step{}
+	}
 	r := v.Draft()
 	r.Wish, r.PausedBy, r.PausedAt, r.Rules.PauseAfter = tracking.Pause, r.By, v.Now, 0
 	r.Add(v.Now, "", "run.paused", "paused after "+humanize.Count(n, "member", "members")+", as the start asked for"+By(r.By))

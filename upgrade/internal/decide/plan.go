@@ -7,11 +7,12 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// Order is that of the turns: members without a vote first, who leads now last.
-func (v View) Order() []cluster.Member {
+// Order is that of the turns: members without a vote first, who leads now last; and by zone, if r says so.
+func (v View) Order(r tracking.Rollout) []cluster.Member {
 	rank := func(m cluster.Member) int {
 		switch {
 		case m.Leader:
@@ -21,12 +22,20 @@ func (v View) Order() []cluster.Member {
 		}
 		return 0
 	}
-	return slices.SortedStableFunc(slices.Values(v.Members), func(a, b cluster.Member) int { return rank(a) - rank(b) })
+	return slices.SortedStableFunc(slices.Values(v.Members), func(a, b cluster.Member) int {
+		if by := rank(a) - rank(b); by != 0 || !r.ByZone || v.goesAlone(string(a.ID)) {
+			return by
+		}
+		return strings.Compare(v.zoneOf(string(a.ID)), v.zoneOf(string(b.ID)))
+	})
 }
 
 // Because says why a member has its place in the order.
 func (v View) Because(m cluster.Member, first, fixed bool) string {
-	voters, needed := v.Voters()
+	var voters, needed int
+	if first { // they are counted once, not for each member
+		voters, needed = v.Voters()
+	}
 	switch {
 	case v.Alone():
 		return "it is alone"
@@ -45,23 +54,27 @@ func (v View) Because(m cluster.Member, first, fixed bool) string {
 }
 
 // Cost says what the clients of a cluster will notice, of the members that have a
-// turn.
-func (v View) Cost(turns []api.PlanStep, method string, fixed bool) []string {
+// turn. So many of them restart at a time.
+func (v View) Cost(turns []api.PlanStep, atOnce int, method string, fixed bool) []string {
 	var ids []string
+	has := map[string]bool{}
 	var away time.Duration
 	for _, s := range turns {
-		ids = append(ids, s.Member)
+		ids, has[s.Member] = append(ids, s.Member), true
 		if w := v.Reports[s.Member].Last; w != nil {
 			away = max(away, w.Away)
 		}
 	}
-	first := strings.Join(ids, " ") + ", one after the other: that member's API is away while it restarts (" + method + ")"
+	first := counted(ids) + ", one after the other: that member's API is away while it restarts (" + method + ")"
+	if atOnce > 1 {
+		first = fmt.Sprintf("%s, up to %d at a time: a member's API is away while it restarts (%s)", counted(ids), atOnce, method)
+	}
 	if away > 0 {
 		first += ", " + seconds(away) + " at most last time"
 	}
 	costs := []string{first}
-	lost := slices.DeleteFunc(v.unsparable(), func(id string) bool { return !slices.Contains(ids, id) })
-	for _, id := range lost {
+	lost := slices.DeleteFunc(v.unsparable(), func(id string) bool { return !has[id] })
+	for _, id := range lost[:min(len(lost), maxNamed)] {
 		text := "no writes from " + id + "'s exit to its return"
 		if v.alike() {
 			text = "too few servers from " + id + "'s exit to its return"
@@ -75,13 +88,13 @@ func (v View) Cost(turns []api.PlanStep, method string, fixed bool) []string {
 	switch {
 	case len(lost) > 0:
 		return append(costs, "that has to be allowed: --allow-outage")
-	case !slices.Contains(ids, leader), v.alike(): // nobody needs the leader to write
+	case !has[leader], v.alike(): // nobody needs the leader to write
 	case fixed:
 		costs = append(costs, leader+" cannot hand leadership over: no writes from its exit until another member leads, or it is back")
 	default:
 		costs = append(costs, "writes wait once, when "+leader+" hands leadership over")
 	}
-	if !slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return m.Voter && slices.Contains(ids, string(m.ID)) }) {
+	if !slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return m.Voter && has[string(m.ID)] }) {
 		return costs
 	}
 	voters, needed := v.Voters()
@@ -91,6 +104,8 @@ func (v View) Cost(turns []api.PlanStep, method string, fixed bool) []string {
 		text = fmt.Sprintf("tolerance %d -> %d while a server restarts", spare, spare-1)
 	}
 	switch {
+	case atOnce > 1 && v.alike():
+		text = fmt.Sprintf("tolerance %d -> %d while %d servers restart", spare, max(0, spare-atOnce), atOnce)
 	case spare == 1 && v.alike():
 		text += ": if another one fails in those seconds, too few are up until one of the two is back"
 	case spare == 1:

@@ -37,47 +37,57 @@ func (v View) Without(gone []string) View {
 // member that left before its turn is passed over; one that left in the middle
 // of it ends the run, because nobody knows whether it is coming back.
 func (v View) membership() Step {
-	for _, t := range v.Run.Turns {
-		if v.Fleet {
-			if s := v.turnInFleet(t); s.Do != ActNothing {
-				return s
-			}
-			continue
-		}
-		_, found := v.MemberOf(t.Member)
-		if !found && t.State == tracking.Granted {
-			return v.dropTurn(t.Member, "member.revoked", "grant taken back: it was removed from the cluster")
-		}
-		if !found {
-			return v.FailRun(v.Draft(), t.Member, reasons.RemovedByTheCluster,
-				fmt.Sprintf("%s was %s when it was removed from the cluster", t.Member, t.State))
-		}
+	judge := View.turnInCluster
+	if v.Fleet {
+		judge = View.turnInFleet
 	}
-	if (v.AsPlanned || v.PlannedMembers()) && len(v.Run.Joined) == len(v.Run.Left) {
+	if s := v.eachTurn(judge); s.Do != ActNothing {
+		return s
+	}
+	switch {
+	case len(v.Plan.Members) == 0, v.Fleet && len(v.Run.Joined)+len(v.Run.Left) >= maxListed:
+		return Step{} // too many to keep track of; who gets a turn does not depend on it
+	case (v.AsPlanned || v.PlannedMembers()) && len(v.Run.Joined) == len(v.Run.Left):
 		return Step{} // as it was; a large cluster is looked through once
 	}
-	known := append(slices.Clone(v.Plan.Members), v.Run.Joined...)
-	sorted := slices.Sorted(slices.Values(known))
+	known := slices.Concat(v.Plan.Members, v.Run.Joined)
+	missing := make(map[string]bool, len(known))
+	for _, id := range known {
+		missing[id] = true
+	}
 	for _, m := range v.Members {
 		id := string(m.ID)
-		if _, found := slices.BinarySearch(sorted, id); !found {
+		if !missing[id] {
 			r := v.Draft()
 			r.Joined = append(slices.Clone(r.Joined), id)
 			r.Add(v.Now, id, "member.joined", "joined the cluster; it gets its turn as well")
 			return commit(r)
 		}
+		delete(missing, id)
 	}
-	for _, id := range known {
-		_, found := v.MemberOf(id)
-		if found || slices.Contains(v.Run.Left, id) || slices.Contains(v.Plan.Forgotten, id) {
-			continue
-		}
+	for _, id := range slices.Concat(v.Run.Left, v.Plan.Forgotten) {
+		delete(missing, id)
+	}
+	if i := slices.IndexFunc(known, func(id string) bool { return missing[id] }); i >= 0 {
 		r := v.Draft()
-		r.Left = append(slices.Clone(r.Left), id)
-		r.Add(v.Now, id, "member.left", "left the cluster; it gets no turn")
+		r.Left = append(slices.Clone(r.Left), known[i])
+		r.Add(v.Now, known[i], "member.left", "left the cluster; it gets no turn")
 		return commit(r)
 	}
 	return Step{}
+}
+
+// turnInCluster ends the turn of a member that was removed; the step is zero for any other.
+func (v View) turnInCluster(t tracking.Turn) Step {
+	switch _, found := v.MemberOf(t.Member); {
+	case found:
+		return Step{}
+	case t.State == tracking.Granted:
+		return v.dropTurn(t.Member, "member.revoked", "grant taken back: it was removed from the cluster")
+	case t.State == tracking.TurnFailed && v.InWaves(): // it keeps its reason
+		return Step{}
+	}
+	return v.turnFailed(t, reasons.RemovedByTheCluster, fmt.Sprintf("%s was %s when it was removed from the cluster", t.Member, t.State))
 }
 
 // PlannedMembers reports whether the members are those of the plan.
@@ -100,25 +110,25 @@ func (v View) isFinished(r tracking.Report) bool {
 	return c != nil && c.Run == v.Run.ID && c.Text == "" && c.Target == r.Program
 }
 
-// othersDone reports whether every member but this one is done.
+// othersDone reports whether every member but this one is done, or has failed.
 func (v View) othersDone(member string) bool {
 	return !slices.ContainsFunc(v.Participants(), func(m cluster.Member) bool {
-		return string(m.ID) != member && !v.Finished(string(m.ID))
+		return string(m.ID) != member && !v.Finished(string(m.ID)) && v.failure(string(m.ID)) == nil
 	})
 }
 
-// grant gives the next member its turn, or ends the run. Members without a vote
+// grant gives the next members their turns, or ends the run. Members without a vote
 // come first, whoever leads now comes last.
 func (v View) grant() Step {
 	if v.Fleet {
 		return v.grantInFleet()
 	}
-	var next, last string
-	done, all := 0, v.Participants()
+	var due, last []string
+	done, all, engaged := 0, v.Participants(), v.engaged()
 	for _, voters := range []bool{false, true} {
 		for _, m := range all {
 			id := string(m.ID)
-			if m.Voter != voters {
+			if m.Voter != voters || engaged[id] {
 				continue
 			}
 			r := v.Reports[id]
@@ -131,49 +141,37 @@ func (v View) grant() Step {
 			case c == nil || c.Run != v.Run.ID:
 				return v.unchecked(m) // nobody is touched before all are looked at
 			case c.Text != "":
-				return v.notReady(id, c.Reason, c.Text, done)
+				return v.checkFailed(id, *c, done)
 			case m.Leader:
-				last = id
-			case next == "":
-				next = id
+				last = []string{id}
+			default:
+				due = append(due, id)
 			}
 		}
 	}
-	if next == "" {
-		next = last
+	if len(due) == 0 {
+		due = last
 	}
-	if next == "" {
-		return v.finish()
+	if len(due) == 0 {
+		return v.finish(done)
 	}
-	if n := v.Run.Rules.PauseAfter; n > 0 && v.upgraded(all) >= n {
-		return v.pauseAfter(n)
-	}
-	if w := v.gateA(next); w != nil {
-		return v.beforeTurn(w)
-	}
-	return v.grantTo(next, done, len(all))
+	return v.grantAmong(due, done, len(all))
 }
 
-// grantTo gives the member next its turn; done of all have had theirs.
-func (v View) grantTo(next string, done, all int) Step {
-	r := v.Draft()
-	r.Ran = v.ran(v.allRun(v.everybody()))
-	if v.Fleet {
-		v.noteGrant(&r.Fleet, v.runs(next))
+// checkFailed is the step for a member whose check c has failed; done have had their turns.
+func (v View) checkFailed(id string, c tracking.Checked, done int) Step {
+	if v.withinBudget() {
+		return v.tolerate(tracking.Failure{Member: id, Reason: c.Reason, Text: "is not ready: " + c.Text})
 	}
-	r.Turns = append(r.Turns, tracking.Turn{
-		Member: next, Addr: v.Addr(next), Attempt: 1, State: tracking.Granted, Since: v.Now, Began: v.Now,
-		Budget: v.Plan.Rules.MemberTimeout, Digest: v.checked(next).Target, From: v.Reports[next].Version,
-	})
-	text := fmt.Sprintf("granted (%d of %d)", done+1, all)
-	r.LastMember, r.LastAddr, r.LastState = next, v.Addr(next), text
-	r.Add(v.Now, next, "member.granted", text)
-	return commit(r)
+	return v.notReady(id, c.Reason, c.Text, done)
 }
 
 // notReady ends the run because of what a member has found on its machine; done have
-// had their turns.
+// had their turns. Turns in flight end first.
 func (v View) notReady(id, reason, why string, done int) Step {
+	if len(v.Run.Turns) > 0 {
+		return Step{}
+	}
 	text := id + " is not ready: " + why
 	if done == 0 {
 		text += "; nobody was touched"
@@ -203,6 +201,9 @@ func forget(gone []string) (flags string) {
 // beforeTurn waits for what keeps anybody from a turn: not longer than a turn may
 // take. Whoever takes over counts anew, for a wait does not outlive that.
 func (v View) beforeTurn(w *tracking.Waiting) Step {
+	if len(v.Run.Turns) > 0 { // the end of one of them may be all that it takes
+		return Step{}
+	}
 	who, limit := w.Member, v.Plan.Rules.MemberTimeout
 	left := limit
 	if len(w.Because) > 0 {
@@ -231,6 +232,8 @@ func (v View) unchecked(m cluster.Member) Step {
 	id := string(m.ID)
 	left := v.Plan.Rules.MemberTimeout - v.Local.Waits[id]
 	switch {
+	case len(v.Run.Turns) > 0:
+		return Step{}
 	case left <= 0 && v.onTrial(id):
 		return v.FailRun(v.Draft(), id, reasons.PrerequisiteFailed,
 			fmt.Sprintf("%s has not finished the trial of an earlier run within %v", id, v.Plan.Rules.MemberTimeout))
@@ -257,12 +260,20 @@ func (v View) unchecked(m cluster.Member) Step {
 // nobodyMoved reports whether no member has had a turn in r.
 func nobodyMoved(r tracking.Run) bool { return len(r.Turns) == 0 && r.LastMember == "" }
 
-func (v View) finish() Step {
+// finish ends the run, in which nobody is due any more and done members have the release. Turns in flight end first.
+func (v View) finish(done int) Step {
+	failed := v.wave().Failed
+	if len(v.Run.Turns) > 0 {
+		return Step{}
+	}
+	if done == 0 && len(failed) > 0 {
+		return v.FailRun(v.Draft(), failed[0].Member, failed[0].Reason, failed[0].Member+" "+failed[0].Text)
+	}
 	r := v.Draft()
+	r.Wave.Next = nil
 	r.Status, r.Phase, r.Ended, r.Archive.Version = tracking.Finished, "", v.Now, v.Brought()
-	on := names(v.Participants())
+	on := counted(those(v.Participants(), v.arrived))
 	if v.Fleet {
-		on = list(those(v.Participants(), v.arrived), " ")
 		v.setTarget(&r)
 	}
 	r.FinalState = fmt.Sprintf("finished: %s on %s in %s", Title(r.Archive), on, seconds(v.Now.Sub(r.Started)))
@@ -283,6 +294,9 @@ func (v View) finish() Step {
 	default:
 		r.FinalState += "; it ran there already, nothing was replaced"
 	}
+	if len(failed) > 0 {
+		r.FinalState += "; failed: " + list(failedMembers(v.wave()), " ")
+	}
 	down := v.ill("")
 	if v.Fleet {
 		down = slices.DeleteFunc(down, func(id string) bool { return !v.arrived(id) })
@@ -291,7 +305,7 @@ func (v View) finish() Step {
 		}
 	}
 	if len(down) > 0 { // since its turn
-		r.FinalState += "; no answer from " + strings.Join(down, " ") + " now"
+		r.FinalState += "; no answer from " + few(down) + " now"
 	}
 	r.Add(v.Now, "", "run.finished", r.FinalState)
 	return commit(r)

@@ -1,6 +1,7 @@
 package decide
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -23,7 +24,7 @@ func (v View) MembersHealthy() api.Check {
 		k.Result, k.Title, k.Seen = api.Fail, strings.Join(ill, " ")+" does not answer.", "no answer within the last second"
 		it := "it"
 		if len(ill) > 1 {
-			k.Title, it = strings.Join(ill, " ")+" do not answer.", "them"
+			k.Title, it = few(ill)+" do not answer.", "them"
 		}
 		k.Fix = api.Fix{Text: "bring " + it + " back" + OrWithout("go on without "+it+":", ill...)}
 	}
@@ -71,12 +72,12 @@ func (v View) Sparable(allowed bool) []api.Check {
 	if risk == nil {
 		return []api.Check{k}
 	}
-	k.Title = fmt.Sprintf("Nobody can write while %s restarts.", strings.Join(risk, " or "))
+	k.Title = fmt.Sprintf("Nobody can write while %s restarts.", list(risk, " or "))
 	k.Seen = fmt.Sprintf("%s, and %d of them are needed", humanize.Count(voters, "voter", "voters"), needed)
 	k.Fix = api.Fix{Text: "add a voter; or allow the outage (--allow-outage) if your clients can wait until each of them is back"}
 	switch {
 	case alike:
-		k.Title = fmt.Sprintf("Too few servers are up while %s restarts.", strings.Join(risk, " or "))
+		k.Title = fmt.Sprintf("Too few servers are up while %s restarts.", list(risk, " or "))
 		k.Seen = fmt.Sprintf("%s, and %d of them must be up", humanize.Count(voters, "server", "servers"), needed)
 		k.Fix = api.Fix{Text: "add a server; or allow the outage (--allow-outage) if your clients can wait until each of them is back"}
 	case voters == 2:
@@ -99,12 +100,26 @@ func (v View) unsparable() []string {
 		members[i].Healthy = true
 	}
 	var risk []string
+	safe := safeToStop(members)
 	for _, m := range members {
-		if cluster.SafeToStop(members, m.ID) != nil {
+		if safe(m) != nil {
 			risk = append(risk, string(m.ID))
 		}
 	}
 	return risk
+}
+
+// safeToStop returns cluster.SafeToStop for members. That is asked once for all members with the same vote and
+// health, so the error may name another one of them.
+func safeToStop(members []cluster.Member) func(cluster.Member) error {
+	answers := map[[2]bool]error{}
+	return func(m cluster.Member) error {
+		kind := [2]bool{m.Voter, m.Healthy}
+		if _, asked := answers[kind]; !asked {
+			answers[kind] = cluster.SafeToStop(members, m.ID)
+		}
+		return answers[kind]
+	}
 }
 
 func (v View) Voters() (all, needed int) {
@@ -158,7 +173,7 @@ func (v View) Startable(l Launch) error {
 	if l.Back || l.Again && v.Run.Kind == tracking.KindRollback {
 		l.Forget = slices.DeleteFunc(slices.Clone(l.Forget), v.Healthy) // Leavable judges those that answer
 	}
-	if err := v.Forgettable(l.Forget); err != nil {
+	if err := cmp.Or(v.tooMany(), v.Forgettable(l.Forget)); err != nil {
 		return err
 	}
 	if v.Fleet {
@@ -175,7 +190,7 @@ func (v View) Startable(l Launch) error {
 	}
 	if len(down) > 0 {
 		no := &api.Refusal{Kind: api.NotReady, Reason: reasons.MemberUnhealthy, Member: down[0],
-			Message: strings.Join(down, " ") + " does not answer; a run begins only when all members do",
+			Message: few(down) + " does not answer; a run begins only when all members do",
 			Remedy:  "bring it back, or remove it from the cluster"}
 		switch {
 		case l.Back:
@@ -190,8 +205,9 @@ func (v View) Startable(l Launch) error {
 	if l.AllowOutage || v.Alone() {
 		return nil
 	}
+	safe := safeToStop(members)
 	for _, m := range members {
-		err := cluster.SafeToStop(members, m.ID)
+		err := safe(m)
 		var risk *cluster.QuorumError
 		switch {
 		case !errors.As(err, &risk) || !m.Healthy:
@@ -276,7 +292,7 @@ func (v View) Forgettable(forget []string) error {
 				Remedy:  "retry without forgetting it"}
 		case !found && !slices.Contains(v.Plan.Members, id):
 			return &api.Refusal{Kind: api.Invalid, Reason: reasons.NoSuchMember, Member: id,
-				Message: "there is no member " + id, Remedy: "the members are: " + names(v.Members)}
+				Message: "there is no member " + id, Remedy: "the members are: " + few(names(v.Members))}
 		}
 	}
 	return nil

@@ -68,15 +68,16 @@ func (v View) StatusMember(m cluster.Member) api.StatusMember {
 		ID: id, URL: m.Addr, Role: roleOf(m, len(v.Members)), Healthy: m.Healthy,
 		Version: rep.Version, Program: rep.Program, Boot: rep.Boot, State: string(tracking.Pending),
 		Previous: Some(rep.Previous), Revoked: rep.Revoked, Holds: v.Holds(rep), Expected: v.Drift(id),
-		OnTrial: v.onTrial(id) && r.Turn(id) == nil, Behind: rep.Presence.Behind,
+		OnTrial: v.onTrial(id) && r.Turn(id) == nil, Behind: rep.Presence.Behind, Zone: rep.Zone,
 	}
 	if v.Fleet && s.Role == "voter" {
 		s.Role = "member"
 	}
 	if id == v.Self {
 		s.Version, s.Program, s.Boot = v.Local.Version, v.Local.Program, v.Boot
+		s.Zone = v.Local.Zone
 	}
-	w := r.Waiting
+	w := cmp.Or(v.waitOf(id), r.Waiting)
 	if w != nil && !m.Healthy && slices.Contains(w.Because, id) {
 		s.Ill = someTime(w.Since)
 	}
@@ -91,6 +92,9 @@ func (v View) StatusMember(m cluster.Member) api.StatusMember {
 		}
 	case r.Status == tracking.Failed && r.FailedMember == id:
 		s.State, s.Reason, s.Message = string(tracking.TurnFailed), Some(r.Reason), Some(r.LastState)
+	case v.failure(id) != nil:
+		f := v.failure(id)
+		s.State, s.Reason, s.Message = string(tracking.TurnFailed), Some(f.Reason), Some(f.Text)
 	case last != nil:
 		s.State, s.Attempt, s.Reason, s.Message = string(last.State), last.Attempt, Some(last.Reason), Some(last.Text)
 		s.Took, s.Away, s.NewBoot = last.Took.Seconds(), last.Away.Seconds(), true
@@ -130,7 +134,7 @@ func (v View) atTarget(id, program string) bool {
 
 // Waiting is what the run waits for, until the first of the limits that hold for it.
 func (v View) Waiting() *tracking.Waiting {
-	w := cmp.Or(v.halted(), v.Run.Waiting)
+	w := cmp.Or(v.halted(), v.Run.WaitsFor())
 	if w == nil {
 		return nil
 	}

@@ -2,6 +2,7 @@ package decide
 
 import (
 	"fmt"
+	"maps"
 	"time"
 
 	"github.com/leaderlast/leaderlast/tracking"
@@ -14,6 +15,8 @@ import (
 // The zero value is ready. Timers are not safe for concurrent use.
 type Timers struct {
 	spent, steady, questions, stands, waits, back stopwatches // see the fields of Local
+
+	led stopwatches // has one entry
 
 	lastRead    time.Time // of the record
 	interrupted bool      // a step has failed since
@@ -29,6 +32,7 @@ func (t *Timers) Observe(now time.Time, v *View) {
 		outage := now.Sub(t.lastRead)
 		t.spent.skip(outage)
 		t.waits.skip(outage)
+		t.led.skip(outage)
 		if v.Fleet { // it passes members over by these
 			t.stands.skip(outage)
 		}
@@ -40,6 +44,7 @@ func (t *Timers) Observe(now time.Time, v *View) {
 	l := &v.Local
 	l.Spent, l.Steady, l.Back = t.spent.read(now), t.steady.read(now), t.back.read(now)
 	l.Questions, l.Stands, l.Waits = t.questions.read(now), t.stands.read(now), t.waits.read(now)
+	l.Led = t.led.read(now)[""]
 }
 
 func (t *Timers) observeTurns(now time.Time, v *View) {
@@ -78,8 +83,10 @@ func (t *Timers) observeWaits(now time.Time, v *View) {
 	}
 	if !v.Leads() || v.Run.Status != tracking.Working || v.Run.Fleet.Halted != "" || v.Run.Wish == tracking.Pause {
 		clear(t.waits)
+		clear(t.led)
 		return
 	}
+	t.led.track(now, "", v.Run.ID)
 	if w := v.Run.Waiting; w != nil {
 		t.waits.track(now, "", fmt.Sprint(v.Run.ID, w.Gate, w.Since.UnixNano()))
 	} else {
@@ -92,6 +99,7 @@ func (t *Timers) observeWaits(now time.Time, v *View) {
 			delete(t.waits, id)
 		}
 	}
+	maps.DeleteFunc(t.waits, func(id string, _ stopwatch) bool { _, member := v.MemberOf(id); return !member && id != "" })
 }
 
 // stopwatches know, by member, since when a value has been the same.

@@ -29,7 +29,8 @@ type Trial struct {
 // has no turn in a run that works, or was removed from the cluster.
 func (v View) LostTurn() bool {
 	_, member := v.MemberOf(v.Self)
-	return v.Run.Status != tracking.Working || v.Run.Turn(v.Self) == nil || !member && len(v.Members) > 0
+	t := v.Run.Turn(v.Self)
+	return v.Run.Status != tracking.Working || t == nil || t.State == tracking.TurnFailed && v.InWaves() || !member && len(v.Members) > 0
 }
 
 // Verdict is the step that ends the trial, if it is over; nothing otherwise.
@@ -112,11 +113,14 @@ func (v View) onTrial(member string) bool {
 // stillOnTrial names who is on trial when the run ends, as sentences that each begin with
 // ". "; "" if nobody is. Of a member that has not come back from its restart nobody knows.
 func (v View) stillOnTrial() (text string) {
+	members := 0
 	say := func(member, is string) {
-		text += fmt.Sprintf(". At the end of the run %s %s on trial, which it finishes by itself", member, is)
+		if members++; members <= maxTrialsNamed {
+			text += fmt.Sprintf(". At the end of the run %s %s on trial, which it finishes by itself", member, is)
+		}
 	}
 	for _, m := range v.Members {
-		if id := string(m.ID); v.Run.Turn(id) == nil && v.onTrial(id) {
+		if id := string(m.ID); v.onTrial(id) && v.Run.Turn(id) == nil {
 			say(id, "is still")
 		}
 	}
@@ -130,5 +134,10 @@ func (v View) stillOnTrial() (text string) {
 			say(t.Member, "may be")
 		}
 	}
+	if members > maxTrialsNamed {
+		text += fmt.Sprintf(". So may %d more", members-maxTrialsNamed)
+	}
 	return text
 }
+
+const maxTrialsNamed = 3

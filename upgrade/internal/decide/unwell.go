@@ -13,7 +13,7 @@ import (
 // ago.
 func (v View) unwell() Step {
 	// Words that change with each try are not worth a write.
-	if w := v.Run.Waiting; w != nil && w.Reason == reasons.ServerNotReady && w.Member == v.Self {
+	if w := v.waitOf(v.Self); w != nil && w.Reason == reasons.ServerNotReady {
 		return Step{Wait: time.Second}
 	}
 	return v.waiting(&tracking.Waiting{

@@ -9,6 +9,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 )
 
@@ -16,11 +17,11 @@ import (
 func Script(version string) string {
 	return fmt.Sprintf(`#!/bin/sh
 if [ -n "$LEADERLAST_PROBE" ]; then
-	echo '{"nonce":"'"${LEADERLAST_PROBE#*:}"'","product":"kvd","version":"%s","os":"%s","arch":"%s","reads":[1],"writes":1}' >&3
+	echo '{"nonce":"'"${LEADERLAST_PROBE#*:}"'","product":"kvd","version":"%s","os":"%s","arch":"%s","reads":[1],"writes":1,"features":"waves"}' >&3
 	exit 0
 fi
-echo %s
-`, version, guard.Goos, guard.Goarch, version)
+echo %s # %s
+`, version, guard.Goos, guard.Goarch, version, decide.WavesMark)
 }
 
 // Packed is an archive of version, unsigned.

@@ -96,6 +96,7 @@ func (m *Member) Join(ctx context.Context) (end func()) {
 	all.Go(func() {
 		if m.enter(running, beating) {
 			all.Go(func() { m.sendNudges(running) })
+			all.Go(func() { m.attend(running) })
 			all.Go(func() { m.keepArchives(running) })
 			m.listen(running)
 		}

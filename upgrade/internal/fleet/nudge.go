@@ -91,6 +91,11 @@ func concerned(old, next tracking.Run) (keys []string) {
 			keys = append(keys, lookKey(t.To))
 		}
 	}
+	for _, id := range next.Wave.Next {
+		if !slices.Contains(old.Wave.Next, id) {
+			keys = append(keys, lookKey(id))
+		}
+	}
 	return keys
 }
 
@@ -132,5 +137,24 @@ func (m *Member) listen(ctx context.Context) {
 			continue
 		}
 		position = now
+	}
+}
+
+// attendInterval is the time between two looks of a member whose turn is announced.
+const attendInterval = time.Second
+
+// attend reads this member's key for nudges while its turn is announced, until ctx is done. In a large fleet
+// the next heartbeat, which would tell of its grant, may be most of a minute away.
+func (m *Member) attend(ctx context.Context) {
+	var seen *tracking.Revision
+	for wait.For(ctx, attendInterval) == nil {
+		if !m.lastView().ComesNext() {
+			seen = nil
+			continue
+		}
+		if _, rev, err := m.backend.Record().Load(ctx, lookKey(m.id)); err == nil && (seen == nil || *seen != rev) {
+			seen = &rev
+			m.Look()
+		}
 	}
 }

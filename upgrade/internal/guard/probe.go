@@ -32,14 +32,14 @@ const (
 const probeEnv = "LEADERLAST_PROBE"
 
 // AnswerProbe says who this program is and ends the process, if it was started to be
-// asked that.
-func AnswerProbe(id Identity) {
+// asked that. features are those of package decide.
+func AnswerProbe(id Identity, features ...string) {
 	if question := startup.Getenv(probeEnv); question != "" {
-		os.Exit(answer(id, question))
+		os.Exit(answer(id, question, features...))
 	}
 }
 
-func answer(id Identity, question string) int {
+func answer(id Identity, question string, features ...string) int {
 	fd, nonce, ok := strings.Cut(question, ":")
 	n, err := strconv.Atoi(fd)
 	if !ok || err != nil || n < 3 {
@@ -51,7 +51,7 @@ func answer(id Identity, question string) int {
 	}
 	err = json.NewEncoder(out).Encode(api.Answer{
 		Nonce: nonce, Product: id.Product, Version: id.Version, Variant: id.Variant,
-		OS: Goos, Arch: Goarch, Reads: []int{tracking.Format}, Writes: tracking.Format,
+		OS: Goos, Arch: Goarch, Reads: []int{tracking.Format}, Writes: tracking.Format, Features: strings.Join(features, " "),
 	})
 	if errors.Join(err, out.Close()) != nil {
 		return 2

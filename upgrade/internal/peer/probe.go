@@ -116,7 +116,7 @@ func (o *Others) Versions(ctx context.Context, v decide.View) map[string]api.Pee
 		if r.Boot != a.Boot {
 			r.Keeps = nil // an earlier process reported that, perhaps on a machine that was replaced
 		}
-		r.Boot, r.Version, r.Program, r.Platform = a.Boot, a.Version, a.Program, a.Platform
+		r.Boot, r.Version, r.Program, r.Platform, r.Zone = a.Boot, a.Version, a.Program, a.Platform, a.Zone
 		r.Previous, r.Revoked, r.Features, r.FeaturesOf = a.Previous, a.Revoked, a.Features, a.Boot
 		v.Reports[a.Member], answers[a.Member] = r, a
 	}

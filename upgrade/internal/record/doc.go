@@ -3,6 +3,7 @@
 // except for a trial that has outlived its run. So a cluster may still have members without this library.
 //
 //	update.go   Update, the one compare-and-swap loop of requests; the log lines of the transcript
+//	contention.go  many turns on one value: reading again, and backing off
 //	reader.go   the loop's cache of the record
 //	await.go    waiting for a change, and polling in a large cluster
 //	members.go  the list of members, with those that a run excludes

@@ -14,10 +14,7 @@ import (
 
 // FreezePlan writes the plan of the run of v: the rules of its start, and today's members.
 func (r *Record) FreezePlan(ctx context.Context, v decide.View) error {
-	p := tracking.Plan{Run: v.Run.ID, ID: v.Run.Plan, Rules: v.Run.Rules, Forgotten: v.Run.Forgotten}
-	for _, m := range v.Members {
-		p.Members = append(p.Members, string(m.ID))
-	}
+	p := tracking.Plan{Run: v.Run.ID, ID: v.Run.Plan, Rules: v.Run.Rules, Forgotten: v.Run.Forgotten, Members: v.PlanMembers()}
 	data, rev, err := r.c.Store.Load(ctx, tracking.KeyPlan)
 	if err != nil {
 		return fmt.Errorf("upgrade: read the plan: %w", err)

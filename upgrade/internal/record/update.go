@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -52,7 +53,7 @@ func (r *Record) Apply(ctx context.Context, v decide.View, s decide.Step) error 
 }
 
 // Swap replaces the run of v by next, and logs the new lines of its transcript. The error wraps
-// tracking.ErrConflict if somebody else has written first.
+// tracking.ErrConflict if somebody else has written first; in a wave it returns that after a backoff.
 func (r *Record) Swap(ctx context.Context, v decide.View, next tracking.Run) error {
 	old := v.Run
 	if next.ID != old.ID { // the last chance to keep its result
@@ -68,7 +69,11 @@ func (r *Record) Swap(ctx context.Context, v decide.View, next tracking.Run) err
 	if err != nil {
 		return err
 	}
+	began := time.Now()
 	rev, err := r.c.Store.Swap(ctx, tracking.KeyRun, v.Rev, data)
+	if errors.Is(err, tracking.ErrConflict) {
+		yield(ctx, v, time.Since(began))
+	}
 	if err != nil {
 		return fmt.Errorf("upgrade: write the run: %w", err)
 	}
@@ -93,7 +98,7 @@ func (r *Record) Written() (tracking.Run, tracking.Revision) {
 
 // logChange logs what next adds to old. These messages are stable: see docs/monitoring.md.
 func (r *Record) logChange(old, next tracking.Run) {
-	if w, was := next.Waiting, old.Waiting; w != nil && w.Reason != reasons.Soaking &&
+	if w, was := next.WaitsFor(), old.WaitsFor(); w != nil && w.Reason != reasons.Soaking &&
 		(was == nil || was.Reason != w.Reason || was.Message != w.Message) {
 		r.c.Log.Warn("gate.waiting",
 			"run", next.ID, "gate", w.Gate, "reason", w.Reason, "member", w.Member, "text", w.Message)
@@ -104,7 +109,7 @@ func (r *Record) logChange(old, next tracking.Run) {
 		}
 		log := r.c.Log.Info
 		switch l.Type {
-		case "run.failed", "fleet.halted", "member.failed", decide.LinePutBack:
+		case "run.failed", "fleet.halted", "member.failed", "member.tolerated", decide.LinePutBack:
 			log = r.c.Log.Error
 		}
 		log(l.Type, "run", next.ID, "seq", l.Seq, "member", l.Member, "text", l.Text)

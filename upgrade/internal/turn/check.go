@@ -5,6 +5,8 @@ import (
 	"errors"
 	"io"
 	"os"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -98,19 +100,19 @@ func (c *Checker) ForRun(ctx context.Context, run string, rel archive.Verified, 
 	if !rel.IsZero() {
 		result.Target = string(c.Trust.ProgramIn(rel.Release()).Digest)
 	}
-	probed := make(chan string, 1) // a check that is overdue goes on in the background
+	probed := make(chan api.Answer, 1) // a check that is overdue goes on in the background
 	if result.Target != "" {
 		m.Probe = func(ctx context.Context) error {
-			version, err := c.probe(ctx, rel)
-			probed <- version
+			answer, err := c.probe(ctx, rel)
+			probed <- answer
 			return err
 		}
 	}
 	checks := c.run(ctx, m)
 	select {
-	case version := <-probed:
-		if rel.Release().Manifest.Version == "" {
-			result.Version = version
+	case answer := <-probed:
+		if result.Waves = knowsWaves(answer); rel.Release().Manifest.Version == "" {
+			result.Version = answer.Version
 		}
 	default:
 	}
@@ -142,36 +144,47 @@ func onlyCheck(no *api.Refusal) string {
 	return no.Checks[0].ID
 }
 
-// probe starts the binary of rel once, and returns the version that it reports. It starts a copy
+// knowsWaves reports whether the program that has given the answer can have its turn beside others.
+func knowsWaves(a api.Answer) bool {
+	return slices.Contains(strings.Fields(a.Features), decide.FeatureWaves)
+}
+
+// StagedLacksWaves reports whether the program of the run r is known not to have FeatureWaves. It is not started.
+func (c *Checker) StagedLacksWaves(ctx context.Context, r tracking.Run) bool {
+	rel, err := c.Staging.Release(ctx, r)
+	return err == nil && lacksMark(ctx, rel, c.Trust.ProgramIn(rel.Release()).Name, decide.WavesMark)
+}
+
+// probe starts the binary of rel once, and returns its answer. It starts a copy
 // beside the running binary, since the store may be on a file system that executes nothing.
-func (c *Checker) probe(ctx context.Context, rel archive.Verified) (version string, err error) {
+func (c *Checker) probe(ctx context.Context, rel archive.Verified) (a api.Answer, err error) {
 	r, product := rel.Release(), c.Started.Identity.Product
 	file := c.Trust.ProgramIn(r)
 	src, _, err := rel.Open(ctx, file.Name)
 	if err != nil {
-		return "", err
+		return a, err
 	}
 	defer src.Close()
 	path := program.ProbePath(c.Started.Program)
 	if err := program.RemoveOwn(path); err != nil {
-		return "", err
+		return a, err
 	}
 	dst, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o700)
 	if err != nil {
-		return "", err
+		return a, err
 	}
 	defer os.Remove(path)
 	_, err = io.Copy(dst, sched.Yielding(src))
 	if err := errors.Join(err, dst.Close()); err != nil {
-		return "", err
+		return a, err
 	}
 	swap.AwaitForks()
-	a, err := guard.AskAsServer(ctx, c.Started.Start, path, c.c.ProbeTimeout)
+	a, err = guard.AskAsServer(ctx, c.Started.Start, path, c.c.ProbeTimeout)
 	if err != nil {
-		return "", err
+		return a, err
 	}
 	if err := guard.Fits(a, product, r.Manifest.Version, file.Platform.Variant); err != nil {
-		return a.Version, &precheck.OtherProgram{Err: err, Says: a, Product: product, Version: r.Manifest.Version}
+		return a, &precheck.OtherProgram{Err: err, Says: a, Product: product, Version: r.Manifest.Version}
 	}
-	return a.Version, nil
+	return a, nil
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"sync/atomic"
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/reasons"
@@ -50,7 +51,7 @@ func (c *Checker) rollback(ctx context.Context, v decide.View, r tracking.Run, s
 			c.Log.Warn("cannot make the rollback target the previous binary", "version", to, "error", err)
 		}
 	}
-	result := tracking.Checked{Run: r.ID, Target: v.Local.Program}
+	result := tracking.Checked{Run: r.ID, Target: v.Local.Program, Waves: true}
 	var no *api.Refusal
 	switch target, why := rollbackTarget(c.journal(), r, running, v.Local.Version); {
 	case target != nil:
@@ -60,7 +61,7 @@ func (c *Checker) rollback(ctx context.Context, v decide.View, r tracking.Run, s
 				"version", target.OldVersion, "key", keys, "by", r.By)
 		}
 		if no = c.checkTarget(ctx, v, *target, r.Rules.RestoreData); no == nil {
-			no = c.checkMachine(ctx, *target, skip, r.Rules.RestoreData)
+			result.Waves, no = c.checkMachine(ctx, *target, skip, r.Rules.RestoreData)
 		}
 	case why != "":
 		no = c.refuse(reasons.NoPrevious, why, decide.ByHandOrForward(c.Self, to))
@@ -135,7 +136,9 @@ func (c *Checker) checkTarget(ctx context.Context, v decide.View, target journal
 }
 
 // checkMachine runs the checks of package precheck for a rollback to target, and probes that binary.
-func (c *Checker) checkMachine(ctx context.Context, target journal.RollbackTarget, skip []string, restore bool) *api.Refusal {
+// waves says that it knows them.
+func (c *Checker) checkMachine(ctx context.Context, target journal.RollbackTarget, skip []string,
+	restore bool) (waves bool, no *api.Refusal) {
 	m := c.machine(skip)
 	m.Back = target.Old
 	if c.Data != nil {
@@ -144,14 +147,15 @@ func (c *Checker) checkMachine(ctx context.Context, target journal.RollbackTarge
 	if restore { // if it has failed here before, that may have been because of the data
 		m.Failed = nil
 	}
+	var knows atomic.Bool // a check that is overdue goes on in the background
 	m.Probe = func(ctx context.Context) error {
 		a, err := guard.AskAsServer(ctx, c.Started.Start, c.Started.Program.PreviousPath(), c.c.ProbeTimeout)
 		if err != nil {
 			return err
 		}
+		knows.Store(knowsWaves(a))
 		return guard.Returns(a, c.Started.Identity.Product, target.OldVersion)
 	}
-	var no *api.Refusal
 	errors.As(precheck.Refuse(c.run(ctx, m)), &no)
-	return no
+	return knows.Load(), no
 }

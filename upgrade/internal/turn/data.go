@@ -192,11 +192,16 @@ func (d *Data) mayRestore(v decide.View, to string, overlaps bool) *api.Refusal 
 
 // hasEarlierLibrary reports whether the binary name in rel has an earlier version of the library.
 func hasEarlierLibrary(ctx context.Context, rel archive.Verified, name string) bool {
+	return lacksMark(ctx, rel, name, datafiles.Mark)
+}
+
+// lacksMark reports whether the file name of rel is known not to have mark in it.
+func lacksMark(ctx context.Context, rel archive.Verified, name, mark string) bool {
 	f, _, err := rel.Open(ctx, name)
 	if err != nil {
 		return false // another check says so
 	}
 	defer f.Close()
-	known, err := scan.Contains(f, datafiles.Mark)
+	known, err := scan.Contains(f, mark)
 	return err == nil && !known
 }

@@ -93,10 +93,16 @@ func (t *Turn) Ask(ctx context.Context, v decide.View) error {
 			return err
 		}
 	}
+	if v.InWaves() { // others have swapped the run meanwhile
+		var err error
+		if v, err = t.Record.Reread(ctx, v); err != nil {
+			return err
+		}
+	}
 	nonce, sentAt := guard.NewID(8), time.Now()
 	r := v.Draft()
 	own := r.Turn(t.Self)
-	own.Asked, own.Answer = nonce, ""
+	own.Asked, own.Answer, own.Waiting = nonce, "", nil
 	if rules := t.journal().Guard; rules != nil {
 		own.Confirm = rules.Confirm
 	}
@@ -130,10 +136,12 @@ func (t *Turn) drain(ctx context.Context, v decide.View) (ok bool, err error) {
 		return false, t.fail(ctx, v, reasons.DrainFailed, "could not let its clients finish: "+err.Error())
 	}
 	text := "clients did not finish, tries again: " + err.Error()
-	return false, t.Apply(ctx, v, v.TurnStep(t.Self, tracking.Prepared, text, func(own *tracking.Turn) {
-		own.Attempt++
-		own.Asked, own.Answer = "", ""
-	}))
+	return false, t.applyAfterWork(ctx, v, func(v decide.View) decide.Step {
+		return v.TurnStep(t.Self, tracking.Prepared, text, func(own *tracking.Turn) {
+			own.Attempt++
+			own.Asked, own.Answer = "", ""
+		})
+	})
 }
 
 // Undrain lets clients in again, and withdraws the request for the restart.

@@ -19,6 +19,7 @@ import (
 // Parts are the lower parts of the engine, on which Checker, Trial and Turn are built.
 type Parts struct {
 	Self    string // ID of this member
+	Zone    string // of this member
 	Started *guard.Started
 	Cluster cluster.Membership
 	Log     Logger

@@ -35,7 +35,7 @@ func (t *Turn) Hold(ctx context.Context, v decide.View) error {
 	case t.Staging.Reject(ctx, v, *why): // the failed check ends a run that works
 		t.c.Checker.SetResult(tracking.Checked{Run: v.Run.ID, Reason: why.Reason, Text: why.Text})
 	default:
-		t.c.Checker.SetResult(tracking.Checked{Run: v.Run.ID, Target: v.Local.Program})
+		t.c.Checker.SetResult(tracking.Checked{Run: v.Run.ID, Target: v.Local.Program, Waves: true})
 	}
 	return nil
 }
@@ -116,14 +116,16 @@ func (t *Turn) Prepare(ctx context.Context, v decide.View) error {
 	case err != nil:
 		return t.fail(ctx, v, reasons.PrepareFailed, "could not prepare the new program: "+err.Error())
 	}
-	s := v.TurnStep(t.Self, tracking.Prepared, fmt.Sprintf("prepared %s -> %s", v.Local.Version, v.TargetVersion(t.Self)), nil)
 	if unready != nil {
 		notes = append(notes, fmt.Sprintf("was not ready before: %v; the new program need not be, either", unready))
 	}
-	for _, note := range notes {
-		s.Run.Add(v.Now, t.Self, "member.note", note)
-	}
-	return t.Apply(ctx, v, s)
+	return t.applyAfterWork(ctx, v, func(v decide.View) decide.Step {
+		s := v.TurnStep(t.Self, tracking.Prepared, fmt.Sprintf("prepared %s -> %s", v.Local.Version, v.TargetVersion(t.Self)), nil)
+		for _, note := range notes {
+			s.Run.Add(v.Now, t.Self, "member.note", note)
+		}
+		return s
+	})
 }
 
 // prepareFiles prepares the binary and the copies of the data, and returns notes for the transcript.

@@ -3,6 +3,7 @@ package turn
 import (
 	"cmp"
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -49,7 +50,7 @@ func New(p Parts, c Config) *Turn { return &Turn{Parts: p, c: c} }
 func (t *Turn) Observe(v *decide.View) {
 	l, r, j := &v.Local, v.Run, t.journal()
 	own, running := r.Turn(t.Self), archive.Digest(l.Program)
-	l.Version, l.Addr = t.Started.Identity.Version, v.Addr(t.Self)
+	l.Version, l.Addr, l.Zone = t.Started.Identity.Version, v.Addr(t.Self), t.Zone
 	l.OnTrial, l.Stuck = t.Started.OnTrial(), cmp.Or(t.Started.Stuck, t.Started.Trial.Sticks())
 	l.SawEnd = j.HasEnded(r.ID)
 	if target := j.Target(); target != nil {
@@ -79,9 +80,24 @@ func (t *Turn) Apply(ctx context.Context, v decide.View, s decide.Step) error {
 	return t.Record.Apply(ctx, v, s)
 }
 
-// fail ends the turn of this member, and with it the run.
+// applyAfterWork writes the step of this member's turn that follows on work which began at v. Swaps of others
+// meanwhile do not undo that work: as long as the turn is unchanged, step is applied to the run as it is now.
+func (t *Turn) applyAfterWork(ctx context.Context, v decide.View, step func(decide.View) decide.Step) (err error) {
+	for stale := v.InWaves(); ; stale = true {
+		if stale {
+			if v, err = t.Record.Reread(ctx, v); err != nil {
+				return err
+			}
+		}
+		if err = t.Apply(ctx, v, step(v)); !errors.Is(err, tracking.ErrConflict) {
+			return err
+		}
+	}
+}
+
+// fail ends the turn of this member.
 func (t *Turn) fail(ctx context.Context, v decide.View, reason, text string) error {
-	return t.Apply(ctx, v, v.FailTurn(*v.Run.Turn(t.Self), reason, text))
+	return t.applyAfterWork(ctx, v, func(v decide.View) decide.Step { return v.FailTurn(*v.Run.Turn(t.Self), reason, text) })
 }
 
 // LogInterrupted logs that the server shuts down in the middle of its turn, if it does. The other

@@ -1,0 +1,45 @@
+package decide
+
+import "github.com/leaderlast/leaderlast/tracking"
+
+// waitOf returns what the run waits for because of member; nil if nothing.
+func (v View) waitOf(member string) *tracking.Waiting {
+	if w := v.Run.Waiting; w != nil && w.Member == member {
+		return w
+	}
+	if t := v.Run.Turn(member); t != nil {
+		return t.Waiting
+	}
+	return nil
+}
+
+// waiting writes down why nothing moves, once per reason. Of several turns each has its own: in the one place
+// of the run they would overwrite each other's without end, and a member would miss its refusal.
+func (v View) waiting(w *tracking.Waiting) Step {
+	r, old := v.Draft(), v.Run.Waiting
+	t := r.Turn(w.Member)
+	inTurn := t != nil && len(r.Turns) > 1
+	if inTurn || t != nil && old == nil {
+		old = v.waitOf(w.Member)
+	}
+	if old != nil && old.Gate == w.Gate && old.Reason == w.Reason && old.Member == w.Member && old.Message == w.Message &&
+		(w.Until.IsZero() || !old.Until.IsZero()) {
+		return Step{Wait: v.look()}
+	}
+	w.Since = v.Now
+	if t != nil && w.Until.IsZero() {
+		w.Until, w.Owner = v.Now.Add(t.Budget-v.Local.Spent[w.Member]), "the run's limit for "+w.Member
+	}
+	if old != nil && old.Gate == w.Gate && (old.Reason == w.Reason || w.Gate == "A") {
+		w.Since = old.Since
+	}
+	switch {
+	case inTurn:
+		t.Waiting = w
+	case t != nil:
+		t.Waiting, r.Waiting = nil, w
+	default:
+		r.Waiting = w
+	}
+	return commit(r)
+}

@@ -1,0 +1,50 @@
+package upgrade
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
+)
+
+// checkRollout returns what is wrong with the settings of c for waves.
+func (c Config) checkRollout() error {
+	var wrong []error
+	if no := new(Refusal); errors.As(rollout.Validate(c.Rollout), &no) {
+		wrong = append(wrong, fmt.Errorf("upgrade: Config.Rollout: %s", no.Message))
+	}
+	if !regexp.MustCompile(`^[\w./:-]{0,63}$`).MatchString(c.Zone) {
+		wrong = append(wrong, fmt.Errorf("upgrade: Config.Zone is %.80q; it may have at most 63 letters, digits and ._-/: characters", c.Zone))
+	}
+	return errors.Join(wrong...)
+}
+
+// planWaves says how a run with rules would go through the steps busy. opt says what it would install.
+func (o *Orchestrator) planWaves(ctx context.Context, v decide.View, rules tracking.Rules, opt CheckOptions, p PlanReport,
+	busy []PlanStep) *api.Waves {
+	var due []string
+	for _, s := range busy {
+		if !slices.Contains(opt.Forget, s.Member) {
+			due = append(due, s.Member)
+		}
+	}
+	v, rules.AllowOutage = v.Without(opt.Forget), opt.AllowOutage
+	serial, unknown := "", false
+	if rules.Rollout.Waves != "" && !v.Alone() {
+		serial, unknown = v.RunsWithoutWaves(), opt.Head != nil
+		if serial == "" && !unknown && o.checker.StagedLacksWaves(ctx, v.Run) {
+			serial = p.To + " does not know waves"
+		}
+	}
+	w := v.PlanWaves(rules, due, serial)
+	if w != nil && w.AtOnce > 1 && unknown {
+		w.Notes = append(w.Notes, "one member at a time if "+p.To+" does not know waves; that shows once it is staged")
+	}
+	return w
+}
