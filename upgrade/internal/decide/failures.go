@@ -100,9 +100,16 @@ func (v View) engaged() map[string]bool {
 
 // doomed reports whether a failure is going to end the run, once the turns in flight have ended.
 func (v View) doomed() bool {
-	return slices.ContainsFunc(v.Run.Turns, func(t tracking.Turn) bool {
-		return t.State == tracking.TurnFailed && v.failure(t.Member) == nil && !v.tolerates(t, t.Reason)
-	})
+	failures := len(v.wave().Failed)
+	for _, t := range v.Run.Turns {
+		if t.State != tracking.TurnFailed || v.failure(t.Member) != nil {
+			continue
+		}
+		if failures++; failures > v.rollout().MaxFailures || !v.tolerates(t, t.Reason) {
+			return true
+		}
+	}
+	return false
 }
 
 // otherFailures adds the failed turns of r, but for that of member, to its failures. It returns the end of a

@@ -48,10 +48,18 @@ func restarts(t tracking.Turn) bool {
 	return t.State == tracking.Restarting || t.State == tracking.Rejoining
 }
 
-// inTheWay returns the turns beside that of member that count at a gate.
+// inTheWay returns the turns beside that of member that count at a gate. Of two that are about to restart the
+// earlier one goes first: a member that was refused has let its clients in, and lets its next permission lapse. If
+// the other were permitted in that gap, they would take turns at it for ever.
 func (v View) inTheWay(gate, member string) (turns []tracking.Turn) {
+	earlier := true
 	for _, t := range v.Run.Turns {
-		if t.Member != member && (gate != "B" || restarts(t)) {
+		if t.Member == member {
+			earlier = false
+			continue
+		}
+		first := earlier && t.State == tracking.Prepared && (t.Waiting == nil || t.Waiting.Gate == "B") && !v.isLeader(t.Member)
+		if gate != "B" || restarts(t) || first {
 			turns = append(turns, t)
 		}
 	}
@@ -60,26 +68,11 @@ func (v View) inTheWay(gate, member string) (turns []tracking.Turn) {
 
 // downBeside counts the members beside member that are down at a gate, and names the first of them.
 func (v View) downBeside(gate, member string) (n int, named []string) {
-	o, exempt := v.outage(), map[string]bool{member: true}
-	for _, t := range v.Run.Turns {
-		if gate == "B" && !v.Fleet && v.asks(t) { // two that have drained would keep each other from restarting
-			exempt[t.Member] = true
-		}
+	o := v.outage()
+	if n = len(o.order); o.down[member] {
+		n--
 	}
-	n = len(o.order)
-	for id := range exempt {
-		if o.down[id] {
-			n--
-		}
-	}
-	for _, id := range o.order {
-		if len(named) == maxNamed {
-			break
-		}
-		if !exempt[id] {
-			named = append(named, id)
-		}
-	}
+	named = slices.DeleteFunc(slices.Clone(o.order[:min(len(o.order), maxNamed+1)]), func(id string) bool { return id == member })
 	for _, t := range v.inTheWay(gate, member) {
 		if !o.down[t.Member] {
 			n, named = n+1, append(named, t.Member)
@@ -145,12 +138,15 @@ func (v View) besideOthers(gate, member string) *tracking.Waiting {
 	}
 }
 
-// rival returns a member that restarts and holds a quorum, if member holds one too; "" otherwise. They were granted
+// rival returns a member that restarts first and holds a quorum, if member holds one too; "" otherwise. They were granted
 // their turns without a vote, and have been promoted since. The member looks at this itself, too: a leader of an
 // earlier version would permit both restarts.
 func (v View) rival(member string) string {
-	for _, t := range v.Run.Turns {
-		if t.Member != member && restarts(t) && v.holdsQuorum(t.Member) && v.holdsQuorum(member) {
+	if !v.holdsQuorum(member) {
+		return ""
+	}
+	for _, t := range v.inTheWay("B", member) {
+		if v.holdsQuorum(t.Member) {
 			return t.Member
 		}
 	}
