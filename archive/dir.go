@@ -18,7 +18,7 @@ import (
 
 // A Dir is a Store in a directory. Several processes may use one directory.
 //
-//	sha256/ab/ab12…   a blob, its name the digits of its digest, mode 0600
+//	sha256/ab/ab12…   a blob, its name the digits of its digest, mode 0600; 0700 once an upgrade has probed it
 //	tmp/put-…         a blob that is being written
 //
 // Blobs get their name by a rename once they are complete and flushed. So a crash leaves

@@ -149,7 +149,7 @@ func TestKilled(t *testing.T) {
 		}},
 		{"about to probe", true, "1.0.0", func(h *hosted) {
 			h.upload("system/upgrade/stage", release).ok(h.t, http.StatusCreated)
-			h.tamper("write:signal=KILL", h.beside(".kvd.probe"))
+			h.tamper("?link,linkat:signal=KILL", h.beside(".kvd.probe"))
 			go h.try(h.t.Context(), http.MethodPost, "system/upgrade/run", nil)
 			h.gone()
 		}},

@@ -41,6 +41,7 @@ type Set struct {
 
 	mu        sync.Mutex
 	lock      *host.ProgramLock // nil if it is not held
+	running   program.Stamp     // the running file, as it was at the start or after our own links to it
 	displaced program.Stamp     // the file at the path when the new binary was prepared
 	foreign   program.Stamp     // the last file at the path that was not the running one
 	differs   bool              // its content was not that of the running one either
@@ -51,7 +52,7 @@ func New(c Config) *Set {
 	return &Set{
 		started: c.Started, log: c.Log, replacer: serial{c.Replacer, c.Started.Files}, builtin: c.Builtin,
 		files:   &swap.Executable{Program: c.Started.Program, Companions: c.Companions, Copier: c.Copier},
-		scratch: make(chan struct{}, 1),
+		scratch: make(chan struct{}, 1), running: program.StampOf(program.Info(c.Started.Program)),
 	}
 }
 

@@ -38,8 +38,9 @@ func (s *Set) NoteDisplaced(ctx context.Context, target archive.Digest) (byHand 
 	file := program.StampOf(program.Info(now))
 	s.mu.Lock()
 	s.displaced = file
+	untouched := file == s.running
 	s.mu.Unlock()
-	if file == program.StampOf(program.Info(s.started.Program)) {
+	if untouched {
 		return false, nil
 	}
 	onDisk, err := now.Digest(ctx)
@@ -48,6 +49,24 @@ func (s *Set) NoteDisplaced(ctx context.Context, target archive.Digest) (byHand 
 	}
 	running, err := s.started.Program.Digest(ctx)
 	return onDisk != running && onDisk != target, err
+}
+
+// linking is called before the running file gets a second name, and done after it. A link moves the time of change as a
+// write does, and NoteDisplaced would read the whole file for that.
+func (s *Set) linking() (done func()) {
+	stamp := func() durable.Info {
+		info, _ := durable.OS{}.Lstat(s.started.Program.Path) // zero is no file's
+		return info
+	}
+	before := stamp()
+	return func() {
+		after := stamp()
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.running.Untouched(before) && s.running.File(after) {
+			s.running = program.StampOf(after)
+		}
+	}
 }
 
 // ChangedSincePrepare reports whether the file that NoteDisplaced has seen was replaced or removed.

@@ -3,6 +3,7 @@
 // the names of the files.
 //
 //	replace.go   prepare, install, restore and discard, through the Replacer
+//	probe.go     the new binary beside the running one, for its probe
 //	kept.go      which old binaries are kept, and when they are deleted
 //	byhand.go    noticing a binary that somebody has installed by hand
 //	binaries.go  the lock on the running file; leftovers of a crash

@@ -52,6 +52,7 @@ func (s *Set) KeepBoth(ctx context.Context, running archive.Digest) {
 		return
 	}
 	err := s.whileIdle(func() error {
+		defer s.linking()()
 		var previous, current error
 		switch target := j.Target(); {
 		case target == nil || target.New != running:
@@ -136,6 +137,9 @@ func (s *Set) recall(ctx context.Context, version string) error {
 		return nil // the previous binary is another build of that version
 	}
 	return s.whileIdle(func() error {
+		if was != nil && kept.Is(was.Old) && s.isPrevious(kept) { // only a name goes; a rollback reads the file
+			return swap.RecallVersion(s.files, ctx, kept)
+		}
 		digest, err := swap.DigestOfVersion(s.files, ctx, kept)
 		if err != nil {
 			return err
@@ -156,6 +160,13 @@ func (s *Set) recall(ctx context.Context, version string) error {
 		}
 		return swap.RecallVersion(s.files, ctx, kept)
 	})
+}
+
+// isPrevious reports whether what is kept as v is the previous binary by another name.
+func (s *Set) isPrevious(v program.Version) bool {
+	kept, keptErr := durable.OS{}.Lstat(program.VersionPath(s.started.Program, v))
+	previous, previousErr := durable.OS{}.Lstat(s.started.Program.PreviousPath())
+	return errors.Join(keptErr, previousErr) == nil && kept.Same(previous)
 }
 
 // adopt makes version the rollback target of a running binary that was installed by hand. Until

@@ -23,12 +23,14 @@ type Replacer interface {
 // Prepare puts the binary of rel beside the running one.
 func (s *Set) Prepare(ctx context.Context, rel archive.Verified) (swap.Prepared, error) {
 	defer s.Reserve()()
+	defer s.linking()()
 	return s.replacer.Prepare(ctx, rel)
 }
 
 // PrepareRollback is Prepare with the previous binary.
 func (s *Set) PrepareRollback(ctx context.Context) (swap.Prepared, error) {
 	defer s.Reserve()()
+	defer s.linking()()
 	return s.replacer.PrepareBack(ctx)
 }
 

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -65,6 +66,11 @@ func NewMachine(t *testing.T) *Machine {
 	return m
 }
 
+// Ballast may stand before a Script, to make it as large as a program. It begins with the texts that programs are scanned for.
+var Ballast = sync.OnceValue(func() string {
+	return "#!/bin/sh\n# LEADERLAST_PROBE json:\"args_sum\n#" + strings.Repeat(" ", 4<<20) + "\n"
+})
+
 // Installed is the version that starting the server would start.
 func (m *Machine) Installed() string {
 	m.T.Helper()
@@ -73,7 +79,7 @@ func (m *Machine) Installed() string {
 		m.T.Fatalf("there is no program at the path: %v", err)
 	}
 	for _, version := range []string{"1.0.0", "1.1.0", "1.2.0", "1.3.0"} {
-		if string(b) == Script(version) {
+		if strings.TrimPrefix(string(b), Ballast()) == Script(version) {
 			return version
 		}
 	}

@@ -20,7 +20,8 @@
 //	.NAME.data.json            where the data are, for put-back and the start  finalizing
 //
 // Commit and Discard are those of the Replacer. Finalizing is the operator's command commit. The new binary shares its
-// blocks with the archive store where the file system can.
+// blocks with the archive store where the file system can. The probe is a hard link to the store's file where both lie
+// on one mount and that file has no extended attributes, and else a copy.
 //
 // If somebody has made the directory .NAME.upgrade.d, the files from .NAME.probe on are in there, without that prefix.
 // That is for a server which cannot write beside its program, because a helper with more rights installs binaries.

@@ -103,6 +103,11 @@ func (s *swap) sameAs(ctx context.Context, path string, info durable.Info, file 
 	if info.Size != file.Size {
 		return false, nil
 	}
+	if program.StampOf(program.Info(s.program)).File(info) { // the running file, whose digest is taken once
+		if running, err := s.program.Digest(ctx); err == nil && running != file.Digest {
+			return false, nil
+		}
+	}
 	r, _, err := open(ctx, file.Name)
 	if err != nil {
 		return false, err

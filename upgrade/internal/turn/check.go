@@ -3,7 +3,6 @@ package turn
 import (
 	"context"
 	"errors"
-	"io"
 	"os"
 	"slices"
 	"strings"
@@ -11,15 +10,12 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
-	"github.com/leaderlast/leaderlast/internal/sched"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/precheck"
-	"github.com/leaderlast/leaderlast/upgrade/internal/program"
 	"github.com/leaderlast/leaderlast/upgrade/internal/staging"
-	"github.com/leaderlast/leaderlast/upgrade/internal/swap"
 )
 
 // A CheckConfig has the settings of a Checker: see upgrade.Config.
@@ -155,7 +151,7 @@ func (c *Checker) StagedLacksWaves(ctx context.Context, r tracking.Run) bool {
 	return err == nil && lacksMark(ctx, rel, c.Trust.ProgramIn(rel.Release()).Name, decide.WavesMark)
 }
 
-// probe starts the binary of rel once, and returns its answer. It starts a copy
+// probe starts the binary of rel once, and returns its answer. It starts it
 // beside the running binary, since the store may be on a file system that executes nothing.
 func (c *Checker) probe(ctx context.Context, rel archive.Verified) (a api.Answer, err error) {
 	r, product := rel.Release(), c.Started.Identity.Product
@@ -165,20 +161,11 @@ func (c *Checker) probe(ctx context.Context, rel archive.Verified) (a api.Answer
 		return a, err
 	}
 	defer src.Close()
-	path := program.ProbePath(c.Started.Program)
-	if err := program.RemoveOwn(path); err != nil {
-		return a, err
-	}
-	dst, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o700)
+	path, err := c.Binaries.PlaceProbe(src)
 	if err != nil {
 		return a, err
 	}
 	defer os.Remove(path)
-	_, err = io.Copy(dst, sched.Yielding(src))
-	if err := errors.Join(err, dst.Close()); err != nil {
-		return a, err
-	}
-	swap.AwaitForks()
 	a, err = guard.AskAsServer(ctx, c.Started.Start, path, c.c.ProbeTimeout)
 	if err != nil {
 		return a, err
