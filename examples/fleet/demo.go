@@ -10,10 +10,12 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/leaderlast/leaderlast/examples/internal/show"
+	"github.com/leaderlast/leaderlast/examples/internal/spoil"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
@@ -25,28 +27,38 @@ const (
 	demoPatience = 3 * time.Minute // for anything that is to happen
 )
 
-// A demo shows how a fleet upgrades itself while servers come and go, on real processes.
+// demoZones are given to the servers in turn.
+var demoZones = []string{"a", "b", "c"}
+
+// A demo shows how a fleet upgrades itself on real processes: while servers come and go, or in waves.
 type demo struct {
 	show.Scene
-	size  int
-	json  bool
-	given string // URL of a database
+	size   int
+	json   bool
+	given  string // URL of a database
+	waves  string // as for upgrade start; "" for one at a time
+	broken string // what is to go wrong; "" for nothing
 
-	database database
-	servers  []*server
-	killed   *server
-	balancer balancer
-	load     *load // nil unless it runs
-	sum      summary
+	database    database
+	servers     []*server
+	killed      *server
+	balancer    balancer
+	load        *load // nil unless it runs
+	supervisors sync.WaitGroup
+	sum         summary
 }
 
 // run does everything but the report. What it started has ended when it returns.
 func (d *demo) run(asked context.Context) {
 	ctx, cancel := context.WithCancel(asked)
 	var err error
-	for _, step := range []func(context.Context) error{
-		d.prepare, d.build, d.sign, d.start, d.begin, d.disturb, d.finish, d.comeBack, d.judge,
-	} {
+	steps := []func(context.Context) error{d.prepare, d.build, d.sign, d.start}
+	if d.inOneGo() {
+		steps = append(steps, d.supervise, d.roll, d.judge)
+	} else {
+		steps = append(steps, d.begin, d.disturb, d.finish, d.comeBack, d.judge)
+	}
+	for _, step := range steps {
 		if err = step(ctx); err != nil {
 			d.sum.problem("%v", err)
 			break
@@ -77,10 +89,17 @@ func (d *demo) build(ctx context.Context) error {
 		return err
 	}
 	next := filepath.Join(d.Dir, "release", "bin", runtime.GOOS, runtime.GOARCH, "shop")
-	if err := d.Build(ctx, next, ".", "main.version="+demoNew); err != nil {
+	values := []string{"main.version=" + demoNew}
+	if d.broken == breakStart {
+		values = append(values, "main.spoilt="+string(spoil.Start))
+	}
+	if err := d.Build(ctx, next, ".", values...); err != nil {
 		return err
 	}
 	d.Say("✓", "built     shop %s and %s from source in %s", demoOld, demoNew, show.Took(begin))
+	if d.broken == breakStart {
+		d.Say("!", "spoilt    shop %s ends as soon as it serves: only the canary may be touched", demoNew)
+	}
 	return nil
 }
 
@@ -106,9 +125,16 @@ func (d *demo) operate(ctx context.Context, commands ...[]string) error {
 // start runs the fleet and its clients.
 func (d *demo) start(ctx context.Context) error {
 	for range d.size {
-		if _, err := d.add(ctx, "serving "); err != nil {
+		s, err := d.add(ctx)
+		if err != nil {
 			return err
 		}
+		if !d.inOneGo() {
+			d.Say("✓", "serving   %s  shop %s, http://%s", s.ID, demoOld, s.addr)
+		}
+	}
+	if d.inOneGo() {
+		d.Say("✓", "serving   m1 to m%d  shop %s, in the zones %s", d.size, demoOld, strings.Join(demoZones, ", "))
 	}
 	d.Env = []string{"SHOP_DIR=" + d.servers[0].upgrades()} // any server would do
 	d.load = startLoad(4, 100*time.Millisecond, func() error { return d.balancer.order(ctx) })
@@ -118,12 +144,15 @@ func (d *demo) start(ctx context.Context) error {
 }
 
 // add starts one more server with the old version, as a machine would from an image, and gives it to the balancer.
-func (d *demo) add(ctx context.Context, as string) (s *server, err error) {
+func (d *demo) add(ctx context.Context) (s *server, err error) {
 	id := fmt.Sprintf("m%d", len(d.servers)+1)
 	s = &server{dir: filepath.Join(d.Dir, id), database: d.database.url, rehearsal: rehearsal{
 		ID: id, Schema: d.database.schema, Unwatched: true,
 		Heartbeat: 500 * time.Millisecond, HealthDelay: 3 * checkEvery, MinHealthy: time.Second,
 	}}
+	if d.inOneGo() {
+		s.zone = demoZones[len(d.servers)%len(demoZones)]
+	}
 	if s.addr, err = freeAddress(); err != nil {
 		return nil, err
 	}
@@ -131,11 +160,10 @@ func (d *demo) add(ctx context.Context, as string) (s *server, err error) {
 		return nil, err
 	}
 	d.servers = append(d.servers, s)
-	if err := await(ctx, demoPatience, func() error { return s.health(ctx) }); err != nil {
-		return nil, fmt.Errorf("%s does not serve: %w; its log:\n%s", id, err, s.process.LastLog())
+	if err := s.process.Await(ctx, demoPatience, s.health); err != nil {
+		return nil, fmt.Errorf("%s does not serve: %w", id, err)
 	}
 	d.balancer.add(ctx, s)
-	d.Say("✓", "%s  %s  shop %s, http://%s", as, id, demoOld, s.addr)
 	return s, nil
 }
 
@@ -164,10 +192,11 @@ func (d *demo) disturb(ctx context.Context) error {
 	d.balancer.excuse(d.killed)
 	d.killed.process.Kill()
 	d.Say("!", "killed    %s  with SIGKILL, before its turn", d.killed.ID)
-	added, err := d.add(ctx, "added   ")
+	added, err := d.add(ctx)
 	if err != nil {
 		return err
 	}
+	d.Say("✓", "added     %s  shop %s, http://%s", added.ID, demoOld, added.addr)
 	d.sum.Killed, d.sum.Added = d.killed.ID, added.ID
 	return nil
 }
@@ -177,12 +206,17 @@ func (d *demo) finish(ctx context.Context) error {
 	if err := d.operate(ctx, []string{"resume"}, []string{"status", "--watch"}); err != nil {
 		return err
 	}
+	_, err := d.awaitEnd(ctx)
+	return err
+}
+
+// awaitEnd returns the status once the upgrade has ended, and notes how.
+func (d *demo) awaitEnd(ctx context.Context) (upgrade.Status, error) {
 	status, err := d.awaitStatus(ctx, "the upgrade has not ended", func(s upgrade.Status) bool { return s.FinalState != nil })
-	if err != nil {
-		return err
+	if err == nil {
+		d.sum.Status, d.sum.FinalState = status.Status, *status.FinalState
 	}
-	d.sum.Status, d.sum.FinalState = status.Status, *status.FinalState
-	return nil
+	return status, err
 }
 
 // comeBack starts the server that was killed, and waits until it has caught up.
@@ -221,6 +255,7 @@ func (d *demo) clean(interrupted bool) {
 		d.load.stop()
 	}
 	d.balancer.checks.Wait()
+	d.supervisors.Wait()
 	var stopping sync.WaitGroup
 	for _, s := range d.servers {
 		stopping.Go(s.process.Stop)

@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -37,11 +38,16 @@ func demoCommand() *cobra.Command {
 		Long: "Builds two versions of this server from source, starts a PostgreSQL and a fleet of real processes on\n" +
 			"loopback, and upgrades the fleet while clients keep placing orders. Meanwhile one server is killed\n" +
 			"and one is added. The one that was killed comes back afterwards, and catches up by itself. Ends with\n" +
-			"0 only if everything went as promised. Needs Go, and the programs of PostgreSQL or --database.",
+			"0 only if everything went as promised. Needs Go, and the programs of PostgreSQL or --database.\n\n" +
+			"With --waves or --break nobody is killed or added. With --break START the new version ends as soon as\n" +
+			"it serves, and 0 means that the canary has put its old program back and nobody else was touched.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if d.size < 3 || d.size > 20 {
-				return fmt.Errorf("--members %d: a demo has 3 to 20", d.size)
+			if d.size < 3 || d.size > 50 {
+				return fmt.Errorf("--members %d: a demo has 3 to 50", d.size)
+			}
+			if d.broken = strings.ToUpper(d.broken); d.broken != "" && d.broken != breakStart {
+				return fmt.Errorf("--break %s: there is only %s", d.broken, breakStart)
 			}
 			if d.Out = cmd.OutOrStdout(); d.json {
 				d.Out = io.Discard
@@ -56,7 +62,9 @@ func demoCommand() *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.IntVar(&d.size, "members", 5, "servers at the beginning: 3 to 20")
+	f.IntVar(&d.size, "members", 5, "servers at the beginning: 3 to 50")
+	f.StringVar(&d.waves, "waves", "", "upgrade in waves of these `SIZES`, such as 1,10%,50%")
+	f.StringVar(&d.broken, "break", "", "what is to go wrong: "+breakStart)
 	f.BoolVar(&d.json, "json", false, "print the summary as one JSON object, and nothing else")
 	f.StringVar(&d.given, "database", "", "`URL` of a PostgreSQL to use, in which the demo makes a schema and drops it again")
 	return cmd

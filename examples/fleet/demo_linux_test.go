@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"syscall"
 	"testing"
 
@@ -25,7 +26,11 @@ for arg; do
 	esac
 	last=$arg
 done
-test -f trouble.go && mkdir -p "${out%/*}" && cp '` + shared.dir + `'/"$version"/bin/linux/` + runtime.GOARCH + `/shop "$out"
+case $version in
+*" -X main.spoilt=start") from=spoilt ;;
+*) from=$version/bin/linux/` + runtime.GOARCH + `/shop ;;
+esac
+test -f trouble.go && mkdir -p "${out%/*}" && cp '` + shared.dir + `'/"$from" "$out"
 `
 	syscall.ForkLock.RLock()
 	err := os.WriteFile(filepath.Join(bin, "go"), []byte(script), 0o755)
@@ -53,10 +58,34 @@ func TestDemo(t *testing.T) {
 	d.Gone()
 }
 
+func TestDemoInWaves(t *testing.T) {
+	t.Parallel()
+	d := startDemo(t, "--members", "5", "--waves", "1,50%", "--database", sharedPostgres(t).URL())
+	if err := d.Wait(); err != nil {
+		t.Fatalf("the demo ends with %v", err)
+	}
+	says(t, d.Out.Text(), "in the zones a, b, c", "5 run 1.1.0, 0 run 1.0.0", "3, of 1, 3, 1 servers", "failed by the upgrade 0")
+	d.Gone()
+}
+
+func TestDemoBreaksAtTheStart(t *testing.T) {
+	t.Parallel()
+	d := startDemo(t, "--members", "4", "--waves", "1,50%", "--break", "START", "--json", "--database", sharedPostgres(t).URL())
+	if err := d.Wait(); err != nil {
+		t.Fatalf("the demo ends with %v", err)
+	}
+	var s summary
+	d.Summary(&s)
+	if !s.OK || s.Status != "failed" || !slices.Equal(s.Touched, []string{s.Canary}) || s.Failed != 0 || len(s.Members) != 4 {
+		t.Errorf("summary: %+v", s)
+	}
+	d.Gone()
+}
+
 // Ctrl-C in the middle of the upgrade leaves nothing, not even in a database that the demo was given.
 func TestDemoInterrupted(t *testing.T) {
 	t.Parallel()
-	url := sharedPostgres(t).URL()
+	url := ownPostgres(t).URL() // other demos have their schemas in the shared one
 	db, err := sql.Open("pgx", url)
 	check(t, err)
 	defer db.Close()

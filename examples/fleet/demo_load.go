@@ -61,6 +61,12 @@ const checkEvery = 200 * time.Millisecond
 // errKilled marks an order that failed at a server that was killed: no upgrade can help that.
 var errKilled = errors.New("its server was killed")
 
+// A failure is that of an order at a server.
+type failure struct {
+	error
+	at string // ID of the server
+}
+
 // A balancer stands for a load balancer. It sends orders in turn to the servers whose last answer at /healthz was 200.
 type balancer struct {
 	checks sync.WaitGroup
@@ -114,8 +120,11 @@ func (b *balancer) order(ctx context.Context) error {
 	err := order(ctx, s.addr)
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if err != nil && s == b.killed {
+	switch {
+	case err == nil:
+		return nil
+	case s == b.killed:
 		return errors.Join(errKilled, err)
 	}
-	return err
+	return failure{err, s.ID}
 }

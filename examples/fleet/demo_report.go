@@ -17,9 +17,13 @@ type summary struct {
 	Members        []memberSummary `json:"members"`
 	Killed         string          `json:"killed"`
 	Added          string          `json:"added"`
+	Waves          []int           `json:"waves,omitempty"`   // their sizes
+	Canary         string          `json:"canary,omitempty"`  // on which a bad release has failed
+	Touched        []string        `json:"touched,omitempty"` // servers that have started a bad release
 	Requests       int             `json:"requests"`
-	Failed         int             `json:"requests_failed"`           // but for the next
-	FailedAtKilled int             `json:"requests_failed_at_killed"` // until the balancer had noticed its death
+	Failed         int             `json:"requests_failed"`                     // but for the next two
+	FailedAtKilled int             `json:"requests_failed_at_killed"`           // until the balancer had noticed its death
+	FailedAtCanary int             `json:"requests_failed_at_canary,omitempty"` // in the moments in which a bad release served
 	FirstFailure   string          `json:"first_failure,omitempty"`
 	Orders         int             `json:"orders_stored"`
 	Status         string          `json:"status"`
@@ -44,7 +48,9 @@ func (d *demo) judge(ctx context.Context) (err error) {
 	d.load = nil
 	answered := sent - len(failed)
 	failed = slices.DeleteFunc(failed, func(err error) bool { return errors.Is(err, errKilled) })
-	s.Requests, s.Failed, s.FailedAtKilled = sent, len(failed), sent-answered-len(failed)
+	s.FailedAtKilled = sent - answered - len(failed)
+	failed = slices.DeleteFunc(failed, func(err error) bool { f, is := err.(failure); return is && d.broken != "" && f.at == s.Canary })
+	s.Requests, s.Failed, s.FailedAtCanary = sent, len(failed), sent-answered-s.FailedAtKilled-len(failed)
 	if s.Failed > 0 {
 		s.FirstFailure = failed[0].Error()
 		s.problem("%d of %d requests failed, first: %s", s.Failed, sent, s.FirstFailure)
@@ -55,16 +61,24 @@ func (d *demo) judge(ctx context.Context) (err error) {
 	if s.Orders < answered || answered == 0 {
 		s.problem("%d orders were confirmed, and %d are stored", answered, s.Orders)
 	}
-	if s.Status != "finished" || !strings.Contains(s.FinalState, s.Killed) {
-		s.problem("the upgrade was to finish and to name %s; it says: %s", s.Killed, s.FinalState)
+	want := demoNew
+	switch {
+	case d.broken != "":
+		if want, err = demoOld, d.judgeBroken(); err != nil {
+			return err
+		}
+	case s.Status != "finished":
+		s.problem("the upgrade was to finish; it says: %s", s.FinalState)
+	case !strings.Contains(s.FinalState, s.Killed):
+		s.problem("the upgrade was to name %s; it says: %s", s.Killed, s.FinalState)
 	}
 	for _, server := range d.servers {
 		version, err := server.version(ctx)
 		if err != nil {
 			return err
 		}
-		if version != demoNew {
-			s.problem("%s is version %s now, not %s", server.ID, version, demoNew)
+		if version != want {
+			s.problem("%s is version %s now, not %s", server.ID, version, want)
 		}
 		s.Members = append(s.Members, memberSummary{ID: server.ID, VersionBefore: demoOld, VersionAfter: version})
 	}
@@ -98,13 +112,31 @@ func (d *demo) table() {
 		fmt.Fprintf(d.Out, "  %-22s%s\n", name, fmt.Sprintf(format, args...))
 	}
 	fmt.Fprintln(d.Out, "What happened")
-	story := map[string]string{s.Killed: ", killed and passed over; caught up when it came back", s.Added: ", added during the upgrade"}
-	for _, m := range s.Members {
-		row("server "+m.ID, "%s -> %s%s", m.VersionBefore, m.VersionAfter, story[m.ID])
+	if d.inOneGo() {
+		servers := map[string]int{}
+		for _, m := range s.Members {
+			servers[m.VersionAfter]++
+		}
+		row("servers", "%d run %s, %d run %s", servers[demoNew], demoNew, servers[demoOld], demoOld)
+	} else {
+		story := map[string]string{s.Killed: ", killed and passed over; caught up when it came back", s.Added: ", added during the upgrade"}
+		for _, m := range s.Members {
+			row("server "+m.ID, "%s -> %s%s", m.VersionBefore, m.VersionAfter, story[m.ID])
+		}
+	}
+	if d.broken != "" {
+		row("touched", "%s; no other server has started %s", strings.Join(s.Touched, ", "), demoNew)
+	} else if s.Waves != nil {
+		row("waves", "%d, of %s servers", len(s.Waves), strings.ReplaceAll(strings.Trim(fmt.Sprint(s.Waves), "[]"), " ", ", "))
 	}
 	row("requests", "%d sent, %d orders stored", s.Requests, s.Orders)
 	row("failed by the upgrade", "%d", s.Failed)
-	row("failed by the kill", "%d, sent to %s before the balancer had noticed", s.FailedAtKilled, s.Killed)
+	if s.Killed != "" {
+		row("failed by the kill", "%d, sent to %s before the balancer had noticed", s.FailedAtKilled, s.Killed)
+	}
+	if d.broken != "" {
+		row("failed by the crashes", "%d, sent to %s in the moments in which it served", s.FailedAtCanary, s.Canary)
+	}
 	row("final state", "%s", s.FinalState)
 	if s.OK {
 		row("everything lay in", "%s, removed", s.Dir)

@@ -23,7 +23,7 @@ import (
 // A server is a shop as a process of its own, in a directory that stands for its machine.
 type server struct {
 	rehearsal
-	dir, addr, database string
+	dir, addr, database, zone string
 
 	process *show.Process // the last one that was started
 }
@@ -54,7 +54,8 @@ func (s *server) start() error {
 	}
 	cmd := exec.Command(s.program())
 	cmd.Dir = s.dir
-	cmd.Env = append(os.Environ(), s.mark(), "SHOP_DIR="+s.upgrades(), "DATABASE_URL="+s.database, rehearsalVariable+"="+string(settings))
+	cmd.Env = append(os.Environ(), s.mark(), "SHOP_DIR="+s.upgrades(), "DATABASE_URL="+s.database, "ZONE="+s.zone,
+		rehearsalVariable+"="+string(settings))
 	process, err := show.Start(cmd, s.log())
 	if err == nil {
 		s.process = process

@@ -197,9 +197,9 @@ func (m *member) begin(version string, flags ...string) {
 }
 
 // pause starts an upgrade, and returns once it has paused: with the member that is done, and those that wait for their turn.
-func (f *fleet) pause(version string) (done *member, pending []*member) {
+func (f *fleet) pause(version string, flags ...string) (done *member, pending []*member) {
 	f.t.Helper()
-	f.members[0].begin(version, "--pause-after", "1")
+	f.members[0].begin(version, append(flags, "--pause-after", "1")...)
 	s := f.members[0].awaitStatus("the run pauses", func(s upgrade.Status) bool { return s.Paused != nil && s.Progress.Done == 1 })
 	for _, m := range f.members {
 		if r, _ := row(s, m.ID); r.State == "done" {

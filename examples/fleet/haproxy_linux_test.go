@@ -35,12 +35,19 @@ listen shop
 	bind fd@3
 	balance roundrobin
 	option httpchk GET /healthz
-	default-server check inter 200ms fall 1 rise 1
 `
 
-// haproxy starts one in front of the fleet, and returns its address.
-func (f *fleet) haproxy(tool string) (addr string) {
-	config := haproxyConfig
+func haproxyTool(t testing.TB) string {
+	const usual = "/usr/sbin/haproxy" // not on the PATH of every user
+	if _, err := os.Stat(usual); err != nil {
+		return hosttest.Tool(t, "haproxy")
+	}
+	return usual
+}
+
+// haproxy starts one in front of the fleet, which asks for the health of each server at an interval, and returns its address.
+func (f *fleet) haproxy(tool string, interval time.Duration) (addr string) {
+	config := haproxyConfig + fmt.Sprintf("\tdefault-server check inter %dms fall 1 rise 1\n", interval.Milliseconds())
 	for _, m := range f.members {
 		config += fmt.Sprintf("\tserver %s %s\n", m.ID, m.addr)
 	}
@@ -64,14 +71,11 @@ func (f *fleet) haproxy(tool string) (addr string) {
 // Behind a real HAProxy, with nobody who tries a request again, three servers are rolled ten times and no request fails.
 func TestRollsBehindHAProxy(t *testing.T) {
 	long(t)
-	tool := "/usr/sbin/haproxy" // not on the PATH of every user
-	if _, err := os.Stat(tool); err != nil {
-		tool = hosttest.Tool(t, "haproxy")
-	}
+	tool := haproxyTool(t)
 	settings := quick
 	settings.HealthDelay = 400 * time.Millisecond
 	f := startFleet(t, 3, settings)
-	addr := f.haproxy(tool)
+	addr := f.haproxy(tool, 200*time.Millisecond)
 	load := startLoad(3, 100*time.Millisecond, func() error { return order(t.Context(), addr) })
 	defer func() {
 		sent, failed := load.stop()

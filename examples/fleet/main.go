@@ -1,5 +1,5 @@
 // Command fleet is shop, one of several equal servers behind a load balancer that share a PostgreSQL and upgrade themselves
-// one after the other. This file is all of the server. The other files are its demo:
+// one after the other, or in waves. This file is all of the server. The other files are its demo:
 //
 //	go -C examples/fleet run . demo
 package main
@@ -34,8 +34,9 @@ func main() {
 	http.HandleFunc("POST /orders", s.order)
 
 	self.Fleet = sqlcluster.New(db, sqlcluster.Config{})
-	self.Health = "/healthz"       // for the load balancer: 503 from a few seconds before a restart
-	self.Upgrade.Ready = s.migrate // a release that cannot make its tables gets no clients, and is put back
+	self.Health = "/healthz"              // for the load balancer: 503 from a few seconds before a restart
+	self.Upgrade.Zone = os.Getenv("ZONE") // for --by-zone
+	self.Upgrade.Ready = s.migrate        // a release that cannot make its tables gets no clients, and is put back
 
 	rehearse(self, db) // for the demo and the tests: leave this line out of your copy
 	if err := self.ListenAndServe(&http.Server{Addr: cmp.Or(os.Getenv("SHOP_ADDR"), "127.0.0.1:8080")}); err != nil {

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/examples/internal/linktest"
+	"github.com/leaderlast/leaderlast/examples/internal/spoil"
 	"github.com/leaderlast/leaderlast/internal/hosttest"
 	"github.com/leaderlast/leaderlast/internal/localpg"
 	"github.com/leaderlast/leaderlast/internal/proctest"
@@ -28,7 +29,7 @@ func nth(release int) string { return fmt.Sprintf("1.%d.0", release) }
 
 // What all tests share. Each part is made when the first test needs it.
 var shared struct {
-	dir string // has the key, and VERSION.zip and a directory VERSION for each release
+	dir string // has the key, and VERSION.zip and a directory VERSION for each release, and v1 that is spoilt
 
 	link    sync.Once
 	linkErr error
@@ -62,8 +63,13 @@ func program(t testing.TB, version string) string {
 			releases = append(releases, map[string]string{"main.version": nth(i)})
 		}
 		var linked *linktest.Program
-		if linked, shared.linkErr = linktest.Link(".", nil, "main.version"); shared.linkErr == nil {
+		if linked, shared.linkErr = linktest.Link(".", nil, "main.version", "main.spoilt"); shared.linkErr == nil {
 			_, shared.linkErr = linked.Releases(shared.dir, "shop", releases...)
+		}
+		if shared.linkErr == nil {
+			shared.linkErr = linked.Write(filepath.Join(shared.dir, "spoilt"), map[string]string{
+				"main.version": v1, "main.spoilt": string(spoil.Start),
+			})
 		}
 	})
 	check(t, shared.linkErr)

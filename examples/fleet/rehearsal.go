@@ -30,6 +30,7 @@ type rehearsal struct {
 
 	Unwatched bool // nothing starts it again if it dies on trial
 	NewID     bool // its host makes up another ID at every start
+	Traced    bool // it notes its swaps in traceFile
 	Daemon    bool // it serves by package daemon
 }
 
@@ -46,6 +47,9 @@ func rehearse(self *httpserver.Server, db *sql.DB) {
 	var r rehearsal
 	must(json.Unmarshal([]byte(text), &r))
 	self.Fleet = sqlcluster.New(db, sqlcluster.Config{Name: r.Fleet, Schema: r.Schema, Heartbeat: r.Heartbeat, Evict: r.Evict})
+	if r.Traced {
+		self.Fleet = tracedFleet{self.Fleet}
+	}
 	self.HealthDelay, self.Restart.LameDuck = r.HealthDelay, r.HealthDelay
 	u := &self.Upgrade
 	u.MemberID, u.MinAvailable, u.MinHealthy, u.ConfirmTimeout = cluster.MemberID(r.ID), r.MinAvailable, r.MinHealthy, r.ConfirmTimeout

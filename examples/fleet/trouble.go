@@ -5,13 +5,18 @@ import (
 	"errors"
 	"io"
 	"log"
+	"log/slog"
 	"os"
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/examples/internal/spoil"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/httpserver"
 )
+
+// spoilt is the spoil.Way in which this version is no good on any server. It is set by the linker.
+var spoilt string
 
 // A trouble befalls one version of a server while the file TROUBLE-VERSION lies in its working directory.
 type trouble string
@@ -50,9 +55,11 @@ func invite(self *httpserver.Server) {
 		}
 		return ready(ctx)
 	}
+	release, err := spoil.New(spoilt, slog.Warn)
+	must(err)
 	self.Serving = func() error {
 		if !dies.befalls() {
-			return nil
+			return release.Serving()
 		}
 		p, err := os.FindProcess(os.Getpid())
 		must(err)

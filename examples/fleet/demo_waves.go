@@ -1,0 +1,91 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leaderlast/leaderlast/upgrade"
+)
+
+// breakStart is the value of --break for a new version that ends as soon as it serves.
+const breakStart = "START"
+
+// inOneGo reports whether the demo shows waves or a bad release, in place of servers that come and go.
+func (d *demo) inOneGo() bool { return d.waves != "" || d.broken != "" }
+
+// supervise starts each server again that ends, as systemd would, until ctx is done.
+func (d *demo) supervise(ctx context.Context) error {
+	for _, s := range d.servers {
+		d.supervisors.Go(func() {
+			for {
+				select {
+				case <-ctx.Done():
+					return
+				case <-s.process.Ended:
+				}
+				if time.Sleep(100 * time.Millisecond); s.start() != nil {
+					return // the demo finds that it does not serve
+				}
+			}
+		})
+	}
+	return nil
+}
+
+// roll shows the plan, and the upgrade from its start to its end.
+func (d *demo) roll(ctx context.Context) error {
+	var waves []string
+	if d.waves != "" {
+		waves = []string{"--waves", d.waves}
+	}
+	if err := d.operate(ctx, []string{"stage", demoArchive}, append([]string{"plan"}, waves...)); err != nil {
+		return err
+	}
+	err := d.operate(ctx, append([]string{"start", "--watch"}, waves...))
+	if exit := new(exec.ExitError); d.broken != "" && errors.As(err, &exit) && exit.Exited() {
+		fmt.Fprintln(d.Out) // the run is to fail, and the command with it
+	} else if err != nil {
+		return err
+	}
+	status, err := d.awaitEnd(ctx)
+	if err != nil {
+		return err
+	}
+	if status.Waves != nil {
+		d.sum.Waves = status.Waves.Sizes
+	}
+	if id := status.Run.FailedMember; id != nil {
+		d.sum.Canary = *id
+	}
+	_, err = d.awaitStatus(ctx, "not all servers serve", func(s upgrade.Status) bool {
+		return !slices.ContainsFunc(s.Members, func(m upgrade.StatusMember) bool { return !m.Healthy || m.OnTrial || m.PutBackAt != nil })
+	})
+	return err
+}
+
+// judgeBroken holds a bad release against its promise: the run fails, and only the canary has ever started it.
+func (d *demo) judgeBroken() error {
+	s := &d.sum
+	for _, server := range d.servers {
+		log, err := os.ReadFile(server.log())
+		if err != nil {
+			return err
+		}
+		if strings.Contains(string(log), " version="+demoNew+" pid=") {
+			s.Touched = append(s.Touched, server.ID)
+		}
+	}
+	if s.Status != "failed" || s.Canary == "" {
+		s.problem("the upgrade was to fail and to name the canary; it says: %s", s.FinalState)
+	}
+	if len(s.Touched) != 1 || s.Touched[0] != s.Canary {
+		s.problem("only the canary %s was to start %s, and %v have", s.Canary, demoNew, s.Touched)
+	}
+	return nil
+}

@@ -1,0 +1,53 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"os"
+	"time"
+
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade"
+)
+
+// traceFile has a swap as JSON in each line. It lies in the working directory of a server whose rehearsal is Traced.
+const traceFile = "swaps.jsonl"
+
+// A swap is one try of a server to write the key "run".
+type swap struct {
+	At     time.Time
+	Lost   bool // another was first
+	Rev    uint64
+	Leader string
+	Wave   int
+	Turns  []tracking.Turn
+}
+
+// A tracedFleet notes each swap in traceFile.
+type tracedFleet struct{ upgrade.Fleet }
+
+func (f tracedFleet) Record() tracking.Store { return tracedRecord{f.Fleet.Record()} }
+
+type tracedRecord struct{ tracking.Store }
+
+func (r tracedRecord) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
+	rev, err := r.Store.Swap(ctx, key, old, value)
+	if lost := errors.Is(err, tracking.ErrConflict); key == tracking.KeyRun && (err == nil || lost) {
+		must(trace(value, lost))
+	}
+	return rev, err
+}
+
+func trace(value []byte, lost bool) error {
+	run, err := tracking.DecodeRun(value)
+	if err != nil {
+		return err
+	}
+	f, err := os.OpenFile(traceFile, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
+	if err != nil {
+		return err
+	}
+	err = json.NewEncoder(f).Encode(swap{time.Now(), lost, run.Rev, run.Leader, run.Wave.Number, run.Turns})
+	return errors.Join(err, f.Close())
+}

@@ -1,0 +1,89 @@
+package main
+
+import (
+	"context"
+	"slices"
+	"testing"
+
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade"
+)
+
+// Waves keep to one zone and to --max-down, although the leader is killed in the middle of one and the new program dies on
+// one member. That member puts its program back and is named, and the run finishes.
+func TestWavesThroughTrouble(t *testing.T) {
+	const maxDown = 3
+	t.Parallel()
+	settings := quick
+	settings.Traced, settings.MinAvailable = true, "1"
+	f := newFleet(t, sharedPostgres(t).URL(), settings)
+	byID := map[string]*member{}
+	for i := range 9 {
+		m := f.machine(v0)
+		m.zone, byID[m.ID] = []string{"east", "west"}[i%2], m
+		check(t, m.start())
+	}
+	f.settled(v0, f.members...)
+	canary, pending := f.pause(v1, "--waves", "1,4", "--by-zone", "--max-down", "3", "--max-failures", "1")
+
+	cures := map[*member]func(){}
+	for _, m := range pending {
+		cures[m] = m.suffer(notReady, v1) // holds the second wave in flight
+	}
+	canary.do("resume")
+	s := canary.awaitStatus("two members are on trial", func(s upgrade.Status) bool {
+		return s.Leader != nil && len(inState(s, tracking.Rejoining)) >= 2
+	})
+	leader := byID[s.Leader.Member]
+	leader.crash()
+	waiting := slices.DeleteFunc(inState(s, tracking.Pending), func(id string) bool { return id == leader.ID })
+	unlucky := byID[waiting[0]]
+	unlucky.suffer(dies, v1)
+	operator := f.but(leader, unlucky)[0]
+	operator.awaitStatus("another member leads", func(s upgrade.Status) bool { return s.Leader != nil && s.Leader.Member != leader.ID })
+	for _, cure := range cures {
+		cure()
+	}
+
+	s = operator.ends("finished")
+	if f.names(s, leader, unlucky); s.Waves == nil || !slices.Equal(s.Waves.Failed, []string{unlucky.ID}) {
+		t.Errorf("waves: %+v, want that only %s has failed", s.Waves, unlucky.ID)
+	}
+	f.settled(v1, f.but(leader, unlucky)...)
+	f.await(func(context.Context) error {
+		return want(unlucky.starts(v0) > 1, "%s has not put its program back", unlucky.ID)
+	})
+	unlucky.serves(v0)
+
+	swaps, _ := f.swaps()
+	granted := map[string]bool{}
+	for _, s := range swaps {
+		zones, down, grants := map[string]bool{}, 0, false
+		if s.Leader != leader.ID && len(granted) > 1 {
+			down++ // the leader that was killed
+		}
+		for _, turn := range s.Turns {
+			if turn.State == tracking.Accepted || turn.State == tracking.TurnFailed {
+				continue
+			}
+			down, grants = down+1, grants || !granted[turn.Member]
+			zones[byID[turn.Member].zone], granted[turn.Member] = true, true
+		}
+		if len(zones) > 1 || grants && down > maxDown {
+			t.Errorf("revision %d touches the zones %v, with %d members down: %+v", s.Rev, zones, down, s.Turns)
+		}
+	}
+	if len(granted) != len(f.members)-1 {
+		t.Errorf("the trace has turns of %v, want all but %s", granted, leader.ID)
+	}
+}
+
+// inState returns the IDs of the members whose turn is in that state.
+func inState(s upgrade.Status, state tracking.State) (ids []string) {
+	for _, m := range s.Members {
+		if m.State == string(state) {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
+}
