@@ -54,7 +54,11 @@ func (s *session) connect(ctx context.Context) (client, error) {
 	if config.Silent == nil {
 		config.Silent = s.unanswered
 	}
-	return httpapi.NewClient(config)
+	c, err := httpapi.NewClient(config)
+	if err != nil {
+		return nil, err
+	}
+	return sizedClient{c, s}, nil
 }
 
 // unanswered says on stderr which server does not answer, and who is asked in its place.

@@ -22,7 +22,7 @@ way of an upgrade to FILE, or to what is staged, or of any upgrade. A member of
 an earlier version runs its own when the upgrade starts. FILE is not sent: its
 signature, manifest and list of files are. Nothing is changed.
 Exit code 3 means not ready, 6 that the archive is not trusted.`)
-	cmd.Flags().Bool("all", false, "list the checks that passed, too")
+	cmd.Flags().Bool("all", false, "list the checks that passed too, and every member of more than 20")
 	addChecks(cmd)
 	addOutage(cmd)
 	t.addForget(cmd)
@@ -39,7 +39,7 @@ func runCheck(ctx context.Context, s *session, args []string) error {
 	s.document(report, func() []string {
 		v := s.outView(0)
 		if v.Plain || !s.out.TTY {
-			return checkPlain(report)
+			return checkPlain(v, report)
 		}
 		return checkText(v, report, file, flagBool(s.cmd, "all"))
 	})
@@ -106,15 +106,18 @@ func checkText(v term.View, r api.CheckReport, file string, all bool) []string {
 	}
 	if len(r.Members) == 1 {
 		m := r.Members[0]
-		pass, warn, fail := tally(r.Checks, "")
+		pass, warn, fail := tally(r.Checks)
 		lines = append(lines, fmt.Sprintf("Server    %s %s  %s   %d pass  %d warn  %d fail",
 			term.Clean(r.Product), term.Clean(m.Version), term.Clean(r.Platform.String()), pass, warn, fail))
+	} else if v.Brief {
+		lines = append(lines, checkedLines(v, r)...)
 	} else {
+		by, asked := talliesOf(r.Checks), lookedAt(r.Checks)
 		t := term.Table{Min: []int{6, 6, 7}, Right: map[int]bool{3: true, 4: true, 5: true}}
 		t.Add("MEMBER", "ROLE", "VERSION", "PASS", "WARN", "FAIL")
 		for _, m := range r.Members {
 			cells := []string{"-", "-", "-"}
-			if n := tallies(r.Checks, m.ID); looked(r.Checks, m.ID) || n[1]+n[2] > 0 {
+			if n := by[m.ID]; asked[m.ID] || n[1]+n[2] > 0 {
 				for i := range n {
 					cells[i] = fmt.Sprint(n[i])
 				}
@@ -147,7 +150,7 @@ func checkText(v term.View, r api.CheckReport, file string, all bool) []string {
 		again = append(again, fileWord(file))
 	}
 	if !r.Ready {
-		return append(lines, notReadyText(r.Checks)+" Nothing was changed.", againLine(v, r.Checks, again...))
+		return append(append(lines, notReadyLines(v, r.Checks)...), againLine(v, r.Checks, again...))
 	}
 	ready := "Ready."
 	if later := notAsked(r); len(later) > 0 {
@@ -169,6 +172,10 @@ type unasked []string
 
 // text says of a report that nothing is in the way who has said so, and who has not.
 func (ids unasked) text(r api.CheckReport) string {
+	if len(r.Members) > maxListed {
+		return fmt.Sprintf("%d are ready. %s%s when the upgrade starts.", len(r.Members)-len(ids), abridged(ids),
+			verb(ids, " runs its checks", " run their checks"))
+	}
 	var ready []string
 	for _, m := range r.Members {
 		if id := term.Clean(m.ID); !slices.Contains(ids, id) {
@@ -191,8 +198,9 @@ func andList(ids []string) string {
 }
 
 func notAsked(r api.CheckReport) (ids unasked) {
+	asked := lookedAt(r.Checks)
 	for _, m := range r.Members {
-		if len(r.Members) > 1 && !looked(r.Checks, m.ID) {
+		if len(r.Members) > 1 && !asked[m.ID] {
 			ids = append(ids, term.Clean(m.ID))
 		}
 	}
@@ -201,15 +209,18 @@ func notAsked(r api.CheckReport) (ids unasked) {
 
 // readyText sums up checks that let an upgrade pass.
 func readyText(r api.CheckReport) (text string, warned []string) {
-	var ids []string
 	later := notAsked(r)
+	for _, c := range problems(r.Checks) {
+		warned = append(warned, strings.TrimPrefix(member(c)+": ", "--: ")+term.Clean(c.ID))
+	}
+	if len(r.Members) > maxListed {
+		return briefReadyText(r, later), warned
+	}
+	var ids []string
 	for _, m := range r.Members {
 		if id := term.Clean(m.ID); !slices.Contains(later, id) {
 			ids = append(ids, id)
 		}
-	}
-	for _, c := range problems(r.Checks) {
-		warned = append(warned, strings.TrimPrefix(member(c)+": ", "--: ")+term.Clean(c.ID))
 	}
 	text = strings.Join(ids, " ") + " ready"
 	if len(later) > 0 {
@@ -221,7 +232,16 @@ func readyText(r api.CheckReport) (text string, warned []string) {
 	return text, warned
 }
 
-func notReadyText(checks []api.Check) string {
+// notReadyLines end the screen of checks that fail.
+func notReadyLines(v term.View, checks []api.Check) []string {
+	text := notReadyText(checks, v.Brief) + " Nothing was changed."
+	if v.Brief {
+		return term.Wrap("", "  ", text, v.Width)
+	}
+	return []string{text}
+}
+
+func notReadyText(checks []api.Check, brief bool) string {
 	n, on, seen := 0, []string(nil), map[string]bool{}
 	for _, c := range problems(checks) {
 		if c.Result != api.Fail || c.Severity != api.Blocker {
@@ -237,7 +257,9 @@ func notReadyText(checks []api.Check) string {
 	if n == 1 {
 		text = "Not ready: 1 check fails"
 	}
-	if len(on) > 0 {
+	if len(on) > maxListed || brief && len(on) > 0 {
+		text += ", on " + abridged(on)
+	} else if len(on) > 0 {
 		text += ", on " + strings.Join(on, " ")
 	}
 	return text + "."
@@ -246,7 +268,7 @@ func notReadyText(checks []api.Check) string {
 // refusalOf is the "no" that checks come to. An archive that is refused has the reason
 // that it has where it is staged, whatever else is in the way.
 func refusalOf(checks []api.Check) *api.Refusal {
-	no := &api.Refusal{Kind: api.NotReady, Reason: reasons.NotReady, Message: notReadyText(checks),
+	no := &api.Refusal{Kind: api.NotReady, Reason: reasons.NotReady, Message: notReadyText(checks, false),
 		Checks: problems(checks)}
 	for _, c := range no.Checks {
 		if c.Result != api.Fail || c.Severity != api.Blocker {
@@ -281,9 +303,12 @@ func archiveReason(c api.Check) string {
 }
 
 // checkPlain is a check with one record a line, for programs.
-func checkPlain(r api.CheckReport) []string {
-	t := term.Table{}
-	for _, c := range r.Checks {
+func checkPlain(v term.View, r api.CheckReport) []string {
+	t, checks, more := term.Table{}, r.Checks, []string(nil)
+	if v.Brief {
+		checks, more = briefChecks(v, checks)
+	}
+	for _, c := range checks {
 		word := string(c.Result)
 		if c.Result == api.Fail && c.Severity == api.Warning {
 			word = "warn"
@@ -305,14 +330,16 @@ func checkPlain(r api.CheckReport) []string {
 		}
 		t.Add(member(c), term.Clean(word), term.Clean(c.ID), text)
 	}
-	_, warn, fail := tally(r.Checks, "")
+	_, warn, fail := tally(r.Checks)
 	word := "ready"
 	if !r.Ready {
 		word = "not ready"
 	}
 	result := fmt.Sprintf("result: %s, %d fail, %d warn", word, fail, warn)
-	if later := notAsked(r); len(later) > 0 {
+	if later := notAsked(r); len(later) > 0 && v.Brief {
+		result += "; not asked: " + abridged(later)
+	} else if len(later) > 0 {
 		result += "; not asked: " + strings.Join(later, " ")
 	}
-	return append(t.Lines(), result)
+	return slices.Concat(t.Lines(), more, []string{result})
 }

@@ -3,7 +3,6 @@ package upgradecmd
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -59,10 +58,10 @@ func runCommit(ctx context.Context, s *session, args []string) error {
 		text = "the way back to " + keptList(before, kept, " is given up", ", to ", "")
 	}
 	if away := down(before); len(away) > 0 && !alone(before) {
-		text += "; " + strings.Join(away, " ") + " does so when it is back"
+		text += "; " + namesOf(before, away, " ") + " does so when it is back"
 	}
 	s.reporter.done(step{"committed", text, fields})
-	for _, file := range dataFiles(before) {
+	for _, file := range dataFiles(s.outView(0), before) {
 		s.reporter.done(step{"removes", file, nil})
 	}
 	return nil
@@ -77,11 +76,11 @@ func (s *session) confirmCommit(ctx context.Context, before api.Status, kept []k
 	if s.yes { // no question shows it
 		s.stay(func(v term.View) []string { return amissLines(v, before, "") })
 	}
-	all := append(amiss(before), means)
+	all := append(firstOf(s.outView(0), amiss(before)), means)
 	if slices.ContainsFunc(before.Members, func(m api.StatusMember) bool { return m.Bake != nil && !m.Bake.Until.IsZero() }) {
 		all, to = append(all, "It ends the bake time."), to+"\nIt ends the bake time."
 	}
-	for _, file := range dataFiles(before) {
+	for _, file := range dataFiles(s.outView(0), before) {
 		all, to = append(all, "It removes "+file+"."), to+"\nIt removes "+file+"."
 	}
 	return s.confirm(ctx, consent{

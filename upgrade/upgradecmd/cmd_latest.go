@@ -53,6 +53,7 @@ there is nothing newer, it says so, and the exit code is 0.`)
 	addPause(cmd)
 	addBake(cmd)
 	addRollout(cmd)
+	addAll(cmd)
 	cmd.RunE = t.verb(true, runLatest)
 	return cmd
 }

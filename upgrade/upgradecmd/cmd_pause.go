@@ -2,7 +2,6 @@ package upgradecmd
 
 import (
 	"context"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -13,7 +12,7 @@ import (
 
 func (t *tree) pause() *cobra.Command {
 	cmd := leaf("pause", "Let no further member begin",
-		`Hold the upgrade that runs: a member that has begun is completed, and no other
+		`Hold the upgrade that runs: members that have begun are completed, and no other
 one begins until "resume". The command returns as soon as that is on record.
 Pausing an upgrade that is paused is fine, and changes nothing.`)
 	cmd.RunE = t.verb(true, runPause)
@@ -44,7 +43,7 @@ func runPause(ctx context.Context, s *session, args []string) error {
 		fields["run"] = now.Run.ID
 		if busy := inFlightIDs(now); len(busy) > 0 {
 			fields["in_flight"] = busy
-			text = pausedText(busy)
+			text = pausedText(now, busy)
 		}
 	}
 	s.reporter.done(step{"paused", text, fields})
@@ -85,12 +84,12 @@ func inFlightIDs(s api.Status) []string {
 	return ids
 }
 
-func pausedText(busy []string) string {
+func pausedText(s api.Status, busy []string) string {
 	verb := " is in flight and will be completed"
 	if len(busy) > 1 {
 		verb = " are in flight and will be completed"
 	}
-	return term.Clean(strings.Join(busy, " ")) + verb + "; then nothing starts"
+	return countOf(s, cleaned(busy)) + verb + "; then nothing starts"
 }
 
 // pausedLines say that a run is paused, by whom, and how it goes on.
@@ -104,7 +103,7 @@ func pausedLines(v term.View, s api.Status) []string {
 	}
 	line += " since " + v.Clock(s.Paused.Since)
 	if busy := inFlightIDs(s); len(busy) > 0 {
-		line += "; " + term.Clean(strings.Join(busy, " ")) + " will be completed"
+		line += "; " + countOf(s, cleaned(busy)) + " will be completed"
 	}
 	return term.Wrap(line+"; go on: ", "  ", term.Whole(v.Hint("resume")), v.Width)
 }

@@ -3,6 +3,7 @@ package upgradecmd
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -24,6 +25,7 @@ is not trusted.`)
 	t.addForget(cmd)
 	addBake(cmd)
 	addRollout(cmd)
+	addAll(cmd)
 	cmd.ValidArgsFunction = completeArchive
 	cmd.RunE = t.verb(false, runPlan)
 	return cmd
@@ -49,59 +51,27 @@ func planText(v term.View, p api.PlanReport, file string) []string {
 	if single {
 		head += "   one server, alone"
 	} else if p.Fleet {
-		head += fmt.Sprintf("   %s, one at a time", humanize.Count(p.Voters, "server", "servers"))
+		head += fmt.Sprintf("   %s, %s", humanize.Count(p.Voters, "server", "servers"), paceText(p.Waves))
 	} else {
-		head += fmt.Sprintf("   %s, quorum %d, one at a time", humanize.Count(p.Voters, "voter", "voters"), p.Quorum)
+		head += fmt.Sprintf("   %s, quorum %d, %s", humanize.Count(p.Voters, "voter", "voters"), p.Quorum, paceText(p.Waves))
 	}
 	lines := []string{head, ""}
-	if single {
+	switch {
+	case single:
 		lines = append(lines, planAlone(v, p)...)
-	} else {
+	case v.Brief:
+		lines = append(lines, briefSteps(v, p)...)
+	default:
 		lines = append(lines, planTable(v, p)...)
 	}
-	say := func(word, text string) {
-		lines = append(lines, term.Wrap(term.Pad(word, 9)+"  ", "           ", text, v.Width)...)
+	if p.Ready || !v.Brief { // a brief screen needs the room for what is in the way
+		lines = slices.Concat(lines, []string{""}, planWaves(v, p), planGates(v, p), planCost(v, p))
 	}
-	lines = append(lines, "")
-	steady := term.LimitText(p.Limits.MinHealthy)
-	if single {
-		say("Gates", "done when         restarted, new program runs, ready for "+steady)
-		say("Limits", term.LimitText(p.Limits.Member)+" (then: the run fails)")
-	} else if p.Fleet {
-		say("Gates", "start a member    it answers and is ready, nobody else in flight")
-		say("", fmt.Sprintf("restart it        it does not lead, %s without it", humanize.Count(p.Quorum, "server serves", "servers serve")))
-		say("", "done when         restarted, new program runs, ready for "+steady)
-		say("Limits", term.LimitText(p.Limits.Member)+" a member (then: the run fails)")
+	if v.Brief && p.Ready && len(p.Problems) > 0 {
+		lines = append(lines, term.Pad("Warnings", 11)+oneLine(v, findingParts(p.Problems)))
 	} else {
-		say("Gates", "start a member    all others healthy, nobody else in flight")
-		say("", fmt.Sprintf("restart it        it does not lead, %s up without it", humanize.Count(p.Quorum, "voter", "voters")))
-		say("", "done when         restarted, new program runs, caught up, ready for "+steady)
-		say("Limits", term.LimitText(p.Limits.Member)+" a member (then: the run fails)")
+		lines = append(lines, problemLines(v, p.Problems)...)
 	}
-	if len(p.Cost) > 0 {
-		lines = append(lines, "")
-	}
-	for i, c := range p.Cost {
-		word := ""
-		if i == 0 {
-			word = "Cost"
-		}
-		say(word, term.Clean(c))
-	}
-	if p.WayBack != "" {
-		say("Way back", term.Clean(p.WayBack))
-	}
-	word := "Data"
-	for _, text := range plannedData(p) {
-		say(word, term.Clean(text))
-		word = ""
-	}
-	word = "Bake"
-	for _, text := range p.Bake {
-		say(word, term.Clean(text))
-		word = ""
-	}
-	lines = append(lines, problemLines(v, p.Problems)...)
 	lines = append(lines, "")
 	again := []string{"plan"}
 	next := []string{"start"}
@@ -113,6 +83,69 @@ func planText(v term.View, p api.PlanReport, file string) []string {
 		return append(lines, "Not ready. Nothing was changed.", againLine(v, p.Problems, again...))
 	}
 	return append(lines, "Ready. Nothing was changed.", "Run it:  "+v.Hint(append(next, "--plan", p.ID)...))
+}
+
+// planRows are paragraphs behind one word. In a brief screen there is one for all.
+func planRows(v term.View, word string, texts ...string) (lines []string) {
+	texts = slices.Clone(texts)
+	for i, text := range texts {
+		texts[i] = serverText(v, text)
+	}
+	if v.Brief {
+		texts = []string{andMore(texts, maxParts, "; ")}
+	}
+	for _, text := range texts {
+		if text != "" {
+			lines = append(lines, term.Wrap(term.Pad(word, 9)+"  ", "           ", text, v.Width)...)
+			word = ""
+		}
+	}
+	return lines
+}
+
+func planWaves(v term.View, p api.PlanReport) []string {
+	lines := planRows(v, "Zones", plannedZones(v, p))
+	if w := p.Waves; w != nil {
+		lines = slices.Concat(lines, planRows(v, "Waves", wavesText(w)), planRows(v, "", limitsText(w)), planRows(v, "Note", w.Notes...))
+	}
+	return lines
+}
+
+// planGates say what has to hold before each step, and for how long a member may take.
+func planGates(v term.View, p api.PlanReport) []string {
+	steady, limit := term.LimitText(p.Limits.MinHealthy), term.LimitText(p.Limits.Member)
+	if len(p.Steps) <= 1 {
+		return append(planRows(v, "Gates", "done when         restarted, new program runs, ready for "+steady),
+			planRows(v, "Limits", limit+" (then: the run fails)")...)
+	}
+	room, then := "nobody else in flight", "the run fails"
+	if p.Waves != nil && p.Waves.AtOnce > 1 {
+		room = "its wave has room"
+	}
+	if p.Waves != nil && p.Waves.Rollout.MaxFailures > 0 && p.Fleet {
+		then = "it has failed"
+	}
+	limit += " a member (then: " + then + ")"
+	if v.Brief {
+		return planRows(v, "Limits", limit+", done when ready for "+steady)
+	}
+	start, without, done := "all others healthy", humanize.Count(p.Quorum, "voter", "voters")+" up", "caught up, ready"
+	if p.Fleet {
+		start, without, done = "it answers and is ready", humanize.Count(p.Quorum, "server serves", "servers serve"), "ready"
+	}
+	return append(planRows(v, "Gates",
+		"start a member    "+start+", "+room,
+		"restart it        it does not lead, "+without+" without it",
+		"done when         restarted, new program runs, "+done+" for "+steady), planRows(v, "Limits", limit)...)
+}
+
+// planCost says what clients notice, and what the way back is.
+func planCost(v term.View, p api.PlanReport) (lines []string) {
+	if len(p.Cost) > 0 && !v.Brief {
+		lines = []string{""}
+	}
+	return slices.Concat(lines, planRows(v, "Cost", p.Cost...), planRows(v, "Way back", p.WayBack),
+		planRows(v, "Data", plannedData(p)...), planRows(v, "Bake", p.Bake...))
 }
 
 func planAlone(v term.View, p api.PlanReport) []string {

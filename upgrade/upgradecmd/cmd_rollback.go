@@ -11,6 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -152,6 +153,11 @@ func (s *session) confirmRollback(ctx context.Context, before api.Status) error 
 	}
 	s.sayRevoked(before)
 	means := b.text(before)
+	if flags := rollout.Flags(flagRollout(s.cmd)); flags != "" {
+		means = append(means, "They go with "+flags+".")
+	} else if large(before) {
+		means = append(means, "Without --waves they go one at a time, unless the server has a default.")
+	}
 	if staged(before) {
 		means = append(means, "The staged archive of "+versionText(before.Run.To)+" is removed.")
 	}
@@ -159,7 +165,7 @@ func (s *session) confirmRollback(ctx context.Context, before api.Status) error 
 		where += "\n" + text
 		means = append(means, text)
 	}
-	for _, text := range rollbackData(before, target(before), flagBool(s.cmd, restoreFlag)) {
+	for _, text := range firstOf(s.outView(0), rollbackData(before, target(before), flagBool(s.cmd, restoreFlag))) {
 		where, means = where+"\n"+text, append(means, text)
 		s.sayFirst(text)
 	}
@@ -196,6 +202,10 @@ func (l leg) fields() map[string]any {
 func backOf(s api.Status) wayBack {
 	b := wayBack{to: term.Clean(target(s))}
 	gone := idle(s)
+	var going map[string]bool
+	if s.Rollback != nil {
+		going = setOf(s.Rollback.Members)
+	}
 	for _, m := range s.Members {
 		if givenUp(s, m) {
 			continue
@@ -210,8 +220,8 @@ func backOf(s api.Status) wayBack {
 				kept = ""
 			}
 		}
-		if way := s.Rollback; way != nil {
-			goes := slices.Contains(way.Members, m.ID)
+		if s.Rollback != nil {
+			goes := going[m.ID]
 			if home, kept = !goes && now == b.to, ""; goes {
 				kept = b.to
 			}
@@ -223,9 +233,11 @@ func backOf(s api.Status) wayBack {
 			b.lost = append(b.lost, id)
 		default:
 			last := len(b.back) - 1
+			if large(s) { // one leg for each way, in whatever order the members are
+				last = slices.IndexFunc(b.back, func(l leg) bool { return l.from == now && l.to == kept })
+			}
 			if last < 0 || b.back[last].from != now || b.back[last].to != kept {
-				b.back = append(b.back, leg{from: now, to: kept})
-				last++
+				last, b.back = len(b.back), append(b.back, leg{from: now, to: kept})
 			}
 			b.back[last].members = append(b.back[last].members, id)
 		}
@@ -235,6 +247,9 @@ func backOf(s api.Status) wayBack {
 
 // text says it to the operator, a paragraph each.
 func (b wayBack) text(s api.Status) []string {
+	if large(s) {
+		return []string{b.counted(s)}
+	}
 	var said []string
 	for _, l := range b.back {
 		who := andList(l.members)
@@ -265,6 +280,24 @@ func (b wayBack) text(s api.Status) []string {
 	return []string{strings.Join(said, " ")}
 }
 
+// counted is text for a large status.
+func (b wayBack) counted(s api.Status) string {
+	var said, legs []string
+	for _, l := range b.back {
+		legs = append(legs, countOf(s, l.members)+" from "+l.from+" back to "+l.to)
+	}
+	if len(legs) > 0 {
+		said = append(said, "This takes "+partsOf(s, legs, ", ")+".")
+	}
+	if len(b.home) > 0 {
+		said = append(said, countOf(s, b.home)+verb(b.home, " runs ", " run ")+oldVersion(b)+" already.")
+	}
+	if len(b.lost) > 0 {
+		said = append(said, abridged(b.lost)+verb(b.lost, " is", " are")+" not known to keep "+oldVersion(b)+", and cannot go back.")
+	}
+	return strings.Join(said, " ")
+}
+
 // oldVersion is what those run who stay as they are, in words where that is not known.
 func oldVersion(b wayBack) string {
 	to := b.to
@@ -281,15 +314,15 @@ func oldVersion(b wayBack) string {
 }
 
 // wayText says who goes from what to what, in one line.
-func wayText(way []leg, one bool) string {
+func wayText(s api.Status, way []leg) string {
 	parts := make([]string, len(way))
 	for i, l := range way {
 		parts[i] = "from " + l.from + " to " + l.to
-		if !one {
-			parts[i] += " on " + strings.Join(l.members, " ")
+		if !alone(s) {
+			parts[i] += " on " + countOf(s, l.members)
 		}
 	}
-	return strings.Join(parts, ", ")
+	return partsOf(s, parts, ", ")
 }
 
 // verb is the form that goes with so many.

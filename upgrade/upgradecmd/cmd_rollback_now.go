@@ -10,6 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -85,6 +86,10 @@ func (s *session) rollbackNow(ctx context.Context, c client, before api.Status) 
 // heldUpLines say of each member that may hang that the way back waits for it, and what does
 // not wait.
 func heldUpLines(v term.View, s api.Status) []string {
+	if who := hanging(v, s); v.Brief && len(who) > 0 {
+		return term.Wrap("", "  ", "No answer from "+who[0]+": this waits until each is back. To go back at once, type this on each:  "+
+			term.Whole(v.Hint("put-back")), v.Width)
+	}
 	var lines []string
 	for _, m := range s.Members {
 		if !mayHang(term.View{Now: s.ObservedAt}, m) {
@@ -120,7 +125,9 @@ func (s *session) confirmBackNow(ctx context.Context, before api.Status) error {
 	if to == "" {
 		to = "the version from before"
 	}
-	then := "It is cancelled: who is restarting finishes that, and no other member begins. Then all that run " + term.Clean(before.Run.To) + " go back to " + to + ", one at a time."
+	pace := cmp.Or(withFlags(rollout.Resolve(flagRollout(s.cmd), rolloutOf(before))), ", one at a time")
+	then := "It is cancelled: who is restarting finishes that, and no other member begins. Then all that run " +
+		term.Clean(before.Run.To) + " go back to " + to + pace + "."
 	if alone(before) {
 		then = "It is cancelled. Then the server goes back to " + to + ", if it has been upgraded by then."
 	}

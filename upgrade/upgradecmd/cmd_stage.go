@@ -172,9 +172,9 @@ func stagedText(s api.Status, staged api.Staged) string {
 	case alone(s):
 		return what + "; " + signed
 	case staged.Release.Unsigned:
-		return "on " + memberIDs(s.Members) + "; each checked the digest by itself, NOT signed"
+		return "on " + memberIDs(s, s.Members) + "; each checked the digest by itself, NOT signed"
 	}
-	return "on " + memberIDs(s.Members) + "; each checked signature and digest by itself"
+	return "on " + memberIDs(s, s.Members) + "; each checked signature and digest by itself"
 }
 
 // takePlace has file take the place of another archive that is staged and was not started. If

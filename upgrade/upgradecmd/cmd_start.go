@@ -27,6 +27,7 @@ Starting an upgrade that is under way is fine, and changes nothing.
 	addPause(cmd)
 	addBake(cmd)
 	addRollout(cmd)
+	addAll(cmd)
 	cmd.RunE = t.verb(true, runStart)
 	return cmd
 }

@@ -26,6 +26,7 @@ none or finished, but a member runs another version than the last run left.`)
 	cmd.Flags().Bool("exit-code", false, "say by the exit code how far it is")
 	cmd.Flags().Bool("fresh", false, "no answer rather than an old one, if the cluster does not answer (exit code 7)")
 	cmd.Flags().String("member", "", "show this member only")
+	addAll(cmd)
 	_ = cmd.RegisterFlagCompletionFunc("member", t.completeMembers(func(api.StatusMember) bool { return true }))
 	once, watch := t.verb(false, runStatus), t.verb(true, watchStatus)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -135,11 +136,15 @@ func stateCode(s api.Status) int {
 // stalls reports whether a run waits for a member that does not answer, and not only for the
 // moment that a restart takes.
 func stalls(s api.Status) bool {
+	var because map[string]bool
+	if s.Waiting != nil {
+		because = setOf(s.Waiting.Because)
+	}
 	for _, m := range s.Members {
 		if m.Healthy || givenUp(s, m) {
 			continue
 		}
-		waited := s.Waiting != nil && (s.Waiting.Member == m.ID || slices.Contains(s.Waiting.Because, m.ID))
+		waited := s.Waiting != nil && (s.Waiting.Member == m.ID || because[m.ID])
 		if waited && !inFlight(m.State) || mayHang(term.View{Now: s.ObservedAt}, m) {
 			return true
 		}

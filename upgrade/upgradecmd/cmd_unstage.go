@@ -62,7 +62,7 @@ func runUnstage(ctx context.Context, s *session, args []string) error {
 func removedText(s api.Status) string {
 	where := ""
 	if !alone(s) {
-		where = ", on " + memberIDs(s.Members)
+		where = ", on " + memberIDs(s, s.Members)
 	}
 	text := "the archive and the record"
 	if stagedWord(s) == "record" {
@@ -91,6 +91,9 @@ func (s *session) confirmCancel(ctx context.Context, before api.Status) error {
 
 // whoseTurn says where the members are: ": m2 is done, m3 is restarting".
 func whoseTurn(s api.Status) string {
+	if large(s) {
+		return ": " + censusOf(s).statesText()
+	}
 	var parts []string
 	for _, m := range s.Members {
 		state := "is " + term.Clean(m.State)
@@ -117,10 +120,10 @@ func cancelMeans(s api.Status) string {
 	}
 	text := "Cancelling "
 	if len(leaving) > 0 {
-		text += "lets " + strings.Join(leaving, " ") + " finish, "
+		text += "lets " + countOf(s, leaving) + " finish, "
 	}
 	if keep := append(done, leaving...); len(keep) > 0 {
-		text += "keeps " + term.Clean(s.Run.To) + " on " + strings.Join(keep, " ") + ", and "
+		text += "keeps " + term.Clean(s.Run.To) + " on " + countOf(s, keep) + ", and "
 	}
 	if len(leaving) > 0 {
 		return text + "removes the archive everywhere. Only a program on trial that does not get healthy is put back."

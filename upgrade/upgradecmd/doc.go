@@ -32,11 +32,14 @@
 //
 // With -o json every error has kind, reason and remedy, also Ctrl-C, a --timeout and wrong arguments.
 //
+// Above 20 members every screen has counts, and rows only for members in flight or in trouble; --all shows all. See brief.go.
+//
 // # Watching
 //
 // The upgrade runs in the server, and a watch only looks. You can end it and begin it again at any
 // time. It goes on when the server restarts; in a cluster it then uses another member, even if only
-// one endpoint was named. It prints each line of the transcript once and in order.
+// one endpoint was named. It prints each line of the transcript once and in order; above 20 members, the
+// waves and the first failures in their place.
 //
 // # Exit codes
 //
@@ -48,5 +51,5 @@
 // Each command is in cmd_VERB.go, with what it prints: resume in cmd_pause.go, keygen and sign in cmd_key.go.
 // group.go has "upgrade FILE" and the flags that several commands take, options.go the flags of all, and exit.go the
 // exit codes. The status, the checks, errors and the end of a watch are put into words in text_*.go, and a watch is
-// drawn in progress*.go.
+// drawn in progress*.go. rollout.go has the flags of waves.
 package upgradecmd

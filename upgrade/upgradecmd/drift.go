@@ -39,7 +39,7 @@ func driftText(s api.Status) []string {
 // driftLines show that where no finished run is on the screen to say it.
 func driftLines(v term.View, s api.Status) []string {
 	var lines []string
-	for _, text := range driftText(s) {
+	for _, text := range firstOf(v, driftText(s)) {
 		lines = append(lines, term.Wrap(v.Sign(false, "drift: "), "  ", text, v.Width)...)
 	}
 	return lines

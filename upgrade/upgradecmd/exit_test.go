@@ -84,7 +84,7 @@ func TestCompletion(t *testing.T) {
 		"upgrade --progress ":         "auto tty plain none",
 		"upgrade status -o ":          "text json",
 		"upgrade pack --format ":      "zip tar.gz",
-		"upgrade status --":           "--ca-file --endpoint --no-color --output --progress --timeout --token-file --yes --exit-code --fresh --member --watch",
+		"upgrade status --":           "--ca-file --endpoint --no-color --output --progress --timeout --token-file --yes --all --exit-code --fresh --member --watch",
 		"upgrade start ":              "",
 		"upgrade unstage ":            "",
 		"upgrade check ./":            "zip tgz tar.gz",

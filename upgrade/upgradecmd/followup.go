@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -29,6 +28,7 @@ func (t *tree) addSuccessor(cmd *cobra.Command) {
 	t.addForget(cmd)
 	addChecks(cmd)
 	addOutage(cmd)
+	addAll(cmd)
 }
 
 // follow begins the run that follows the one of before, and with --watch stays
@@ -72,7 +72,7 @@ func (s *session) follow(ctx context.Context, c client, before api.Status, next 
 	next.become(&run, of)
 	if !watches {
 		run.StartedBy, run.Plan = "", "" // that only the record says
-		s.sayRun(&run, next.way, alone(before))
+		s.sayRun(&run, next.way, before)
 		s.stay(func(v term.View) []string { return []string{"Watch it:  " + v.Hint("status", "--watch")} })
 		return nil
 	}
@@ -83,7 +83,7 @@ func (s *session) follow(ctx context.Context, c client, before api.Status, next 
 		if now.Run == nil || now.Run.ID != id {
 			now.Run = &run
 		}
-		s.sayRun(now.Run, next.way, alone(before))
+		s.sayRun(now.Run, next.way, before)
 	}
 	return w.toEnd(ctx)
 }
@@ -97,13 +97,13 @@ func (s *session) sayGone(ctx context.Context, c client, gone []string) {
 	if err != nil || now.Run == nil || slices.ContainsFunc(gone, func(id string) bool { return !slices.Contains(now.Run.Forgotten, id) }) {
 		return
 	}
-	names := term.Clean(strings.Join(gone, ", "))
+	names := namesOf(now, cleaned(gone), ", ")
 	s.reporter.done(step{"forgotten", names + "; nobody waits for it any more", map[string]any{"run": now.Run.ID, "forgotten": gone}})
 }
 
 // sayRun says that a run has begun, with as much as is known of it; and which way
-// it takes the members, or the one that there is.
-func (s *session) sayRun(run *api.StatusRun, way []leg, one bool) {
+// it takes the members of status.
+func (s *session) sayRun(run *api.StatusRun, way []leg, status api.Status) {
 	text, fields := "the upgrade", map[string]any{}
 	if run.ID != "" {
 		text, fields["run"] = "run "+term.ShortRun(run.ID), run.ID
@@ -131,8 +131,8 @@ func (s *session) sayRun(run *api.StatusRun, way []leg, one bool) {
 		for i, l := range way {
 			legs[i] = l.fields()
 		}
-		text += ", back " + wayText(way, one)
+		text += ", back " + wayText(status, way)
 		fields["back"] = legs
 	}
-	s.reporter.done(step{"started", text, fields})
+	s.reporter.done(step{"started", text + withFlags(flagRollout(s.cmd)), fields})
 }

@@ -56,6 +56,7 @@ func (t *tree) group() *cobra.Command {
 	addPause(cmd)
 	addBake(cmd)
 	addRollout(cmd)
+	addAll(cmd)
 	cmd.AddCommand(t.putBack())
 	whole := t.verb(true, upgradeFile)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -227,11 +228,11 @@ func (s *session) checkFirst(ctx context.Context, c client, file *archiveFile) e
 	s.reporter.doing("")
 	no := refusalOf(report.Checks)
 	s.stay(func(v term.View) []string {
-		var lines []string
-		for _, c := range together(no.Checks) {
-			lines = append(append(lines, checkLines(v, c)...), "")
+		lines := problemLines(v, no.Checks)
+		if len(lines) > 0 {
+			lines = append(lines[1:], "")
 		}
-		lines = append(lines, no.Message+" Nothing was changed.")
+		lines = append(lines, notReadyLines(v, report.Checks)...)
 		if file != nil {
 			return append(lines, againLine(v, no.Checks, fileWord(file.name)))
 		}
@@ -331,5 +332,5 @@ func (s *session) sayStarted(now api.Status) {
 	if run == nil {
 		run = &api.StatusRun{}
 	}
-	s.sayRun(run, nil, alone(now))
+	s.sayRun(run, nil, now)
 }

@@ -40,10 +40,18 @@ type step struct {
 func routine(typ string) bool {
 	switch typ {
 	case "archive.received", "archive.verified", "run.staging", "run.staged", "run.started", "run.finished", "run.failed",
-		"member.granted", "member.claimed", "member.prepared", "member.restarting", "member.rejoining", "member.accepted":
+		"member.granted", "member.claimed", "member.prepared", "member.restarting", "member.rejoining", "member.accepted", typeProgress:
 		return true
 	}
 	return false
+}
+
+// sameWait reports whether a and b are the same wait, or both none.
+func sameWait(a, b *tracking.Waiting) bool {
+	if a == nil || b == nil {
+		return a == b
+	}
+	return a.Reason == b.Reason && a.Member == b.Member && a.Gate == b.Gate
 }
 
 // silent is the reporter of --progress=none.

@@ -84,7 +84,7 @@ func (r *jsonReporter) status(s api.Status, _ time.Time) {
 	was, is := r.waiting, s.Waiting
 	r.waiting = is
 	r.mu.Unlock()
-	if was == nil && is == nil || was != nil && is != nil && was.Reason == is.Reason && was.Member == is.Member && was.Gate == is.Gate {
+	if sameWait(was, is) {
 		return
 	}
 	r.emit(jsonWaiting{"waiting", time.Now().UTC(), is})

@@ -14,6 +14,7 @@ import (
 const (
 	heartbeat  = time.Minute      // of a watch in which nothing happens
 	uploadBeat = 30 * time.Second // of an upload that is slow
+	longWait   = 30 * time.Second // from which on a brief watch tells of a wait
 )
 
 // A plainReporter appends: one line for each thing that happened, and nothing
@@ -66,15 +67,24 @@ func (r *plainReporter) close() {
 // pulse breaks a silence.
 func (r *plainReporter) pulse() {
 	now := time.Now()
+	v := r.view(r.ahead)
+	if w := r.latest.Waiting; v.Brief && w != nil && !soaks(r.latest) && v.Now.Sub(w.Since) >= longWait && !sameWait(r.waiting, w) {
+		r.waiting = w
+		r.say("waiting " + waitingPlain(v, w))
+	}
 	if now.Sub(r.last) < heartbeat || r.what == "" {
 		return
 	}
 	if r.waiting != nil {
 		text := "still waiting, " + term.PlainSpan(now.Add(r.ahead).Sub(r.waiting.Since))
-		r.say(strings.Join(append([]string{text}, hangLines(r.view(r.ahead), r.latest)...), ". "))
+		r.say(strings.Join(append([]string{text}, hangLines(v, r.latest)...), ". "))
 		return
 	}
 	text := "still " + r.what
+	if v.Brief && r.latest.Status == string(tracking.Working) {
+		r.say(text + ", " + standing(r.latest))
+		return
+	}
 	for _, m := range r.latest.Members {
 		if inFlight(m.State) {
 			text += ", " + term.Clean(m.ID) + " " + term.Clean(m.State)
@@ -144,10 +154,14 @@ func (r *plainReporter) status(s api.Status, heard time.Time) {
 		r.say("clock " + skewText(s.ObservedBy, r.ahead))
 	}
 	was, is := r.waiting, s.Waiting
+	v := r.view(r.ahead)
+	if v.Brief && !sameWait(was, is) {
+		is = nil // with many turns in flight one is always waited for; pulse tells a wait that lasts
+	}
 	r.waiting = is
 	switch {
-	case is != nil && (was == nil || was.Reason != is.Reason || was.Member != is.Member || was.Gate != is.Gate):
-		r.say("waiting " + waitingPlain(is))
+	case is != nil && !sameWait(was, is):
+		r.say("waiting " + waitingPlain(v, is))
 	case is == nil && was != nil:
 		r.say("waited " + term.PlainSpan(time.Now().Add(r.ahead).Sub(was.Since)))
 	}

@@ -1,6 +1,7 @@
 package upgradecmd
 
 import (
+	"cmp"
 	"io"
 	"slices"
 	"sync"
@@ -189,6 +190,9 @@ func (r *ttyReporter) status(s api.Status, heard time.Time) {
 // watchLines is the region while a run is watched, bounded by the terminal.
 func watchLines(v term.View, s api.Status) []string {
 	lines := append([]string{""}, term.Cut(headline(v, s), v.Width))
+	if v.Brief {
+		lines = append(lines[:1], term.Flow(headline(v, s), v.Width)...)
+	}
 	tail := slices.Concat(cancelLines(v, s), waitingLines(v, s), pausedLines(v, s), goesBackLines(v, s))
 	if stop := stopText(v, s); stop != "" && goesBack(s) == nil {
 		tail = append(tail, "Ctrl-C leaves the "+called(s.Run)+" running.   "+stop)
@@ -196,6 +200,10 @@ func watchLines(v term.View, s api.Status) []string {
 		tail = append(tail, "Ctrl-C ends this watch alone.")
 	}
 	tail = append(tail, hangLines(v, s)...)
+	if v.Brief { // two lines of the region are left for absentLines
+		return briefScreen(v, s, lines, tail, cmp.Or(v.Height, 24)-2-2)
+	}
+	lines = slices.Concat(lines, wavesLines(v, s), countLines(v, s))
 	room := 0
 	if v.Height > 0 {
 		room = max(v.Height-2-len(lines)-len(tail)-1, 3)
@@ -252,7 +260,7 @@ func transcriptLines(v term.View, l tracking.Line) []string {
 // bad reports whether a line tells of something that went wrong.
 func bad(l tracking.Line) bool {
 	switch l.Type {
-	case "member.failed", "member.exited", "member.put-back":
+	case "member.failed", "member.exited", "member.put-back", "member.tolerated":
 		return true
 	}
 	return false

@@ -24,7 +24,7 @@ func revokedText(s api.Status) string {
 			continue
 		}
 		add(&versions, version)
-		add(&members, m.ID)
+		members = append(members, term.Clean(m.ID))
 		for _, key := range m.Revoked {
 			add(&keys, key)
 		}
@@ -32,7 +32,7 @@ func revokedText(s api.Status) string {
 	if len(keys) == 0 {
 		return ""
 	}
-	who := strings.Join(members, " ") + verb(members, " does", " do")
+	who := countOf(s, members) + verb(members, " does", " do")
 	if alone(s) {
 		who = "this server does"
 	}

@@ -3,7 +3,6 @@ package upgradecmd
 import (
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/version"
@@ -53,9 +52,7 @@ func rollbackWords(s api.Status) []string {
 		words = append(words, "--to", s.Rollback.To)
 	}
 	if s.Rollback != nil && len(s.Rollback.Members) > 0 && s.Fleet == nil {
-		for _, id := range s.Rollback.Cannot {
-			words = append(words, "--forget", id)
-		}
+		words = append(words, forgetWords(s, s.Rollback.Cannot)...)
 	}
 	return withRollout(words, rolloutOf(s))
 }
@@ -123,8 +120,9 @@ func (s *session) foreseenRefusal(before api.Status) error {
 		return nil // the server leaves out those that keep nothing
 	}
 	var why []string
+	cannot := setOf(way.Cannot)
 	for _, m := range before.Members {
-		if slices.Contains(way.Cannot, m.ID) && !slices.Contains(flagList(s.cmd, "forget"), m.ID) {
+		if cannot[m.ID] && !slices.Contains(flagList(s.cmd, "forget"), m.ID) {
 			no.Member = m.ID
 			why = append(why, term.Clean(m.ID)+" runs "+versionOf(m)+", and does not keep "+term.Clean(way.To))
 		}
@@ -132,7 +130,7 @@ func (s *session) foreseenRefusal(before api.Status) error {
 	if len(why) == 0 {
 		return nil
 	}
-	no.Message = strings.Join(why, "; ")
+	no.Message = partsOf(before, why, "; ")
 	return s.adviseWithout(no, before)
 }
 
@@ -153,8 +151,6 @@ func (s *session) adviseWithout(err error, before api.Status) error {
 	if mayGoBackNow(before) {
 		words = append(words, "--now")
 	}
-	for _, id := range without {
-		words = append(words, "--forget", id)
-	}
-	return &advised{no, "to go back without " + term.Clean(andList(without)) + ":  " + s.tree.hint(s.cmd, words...), true}
+	words = append(words, forgetWords(before, without)...)
+	return &advised{no, "to go back without " + sentenceOf(before, cleaned(without)) + ":  " + s.tree.hint(s.cmd, words...), true}
 }

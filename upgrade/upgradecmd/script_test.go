@@ -120,7 +120,7 @@ func (f *fakeServer) apply(c change) {
 		}
 		merge(run, c.Run, now)
 	}
-	members, _ := f.doc["members"].([]any)
+	members, listed := f.doc["members"].([]any)
 	for _, id := range slices.Sorted(maps.Keys(c.Members)) {
 		i := slices.IndexFunc(members, func(m any) bool { return m.(map[string]any)["id"] == id })
 		if i < 0 {
@@ -129,7 +129,9 @@ func (f *fakeServer) apply(c change) {
 		}
 		merge(members[i].(map[string]any), c.Members[id], now)
 	}
-	f.doc["members"] = members
+	if listed || len(members) > 0 { // a crowd has them as structs
+		f.doc["members"] = members
+	}
 	log, _ := f.doc["transcript"].(map[string]any)
 	if log == nil {
 		log = map[string]any{"total": 0, "lines": []any{}}

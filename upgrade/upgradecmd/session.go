@@ -11,6 +11,7 @@ import (
 	"io"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -28,6 +29,7 @@ type session struct {
 	reporter reporter
 	watches  bool // writes JSON lines rather than one document
 	answers  *bufio.Reader
+	size     atomic.Int64 // members in the last answer
 
 	mu            sync.Mutex
 	failed        error // of writing to stdout
@@ -241,7 +243,7 @@ func (s *session) outView(ahead time.Duration) term.View { return s.viewOf(s.out
 func (s *session) errView(ahead time.Duration) term.View { return s.viewOf(s.err, ahead) }
 
 func (s *session) viewOf(w term.Stream, ahead time.Duration) term.View {
-	v := term.View{Style: w.Style, Now: time.Now().Add(ahead), Loc: s.Loc}
+	v := term.View{Style: w.Style, Now: time.Now().Add(ahead), Loc: s.Loc, Brief: s.brief()}
 	v.Width, v.Height = s.Size(w.Writer)
 	v.Hint = func(words ...string) string { return s.tree.hint(s.cmd, words...) }
 	return v

@@ -35,7 +35,7 @@ func amiss(s api.Status) []string {
 // amissLines show that above what settles an upgrade.
 func amissLines(v term.View, s api.Status, indent string) []string {
 	var lines []string
-	for _, text := range amiss(s) {
+	for _, text := range firstOf(v, amiss(s)) {
 		lines = append(lines, term.Wrap(indent+"But:  ", indent+"      ", text, v.Width)...)
 	}
 	return lines

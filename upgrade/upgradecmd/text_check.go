@@ -73,12 +73,12 @@ func member(c api.Check) string {
 	return term.Clean(c.Member)
 }
 
-// tally counts the checks of a member; of all if id is "". What was not judged
-// does not count: the trial start, for one, belongs to the run.
-func tally(checks []api.Check, id string) (pass, warn, fail int) {
+// tally counts checks. What was not judged does not count: the trial start, for one,
+// belongs to the run.
+func tally(checks []api.Check) (pass, warn, fail int) {
 	for _, c := range checks {
 		switch {
-		case id != "" && c.Member != id, c.Result == api.NotRun:
+		case c.Result == api.NotRun:
 		case c.Result == api.Pass:
 			pass++
 		case c.Result == api.Fail && c.Severity == api.Blocker:
@@ -90,35 +90,50 @@ func tally(checks []api.Check, id string) (pass, warn, fail int) {
 	return pass, warn, fail
 }
 
-func tallies(checks []api.Check, id string) [3]int {
-	pass, warn, fail := tally(checks, id)
-	return [...]int{pass, warn, fail}
+// talliesOf is the tally of each member.
+func talliesOf(checks []api.Check) map[string][3]int {
+	by := map[string][3]int{}
+	for i, c := range checks {
+		n := by[c.Member]
+		pass, warn, fail := tally(checks[i : i+1])
+		by[c.Member] = [...]int{n[0] + pass, n[1] + warn, n[2] + fail}
+	}
+	return by
 }
 
 // fromElsewhere are the checks of a member that another one makes.
 var fromElsewhere = [...]string{"server-ready", "journal", api.CheckCertificate, api.CheckOlder}
 
-// looked reports whether a member was looked at, other than from elsewhere.
-func looked(checks []api.Check, id string) bool {
-	return slices.ContainsFunc(checks, func(c api.Check) bool { return c.Member == id && !slices.Contains(fromElsewhere[:], c.ID) })
+// lookedAt are the members that were looked at, other than from elsewhere.
+func lookedAt(checks []api.Check) map[string]bool {
+	ids := map[string]bool{}
+	for _, c := range checks {
+		if !slices.Contains(fromElsewhere[:], c.ID) {
+			ids[c.Member] = true
+		}
+	}
+	return ids
 }
 
 // together are checks with one for all members that found the same.
 func together(checks []api.Check) []api.Check {
 	var list []api.Check
+	var who, where [][]string
+	at := map[api.Check]int{}
 	for _, c := range checks {
-		i := slices.IndexFunc(list, func(k api.Check) bool {
-			k.Member, k.Fix.Where, k.At = c.Member, c.Fix.Where, c.At
-			return k == c && c.Member != ""
-		})
-		if i < 0 {
-			list = append(list, c)
-			continue
+		same := c
+		same.Member, same.Fix.Where, same.At = "", "", time.Time{}
+		i, seen := at[same]
+		if !seen || c.Member == "" {
+			i, at[same] = len(list), len(list)
+			list, who, where = append(list, c), append(who, nil), append(where, nil)
 		}
-		list[i].Member += " " + c.Member
-		if c.Fix.Where != "" {
-			list[i].Fix.Where += " " + c.Fix.Where
+		if who[i] = append(who[i], c.Member); c.Fix.Where != "" {
+			where[i] = append(where[i], c.Fix.Where)
 		}
+	}
+	for i := range list {
+		list[i].Member, list[i].Fix.Where = strings.Join(who[i], " "), strings.Join(where[i], " ")
 	}
 	return list
 }
@@ -159,6 +174,9 @@ func againLine(v term.View, checks []api.Check, words ...string) string {
 }
 
 func problemLines(v term.View, checks []api.Check) []string {
+	if v.Brief && len(checks) > 0 {
+		return append([]string{""}, briefProblems(v, checks)...)
+	}
 	var lines []string
 	for _, c := range together(checks) {
 		lines = append(append(lines, ""), checkLines(v, c)...)
@@ -166,9 +184,9 @@ func problemLines(v term.View, checks []api.Check) []string {
 	return lines
 }
 
-// checkLines show one check that did not pass.
-func checkLines(v term.View, c api.Check) []string {
-	sign, verdict := v.Yellow("!"), "does not block"
+// checkVerdict says what a check means that did not pass.
+func checkVerdict(v term.View, c api.Check) (sign, verdict string) {
+	sign, verdict = v.Yellow("!"), "does not block"
 	switch {
 	case c.Result == api.NotRun:
 		sign, verdict = v.Yellow("?"), "could not be judged"
@@ -179,6 +197,12 @@ func checkLines(v term.View, c api.Check) []string {
 	case c.Severity == api.Blocker:
 		sign, verdict = v.Failed(), "blocks the upgrade"
 	}
+	return sign, verdict
+}
+
+// checkLines show one check that did not pass.
+func checkLines(v term.View, c api.Check) []string {
+	sign, verdict := checkVerdict(v, c)
 	lines := []string{sign + " " + member(c) + "  " + term.Clean(c.ID) + "  " + verdict}
 	lines = append(lines, term.Wrap("      ", "      ", term.Clean(c.Title), v.Width)...)
 	say := func(word, text string) {

@@ -44,8 +44,11 @@ func failedForData(s api.Status) bool {
 
 // dataCommands are what can be done about the data, each with what it does.
 func dataCommands(v term.View, s api.Status) (next [][2]string) {
+	var many []string
 	for _, m := range s.Members {
-		if mayTakeCopy(m) {
+		if mayTakeCopy(m) && v.Brief {
+			many = append(many, term.Clean(m.ID))
+		} else if mayTakeCopy(m) {
 			words := []string{"put-back"}
 			if self, _ := os.Executable(); m.ID == s.ObservedBy && s.ProgramPath != "" {
 				if server, _ := putback.Server(self); server != s.ProgramPath {
@@ -55,6 +58,9 @@ func dataCommands(v term.View, s api.Status) (next [][2]string) {
 			next = append(next, [2]string{v.Hint(append(words, "--"+restoreFlag)...), "to take that copy" + onMember(s, m)})
 		}
 	}
+	if len(many) > 0 {
+		next = append(next, [2]string{v.Hint("put-back", "--"+restoreFlag), "on " + abridged(many)})
+	}
 	if failedForData(s) {
 		next = append(next, [2]string{v.Hint("rollback", "--"+restoreFlag), "to go back with the copy of the data"})
 	}
@@ -63,6 +69,7 @@ func dataCommands(v term.View, s api.Status) (next [][2]string) {
 
 // dataLines say what has become of the data of members that went back, and what can be done.
 func dataLines(v term.View, s api.Status) (lines []string) {
+	var grave, kept []string
 	for _, m := range s.Members {
 		if m.Data == nil || m.Data.Outcome == "" {
 			continue
@@ -71,6 +78,13 @@ func dataLines(v term.View, s api.Status) (lines []string) {
 		if !alone(s) {
 			text = term.Clean(m.ID) + ": " + text
 		}
+		if v.Brief && m.Data.Outcome == tracking.DataKept { // only the first is shown
+			kept = append(kept, text)
+		} else {
+			grave = append(grave, text)
+		}
+	}
+	for _, text := range firstOf(v, append(grave, kept...)) {
 		lines = append(lines, term.Wrap("  "+term.Pad("data", 11)+" ", "              ", text, v.Width)...)
 	}
 	for _, next := range dataCommands(v, s) {
@@ -85,7 +99,10 @@ func fileText(f api.DataFile) string {
 }
 
 // dataFiles names all that is kept of the data, what was put aside first: a commit removes it.
-func dataFiles(s api.Status) (said []string) {
+func dataFiles(v term.View, s api.Status) (said []string) {
+	if v.Brief {
+		return briefDataFiles(s)
+	}
 	var copies []string
 	for _, m := range s.Members {
 		if m.Data == nil {
@@ -103,7 +120,7 @@ func dataFiles(s api.Status) (said []string) {
 
 // dataFileLines show them in a status.
 func dataFileLines(v term.View, s api.Status) (lines []string) {
-	for _, text := range dataFiles(s) {
+	for _, text := range dataFiles(v, s) {
 		lines = append(lines, term.Wrap("  "+term.Pad("kept", 11)+" ", "              ", text, v.Width)...)
 	}
 	return lines
@@ -113,7 +130,7 @@ func dataFileLines(v term.View, s api.Status) (lines []string) {
 func dataPlain(v term.View, s api.Status) (lines []string) {
 	for _, m := range s.Members {
 		d, who := m.Data, "member="+term.Clean(m.ID)
-		if d == nil {
+		if d == nil || v.Brief {
 			continue
 		}
 		if d.Outcome != "" {
@@ -125,6 +142,11 @@ func dataPlain(v term.View, s api.Status) (lines []string) {
 		for _, f := range d.Copies {
 			lines = append(lines, "copy "+who+" version="+term.Clean(f.Version)+
 				" written="+term.Stamp(f.Written)+" path="+term.Quote(f.Path))
+		}
+	}
+	if v.Brief {
+		for _, text := range briefDataFiles(s) {
+			lines = append(lines, "kept "+text)
 		}
 	}
 	for _, next := range dataCommands(v, s) {

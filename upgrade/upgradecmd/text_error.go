@@ -127,7 +127,7 @@ func refusalLines(v term.View, code int, no *api.Refusal, left string) []string 
 	case CodeUnknown:
 		word = "no answer"
 	}
-	text := strings.TrimSuffix(term.Clean(messageOf(no)), ".")
+	text := strings.TrimSuffix(serverText(v, messageOf(no)), ".")
 	if no.Reason != "" {
 		text += " (" + term.Clean(no.Reason) + ")"
 	}
@@ -149,11 +149,9 @@ func refusalLines(v term.View, code int, no *api.Refusal, left string) []string 
 	if !no.Until.IsZero() {
 		lines = append(lines, row(v, "until", v.Clock(no.Until))...)
 	}
-	for _, c := range together(no.Checks) {
-		lines = append(lines, checkLines(v, c)...)
-	}
+	lines = append(lines, slices.DeleteFunc(problemLines(v, no.Checks), func(line string) bool { return line == "" })...)
 	if no.Remedy != "" && no.Remedy != "leave it so" && !fixesSay(no.Checks, no.Remedy) {
-		lines = append(lines, row(v, "do", commandsIn(v, remedyText(no)))...)
+		lines = append(lines, row(v, "do", commandsIn(v, serverText(v, remedyText(no))))...)
 	}
 	return lines
 }

@@ -131,17 +131,21 @@ func availableText(v term.View, f api.StatusFeed) []string {
 // bakeLines say until when the members bake, and what has gone wrong in that time.
 func bakeLines(v term.View, s api.Status) (lines []string) {
 	var last *api.StatusBake
+	var alarms []string
 	crashes := 0
 	for _, m := range s.Members {
 		if m.Bake == nil {
 			continue
 		}
 		if m.Bake.Alarm != "" {
-			lines = append(lines, labelled(v, "ALARM", term.Clean(m.Bake.Alarm))...)
+			alarms = append(alarms, term.Clean(m.Bake.Alarm))
 		}
 		if crashes += m.Bake.Crashes; !m.Bake.Until.IsZero() && (last == nil || m.Bake.Until.After(last.Until)) {
 			last = m.Bake
 		}
+	}
+	for _, text := range firstOf(v, alarms) {
+		lines = append(lines, labelled(v, "ALARM", text)...)
 	}
 	if last == nil {
 		return lines
@@ -154,7 +158,7 @@ func bakeLines(v term.View, s api.Status) (lines []string) {
 }
 
 // feedPlain is bakeLines and feedLines for programs.
-func feedPlain(s api.Status) (lines []string) {
+func feedPlain(v term.View, s api.Status) (lines []string) {
 	stamp := func(name string, t time.Time) string {
 		if t.IsZero() {
 			return ""
@@ -169,6 +173,10 @@ func feedPlain(s api.Status) (lines []string) {
 			}
 			lines = append(lines, line)
 		}
+	}
+	if v.Brief && len(lines) > 1 {
+		first := max(0, slices.IndexFunc(lines, func(line string) bool { return strings.Contains(line, "  alarm=") }))
+		lines = []string{fmt.Sprintf("%s  more=%d", lines[first], len(lines)-1)}
 	}
 	f := s.Feed
 	if f == nil {

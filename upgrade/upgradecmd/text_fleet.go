@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
@@ -30,12 +31,12 @@ func catchUpText(s api.Status, m api.StatusMember) string {
 func passedOverText(s api.Status) string {
 	var ids []string
 	for _, m := range s.Members {
-		if s.Fleet != nil && !m.Healthy && m.Version != s.Run.To {
+		if s.Fleet != nil && !m.Healthy && m.Version != s.Run.To && m.State != string(tracking.TurnFailed) {
 			ids = append(ids, term.Clean(m.ID))
 		}
 	}
 	if len(ids) == 0 {
 		return ""
 	}
-	return " Passed over: " + strings.Join(ids, " ") + ", which" + verb(ids, " catches up if it comes back.", " catch up if they come back.")
+	return " Passed over: " + namesOf(s, ids, " ") + ", which" + verb(ids, " catches up if it comes back.", " catch up if they come back.")
 }

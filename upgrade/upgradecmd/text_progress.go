@@ -2,6 +2,7 @@ package upgradecmd
 
 import (
 	"fmt"
+	"math"
 	"strings"
 	"time"
 
@@ -71,11 +72,17 @@ func title(s api.Status) string {
 	return text
 }
 
-// progressText counts the members that run the target, skipped ones too.
+// progressText counts the members that run the target, skipped ones too. Progress has those among the skipped that have
+// failed without ending the run.
 func progressText(s api.Status) string {
-	text := fmt.Sprintf("%d of %d done", s.Progress.Done+s.Progress.Skipped, s.Progress.Total)
-	if s.Progress.Skipped > 0 {
-		text += fmt.Sprintf(" (%d skipped)", s.Progress.Skipped)
+	failed := len(tolerated(s))
+	skipped := max(0, s.Progress.Skipped-failed)
+	text := fmt.Sprintf("%d of %d done", s.Progress.Done+skipped, s.Progress.Total)
+	if skipped > 0 {
+		text += fmt.Sprintf(" (%d skipped)", skipped)
+	}
+	if failed > 0 {
+		text += fmt.Sprintf(", %d failed", failed)
 	}
 	return text
 }
@@ -116,12 +123,24 @@ func memberLines(v term.View, s api.Status, limit int) []string {
 		t.Min = append(t.Min, 8)
 		head = append(head, "BOOT", "TRY", "REASON")
 	}
+	zones := hasZones(s) && (large(s) || rolloutOf(s).ByZone)
+	if zones { // in place of the role, which is the same for nearly all
+		head[2] = "ZONE"
+	}
 	t.Add(head...)
+	said := math.MaxInt
+	if limit > 0 && s.Waves != nil { // many have something to say, and the rows come first
+		said = min(len(messages(v, s, s.Members)), max(limit-1-len(s.Members), maxParts))
+		limit = max(limit-said, minRows+2)
+	}
 	shown, rest := fit(inTurn(s.Members), limit-1, limit > 0)
 	for _, m := range shown {
 		row := []string{
 			memberSign(v, m), term.Clean(m.ID), term.Clean(m.Role), versionOf(m),
 			stepBar(v.Style, m.State), memberFor(v, m), memberUntil(v, m),
+		}
+		if zones {
+			row[2] = term.Clean(m.Zone)
 		}
 		if wide {
 			boot := "old"
@@ -136,7 +155,8 @@ func memberLines(v term.View, s api.Status, limit int) []string {
 	if len(rest) > 0 {
 		lines = append(lines, "   ... and "+restText(rest))
 	}
-	return append(lines, messages(v, s, shown)...)
+	words := messages(v, s, shown)
+	return append(lines, words[:min(len(words), said)]...)
 }
 
 // stagingLines say who has the archive already.
@@ -157,14 +177,15 @@ func stagingLines(v term.View, s api.Status) []string {
 	return term.Wrap("  staging   ", "            ", strings.Join(parts, ", "), v.Width)
 }
 
-// messages are the last words of the members that are at work.
+// messages are the last words of the members that are at work, or have failed in a wave.
 func messages(v term.View, s api.Status, members []api.StatusMember) []string {
 	var lines []string
 	for _, m := range members {
 		if s.Waiting != nil && deref(m.Message) == s.Waiting.Message {
 			continue // that is told in full
 		}
-		if inFlight(m.State) && deref(m.Message) != "" {
+		failed := m.State == string(tracking.TurnFailed) && s.Waves != nil && !ended(s) // the run goes on, and its end is far
+		if (inFlight(m.State) || failed) && deref(m.Message) != "" {
 			lines = append(lines, term.Wrap(term.Clean(m.ID)+": ", "  ", term.Clean(*m.Message), v.Width)...)
 		}
 	}

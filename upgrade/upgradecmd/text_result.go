@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
@@ -57,7 +58,7 @@ func endingText(v term.View, s api.Status) []string {
 // but that it has not been settled.
 func stateText(v term.View, s api.Status) []string {
 	kept := keptPhrase(s)
-	if endCode(s) != CodeOK || len(elsewhere(s)) > 0 || replacedNothing(s) || kept == "" || !may(s, "commit") {
+	if endCode(s) != CodeOK || len(elsewhere(s))+len(tolerated(s)) > 0 || replacedNothing(s) || kept == "" || !may(s, "commit") {
 		return endingText(v, s)
 	}
 	text, first := finishedWord(s)+", not committed: ", amissLines(v, s, "  ")
@@ -92,10 +93,10 @@ func finishedText(v term.View, s api.Status) []string {
 		text += " ran"
 	}
 	there := slices.DeleteFunc(slices.Clone(s.Members), func(m api.StatusMember) bool {
-		return givenUp(s, m) || isElsewhere(s, m) || !m.Healthy
+		return givenUp(s, m) || isElsewhere(s, m) || !m.Healthy || m.State == string(tracking.TurnFailed)
 	})
 	if !alone(s) {
-		text += " on " + memberIDs(there)
+		text += " on " + memberIDs(s, there)
 	} else if nothing {
 		text += " there"
 	}
@@ -105,11 +106,14 @@ func finishedText(v term.View, s api.Status) []string {
 		text += " in " + term.TookText(took)
 	}
 	if s.Run != nil && len(s.Run.Forgotten) > 0 {
-		text += ", without " + term.Clean(strings.Join(s.Run.Forgotten, " "))
+		text += ", without " + namesOf(s, cleaned(s.Run.Forgotten), " ")
+	}
+	if len(tolerated(s)) > 0 {
+		return toleratedText(v, s, text)
 	}
 	text += "." + passedOverText(s)
 	if away := elsewhere(s); len(away) > 0 {
-		lines := []string{v.Sign(isRollback(s.Run) && !leftOver(s), text+" Not everywhere: "+strings.Join(away, ", ")+".")}
+		lines := verdict(v, s, isRollback(s.Run) && !leftOver(s), text+" Not everywhere: "+elsewhereText(s, away)+".")
 		if s.Fleet != nil {
 			return slices.Concat(lines, driftLines(v, s), amissLines(v, s, "  "))
 		}
@@ -120,7 +124,7 @@ func finishedText(v term.View, s api.Status) []string {
 		return lines
 	}
 	if !alone(s) && s.Leader != nil {
-		text += " Leader: " + term.Clean(s.Leader.Member) + "."
+		text += " Leader: " + namesOf(s, []string{term.Clean(s.Leader.Member)}, "") + "."
 		if !isRollback(s.Run) {
 			text += " None put back."
 		}
@@ -135,8 +139,16 @@ func finishedText(v term.View, s api.Status) []string {
 		lines = append(lines, "  Committed"+byWhom(s.Run.CommittedBy)+" at "+v.Clock(*s.Run.CommittedAt)+"; there is no way back.")
 	}
 	first := amissLines(v, s, "  ")
-	lines = append([]string{v.Sign(len(first) == 0, text)}, lines...)
+	lines = append(verdict(v, s, len(first) == 0, text), lines...)
 	return append(append(lines, first...), settleLines(v, s, "  ")...)
+}
+
+// verdict is the first sentence on the end of a run. That of a large one is too long for one line of a terminal.
+func verdict(v term.View, s api.Status, good bool, text string) []string {
+	if v.Plain || !large(s) {
+		return []string{v.Sign(good, text)}
+	}
+	return term.Wrap(v.Sign(good, ""), "  ", text, v.Width)
 }
 
 // backBeforeText is for a rollback that found its version running everywhere: whoever ran
@@ -144,7 +156,7 @@ func finishedText(v term.View, s api.Status) []string {
 func backBeforeText(v term.View, s api.Status) []string {
 	text := "rolled back: " + runningText(s) + "; " + versionText(s.Run.From) + " ran nowhere any more."
 	first := amissLines(v, s, "  ")
-	return slices.Concat([]string{v.Sign(len(first) == 0, text)}, first, furtherLines(v, s))
+	return slices.Concat(verdict(v, s, len(first) == 0, text), first, furtherLines(v, s))
 }
 
 // givenUp reports whether an operator has given the member up in the run of s, and it is not
@@ -160,6 +172,9 @@ func isElsewhere(s api.Status, m api.StatusMember) bool {
 	if s.Rollback != nil && s.Status == string(tracking.Finished) && m.Healthy { // this server says it
 		return m.Expected != ""
 	}
+	if large(s) && s.Fleet != nil && !m.Healthy { // some of a large fleet are always away, and catch up by themselves
+		return false
+	}
 	return s.Run != nil && s.Run.To != "" && m.Version != "" && m.Version != s.Run.To && !givenUp(s, m)
 }
 
@@ -174,17 +189,26 @@ func elsewhere(s api.Status) []string {
 	return all
 }
 
-// leftOver reports whether such a member was not left out by the operator. A fleet leaves members out by itself.
+// elsewhereText joins what elsewhere has returned.
+func elsewhereText(s api.Status, away []string) string {
+	if large(s) {
+		return humanize.Count(len(away), "member runs", "members run") + " another version"
+	}
+	return strings.Join(away, ", ")
+}
+
+// leftOver reports whether such a member was not left out by the operator, or by the budget of failures.
+// A fleet leaves members out by itself.
 func leftOver(s api.Status) bool {
 	return s.Fleet == nil && slices.ContainsFunc(s.Members, func(m api.StatusMember) bool {
-		return isElsewhere(s, m) && !slices.Contains(s.Run.Forgotten, m.ID)
+		return isElsewhere(s, m) && !slices.Contains(s.Run.Forgotten, m.ID) && !slices.Contains(tolerated(s), m.ID)
 	})
 }
 
 // replacedNothing reports whether a run that finished found its version running
 // on every member.
 func replacedNothing(s api.Status) bool {
-	return s.Progress.Total > 0 && s.Progress.Skipped == s.Progress.Total
+	return s.Progress.Total > 0 && s.Progress.Skipped == s.Progress.Total && len(tolerated(s)) == 0
 }
 
 func runTook(run *api.StatusRun) time.Duration {
@@ -194,12 +218,13 @@ func runTook(run *api.StatusRun) time.Duration {
 	return run.FinishedAt.Sub(*run.StartedAt)
 }
 
-func memberIDs(members []api.StatusMember) string {
+// memberIDs names some members of s, or counts them.
+func memberIDs(s api.Status, members []api.StatusMember) string {
 	ids := make([]string, len(members))
 	for i, m := range members {
 		ids[i] = term.Clean(m.ID)
 	}
-	return strings.Join(ids, " ")
+	return countOf(s, ids)
 }
 
 func failedText(v term.View, s api.Status) []string {
@@ -213,6 +238,7 @@ func failedText(v term.View, s api.Status) []string {
 				text = text[:i]
 			}
 		}
+		text = serverText(v, text)
 	}
 	if s.Run != nil {
 		reason = term.Clean(deref(s.Run.Reason))
@@ -223,7 +249,7 @@ func failedText(v term.View, s api.Status) []string {
 	gone := down(s)
 	switch {
 	case len(gone) > 0:
-		text += ". Down: " + strings.Join(gone, " ") + "."
+		text += ". Down: " + namesOf(s, gone, " ") + "."
 	case alone(s):
 		text += ". The server is up."
 	default:
@@ -234,12 +260,39 @@ func failedText(v term.View, s api.Status) []string {
 		lines = append(lines, term.Wrap("  "+term.Pad(word, 11)+" ", "              ", text, v.Width)...)
 	}
 	for _, m := range s.Members {
-		if m.State == string(tracking.TurnFailed) && deref(m.Message) != "" && !strings.Contains(text, term.Clean(*m.Message)) {
+		if !v.Brief && m.State == string(tracking.TurnFailed) && deref(m.Message) != "" && !strings.Contains(text, term.Clean(*m.Message)) {
 			say("last words", term.Clean(m.ID)+": "+term.Quote(*m.Message))
 		}
 	}
-	if text := whoIsBack(s); text != "" {
+	if failed := failureText(v, s); failed != "" && (v.Brief || len(tolerated(s)) > 0) {
+		say("failed", failed)
+	}
+	if text := whoIsBack(s); text != "" && !v.Brief {
 		say("back", text)
+	}
+	if now := nowText(s); now != "" {
+		say("now", now)
+	}
+	if kept := keptText(s); kept != "" {
+		say("kept", kept)
+	}
+	if len(gone) > 0 && !(v.Brief && s.Fleet != nil) { // some of a large fleet are always away
+		say("first", "look at the log of "+namesOf(s, gone, ", ")+" on that machine; start the server there again by hand")
+	}
+	drift := driftText(s)
+	if v.Brief && len(drift) > 1 {
+		drift = []string{elsewhereText(s, drift) + " than the last run left"}
+	}
+	for _, text := range drift {
+		say("drift", text)
+	}
+	return append(lines, thenLines(v, s, gone)...)
+}
+
+// nowText says what the members run after a run that has failed.
+func nowText(s api.Status) string {
+	if large(s) {
+		return versionCounts(s)
 	}
 	now := make([]string, len(s.Members))
 	for i, m := range s.Members {
@@ -251,27 +304,15 @@ func failedText(v term.View, s api.Status) []string {
 			now[i] += " (down)"
 		}
 	}
-	if len(now) > 0 {
-		say("now", strings.Join(now, ", "))
-	}
-	if kept := keptText(s); kept != "" {
-		say("kept", kept)
-	}
-	if len(gone) > 0 {
-		say("first", "look at the log of "+strings.Join(gone, ", ")+" on that machine; start the server there again by hand")
-	}
-	for _, text := range driftText(s) {
-		say("drift", text)
-	}
-	return append(lines, thenLines(v, s, gone)...)
+	return strings.Join(now, ", ")
 }
 
 func cancelledText(v term.View, s api.Status) []string {
-	line := v.Sign(true, "cancelled. "+whatRuns(s))
+	lines := verdict(v, s, true, "cancelled. "+whatRuns(s))
 	if may(s, "rollback") {
-		return []string{line, "  Go on:    " + v.Hint("FILE"), "  Go back:  " + v.Hint(rollbackWords(s)...)}
+		return append(lines, "  Go on:    "+v.Hint("FILE"), "  Go back:  "+v.Hint(rollbackWords(s)...))
 	}
-	return []string{line, "  Go on:  " + v.Hint("FILE")}
+	return append(lines, "  Go on:  "+v.Hint("FILE"))
 }
 
 // whatRuns says which version each member runs now.

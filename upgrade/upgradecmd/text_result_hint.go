@@ -1,8 +1,6 @@
 package upgradecmd
 
 import (
-	"strings"
-
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -52,7 +50,7 @@ func logOf(s api.Status) string {
 	if id == "" || alone(s) {
 		return "; see the server's log"
 	}
-	return "; see the log of " + id
+	return "; see the log of " + namesOf(s, []string{id}, "")
 }
 
 // nextCommands are what can be done after a run that failed, each with what it does.
@@ -63,7 +61,7 @@ func nextCommands(v term.View, s api.Status, gone []string) (next [][2]string) {
 		return [][2]string{{v.Hint("unstage"), "remove this old run; no member is changed"}}
 	case wasPutBack(s), putBackBefore(s):
 		if !isRollback(s.Run) {
-			next = append(next, [2]string{v.Hint("FILE"), "a fixed release" + logOf(s)})
+			next = append(next, [2]string{v.Hint(withRollout([]string{"FILE"}, rolloutOf(s))...), "a fixed release" + logOf(s)})
 		}
 		// The program is remembered, and refused unless somebody means it.
 		again, after = append(again, "--skip-check", "failed-before"), "the same program once more"
@@ -79,12 +77,9 @@ func nextCommands(v term.View, s api.Status, gone []string) (next [][2]string) {
 	case !isRollback(s.Run) || may(s, "retry"):
 		next = append(next, [2]string{v.Hint(again...), after + skippedText(s)})
 	}
-	if len(gone) > 0 && !alone(s) {
-		words := []string{"retry"}
-		for _, id := range gone {
-			words = append(words, "--forget", id)
-		}
-		next = append(next, [2]string{v.Hint(words...), "if " + strings.Join(gone, " ") + " is gone for good"})
+	if len(gone) > 0 && !alone(s) && !(v.Brief && s.Fleet != nil) { // a fleet passes over silent members by itself
+		words := append([]string{"retry"}, forgetWords(s, gone)...)
+		next = append(next, [2]string{v.Hint(words...), "if " + namesOf(s, gone, " ") + " is gone for good"})
 	}
 	if back := backText(s); back != "" && may(s, "rollback") {
 		next = append(next, [2]string{v.Hint(rollbackWords(s)...), back})
@@ -130,7 +125,7 @@ func skippedText(s api.Status) string {
 	case len(ids) == 0 || alone(s):
 		return ""
 	case len(ids) == 1:
-		return "; " + ids[0] + " is skipped"
+		return "; " + countOf(s, ids) + " is skipped"
 	}
-	return "; " + strings.Join(ids, " ") + " are skipped"
+	return "; " + countOf(s, ids) + " are skipped"
 }

@@ -19,7 +19,10 @@ const lastLines = 6
 // statusText is what `status` prints.
 func statusText(v term.View, s api.Status) []string {
 	if v.Plain {
-		return append(statusPlain(v, s), feedPlain(s)...)
+		return append(statusPlain(v, s), feedPlain(v, s)...)
+	}
+	if v.Brief {
+		return briefStatus(v, s)
 	}
 	lines := runText(v, s)
 	if more := append(bakeLines(v, s), feedLines(v, s.Feed)...); len(more) > 0 && s.Status != string(tracking.Working) {
@@ -30,31 +33,12 @@ func statusText(v term.View, s api.Status) []string {
 
 // runText is the part of the status that is about the run and the members.
 func runText(v term.View, s api.Status) []string {
-	var lines []string
 	if s.Run == nil || idle(s) && goesBack(s) == nil {
-		lines = append(lines, "No upgrade is staged or running. "+runningText(s)+".")
-		lines = append(lines, memberNotes(v, s)...)
-		if lines = append(lines, driftLines(v, s)...); halted(s) {
-			lines = append(lines, waitingLines(v, s)...)
-		}
-		if kept := keptPhrase(s); kept != "" && (may(s, "rollback") || may(s, "commit")) {
-			lines = append(lines, "Not committed: "+kept+".")
-			if len(down(s)) == 0 { // else both would be refused
-				lines = append(append(lines, amissLines(v, s, "")...), settleLines(v, s, "")...)
-			}
-		} else if len(down(s)) == 0 {
-			lines = append(lines, amissLines(v, s, "")...)
-		}
-		return slices.Concat(lines, dataLines(v, s), dataFileLines(v, s), staleLines(v, s))
+		lines := append([]string{"No upgrade is staged or running. " + runningText(s) + "."}, idleTable(v, s)...)
+		return slices.Concat(lines, memberNotes(v, s), driftLines(v, s), idleEnd(v, s),
+			dataLines(v, s), dataFileLines(v, s), staleLines(v, s))
 	}
-	run := s.Run
-	head := title(s)
-	if of := deref(run.RollbackOf); of != "" {
-		head += " of " + term.ShortRun(of)
-	}
-	lines = append(lines, term.Flow(head+"   run "+term.ShortRun(run.ID)+"   "+howFar(v, s), v.Width)...)
-	lines = append(lines, term.Wrap("", "  ", originText(s), v.Width)...)
-	lines = append(lines, staleLines(v, s)...)
+	lines := slices.Concat(runHead(v, s), staleLines(v, s), wavesLines(v, s), countLines(v, s))
 	if members := memberLines(v, s, 0); len(members) > 0 {
 		lines = append(append(lines, ""), members...)
 	}
@@ -77,6 +61,45 @@ func runText(v term.View, s api.Status) []string {
 	return slices.Concat(lines, statusEnd(v, s), dataLines(v, s), dataFileLines(v, s))
 }
 
+// runHead says which run it is, and how far.
+func runHead(v term.View, s api.Status) []string {
+	head := title(s)
+	if of := deref(s.Run.RollbackOf); of != "" {
+		head += " of " + term.ShortRun(of)
+	}
+	lines := term.Flow(head+"   run "+term.ShortRun(s.Run.ID)+"   "+howFar(v, s), v.Width)
+	return append(lines, term.Wrap("", "  ", originText(s), v.Width)...)
+}
+
+// idleTable lists the members of a large status without a run: its first sentence only counts them.
+func idleTable(v term.View, s api.Status) []string {
+	if !large(s) {
+		return nil
+	}
+	var t term.Table
+	t.Add("MEMBER", "ROLE", "VERSION", "STATE", "ZONE")
+	for _, m := range s.Members {
+		t.Add(term.Clean(m.ID), term.Clean(m.Role), versionOf(m), stateWord(s, m), term.Clean(m.Zone))
+	}
+	return slices.Concat(countLines(v, s), []string{""}, t.Lines())
+}
+
+// idleEnd says what there is to do without a run.
+func idleEnd(v term.View, s api.Status) (lines []string) {
+	if halted(s) {
+		lines = waitingLines(v, s)
+	}
+	if kept := keptPhrase(s); kept != "" && (may(s, "rollback") || may(s, "commit")) {
+		lines = append(lines, "Not committed: "+kept+".")
+		if len(down(s)) == 0 || large(s) && s.Fleet != nil { // else both would be refused
+			lines = append(append(lines, amissLines(v, s, "")...), settleLines(v, s, "")...)
+		}
+	} else if len(down(s)) == 0 {
+		lines = append(lines, amissLines(v, s, "")...)
+	}
+	return lines
+}
+
 // memberNotes say why a member does not answer, when the version from before comes back to
 // one that has restarted, and whose certificate runs out soon.
 func memberNotes(v term.View, s api.Status) []string {
@@ -91,7 +114,7 @@ func memberNotes(v term.View, s api.Status) []string {
 	for _, m := range s.Members {
 		switch away := !m.Healthy && !givenUp(s, m); {
 		case away && mayHang(v, m):
-			say(m, "has not answered for "+term.SpanText(v.Now.Sub(*m.Since))+"."+comesBackText(v, s))
+			say(m, "has not answered for "+term.SpanText(v.Now.Sub(*m.Since))+"."+comesBackText(v, s, m.ID))
 		case away && m.Silent != "":
 			say(m, term.Clean(m.Silent)+".")
 		case m.OnTrial:
@@ -112,7 +135,7 @@ func cancelLines(v term.View, s api.Status) []string {
 	}
 	text := "The " + called(s.Run) + " is being cancelled."
 	if busy := inFlightIDs(s); len(busy) > 0 && !alone(s) {
-		text += " It ends when " + andList(busy) + verb(busy, " is done.", " are done.")
+		text += " It ends when " + sentenceOf(s, cleaned(busy)) + verb(busy, " is done.", " are done.")
 	}
 	return term.Wrap("", "  ", term.Clean(text), v.Width)
 }
@@ -142,7 +165,8 @@ func statusEnd(v term.View, s api.Status) []string {
 			return []string{v.Yellow("It expired on " + expiryText(*x) + ": no server starts it any more."), "Remove it: " + v.Hint("unstage")}
 		}
 		if who, why := refusing(s); who != "" {
-			return []string{v.Yellow(who + " does not take it any more (" + why + "): no upgrade begins with it."), "Remove it: " + v.Hint("unstage")}
+			text := namesOf(s, []string{who}, "") + " does not take it any more (" + why + "): no upgrade begins with it."
+			return []string{v.Yellow(text), "Remove it: " + v.Hint("unstage")}
 		}
 		return []string{"Check it:  " + v.Hint("check"), "Start it:  " + v.Hint("start"), "Remove it: " + v.Hint("unstage")}
 	case tracking.Staging, tracking.Working:
@@ -205,7 +229,7 @@ func originText(s api.Status) string {
 		parts = append(parts, "with an outage while members restart")
 	}
 	if len(run.Forgotten) > 0 {
-		parts = append(parts, "without "+term.Clean(strings.Join(run.Forgotten, ", ")))
+		parts = append(parts, "without "+namesOf(s, cleaned(run.Forgotten), ", "))
 	}
 	if failed := deref(run.RetryOf); failed != "" {
 		parts = append(parts, "goes on after "+term.ShortRun(failed))
@@ -223,12 +247,12 @@ func signedText(by []string, unsigned bool) string {
 // runningText says which versions run where, and who does not answer.
 func runningText(s api.Status) string {
 	if gone := down(s); len(gone) > 0 {
-		away := strings.Join(gone, " ") + verb(gone, " does not answer", " do not answer")
+		away, all := namesOf(s, gone, " ")+verb(gone, " does not answer", " do not answer"), s
 		s.Members = slices.DeleteFunc(slices.Clone(s.Members), func(m api.StatusMember) bool { return !m.Healthy })
 		if len(s.Members) == 0 {
 			return away
 		}
-		return whereRuns(s) + "; " + away
+		return whereRuns(all, s.Members) + "; " + away
 	}
 	if alone(s) {
 		text := product(s)
@@ -237,25 +261,26 @@ func runningText(s api.Status) string {
 		}
 		return text + " runs"
 	}
-	return whereRuns(s)
+	return whereRuns(s, s.Members)
 }
 
-func whereRuns(s api.Status) string {
+// whereRuns says what some members of s run.
+func whereRuns(s api.Status, members []api.StatusMember) string {
 	groups := map[string][]string{}
 	var order []string
-	for _, m := range s.Members {
+	for _, m := range members {
 		version := versionOf(m)
 		if groups[version] == nil {
 			order = append(order, version)
 		}
-		groups[version] = append(groups[version], m.ID)
+		groups[version] = append(groups[version], term.Clean(m.ID))
 	}
 	sort.Strings(order)
 	parts := make([]string, 0, len(order))
 	for _, version := range order {
-		parts = append(parts, term.Clean(version)+" on "+term.Clean(strings.Join(groups[version], " ")))
+		parts = append(parts, term.Clean(version)+" on "+countOf(s, groups[version]))
 	}
-	return product(s) + " " + strings.Join(parts, ", ")
+	return product(s) + " " + partsOf(s, parts, ", ")
 }
 
 func staleLines(v term.View, s api.Status) []string {
@@ -271,9 +296,16 @@ func lineText(v term.View, first string, l tracking.Line) []string {
 	member := term.Clean(l.Member)
 	if member == "" {
 		member = "--"
+	} else if v.Brief {
+		member = shortID(member)
 	}
 	word, text := lineWords(l)
 	first += fmt.Sprintf("%s  %s  %s ", v.Clock(l.At), term.Pad(member, 2), term.Pad(word, 12))
+	if v.Brief { // two lines at most
+		const hang = "          "
+		lines := term.Wrap(first, hang, term.CutMiddle(text, max(2*v.Width-len(first+hang)-10, idWidth)), v.Width)
+		return lines[:min(len(lines), 2)]
+	}
 	return term.Wrap(first, strings.Repeat(" ", len(first)), text, v.Width)
 }
 
@@ -282,6 +314,9 @@ func lineText(v term.View, first string, l tracking.Line) []string {
 func lineWords(l tracking.Line) (word, text string) {
 	word = l.Type[strings.LastIndexByte(l.Type, '.')+1:]
 	word = term.Clean(strings.ReplaceAll(word, "-", " "))
+	if l.Type == "member.tolerated" {
+		word = "failed"
+	}
 	text = term.Clean(l.Text)
 	for _, prefix := range []string{term.Clean(l.Member), word, term.Clean(l.Member)} {
 		if rest, ok := strings.CutPrefix(text, prefix); ok && prefix != "" && (rest == "" || rest[0] == ' ' || rest[0] == ':' || rest[0] == ',') {
@@ -306,153 +341,4 @@ func linePlain(l tracking.Line) string {
 		word += " " + text
 	}
 	return strings.Join(append(parts, word), " ")
-}
-
-// statusPlain is a status with one record a line.
-func statusPlain(v term.View, s api.Status) []string {
-	state := s.Status
-	if state == "" {
-		state = "none"
-	}
-	head := "status=" + term.Clean(state) + "  product=" + product(s)
-	if run := s.Run; run != nil {
-		head += "  run=" + term.Clean(run.ID) + "  from=" + term.Clean(run.From) + "  to=" + versionText(run.To)
-		if result := deref(run.Result); idle(s) && result != "" {
-			head += "  result=" + term.Clean(result)
-		} else if !idle(s) {
-			head += fmt.Sprintf("  done=%d  skipped=%d  total=%d", s.Progress.Done, s.Progress.Skipped, s.Progress.Total)
-		}
-		if isRollback(run) {
-			head += "  kind=" + kindRollback
-			if of := deref(run.RollbackOf); of != "" {
-				head += "  rollback_of=" + term.Clean(of)
-			}
-		}
-		if run.CommittedAt != nil {
-			head += "  committed=" + term.Stamp(*run.CommittedAt)
-		} else if may(s, "commit") {
-			head += "  committed=no"
-		}
-		if b := goesBack(s); b != nil {
-			head += "  goes_back=" + term.Clean(b.To)
-		}
-		if x := expired(s); x != nil && s.Status == string(tracking.Staged) {
-			head += "  expired=" + term.Stamp(*x)
-		}
-		if phase := deref(s.Phase); phase != "" {
-			head += "  phase=" + term.Clean(phase)
-		}
-		if run.Reason != nil && *run.Reason != "" {
-			head += "  reason=" + term.Clean(*run.Reason)
-		}
-	}
-	if s.Rollback != nil && s.Rollback.To != "" {
-		head += "  back_to=" + term.Clean(s.Rollback.To)
-	}
-	if s.Stale {
-		head += "  stale=" + term.Stamp(s.ObservedAt)
-	}
-	lines := []string{head}
-	for _, m := range s.Members {
-		if idle(s) { // nobody has a turn, or waits for one
-			m.State, m.Since, m.Until, m.Reason = "-", nil, nil, nil
-		}
-		line := fmt.Sprintf("%s  %s  %s  %s", term.Clean(m.ID), term.Clean(m.Role), versionOf(m), term.Clean(m.State))
-		if m.Since != nil {
-			line += "  since=" + term.Stamp(*m.Since)
-		}
-		if m.Until != nil {
-			line += "  until=" + term.Stamp(*m.Until)
-		}
-		if r := deref(m.Reason); r != "" {
-			line += "  reason=" + term.Clean(r)
-		}
-		if !m.Healthy {
-			line += "  healthy=false"
-			if m.Ill != nil {
-				line += "  unhealthy_since=" + term.Stamp(*m.Ill)
-			}
-		}
-		if !m.Healthy && m.Silent != "" {
-			line += "  no_answer=" + term.Quote(m.Silent)
-		}
-		if m.OnTrial {
-			line += "  on_trial=true"
-		}
-		if m.PutBackAt != nil {
-			line += "  put_back_at=" + term.Stamp(*m.PutBackAt)
-		}
-		if m.Certificate != nil {
-			line += "  certificate_until=" + term.Stamp(*m.Certificate)
-		}
-		if m.AtPath != "" {
-			line += "  at_path=" + term.Clean(m.AtPath)
-		}
-		if version := expected(s, m); version != "" {
-			line += "  expected_version=" + term.Clean(version)
-		}
-		if s.Rollback != nil && slices.Contains(s.Rollback.Cannot, m.ID) {
-			line += "  can_go_back=false"
-		}
-		lines = append(lines, line)
-	}
-	for _, text := range driftText(s) {
-		lines = append(lines, "warning "+text)
-	}
-	if p := s.Paused; p != nil {
-		lines = append(lines, "paused by="+term.Quote(p.By)+" since="+term.Stamp(p.Since))
-	}
-	if s.Waiting != nil {
-		lines = append(lines, "waiting "+waitingPlain(s.Waiting))
-	}
-	for _, l := range s.Transcript.Lines {
-		lines = append(lines, linePlain(l))
-	}
-	return slices.Concat(lines, dataPlain(v, s), nextPlain(v, s))
-}
-
-// nextPlain are the commands that make sense now. The way back on the machine of a member
-// that may hang comes last, as on the screen.
-func nextPlain(v term.View, s api.Status) (lines []string) {
-	var hung []string
-	for _, m := range s.Members {
-		if mayHang(v, m) {
-			hung = append(hung, "next  "+v.Hint("put-back")+"  # on "+term.Clean(m.ID)+", if it hangs")
-		}
-	}
-	defer func() { lines = append(lines, hung...) }()
-	switch {
-	case halted(s):
-		lines = append(lines, "next  "+v.Hint("resume"))
-	case s.Status == string(tracking.Failed) && endCode(s) != CodeCancelled:
-		for _, next := range nextCommands(v, s, down(s)) {
-			lines = append(lines, "next  "+next[0])
-		}
-	case idle(s) && keptPhrase(s) != "" && len(down(s)) == 0:
-		for _, verb := range []string{"commit", "rollback"} {
-			if may(s, verb) {
-				lines = append(lines, "next  "+v.Hint(settleWords(s, verb)...))
-			}
-		}
-	case s.Paused != nil:
-		lines = append(lines, "next  "+v.Hint("resume"))
-	case s.Status == string(tracking.Staging), s.Status == string(tracking.Working):
-		lines = append(lines, "next  "+v.Hint("status", "--watch"))
-		if mayCancelBack(s) && len(hung) == 0 {
-			lines = append(lines, "next  "+v.Hint("rollback", "--now"))
-		}
-	case s.Status == string(tracking.Finished), s.Status == string(tracking.Staged):
-		who, _ := refusing(s)
-		for _, verb := range s.Actions {
-			switch {
-			case verb == "start" && who != "":
-			case verb == "start": // nobody keeps on record why a start was refused
-				lines = append(lines, "next  "+v.Hint("check"), "next  "+v.Hint(verb))
-			case verb == "unstage" && ended(s): // the next archive takes the place of this one by itself
-			default:
-				lines = append(lines, "next  "+v.Hint(settleWords(s, verb)...))
-			}
-		}
-	}
-	return lines
 }

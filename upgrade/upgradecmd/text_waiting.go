@@ -2,6 +2,8 @@ package upgradecmd
 
 import (
 	"os"
+	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -21,12 +23,15 @@ func waitingLines(v term.View, s api.Status) []string {
 	if w == nil {
 		return nil
 	}
+	if v.Brief {
+		return briefWaiting(v, s)
+	}
 	if soaks(s) {
 		return append([]string{""}, term.Wrap("", "  ", soakText(v, s), v.Width)...)
 	}
 	why := term.Clean(w.Reason)
 	if len(w.Because) > 0 {
-		why += ", because of " + term.Clean(strings.Join(w.Because, ", "))
+		why += ", because of " + namesOf(s, cleaned(w.Because), ", ")
 	}
 	if w.Member != "" {
 		why += ", for " + term.Clean(w.Member)
@@ -102,12 +107,23 @@ func commandsIn(v term.View, text string) string {
 // screen: it is what helps, and no other way back does before that member is back.
 func hangLines(v term.View, s api.Status) []string {
 	var lines []string
-	for _, m := range s.Members {
-		if mayHang(v, m) {
-			lines = append(lines, "Go back now:  "+v.Hint("put-back")+"   # on "+term.Clean(m.ID))
-		}
+	for _, who := range hanging(v, s) {
+		lines = append(lines, "Go back now:  "+v.Hint("put-back")+"   # on "+who)
 	}
 	return lines
+}
+
+// hanging names each member that may hang; in a brief screen, all of them in one.
+func hanging(v term.View, s api.Status) (ids []string) {
+	for _, m := range s.Members {
+		if mayHang(v, m) {
+			ids = append(ids, term.Clean(m.ID))
+		}
+	}
+	if v.Brief && len(ids) > 0 {
+		return []string{abridged(ids)}
+	}
+	return ids
 }
 
 // hangsAfter is how long a server may be silent before it is told how to go back.
@@ -130,10 +146,14 @@ func silentLines(v term.View, last api.Status, silent time.Duration) []string {
 		return nil
 	}
 	who := "the server"
-	for _, m := range last.Members {
-		if inFlight(m.State) && !alone(last) {
-			who = term.Clean(m.ID)
-		}
+	switch busy := inFlightIDs(last); {
+	case alone(last), len(busy) == 0:
+	case len(busy) == 1:
+		who = term.Clean(busy[0])
+	case slices.Contains(busy, last.ObservedBy):
+		who = term.Clean(last.ObservedBy)
+	default:
+		who = "a member"
 	}
 	return []string{
 		"If " + who + " hangs on " + term.Clean(last.Run.To) + ", go back to " + term.Clean(last.Run.From) + " at once, on its machine:",
@@ -146,19 +166,19 @@ func silentLines(v term.View, last api.Status, silent time.Duration) []string {
 func absentLines(v term.View, last api.Status, silent time.Duration) []string {
 	text := "No answer for " + term.SpanText(silent) + ": the server is restarting."
 	if silent >= hangsAfter {
-		text = "The server has not answered for " + term.SpanText(silent) + "." + comesBackText(v, last)
+		text = "The server has not answered for " + term.SpanText(silent) + "." + comesBackText(v, last, last.ObservedBy)
 	}
 	return term.Wrap("", "  ", text, v.Width)
 }
 
-// comesBackText says when the version from before comes back by itself; "" if it would not.
-func comesBackText(v term.View, s api.Status) string {
+// comesBackText says when the version from before comes back by itself on the member id; "" if it would not.
+func comesBackText(v term.View, s api.Status, id string) string {
 	if s.Run == nil || s.Run.From == "" || isRollback(s.Run) {
 		return ""
 	}
 	text := " " + term.Clean(s.Run.From) + " is put back by itself"
 	for _, m := range s.Members {
-		if inFlight(m.State) && m.PutBackAt != nil {
+		if (m.ID == id || alone(s)) && inFlight(m.State) && m.PutBackAt != nil {
 			return text + " at " + v.Clock(*m.PutBackAt) + " if it stays so."
 		}
 	}
@@ -190,7 +210,7 @@ func commandLast(text string) string {
 }
 
 // waitingPlain is a wait on one line, for programs.
-func waitingPlain(w *tracking.Waiting) string {
+func waitingPlain(v term.View, w *tracking.Waiting) string {
 	var parts []string
 	add := func(key, value string) {
 		if value != "" {
@@ -199,14 +219,19 @@ func waitingPlain(w *tracking.Waiting) string {
 	}
 	add("gate", w.Gate)
 	add("reason", w.Reason)
-	add("because", strings.Join(w.Because, ","))
+	if v.Brief && len(w.Because) > maxParts {
+		add("because", strings.Join(w.Because[:maxParts], ","))
+		add("because_more", strconv.Itoa(len(w.Because)-maxParts))
+	} else {
+		add("because", strings.Join(w.Because, ","))
+	}
 	add("for", w.Member)
 	if !w.Until.IsZero() {
 		add("until", term.Stamp(w.Until))
 	}
-	parts = append(parts, "message="+term.Quote(w.Message))
+	parts = append(parts, "message="+term.Quote(serverText(v, w.Message)))
 	if w.Do != "" {
-		parts = append(parts, "do="+term.Quote(w.Do))
+		parts = append(parts, "do="+term.Quote(serverText(v, w.Do)))
 	}
 	return strings.Join(parts, " ")
 }

@@ -2,7 +2,6 @@ package upgradecmd
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
@@ -59,14 +58,19 @@ func settleWords(s api.Status, verb string) []string {
 // version.
 func backText(s api.Status) string {
 	var parts []string
-	for _, l := range backOf(s).back {
-		who := strings.Join(l.members, " ") + " "
+	legs := backOf(s).back
+	for large(s) && len(legs) > 1 && legs[0].to == legs[1].to { // where they come from is not said
+		legs[1].members = append(legs[0].members, legs[1].members...)
+		legs = legs[1:]
+	}
+	for _, l := range legs {
+		who := countOf(s, l.members) + " "
 		if alone(s) {
 			who = ""
 		}
 		parts = append(parts, who+"back to "+l.to)
 	}
-	return strings.Join(parts, ", ")
+	return partsOf(s, parts, ", ")
 }
 
 // stagedWord is what there is to remove: a rollback has no archive.
@@ -106,12 +110,12 @@ func keptList(s api.Status, list []keep, say, between, where string) string {
 	parts := make([]string, len(list))
 	for i, k := range list {
 		if !alone(s) {
-			where = " on " + strings.Join(k.members, " ")
+			where = " on " + countOf(s, k.members)
 		}
 		parts[i] = k.version + say + where
 		say = ""
 	}
-	return strings.Join(parts, between)
+	return partsOf(s, parts, between)
 }
 
 // keptOn lists what is kept from before, in the order of the members.

@@ -26,6 +26,7 @@ type watch struct {
 	act   func(context.Context, api.Status) error
 	acted func(api.Status) // shows that it was done, once more is known of it
 
+	digest digest
 	outage *outage
 	cancel *tracking.Line // that announced that the run is cancelled
 	back   bool           // the operator wants the run taken back
@@ -96,19 +97,33 @@ func (w *watch) broken(ctx context.Context, err error) error {
 
 func (w *watch) show(e httpapi.Event, s api.Status, heard time.Time) {
 	r := w.s.reporter
+	w.s.size.Store(int64(len(s.Members)))
+	brief := w.s.brief()
 	switch e.Type {
 	case httpapi.EventLine:
 		w.seq = e.Line.Seq
 		if e.Line.Type == "run.cancelling" {
 			w.cancel = &e.Line
 		}
-		r.line(e.Line)
+		if !brief {
+			r.line(e.Line)
+		} else if l, ok := w.digest.line(e.Line); ok {
+			r.line(l)
+		}
 	case httpapi.EventGap:
-		w.seq = e.To
-		r.line(tracking.Line{At: s.ObservedAt, Type: "watching", Text: humanize.Count(e.To-e.From+1, "line", "lines") + " could not be shown any more"})
+		if w.seq = e.To; !brief {
+			text := humanize.Count(e.To-e.From+1, "line", "lines") + " could not be shown any more"
+			r.line(tracking.Line{At: s.ObservedAt, Type: "watching", Text: text})
+		}
 	case httpapi.EventStatus:
-		if !w.gone(s) {
-			r.status(s, heard)
+		if w.gone(s) {
+			break
+		}
+		if r.status(s, heard); !brief {
+			break
+		}
+		if l, ok := w.digest.status(s); ok {
+			r.line(l)
 		}
 	case httpapi.EventLost:
 		w.outage = &outage{
@@ -133,8 +148,10 @@ func (w *watch) show(e httpapi.Event, s api.Status, heard time.Time) {
 			o, w.outage = *w.outage, nil
 		}
 		o.through, o.took = s.ObservedBy, e.Away
-		o.missed = max(0, s.Transcript.Total-len(s.Transcript.Lines)-w.seq)
-		o.follow = e.Missed - o.missed
+		if !brief {
+			o.missed = max(0, s.Transcript.Total-len(s.Transcript.Lines)-w.seq)
+			o.follow = e.Missed - o.missed
+		}
 		r.found(o)
 		r.status(s, heard)
 	}
@@ -161,7 +178,7 @@ func (w *watch) targets() string {
 	if alone(w.last) {
 		return term.Clean(w.s.endpoints[0])
 	}
-	return memberIDs(w.last.Members)
+	return memberIDs(w.last, w.last.Members)
 }
 
 // unknown says that nobody answered for as long as it made sense to wait. That is
@@ -174,12 +191,12 @@ func (w *watch) unknown(err error) error {
 	}
 	seen := v.Clock(w.outage.since) + ", " + term.Clean(s.Status)
 	for _, m := range s.Members {
-		if inFlight(m.State) {
+		if inFlight(m.State) && !large(s) {
 			seen += ", " + term.Clean(m.ID) + " " + term.Clean(m.State)
 		}
 	}
 	if !alone(s) {
-		seen += fmt.Sprintf(", %d of %d done", s.Progress.Done+s.Progress.Skipped, s.Progress.Total)
+		seen += fmt.Sprintf(", %d of %d done", s.Progress.Done+max(0, s.Progress.Skipped-len(tolerated(s))), s.Progress.Total)
 	}
 	return &unknownError{err: err, lines: []string{
 		who + " reachable for " + term.LimitText(time.Since(w.outage.since).Round(time.Minute)) +

@@ -79,6 +79,7 @@ func (st Style) Sign(good bool, text string) string {
 type View struct {
 	Style
 	Width, Height int
+	Brief         bool      // there are too many members to show each
 	Now           time.Time // of the server where its times are shown
 	Loc           *time.Location
 	Hint          func(words ...string) string // the command to type, in full

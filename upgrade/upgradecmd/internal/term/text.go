@@ -181,6 +181,16 @@ func Cut(s string, n int) string {
 	return b.String()
 }
 
+// CutMiddle shortens a text without colours to n columns, and keeps both of its ends.
+func CutMiddle(s string, n int) string {
+	const mark = "..."
+	if len(s) <= n || Width(s) <= n {
+		return s
+	}
+	all, keep := []rune(s), max(n-len(mark), 0)
+	return string(all[:keep/2]) + mark + string(all[len(all)-(keep+1)/2:])
+}
+
 // Flow breaks a line only where it has a wide gap.
 func Flow(line string, n int) []string {
 	const gap = "   "

@@ -1,0 +1,61 @@
+package upgradecmd
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
+)
+
+// Output fits one screen at any size. Above maxListed members sentences count them (text_names.go), and screens are brief:
+// they have counts, and rows only for members in flight or in trouble. --all brings the other rows back. JSON is never brief.
+
+// maxListed is the most members that are all listed.
+const maxListed = 20
+
+// large reports whether s has more members than that.
+func large(s api.Status) bool { return len(s.Members) > maxListed }
+
+func addAll(cmd *cobra.Command) {
+	cmd.Flags().Bool("all", false, "show every member, also of more than 20")
+}
+
+// brief reports whether this command writes brief screens, by the last answer of its server.
+func (s *session) brief() bool {
+	return s.size.Load() > maxListed && !s.json && !flagBool(s.cmd, "all") && flagText(s.cmd, "member") == ""
+}
+
+// screenRows is how many lines a brief screen may have: the prompt needs one too.
+func screenRows(v term.View) int { return max(v.Height, 24) - 1 }
+
+// A sizedClient tells its session how many members the answers have.
+type sizedClient struct {
+	client
+	s *session
+}
+
+func (c sizedClient) Status(ctx context.Context) (api.Status, error) {
+	status, err := c.client.Status(ctx)
+	c.note(len(status.Members))
+	return status, err
+}
+
+func (c sizedClient) Check(ctx context.Context, o api.CheckOptions) (api.CheckReport, error) {
+	report, err := c.client.Check(ctx, o)
+	c.note(len(report.Members))
+	return report, err
+}
+
+func (c sizedClient) Plan(ctx context.Context, o api.CheckOptions) (api.PlanReport, error) {
+	plan, err := c.client.Plan(ctx, o)
+	c.note(len(plan.Steps))
+	return plan, err
+}
+
+func (c sizedClient) note(members int) {
+	if members > 0 {
+		c.s.size.Store(int64(members))
+	}
+}

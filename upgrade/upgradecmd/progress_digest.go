@@ -1,0 +1,78 @@
+package upgradecmd
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/leaderlast/leaderlast/internal/humanize"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
+)
+
+// A digest stands for the transcript in a brief watch. It lets the first lines about trouble through, and tells the progress by
+// the status: the record keeps too few lines for a watcher to see them all.
+type digest struct {
+	troubles int // lines about members so far
+	wave     int // that was told last
+	tenths   int // of the members that were done then
+}
+
+const (
+	maxTroubles  = 3
+	maxToldWaves = 10 // of more, only the tenths are told
+
+	typeProgress = "progress" // of a line of the digest that a live view shows better
+)
+
+// line returns what stays of l, if anything.
+func (d *digest) line(l tracking.Line) (tracking.Line, bool) {
+	if _, why, ok := strings.Cut(l.Text, "the run goes on without it: "); ok { // the counts say the rest
+		l.Text = why
+	}
+	l.Text = term.CutMiddle(term.Clean(l.Text), textWidth)
+	switch {
+	case l.Type == "wave.started", l.Type == "member.done", l.Type == "member.joined", l.Type == "member.left", l.Type == "member.caught-up":
+		return l, false
+	case strings.HasPrefix(l.Type, "run."), strings.HasPrefix(l.Type, "fleet."), strings.HasPrefix(l.Type, "leader."):
+		return l, true
+	case !bad(l):
+		return l, false
+	}
+	if d.troubles++; d.troubles == maxTroubles+1 {
+		l = tracking.Line{At: l.At, Type: "watching", Text: "further failures are only counted; --all shows each"}
+	}
+	return l, d.troubles <= maxTroubles+1
+}
+
+// status returns a line if s is at another wave, or another tenth of its members.
+func (d *digest) status(s api.Status) (tracking.Line, bool) {
+	if s.Status != string(tracking.Working) {
+		return tracking.Line{}, false
+	}
+	l, before := tracking.Line{At: s.ObservedAt, Type: typeProgress, Text: standing(s)}, d.tenths
+	d.tenths = max(before, 10*(s.Progress.Done+s.Progress.Skipped)/max(s.Progress.Total, 1))
+	if w := s.Waves; w != nil && w.Current > d.wave && w.Current <= len(w.Sizes) && len(w.Sizes) <= maxToldWaves {
+		d.wave, l.Type = w.Current, "wave"
+		l.Text = fmt.Sprintf("%s: %s; %d done%s", waveText(w), humanize.Count(w.Sizes[w.Current-1], "member", "members"), s.Progress.Done,
+			leftSuffix(w))
+		return l, true
+	}
+	return l, d.tenths > before && d.tenths < 10
+}
+
+// standing says in a line how far a large run is.
+func standing(s api.Status) string {
+	text := fmt.Sprintf("%s, %d in flight", progressText(s), len(inFlightIDs(s)))
+	if w := s.Waves; w != nil && w.Current > 0 {
+		text += ", wave " + waveText(w)
+	}
+	return text + leftSuffix(s.Waves)
+}
+
+func leftSuffix(w *api.Waves) string {
+	if w == nil || w.Left <= 0 {
+		return ""
+	}
+	return ", about " + leftSpan(w.Left) + " left"
+}

@@ -1,0 +1,160 @@
+package upgradecmd
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/leaderlast/leaderlast/internal/humanize"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
+)
+
+// maxFindings is how many findings a brief screen names.
+const maxFindings = 4
+
+// A finding is the first check of a kind, and all members on which that check has the same result.
+type finding struct {
+	api.Check
+	on []string
+}
+
+// findings groups checks by what they are, whatever each member has seen.
+func findings(checks []api.Check) []finding {
+	var list []finding
+	at := map[[3]string]int{}
+	for _, c := range checks {
+		key := [3]string{c.ID, string(c.Result), string(c.Severity)}
+		i, seen := at[key]
+		if !seen {
+			i, at[key], list = len(list), len(list), append(list, finding{Check: c})
+		}
+		list[i].on = append(list[i].on, member(c))
+	}
+	return list
+}
+
+// findingParts count the members of each finding.
+func findingParts(checks []api.Check) (parts []string) {
+	for _, f := range findings(checks) {
+		part := term.Clean(f.ID)
+		if f.Member != "" {
+			part += " on " + humanize.Count(len(f.on), "member", "members")
+		}
+		parts = append(parts, part)
+	}
+	return parts
+}
+
+// briefProblems shows the first finding in full if it blocks, and others in a line each.
+func briefProblems(v term.View, checks []api.Check) (lines []string) {
+	all := findings(checks)
+	for i, f := range all[:min(len(all), maxFindings)] {
+		c := f.Check
+		sign, verdict := checkVerdict(v, c)
+		head := sign + " " + abridged(f.on) + "  " + term.Clean(c.ID) + "  "
+		if i > 0 || c.Result != api.Fail || c.Severity != api.Blocker {
+			lines = append(lines, term.Cut(head+term.Clean(c.Title), v.Width))
+			continue
+		}
+		c.Title, c.Seen, c.Fix.Text = serverText(v, c.Title), serverText(v, c.Seen), serverText(v, c.Fix.Text)
+		c.Fix.Where, c.Why = shortID(term.Clean(c.Fix.Where)), ""
+		lines = append(append(lines, term.Cut(head+verdict, v.Width)), checkLines(v, c)[1:]...)
+	}
+	if more := len(all) - maxFindings; more > 0 {
+		lines = append(lines, "  ... and "+humanize.Count(more, "more check", "more checks")+"; see check --all")
+	}
+	return lines
+}
+
+// checkedLines count the members of a large report by result and version.
+func checkedLines(v term.View, r api.CheckReport) []string {
+	by, asked, results, versions := talliesOf(r.Checks), lookedAt(r.Checks), counts{}, counts{}
+	for _, m := range r.Members {
+		versions[versionText(m.Version)]++
+		switch n := by[m.ID]; {
+		case n[2] > 0:
+			results["not ready"]++
+		case !asked[m.ID]:
+			results["not asked"]++
+		case n[1] > 0:
+			results["ready with warnings"]++
+		default:
+			results["ready"]++
+		}
+	}
+	return []string{"Members   " + strings.Join(results.parts("%d %s"), ", "), "Versions  " + oneLine(v, versions.parts("%d on %s"))}
+}
+
+// briefReadyText is the text of readyText for a large report.
+func briefReadyText(r api.CheckReport, later unasked) string {
+	text := humanize.Count(len(r.Members)-len(later), "member", "members") + " ready"
+	if len(later) > 0 {
+		text += fmt.Sprintf(", %d checked at start", len(later))
+	}
+	warned := problems(r.Checks)
+	if len(warned) == 0 {
+		return text
+	}
+	return text + ", " + humanize.Count(len(warned), "warning", "warnings") + " (" + andMore(findingParts(warned), maxParts, ", ") + ")"
+}
+
+// briefChecks are the checks that a brief report for programs has lines for: one for each finding.
+func briefChecks(v term.View, checks []api.Check) (shown []api.Check, more []string) {
+	all := findings(problems(checks))
+	for _, f := range all[:min(len(all), plainRows)] {
+		f.Title, f.Seen = serverText(v, f.Title), serverText(v, f.Seen)
+		if len(f.on) > 1 {
+			f.Title += fmt.Sprintf("  also_on=%d", len(f.on)-1)
+		}
+		shown = append(shown, f.Check)
+	}
+	return shown, []string{fmt.Sprintf("more=%d  # --all lists them", len(checks)-len(shown))}
+}
+
+// briefSteps is the table of a brief plan: a row for all members that go the same way for the same reason.
+func briefSteps(v term.View, p api.PlanReport) []string {
+	var ways [][3]string
+	who := map[[3]string][]string{}
+	for _, step := range p.Steps {
+		way := [3]string{versionText(step.From), versionText(step.To), term.Clean(step.Because)}
+		if who[way] == nil {
+			ways = append(ways, way)
+		}
+		who[way] = append(who[way], term.Clean(step.Member))
+	}
+	const most = 4 // rows; the last is the leader's
+	hidden, t := 0, term.Table{}
+	t.Add("MEMBERS", "NOW", "THEN", "BECAUSE")
+	for i, way := range ways {
+		name := fmt.Sprint(len(who[way]))
+		if len(who[way]) == 1 {
+			name = shortID(who[way][0])
+		}
+		if len(ways) > most+1 && i >= most-1 && i < len(ways)-1 {
+			hidden += len(who[way])
+			continue
+		}
+		t.Add(name, shortID(way[0]), shortID(way[1]), way[2])
+	}
+	lines := t.Lines()
+	if hidden > 0 {
+		lines = slices.Insert(lines, most, fmt.Sprintf("... and %d more; see --all", hidden))
+	}
+	for i := range lines {
+		lines[i] = term.Cut(lines[i], v.Width)
+	}
+	return lines
+}
+
+// plannedZones counts the members of a large plan by zone; "" if none has one.
+func plannedZones(v term.View, p api.PlanReport) string {
+	if len(p.Steps) <= maxListed || !slices.ContainsFunc(p.Steps, func(step api.PlanStep) bool { return step.Zone != "" }) {
+		return ""
+	}
+	zones := counts{}
+	for _, step := range p.Steps {
+		zones[zoneText(step.Zone)]++
+	}
+	return oneLine(v, zones.parts("%d in %s"))
+}

@@ -1,0 +1,168 @@
+package upgradecmd
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
+)
+
+// counts are members by version, state or zone.
+type counts map[string]int
+
+// keys are those with the most members first.
+func (c counts) keys() []string {
+	return slices.SortedFunc(maps.Keys(c), func(a, b string) int { return cmp.Or(c[b]-c[a], strings.Compare(a, b)) })
+}
+
+// parts writes each count by format, which takes the number and then the key.
+func (c counts) parts(format string) []string {
+	parts := c.keys()
+	for i, key := range parts {
+		parts[i] = fmt.Sprintf(format, c[key], shortID(key))
+	}
+	return parts
+}
+
+// oneLine joins as many of parts as fit behind a label; all of them unless the screen is brief.
+func oneLine(v term.View, parts []string) string {
+	const label, more = 11, len(" and 1000 more")
+	if !v.Brief || fitting(parts, 2, v.Width-label) == len(parts) {
+		return strings.Join(parts, ", ")
+	}
+	return andMore(parts, fitting(parts, 2, v.Width-label-more), ", ")
+}
+
+func zoneText(zone string) string { return cmp.Or(term.Clean(zone), "(none)") }
+
+func hasZones(s api.Status) bool {
+	return slices.ContainsFunc(s.Members, func(m api.StatusMember) bool { return m.Zone != "" })
+}
+
+// stateWord is what a member is counted as.
+func stateWord(s api.Status, m api.StatusMember) string {
+	switch {
+	case idle(s) && m.Healthy:
+		return "healthy"
+	case idle(s):
+		return "silent"
+	case staged(s) && m.Holds:
+		return "verified"
+	case staged(s):
+		return "unverified"
+	}
+	return term.Clean(m.State)
+}
+
+// A census counts the members of a status.
+type census struct {
+	versions, states, zones counts
+	doneIn, busyIn          counts // by zone
+	inFlight, silent        int    // silent ones are not in flight
+}
+
+func censusOf(s api.Status) census {
+	c := census{versions: counts{}, states: counts{}, zones: counts{}, doneIn: counts{}, busyIn: counts{}}
+	for _, m := range s.Members {
+		zone := zoneText(m.Zone)
+		c.versions[versionOf(m)]++
+		c.states[stateWord(s, m)]++
+		c.zones[zone]++
+		switch {
+		case inFlight(m.State) && !idle(s):
+			c.inFlight++
+			c.busyIn[zone]++
+		case !m.Healthy:
+			c.silent++
+		}
+		if s.Run != nil && m.Version == s.Run.To && !inFlight(m.State) {
+			c.doneIn[zone]++
+		}
+	}
+	if !hasZones(s) {
+		c.zones = nil
+	}
+	return c
+}
+
+// versionCounts says how many members run which version.
+func versionCounts(s api.Status) string {
+	return andMore(censusOf(s).versions.parts("%d on %s"), maxParts, ", ")
+}
+
+// statesText counts the members in the order in which they go through the states.
+func (c census) statesText() string {
+	left, parts := maps.Clone(c.states), []string(nil)
+	maps.DeleteFunc(left, func(state string, _ int) bool { return inFlight(state) || state == "silent" })
+	left["in flight"] = c.inFlight
+	for _, state := range slices.Concat([]string{"done", "in flight", "pending", "skipped", "failed"}, left.keys()) {
+		if left[state] > 0 {
+			parts = append(parts, fmt.Sprintf("%d %s", left[state], state))
+		}
+		delete(left, state)
+	}
+	text := strings.Join(parts, ", ")
+	if c.silent > 0 {
+		text += fmt.Sprintf("; %d not answering", c.silent)
+	}
+	return strings.TrimPrefix(text, "; ")
+}
+
+// zoneParts say how far each zone is, those with turns in flight first; outside a run, how many members it has.
+func (c census) zoneParts(s api.Status) []string {
+	if s.Status != string(tracking.Working) && !ended(s) {
+		return c.zones.parts("%d in %s")
+	}
+	parts := slices.SortedFunc(maps.Keys(c.zones), func(a, b string) int {
+		return cmp.Or(min(c.busyIn[b], 1)-min(c.busyIn[a], 1), strings.Compare(a, b))
+	})
+	for i, zone := range parts {
+		parts[i] = fmt.Sprintf("%s %d/%d", shortID(zone), c.doneIn[zone], c.zones[zone])
+	}
+	parts[0] += " done"
+	return parts
+}
+
+// countLines count the members of a large status by state, version and zone.
+func countLines(v term.View, s api.Status) []string {
+	if !large(s) {
+		return nil
+	}
+	c := censusOf(s)
+	lines := labelled(v, "Members", c.statesText())
+	lines = append(lines, labelled(v, "Versions", oneLine(v, c.versions.parts("%d on %s")))...)
+	if len(c.zones) > 0 {
+		lines = append(lines, labelled(v, "Zones", oneLine(v, c.zoneParts(s)))...)
+	}
+	return lines
+}
+
+// countsPlain is countLines for programs.
+func countsPlain(v term.View, s api.Status) (lines []string) {
+	if !large(s) {
+		return nil
+	}
+	c := censusOf(s)
+	add := func(word string, of counts) {
+		keys := of.keys()
+		for i, key := range keys {
+			if v.Brief && i == maxListed {
+				word += fmt.Sprintf("  more=%d", len(keys)-i)
+				break
+			}
+			word += fmt.Sprintf("  %s=%d", strings.ReplaceAll(key, " ", `\x20`), of[key])
+		}
+		if len(keys) > 0 {
+			lines = append(lines, word)
+		}
+	}
+	add("states", c.states)
+	add("versions", c.versions)
+	add("zones", c.zones)
+	return lines
+}

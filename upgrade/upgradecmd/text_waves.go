@@ -1,0 +1,193 @@
+package upgradecmd
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/humanize"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
+)
+
+// maxSizes is how many sizes of waves are written out.
+const maxSizes = 6
+
+// sizesText writes the sizes of waves, and those that repeat once: "1, 50, 3 x 250, 198, 1".
+func sizesText(sizes []int) string {
+	var parts []string
+	for len(sizes) > 0 {
+		n, part := 1, strconv.Itoa(sizes[0])
+		for n < len(sizes) && sizes[n] == sizes[0] {
+			n++
+		}
+		if n > 2 {
+			part = fmt.Sprintf("%d x %s", n, part)
+		} else {
+			n = 1
+		}
+		parts, sizes = append(parts, part), sizes[n:]
+	}
+	if len(parts) > maxSizes {
+		parts = append(parts[:maxSizes-1], "...")
+	}
+	return strings.Join(parts, ", ")
+}
+
+// leftSpan writes an estimate no finer than it is.
+func leftSpan(d time.Duration) string {
+	if d < 5*time.Minute || d >= time.Hour {
+		return term.SpanText(d)
+	}
+	return term.LimitText(d.Round(time.Minute))
+}
+
+// paceText says how many members go at a time.
+func paceText(w *api.Waves) string {
+	if w == nil || w.AtOnce <= 1 {
+		return "one at a time"
+	}
+	return fmt.Sprintf("up to %d at a time", w.AtOnce)
+}
+
+// waveText is which wave a run is at: "4 of 7".
+func waveText(w *api.Waves) string {
+	return fmt.Sprintf("%d of %d", w.Current, max(w.Current, len(w.Sizes)))
+}
+
+// wavesText says in a line what the waves are, and how far they have come.
+func wavesText(w *api.Waves) string {
+	text := "none"
+	if w.Rollout.Waves != "" && len(w.Sizes) > 0 {
+		if text = strconv.Itoa(len(w.Sizes)); w.Current > 0 {
+			text = waveText(w)
+		}
+		text += " (" + sizesText(w.Sizes) + ")"
+	}
+	switch text += ", " + paceText(w); {
+	case w.Left > 0 && w.Current > 0:
+		text += ", about " + leftSpan(w.Left) + " left"
+	case w.Left > 0:
+		text += ", about " + leftSpan(w.Left)
+	}
+	return text
+}
+
+// limitsText says what a run tolerates; "" if it has no such limits.
+func limitsText(w *api.Waves) string {
+	var parts []string
+	if w.Rollout.ByZone {
+		parts = append(parts, "one zone at a time")
+	}
+	if w.Rollout.MaxDown != "" {
+		parts = append(parts, "at most "+term.Clean(w.Rollout.MaxDown)+" down")
+	}
+	if n := w.Rollout.MaxFailures; n > 0 {
+		text := humanize.Count(n, "failure", "failures") + " allowed"
+		if len(w.Failed) > 0 {
+			text += fmt.Sprintf(", %d so far", len(w.Failed))
+		}
+		parts = append(parts, text)
+	}
+	return strings.Join(parts, ", ")
+}
+
+// notesText joins the notes about the waves.
+func notesText(v term.View, w *api.Waves) string { return serverText(v, strings.Join(w.Notes, "; ")) }
+
+// wavesLines tell the waves of a run; none without a rollout.
+func wavesLines(v term.View, s api.Status) []string {
+	w := s.Waves
+	if w == nil {
+		return nil
+	}
+	lines := labelled(v, "Waves", wavesText(w))
+	if limits := limitsText(w); limits != "" {
+		lines = append(lines, labelled(v, "Limits", limits)...)
+	}
+	if len(w.Notes) > 0 && !ended(s) {
+		lines = append(lines, labelled(v, "Note", notesText(v, w))...)
+	}
+	return lines
+}
+
+// wavesPlain is wavesLines for programs.
+func wavesPlain(v term.View, w *api.Waves) []string {
+	if w == nil {
+		return nil
+	}
+	line := fmt.Sprintf("wave=%d  waves=%d  at_once=%d  left=%s  failed=%d  rollout=%s",
+		w.Current, len(w.Sizes), w.AtOnce, term.PlainSpan(w.Left), len(w.Failed), term.Quote(rollout.Flags(w.Rollout)))
+	if len(w.Notes) > 0 {
+		line += "  note=" + term.Quote(notesText(v, w))
+	}
+	return []string{line}
+}
+
+// withFlags ends a sentence about a run with the flags of its rollout; "" if it has none.
+func withFlags(r tracking.Rollout) string {
+	if flags := rollout.Flags(r); flags != "" {
+		return ", with " + flags
+	}
+	return ""
+}
+
+// tolerated are the members that have failed without ending the run.
+func tolerated(s api.Status) []string {
+	if s.Waves == nil {
+		return nil
+	}
+	return s.Waves.Failed
+}
+
+// failureText names the members whose turns have failed, with the last words of the first; "" if there are none.
+func failureText(v term.View, s api.Status) string {
+	var ids []string
+	var first *api.StatusMember
+	for i, m := range s.Members {
+		if m.State != string(tracking.TurnFailed) {
+			continue
+		}
+		if ids = append(ids, term.Clean(m.ID)); first == nil || deref(first.Message) == "" && deref(m.Message) != "" {
+			first = &s.Members[i]
+		}
+	}
+	for _, id := range cleaned(tolerated(s)) { // it may have left the fleet since
+		if !slices.Contains(ids, id) {
+			ids = append(ids, id)
+		}
+	}
+	text := namesOf(s, ids, " ")
+	if first == nil {
+		return text
+	}
+	if len(ids) > 1 {
+		text += "; " + namesOf(s, []string{term.Clean(first.ID)}, "")
+	}
+	if words := deref(first.Message); words != "" {
+		text += ": " + serverText(v, words)
+	}
+	return text + " (" + term.Clean(deref(first.Reason)) + ")"
+}
+
+// toleratedText is the end of a run that has finished although members have failed. done says where it has succeeded.
+func toleratedText(v term.View, s api.Status, done string) []string {
+	text := fmt.Sprintf("%s, but %d failed.%s", done, len(tolerated(s)), passedOverText(s))
+	lines := term.Wrap(v.Yellow("!")+" ", "  ", text, v.Width)
+	if v.Plain {
+		lines = []string{text}
+	}
+	lines = append(lines, row(v, "failed", failureText(v, s))...)
+	lines = append(lines, row(v, "now", versionCounts(s))...)
+	if !isRollback(s.Run) {
+		lines = append(lines, "  Again:    "+v.Hint(withRollout([]string{"FILE"}, rolloutOf(s))...))
+	}
+	if may(s, "rollback") {
+		lines = append(lines, "  Go back:  "+v.Hint(rollbackWords(s)...))
+	}
+	return lines
+}
