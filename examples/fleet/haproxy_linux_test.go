@@ -45,9 +45,9 @@ func haproxyTool(t testing.TB) string {
 	return usual
 }
 
-// haproxy starts one in front of the fleet, which asks for the health of each server at an interval, and returns its address.
-func (f *fleet) haproxy(tool string, interval time.Duration) (addr string) {
-	config := haproxyConfig + fmt.Sprintf("\tdefault-server check inter %dms fall 1 rise 1\n", interval.Milliseconds())
+// haproxy starts one in front of the fleet, with these options for each server, and returns its address.
+func (f *fleet) haproxy(tool, options string) (addr string) {
+	config := haproxyConfig + "\tdefault-server check fall 1 rise 1 " + options + "\n"
 	for _, m := range f.members {
 		config += fmt.Sprintf("\tserver %s %s\n", m.ID, m.addr)
 	}
@@ -75,7 +75,7 @@ func TestRollsBehindHAProxy(t *testing.T) {
 	settings := quick
 	settings.HealthDelay = 400 * time.Millisecond
 	f := startFleet(t, 3, settings)
-	addr := f.haproxy(tool, 200*time.Millisecond)
+	addr := f.haproxy(tool, "inter 200ms")
 	load := startLoad(3, 100*time.Millisecond, func() error { return order(t.Context(), addr) })
 	defer func() {
 		sent, failed := load.stop()

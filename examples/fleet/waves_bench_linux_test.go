@@ -20,58 +20,64 @@ const defaultMinHealthy = 10 * time.Second
 // every second. The run is timed from its start to its end on record; the release is staged before. Its baseline is
 // waves × (start-up + MinHealthy), and the ratio should be at most 1.5. The start-up is the median of five plain starts of one
 // server in the idle fleet, from the start of its process until /healthz answers 200. No request should fail, and no more
-// swaps of the key "run" should be lost than succeed. 100 members need 10 GB of disk:
+// swaps of the key "run" should be lost than succeed.
 //
-//	go -C examples/fleet test -run '^$' -bench Waves/members=100 -benchtime 1x -timeout 1h -v
+// If HAProxy keeps idle connections to a server, as it does by default, the server waits LameDuck for them in each turn.
+// 100 members need 10 GB of disk:
+//
+//	go -C examples/fleet test -run '^$' -bench Waves/members=100/idle=closed -benchtime 1x -timeout 1h -v
 func BenchmarkWaves(b *testing.B) {
 	for _, n := range []int{20, 100} {
-		b.Run(fmt.Sprintf("members=%d", n), func(b *testing.B) {
-			if b.N > 1 {
-				b.Skip("one pass counts all: use -benchtime 1x")
-			}
-			tool := haproxyTool(b)
-			f := newFleet(b, ownPostgres(b).URL(), rehearsal{Traced: true}).grow(n)
-			operator, startUp := f.members[0], f.members[n-1].startUp()
-			f.settled(v0, f.members...)
-			addr := f.haproxy(tool, time.Second)
-			load := startLoad(4, 100*time.Millisecond, func() error { return order(context.Background(), addr) })
-
-			begin := time.Now()
-			operator.do("stage", release(v1))
-			b.ReportMetric(time.Since(begin).Seconds(), "stage-s")
-			before, lostBefore := f.swaps()
-			operator.do("start", "--waves", "1,5%,25%")
-			var s upgrade.Status
-			check(b, await(b.Context(), 30*time.Minute, func() (err error) {
-				time.Sleep(2 * time.Second) // a status of 100 members is work too
-				if s, err = operator.status(b.Context()); err != nil {
-					return err
-				}
-				return want(s.FinalState != nil, "the run has not ended")
-			}))
-			sent, failed := load.stop()
-			operator.ends("finished")
-			f.settled(v1, f.members...)
-
-			won, lost := f.swaps()
-			won, lost = won[len(before):], lost-lostBefore
-			waves := wavesOf(won)
-			took := s.Run.FinishedAt.Sub(*s.Run.StartedAt)
-			b.Log("\n" + timeline(waves, *s.Run.StartedAt))
-			if len(failed) > 0 {
-				b.Errorf("the first request that failed: %v", failed[0])
-			}
-			b.ReportMetric(0, "ns/op")
-			b.ReportMetric(float64(len(waves)), "waves")
-			b.ReportMetric(startUp.Seconds(), "start-up-s")
-			b.ReportMetric(took.Seconds(), "run-s")
-			b.ReportMetric(took.Seconds()/float64(len(waves))/(startUp+defaultMinHealthy).Seconds(), "ratio")
-			b.ReportMetric(float64(sent), "requests")
-			b.ReportMetric(float64(len(failed)), "failed")
-			b.ReportMetric(float64(len(won)), "swaps-won")
-			b.ReportMetric(float64(lost), "swaps-lost")
-		})
+		b.Run(fmt.Sprintf("members=%d/idle=closed", n), func(b *testing.B) { measureWaves(b, n, "pool-max-conn 0") })
+		b.Run(fmt.Sprintf("members=%d/idle=kept", n), func(b *testing.B) { measureWaves(b, n, "") })
 	}
+}
+
+func measureWaves(b *testing.B, n int, haproxyOptions string) {
+	if b.N > 1 {
+		b.Skip("one pass counts all: use -benchtime 1x")
+	}
+	tool := haproxyTool(b)
+	f := newFleet(b, ownPostgres(b).URL(), rehearsal{Traced: true}).grow(n)
+	operator, startUp := f.members[0], f.members[n-1].startUp()
+	f.settled(v0, f.members...)
+	addr := f.haproxy(tool, "inter 1s "+haproxyOptions)
+	load := startLoad(4, 100*time.Millisecond, func() error { return order(context.Background(), addr) })
+
+	begin := time.Now()
+	operator.do("stage", release(v1))
+	b.ReportMetric(time.Since(begin).Seconds(), "stage-s")
+	before, lostBefore := f.swaps()
+	operator.do("start", "--waves", "1,5%,25%")
+	var s upgrade.Status
+	check(b, await(b.Context(), 30*time.Minute, func() (err error) {
+		time.Sleep(2 * time.Second) // a status of 100 members is work too
+		if s, err = operator.status(b.Context()); err != nil {
+			return err
+		}
+		return want(s.FinalState != nil, "the run has not ended")
+	}))
+	sent, failed := load.stop()
+	operator.ends("finished")
+	f.settled(v1, f.members...)
+
+	won, lost := f.swaps()
+	won, lost = won[len(before):], lost-lostBefore
+	waves := wavesOf(won)
+	took := s.Run.FinishedAt.Sub(*s.Run.StartedAt)
+	b.Log("\n" + timeline(waves, *s.Run.StartedAt))
+	if len(failed) > 0 {
+		b.Errorf("the first request that failed: %v", failed[0])
+	}
+	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(float64(len(waves)), "waves")
+	b.ReportMetric(startUp.Seconds(), "start-up-s")
+	b.ReportMetric(took.Seconds(), "run-s")
+	b.ReportMetric(took.Seconds()/float64(len(waves))/(startUp+defaultMinHealthy).Seconds(), "ratio")
+	b.ReportMetric(float64(sent), "requests")
+	b.ReportMetric(float64(len(failed)), "failed")
+	b.ReportMetric(float64(len(won)), "swaps-won")
+	b.ReportMetric(float64(lost), "swaps-lost")
 }
 
 // startUp restarts the member five times, and returns the median of the times until it wants clients.
