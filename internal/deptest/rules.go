@@ -168,6 +168,8 @@ var table = []row{
 		"examples/internal/show", "examples/internal/spoil", "internal/localpg"}, Others: []string{cobra, pgx}},
 	{Package: "examples/raftkv/...", Ours: []string{"cluster/raftcluster", "upgrade/httpserver"}, Others: []string{raft, raftBolt}},
 	{Package: "examples/internal/notes", Ours: []string{"upgrade/..."}, Others: []string{shellquote}},
+	{Package: "examples/internal/replicas", Ours: []string{"cluster/raftcluster", "tracking", "upgrade", "upgrade/httpserver"},
+		Others: []string{raft, raftBolt}},
 	{Package: "examples/internal/showtest", Ours: []string{"internal/proctest"}},
 	{Package: "examples/server/kvctl", Ours: []string{"internal/plaintext"}},
 	{Package: "examples/internal/web", Ours: []string{"archive", "upgrade/...", "internal/plaintext", "internal/certfile"},

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 )
@@ -42,6 +43,9 @@ func (c *Reader) Await(ctx context.Context, timeout time.Duration) {
 	if c.idleFor > 0 {
 		c.idle(ctx)
 		return
+	}
+	if turns := len(c.run.Turns); turns > 1 && !c.leads { // or each of them would read every swap of every other
+		wait.For(ctx, time.Duration(turns)*readShare)
 	}
 	waiting, cancel := context.WithCancel(ctx)
 	defer cancel()

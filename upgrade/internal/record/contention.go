@@ -16,6 +16,7 @@ const (
 	minSwapTime = 2 * time.Millisecond
 	swapsApart  = 6 // times the length of a swap, for each member that contends
 	maxBackoff  = 3 * time.Second
+	readShare   = 3 * time.Millisecond // for each turn in flight, between two reads of a member
 )
 
 // backoff is how long the local member pauses after it has lost a swap from v, which took so long. The pauses

@@ -1,0 +1,140 @@
+//go:build linux
+
+// Command replicas is a server for tests: a raft cluster in which some members have no vote. It builds with the
+// library of today and with that of a released commit. Files in its directory steer it:
+//
+//	hold       while it is there, Drain does not return
+//	ill        the version that it names is not ready
+//	../swaps   gets a line with each run that this member writes
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"log"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/raft"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+
+	"github.com/leaderlast/leaderlast/cluster/raftcluster"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/httpserver"
+)
+
+var version = "1.0.0"
+
+func main() {
+	self := httpserver.New(httpserver.Config{Product: "replicas", Version: version})
+	id := flag.String("id", "", "this member")
+	addr := flag.String("http", "", "where the test finds it")
+	bind := flag.String("raft", "", "where members find it")
+	first := flag.Bool("first", false, "begin a cluster")
+	flag.Parse()
+	must(self.Boot())
+
+	toRaft, toMembers, err := raftcluster.ListenTCP(*bind, nil)
+	must(err)
+	logs, err := raftboltdb.New(raftboltdb.Options{Path: "raft.db", NoSync: true})
+	must(err)
+	config, fsm := raft.DefaultConfig(), raftcluster.Wrap(nothing{})
+	config.LocalID, config.LogLevel = raft.ServerID(*id), "warn"
+	config.HeartbeatTimeout, config.ElectionTimeout, config.LeaderLeaseTimeout = 3*time.Second, 3*time.Second, 3*time.Second
+	r, err := raft.NewRaft(config, fsm, logs, logs, raft.NewDiscardSnapshotStore(),
+		raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: toRaft, MaxPool: 3, Timeout: 2 * time.Second, MaxRPCsInFlight: 1}))
+	must(err)
+	if *first {
+		r.BootstrapCluster(raft.Configuration{Servers: []raft.Server{{ID: config.LocalID, Address: raft.ServerAddress(*bind)}}})
+	}
+	node, err := raftcluster.Join(raftcluster.JoinConfig{
+		Raft: r, Local: config.LocalID, FSM: fsm, Logs: logs, Members: toMembers, Upgrades: self.Peers(),
+	})
+	must(err)
+
+	up := &self.Upgrade
+	up.Cluster, up.Tracking, up.PeerClient = node.Cluster, logged{node.Tracking}, node.PeerClient
+	up.AllowUnsigned, up.Watch = true, upgrade.WatchNever
+	up.MinHealthy, up.ConfirmTimeout, up.DrainTimeout = 300*time.Millisecond, 15*time.Second, 5*time.Minute
+	up.Stop = func(context.Context) error { return errors.Join(r.Shutdown().Error(), logs.Close()) }
+	up.Drain, up.Ready = drain, ready
+	self.SyncTimeout = -1
+	must(self.ListenAndServe(&http.Server{Addr: *addr, Handler: control(r)}))
+}
+
+func must(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+func drain(ctx context.Context) (func(), error) {
+	for _, err := os.Stat("hold"); err == nil && ctx.Err() == nil; _, err = os.Stat("hold") {
+		time.Sleep(20 * time.Millisecond)
+	}
+	return func() {}, ctx.Err()
+}
+
+func ready(context.Context) error {
+	if ill, _ := os.ReadFile("ill"); string(ill) == version {
+		return errors.New("it is ill")
+	}
+	return nil
+}
+
+// control changes the cluster, if this member leads, and answers with the version.
+func control(r *raft.Raft) http.HandlerFunc {
+	return func(w http.ResponseWriter, req *http.Request) {
+		id, at := raft.ServerID(req.FormValue("id")), raft.ServerAddress(req.FormValue("at"))
+		var err error
+		switch strings.TrimPrefix(req.URL.Path, "/") {
+		case "voter":
+			err = r.AddVoter(id, at, 0, 0).Error()
+		case "non-voter":
+			err = r.AddNonvoter(id, at, 0, 0).Error()
+		case "member":
+			if !slices.ContainsFunc(r.GetConfiguration().Configuration().Servers, func(s raft.Server) bool { return s.ID == id }) {
+				err = errors.New("it is not known here yet")
+			}
+		case "leader":
+			if _, leader := r.LeaderWithID(); leader != id {
+				err = errors.Join(r.LeadershipTransferToServer(id, at).Error(), errors.New("it does not lead yet"))
+			}
+		}
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+			return
+		}
+		fmt.Fprint(w, version)
+	}
+}
+
+// logged is a store that logs each run which it has written.
+type logged struct{ tracking.Store }
+
+func (s logged) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
+	rev, err := s.Store.Swap(ctx, key, old, value)
+	if err == nil && key == tracking.KeyRun {
+		f, err := os.OpenFile("../swaps", os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+		must(err)
+		defer f.Close()
+		fmt.Fprintf(f, "%s\n", value)
+	}
+	return rev, err
+}
+
+// nothing is a state machine without a state.
+type nothing struct{}
+
+func (nothing) Apply(*raft.Log) any                 { return nil }
+func (nothing) Snapshot() (raft.FSMSnapshot, error) { return nothing{}, nil }
+func (nothing) Restore(io.ReadCloser) error         { return nil }
+func (nothing) Persist(s raft.SnapshotSink) error   { return s.Close() }
+func (nothing) Release()                            {}

@@ -1,0 +1,129 @@
+package main
+
+import (
+	"flag"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/leaderlast/leaderlast/examples/internal/linktest"
+	"github.com/leaderlast/leaderlast/internal/committest"
+	"github.com/leaderlast/leaderlast/internal/proctest"
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+var full = flag.Bool("replicas.full", false, "upgrade clusters in waves, beside a released program")
+
+func TestMain(m *testing.M) {
+	proctest.Guard()
+	os.Exit(m.Run())
+}
+
+func TestWavesBesideReleased(t *testing.T) {
+	if !*full {
+		t.Skip("builds an earlier version, and upgrades clusters with it: try -replicas.full")
+	}
+	var p programs
+	var err error
+	if p.released, err = os.ReadFile(committest.BuildWith(t, t.TempDir(), committest.Newest, "main.go")); err != nil {
+		t.Fatal(err)
+	}
+	if p.today, err = linktest.Link(".", nil, "main.version"); err != nil {
+		t.Fatal(err)
+	}
+	for name, test := range map[string]func(*testing.T, programs){
+		"it runs, or is the target":                    releasedTakesPart,
+		"it joins in a wave":                           releasedJoins,
+		"it inherits a wave with two who are promoted": releasedInherits,
+		"it inherits a bad release":                    releasedInheritsBadRelease,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t, p)
+		})
+	}
+}
+
+func (s *site) expect(what, got, pattern string) {
+	s.t.Helper()
+	if !regexp.MustCompile(pattern).MatchString(strings.Join(strings.Fields(got), " ")) {
+		s.t.Errorf("%s: got %s\nwant %s", what, got, pattern)
+	}
+}
+
+// oneAtATime matches grants of which none is beside another turn.
+const oneAtATime = `(, \w+)+$`
+
+func releasedTakesPart(t *testing.T, p programs) {
+	s := newSite(t, p, "v1=1.0.0", "n1=released", "n2=released", "n3=released")
+	s.stage("1.1.0", "1.1.0")
+	s.expect("plan", s.order("plan --waves 1,2 --allow-outage"), "one member at a time: n1 runs 1.0.0, which does not know waves")
+	s.order("start --waves 1,2 --allow-outage")
+	s.expect("the upgrade", s.ends(tracking.Finished), "^n1, n2, n3, v1$")
+	s.allRun("1.1.0")
+
+	s.order("rollback --yes --waves 1,2 --allow-outage")
+	s.expect("the rollback", s.ends(tracking.Finished), "^n1, n2, n3, v1$")
+	s.allRun("1.0.0")
+
+	s = newSite(t, p, "v1=0.9.0", "n1=0.9.0", "n2=0.9.0", "n3=0.9.0")
+	s.stage(released, "1.0.0")
+	s.expect("plan", s.order("plan --waves 1,2 --allow-outage"), "one member at a time: 1.0.0 does not know waves")
+	s.order("start --waves 1,2 --allow-outage")
+	s.expect("the upgrade to it", s.ends(tracking.Finished), "^n1, n2, n3, v1$")
+}
+
+// inWave returns a cluster of three voters whose second wave, of n2, n3 and n4, is held before the drain.
+func inWave(t *testing.T, p programs, flags string, others ...string) *site {
+	members := []string{"v1=1.0.0", "v2=1.0.0", "v3=1.0.0", "n1=1.0.0", "n2=1.0.0", "n3=1.0.0", "n4=1.0.0"}
+	s := newSite(t, p, append(members, others...)...)
+	s.put("hold", "yes", "n2", "n3", "n4")
+	s.stage("1.1.0", "1.1.0")
+	s.order("start --waves 1,3 " + flags)
+	s.prepared("n2", "n3", "n4")
+	return s
+}
+
+func releasedJoins(t *testing.T, p programs) {
+	s := inWave(t, p, "", "n5=1.0.0")
+	s.join("n6", released)
+	s.put("hold", "", "n2", "n3", "n4")
+	s.expect("grants", s.ends(tracking.Finished), "^n1, n2 n3 n4, n5, n6"+oneAtATime)
+	s.allRun("1.1.0")
+}
+
+// leads has a released program join, and take the run over.
+func (s *site) leads(id string) {
+	s.join(id, released)
+	s.make(id, "leader")
+	s.await(id+" coordinates", func() bool { return s.run().Leader == id })
+}
+
+func releasedInherits(t *testing.T, p programs) {
+	s := inWave(t, p, "--max-down 3")
+	s.make("n2", "voter")
+	s.make("n3", "voter")
+	s.leads("v4")
+	s.put("hold", "", "n2", "n3", "n4")
+	s.expect("grants", s.ends(tracking.Finished), "^n1, n2 n3 n4"+oneAtATime)
+	s.allRun("1.1.0")
+	for _, r := range s.swaps() {
+		if a, b := r.Turn("n2"), r.Turn("n3"); a != nil && b != nil && a.State == tracking.Rejoining && b.State == tracking.Rejoining {
+			t.Fatalf("two voters are on trial together in revision %d", r.Rev)
+		}
+	}
+}
+
+// It ends the run at the first failure, whatever the budget. Those that are on trial then go back by themselves.
+func releasedInheritsBadRelease(t *testing.T, p programs) {
+	s := inWave(t, p, "--max-failures 3")
+	s.put("ill", "1.1.0", "n2", "n3", "n4")
+	s.leads("v4")
+	s.put("hold", "", "n2", "n3", "n4")
+	s.expect("grants", s.ends(tracking.Failed), "^n1, n2 n3 n4$")
+	if runs := s.swaps(); len(runs[len(runs)-2].Turns) != 3 {
+		t.Errorf("the run has not ended in the middle of the wave: %+v", runs[len(runs)-2].Turns)
+	}
+	s.allRun("1.0.0", "n2", "n3", "n4", "v1", "v2", "v3", "v4")
+}
