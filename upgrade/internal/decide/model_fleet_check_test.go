@@ -27,7 +27,12 @@ func (w *fleetWorld) count(but int, is func(server) bool) (n int) {
 // setRun is the swap s by member i. It returns the invariant that is broken, if one is.
 func (m *fleetModel) setRun(w *fleetWorld, i int, s fleetStep) string {
 	old, r := m.run(w), &m.runs.all[s.run]
-	bad := m.judgeSwap(w, i, old, r, s)
+	var bad string
+	if m.waves != nil {
+		bad = m.judgeWaves(w, i, old, r)
+	} else {
+		bad = m.judgeSwap(w, i, old, r, s)
+	}
 	w.run = s.run
 	for k := range m.n {
 		t := r.Turn(memberName(k))
@@ -94,6 +99,9 @@ func (m *fleetModel) judgeCatchUp(w *fleetWorld, i int) string {
 }
 
 func (m *fleetModel) judgeLeave(w *fleetWorld, i int) string {
+	if m.waves != nil {
+		return m.judgeWavesLeave(w, i)
+	}
 	if w.count(i, func(p server) bool { return p.at == restarting && p.byTurn }) > 0 {
 		return fmt.Sprintf("F1: %s restarts while another member does", memberName(i))
 	}
@@ -147,6 +155,9 @@ func (m *fleetModel) sparable(w *fleetWorld, r *tracking.Run) (n int) {
 
 // judgeRest judges a world in which nothing happens any more, unless the environment does something.
 func (m *fleetModel) judgeRest(w *fleetWorld) string {
+	if m.waves != nil {
+		return m.judgeWavesRest(w)
+	}
 	r := m.run(w)
 	if w.count(-1, server.there) == 0 || r.Fleet.Halted != "" {
 		return ""

@@ -28,6 +28,12 @@ func (m *fleetModel) environment(w fleetWorld, emit func(fleetEvent, fleetWorld)
 		m.befalls(w, i, emit)
 	}
 	m.operates(w, emit)
+	if m.waves != nil {
+		for i := range m.n {
+			m.befallsInWaves(w, i, emit)
+		}
+		m.operatesInWaves(w, emit)
+	}
 }
 
 // happens returns a function that tries a change of *next, emits the result and takes the change back.
@@ -62,7 +68,7 @@ func (m *fleetModel) befalls(w fleetWorld, i int, emit func(fleetEvent, fleetWor
 	})
 	try(mishap{"goes on", p.at == frozen, nil}, func() { p.at, p.in, p.seen = running, true, true })
 	try(mishap{"is missed", p.at == restarting && p.seen, nil}, func() { w.miss(i) })
-	try(mishap{"is evicted", p.in && (p.at == frozen || p.at == crashed), nil}, func() { w.remove(i) })
+	try(mishap{"is evicted", p.in && !m.isCluster() && (p.at == frozen || p.at == crashed), nil}, func() { w.remove(i) })
 	try(mishap{"starts, and is not well", p.at == restarting && p.trial, &b.ill}, func() {
 		w = m.boot(w, i)
 		p.unready = true
@@ -76,8 +82,8 @@ func (m *fleetModel) befalls(w fleetWorld, i int, emit func(fleetEvent, fleetWor
 	try(mishap{"says goodbye", up, &b.goodbye}, func() {
 		l := m.look(&w, i, moment)
 		l.goodbye = true
-		if s := m.decide(l); s.do == ActSwap {
-			w.run = s.run
+		if s := m.decide(l); s.do == ActSwap && !m.isCluster() { // from which it is just removed
+			m.setRun(&w, i, s)
 		}
 		p.at, p.owes, p.memory = ending, false, memory{}
 	})

@@ -1,6 +1,7 @@
 package decide
 
 import (
+	"strings"
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
@@ -16,6 +17,8 @@ type fleetConfig struct {
 	fixed   bool // the backend cannot hand leadership over
 	late    int  // begin after a finished run, which so many members have missed
 
+	waves *waveConfig // nil: one at a time
+
 	next func(View) Step // in place of Next
 	only string          // the only invariant that is looked at; "" for all
 }
@@ -28,6 +31,8 @@ type fleetBudgets struct {
 	unready                      uint8 // any other program stops being ready
 	lose                         uint8 // commits
 	cancel, retry, back          uint8
+
+	waveBudgets
 }
 
 // A fleetWorld is everything that the search knows at one moment.
@@ -37,6 +42,7 @@ type fleetWorld struct {
 	leader  int8   // -1: nobody
 	budget  fleetBudgets
 	m       [modelMax]server
+	tally   tally // in waves
 }
 
 // A server is one member of a fleet: what the backend says of it, its files, and its process.
@@ -50,6 +56,9 @@ type server struct {
 	byTurn    bool  // its last restart was for a turn
 	owes      bool  // it has restarted in this run, and was not accepted yet
 	putBack   uint8 // number of the run on record when it put its program back, plus one
+
+	promoted   bool // to a voter
+	downgraded bool // its old program is a released one
 
 	memory
 }
@@ -82,6 +91,8 @@ const (
 type fleetReport struct {
 	reportState
 	written, unready bool
+	released         bool // the program that has written it
+	serial           bool // the program that has checked, or its target, is a released one
 }
 
 // A fleetModel is one search's machine.
@@ -93,6 +104,7 @@ type fleetModel struct {
 	reports table[fleetReport]
 	memo    map[fleetLook]fleetStep
 	edits   map[nextKey]uint32
+	waits   map[string]*tracking.Waiting // of turns
 }
 
 // trialLimit is the time that a new program has to become healthy.
@@ -101,6 +113,10 @@ const trialLimit = 5 * time.Minute
 func newFleetModel(c fleetConfig) *fleetModel {
 	m := &fleetModel{fleetConfig: c, n: c.members + int(c.budget.join), memo: map[fleetLook]fleetStep{}, edits: map[nextKey]uint32{}}
 	m.rules = tracking.Rules{MaxUnavailable: 1, MemberTimeout: time.Hour, RestartLease: Patience, MinHealthy: 10 * time.Second}
+	if c.waves != nil {
+		m.rules.Rollout, m.rules.PauseAfter, m.waits = c.waves.rollout, c.waves.pauseAfter, map[string]*tracking.Waiting{}
+		m.rules.AllowOutage = m.isCluster() && strings.Count(c.waves.votes, "v") < 3
+	}
 	m.reports.id(fleetReport{}) // 0 is none
 	if m.next == nil {
 		m.next = Next
@@ -142,8 +158,9 @@ func (m *fleetModel) intern(r tracking.Run) uint32 {
 		c.Leader, c.Boot, c.Joined, c.Left, c.Stalled = "", "", nil, nil, nil
 	}
 	if w := r.Waiting; w != nil {
-		c.Waiting = &tracking.Waiting{Gate: w.Gate, Reason: w.Reason, Member: w.Member, Message: w.Message, Until: canonTime(w.Until)}
+		c.Waiting = canonWaiting(w)
 	}
+	m.canonWaves(&c)
 	if c.From = r.From; c.Fleet.Halted != "" {
 		c.Fleet.Halted = "commits were lost"
 	}
@@ -151,6 +168,10 @@ func (m *fleetModel) intern(r tracking.Run) uint32 {
 		c.Turns[i].Confirm = trialLimit
 	}
 	return m.runs.id(c)
+}
+
+func canonWaiting(w *tracking.Waiting) *tracking.Waiting {
+	return &tracking.Waiting{Gate: w.Gate, Reason: w.Reason, Member: w.Member, Message: w.Message, Until: canonTime(w.Until)}
 }
 
 // edit returns the run of w after change, which depends on nothing but that run and k.
@@ -173,6 +194,7 @@ type fleetLook struct {
 	run, planned uint32
 	leader       int8
 	in, seen     uint8
+	voters       uint8
 	who          int
 	own          server
 	reports      [modelMax]uint32
@@ -185,6 +207,7 @@ func (m *fleetModel) look(w *fleetWorld, i int, waited time.Duration) fleetLook 
 	l := fleetLook{run: w.run, planned: uint32(w.planned), leader: w.leader, who: i, own: w.m[i], waited: waited}
 	for k, p := range w.m[:m.n] {
 		l.in, l.seen = l.in|bit(p.in, uint8(k)), l.seen|bit(p.seen, uint8(k))
+		l.voters |= bit(m.votes(w, k), uint8(k))
 		if k == i || int(w.leader) == i {
 			l.reports[k] = p.report
 		}
@@ -227,6 +250,9 @@ func (m *fleetModel) view(l fleetLook) View {
 		Presence: tracking.Presence{Unready: p.unready}, CanCatchUp: p.putBack == 0,
 	}
 	m.local(&v, l)
+	if m.waves != nil {
+		m.inWaves(&v, l)
+	}
 	return v
 }
 

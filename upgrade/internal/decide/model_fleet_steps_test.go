@@ -46,7 +46,7 @@ func (m *fleetModel) timePasses(w fleetWorld, busy bool, emit func(fleetEvent, f
 	}
 	plain := m.decide(m.look(&w, i, moment))
 	for _, waited := range m.limits() {
-		if s := m.decide(m.look(&w, i, waited)); s != plain && !(busy && s.fails) {
+		if s := m.decide(m.look(&w, i, waited)); s != plain && !(busy && s.fails) && !s.idle {
 			m.act(w, i, s, by, emit)
 			return
 		}
@@ -58,7 +58,7 @@ func (m *fleetModel) byItself(w fleetWorld, i int, emit func(fleetEvent, fleetWo
 	switch p := w.m[i]; p.at {
 	case running:
 		m.act(w, i, m.decide(m.look(&w, i, moment)), byProtocol, emit)
-		if next := w; w.leader < 0 {
+		if next := w; w.leader < 0 && m.votes(&w, i) {
 			next.leader = int8(i)
 			emit(fleetEvent{who: i, what: "takes over"}, next)
 		}
@@ -81,6 +81,7 @@ type fleetStep struct {
 	do    action
 	run   uint32 // ActSwap: the next one
 	fails bool   // that one has failed, and the one before had not
+	idle  bool   // in waves: it changes only what turns wait for
 	named uint8  // the members that its final line names as passed over
 	to    string // ActHandOver
 	says  reportNews
@@ -99,14 +100,18 @@ func (m *fleetModel) decide(l fleetLook) fleetStep {
 		return d
 	}
 	v, next := m.view(l), m.next
-	if l.goodbye {
+	switch {
+	case l.goodbye:
 		next = View.Goodbye
+	case !m.knows(l.who, l.own, l.own.prog):
+		next = nextOfRelease
 	}
 	s := next(v)
 	d = fleetStep{do: s.Do, to: s.To}
 	switch s.Do {
 	case ActSwap:
 		d.run, d.named = m.intern(s.Run), m.namedPassedOver(s.Run.FinalState)
+		d.idle = m.waves != nil && !(View{Run: withoutWaits(v.Run)}).Changes(withoutWaits(s.Run)) && len(s.Run.Turns) > 0
 		d.fails = s.Run.Status == tracking.Failed && v.Run.Status != tracking.Failed
 	case ActReport, ActCheck:
 		d.says.withholds = v.Local.OnTrial && v.Withholds(v.Run.ID)
@@ -128,6 +133,9 @@ func (m *fleetModel) act(w fleetWorld, i int, s fleetStep, by class, emit func(f
 	case ActNothing:
 		return
 	case ActSwap:
+		if by == byProtocol && m.flickers(&w, i, s) {
+			e.by = byTimeout
+		}
 		e.bad, p.rewound = m.setRun(&w, i, s), false
 	case ActFreeze:
 		w.planned = m.look(&w, i, 0).in
@@ -202,8 +210,9 @@ func (m *fleetModel) writeReport(w *fleetWorld, i int, says *reportNews) {
 	if p.holds {
 		r.holds = id
 	}
+	r.released = !m.knows(i, *p, p.prog)
 	if int(p.checked) == id {
-		r.checked = id
+		r.checked, r.serial = id, r.released || !m.knows(i, *p, targetOf(id-1))
 	}
 	if says != nil {
 		if r.rejoin = says.rejoin; says.last > 0 {
@@ -213,7 +222,7 @@ func (m *fleetModel) writeReport(w *fleetWorld, i int, says *reportNews) {
 			r.checked = 0
 		}
 	}
-	r.trial = p.trial
+	r.trial = p.trial && !r.released
 	p.report = m.reports.id(r)
 }
 

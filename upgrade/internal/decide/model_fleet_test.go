@@ -73,22 +73,34 @@ func (m *fleetModel) explore() (v verdict) {
 			v.broken, v.trace = "FL: the members go round in circles", m.way(worlds, r.parent, i)
 		}
 	}
+	if v.broken == "" && m.waves != nil {
+		if circle := r.circle(); circle != nil {
+			v.broken, v.trace = "WL: the members can go on for ever", append(m.way(worlds, r.parent, circle[0]), "and round:")
+			for k, i := range circle[1:] {
+				v.trace = append(v.trace, m.between(worlds[circle[k]], worlds[i]))
+			}
+		}
+	}
 	return v
 }
 
 // way returns the events that lead to world i.
 func (m *fleetModel) way(worlds []fleetWorld, parent []uint32, i int) (steps []string) {
 	for ; i != 0; i = int(parent[i]) {
-		from, step := worlds[parent[i]], ""
-		m.successors(from, func(e fleetEvent, next fleetWorld) {
-			if step == "" && next == worlds[i] {
-				step = m.describe(e, from, next)
-			}
-		})
-		steps = append(steps, step)
+		steps = append(steps, m.between(worlds[parent[i]], worlds[i]))
 	}
 	slices.Reverse(steps)
 	return steps
+}
+
+// between tells an event that leads from one world to another.
+func (m *fleetModel) between(from, to fleetWorld) (step string) {
+	m.successors(from, func(e fleetEvent, next fleetWorld) {
+		if step == "" && next == to {
+			step = m.describe(e, from, next)
+		}
+	})
+	return step
 }
 
 // describe tells an event, and the run if that has changed.
@@ -107,6 +119,9 @@ func (m *fleetModel) describe(e fleetEvent, from, to fleetWorld) string {
 	s += fmt.Sprintf(" -> %s %s %s", r.ID, r.Status, r.Reason)
 	for _, t := range r.Turns {
 		s += fmt.Sprintf(", %s %s", t.Member, t.State)
+		if t.Waiting != nil {
+			s += " (" + t.Waiting.Reason + ")"
+		}
 	}
 	if len(r.Fleet.CatchingUp) > 0 {
 		s += fmt.Sprint(", slots ", r.Fleet.CatchingUp)

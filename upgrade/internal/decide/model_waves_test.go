@@ -1,0 +1,210 @@
+package decide
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// The search for waves is that for fleets (model_fleet_test.go) with a Rollout, and with what only matters when several
+// turns are in flight: clusters, promotions, zones, released programs, swaps that are lost after their local effect.
+// model_waves_check_test.go has its invariants. Nobody catches up here.
+
+// A waveConfig is what a search for waves is about, besides its fleetConfig.
+type waveConfig struct {
+	rollout    tracking.Rollout // without shares
+	pauseAfter int
+
+	// One letter for each member, also for those that join.
+	votes string // v or -; "" in a fleet. With MinAvailable the voters hold no quorum
+	zones string
+
+	releasedJoins  bool // the program of those that join does not know waves
+	releasedTarget bool // nor does the new program
+}
+
+// waveBudgets are how often the environment may still do something.
+type waveBudgets struct {
+	promote, move uint8 // a member in its turn; leadership
+	downgrade     uint8 // a member without a turn comes back as a released program
+	lost          uint8 // a swap, or its reply
+	pause, now    uint8 // the latter is rollback --now
+}
+
+func (m *fleetModel) isCluster() bool { return m.waves != nil && m.waves.votes != "" }
+
+// votes reports whether member i has a vote. In a fleet all have.
+func (m *fleetModel) votes(w *fleetWorld, i int) bool {
+	return !m.isCluster() || m.waves.votes[i] == 'v' || w.m[i].promoted
+}
+
+func (m *fleetModel) zone(i int) string {
+	if m.waves.zones == "" {
+		return ""
+	}
+	return m.waves.zones[i : i+1]
+}
+
+// knows reports whether the program prog of member i knows waves.
+func (m *fleetModel) knows(i int, p server, prog uint8) bool {
+	switch {
+	case m.waves == nil:
+		return true
+	case prog == newProgram:
+		return !m.waves.releasedTarget
+	}
+	return !p.downgraded && (i < m.members || !m.waves.releasedJoins)
+}
+
+// inWaves completes the view of a fleet.
+func (m *fleetModel) inWaves(v *View, l fleetLook) {
+	v.Fleet, v.Local.Zone, v.Local.CanCatchUp = !m.isCluster(), m.zone(l.who), false
+	v.Local.OnTrial = v.Local.OnTrial && m.knows(l.who, l.own, l.own.prog)
+	if v.Run.Kind == tracking.KindRollback {
+		v.Local.Waived, v.Local.Unwell = true, ""
+	}
+	for i := range v.Members {
+		member := &v.Members[i]
+		k := memberIndex(string(member.ID))
+		if m.isCluster() {
+			member.Voter, member.MinAvailable = l.voters>>k&1 > 0, m.min
+		}
+		r, written := v.Reports[string(member.ID)]
+		if !written {
+			continue
+		}
+		said := m.reports.all[l.reports[k]]
+		r.Zone, r.Features, r.FeaturesOf = m.zone(k), Features(), r.Boot
+		if said.released {
+			r.FeaturesOf = "an earlier process"
+		}
+		if r.Checked != nil {
+			r.Checked.Waves = !said.serial
+		}
+		v.Reports[r.Member] = r
+	}
+}
+
+// nextOfRelease is Next of a released program, as of commit 4e0a1bc. It keeps Rollout, Wave and Turn.Waiting without reading
+// them, judges each turn as if it were the only one, and takes the loss of its turn for an acceptance.
+func nextOfRelease(v View) Step {
+	switch {
+	case v.Local.Trial != nil:
+		return Step{Do: ActAccept}
+	case len(v.Run.Turns) == 0:
+		return seeingOnly(v, "", Next)
+	}
+	s := seeingOnly(v, v.Self, View.member)
+	for _, t := range v.Run.Turns {
+		if s.Do == ActNothing {
+			s = seeingOnly(v, t.Member, View.Coordinate)
+		}
+	}
+	return s
+}
+
+// seeingOnly is the step that next decides on if it sees no waves, and no turn but that of member.
+func seeingOnly(v View, member string, next func(View) Step) Step {
+	whole := v.Run
+	v.Run.Rules.Rollout, v.Run.Rules.PauseAfter, v.Run.Wave, v.Run.Turns = tracking.Rollout{}, 0, tracking.Wave{}, nil
+	if t := whole.Turn(member); t != nil {
+		v.Run.Turns = []tracking.Turn{*t}
+		v.Run.Turns[0].Waiting = nil
+	}
+	s := next(v)
+	if s.Do != ActSwap {
+		return s
+	}
+	if s.Run.Wave = whole.Wave; s.Run.ID == whole.ID {
+		s.Run.Rules = whole.Rules
+	}
+	if s.Run.Status != tracking.Working || len(whole.Turns) == 0 {
+		return s
+	}
+	changed := s.Run.Turn(member)
+	s.Run.Turns = nil
+	for _, t := range whole.Turns {
+		switch {
+		case t.Member != member:
+			s.Run.Turns = append(s.Run.Turns, t)
+		case changed != nil:
+			changed.Waiting = t.Waiting
+			s.Run.Turns = append(s.Run.Turns, *changed)
+		}
+	}
+	return s
+}
+
+// flickers reports whether s is a released program replacing the wait of one turn by that of another, as it does without end.
+func (m *fleetModel) flickers(w *fleetWorld, i int, s fleetStep) bool {
+	old, r := m.run(w).Waiting, m.runs.all[s.run].Waiting
+	return !m.knows(i, w.m[i], w.m[i].prog) && old != nil && r != nil && old.Member != r.Member
+}
+
+// befallsInWaves is what else can happen to server i.
+func (m *fleetModel) befallsInWaves(w fleetWorld, i int, emit func(fleetEvent, fleetWorld)) {
+	p, b, try := &w.m[i], &w.budget.waveBudgets, happens(&w, i, emit)
+	up, inTurn := p.at == running, m.run(&w).Turn(memberName(i)) != nil
+	try(mishap{"is promoted", inTurn && !m.votes(&w, i), &b.promote}, func() { p.promoted = true })
+	try(mishap{"comes to lead", up && int(w.leader) != i && m.votes(&w, i), &b.move}, func() { w.leader = int8(i) })
+	try(mishap{"comes back as a released program", up && !inTurn && p.prog == oldProgram, &b.downgrade}, func() {
+		p.downgraded, p.memory = true, memory{holds: true}
+		w = m.boot(w, i)
+		m.writeReport(&w, i, nil)
+	})
+	if !up || b.lost == 0 {
+		return
+	}
+	do := m.decide(m.look(&w, i, moment)).do
+	try(mishap{"prepares, and its swap is lost", do == ActPrepare, &b.lost}, func() { p.prepared = true })
+	try(mishap{"drains, and its swap is lost", do == ActAsk, &b.lost}, func() { p.drained = true })
+	try(mishap{"asks, and the reply to its swap is lost", do == ActAsk, &b.lost}, func() {
+		m.ask(&w, i)
+		p.drained, p.nonce = false, 0
+	})
+}
+
+// operatesInWaves is what else operators do.
+func (m *fleetModel) operatesInWaves(w fleetWorld, emit func(fleetEvent, fleetWorld)) {
+	r, b, try := m.run(&w), &w.budget.waveBudgets, happens(&w, -1, emit)
+	wish := func(what string, wish tracking.Wish, back tracking.Back) func() {
+		return func() {
+			w.run = m.edit(&w, nextKey{what: what, who: -1}, func(v View) tracking.Run {
+				v.Run.Wish, v.Run.Back = wish, back
+				return v.Run
+			})
+		}
+	}
+	inWave := r.Wish == tracking.Go && len(r.Turns) > 1
+	back := tracking.Back{Of: r.ID, Run: runName(firstBack), To: modelDigest[oldProgram], Rules: m.rules}
+	try(mishap{"an operator pauses", inWave, &b.pause}, wish("pause", tracking.Pause, tracking.Back{}))
+	try(mishap{"an operator resumes", r.Status == tracking.Working && r.Wish == tracking.Pause, nil}, wish("go", tracking.Go, tracking.Back{}))
+	try(mishap{"an operator rolls back now", inWave, &b.now}, wish("now", tracking.Cancel, back))
+}
+
+func withoutWaits(r tracking.Run) tracking.Run {
+	r.Waiting, r.Turns = nil, slices.Clone(r.Turns)
+	for i := range r.Turns {
+		r.Turns[i].Waiting = nil
+	}
+	return r
+}
+
+// canonWaves drops from r what decides nothing in waves. Equal waits become one pointer, and so print alike.
+func (m *fleetModel) canonWaves(r *tracking.Run) {
+	if r.Status != tracking.Working {
+		r.Wave = tracking.Wave{}
+	}
+	r.Wave.Failed = slices.Clone(r.Wave.Failed)
+	for i := range r.Wave.Failed {
+		r.Wave.Failed[i].Text = ""
+	}
+	for i, t := range r.Turns {
+		if w := t.Waiting; w != nil {
+			key := w.Gate + w.Reason + w.Member + w.Message
+			m.waits[key] = cmp.Or(m.waits[key], canonWaiting(w))
+			r.Turns[i].Waiting = m.waits[key]
+		}
+	}
+}
