@@ -62,6 +62,9 @@ func (f *fleetSim) swapped(p *fleetProcess, value []byte) {
 	if now.Fleet.Halted != "" && old.Fleet.Halted == "" {
 		f.seen["the fleet is halted"]++
 	}
+	if f.waves != nil {
+		f.checkWaves(p, old, now)
+	}
 	f.checkTurns(p, old, now)
 	f.checkSlots(old, now)
 	if old.Status != now.Status && old.ID == now.ID {
@@ -74,6 +77,23 @@ func (f *fleetSim) swapped(p *fleetProcess, value []byte) {
 	}
 }
 
+// checkWaves takes the place of F1 and F3, but for the end of a run.
+func (f *fleetSim) checkWaves(p *fleetProcess, old, now tracking.Run) {
+	if err := f.waves.swapped(old, now, p.views); err != nil {
+		f.violate("%w", err)
+	}
+	for _, id := range f.waves.spoiled(old, now) {
+		f.server(id).spoiled = true
+	}
+	bystanders := f.those(func(s *server) bool { return s.answers() && s != p.s && now.Turn(s.id) == nil })
+	if len(bystanders) > 0 && f.waves.strike(outage, now) {
+		f.kill(bystanders[0])
+	}
+	for _, id := range f.waves.failed {
+		f.server(id).owes = ""
+	}
+}
+
 func (f *fleetSim) checkTurns(p *fleetProcess, old, now tracking.Run) {
 	for _, t := range now.Turns {
 		before := old.Turn(t.Member)
@@ -81,7 +101,7 @@ func (f *fleetSim) checkTurns(p *fleetProcess, old, now tracking.Run) {
 		if (granted || permitted) && now.Fleet.Halted != "" {
 			f.violate("F7: %s is %s while the fleet is halted", t.Member, t.State)
 		}
-		if s := f.owing(now); granted && s != nil {
+		if s := f.owing(now); granted && s != nil && f.waves == nil {
 			f.violate("F3: %s gets a turn, and the trial of %s has not ended", t.Member, s.id)
 		}
 		if permitted && !f.unsure() && !slices.ContainsFunc(p.views, func(v []cluster.Member) bool { return f.spares(v, t.Member) }) {
@@ -132,7 +152,7 @@ func (f *fleetSim) checkSlots(old, now tracking.Run) {
 func (f *fleetSim) checkRestart(s *server) {
 	switch t := f.run.Turn(s.id); {
 	case t != nil && t.State == tracking.Restarting:
-		if other := f.owing(f.run); other != nil && other != s {
+		if other := f.owing(f.run); other != nil && other != s && f.waves == nil {
 			f.violate("F1: %s restarts, and the trial of %s has not ended", s.id, other.id)
 		}
 		s.owes = f.run.ID

@@ -29,6 +29,7 @@ type server struct {
 	proc    *fleetProcess // nil while it is down
 	gone    bool          // for good, or about to be
 	trial   bool          // from its restart until its program is confirmed or put back
+	spoiled bool          // the program of its next or present trial never gets ready
 	owes    string        // the run in whose turn it has restarted, until it is accepted
 	ran     []string      // versions
 	putBack []string      // versions
@@ -39,6 +40,7 @@ type fleetProcess struct {
 	*upgrade.Orchestrator
 	s       *server
 	version string
+	ill     bool // it never gets ready
 	started *upgrade.Started
 	handle  *fleettest.Handle
 	ctx     context.Context
@@ -76,6 +78,7 @@ func (s *server) takes(most time.Duration) time.Duration {
 func (s *server) boot() {
 	f := s.f
 	p := &fleetProcess{s: s, version: versionAt(s.path), handle: f.backend.Handle(), died: make(chan struct{}), ended: make(chan struct{})}
+	p.ill = p.version == f.bad || s.trial && s.spoiled
 	var err error
 	booting := true
 	p.started, err = upgrade.BootAt(s.path, upgrade.Identity{Product: "kvd", Version: p.version}, upgrade.Process{
@@ -121,7 +124,7 @@ func (p *fleetProcess) config() upgrade.Config {
 		Fleet: wire{p.handle, p}, MemberID: cluster.MemberID(s.id), MinAvailable: f.needed.setting,
 		MemberTimeout: fleetTurn, ConfirmTimeout: fleetTrial, MinHealthy: 4 * time.Second,
 		Ready: func(context.Context) error {
-			if p.version == f.bad {
+			if p.ill {
 				return errors.New("answers 500")
 			}
 			return nil
@@ -187,7 +190,7 @@ func (p *fleetProcess) startsOver() {
 }
 
 func (s *server) wentBack(from string) {
-	s.trial, s.putBack = false, append(s.putBack, from)
+	s.trial, s.spoiled, s.putBack = false, false, append(s.putBack, from)
 	s.f.note(s.id, "puts a program back")
 }
 

@@ -49,7 +49,9 @@ type fleetSim struct {
 	over      bool
 
 	servers []*server
+	size    int // of the fleet at first
 	needed  minimum
+	waves   *waveJudge    // nil if runs go one at a time
 	bad     string        // the version that never gets ready; "" if all are good
 	slowest time.Duration // call of the backend
 	run     tracking.Run  // on record
@@ -65,7 +67,8 @@ type minimum struct {
 	of      func(members int) int
 }
 
-func simulateFleet(t *testing.T, seed uint64, configure func(*upgrade.Config)) (out outcome) {
+// simulateFleet runs one simulation. The functions in adjust change what the seed has chosen, before any server starts.
+func simulateFleet(t *testing.T, seed uint64, configure func(*upgrade.Config), adjust ...func(*fleetSim)) (out outcome) {
 	t.Helper()
 	dir := hosttest.FastDir(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -74,7 +77,7 @@ func simulateFleet(t *testing.T, seed uint64, configure func(*upgrade.Config)) (
 			backend: fleettest.NewMemory(fleettest.MemoryConfig{Silence: fleetSilence, Evict: fleetEvict}),
 			rng:     rand.New(rand.NewPCG(seed, 0x666c656574)), log: &eventLog{begin: time.Now()}, seen: map[string]int{},
 		}
-		f.locked(f.begin)
+		f.locked(func() { f.begin(adjust) })
 		f.play()
 		f.locked(f.end)
 		f.all.Wait()
@@ -120,7 +123,7 @@ func (f *fleetSim) violate(format string, args ...any) {
 	}
 }
 
-func (f *fleetSim) begin() {
+func (f *fleetSim) begin(adjust []func(*fleetSim)) {
 	f.needed = draw(f,
 		minimum{"", func(n int) int { return n / 2 }},
 		minimum{"1", func(int) int { return 1 }},
@@ -131,8 +134,12 @@ func (f *fleetSim) begin() {
 	f.slowest = draw(f, 2*time.Millisecond, 20*time.Millisecond, 150*time.Millisecond)
 	f.planWork()
 	f.mishaps = 3 + f.rng.IntN(8)
+	f.size = 3 + f.rng.IntN(3)
+	for _, change := range adjust {
+		change(f)
+	}
 	f.log.add("", "MinAvailable %q, bad release %q, goals %q, calls take up to %v", f.needed.setting, f.bad, f.goals, f.slowest)
-	for range 3 + f.rng.IntN(3) {
+	for range f.size {
 		f.add()
 	}
 }

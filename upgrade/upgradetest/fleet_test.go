@@ -28,12 +28,7 @@ func TestFleetSimulation(t *testing.T) {
 	first, least, most := uint64(1), uint64(10), uint64(0)
 	switch {
 	case *fleetSeeds != "":
-		n, err := fmt.Sscanf(*fleetSeeds, "%d-%d", &first, &least)
-		if n == 0 {
-			t.Fatalf("-upgradetest.fleet=%s: %v", *fleetSeeds, err)
-		} else if n == 1 {
-			least = first
-		}
+		first, least = seedRange(t, *fleetSeeds)
 	case testing.Short(), raceEnabled:
 		least = 2
 	case *full:
@@ -57,6 +52,15 @@ func TestFleetSimulation(t *testing.T) {
 	if most > 0 && slices.ContainsFunc(rareInFleets, missing) {
 		t.Errorf("%d seeds do not show all of %q", most, rareInFleets)
 	}
+}
+
+// seedRange reads the value of a flag: one seed, or a range.
+func seedRange(t *testing.T, text string) (first, last uint64) {
+	n, err := fmt.Sscanf(text, "%d-%d", &first, &last)
+	if n == 0 {
+		t.Fatalf("seeds %q: %v", text, err)
+	}
+	return first, max(first, last)
 }
 
 // The simulation has to find hosts that are put together wrongly within a few seeds, and to say what they break.

@@ -39,7 +39,7 @@ func (f *fleetSim) blow() {
 		}
 	case kind < 10:
 		f.freeze(s, kind == 9)
-	case kind < 12:
+	case kind < 12 || f.waves != nil: // its judge counts, and cannot forget commits
 		f.outage(func() {})
 	default:
 		f.failOver()
@@ -51,7 +51,7 @@ func (f *fleetSim) victim() *server {
 	s := draw(f, f.servers...)
 	switch n := f.rng.IntN(4); {
 	case n < 2 && len(f.run.Turns) > 0:
-		s = f.server(f.run.Turns[0].Member)
+		s = f.server(f.run.Turns[n*(len(f.run.Turns)-1)].Member)
 	case n == 2 && f.run.Leader != "":
 		s = f.server(f.run.Leader)
 	}

@@ -64,7 +64,7 @@ func (w *world) issued(o *op) {
 			w.violate("3: %s stops its host while it leads", p.name)
 		}
 		for _, other := range w.order {
-			if o := w.machines[other]; o != m && o.ownDown && !o.removed {
+			if o := w.machines[other]; o != m && o.ownDown && !o.removed && !w.together(p, m.name, other) {
 				w.violate("1: %s stops its host while %s is down by its own hand", p.name, other)
 			}
 		}
@@ -196,6 +196,9 @@ func (w *world) swapped(p *process, key string, value []byte, err error) {
 		}
 		w.log.add(p.name, "run: %s", describe(w.run, r))
 		w.seen["swap of run"]++
+		if w.onSwap != nil {
+			w.onSwap(p, r)
+		}
 		w.checkSwap(p, w.run, r)
 		if r.Waiting != nil && r.Waiting.Reason == reasons.OnTrial {
 			w.seen["a run waits for a trial"]++

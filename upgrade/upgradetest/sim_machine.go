@@ -26,14 +26,21 @@ var versions = []string{"1.0.0", "1.1.0", "1.2.0"}
 
 // script is a program that answers a probe as version of kvd.
 func script(version string) string {
+	features := ""
+	if knowsWaves(version) {
+		features = `,"features":"waves"`
+	}
 	return fmt.Sprintf(`#!/bin/sh
 if [ -n "$LEADERLAST_PROBE" ]; then
-	echo '{"nonce":"'"${LEADERLAST_PROBE#*:}"'","product":"kvd","version":"%s","os":"%s","arch":"%s","reads":[1],"writes":1}' >&3
+	echo '{"nonce":"'"${LEADERLAST_PROBE#*:}"'","product":"kvd","version":"%s","os":"%s","arch":"%s","reads":[1],"writes":1%s}' >&3
 	exit 0
 fi
 echo %s
-`, version, runtime.GOOS, runtime.GOARCH, version)
+`, version, runtime.GOOS, runtime.GOARCH, features, version)
 }
+
+// knowsWaves is false for the last version, which stands for a program built with an earlier release of this library.
+func knowsWaves(version string) bool { return version != versions[2] }
 
 // A machine is one member's: what outlives its processes. Everything is guarded
 // by the world's mutex.

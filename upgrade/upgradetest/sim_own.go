@@ -1,6 +1,7 @@
 package upgradetest
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/leaderlast/leaderlast/cluster"
@@ -23,7 +24,7 @@ func (p *process) mayKeepOut() bool {
 	}
 	switch t.State {
 	case tracking.Prepared:
-		w := p.own.run.Waiting
+		w := cmp.Or(t.Waiting, p.own.run.Waiting)
 		return w == nil || w.Gate != "B" || w.Member != p.m.name
 	case tracking.Restarting, tracking.TurnFailed: // its host may be stopped
 		return true

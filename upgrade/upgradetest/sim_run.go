@@ -129,7 +129,7 @@ func (w *world) checkEnded(p *process, now tracking.Run) {
 		}
 		w.checkNoted(p, now)
 		for _, m := range w.inRun(p) {
-			if v := w.machines[m].installed(); v != now.Archive.Version {
+			if v := w.machines[m].installed(); v != now.Archive.Version && !tolerated(now, m) {
 				w.violate("8: %s has %s when the run to %s finishes", m, v, now.Archive.Version)
 			}
 		}
@@ -174,7 +174,7 @@ func (w *world) checkGrant(p *process, old, now tracking.Run, t tracking.Turn) {
 		w.violate("10: %s grants a turn and does not coordinate", p.name)
 	case old.Wish != tracking.Go || now.Status != tracking.Working:
 		w.violate("6: %s gets a turn while the run is %q and the operator wants %q", t.Member, now.Status, old.Wish)
-	case len(now.Turns) > max(1, w.plan.Rules.MaxUnavailable):
+	case slices.ContainsFunc(now.Turns, func(o tracking.Turn) bool { return o.Member != t.Member && !w.together(p, o.Member, t.Member) }):
 		w.violate("1: %d turns are in flight", len(now.Turns))
 	}
 	w.checkNoted(p, now)
@@ -185,7 +185,7 @@ func (w *world) checkGrant(p *process, old, now tracking.Run, t tracking.Turn) {
 			continue
 		}
 		for _, other := range w.inRun(p) {
-			if v := w.machines[other].installed(); other != t.Member && v != now.Archive.Version {
+			if v := w.machines[other].installed(); other != t.Member && v != now.Archive.Version && !tolerated(now, other) {
 				w.violate("6: %s leads and gets its turn, and %s still has %s", t.Member, other, v)
 			}
 		}
@@ -219,7 +219,7 @@ func (w *world) checkDropped(p *process, old, now tracking.Run, t tracking.Turn)
 	switch {
 	case now.Status != tracking.Working:
 		ok = true // the run ends with all its turns
-	case t.State == tracking.Accepted:
+	case t.State == tracking.Accepted, coordinator && endsInWave(now, t):
 		ok = coordinator
 	case t.State == tracking.Granted:
 		gone := !slices.ContainsFunc(p.own.members, func(m cluster.Member) bool { return string(m.ID) == t.Member && m.Healthy })
@@ -249,6 +249,9 @@ func describe(old, now tracking.Run) string {
 		asks := ""
 		if t.Asked != "" && t.Asked != t.Answer {
 			asks = " asks"
+		}
+		if t.Waiting != nil {
+			asks += " (" + t.Waiting.Reason + ")"
 		}
 		s += fmt.Sprintf("%s %s/%d%s; ", t.Member, t.State, t.Attempt, asks)
 	}

@@ -61,7 +61,7 @@ func (w *world) confirms(p *process) {
 // checkNoTrial judges the grant of a turn to member: who is on trial may restart at any moment.
 func (w *world) checkNoTrial(p *process, member string) {
 	for _, name := range w.inRun(p) {
-		if m := w.machines[name]; m.trial.on && !m.removed {
+		if m := w.machines[name]; m.trial.on && !m.removed && w.run.Turn(name) == nil {
 			w.violate("22: %s gets a turn while %s is on trial", member, name)
 		}
 	}

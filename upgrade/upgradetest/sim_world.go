@@ -11,6 +11,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/leaderlast/leaderlast/tracking"
 )
 
 // A world is one simulation. Its loop is the only goroutine that decides
@@ -38,6 +40,8 @@ type world struct {
 	breathless int       // steps since then
 
 	trace hash.Hash64 // of what was carried out, in order
+
+	onSwap func(p *process, now tracking.Run) // sees each swap of the run; may be nil
 
 	climate
 	driver

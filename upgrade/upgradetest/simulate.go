@@ -63,7 +63,8 @@ type Cluster struct {
 // Simulate runs one simulation, in a bubble of its own. The test fails if one
 // of these does not hold, with the seed and the last events:
 //
-//   - at most MaxUnavailable members are down by their own hand;
+//   - one member at most is down by its own hand, or, if Configure sets waves,
+//     several, but never two that hold a quorum;
 //   - a restart begins only while its permission is fresh, was given by the
 //     coordinator while a quorum was left without the member, and, unless the
 //     member is alone or leadership cannot be handed over, while another leads;
@@ -119,11 +120,17 @@ type outcome struct {
 	trace uint64 // of what was carried out, in order
 }
 
-func (s Sim) run(t *testing.T) (out outcome) {
+// run is Simulate. The functions in adjust change the world before its first step.
+func (s Sim) run(t *testing.T, adjust ...func(*world)) (out outcome) {
 	t.Helper()
 	ok := t.Run(fmt.Sprintf("seed=%d", s.Seed), func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, s)
+			w.mu.Lock()
+			for _, change := range adjust {
+				change(w)
+			}
+			w.mu.Unlock()
 			begin := time.Now()
 			out.err = w.play()
 			w.end()

@@ -1,0 +1,192 @@
+package upgradetest
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade"
+)
+
+var waveSeeds = flag.String("upgradetest.waves", "", "simulate the waves of these seeds: one, or a range such as 100-200")
+
+// A waveCase is a fleet or a cluster whose runs go in waves. The seed chooses what goes wrong besides.
+type waveCase struct {
+	name    string
+	members int
+	voters  int              // of a cluster; 0 in a fleet
+	serving int              // MinAvailable; with it the voters of a cluster hold no quorum
+	rollout tracking.Rollout // without shares
+
+	ill      []int  // the restarts, from 1, after which the new program never gets ready
+	released string // the member that does not say that it knows waves
+	goal     string // of the first upgrade of a fleet, if not versions[1]
+	strikes  string // at the first grant of several turns: promotion, or outage
+}
+
+const (
+	promotion = "their members get a vote"
+	outage    = "another member falls silent before they ask for their restarts"
+)
+
+// waveCases take turns, by the seed. Each presses against some of the limits.
+var waveCases = []waveCase{
+	{name: "max-down", members: 6, serving: 1, rollout: tracking.Rollout{Waves: "1,9", MaxDown: "3"}, strikes: outage},
+	{name: "non-voters", members: 6, voters: 3, rollout: tracking.Rollout{Waves: "1,9", MaxFailures: 1}, ill: []int{2}},
+	{name: "budget", members: 7, serving: 1, rollout: tracking.Rollout{Waves: "1,2,3", MaxFailures: 1}, ill: []int{2, 4}},
+	{name: "zones", members: 6, serving: 1, rollout: tracking.Rollout{Waves: "1,4", ByZone: true, MaxFailures: 1}, ill: []int{1}},
+	{name: "MinAvailable", members: 6, serving: 3, rollout: tracking.Rollout{Waves: "9"}, strikes: outage},
+	{name: "released member", members: 5, voters: 3, rollout: tracking.Rollout{Waves: "3"}, released: "m2"},
+	{name: "released target", members: 3, serving: 1, rollout: tracking.Rollout{Waves: "3"}, goal: versions[2]},
+	{name: "promotion", members: 5, voters: 3, rollout: tracking.Rollout{Waves: "2"}, strikes: promotion},
+	{name: "no quorum", members: 4, voters: 4, serving: 2, rollout: tracking.Rollout{Waves: "3"}},
+}
+
+// Each case once, or the seeds that are asked for. waves_check_test.go has what must hold.
+func TestWaveSimulation(t *testing.T) {
+	first, last := uint64(0), uint64(len(waveCases)-1)
+	switch {
+	case *waveSeeds != "":
+		first, last = seedRange(t, *waveSeeds)
+	case testing.Short(), raceEnabled:
+		last = 0
+	case *full: // others than the plain run has tried
+		first, last = last+1, 2*last+1
+	}
+	seen := map[string]int{}
+	for seed := first; seed <= last; seed++ {
+		c := waveCases[seed%uint64(len(waveCases))]
+		t.Run(fmt.Sprintf("%s/seed=%d", c.name, seed), func(t *testing.T) {
+			simulate := (*waveJudge).inFleet
+			if c.voters > 0 {
+				simulate = (*waveJudge).inCluster
+			}
+			if out := simulate(&waveJudge{waveCase: c, seen: seen}, t, seed); out.err != nil {
+				t.Errorf("%v\n%s\nagain: go test ./upgrade/upgradetest -run TestWaveSimulation -upgradetest.waves=%d", out.err, out.log, seed)
+			}
+		})
+	}
+	told(t, seen)
+	if *waveSeeds == "" && seen["several turns"] == 0 {
+		t.Error("no seed has several turns in flight")
+	}
+}
+
+func (j *waveJudge) inFleet(t *testing.T, seed uint64) outcome {
+	return simulateFleet(t, seed, func(c *upgrade.Config) { j.configure(string(c.MemberID), c) }, func(f *fleetSim) {
+		f.waves, f.size, f.bad = j, j.members, ""
+		f.needed = minimum{fmt.Sprint(j.serving), func(int) int { return j.serving }}
+		f.goals = []string{versions[1]}
+		if j.goal != "" {
+			f.goals[0] = j.goal
+		}
+	})
+}
+
+func (j *waveJudge) inCluster(t *testing.T, seed uint64) outcome {
+	s := Sim{Seed: seed, Members: j.members, Configure: j.configure, Cluster: func(members []string) Cluster {
+		c := NewFake(members[:j.voters])
+		for _, m := range members[j.voters:] {
+			c.Add(m, false)
+		}
+		lead := c.Lead
+		c.Lead = func(m string) {
+			if !slices.Contains(members[j.voters:], m) {
+				lead(m)
+			}
+		}
+		return c
+	}}
+	return s.run(t, func(w *world) {
+		w.lossy, w.left, w.abandons = 0.01, min(w.left, 6), false
+		w.onSwap = func(p *process, now tracking.Run) {
+			if err := j.swapped(w.run, now, [][]cluster.Member{p.members, p.own.members}); err != nil {
+				w.violate("%w", err)
+			}
+			for _, id := range j.spoiled(w.run, now) {
+				w.machines[id].trial.bad = !w.calm
+			}
+			j.strikeCluster(w, now)
+			if len(j.ill) > 0 && now.Status == tracking.Working {
+				w.idle = 0 // the calm has to wait
+			}
+		}
+	})
+}
+
+// strike reports, once, that it is time for what.
+func (j *waveJudge) strike(what string, now tracking.Run) bool {
+	if j.strikes != what || len(now.Turns) < 2 {
+		return false
+	}
+	j.strikes = ""
+	return true
+}
+
+func (j *waveJudge) strikeCluster(w *world, now tracking.Run) {
+	if j.strike(promotion, now) {
+		for _, t := range now.Turns {
+			w.cluster.Add(t.Member, true)
+			w.machines[t.Member].answers()
+		}
+	}
+}
+
+func (j *waveJudge) configure(member string, c *upgrade.Config) {
+	c.Rollout, c.Zone = j.rollout, zoneOf(member)
+	if drain := c.Drain; j.strikes == outage {
+		c.Drain = func(ctx context.Context) (func(), error) {
+			_ = wait.For(ctx, 2*fleetSilence)
+			return drain(ctx)
+		}
+	}
+	if j.voters > 0 && j.serving > 0 {
+		c.Cluster = withMinimum{c.Cluster, j.serving}
+	}
+	if member == j.released {
+		c.Tracking = withoutFeatures{c.Tracking, tracking.MemberKey(member)}
+	}
+}
+
+// zoneOf puts neighbours into different zones.
+func zoneOf(member string) string { return fmt.Sprint("zone-", member[len(member)-1]%2) }
+
+// withMinimum makes a cluster one whose voters serve by themselves.
+type withMinimum struct {
+	cluster.Membership
+	serving int
+}
+
+func (m withMinimum) Members(ctx context.Context) ([]cluster.Member, error) {
+	all, err := m.Membership.Members(ctx)
+	for i := range all {
+		all[i].MinAvailable = m.serving
+	}
+	return all, err
+}
+
+// withoutFeatures has a member write the report of a released program. It still leads as this one does, and by
+// its own report knows waves then: the search in package decide has released leaders.
+type withoutFeatures struct {
+	tracking.Store
+	report string // key
+}
+
+func (s withoutFeatures) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
+	if key == s.report {
+		r, err := tracking.DecodeReport(value)
+		if err != nil {
+			return "", err
+		}
+		r.Features, r.FeaturesOf = nil, ""
+		if value, err = r.Encode(); err != nil {
+			return "", err
+		}
+	}
+	return s.Store.Swap(ctx, key, old, value)
+}
