@@ -1,0 +1,338 @@
+package decide
+
+import (
+	"container/heap"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// A discrete-event simulation of one run over thousands of members: the shipped Next and Timers, fake members, one
+// goroutine. It begins when all members have checked themselves. Only the leader and members in their turn take steps.
+// A step takes effect some milliseconds after its look at the record, and a swap is lost if another has come between.
+
+// The times of a simulated member. A turn takes startUp and MinHealthy, 12 s.
+const (
+	startUp  = 2 * time.Second
+	nextPoll = time.Second            // by which a member hears of its grant if it knows that it comes next
+	turnPoll = 250 * time.Millisecond // by which the leader and those in their turn hear of a change
+)
+
+// A crowdConfig is what one simulation is about.
+type crowdConfig struct {
+	members int
+	cluster bool // three voters, short IDs and nobody away; otherwise a fleet with IDs of 64 bytes
+	rollout tracking.Rollout
+	done    int // members that have had their turn already
+	good    int // if not 0, the release is put back on all members after so many
+}
+
+// A crowd is one simulation.
+type crowd struct {
+	crowdConfig
+	tb     testing.TB
+	rng    *rand.Rand
+	now    time.Time
+	agenda agenda
+
+	run     tracking.Run
+	plan    tracking.Plan
+	list    []cluster.Member
+	reports map[string]tracking.Report
+	nodes   map[string]*node
+	leader  *node
+
+	decided               func(View, Step) // sees each step of the leader
+	restarts, swaps, lost int
+	widest, largest       int // turns in flight; bytes of a value
+}
+
+// A node is the process of one member.
+type node struct {
+	id, boot string
+	local    Local
+	timers   Timers
+	booted   time.Time
+	next     time.Time // of its next look; zero if it waits for a change
+	warned   time.Time // when it hears that it comes next; zero if it does not
+	busy     bool      // in a step, or restarting
+	bad      bool      // its new program never gets ready
+}
+
+func newCrowd(tb testing.TB, config crowdConfig) *crowd {
+	c := &crowd{
+		crowdConfig: config, tb: tb, rng: rand.New(rand.NewPCG(1, 2)), now: modelNow,
+		reports: map[string]tracking.Report{}, nodes: map[string]*node{}, decided: func(View, Step) {},
+	}
+	c.run = tracking.Run{
+		ID: "R0", Kind: tracking.KindUpgrade, Status: tracking.Working, Started: c.now, From: "1.0.0", Ran: []string{"1.0.0"},
+		Archive: tracking.Archive{Product: "shop", Version: "1.1.0", Sums: "sums"},
+		Rules: tracking.Rules{
+			MaxUnavailable: 1, MemberTimeout: 10 * time.Minute, RestartLease: Patience, MinHealthy: 10 * time.Second, Rollout: c.rollout,
+		},
+	}
+	for range c.members {
+		c.add()
+	}
+	c.lead(string(c.list[0].ID))
+	return c
+}
+
+// programDigest is as long as a real one.
+func programDigest(version string) string { return fmt.Sprintf("sha256:%064s", version) }
+
+// add has one more member join, which has checked itself. One in a hundred of a fleet is away.
+func (c *crowd) add() {
+	i := len(c.nodes)
+	id := fmt.Sprintf("m%05d", i)
+	if !c.cluster {
+		id += strings.Repeat("x", 64-len(id))
+	}
+	n := &node{id: id, boot: fmt.Sprintf("%016x", c.rng.Uint64())}
+	n.local = Local{Version: "1.0.0", Program: programDigest("1.0.0"), Holds: "sums", Addr: "https://" + id + ":7001"}
+	n.local.Zone = fmt.Sprint("zone-", i%3)
+	r := tracking.Report{Zone: n.local.Zone, Holds: "sums", HoldsFor: c.run.ID}
+	if 0 < i && i <= c.done {
+		n.local.Version, n.local.Program = "1.1.0", programDigest("1.1.0")
+		r.Last = &tracking.LastWord{Run: c.run.ID, State: tracking.Done, Program: n.local.Program}
+	}
+	away := !c.cluster && i%100 == 99
+	if !away {
+		r.Checked = &tracking.Checked{Run: c.run.ID, Target: programDigest("1.1.0"), Waves: true}
+	}
+	c.nodes[id], c.reports[id] = n, r
+	c.list = append(c.list, cluster.Member{ID: cluster.MemberID(id), Addr: n.local.Addr, Voter: !c.cluster || i < 3, Healthy: !away})
+	c.report(n, View{})
+}
+
+func (c *crowd) lead(id string) {
+	c.list = slices.Clone(c.list)
+	for i := range c.list {
+		c.list[i].Leader = string(c.list[i].ID) == id
+	}
+	c.leader = c.nodes[id]
+	c.wake(c.leader, 0)
+}
+
+// play runs the simulation until the run does not work any more, or until stop reports true.
+func (c *crowd) play(stop func() bool) {
+	for c.run.Status == tracking.Working && !stop() {
+		if len(c.agenda) == 0 || c.now.Sub(modelNow) > 3*time.Hour {
+			c.tb.Fatalf("after %v and %d restarts the run does not end: %+v", c.now.Sub(modelNow), c.restarts, c.run.Waiting)
+		}
+		e := heap.Pop(&c.agenda).(appointment)
+		c.now = e.at
+		e.do()
+	}
+}
+
+func never() bool { return false }
+
+func (c *crowd) after(d time.Duration, do func()) {
+	heap.Push(&c.agenda, appointment{c.now.Add(d), do})
+}
+
+func (c *crowd) within(d time.Duration) time.Duration { return time.Duration(c.rng.Int64N(int64(d))) }
+
+// wake has n look after d, unless it does so earlier.
+func (c *crowd) wake(n *node, d time.Duration) {
+	at := c.now.Add(d)
+	if n.busy || !n.next.IsZero() && !n.next.After(at) {
+		return
+	}
+	n.next = at
+	c.after(d, func() {
+		if n.next.Equal(at) {
+			c.look(n)
+		}
+	})
+}
+
+// hears has n notice a change at its next poll.
+func (c *crowd) hears(n *node, poll time.Duration) {
+	if n.next.IsZero() || n.next.Sub(c.now) > poll {
+		c.wake(n, c.within(poll))
+	}
+}
+
+func (c *crowd) view(n *node) View {
+	v := View{
+		Now: c.now, Self: n.id, Boot: n.boot, Run: c.run, Plan: c.plan, Members: c.list, Reports: c.reports, Local: n.local,
+		Fleet: !c.cluster,
+	}
+	if v.Fleet {
+		v.MinAvailable = len(c.list) / 2
+	}
+	if n != c.leader {
+		v.Reports = map[string]tracking.Report{n.id: c.reports[n.id]}
+	}
+	if t := c.run.Turn(n.id); t != nil && t.State == tracking.Rejoining && t.NewBoot == n.boot {
+		v.Local.Rejoin = &tracking.Rejoin{
+			Run: c.run.ID, Attempt: t.Attempt, Boot: n.boot, Program: n.local.Program,
+			Soaking: n.bad || c.now.Sub(n.booted) < c.run.Rules.MinHealthy,
+		}
+	}
+	if n == c.leader { // the others need no timers here, and theirs would take most of the time
+		n.timers.Observe(c.now, &v)
+	}
+	return v
+}
+
+func (c *crowd) look(n *node) {
+	v := c.view(n)
+	s, takes := Next(v), 2*time.Millisecond+c.within(6*time.Millisecond)
+	if n.next = (time.Time{}); n == c.leader {
+		c.decided(v, s)
+		takes += time.Duration(len(c.list)) * 2 * time.Microsecond // it looks through all members
+	}
+	if s.Do == ActNothing {
+		if s.Wait > 0 && (n == c.leader || c.run.Turn(n.id) != nil) {
+			c.wake(n, s.Wait)
+		}
+		return
+	}
+	n.busy = true
+	c.after(takes, func() {
+		n.busy = false
+		c.do(n, v, s)
+		c.wake(n, 0)
+	})
+}
+
+// do carries out a step, as packages upgrade and turn do.
+func (c *crowd) do(n *node, v View, s Step) {
+	switch s.Do {
+	case ActSwap:
+		c.swap(v, s.Run)
+	case ActFreeze:
+		c.plan = tracking.Plan{Run: c.run.ID, Rules: c.run.Rules, Members: v.PlanMembers()}
+		c.measure("plan", c.plan)
+	case ActReport:
+		c.report(n, v)
+		c.hears(c.leader, turnPoll)
+	case ActPrepare:
+		c.swap(v, v.TurnStep(n.id, tracking.Prepared, "prepared 1.0.0 -> 1.1.0", nil).Run)
+	case ActAsk:
+		r, nonce := v.Draft(), fmt.Sprintf("%016x", c.rng.Uint64())
+		t := r.Turn(n.id)
+		t.Asked, t.Answer, t.Confirm, n.local.Drained = nonce, "", trialLimit, true
+		if c.swap(v, r) {
+			n.local.Nonce = nonce
+		}
+	case ActUndrain:
+		n.local.Drained, n.local.Nonce = false, ""
+	case ActHandOver:
+		c.lead(s.To)
+	case ActLeave:
+		c.restarts++
+		n.bad = c.good > 0 && c.restarts > c.good
+		c.restart(n, "1.1.0")
+	default:
+		c.tb.Fatalf("the simulation does not know the action %q", s.Do)
+	}
+}
+
+// restart ends the process of n, and starts the next. It is not missed meanwhile.
+func (c *crowd) restart(n *node, version string) {
+	n.busy, n.next = true, time.Time{}
+	c.after(startUp, func() {
+		n.busy, n.boot, n.booted, n.timers = false, fmt.Sprintf("%016x", c.rng.Uint64()), c.now, Timers{}
+		n.local = Local{Holds: "sums", Addr: n.local.Addr, Zone: n.local.Zone}
+		n.local.Version, n.local.Program, n.local.OnTrial = version, programDigest(version), version == "1.1.0"
+		switch {
+		case version == "1.0.0":
+			n.local.PutBack = "was not healthy: " + strings.Repeat("<a long answer> ", 100)
+		case n.bad:
+			c.after(startUp, func() { c.restart(n, "1.0.0") })
+		}
+		c.wake(n, 0)
+	})
+}
+
+func (c *crowd) report(n *node, v View) {
+	r := c.reports[n.id]
+	if t := v.Run.Turn(n.id); t != nil && t.State == tracking.Accepted {
+		n.local.OnTrial = false
+		r.Last = &tracking.LastWord{Run: c.run.ID, Attempt: t.Attempt, State: tracking.Done, Version: "1.1.0", Program: n.local.Program}
+	}
+	r.Member, r.Addr, r.Boot, r.Version, r.Program = n.id, n.local.Addr, n.boot, n.local.Version, n.local.Program
+	r.Features, r.FeaturesOf, r.Rejoin, r.OnTrial = Features(), n.boot, v.Local.Rejoin, ""
+	if n.local.OnTrial {
+		r.OnTrial = n.boot
+	}
+	c.reports[n.id] = r
+}
+
+// swap replaces the run of v by r. Besides those that conflict, one in a hundred is lost.
+func (c *crowd) swap(v View, r tracking.Run) bool {
+	if v.Run.Rev != c.run.Rev || c.rng.IntN(100) == 0 {
+		c.lost++
+		return false
+	}
+	c.write(r)
+	return true
+}
+
+func (c *crowd) write(r tracking.Run) {
+	if c.swaps++; c.swaps%64 == 0 || r.Status != tracking.Working { // encoding each would take most of the time
+		c.measure("run", r)
+	}
+	old := c.run
+	c.run, c.widest = r, max(c.widest, len(r.Turns))
+	c.run.Rev++
+	c.hears(c.leader, turnPoll)
+	// Any other member hears of a change with its heartbeat, whose interval is that of package sqlcluster.
+	heartbeat := max(1250*time.Millisecond, time.Duration(len(c.list))*time.Second/240)
+	warn := func(n *node) {
+		if n.warned.IsZero() {
+			n.warned = c.now.Add(c.within(heartbeat))
+		}
+	}
+	for _, id := range r.Wave.Next {
+		warn(c.nodes[id])
+	}
+	for _, t := range r.Turns {
+		switch n, was := c.nodes[t.Member], old.Turn(t.Member); {
+		case was != nil && was.State == t.State && was.Waiting == t.Waiting:
+		case t.State != tracking.Granted:
+			c.hears(n, turnPoll)
+		default:
+			warn(n)
+			c.wake(n, max(n.warned.Sub(c.now), c.within(nextPoll)))
+		}
+	}
+}
+
+// measure fails the test if a value of the record takes more than half of what a store has to accept.
+func (c *crowd) measure(key string, value interface{ Encode() ([]byte, error) }) {
+	data, err := value.Encode()
+	if err != nil || len(data) > tracking.MaxValue/2 {
+		c.tb.Fatalf("%s has %d bytes after %d restarts: %v", key, len(data), c.restarts, err)
+	}
+	c.largest = max(c.largest, len(data))
+}
+
+// An agenda is a heap of what is going to happen, the earliest first.
+type agenda []appointment
+
+type appointment struct {
+	at time.Time
+	do func()
+}
+
+func (a agenda) Len() int           { return len(a) }
+func (a agenda) Less(i, j int) bool { return a[i].at.Before(a[j].at) }
+func (a agenda) Swap(i, j int)      { a[i], a[j] = a[j], a[i] }
+func (a *agenda) Push(x any)        { *a = append(*a, x.(appointment)) }
+
+func (a *agenda) Pop() any {
+	last := (*a)[len(*a)-1]
+	*a = (*a)[:len(*a)-1]
+	return last
+}
