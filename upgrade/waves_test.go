@@ -184,6 +184,9 @@ func TestWavesGoAsPlanned(t *testing.T) {
 			t.Errorf("the status waits for %+v", s.Waiting)
 		}
 		r := f.Ends(tracking.Finished)
+		if s, err := f.At("m09").Status(f.Ctx); err != nil || fmt.Sprint(s.Waves.Sizes, s.Waves.Left) != "[1 2 4 2 1] 0s" {
+			t.Errorf("at the end the status has %+v, %v", s.Waves, err)
+		}
 		f.granted("m01, m02 m03, m04 m05 m06 m07, m08 m09, m00")
 		if r.Rules.MaxUnavailable != 1 || r.Rules.Rollout.Waves != "1,20%,4" {
 			t.Errorf("the rules are %+v", r.Rules)

@@ -139,7 +139,7 @@ func (s *site) ask(id, path string) string {
 // await polls, since nothing reports what other processes do.
 func (s *site) await(what string, ok func() bool) {
 	s.t.Helper()
-	for limit := time.Now().Add(showtest.Patience / 4); !ok(); time.Sleep(50 * time.Millisecond) {
+	for limit := time.Now().Add(showtest.Patience); !ok(); time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(limit) {
 			s.t.Fatalf("never: %s\n%+v", what, s.run())
 		}

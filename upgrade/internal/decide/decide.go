@@ -75,6 +75,7 @@ type Local struct {
 	Rejoin       *tracking.Rejoin         // own evidence, as just observed; nil outside rejoining
 	SawEnd       bool                     // the journal says that the run on record has ended
 	OnTrial      bool                     // the program that runs is neither confirmed nor put back yet
+	Soak         time.Duration            // left until that evidence is no longer Soaking
 	Trial        *Trial                   // how it does, as just observed; nil unless it has lost its turn
 
 	// In a fleet.

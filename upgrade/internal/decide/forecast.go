@@ -66,8 +66,10 @@ func (v View) forecast(rules tracking.Rules, w tracking.Wave, due []string, seri
 	if serial != "" && r.Waves != "" {
 		width, f.Notes = 1, append(f.Notes, "one member at a time: "+serial)
 	}
+	had := v.upgraded(v.Members) + len(w.Failed) - w.Ended // their turns in the waves before
 	for number := 1; number < w.Number; number++ {
-		f.Sizes = append(f.Sizes, rollout.Size(r, number, all))
+		size := max(1, min(rollout.Size(r, number, all), had))
+		f.Sizes, had = append(f.Sizes, size), had-size
 	}
 	rounds, largest := voters+leaders, 1
 	for number, left := max(w.Number, 1), others+voters; left > 0 || number == w.Number; number++ {

@@ -297,7 +297,7 @@ func (v View) rejoining(t tracking.Turn) Step {
 		return Step{Do: ActReport}
 	}
 	if e := v.Local.Rejoin; e != nil && e.Trouble == "" {
-		return Step{Wait: v.healthyPace()} // to see whether it stays well
+		return Step{Wait: Soonest(v.healthyPace(), v.Local.Soak)} // to see whether it stays well
 	}
 	// Soon at first, so that a quick start is not held up; then ever less often.
 	return Step{Wait: min(max(v.Local.Stands[t.Member]/20, 50*time.Millisecond), time.Second)}

@@ -140,21 +140,29 @@ func (m *Member) listen(ctx context.Context) {
 	}
 }
 
-// attendInterval is the time between two looks of a member whose turn is announced.
-const attendInterval = time.Second
+// The times between two looks of a member whose turn is announced, and of a leader with turns of a wave in flight.
+const (
+	attendInterval = time.Second
+	leadInterval   = 200 * time.Millisecond
+)
 
-// attend reads this member's key for nudges while its turn is announced, until ctx is done. In a large fleet
-// the next heartbeat, which would tell of its grant, may be most of a minute away.
+// attend looks for news more often than the heartbeats bring them, while a wave would wait for this member, until ctx
+// is done. In a large fleet the next heartbeat may be most of a minute away.
 func (m *Member) attend(ctx context.Context) {
-	var seen *tracking.Revision
-	for wait.For(ctx, attendInterval) == nil {
-		if !m.lastView().ComesNext() {
+	var seen *tracking.Revision // of this member's key for nudges
+	for pause := attendInterval; wait.For(ctx, pause) == nil; {
+		v := m.lastView()
+		switch pause = attendInterval; {
+		case v.InWaves() && len(v.Run.Turns) > 0 && v.Leads():
+			pause = leadInterval
+			_, _, _ = m.backend.Record().Wait(ctx, "") // the backend finds out what has changed, and tells the loop
+		case v.ComesNext():
+			if _, rev, err := m.backend.Record().Load(ctx, lookKey(m.id)); err == nil && (seen == nil || *seen != rev) {
+				seen = &rev
+				m.Look()
+			}
+		default:
 			seen = nil
-			continue
-		}
-		if _, rev, err := m.backend.Record().Load(ctx, lookKey(m.id)); err == nil && (seen == nil || *seen != rev) {
-			seen = &rev
-			m.Look()
 		}
 	}
 }

@@ -92,6 +92,9 @@ func (t *Trial) Observe(ctx context.Context, v *decide.View) (err error) {
 	if v.Local.Rejoin, err = t.observeRejoin(ctx, *v); err == nil {
 		v.Local.Trial, err = t.observeAlone(ctx, *v)
 	}
+	if e := v.Local.Rejoin; e != nil && e.Soaking {
+		v.Local.Soak = max(time.Millisecond, v.Run.Rules.MinHealthy-time.Since(t.healthyAt))
+	}
 	return err
 }
 
