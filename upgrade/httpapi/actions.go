@@ -207,7 +207,7 @@ func (h *Handler) check(c *call) (reply, error) {
 	if err != nil {
 		return reply{}, err
 	}
-	report.Checks = h.checksFor(c.r, report.Checks)
+	report.Checks = h.checksFor(c.r, foldChecks(report))
 	return confirmRollout(c, jsonReply(http.StatusOK, report)), nil
 }
 

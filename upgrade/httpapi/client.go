@@ -168,8 +168,6 @@ type answer struct {
 	body   []byte
 }
 
-const maxAnswer = 16 << 20 // bytes
-
 // errNoAnswer ends an exchange that took longer than it may.
 var errNoAnswer = errors.New("no answer in time")
 
@@ -232,7 +230,9 @@ func (c *Client) send(r *http.Request, query url.Values, header map[string]strin
 		return answer{}, unwire(a.status, a.header, a.body, isJSON, from)
 	case a.status >= 300 && a.status != http.StatusNotModified:
 		return answer{}, redirected(from, resp.Header.Get("Location"))
-	case !isJSON && a.status != http.StatusNotModified, len(a.body) > maxAnswer:
+	case isJSON && len(a.body) > maxAnswer:
+		return answer{}, notTheAPI("the answer of "+from+" is longer than the %d MiB that this program reads", maxAnswer>>20)
+	case !isJSON && a.status != http.StatusNotModified:
 		return answer{}, notTheAPI("what answers at "+from+" is not the API, but sends %.50q: %s",
 			resp.Header.Get("Content-Type"), excerptOf(a.body))
 	}

@@ -28,6 +28,7 @@
 //	rollback                           to=VERSION      refuse if it would go to another version
 //	rollback                           restore-data=1  replace the data by their copy, and put them aside
 //	plan                               bake-time=1h    as bake_time_ns of run
+//	check, plan                        waves=1,5%25    as in the rollout of run; also by-zone=1, max-down=N and max-failures=N
 //	status                             view=2          api.Status in place of the profile
 //
 // Some requests take a JSON body in place of the query:
@@ -37,6 +38,7 @@
 //	latest           {"version":"VERSION","skip":["ID"],"forget":["MEMBER"]}
 //	retry, rollback  {"skip":["ID"],"forget":["MEMBER"],"allow_outage":true}
 //	rollback         also "now":true, "to":"VERSION" and "restore_data":true
+//	run, rollback    also "rollout":{"waves":"1,5%,25%","by_zone":true,"max_down":"10%","max_failures":3}
 //
 // status takes the header Accept: application/vnd.leaderlast.status+json in place of view=2. A
 // body POSTed to check or plan is the archive.Head of an archive that is not here yet, at most

@@ -60,6 +60,8 @@ func TestPageStates(t *testing.T) {
 		{"offered", "1.0.0 was withdrawn: <b>loses</b> data", "Commit"},
 		{"staged", "Staged, and not started", "Start, Cancel the run"},
 		{"working", "Working, 1 of 3 members done", "Pause, Roll back now, Cancel the run"},
+		{"wave", "Working, 1 of 5 members done, 1 failed, wave 2 of 3", "Pause, Roll back now, Cancel the run"},
+		{"wave", "The upgrade has failed on m4", "Pause, Roll back now, Cancel the run"},
 		{"waiting", "m3 may not restart while m2 does not answer", "Pause, Roll back now, Cancel the run"},
 		{"waiting", "m2 does not answer: connection refused", "Pause, Roll back now, Cancel the run"},
 		{"waiting", "The certificate of m1 ends on", "Pause, Roll back now, Cancel the run"},

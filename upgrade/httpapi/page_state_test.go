@@ -2,6 +2,7 @@ package httpapi_test
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -128,6 +129,14 @@ func pageStates() map[string]upgrade.Status {
 		m3.State, m3.Since, m3.Until, m3.Healthy = "restarting", ago(3*time.Second), some(time.Now().Add(12*time.Minute)), false
 	})
 	all["working"] = working
+
+	wave := base("working", "pause", "unstage")
+	wave.Run.BackTo, wave.Progress = some("1.0.0"), upgrade.Progress{Done: 1, Skipped: 1, Total: 5}
+	wave.Waves = &api.Waves{Rollout: tracking.Rollout{Waves: "1,3"}, Sizes: []int{1, 3, 1}, Current: 2, AtOnce: 3, Failed: []string{"m4"}}
+	wave.Members = append(slices.Clone(working.Members), working.Members[2], working.Members[2])
+	wave.Members[3] = upgrade.StatusMember{ID: "m4", Healthy: true, Version: "1.0.0", State: "failed", Message: some("put 1.0.0 back")}
+	wave.Members[4].ID = "m5"
+	all["wave"] = wave
 
 	waiting := base("working", "pause", "unstage")
 	waiting.Run.BackTo, waiting.Progress.Done = some("1.0.0"), 1

@@ -245,6 +245,9 @@ func (w *watch) answered(ctx context.Context, server string, s *api.Status, took
 	// a request.
 	if newer || back || took > 500*time.Millisecond {
 		w.quick = 0
+		if d := pace(s); d > 0 {
+			_ = wait.For(ctx, d) // the next poll notices that ctx is done
+		}
 		return nil
 	}
 	pause := min(backoff(w.quick), time.Second)

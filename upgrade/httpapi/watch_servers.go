@@ -97,6 +97,10 @@ func (s *servers) order() []string {
 	}
 	members := slices.Clone(s.known.Members)
 	slices.SortStableFunc(members, func(a, b api.StatusMember) int { return preference(a) - preference(b) })
+	if len(members) > maxLearned { // only some are asked, so those that may answer
+		members = slices.DeleteFunc(members, func(m api.StatusMember) bool { return !m.Healthy })
+		members = members[:min(len(members), maxLearned)]
+	}
 	for _, m := range members {
 		server, ok := s.c.beside(m.URL)
 		switch {
