@@ -54,6 +54,8 @@ func New(c Config) prometheus.Collector {
 		{&m.started, "run_start_timestamp_seconds", "When the run on record has started.", nil},
 		{&m.ended, "run_end_timestamp_seconds", "When the run on record has ended.", nil},
 		{&m.waiting, "run_waiting_timestamp_seconds", "Since when the run waits, by its reason.", []string{"reason"}},
+		{&m.wave, "run_wave", "The wave that the run has begun last.", nil},
+		{&m.failures, "run_failed_members", "Members after whose failure the run has gone on.", nil},
 		{&m.turn, "turn_state_timestamp_seconds", "Since when a member in its turn is in its state.", []string{"member", "state"}},
 		{&m.deadline, "turn_deadline_timestamp_seconds", "When the time of a turn is up.", []string{"member"}},
 		{&m.trial, "trial_deadline_timestamp_seconds", "When this member puts the program from before back, unless the new one is well by then.", nil},
@@ -85,6 +87,7 @@ type collector struct {
 	program, status, run, started, ended, waiting, turn, deadline *prometheus.Desc
 	trial, rejected, took, away, previous, drift, failing, expiry *prometheus.Desc
 	feed, available, problem, feedExpiry, withdrawn, bake, alarm  *prometheus.Desc
+	wave, failures                                                *prometheus.Desc
 }
 
 // Describe implements prometheus.Collector.
@@ -117,6 +120,10 @@ func (m *collector) Collect(to chan<- prometheus.Metric) {
 		set(m.run, 1, r.Kind, r.From, r.Archive.Version, r.Reason)
 		moment(m.started, r.Started)
 		moment(m.ended, r.Ended)
+	}
+	if r.Status != tracking.None && r.Wave.Of != "" && r.Wave.Of == r.ID {
+		set(m.wave, float64(r.Wave.Number))
+		set(m.failures, float64(len(r.Wave.Failed)))
 	}
 	moment(m.waiting, r.Fleet.HaltedAt, reasons.CommitsLost)
 	if r.Status == tracking.Working {
@@ -157,11 +164,11 @@ func (m *collector) Collect(to chan<- prometheus.Metric) {
 
 // collectTurns tells what the run r, which works, is at.
 func (m *collector) collectTurns(r tracking.Run, moment func(*prometheus.Desc, time.Time, ...string)) {
-	switch {
+	switch w := r.WaitsFor(); {
 	case r.Wish == tracking.Pause:
 		moment(m.waiting, r.PausedAt, reasons.Paused)
-	case r.Waiting != nil:
-		moment(m.waiting, r.Waiting.Since, r.Waiting.Reason)
+	case w != nil:
+		moment(m.waiting, w.Since, w.Reason)
 	}
 	for _, t := range r.Turns {
 		moment(m.turn, t.Since, t.Member, string(t.State))

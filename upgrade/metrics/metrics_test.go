@@ -3,6 +3,7 @@ package metrics
 import (
 	"bytes"
 	"crypto/x509"
+	"fmt"
 	"net/http/httptest"
 	"os"
 	"os/exec"
@@ -175,4 +176,24 @@ func TestRulesFitTheMetrics(t *testing.T) {
 			t.Errorf("%s has %d tests, and needs one in which it is there and one in which it is not", alert[1], n)
 		}
 	}
+}
+
+// The series of a wave are those of its turns, and one for the wait that tells most.
+func TestMetricsOfAWave(t *testing.T) {
+	s := source{Run: tracking.Run{ID: "A", Status: tracking.Working, Wave: tracking.Wave{Of: "A", Number: 3}}}
+	for i := range 50 {
+		turn := tracking.Turn{Member: fmt.Sprint("m", i), State: tracking.Rejoining, Since: at(5), Began: at(4),
+			Waiting: &tracking.Waiting{Reason: "Soaking", Since: at(6)}}
+		s.Run.Turns = append(s.Run.Turns, turn)
+		s.Run.Wave.Failed = append(s.Run.Wave.Failed, tracking.Failure{Member: fmt.Sprint("f", i)})
+	}
+	s.Run.Turns[7].Waiting.Reason = "NotBackYet"
+	got := samples(scrape(t, Config{Source: s}))
+	for text, n := range map[string]int{"member=": 100, "run_waiting": 1, `{reason="NotBackYet"} 6`: 1, "run_wave 3": 1,
+		"run_failed_members 50": 1} {
+		if strings.Count(got, text) != n {
+			t.Errorf("want %s %d times in\n%s", text, n, got)
+		}
+	}
+	promtool(t, scrape(t, Config{Source: s}), "check", "metrics")
 }
