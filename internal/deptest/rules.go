@@ -133,7 +133,7 @@ var table = []row{
 		"internal/wait", "internal/certfile", "internal/lameduck", "internal/lazy", "internal/sched"}, Others: []string{hclog}},
 	{Package: "upgrade/datacopy", Ours: []string{"upgrade", "upgrade/internal/datafiles"}, Others: []string{hclog}},
 	{Package: "upgrade/internal/service", Ours: []string{"archive", "cluster", "tracking", "internal/startup", "internal/wait",
-		"upgrade", "upgrade/internal/program", "upgrade/datacopy", "upgrade/restart", "upgrade/httpapi", "upgrade/upgradecmd"},
+		"internal/lameduck", "upgrade", "upgrade/internal/program", "upgrade/datacopy", "upgrade/restart", "upgrade/httpapi", "upgrade/upgradecmd"},
 		Others: []string{hclog, cobra}},
 	{Package: "upgrade/httpserver", Ours: []string{"tracking", "internal/certfile",
 		"upgrade", "upgrade/internal/service", "upgrade/datacopy", "upgrade/restart", "upgrade/httpapi"}, Others: []string{hclog, cobra}},

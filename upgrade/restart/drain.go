@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"github.com/leaderlast/leaderlast/internal/lameduck"
 )
 
 const (
@@ -103,6 +105,9 @@ func (s *Sockets) drainTo(ctx context.Context, d *drain, gates []*gate) error {
 	})
 	if err != nil && !errors.Is(err, errBound) {
 		return err
+	}
+	if err := lameduck.AwaitEnd(ctx); err != nil {
+		return fmt.Errorf("restart: drain: %w", err)
 	}
 	if err := s.stopAccepting(ctx, d, gates); err != nil {
 		return err

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/leaderlast/leaderlast/internal/lameduck"
 )
 
 // local serves h in this process.
@@ -359,5 +361,35 @@ func TestDrainUndoUnderLoad(t *testing.T) {
 				t.Errorf("%d requests failed", l.failures.Load())
 			}
 		})
+	}
+}
+
+// While a load balancer is warned, the server goes on serving, though every connection has been asked to leave.
+func TestProlongedLameDuck(t *testing.T) {
+	ok := func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "ok") }
+	s, addr := local(t, Config{LameDuck: -1, Quiet: 10 * time.Millisecond}, ok)
+	end, done := make(chan struct{}), make(chan error, 1)
+	go func() {
+		undo, err := s.Drain(lameduck.Prolong(t.Context(), end))
+		if err == nil {
+			undo()
+		}
+		done <- err
+	}()
+	for asked := 0; asked < 20; {
+		select {
+		case err := <-done:
+			t.Fatalf("the drain has ended before its lame duck: %v", err)
+		default:
+		}
+		c := dial(t, addr)
+		if roundTrip(t, c).Close {
+			asked++
+		}
+		c.Close()
+	}
+	close(end)
+	if err := <-done; err != nil {
+		t.Error(err)
 	}
 }

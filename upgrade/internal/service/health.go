@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/lameduck"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/upgrade"
@@ -50,14 +51,23 @@ func (c *Config) healthDelay() time.Duration {
 	return max(0, cmp.Or(c.HealthDelay, defaultHealthDelay))
 }
 
-// warnBeforeDrain makes the Drain of u wait for the load balancer first.
+// warnBeforeDrain makes the Drain of u wait for the load balancer first. The library's own drain begins by asking
+// connections to leave while it serves on, and does that meanwhile.
 func (s *Service) warnBeforeDrain(c *Config, u *upgrade.Config) {
 	delay, drain := c.healthDelay(), u.Drain
+	own := c.Upgrade.Drain == nil && s.data == nil
 	u.DrainTimeout = cmp.Or(u.DrainTimeout, 30*time.Second) + delay
 	u.Drain = func(ctx context.Context) (func(), error) {
 		until, end := s.warning.begin(delay)
+		warned, cancel := context.WithDeadline(context.Background(), until)
+		defer cancel()
 		var undo func()
-		err := wait.For(ctx, time.Until(until))
+		var err error
+		if own {
+			ctx = lameduck.Prolong(ctx, warned.Done())
+		} else {
+			err = wait.For(ctx, time.Until(until))
+		}
 		if err == nil {
 			undo, err = drain(ctx)
 		}
