@@ -34,7 +34,7 @@ type Static struct {
 
 	// MinAvailable is how many of the voters are enough to serve the clients. Set it if
 	// each server works by itself, for example over a shared database: there is no quorum
-	// to keep then. Members still restart one at a time. It is at most a Quorum of the
+	// to keep then. Members restart one at a time, or in waves. It is at most a Quorum of the
 	// voters, which is also used if it is zero. A member of an earlier release always
 	// goes by the Quorum.
 	MinAvailable int

@@ -68,7 +68,8 @@
 // # Servers that come and go
 //
 // With [Config.Fleet] the members are equal servers that share a database and need not reach each other. Those that
-// are silent are passed over, and late ones catch up by themselves: see docs/fleet.md.
+// are silent are passed over, and late ones catch up by themselves: see docs/fleet.md. With [Config.Rollout], or that of a request,
+// members that hold no quorum go in waves: see docs/waves.md.
 //
 // # The way back
 //
@@ -115,5 +116,6 @@
 //	exclude.go       going on without a member while a run works
 //	feed.go          the settings of the feed
 //	fleet*.go        the contract of a fleet, and how package fleet is put to work
+//	waves.go         the settings of waves, and their part of a plan
 //	peer.go          what this member answers to others
 package upgrade

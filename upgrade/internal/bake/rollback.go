@@ -122,6 +122,7 @@ func (m *Monitor) rollBack(ctx context.Context, b journal.Bake, fault string) st
 		o := api.RollbackOptions{By: "the bake time (" + what + ")", To: way.To, Now: r.Status == tracking.Working}
 		if ours {
 			o.Skip, o.AllowOutage, o.Forget = r.Overrides, r.Rules.AllowOutage, slices.DeleteFunc(slices.Clone(r.Forgotten), v.Healthy)
+			o.Rollout = r.Rules.Rollout
 		}
 		if _, err := m.c.Rollback(ctx, o); err != nil {
 			return "it is not rolled back yet: " + err.Error()

@@ -97,11 +97,22 @@
 //   - A member that is silent or not ready is passed over, and gets its turn if it is back in time. So is one that
 //     takes longer than [Patience] to check itself, or in a rollback keeps nothing. Any other failed check ends the run.
 //   - A member that leaves gives up its turn ([View.Goodbye]). One that falls silent after its permission to restart
-//     keeps its turn, so nobody else gets one. The run fails once it is evicted and the time of its trial is up.
+//     keeps its turn, so no other takes its place. The run fails once it is evicted and the time of its trial is up.
 //   - A finished run sets the target. A late member catches up while no run works, by a slot in the run: every permission
 //     is in that one value. A run that begins meanwhile makes it give the slot back, unless it has restarted.
 //   - After lost commits ([View.Rewound]) turns without a permission to restart are taken back, and nothing is granted
 //     until an operator resumes.
+//
+// # Waves
+//
+// docs/waves.md has the rules as operators see them. Run.Wave counts the turns of the present wave that have ended with a
+// result, so a member that leaves is replaced, and what an earlier version has accepted only makes a wave longer.
+//
+//   - Several turns are granted only while every participant has said that its program and its target know waves.
+//   - While turns are in flight the run waits at no admission gate, does not pause by PauseAfter, and does not end for a member
+//     without a turn.
+//   - The plan of a large fleet lists no members, nor does the run who came and went: who gets a turn never depends on that.
+//     Outside fleets an earlier version may come to lead, so the list is left out only above half of tracking.MaxValue.
 //
 // # A trial without a turn
 //
@@ -150,6 +161,11 @@
 //	member.go       the member's own part
 //	coordinate.go   the coordinator's part
 //	schedule.go     who gets the next turn; members that come and go
+//	waves.go        how many get one together, and in which order
+//	limits.go       who may be out of service together
+//	failures.go     the budget of failures
+//	size.go         the limit on members; bounded lists and lines
+//	waiting.go      where a wait is written
 //	fleet*.go       passing members over; the target and the shared data; catching up
 //	gates.go        the three gates
 //	timers.go       how long things have lasted
@@ -159,5 +175,5 @@
 //	way_back.go     where a rollback goes, with history.go
 //	polling.go      how often a member reads the record
 //	restored.go     a record that comes from a backup
-//	status.go       what the status shows, with plan.go, drift.go and remedy.go
+//	status.go       what the status shows, with plan.go, forecast.go, drift.go and remedy.go
 package decide
