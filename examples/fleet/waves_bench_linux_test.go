@@ -45,7 +45,9 @@ func measureWaves(b *testing.B, n int, haproxyOptions string) {
 	load := startLoad(4, 100*time.Millisecond, func() error { return order(context.Background(), addr) })
 
 	begin := time.Now()
-	operator.do("stage", release(v1))
+	if out, err := operator.command(b.Context(), "stage", release(v1)).CombinedOutput(); err != nil { // may outlast patience
+		b.Fatalf("stage: %v\n%s", err, out)
+	}
 	b.ReportMetric(time.Since(begin).Seconds(), "stage-s")
 	before, lostBefore := f.swaps()
 	operator.do("start", "--waves", "1,5%,25%")
