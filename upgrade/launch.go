@@ -114,6 +114,9 @@ func (o *Orchestrator) begin(ctx context.Context, v decide.View, l *decide.Launc
 			Message: fmt.Sprintf("plan %s is no longer what would be done; it is %s now", l.Plan, plan.ID),
 			Remedy:  "look at the plan again and start that one"}
 	}
+	if err := v.WithinMaxDown(plan.Rules.Rollout); err != nil {
+		return r, err
+	}
 	l.RestoreData = l.RestoreData || l.Again && v.Run.Rules.RestoreData
 	switch {
 	case r.Kind == tracking.KindRollback:

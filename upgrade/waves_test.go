@@ -232,6 +232,12 @@ func TestBadRolloutsAreRefused(t *testing.T) {
 		if !strings.Contains(config.Error(), `Config.Zone is "eu west"`) || f.Run().Status != tracking.Staged {
 			t.Errorf("the run is %s, and New says: %v", f.Run().Status, config)
 		}
+		f.Kill("m01")
+		f.Rest(20 * time.Second)
+		_, err := p.Start(f.Ctx, upgrade.StartOptions{Rollout: tracking.Rollout{MaxDown: "1"}})
+		if !strings.Contains(fmt.Sprint(err), "TooManyDown: max-down is 1, so nobody could restart; no answer from m01") {
+			t.Errorf("with one of one down: %v", err)
+		}
 	})
 }
 
@@ -374,4 +380,44 @@ func TestAnnouncedMembersLookForTheirGrant(t *testing.T) {
 			t.Errorf("wave %d, and %q did not take their turns", r.Wave.Number, r.Stalled)
 		}
 	})
+}
+
+// To observe a large cluster takes longer than the time between two swaps of a wave.
+func TestOperatorsDoNotStarveInAWave(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var slow atomic.Bool
+		f := NewClusterWith(t, func(c *upgrade.Config) {
+			c.Tracking, c.MinHealthy = slowReports{c.Tracking, &slow}, 10*time.Minute
+		}, "m1", "m2", "m3")
+		f.Start("m1", waves("1,2"))
+		time.Sleep(time.Minute)
+		slow.Store(true)
+		ctx, cancel := context.WithTimeout(f.Ctx, time.Minute)
+		defer cancel()
+		go func() {
+			for ; ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
+				value, rev, _ := f.Record.Load(ctx, tracking.KeyRun)
+				_, _ = f.Record.Swap(ctx, tracking.KeyRun, rev, value)
+			}
+		}()
+		f.Must(f.At("m3").Pause(ctx, upgrade.PauseOptions{}))
+		_, err := f.At("m3").Rollback(ctx, upgrade.RollbackOptions{Now: true})
+		f.Must(err)
+		cancel()
+		slow.Store(false)
+		time.Sleep(time.Second)
+	})
+}
+
+type slowReports struct {
+	tracking.Store
+	slow *atomic.Bool
+}
+
+func (s slowReports) Load(ctx context.Context, key string) ([]byte, tracking.Revision, error) {
+	if s.slow.Load() && strings.HasPrefix(key, tracking.KeyMember) {
+		time.Sleep(40 * time.Millisecond)
+	}
+	return s.Store.Load(ctx, key)
 }

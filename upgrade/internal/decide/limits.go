@@ -7,6 +7,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
 )
 
@@ -167,8 +168,19 @@ func (v View) tooManyDown(gate, member string) *tracking.Waiting {
 		Gate: gate, Reason: reasons.TooManyDown, Member: member, Because: named,
 		Message: fmt.Sprintf("%d of %d servers would be down while %s restarts, and max-down is %d; not serving: %s",
 			down+1, len(v.Members), member, most, listOf(named, down, " ")),
-		Do: "bring a server back; the upgrade then goes on by itself",
+		Do: "bring a server back, and the upgrade goes on by itself; or cancel it with unstage, and begin again with a larger --max-down",
 	}
+}
+
+// WithinMaxDown refuses a run with r that could grant no turn, since too many members do not answer.
+func (v View) WithinMaxDown(r tracking.Rollout) error {
+	silent := those(v.Members, func(id string) bool { return !v.Healthy(id) })
+	if most := rollout.MaxDown(r, len(v.Members)); len(silent) >= most {
+		return &api.Refusal{Kind: api.NotReady, Reason: reasons.TooManyDown, Member: silent[0],
+			Message: fmt.Sprintf("max-down is %d, so nobody could restart; no answer from %s", most, list(silent, " ")),
+			Remedy:  "bring a server back; or upgrade or go back with a larger --max-down"}
+	}
+	return nil
 }
 
 // otherZone enforces Rollout.ByZone. A member that may restart without a turn touches its zone too.

@@ -2,6 +2,7 @@ package record
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"time"
@@ -58,4 +59,31 @@ func (r *Record) Reread(ctx context.Context, v decide.View) (decide.View, error)
 	}
 	v.Run, v.Rev, v.Codec, v.Now = now.Run, now.Rev, now.Codec, time.Now().UTC()
 	return v, nil
+}
+
+// maxEditsAgain is how often an Update tries with the same reports.
+const maxEditsAgain = 10
+
+// editAgain repeats an Update that has lost its swap, with the run read anew and the rest of v as it is. To read all
+// reports may take longer than the time between two swaps of a wave, and a pause would never get through. Unless the
+// swap succeeds, the error wraps tracking.ErrConflict or is that of the store: nothing is refused for old reports.
+func (r *Record) editAgain(ctx context.Context, v decide.View, edit func(decide.View) (*tracking.Run, error)) error {
+	for range maxEditsAgain {
+		now, err := r.ReadRun(ctx)
+		if err != nil {
+			return err
+		}
+		if now.Rewound || now.Run.ID != v.Run.ID || now.Run.Status != tracking.Working {
+			break
+		}
+		v.Run, v.Rev, v.Codec = now.Run, now.Rev, now.Codec
+		next, err := edit(v)
+		if err != nil || next == nil {
+			break
+		}
+		if err = r.Swap(ctx, v, *next); !errors.Is(err, tracking.ErrConflict) {
+			return err
+		}
+	}
+	return tracking.ErrConflict
 }

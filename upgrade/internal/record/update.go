@@ -33,7 +33,10 @@ func (r *Record) Update(ctx context.Context, observe func(context.Context) (deci
 		if err != nil || next == nil {
 			return err
 		}
-		if err = r.Swap(ctx, v, *next); err == nil {
+		if err = r.Swap(ctx, v, *next); errors.Is(err, tracking.ErrConflict) && v.InWaves() {
+			err = r.editAgain(ctx, v, edit)
+		}
+		if err == nil {
 			return nil
 		}
 		if !errors.Is(err, tracking.ErrConflict) {
