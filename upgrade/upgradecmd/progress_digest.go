@@ -15,12 +15,12 @@ import (
 type digest struct {
 	troubles int // lines about members so far
 	wave     int // that was told last
-	tenths   int // of the members that were done then
+	part     int // of the members that was done then, in tenths or quarters
 }
 
 const (
 	maxTroubles  = 3
-	maxToldWaves = 10 // of more, only the tenths are told
+	maxToldWaves = 10 // of more, only the tenths of the members are told
 
 	typeProgress = "progress" // of a line of the digest that a live view shows better
 )
@@ -45,20 +45,24 @@ func (d *digest) line(l tracking.Line) (tracking.Line, bool) {
 	return l, d.troubles <= maxTroubles+1
 }
 
-// status returns a line if s is at another wave, or another tenth of its members.
+// status returns a line if s is at another wave, or another tenth of its members; a quarter, where the waves are told.
 func (d *digest) status(s api.Status) (tracking.Line, bool) {
 	if s.Status != string(tracking.Working) {
 		return tracking.Line{}, false
 	}
-	l, before := tracking.Line{At: s.ObservedAt, Type: typeProgress, Text: standing(s)}, d.tenths
-	d.tenths = max(before, 10*(s.Progress.Done+s.Progress.Skipped)/max(s.Progress.Total, 1))
-	if w := s.Waves; w != nil && w.Current > d.wave && w.Current <= len(w.Sizes) && len(w.Sizes) <= maxToldWaves {
+	l, w := tracking.Line{At: s.ObservedAt, Type: typeProgress, Text: standing(s)}, s.Waves
+	byWave, parts, before := w != nil && len(w.Sizes) <= maxToldWaves, 10, d.part
+	if byWave {
+		parts = 4
+	}
+	d.part = max(before, parts*(s.Progress.Done+s.Progress.Skipped)/max(s.Progress.Total, 1))
+	if byWave && w.Current > d.wave && w.Current <= len(w.Sizes) {
 		d.wave, l.Type = w.Current, "wave"
 		l.Text = fmt.Sprintf("%s: %s; %d done%s", waveText(w), humanize.Count(w.Sizes[w.Current-1], "member", "members"), s.Progress.Done,
 			leftSuffix(w))
 		return l, true
 	}
-	return l, d.tenths > before && d.tenths < 10
+	return l, d.part > before && d.part < parts
 }
 
 // standing says in a line how far a large run is.
