@@ -78,13 +78,14 @@ func TestCodeOf(t *testing.T) {
 func TestCompletion(t *testing.T) {
 	makeArchive(t)
 	for args, want := range map[string]string{
-		"upgrade st":                  "stage start status",
-		"upgrade provd-":              "provd-4.12.0.zip",
-		"upgrade n":                   "",
-		"upgrade --progress ":         "auto tty plain none",
-		"upgrade status -o ":          "text json",
-		"upgrade pack --format ":      "zip tar.gz",
-		"upgrade status --":           "--ca-file --endpoint --no-color --output --progress --timeout --token-file --yes --all --exit-code --fresh --member --watch",
+		"upgrade st":             "stage start status",
+		"upgrade provd-":         "provd-4.12.0.zip",
+		"upgrade n":              "",
+		"upgrade --progress ":    "auto tty plain none",
+		"upgrade status -o ":     "text json",
+		"upgrade pack --format ": "zip tar.gz",
+		"upgrade status --": "--ca-file --endpoint --no-color --output --progress --timeout --token-file --yes " +
+			"--all --exit-code --fresh --member --watch",
 		"upgrade start ":              "",
 		"upgrade unstage ":            "",
 		"upgrade check ./":            "zip tgz tar.gz",

@@ -97,9 +97,9 @@ func (s *session) checkRunning(now api.Status) error {
 	if flags := rollout.Flags(has); flags != "" {
 		with = "with " + flags
 	}
-	no := &api.Refusal{Kind: api.Conflict, Reason: reasons.RunInProgress,
+	return &api.Refusal{Kind: api.Conflict, Reason: reasons.RunInProgress,
+		Remedy:  "to change them, cancel it and begin again:  " + s.tree.hint(s.cmd, "unstage"),
 		Message: "run " + term.ShortRun(now.Run.ID) + " is under way " + with + ", and cannot take " + rollout.Flags(asked) + " any more"}
-	return &advised{no, "to change them, cancel it and begin again:  " + s.tree.hint(s.cmd, "unstage"), true}
 }
 
 // warnGoingBack says that the flags come too late for a rollback that waits for its upgrade to be cancelled. The status
