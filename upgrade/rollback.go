@@ -68,7 +68,7 @@ func (o *Orchestrator) Rollback(ctx context.Context, opt RollbackOptions) (strin
 				Message: fmt.Sprintf("the rollback %s was started without the copy of the data", r.ID),
 				Remedy:  "to restore a copy after it, give this command on the machine of each member: put-back --restore-data"}
 		case back && r.Status == tracking.Working:
-			return true, otherTarget(opt.To, way.To)
+			return true, cmp.Or(otherTarget(opt.To, way.To), otherRollout(r, opt.Rollout))
 		case r.Status == tracking.Working:
 			return false, &Refusal{Kind: Conflict, Reason: reasons.RunInProgress,
 				Message: fmt.Sprintf("run %s is installing %s", r.ID, decide.Title(r.Archive)),

@@ -30,6 +30,9 @@ func (o *Orchestrator) Start(ctx context.Context, opt StartOptions) (string, err
 					Message: fmt.Sprintf("run %s is rolling back to %s", v.Run.ID, v.Run.Archive.Version),
 					Remedy:  "wait until it has ended, or cancel it with unstage"}
 			}
+			if err := otherRollout(v.Run, opt.Rollout); err != nil {
+				return false, err
+			}
 			if len(opt.Forget) > 0 {
 				return true, o.exclude(ctx, v, RetryOptions{By: opt.By, Forget: opt.Forget, AllowOutage: opt.AllowOutage})
 			}

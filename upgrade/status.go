@@ -91,7 +91,9 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 	kept := slices.ContainsFunc(s.Members, func(m StatusMember) bool { return m.Previous != nil })
 	way := v.WayBack()
 	s.Rollback, s.Feed, s.Fleet = &way, o.feed.Status(ctx, v, said), v.StatusFleet()
-	s.Waves = v.StatusWaves()
+	if s.Waves = v.StatusWaves(); s.Waves != nil {
+		s.Progress.Skipped += len(s.Waves.Failed)
+	}
 	s.Actions = decide.Actions(r, kept && !v.Committed() && r.Fleet.Halted == "", len(way.Members) > 0 && !v.ResumesRollback())
 	if x := r.Archive.Expires; !x.IsZero() && !v.Now.Before(x) { // both would be refused
 		s.Actions = slices.DeleteFunc(s.Actions, func(verb string) bool { return verb == "start" || verb == "retry" })

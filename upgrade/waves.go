@@ -1,12 +1,14 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"regexp"
 	"slices"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
@@ -23,6 +25,16 @@ func (c Config) checkRollout() error {
 		wrong = append(wrong, fmt.Errorf("upgrade: Config.Zone is %.80q; it may have at most 63 letters, digits and ._-/: characters", c.Zone))
 	}
 	return errors.Join(wrong...)
+}
+
+// otherRollout refuses to take a request for a repetition of the one that began the run r, if it asks for other waves or limits.
+func otherRollout(r tracking.Run, asked tracking.Rollout) error {
+	if has := r.Rules.Rollout; rollout.Resolve(asked, has) != has {
+		return &Refusal{Kind: Conflict, Reason: reasons.RunInProgress,
+			Message: fmt.Sprintf("run %s works already, with %s", r.ID, cmp.Or(rollout.Flags(has), "one member at a time")),
+			Remedy:  "let it go on so; or cancel it with unstage, and begin again with " + rollout.Flags(asked)}
+	}
+	return nil
 }
 
 // planWaves says how a run with rules would go through the steps busy. opt says what it would install.

@@ -170,6 +170,12 @@ func TestWavesGoAsPlanned(t *testing.T) {
 		}
 		opt.Plan = plan.ID
 		f.start(opt)
+		if _, err := f.At("m01").Start(f.Ctx, opt); err != nil {
+			t.Errorf("the same request again: %v", err)
+		}
+		if _, err := f.At("m01").Start(f.Ctx, waves("1")); !strings.Contains(fmt.Sprint(err), "works already, with --waves 1,20%,4") {
+			t.Errorf("other waves for the run that works: %v", err)
+		}
 
 		profile, _ := f.onTrial(4).Profile()
 		if state := profile.Params[tracking.ParamWorkingState].(string); !strings.HasSuffix(state, "(wave 3, with 3 more in flight)") {
@@ -260,6 +266,9 @@ func TestFailuresInWaves(t *testing.T) {
 				f.Rest(time.Hour)
 				f.granted(c.grants)
 				f.upgraded(c.upgraded)
+				if s, err := f.At("m05").Status(f.Ctx); err != nil || s.Progress.Skipped != len(s.Waves.Failed) {
+					t.Errorf("%+v with %+v, %v", s.Progress, s.Waves, err)
+				}
 				for _, id := range c.ill {
 					if m := f.Status("m05", id); m.State != "failed" || m.Reason == nil || *m.Reason != "PutBack" {
 						t.Errorf("the status has %+v", m)

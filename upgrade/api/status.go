@@ -124,7 +124,7 @@ type StatusLeader struct {
 }
 
 // Progress counts the members of a run. Those that ran the target before they had
-// a turn, and those that are forgotten, are skipped.
+// a turn, those that are forgotten, and those in Waves.Failed, are skipped.
 type Progress struct {
 	Done    int `json:"done"`
 	Skipped int `json:"skipped"`
