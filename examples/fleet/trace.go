@@ -16,12 +16,11 @@ const traceFile = "swaps.jsonl"
 
 // A swap is one try of a server to write the key "run".
 type swap struct {
-	At     time.Time
-	Lost   bool // another was first
-	Rev    uint64
-	Leader string
-	Wave   int
-	Turns  []tracking.Turn
+	At    time.Time
+	Lost  bool // another was first
+	Rev   uint64
+	Wave  int
+	Turns []tracking.Turn
 }
 
 // A tracedFleet notes each swap in traceFile.
@@ -48,6 +47,6 @@ func trace(value []byte, lost bool) error {
 	if err != nil {
 		return err
 	}
-	err = json.NewEncoder(f).Encode(swap{time.Now(), lost, run.Rev, run.Leader, run.Wave.Number, run.Turns})
+	err = json.NewEncoder(f).Encode(swap{time.Now(), lost, run.Rev, run.Wave.Number, run.Turns})
 	return errors.Join(err, f.Close())
 }

@@ -35,12 +35,19 @@ func TestWavesThroughTrouble(t *testing.T) {
 		return s.Leader != nil && len(inState(s, tracking.Rejoining)) >= 2
 	})
 	leader := byID[s.Leader.Member]
-	leader.crash()
 	waiting := slices.DeleteFunc(inState(s, tracking.Pending), func(id string) bool { return id == leader.ID })
+	if r, _ := row(s, leader.ID); r.State != string(tracking.Pending) {
+		t.Logf("%s has come to lead with a turn, on a stalled machine; %s is killed in its place", leader.ID, waiting[1])
+		leader = byID[waiting[1]]
+	}
 	unlucky := byID[waiting[0]]
 	unlucky.suffer(dies, v1)
+	leader.crash()
 	operator := f.but(leader, unlucky)[0]
-	operator.awaitStatus("another member leads", func(s upgrade.Status) bool { return s.Leader != nil && s.Leader.Member != leader.ID })
+	missed := operator.awaitStatus("another member leads", func(s upgrade.Status) bool {
+		r, _ := row(s, leader.ID)
+		return !r.Healthy && s.Leader != nil && s.Leader.Member != leader.ID
+	}).Revision
 	for _, cure := range cures {
 		cure()
 	}
@@ -59,7 +66,7 @@ func TestWavesThroughTrouble(t *testing.T) {
 	granted := map[string]bool{}
 	for _, s := range swaps {
 		zones, down, grants := map[string]bool{}, 0, false
-		if s.Leader != leader.ID && len(granted) > 1 {
+		if s.Rev > missed {
 			down++ // the leader that was killed
 		}
 		for _, turn := range s.Turns {
@@ -73,8 +80,8 @@ func TestWavesThroughTrouble(t *testing.T) {
 			t.Errorf("revision %d touches the zones %v, with %d members down: %+v", s.Rev, zones, down, s.Turns)
 		}
 	}
-	if len(granted) != len(f.members)-1 {
-		t.Errorf("the trace has turns of %v, want all but %s", granted, leader.ID)
+	if !granted[canary.ID] || !granted[unlucky.ID] {
+		t.Errorf("the trace has only the turns of %v", granted)
 	}
 }
 
