@@ -85,10 +85,7 @@ func (f *fleetSim) checkWaves(p *fleetProcess, old, now tracking.Run) {
 	for _, id := range f.waves.spoiled(old, now) {
 		f.server(id).spoiled = true
 	}
-	bystanders := f.those(func(s *server) bool { return s.answers() && s != p.s && now.Turn(s.id) == nil })
-	if len(bystanders) > 0 && f.waves.strike(outage, now) {
-		f.kill(bystanders[0])
-	}
+	f.waves.strikeFleet(f, p, now)
 	for _, id := range f.waves.failed {
 		f.server(id).owes = ""
 	}

@@ -17,11 +17,12 @@ const goBack = "back"
 
 // A fleetOperator works through goals. It repeats a good release until that is installed, and gives a bad one up.
 type fleetOperator struct {
-	goals    []string
-	archives map[string][]byte
-	before   string    // the run on record when the first of goals was taken up
-	busy     bool      // a request is under way
-	rests    time.Time // until then
+	goals      []string
+	archives   map[string][]byte
+	pauseAfter int       // of each start
+	before     string    // the run on record when the first of goals was taken up
+	busy       bool      // a request is under way
+	rests      time.Time // until then
 }
 
 func (f *fleetSim) planWork() {
@@ -77,7 +78,7 @@ func (f *fleetSim) operate() {
 func (f *fleetSim) wanted() string {
 	r := f.run
 	switch {
-	case r.Fleet.Halted != "":
+	case r.Fleet.Halted != "", r.Wish == tracking.Pause:
 		if f.rng.IntN(8) == 0 {
 			return "resume"
 		}
@@ -109,7 +110,7 @@ func (p *fleetProcess) request(ctx context.Context, verb string, archive []byte)
 	case "stage":
 		_, err = p.Stage(ctx, bytes.NewReader(archive), upgrade.StageOptions{By: "jane", Size: -1, Skip: again})
 	case "start":
-		_, err = p.Start(ctx, upgrade.StartOptions{By: "jane", Skip: again})
+		_, err = p.Start(ctx, upgrade.StartOptions{By: "jane", Skip: again, PauseAfter: p.s.f.pauseAfter})
 	case "retry":
 		_, err = p.Retry(ctx, upgrade.RetryOptions{By: "jane", Skip: again})
 	case "rollback":

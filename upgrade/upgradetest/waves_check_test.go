@@ -23,12 +23,14 @@ import (
 //	W7  past the budget of failures nobody gets a turn or a permission, and the run fails once all trials have ended;
 //	    within it the run goes on, without those that have failed
 //	W8  several turns are granted only if the running and the target programs know waves
+//	W10 no more turns are in flight than PauseAfter
 
 // A waveJudge sees each swap of the run. It counts for itself, and takes only the number of the wave from the record.
 type waveJudge struct {
 	waveCase
 	seen     map[string]int
-	restarts int // that were permitted, in all runs
+	restarts int    // that were permitted, in all runs
+	moved    string // the member that has changed its zone
 	tally
 }
 
@@ -61,6 +63,10 @@ func (j *waveJudge) swapped(old, now tracking.Run, views [][]cluster.Member) err
 	}
 	if j.spent {
 		return fmt.Errorf("W7: %v get a turn and %v a permission, and %v have failed", granted, permitted, j.failed)
+	}
+	trials := members(now.Turns, inTrial)
+	if j.rollout.ByZone && slices.ContainsFunc(trials, func(id string) bool { return j.zoneOf(id) != j.zoneOf(trials[0]) }) {
+		return fmt.Errorf("W6: %v restart, and are in several zones", trials)
 	}
 	err := j.checkWave(old, now, granted)
 	for _, view := range views {
@@ -124,11 +130,14 @@ func (j *waveJudge) checkWave(old, now tracking.Run, granted []string) error {
 	if size, _ := strconv.Atoi(sizes[min(max(j.wave, 1), len(sizes))-1]); j.ended+len(open) > size {
 		return fmt.Errorf("W1: wave %d has %d members: %d turns have ended, and %v have one", j.wave, size, j.ended, open)
 	}
+	if n := now.Rules.PauseAfter; n > 0 && len(open) > n {
+		return fmt.Errorf("W10: %v have turns, and the pause is due after %d", open, n)
+	}
 	for _, t := range now.Turns {
 		switch {
 		case slices.Contains(j.failed, t.Member) && old.Turn(t.Member) == nil:
 			return fmt.Errorf("W7: %s has failed, and gets another turn", t.Member)
-		case j.rollout.ByZone && zoneOf(t.Member) != zoneOf(granted[0]):
+		case j.rollout.ByZone && j.zoneOf(t.Member) != j.zoneOf(granted[0]) && !slices.Contains(append(granted, t.Member), j.moved):
 			return fmt.Errorf("W6: %s gets a turn while %s has one", granted[0], t.Member)
 		case len(now.Turns) > 1 && !knowsWaves(now.Archive.Version):
 			return fmt.Errorf("W8: %v have turns, and %s does not know waves", open, now.Archive.Version)
@@ -183,7 +192,7 @@ func (j *waveJudge) checkEnd(old, now tracking.Run) error {
 		return fmt.Errorf("W7: the run fails within its budget: %s", now.FinalState)
 	}
 	j.seen["a run fails past its budget"]++
-	if trials := members(old.Turns, inTrial); len(trials) > 1 { // the last one may fail in this swap
+	if trials := members(old.Turns, func(t tracking.Turn) bool { return inTrial(t) && !tolerated(now, t.Member) }); len(trials) > 0 {
 		return fmt.Errorf("W7: the run fails, and the turns of %v have not ended", trials)
 	}
 	return nil

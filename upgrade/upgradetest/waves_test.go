@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/wait"
@@ -23,27 +24,31 @@ type waveCase struct {
 	serving int              // MinAvailable; with it the voters of a cluster hold no quorum
 	rollout tracking.Rollout // without shares
 
-	ill      []int  // the restarts, from 1, after which the new program never gets ready
-	released string // the member that does not say that it knows waves
-	goal     string // of the first upgrade of a fleet, if not versions[1]
-	strikes  string // at the first grant of several turns: promotion, or outage
+	pauseAfter int    // in a fleet
+	ill        []int  // the restarts, from 1, after which the new program never gets ready
+	released   string // the member that does not say that it knows waves
+	goal       string // of the first upgrade of a fleet, if not versions[1]
+	strikes    string // at the first grant of several turns: promotion, outage or move
 }
 
 const (
 	promotion = "their members get a vote"
 	outage    = "another member falls silent before they ask for their restarts"
+	move      = "the last of them crashes, and comes back in another zone"
 )
 
 // waveCases take turns, by the seed. Each presses against some of the limits.
 var waveCases = []waveCase{
-	{name: "max-down", members: 6, serving: 1, rollout: tracking.Rollout{Waves: "1,9", MaxDown: "3"}, strikes: outage},
+	{name: "max-down", members: 6, serving: 1, rollout: tracking.Rollout{Waves: "1,9", MaxDown: "3"}, ill: []int{2, 3}, strikes: outage},
 	{name: "non-voters", members: 6, voters: 3, rollout: tracking.Rollout{Waves: "1,9", MaxFailures: 1}, ill: []int{2}},
 	{name: "budget", members: 7, serving: 1, rollout: tracking.Rollout{Waves: "1,2,3", MaxFailures: 1}, ill: []int{2, 4}},
-	{name: "zones", members: 6, serving: 1, rollout: tracking.Rollout{Waves: "1,4", ByZone: true, MaxFailures: 1}, ill: []int{1}},
+	{name: "zones", members: 6, serving: 1, rollout: tracking.Rollout{Waves: "1,4", ByZone: true, MaxFailures: 1},
+		ill: []int{1}, strikes: move},
 	{name: "MinAvailable", members: 6, serving: 3, rollout: tracking.Rollout{Waves: "9"}, strikes: outage},
 	{name: "released member", members: 5, voters: 3, rollout: tracking.Rollout{Waves: "3"}, released: "m2"},
 	{name: "released target", members: 3, serving: 1, rollout: tracking.Rollout{Waves: "3"}, goal: versions[2]},
 	{name: "promotion", members: 5, voters: 3, rollout: tracking.Rollout{Waves: "2"}, strikes: promotion},
+	{name: "pause-after", members: 4, serving: 1, rollout: tracking.Rollout{Waves: "3"}, pauseAfter: 2},
 	{name: "no quorum", members: 4, voters: 4, serving: 2, rollout: tracking.Rollout{Waves: "3"}},
 }
 
@@ -79,7 +84,7 @@ func TestWaveSimulation(t *testing.T) {
 
 func (j *waveJudge) inFleet(t *testing.T, seed uint64) outcome {
 	return simulateFleet(t, seed, func(c *upgrade.Config) { j.configure(string(c.MemberID), c) }, func(f *fleetSim) {
-		f.waves, f.size, f.bad = j, j.members, ""
+		f.waves, f.size, f.bad, f.pauseAfter = j, j.members, "", j.pauseAfter
 		f.needed = minimum{fmt.Sprint(j.serving), func(int) int { return j.serving }}
 		f.goals = []string{versions[1]}
 		if j.goal != "" {
@@ -128,6 +133,20 @@ func (j *waveJudge) strike(what string, now tracking.Run) bool {
 	return true
 }
 
+// strikeFleet is called after a swap by p.
+func (j *waveJudge) strikeFleet(f *fleetSim, p *fleetProcess, now tracking.Run) {
+	bystanders := f.those(func(s *server) bool { return s.answers() && s != p.s && now.Turn(s.id) == nil })
+	if len(bystanders) > 0 && j.strike(outage, now) {
+		f.kill(bystanders[0])
+	}
+	if j.strike(move, now) {
+		if s := f.server(now.Turns[len(now.Turns)-1].Member); s.answers() {
+			j.moved = s.id
+			s.proc.comesBack(time.Millisecond)
+		}
+	}
+}
+
 func (j *waveJudge) strikeCluster(w *world, now tracking.Run) {
 	if j.strike(promotion, now) {
 		for _, t := range now.Turns {
@@ -138,7 +157,7 @@ func (j *waveJudge) strikeCluster(w *world, now tracking.Run) {
 }
 
 func (j *waveJudge) configure(member string, c *upgrade.Config) {
-	c.Rollout, c.Zone = j.rollout, zoneOf(member)
+	c.Rollout, c.Zone = j.rollout, j.zoneOf(member)
 	if drain := c.Drain; j.strikes == outage {
 		c.Drain = func(ctx context.Context) (func(), error) {
 			_ = wait.For(ctx, 2*fleetSilence)
@@ -154,7 +173,12 @@ func (j *waveJudge) configure(member string, c *upgrade.Config) {
 }
 
 // zoneOf puts neighbours into different zones.
-func zoneOf(member string) string { return fmt.Sprint("zone-", member[len(member)-1]%2) }
+func (j *waveJudge) zoneOf(member string) string {
+	if member == j.moved {
+		return "elsewhere"
+	}
+	return fmt.Sprint("zone-", member[len(member)-1]%2)
+}
 
 // withMinimum makes a cluster one whose voters serve by themselves.
 type withMinimum struct {

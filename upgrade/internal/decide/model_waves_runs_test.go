@@ -30,6 +30,7 @@ func TestWaveModel(t *testing.T) {
 		{"max-down of one", middle, 3, 0, b{freeze: 1}, waveConfig{rollout: r{Waves: "2", MaxDown: "1"}}},
 		{"max-down and a silent member", slow, 4, 0, b{freeze: 1}, waveConfig{rollout: r{Waves: "3", MaxDown: "2"}}},
 		{"MinAvailable", small, 4, 2, b{}, waveConfig{rollout: r{Waves: "3"}}},
+		{"MinAvailable of one", slow, 3, 1, b{freeze: 1}, waveConfig{rollout: r{Waves: "2"}}},
 		{"MinAvailable and a silent member", large, 4, 2, b{freeze: 1}, waveConfig{rollout: r{Waves: "3"}}},
 		{"zones", small, 4, 0, b{}, waveConfig{rollout: r{Waves: "3", ByZone: true}, zones: "aaba"}},
 		{"zones and a trial without a turn", slow, 4, 0, b{freeze: 1},
