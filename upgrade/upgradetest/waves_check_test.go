@@ -105,10 +105,14 @@ func (j *waveJudge) count(old, now tracking.Run) {
 		}
 	}
 	for _, id := range failed {
-		if !slices.Contains(j.failed, id) {
-			j.failed, j.ended = append(j.failed, id), j.ended+1
-			j.spent = j.spent || j.wave <= 1 || len(j.failed) > j.rollout.MaxFailures
+		if slices.Contains(j.failed, id) {
+			continue
 		}
+		if old.Turn(id) != nil { // else its check has failed, which is part of no wave
+			j.ended, j.spent = j.ended+1, j.spent || j.wave <= 1
+		}
+		j.failed = append(j.failed, id)
+		j.spent = j.spent || len(j.failed) > j.rollout.MaxFailures
 	}
 }
 
