@@ -18,7 +18,7 @@ func (m *fleetModel) limits() [4]time.Duration {
 func (m *fleetModel) successors(w fleetWorld, emit func(fleetEvent, fleetWorld)) (rest bool) {
 	rest = true
 	moves := func(e fleetEvent, next fleetWorld) {
-		if next != w {
+		if next != w || e.bad != "" {
 			rest = false
 			emit(e, next)
 		}

@@ -52,6 +52,9 @@ func (m *fleetModel) judgeWaves(w *fleetWorld, i int, old, r *tracking.Run) stri
 	if old.Status != tracking.Working {
 		return ""
 	}
+	if old == r {
+		return fmt.Sprintf("WL: %s writes a run that says nothing new", memberName(i))
+	}
 	released := !m.knows(i, w.m[i], w.m[i].prog)
 	var granted, permitted []int
 	for k := range m.n {

@@ -25,7 +25,7 @@ func TestWaveModel(t *testing.T) {
 		{"a failure", small, 4, 0, b{ill: 1}, waveConfig{rollout: pair}},
 		{"a budget", middle, 4, 0, b{ill: 2}, waveConfig{rollout: tolerant}},
 		{"a budget in a wave of three", slow, 5, 0, b{ill: 2}, waveConfig{rollout: r{Waves: "1,3", MaxFailures: 1}}},
-		{"a budget and a crash", slow, 4, 0, b{crash: 1}, waveConfig{rollout: tolerant}},
+		{"a budget and a crash", large, 4, 0, b{crash: 1}, waveConfig{rollout: tolerant}},
 		{"max-down", small, 4, 0, b{}, waveConfig{rollout: r{Waves: "3", MaxDown: "2"}}},
 		{"max-down of one", middle, 3, 0, b{freeze: 1}, waveConfig{rollout: r{Waves: "2", MaxDown: "1"}}},
 		{"max-down and a silent member", slow, 4, 0, b{freeze: 1}, waveConfig{rollout: r{Waves: "3", MaxDown: "2"}}},

@@ -22,6 +22,10 @@ const (
 	startUp  = 2 * time.Second
 	nextPoll = time.Second            // by which a member hears of its grant if it knows that it comes next
 	turnPoll = 250 * time.Millisecond // by which the leader and those in their turn hear of a change
+
+	// The leader rests between two steps, unless it has lost a swap. A real one does not, and is done a little sooner; but each of
+	// its steps looks through all members, and the simulation would take ten times as long.
+	leaderRest = 400 * time.Millisecond
 )
 
 // A crowdConfig is what one simulation is about.
@@ -47,6 +51,7 @@ type crowd struct {
 	reports map[string]tracking.Report
 	nodes   map[string]*node
 	leader  *node
+	rested  time.Time // when the leader may look again
 
 	decided               func(View, Step) // sees each step of the leader
 	restarts, swaps, lost int
@@ -142,6 +147,9 @@ func (c *crowd) within(d time.Duration) time.Duration { return time.Duration(c.r
 
 // wake has n look after d, unless it does so earlier.
 func (c *crowd) wake(n *node, d time.Duration) {
+	if n == c.leader {
+		d = max(d, c.rested.Sub(c.now))
+	}
 	at := c.now.Add(d)
 	if n.busy || !n.next.IsZero() && !n.next.After(at) {
 		return
@@ -189,6 +197,7 @@ func (c *crowd) look(n *node) {
 	s, takes := Next(v), 2*time.Millisecond+c.within(6*time.Millisecond)
 	if n.next = (time.Time{}); n == c.leader {
 		c.decided(v, s)
+		c.rested = c.now.Add(leaderRest)
 		takes += time.Duration(len(c.list)) * 2 * time.Microsecond // it looks through all members
 	}
 	if s.Do == ActNothing {
@@ -272,7 +281,9 @@ func (c *crowd) report(n *node, v View) {
 // swap replaces the run of v by r. Besides those that conflict, one in a hundred is lost.
 func (c *crowd) swap(v View, r tracking.Run) bool {
 	if v.Run.Rev != c.run.Rev || c.rng.IntN(100) == 0 {
-		c.lost++
+		if c.lost++; v.Self == c.leader.id {
+			c.rested = c.now
+		}
 		return false
 	}
 	c.write(r)
