@@ -1,6 +1,7 @@
 package main
 
 import (
+	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -30,6 +31,9 @@ func TestWaitsForTheDisk(t *testing.T) {
 		h.put("count", strconv.Itoa(n))
 	}
 	h.stage()
+	// A drain waits until an open connection has had one more answer. So there is one after the compaction, however slow the client.
+	h.http = &http.Client{Transport: &http.Transport{}}
+	defer h.http.CloseIdleConnections()
 	calls := h.call()
 	h.run()
 	h.finished()
