@@ -253,9 +253,10 @@ func TestFailuresInWaves(t *testing.T) {
 		end                     tracking.Status
 		grants, upgraded, final string
 	}{
-		"the canary":        {[]string{"m01"}, tracking.Failed, "m01", "", "m01 put back 1.0.0"},
+		"the canary":        {[]string{"m01"}, tracking.Failed, "m01", "", "; a canary may not fail"},
 		"within the budget": {[]string{"m03"}, tracking.Finished, "m01, m02 m03 m04, m05, m00", "m00 m01 m02 m04 m05", "; failed: m03"},
-		"past the budget":   {[]string{"m02", "m03"}, tracking.Failed, "m01, m02 m03 m04", "m01 m04", "; also failed: m0"},
+		"past the budget": {[]string{"m02", "m03"}, tracking.Failed, "m01, m02 m03 m04", "m01 m04",
+			"; that is more than max-failures 1 allows; also failed: m0"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWaveFleet(t, 6, nil, func(t *testing.T, f *waveFleet) {

@@ -13,7 +13,7 @@ type Waves struct {
 	// Sizes are the members of each wave, as far as that can be foreseen. The leader is the last wave.
 	Sizes   []int `json:"sizes"`
 	Current int   `json:"current"` // number of the wave that was begun last, from 1; 0 before the first
-	AtOnce  int   `json:"at_once"` // the most turns that are in flight at a time, by all limits
+	AtOnce  int   `json:"at_once"` // the most turns in flight at a time in what is left of the run, by all limits
 
 	// Left is an estimate of the time until the run has finished, without pauses; 0 once it has ended.
 	Left time.Duration `json:"left_ns"`

@@ -15,8 +15,12 @@ func TestDecideMember(t *testing.T) {
 		edit func(*View)
 		want outcome
 	}{
-		"granted: claims":               {func(v *View) { v.turnOf2(tracking.Granted, nil) }, outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:claimed"}},
-		"granted and cancelled: waits":  {func(v *View) { v.turnOf2(tracking.Granted, nil); v.Run.Wish = tracking.Cancel }, outcome{}},
+		"granted: claims":              {func(v *View) { v.turnOf2(tracking.Granted, nil) }, outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:claimed"}},
+		"granted and cancelled: waits": {func(v *View) { v.turnOf2(tracking.Granted, nil); v.Run.Wish = tracking.Cancel }, outcome{}},
+		"granted again after its failure, by a leader from before waves": {func(v *View) {
+			v.turnOf2(tracking.Granted, nil)
+			v.Run.Wave = tracking.Wave{Of: v.Run.ID, Failed: []tracking.Failure{{Member: "m2", Reason: "PutBack"}}}
+		}, outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:failed"}},
 		"claimed: prepares":             {func(v *View) { v.turnOf2(tracking.Claimed, nil) }, outcome{Do: ActPrepare}},
 		"claimed and cancelled":         {func(v *View) { v.turnOf2(tracking.Claimed, nil); v.Run.Wish = tracking.Cancel }, outcome{Do: ActSwap, Status: tracking.Working}},
 		"claimed by an earlier process": {func(v *View) { v.turnOf2(tracking.Claimed, func(t *tracking.Turn) { t.OldBoot = "b0" }) }, outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:claimed"}},

@@ -27,7 +27,7 @@ func (v View) turnFailed(t tracking.Turn, reason, text string) Step {
 		v.endInWave(&s.Run)
 		return s
 	case !slices.ContainsFunc(v.Run.Turns, func(o tracking.Turn) bool { return o.Member != t.Member && o.State != tracking.TurnFailed }):
-		return v.FailRun(v.Draft(), t.Member, reason, text)
+		return v.FailRun(v.Draft(), t.Member, reason, text+v.pastBudget())
 	case t.State == tracking.TurnFailed:
 		return Step{}
 	}
@@ -48,6 +48,18 @@ func (v View) tolerates(t tracking.Turn, reason string) bool {
 }
 
 func (v View) withinBudget() bool { return len(v.wave().Failed) < v.rollout().MaxFailures }
+
+// pastBudget is the end of a sentence that says why a failure ends a run that allows some; "" if it is none of their kind.
+func (v View) pastBudget() string {
+	switch most := v.rollout().MaxFailures; {
+	case most == 0:
+	case v.wave().Number <= 1:
+		return "; a canary may not fail"
+	case !v.withinBudget():
+		return fmt.Sprintf("; that is more than max-failures %d allows", most)
+	}
+	return ""
+}
 
 // tolerate returns the swap after which the run goes on without the member of f.
 func (v View) tolerate(f tracking.Failure) Step {

@@ -15,9 +15,10 @@ import (
 const Patience = 30 * time.Second
 
 // serves reports whether a member of a fleet can be relied on to serve clients. It needs the reports.
-func (v View) serves(id string) bool {
+func (v View) serves(m cluster.Member) bool {
+	id := string(m.ID)
 	r := v.Reports[id]
-	return v.Healthy(id) && r.Boot != "" && !r.Presence.Unready && !v.tooOld(v.runs(id)) &&
+	return v.answers(m) && r.Boot != "" && !r.Presence.Unready && !v.tooOld(v.runs(id)) &&
 		!v.onTrial(id) && !slices.Contains(v.Run.Fleet.CatchingUp, id)
 }
 
@@ -27,10 +28,11 @@ func (v View) fleetPatience() time.Duration {
 }
 
 // passedOver says why a member of a fleet gets no turn now; "" if it may get one.
-func (v View) passedOver(id string) string {
+func (v View) passedOver(m cluster.Member) string {
+	id := string(m.ID)
 	r, c := v.Reports[id], v.checked(id)
 	switch {
-	case !v.Healthy(id):
+	case !v.answers(m):
 		return "does not answer"
 	case slices.Contains(v.Run.Stalled, id):
 		return "did not get on with its turn"
@@ -58,14 +60,15 @@ func (v View) unready(id string) bool {
 // grantInFleet is grant where nobody is indispensable. The members of the plan get a moment to check
 // themselves before the first turn, and all others before that of the leader.
 func (v View) grantInFleet() Step {
-	var due, last []string
+	var last *cluster.Member
 	done, all, engaged, awaited := 0, v.Participants(), v.engaged(), false
-	for _, m := range all {
+	due := make([]string, 0, len(all))
+	for i, m := range all {
 		switch id, c := string(m.ID), v.checked(string(m.ID)); {
 		case engaged[id]:
 		case v.arrived(id):
 			done++
-		case v.passedOver(id) != "":
+		case v.passedOver(m) != "":
 		case c == nil && nobodyMoved(v.Run) && v.Local.Led < v.fleetPatience() && !slices.Contains(v.Run.Joined, id):
 			return Step{Wait: v.fleetPatience() - max(v.Local.Waits[id], v.Local.Led)}
 		case c == nil:
@@ -73,14 +76,14 @@ func (v View) grantInFleet() Step {
 		case c.Text != "":
 			return v.checkFailed(id, *c, v.upgraded(all))
 		case m.Leader:
-			last = []string{id}
+			last = &all[i]
 		default:
 			due = append(due, id)
 		}
 	}
 	// A leader that does not serve need not wait: it may be what keeps the others from their turns.
-	if len(due) == 0 && !awaited || len(last) > 0 && len(due) > 0 && !v.serves(last[0]) {
-		due = append(due, last...)
+	if last != nil && (len(due) == 0 && !awaited || len(due) > 0 && !v.serves(*last)) {
+		due = append(due, string(last.ID))
 	}
 	switch {
 	case len(due) == 0 && awaited:
@@ -171,9 +174,9 @@ func (v View) spread() (answering, holding int) {
 // skipped names the members that the run has passed over, and why.
 func (v View) skipped() string {
 	var all []string
-	for _, id := range v.everybody() {
-		if !v.arrived(id) && v.failure(id) == nil {
-			all = append(all, id+" "+v.passedOver(id))
+	for _, m := range v.Participants() {
+		if id := string(m.ID); !v.arrived(id) && v.failure(id) == nil {
+			all = append(all, id+" "+v.passedOver(m))
 		}
 	}
 	for _, id := range v.Run.Left {

@@ -112,7 +112,10 @@ func (v View) width(rules tracking.Rules) (width int, why string) {
 	allowed := rollout.MaxDown(rules.Rollout, len(v.Members)) - down
 	switch width = min(rollout.MaxInFlight, spare, allowed); width {
 	case allowed:
-		why = fmt.Sprintf("max-down is %s, and %d do not answer", rules.Rollout.MaxDown, down)
+		why = "max-down is " + rules.Rollout.MaxDown
+		if down > 0 {
+			why += ", and " + humanize.Count(down, "member does", "members do") + " not answer"
+		}
 	case spare:
 		why = fmt.Sprintf("%d servers must serve", least)
 	default:

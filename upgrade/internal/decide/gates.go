@@ -142,8 +142,11 @@ func (v View) gateC(t tracking.Turn) Step {
 
 func (v View) Healthy(id string) bool {
 	m, found := v.MemberOf(id)
-	return found && (m.Healthy || id == v.Self)
+	return found && v.answers(m)
 }
+
+// answers is Healthy without the search, for loops over all members.
+func (v View) answers(m cluster.Member) bool { return m.Healthy || string(m.ID) == v.Self }
 
 // evidence reports whether the member of t has shown how its new process is.
 func (v View) evidence(t tracking.Turn) bool {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
@@ -35,6 +36,10 @@ func (v View) endInWave(r *tracking.Run) {
 // holdsQuorum reports whether others depend on the vote of a member.
 func (v View) holdsQuorum(id string) bool {
 	m, _ := v.MemberOf(id)
+	return v.neededForQuorum(m)
+}
+
+func (v View) neededForQuorum(m cluster.Member) bool {
 	return !v.Fleet && m.Voter && m.MinAvailable == 0
 }
 
@@ -186,9 +191,15 @@ func (v View) byZone(due []string) []string {
 	if len(v.Run.Turns) > 0 {
 		begun = v.Run.Turns[0].Zone
 	}
+	goesAlone := map[string]bool{}
+	for _, m := range v.Members {
+		if m.Leader || v.neededForQuorum(m) {
+			goesAlone[string(m.ID)] = true
+		}
+	}
 	var names, alone []string
 	for _, id := range due {
-		if v.goesAlone(id) {
+		if goesAlone[id] {
 			alone = append(alone, id)
 			continue
 		}
