@@ -153,6 +153,9 @@ func (s *session) confirmRollback(ctx context.Context, before api.Status) error 
 	}
 	s.sayRevoked(before)
 	means := b.text(before)
+	if leadsForward(before) {
+		means = append(means, b.to+" may be a release that was rolled back: it is not known to be older than what runs.")
+	}
 	if flags := rollout.Flags(flagRollout(s.cmd)); flags != "" {
 		means = append(means, "They go with "+flags+".")
 	} else if large(before) {

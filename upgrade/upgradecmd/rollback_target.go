@@ -31,8 +31,26 @@ func undoes(s api.Status) bool {
 	return s.Run != nil && s.Run.StartedAt != nil && s.Versions[s.Run.To] > 0
 }
 
-// further reports whether a rollback has finished, and an older version can still be reached.
+// further reports whether a rollback has finished, and another version can still be reached.
 func further(s api.Status) bool { return s.Rollback != nil && s.Rollback.Further }
+
+// leadsForward reports whether a rollback may bring back a release that was rolled back: to a server that is the version
+// which ran on all members before. Of versions that have no order, only a rollback on record shows it.
+func leadsForward(s api.Status) bool {
+	to, back := target(s), isRollback(s.Run)
+	if to == "" || back && to == s.Run.To || !back && undoes(s) && to == s.Run.From {
+		return false
+	}
+	forward := back
+	for runs := range s.Versions {
+		order, ok := version.Compare(to, runs)
+		if ok && order < 0 {
+			return back && to == s.Run.From
+		}
+		forward = forward || ok && order > 0
+	}
+	return forward
+}
 
 // takesAlong reports whether the rollback of s, asked for again, would move the members that
 // run another version. It does not move one that was left out because it keeps nothing.

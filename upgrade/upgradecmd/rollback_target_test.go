@@ -108,3 +108,44 @@ func TestRollbackTargetAndDrift(t *testing.T) {
 		})
 	}
 }
+
+// The version that ran on all members before may be one that was rolled back: no screen leads there.
+func TestNoAdviceLeadsForward(t *testing.T) {
+	keeps := func(version string, changes ...func(*script)) func(*script) {
+		return func(s *script) {
+			for _, change := range changes {
+				change(s)
+			}
+			s.Begin.Status["rollback"].(map[string]any)["to"] = version
+		}
+	}
+	isStaged := func(s *script) { s.Begin.Status["status"], s.Begin.Run["started_at"] = "staged", nil }
+	downgraded := func(s *script) { says(s, "", everybody, nil); s.Begin.Run["from"] = "4.13.0" }
+	for name, c := range map[string]struct {
+		change  func(*script)
+		advised bool
+	}{
+		"after another rollback":  {keeps("4.13.0", hotfixRolledBack), false},
+		"versions without order":  {keeps("blue", hotfixRolledBack), false},
+		"the rollback is removed": {keeps("4.12.1", hotfixRolledBack, isGone), false},
+		"after a failed canary":   {keeps("4.13.0", hotfixPutBack), false},
+		"while another is staged": {keeps("4.13.0", hotfixPutBack, isStaged), false},
+		"further back":            {hotfixRolledBack, true},
+		"after a downgrade":       {keeps("4.13.0", downgraded), true},
+	} {
+		for _, width := range []int{0, 80} {
+			r := run(t, setup{script: "cluster-finished", change: c.change, width: width, args: upgradeWords("status")})
+			if strings.Contains(r.text(), "upgrade rollback") != c.advised {
+				t.Errorf("%s:\n%s", name, r.text())
+			}
+		}
+	}
+	forward := setup{script: "cluster-finished", change: keeps("4.13.0", hotfixRolledBack), args: upgradeWords("rollback --yes")}
+	if r := run(t, forward); strings.Contains(r.text(), "--to") {
+		t.Error(r.text())
+	}
+	forward.args, forward.width, forward.stdin = upgradeWords("rollback --to 4.13.0"), 100, "n\n"
+	if r := run(t, forward); !strings.Contains(r.text(), "4.13.0 may be a release that was rolled back") {
+		t.Error(r.text())
+	}
+}

@@ -158,7 +158,7 @@ func nextPlain(v term.View, s api.Status) (lines []string) {
 		who, _ := refusing(s)
 		for _, verb := range s.Actions {
 			switch {
-			case verb == "start" && who != "":
+			case verb == "start" && who != "", !may(s, verb):
 			case verb == "start": // nobody keeps on record why a start was refused
 				lines = append(lines, "next  "+v.Hint("check"), "next  "+v.Hint(verb))
 			case verb == "unstage" && ended(s): // the next archive takes the place of this one by itself

@@ -7,8 +7,10 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// may reports whether a verb makes sense now, by the word of the server.
-func may(s api.Status, verb string) bool { return slices.Contains(s.Actions, verb) }
+// may reports whether a verb makes sense now, by the word of the server. A rollback that leads forward does not.
+func may(s api.Status, verb string) bool {
+	return slices.Contains(s.Actions, verb) && (verb != "rollback" || !leadsForward(s))
+}
 
 // settleLines are the commands by which an upgrade is settled: it stays, or it is
 // taken back.
