@@ -26,7 +26,7 @@ func driftText(s api.Status) []string {
 	var all []string
 	for _, m := range s.Members {
 		who := term.Clean(m.ID)
-		if alone(s) {
+		if alone(s) && !oneOfMany(s) {
 			who = "the server"
 		}
 		if version := expected(s, m); version != "" {

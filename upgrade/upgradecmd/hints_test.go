@@ -40,9 +40,10 @@ func goldens(t *testing.T) map[string]string {
 // Every command that is printed can be typed: it is found, and takes its flags.
 func TestPrintedCommands(t *testing.T) {
 	printed := regexp.MustCompile(`provd upgrade [^"\n]*`)
+	continued := regexp.MustCompile(`\\\n *`)
 	seen := map[string]bool{}
 	for name, text := range goldens(t) {
-		for _, line := range strings.Split(text, "\n") {
+		for _, line := range strings.Split(continued.ReplaceAllString(text, ""), "\n") {
 			if strings.HasPrefix(line, "$ ") || strings.Contains(line, "provd upgrade [") || strings.HasPrefix(line, "{") {
 				continue
 			}

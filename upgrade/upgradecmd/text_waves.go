@@ -184,10 +184,37 @@ func toleratedText(v term.View, s api.Status, done string) []string {
 	lines = append(lines, row(v, "failed", failureText(v, s))...)
 	lines = append(lines, row(v, "now", versionCounts(s))...)
 	if !isRollback(s.Run) {
-		lines = append(lines, "  Again:    "+v.Hint(withRollout([]string{"FILE"}, rolloutOf(s))...))
+		lines = append(lines, commandLines(v, "  Again:    ", againWords(s))...)
 	}
 	if may(s, "rollback") {
-		lines = append(lines, "  Go back:  "+v.Hint(rollbackWords(s)...))
+		lines = append(lines, commandLines(v, "  Go back:  ", rollbackWords(s))...)
+	}
+	return lines
+}
+
+// againWords is the upgrade for the members that the run of s has left behind. Those that have failed remember the program.
+func againWords(s api.Status) []string {
+	words := []string{"FILE"}
+	if len(tolerated(s)) > 0 && !isRollback(s.Run) {
+		words = append(words, "--skip-check", "failed-before")
+	}
+	return withRollout(words, rolloutOf(s))
+}
+
+// commandLines writes a command behind a label. One that is too long for the terminal goes on after a backslash, as in a shell.
+func commandLines(v term.View, label string, words []string) []string {
+	command := v.Hint(words...)
+	if v.Plain || v.Width == 0 || term.Width(label+command) <= v.Width || strings.ContainsAny(command, `'\`) {
+		return []string{label + command}
+	}
+	parts := strings.Split(command, " --")
+	lines := []string{label + parts[0]}
+	for _, flag := range parts[1:] {
+		if term.Width(lines[len(lines)-1]+" --"+flag+` \`) > v.Width {
+			lines[len(lines)-1] += ` \`
+			lines = append(lines, strings.Repeat(" ", len(label)+1))
+		}
+		lines[len(lines)-1] += " --" + flag
 	}
 	return lines
 }

@@ -37,7 +37,7 @@ func settles(s api.Status, verb string) string {
 		if !m.Healthy || m.Version == "" {
 			continue
 		}
-		if verb == "commit" && runs != "" && m.Version != runs {
+		if verb == "commit" && (runs != "" && m.Version != runs || oneOfMany(s) && len(s.Versions) > 1) {
 			if takesAlong(s) {
 				return "rollback"
 			}
@@ -50,8 +50,11 @@ func settles(s api.Status, verb string) string {
 
 // settleWords is the whole command for what settles returns.
 func settleWords(s api.Status, verb string) []string {
-	if verb = settles(s, verb); verb == "rollback" {
+	switch verb = settles(s, verb); verb {
+	case "rollback":
 		return rollbackWords(s)
+	case "FILE":
+		return againWords(s)
 	}
 	return []string{verb}
 }
