@@ -72,16 +72,14 @@ func title(s api.Status) string {
 	return text
 }
 
-// progressText counts the members that run the target, skipped ones too. Progress has those among the skipped that have
-// failed without ending the run.
+// progressText counts the members that run the target, skipped ones too.
 func progressText(s api.Status) string {
-	failed := len(tolerated(s))
-	skipped := max(0, s.Progress.Skipped-failed)
+	skipped := skippedCount(s)
 	text := fmt.Sprintf("%d of %d done", s.Progress.Done+skipped, s.Progress.Total)
 	if skipped > 0 {
 		text += fmt.Sprintf(" (%d skipped)", skipped)
 	}
-	if failed > 0 {
+	if failed := len(failedIDs(s)); failed > 0 && s.Waves != nil {
 		text += fmt.Sprintf(", %d failed", failed)
 	}
 	return text

@@ -21,7 +21,7 @@ func statusPlain(v term.View, s api.Status) []string {
 		if result := deref(run.Result); idle(s) && result != "" {
 			head += "  result=" + term.Clean(result)
 		} else if !idle(s) {
-			head += fmt.Sprintf("  done=%d  skipped=%d  total=%d", s.Progress.Done, s.Progress.Skipped, s.Progress.Total)
+			head += fmt.Sprintf("  done=%d  skipped=%d  total=%d", s.Progress.Done, skippedCount(s), s.Progress.Total)
 		}
 		if isRollback(run) {
 			head += "  kind=" + kindRollback
@@ -53,7 +53,7 @@ func statusPlain(v term.View, s api.Status) []string {
 	if s.Stale {
 		head += "  stale=" + term.Stamp(s.ObservedAt)
 	}
-	lines := slices.Concat([]string{head}, wavesPlain(v, s.Waves), countsPlain(v, s))
+	lines := slices.Concat([]string{head}, wavesPlain(v, s), countsPlain(v, s))
 	members, more, log := s.Members, []string(nil), s.Transcript.Lines
 	if v.Brief {
 		members, more = briefPlain(v, s)

@@ -77,8 +77,8 @@ func wavesText(w *api.Waves) string {
 	return text
 }
 
-// limitsText says what a run tolerates; "" if it has no such limits.
-func limitsText(w *api.Waves) string {
+// limitsText says what a run tolerates, of which so many members have failed; "" if it has no such limits.
+func limitsText(w *api.Waves, failed int) string {
 	var parts []string
 	if w.Rollout.ByZone {
 		parts = append(parts, "one zone at a time")
@@ -88,8 +88,8 @@ func limitsText(w *api.Waves) string {
 	}
 	if n := w.Rollout.MaxFailures; n > 0 {
 		text := humanize.Count(n, "failure", "failures") + " allowed"
-		if len(w.Failed) > 0 {
-			text += fmt.Sprintf(", %d so far", len(w.Failed))
+		if failed > 0 {
+			text += fmt.Sprintf(", %d so far", failed)
 		}
 		parts = append(parts, text)
 	}
@@ -106,7 +106,7 @@ func wavesLines(v term.View, s api.Status) []string {
 		return nil
 	}
 	lines := labelled(v, "Waves", wavesText(w))
-	if limits := limitsText(w); limits != "" {
+	if limits := limitsText(w, len(failedIDs(s))); limits != "" {
 		lines = append(lines, labelled(v, "Limits", limits)...)
 	}
 	if len(w.Notes) > 0 && !ended(s) {
@@ -116,12 +116,13 @@ func wavesLines(v term.View, s api.Status) []string {
 }
 
 // wavesPlain is wavesLines for programs.
-func wavesPlain(v term.View, w *api.Waves) []string {
+func wavesPlain(v term.View, s api.Status) []string {
+	w := s.Waves
 	if w == nil {
 		return nil
 	}
 	line := fmt.Sprintf("wave=%d  waves=%d  at_once=%d  left=%s  failed=%d  rollout=%s",
-		w.Current, len(w.Sizes), w.AtOnce, term.PlainSpan(w.Left), len(w.Failed), term.Quote(rollout.Flags(w.Rollout)))
+		w.Current, len(w.Sizes), w.AtOnce, term.PlainSpan(w.Left), len(failedIDs(s)), term.Quote(rollout.Flags(w.Rollout)))
 	if len(w.Notes) > 0 {
 		line += "  note=" + term.Quote(notesText(v, w))
 	}
@@ -144,16 +145,14 @@ func tolerated(s api.Status) []string {
 	return s.Waves.Failed
 }
 
-// failureText names the members whose turns have failed, with the last words of the first; "" if there are none.
-func failureText(v term.View, s api.Status) string {
-	var ids []string
-	var first *api.StatusMember
-	for i, m := range s.Members {
-		if m.State != string(tracking.TurnFailed) {
-			continue
-		}
-		if ids = append(ids, term.Clean(m.ID)); first == nil || deref(first.Message) == "" && deref(m.Message) != "" {
-			first = &s.Members[i]
+// skippedCount is how many members were skipped. Progress has those among them that have failed without ending the run.
+func skippedCount(s api.Status) int { return max(0, s.Progress.Skipped-len(tolerated(s))) }
+
+// failedIDs are all members whose turns have failed, also the one that has ended the run.
+func failedIDs(s api.Status) (ids []string) {
+	for _, m := range s.Members {
+		if m.State == string(tracking.TurnFailed) {
+			ids = append(ids, term.Clean(m.ID))
 		}
 	}
 	for _, id := range cleaned(tolerated(s)) { // it may have left the fleet since
@@ -161,6 +160,18 @@ func failureText(v term.View, s api.Status) string {
 			ids = append(ids, id)
 		}
 	}
+	return ids
+}
+
+// failureText names them, with the last words of the first; "" if there are none.
+func failureText(v term.View, s api.Status) string {
+	var first *api.StatusMember
+	for i, m := range s.Members {
+		if m.State == string(tracking.TurnFailed) && (first == nil || deref(first.Message) == "" && deref(m.Message) != "") {
+			first = &s.Members[i]
+		}
+	}
+	ids := failedIDs(s)
 	text := namesOf(s, ids, " ")
 	if first == nil {
 		return text

@@ -63,7 +63,8 @@ func settleWords(s api.Status, verb string) []string {
 // version.
 func backText(s api.Status) string {
 	var parts []string
-	legs := backOf(s).back
+	way := backOf(s)
+	legs := way.back
 	for large(s) && len(legs) > 1 && legs[0].to == legs[1].to { // where they come from is not said
 		legs[1].members = append(legs[0].members, legs[1].members...)
 		legs = legs[1:]
@@ -75,7 +76,11 @@ func backText(s api.Status) string {
 		}
 		parts = append(parts, who+"back to "+l.to)
 	}
-	return partsOf(s, parts, ", ")
+	text := partsOf(s, parts, ", ")
+	if large(s) && text != "" && len(way.lost) > 0 { // a count does not show who is missing from it
+		text += "; " + countOf(s, way.lost) + " may not keep it"
+	}
+	return text
 }
 
 // stagedWord is what there is to remove: a rollback has no archive.

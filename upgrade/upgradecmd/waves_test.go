@@ -29,6 +29,17 @@ func TestAdviceAfterToleratedFailuresCanBePasted(t *testing.T) {
 	shows(t, s, 0, "status --member m6", "next "+again, "!upgrade commit", "warning m6 runs 4.11.2")
 	shows(t, s, 0, "status --member m2", "!upgrade commit")
 	s.Status, s.Waves = "none", nil
-	shows(t, s, 80, "status --member m6", "!upgrade commit")
+	shows(t, s, 80, "status --member m2", "Not committed", "!upgrade commit")
 	shows(t, thirty.status("finished", 30, 0, false), 0, "status --member m6", "next provd upgrade commit")
+}
+
+func TestCountsAgree(t *testing.T) {
+	s := thirty.status("failed", 10, 0, true)
+	s.Waves.Failed, s.Waves.Rollout.MaxFailures, s.Progress.Skipped = s.Waves.Failed[:1], 1, 1 // the second has ended the run
+	shows(t, s, 0, "status", "done=8 skipped=0 total=30", "failed=2 rollout=", "done=8 failed=2")
+	shows(t, s, 120, "status", "1 failure allowed, 2 so far")
+
+	s = thirty.status("failed", 30, 0, false)
+	s.Rollback.Members, s.Rollback.Cannot = s.Rollback.Members[1:], s.Rollback.Members[:1]
+	shows(t, s, 80, "status", "29 members back to 4.11.2; m1 may not keep it")
 }
