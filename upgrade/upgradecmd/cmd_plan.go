@@ -106,7 +106,11 @@ func planRows(v term.View, word string, texts ...string) (lines []string) {
 func planWaves(v term.View, p api.PlanReport) []string {
 	lines := planRows(v, "Zones", plannedZones(v, p))
 	if w := p.Waves; w != nil {
-		lines = slices.Concat(lines, planRows(v, "Waves", wavesText(w)), planRows(v, "", limitsText(w, 0)), planRows(v, "Note", w.Notes...))
+		text := wavesText(w) + ", " + paceText(w)
+		if w.Left > 0 {
+			text += ", about " + leftSpan(w.Left)
+		}
+		lines = slices.Concat(lines, planRows(v, "Waves", text), planRows(v, "", limitsText(w, 0)), planRows(v, "Note", w.Notes...))
 	}
 	return lines
 }

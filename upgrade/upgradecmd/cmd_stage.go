@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os/user"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -110,7 +111,7 @@ func (s *session) send(ctx context.Context, c client, file *archiveFile, before 
 			term.SizeText(file.size) + " to " + to + " in " + term.TookText(body.took(began)) + ", sha256 " + term.ShortDigest(string(file.digest), 6, 4),
 			map[string]any{"bytes": file.size, "digest": file.digest, "to": before.ObservedBy}})
 	}
-	text := stagedText(before, staged)
+	text := stagedText(before, staged, large(before) || flagRollout(s.cmd) != tracking.Rollout{})
 	s.reporter.done(step{"staged", text, map[string]any{"run": staged.Run, "digest": file.digest, "already": staged.Already, "version": staged.Release.Manifest.Version}})
 	return staged, nil
 }
@@ -155,7 +156,9 @@ func (s *session) leftUpload(ctx context.Context, c client, file *archiveFile) {
 	}
 }
 
-func stagedText(s api.Status, staged api.Staged) string {
+// stagedText says what is staged, and where. Of many members, those that do not answer are left out.
+func stagedText(s api.Status, staged api.Staged, many bool) string {
+	there := slices.DeleteFunc(slices.Clone(s.Members), func(m api.StatusMember) bool { return many && !m.Healthy })
 	what := term.Clean(staged.Release.Manifest.Version)
 	if what == "" {
 		what = term.ShortDigest(string(staged.Release.Archive), 6, 4)
@@ -172,9 +175,9 @@ func stagedText(s api.Status, staged api.Staged) string {
 	case alone(s):
 		return what + "; " + signed
 	case staged.Release.Unsigned:
-		return "on " + memberIDs(s, s.Members) + "; each checked the digest by itself, NOT signed"
+		return "on " + memberIDs(s, there) + "; each checked the digest by itself, NOT signed"
 	}
-	return "on " + memberIDs(s, s.Members) + "; each checked signature and digest by itself"
+	return "on " + memberIDs(s, there) + "; each checked signature and digest by itself"
 }
 
 // takePlace has file take the place of another archive that is staged and was not started. If

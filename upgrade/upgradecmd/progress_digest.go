@@ -59,7 +59,7 @@ func (d *digest) status(s api.Status) (tracking.Line, bool) {
 	if byWave && w.Current > d.wave && w.Current <= len(w.Sizes) {
 		d.wave, l.Type = w.Current, "wave"
 		l.Text = fmt.Sprintf("%s: %s; %d done%s", waveText(w), humanize.Count(w.Sizes[w.Current-1], "member", "members"), s.Progress.Done,
-			leftSuffix(w))
+			leftSuffix(s))
 		return l, true
 	}
 	return l, d.part > before && d.part < parts
@@ -71,12 +71,5 @@ func standing(s api.Status) string {
 	if w := s.Waves; w != nil && w.Current > 0 {
 		text += ", wave " + waveText(w)
 	}
-	return text + leftSuffix(s.Waves)
-}
-
-func leftSuffix(w *api.Waves) string {
-	if w == nil || w.Left <= 0 {
-		return ""
-	}
-	return ", about " + leftSpan(w.Left) + " left"
+	return text + leftSuffix(s)
 }

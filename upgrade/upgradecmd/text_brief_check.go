@@ -127,7 +127,7 @@ func briefSteps(v term.View, p api.PlanReport) []string {
 	hidden, t := 0, term.Table{}
 	t.Add("MEMBERS", "NOW", "THEN", "BECAUSE")
 	for i, way := range ways {
-		name := fmt.Sprint(len(who[way]))
+		name := fmt.Sprintf("%d x", len(who[way]))
 		if len(who[way]) == 1 {
 			name = shortID(who[way][0])
 		}

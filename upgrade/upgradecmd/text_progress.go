@@ -184,7 +184,11 @@ func messages(v term.View, s api.Status, members []api.StatusMember) []string {
 		}
 		failed := m.State == string(tracking.TurnFailed) && s.Waves != nil && !ended(s) // the run goes on, and its end is far
 		if (inFlight(m.State) || failed) && deref(m.Message) != "" {
-			lines = append(lines, term.Wrap(term.Clean(m.ID)+": ", "  ", term.Clean(*m.Message), v.Width)...)
+			words := *m.Message
+			if failed {
+				words = strings.TrimPrefix(words, m.ID+" ")
+			}
+			lines = append(lines, term.Wrap(term.Clean(m.ID)+": ", "  ", term.Clean(words), v.Width)...)
 		}
 	}
 	return lines

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
@@ -19,7 +20,8 @@ type notable struct {
 }
 
 // troubles are the kinds of trouble, the worst first.
-var troubles = []string{"failed", "overdue", "alarmed", "replaced", "refusing", "drifted", "on trial", "not answering", "with a note"}
+var troubles = []string{"failed", "overdue", "alarmed", "replaced", "refusing", "drifted", "on trial", "not serving", "not answering",
+	"with a note"}
 
 // troubleOf says what is wrong with m; "" if nothing is.
 func troubleOf(v term.View, s api.Status, m api.StatusMember) (kind, note string) {
@@ -44,12 +46,20 @@ func troubleOf(v term.View, s api.Status, m api.StatusMember) (kind, note string
 		return "drifted", "should run " + expected(s, m) + "." + catchUpText(s, m)
 	case m.OnTrial:
 		return "on trial", "still on trial"
+	case holdsUp(s, m):
+		return "not serving", "does not serve; the run waits for it"
 	case m.Certificate != nil:
 		return "with a note", "certificate ends " + expiryText(*m.Certificate)
 	case m.Data != nil && m.Data.Outcome != "" && m.Data.Outcome != tracking.DataKept:
 		return "with a note", "data " + m.Data.Outcome + ": " + m.Data.Text
 	}
 	return "", ""
+}
+
+// holdsUp reports whether m is among those out of service that a limit of the run waits for.
+func holdsUp(s api.Status, m api.StatusMember) bool {
+	w := s.Waiting
+	return w != nil && (w.Reason == reasons.TooManyDown || w.Reason == reasons.QuorumAtRisk) && slices.Contains(w.Because, m.ID)
 }
 
 // notables chooses n of the members that are in trouble or in flight, and counts the others by kind. Neither group pushes the

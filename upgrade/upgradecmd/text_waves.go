@@ -59,7 +59,25 @@ func waveText(w *api.Waves) string {
 	return fmt.Sprintf("%d of %d", w.Current, max(w.Current, len(w.Sizes)))
 }
 
-// wavesText says in a line what the waves are, and how far they have come.
+// heldUp reports whether the run of s waits for more than the next of its turns in flight. Nobody knows the time left then.
+func heldUp(s api.Status) bool {
+	return s.Waiting != nil && !soaks(s) && (len(inFlightIDs(s)) == 0 || s.ObservedAt.Sub(s.Waiting.Since) >= longWait)
+}
+
+// leftSuffix ends a line about the run of s with the time left, if that is known.
+func leftSuffix(s api.Status) string {
+	if s.Waves == nil || s.Waves.Left <= 0 || heldUp(s) {
+		return ""
+	}
+	return ", about " + leftSpan(s.Waves.Left) + " left"
+}
+
+// paceUnknown reports whether AtOnce may be about what is left of a run that has ended, and not about its waves.
+func paceUnknown(s api.Status) bool {
+	return ended(s) && s.Waves.AtOnce <= 1 && slices.ContainsFunc(s.Waves.Sizes, func(n int) bool { return n > 1 })
+}
+
+// wavesText says what the waves are, and how far they have come.
 func wavesText(w *api.Waves) string {
 	text := "none"
 	if w.Rollout.Waves != "" && len(w.Sizes) > 0 {
@@ -67,12 +85,6 @@ func wavesText(w *api.Waves) string {
 			text = waveText(w)
 		}
 		text += " (" + sizesText(w.Sizes) + ")"
-	}
-	switch text += ", " + paceText(w); {
-	case w.Left > 0 && w.Current > 0:
-		text += ", about " + leftSpan(w.Left) + " left"
-	case w.Left > 0:
-		text += ", about " + leftSpan(w.Left)
 	}
 	return text
 }
@@ -105,7 +117,11 @@ func wavesLines(v term.View, s api.Status) []string {
 	if w == nil {
 		return nil
 	}
-	lines := labelled(v, "Waves", wavesText(w))
+	text := wavesText(w)
+	if !paceUnknown(s) {
+		text += ", " + paceText(w)
+	}
+	lines := labelled(v, "Waves", text+leftSuffix(s))
 	if limits := limitsText(w, len(failedIDs(s))); limits != "" {
 		lines = append(lines, labelled(v, "Limits", limits)...)
 	}
@@ -121,8 +137,15 @@ func wavesPlain(v term.View, s api.Status) []string {
 	if w == nil {
 		return nil
 	}
-	line := fmt.Sprintf("wave=%d  waves=%d  at_once=%d  left=%s  failed=%d  rollout=%s",
-		w.Current, len(w.Sizes), w.AtOnce, term.PlainSpan(w.Left), len(failedIDs(s)), term.Quote(rollout.Flags(w.Rollout)))
+	atOnce, left := strconv.Itoa(w.AtOnce), term.PlainSpan(w.Left)
+	if paceUnknown(s) {
+		atOnce = "-"
+	}
+	if heldUp(s) {
+		left = "-"
+	}
+	line := fmt.Sprintf("wave=%d  waves=%d  at_once=%s  left=%s  failed=%d  rollout=%s",
+		w.Current, len(w.Sizes), atOnce, left, len(failedIDs(s)), term.Quote(rollout.Flags(w.Rollout)))
 	if len(w.Notes) > 0 {
 		line += "  note=" + term.Quote(notesText(v, w))
 	}
@@ -179,7 +202,7 @@ func failureText(v term.View, s api.Status) string {
 	if len(ids) > 1 {
 		text += "; " + namesOf(s, []string{term.Clean(first.ID)}, "")
 	}
-	if words := deref(first.Message); words != "" {
+	if words := strings.TrimPrefix(deref(first.Message), first.ID+" "); words != "" {
 		text += ": " + serverText(v, words)
 	}
 	return text + " (" + term.Clean(deref(first.Reason)) + ")"

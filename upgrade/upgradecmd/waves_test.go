@@ -3,7 +3,9 @@ package upgradecmd
 import (
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
@@ -42,4 +44,37 @@ func TestCountsAgree(t *testing.T) {
 	s = thirty.status("failed", 30, 0, false)
 	s.Rollback.Members, s.Rollback.Cannot = s.Rollback.Members[1:], s.Rollback.Members[:1]
 	shows(t, s, 80, "status", "29 members back to 4.11.2; m1 may not keep it")
+}
+
+func TestRunThatIsHeldUp(t *testing.T) {
+	waits := func(busy int, since time.Duration) api.Status {
+		s := thirty.status("working", 10, busy, false)
+		s.Waiting = &tracking.Waiting{Reason: "TooManyDown", Message: "too many", Since: begun.Add(-since), Because: []string{"m20", "m21"}}
+		return s
+	}
+	shows(t, waits(0, time.Second), 80, "status", "! left", "m20 eu-2 4.11.2 pending does not serve")
+	shows(t, waits(0, time.Second), 0, "status", "left=- ", "m21 member 4.11.2 pending")
+	shows(t, waits(2, time.Minute), 80, "status", "! left")
+	shows(t, waits(2, time.Second), 80, "status", "s left") // as between any two turns
+}
+
+func TestEndedRunClaimsNoPace(t *testing.T) {
+	s := thirty.status("finished", 30, 0, false)
+	s.Waves.AtOnce = 1 // of what is left to do
+	shows(t, s, 80, "status", "(1, 15, 13, 1) Limits")
+	shows(t, s, 0, "status", "at_once=- ")
+}
+
+func TestFailedMemberIsNamedOnce(t *testing.T) {
+	for _, s := range []api.Status{thirty.status("finished", 30, 0, true), crowd{n: 15, waves: "1,3"}.status("working", 10, 1, true)} {
+		s.Members[5].Message = ptr("m6 put 4.11.2 back")
+		shows(t, s, 80, "status", "m6: put 4.11.2 back")
+	}
+}
+
+func TestSilentMemberIsNotSaidToHaveStaged(t *testing.T) {
+	makeArchive(t)
+	s := thirty.status("none", 0, 0, false)
+	s.Members[5].Healthy = false
+	shows(t, s, 0, "stage ./provd-4.12.0.zip", "staged on 29 members;")
 }
