@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"io"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -19,13 +20,52 @@ import (
 // addRollout adds the flags of a tracking.Rollout.
 func addRollout(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.String("waves", "", "go in waves of these sizes, such as 1,5%,25%; the first is the canary, the last repeats")
+	f.Var(new(wavesFlag), "waves", "go in waves of these sizes, such as 1,5%,25%; the first is the canary, the last repeats")
 	f.Bool("by-zone", false, "finish one zone before the next is touched")
 	f.String("max-down", "", "most members out of service at a time, for whatever reason: N or N%")
-	f.Int("max-failures", 0, "go on until more than so many members have failed; a canary may not")
+	f.Var(new(decimalFlag), "max-failures", "go on until more than so many members have failed; a canary may not")
 	for _, name := range []string{"waves", "max-down", "max-failures"} {
 		_ = cmd.RegisterFlagCompletionFunc(name, cobra.NoFileCompletions)
 	}
+}
+
+// A wavesFlag keeps the different values that it is given, for checkWaves. The same again is fine.
+type wavesFlag []string
+
+func (f *wavesFlag) Type() string   { return "string" }
+func (f *wavesFlag) String() string { return strings.Join(*f, ",") }
+
+func (f *wavesFlag) Set(text string) error {
+	if !slices.Contains(*f, text) {
+		*f = append(*f, text)
+	}
+	return nil
+}
+
+// A decimalFlag is a number in which a leading zero does not mean octal.
+type decimalFlag int
+
+func (f *decimalFlag) Type() string   { return "int" }
+func (f *decimalFlag) String() string { return strconv.Itoa(int(*f)) }
+
+func (f *decimalFlag) Set(text string) error {
+	n, err := strconv.Atoi(text)
+	*f = decimalFlag(n)
+	return err
+}
+
+// checkWaves refuses sizes of waves that are spread over several flags or words.
+func checkWaves(cmd *cobra.Command, args []string) error {
+	if !cmd.Flags().Changed("waves") {
+		return nil
+	}
+	if given, ok := cmd.Flags().Lookup("waves").Value.(*wavesFlag); ok && len(*given) > 1 {
+		return usagef("--waves is given more than once: write the sizes with commas, as in --waves 1,5%%,25%%")
+	}
+	if slices.ContainsFunc(args, func(word string) bool { return word != "" && strings.Trim(word, "0123456789%,") == "" }) {
+		return usagef("--waves takes its sizes with commas and without blanks, as in --waves 1,5%%,25%%")
+	}
+	return nil
 }
 
 // flagRollout reads those flags. It is the zero value for a command without them.

@@ -108,3 +108,24 @@ func TestPolicyIsShownAsItIsTyped(t *testing.T) {
 		t.Errorf("got %q, %v", policyText(p), err)
 	}
 }
+
+func TestSlipsInFlagsOfWaves(t *testing.T) {
+	makeArchive(t)
+	for _, command := range []string{"./provd-4.12.0.zip", "start", "latest", "plan", "rollback", "auto install"} {
+		for flags, want := range map[string]string{
+			"--waves 1 --waves 5": "--waves is given more than once: write the sizes with commas, as in --waves 1,5",
+			"--waves 1 5% 25%":    "--waves takes its sizes with commas and without blanks",
+			"--waves 1, 5%, 25%":  "--waves takes its sizes with commas and without blanks",
+			"--max-failures 0x10": `--max-failures "0x10" is no whole number`,
+		} {
+			r := run(t, setup{script: "cluster", args: upgradeWords(command + " " + flags)})
+			if r.code != CodeUsage || len(r.server.asked) > 0 || !strings.Contains(r.err.String(), want) {
+				t.Errorf("%s %s: asked %q\n%s", command, flags, r.server.asked, r.text())
+			}
+		}
+	}
+	r := run(t, setup{script: "cluster", args: upgradeWords("plan --waves 1 --waves 1 --max-failures 010")})
+	if !slices.Equal(r.server.waves, []string{"plan max-failures=10&probe=1&waves=1"}) {
+		t.Errorf("sent %q\n%s", r.server.waves, r.text())
+	}
+}

@@ -57,7 +57,7 @@ func (t *tree) verb(watches bool, b body) func(*cobra.Command, []string) error {
 		if parent == nil {
 			parent = context.Background()
 		}
-		if err != nil {
+		if err = cmp.Or(err, checkWaves(cmd, args)); err != nil {
 			return s.finish(parent, err)
 		}
 		switch {
