@@ -26,11 +26,11 @@ const (
 )
 
 // line returns what stays of l, if anything.
-func (d *digest) line(l tracking.Line) (tracking.Line, bool) {
+func (d *digest) line(v term.View, l tracking.Line) (tracking.Line, bool) {
 	if _, why, ok := strings.Cut(l.Text, "the run goes on without it: "); ok { // the counts say the rest
 		l.Text = why
 	}
-	l.Text = term.CutMiddle(term.Clean(l.Text), textWidth)
+	l.Text = serverText(v, l.Text)
 	switch {
 	case l.Type == "wave.started", l.Type == "member.done", l.Type == "member.joined", l.Type == "member.left", l.Type == "member.caught-up":
 		return l, false

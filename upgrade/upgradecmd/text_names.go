@@ -13,10 +13,11 @@ import (
 // Lists in sentences. They are complete unless the status is large. What they are given is clean already.
 
 const (
-	idWidth    = 24  // columns of an ID or a zone in a brief screen
-	namesWidth = 36  // of the IDs in a sentence
-	textWidth  = 200 // of a text of the server, which may list all members
-	maxParts   = 3   // of a list that has a part for each version
+	idWidth    = 24   // columns of an ID or a zone in a brief screen
+	namesWidth = 36   // of the IDs in a sentence
+	textWidth  = 200  // of a text of the server, which may list all members
+	pipedWidth = 1000 // up to which such a text stays whole in a pipe
+	maxParts   = 3    // of a list that has a part for each version
 )
 
 // shortID keeps both ends of a long ID: names of machines and pods differ at either.
@@ -24,7 +25,7 @@ func shortID(id string) string { return term.CutMiddle(id, idWidth) }
 
 // serverText is a text of the server for the screen of v.
 func serverText(v term.View, text string) string {
-	if v.Brief {
+	if v.Brief && (!v.Plain || len(text) > pipedWidth) {
 		return term.CutMiddle(term.Clean(text), textWidth)
 	}
 	return term.Clean(text)

@@ -107,7 +107,7 @@ func (w *watch) show(e httpapi.Event, s api.Status, heard time.Time) {
 		}
 		if !brief {
 			r.line(e.Line)
-		} else if l, ok := w.digest.line(e.Line); ok {
+		} else if l, ok := w.digest.line(w.s.outView(0), e.Line); ok {
 			r.line(l)
 		}
 	case httpapi.EventGap:

@@ -78,3 +78,19 @@ func TestSilentMemberIsNotSaidToHaveStaged(t *testing.T) {
 	s.Members[5].Healthy = false
 	shows(t, s, 0, "stage ./provd-4.12.0.zip", "staged on 29 members;")
 }
+
+func TestPipeKeepsTheMiddleOfALine(t *testing.T) {
+	text := strings.Repeat("so it began ", 15) + "and this is the middle " + strings.Repeat("and so it ends ", 15)
+	s := thirty.status("failed", 10, 0, true)
+	for _, line := range []string{"status", "start --watch"} {
+		r := run(t, crowdScreen{line: line, play: func(sc *script) {
+			end := becomes("1s", s, map[string]any{"type": "run.cancelling", "text": text})
+			if sc.Begin = end; line != "status" {
+				sc.Begin, sc.Run = becomes("", thirty.status("staged", 0, 0, false)), []change{end}
+			}
+		}}.at(0))
+		if !strings.Contains(r.out.String(), text) {
+			t.Error(r.text())
+		}
+	}
+}
