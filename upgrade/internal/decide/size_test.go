@@ -1,0 +1,70 @@
+package decide
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+// withMembers is a staged run in a cluster of n healthy members, whose IDs have 64 bytes and whose programs have the features.
+func withMembers(n int, features ...string) View {
+	v := View{Run: tracking.Run{ID: "R0", Status: tracking.Staged}, Reports: map[string]tracking.Report{}}
+	for i := range n {
+		id := fmt.Sprintf("%064d", i)
+		v.Members = append(v.Members, cluster.Member{ID: cluster.MemberID(id), Healthy: true, Voter: i < 3, Leader: i == 0})
+		v.Reports[id] = tracking.Report{Boot: "b", FeaturesOf: "b", Features: features}
+	}
+	v.Self = string(v.Members[0].ID)
+	return v
+}
+
+func isTooMany(err error) bool {
+	no, ok := errors.AsType[*api.Refusal](err)
+	return ok && no.Reason == reasons.TooManyMembers
+}
+
+func TestLimitOnMembers(t *testing.T) {
+	for n, refused := range map[int]bool{MaxMembers: false, MaxMembers + 1: true} {
+		if err := withMembers(n, FeatureWaves).Startable(Launch{}); isTooMany(err) != refused {
+			t.Errorf("%d members: %v", n, err)
+		}
+	}
+}
+
+// A leader from before waves needs all members in the plan. So they are there, or the run is refused.
+func TestPlanListsMembersForEarlierPrograms(t *testing.T) {
+	for name, c := range map[string]struct {
+		members, listed          int
+		running, target, refused bool // whether these programs know waves
+	}{
+		"few":                     {members: 100, listed: 100, running: true, target: true},
+		"many":                    {members: 7000, running: true, target: true},
+		"many that run earlier":   {members: 7000, listed: 7000, target: true},
+		"many that go to earlier": {members: 7000, listed: 7000, running: true},
+		"more than a value holds": {members: 10_000, running: true, target: true},
+		"as many, run earlier":    {members: 10_000, target: true, refused: true},
+		"as many, go to earlier":  {members: 10_000, running: true, refused: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var features []string
+			if c.running {
+				features = Features()
+			}
+			v, own := withMembers(c.members, features...), tracking.Checked{Run: "R0", Waves: c.target}
+			r := v.Reports[v.Self]
+			r.Checked = &own
+			v.Reports[v.Self] = r
+			if err := v.Plannable(own); isTooMany(err) != c.refused {
+				t.Fatalf("refusal: %v", err)
+			}
+			if n := len(v.PlanMembers()); n != c.listed {
+				t.Errorf("the plan lists %d members, want %d", n, c.listed)
+			}
+		})
+	}
+}
