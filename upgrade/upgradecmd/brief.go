@@ -18,11 +18,8 @@ const maxListed = 20
 // large reports whether s has more members than that.
 func large(s api.Status) bool { return len(s.Members) > maxListed }
 
-// oneOfMany reports whether --member has cut a status down that is large or has waves. Its Versions still count everybody.
-func oneOfMany(s api.Status) bool {
-	all := counts(s.Versions).sum()
-	return alone(s) && (all > maxListed || all > 1 && s.Waves != nil)
-}
+// oneOfMany reports whether --member has cut a status down. Its Versions still count everybody.
+func oneOfMany(s api.Status) bool { return alone(s) && counts(s.Versions).sum() > 1 }
 
 func addAll(cmd *cobra.Command) {
 	cmd.Flags().Bool("all", false, "show every member, also of more than 20")

@@ -111,7 +111,7 @@ func (s *session) send(ctx context.Context, c client, file *archiveFile, before 
 			term.SizeText(file.size) + " to " + to + " in " + term.TookText(body.took(began)) + ", sha256 " + term.ShortDigest(string(file.digest), 6, 4),
 			map[string]any{"bytes": file.size, "digest": file.digest, "to": before.ObservedBy}})
 	}
-	text := stagedText(before, staged, large(before) || flagRollout(s.cmd) != tracking.Rollout{})
+	text := stagedText(before, staged)
 	s.reporter.done(step{"staged", text, map[string]any{"run": staged.Run, "digest": file.digest, "already": staged.Already, "version": staged.Release.Manifest.Version}})
 	return staged, nil
 }
@@ -156,9 +156,9 @@ func (s *session) leftUpload(ctx context.Context, c client, file *archiveFile) {
 	}
 }
 
-// stagedText says what is staged, and where. Of many members, those that do not answer are left out.
-func stagedText(s api.Status, staged api.Staged, many bool) string {
-	there := slices.DeleteFunc(slices.Clone(s.Members), func(m api.StatusMember) bool { return many && !m.Healthy })
+// stagedText says what is staged, and where. A fleet stages without those that do not answer.
+func stagedText(s api.Status, staged api.Staged) string {
+	there := slices.DeleteFunc(slices.Clone(s.Members), func(m api.StatusMember) bool { return s.Fleet != nil && !m.Healthy })
 	what := term.Clean(staged.Release.Manifest.Version)
 	if what == "" {
 		what = term.ShortDigest(string(staged.Release.Archive), 6, 4)

@@ -32,6 +32,8 @@ func TestAdviceAfterToleratedFailuresCanBePasted(t *testing.T) {
 	shows(t, s, 0, "status --member m2", "!upgrade commit")
 	s.Status, s.Waves = "none", nil
 	shows(t, s, 80, "status --member m2", "Not committed", "!upgrade commit")
+	s.Members, s.Versions = s.Members[4:6], map[string]int{s.Members[4].Version: 1, s.Members[5].Version: 1}
+	shows(t, s, 80, "status --member m5", "Not committed", "!upgrade commit")
 	shows(t, thirty.status("finished", 30, 0, false), 0, "status --member m6", "next provd upgrade commit")
 }
 
@@ -77,6 +79,8 @@ func TestSilentMemberIsNotSaidToHaveStaged(t *testing.T) {
 	s := thirty.status("none", 0, 0, false)
 	s.Members[5].Healthy = false
 	shows(t, s, 0, "stage ./provd-4.12.0.zip", "staged on 29 members;")
+	s.Members = s.Members[4:7]
+	shows(t, s, 0, "stage ./provd-4.12.0.zip", "staged on m5 m7;")
 }
 
 func TestPipeKeepsTheMiddleOfALine(t *testing.T) {
