@@ -49,7 +49,9 @@ func main() {
 	config.LocalID, config.LogLevel = raft.ServerID(*id), "warn"
 	config.HeartbeatTimeout, config.ElectionTimeout, config.LeaderLeaseTimeout = 3*time.Second, 3*time.Second, 3*time.Second
 	r, err := raft.NewRaft(config, fsm, logs, logs, raft.NewDiscardSnapshotStore(),
-		raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: toRaft, MaxPool: 3, Timeout: 2 * time.Second, MaxRPCsInFlight: 1}))
+		raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+			Stream: toRaft, MaxPool: 3, Timeout: 2 * time.Second, MaxRPCsInFlight: 1,
+		}))
 	must(err)
 	if *first {
 		r.BootstrapCluster(raft.Configuration{Servers: []raft.Server{{ID: config.LocalID, Address: raft.ServerAddress(*bind)}}})

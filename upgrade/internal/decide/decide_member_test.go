@@ -15,7 +15,8 @@ func TestDecideMember(t *testing.T) {
 		edit func(*View)
 		want outcome
 	}{
-		"granted: claims":              {func(v *View) { v.turnOf2(tracking.Granted, nil) }, outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:claimed"}},
+		"granted: claims": {func(v *View) { v.turnOf2(tracking.Granted, nil) },
+			outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:claimed"}},
 		"granted and cancelled: waits": {func(v *View) { v.turnOf2(tracking.Granted, nil); v.Run.Wish = tracking.Cancel }, outcome{}},
 		"granted again after its failure, by a leader from before waves": {func(v *View) {
 			v.turnOf2(tracking.Granted, nil)

@@ -42,7 +42,8 @@ func (v View) PlanWaves(rules tracking.Rules, due []string, serial string) *api.
 	if rules.Rollout == (tracking.Rollout{}) {
 		return nil
 	}
-	return v.forecast(rules, tracking.Wave{}, slices.DeleteFunc(slices.Clone(due), func(id string) bool { return v.Fleet && !v.Healthy(id) }), serial)
+	due = slices.DeleteFunc(slices.Clone(due), func(id string) bool { return v.Fleet && !v.Healthy(id) })
+	return v.forecast(rules, tracking.Wave{}, due, serial)
 }
 
 // forecast says how a run that has come to w goes on with the members due, which include those in flight.
