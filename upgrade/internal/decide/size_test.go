@@ -24,8 +24,8 @@ func withMembers(n int, features ...string) View {
 }
 
 func isTooMany(err error) bool {
-	no, ok := errors.AsType[*api.Refusal](err)
-	return ok && no.Reason == reasons.TooManyMembers
+	var no *api.Refusal
+	return errors.As(err, &no) && no.Reason == reasons.TooManyMembers
 }
 
 func TestLimitOnMembers(t *testing.T) {
