@@ -115,21 +115,30 @@ func TestShellLine(t *testing.T) {
 // What StoreRoom promises to others is what RoomInStore then lets in.
 func TestStoreRoom(t *testing.T) {
 	p := soundPrereqs(t)
-	free, most, err := p.StoreRoom(0)
-	if notHere(err) {
+	const slack = 16 << 20
+	for range 100_000 {
+		free, most, err := p.StoreRoom(0)
+		if notHere(err) {
+			return
+		}
+		if err != nil || most <= 0 || most >= free {
+			t.Fatalf("%d of %d free bytes: %v", most, free, err)
+		}
+		less, more := p.RoomInStore(most-slack, 1), p.RoomInStore(most+slack, 1)
+		after, with, err := p.StoreRoom(1 << 30)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if max(after-free, free-after) > slack/16 { // others use this disk too
+			continue
+		}
+		if less.Result != api.Pass || more.Result != api.Fail {
+			t.Errorf("just below %d bytes: %+v\njust above: %+v", most, less, more)
+		}
+		if with < most+800<<20 {
+			t.Errorf("%d bytes once 1 GiB has made way, %d before", with, most)
+		}
 		return
 	}
-	if err != nil || most <= 0 || most >= free {
-		t.Fatalf("%d of %d free bytes: %v", most, free, err)
-	}
-	const drift = 16 << 20 // others use this disk too
-	if f := p.RoomInStore(most-drift, 1); f.Result != api.Pass {
-		t.Errorf("%d bytes: %+v", most-drift, f)
-	}
-	if f := p.RoomInStore(most+drift, 1); f.Result != api.Fail {
-		t.Errorf("%d bytes: %+v", most+drift, f)
-	}
-	if _, with, err := p.StoreRoom(1 << 30); err != nil || with < most+800<<20 {
-		t.Errorf("%d bytes once 1 GiB has made way, %d before: %v", with, most, err)
-	}
+	t.Fatal("the free space of the disk never stands still")
 }
