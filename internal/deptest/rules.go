@@ -129,7 +129,7 @@ var table = []row{
 	{Package: "upgrade/restart", Ours: []string{"internal/..."}, Others: []string{hclog, shellquote, xsys}},
 	{Package: "upgrade/metrics", Ours: []string{"tracking", "upgrade"}, Others: []string{prometheus}},
 	{Package: "upgrade/notify", Ours: []string{"upgrade"}},
-	{Package: "upgrade/httpapi", Ours: []string{"upgrade/api", "archive", "cluster", "tracking",
+	{Package: "upgrade/httpapi", Ours: []string{"upgrade/api", "upgrade/internal/rollout", "archive", "cluster", "tracking",
 		"internal/wait", "internal/certfile", "internal/lameduck", "internal/lazy", "internal/sched"}, Others: []string{hclog}},
 	{Package: "upgrade/datacopy", Ours: []string{"upgrade", "upgrade/internal/datafiles"}, Others: []string{hclog}},
 	{Package: "upgrade/internal/service", Ours: []string{"archive", "cluster", "tracking", "internal/startup", "internal/wait",

@@ -14,6 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
 )
 
 // A BlobInfo is the answer to an upload. drpcli prints Path and Size.
@@ -147,7 +148,7 @@ func (h *Handler) start(c *call, o api.StartOptions) (reply, error) {
 		return reply{}, err
 	}
 	h.log.Info("upgrade API: started", "by", c.by, "remote", c.r.RemoteAddr, "run", run, "plan", o.Plan, "skip", o.Skip, "allow_outage", o.AllowOutage,
-		"forget", o.Forget, "pause_after", o.PauseAfter, "rollout", o.Rollout)
+		"forget", o.Forget, "pause_after", o.PauseAfter, "rollout", rollout.Flags(o.Rollout))
 	return runReply(run), nil
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
 )
 
 // A successor is the JSON body that may come with a run which follows another one.
@@ -62,7 +63,7 @@ func (h *Handler) rollback(c *call) (reply, error) {
 		return reply{}, err
 	}
 	h.log.Info("upgrade API: rolled back", "by", c.by, "remote", c.r.RemoteAddr, "run", run, "skip", o.Skip, "forget", o.Forget,
-		"allow_outage", o.AllowOutage, "now", o.Now, "restore_data", o.RestoreData, "rollout", o.Rollout)
+		"allow_outage", o.AllowOutage, "now", o.Now, "restore_data", o.RestoreData, "rollout", rollout.Flags(o.Rollout))
 	return runReply(run), nil
 }
 
