@@ -44,7 +44,13 @@ func (v View) neededForQuorum(m cluster.Member) bool {
 }
 
 // goesAlone reports whether a member has its turn with no other in flight.
-func (v View) goesAlone(id string) bool { return v.holdsQuorum(id) || v.isLeader(id) }
+func (v View) goesAlone(id string) bool {
+	m, _ := v.MemberOf(id)
+	return v.needsOwnTurn(m)
+}
+
+// needsOwnTurn is goesAlone without the search, for loops over all members.
+func (v View) needsOwnTurn(m cluster.Member) bool { return m.Leader || v.neededForQuorum(m) }
 
 // room is how many turns the present wave can still take now. A turn that ends without a result, as that of
 // a member that leaves, frees its place for another member.
@@ -193,7 +199,7 @@ func (v View) byZone(due []string) []string {
 	}
 	goesAlone := map[string]bool{}
 	for _, m := range v.Members {
-		if m.Leader || v.neededForQuorum(m) {
+		if v.needsOwnTurn(m) {
 			goesAlone[string(m.ID)] = true
 		}
 	}
