@@ -34,8 +34,8 @@ func undoes(s api.Status) bool {
 // further reports whether a rollback has finished, and another version can still be reached.
 func further(s api.Status) bool { return s.Rollback != nil && s.Rollback.Further }
 
-// leadsForward reports whether a rollback may bring back a release that was rolled back: to a server that is the version
-// which ran on all members before. Of versions that have no order, only a rollback on record shows it.
+// leadsForward reports whether a rollback may bring back a release that was rolled back. The server offers the version that
+// last ran on all members, even if that is newer. If versions have no order, this is noticed only while a rollback is on record.
 func leadsForward(s api.Status) bool {
 	to, back := target(s), isRollback(s.Run)
 	if to == "" || back && to == s.Run.To || !back && undoes(s) && to == s.Run.From {

@@ -49,7 +49,8 @@ func (v View) tolerates(t tracking.Turn, reason string) bool {
 
 func (v View) withinBudget() bool { return len(v.wave().Failed) < v.rollout().MaxFailures }
 
-// pastBudget is the end of a sentence that says why a failure ends a run that allows some; "" if it is none of their kind.
+// pastBudget ends the text of a failure with why max-failures does not cover it. It is "" if the run allows no
+// failure, or if the budget is not the reason.
 func (v View) pastBudget() string {
 	switch most := v.rollout().MaxFailures; {
 	case most == 0:
