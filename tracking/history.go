@@ -41,6 +41,8 @@ type Ending struct {
 
 	Data DataOutcome `json:"data,omitzero"` // as in the Run; zero unless the library keeps copies of the data
 
+	Note Note `json:"note,omitzero"` // of By
+
 	Extra Extra `json:"-"`
 }
 

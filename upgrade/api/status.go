@@ -100,6 +100,8 @@ type StatusRun struct {
 	CommittedAt  *time.Time `json:"committed_at"`           // when the way back was given up
 	CommittedBy  string     `json:"committed_by"`
 
+	Note tracking.Note `json:"note,omitzero"` // of StartedBy
+
 	// GoesBack is the rollback that begins by itself once this run is cancelled.
 	GoesBack *StatusBack `json:"goes_back,omitempty"`
 }
@@ -154,6 +156,13 @@ type StatusMember struct {
 	Previous *string    `json:"previous"` // version of the program that is kept
 
 	Zone string `json:"zone,omitempty"` // as the member says
+
+	// ProgramPath is where its program lies; "" if it has not said. Only who may run upgrades is told.
+	ProgramPath string `json:"program_path,omitempty"`
+
+	// Output has the last lines that the program wrote which failed on this member in this run, or its panic.
+	// They may hold secrets, so only who may run upgrades is told.
+	Output []string `json:"output,omitempty"`
 
 	// Expected is the version that the last run left, if the member runs another one (drift).
 	// It is "" while a run works, and for a member that does not answer.

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/certfile"
+	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
@@ -50,6 +51,9 @@ type ClientConfig struct {
 
 	// Auth adds credentials to a request, each time it is sent; nil adds none.
 	Auth func(r *http.Request) error
+
+	// Note is sent in headers with each request that changes something. A server with an earlier version ignores it.
+	Note tracking.Note
 
 	// Silent, if not nil, is called when a server has not answered a question for some
 	// seconds. next is the server that is then asked as well, or "" if there is none. A
