@@ -334,6 +334,9 @@ type Report struct {
 	Features   []string `json:"features,omitempty"`
 	FeaturesOf string   `json:"features_of,omitempty"`
 
+	// ProgramPath is where its program lies. It is on record for the time when the member hangs, and cannot be asked.
+	ProgramPath string `json:"program_path,omitempty"`
+
 	Presence Presence `json:"presence,omitzero"` // in a fleet
 
 	Extra Extra `json:"-"` // fields of newer releases, kept

@@ -29,6 +29,9 @@ func same(f *Cluster) Status {
 		if s.ObservedBy != id {
 			f.T.Errorf("%s says that it is %s", id, s.ObservedBy)
 		}
+		if path := s.Members[i].ProgramPath; path == "" || path != s.ProgramPath {
+			f.T.Errorf("the program of %s lies at %q, and not at %q", id, s.ProgramPath, path)
+		}
 		s.ObservedAt, s.ObservedBy, s.Restart, s.ProgramPath = time.Time{}, "", nil, ""
 		if i == 0 {
 			first = s

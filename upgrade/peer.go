@@ -62,7 +62,7 @@ func (o *Orchestrator) localReport() PeerReport {
 		Member: o.self, Zone: o.c.Zone, Boot: s.BootID, Version: s.Identity.Version, Platform: s.Platform().String(),
 		Previous: o.binaries.PreviousVersion(), Revoked: o.trust.Revoked(),
 		Reads: []int{tracking.Format}, Writes: tracking.Format, Features: decide.Features(),
-		Floor: j.Floor, Bake: o.bake.Status(), Feed: o.feed.Report(),
+		Floor: j.Floor, Bake: o.bake.Status(), Feed: o.feed.Report(), ProgramPath: s.Program.Path,
 	}
 	for _, failed := range j.Failed {
 		r.Failed = append(r.Failed, failed.Version)

@@ -60,6 +60,7 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 		sm := v.StatusMember(m)
 		if string(m.ID) == o.self {
 			sm.Previous, sm.Revoked = decide.Some(o.binaries.PreviousVersion()), o.trust.Revoked()
+			sm.ProgramPath = s.ProgramPath
 		}
 		sm.Certificate, sm.Silent = due()[sm.ID], o.peers.WhySilent(m)
 		if !decide.UnderWay(r) {

@@ -85,7 +85,9 @@ func (c putBackCase) run(t *testing.T) {
 		by, words = filepath.Join(t.TempDir(), "kvd"), append(words, "--program", h.program)
 		copyFile(t, filepath.Join(built(t, "1.0.0"), "kvd"), by)
 	}
-	out, err := exec.Command(by, words...).CombinedOutput()
+	cmd := exec.Command(by, words...)
+	cmd.Dir, cmd.Env = "/", []string{} // as pasted from a screen
+	out, err := cmd.CombinedOutput()
 	if err != nil || !strings.Contains(string(out), c.starts) {
 		t.Fatalf("%v: %s; want %q", err, out, c.starts)
 	}

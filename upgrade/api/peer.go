@@ -28,7 +28,8 @@ type PeerReport struct {
 
 	Zone string `json:"zone,omitempty"` // as in StatusMember
 
-	AtPath string `json:"at_path,omitempty"` // as in StatusMember
+	AtPath      string `json:"at_path,omitempty"`      // as in StatusMember
+	ProgramPath string `json:"program_path,omitempty"` // as in StatusMember
 
 	// Members are the IDs of the cluster, if this member is Leader. A member that was removed
 	// may have no other way to learn of it.

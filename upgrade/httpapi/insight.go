@@ -147,6 +147,7 @@ func statusFor(s api.Status) api.Status {
 	}
 	s.Members = slices.Clone(s.Members)
 	for i := range s.Members {
+		s.Members[i].ProgramPath, s.Members[i].Output = "", nil
 		s.Members[i].Message = hide(s.Members[i].Message)
 		if b := s.Members[i].Bake; b != nil {
 			s.Members[i].Bake = &api.StatusBake{Version: b.Version, Until: b.Until, Crashes: b.Crashes, Alarm: recorded(b.Alarm)}

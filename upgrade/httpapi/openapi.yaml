@@ -866,6 +866,7 @@ components:
         at: { $ref: "#/components/schemas/Time" }
         features: { $ref: "#/components/schemas/Texts" }
         at_path: { type: string }
+        program_path: { type: string }
         members: { $ref: "#/components/schemas/Texts" }
         data: { $ref: "#/components/schemas/Data" }
         room:
@@ -1150,6 +1151,11 @@ components:
         expected_version: { type: string, description: "What the last run left, if the member runs another version" }
         behind: { type: string, description: Why a member of a fleet has not caught up by itself }
         at_path: { type: string, description: "other or none: what lies in place of the program that runs" }
+        program_path: { type: string, description: "where its program lies; only for who may run upgrades" }
+        output:
+          type: array
+          items: { type: string }
+          description: "the last lines of the program that has failed on it in this run, or its panic; only for who may run upgrades"
         previous_revoked: { $ref: "#/components/schemas/Texts" }
         bake: { $ref: "#/components/schemas/Bake" }
         data: { $ref: "#/components/schemas/Data" }

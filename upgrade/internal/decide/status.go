@@ -68,7 +68,7 @@ func (v View) StatusMember(m cluster.Member) api.StatusMember {
 		ID: id, URL: m.Addr, Role: roleOf(m, len(v.Members)), Healthy: m.Healthy,
 		Version: rep.Version, Program: rep.Program, Boot: rep.Boot, State: string(tracking.Pending),
 		Previous: Some(rep.Previous), Revoked: rep.Revoked, Holds: v.Holds(rep), Expected: v.Drift(id),
-		OnTrial: v.onTrial(id) && r.Turn(id) == nil, Behind: rep.Presence.Behind, Zone: rep.Zone,
+		OnTrial: v.onTrial(id) && r.Turn(id) == nil, Behind: rep.Presence.Behind, Zone: rep.Zone, ProgramPath: rep.ProgramPath,
 	}
 	if v.Fleet && s.Role == "voter" {
 		s.Role = "member"
