@@ -43,6 +43,9 @@ type Ending struct {
 
 	Note Note `json:"note,omitzero"` // of By
 
+	CancelledBy string `json:"cancelled_by,omitempty"`
+	CancelNote  Note   `json:"cancel_note,omitzero"` // of CancelledBy
+
 	Extra Extra `json:"-"`
 }
 
@@ -70,11 +73,11 @@ func (r Run) Ending() (Ending, bool) {
 	e := Ending{
 		ID: r.ID, Product: r.Archive.Product, Kind: cmp.Or(r.Kind, KindUpgrade), By: shorten(oneLine(r.By)), From: r.From, To: r.Archive.Version,
 		Started: r.Started, Ended: r.Ended, Result: EndFailed, Reason: r.Reason, FailedMember: r.FailedMember,
-		Text: shorten(oneLine(r.FinalState)), Data: r.ownData(),
+		Text: shorten(oneLine(r.FinalState)), Data: r.ownData(), Note: r.Note(),
 	}
 	switch {
 	case r.Reason == reasons.Cancelled, r.wasCancelled():
-		e.Result = EndCancelled
+		e.Result, e.CancelledBy, e.CancelNote = EndCancelled, shorten(oneLine(r.CancelledBy)), r.noteOf(r.CancelledBy, true)
 	case r.Reason == "":
 		e.Result = EndFinished
 	}

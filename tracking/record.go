@@ -139,6 +139,9 @@ type Run struct {
 	// know this field keeps it, perhaps in another run.
 	Told string `json:"told,omitempty"`
 
+	// Notes are what By and CancelledBy have said: see SetNote.
+	Notes []RunNote `json:"notes,omitempty"`
+
 	// Data says what became of the data of a member that went back: see NoteData. The transcript
 	// says so of each.
 	Data DataOutcome `json:"data,omitzero"`

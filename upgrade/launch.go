@@ -144,6 +144,11 @@ func (o *Orchestrator) begin(ctx context.Context, v decide.View, l *decide.Launc
 		return r, err
 	}
 	o.checker.SetResult(checked)
+	note := l.Note
+	if staged := r.Note(); r.By == l.By && staged.LocalUser == note.LocalUser {
+		note.Reason = cmp.Or(note.Reason, staged.Reason)
+	}
+	r.SetNote(tracking.RunNote{Of: r.ID, By: l.By, Note: note})
 	r.Status, r.Started, r.By, r.Overrides = tracking.Working, v.Now, l.By, l.Skip
 	r.Plan, r.Forgotten = plan.ID, plan.Forgotten
 	r.Archive.Version = cmp.Or(r.Archive.Version, checked.Version)

@@ -23,7 +23,7 @@ func (o *Orchestrator) Legacy(ctx context.Context, body io.Reader, opt StageOpti
 	if err != nil {
 		return st, err
 	}
-	if _, err := o.Start(ctx, StartOptions{By: opt.By, Skip: opt.Skip}); err != nil {
+	if _, err := o.Start(ctx, StartOptions{By: opt.By, Note: opt.Note, Skip: opt.Skip}); err != nil {
 		// One request, one outcome: what it staged goes with it.
 		if !st.Already {
 			if e := o.Unstage(context.WithoutCancel(ctx), UnstageOptions{By: opt.By}); e != nil {

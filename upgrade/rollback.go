@@ -47,7 +47,7 @@ import (
 // so neither the caller nor this process has to stay. Asking again changes nothing.
 func (o *Orchestrator) Rollback(ctx context.Context, opt RollbackOptions) (string, error) {
 	l := decide.Launch{Forget: opt.Forget, Back: true}
-	l.StartOptions = StartOptions{By: opt.By, Skip: opt.Skip, AllowOutage: opt.AllowOutage, Rollout: opt.Rollout}
+	l.StartOptions = StartOptions{By: opt.By, Note: opt.Note, Skip: opt.Skip, AllowOutage: opt.AllowOutage, Rollout: opt.Rollout}
 	if l.RestoreData = opt.RestoreData; opt.Now && opt.RestoreData {
 		return "", &Refusal{Kind: Invalid, Reason: reasons.BadRequest,
 			Message: "data are not restored while an upgrade works: which copy that would be is not known yet",

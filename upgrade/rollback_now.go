@@ -62,6 +62,10 @@ func (o *Orchestrator) rollbackNow(ctx context.Context, opt RollbackOptions) (ru
 		if err := o.peers.CheckRollbackNow(ctx, v, next.Back, opt.Forget); err != nil {
 			return nil, err
 		}
+		if r.Wish != tracking.Cancel {
+			next.SetNote(tracking.RunNote{Of: r.ID, By: opt.By, Cancel: true, Note: opt.Note})
+		}
+		next.SetNote(tracking.RunNote{Of: id, By: opt.By, Note: opt.Note})
 		run = id
 		return &next, nil
 	})

@@ -171,6 +171,7 @@ func (o *Orchestrator) publish(ctx context.Context, v decide.View, upload *stagi
 				Expires: rel.Manifest.Expires,
 			},
 		}
+		r.SetNote(tracking.RunNote{Of: run, By: opt.By, Note: opt.Note})
 		r.Add(v.Now, o.self, "archive.verified",
 			fmt.Sprintf("%s, %d bytes, received%s", decide.Title(r.Archive), rel.Size, decide.By(opt.By)))
 		upload.Keep(got)

@@ -65,7 +65,8 @@ func (o *Orchestrator) Start(ctx context.Context, opt StartOptions) (string, err
 // these members any more. If one of them has died in its turn, the run ends. Call Retry
 // again then, without that member.
 func (o *Orchestrator) Retry(ctx context.Context, opt RetryOptions) (string, error) {
-	l := decide.Launch{StartOptions: StartOptions{By: opt.By, Skip: opt.Skip, AllowOutage: opt.AllowOutage}, Forget: opt.Forget, Again: true}
+	l := decide.Launch{Forget: opt.Forget, Again: true}
+	l.StartOptions = StartOptions{By: opt.By, Note: opt.Note, Skip: opt.Skip, AllowOutage: opt.AllowOutage}
 	return o.launch(ctx, l, func(v decide.View) (done bool, err error) {
 		switch {
 		case v.Run.Status == tracking.Working && len(opt.Forget) > 0:

@@ -20,6 +20,8 @@ const (
 	MediaType = "MediaType"
 	// The request is malformed, or its options do not go together.
 	BadRequest = "BadRequest"
+	// The caller's reason or local user name is too long, or not one line of percent-encoded UTF-8.
+	BadNote = "BadNote"
 	// The body is larger than the route allows.
 	BodyTooLarge = "BodyTooLarge"
 	// The requested range of bytes cannot be served.

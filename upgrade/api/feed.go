@@ -36,6 +36,8 @@ type FetchOptions struct {
 
 	// Wait returns only when the release is staged. Otherwise StatusFeed.Download shows how it goes on.
 	Wait bool
+
+	Note tracking.Note // of By
 }
 
 // The modes of a FeedPolicy. Each does what the one before does.

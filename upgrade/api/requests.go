@@ -18,6 +18,8 @@ type StageOptions struct {
 	// Replace is the run of an archive that is staged, and whose place this one takes. If that
 	// run has begun meanwhile, or is another one, nothing is replaced. Digest is required then.
 	Replace string
+
+	Note tracking.Note // of By
 }
 
 // Staged describes what lies staged now.
@@ -45,6 +47,9 @@ type StartOptions struct {
 
 	// Rollout has the waves and their limits. What it leaves out is taken from the server's Config.Rollout.
 	Rollout tracking.Rollout
+
+	// Note is that of By. If it has no Reason, the run keeps the one that the same caller gave with the upload.
+	Note tracking.Note
 }
 
 // RetryOptions go with a retry. It keeps the waves and limits of the run that has failed.
@@ -55,6 +60,8 @@ type RetryOptions struct {
 	// Forget names members that are gone for good: nobody waits for them.
 	Forget      []string
 	AllowOutage bool
+
+	Note tracking.Note // of By
 }
 
 // PauseOptions go with a pause and with a resume.
@@ -65,6 +72,8 @@ type PauseOptions struct {
 // UnstageOptions go with an unstage.
 type UnstageOptions struct {
 	By string
+
+	Note tracking.Note // of By
 }
 
 // RollbackOptions go with a rollback.
@@ -91,6 +100,8 @@ type RollbackOptions struct {
 
 	// Rollout is as in StartOptions. With Now, what it leaves out is taken from the upgrade that is cancelled.
 	Rollout tracking.Rollout
+
+	Note tracking.Note // of By
 }
 
 // CommitOptions go with a commit.

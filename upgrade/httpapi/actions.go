@@ -71,7 +71,7 @@ func (h *Handler) upload(c *call, done string, receive receive) (reply, error) {
 	}
 	b := h.newBody(c, h.c.MaxUpload, h.c.UploadTotal)
 	defer b.close()
-	staged, err := receive(c.r.Context(), b, api.StageOptions{By: c.by, Size: c.r.ContentLength, Digest: digest,
+	staged, err := receive(c.r.Context(), b, api.StageOptions{By: c.by, Note: c.note, Size: c.r.ContentLength, Digest: digest,
 		Skip: c.r.URL.Query()["skip"], Forget: c.r.URL.Query()["forget"], Replace: replace})
 	if err != nil {
 		if b.err != nil {
@@ -79,7 +79,7 @@ func (h *Handler) upload(c *call, done string, receive receive) (reply, error) {
 		}
 		return reply{}, b.explain(err)
 	}
-	h.log.Info("upgrade API: "+done, "by", c.by, "remote", c.r.RemoteAddr, "archive", staged.Release.Archive,
+	h.logChange(c, done, "archive", staged.Release.Archive,
 		"version", staged.Release.Manifest.Version, "size", staged.Release.Size, "already", staged.Already)
 	rep := jsonReply(http.StatusCreated, BlobInfo{Path: string(staged.Release.Archive), Size: staged.Release.Size, Staged: &staged})
 	rep.flush = true
@@ -88,7 +88,7 @@ func (h *Handler) upload(c *call, done string, receive receive) (reply, error) {
 
 func (h *Handler) run(c *call) (reply, error) {
 	q := c.r.URL.Query()
-	o := api.StartOptions{By: c.by, Plan: q.Get("plan"), Skip: q["skip"], Forget: q["forget"]}
+	o := api.StartOptions{By: c.by, Note: c.note, Plan: q.Get("plan"), Skip: q["skip"], Forget: q["forget"]}
 	var err error
 	if o.AllowOutage, err = asked(q, "allow-outage"); err != nil {
 		return reply{}, err
@@ -147,7 +147,7 @@ func (h *Handler) start(c *call, o api.StartOptions) (reply, error) {
 	if err != nil {
 		return reply{}, err
 	}
-	h.log.Info("upgrade API: started", "by", c.by, "remote", c.r.RemoteAddr, "run", run, "plan", o.Plan, "skip", o.Skip, "allow_outage", o.AllowOutage,
+	h.logChange(c, "started", "run", run, "plan", o.Plan, "skip", o.Skip, "allow_outage", o.AllowOutage,
 		"forget", o.Forget, "pause_after", o.PauseAfter, "rollout", rollout.Flags(o.Rollout))
 	return runReply(run), nil
 }
@@ -162,7 +162,7 @@ func (h *Handler) commit(c *call) (reply, error) {
 	if err := h.c.Upgrader.Commit(c.r.Context(), api.CommitOptions{By: c.by}); err != nil {
 		return reply{}, err
 	}
-	h.log.Info("upgrade API: committed", "by", c.by, "remote", c.r.RemoteAddr)
+	h.logChange(c, "committed")
 	return emptyReply(http.StatusNoContent), nil
 }
 
@@ -170,7 +170,7 @@ func (h *Handler) pause(c *call) (reply, error) {
 	if err := h.c.Upgrader.Pause(c.r.Context(), api.PauseOptions{By: c.by}); err != nil {
 		return reply{}, err
 	}
-	h.log.Info("upgrade API: paused", "by", c.by, "remote", c.r.RemoteAddr)
+	h.logChange(c, "paused")
 	return emptyReply(http.StatusNoContent), nil
 }
 
@@ -178,7 +178,7 @@ func (h *Handler) resume(c *call) (reply, error) {
 	if err := h.c.Upgrader.Resume(c.r.Context(), api.PauseOptions{By: c.by}); err != nil {
 		return reply{}, err
 	}
-	h.log.Info("upgrade API: resumed", "by", c.by, "remote", c.r.RemoteAddr)
+	h.logChange(c, "resumed")
 	return emptyReply(http.StatusNoContent), nil
 }
 
@@ -192,14 +192,14 @@ func (h *Handler) exec(c *call) (reply, error) {
 	if installed {
 		return emptyReply(http.StatusNoContent), nil
 	}
-	return h.start(c, api.StartOptions{By: c.by})
+	return h.start(c, api.StartOptions{By: c.by, Note: c.note})
 }
 
 func (h *Handler) unstage(c *call) (reply, error) {
-	if err := h.c.Upgrader.Unstage(c.r.Context(), api.UnstageOptions{By: c.by}); err != nil {
+	if err := h.c.Upgrader.Unstage(c.r.Context(), api.UnstageOptions{By: c.by, Note: c.note}); err != nil {
 		return reply{}, err
 	}
-	h.log.Info("upgrade API: unstaged", "by", c.by, "remote", c.r.RemoteAddr)
+	h.logChange(c, "unstaged")
 	return emptyReply(http.StatusNoContent), nil
 }
 

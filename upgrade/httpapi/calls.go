@@ -272,6 +272,7 @@ func (c *Client) uploadOnce(ctx context.Context, to string, query url.Values, bo
 	if err != nil {
 		return answer{}, fmt.Errorf("httpapi: %w", err)
 	}
+	addNote(r.Header, c.note)
 	r.ContentLength = size
 	if size == 0 {
 		r.Body = http.NoBody // a length of 0 beside a body means "unknown"

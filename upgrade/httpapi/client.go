@@ -53,6 +53,7 @@ type ClientConfig struct {
 	Auth func(r *http.Request) error
 
 	// Note is sent in headers with each request that changes something. A server with an earlier version ignores it.
+	// Its Reason has at most 200 bytes and its LocalUser 64, each on one line. The Note in the options of a call is not sent.
 	Note tracking.Note
 
 	// Silent, if not nil, is called when a server has not answered a question for some
@@ -83,6 +84,7 @@ type Client struct {
 	prefix  string // between slashes
 	only    bool
 	http    *http.Client
+	note    tracking.Note
 	auth    func(*http.Request) error
 	silent  func(server, next string)
 	refresh func(context.Context) error
@@ -97,8 +99,11 @@ func NewClient(c ClientConfig) (*Client, error) {
 	if len(c.Servers) == 0 {
 		return nil, errors.New("httpapi: new client: no server to ask")
 	}
+	if err := checkNote(c.Note); err != nil {
+		return nil, fmt.Errorf("httpapi: new client: %w", err)
+	}
 	prefix := strings.TrimRight(cmp.Or(c.Prefix, DefaultPrefix), "/") + "/"
-	client := &Client{prefix: prefix, only: c.OnlyServers, auth: c.Auth, refresh: c.Refresh, silent: c.Silent,
+	client := &Client{prefix: prefix, only: c.OnlyServers, auth: c.Auth, refresh: c.Refresh, silent: c.Silent, note: c.Note,
 		timeout: cmp.Or(c.Timeout, time.Minute), retries: max(cmp.Or(c.Retries, 6), 0)}
 	for _, s := range c.Servers {
 		if err := checkServer(s); err != nil {
@@ -201,6 +206,9 @@ func (c *Client) once(ctx context.Context, server string, q question) (answer, e
 	}
 	if q.body != nil || q.method == http.MethodPost {
 		r.Header.Set("Content-Type", "application/json")
+	}
+	if q.changes {
+		addNote(r.Header, c.note)
 	}
 	return c.send(r, q.query, q.header)
 }

@@ -44,6 +44,9 @@
 // body POSTed to check or plan is the archive.Head of an archive that is not here yet, at most
 // 2 MiB.
 //
+// A request that changes something takes the caller's note in the headers Upgrade-Reason and Upgrade-Local-User: one line
+// each, of at most 200 and 64 bytes, as percent-encoded UTF-8. The reply confirms it with Upgrade-Note: 1.
+//
 // # Uploads
 //
 // The body is the archive itself, sent as application/octet-stream, as zip, as gzip, or without
@@ -74,7 +77,7 @@
 //	Forbidden    403    NoSpace      507
 //	NotFound     404
 //
-// A few Reasons have a status of their own: Unauthenticated 401, MethodNotAllowed 405,
+// A few Reasons have a status of their own: BadNote 400, Unauthenticated 401, MethodNotAllowed 405,
 // UploadStalled and UploadTooSlow 408, MediaType 415, RangeNotSatisfiable 416,
 // ReplicationIncomplete 504. If the server failed, and did not refuse, the Type is Internal and
 // the status 500. If there is no such profile, the Type is "GET", as in the reference product.

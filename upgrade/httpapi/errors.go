@@ -77,6 +77,8 @@ func statusOf(r *api.Refusal) int {
 		return http.StatusMethodNotAllowed
 	case ReasonUploadStalled, ReasonUploadTooSlow:
 		return http.StatusRequestTimeout
+	case reasons.BadNote:
+		return http.StatusBadRequest
 	case ReasonMediaType:
 		return http.StatusUnsupportedMediaType
 	case ReasonRange:

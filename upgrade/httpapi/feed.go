@@ -65,11 +65,12 @@ func (h *Handler) latest(c *call, s Subscriber) (reply, error) {
 	if err := h.options(c, &sent); err != nil {
 		return reply{}, err
 	}
-	d, err := s.Feed().Fetch(c.r.Context(), api.FetchOptions{By: c.by, Version: sent.Version, Skip: sent.Skip, Forget: sent.Forget})
+	o := api.FetchOptions{By: c.by, Note: c.note, Version: sent.Version, Skip: sent.Skip, Forget: sent.Forget}
+	d, err := s.Feed().Fetch(c.r.Context(), o)
 	if err != nil {
 		return reply{}, err
 	}
-	h.log.Info("upgrade API: download asked for", "by", c.by, "remote", c.r.RemoteAddr, "version", d.Version)
+	h.logChange(c, "download asked for", "version", d.Version)
 	return jsonReply(http.StatusAccepted, d), nil
 }
 
@@ -83,6 +84,7 @@ func (h *Handler) auto(c *call, s Subscriber) (reply, error) {
 	if err != nil {
 		return reply{}, err
 	}
+	h.logChange(c, "policy set", "mode", p.Mode)
 	return jsonReply(http.StatusOK, p), nil
 }
 
@@ -142,7 +144,7 @@ func (c *Client) Available(ctx context.Context) (f api.StatusFeed, err error) {
 }
 
 // Fetch has the cluster download and stage a release of the feed. It returns once that is on record: the status shows
-// how it goes on. The server ignores By and Wait.
+// how it goes on. The server ignores By, Note and Wait.
 func (c *Client) Fetch(ctx context.Context, o api.FetchOptions) (d api.FeedDownload, err error) {
 	q := question{method: http.MethodPost, path: "system/upgrade/latest", changes: true}
 	err = c.askFeed(ctx, q, latestBody{o.Version, o.Skip, o.Forget}, &d)

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
@@ -41,6 +42,15 @@ type endpoint struct {
 	rights []Right // all of them are needed
 	serve  func(c *call) (reply, error)
 	or     Right // does as well as rights, if not empty
+
+	changes bool // it changes something, and takes a note
+}
+
+func (e endpoint) answer(c *call) (reply, error) {
+	if e.changes {
+		return noted(c, e.serve)
+	}
+	return e.serve(c)
 }
 
 // A call is one request on its way.
@@ -49,8 +59,9 @@ type call struct {
 	r    *http.Request
 	path string // below the prefix
 	by   string // principal
-	ours bool   // it is for our own Client
-	body *body  // that is being read; nil if none is
+	note tracking.Note
+	ours bool  // it is for our own Client
+	body *body // that is being read; nil if none is
 }
 
 // A reply is what is written in the end.
@@ -107,7 +118,7 @@ func (h *Handler) answer(w http.ResponseWriter, r *http.Request) (rep reply) {
 		return h.refuse(res, err)
 	}
 	c := &call{w: w, r: r, path: path, by: h.principal(r)}
-	rep, err := e.serve(c)
+	rep, err := e.answer(c)
 	if err != nil {
 		rep = h.refuse(res, h.tell(r, err))
 		if rep.status >= http.StatusInternalServerError {

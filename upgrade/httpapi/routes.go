@@ -16,26 +16,28 @@ func (h *Handler) table() map[string]resource {
 	}
 	check := endpoint{rights: read, serve: h.check}
 	plan := endpoint{rights: read, serve: h.plan}
+	latest, auto := h.subscribed(h.latest, RightStage, RightRun), h.subscribed(h.auto, RightStage, RightRun)
+	latest.changes, auto.changes = true, true
 	return map[string]resource{
 		"system/upgrade": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost: {rights: []Right{RightStage, RightRun}, serve: h.legacy}}),
+			http.MethodPost: {rights: []Right{RightStage, RightRun}, serve: h.legacy, changes: true}}),
 		"system/upgrade/stage": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost:   {rights: []Right{RightStage}, serve: h.stage},
-			http.MethodDelete: {rights: []Right{RightAbort}, serve: h.unstage}}),
+			http.MethodPost:   {rights: []Right{RightStage}, serve: h.stage, changes: true},
+			http.MethodDelete: {rights: []Right{RightAbort}, serve: h.unstage, changes: true}}),
 		"system/upgrade/run": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost: {rights: []Right{RightRun}, serve: h.run}}),
+			http.MethodPost: {rights: []Right{RightRun}, serve: h.run, changes: true}}),
 		"system/upgrade/exec": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost: {rights: []Right{RightRun}, serve: h.exec}}),
+			http.MethodPost: {rights: []Right{RightRun}, serve: h.exec, changes: true}}),
 		"system/upgrade/pause": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost: {rights: []Right{RightAbort}, serve: h.pause, or: RightRun}}),
+			http.MethodPost: {rights: []Right{RightAbort}, serve: h.pause, changes: true, or: RightRun}}),
 		"system/upgrade/resume": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost: {rights: []Right{RightRun}, serve: h.resume}}),
+			http.MethodPost: {rights: []Right{RightRun}, serve: h.resume, changes: true}}),
 		"system/upgrade/retry": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost: {rights: []Right{RightRun}, serve: h.retry}}),
+			http.MethodPost: {rights: []Right{RightRun}, serve: h.retry, changes: true}}),
 		"system/upgrade/rollback": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost: {rights: []Right{RightRun}, serve: h.rollback}}),
+			http.MethodPost: {rights: []Right{RightRun}, serve: h.rollback, changes: true}}),
 		"system/upgrade/commit": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost: {rights: []Right{RightRun}, serve: h.commit}}),
+			http.MethodPost: {rights: []Right{RightRun}, serve: h.commit, changes: true}}),
 		"system/upgrade/status": at("profiles", tracking.ProfileName, map[string]endpoint{
 			http.MethodGet: {rights: read, serve: h.status}}),
 		"system/upgrade/history": at("system", "upgrade", map[string]endpoint{
@@ -47,9 +49,9 @@ func (h *Handler) table() map[string]resource {
 		"system/upgrade/available": at("system", "upgrade", map[string]endpoint{
 			http.MethodPost: h.subscribed(h.available, RightStatus)}),
 		"system/upgrade/latest": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost: h.subscribed(h.latest, RightStage, RightRun)}),
+			http.MethodPost: latest}),
 		"system/upgrade/auto": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost: h.subscribed(h.auto, RightStage, RightRun)}),
+			http.MethodPost: auto}),
 		"system/upgrade/openapi.yaml": at("system", "upgrade", map[string]endpoint{
 			http.MethodGet: {rights: read, serve: h.describe}}),
 		"system/upgrade/peer/report": at("system", "upgrade", map[string]endpoint{

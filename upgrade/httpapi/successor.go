@@ -25,7 +25,7 @@ func (h *Handler) retry(c *call) (reply, error) {
 	if err != nil {
 		return reply{}, err
 	}
-	h.log.Info("upgrade API: retried", "by", c.by, "remote", c.r.RemoteAddr, "run", run, "skip", o.Skip, "forget", o.Forget, "allow_outage", o.AllowOutage)
+	h.logChange(c, "retried", "run", run, "skip", o.Skip, "forget", o.Forget, "allow_outage", o.AllowOutage)
 	return runReply(run), nil
 }
 
@@ -50,7 +50,7 @@ func (h *Handler) rollback(c *call) (reply, error) {
 	if err != nil {
 		return reply{}, err
 	}
-	o := api.RollbackOptions{By: q.By, Skip: q.Skip, Forget: q.Forget, AllowOutage: q.AllowOutage, Now: now || sent.Now}
+	o := api.RollbackOptions{By: q.By, Note: q.Note, Skip: q.Skip, Forget: q.Forget, AllowOutage: q.AllowOutage, Now: now || sent.Now}
 	o.To = cmp.Or(c.r.URL.Query().Get("to"), sent.To)
 	o.RestoreData, o.Rollout = restore || sent.RestoreData, sent.Rollout
 	if o.Now { // that cancels
@@ -62,7 +62,7 @@ func (h *Handler) rollback(c *call) (reply, error) {
 	if err != nil {
 		return reply{}, err
 	}
-	h.log.Info("upgrade API: rolled back", "by", c.by, "remote", c.r.RemoteAddr, "run", run, "skip", o.Skip, "forget", o.Forget,
+	h.logChange(c, "rolled back", "run", run, "skip", o.Skip, "forget", o.Forget,
 		"allow_outage", o.AllowOutage, "now", o.Now, "restore_data", o.RestoreData, "rollout", rollout.Flags(o.Rollout))
 	return runReply(run), nil
 }
@@ -71,7 +71,7 @@ func (h *Handler) rollback(c *call) (reply, error) {
 // the body, which is decoded into a struct that has sent in it.
 func (h *Handler) successor(c *call, into any, sent *successor) (api.RetryOptions, error) {
 	q := c.r.URL.Query()
-	o := api.RetryOptions{By: c.by, Skip: q["skip"], Forget: q["forget"]}
+	o := api.RetryOptions{By: c.by, Note: c.note, Skip: q["skip"], Forget: q["forget"]}
 	var err error
 	if o.AllowOutage, err = asked(q, "allow-outage"); err != nil {
 		return o, err

@@ -67,7 +67,7 @@ func (v View) goBack() Step {
 		Takeover: old.Takeover, Leader: old.Leader, Boot: old.Boot, Rev: old.Rev, Extra: old.Extra, Ran: old.Ran, Fleet: old.Fleet,
 		ID: b.Run, Kind: tracking.KindRollback, Status: tracking.Working, RollbackOf: old.Chain(), From: old.Archive.Version,
 		Archive: tracking.Archive{Product: old.Archive.Product, Version: b.To},
-		By:      b.By, Plan: b.Plan, Rules: b.Rules, Forgotten: b.Forgotten, Overrides: b.Overrides, Started: v.Now,
+		By:      b.By, Plan: b.Plan, Rules: b.Rules, Forgotten: b.Forgotten, Overrides: b.Overrides, Started: v.Now, Notes: old.Notes,
 	}
 	if !v.untouched() {
 		r.Add(v.Now, "", "run.started", Begun(r))
@@ -129,6 +129,9 @@ func Begun(r tracking.Run) string {
 	}
 	if n := r.Rules.PauseAfter; n > 0 {
 		text += ", until " + humanize.Count(n, "member is", "members are") + " upgraded"
+	}
+	if why := r.Note().Reason; why != "" { // an earlier version shows the transcript, and no note
+		text += "; reason: " + why
 	}
 	return text
 }

@@ -40,8 +40,8 @@ func (v View) StatusRun() *api.StatusRun {
 		Archive: r.Archive.Digest, ArchiveSize: r.Archive.Size, SignedBy: append([]string{}, r.Archive.SignedBy...),
 		Unsigned: r.Archive.Unsigned, Expires: someTime(r.Archive.Expires), Overrides: append([]string{}, r.Overrides...), StartedBy: r.By,
 		AllowOutage: r.Rules.AllowOutage, Forgotten: append([]string{}, r.Forgotten...), RetryOf: Some(r.RetryOf),
-		RollbackOf: Some(r.RollbackOf),
-		StartedAt:  someTime(r.Started), FinishedAt: someTime(r.Ended),
+		RollbackOf: Some(r.RollbackOf), Note: r.Note(),
+		StartedAt: someTime(r.Started), FinishedAt: someTime(r.Ended),
 		Reason: Some(r.Reason), FailedMember: Some(r.FailedMember), BackTo: Some(v.WayBack().To),
 	}
 	if v.Committed() {

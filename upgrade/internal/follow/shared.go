@@ -38,6 +38,8 @@ type job struct {
 	Tries  int      `json:"tries,omitempty"` // that have failed before
 	Skip   []string `json:"skip,omitempty"`
 	Forget []string `json:"forget,omitempty"`
+
+	Note tracking.Note `json:"note,omitzero"` // of By
 }
 
 func (j *job) running() bool { return j != nil && j.Run == "" && j.Failed == nil }

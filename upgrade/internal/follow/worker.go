@@ -198,7 +198,7 @@ func (f *Follower) stage(ctx context.Context, j job, path string) (run string, e
 	if m := got.Manifest; m.Version != r.Version || m.Counter != r.Counter {
 		return "", mismatch("the feed offers %s with the counter %d, and its archive is %q with %d", r.Version, r.Counter, m.Version, m.Counter)
 	}
-	o := api.StageOptions{By: j.By, Size: a.Size, Digest: a.Digest(), Skip: j.Skip, Forget: j.Forget}
+	o := api.StageOptions{By: j.By, Note: j.Note, Size: a.Size, Digest: a.Digest(), Skip: j.Skip, Forget: j.Forget}
 	if s.staged() && s.run.By == autoBy {
 		o.Replace = s.run.ID
 	}

@@ -1,6 +1,7 @@
 package record
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,8 +21,8 @@ func (r *Record) History(ctx context.Context) ([]tracking.Ending, error) {
 	if err != nil {
 		return nil, Unavailable(err)
 	}
-	if e, ended := run.Ending(); ended && !h.Has(e.ID) {
-		h = h.With(e)
+	if e, ended := run.Ending(); ended {
+		h, _ = merge(h, e)
 	}
 	all := append([]tracking.Ending{}, h.Runs...)
 	slices.Reverse(all)
@@ -53,6 +54,20 @@ func (r *Record) AddToHistory(ctx context.Context, run tracking.Run) {
 	}
 }
 
+// merge returns h with e. If an earlier version has written that entry, it gets the fields which that version does not know.
+func merge(h tracking.History, e tracking.Ending) (_ tracking.History, changed bool) {
+	i := slices.IndexFunc(h.Runs, func(old tracking.Ending) bool { return old.ID == e.ID })
+	if i < 0 {
+		return h.With(e), true
+	}
+	old := h.Runs[i]
+	h.Runs = slices.Clone(h.Runs)
+	now := &h.Runs[i]
+	now.Note, now.CancelNote = cmp.Or(old.Note, e.Note), cmp.Or(old.CancelNote, e.CancelNote)
+	now.CancelledBy = cmp.Or(old.CancelledBy, e.CancelledBy)
+	return h, *now != old
+}
+
 func (r *Record) readHistory(ctx context.Context) (tracking.History, tracking.Revision, error) {
 	data, rev, err := r.c.Store.Load(ctx, tracking.KeyHistory)
 	if err != nil {
@@ -64,10 +79,14 @@ func (r *Record) readHistory(ctx context.Context) (tracking.History, tracking.Re
 
 func (r *Record) writeHistory(ctx context.Context, e tracking.Ending) error {
 	h, rev, err := r.readHistory(ctx)
-	if err != nil || h.Has(e.ID) {
+	if err != nil {
 		return err
 	}
-	data, err := h.With(e).Encode()
+	h, changed := merge(h, e)
+	if !changed {
+		return nil
+	}
+	data, err := h.Encode()
 	if err != nil {
 		return err
 	}

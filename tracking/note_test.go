@@ -1,0 +1,17 @@
+package tracking
+
+import "testing"
+
+// An earlier version keeps the notes when it begins another run, or when somebody else starts what is staged.
+func TestNoteStaysWithItsRunAndPrincipal(t *testing.T) {
+	r, note := Run{ID: "A", By: "jane"}, Note{Reason: "CHG-1"}
+	r.SetNote(RunNote{Of: "A", By: "jane", Note: note})
+	next, other := r, r
+	next.ID, other.By = "B", "joe"
+	if r.Note() != note || next.Note() != (Note{}) || other.Note() != (Note{}) {
+		t.Errorf("own: %v, next run: %v, other principal: %v", r.Note(), next.Note(), other.Note())
+	}
+	if next.SetNote(RunNote{Of: "B", By: "jane"}); len(next.Notes) > 0 || r.Note() != note {
+		t.Errorf("next run: %v, the one before: %v", next.Notes, r.Notes)
+	}
+}

@@ -1,0 +1,101 @@
+package httpapi
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+// A caller's note travels in headers, as percent-encoded UTF-8: an earlier version would refuse it in a body.
+const (
+	headerReason    = "Upgrade-Reason"
+	headerLocalUser = "Upgrade-Local-User"
+	headerNote      = "Upgrade-Note" // in the reply: the note was read
+
+	maxReason    = 200 // bytes, decoded
+	maxLocalUser = 64
+)
+
+// noteIn returns the note in the headers of a request.
+func noteIn(h http.Header) (n tracking.Note, err error) {
+	if n.Reason, err = noteField(h, headerReason, maxReason); err != nil {
+		return n, err
+	}
+	n.LocalUser, err = noteField(h, headerLocalUser, maxLocalUser)
+	return n, err
+}
+
+func noteField(h http.Header, name string, limit int) (string, error) {
+	text, err := url.PathUnescape(h.Get(name))
+	switch {
+	case len(h.Values(name)) > 1:
+		err = fmt.Errorf("the header %s is there more than once", name)
+	case err != nil:
+		err = fmt.Errorf("the header %s is not percent-encoded: %w", name, err)
+	default:
+		err = checkNoteText("the header "+name, text, limit)
+	}
+	if err != nil {
+		return "", &api.Refusal{Kind: api.Invalid, Reason: reasons.BadNote, Message: err.Error(),
+			Remedy: fmt.Sprintf("Send one line of at most %d bytes, as percent-encoded UTF-8.", limit)}
+	}
+	return text, nil
+}
+
+// checkNote returns the error that a server would have for n.
+func checkNote(n tracking.Note) error {
+	return cmp.Or(checkNoteText("the reason", n.Reason, maxReason), checkNoteText("the local user's name", n.LocalUser, maxLocalUser))
+}
+
+func checkNoteText(what, text string, limit int) error {
+	switch {
+	case len(text) > limit:
+		return fmt.Errorf("%s has %d bytes, and may have %d", what, len(text), limit)
+	case !utf8.ValidString(text):
+		return fmt.Errorf("%s is not UTF-8", what)
+	case strings.ContainsFunc(text, func(c rune) bool { return unicode.In(c, unicode.Cc, unicode.Zl, unicode.Zp) }):
+		return fmt.Errorf("%s has a line end or another control character", what)
+	}
+	return nil
+}
+
+// addNote writes what noteIn reads.
+func addNote(h http.Header, n tracking.Note) {
+	if n.Reason != "" {
+		h.Set(headerReason, url.PathEscape(n.Reason))
+	}
+	if n.LocalUser != "" {
+		h.Set(headerLocalUser, url.PathEscape(n.LocalUser))
+	}
+}
+
+// noted serves a request that changes something: it reads the note, and confirms it.
+func noted(c *call, serve func(*call) (reply, error)) (rep reply, err error) {
+	if c.note, err = noteIn(c.r.Header); err != nil {
+		return rep, err
+	}
+	if rep, err = serve(c); err == nil && c.note != (tracking.Note{}) {
+		rep.header[headerNote] = "1"
+	}
+	return rep, err
+}
+
+// logChange logs what was done for c: who has asked, from where, and with which note.
+func (h *Handler) logChange(c *call, done string, args ...any) {
+	who := []any{"by", c.by, "remote", c.r.RemoteAddr}
+	if c.note.LocalUser != "" {
+		who = append(who, "local_user", c.note.LocalUser)
+	}
+	if c.note.Reason != "" {
+		who = append(who, "reason", c.note.Reason)
+	}
+	h.log.Info("upgrade API: "+done, append(who, args...)...)
+}
