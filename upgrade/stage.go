@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -136,6 +137,9 @@ func (o *Orchestrator) stageable(ctx context.Context, v decide.View, upload *sta
 func replaces(run string, r tracking.Run) bool {
 	return run != "" && run == r.ID && r.Status == tracking.Staged && r.Wish != tracking.Cancel
 }
+
+// MaxArchive returns the size of the largest archive that Stage takes, in bytes: see Config.MaxArchive.
+func (o *Orchestrator) MaxArchive() int64 { return cmp.Or(o.c.MaxArchive, archive.DefaultMaxSize) }
 
 // publish verifies the upload, whose digest is d, puts it on record, and waits until every member
 // holds it. Before it is unpacked anywhere, every member of v must have the free space for it.

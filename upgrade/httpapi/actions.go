@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"strings"
 	"time"
 
@@ -56,7 +55,7 @@ func (h *Handler) upload(c *call, done string, receive receive) (reply, error) {
 		}
 	}
 	if c.r.ContentLength > h.c.MaxUpload {
-		return reply{}, tooLarge(h.c.MaxUpload)
+		return reply{}, h.archiveTooLarge()
 	}
 	if c.r.ContentLength == 0 {
 		return reply{}, &api.Refusal{Kind: api.Invalid, Reason: ReasonBadRequest,
@@ -69,7 +68,7 @@ func (h *Handler) upload(c *call, done string, receive receive) (reply, error) {
 		return reply{}, &api.Refusal{Kind: api.Busy, Reason: ReasonUploadInProgress,
 			Message: "another upload is being received", Remedy: "Wait until it has ended, and try again."}
 	}
-	b := h.newBody(c, h.c.MaxUpload, h.c.UploadTotal)
+	b := h.newBody(c, h.c.MaxUpload, h.archiveTooLarge(), h.c.UploadTotal)
 	defer b.close()
 	staged, err := receive(c.r.Context(), b, api.StageOptions{By: c.by, Note: c.note, Size: c.r.ContentLength, Digest: digest,
 		Skip: c.r.URL.Query()["skip"], Forget: c.r.URL.Query()["forget"], Replace: replace})
@@ -109,37 +108,12 @@ func (h *Handler) run(c *call) (reply, error) {
 	if sent.PauseAfter < 0 {
 		return reply{}, badRequest("pause_after is %d; it is a number of members", sent.PauseAfter)
 	}
-	if sent.Plan != "" {
-		if o.Plan != "" && o.Plan != sent.Plan {
-			return reply{}, badRequest("two plans are asked for, %q and %q", o.Plan, sent.Plan)
-		}
-		o.Plan = sent.Plan
+	if o.Plan, err = either("plan", o.Plan, sent.Plan); err != nil {
+		return reply{}, err
 	}
 	o.Skip, o.Forget, o.PauseAfter = append(o.Skip, sent.Skip...), append(o.Forget, sent.Forget...), sent.PauseAfter
 	o.AllowOutage, o.BakeTime, o.Rollout = o.AllowOutage || sent.AllowOutage, sent.BakeTime, sent.Rollout
 	return h.start(c, o)
-}
-
-// options reads the JSON body that may be in place of the query. An option that
-// is not understood must not be passed over: it was meant to hold the run back.
-func (h *Handler) options(c *call, into any) error {
-	if err := noRolloutIn(c.r.URL); err != nil || c.r.ContentLength == 0 {
-		return err
-	}
-	return h.decode(c, maxOptions, into, true)
-}
-
-// asked reports whether the query asks for name, which may have the value 1,
-// true, 0 or false, or none.
-func asked(q url.Values, name string) (bool, error) {
-	switch v := q.Get(name); {
-	case !q.Has(name), v == "0", v == "false":
-		return false, nil
-	case v == "", v == "1", v == "true":
-		return true, nil
-	default:
-		return false, badRequest("%s is %q; it is 1 or 0", name, v)
-	}
 }
 
 func (h *Handler) start(c *call, o api.StartOptions) (reply, error) {
@@ -234,7 +208,7 @@ func (h *Handler) checkOptions(c *call) (api.CheckOptions, error) {
 	if o.BakeTime, err = bakeTime(q); err != nil {
 		return o, err
 	}
-	if o.Rollout, err = rolloutIn(c.r.URL); err != nil {
+	if o.Rollout, err = rolloutIn(q); err != nil {
 		return o, err
 	}
 	// Only who could start the new program anyway has it started for a check.
@@ -243,7 +217,7 @@ func (h *Handler) checkOptions(c *call) (api.CheckOptions, error) {
 		return o, nil
 	}
 	o.Head = new(archive.Head)
-	return o, h.decode(c, maxHead, o.Head, false)
+	return o, h.decode(c, maxHead, o.Head, !strings.HasPrefix(c.path, peerRoutes))
 }
 
 // decode reads a JSON body of at most limit bytes into v.
@@ -253,9 +227,9 @@ func (h *Handler) decode(c *call, limit int64, v any, strict bool) error {
 			Message: fmt.Sprintf("the body is sent with Content-Encoding %q", coding), Remedy: "Send plain JSON."}
 	}
 	if c.r.ContentLength > limit {
-		return tooLarge(limit)
+		return jsonTooLarge(limit)
 	}
-	b := h.newBody(c, limit, smallTotal)
+	b := h.newBody(c, limit, jsonTooLarge(limit), smallTotal)
 	defer b.close()
 	d := json.NewDecoder(b)
 	if strict {

@@ -28,6 +28,7 @@ type body struct {
 	pump  *pump                    // in its place
 	want  int64                    // bytes announced, -1 if unknown
 	limit int64
+	over  *api.Refusal // for more than limit
 	idle  time.Duration
 	ends  time.Time
 	drop  func() // asks net/http to close the connection after the reply
@@ -42,8 +43,8 @@ type body struct {
 }
 
 // newBody reads the body of r. The caller must close it.
-func (h *Handler) newBody(c *call, limit int64, total time.Duration) *body {
-	b := &body{src: c.r.Body, want: c.r.ContentLength, limit: limit, idle: h.c.UploadIdle, ends: time.Now().Add(total)}
+func (h *Handler) newBody(c *call, limit int64, over *api.Refusal, total time.Duration) *body {
+	b := &body{src: c.r.Body, want: c.r.ContentLength, limit: limit, over: over, idle: h.c.UploadIdle, ends: time.Now().Add(total)}
 	b.aborted, b.abort = context.WithCancel(context.Background())
 	c.body = b
 	b.drop = func() {
@@ -133,7 +134,7 @@ func (b *body) Read(p []byte) (int, error) {
 	b.n += int64(n)
 	switch {
 	case b.n > b.limit:
-		b.err = tooLarge(b.limit)
+		b.err = b.over
 		return 0, b.err
 	case err == nil:
 		return n, nil
@@ -208,10 +209,32 @@ func (b *body) explain(err error) error {
 	return &guess
 }
 
-func tooLarge(limit int64) *api.Refusal {
+func jsonTooLarge(limit int64) *api.Refusal {
 	return &api.Refusal{Kind: api.TooLarge, Reason: ReasonBodyTooLarge,
-		Message: fmt.Sprintf("the body is larger than the %d bytes allowed here", limit),
-		Remedy:  "Leave out what this server does not need. The limit of an archive is MaxUpload, in the httpapi.Config of the server."}
+		Message: fmt.Sprintf("the body is larger than the %d bytes of JSON that this request takes", limit),
+		Remedy:  "Send less: no setting raises this limit. An archive goes to system/upgrade/stage."}
+}
+
+// maxArchive returns upgrade.Config.MaxArchive of u; 0 if u does not tell.
+func maxArchive(u Upgrader) int64 {
+	if l, ok := u.(interface{ MaxArchive() int64 }); ok {
+		return l.MaxArchive()
+	}
+	return 0
+}
+
+// archiveTooLarge is the refusal for an upload of more than Config.MaxUpload. It names that field only where raising MaxArchive
+// alone would not help.
+func (h *Handler) archiveTooLarge() *api.Refusal {
+	limit, remedy := h.c.MaxUpload, "Pack less, or raise Config.MaxArchive of the server"
+	if own := maxArchive(h.c.Upgrader); own > 0 && own <= limit {
+		limit = own
+	}
+	if !h.followsMaxArchive {
+		remedy += ", and with it MaxUpload of its httpapi.Config, which has refused this upload"
+	}
+	return &api.Refusal{Kind: api.TooLarge, Reason: ReasonBodyTooLarge, Remedy: remedy + ".",
+		Message: fmt.Sprintf("the archive is larger than the %d bytes that this server takes", limit)}
 }
 
 // acceptable judges the headers of an upload.

@@ -159,7 +159,10 @@ type Config struct {
 	// that took everything off.
 	Prefix string
 
-	MaxUpload   int64         // bytes of one upload; DefaultMaxUpload if zero
+	// MaxUpload bounds the bytes of one upload. Leave it zero: then upgrade.Config.MaxArchive is the one limit. For an
+	// Upgrader without the method MaxArchive of *upgrade.Orchestrator, zero is DefaultMaxUpload.
+	MaxUpload int64
+
 	UploadIdle  time.Duration // between two pieces of an upload; DefaultUploadIdle if zero
 	UploadTotal time.Duration // of one upload; DefaultUploadTotal if zero
 
@@ -212,7 +215,8 @@ func New(c Config) (*Handler, error) {
 		checks:    make(slots, maxChecks),
 		checking:  make(slots, runningChecks),
 	}
-	h.c.MaxUpload = cmp.Or(c.MaxUpload, DefaultMaxUpload)
+	h.followsMaxArchive = c.MaxUpload == 0 && maxArchive(c.Upgrader) > 0
+	h.c.MaxUpload = cmp.Or(c.MaxUpload, max(DefaultMaxUpload, maxArchive(c.Upgrader)))
 	h.c.UploadIdle = cmp.Or(c.UploadIdle, DefaultUploadIdle)
 	h.c.UploadTotal = cmp.Or(c.UploadTotal, DefaultUploadTotal)
 	h.c.Challenge = cmp.Or(c.Challenge, "Bearer")

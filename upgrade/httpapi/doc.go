@@ -44,6 +44,9 @@
 // body POSTed to check or plan is the archive.Head of an archive that is not here yet, at most
 // 2 MiB.
 //
+// A request that changes something, a check and a plan are refused if they have an option or a body that is not read, an
+// option twice that may not be repeated, or a query that does not parse. token and access_token are left to Authorize.
+//
 // A request that changes something takes the caller's note in the headers Upgrade-Reason and Upgrade-Local-User: one line
 // each, of at most 200 and 64 bytes, as percent-encoded UTF-8. The reply confirms it with Upgrade-Note: 1.
 //

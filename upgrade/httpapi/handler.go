@@ -26,6 +26,8 @@ type Handler struct {
 	routes    map[string]resource
 	uploading chan struct{} // holds one token while an upload is read
 
+	followsMaxArchive bool // Config.MaxUpload is not set, and the Upgrader tells its own limit
+
 	operators, viewers *readers // callers with RightRun, and without
 	checks, checking   slots    // checks and plans of viewers: accepted, and running
 }
@@ -43,10 +45,16 @@ type endpoint struct {
 	serve  func(c *call) (reply, error)
 	or     Right // does as well as rights, if not empty
 
-	changes bool // it changes something, and takes a note
+	takes   *takes // nil if what it does not read is ignored
+	changes bool   // it changes something, and takes a note
 }
 
-func (e endpoint) answer(c *call) (reply, error) {
+func (h *Handler) serve(c *call, e endpoint) (reply, error) {
+	if e.takes != nil {
+		if err := h.vet(c, *e.takes); err != nil {
+			return reply{}, err
+		}
+	}
 	if e.changes {
 		return noted(c, e.serve)
 	}
@@ -118,7 +126,7 @@ func (h *Handler) answer(w http.ResponseWriter, r *http.Request) (rep reply) {
 		return h.refuse(res, err)
 	}
 	c := &call{w: w, r: r, path: path, by: h.principal(r)}
-	rep, err := e.answer(c)
+	rep, err := h.serve(c, e)
 	if err != nil {
 		rep = h.refuse(res, h.tell(r, err))
 		if rep.status >= http.StatusInternalServerError {

@@ -11,6 +11,8 @@ info:
     A server holds 256 such requests of callers with the right run, and 256 of all others. Of those others it also takes
     16 checks and plans at a time. Past these limits the answer is 429 with the Reason TooManyWaiting.
 
+    What changes something, check and plan refuse an option or a body that they do not read.
+
     Keys are added to answers from release to release, and never renamed or removed: pass over those that you do not know.
 servers:
   - url: ../..
@@ -25,6 +27,8 @@ paths:
       summary: Stage an archive and start it in one
       description: For one server only. Needs the rights stage and run.
       parameters:
+        - $ref: "#/components/parameters/Reason"
+        - $ref: "#/components/parameters/LocalUser"
         - $ref: "#/components/parameters/Digest"
         - $ref: "#/components/parameters/Skip"
       requestBody: { $ref: "#/components/requestBodies/Archive" }
@@ -57,6 +61,8 @@ paths:
       summary: Upload an archive
       description: Needs the right stage, and abort with replace. One upload is taken at a time.
       parameters:
+        - $ref: "#/components/parameters/Reason"
+        - $ref: "#/components/parameters/LocalUser"
         - $ref: "#/components/parameters/Digest"
         - $ref: "#/components/parameters/Skip"
         - $ref: "#/components/parameters/Forget"
@@ -68,6 +74,9 @@ paths:
     delete:
       summary: Remove what is staged, or cancel the run
       description: Needs the right abort.
+      parameters:
+        - $ref: "#/components/parameters/Reason"
+        - $ref: "#/components/parameters/LocalUser"
       responses:
         "204": { $ref: "#/components/responses/Done" }
         default: { $ref: "#/components/responses/Refused" }
@@ -76,6 +85,8 @@ paths:
       summary: Start what is staged
       description: Needs the right run.
       parameters:
+        - $ref: "#/components/parameters/Reason"
+        - $ref: "#/components/parameters/LocalUser"
         - name: plan
           in: query
           description: Start only this plan
@@ -105,6 +116,9 @@ paths:
     post:
       summary: Start what is staged, for clients that know this path
       description: In a cluster it upgrades all members. Needs the right run.
+      parameters:
+        - $ref: "#/components/parameters/Reason"
+        - $ref: "#/components/parameters/LocalUser"
       responses:
         "202": { $ref: "#/components/responses/Begun" }
         "204": { $ref: "#/components/responses/Done" }
@@ -113,6 +127,9 @@ paths:
     post:
       summary: Let no further member begin
       description: Needs the right abort or run.
+      parameters:
+        - $ref: "#/components/parameters/Reason"
+        - $ref: "#/components/parameters/LocalUser"
       responses:
         "204": { $ref: "#/components/responses/Done" }
         default: { $ref: "#/components/responses/Refused" }
@@ -120,6 +137,9 @@ paths:
     post:
       summary: Let members begin again
       description: Needs the right run.
+      parameters:
+        - $ref: "#/components/parameters/Reason"
+        - $ref: "#/components/parameters/LocalUser"
       responses:
         "204": { $ref: "#/components/responses/Done" }
         default: { $ref: "#/components/responses/Refused" }
@@ -128,6 +148,8 @@ paths:
       summary: Go on after a run that failed
       description: Needs the right run.
       parameters:
+        - $ref: "#/components/parameters/Reason"
+        - $ref: "#/components/parameters/LocalUser"
         - $ref: "#/components/parameters/Skip"
         - $ref: "#/components/parameters/Forget"
         - $ref: "#/components/parameters/AllowOutage"
@@ -143,6 +165,8 @@ paths:
       summary: Go back to the version from before
       description: Needs the right run, and with now the right abort too.
       parameters:
+        - $ref: "#/components/parameters/Reason"
+        - $ref: "#/components/parameters/LocalUser"
         - name: now
           in: query
           description: Cancel an upgrade that works first
@@ -171,6 +195,9 @@ paths:
     post:
       summary: Give up the way back
       description: Needs the right run.
+      parameters:
+        - $ref: "#/components/parameters/Reason"
+        - $ref: "#/components/parameters/LocalUser"
       responses:
         "204": { $ref: "#/components/responses/Done" }
         default: { $ref: "#/components/responses/Refused" }
@@ -229,6 +256,9 @@ paths:
     post:
       summary: Download and stage a release of the feed
       description: Needs the rights stage and run. The status shows how far it is. Nothing is started.
+      parameters:
+        - $ref: "#/components/parameters/Reason"
+        - $ref: "#/components/parameters/LocalUser"
       requestBody:
         content:
           application/json:
@@ -248,6 +278,9 @@ paths:
     post:
       summary: Say what the cluster does by itself
       description: Needs the rights stage and run.
+      parameters:
+        - $ref: "#/components/parameters/Reason"
+        - $ref: "#/components/parameters/LocalUser"
       requestBody:
         required: true
         content:
@@ -507,6 +540,16 @@ components:
       schema: { type: string }
 
   parameters:
+    Reason:
+      name: Upgrade-Reason
+      in: header
+      description: Why, for the history. One line of at most 200 bytes, as percent-encoded UTF-8. The header Upgrade-Note confirms it
+      schema: { type: string }
+    LocalUser:
+      name: Upgrade-Local-User
+      in: header
+      description: The caller's name on its own machine, in the same form; at most 64 bytes
+      schema: { type: string }
     Name: { name: name, in: path, required: true, description: rackn-system-upgrade-tracking, schema: { type: string } }
     Digest:
       name: sha256
@@ -591,6 +634,12 @@ components:
         application/json: { schema: { $ref: "#/components/schemas/Error" } }
 
   schemas:
+    Note:
+      type: object
+      description: What a caller has said. Nobody has verified it
+      properties:
+        reason: { type: string }
+        local_user: { type: string }
     Texts: { type: array, items: { type: string } }
     TextsOrNull: { type: [array, "null"], items: { type: string } }
     Text: { type: [string, "null"] }
@@ -629,6 +678,9 @@ components:
         reason: { type: string }
         failed_member: { type: string }
         text: { type: string, description: One line for people }
+        note: { $ref: "#/components/schemas/Note" }
+        cancelled_by: { type: string }
+        cancel_note: { $ref: "#/components/schemas/Note" }
         data:
           type: object
           description: What became of the data of a member that went back; of several, the one that needs most attention
@@ -1080,6 +1132,7 @@ components:
         rollback_of: { $ref: "#/components/schemas/Text" }
         back_to: { type: string, description: Version that a rollback would go to }
         started_by: { type: string }
+        note: { $ref: "#/components/schemas/Note" }
         started_at: { $ref: "#/components/schemas/TimeOrNull" }
         finished_at: { $ref: "#/components/schemas/TimeOrNull" }
         result: { type: [string, "null"], description: "finished, failed or cancelled" }

@@ -33,26 +33,8 @@ func addRollout(q url.Values, r tracking.Rollout) {
 	}
 }
 
-// namesRollout reports whether the query of u has a part of a rollout, readable or not.
-func namesRollout(u *url.URL) bool {
-	for pair := range strings.SplitSeq(u.RawQuery, "&") {
-		switch name, _, _ := strings.Cut(pair, "="); name {
-		case "waves", "by-zone", "max-down", "max-failures":
-			return true
-		}
-	}
-	return false
-}
-
 // rolloutIn reads what addRollout writes.
-func rolloutIn(u *url.URL) (r tracking.Rollout, err error) {
-	if !namesRollout(u) {
-		return r, nil
-	}
-	q, err := url.ParseQuery(u.RawQuery) // URL.Query would drop "waves=5%"
-	if err != nil {
-		return r, badRequest("the query cannot be read: %v; write %% as %%25", err)
-	}
+func rolloutIn(q url.Values) (r tracking.Rollout, err error) {
 	r.Waves, r.MaxDown = q.Get("waves"), q.Get("max-down")
 	if q.Has("max-failures") {
 		if r.MaxFailures, err = strconv.Atoi(q.Get("max-failures")); err != nil {
@@ -63,17 +45,9 @@ func rolloutIn(u *url.URL) (r tracking.Rollout, err error) {
 	return r, err
 }
 
-// noRolloutIn refuses a rollout in the query of a request that begins a run.
-func noRolloutIn(u *url.URL) error {
-	if namesRollout(u) {
-		return badRequest(`waves and their limits are not read from this query; run and rollback take them in the body, as "rollout"`)
-	}
-	return nil
-}
-
 // confirmRollout adds headerRollout to the reply to a check or plan that has one.
 func confirmRollout(c *call, rep reply) reply {
-	if namesRollout(c.r.URL) {
+	if q := c.r.URL.Query(); q.Has("waves") || q.Has("by-zone") || q.Has("max-down") || q.Has("max-failures") {
 		rep.header[headerRollout] = "1"
 	}
 	return rep

@@ -14,38 +14,46 @@ func (h *Handler) table() map[string]resource {
 	at := func(model, key string, methods map[string]endpoint) resource {
 		return resource{model: model, key: key, methods: methods}
 	}
-	check := endpoint{rights: read, serve: h.check}
-	plan := endpoint{rights: read, serve: h.plan}
+	bare, body := &takes{}, &takes{body: true}
+	with := func(query ...string) *takes { return &takes{query: query, body: true} }
+	upload := with("sha256", "skip", "forget", "replace")
+	run, retry := with("plan", "skip", "forget", "allow-outage"), with("skip", "forget", "allow-outage")
+	rollback := with("skip", "forget", "allow-outage", "to", "now", "restore-data")
+	judging := func(serve func(*call) (reply, error)) map[string]endpoint {
+		query := []string{"skip", "forget", "allow-outage", "probe", "replace", "bake-time", "waves", "by-zone", "max-down", "max-failures"}
+		return map[string]endpoint{
+			http.MethodGet:  {rights: read, serve: serve, takes: &takes{query: query}},
+			http.MethodPost: {rights: read, serve: serve, takes: with(query...)}}
+	}
 	latest, auto := h.subscribed(h.latest, RightStage, RightRun), h.subscribed(h.auto, RightStage, RightRun)
-	latest.changes, auto.changes = true, true
+	latest.takes, latest.changes = body, true
+	auto.takes, auto.changes = body, true
 	return map[string]resource{
 		"system/upgrade": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost: {rights: []Right{RightStage, RightRun}, serve: h.legacy, changes: true}}),
+			http.MethodPost: {rights: []Right{RightStage, RightRun}, serve: h.legacy, takes: upload, changes: true}}),
 		"system/upgrade/stage": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost:   {rights: []Right{RightStage}, serve: h.stage, changes: true},
-			http.MethodDelete: {rights: []Right{RightAbort}, serve: h.unstage, changes: true}}),
+			http.MethodPost:   {rights: []Right{RightStage}, serve: h.stage, takes: upload, changes: true},
+			http.MethodDelete: {rights: []Right{RightAbort}, serve: h.unstage, takes: bare, changes: true}}),
 		"system/upgrade/run": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost: {rights: []Right{RightRun}, serve: h.run, changes: true}}),
+			http.MethodPost: {rights: []Right{RightRun}, serve: h.run, takes: run, changes: true}}),
 		"system/upgrade/exec": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost: {rights: []Right{RightRun}, serve: h.exec, changes: true}}),
+			http.MethodPost: {rights: []Right{RightRun}, serve: h.exec, takes: bare, changes: true}}),
 		"system/upgrade/pause": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost: {rights: []Right{RightAbort}, serve: h.pause, changes: true, or: RightRun}}),
+			http.MethodPost: {rights: []Right{RightAbort}, serve: h.pause, takes: bare, changes: true, or: RightRun}}),
 		"system/upgrade/resume": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost: {rights: []Right{RightRun}, serve: h.resume, changes: true}}),
+			http.MethodPost: {rights: []Right{RightRun}, serve: h.resume, takes: bare, changes: true}}),
 		"system/upgrade/retry": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost: {rights: []Right{RightRun}, serve: h.retry, changes: true}}),
+			http.MethodPost: {rights: []Right{RightRun}, serve: h.retry, takes: retry, changes: true}}),
 		"system/upgrade/rollback": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost: {rights: []Right{RightRun}, serve: h.rollback, changes: true}}),
+			http.MethodPost: {rights: []Right{RightRun}, serve: h.rollback, takes: rollback, changes: true}}),
 		"system/upgrade/commit": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost: {rights: []Right{RightRun}, serve: h.commit, changes: true}}),
+			http.MethodPost: {rights: []Right{RightRun}, serve: h.commit, takes: bare, changes: true}}),
 		"system/upgrade/status": at("profiles", tracking.ProfileName, map[string]endpoint{
 			http.MethodGet: {rights: read, serve: h.status}}),
 		"system/upgrade/history": at("system", "upgrade", map[string]endpoint{
 			http.MethodGet: {rights: read, serve: h.history}}),
-		"system/upgrade/check": at("system", "upgrade", map[string]endpoint{
-			http.MethodGet: check, http.MethodPost: check}),
-		"system/upgrade/plan": at("system", "upgrade", map[string]endpoint{
-			http.MethodGet: plan, http.MethodPost: plan}),
+		"system/upgrade/check": at("system", "upgrade", judging(h.check)),
+		"system/upgrade/plan":  at("system", "upgrade", judging(h.plan)),
 		"system/upgrade/available": at("system", "upgrade", map[string]endpoint{
 			http.MethodPost: h.subscribed(h.available, RightStatus)}),
 		"system/upgrade/latest": at("system", "upgrade", map[string]endpoint{

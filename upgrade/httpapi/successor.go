@@ -1,8 +1,6 @@
 package httpapi
 
 import (
-	"cmp"
-
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
@@ -51,7 +49,9 @@ func (h *Handler) rollback(c *call) (reply, error) {
 		return reply{}, err
 	}
 	o := api.RollbackOptions{By: q.By, Note: q.Note, Skip: q.Skip, Forget: q.Forget, AllowOutage: q.AllowOutage, Now: now || sent.Now}
-	o.To = cmp.Or(c.r.URL.Query().Get("to"), sent.To)
+	if o.To, err = either("to", c.r.URL.Query().Get("to"), sent.To); err != nil {
+		return reply{}, err
+	}
 	o.RestoreData, o.Rollout = restore || sent.RestoreData, sent.Rollout
 	if o.Now { // that cancels
 		if err := h.permit(c.r, endpoint{rights: []Right{RightAbort}}); err != nil {
