@@ -35,6 +35,7 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 		Transcript: StatusTranscript{Total: r.Lines, Lines: append([]tracking.Line{}, r.Log...)},
 
 		ProgramPath: o.started.Program.Path,
+		MaxArchive:  o.MaxArchive(),
 	}
 	if r.Status == tracking.None {
 		s.Status = "none"

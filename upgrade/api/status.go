@@ -38,6 +38,9 @@ type Status struct {
 
 	ProgramPath string `json:"program_path,omitempty"` // of the member asked
 
+	// MaxArchive is the most bytes that the member asked takes in an archive. It is 0 from a server with an earlier version.
+	MaxArchive int64 `json:"max_archive,omitempty"`
+
 	// Rollback is what a rollback would do now. It is nil from a server with an earlier version.
 	Rollback *StatusRollback `json:"rollback,omitempty"`
 

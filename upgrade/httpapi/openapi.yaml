@@ -1101,6 +1101,7 @@ components:
             cut: { type: integer }
             retired: { type: integer }
         program_path: { type: string }
+        max_archive: { type: integer, format: int64, description: "most bytes of an archive that the member asked takes" }
         feed: { $ref: "#/components/schemas/Feed" }
         waves: { $ref: "#/components/schemas/Waves" }
         fleet:
