@@ -110,7 +110,11 @@ func (e *Error) Remedy() string {
 		if e.Limit == "" {
 			return "leave out what need not be in it"
 		}
-		return "leave out what need not be in it, or raise " + e.Limit + " on the server"
+		name := e.Limit
+		if name == LimitSize {
+			name = "MaxArchive" // the setting from which a server fills Policy.MaxSize
+		}
+		return "leave out what need not be in it, or raise " + name + " on the server"
 	case NoKeys:
 		return "configure the public key that signs releases"
 	case Unsigned:

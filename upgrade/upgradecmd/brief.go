@@ -33,7 +33,7 @@ func (s *session) brief() bool {
 // screenRows is how many lines a brief screen may have: the prompt needs one too.
 func screenRows(v term.View) int { return max(v.Height, 24) - 1 }
 
-// A sizedClient tells its session how many members the answers have.
+// A sizedClient tells its session how many members the answers have, and what kind of server gives them.
 type sizedClient struct {
 	client
 	s *session
@@ -42,6 +42,9 @@ type sizedClient struct {
 func (c sizedClient) Status(ctx context.Context) (api.Status, error) {
 	status, err := c.client.Status(ctx)
 	c.note(len(status.Members))
+	if err == nil {
+		c.s.warnNoteLost(status)
+	}
 	return status, err
 }
 

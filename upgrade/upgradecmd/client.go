@@ -36,6 +36,8 @@ type client interface {
 
 var _ client = (*httpapi.Client)(nil)
 
+const newClientPrefix = "httpapi: new client: "
+
 // connect makes the client for a command. It sends nothing by itself, but a host
 // that logs in may.
 func (s *session) connect(ctx context.Context) (client, error) {
@@ -44,7 +46,7 @@ func (s *session) connect(ctx context.Context) (client, error) {
 	}
 	// What is wrong with an address is said before a host logs in there.
 	if _, err := httpapi.NewClient(httpapi.ClientConfig{Servers: s.endpoints}); err != nil {
-		return nil, usagef("%s", strings.TrimPrefix(err.Error(), "httpapi: new client: "))
+		return nil, usagef("%s", strings.TrimPrefix(err.Error(), newClientPrefix))
 	}
 	s.reporter.doing("connecting to " + term.Clean(s.endpoints[0]))
 	config, err := s.reach(ctx, s.options, Target{Endpoints: s.endpoints})
@@ -54,6 +56,7 @@ func (s *session) connect(ctx context.Context) (client, error) {
 	if config.Silent == nil {
 		config.Silent = s.unanswered
 	}
+	config.Note = s.note()
 	c, err := httpapi.NewClient(config)
 	if err != nil {
 		return nil, err

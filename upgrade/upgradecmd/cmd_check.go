@@ -1,6 +1,7 @@
 package upgradecmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -54,11 +55,21 @@ func runCheck(ctx context.Context, s *session, args []string) error {
 // the name of the file, "" if there is none.
 func askAbout[T any](ctx context.Context, s *session, args []string, doing string,
 	ask func(client, context.Context, api.CheckOptions) (T, error)) (report T, file string, err error) {
-	o, file, err := s.against(ctx, args)
+	o, err := s.checkOptions(args)
 	if err != nil {
-		return report, file, err
+		return report, "", err
 	}
-	c, err := s.connect(ctx)
+	s.ifLeft("Nothing was changed.")
+	var c client
+	if o.Probe = len(args) == 0; o.Probe {
+		c, err = s.connect(ctx)
+	} else {
+		var f *archiveFile
+		if f, c, _, err = s.openUpload(ctx, args[0]); err == nil {
+			f.Close()
+			o.Head, file = &f.head, args[0]
+		}
+	}
 	if err != nil {
 		return report, file, err
 	}
@@ -70,32 +81,15 @@ func askAbout[T any](ctx context.Context, s *session, args []string, doing strin
 	return report, file, nil
 }
 
-// against reads what a check or plan is about. The file is not kept open.
-func (s *session) against(ctx context.Context, args []string) (o api.CheckOptions, file string, err error) {
+// checkOptions reads the flags of a check or plan.
+func (s *session) checkOptions(args []string) (o api.CheckOptions, err error) {
 	if len(args) > 1 {
-		return o, "", usagef("one FILE at a time")
+		return o, usagef("one FILE at a time")
 	}
 	o.Skip, o.AllowOutage = flagList(s.cmd, "skip-check"), flagBool(s.cmd, "allow-outage")
-	o.Forget = flagList(s.cmd, "forget")
-	if o.BakeTime, err = flagSpan(s.cmd, "bake-time"); err != nil {
-		return o, "", err
-	}
-	if err := checkRollout(s.cmd); err != nil {
-		return o, "", err
-	}
-	o.Rollout = flagRollout(s.cmd)
-	s.ifLeft("Nothing was changed.")
-	if len(args) == 0 {
-		o.Probe = true
-		return o, "", nil
-	}
-	f, err := openArchive(ctx, s, args[0])
-	if err != nil {
-		return o, "", err
-	}
-	defer f.Close()
-	o.Head = &f.head
-	return o, args[0], nil
+	o.Forget, o.Rollout = flagList(s.cmd, "forget"), flagRollout(s.cmd)
+	o.BakeTime, err = flagSpan(s.cmd, "bake-time")
+	return o, cmp.Or(err, checkRollout(s.cmd))
 }
 
 // checkText is what `check` prints on a terminal.

@@ -12,8 +12,9 @@ import (
 func (t *tree) history() *cobra.Command {
 	cmd := leaf("history", "List the last upgrades, and how they ended",
 		`List the last twenty upgrades and rollbacks, the latest first: when each ended,
-what it was, who asked for it, and how it ended. What is under way is not among
-them: see "status".`)
+what it was, who asked for it and why, and how it ended. What is under way is
+not among them: see "status". The name after "by" is the one that has logged in.
+Nobody has verified the local user and the reason behind it.`)
 	cmd.RunE = t.verb(false, runHistory)
 	return cmd
 }
@@ -35,7 +36,7 @@ func runHistory(ctx context.Context, s *session, args []string) error {
 	return nil
 }
 
-// historyText has two lines for each run, the second one for how it ended.
+// historyText has two lines for each run, the second one for how it ended, and a third for the note of who has cancelled it.
 func historyText(runs []tracking.Ending) []string {
 	if len(runs) == 0 {
 		return []string{"No upgrade has ended yet."}
@@ -46,10 +47,13 @@ func historyText(runs []tracking.Ending) []string {
 		if e.Kind == tracking.KindRollback {
 			head += "  rollback"
 		}
-		if e.By != "" {
-			head += "  by " + term.Clean(e.By)
+		if who := notedText(e.By, e.Note); who != "" {
+			head += "  " + who
 		}
 		lines = append(lines, head, "  "+term.Clean(e.Text))
+		if e.CancelNote != (tracking.Note{}) {
+			lines = append(lines, "  cancelled "+notedText(e.CancelledBy, e.CancelNote))
+		}
 	}
 	return lines
 }

@@ -1,6 +1,7 @@
 package upgradecmd
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -43,7 +44,7 @@ func runInspect(ctx context.Context, s *session, args []string) error {
 	if len(args) != 1 {
 		return usagef("give one archive to inspect")
 	}
-	policy := archive.Policy{Product: s.Product}
+	policy := archive.Policy{Product: s.Product, MaxSize: cmp.Or(s.MaxArchive, archive.DefaultMaxSize)}
 	for _, name := range flagList(s.cmd, "pub") {
 		key, err := archive.ReadPublicKey(name)
 		if err != nil {
@@ -53,7 +54,13 @@ func runInspect(ctx context.Context, s *session, args []string) error {
 	}
 	checked := len(policy.Keys) > 0
 	policy.AllowUnsigned = !checked
-	file, err := openArchive(ctx, s, args[0])
+	file, err := openArchive(ctx, s, args[0], func(size int64) error {
+		if size <= policy.MaxSize {
+			return nil
+		}
+		return &archive.Error{Reason: archive.TooLarge, Limit: archive.LimitSize,
+			Detail: fmt.Sprintf("it has %d bytes, more than the %d allowed", size, policy.MaxSize)}
+	})
 	if err != nil {
 		return err
 	}

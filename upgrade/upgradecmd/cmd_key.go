@@ -174,7 +174,7 @@ func runSign(ctx context.Context, s *session, args []string) error {
 	if isStream(args[0]) && flagText(s.cmd, "out") == "" {
 		return usagef("give --out FILE: what is signed is no file")
 	}
-	file, err := openArchive(ctx, s, args[0])
+	file, err := openArchive(ctx, s, args[0], nil)
 	if err != nil {
 		return err
 	}

@@ -53,6 +53,7 @@ there is nothing newer, it says so, and the exit code is 0.`)
 	addPause(cmd)
 	addBake(cmd)
 	addRollout(cmd)
+	addReason(cmd)
 	addAll(cmd)
 	cmd.RunE = t.verb(true, runLatest)
 	return cmd
@@ -86,6 +87,7 @@ func runLatest(ctx context.Context, s *session, args []string) error {
 		if err := s.checkRunning(now); err != nil {
 			return err
 		}
+		s.warnBegun(now)
 		s.reporter.done(step{word: "running", text: "run " + term.ShortRun(now.Run.ID) + " of " + term.Clean(d.Version) + " has begun already"})
 		return (&watch{s: s, c: c, last: now}).toEnd(ctx)
 	}

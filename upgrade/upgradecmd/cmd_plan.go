@@ -119,7 +119,7 @@ func planWaves(v term.View, p api.PlanReport) []string {
 func planGates(v term.View, p api.PlanReport) []string {
 	steady, limit := term.LimitText(p.Limits.MinHealthy), term.LimitText(p.Limits.Member)
 	if len(p.Steps) <= 1 {
-		return append(planRows(v, "Gates", "done when         restarted, new program runs, ready for "+steady),
+		return append(planRows(v, "Rules", "done when         restarted, new program runs, ready for "+steady),
 			planRows(v, "Limits", limit+" (then: the run fails)")...)
 	}
 	room, then := "nobody else in flight", "the run fails"
@@ -137,7 +137,7 @@ func planGates(v term.View, p api.PlanReport) []string {
 	if p.Fleet {
 		start, without, done = "it answers and is ready", humanize.Count(p.Quorum, "server serves", "servers serve"), "ready"
 	}
-	return append(planRows(v, "Gates",
+	return append(planRows(v, "Rules",
 		"start a member    "+start+", "+room,
 		"restart it        it does not lead, "+without+" without it",
 		"done when         restarted, new program runs, "+done+" for "+steady), planRows(v, "Limits", limit)...)

@@ -248,7 +248,7 @@ func isPacked(name string) bool {
 }
 
 func draftPacked(ctx context.Context, s *session, d *publish.Draft, name string) error {
-	file, err := openArchive(ctx, s, name)
+	file, err := openArchive(ctx, s, name, nil)
 	if err != nil {
 		return err
 	}

@@ -19,7 +19,7 @@ func (t *tree) rollback() *cobra.Command {
 	cmd := leaf("rollback", "Go back to the version from before",
 		`Bring all members back to the last version that ran on all of them before what
 runs now; each member keeps its program. That is a run as any other: one member
-at a time or in waves, with the same gates, the leader last; members that run
+at a time or in waves, with the same rules, the leader last; members that run
 that version already are skipped. There is a way back until "commit" gives it up
 or another version has run on all members: a release that failed, was cancelled
 or is only staged does not count, and its archive is removed. What it means is

@@ -60,7 +60,7 @@ func (s *session) rollbackNow(ctx context.Context, c client, before api.Status) 
 	var no *api.Refusal
 	if errors.As(err, &no) && no.Reason == reasons.RunInProgress { // it does not know what was asked for
 		return &advised{no, "this member runs an earlier version: ask one that was upgraded (--endpoint URL), or cancel the upgrade, and go back when that is over:  " +
-			s.tree.hint(s.cmd, "unstage"), true}
+			s.tree.hint(s.cmd, "cancel"), true}
 	}
 	if err != nil {
 		return s.adviseWithout(err, before)
@@ -81,28 +81,6 @@ func (s *session) rollbackNow(ctx context.Context, c client, before api.Status) 
 		return nil
 	}
 	return (&watch{s: s, c: c, last: before, seq: before.Transcript.Total, back: true}).toEnd(ctx)
-}
-
-// heldUpLines say of each member that may hang that the way back waits for it, and what does
-// not wait.
-func heldUpLines(v term.View, s api.Status) []string {
-	if who := hanging(v, s); v.Brief && len(who) > 0 {
-		return term.Wrap("", "  ", "No answer from "+who[0]+": this waits until each is back. To go back at once, type this on each:  "+
-			term.Whole(v.Hint("put-back")), v.Width)
-	}
-	var lines []string
-	for _, m := range s.Members {
-		if !mayHang(term.View{Now: s.ObservedAt}, m) {
-			continue
-		}
-		id, until := term.Clean(m.ID), "it is back"
-		if at := cmp.Or(m.PutBackAt, m.Until); at != nil {
-			until = v.Clock(*at)
-		}
-		lines = append(lines, term.Wrap("", "  ", id+" does not answer: this waits until "+until+". To go back at once, type this on "+id+":  "+
-			term.Whole(v.Hint("put-back")), v.Width)...)
-	}
-	return lines
 }
 
 // sayNothingBack says that the run which was to be taken back had ended by then, and that

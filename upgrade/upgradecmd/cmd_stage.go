@@ -3,7 +3,6 @@ package upgradecmd
 import (
 	"context"
 	"errors"
-	"os/user"
 	"slices"
 	"time"
 
@@ -27,6 +26,7 @@ server keeps nothing of it; once all of it is sent the members go on, and Ctrl-C
 says what they do. FILE may be a URL, or - for the standard input.`)
 	addChecks(cmd)
 	t.addForget(cmd)
+	addReason(cmd)
 	cmd.ValidArgsFunction = completeArchive
 	cmd.RunE = t.verb(true, runStage)
 	return cmd
@@ -58,19 +58,21 @@ func runStage(ctx context.Context, s *session, args []string) error {
 	return nil
 }
 
-// openUpload opens an archive that is to be sent, and returns the server that it is
-// for with its status before.
-func (s *session) openUpload(ctx context.Context, name string) (*archiveFile, client, api.Status, error) {
-	file, err := openArchive(ctx, s, name)
-	if err != nil {
-		return nil, nil, api.Status{}, err
-	}
-	c, before, err := s.begin(ctx, nil, "")
-	if err != nil {
+// openUpload opens an archive that is to be sent, and returns the server that it is for with its status before.
+// That is asked before the file is read, for its limit. If the file is no archive either, that is what is said.
+func (s *session) openUpload(ctx context.Context, name string) (file *archiveFile, c client, before api.Status, err error) {
+	var unreached error
+	file, err = openArchive(ctx, s, name, func(size int64) error {
+		c, before, unreached = s.begin(ctx, nil, "")
+		return checkSize(size, before)
+	})
+	if err == nil && unreached != nil {
 		file.Close()
-		return nil, nil, api.Status{}, err
 	}
-	return file, c, before, nil
+	if unreached != nil && (err == nil || ctx.Err() != nil) {
+		err = unreached
+	}
+	return file, c, before, err
 }
 
 // isInstalled reports whether what was to be staged is what a run works on.
@@ -111,7 +113,10 @@ func (s *session) send(ctx context.Context, c client, file *archiveFile, before 
 			term.SizeText(file.size) + " to " + to + " in " + term.TookText(body.took(began)) + ", sha256 " + term.ShortDigest(string(file.digest), 6, 4),
 			map[string]any{"bytes": file.size, "digest": file.digest, "to": before.ObservedBy}})
 	}
-	text := stagedText(before, staged)
+	if staged.Already && s.cmd.Name() == "stage" {
+		s.warnStaged(before)
+	}
+	text := stagedText(before, staged, flagList(s.cmd, "forget"))
 	s.reporter.done(step{"staged", text, map[string]any{"run": staged.Run, "digest": file.digest, "already": staged.Already, "version": staged.Release.Manifest.Version}})
 	return staged, nil
 }
@@ -156,9 +161,12 @@ func (s *session) leftUpload(ctx context.Context, c client, file *archiveFile) {
 	}
 }
 
-// stagedText says what is staged, and where. A fleet stages without those that do not answer.
-func stagedText(s api.Status, staged api.Staged) string {
-	there := slices.DeleteFunc(slices.Clone(s.Members), func(m api.StatusMember) bool { return s.Fleet != nil && !m.Healthy })
+// stagedText says what is staged, and where. Nobody has waited for the forgotten members, nor in a fleet for
+// those that do not answer.
+func stagedText(s api.Status, staged api.Staged, forgotten []string) string {
+	there := slices.DeleteFunc(slices.Clone(s.Members), func(m api.StatusMember) bool {
+		return s.Fleet != nil && !m.Healthy || slices.Contains(forgotten, m.ID)
+	})
 	what := term.Clean(staged.Release.Manifest.Version)
 	if what == "" {
 		what = term.ShortDigest(string(staged.Release.Archive), 6, 4)
@@ -188,7 +196,8 @@ func (s *session) takePlace(ctx context.Context, c client, file *archiveFile, be
 		return nil
 	}
 	file.replaces = run.ID
-	if run.StartedBy == "" || s.isMe(run.StartedBy) {
+	// A server may know who types by another name than this machine does: then a question too many is asked.
+	if run.StartedBy == "" || run.StartedBy == s.localUser() {
 		return nil
 	}
 	if !s.yes && !s.asks() { // a script does not replace what somebody is about to start
@@ -200,16 +209,6 @@ func (s *session) takePlace(ctx context.Context, c client, file *archiveFile, be
 		question: "Replace it? [y/N] ",
 		stays:    "that one stays staged; see it:  " + s.tree.hint(s.cmd, "status"),
 	})
-}
-
-// isMe reports whether a server knows by that name who types. It may be another name than on
-// this machine: then a question too many is asked.
-func (s *session) isMe(name string) bool {
-	if by := s.Getenv("SUDO_USER"); by != "" {
-		return name == by
-	}
-	me, err := user.Current()
-	return err == nil && me.Username == name
 }
 
 func notStartedText(s api.Status) string {

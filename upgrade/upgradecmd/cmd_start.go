@@ -27,6 +27,7 @@ Starting an upgrade that is under way is fine, and changes nothing.
 	addPause(cmd)
 	addBake(cmd)
 	addRollout(cmd)
+	addReason(cmd)
 	addAll(cmd)
 	cmd.RunE = t.verb(true, runStart)
 	return cmd
@@ -83,12 +84,17 @@ func (s *session) sayThere(before api.Status) bool {
 	case before.Run == nil:
 		return false
 	case before.Status == string(tracking.Finished):
-		s.reporter.done(step{"finished", "already; nothing to start", map[string]any{"run": before.Run.ID}})
+		said := step{"finished", "already; nothing to start", map[string]any{"run": before.Run.ID}}
+		if isRollback(before.Run) && !s.json {
+			said.word, said.text = "unchanged", "the rollback to "+versionText(before.Run.To)+" has been done already"
+		}
+		s.reporter.done(said)
 	case before.Status == string(tracking.Working):
 		s.sayWorking(before)
 	default:
 		return false
 	}
+	s.warnBegun(before)
 	return true
 }
 

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	shellquote "github.com/kballard/go-shellquote"
@@ -36,6 +37,10 @@ type Config struct {
 	// EnvPrefix begins the names of the environment variables that are read: KVD_ENDPOINTS
 	// and so on for "KVD", or for "KVD_". If empty, it is "LEADERLAST".
 	EnvPrefix string
+
+	// MaxArchive is upgrade.Config.MaxArchive of your servers, for inspect, which asks none. The other commands
+	// get it from the server.
+	MaxArchive int64
 
 	// Connect says how to reach a server. Here the host logs in, and sets up TLS and the
 	// prefix of the handler. It is called once for each command that needs a server, and
@@ -79,14 +84,20 @@ func New(c Config) *cobra.Command {
 	group := t.group()
 	t.root = group
 	group.SetHelpFunc(t.help)
-	group.AddCommand(
-		t.check(), t.plan(),
-		t.pack(), t.keygen(), t.sign(), t.inspect(),
-		t.stage(), t.start(), t.status(), t.pause(), t.resume(), t.retry(),
-		t.rollback(), t.commit(), t.unstage(), t.history(),
-		t.publish(), t.feed(), t.available(), t.latest(), t.auto(),
-	)
+	addGroup(group, "Every day:", t.status(), t.check(), t.plan(), t.stage(), t.start(), t.commit(), t.history(),
+		t.available(), t.latest(), t.auto())
+	addGroup(group, "When it goes wrong:", t.pause(), t.resume(), t.cancel(), t.retry(), t.rollback(), t.putBack(), t.unstage())
+	addGroup(group, "Making releases:", t.keygen(), t.pack(), t.sign(), t.inspect(), t.publish(), t.feed())
 	return group
+}
+
+// addGroup adds commands that the help lists under one title.
+func addGroup(parent *cobra.Command, title string, commands ...*cobra.Command) {
+	parent.AddGroup(&cobra.Group{ID: title, Title: title})
+	for _, cmd := range commands {
+		cmd.GroupID = title
+		parent.AddCommand(cmd)
+	}
 }
 
 // ServerFlags is for a command of your own that speaks to the same server. It adds
@@ -145,11 +156,18 @@ func (t *tree) hint(cmd *cobra.Command, words ...string) string {
 	if !local(words) {
 		words = append(words, serverFlags(cmd, words)...)
 	}
+	if text := flagText(cmd, "bake-time"); text != "" && cmd.Name() != "auto" && (takesPause(words[0]) || words[0] == "plan") &&
+		!slices.Contains(words, "--bake-time") {
+		words = append(words, "--bake-time", text)
+	}
 	if begins(words[0]) {
-		if text := flagText(cmd, "bake-time"); text != "" && cmd.Name() != "auto" && words[0] != "check" && words[0] != "retry" {
-			words = append(words, "--bake-time", text)
-		}
 		words = append(words, chosen(cmd, words)...)
+	}
+	if n := pauseAfter(cmd); n > 0 && takesPause(words[0]) && !slices.Contains(words, "--pause-after") {
+		words = append(words, "--pause-after", strconv.Itoa(n))
+	}
+	if reason := flagText(cmd, "reason"); reason != "" && keepsReason(cmd, words[0]) && !slices.Contains(words, "--reason") {
+		words = append(words, "--reason", reason)
 	}
 	if takesRollout(words[0]) && cmd.Name() != "auto" {
 		words = withRollout(words, flagRollout(cmd))
@@ -187,6 +205,17 @@ func begins(word string) bool {
 	return isArchiveName(word)
 }
 
+// takesPause reports whether a command starts an upgrade, and so has --pause-after and --bake-time.
+func takesPause(word string) bool {
+	return word == "start" || word == "latest" || word == "FILE" || isArchiveName(word)
+}
+
+// keepsReason reports whether the command that begins with word is cmd again, or starts what cmd was to start.
+// What stage was told stays with the run.
+func keepsReason(cmd *cobra.Command, word string) bool {
+	return word == cmd.Name() || takesPause(word) && cmd.Flags().Lookup("pause-after") != nil
+}
+
 // chosen are the flags by which the operator goes on all the same, without those
 // that stand among the words already.
 func chosen(cmd *cobra.Command, there []string) (words []string) {
@@ -195,7 +224,7 @@ func chosen(cmd *cobra.Command, there []string) (words []string) {
 			words = append(words, "--skip-check", id)
 		}
 	}
-	if flagBool(cmd, "allow-outage") {
+	if flagBool(cmd, "allow-outage") && !slices.Contains(there, "--allow-outage") {
 		words = append(words, "--allow-outage")
 	}
 	for _, id := range flagList(cmd, "forget") {

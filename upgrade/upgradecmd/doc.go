@@ -7,7 +7,7 @@
 // commands:
 //
 //	check, plan, stage, start, status, history,
-//	available, latest, auto,
+//	available, latest, auto, cancel,
 //	pause, resume, retry, rollback, commit, unstage  speak to a server, through package httpapi
 //	put-back                                         works on the machine of a server that hangs or crashes
 //	keygen, pack, sign, inspect                      make and read releases, and need no server
@@ -48,8 +48,8 @@
 //
 // # Where to read on in the source
 //
-// Each command is in cmd_VERB.go, with what it prints: resume in cmd_pause.go, keygen and sign in cmd_key.go.
+// Each command is in cmd_VERB.go, with what it prints: resume in cmd_pause.go, unstage in cmd_cancel.go, keygen and sign in cmd_key.go.
 // group.go has "upgrade FILE" and the flags that several commands take, options.go the flags of all, and exit.go the
 // exit codes. The status, the checks, errors and the end of a watch are put into words in text_*.go, and a watch is
-// drawn in progress*.go. rollout.go has the flags of waves.
+// drawn in progress*.go. rollout.go has the flags of waves, note.go has --reason, and unused.go warns of flags that have no effect.
 package upgradecmd

@@ -10,7 +10,7 @@ import (
 func examples(command string) []string {
 	switch command {
 	case "":
-		return []string{"./server-1.1.0.zip", "./server-1.1.0.zip --pause-after 1", "status --watch"}
+		return []string{"./server-1.1.0.zip", "./server-1.1.0.zip --pause-after 1 --reason 'ticket 4711'", "status --watch"}
 	case "check":
 		return []string{"check ./server-1.1.0.zip", "check --all"}
 	case "plan":
@@ -25,6 +25,8 @@ func examples(command string) []string {
 		return []string{"retry --watch", "retry --forget m3"}
 	case "rollback":
 		return []string{"rollback --watch", "rollback --now"}
+	case "cancel":
+		return []string{"cancel", "cancel --reason 'wrong release'"}
 	case "pause", "resume", "commit", "unstage", "put-back", "history":
 		return []string{command}
 	case "available":
@@ -36,7 +38,7 @@ func examples(command string) []string {
 	case "publish":
 		return []string{"publish dist --key release.key --to site --new"}
 	case "feed", "feed withdraw":
-		return []string{"feed withdraw 1.1.0 --reason slow --key KEY --to site"}
+		return []string{"feed withdraw 1.1.0 --reason slow --key release.key --to site"}
 	case "feed promote", "feed pause", "feed require":
 		return []string{command + " 1.1.0 --key release.key --to site"}
 	case "feed renew":
@@ -50,7 +52,7 @@ func examples(command string) []string {
 	case "sign":
 		return []string{"sign --key release.key server-1.1.0.zip"}
 	case "inspect":
-		return []string{"inspect server-1.1.0.zip", "inspect --key release.pub server-1.1.0.zip"}
+		return []string{"inspect server-1.1.0.zip", "inspect --pub release.pub server-1.1.0.zip"}
 	}
 	return nil
 }

@@ -28,6 +28,7 @@ func (t *tree) addSuccessor(cmd *cobra.Command) {
 	t.addForget(cmd)
 	addChecks(cmd)
 	addOutage(cmd)
+	addReason(cmd)
 	addAll(cmd)
 }
 
@@ -51,6 +52,7 @@ func (s *session) follow(ctx context.Context, c client, before api.Status, next 
 	if before.Run != nil && before.Run.ID == id { // somebody was quicker, or a reply was lost
 		s.sayGone(ctx, c, next.gone)
 		if watches && before.Status == string(tracking.Working) {
+			s.warnBegun(before)
 			s.reporter.done(step{word: "running", text: "run " + term.ShortRun(id) + " is under way; nothing was started"})
 			return (&watch{s: s, c: c, last: before}).toEnd(ctx)
 		}

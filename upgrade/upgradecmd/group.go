@@ -27,7 +27,7 @@ Exit codes, the same for every command:
     0  ok           did what was asked; for FILE: finished
     1  error        anything not below
     2  usage        wrong flags or words, or --yes is missing without a terminal
-    3  refused      a check, gate, plan or conflict said no; nothing was changed
+    3  refused      a check, a plan or a conflict said no; nothing was changed
     4  failed       the upgrade failed; every member runs a whole program
     5  needs-hands  the upgrade failed, and a member is down or unclear
     6  denied       not logged in, not allowed, or the archive is not trusted
@@ -56,11 +56,12 @@ func (t *tree) group() *cobra.Command {
 	addPause(cmd)
 	addBake(cmd)
 	addRollout(cmd)
+	addReason(cmd)
 	addAll(cmd)
-	cmd.AddCommand(t.putBack())
 	whole := t.verb(true, upgradeFile)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
+			t.warnNoFile(cmd)
 			return cmd.Help()
 		}
 		return whole(cmd, args)
@@ -104,7 +105,7 @@ func (t *tree) addForget(cmd *cobra.Command) {
 }
 
 func addPause(cmd *cobra.Command) {
-	cmd.Flags().Int("pause-after", 0, "pause once so many members have been upgraded; \"resume\" goes on")
+	cmd.Flags().Var(new(decimalFlag), "pause-after", "pause once so many members have been upgraded; \"resume\" goes on")
 	_ = cmd.RegisterFlagCompletionFunc("pause-after", cobra.NoFileCompletions)
 }
 
@@ -171,6 +172,7 @@ func upgradeFile(ctx context.Context, s *session, args []string) error {
 		if err := s.checkRunning(before); err != nil {
 			return err
 		}
+		s.warnBegun(before)
 		s.reporter.done(step{word: "running", text: "run " + term.ShortRun(before.Run.ID) + " of this archive is under way; nothing is sent"})
 		return (&watch{s: s, c: c, last: before}).toEnd(ctx)
 	case same && before.Status == string(tracking.Staging):
@@ -263,6 +265,9 @@ func (s *session) startAndWatch(ctx context.Context, c client) error {
 		if err := s.run(ctx, c, before); err != nil {
 			return err
 		}
+		if before.Status == string(tracking.Working) {
+			s.warnBegun(before)
+		}
 		return (&watch{s: s, c: c, last: before, acted: s.sayStarted}).toEnd(ctx)
 	}
 	w := &watch{s: s, c: c, last: before, seq: before.Transcript.Total}
@@ -285,6 +290,9 @@ func (s *session) startAndWatch(ctx context.Context, c client) error {
 func (s *session) run(ctx context.Context, c client, before api.Status) error {
 	if err := s.checkRunning(before); err != nil {
 		return err
+	}
+	if before.Status == string(tracking.Staged) {
+		s.warnNoPause(before)
 	}
 	s.ifLeft("Whether it was started is not known.", "Look:  "+s.tree.hint(s.cmd, "status"))
 	s.reporter.doing("starting")

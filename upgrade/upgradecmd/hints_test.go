@@ -1,17 +1,12 @@
 package upgradecmd
 
 import (
-	"bytes"
-	"context"
-	"errors"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 
-	shellquote "github.com/kballard/go-shellquote"
-	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
@@ -35,72 +30,6 @@ func goldens(t *testing.T) map[string]string {
 		texts[filepath.Base(file)] = string(data)
 	}
 	return texts
-}
-
-// Every command that is printed can be typed: it is found, and takes its flags.
-func TestPrintedCommands(t *testing.T) {
-	printed := regexp.MustCompile(`provd upgrade [^"\n]*`)
-	continued := regexp.MustCompile(`\\\n *`)
-	seen := map[string]bool{}
-	for name, text := range goldens(t) {
-		for _, line := range strings.Split(continued.ReplaceAllString(text, ""), "\n") {
-			if strings.HasPrefix(line, "$ ") || strings.Contains(line, "provd upgrade [") || strings.HasPrefix(line, "{") {
-				continue
-			}
-			found := printed.FindString(line)
-			if found == "" {
-				continue
-			}
-			found, _, _ = strings.Cut(found, "   ") // what is said about it
-			found, _, _ = strings.Cut(found, " && ")
-			if seen[found] {
-				continue
-			}
-			seen[found] = true
-			words, err := shellquote.Split(found)
-			if err != nil {
-				t.Errorf("%s: %q: %v", name, found, err)
-				continue
-			}
-			if err := takes(words[1:]); err != nil {
-				t.Errorf("%s: %q: %v", name, found, err)
-			}
-		}
-	}
-	if len(seen) < 15 {
-		t.Errorf("only %d commands are printed: %v", len(seen), seen)
-	}
-	if takes([]string{"upgrade", "status", "--wacth"}) == nil || takes([]string{"upgrade", "comit"}) == nil {
-		t.Error("the test takes commands that do not exist")
-	}
-}
-
-// takes runs a command with --help, and makes sure that its words are all
-// understood.
-func takes(words []string) error {
-	root := &cobra.Command{Use: "provd"}
-	root.AddCommand(New(Config{Product: "provd"}))
-	cmd, rest, err := root.Find(words)
-	if err != nil {
-		return err
-	}
-	if err := cmd.ParseFlags(rest); err != nil && !errors.Is(err, pflag.ErrHelp) {
-		return err
-	}
-	if args := cmd.Flags().Args(); cmd.Name() == "upgrade" && len(args) > 0 && args[0] != "FILE" && !isArchiveName(args[0]) {
-		return usagef("no such command")
-	}
-	root.SetArgs(append(words, "--help"))
-	var out bytes.Buffer
-	root.SetOut(&out)
-	root.SetErr(&out)
-	if err := root.ExecuteContext(context.Background()); err != nil {
-		return err
-	}
-	if !strings.Contains(out.String(), "Usage:") {
-		return usagef("no help: %s", out.String())
-	}
-	return nil
 }
 
 // All characters are one column wide everywhere: East Asian width neutral or
@@ -133,7 +62,7 @@ func TestHintFlags(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := run(t, setup{script: "alone-staged", width: 300, args: []string{"upgrade", "status", "--endpoint", "https://10.0.0.11:8092", "--token-file", token}})
-	want := "Start it:  provd upgrade start --endpoint https://10.0.0.11:8092 --token-file '" + token + "'"
+	want := "If it passes:  provd upgrade start --endpoint https://10.0.0.11:8092 --token-file '" + token + "'"
 	if text := r.text(); r.code != CodeOK || !strings.Contains(text, want) {
 		t.Errorf("exit code %d, want %s in\n%s", r.code, want, text)
 	}

@@ -14,6 +14,8 @@ import (
 	"strings"
 	"time"
 
+	shellquote "github.com/kballard/go-shellquote"
+
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/lazy"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -205,8 +207,8 @@ func (t *trial) fits(name string, a api.Answer) error {
 	version := t.manifest.Version
 	switch {
 	case a.Product != t.manifest.Product:
-		return usagef("%s says that it is %s, and the archive would say %s: servers refuse that\nPack it as what it is:  --product %[2]s",
-			term.Clean(name), term.Clean(a.Product), term.Clean(t.manifest.Product))
+		return usagef("%s says that it is %s, and the archive would say %s: servers refuse that\nPack it as what it is:  --product %s",
+			term.Clean(name), term.Clean(a.Product), term.Clean(t.manifest.Product), shellquote.Join(term.Clean(a.Product)))
 	case a.Version == version, strings.ContainsFunc(version, func(r rune) bool { return r <= ' ' || r > '~' }):
 		return nil // or refused for what it is
 	case strings.TrimPrefix(a.Version, "v") == strings.TrimPrefix(version, "v"):
@@ -214,8 +216,10 @@ func (t *trial) fits(name string, a api.Answer) error {
 		t.note("the version is %s, as the program calls itself; --version says %s", a.Version, version)
 		return nil
 	}
-	return usagef("%s calls itself %s, and the archive would say %s: servers refuse that\nBuild it so:            go build -ldflags '-X main.version=%[3]s' ...\nOr pack it as what it is:  --version %[2]s",
-		term.Clean(name), term.Clean(a.Version), term.Clean(version))
+	advice := "Build it so:            go build -ldflags " + shellquote.Join("-X main.version="+term.Clean(version)) + " ..."
+	advice += "\nOr pack it as what it is:  --version " + shellquote.Join(term.Clean(a.Version))
+	return usagef("%s calls itself %s, and the archive would say %s: servers refuse that\n%s",
+		term.Clean(name), term.Clean(a.Version), term.Clean(version), advice)
 }
 
 func (t *trial) warn(format string, args ...any) {

@@ -87,7 +87,7 @@ func (r *plainReporter) pulse() {
 	}
 	for _, m := range r.latest.Members {
 		if inFlight(m.State) {
-			text += ", " + term.Clean(m.ID) + " " + term.Clean(m.State)
+			text += ", " + term.Clean(m.ID) + " " + turnWord(m.State)
 			if m.Since != nil {
 				text += " for " + term.PlainSpan(now.Add(r.ahead).Sub(*m.Since))
 			}

@@ -33,6 +33,8 @@ type ttyReporter struct {
 	meter  meter
 	upload upload
 	held   map[string]tracking.Line // routine lines that a failure makes worth reading
+	last   time.Time                // of the last line of the transcript that stays
+	kept   []string                 // by keepWhole
 	said   bool                     // that the clocks differ
 
 	silence time.Time // since when nobody answers, once it was said how to go back
@@ -63,6 +65,7 @@ func newTTYReporter(s *session) *ttyReporter {
 			case <-resized:
 			}
 			r.mu.Lock()
+			r.keepWhole()
 			r.redraw()
 			r.mu.Unlock()
 		}
@@ -193,13 +196,20 @@ func watchLines(v term.View, s api.Status) []string {
 	if v.Brief {
 		lines = append(lines[:1], term.Flow(headline(v, s), v.Width)...)
 	}
-	tail := slices.Concat(cancelLines(v, s), waitingLines(v, s), pausedLines(v, s), goesBackLines(v, s))
-	if stop := stopText(v, s); stop != "" && goesBack(s) == nil {
-		tail = append(tail, "Ctrl-C leaves the "+called(s.Run)+" running.   "+stop)
+	hangs := hangLines(v, s)
+	if slices.ContainsFunc(hangs, func(line string) bool { return isCut(v, line) }) {
+		hangs = []string{"Go back now:  the command stands above"}
+	}
+	tail := slices.Concat(awayLines(v, s), hangs, cancelLines(v, s), waitingLines(v, s), pausedLines(v, s), goesBackLines(v, s))
+	if stop := stopText(v, s); stop != "" && goesBack(s) == nil && len(hangs) == 0 {
+		if leave := "Ctrl-C leaves the " + called(s.Run) + " running."; !isCut(v, leave+"   "+stop) {
+			tail = append(tail, leave+"   "+stop)
+		} else if tail = append(tail, leave); !isCut(v, stop) { // half a command is of no use
+			tail = append(tail, stop)
+		}
 	} else {
 		tail = append(tail, "Ctrl-C ends this watch alone.")
 	}
-	tail = append(tail, hangLines(v, s)...)
 	if v.Brief { // two lines of the region are left for absentLines
 		return briefScreen(v, s, lines, tail, cmp.Or(v.Height, 24)-2-2)
 	}
@@ -210,6 +220,24 @@ func watchLines(v term.View, s api.Status) []string {
 	}
 	lines = append(lines, memberLines(v, s, room)...)
 	return append(lines, tail...)
+}
+
+// isCut reports whether a region would cut line.
+func isCut(v term.View, line string) bool { return v.Width > 0 && term.Width(line) >= v.Width }
+
+// keepWhole lets the commands of a hang stay, once each, if the region has no room for one of them.
+func (r *ttyReporter) keepWhole() {
+	v := r.view(r.ahead)
+	lines := hangLines(v, r.latest)
+	if r.live == nil || !slices.ContainsFunc(lines, func(line string) bool { return isCut(v, line) }) {
+		return
+	}
+	for _, line := range lines {
+		if !slices.Contains(r.kept, line) {
+			r.kept = append(r.kept, line)
+			r.above(func() { _, _ = io.WriteString(r.err, line+"\n") })
+		}
+	}
 }
 
 // stopText names the mildest verb that stops a run, or the one that lets it go on; "" while
@@ -223,11 +251,11 @@ func stopText(v term.View, s api.Status) string {
 	case !alone(s):
 		return "Pause: " + v.Hint("pause")
 	}
-	return "Cancel: " + v.Hint("unstage")
+	return "Cancel: " + v.Hint("cancel")
 }
 
 // line lets a line stay, unless the region shows better what it says. The line
-// about the restart of a member is kept back, for when it goes wrong.
+// about the restart of a member is kept back, for when it goes wrong and no later line stands there yet.
 func (r *ttyReporter) line(l tracking.Line) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -239,10 +267,11 @@ func (r *ttyReporter) line(l tracking.Line) {
 	}
 	v := r.outv(r.ahead)
 	var lines []string
-	if before, ok := r.held[l.Member]; ok && bad(l) {
+	if before, ok := r.held[l.Member]; ok && bad(l) && !before.At.Before(r.last) {
 		delete(r.held, l.Member)
 		lines = append(lines, transcriptLines(v, before)...)
 	}
+	r.last = l.At
 	r.stay(append(lines, transcriptLines(v, l)...)...)
 }
 
@@ -297,7 +326,8 @@ func (r *ttyReporter) found(o outage) {
 	}
 }
 
-// note is a line of our own among those of the transcript.
+// note is a line of our own among those of the transcript. It has no time: lines that were written
+// before it may arrive after it.
 func note(v term.View, word, text string) []string {
-	return lineText(v, "", tracking.Line{At: v.Now, Type: word, Text: text})
+	return lineText(v, "", tracking.Line{Type: word, Text: text})
 }

@@ -25,7 +25,7 @@ import (
 type consent struct {
 	unasked  string   // why that takes --yes where there is no terminal
 	to       string   // what --yes is for
-	withYes  string   // the command with --yes; this one with its switches and lists if empty
+	withYes  string   // the command with --yes; this one with its flags if empty
 	means    []string // what it means, a paragraph each
 	question string
 	word     []string // that is a yes; y and yes if empty
@@ -77,10 +77,10 @@ func (s *session) withYes() string {
 			for _, value := range list.GetSlice() {
 				words = append(words, "--"+f.Name, value)
 			}
+		case f.Value.Type() != "bool":
+			words = append(words, "--"+f.Name, f.Value.String())
 		case f.Value.String() == "true":
 			words = append(words, "--"+f.Name)
-		case f.Name == "to":
-			words = append(words, "--to", f.Value.String())
 		}
 	})
 	return s.tree.hint(s.cmd, words...)

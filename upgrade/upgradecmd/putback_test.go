@@ -52,7 +52,7 @@ func TestSilentLines(t *testing.T) {
 	path := "/srv/" + strings.Repeat("a-long-name/", 10) + "provd"
 	v := term.View{Width: 40, Hint: func(words ...string) string { return "provd upgrade " + strings.Join(words, " ") }}
 	works := api.Status{Status: "working", Run: &api.StatusRun{From: "1.0", To: "1.1"}, Members: []api.StatusMember{{ID: "m1", Role: "single"}}, ProgramPath: path}
-	want := []string{"If the server hangs on 1.1, go back to 1.0 at once, on its machine:", "  provd upgrade put-back --program " + path}
+	want := []string{"If the server hangs on 1.1, go back to 1.0 at once, on its machine:", "  " + path + " upgrade put-back"}
 	if got := silentLines(v, works, time.Minute); !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
@@ -78,7 +78,7 @@ func TestSilentLines(t *testing.T) {
 func TestWaitingForSilentMember(t *testing.T) {
 	since, before := time.Now(), "1"
 	v := term.View{Now: since.Add(time.Minute), Loc: time.UTC, Width: 80, Hint: func(words ...string) string { return "provd upgrade " + strings.Join(words, " ") }}
-	s := api.Status{Status: "working", Run: &api.StatusRun{ID: "r1", From: "1", To: "2", BackTo: &before},
+	s := api.Status{Status: "working", Actions: []string{"pause", "unstage"}, Run: &api.StatusRun{ID: "r1", From: "1", To: "2", BackTo: &before},
 		Waiting: &tracking.Waiting{Reason: "MemberAway", Member: "m2"}, Members: []api.StatusMember{
 			{ID: "m1", State: "done", Healthy: true, Since: &since}, {ID: "m2", State: "restarting", Since: &since}, {ID: "m3", State: "pending"},
 		}}
@@ -86,20 +86,47 @@ func TestWaitingForSilentMember(t *testing.T) {
 	const plain = "next  provd upgrade put-back  # on m2, if it hangs"
 	for _, waiting := range []*tracking.Waiting{s.Waiting, nil} { // who would put it on record led until then
 		s.Waiting = waiting
-		for last, lines := range map[string][]string{want: statusText(v, s), plain: statusPlain(v, s)} {
+		for i, lines := range [][]string{statusText(v, s), statusPlain(v, s), watchLines(v, s)} {
 			text := strings.Join(lines, "\n")
-			if lines[len(lines)-1] != last || strings.Count(text, "put-back") != 1 || strings.Contains(text, "--now") {
-				t.Errorf("the last line is not %q:\n%s", last, text)
+			first := slices.IndexFunc(lines, func(line string) bool { return strings.Contains(line, "provd upgrade") })
+			if first < 0 || lines[first] != []string{want, plain, want}[i] || strings.Count(text, "put-back") != 1 {
+				t.Errorf("put-back is not the first command, or not once:\n%s", text)
 			}
-		}
-		if lines := watchLines(v, s); lines[len(lines)-1] != want {
-			t.Errorf("the last line is not %q:\n%s", want, strings.Join(lines, "\n"))
+			for _, vain := range []string{"--now", "upgrade pause", "upgrade cancel", "upgrade unstage"} {
+				if strings.Contains(text, vain) {
+					t.Errorf("%s is offered, and does not end a hang:\n%s", vain, text)
+				}
+			}
 		}
 	}
 	s.Members[1].Healthy = true
 	for _, lines := range [][]string{statusText(v, s), statusPlain(v, s), watchLines(v, s)} {
 		if text := strings.Join(lines, "\n"); strings.Contains(text, "put-back") {
 			t.Errorf("for one that answers:\n%s", text)
+		}
+	}
+}
+
+// The command for a member that hangs names the program as it lies on that machine, and is whole on any terminal.
+func TestPutBackOnItsMachine(t *testing.T) {
+	long := "/srv/" + strings.Repeat("long/", 15) + "provd"
+	for path, want := range map[string]string{
+		"":                "provd upgrade put-back",
+		"/srv/m3/provd":   "/srv/m3/provd upgrade put-back",
+		"/srv/a b/provd":  "'/srv/a b/provd' upgrade put-back",
+		"/srv/m3/another": "provd upgrade put-back --program /srv/m3/another",
+		long:              long + " upgrade put-back",
+	} {
+		hangs := func(s *script) {
+			silentMember(s)
+			s.Begin.Status["program_path"], s.Begin.Members["m3"]["program_path"] = "/srv/m1/provd", path
+			s.AtOnce = nil
+		}
+		for _, args := range []string{"status", "status --watch --timeout 1s"} {
+			r := run(t, setup{script: "cluster-working", width: 80, change: hangs, args: strings.Fields("upgrade " + args)})
+			if !strings.Contains(r.screen.Written(), "Go back now:  "+want+"   # on m3") {
+				t.Errorf("want %s in\n%s", want, r.screen.Written())
+			}
 		}
 	}
 }

@@ -36,6 +36,8 @@ func (s *session) restoreOnly(ctx context.Context, before api.Status) error {
 	if err != nil {
 		return s.notPutBack(path, err)
 	}
+	s.unused("only the data are restored, on this machine and without a run",
+		"waves", "by-zone", "max-down", "max-failures", "skip-check", "forget", "allow-outage", "reason")
 	return s.doPutBack(ctx, p)
 }
 

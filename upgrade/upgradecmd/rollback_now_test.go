@@ -100,8 +100,8 @@ func TestRollbackNow(t *testing.T) {
 		{"watched by another operator", "", goingBack, "status --watch", CodeCancelled, []string{"cancelling by joe; no member starts any more, and then all go back to 4.11.2", "rolled back: provd 4.11.2 on m1 m2 m3"}, 0},
 		{"before any member was upgraded", "", untouched, "rollback --now --watch --yes", CodeOK, []string{"cancelled before any member was upgraded: all run 4.11.2."}, 1},
 		{"put back at the machine", "", backBefore, "rollback --now --watch --yes", CodeOK,
-			[]string{"rolled back: provd 4.11.2 on m1 m2 m3; 4.12.0 ran nowhere any more. -- exit"}, 1},
-		{"unstage meanwhile", "", stillCancelling, "unstage --yes", CodeRefused, []string{one, "which unstage cancels in turn"}, 0},
+			[]string{"nothing left to roll back: provd 4.11.2 on m1 m2 m3. -- exit"}, 1},
+		{"unstage meanwhile", "", stillCancelling, "unstage --yes", CodeRefused, []string{one, "and cancel that"}, 0},
 		{"start meanwhile", "", stillCancelling, "start", CodeRefused, []string{one, "wait until that is done"}, 0},
 		{"without --now", "", backNow, "rollback --yes", CodeRefused, []string{"(RunInProgress)", "cancel it, and go back at once:  provd upgrade rollback --now"}, 0},
 	} {
@@ -124,7 +124,7 @@ func TestRollbackNowUnknown(t *testing.T) {
 		s.Refuse = map[string]httpapi.Error{"rollback": {Type: string(upgrade.Conflict), Code: 409, Messages: []string{"run R is installing provd 4.12.0"}, Reason: "RunInProgress"}}
 	}
 	r := run(t, setup{script: "cluster-working", width: 300, change: old, args: []string{"upgrade", "rollback", "--now", "--yes"}})
-	if text := r.text(); r.code != CodeRefused || !strings.Contains(text, "ask one that was upgraded") || !strings.Contains(text, "provd upgrade unstage") {
+	if text := r.text(); r.code != CodeRefused || !strings.Contains(text, "ask one that was upgraded") || !strings.Contains(text, "provd upgrade cancel") {
 		t.Errorf("exit code %d\n%s", r.code, text)
 	}
 }

@@ -2,7 +2,6 @@ package upgradecmd
 
 import (
 	"cmp"
-	"io"
 	"slices"
 	"strconv"
 	"strings"
@@ -115,7 +114,7 @@ func withRollout(words []string, r tracking.Rollout) []string {
 
 // takesRollout reports whether the command that begins with word has those flags. A retry keeps them by itself.
 func takesRollout(word string) bool {
-	return word == "rollback" || begins(word) && word != "check" && word != "retry"
+	return word == "rollback" || word == "plan" || takesPause(word)
 }
 
 // rolloutOf is what the run of s goes by.
@@ -138,17 +137,13 @@ func (s *session) checkRunning(now api.Status) error {
 		with = "with " + flags
 	}
 	return &api.Refusal{Kind: api.Conflict, Reason: reasons.RunInProgress,
-		Remedy:  "to change them, cancel it and begin again:  " + s.tree.hint(s.cmd, "unstage"),
+		Remedy:  "to change them, cancel it and begin again:  " + s.tree.hint(s.cmd, "cancel"),
 		Message: "run " + term.ShortRun(now.Run.ID) + " is under way " + with + ", and cannot take " + rollout.Flags(asked) + " any more"}
 }
 
 // warnGoingBack says that the flags come too late for a rollback that waits for its upgrade to be cancelled. The status
 // does not show what that was asked for with, so this may be the same command again.
 func (s *session) warnGoingBack() {
-	if flags := rollout.Flags(flagRollout(s.cmd)); flags != "" {
-		text := "warning: the rollback was asked for before, and keeps the waves and limits of then; " + flags + " changes nothing"
-		s.reporter.aside(func() {
-			_, _ = io.WriteString(s.err, strings.Join(term.Wrap("", "  ", text, s.errView(0).Width), "\n")+"\n")
-		})
-	}
+	s.unused("the rollback was asked for before, and keeps the options of then",
+		"waves", "by-zone", "max-down", "max-failures", "skip-check", "forget", "allow-outage", "reason")
 }

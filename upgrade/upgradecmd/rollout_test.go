@@ -84,11 +84,11 @@ func TestRolloutIsNeverIgnored(t *testing.T) {
 		{"./provd-4.12.0.zip", "cluster", func(s *script) { s.Earlier = true }, CodeRefused, "(EarlierVersion)"},
 		{"plan ./provd-4.12.0.zip", "cluster", nil, CodeOK, "--plan 5d1e90 " + allLimits + "\n"},
 		{"./provd-4.12.0.zip", "cluster-notready", nil, CodeRefused, "upgrade ./provd-4.12.0.zip " + allLimits + "\n"},
-		{"rollback", "cluster-finished", nil, CodeUsage, "rollback --yes --by-zone --waves 1,5% --max-down 2 --max-failures 0\n"},
+		{"rollback", "cluster-finished", nil, CodeUsage, "rollback --yes --by-zone --max-down 2 --max-failures 0 --waves 1,5%\n"},
 		{"start", "cluster-working", nil, CodeRefused, "is under way without waves or limits"},
 		{"start", "cluster-working", inWaves, CodeOK, "is still running"},
 		{"rollback", "cluster-rollback", stillBack, CodeRefused, "is under way without waves or limits"},
-		{"rollback --now", "cluster-working", stillCancelling, CodeOK, "keeps the waves and limits"},
+		{"rollback --now", "cluster-working", stillCancelling, CodeOK, "--max-failures have no effect"},
 	} {
 		makeArchive(t)
 		r := run(t, setup{script: c.script, change: c.change, args: upgradeWords(c.line + " " + allLimits)})

@@ -188,6 +188,10 @@ func (r *running) wait(t *testing.T) {
 		r.server.stop()
 	}
 	synctest.Wait()
+	checkAdvice(t, r.out.String()+"\n"+r.err.String())
+	if r.screen != nil {
+		checkAdvice(t, r.screen.Written())
+	}
 }
 
 // run runs a command to its end.

@@ -75,6 +75,7 @@ type fakeServer struct {
 	changed chan struct{}
 	asked   []string // requests, method and path
 	tokens  []string
+	notes   []string // the verb, the local user and the reason, as they were sent
 	got     int64    // bytes of uploads
 	queries []string // of run, retry, rollback, commit, pause and resume
 	waves   []string // requests with a rollout: the verb, and its query or body

@@ -26,16 +26,16 @@ func (f *fakeServer) RoundTrip(r *http.Request) (*http.Response, error) {
 	f.mu.Lock()
 	f.asked = append(f.asked, r.Method+" "+r.URL.Path)
 	f.tokens = append(f.tokens, r.Header.Get("Authorization"))
+	if r.Method != http.MethodGet {
+		f.notes = append(f.notes, verbOf(r)+" "+r.Header.Get("Upgrade-Local-User")+" "+r.Header.Get("Upgrade-Reason"))
+	}
 	hangs := f.hangs[member12(r.URL.Host)]
 	f.mu.Unlock()
 	if hangs {
 		<-r.Context().Done()
 		return nil, r.Context().Err()
 	}
-	verb := strings.TrimPrefix(r.URL.Path, "/api/v3/system/upgrade/")
-	if r.Method == http.MethodDelete {
-		verb = "unstage"
-	}
+	verb := verbOf(r)
 	f.noteRollout(r)
 	if no, ok := f.script.Refuse[verb]; ok {
 		return reply(no.Code, no, ""), nil
@@ -97,6 +97,13 @@ func (f *fakeServer) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	f.t.Errorf("server: %s %s", r.Method, r.URL)
 	return nil, errors.New("no such path")
+}
+
+func verbOf(r *http.Request) string {
+	if r.Method == http.MethodDelete {
+		return "unstage"
+	}
+	return strings.TrimPrefix(r.URL.Path, "/api/v3/system/upgrade/")
 }
 
 func (f *fakeServer) poll(r *http.Request) (*http.Response, error) {

@@ -29,6 +29,7 @@ type session struct {
 	reporter reporter
 	watches  bool // writes JSON lines rather than one document
 	answers  *bufio.Reader
+	warned   []string     // flags that have no effect
 	size     atomic.Int64 // members in the last answer
 
 	mu            sync.Mutex
@@ -57,7 +58,7 @@ func (t *tree) verb(watches bool, b body) func(*cobra.Command, []string) error {
 		if parent == nil {
 			parent = context.Background()
 		}
-		if err = cmp.Or(err, checkWaves(cmd, args)); err != nil {
+		if err = cmp.Or(err, checkWaves(cmd, args), s.checkReason()); err != nil {
 			return s.finish(parent, err)
 		}
 		switch {
@@ -80,6 +81,7 @@ func (t *tree) verb(watches bool, b body) func(*cobra.Command, []string) error {
 		defer quiet()
 		result := make(chan error, 1)
 		go func() {
+			s.warnOfFlags()
 			err := b(ctx, s, args)
 			s.reporter.close()
 			result <- err

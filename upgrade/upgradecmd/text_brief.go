@@ -37,7 +37,7 @@ func briefStatus(v term.View, s api.Status) []string {
 		}
 	} else {
 		head = runHead(v, s)
-		tail = slices.Concat(cancelLines(v, s), waitingLines(v, s), pausedLines(v, s), goesBackLines(v, s))
+		tail = slices.Concat(cancelLines(v, s), waitingLines(v, s), hangLines(v, s), pausedLines(v, s), goesBackLines(v, s))
 		if len(tail) == 0 && !ended(s) {
 			tail = []string{""}
 		}

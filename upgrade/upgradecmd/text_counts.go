@@ -56,7 +56,7 @@ func stateWord(s api.Status, m api.StatusMember) string {
 	case staged(s):
 		return "unverified"
 	}
-	return term.Clean(m.State)
+	return turnWord(m.State)
 }
 
 // A census counts the members of a status.
@@ -98,7 +98,7 @@ func versionCounts(s api.Status) string {
 // statesText counts the members in the order in which they go through the states.
 func (c census) statesText() string {
 	left, parts := maps.Clone(c.states), []string(nil)
-	maps.DeleteFunc(left, func(state string, _ int) bool { return inFlight(state) || state == "silent" })
+	maps.DeleteFunc(left, func(state string, _ int) bool { return inFlight(state) || state == preparing || state == "silent" })
 	left["in flight"] = c.inFlight
 	for _, state := range slices.Concat([]string{"done", "in flight", "pending", "skipped", "failed"}, left.keys()) {
 		if left[state] > 0 {

@@ -140,11 +140,7 @@ func refusalLines(v term.View, code int, no *api.Refusal, left string) []string 
 	}
 	lines := term.Wrap(v.Sign(false, ""), "  ", text, v.Width)
 	if no.Member != "" {
-		member := term.Clean(no.Member)
-		if no.Gate != "" {
-			member += ", gate " + term.Clean(no.Gate)
-		}
-		lines = append(lines, row(v, "member", member)...)
+		lines = append(lines, row(v, "member", term.Clean(no.Member))...)
 	}
 	if !no.Until.IsZero() {
 		lines = append(lines, row(v, "until", v.Clock(no.Until))...)
@@ -228,7 +224,7 @@ func notDone(command string) string {
 		return "Not rolled back."
 	case "put-back":
 		return "Not put back."
-	case "unstage":
+	case "cancel", "unstage":
 		return "Not cancelled."
 	}
 	return "Not started."

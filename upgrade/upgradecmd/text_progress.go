@@ -1,6 +1,7 @@
 package upgradecmd
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"strings"
@@ -134,8 +135,8 @@ func memberLines(v term.View, s api.Status, limit int) []string {
 	shown, rest := fit(inTurn(s.Members), limit-1, limit > 0)
 	for _, m := range shown {
 		row := []string{
-			memberSign(v, m), term.Clean(m.ID), term.Clean(m.Role), versionOf(m),
-			stepBar(v.Style, m.State), memberFor(v, m), memberUntil(v, m),
+			memberSign(v, m), term.Clean(m.ID), term.Clean(m.Role), startedVersion(s, m),
+			stepBar(v.Style, m.State), memberFor(v, m), memberUntil(v, s, m),
 		}
 		if zones {
 			row[2] = term.Clean(m.Zone)
@@ -179,7 +180,7 @@ func stagingLines(v term.View, s api.Status) []string {
 func messages(v term.View, s api.Status, members []api.StatusMember) []string {
 	var lines []string
 	for _, m := range members {
-		if s.Waiting != nil && deref(m.Message) == s.Waiting.Message {
+		if s.Waiting != nil && deref(m.Message) == s.Waiting.Message || overdue(v, s, m) {
 			continue // that is told in full
 		}
 		failed := m.State == string(tracking.TurnFailed) && s.Waves != nil && !ended(s) // the run goes on, and its end is far
@@ -202,8 +203,8 @@ func aloneLines(v term.View, s api.Status, m api.StatusMember) []string {
 	if m.Since != nil && inFlight(m.State) {
 		line += " for " + term.SpanText(v.Now.Sub(*m.Since))
 	}
-	if m.Until != nil && inFlight(m.State) {
-		line += ", until " + v.Clock(*m.Until)
+	if until := untilOf(v, s, m); until != nil {
+		line += ", until " + v.Clock(*until)
 	}
 	return append([]string{line}, messages(v, s, []api.StatusMember{m})...)
 }
@@ -237,10 +238,20 @@ var steps = [...]tracking.State{
 	tracking.Restarting, tracking.Rejoining, tracking.Accepted, tracking.Done,
 }
 
+const preparing = "preparing"
+
+// turnWord is the state of a turn for people.
+func turnWord(state string) string {
+	if state == string(tracking.Granted) || state == string(tracking.Claimed) {
+		return preparing
+	}
+	return term.Clean(state)
+}
+
 // stepBar draws the state of a turn, bar and word.
 func stepBar(st term.Style, state string) string {
 	bar := ""
-	switch word := term.Clean(state); {
+	switch word := turnWord(state); {
 	case st.Plain:
 		return word
 	case state == string(tracking.TurnFailed):
@@ -282,10 +293,24 @@ func memberFor(v term.View, m api.StatusMember) string {
 	return ""
 }
 
-func memberUntil(v term.View, m api.StatusMember) string {
-	switch {
-	case inFlight(m.State) && m.Until != nil:
-		return v.Clock(*m.Until)
+// untilOf is the time that the lines below the table name for a member in flight; nil if nothing waits for it. The limit
+// of a whole turn would stand an hour ahead, and give way to a nearer one a second later.
+func untilOf(v term.View, s api.Status, m api.StatusMember) *time.Time {
+	switch w := s.Waiting; {
+	case overdue(v, s, m):
+		return cmp.Or(m.PutBackAt, m.Until)
+	case inFlight(m.State) && w != nil && w.Member == m.ID && !w.Until.IsZero():
+		return &w.Until
+	}
+	return nil
+}
+
+func memberUntil(v term.View, s api.Status, m api.StatusMember) string {
+	switch until := untilOf(v, s, m); {
+	case until != nil:
+		return v.Clock(*until)
+	case inFlight(m.State):
+		return ""
 	case m.State == string(tracking.Pending) && deref(m.Reason) == reasons.LeaderGoesLast:
 		return "goes last"
 	case !m.Healthy && m.Ill != nil:

@@ -154,7 +154,7 @@ func verdict(v term.View, s api.Status, good bool, text string) []string {
 // backBeforeText is for a rollback that found its version running everywhere: whoever ran
 // the other one had put it back before. There is nothing new to settle on.
 func backBeforeText(v term.View, s api.Status) []string {
-	text := "rolled back: " + runningText(s) + "; " + versionText(s.Run.From) + " ran nowhere any more."
+	text := "nothing left to roll back: " + runningText(s) + "."
 	first := amissLines(v, s, "  ")
 	return slices.Concat(verdict(v, s, len(first) == 0, text), first, furtherLines(v, s))
 }

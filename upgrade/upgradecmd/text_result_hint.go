@@ -84,7 +84,7 @@ func nextCommands(v term.View, s api.Status, gone []string) (next [][2]string) {
 	if back := backText(s); back != "" && may(s, "rollback") {
 		next = append(next, [2]string{v.Hint(rollbackWords(s)...), back})
 	}
-	return append(next, [2]string{v.Hint("unstage"), "keep the current version and remove the " + stagedWord(s)})
+	return append(next, [2]string{v.Hint("unstage"), "remove the " + stagedWord(s) + "; no member is changed"})
 }
 
 // thenLines show them.
@@ -98,7 +98,7 @@ func thenLines(v term.View, s api.Status, gone []string) []string {
 	}
 	var lines []string
 	for _, line := range next {
-		if !fits(v, line) {
+		if !fits(v, [2]string{term.Pad(line[0], n), line[1]}) {
 			lines = append(lines, "  "+term.Pad(word, 11)+" "+line[0], "                "+line[1])
 		} else {
 			lines = append(lines, "  "+term.Pad(word, 11)+" "+term.Pad(line[0], n)+"   "+line[1])

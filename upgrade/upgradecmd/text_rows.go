@@ -122,7 +122,7 @@ func rowLines(v term.View, s api.Status, room int) []string {
 			sign = ">"
 		}
 		note := strings.TrimPrefix(strings.TrimSuffix(term.Clean(m.note), "."), id+" ")
-		add(sign, shortID(id), shortID(term.Clean(m.Zone)), shortID(versionOf(*m.StatusMember)), stateWord(s, *m.StatusMember),
+		add(sign, shortID(id), shortID(term.Clean(m.Zone)), shortID(startedVersion(s, *m.StatusMember)), stateWord(s, *m.StatusMember),
 			memberFor(v, *m.StatusMember), note)
 	}
 	lines := t.Lines()

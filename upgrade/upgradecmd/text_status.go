@@ -42,7 +42,7 @@ func runText(v term.View, s api.Status) []string {
 	if members := memberLines(v, s, 0); len(members) > 0 {
 		lines = append(append(lines, ""), members...)
 	}
-	lines = append(lines, memberNotes(v, s)...)
+	lines = slices.Concat(lines, memberNotes(v, s), awayLines(v, s), hangLines(v, s))
 	if staged(s) {
 		lines = append(lines, driftLines(v, s)...)
 	}
@@ -50,7 +50,7 @@ func runText(v term.View, s api.Status) []string {
 	lines = append(lines, waitingLines(v, s)...)
 	lines = append(lines, pausedLines(v, s)...)
 	lines = append(lines, goesBackLines(v, s)...)
-	if log := untold(s); len(log) > 0 {
+	if log := untold(s); len(log) > 0 && len(hanging(v, s)) == 0 {
 		lines = append(lines, "")
 		first := "Last lines  "
 		for _, l := range log[max(0, len(log)-lastLines):] {
@@ -100,8 +100,7 @@ func idleEnd(v term.View, s api.Status) (lines []string) {
 	return lines
 }
 
-// memberNotes say why a member does not answer, when the version from before comes back to
-// one that has restarted, and whose certificate runs out soon.
+// memberNotes say why a member does not answer, who is on trial, and whose certificate runs out soon.
 func memberNotes(v term.View, s api.Status) []string {
 	var lines []string
 	say := func(m api.StatusMember, text string) {
@@ -113,8 +112,7 @@ func memberNotes(v term.View, s api.Status) []string {
 	}
 	for _, m := range s.Members {
 		switch away := !m.Healthy && !givenUp(s, m); {
-		case away && mayHang(v, m):
-			say(m, "has not answered for "+term.SpanText(v.Now.Sub(*m.Since))+"."+comesBackText(v, s, m.ID))
+		case away && overdue(v, s, m): // awayLines tell that
 		case away && m.Silent != "":
 			say(m, term.Clean(m.Silent)+".")
 		case m.OnTrial:
@@ -168,10 +166,11 @@ func statusEnd(v term.View, s api.Status) []string {
 			text := namesOf(s, []string{who}, "") + " does not take it any more (" + why + "): no upgrade begins with it."
 			return []string{v.Yellow(text), "Remove it: " + v.Hint("unstage")}
 		}
-		return []string{"Check it:  " + v.Hint("check"), "Start it:  " + v.Hint("start"), "Remove it: " + v.Hint("unstage")}
+		// A start that was refused leaves no trace in the record. check finds the same fault, by a trial start too.
+		return []string{"Check it:      " + v.Hint("check"), "If it passes:  " + v.Hint("start"), "Remove it:     " + v.Hint("unstage")}
 	case tracking.Staging, tracking.Working:
-		if hang := hangLines(v, s); len(hang) > 0 {
-			return append([]string{"Watch it:     " + v.Hint("status", "--watch")}, hang...)
+		if len(hanging(v, s)) > 0 {
+			return []string{"Watch it:     " + v.Hint("status", "--watch")}
 		}
 		lines := []string{"Watch it:  " + v.Hint("status", "--watch")}
 		if mayCancelBack(s) {
@@ -213,8 +212,8 @@ func expired(s api.Status) *time.Time {
 func originText(s api.Status) string {
 	run := s.Run
 	var parts []string
-	if run.StartedBy != "" {
-		parts = append(parts, "by "+term.Clean(run.StartedBy))
+	if who := notedText(run.StartedBy, run.Note); who != "" {
+		parts = append(parts, who)
 	}
 	if run.Plan != "" {
 		parts = append(parts, "plan "+term.Clean(run.Plan))
@@ -300,7 +299,17 @@ func lineText(v term.View, first string, l tracking.Line) []string {
 		member = shortID(member)
 	}
 	word, text := lineWords(l)
-	first += fmt.Sprintf("%s  %s  %s ", v.Clock(l.At), term.Pad(member, 2), term.Pad(word, 12))
+	switch l.Type { // the names of these states mean nothing to an operator
+	case "member.granted":
+		word = "its turn"
+	case "member.claimed":
+		word, text = "preparing", ""
+	}
+	clock := v.Clock(l.At)
+	if l.At.IsZero() {
+		clock = term.Pad("", len(time.TimeOnly))
+	}
+	first += fmt.Sprintf("%s  %s  %s ", clock, term.Pad(member, 2), term.Pad(word, 12))
 	if v.Brief { // two lines at most
 		const hang = "          "
 		lines := term.Wrap(first, hang, term.CutMiddle(text, max(2*v.Width-len(first+hang)-10, idWidth)), v.Width)

@@ -113,6 +113,9 @@ func statusPlain(v term.View, s api.Status) []string {
 	for _, text := range firstOf(v, driftText(s)) {
 		lines = append(lines, "warning "+text)
 	}
+	if run := s.Run; run != nil && run.Note.Reason != "" {
+		lines = append(lines, "note by="+term.Quote(run.StartedBy)+" local_user="+term.Quote(run.Note.LocalUser)+" text="+term.Quote(run.Note.Reason))
+	}
 	if p := s.Paused; p != nil {
 		lines = append(lines, "paused by="+term.Quote(p.By)+" since="+term.Stamp(p.Since))
 	}
@@ -127,13 +130,12 @@ func statusPlain(v term.View, s api.Status) []string {
 }
 
 // nextPlain are the commands that make sense now. The way back on the machine of a member
-// that may hang comes last, as on the screen.
+// that may hang comes first, as on the screen.
 func nextPlain(v term.View, s api.Status) (lines []string) {
-	var hung []string
-	for _, who := range hanging(v, s) {
-		hung = append(hung, "next  "+v.Hint("put-back")+"  # on "+who+", if it hangs")
+	hung := hanging(v, s)
+	for _, h := range hung {
+		lines = append(lines, "next  "+h.putBack+"  # on "+h.who+", if it hangs")
 	}
-	defer func() { lines = append(lines, hung...) }()
 	switch {
 	case halted(s):
 		lines = append(lines, "next  "+v.Hint("resume"))

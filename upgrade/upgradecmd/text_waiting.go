@@ -2,10 +2,8 @@ package upgradecmd
 
 import (
 	"os"
-	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	shellquote "github.com/kballard/go-shellquote"
 
@@ -25,6 +23,9 @@ func waitingLines(v term.View, s api.Status) []string {
 	}
 	if v.Brief {
 		return briefWaiting(v, s)
+	}
+	if waitsForAway(v, s) { // awayLines tell that
+		return nil
 	}
 	if soaks(s) {
 		return append([]string{""}, term.Wrap("", "  ", soakText(v, s), v.Width)...)
@@ -52,11 +53,12 @@ func waitingLines(v term.View, s api.Status) []string {
 		word = ""
 	}
 	var verbs []string
-	if !alone(s) && may(s, "pause") {
+	hangs := len(hanging(v, s)) > 0 // both would wait for that member
+	if !alone(s) && may(s, "pause") && !hangs {
 		verbs = append(verbs, "stop:    "+v.Hint("pause"))
 	}
-	if may(s, "unstage") {
-		verbs = append(verbs, "cancel:  "+v.Hint("unstage"))
+	if may(s, "unstage") && !hangs {
+		verbs = append(verbs, "cancel:  "+v.Hint("cancel"))
 	}
 	if len(w.Because) == 1 {
 		verbs = append([]string{"look:    " + v.Hint("status", "--member", w.Because[0])}, verbs...)
@@ -101,88 +103,6 @@ func commandsIn(v term.View, text string) string {
 		}
 		return term.Whole(v.Hint(words...))
 	})
-}
-
-// hangLines say how to go back at once from a member that may hang. They come last on a
-// screen: it is what helps, and no other way back does before that member is back.
-func hangLines(v term.View, s api.Status) []string {
-	var lines []string
-	for _, who := range hanging(v, s) {
-		lines = append(lines, "Go back now:  "+v.Hint("put-back")+"   # on "+who)
-	}
-	return lines
-}
-
-// hanging names each member that may hang; in a brief screen, all of them in one.
-func hanging(v term.View, s api.Status) (ids []string) {
-	for _, m := range s.Members {
-		if mayHang(v, m) {
-			ids = append(ids, term.Clean(m.ID))
-		}
-	}
-	if v.Brief && len(ids) > 0 {
-		return []string{abridged(ids)}
-	}
-	return ids
-}
-
-// hangsAfter is how long a server may be silent before it is told how to go back.
-const hangsAfter = 15 * time.Second
-
-// mayHang reports whether a member has not come back from its restart for long.
-func mayHang(v term.View, m api.StatusMember) bool {
-	switch tracking.State(m.State) {
-	case tracking.Restarting, tracking.Rejoining:
-		return !m.Healthy && m.Since != nil && v.Now.Sub(*m.Since) >= hangsAfter
-	}
-	return false
-}
-
-// silentLines say how to go back from a server that has not answered for long, and may
-// hang on a new version; none if it was last seen at something else. Whoever prints
-// them neither cuts nor breaks the command.
-func silentLines(v term.View, last api.Status, silent time.Duration) []string {
-	if last.Run == nil || last.Status != string(tracking.Working) || silent < hangsAfter {
-		return nil
-	}
-	who := "the server"
-	switch busy := inFlightIDs(last); {
-	case alone(last), len(busy) == 0:
-	case len(busy) == 1:
-		who = term.Clean(busy[0])
-	case slices.Contains(busy, last.ObservedBy):
-		who = term.Clean(last.ObservedBy)
-	default:
-		who = "a member"
-	}
-	return []string{
-		"If " + who + " hangs on " + term.Clean(last.Run.To) + ", go back to " + term.Clean(last.Run.From) + " at once, on its machine:",
-		"  " + v.Hint(putBackWords(last.ProgramPath)...),
-	}
-}
-
-// absentLines say what a server does that has not answered for so long: it restarts, or it
-// hangs, and then the version from before comes back by itself.
-func absentLines(v term.View, last api.Status, silent time.Duration) []string {
-	text := "No answer for " + term.SpanText(silent) + ": the server is restarting."
-	if silent >= hangsAfter {
-		text = "The server has not answered for " + term.SpanText(silent) + "." + comesBackText(v, last, last.ObservedBy)
-	}
-	return term.Wrap("", "  ", text, v.Width)
-}
-
-// comesBackText says when the version from before comes back by itself on the member id; "" if it would not.
-func comesBackText(v term.View, s api.Status, id string) string {
-	if s.Run == nil || s.Run.From == "" || isRollback(s.Run) {
-		return ""
-	}
-	text := " " + term.Clean(s.Run.From) + " is put back by itself"
-	for _, m := range s.Members {
-		if (m.ID == id || alone(s)) && inFlight(m.State) && m.PutBackAt != nil {
-			return text + " at " + v.Clock(*m.PutBackAt) + " if it stays so."
-		}
-	}
-	return text + " if it stays so."
 }
 
 // putBackWords are the command for the server whose program lies at path, "" if that

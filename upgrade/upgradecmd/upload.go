@@ -30,8 +30,8 @@ type archiveFile struct {
 }
 
 // openArchive finds out here what can be found out here: a file that is no
-// archive need not travel.
-func openArchive(ctx context.Context, s *session, name string) (_ *archiveFile, err error) {
+// archive need not travel. admit, if not nil, may refuse the file by its size before it is read.
+func openArchive(ctx context.Context, s *session, name string, admit func(size int64) error) (_ *archiveFile, err error) {
 	s.ifLeft("Nothing was changed.")
 	path, shown := name, name
 	if isStream(name) {
@@ -41,7 +41,6 @@ func openArchive(ctx context.Context, s *session, name string) (_ *archiveFile, 
 		defer os.Remove(path) // it stays as long as it is open
 		shown, _, _ = strings.Cut(name, "?")
 	}
-	s.reporter.doing("reading " + term.Clean(filepath.Base(shown)))
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, fmt.Errorf("open the archive: %w", err)
@@ -58,6 +57,12 @@ func openArchive(ctx context.Context, s *session, name string) (_ *archiveFile, 
 	if !info.Mode().IsRegular() {
 		return nil, fmt.Errorf("open the archive %s: it is no regular file: %w", name, fs.ErrInvalid)
 	}
+	if admit != nil {
+		if err := admit(info.Size()); err != nil {
+			return nil, err
+		}
+	}
+	s.reporter.doing("reading " + term.Clean(filepath.Base(shown)))
 	a := &archiveFile{File: f, name: name, size: info.Size()}
 	if a.head, err = archive.ReadHead(f, a.size); err != nil {
 		return nil, fmt.Errorf("read the archive %s: %w", shown, err)

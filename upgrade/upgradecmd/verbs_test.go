@@ -277,7 +277,7 @@ func TestFollowedAlready(t *testing.T) {
 	}{
 		{"cluster-working", "retry", again, " run 8A1C is still running; nothing was started\nWatch it:  provd upgrade status --watch\n"},
 		{"cluster-working", "retry", over, " finished already; nothing to start\n"},
-		{"cluster-rollback", "rollback", backHome, " finished already; nothing to start\n"},
+		{"cluster-rollback", "rollback", backHome, " unchanged: the rollback to 4.11.2 has been done already\n"},
 		{"cluster-rollback", "rollback", still, " run 8A1C is still running; nothing was started\nWatch it:  provd upgrade status --watch\n"},
 	} {
 		r := run(t, setup{script: c.script, change: c.change, args: []string{"upgrade", c.verb}})

@@ -192,7 +192,7 @@ func (w *watch) unknown(err error) error {
 	seen := v.Clock(w.outage.since) + ", " + term.Clean(s.Status)
 	for _, m := range s.Members {
 		if inFlight(m.State) && !large(s) {
-			seen += ", " + term.Clean(m.ID) + " " + term.Clean(m.State)
+			seen += ", " + term.Clean(m.ID) + " " + turnWord(m.State)
 		}
 	}
 	if !alone(s) {
@@ -204,7 +204,7 @@ func (w *watch) unknown(err error) error {
 		"  last seen   " + seen,
 		"  this means  the state is unknown; it is not known to have failed",
 		"  look        " + v.Hint("status"),
-		"  if it hangs " + v.Hint(putBackWords(s.ProgramPath)...),
+		"  if it hangs " + putBackOn(v, s, silentID(s)),
 	}}
 }
 

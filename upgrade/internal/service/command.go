@@ -32,9 +32,10 @@ func (c *Config) Command() *cobra.Command {
 	socket := filepath.Join(dir, socketName)
 	here := "http://" + c.Product
 	return upgradecmd.New(upgradecmd.Config{
-		Product:   c.Product,
-		Endpoints: []string{here},
-		EnvPrefix: c.variable()[:len(c.variable())-len("DIR")],
+		Product:    c.Product,
+		Endpoints:  []string{here},
+		MaxArchive: c.Upgrade.MaxArchive,
+		EnvPrefix:  c.variable()[:len(c.variable())-len("DIR")],
 		Connect: func(ctx context.Context, t upgradecmd.Target) (httpapi.ClientConfig, error) {
 			client := httpapi.ClientConfig{Servers: t.Endpoints}
 			if t.Token != "" {

@@ -23,6 +23,8 @@ type Screen struct {
 	rest   string // of a character that was cut
 	colour bool   // one is on
 	Codes  map[string]int
+
+	written []byte
 }
 
 // NewScreen returns an empty screen of w columns and h rows.
@@ -33,6 +35,7 @@ func NewScreen(t testing.TB, w, h int) *Screen {
 func (s *Screen) Write(p []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.written = append(s.written, p...)
 	for _, r := range s.rest + string(p) {
 		s.put(r)
 	}
@@ -121,6 +124,13 @@ func (s *Screen) Resize(w, h int) {
 		lines = append(lines, line)
 	}
 	s.w, s.h, s.lines, s.row = w, h, lines, row
+}
+
+// Written is all that was written, with its escapes, also what was redrawn since.
+func (s *Screen) Written() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return string(s.written)
 }
 
 // Size returns its columns and rows.

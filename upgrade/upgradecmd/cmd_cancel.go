@@ -12,35 +12,54 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-func (t *tree) unstage() *cobra.Command {
-	cmd := leaf("unstage", "Remove what is staged, or cancel the upgrade that runs",
-		`Remove the archive and the record of the upgrade, everywhere. While an upgrade
-runs this cancels it: a member that has left already is completed, no other one
-begins, and only a program on trial that does not get healthy is put back. That
-is asked about; --yes answers.`)
-	cmd.Aliases = []string{"remove"}
-	cmd.RunE = t.verb(true, runUnstage)
+func (t *tree) cancel() *cobra.Command {
+	cmd := leaf("cancel", "Stop the upgrade that runs, or drop what is staged",
+		`Cancel the upgrade or rollback that runs: a member that has restarted already is
+completed, no other one begins, and only a program on trial that does not get
+healthy is put back. That is asked about; --yes answers. The archive is removed
+everywhere, also one that was only staged or has failed.
+
+Members that were upgraded stay so: "rollback --now" takes them back. A member
+that hangs is waited for: "put-back" on its machine ends that.`)
+	addReason(cmd)
+	cmd.RunE = t.verb(true, runCancel)
 	return cmd
 }
 
-func runUnstage(ctx context.Context, s *session, args []string) error {
-	c, before, err := s.begin(ctx, args, "unstage takes no words")
+func (t *tree) unstage() *cobra.Command {
+	cmd := leaf("unstage", "Remove the archive from every member",
+		`Remove the archive and the record of the upgrade, everywhere. This is "cancel",
+but it also does that after an upgrade that has finished, which frees the room
+of its archive. No member is changed then.`)
+	cmd.Aliases = []string{"remove"}
+	addReason(cmd)
+	cmd.RunE = t.verb(true, runCancel)
+	return cmd
+}
+
+func runCancel(ctx context.Context, s *session, args []string) error {
+	c, before, err := s.begin(ctx, args, s.cmd.Name()+" takes no words")
 	if err != nil {
 		return err
 	}
 	s.reporter.doing("")
+	if s.cmd.Name() == "cancel" && before.Status == string(tracking.Finished) && before.Run != nil {
+		return s.tooLateToCancel(before)
+	}
 	if goesBack(before) != nil {
 		return &api.Refusal{Kind: api.Conflict, Reason: reasons.Cancelling, Message: goesBackText(before),
-			Remedy: "wait until the rollback works, which unstage cancels in turn"}
+			Remedy: "wait until the rollback works, and cancel that"}
 	}
 	working := before.Status == string(tracking.Working) && before.Run != nil
 	if working {
+		s.stay(func(v term.View) []string { return heldUpLines(v, before) })
 		if err := s.confirmCancel(ctx, before); err != nil {
 			return err
 		}
 	}
 	s.ifLeft("Whether it was removed is not known.", "Look:  "+s.tree.hint(s.cmd, "status"))
 	if !working {
+		s.unused("no run is under way, so the history gets no entry", "reason")
 		s.reporter.doing("removing")
 		if err := c.Unstage(ctx); err != nil {
 			return err
@@ -48,7 +67,6 @@ func runUnstage(ctx context.Context, s *session, args []string) error {
 		s.reporter.done(step{"removed", removedText(before), nil})
 		return nil
 	}
-	s.stay(func(v term.View) []string { return heldUpLines(v, before) })
 	w := &watch{s: s, c: c, last: before, seq: before.Transcript.Total}
 	w.act = func(ctx context.Context, now api.Status) error {
 		if ended(now) || w.gone(now) {
@@ -57,6 +75,16 @@ func runUnstage(ctx context.Context, s *session, args []string) error {
 		return c.Unstage(ctx)
 	}
 	return w.toCancelled(ctx)
+}
+
+// tooLateToCancel keeps an operator from taking the removal of an archive for the way back.
+func (s *session) tooLateToCancel(now api.Status) error {
+	next := "see how it stands:  " + s.tree.hint(s.cmd, "status")
+	if may(now, "rollback") {
+		next = "to take it back:  " + s.tree.hint(s.cmd, rollbackWords(now)...)
+	}
+	return &advised{&api.Refusal{Kind: api.Conflict, Reason: reasons.NotWorking, Remedy: seeStatus,
+		Message: "the " + called(now.Run) + " to " + versionText(now.Run.To) + " has finished; there is nothing to cancel"}, next, true}
 }
 
 func removedText(s api.Status) string {
@@ -96,7 +124,7 @@ func whoseTurn(s api.Status) string {
 	}
 	var parts []string
 	for _, m := range s.Members {
-		state := "is " + term.Clean(m.State)
+		state := "is " + turnWord(m.State)
 		if m.State == string(tracking.Pending) {
 			state = "has not begun"
 		}

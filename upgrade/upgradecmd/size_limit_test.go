@@ -1,0 +1,30 @@
+package upgradecmd
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// The file is no archive, so whoever reads it says that and not its size.
+func TestSizeIsCheckedFirst(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := os.WriteFile("a.zip", make([]byte, 1000), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	for _, command := range []string{"", "stage", "check", "plan", "inspect"} {
+		for limit, refused := range map[int64]bool{999: true, 1000: false, 0: false} {
+			r := run(t, setup{script: "alone", args: strings.Fields("upgrade " + command + " a.zip"),
+				change: func(s *script) { s.Begin.Status["max_archive"] = limit },
+				config: func(c *Config) { c.MaxArchive = limit }})
+			said := flat(r.err.String())
+			if r.code != CodeRefused || strings.Contains(said, "raise MaxArchive") != refused || strings.Contains(said, "NotAnArchive") == refused {
+				t.Errorf("with a limit of %d:\n%s", limit, r.text())
+			}
+			if slices.ContainsFunc(r.server.asked, func(asked string) bool { return !strings.HasSuffix(asked, "/status") }) {
+				t.Errorf("%s has asked %q", command, r.server.asked)
+			}
+		}
+	}
+}

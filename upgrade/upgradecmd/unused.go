@@ -1,0 +1,136 @@
+package upgradecmd
+
+import (
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
+)
+
+// No flag is passed over in silence. One that has no effect gets a warning on stderr, and not a refusal:
+// scripts give the same flags again when they repeat a command.
+
+// warn writes a warning on stderr, whatever the output is.
+func (s *session) warn(text string) {
+	s.reporter.aside(func() {
+		_, _ = io.WriteString(s.err, strings.Join(term.Wrap("warning: ", "  ", text, s.errView(0).Width), "\n")+"\n")
+	})
+}
+
+// unused warns of those among the flags that were given, once for each.
+func (s *session) unused(why string, flags ...string) {
+	var given []string
+	for _, name := range flags {
+		if s.cmd.Flags().Changed(name) && !slices.Contains(s.warned, name) {
+			s.warned, given = append(s.warned, name), append(given, "--"+name)
+		}
+	}
+	if len(given) > 0 {
+		s.warn(andList(given) + verb(given, " has", " have") + " no effect: " + why)
+	}
+}
+
+// warnOfFlags warns of what can be told from the command line alone.
+func (s *session) warnOfFlags() {
+	switch name := s.topName(); {
+	case s.cmd.Name() == "mirror":
+		s.unused("feed mirror speaks only to its SOURCE, and trusts the authorities of this machine", "endpoint", "ca-file")
+	case local([]string{name}) && name != "put-back":
+		s.unused(name+" speaks to no server", "endpoint", "token-file", "ca-file")
+	}
+	if s.json && flagText(s.cmd, "progress") != modeNone {
+		s.unused("the output is JSON", "progress")
+	}
+	if flagText(s.cmd, "password-file") != "" {
+		s.unused("the password is that of --password-file", "password-env")
+	}
+	if flagBool(s.cmd, "undo") {
+		s.unused("--undo takes that back too", "commit")
+	}
+	s.cmd.Flags().Visit(func(f *pflag.Flag) { // as from a variable that is not set
+		if f.Value.Type() == "string" && f.Value.String() == "" && f.DefValue == "" && f.Name != "waves" && f.Name != "max-down" { // see checkRollout
+
+			s.unused("it is empty", f.Name)
+		}
+	})
+}
+
+// topName is the command of the group that was given, or below which that lies.
+func (s *session) topName() string {
+	cmd := s.cmd
+	for cmd != s.root && cmd.Parent() != s.root {
+		cmd = cmd.Parent()
+	}
+	return cmd.Name()
+}
+
+// warnBegun is for a command that finds its run begun or finished. It passes over the flags that the run is known to go by.
+func (s *session) warnBegun(now api.Status) {
+	run := now.Run
+	if run == nil {
+		return
+	}
+	within := func(flag string, have []string) bool {
+		return !slices.ContainsFunc(flagList(s.cmd, flag), func(id string) bool { return !slices.Contains(have, id) })
+	}
+	late := []string{"pause-after", "bake-time"} // the status does not show them
+	for _, f := range []struct {
+		name string
+		kept bool
+	}{
+		{"plan", flagText(s.cmd, "plan") == run.Plan},
+		{"reason", flagText(s.cmd, "reason") == run.Note.Reason},
+		{"skip-check", within("skip-check", run.Overrides)},
+		{"allow-outage", run.AllowOutage || s.forgetsLate(now)},
+		{"forget", within("forget", run.Forgotten) || s.forgetsLate(now)},
+	} {
+		if !f.kept {
+			late = append(late, f.name)
+		}
+	}
+	if now.Status != string(tracking.Working) { // else checkRunning refuses others than the run has
+		late = append(late, "waves", "by-zone", "max-down", "max-failures")
+	}
+	s.unused("run "+term.ShortRun(run.ID)+" has begun before, and keeps the options of then", late...)
+}
+
+// warnStaged is for a stage that finds its archive staged.
+func (s *session) warnStaged(before api.Status) {
+	if before.Run != nil && before.Run.Note.Reason != flagText(s.cmd, "reason") {
+		s.unused("the archive was staged before; give the reason with start", "reason")
+	}
+}
+
+// forgetsLate reports whether this command has asked the run that works to go on without a member.
+func (s *session) forgetsLate(now api.Status) bool {
+	name := s.cmd.Name()
+	return now.Status == string(tracking.Working) && (name == "start" || name == "retry") && s.cmd.Flags().Changed("forget")
+}
+
+// warnNoPause is for a start whose --pause-after leaves nobody to hold back.
+func (s *session) warnNoPause(before api.Status) {
+	if n := len(before.Members); n > 0 && pauseAfter(s.cmd) >= n {
+		s.unused("no member is left to upgrade after so many", "pause-after")
+	}
+}
+
+// warnNoteLost is for the member that has answered with now. One that does not state its MaxArchive is older than notes.
+func (s *session) warnNoteLost(now api.Status) {
+	if now.MaxArchive == 0 {
+		s.unused(term.Clean(now.ObservedBy)+" runs an earlier version, which keeps no reason in the history", "reason")
+	}
+}
+
+// warnNoFile is for the group itself, which only shows its help without a FILE.
+func (t *tree) warnNoFile(cmd *cobra.Command) {
+	s := &session{tree: t, cmd: cmd, reporter: silent{}, err: t.Stream(cmd.ErrOrStderr(), true)}
+	var names []string
+	cmd.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
+	s.unused("no FILE is given", names...)
+}
