@@ -1,16 +1,40 @@
 # Alerts on upgrades, for the metrics of package upgrade/metrics.
 #
-# They take one job for each cluster. While an upgrade works a member restarts, and must
-# not set off your own alert on instances that are down; add to that one:
+# They take one job for each cluster. If you have an alert of your own on instances that are down,
+# this addition keeps it quiet for three minutes after each step of a member's turn:
 #
-#   unless on (job) max by (job) (leaderlast_run_status{status="working"}) == 1
+#   unless on (job) time() - max by (job) (last_over_time(leaderlast_turn_state_timestamp_seconds[3m])) < 180
 groups:
 - name: leaderlast
   rules:
+  - alert: UpgradeMemberDown
+    expr: up == 0 and on (job) last_over_time(leaderlast_program_info[1d])
+    for: 3m # a restart is over by then
+    labels: {severity: critical}
+    annotations:
+      summary: "{{ $labels.instance }} is down. Next: upgrade status"
+  - alert: UpgradeHangs # as the other members see it: one that hangs exports nothing
+    expr: max by (job, member) (leaderlast_turn_put_back_timestamp_seconds) - time()
+    for: 1m
+    labels: {severity: warning}
+    annotations:
+      summary: >-
+        {{ $labels.member }} is not healthy after its restart, and
+        {{ if gt $value 0.0 }}is put back in {{ $value | humanizeDuration }}{{ else }}should have been put back{{ end }}.
+        Next: upgrade status
+  - alert: UpgradeFailed # the member goes on with the program that it had
+    expr: |
+      max by (job, from, to, reason) (
+        leaderlast_run_info{reason=~"PutBack|PrerequisiteFailed|PrepareFailed|NoSpace|DrainFailed"}
+      ) and on (job) max by (job) (leaderlast_run_status{status="failed"}) == 1
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $labels.job }}: {{ $labels.from }} to {{ $labels.to }} failed: {{ $labels.reason }}. Next: upgrade status"
   - alert: UpgradeFailed
     expr: |
-      max by (job, from, to, reason) (leaderlast_run_info{reason!="Cancelled"})
-        and on (job) max by (job) (leaderlast_run_status{status="failed"}) == 1
+      max by (job, from, to, reason) (
+        leaderlast_run_info{reason!~"|Cancelled|PutBack|PrerequisiteFailed|PrepareFailed|NoSpace|DrainFailed"}
+      ) and on (job) max by (job) (leaderlast_run_status{status="failed"}) == 1
     labels: {severity: critical}
     annotations:
       summary: "{{ $labels.job }}: {{ $labels.from }} to {{ $labels.to }} failed: {{ $labels.reason }}. Next: upgrade status"

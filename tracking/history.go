@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
@@ -77,7 +78,9 @@ func (r Run) Ending() (Ending, bool) {
 	}
 	switch {
 	case r.Reason == reasons.Cancelled, r.wasCancelled():
-		e.Result, e.CancelledBy, e.CancelNote = EndCancelled, shorten(oneLine(r.CancelledBy)), r.noteOf(r.CancelledBy, true)
+		e.Result = EndCancelled
+		e.CancelledBy, e.CancelNote = shorten(oneLine(r.CancelledBy)), r.noteOf(r.CancelledBy, true)
+		e.Text = strings.TrimPrefix(e.Text, "failed: ") // clients of the profile know no other end than finished and failed
 	case r.Reason == "":
 		e.Result = EndFinished
 	}

@@ -88,7 +88,8 @@ type Config struct {
 	Feed        string
 	FeedOptions FeedOptions
 
-	// Notify is told of a new release, of trouble with the feed or an automatic upgrade, of
+	// Notify is told of all but the end of a run: that a run has started or waits for a person, that a release
+	// fails its trial start, of a new release, of trouble with the feed or an automatic upgrade, of
 	// an alarm in the bake time, and that this member is too old for the data of its fleet.
 	// It has thirty seconds. After an error it is called again, as
 	// Ended is. It may be called twice for one Notice.ID, and by two goroutines at once.
@@ -156,12 +157,11 @@ type Config struct {
 	// member that coordinates calls it; see Ending. It has thirty seconds.
 	//
 	//   - After an error it is called again, with growing pauses, until it returns nil or
-	//     ErrGivenUp. That is noted in the record. So another process goes on if this one
-	//     ends before.
+	//     ErrGivenUp. Until then the end is kept in the record, also past later runs. So another
+	//     process goes on if this one ends before.
+	//   - If the error has a method RetryAfter() time.Duration, the pause is at least that, up to an hour.
 	//   - It may be called twice for one end, by two processes at the same time.
 	//     Ending.ID is the same then.
-	//   - If the record of the run is removed before, only this process can still call
-	//     it.
 	//   - The first call may be about a run from before the host had this hook.
 	Ended func(ctx context.Context, e Ending) error
 

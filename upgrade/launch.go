@@ -138,6 +138,9 @@ func (o *Orchestrator) begin(ctx context.Context, v decide.View, l *decide.Launc
 		if now, e := o.Record(ctx); e == nil && (now.ID != v.Run.ID || now.Status != v.Run.Status) {
 			return r, record.ErrRetry
 		}
+		if r.Kind != tracking.KindRollback {
+			o.events.Refused(ctx, v.Run, err)
+		}
 		return r, err
 	}
 	if err := v.Plannable(checked); err != nil {

@@ -158,7 +158,7 @@ func (o *Orchestrator) step(ctx context.Context, reader *record.Reader) (time.Du
 	if v.Run.Status != tracking.None && v.Leads() {
 		o.record.AddToHistory(ctx, v.Run)
 	}
-	eventsDue := o.events.Observe(v)
+	eventsDue := o.events.Observe(ctx, v)
 	o.staging.CancelObsolete(v.Run)
 	o.trial.RecordRead()
 	o.turn.NoteEnded(v.Run)

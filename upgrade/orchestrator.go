@@ -106,10 +106,11 @@ func New(c Config) (*Orchestrator, error) {
 	o.life = lifecycle.New(o.self)
 	o.record = record.New(record.Config{
 		Self: o.self, Boot: started.BootID, Store: store, Cluster: c.Cluster, Life: o.life, Log: log, Fleet: inFleet,
+		Leaving: func(ctx context.Context, r tracking.Run) { o.events.Keep(ctx, r) },
 	})
 	o.health = health.New(health.Config{Ready: c.Ready, Cluster: c.Cluster, Life: o.life})
 	o.peers = peer.NewOthers(o.self, client, relay, log)
-	o.events = events.New(events.Config{Ended: c.Ended, Record: o.record, Log: log})
+	o.events = events.New(events.Config{Ended: c.Ended, Notify: c.Notify, Store: store, Record: o.record, Log: log})
 	o.binaries = binaries.New(binaries.Config{
 		Started: started, Replacer: innerReplacer{c.Replacer}, Builtin: builtin(c.Replacer),
 		Companions: c.Companions, Copier: c.Capabilities, Log: log,

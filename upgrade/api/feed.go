@@ -122,8 +122,9 @@ type FeedDownload struct {
 // A Notice tells of something that is not the end of a run.
 type Notice struct {
 	ID      string    `json:"id"`   // the same if it is sent again, also by another member
-	Type    string    `json:"type"` // release.available, release.withdrawn, feed.failing, auto.stopped, bake.alarm or fleet.outdated
+	Type    string    `json:"type"` // such as upgrade.started or release.available; docs/monitoring.md lists them
 	Product string    `json:"product"`
+	Run     string    `json:"run,omitempty"`     // ID of the run that it is about
 	Version string    `json:"version,omitempty"` // that it is about
 	Reason  string    `json:"reason,omitempty"`  // CamelCase
 	Text    string    `json:"text"`              // one line that says all of it, for people

@@ -28,13 +28,15 @@ func TestNoteTravels(t *testing.T) {
 }
 
 func TestNoteIsConfirmedAndLogged(t *testing.T) {
-	for _, route := range []string{"POST run", "POST exec", "POST retry", "POST rollback", "POST pause", "POST resume", "POST commit", "DELETE stage"} {
+	for _, route := range []string{"POST run", "POST exec", "POST retry", "POST rollback", "POST pause",
+		"POST resume", "POST commit", "DELETE stage"} {
 		var log bytes.Buffer
 		c := config(staged())
 		c.Logger = slog.New(slog.NewTextHandler(&log, nil))
 		method, path, _ := strings.Cut(route, " ")
 		r := do(handler(t, c), method, "/api/v3/system/upgrade/"+path, "", "Upgrade-Reason", "a%20%C3%A4+b", "Upgrade-Local-User", "jo")
-		if r.Header.Get("Upgrade-Note") != "1" || !strings.Contains(log.String(), `by=192.0.2.1 remote=192.0.2.1:1234 local_user=jo reason="a ä+b"`) {
+		const logged = `by=192.0.2.1 remote=192.0.2.1:1234 local_user=jo reason="a ä+b"`
+		if r.Header.Get("Upgrade-Note") != "1" || !strings.Contains(log.String(), logged) {
 			t.Errorf("%s: %v\n%s", route, r.Header, &log)
 		}
 	}
@@ -54,7 +56,8 @@ func TestBadNoteIsRefusedByName(t *testing.T) {
 			t.Errorf("%s at its limit: %s", header, r.Status)
 		}
 	}
-	if _, err := httpapi.NewClient(httpapi.ClientConfig{Servers: []string{"http://127.0.0.1:1"}, Note: tracking.Note{Reason: "a\nb"}}); err == nil {
+	c := httpapi.ClientConfig{Servers: []string{"http://127.0.0.1:1"}, Note: tracking.Note{Reason: "a\nb"}}
+	if _, err := httpapi.NewClient(c); err == nil {
 		t.Error("a client takes a note of two lines")
 	}
 }

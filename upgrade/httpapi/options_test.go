@@ -19,7 +19,8 @@ func TestNoOptionIsPassedOver(t *testing.T) {
 		}
 	}
 	for _, request := range []string{"POST ", "POST /stage", "DELETE /stage", "POST /run", "POST /exec", "POST /pause", "POST /resume",
-		"POST /retry", "POST /rollback", "POST /commit", "POST /latest", "POST /auto", "GET /check", "POST /check", "GET /plan", "POST /plan"} {
+		"POST /retry", "POST /rollback", "POST /commit", "POST /latest", "POST /auto",
+		"GET /check", "POST /check", "GET /plan", "POST /plan"} {
 		refused(request+"?dry_run=1", "", "dry_run")
 		refused(request+"?skip=5%", "", "cannot be read")
 		refused(request+"?skip=a;plan=b", "", "cannot be read")

@@ -20,7 +20,8 @@ func (h *Handler) table() map[string]resource {
 	run, retry := with("plan", "skip", "forget", "allow-outage"), with("skip", "forget", "allow-outage")
 	rollback := with("skip", "forget", "allow-outage", "to", "now", "restore-data")
 	judging := func(serve func(*call) (reply, error)) map[string]endpoint {
-		query := []string{"skip", "forget", "allow-outage", "probe", "replace", "bake-time", "waves", "by-zone", "max-down", "max-failures"}
+		query := []string{"skip", "forget", "allow-outage", "probe", "replace", "bake-time",
+			"waves", "by-zone", "max-down", "max-failures"}
 		return map[string]endpoint{
 			http.MethodGet:  {rights: read, serve: serve, takes: &takes{query: query}},
 			http.MethodPost: {rights: read, serve: serve, takes: with(query...)}}

@@ -16,6 +16,7 @@ import (
 	"crypto/x509"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -58,6 +59,8 @@ func New(c Config) prometheus.Collector {
 		{&m.failures, "run_failed_members", "Members after whose failure the run has gone on.", nil},
 		{&m.turn, "turn_state_timestamp_seconds", "Since when a member in its turn is in its state.", []string{"member", "state"}},
 		{&m.deadline, "turn_deadline_timestamp_seconds", "When the time of a turn is up.", []string{"member"}},
+		{&m.putBack, "turn_put_back_timestamp_seconds", "When a restarted member that is not healthy yet is put back.",
+			[]string{"member"}},
 		{&m.trial, "trial_deadline_timestamp_seconds", "When this member puts the program from before back, unless the new one is well by then.", nil},
 		{&m.rejected, "rejected_programs", "Programs that were put back on this machine, and are remembered.", nil},
 		{&m.took, "last_turn_duration_seconds", "How long the last turn of this member has taken.", nil},
@@ -87,7 +90,7 @@ type collector struct {
 	program, status, run, started, ended, waiting, turn, deadline *prometheus.Desc
 	trial, rejected, took, away, previous, drift, failing, expiry *prometheus.Desc
 	feed, available, problem, feedExpiry, withdrawn, bake, alarm  *prometheus.Desc
-	wave, failures                                                *prometheus.Desc
+	wave, failures, putBack                                       *prometheus.Desc
 }
 
 // Describe implements prometheus.Collector.
@@ -102,8 +105,8 @@ func (m *collector) Collect(to chan<- prometheus.Metric) {
 	s := m.Source.Snapshot()
 	r := s.Run
 	set := func(d *prometheus.Desc, value float64, labels ...string) {
-		for i, l := range labels { // Prometheus takes nothing else, and would refuse the whole scrape
-			labels[i] = strings.ToValidUTF8(l, "\uFFFD")
+		for i, l := range labels {
+			labels[i] = printable(l)
 		}
 		to <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...)
 	}
@@ -175,7 +178,30 @@ func (m *collector) collectTurns(r tracking.Run, moment func(*prometheus.Desc, t
 		if !t.Began.IsZero() {
 			moment(m.deadline, t.Began.Add(r.Rules.MemberTimeout), t.Member)
 		}
+		if t.Confirm > 0 && unhealthy(r, t) {
+			moment(m.putBack, t.Since.Add(t.Confirm), t.Member)
+		}
 	}
+}
+
+// unhealthy reports whether the member of t has restarted, and its new program is not known to be healthy.
+func unhealthy(r tracking.Run, t tracking.Turn) bool {
+	w := t.Waiting
+	if r.Waiting != nil && r.Waiting.Member == t.Member {
+		w = r.Waiting
+	}
+	return (t.State == tracking.Restarting || t.State == tracking.Rejoining) && (w == nil || w.Reason != reasons.Soaking)
+}
+
+// printable replaces what does not print as itself. Prometheus refuses a whole scrape for bytes that are not UTF-8, and
+// control characters would reach terminals and chats through it.
+func printable(label string) string {
+	return strings.Map(func(c rune) rune {
+		if !unicode.IsGraphic(c) {
+			return unicode.ReplacementChar
+		}
+		return c
+	}, label)
 }
 
 func oneIf(is bool) float64 {

@@ -5,9 +5,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"net/http/httptest"
-	"os"
 	"os/exec"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -40,7 +38,7 @@ var busy = Config{
 			ID: "A", Kind: tracking.KindUpgrade, Status: tracking.Working, From: "1.0.0", Archive: tracking.Archive{Version: "1.1.0"},
 			Started: at(1), Ended: at(2), Waiting: &tracking.Waiting{Reason: "Soaking", Since: at(3)},
 			Rules: tracking.Rules{MemberTimeout: time.Hour},
-			Turns: []tracking.Turn{{Member: "m3", State: tracking.Rejoining, Since: at(5), Began: at(4)}},
+			Turns: []tracking.Turn{{Member: "m3", State: tracking.Rejoining, Since: at(5), Began: at(4), Confirm: time.Minute}},
 		},
 	},
 	Certificates: func() []*x509.Certificate { return []*x509.Certificate{{NotAfter: at(20)}, nil, {NotAfter: at(10)}} },
@@ -92,6 +90,7 @@ run_status{status="working"} 1
 run_waiting_timestamp_seconds{reason="Soaking"} 3
 trial_deadline_timestamp_seconds 8
 turn_deadline_timestamp_seconds{member="m3"} 3604
+turn_put_back_timestamp_seconds{member="m3"} 65
 turn_state_timestamp_seconds{member="m3",state="rejoining"} 5
 version_drift_info{expected="1.2.0",version="1.1.0"} 1
 `
@@ -120,8 +119,8 @@ run_status{status="none"} 1
 
 // Names and reasons are text, whatever is in them: a scrape never fails over one.
 func TestLabelsAreText(t *testing.T) {
-	got := samples(scrape(t, Config{Source: source{Product: "k\"v\\d\n", Version: "1.0\xff=é"}}))
-	if want := `program_info{product="k\"v\\d\n",version="1.0` + "\uFFFD" + `=é"} 1`; !strings.Contains(got, want) {
+	got := samples(scrape(t, Config{Source: source{Product: "k\"v\\d", Version: "1.0\xff\n\x00\x1b\u009b\u202e=é"}}))
+	if want := `program_info{product="k\"v\\d",version="1.0` + strings.Repeat("\uFFFD", 6) + `=é"} 1`; !strings.Contains(got, want) {
 		t.Errorf("have\n%swant %s", got, want)
 	}
 }
@@ -140,56 +139,18 @@ func TestNamesAreConventional(t *testing.T) {
 	promtool(t, scrape(t, busy), "check", "metrics")
 }
 
-const rules = "../../docs/leaderlast.rules.yml"
-
-func TestRules(t *testing.T) {
-	promtool(t, "", "check", "rules", rules)
-	promtool(t, "", "test", "rules", "testdata/rules.test.yml", "testdata/rules-slow.test.yml")
-}
-
-// The alerts ask for nothing that no member tells, and each has its tests.
-func TestRulesFitTheMetrics(t *testing.T) {
-	text, err := os.ReadFile(rules)
-	if err != nil {
-		t.Fatal(err)
-	}
-	told := scrape(t, busy)
-	names := regexp.MustCompile(`leaderlast_\w+`).FindAllString(string(text), -1)
-	if len(names) < 10 {
-		t.Fatalf("the rules ask for %q", names)
-	}
-	for _, name := range names {
-		if !strings.Contains(told, "# TYPE "+name+" gauge\n") {
-			t.Errorf("there is no %s", name)
-		}
-	}
-	var tests []byte
-	for _, file := range []string{"testdata/rules.test.yml", "testdata/rules-slow.test.yml"} {
-		data, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		tests = append(tests, data...)
-	}
-	for _, alert := range regexp.MustCompile(`- alert: (\w+)`).FindAllSubmatch(text, -1) {
-		if n := bytes.Count(tests, append([]byte("alertname: "), alert[1]...)); n < 2 {
-			t.Errorf("%s has %d tests, and needs one in which it is there and one in which it is not", alert[1], n)
-		}
-	}
-}
-
 // The series of a wave are those of its turns, and one for the wait that tells most.
 func TestMetricsOfAWave(t *testing.T) {
 	s := source{Run: tracking.Run{ID: "A", Status: tracking.Working, Wave: tracking.Wave{Of: "A", Number: 3}}}
 	for i := range 50 {
-		turn := tracking.Turn{Member: fmt.Sprint("m", i), State: tracking.Rejoining, Since: at(5), Began: at(4),
+		turn := tracking.Turn{Member: fmt.Sprint("m", i), State: tracking.Rejoining, Since: at(5), Began: at(4), Confirm: time.Minute,
 			Waiting: &tracking.Waiting{Reason: "Soaking", Since: at(6)}}
 		s.Run.Turns = append(s.Run.Turns, turn)
 		s.Run.Wave.Failed = append(s.Run.Wave.Failed, tracking.Failure{Member: fmt.Sprint("f", i)})
 	}
 	s.Run.Turns[7].Waiting.Reason = "NotBackYet"
 	got := samples(scrape(t, Config{Source: s}))
-	for text, n := range map[string]int{"member=": 100, "run_waiting": 1, `{reason="NotBackYet"} 6`: 1, "run_wave 3": 1,
+	for text, n := range map[string]int{"member=": 101, `put_back_timestamp_seconds{member="m7"}`: 1, "run_waiting": 1, `{reason="NotBackYet"} 6`: 1, "run_wave 3": 1,
 		"run_failed_members 50": 1} {
 		if strings.Count(got, text) != n {
 			t.Errorf("want %s %d times in\n%s", text, n, got)

@@ -3,7 +3,7 @@
 //
 //	config.Ended, err = notify.Webhook(address, secret)
 //
-// and for upgrade.Config.Notify, which tell of releases and alarms:
+// and for upgrade.Config.Notify, which tell of a start, a wait for a person, releases and alarms:
 //
 //	config.Notify, err = notify.Notices(address, secret)
 //
@@ -34,10 +34,11 @@ const (
 	lastRequest  = 24 * time.Hour   // after the end of a run
 	leastSecret  = 24               // bytes
 	secretPrefix = "whsec_"
-	maxExcerpt   = 200 // bytes of an answer that are told
+	noSecret     = "none" // for a chat, which verifies no signature
+	maxExcerpt   = 200    // bytes of an answer that are told
 )
 
-// An Event is the body of a request, as JSON.
+// An Event is the body of a signed request, as JSON. The body also has the key text, with one line for a chat.
 type Event struct {
 	Type      string         `json:"type"`      // upgrade.finished, upgrade.failed or upgrade.cancelled
 	Timestamp time.Time      `json:"timestamp"` // when the run ended
@@ -51,8 +52,11 @@ type Event struct {
 // verify it. secret is whsec_ and the base64 of at least 24 bytes. The header webhook-id
 // is the ID of the run, and stays the same if the request is sent again.
 //
-// Any status of 2xx ends it. Redirects are not followed. After a 410, or a day after the
-// run has ended, nothing more is sent.
+// For an incoming webhook of Slack, or of a chat that reads its format, secret is "none". The request is not signed then, and
+// has only the text. No error shows more of address than its host.
+//
+// Any status of 2xx ends it. Redirects are not followed, and Retry-After is heeded. After a 410, or a day after the
+// run has ended, that end is not sent again.
 //
 // Take address and secret from the configuration of the server, never from users of its
 // API: the request is sent from within your network.
@@ -75,7 +79,7 @@ func Notices(address, secret string) (func(context.Context, upgrade.Notice) erro
 		if time.Since(n.At) > lastRequest {
 			return fmt.Errorf("notify: %s is more than a day old: %w", n.Type, upgrade.ErrGivenUp)
 		}
-		return w.post(ctx, n.ID, map[string]any{"type": n.Type, "timestamp": n.At, "data": n})
+		return w.post(ctx, n.ID, body{n.Type, n.At, n, chatOf(n.Product, n.Text)})
 	}, nil
 }
 
@@ -86,9 +90,12 @@ func newWebhook(address, secret string) (*webhook, error) {
 		return nil, errors.New("notify: the address of the webhook is no URL that begins with https:// or http:// and names a host")
 	}
 	key, err := base64.StdEncoding.DecodeString(strings.TrimPrefix(strings.TrimSpace(secret), secretPrefix))
-	if err != nil || len(key) < leastSecret {
+	if strings.TrimSpace(secret) == noSecret {
+		key = nil
+	} else if err != nil || len(key) < leastSecret {
 		return nil, fmt.Errorf("notify: the secret of the webhook is not %s and the base64 of %d bytes or more; "+
-			"take the one that the receiver shows, or make one: echo %[1]s$(openssl rand -base64 32)", secretPrefix, leastSecret)
+			"take the one that the receiver shows, or make one: echo %[1]s$(openssl rand -base64 32); "+
+			"for Slack and other chats it is the word %[3]s", secretPrefix, leastSecret, noSecret)
 	}
 	return &webhook{to: u, key: key, client: &http.Client{
 		Timeout:       requestTime,
@@ -98,7 +105,7 @@ func newWebhook(address, secret string) (*webhook, error) {
 
 type webhook struct {
 	to     *url.URL
-	key    []byte
+	key    []byte // nil for a chat
 	client *http.Client
 }
 
@@ -106,15 +113,26 @@ func (w *webhook) send(ctx context.Context, e upgrade.Ending) error {
 	if age := time.Since(e.Ended); age > lastRequest {
 		return fmt.Errorf("notify: run %s has ended %v ago: %w", e.ID, age.Round(time.Minute), upgrade.ErrGivenUp)
 	}
-	return w.post(ctx, e.ID, Event{Type: "upgrade." + e.Result, Timestamp: e.Ended, Data: e})
+	return w.post(ctx, e.ID, body{"upgrade." + e.Result, e.Ended, e, chatOf(e.Product, summary(e))})
 }
 
-func (w *webhook) post(ctx context.Context, id string, event any) error {
-	body, err := json.Marshal(event)
+// A body has the keys of an Event, and those for a chat.
+type body struct {
+	Type      string    `json:"type,omitempty"`
+	Timestamp time.Time `json:"timestamp,omitzero"`
+	Data      any       `json:"data,omitempty"`
+	chat
+}
+
+func (w *webhook) post(ctx context.Context, id string, b body) error {
+	if w.key == nil { // Mattermost has a key type of its own
+		b = body{chat: b.chat}
+	}
+	data, err := json.Marshal(b)
 	if err != nil {
 		return fmt.Errorf("notify: encode %s: %w", id, err)
 	}
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, w.to.String(), bytes.NewReader(body))
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, w.to.String(), bytes.NewReader(data))
 	if err != nil {
 		return fmt.Errorf("notify: %w", err)
 	}
@@ -122,8 +140,10 @@ func (w *webhook) post(ctx context.Context, id string, event any) error {
 	r.Header.Set("Content-Type", "application/json")
 	r.Header.Set("User-Agent", "leaderlast")
 	r.Header.Set("webhook-id", id)
-	r.Header.Set("webhook-timestamp", now)
-	r.Header.Set("webhook-signature", "v1,"+sign(w.key, id, now, body))
+	if w.key != nil {
+		r.Header.Set("webhook-timestamp", now)
+		r.Header.Set("webhook-signature", "v1,"+sign(w.key, id, now, data))
+	}
 	r.Close = true // the next one may be in a year
 	a, err := w.client.Do(r)
 	if err != nil {
@@ -137,7 +157,7 @@ func (w *webhook) post(ctx context.Context, id string, event any) error {
 	if a.StatusCode/100 == 2 {
 		return nil
 	}
-	return fmt.Errorf("notify: the webhook at %s has answered %w", w.to.Host, refusal(a))
+	return fmt.Errorf("notify: the webhook at %s has answered %w", w.to.Host, w.refusal(a))
 }
 
 // sign returns the signature of a request, in base64.
@@ -149,11 +169,11 @@ func sign(key []byte, id, at string, body []byte) string {
 }
 
 // refusal is what an answer says that is no 2xx.
-func refusal(a *http.Response) error {
-	said, _ := io.ReadAll(io.LimitReader(a.Body, maxExcerpt))
+func (w *webhook) refusal(a *http.Response) error {
+	said, _ := io.ReadAll(io.LimitReader(a.Body, maxExcerpt+int64(len(w.to.String()))))
 	text := strconv.Itoa(a.StatusCode)
-	if s := strings.TrimSpace(string(said)); s != "" {
-		text += " " + strconv.Quote(s)
+	if s := strings.TrimSpace(w.redact(string(said))); s != "" {
+		text += " " + strconv.Quote(s[:min(len(s), maxExcerpt)])
 	}
 	switch {
 	case a.StatusCode == http.StatusGone:
@@ -161,5 +181,36 @@ func refusal(a *http.Response) error {
 	case a.StatusCode/100 == 3:
 		return fmt.Errorf("%s: it has moved; configure the address that it has now", text)
 	}
-	return errors.New(text)
+	return &notTaken{text, retryAfter(a.Header.Get("Retry-After"))}
+}
+
+// redact overwrites the parts of the address in an answer that repeats them, as pages for 404 do.
+func (w *webhook) redact(answer string) string {
+	isSeparator := func(c rune) bool { return strings.ContainsRune("/?&=", c) }
+	for part := range strings.FieldsFuncSeq(w.to.RequestURI()+"/"+w.to.Path, isSeparator) {
+		if len(part) >= 6 { // shorter ones are no secrets, and may be part of any word
+			answer = strings.ReplaceAll(answer, part, strings.Repeat("*", len(part)))
+		}
+	}
+	return answer
+}
+
+// notTaken is an answer after which the request is sent again.
+type notTaken struct {
+	text  string
+	pause time.Duration
+}
+
+func (e *notTaken) Error() string { return e.text }
+
+// RetryAfter is the pause that the receiver has asked for: see upgrade.Config.Ended.
+func (e *notTaken) RetryAfter() time.Duration { return e.pause }
+
+// retryAfter reads seconds or a date (RFC 9110, 10.2.3); 0 if value is neither.
+func retryAfter(value string) time.Duration {
+	if seconds, err := strconv.ParseUint(value, 10, 64); err == nil {
+		return time.Duration(min(seconds, uint64(lastRequest/time.Second))) * time.Second
+	}
+	at, _ := http.ParseTime(value)
+	return min(max(time.Until(at), 0), lastRequest)
 }

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"fmt"
@@ -16,9 +17,11 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/notify"
 )
 
-// webhookSecret is the variable of the environment with the secret of the webhook: others
-// on the machine see the flags of a server.
-const webhookSecret = "WEBHOOK_SECRET"
+// Secrets are in the environment, since others on the machine see the flags of a server. The address of a chat's webhook is one.
+const (
+	webhookSecret = "WEBHOOK_SECRET"
+	webhookURL    = "WEBHOOK_URL"
+)
 
 // Monitoring is how the examples tell others of their upgrades.
 type Monitoring struct {
@@ -27,27 +30,29 @@ type Monitoring struct {
 
 // Flags adds those that m needs.
 func (m *Monitoring) Flags(f *pflag.FlagSet) {
-	f.StringVar(&m.webhook, "webhook", "",
-		"URL that is told how each upgrade has ended, and of new releases; its secret is in the environment, as "+webhookSecret)
+	f.StringVar(&m.webhook, "webhook", "", "URL that is told when an upgrade starts, waits for you or ends, and of new releases; "+
+		"also "+webhookURL+" in the environment. Its secret is there as "+webhookSecret+": none for Slack")
 }
+
+func (m *Monitoring) address() string { return Typed(cmp.Or(m.webhook, os.Getenv(webhookURL))) }
 
 // Ended is for upgrade.Config: it tells the webhook how each upgrade has ended. It is nil if
 // there is none.
 func (m *Monitoring) Ended() (func(context.Context, upgrade.Ending) error, error) {
-	if m.webhook == "" {
+	if m.address() == "" {
 		return nil, nil
 	}
-	hook, err := notify.Webhook(Typed(m.webhook), os.Getenv(webhookSecret))
+	hook, err := notify.Webhook(m.address(), os.Getenv(webhookSecret))
 	if err != nil {
 		return nil, fmt.Errorf("--webhook and %s: %w", webhookSecret, err)
 	}
 	return hook, nil
 }
 
-// Notify is for upgrade.Config: it tells the same webhook of releases and alarms. It is nil if
-// there is none, or Ended returns an error.
+// Notify is for upgrade.Config: it tells the same webhook of starts, waits, releases and alarms.
+// It is nil if there is none, or Ended returns an error.
 func (m *Monitoring) Notify() func(context.Context, upgrade.Notice) error {
-	hook, _ := notify.Notices(Typed(m.webhook), os.Getenv(webhookSecret))
+	hook, _ := notify.Notices(m.address(), os.Getenv(webhookSecret))
 	return hook
 }
 

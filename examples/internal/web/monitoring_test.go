@@ -93,4 +93,9 @@ func TestMonitoring(t *testing.T) {
 			t.Errorf("%s, %q: %v", c.address, c.secret, err)
 		}
 	}
+	t.Setenv(webhookURL, "http://127.0.0.1/x")
+	t.Setenv(webhookSecret, "none")
+	if ended, err := new(Monitoring).Ended(); ended == nil || new(Monitoring).Notify() == nil {
+		t.Errorf("a chat in the environment: %v", err)
+	}
 }

@@ -39,7 +39,12 @@ func play(t *testing.T, ids []string, story func(*testing.T, *scene)) {
 		s.Cluster = enginetest.NewClusterWith(t, func(c *upgrade.Config) {
 			id := string(c.Cluster.Self())
 			c.BakeTime = time.Hour
-			c.Notify = func(_ context.Context, n upgrade.Notice) error { s.notices <- n.Text; return nil }
+			c.Notify = func(_ context.Context, n upgrade.Notice) error {
+				if n.Run == "" {
+					s.notices <- n.Text
+				}
+				return nil
+			}
 			c.Tracking = trackingtest.Faulty(c.Tracking, func(string, string) (bool, error) { return s.fault("record") == nil, s.fault("record") })
 			if c.Started.Identity.Version == "1.1.0" {
 				c.Ready = func(context.Context) error { return s.fault("unready " + id) }

@@ -70,7 +70,7 @@ func (s *Notices) Send(ctx context.Context, n api.Notice) bool {
 		s.pending = map[string]attempt{}
 	}
 	last.backoff = min(max(2*last.backoff, minBackoff), maxBackoff)
-	last.next = time.Now().Add(last.backoff)
+	last.next = time.Now().Add(max(last.backoff, retryAfter(err)))
 	s.pending[n.ID] = last
 	return false
 }

@@ -287,7 +287,9 @@ func TestSharedData(t *testing.T) {
 			c.Notify = func(_ context.Context, n upgrade.Notice) error {
 				mu.Lock()
 				defer mu.Unlock()
-				told[t.Name()+id] = n.Type + " " + n.Text
+				if n.Run == "" {
+					told[t.Name()+id] = n.Type + " " + n.Text
+				}
 				return nil
 			}
 		}

@@ -43,7 +43,9 @@ func play(t *testing.T, ids []string, edit func(*upgrade.Config), story func(*te
 			c.Notify = func(_ context.Context, n upgrade.Notice) error {
 				s.mu.Lock()
 				defer s.mu.Unlock()
-				s.notices = append(s.notices, strings.Join(strings.Fields(n.Type+" "+n.Version+" "+n.Reason), " "))
+				if n.Run == "" {
+					s.notices = append(s.notices, strings.Join(strings.Fields(n.Type+" "+n.Version+" "+n.Reason), " "))
+				}
 				return nil
 			}
 			if edit != nil {

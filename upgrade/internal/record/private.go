@@ -14,6 +14,7 @@ import (
 func (r *Record) Private() *Record {
 	c := r.c
 	c.Store, c.Cluster, c.Fleet = &memory{values: map[string]value{}}, cluster.Single(cluster.MemberID(c.Self), ""), nil
+	c.Leaving = nil // catching up is no run to tell of
 	return New(c)
 }
 

@@ -14,7 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/lifecycle"
 )
 
-// A Config says whose view of which record it is. All fields but Fleet are required.
+// A Config says whose view of which record it is. All fields but Fleet and Leaving are required.
 type Config struct {
 	Self    string // ID of this member
 	Boot    string // ID of this process
@@ -23,6 +23,9 @@ type Config struct {
 	Life    *lifecycle.State
 	Log     Logger
 	Fleet   *Fleet // nil in any other cluster
+
+	// Leaving is called with a run that this process is about to replace or remove.
+	Leaving func(context.Context, tracking.Run)
 }
 
 // A Logger takes a message, and keys and values in turn.

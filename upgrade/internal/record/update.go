@@ -62,6 +62,9 @@ func (r *Record) Swap(ctx context.Context, v decide.View, next tracking.Run) err
 	if next.ID != old.ID { // the last chance to keep its result
 		r.AddToHistory(ctx, old)
 	}
+	if r.c.Leaving != nil && (next.ID != old.ID || next.Status == tracking.None && old.Status != tracking.None) {
+		r.c.Leaving(ctx, old)
+	}
 	if next.Rev = old.Rev + 1; r.c.Fleet != nil {
 		extendTrail(v, &next)
 	}

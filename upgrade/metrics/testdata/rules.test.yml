@@ -8,15 +8,15 @@ tests:
   input_series:
   - {series: 'leaderlast_run_status{job="kvd",instance="m1",status="failed"}', values: '0x9 1x20'}
   - {series: 'leaderlast_run_status{job="kvd",instance="m2",status="failed"}', values: '0x9 1x20'}
-  - {series: 'leaderlast_run_info{job="kvd",instance="m1",from="1.0",to="1.1",reason="PutBack"}', values: '_x9 1x20'}
-  - {series: 'leaderlast_run_info{job="kvd",instance="m2",from="1.0",to="1.1",reason="PutBack"}', values: '_x9 1x20'}
+  - {series: 'leaderlast_run_info{job="kvd",instance="m1",kind="upgrade",from="1.0",to="1.1",reason="PutBack"}', values: '_x9 1x20'}
+  - {series: 'leaderlast_run_info{job="kvd",instance="m2",kind="upgrade",from="1.0",to="1.1",reason="PutBack"}', values: '_x9 1x20'}
   - {series: 'leaderlast_rejected_programs{job="kvd",instance="m2"}', values: '0x6 _x3 1x20'}
   alert_rule_test:
   - {eval_time: 8m, alertname: UpgradeFailed, exp_alerts: []}
   - eval_time: 15m
     alertname: UpgradeFailed
     exp_alerts:
-    - exp_labels: {job: kvd, from: "1.0", to: "1.1", reason: PutBack, severity: critical}
+    - exp_labels: {job: kvd, from: "1.0", to: "1.1", reason: PutBack, severity: warning}
       exp_annotations: {summary: "kvd: 1.0 to 1.1 failed: PutBack. Next: upgrade status"}
   - {eval_time: 6m, alertname: UpgradeProgramPutBack, exp_alerts: []}
   - eval_time: 15m
@@ -24,18 +24,55 @@ tests:
     exp_alerts:
     - exp_labels: {job: kvd, instance: m2, severity: warning}
       exp_annotations: {summary: "m2 has put the program from before back"}
+- name: a failure that may leave a member out of service is critical, whatever a member says that lags behind
+  interval: 1m
+  input_series:
+  - {series: 'leaderlast_run_status{job="kvd",instance="m1",status="failed"}', values: '1x5'}
+  - {series: 'leaderlast_run_info{job="kvd",instance="m1",kind="upgrade",from="1.0",to="1.1",reason="NoWayBack"}', values: '1x5'}
+  - {series: 'leaderlast_run_info{job="kvd",instance="m2",kind="upgrade",from="1.0",to="1.1",reason=""}', values: '1x5'}
+  alert_rule_test:
+  - eval_time: 1m
+    alertname: UpgradeFailed
+    exp_alerts:
+    - exp_labels: {job: kvd, from: "1.0", to: "1.1", reason: NoWayBack, severity: critical}
+      exp_annotations: {summary: "kvd: 1.0 to 1.1 failed: NoWayBack. Next: upgrade status"}
+- name: a single server restarts, and later stays away; other jobs are not ours
+  interval: 1m
+  input_series:
+  - {series: 'up{job="kvd",instance="m1"}', values: '1 0 0 1 1 0x30'}
+  - {series: 'leaderlast_program_info{job="kvd",instance="m1",product="kvd",version="1.0"}', values: '1 stale _ 1 1 stale'}
+  - {series: 'up{job="other",instance="x"}', values: '0x35'}
+  alert_rule_test:
+  - {eval_time: 2m, alertname: UpgradeMemberDown, exp_alerts: []}
+  - eval_time: 30m
+    alertname: UpgradeMemberDown
+    exp_alerts:
+    - exp_labels: {job: kvd, instance: m1, severity: critical}
+      exp_annotations: {summary: "m1 is down. Next: upgrade status"}
+- name: one member restarts well, and the next hangs past its time
+  interval: 1m
+  input_series:
+  - {series: 'leaderlast_turn_put_back_timestamp_seconds{job="kvd",instance="m1",member="m2"}', values: '130 stale'}
+  - {series: 'leaderlast_turn_put_back_timestamp_seconds{job="kvd",instance="m1",member="m3"}', values: '_ 190x9'}
+  alert_rule_test:
+  - {eval_time: 1m, alertname: UpgradeHangs, exp_alerts: []}
+  - eval_time: 5m
+    alertname: UpgradeHangs
+    exp_alerts:
+    - exp_labels: {job: kvd, member: m3, severity: warning}
+      exp_annotations: {summary: "m3 is not healthy after its restart, and should have been put back. Next: upgrade status"}
 - name: what an operator has cancelled is no failure
   interval: 1m
   input_series:
   - {series: 'leaderlast_run_status{job="kvd",instance="m1",status="failed"}', values: '1x20'}
-  - {series: 'leaderlast_run_info{job="kvd",instance="m1",from="1.0",to="1.1",reason="Cancelled"}', values: '1x20'}
+  - {series: 'leaderlast_run_info{job="kvd",instance="m1",kind="upgrade",from="1.0",to="1.1",reason="Cancelled"}', values: '1x20'}
   alert_rule_test:
   - {eval_time: 10m, alertname: UpgradeFailed, exp_alerts: []}
 - name: two versions are as it should be while a run works, and not after it
   interval: 1m
   input_series:
-  - {series: 'leaderlast_program_info{job="kvd",instance="m1",version="1.0"}', values: '1x200'}
-  - {series: 'leaderlast_program_info{job="kvd",instance="m2",version="1.1"}', values: '1x200'}
+  - {series: 'leaderlast_program_info{job="kvd",instance="m1",product="kvd",version="1.0"}', values: '1x200'}
+  - {series: 'leaderlast_program_info{job="kvd",instance="m2",product="kvd",version="1.1"}', values: '1x200'}
   - {series: 'leaderlast_run_status{job="kvd",instance="m1",status="working"}', values: '1x60 0x140'}
   alert_rule_test:
   - {eval_time: 59m, alertname: UpgradeMixedVersions, exp_alerts: []}

@@ -1,0 +1,84 @@
+package events
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
+)
+
+// stuckAfter is how long a wait may last before a person is called. A member that restarts for a moment calls nobody.
+const stuckAfter = 2 * time.Minute
+
+// needsPerson reports whether a wait for reason may last until somebody acts. The others end by themselves, as does a trial.
+func needsPerson(reason string) bool {
+	return slices.Contains([]string{reasons.MemberUnhealthy, reasons.QuorumAtRisk, reasons.TooManyDown, reasons.ServerNotReady,
+		reasons.HandOverRefused, reasons.JournalNotWritable, reasons.UnknownState}, reason)
+}
+
+// messagesOf returns what there is to tell of r at the time now, and when there will be more if r stays as it is; 0 for never.
+func messagesOf(r tracking.Run, now time.Time) (all []message, due time.Duration) {
+	if at := r.Fleet.HaltedAt; !at.IsZero() {
+		halt := tracking.Run{Archive: tracking.Archive{Product: r.Archive.Product}} // of no run: it outlasts them
+		all = append(all, notice(halt, "upgrade.waiting", reasons.CommitsLost, stamp(at), at,
+			"the fleet waits for you: "+r.Fleet.Halted+". Next: check the status, then resume."))
+	}
+	if e, ended := r.Ending(); ended && r.Status != tracking.None && r.Told != e.ID {
+		all = append(all, message{ID: e.ID, End: &e})
+	}
+	if r.Status != tracking.Working {
+		return all, 0
+	}
+	title := fmt.Sprintf("%s from %s to %s", cmp.Or(r.Kind, tracking.KindUpgrade), r.From, r.Archive.Version)
+	started := title + " started" + decide.By(r.By)
+	if why := r.Note().Reason; why != "" {
+		started += " (" + why + ")"
+	}
+	all = append(all, notice(r, "upgrade.started", "", "", r.Started, started))
+	switch w := r.WaitsFor(); {
+	case r.Wish == tracking.Pause:
+		all = append(all, notice(r, "upgrade.waiting", reasons.Paused, stamp(r.PausedAt), r.PausedAt,
+			title+" waits for you: paused"+decide.By(r.PausedBy)+". Next: resume, or cancel."))
+	case w == nil || !needsPerson(w.Reason):
+	case now.Sub(w.Since) < stuckAfter:
+		due = stuckAfter - now.Sub(w.Since)
+	default:
+		text := title + " waits for you: " + strings.TrimSuffix(w.Message, ".") + "."
+		if w.Do != "" {
+			text += " Next: " + strings.TrimSuffix(w.Do, ".") + "."
+		}
+		all = append(all, notice(r, "upgrade.waiting", w.Reason, stamp(w.Since), w.Since.Add(stuckAfter), text))
+	}
+	return all, due
+}
+
+// refusal returns the message for a release that a check has kept from being started as the run r, if it has failed its trial
+// start. What the check has seen is left out: the program wrote it, and it may hold secrets.
+func refusal(r tracking.Run, checks []api.Check, now time.Time) (_ message, found bool) {
+	i := slices.IndexFunc(checks, func(c api.Check) bool { return c.ID == "new-program-starts" && c.Result == api.Fail })
+	if i < 0 {
+		return message{}, false
+	}
+	text := fmt.Sprintf("%s was not installed: it fails its trial start on %s. Nothing was changed. Next: stage a release that starts.",
+		r.Archive.Version, checks[i].Member)
+	return notice(r, "upgrade.refused", reasons.PrerequisiteFailed, "", now, text), true
+}
+
+// notice returns a message about r. Its ID is the same on every member; since tells waits for one reason apart.
+func notice(r tracking.Run, kind, reason, since string, at time.Time, text string) message {
+	const maxText = 1000 // bytes
+	if len(text) > maxText {
+		text = strings.ToValidUTF8(text[:maxText], "") + "…"
+	}
+	id := NoticeID(r.ID, kind, reason, since)
+	return message{ID: id, Notice: &api.Notice{ID: id, Type: kind, Product: r.Archive.Product, Run: r.ID, Version: r.Archive.Version,
+		Reason: reason, Text: text, At: at}}
+}
+
+func stamp(at time.Time) string { return at.UTC().Format(time.RFC3339Nano) }

@@ -1,0 +1,158 @@
+package events
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+const (
+	recordKey  = "outbox" // earlier versions leave it alone
+	maxPending = 40       // messages; with the longest texts they still fit into a value
+	maxSeen    = 256      // IDs
+)
+
+// A message is for one of the two hooks.
+type message struct {
+	ID     string           `json:"id"`
+	End    *tracking.Ending `json:"end,omitempty"`
+	Notice *api.Notice      `json:"notice,omitempty"`
+
+	stored json.RawMessage // as it was read, with the fields of later versions
+}
+
+type plainMessage message
+
+// MarshalJSON implements json.Marshaler.
+func (m message) MarshalJSON() ([]byte, error) {
+	if m.stored != nil {
+		return m.stored, nil
+	}
+	return json.Marshal(plainMessage(m))
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (m *message) UnmarshalJSON(data []byte) error {
+	m.stored = slices.Clone(data)
+	return json.Unmarshal(data, (*plainMessage)(m))
+}
+
+// stored is the value of recordKey.
+type stored struct {
+	Format  int       `json:"format"`
+	Pending []message `json:"pending"` // oldest first
+	Seen    []string  `json:"seen"`    // IDs of the last messages, delivered or not: none of them is added again
+}
+
+// An outbox holds the messages that are not delivered yet. Its changes are in memory until sync has written them. It is safe
+// for concurrent use.
+type outbox struct {
+	store tracking.Store
+	log   Logger
+
+	mu      sync.Mutex
+	known   []string  // IDs that add was last called with
+	added   []message // not on record yet
+	removed []string  // likewise
+}
+
+// add reports whether m is new to this process.
+func (o *outbox) add(m message) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if slices.Contains(o.known, m.ID) {
+		return false
+	}
+	o.known, o.added = last(append(o.known, m.ID), maxSeen), last(append(o.added, m), maxPending)
+	return true
+}
+
+func (o *outbox) remove(id string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if !slices.Contains(o.removed, id) {
+		o.removed = last(append(o.removed, id), maxSeen)
+	}
+}
+
+// sync writes the changes of this process, and returns what is pending. It returns that also with an error, if only the write
+// has failed: a full disk is no reason to tell nobody.
+func (o *outbox) sync(ctx context.Context) ([]message, error) {
+	for {
+		o.mu.Lock()
+		added, removed := slices.Clone(o.added), slices.Clone(o.removed)
+		o.mu.Unlock()
+		pending, err := o.write(ctx, added, removed)
+		if errors.Is(err, tracking.ErrConflict) {
+			continue
+		}
+		if err == nil {
+			o.mu.Lock()
+			o.added = slices.DeleteFunc(o.added, func(m message) bool {
+				return slices.ContainsFunc(added, func(a message) bool { return a.ID == m.ID })
+			})
+			o.removed = slices.DeleteFunc(o.removed, func(id string) bool { return slices.Contains(removed, id) })
+			o.mu.Unlock()
+		}
+		return pending, err
+	}
+}
+
+func (o *outbox) write(ctx context.Context, added []message, removed []string) ([]message, error) {
+	data, rev, err := o.store.Load(ctx, recordKey)
+	if err != nil {
+		return nil, fmt.Errorf("upgrade: read the outbox: %w", err)
+	}
+	var s stored
+	var fields map[string]any // with those of later versions
+	if json.Unmarshal(data, &fields) != nil || fields == nil {
+		fields = map[string]any{}
+	}
+	if err := json.Unmarshal(data, &s); err != nil || s.Format > tracking.Format { // empty, damaged or newer
+		s = stored{Format: s.Format}
+	}
+	changed, dropped := s.apply(added, removed)
+	if !changed {
+		return s.Pending, nil
+	}
+	if s.Format > tracking.Format {
+		return s.Pending, fmt.Errorf("upgrade: the outbox has the format %d: %w", s.Format, tracking.ErrFormat)
+	}
+	maps.Copy(fields, map[string]any{"format": tracking.Format, "pending": s.Pending, "seen": s.Seen})
+	if data, err = json.Marshal(fields); err == nil {
+		_, err = o.store.Swap(ctx, recordKey, rev, data)
+	}
+	if err != nil {
+		return s.Pending, fmt.Errorf("upgrade: write the outbox: %w", err)
+	}
+	for _, id := range dropped {
+		o.log.Warn("too many notifications are not delivered, giving up the oldest", "id", id)
+	}
+	return s.Pending, nil
+}
+
+// apply changes s. Past maxPending the oldest notices are dropped, and an end only if there is nothing else.
+func (s *stored) apply(added []message, removed []string) (changed bool, dropped []string) {
+	for _, m := range added {
+		if !slices.Contains(s.Seen, m.ID) {
+			s.Pending, s.Seen, changed = append(s.Pending, m), last(append(s.Seen, m.ID), maxSeen), true
+		}
+	}
+	before := len(s.Pending)
+	s.Pending = slices.DeleteFunc(s.Pending, func(m message) bool { return slices.Contains(removed, m.ID) })
+	for len(s.Pending) > maxPending {
+		i := max(0, slices.IndexFunc(s.Pending, func(m message) bool { return m.End == nil }))
+		dropped = append(dropped, s.Pending[i].ID)
+		s.Pending = slices.Delete(s.Pending, i, i+1)
+	}
+	return changed || len(s.Pending) != before, dropped
+}
+
+func last[T any](all []T, n int) []T { return all[max(0, len(all)-n):] }

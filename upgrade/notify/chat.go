@@ -1,0 +1,40 @@
+package notify
+
+import (
+	"strings"
+	"unicode"
+
+	"github.com/leaderlast/leaderlast/upgrade"
+)
+
+// chat has the keys of a body that Slack's incoming webhooks read. All but Text turn formatting and previews off.
+type chat struct {
+	Text        string `json:"text"`
+	Markdown    bool   `json:"mrkdwn"`
+	Parse       string `json:"parse"`
+	UnfurlLinks bool   `json:"unfurl_links"`
+	UnfurlMedia bool   `json:"unfurl_media"`
+}
+
+// chatOf returns a message that shows text as it is. Slack takes & < > for control characters. Other chats that read its format
+// ignore mrkdwn and parse, so a zero-width space breaks up mentions and addresses.
+func chatOf(product, text string) chat {
+	escape := strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", "@", "@\u200b", "://", ":\u200b//")
+	line := strings.Join(strings.FieldsFunc(product+": "+text, unicode.IsControl), " ")
+	return chat{Text: escape.Replace(line), Parse: "none"}
+}
+
+// summary says in one line which run has ended, and how.
+func summary(e upgrade.Ending) string {
+	text := e.Kind + " from " + e.From + " to " + e.To
+	if e.By != "" {
+		text += " by " + e.By
+	}
+	if e.Note.Reason != "" {
+		text += " (" + e.Note.Reason + ")"
+	}
+	if text += " " + e.Text; e.CancelNote.Reason != "" {
+		text += " Cancelled because: " + e.CancelNote.Reason
+	}
+	return text
+}

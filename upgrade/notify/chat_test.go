@@ -1,0 +1,90 @@
+package notify
+
+import (
+	"encoding/json"
+	"errors"
+	"html"
+	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/leaderlast/leaderlast/upgrade"
+)
+
+// slack answers as an incoming webhook does, and sends what a reader would see to shown. Unlike Slack it refuses a text in
+// which anything would be a mention, a link or markup.
+func slack(shown chan<- string) http.HandlerFunc {
+	active := regexp.MustCompile(`[<>&]|@\w|://`)
+	entities := strings.NewReplacer("&amp;", "", "&lt;", "", "&gt;", "") // the only ones that Slack decodes
+	return func(w http.ResponseWriter, r *http.Request) {
+		var m map[string]any
+		err := json.NewDecoder(r.Body).Decode(&m)
+		switch text, _ := m["text"].(string); {
+		case err != nil || r.Header.Get("Content-Type") != "application/json":
+			http.Error(w, "invalid_payload", http.StatusBadRequest)
+		case text == "":
+			http.Error(w, "no_text", http.StatusBadRequest)
+		case active.MatchString(entities.Replace(text)) || m["mrkdwn"] != false || m["parse"] != "none" || m["unfurl_links"] != false:
+			http.Error(w, "not plain: "+text, http.StatusBadRequest)
+		case r.Header.Get("Webhook-Signature") == "" && m["type"] != nil:
+			http.Error(w, "an event without a signature", http.StatusBadRequest)
+		default:
+			shown <- strings.ReplaceAll(html.UnescapeString(text), "\u200b", "")
+		}
+	}
+}
+
+func TestSlackShowsUsersTextAsText(t *testing.T) {
+	const typed = "<!channel> <@U1> @here <https://example.com|here> *bold* `code` &lt;"
+	shown := make(chan string, 1)
+	s := httptest.NewServer(slack(shown))
+	defer s.Close()
+	for _, secret := range []string{secret, "none"} {
+		ended, err1 := Webhook(s.URL, secret)
+		notify, err2 := Notices(s.URL, secret)
+		e := ending()
+		e.Note.Reason = typed
+		if err := errors.Join(err1, err2, ended(t.Context(), e)); err != nil {
+			t.Fatal(err)
+		}
+		if got, want := <-shown, "kvd: upgrade from 1.0.0 to 1.1.0 by jane <&> ("+typed+") failed: é"; got != want {
+			t.Errorf("shown %q, want %q", got, want)
+		}
+		if err := notify(t.Context(), upgrade.Notice{Product: "kvd", Text: typed + "\nmore", At: time.Now()}); err != nil {
+			t.Fatal(err)
+		}
+		if got := <-shown; got != "kvd: "+typed+" more" {
+			t.Errorf("shown %q", got)
+		}
+	}
+}
+
+func TestRetryAfter(t *testing.T) {
+	for value, want := range map[string]time.Duration{
+		"120": 2 * time.Minute, "99999999999999": lastRequest, "Fri, 31 Dec 9999 23:59:59 GMT": lastRequest,
+		"": 0, "-1": 0, "soon": 0, "Fri, 31 Dec 1999 23:59:59 GMT": 0,
+	} {
+		_, send := hook(t, "/", func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Retry-After", value)
+			w.WriteHeader(http.StatusTooManyRequests)
+		})
+		var asks interface{ RetryAfter() time.Duration }
+		if err := send(t.Context(), ending()); !errors.As(err, &asks) || asks.RetryAfter() != want {
+			t.Errorf("%q: %v, %v", value, err, asks)
+		}
+	}
+}
+
+func TestAnswerDoesNotGiveTheAddressAway(t *testing.T) {
+	for _, padding := range []int{0, maxExcerpt - 24} { // the excerpt may end in the middle of it
+		_, send := hook(t, "/services/T0/hunter2hunter2?sig=hunter3", func(w http.ResponseWriter, r *http.Request) {
+			http.Error(w, strings.Repeat(".", padding)+"no "+r.URL.RequestURI(), http.StatusNotFound)
+		})
+		if err := send(t.Context(), ending()); err == nil || strings.Contains(err.Error(), "hunter") {
+			t.Error(err)
+		}
+	}
+}
