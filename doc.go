@@ -68,6 +68,7 @@
 //	journal                       this machine's own state, and what a start does
 //	guard                         when a binary on trial has failed; its automatic rollback; the version probe
 //	guard/putback                 the manual rollback of one machine (put-back)
+//	output                        the last lines of a program that has failed
 //	watchdog                      the process that watches a server without a supervisor
 //	bake                          watching a binary after its run, and having it rolled back
 //	fleet                         joining and leaving a fleet, asking through the record, shared archives, catching up

@@ -48,4 +48,8 @@ type Presence struct {
 	Unready bool   `json:"unready,omitempty"` // by the word of the application
 	Behind  string `json:"behind,omitempty"`  // why it has not caught up
 	Peer    string `json:"peer,omitempty"`    // its report for other members, as JSON
+
+	// Output has the last lines of the program that has failed on it in the run OutputOf. They may hold secrets.
+	Output   string `json:"output,omitempty"`
+	OutputOf string `json:"output_of,omitempty"`
 }

@@ -151,6 +151,7 @@ func (o *Orchestrator) step(ctx context.Context, reader *record.Reader) (time.Du
 		return 0, o.readFailed(ctx, err)
 	}
 	o.updateSnapshot(v)
+	o.turn.CollectOutput(ctx, v)
 	if o.fleet != nil {
 		o.fleet.Follow(ctx, v)
 		o.fleet.Observe(&v)

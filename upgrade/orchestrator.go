@@ -17,6 +17,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/health"
 	"github.com/leaderlast/leaderlast/upgrade/internal/lifecycle"
+	"github.com/leaderlast/leaderlast/upgrade/internal/output"
 	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/precheck"
 	"github.com/leaderlast/leaderlast/upgrade/internal/record"
@@ -45,6 +46,7 @@ type Orchestrator struct {
 	data     *turn.Data
 	trust    staging.Trust
 	staging  *staging.Stager
+	output   output.Last
 	checker  *turn.Checker
 	trial    *turn.Trial
 	shutdown *turn.Shutdown
@@ -126,6 +128,7 @@ func New(c Config) (*Orchestrator, error) {
 	parts := turn.Parts{
 		Self: o.self, Zone: c.Zone, Started: started, Cluster: c.Cluster, Log: log, Record: o.record, Peers: o.peers,
 		Health: o.health, Staging: o.staging, Release: o.staging.Verified, Trust: o.trust, Binaries: o.binaries, Data: o.data,
+		Output: &o.output,
 	}
 	app := turn.App{Restart: c.Restart, Drain: c.Drain, Stop: c.Stop, DrainTimeout: c.DrainTimeout, StopTimeout: c.StopTimeout}
 	o.checker = turn.NewChecker(parts, turn.CheckConfig{

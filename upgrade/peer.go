@@ -34,6 +34,7 @@ func (o *Orchestrator) PeerReport(ctx context.Context) (PeerReport, error) {
 	default:
 		r.Ready = true
 	}
+	r.OutputOf, r.Output = o.output.Get()
 	r.Leader, r.Members = o.peers.Leader()
 	r.Room, r.At = o.staging.FreeSpace(ctx), time.Now().UTC()
 	return r, nil

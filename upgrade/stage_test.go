@@ -126,8 +126,11 @@ func TestProbeRefuses(t *testing.T) {
 				}
 				_, err := p.Start(t.Context(), StartOptions{})
 				no := WantRefusal(t, err, NotReady, "PrerequisiteFailed")
-				if !strings.Contains(no.Message, "new-program-starts") || !strings.Contains(no.Message, c.says) {
-					t.Errorf("message %q does not say %q", no.Message, c.says)
+				if !strings.Contains(no.Message, "new-program-starts") || !strings.Contains(no.Checks[0].Seen, c.says) {
+					t.Errorf("message %q and check %q do not say %q", no.Message, no.Checks[0].Seen, c.says)
+				}
+				if strings.Contains(no.Message, "no such library") {
+					t.Errorf("the message, which may go into logs and notices, has the output of the program: %q", no.Message)
 				}
 				if m.Run().Status != tracking.Staged || m.Installed() != "1.0.0" || len(m.Leftovers()) > 0 {
 					t.Errorf("status %s, installed %s, beside it %v", m.Run().Status, m.Installed(), m.Leftovers())

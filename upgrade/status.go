@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
@@ -90,6 +91,7 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 			}
 		}
 	}
+	o.addOutputs(ctx, v, s.Members, said)
 	kept := slices.ContainsFunc(s.Members, func(m StatusMember) bool { return m.Previous != nil })
 	way := v.WayBack()
 	s.Rollback, s.Feed, s.Fleet = &way, o.feed.Status(ctx, v, said), v.StatusFleet()
@@ -106,6 +108,33 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 		}
 	}
 	return s, nil
+}
+
+// maxOutputs is for how many members a status has the output of the failed program.
+const maxOutputs = 3
+
+// addOutputs sets Output in members, which are those of v: for the one that has failed the run, and the first few others.
+func (o *Orchestrator) addOutputs(ctx context.Context, v decide.View, members []StatusMember, said map[string]PeerReport) {
+	var failed []cluster.Member
+	for i, m := range members {
+		if m.ID == v.Run.FailedMember {
+			failed = slices.Insert(failed, 0, v.Members[i])
+		} else if m.State == string(tracking.TurnFailed) {
+			failed = append(failed, v.Members[i])
+		}
+	}
+	if len(failed) == 0 || v.Run.Status == tracking.None {
+		return
+	}
+	failed = failed[:min(len(failed), maxOutputs)]
+	found := o.peers.Outputs(ctx, v, failed, said)
+	own := slices.ContainsFunc(failed, func(m cluster.Member) bool { return string(m.ID) == o.self })
+	if run, lines := o.output.Get(); own && run == v.Run.ID {
+		found[o.self] = lines
+	}
+	for i := range members {
+		members[i].Output = slices.Clone(found[members[i].ID])
+	}
 }
 
 // wasCancelled reports whether an operator has ended the run r, which is over.

@@ -140,6 +140,7 @@ func TestSystemd(t *testing.T) {
 			if got := u.property("ActiveState"); got != "active" {
 				t.Errorf("the unit is %s", got)
 			}
+			u.tellsOutput(9)
 		})
 	}
 }

@@ -7,6 +7,9 @@ import (
 	"strings"
 )
 
+// LastWords stands between an error and the quoted output of the program that it is about.
+const LastWords = "; last words "
+
 // A Tail keeps the last bytes written to it.
 type Tail struct {
 	Max int // bytes

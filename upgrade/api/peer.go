@@ -31,6 +31,9 @@ type PeerReport struct {
 	AtPath      string `json:"at_path,omitempty"`      // as in StatusMember
 	ProgramPath string `json:"program_path,omitempty"` // as in StatusMember
 
+	Output   []string `json:"output,omitempty"`    // as in StatusMember
+	OutputOf string   `json:"output_of,omitempty"` // ID of the run that Output is of
+
 	// Members are the IDs of the cluster, if this member is Leader. A member that was removed
 	// may have no other way to learn of it.
 	Members []string `json:"members,omitempty"`

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/leaderlast/leaderlast/internal/lazy"
+	"github.com/leaderlast/leaderlast/internal/subprocess"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -67,7 +68,8 @@ func (h *Handler) tell(r *http.Request, err error) error {
 		brief.Checks = outline(no.Checks)
 		for i, c := range no.Checks {
 			if c.Seen != "" && brief.Checks[i].Seen != c.Seen {
-				brief.Message = strings.ReplaceAll(brief.Message, " ("+c.Seen+")", "")
+				short, _, _ := strings.Cut(c.Seen, subprocess.LastWords) // a member of an earlier version has all of it in its message
+				brief.Message = strings.NewReplacer(" ("+c.Seen+")", "", " ("+short+")", "").Replace(brief.Message)
 			}
 			if brief.Checks[i].Fix.Text == askWhoRuns && brief.Remedy != "" {
 				brief.Remedy = askWhoRuns

@@ -919,6 +919,8 @@ components:
         features: { $ref: "#/components/schemas/Texts" }
         at_path: { type: string }
         program_path: { type: string }
+        output: { type: array, items: { type: string } }
+        output_of: { type: string, description: "the run that output is of" }
         members: { $ref: "#/components/schemas/Texts" }
         data: { $ref: "#/components/schemas/Data" }
         room:

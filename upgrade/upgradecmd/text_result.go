@@ -267,6 +267,7 @@ func failedText(v term.View, s api.Status) []string {
 	if failed := failureText(v, s); failed != "" && (v.Brief || len(tolerated(s)) > 0) {
 		say("failed", failed)
 	}
+	lines = append(lines, outputLines(s)...)
 	if text := whoIsBack(s); text != "" && !v.Brief {
 		say("back", text)
 	}

@@ -126,6 +126,7 @@ func statusPlain(v term.View, s api.Status) []string {
 		l.Text = serverText(v, l.Text)
 		lines = append(lines, linePlain(l))
 	}
+	lines = append(lines, outputPlain(s)...)
 	return slices.Concat(lines, dataPlain(v, s), nextPlain(v, s))
 }
 

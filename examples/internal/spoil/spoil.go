@@ -24,6 +24,7 @@ const Good Way = ""
 const (
 	EndsBeforeBoot Way = "ends-before-boot" // with status 3, before upgrade.Boot is called
 	EndsAtOnce     Way = "ends-at-once"     // with status 3, after it
+	Panics         Way = "panics"           // after it
 	EndsClean      Way = "ends-clean"       // with status 0, after it
 	Hangs          Way = "hangs"            // before it listens
 	OtherVersion   Way = "other-version"    // it calls itself otherwise than it told the probe
@@ -47,7 +48,7 @@ const (
 // ways are all that there are.
 var ways = map[Way]string{
 	Good: "", EndsBeforeBoot: "it ends at once", EndsAtOnce: "it ends at once", EndsClean: "it ends at once, with status 0", Hangs: "it hangs before it listens",
-	OtherVersion: "it is another version than it said", NoCapabilities: "it has no capabilities",
+	Panics: "it panics at once", OtherVersion: "it is another version than it said", NoCapabilities: "it has no capabilities",
 	Corrupts: "it overwrites its data and ends", CorruptsHangs: "it overwrites its data and hangs",
 	Start: "it ends as soon as it serves", EndsLate: "it ends after 2 s", NeverReady: "it is never ready",
 	Flaps: "it is ready one time and not the next", NoCatchUp: "it never catches up",
@@ -115,6 +116,8 @@ func (p *Program) Booted(ctx context.Context) error {
 	switch p.way {
 	case EndsAtOnce, EndsClean:
 		p.end()
+	case Panics:
+		panic(p.err(nil))
 	case Hangs:
 		return p.hang(ctx)
 	}

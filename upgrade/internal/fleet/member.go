@@ -18,6 +18,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/events"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/health"
+	"github.com/leaderlast/leaderlast/upgrade/internal/output"
 	"github.com/leaderlast/leaderlast/upgrade/internal/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/staging"
 	"github.com/leaderlast/leaderlast/upgrade/internal/turn"
@@ -39,6 +40,7 @@ type Parts struct {
 	Archives archive.Store // of this machine
 	Turn     *turn.Turn
 	Notices  *events.Notices
+	Output   *output.Last
 	Rules    tracking.Rules // of a run that begins here
 
 	Observe    func(context.Context) (decide.View, error) // the run, the members and this machine

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
@@ -41,6 +42,8 @@ func (m *Member) Observe(v *decide.View) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	l.Presence = m.presence
+	run, lines := m.Output.Get()
+	l.Presence.OutputOf, l.Presence.Output = run, strings.Join(lines, "\n")
 	l.Presence.Behind, l.CanCatchUp = m.late.why, m.late.ready && m.late.target == v.Run.Fleet.SetBy
 }
 

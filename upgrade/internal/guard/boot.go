@@ -31,6 +31,7 @@ type Started struct {
 	Program  program.Program
 	BootID   string
 	At       time.Time
+	Booted   bool // by Boot: Program is the executable of this process
 
 	UpgradedFrom            string
 	PutBackFrom, PutBackWhy string
@@ -77,7 +78,7 @@ func Boot(id Identity, back Back) (*Started, error) {
 	s.Back = back
 	p, err := program.Find()
 	if err == nil {
-		s.Rights = RightsOf(p)
+		s.Rights, s.Booted = RightsOf(p), true
 		s.holdProgram(p)
 		host.AwaitStart(p)
 		untilBoot.end(p)

@@ -21,6 +21,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/output"
 )
 
 const (
@@ -115,7 +116,7 @@ func ask(ctx context.Context, path, dir string, env []string, limit time.Duratio
 	}
 	defer r.Close()
 	nonce := NewID(8)
-	words := &lastWords{subprocess.Tail{Max: 4 << 10}}
+	words := &lastWords{subprocess.Tail{Max: output.MaxText}}
 	cmd, err := startProbe(ctx, path, dir, append(slices.Clip(env), probeEnv+"=3:"+nonce), w, words)
 	if err != nil {
 		w.Close()
@@ -200,9 +201,4 @@ func matches(a api.Answer, it, source, product, version, variant string) error {
 // lastWords is the end of what a program wrote, for the end of an error.
 type lastWords struct{ subprocess.Tail }
 
-func (w *lastWords) String() string {
-	if w.Tail.String() == "" {
-		return ""
-	}
-	return fmt.Sprintf("; last words %q", strings.TrimSpace(w.Tail.String()))
-}
+func (w *lastWords) String() string { return output.Suffix(output.Lines([]byte(w.Tail.String()))) }

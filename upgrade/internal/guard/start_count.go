@@ -13,6 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/upgrade/internal/host"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/output"
 	"github.com/leaderlast/leaderlast/upgrade/internal/program"
 )
 
@@ -36,8 +37,15 @@ func begun() (lock int, ok bool) {
 // outside, or a process of it watches, that one sees it; begin counts nothing then.
 // Nor does it after an error: Boot says what is wrong.
 func Begin(id Identity, back Back) {
-	if !guards(os.Args) {
+	at, j, guarded := guards(os.Args)
+	if !guarded {
 		return
+	}
+	switch trace := (output.Trace{Program: at, Run: j.Run}); {
+	case j.Phase == journal.PhaseReturning:
+		trace.End()
+	case !j.Idle():
+		trace.Start()
 	}
 	p, err := program.Find()
 	if err != nil {
@@ -65,16 +73,15 @@ func SeenFromOutside() bool {
 
 // guards reports whether the journal of the running program guards a start of it
 // with these arguments. Most have no journal, and nothing else is read then.
-func guards(args []string) bool {
+func guards(args []string) (p program.Program, j journal.Journal, guarded bool) {
 	path, err := os.Executable()
-	if err != nil {
-		return false
+	if err == nil {
+		p.Path, err = filepath.EvalSymlinks(path)
 	}
-	if path, err = filepath.EvalSymlinks(path); err != nil {
-		return false
+	if err == nil {
+		j, err = journal.Load(p)
 	}
-	j, err := journal.Load(program.Program{Path: path})
-	return err == nil && (!j.Confirmed && j.Guard.OfServer(args) || j.Bake.OfServer(args))
+	return p, j, err == nil && (!j.Confirmed && j.Guard.OfServer(args) || j.Bake.OfServer(args))
 }
 
 // BeginAs is the part of begin that tests call with a program of their own.

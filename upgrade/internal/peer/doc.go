@@ -10,6 +10,7 @@
 //	fetch.go              whom to download from, resuming, pauses
 //	relay.go              asking through the record, in a fleet
 //	silent.go             plain words for why a member does not answer
+//	output.go             what a failed program wrote last on another member
 //	leader.go             who this member tells the others is the leader
 //
 // # Rules

@@ -17,6 +17,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/datafiles"
 	"github.com/leaderlast/leaderlast/upgrade/internal/host"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/output"
 	"github.com/leaderlast/leaderlast/upgrade/internal/program"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
@@ -291,8 +292,8 @@ func Refuse(checks []api.Check) error {
 	}
 	first := failed[0]
 	what := fmt.Sprintf("%s on %s: %s", first.ID, first.Member, strings.TrimSuffix(first.Title, "."))
-	if first.Seen != "" {
-		what += " (" + first.Seen + ")"
+	if seen, _ := output.Cut(first.Seen); seen != "" { // the message goes on record, and into logs and notices
+		what += " (" + seen + ")"
 	}
 	if more := len(failed) - 1; more == 1 {
 		what += "; 1 more check fails"

@@ -17,6 +17,7 @@
 //	.NAME.upgrade.json.spare   space for the journal on a full disk            the trial has ended
 //	..NAME.upgrade.json.tmp-0  the journal with the first start counted        that start
 //	.NAME.upgrade.lock         locked by put-back; a start waits for it        that command has changed the files
+//	.NAME.output               marks in the log; a panic of the new binary     the trial has ended
 //	.NAME.data.json            where the data are, for put-back and the start  finalizing
 //
 // Commit and Discard are those of the Replacer. Finalizing is the operator's command commit. The new binary shares its

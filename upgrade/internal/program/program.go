@@ -110,6 +110,7 @@ func (p Program) PreviousPath() string { return beside(p, "previous") }
 func JournalPath(p Program) string     { return noted(p, "upgrade.json") }
 func SparePath(p Program) string       { return noted(p, "upgrade.json.spare") }
 func ProbePath(p Program) string       { return noted(p, "probe") }
+func OutputPath(p Program) string      { return noted(p, "output") }
 func StartLockPath(p Program) string   { return noted(p, "upgrade.lock") }
 
 // DataPath begins the names of what tells of the data of p, and of their copies if those cannot lie

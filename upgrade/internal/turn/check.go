@@ -122,6 +122,7 @@ func (c *Checker) upgrade(ctx context.Context, v decide.View) tracking.Checked {
 		skip = decide.Union(skip, []string{precheck.ServerReady})
 	}
 	result, checks := c.ForRun(ctx, v.Run.ID, rel, skip)
+	c.keepProbeOutput(v.Run.ID, checks)
 	var no *api.Refusal
 	if errors.As(precheck.Refuse(checks), &no) {
 		result.Reason, result.Text, result.Check = no.Reason, no.Message, onlyCheck(no)

@@ -32,6 +32,7 @@ func (t *Turn) resume(ctx context.Context, cause error) error {
 	if ctx.Err() != nil {
 		return nil // the server shuts down: its next start finds the new binary on trial
 	}
+	t.trace().End()
 	t.Log.Error("the new process failed", "error", cause)
 	giveUp := func(err error) error {
 		t.abort(aborted(errors.Join(cause, err)))

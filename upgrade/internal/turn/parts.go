@@ -10,6 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/health"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/output"
 	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/staging"
@@ -32,6 +33,7 @@ type Parts struct {
 	Trust    staging.Trust
 	Binaries *binaries.Set
 	Data     *Data // may be nil
+	Output   *output.Last
 }
 
 // A Logger takes a message, and keys and values in turn.

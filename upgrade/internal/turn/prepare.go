@@ -50,7 +50,10 @@ func (t *Turn) Check(ctx context.Context, v decide.View) error {
 		if err := t.c.Trial.yieldTo(v.Run); err != nil {
 			return err
 		}
-		result, _ := checker.rollback(ctx, v, v.Run, v.Run.Overrides)
+		result, no := checker.rollback(ctx, v, v.Run, v.Run.Overrides)
+		if no != nil {
+			checker.keepProbeOutput(v.Run.ID, no.Checks)
+		}
 		checker.SetResult(result)
 	default:
 		checker.SetResult(checker.upgrade(ctx, v))
@@ -149,6 +152,10 @@ func (t *Turn) prepareFiles(ctx context.Context, v decide.View, rel archive.Veri
 		if err := t.editJournal(func(j *journal.Journal) { j.Guard = &withArgs }); err != nil {
 			return nil, err
 		}
+	}
+	if t.Started.Booted {
+		t.trace().Create(p.Path)
+		t.traceRemoved = false
 	}
 	notes, err := t.Data.makeWay(v, p.Path)
 	return append(p.Notes, notes...), err

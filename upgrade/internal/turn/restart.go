@@ -200,6 +200,7 @@ func (t *Turn) startNext(ctx context.Context) error {
 	if t.c.App.Restart.Overlaps {
 		defer t.announceWait()()
 	}
+	t.trace().Leave()
 	defer t.Started.Life.Hand()()
 	if err := t.exec(ctx); err != nil {
 		return fmt.Errorf("restart (%s): %w", t.c.App.Restart.Name, err)

@@ -30,6 +30,7 @@ func (t *Turn) Solo(ctx context.Context, shared decide.View, s Solo) error {
 	solo := New(parts, c)
 	defer func() {
 		solo.Undrain()
+		t.traceRemoved = false
 		t.setRestarting(solo.Restarting())
 	}()
 	err := parts.Record.Swap(ctx, decide.View{}, s.Run)

@@ -33,6 +33,8 @@ type Turn struct {
 	Parts
 	c Config
 
+	traceRemoved bool // there is no file of package output; only the loop uses this
+
 	mu         sync.Mutex
 	lastSeen   tracking.Run // by Observe
 	cleanedUp  bool         // what earlier processes have prepared is removed

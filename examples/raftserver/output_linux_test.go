@@ -1,0 +1,81 @@
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/leaderlast/leaderlast/internal/committest"
+	"github.com/leaderlast/leaderlast/upgrade"
+)
+
+// TestEarlierOutput: every member tells the panic of a release that has failed on one of them. It is in no file of the
+// others, so not on record, and a member of a released commit has nothing that it could show to anybody.
+func TestEarlierOutput(t *testing.T) {
+	if testing.Short() || isPlain() {
+		t.Skip("builds earlier versions: try -raftserver.full -run TestEarlierOutput")
+	}
+	const words = "it panics at once"
+	ctx, d := t.Context(), newTestDemo(t)
+	must := func(t *testing.T, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	next := filepath.Join(d.Dir, "release", "bin", runtime.GOOS, runtime.GOARCH, product)
+	must(t, d.Build(ctx, d.Program, module, "main.version="+demoOld))
+	must(t, d.Build(ctx, next, module, "main.version="+demoNew, "main.spoilt=panics"))
+	must(t, d.sign(ctx))
+	must(t, d.start(ctx))
+	must(t, d.healthy(ctx))
+	if screen, _ := d.order(t, d.Program, d.nodes[0], "--yes", d.archive); !bytes.Contains(screen, []byte(words)) {
+		t.Errorf("the result does not show the panic:\n%s", screen)
+	}
+	status := func(t *testing.T, n *node) (s upgrade.Status, text []byte) {
+		text, _ = d.order(t, d.Program, n, "status", "-o", "json")
+		must(t, json.Unmarshal(text, &s))
+		if s.Status != "failed" || s.ObservedBy != n.id {
+			t.Fatalf("%s says %s", n.id, text)
+		}
+		return s, text
+	}
+	var other *node
+	for _, n := range d.nodes {
+		s, _ := status(t, n)
+		for i, m := range s.Members {
+			if failed := m.ID == *s.Run.FailedMember; strings.Contains(strings.Join(m.Output, "\n"), words) != failed {
+				t.Errorf("%s tells of %s: %q", n.id, m.ID, m.Output)
+			}
+			if path, _ := filepath.EvalSymlinks(d.nodes[i].program); m.ProgramPath != path {
+				t.Errorf("%s says that the program of %s lies at %q", n.id, m.ID, m.ProgramPath)
+			}
+		}
+		if n.id != *s.Run.FailedMember {
+			other = n
+		}
+	}
+	committest.Each(t, func(t *testing.T, commit string) {
+		other.stop()
+		must(t, os.Remove(other.program))
+		must(t, copyFile(committest.Build(t, t.TempDir(), commit, "examples/raftserver", "main.version="+demoOld), other.program))
+		must(t, other.start())
+		must(t, other.serves(ctx))
+		if _, text := status(t, other); bytes.Contains(text, []byte(words)) {
+			t.Errorf("the released member shows the panic: %s", text)
+		}
+	})
+	must(t, filepath.WalkDir(other.dir, func(path string, e fs.DirEntry, _ error) error {
+		data, _ := os.ReadFile(path)
+		if slices.Contains([]string{"raft.db", product + ".log"}, e.Name()) && bytes.Contains(data, []byte(words)) {
+			t.Errorf("%s has the panic", path)
+		}
+		return nil
+	}))
+}

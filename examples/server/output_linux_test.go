@@ -1,0 +1,124 @@
+package main
+
+import (
+	"encoding/json"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/upgrade"
+)
+
+// logTo makes the server append its log to a file, which the test follows.
+func (h *hosted) logTo(path string) {
+	h.t.Helper()
+	out, in, err := os.Pipe()
+	if err == nil {
+		defer in.Close()
+		err = os.WriteFile(path, nil, 0o600)
+	}
+	tail := exec.CommandContext(h.t.Context(), "tail", "-n", "+1", "-s", "0.05", "-f", path)
+	if tail.Stdout = in; err == nil {
+		err = tail.Start()
+	}
+	if err != nil {
+		h.t.Fatal(err)
+	}
+	h.t.Cleanup(func() { _ = tail.Wait() })
+	go h.read(out)
+	h.with = []string{"sh", "-c", `exec "$@" 0>&1 >>"$0" 2>&1`, path} // the harness takes the end of its pipe for that of the server
+}
+
+// wantOutput fails unless the output in s has words, nothing that the old program wrote, and nothing else in s has them.
+func wantOutput(t testing.TB, s upgrade.Status, words string) {
+	t.Helper()
+	got := strings.Join(s.Members[0].Output, "\n")
+	if !strings.Contains(got, words) || strings.Contains(got, "that watched") || strings.Contains(got, "rolled back to this one") ||
+		strings.Contains(got, "watches the next one") {
+		t.Errorf("the output is %q, want %q from the failed program alone", got, words)
+	}
+	s.Members = append([]upgrade.StatusMember{}, s.Members...)
+	s.Members[0].Output = nil
+	if rest, _ := json.Marshal(s); strings.Contains(string(rest), words) {
+		t.Errorf("%q is elsewhere in the status: %s", words, rest)
+	}
+}
+
+// TestOutput: the status in which a run is first seen failed has what the failed program wrote, whoever has put it back.
+func TestOutput(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds versions that are no good")
+	}
+	t.Parallel()
+	const panicked = "panic: this version was spoilt"
+	for name, c := range map[string]struct {
+		way        spoil.Way
+		args       []string
+		pipe       bool // the log is no file
+		supervised bool
+		command    bool // an operator types put-back
+		want       string
+	}{
+		"watchdog":   {way: spoil.EndsAtOnce, want: "way=ends-at-once"},
+		"panic":      {way: spoil.Panics, pipe: true, want: panicked},
+		"next start": {way: spoil.Panics, pipe: true, supervised: true, args: []string{"--supervised", "--start-limit", "2"}, want: panicked},
+		"guard":      {way: spoil.Hangs, args: []string{"--confirm-timeout", "2s"}, want: "way=hangs"},
+		"command":    {way: spoil.Hangs, command: true, want: "way=hangs"},
+		"hand-over":  {way: spoil.EndsAtOnce, args: []string{"--restart", "hand-over"}, want: "way=ends-at-once"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			h := install(t, t.TempDir(), os.Getuid(), os.Getgid())
+			h.env, h.args = unsupervised(h.marked()), append([]string{"--confirm-timeout", "5m"}, c.args...)
+			if !c.pipe {
+				h.logTo(filepath.Join(t.TempDir(), "log"))
+			}
+			if c.supervised {
+				h.supervise(0)
+			} else {
+				h.serve()
+			}
+			log, trace := h.begin(c.way), h.beside(".kvd.output")
+			if c.command {
+				h.await(log, c.want)
+				if info, err := os.Stat(trace); err != nil || info.Mode() != 0o600 {
+					t.Errorf("the file for a panic: %v, %v", info, err)
+				}
+				if out, err := exec.Command(h.program, "upgrade", "put-back", "--yes").CombinedOutput(); err != nil {
+					t.Fatalf("%v: %s", err, out)
+				}
+			}
+			wantOutput(t, h.failed(log, "1.1.0"), c.want)
+			if _, err := os.Stat(trace); err == nil {
+				t.Errorf("%s is left", trace)
+			}
+			screen := exec.Command(h.program, "upgrade", "status")
+			screen.Env = []string{"KVD_DATA=" + h.data}
+			if out, _ := screen.CombinedOutput(); !strings.Contains(string(out), c.want) {
+				t.Errorf("the command status does not show %q:\n%s", c.want, out)
+			}
+			h.do(http.MethodDelete, "system/upgrade/stage", nil)
+			if s, err := h.client().Status(t.Context()); err != nil || s.Members[0].Output != nil {
+				t.Errorf("after unstage: %v, %q", err, s.Members[0].Output)
+			}
+		})
+	}
+}
+
+// tellsOutput: a server whose user may read the journal finds there what a failed program wrote.
+func (u *installedUnit) tellsOutput(counter uint64) {
+	u.t.Helper()
+	u.set("SupplementaryGroups=systemd-journal")
+	u.m.Must("systemctl restart " + u.unit)
+	u.serving("1.1.0")
+	u.run(packedAs(u.t, build{version: "1.1.0", spoilt: spoil.EndsAtOnce}, counter, u.key, nil))
+	s, err := u.client().Status(u.t.Context())
+	if err != nil {
+		u.t.Fatal(err)
+	}
+	wantOutput(u.t, s, "way=ends-at-once")
+}
