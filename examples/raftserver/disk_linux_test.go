@@ -10,7 +10,9 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/leaderlast/leaderlast/examples/internal/show"
 	"github.com/leaderlast/leaderlast/internal/hosttest"
+	"github.com/leaderlast/leaderlast/internal/termtest"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
@@ -51,6 +53,9 @@ func TestFullDisk(t *testing.T) {
 	}
 	filler := filepath.Join(disk, "filler")
 	must(os.WriteFile(filler, make([]byte, free()-16<<20), 0o600))
+	check := show.Scene{Dir: d.Dir, Program: d.Program, Env: []string{"RAFTKVD_DATA=" + filepath.Join(d.nodes[0].dir, "data")}}
+	screen, _ := termtest.Run(t, check.Prepare(ctx, "upgrade", "check", d.archive))
+	runbook().Check(t, "disk", strings.ReplaceAll(screen, d.Dir, "/srv"), "m3  store-space", "  seen ")
 	for _, n := range d.nodes {
 		var failed *exec.ExitError
 		_, err := d.order(t, d.Program, n, "stage", d.archive)

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"encoding/pem"
 	"errors"
+	"flag"
 	"fmt"
 	"math/big"
 	"net"
@@ -14,6 +15,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -25,8 +27,15 @@ import (
 	"github.com/leaderlast/leaderlast/examples/internal/spoil"
 	"github.com/leaderlast/leaderlast/internal/hosttest"
 	"github.com/leaderlast/leaderlast/internal/proctest"
+	"github.com/leaderlast/leaderlast/internal/termtest"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
+
+var update = flag.Bool("update", false, "write the screens that the tests see into docs/operating.md")
+
+func runbook() termtest.Runbook {
+	return termtest.Runbook{Path: "../../docs/operating.md", Update: *update}
+}
 
 // recipes are the commands that "serve --help" prints: those that make certificates, and
 // the one that starts m1.
@@ -108,7 +117,7 @@ func (n *night) types(dir, commands string, code int) string {
 	n.Helper()
 	cmd := exec.CommandContext(n.Context(), "sh", "-ec", commands)
 	cmd.Dir = filepath.Join(n.dir, dir)
-	cmd.Env = append(os.Environ(), "RAFTKVD_YES=true")
+	cmd.Env = append(os.Environ(), "RAFTKVD_YES=true", "SUDO_USER=root") // screens show the local user
 	out, err := cmd.CombinedOutput()
 	var exit *exec.ExitError
 	if err != nil && !errors.As(err, &exit) || cmd.ProcessState.ExitCode() != code {
@@ -116,6 +125,31 @@ func (n *night) types(dir, commands string, code int) string {
 	}
 	return string(out)
 }
+
+// atTerminal is types with a terminal, and returns what that shows in the end.
+func (n *night) atTerminal(dir, commands string, code int) string {
+	n.Helper()
+	cmd := exec.CommandContext(n.Context(), "sh", "-ec", commands)
+	cmd.Dir = filepath.Join(n.dir, dir)
+	screen, got := termtest.Run(n.T, cmd)
+	if got != code {
+		n.Fatalf("in %s:\n%s\nexit code %d, want %d\n%s", dir, commands, got, code, screen)
+	}
+	return screen
+}
+
+// shows compares a screen of the page with out, from the line with first to that with last. The page calls the
+// version of that number 1.1.0, and any other one 1.0.0.
+func (n *night) shows(screen, out string, version int, first, last string) {
+	n.Helper()
+	out = strings.NewReplacer(n.dir, "/srv", n.host, "127.0.0.1", versionName(version), "1.1.0").Replace(out)
+	out = regexp.MustCompile(`7\.0\.\d{3}`).ReplaceAllString(out, "1.0.0")
+	out = strings.ReplaceAll(out, ".0  [", ".0    [") // the column is as wide as the version was
+	runbook().Check(n.T, screen, out, first, last)
+}
+
+// asM2 gives the member id the name that the page has for the one in trouble.
+func asM2(id, out string) string { return strings.NewReplacer(id, "m2", "m2", id).Replace(out) }
 
 // start starts a member by the command that the page shows for m1. The log of m2 is JSON.
 func (n *night) start(id, more string) {
@@ -217,7 +251,7 @@ func TestOperating(t *testing.T) {
 		hosttest.Tool(t, tool)
 	}
 	beside(t)
-	page, err := os.ReadFile("../../docs/operating.md")
+	page, err := os.ReadFile(runbook().Path)
 	if err != nil {
 		t.Skip(err) // the module was taken without it
 	}
@@ -290,6 +324,13 @@ func (n *night) dies() {
 	if !strings.Contains(out, "died before it was confirmed") {
 		n.Errorf("it does not say why:\n%s", out)
 	}
+	n.until("the member that has failed tells its output", func() bool {
+		out = n.atTerminal("m1", "./raftkvd upgrade status", 0)
+		return strings.Contains(out, "  output  ") && strings.Contains(out, "  back  ")
+	})
+	_, failed, _ := strings.Cut(out, "✗ failed: ")
+	failed, _, _ = strings.Cut(failed, " ")
+	n.shows("dies", asM2(failed, out), 1, "✗ failed:", "  now  ")
 	n.archive(2, spoil.Good)
 	n.up(3)
 	n.types("m1", n.blocks("It dies")[0], 0)
@@ -308,9 +349,22 @@ func (n *night) hangs() {
 		}
 		return hung != ""
 	})
-	for _, commands := range n.blocks("It hangs") {
-		n.types(hung, commands, 0)
+	other, screen := map[bool]string{false: "m1", true: "m2"}[hung == "m1"], ""
+	n.until("the status says how to go back", func() bool {
+		time.Sleep(time.Second) // that takes 15 s, and each look costs a process
+		screen = n.atTerminal(other, "./raftkvd upgrade status", 0)
+		return strings.Contains(screen, "Go back now:") && strings.Contains(screen, "WAITING")
+	})
+	n.shows("hangs", asM2(hung, screen), 3, "raftkvd ", "Go back now:")
+	_, advice, _ := strings.Cut(screen, "Go back now:")
+	advice, _, _ = strings.Cut(advice, "\n")
+	commands := n.blocks("It hangs")
+	if want := strings.NewReplacer("./", filepath.Join(n.dir, hung)+"/", "m2", hung).Replace(commands[0]); !slices.Equal(
+		strings.Fields(advice), strings.Fields(want)) {
+		n.Errorf("the screen advises %s, and the page %s", advice, want)
 	}
+	n.shows("put-back", asM2(hung, n.atTerminal(".", advice, 0)), 3, "This ends", "✓ put back") // as pasted, in another directory
+	n.types(hung, commands[1], 0)
 	n.up(3)
 	n.until("the upgrade has ended", func() bool {
 		return strings.Contains(n.types("m1", "./raftkvd upgrade status", 0), "was ended at the machine by")
@@ -328,9 +382,11 @@ func (n *night) diesLater() {
 		n.Errorf("while it answers:\n%s", out)
 	}
 	n.signal("m3", syscall.SIGSTOP)
-	if out := n.types("m3", commands[1], 0); !strings.Contains(out, "checks no quorum") {
+	out := n.atTerminal("m3", commands[1], 0)
+	if !strings.Contains(out, "checks no quorum") {
 		n.Errorf("there is no warning:\n%s", out)
 	}
+	n.shows("put-back-accepted", out, 3, "warning: this server", "Go back?") // who starts the old version depends on the machine
 	n.up(3)
 	n.types("m1", commands[2], 0)
 	if out := n.types("m3", "./raftkvd upgrade status -o json", 0); strings.Contains(out, `"version": "`+versionName(3)) {
@@ -345,6 +401,7 @@ func (n *night) expires() {
 	n.until("it says so", func() bool {
 		return strings.Contains(n.types("m1", "./raftkvd upgrade status", 0), "its certificate expired on")
 	})
+	n.shows("certificate", n.atTerminal("m1", "./raftkvd upgrade check", upgradecmd.CodeRefused), 0, "m3  member-certificate", "  seen ")
 	n.types(".", strings.Join(n.blocks("A certificate has expired"), ""), 0)
 	n.stop("m3")
 	n.start("m3", "")
@@ -393,6 +450,7 @@ func (n *night) damaged() {
 	if !strings.HasPrefix(said, "Then start this one with  --member m3="+n.host+":9103,https://"+n.host+":9113,later") {
 		n.Fatalf("the member does not say what to do:\n%s", log)
 	}
+	n.shows("damaged", string(log), 0, "the data are damaged", "Then start this one")
 	n.up(2) // it is noticed within a second
 	n.types("m1", "./"+strings.TrimSpace(remove), 0)
 	n.types("m3", move, 0)
@@ -405,9 +463,11 @@ func (n *night) noWayBack() {
 	n.archive(4, spoil.Good)
 	n.types("m1", "./raftkvd upgrade ../raftkvd-"+versionName(4)+".zip; ./raftkvd upgrade commit", 0)
 	n.up(3)
-	if out := n.types("m1", "./raftkvd upgrade rollback", upgradecmd.CodeRefused); !strings.Contains(out, "higher --counter") {
+	out := n.atTerminal("m1", "./raftkvd upgrade rollback", upgradecmd.CodeRefused)
+	if !strings.Contains(out, "higher --counter") {
 		n.Errorf("it does not say what to do:\n%s", out)
 	}
+	n.shows("committed", out, 4, "✗", "✗")
 	back := n.blocks("The way back is gone")
 	now := strings.NewReplacer(versionName(1), versionName(4), versionName(0), versionName(2), "--counter 3", "--counter 6")
 	n.types(".", now.Replace(back[0]), 0)
@@ -419,10 +479,8 @@ func (n *night) dead() {
 	n.up(3)
 	n.stop("m3")
 	n.up(2)
-	out := n.types("m1", "./raftkvd upgrade ../raftkvd-"+versionName(6)+".zip", upgradecmd.CodeRefused)
-	if !strings.Contains(out, "members-healthy") {
-		n.Errorf("it does not say why:\n%s", out)
-	}
+	out := n.atTerminal("m1", "./raftkvd upgrade ../raftkvd-"+versionName(6)+".zip", upgradecmd.CodeRefused)
+	n.shows("dead", out, 6, "members-healthy", "  seen ")
 	gone := n.blocks("A member is dead")
 	without := strings.Replace(gone[0], versionName(1), versionName(6), 1)
 	if out := n.types("m1", without, 0); !strings.Contains(out, "without m3") {
@@ -430,10 +488,23 @@ func (n *night) dead() {
 	}
 	n.start("m3", "")
 	n.up(3)
+	n.until("the status warns of m3", func() bool {
+		out = n.types("m1", "./raftkvd upgrade status", 0)
+		return strings.Contains(out, "warning m3")
+	})
+	n.shows("drift", out, 6, "warning m3", "warning m3")
 	out = n.types("m1", strings.Replace(without, "--forget m3 --allow-outage", "", 1), 0)
 	if !strings.Contains(out, versionName(6)+" on m1 m2 m3") {
 		n.Errorf("m3 was not upgraded once it was back:\n%s", out)
 	}
+	n.stop("m3")
+	n.types("m3", "rm -r .raftkvd*", 0) // as on a new machine
+	n.start("m3", "")
+	n.up(3)
+	n.until("m3 has said what it keeps", func() bool {
+		return strings.Contains(n.types("m1", "./raftkvd upgrade status", 0), "can_go_back=false")
+	})
+	n.shows("no-previous", n.atTerminal("m1", "./raftkvd upgrade rollback", upgradecmd.CodeRefused), 6, "✗", "✗")
 	n.stop("m3")
 	n.up(2)
 	n.types("m1", gone[1], 0)

@@ -150,7 +150,6 @@ var table = []row{
 			"upgrade/api", "upgrade/httpapi", "archive", "cluster", "tracking", "capabilities", "internal/..."},
 		Others: []string{cobra, pflag, xterm, xsys, hclog, shellquote}},
 	{Package: "upgrade/upgradecmd/internal/term", Ours: []string{"internal/humanize"}, Others: []string{xterm, xsys}},
-	{Package: "upgrade/upgradecmd/internal/termtest"},
 
 	// The suites: what they test, each other's helpers for the last.
 	{Package: "archive/archivetest", Ours: []string{"archive"}, Others: []string{goCmp}},

@@ -31,8 +31,11 @@ var (
 // All that a command writes in a test goes through it: see running.wait.
 func checkAdvice(t *testing.T, text string) (found int) {
 	t.Helper()
-	for line := range strings.Lines(strings.ReplaceAll(escapes.ReplaceAllString(text, ""), " \\\n ", "")) {
-		line = strings.TrimSpace(line)
+	for line := range strings.Lines(strings.ReplaceAll(text, " \\\n ", "")) {
+		if !strings.Contains(line, "provd upgrade") {
+			continue
+		}
+		line = strings.TrimSpace(escapes.ReplaceAllString(line, ""))
 		if strings.HasPrefix(line, "$ ") || strings.Contains(line, " [flags]") || strings.Contains(line, " [command]") {
 			continue
 		}

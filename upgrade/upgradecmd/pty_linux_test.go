@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -18,45 +17,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/leaderlast/leaderlast/internal/proctest"
+	"github.com/leaderlast/leaderlast/internal/termtest"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
-	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/termtest"
 )
-
-// openTerminal makes a pseudo-terminal.
-func openTerminal(t *testing.T, w, h uint16) (master, slave *os.File) {
-	t.Helper()
-	master, err := os.OpenFile("/dev/ptmx", os.O_RDWR|syscall.O_NOCTTY, 0)
-	if err != nil {
-		if os.Getenv("LEADERLAST_NOSKIP") != "" {
-			t.Fatalf("needs a pseudo-terminal: %v", err)
-		}
-		t.Skipf("needs a pseudo-terminal: %v", err)
-	}
-	t.Cleanup(func() { master.Close() })
-	fd := int(master.Fd())
-	if err := unix.IoctlSetPointerInt(fd, unix.TIOCSPTLCK, 0); err != nil {
-		t.Fatal(err)
-	}
-	n, err := unix.IoctlGetInt(fd, unix.TIOCGPTN)
-	if err != nil {
-		t.Fatal(err)
-	}
-	slave, err = os.OpenFile("/dev/pts/"+strconv.Itoa(n), os.O_RDWR|syscall.O_NOCTTY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { slave.Close() })
-	setSize(t, master, w, h)
-	return master, slave
-}
-
-func setSize(t *testing.T, master *os.File, w, h uint16) {
-	t.Helper()
-	if err := unix.IoctlSetWinsize(int(master.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Row: h, Col: w}); err != nil {
-		t.Fatal(err)
-	}
-}
 
 // A watched screen is one that a goroutine can wait for.
 type watchedScreen struct {
@@ -107,7 +71,7 @@ func has(parts ...string) func(string) bool {
 // made narrower and wider, the server goes away and comes back at the same
 // address, and the screen holds in the end what it should, each line once.
 func TestTerminal(t *testing.T) {
-	master, slave := openTerminal(t, 80, 24)
+	master, slave := termtest.Open(t, 80, 24)
 	shown := &watchedScreen{Screen: termtest.NewScreen(t, 80, 24), changed: make(chan struct{})}
 	var reading sync.WaitGroup
 	reading.Go(func() { _, _ = io.Copy(shown, &terminalOutput{master}) })
@@ -136,7 +100,7 @@ func TestTerminal(t *testing.T) {
 
 	for _, w := range []uint16{50, 100, 80} {
 		shown.Resize(int(w), 24)
-		setSize(t, master, w, 24)
+		termtest.SetSize(t, master, w, 24)
 		if err := syscall.Kill(os.Getpid(), syscall.SIGWINCH); err != nil {
 			t.Fatal(err)
 		}
@@ -211,7 +175,7 @@ func serve(f *fakeServer, l net.Listener) *http.Server {
 // A password is not shown, and the terminal shows again what is typed afterwards,
 // also when the operator has had enough.
 func TestPasswordPrompt(t *testing.T) {
-	master, slave := openTerminal(t, 80, 24)
+	master, slave := termtest.Open(t, 80, 24)
 	shown := &watchedScreen{Screen: termtest.NewScreen(t, 80, 24), changed: make(chan struct{})}
 	go func() { _, _ = io.Copy(shown, &terminalOutput{master}) }()
 	t.Chdir(t.TempDir())

@@ -20,9 +20,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/termtest"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
-	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/termtest"
 )
 
 // here is where testdata lies, wherever a test goes.

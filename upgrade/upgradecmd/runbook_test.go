@@ -1,0 +1,45 @@
+package upgradecmd
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/leaderlast/leaderlast/internal/termtest"
+)
+
+// These screens of the runbook come from a scripted server. The tests of examples/raftserver see the others on a real cluster.
+func TestRunbookScreens(t *testing.T) {
+	book := termtest.Runbook{Path: filepath.Join(here, "../../docs/operating.md"), Update: *update}
+	for _, screen := range (crowd{n: 1000, waves: "1,5%,25%"}).screens(8) {
+		if screen.name == "working" {
+			book.Check(t, "many", run(t, screen.at(80)).text(), "Waves ", "see --all")
+		}
+	}
+	r := run(t, setup{script: "cluster", single: true, width: 110, args: []string{"upgrade", "status"},
+		change: func(s *script) { s.Begin.Hang = []string{"m1"} }})
+	book.Check(t, "no-answer", strings.ReplaceAll(r.text(), "10.0.0.11:8092", "127.0.0.1:9111"), "✗", "✗")
+}
+
+// No screen of the runbook goes unchecked.
+func TestRunbookScreensAreNamed(t *testing.T) {
+	page, err := os.ReadFile("../../docs/operating.md")
+	if err != nil {
+		t.Skip(err) // the module was taken without it
+	}
+	tests := ""
+	for _, file := range []string{"runbook_test.go", "../../examples/raftserver/runbook_linux_test.go", "../../examples/raftserver/disk_linux_test.go"} {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		tests += string(text)
+	}
+	for _, m := range regexp.MustCompile("(?s)(?:<!-- screen: (\\S+) -->\n)?```(\\w*)\n(.*?)```").FindAllStringSubmatch(string(page), -1) {
+		if checked := regexp.MustCompile(`(Check\(t, |shows\()"` + m[1] + `"`); m[2] != "sh" && !checked.MatchString(tests) {
+			t.Errorf("no test sees the screen %q:\n%s", m[1], m[3])
+		}
+	}
+}
