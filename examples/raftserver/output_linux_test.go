@@ -9,6 +9,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/committest"
@@ -61,16 +62,6 @@ func TestEarlierOutput(t *testing.T) {
 			other = n
 		}
 	}
-	committest.Each(t, func(t *testing.T, commit string) {
-		other.stop()
-		must(t, os.Remove(other.program))
-		must(t, copyFile(committest.Build(t, t.TempDir(), commit, "examples/raftserver", "main.version="+demoOld), other.program))
-		must(t, other.start())
-		must(t, other.serves(ctx))
-		if _, text := status(t, other); bytes.Contains(text, []byte(words)) {
-			t.Errorf("the released member shows the panic: %s", text)
-		}
-	})
 	must(t, filepath.WalkDir(other.dir, func(path string, e fs.DirEntry, _ error) error {
 		data, _ := os.ReadFile(path)
 		if slices.Contains([]string{"raft.db", product + ".log"}, e.Name()) && bytes.Contains(data, []byte(words)) {
@@ -78,4 +69,18 @@ func TestEarlierOutput(t *testing.T) {
 		}
 		return nil
 	}))
+	var inUse sync.Mutex // the commits take turns on that member
+	committest.Each(t, func(t *testing.T, commit string) {
+		released := committest.Build(t, t.TempDir(), commit, "examples/raftserver", "main.version="+demoOld)
+		inUse.Lock()
+		defer inUse.Unlock()
+		other.stop()
+		must(t, os.Remove(other.program))
+		must(t, copyFile(released, other.program))
+		must(t, other.start())
+		must(t, other.serves(ctx))
+		if _, text := status(t, other); bytes.Contains(text, []byte(words)) {
+			t.Errorf("the released member shows the panic: %s", text)
+		}
+	})
 }
