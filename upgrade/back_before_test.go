@@ -40,7 +40,7 @@ func TestRollbackNowAfterPutBack(t *testing.T) {
 			t.Fatal(err)
 		}
 		r := goesBack(f, <-asked, "1.1.0")
-		if strings.Contains(r.FinalState, "nothing was replaced") || !strings.Contains(r.FinalState, "1.2.0 ran nowhere any more") {
+		if strings.Contains(r.FinalState, "nothing was replaced") || !strings.Contains(r.FinalState, "no member ran 1.2.0 by then") {
 			t.Error(r.FinalState)
 		}
 		s, err := f.At("m1").Status(t.Context())

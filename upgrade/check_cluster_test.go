@@ -126,11 +126,11 @@ func TestClusterPlan(t *testing.T) {
 			steps: "m2 not leading; needs 2 voters, has 3 | m3 not leading | m1 leads now, so it goes last",
 			cost: "m2 m3 m1, one after the other: that member's API is away while it restarts (test), 1.5s at most last time | " +
 				"writes wait once, when m1 hands leadership over | " +
-				"tolerance 1 -> 0 while a voter restarts: if another one fails in those seconds, writes stop until one of the two is back"},
+				"while a voter restarts, no other may fail: writes would stop until one is back"},
 		"five, and one voteless": {members: "m1 m2* m3 m4 m5 m6?",
 			steps: "m6 has no vote, so it goes first | m1 not leading | m3 not leading | m4 not leading | m5 not leading | m2 leads now, so it goes last",
 			cost: "m6 m1 m3 m4 m5 m2, one after the other: that member's API is away while it restarts (test), 1.5s at most last time | " +
-				"writes wait once, when m2 hands leadership over | tolerance 2 -> 1 while a voter restarts"},
+				"writes wait once, when m2 hands leadership over | while a voter restarts, 1 more may fail"},
 		"two": {members: "m1* m2",
 			steps: "m2 not leading | m1 leads now, so it goes last",
 			cost: "m2 m1, one after the other: that member's API is away while it restarts (test), 1.5s at most last time | " +
@@ -139,7 +139,7 @@ func TestClusterPlan(t *testing.T) {
 			steps: "m2 not leading; needs 2 voters, has 3 | m3 not leading | m1 leads, cannot hand over: restarts last",
 			cost: "m2 m3 m1, one after the other: that member's API is away while it restarts (test), 1.5s at most last time | " +
 				"m1 cannot hand leadership over: no writes from its exit until another member leads, or it is back | " +
-				"tolerance 1 -> 0 while a voter restarts: if another one fails in those seconds, writes stop until one of the two is back"},
+				"while a voter restarts, no other may fail: writes would stop until one is back"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -40,7 +40,7 @@ func TestStopPutsBack(t *testing.T) {
 		"early for one that is slow": {guarded(func(g *journal.Guard) { g.Took = time.Minute }), 179 * time.Second, nil, ""},
 		"late for one that is slow":  {guarded(func(g *journal.Guard) { g.Took = time.Minute }), 181 * time.Second, nil, "(1.0.0 took 1m0s)"},
 		"nobody knows what it takes": {guarded(func(g *journal.Guard) { g.Took = 0 }), 10 * time.Minute, nil, ""},
-		"is not ready":               {nil, time.Minute, ill, "and was not well: is not ready: no licence (1.0.0 took "},
+		"is not ready":               {nil, time.Minute, ill, "and was not healthy: is not ready: no licence (1.0.0 took "},
 		"is well":                    {nil, time.Minute, func(s *Started) { serves(s); GuardOf(s).Trial.Judged(time.Now(), "") }, ""},
 		"nobody has looked":          {nil, time.Minute, serves, ""},
 		"is at something long":       {nil, time.Minute, func(s *Started) { s.StillStarting() }, ""},

@@ -208,7 +208,7 @@ func TestWatcherPutsBack(t *testing.T) {
 		"exits later":          "died before it was confirmed (exit status 3)",
 		"is killed":            "died before it was confirmed (signal: killed)",
 		"hangs before Boot":    "did not come to serve within 500ms" + guard.MoreTime,
-		"stops":                "was not confirmed within 10s of its start, and hung" + guard.MoreTime,
+		"stops":                "was not confirmed within 10s of its start, and hung",
 		"never well":           "has no licence, 3s after its start" + guard.MoreTime,
 		"dies in putting back": "was never well",
 		"old is killed":        "died before it came to serve (signal: killed)",

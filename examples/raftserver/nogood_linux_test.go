@@ -34,7 +34,7 @@ const granted = "cap_net_bind_service,cap_net_raw"
 // what they have to be well for.
 var late = []fault{
 	{spoil.EndsLate, `ended 3 times within .* of its start`},
-	{spoil.Flaps, `(is not ready: .*|was not well for 3s within 8s of its start)`},
+	{spoil.Flaps, `(is not ready: .*|was not healthy for 3s within 8s of its start)`},
 }
 
 // atOnce are ways in which a version dies at its first start. A watcher sees that,

@@ -121,7 +121,7 @@ func (f *fleet) exact(s upgrade.Status, state string) {
 	for _, b := range f.boxes {
 		all = append(all, b.id+" "+versionName(b.version))
 	}
-	want := "failed: cancelled by admin. Now: " + strings.Join(all, ", ") + "."
+	want := "cancelled by admin. Now: " + strings.Join(all, ", ") + "."
 	if state == "staged" {
 		want = ""
 	}

@@ -46,7 +46,7 @@ var ways = []way{
 	{spoilt: spoil.Start, ends: []int{1, 1}},
 	{spoilt: spoil.EndsLate, ends: []int{3, 3}, flags: []string{"--min-healthy", "10s"}},
 	{spoilt: spoil.NeverReady, why: never, flags: []string{"--confirm-timeout", "4s"}}, // to get that far
-	{spoilt: spoil.Flaps, why: never + `|was not well for 1s`, flags: []string{"--confirm-timeout", "4s", "--min-healthy", "1s"}},
+	{spoilt: spoil.Flaps, why: never + `|was not healthy for 1s`, flags: []string{"--confirm-timeout", "4s", "--min-healthy", "1s"}},
 }
 
 // name is that of its cells.

@@ -173,7 +173,7 @@ func TestHandOverUnready(t *testing.T) {
 	p := run(t, quick(serverConfig{ReadyTimeout: 50 * time.Millisecond}), nil)
 	h := p.tell("handover " + script(t, "exec sleep 600"))
 	if !strings.Contains(h.Err, "took longer than 50ms, before it was ready") ||
-		!strings.Contains(h.Err, "set HandOverConfig.ReadyTimeout to give it more") {
+		!strings.Contains(h.Err, "raise HandOverConfig.ReadyTimeout") {
 		t.Errorf("%q", h.Err)
 	}
 }
@@ -186,7 +186,7 @@ func TestHandOverUnconfirmed(t *testing.T) {
 	if h.PID != p.first.PID { // the successor, if it came to speak
 		h = p.hear()
 	}
-	if h.PID != p.first.PID || !strings.Contains(h.Err, "took longer than 200ms, before it was confirmed") || !strings.Contains(h.Err, "set HandOverConfig.ConfirmTimeout to give it more") {
+	if h.PID != p.first.PID || !strings.Contains(h.Err, "took longer than 200ms, before it was confirmed") || !strings.Contains(h.Err, "raise HandOverConfig.ConfirmTimeout") {
 		t.Errorf("process %d says %q", h.PID, h.Err)
 	}
 	if pid := servedBy(t, p.first.Addr); pid != p.first.PID {

@@ -144,7 +144,8 @@ func (h *handOver) await(ctx context.Context, word <-chan struct{}, last bool, l
 		if last {
 			setting = "ConfirmTimeout"
 		}
-		return fmt.Errorf("the successor (process %d) took longer than %v, %s, and was ended: %w; see what it has written, or set HandOverConfig.%s to give it more",
+		return fmt.Errorf("the successor (process %d) took longer than %v, %s, and was ended: %w; "+
+			"if it is only slow, the author of the server can raise HandOverConfig.%s",
 			c.process.Pid, limit, before, os.ErrDeadlineExceeded, setting)
 	case <-ctx.Done():
 		return fmt.Errorf("%s the successor (process %d) was ended: %w", before, c.process.Pid, context.Cause(ctx))

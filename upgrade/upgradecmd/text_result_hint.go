@@ -4,7 +4,9 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/guard/putback"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
+	"strings"
 )
 
 func wasPutBack(s api.Status) bool { return s.Run != nil && deref(s.Run.Reason) == reasons.PutBack }
@@ -35,6 +37,9 @@ func whoIsBack(s api.Status) string {
 	for _, m := range s.Members {
 		if m.ID != deref(s.Run.FailedMember) || !m.Healthy {
 			continue
+		}
+		if strings.Contains(deref(s.FinalState), putback.EndedBy) {
+			return term.Clean(m.ID) + " serves with " + versionOf(m) + " again, after the command put-back"
 		}
 		if alone(s) {
 			return versionOf(m) + " was put back by itself, and serves"

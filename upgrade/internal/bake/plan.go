@@ -23,7 +23,7 @@ func (p Plan) Describe(v decide.View) []string {
 	}
 	watched := "after the run " + p.To + " is watched for " + p.Length.String()
 	if p.Stays {
-		return []string{watched + "; a failure only raises the alarm, since StartLimit says that nothing is put back by itself"}
+		return []string{watched + "; a failure only raises the alarm, since the server's start limit turns automatic rollback off"}
 	}
 	text := []string{watched + ", and rolled back once if it keeps crashing or stays unhealthy"}
 	var old []string

@@ -108,7 +108,7 @@ func (v View) missing(t tracking.Turn) *tracking.Waiting {
 	}
 	return &tracking.Waiting{
 		Reason: reasons.NotBackYet, Member: t.Member,
-		Message: fmt.Sprintf("%s is %s, and does not answer", t.Member, t.State),
+		Message: fmt.Sprintf("%s is %s, and does not answer", t.Member, doing(t.State)),
 		Do:      "look at the log of " + t.Member,
 	}
 }
@@ -206,7 +206,7 @@ func (v View) turnOf(t tracking.Turn) Step {
 	case t.State == tracking.TurnFailed:
 		return v.turnFailed(t, t.Reason, t.Member+" "+t.Text)
 	case !restarts(t) && t.State != tracking.Accepted && v.doomed():
-		return v.dropTurn(t.Member, "member.revoked", "grant taken back: another member has failed")
+		return v.dropTurn(t.Member, "member.revoked", "turn taken back: another member has failed")
 	case t.Budget <= spent && v.mayStillLeave(t):
 		// Whoever is told that the run has failed must not restart after it.
 		return Step{Wait: v.Plan.Rules.RestartLease}
@@ -214,10 +214,10 @@ func (v View) turnOf(t tracking.Turn) Step {
 		return Step{Wait: v.justBack(t)}
 	case t.Budget == 0: // by EndTurns
 		return v.turnFailed(t, reasons.MemberTimeout,
-			fmt.Sprintf("%s was %s when it was given up", t.Member, t.State))
+			fmt.Sprintf("%s was %s when it was given up", t.Member, doing(t.State)))
 	case t.Budget <= spent:
 		return v.turnFailed(t, reasons.MemberTimeout,
-			fmt.Sprintf("%s was %s when its time of %v was up%s", t.Member, t.State, v.Plan.Rules.MemberTimeout, because(v.waitOf(t.Member))))
+			fmt.Sprintf("%s was %s when its time of %v was up%s", t.Member, doing(t.State), v.Plan.Rules.MemberTimeout, because(v.waitOf(t.Member))))
 	case spent >= budgetRewrite:
 		r := v.Draft()
 		r.Waiting = v.Run.Waiting
@@ -230,10 +230,10 @@ func (v View) turnOf(t tracking.Turn) Step {
 	switch t.State {
 	case tracking.Granted:
 		if v.Run.Wish == tracking.Cancel {
-			return v.dropTurn(t.Member, "member.revoked", "grant taken back")
+			return v.dropTurn(t.Member, "member.revoked", "turn taken back")
 		}
 		if v.silent(t) { // it has begun nothing, and can be given up without its turn
-			return v.dropTurn(t.Member, "member.revoked", "grant taken back: it does not answer")
+			return v.dropTurn(t.Member, "member.revoked", "turn taken back: it does not answer")
 		}
 	case tracking.Prepared:
 		if t.Asked != "" && t.Asked != t.Answer {

@@ -308,7 +308,10 @@ func (v View) FailRun(r tracking.Run, member, reason, text string) Step {
 	others := v.otherFailures(&r, member)
 	r.Status, r.Phase, r.Reason, r.FailedMember, r.Ended = tracking.Failed, "", reason, member, v.Now
 	r.Turns, r.Waiting, r.Wave.Next = nil, nil, nil
-	r.FinalState = fmt.Sprintf("failed: %s%s%s. Now: %s.", text, others, trials, v.versions())
+	r.FinalState = fmt.Sprintf("%s%s%s. Now: %s.", text, others, trials, v.versions())
+	if r.Wish != tracking.Cancel && reason != reasons.Cancelled {
+		r.FinalState = "failed: " + r.FinalState
+	}
 	if next != "" {
 		r.FinalState += " Next: " + next + "."
 	}

@@ -21,7 +21,7 @@ func (v View) turnFailed(t tracking.Turn, reason, text string) Step {
 	own := strings.TrimPrefix(text, t.Member+" ")
 	switch {
 	case v.failure(t.Member) != nil: // a leader of an earlier version has granted it again
-		return v.dropTurn(t.Member, "member.revoked", "grant taken back: it has failed before")
+		return v.dropTurn(t.Member, "member.revoked", "turn taken back: it has failed before")
 	case v.tolerates(t, reason):
 		s := v.tolerate(tracking.Failure{Member: t.Member, Reason: reason, Text: own})
 		v.endInWave(&s.Run)

@@ -122,13 +122,13 @@ func (v View) turnInFleet(t tracking.Turn) Step {
 		case !member || v.silent(t):
 			return v.dropTurn(t.Member, "member.revoked", "passed over: it does not answer")
 		case v.Run.Fleet.Halted != "":
-			return v.dropTurn(t.Member, "member.revoked", "grant taken back: the fleet is halted")
+			return v.dropTurn(t.Member, "member.revoked", "turn taken back: the fleet is halted")
 		case stands < Patience, t.State == tracking.Granted && stands < v.fleetPatience():
 		case v.unready(t.Member):
 			return v.dropTurn(t.Member, "member.revoked", "passed over: it is not ready")
 		case len(v.Run.Stalled) >= maxListed: // it fails when its time is up
 		case t.State == tracking.Granted, stands >= t.Budget/2 && v.waitOf(t.Member) == nil:
-			s := v.dropTurn(t.Member, "member.revoked", fmt.Sprintf("passed over: it has been %s for %s", t.State, seconds(stands)))
+			s := v.dropTurn(t.Member, "member.revoked", fmt.Sprintf("passed over: it has been %s for %s", doing(t.State), seconds(stands)))
 			s.Run.Stalled = append(slices.Clone(s.Run.Stalled), t.Member)
 			return s
 		}
@@ -151,7 +151,7 @@ func (v View) Goodbye() Step {
 	case t.State == tracking.Rejoining && v.evidence(*t) && e.Trouble != "" && v.Local.Stands[v.Self] >= Patience:
 		return v.FailTurn(*t, reasons.Vanished, fmt.Sprintf("was ended while it ran %s, which %s", v.Local.Version, e.Trouble))
 	}
-	return v.dropTurn(v.Self, "member.discarded", fmt.Sprintf("leaves the fleet; it was %s", t.State))
+	return v.dropTurn(v.Self, "member.discarded", fmt.Sprintf("leaves the fleet; it was %s", doing(t.State)))
 }
 
 // stagedInFleet reports whether the archive has spread far enough: to all members that answer, or to half

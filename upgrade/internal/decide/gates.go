@@ -129,12 +129,12 @@ func (v View) gateC(t tracking.Turn) Step {
 	case v.Local.Steady[t.Member] < v.Plan.Rules.MinHealthy, e.Soaking:
 		return v.waiting(&tracking.Waiting{
 			Gate: "C", Reason: reasons.Soaking, Member: t.Member,
-			Message: fmt.Sprintf("%s is well; it has to stay so for %s", t.Member, seconds(v.Plan.Rules.MinHealthy)),
-			Until:   v.Now.Add(v.Plan.Rules.MinHealthy - v.Local.Steady[t.Member]), Owner: "the run's time to be well",
+			Message: fmt.Sprintf("%s is healthy; it has to stay so for %s", t.Member, seconds(v.Plan.Rules.MinHealthy)),
+			Until:   v.Now.Add(v.Plan.Rules.MinHealthy - v.Local.Steady[t.Member]), Owner: "when it is accepted, if it stays healthy",
 			Do: "nothing",
 		})
 	}
-	s := v.TurnStep(t.Member, tracking.Accepted, "accepted, was well for "+seconds(v.Plan.Rules.MinHealthy), nil)
+	s := v.TurnStep(t.Member, tracking.Accepted, "accepted, was healthy for "+seconds(v.Plan.Rules.MinHealthy), nil)
 	v.noteHealthy(&s.Run.Fleet)
 	v.endInWave(&s.Run)
 	return s

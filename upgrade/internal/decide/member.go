@@ -148,7 +148,7 @@ func (v View) turn(t tracking.Turn) Step {
 		if f := v.failure(v.Self); f != nil { // a leader of an earlier version does not know that
 			return v.FailTurn(t, f.Reason, cmp.Or(f.Text, "has failed in this run before"))
 		}
-		return v.TurnStep(v.Self, tracking.Claimed, "claimed its turn", func(n *tracking.Turn) {
+		return v.TurnStep(v.Self, tracking.Claimed, "began its turn", func(n *tracking.Turn) {
 			n.OldBoot, n.From = v.Boot, v.Local.Version
 			if target {
 				n.OldBoot = "" // the program was put in place by hand, and this process is to be judged

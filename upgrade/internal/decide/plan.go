@@ -99,17 +99,20 @@ func (v View) Cost(turns []api.PlanStep, atOnce int, method string, fixed bool) 
 	}
 	voters, needed := v.Voters()
 	spare := voters - needed
-	text := fmt.Sprintf("tolerance %d -> %d while a voter restarts", spare, spare-1)
-	if v.Fleet {
-		text = fmt.Sprintf("tolerance %d -> %d while a server restarts", spare, spare-1)
-	}
+	during, left := "a voter restarts", spare-1
 	switch {
 	case atOnce > 1 && v.alike():
-		text = fmt.Sprintf("tolerance %d -> %d while %d servers restart", spare, max(0, spare-atOnce), atOnce)
-	case spare == 1 && v.alike():
-		text += ": if another one fails in those seconds, too few are up until one of the two is back"
-	case spare == 1:
-		text += ": if another one fails in those seconds, writes stop until one of the two is back"
+		during, left = fmt.Sprintf("%d servers restart", atOnce), spare-atOnce
+	case v.Fleet:
+		during = "a server restarts"
+	}
+	text := fmt.Sprintf("while %s, %d more may fail", during, left)
+	switch {
+	case left > 0:
+	case v.alike():
+		text = "while " + during + ", no other may fail: too few would be up until one is back"
+	default:
+		text = "while " + during + ", no other may fail: writes would stop until one is back"
 	}
 	return append(costs, text)
 }

@@ -83,11 +83,11 @@ func (v View) turnInCluster(t tracking.Turn) Step {
 	case found:
 		return Step{}
 	case t.State == tracking.Granted:
-		return v.dropTurn(t.Member, "member.revoked", "grant taken back: it was removed from the cluster")
+		return v.dropTurn(t.Member, "member.revoked", "turn taken back: it was removed from the cluster")
 	case t.State == tracking.TurnFailed && v.InWaves(): // it keeps its reason
 		return Step{}
 	}
-	return v.turnFailed(t, reasons.RemovedByTheCluster, fmt.Sprintf("%s was %s when it was removed from the cluster", t.Member, t.State))
+	return v.turnFailed(t, reasons.RemovedByTheCluster, fmt.Sprintf("%s was %s when it was removed from the cluster", t.Member, doing(t.State)))
 }
 
 // PlannedMembers reports whether the members are those of the plan.
@@ -290,7 +290,7 @@ func (v View) finish(done int) Step {
 	switch {
 	case !nobodyMoved(r):
 	case r.Kind == tracking.KindRollback: // who ran the other version had put it back before
-		r.FinalState += "; " + r.From + " ran nowhere any more"
+		r.FinalState += "; no member ran " + r.From + " by then"
 	default:
 		r.FinalState += "; it ran there already, nothing was replaced"
 	}

@@ -244,7 +244,7 @@ func (v View) GiveUp(gone []string) error {
 	for _, id := range gone {
 		if t := v.Run.Turn(id); t != nil && v.Healthy(id) {
 			return &api.Refusal{Kind: api.Conflict, Reason: reasons.InItsTurn, Member: id,
-				Message: fmt.Sprintf("%s is in the middle of its turn (%s)", id, t.State),
+				Message: fmt.Sprintf("%s is in the middle of its turn (%s)", id, doing(t.State)),
 				Remedy: "wait until it is back or its time is up, or cancel the run with unstage; " +
 					"then retry without it"}
 		}

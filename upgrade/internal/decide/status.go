@@ -148,8 +148,13 @@ func (v View) Waiting() *tracking.Waiting {
 	}
 	told := *w
 	told.Until = back
-	told.Owner = "the limit of this start; if it hangs, " + cmp.Or(t.From, "the version from before") + " is put back then"
+	told.Owner = putBackThen(t.From)
 	return &told
+}
+
+// putBackThen says what happens at the end of a trial; from is the previous version, if that is known.
+func putBackThen(from string) string {
+	return "when " + cmp.Or(from, "the previous version") + " is put back, unless the new version is healthy"
 }
 
 // putsBack is when the member of t puts the program from before back by itself, unless
@@ -205,6 +210,17 @@ func (v View) pendingFor(m cluster.Member) (reason string) {
 		return reasons.OtherInFlight
 	}
 	return ""
+}
+
+// doing is the state of t in a sentence for operators.
+func doing(t tracking.Turn) string {
+	switch t.State {
+	case tracking.Granted:
+		return "due to begin its turn"
+	case tracking.Claimed:
+		return "preparing"
+	}
+	return string(t.State)
 }
 
 func roleOf(m cluster.Member, of int) string {

@@ -81,7 +81,7 @@ func (v View) withhold(t Trial) Step {
 	}
 	w := trialWait(v.Self, v.Local.Version)
 	if !t.PutBackAt.IsZero() {
-		w.Until, w.Owner = t.PutBackAt, "the limit of its trial"
+		w.Until, w.Owner = t.PutBackAt, putBackThen("")
 	}
 	return v.waiting(w)
 }

@@ -182,7 +182,7 @@ func (v View) grantTo(r *tracking.Run, next string, before, all int) {
 		Member: next, Addr: v.Addr(next), Attempt: 1, State: tracking.Granted, Since: v.Now, Began: v.Now,
 		Budget: v.Plan.Rules.MemberTimeout, Digest: v.checked(next).Target, From: v.Reports[next].Version, Zone: v.Reports[next].Zone,
 	})
-	text := fmt.Sprintf("granted (%d of %d)", before+1, all)
+	text := fmt.Sprintf("has its turn (%d of %d)", before+1, all)
 	r.LastMember, r.LastAddr, r.LastState = next, v.Addr(next), text
 	r.Add(v.Now, next, "member.granted", text)
 }

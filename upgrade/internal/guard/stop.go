@@ -58,7 +58,7 @@ func (t *trial) fault(g journal.Guard, now time.Time) string {
 	case t.outages.failing || now.Sub(t.heard) > patience || !t.well.IsZero() || t.ill == "":
 		return ""
 	}
-	return "was not well: " + t.ill
+	return "was not healthy: " + t.ill
 }
 
 // dial reports whether somebody takes a connection at a host and port.

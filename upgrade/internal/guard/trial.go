@@ -90,9 +90,9 @@ const outOfReach = 30 * time.Second
 
 func patience(g journal.Guard) time.Duration { return min(outOfReach, g.Confirm/2) }
 
-// MoreTime ends the reason why a program was put back for its time, with the setting
-// that gives the next one more.
-const MoreTime = " (set ConfirmTimeout to give it more)"
+// MoreTime ends the reason why a program was put back for its time, where it may have been slow and not hung. The setting is
+// named in plain words: the library does not know by which flag or file an application sets it.
+const MoreTime = " (if it is only slow, raise the server's confirm timeout)"
 
 // StillStarting is that of upgrade.Started.
 func (s *Started) StillStarting() {
@@ -136,7 +136,7 @@ func (t *trial) verdict(g journal.Guard, now time.Time) string {
 	case t.ill != "":
 		return fmt.Sprintf("%s, %v after %s", t.ill, g.Confirm, since)
 	}
-	return fmt.Sprintf("was not well for %v within %v after %s", g.MinHealthy, g.Confirm, since)
+	return fmt.Sprintf("was not healthy for %v within %v after %s", g.MinHealthy, g.Confirm, since)
 }
 
 // minRecheck keeps the guard from spinning while an outage puts off a deadline that is near.

@@ -34,7 +34,7 @@ func (c *Checker) NoWayBack(ctx context.Context) string {
 	target := c.journal().Target()
 	switch revoked := c.Trust.Revoked(); {
 	case c.c.Machine.StartLimit < 0:
-		return "StartLimit says that nothing is put back by itself"
+		return "the server's start limit turns automatic rollback off"
 	case target == nil:
 		return "no previous program is kept"
 	case target.Shut:

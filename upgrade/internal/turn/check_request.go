@@ -91,7 +91,7 @@ func (c *Checker) candidate(ctx context.Context, v decide.View, opt api.CheckOpt
 	if rel.Unsigned {
 		k.Severity, k.Result = api.Warning, api.Fail
 		k.Title = "Nobody signed this archive; this server takes it all the same."
-		k.Fix = api.Fix{Text: "sign it, and configure the key in place of AllowUnsigned"}
+		k.Fix = api.Fix{Text: "sign it, and give the server the public key in place of allowing unsigned archives"}
 	}
 	return &rel, []api.Check{k}, nil
 }

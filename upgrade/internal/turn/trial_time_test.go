@@ -97,7 +97,7 @@ func TestStillStarting(t *testing.T) {
 
 // Whatever is put back for its time says which setting gives it more.
 func TestTimeNamesItsSetting(t *testing.T) {
-	if !strings.Contains(guard.MoreTime, "ConfirmTimeout") {
+	if !strings.Contains(guard.MoreTime, "confirm timeout") {
 		t.Fatal(guard.MoreTime)
 	}
 	synctest.Test(t, func(t *testing.T) {

@@ -23,14 +23,14 @@ func (w *watcher) end(signals <-chan os.Signal) int {
 	if f.Recovery() != journal.StartPutsBack {
 		return 0
 	}
-	why := fmt.Sprintf("did not come to serve within %v", w.Confirm)
+	why, advice := fmt.Sprintf("did not come to serve within %v", w.Confirm), guard.MoreTime
 	if w.booted {
-		why = fmt.Sprintf("was not confirmed within %v of its start, and hung", w.Confirm)
+		why, advice = fmt.Sprintf("was not confirmed within %v of its start, and hung", w.Confirm), ""
 	}
 	if !w.server.kill() {
 		return w.complain(fmt.Errorf("it %s, and could not be ended within %v; end it by hand, and start the server again", why, killBound))
 	}
-	return w.act(why+guard.MoreTime, signals, true)
+	return w.act(why+advice, signals, true)
 }
 
 // look finds out what becomes of a start for which none is left.

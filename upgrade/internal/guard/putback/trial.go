@@ -51,6 +51,9 @@ func trialRefusal(j journal.Journal, f journal.Found) error {
 	return errChanged
 }
 
+// EndedBy is in the reason of a failure that an operator has ended, before the name. Released programs write the same.
+const EndedBy = "was ended at the machine by "
+
 // errChanged is why a plan is not carried out.
 var errChanged = errors.New("the program was accepted or replaced a moment ago, and nothing was changed; give the command again")
 
@@ -62,7 +65,7 @@ func (p *Plan) replaceOnTrial(ctx context.Context, by string) error {
 		return err
 	}
 	defer s.Program.Close()
-	j, why := s.Ledger.Now(), "was ended at the machine by "+by
+	j, why := s.Ledger.Now(), EndedBy+by
 	if err := trialRefusal(j, f); err != nil {
 		return err
 	}
