@@ -73,6 +73,10 @@ type StatusRollback struct {
 	// Further says that a rollback has finished, and To is older than its target. To go there,
 	// name it in RollbackOptions.To: without that the request counts as a repetition.
 	Further bool `json:"further,omitempty"`
+
+	// Forward is set in place of the rest if the kept version is newer than what runs, or was just rolled back. That is no
+	// way back, so a rollback goes there only if RollbackOptions.To names it.
+	Forward *StatusRollback `json:"forward,omitempty"`
 }
 
 // StatusRun is the run part of a Status.

@@ -34,7 +34,7 @@ func undoes(s api.Status) bool {
 // further reports whether a rollback has finished, and another version can still be reached.
 func further(s api.Status) bool { return s.Rollback != nil && s.Rollback.Further }
 
-// leadsForward reports whether a rollback may bring back a release that was rolled back. The server offers the version that
+// leadsForward reports whether a rollback may bring back a release that was rolled back. An earlier server offers the version that
 // last ran on all members, even if that is newer. If versions have no order, this is noticed only while a rollback is on record.
 func leadsForward(s api.Status) bool {
 	to, back := target(s), isRollback(s.Run)
@@ -125,6 +125,11 @@ func (s *session) foreseenRefusal(before api.Status) error {
 		return nil
 	}
 	no := &api.Refusal{Kind: api.NotReady, Reason: reasons.NoPrevious}
+	if way.Forward != nil {
+		no.Message = "there is nothing to go back to: the kept version " + term.Clean(way.Forward.To) + " is newer than what runs, or was rolled back"
+		no.Remedy = "to run it again all the same:  " + s.tree.hint(s.cmd, "rollback", "--to", way.Forward.To)
+		return no
+	}
 	if way.To == "" {
 		no.Message = "there is nothing to go back to: no member keeps a version that ran on all of them before"
 		return s.advise(no)

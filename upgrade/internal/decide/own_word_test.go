@@ -20,7 +20,9 @@ func TestNextInRecord(t *testing.T) {
 	} {
 		v := three()
 		final := v.FailRun(v.Draft(), "m2", reason, "what happened").Run.FinalState
-		if !strings.HasPrefix(final, "failed: what happened. Now: m1 1, m2 1, m3 1.") || want == "" && strings.Contains(final, "Next") || !strings.Contains(final, want) {
+		text, failed := strings.CutPrefix(final, "failed: ")
+		if failed == (reason == "Cancelled") || !strings.HasPrefix(text, "what happened. Now: m1 1, m2 1, m3 1.") ||
+			want == "" && strings.Contains(final, "Next") || !strings.Contains(final, want) {
 			t.Errorf("%s: %q, want %q", reason, final, want)
 		}
 	}

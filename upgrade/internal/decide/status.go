@@ -42,7 +42,7 @@ func (v View) StatusRun() *api.StatusRun {
 		AllowOutage: r.Rules.AllowOutage, Forgotten: append([]string{}, r.Forgotten...), RetryOf: Some(r.RetryOf),
 		RollbackOf: Some(r.RollbackOf), Note: r.Note(),
 		StartedAt: someTime(r.Started), FinishedAt: someTime(r.Ended),
-		Reason: Some(r.Reason), FailedMember: Some(r.FailedMember), BackTo: Some(v.WayBack().To),
+		Reason: Some(r.Reason), FailedMember: Some(r.FailedMember), BackTo: Some(v.OfferedWayBack().To),
 	}
 	if v.Committed() {
 		s.CommittedAt, s.CommittedBy = someTime(r.Committed), r.CommittedBy
@@ -212,15 +212,15 @@ func (v View) pendingFor(m cluster.Member) (reason string) {
 	return ""
 }
 
-// doing is the state of t in a sentence for operators.
-func doing(t tracking.Turn) string {
-	switch t.State {
+// doing is the state of a turn in a sentence for operators.
+func doing(state tracking.State) string {
+	switch state {
 	case tracking.Granted:
 		return "due to begin its turn"
 	case tracking.Claimed:
 		return "preparing"
 	}
-	return string(t.State)
+	return string(state)
 }
 
 func roleOf(m cluster.Member, of int) string {

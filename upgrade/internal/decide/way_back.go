@@ -6,12 +6,44 @@ import (
 	"strings"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// WayBack says what a rollback would do now. The status shows this, and the run that an
-// operator begins is made from it, so the two cannot differ.
+// OfferedWayBack is WayBack as the status shows it: one that leads forward is not offered.
+func (v View) OfferedWayBack() api.StatusRollback {
+	w := v.WayBack()
+	if v.LeadsForward(w.To) {
+		return api.StatusRollback{Members: []string{}, Cannot: []string{}, Forward: &w}
+	}
+	return w
+}
+
+// LeadsForward reports whether a rollback to that version would bring back a release that was left: the one that the rollback
+// on record has undone, or one that is newer than what runs. An upgrade on record can be undone, whatever its version is called.
+func (v View) LeadsForward(to string) bool {
+	r := v.Run
+	back := r.Kind == tracking.KindRollback
+	switch {
+	case to == "", r.GoesBack(), r.Status == tracking.Working, back && to == r.Archive.Version:
+		return false
+	case to == r.From && (back || !r.Started.IsZero() && v.AnyRuns(v.Brought())):
+		return back
+	}
+	newer := false
+	for _, m := range v.Members {
+		if order, ok := version.Compare(to, v.runs(string(m.ID))); ok && order < 0 {
+			return false
+		} else if ok && order > 0 {
+			newer = true
+		}
+	}
+	return newer
+}
+
+// WayBack says what a rollback would do now. The status is made from this, and so is the run that an
+// operator begins, so the two cannot differ.
 func (v View) WayBack() api.StatusRollback {
 	r := v.Run
 	w := api.StatusRollback{To: v.rollbackTarget(), Members: []string{}, Cannot: []string{}}

@@ -78,7 +78,7 @@ func (m *Machine) Installed() string {
 	if err != nil {
 		m.T.Fatalf("there is no program at the path: %v", err)
 	}
-	for _, version := range []string{"1.0.0", "1.1.0", "1.2.0", "1.3.0"} {
+	for _, version := range []string{"1.0.0", "1.1.0", "1.2.0", "1.3.0", "0.9.0", "nightly"} {
 		if strings.TrimPrefix(string(b), Ballast()) == Script(version) {
 			return version
 		}

@@ -1,0 +1,47 @@
+package upgrade_test
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
+)
+
+// A release that was rolled back is kept. No member offers it as the way back, and a rollback goes there only by its name.
+func TestNoRollbackLeadsForward(t *testing.T) {
+	for name, c := range map[string]struct {
+		before func(*Cluster)
+		left   string // by all members; "" if by one
+	}{
+		"upgrade":                  {func(f *Cluster) { f.Goes("1.1.0"); f.Back("1.0.0"); f.Unstage() }, "1.1.0"},
+		"and another is staged":    {func(f *Cluster) { f.Goes("1.1.0"); f.Back("1.0.0"); Stage(f.T, f.At("m1"), "1.2.0") }, "1.1.0"},
+		"a version without order":  {func(f *Cluster) { f.Goes("nightly"); f.Back("1.0.0"); f.Unstage() }, "nightly"},
+		"an older one, as upgrade": {func(f *Cluster) { f.Goes("0.9.0"); f.Back("1.0.0"); f.Unstage() }, "0.9.0"},
+		"canary":                   {func(f *Cluster) { f.Stops("1.1.0"); f.Back("1.0.0"); f.Unstage() }, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := NewCluster(t, "m1", "m2", "m3")
+				c.before(f)
+				f.Rest()
+				for id := range f.Machines {
+					s, err := f.At(id).Status(f.Ctx)
+					f.Must(err)
+					if way := s.Rollback; way.To != "" || s.Run.BackTo != nil || slices.Contains(s.Actions, "rollback") ||
+						c.left != "" && (way.Forward == nil || way.Forward.To != c.left) {
+						t.Errorf("%s offers %+v, and %v", id, way, s.Actions)
+					}
+					_, err = f.At(id).Rollback(f.Ctx, RollbackOptions{})
+					WantRefusal(t, err, NotReady, "NoPrevious")
+				}
+				if c.left != "" {
+					if r := f.RollsBack("m1", RollbackOptions{To: c.left}); r.Archive.Version != c.left {
+						t.Errorf("named, it went to %s", r.Archive.Version)
+					}
+				}
+			})
+		})
+	}
+}
