@@ -21,7 +21,7 @@ import (
 type receiver struct {
 	mu    sync.Mutex
 	err   error // its answer
-	calls []time.Time
+	calls int
 	taken []string // type and reason
 	texts []string
 	ids   []string
@@ -37,16 +37,18 @@ func (r *receiver) hooks(c *Config) {
 func (r *receiver) take(id, what, text string) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.calls = append(r.calls, time.Now()); r.err == nil {
+	if r.calls++; r.err == nil {
 		r.taken, r.texts, r.ids = append(r.taken, what), append(r.texts, text), append(r.ids, id)
 	}
 	return r.err
 }
 
-func (r *receiver) answer(err error) {
+// answer sets the answer, and returns how many calls there were so far.
+func (r *receiver) answer(err error) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.err = err
+	return r.calls
 }
 
 // want waits, and returns the texts of all that was taken.
@@ -171,8 +173,8 @@ func TestFailedTrialStartLeavesAMessage(t *testing.T) {
 			}
 		}
 		r.want(t, time.Hour)
-		if r.answer(nil); len(r.calls) > 15 {
-			t.Errorf("%d calls in an hour", len(r.calls))
+		if calls := r.answer(nil); calls > 15 {
+			t.Errorf("%d calls in an hour", calls)
 		}
 		text := r.want(t, time.Hour, "upgrade.refused PrerequisiteFailed")
 		if !strings.Contains(text, "on m2") || strings.Contains(text, "hunter2") {
