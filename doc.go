@@ -75,6 +75,7 @@
 //	follow                        following the feed: polling, the policy, which release is next, one download
 //	feed                          the format of the feed, and its signatures
 //	download                      getting a feed or an archive from a URL or a directory: resuming, tokens, redirects
+//	page                          the status page: its markup, style and scripts; keeping its login over a reload
 //	rollout                       the sizes of waves and their limits, as operators type them
 //	window                        maintenance windows, and the days when clocks change
 //	publish                       the maintainer's folder: GoReleaser's dist, counters, mirrors

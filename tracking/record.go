@@ -215,6 +215,10 @@ type Turn struct {
 	Digest  string        `json:"digest"`           // the program the member must run
 	From    string        `json:"from"`             // version before
 
+	// Left and Back are when the old program stopped serving and the new one rejoined, for display. The new one writes both.
+	Left time.Time `json:"left_at,omitzero"`
+	Back time.Time `json:"back_at,omitzero"`
+
 	// Confirm is how long the new program has, from its start, to become healthy. After
 	// that the member puts the previous one back. 0 if that is not known.
 	Confirm time.Duration `json:"confirm,omitempty"`
@@ -403,6 +407,11 @@ type LastWord struct {
 	Text    string        `json:"text,omitempty"`
 	Took    time.Duration `json:"took"`
 	Away    time.Duration `json:"away"` // not reachable
+
+	// Began, Left and Back are those of its Turn.
+	Began time.Time `json:"began,omitzero"`
+	Left  time.Time `json:"left_at,omitzero"`
+	Back  time.Time `json:"back_at,omitzero"`
 
 	Extra Extra `json:"-"`
 }

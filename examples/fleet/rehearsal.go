@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"crypto/rand"
+	"crypto/subtle"
 	"database/sql"
 	"encoding/json"
 	"log"
@@ -14,6 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/cluster/sqlcluster"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/daemon"
+	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 	"github.com/leaderlast/leaderlast/upgrade/httpserver"
 )
 
@@ -25,6 +27,7 @@ type rehearsal struct {
 	Fleet, Schema string
 	ID            string
 	MinAvailable  string
+	Token         string // turns the status page on, for whoever has it
 
 	Heartbeat, Evict, HealthDelay, MinHealthy, ConfirmTimeout time.Duration
 
@@ -55,6 +58,14 @@ func rehearse(self *httpserver.Server, db *sql.DB) {
 	u.MemberID, u.MinAvailable, u.MinHealthy, u.ConfirmTimeout = cluster.MemberID(r.ID), r.MinAvailable, r.MinHealthy, r.ConfirmTimeout
 	if r.NewID {
 		u.MemberID += cluster.MemberID("-" + rand.Text()[:6])
+	}
+	if self.API.Page = r.Token != ""; self.API.Page {
+		self.Admin = func(req *http.Request) error {
+			if subtle.ConstantTimeCompare([]byte(req.Header.Get("Authorization")), []byte("Bearer "+r.Token)) != 1 {
+				return httpapi.ErrUnauthenticated
+			}
+			return nil
+		}
 	}
 	if r.Unwatched {
 		u.Watch = upgrade.WatchNever

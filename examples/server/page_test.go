@@ -1,7 +1,8 @@
 package main
 
 import (
-	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -9,7 +10,25 @@ import (
 	"github.com/leaderlast/leaderlast/internal/browsertest"
 )
 
-// An operator upgrades the server in a browser with the mouse, sees it restart, and goes
+// openPage logs in at the page of k, and returns a function that writes an archive of a build to a file.
+func openPage(t *testing.T, k *kvd) (b *browsertest.Browser, archive func(b build, counter uint64) string) {
+	t.Helper()
+	user, password := k.login()
+	b = browsertest.Start(t, browsertest.Config{User: user, Password: password})
+	b.Size(1200, 640, false)
+	b.Open(k.url + "/api/v3/system/upgrade")
+	b.Says("The server runs 1.0.0")
+	k.http.CloseIdleConnections() // else a restart waits for this one
+	return b, func(of build, counter uint64) string {
+		file := filepath.Join(t.TempDir(), "kvd-"+of.version+".zip")
+		if err := os.WriteFile(file, packedAs(t, of, counter, k.key, nil), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return file
+	}
+}
+
+// An operator uploads a release in a browser with the mouse, sees the server restart, and goes
 // back with the keyboard alone.
 func TestPage(t *testing.T) {
 	long(t)
@@ -18,17 +37,19 @@ func TestPage(t *testing.T) {
 	}
 	t.Parallel()
 	k := startKVD(t, kvdConfig{})
-	user, password := k.login()
-	b := browsertest.Start(t, browsertest.Config{User: user, Password: password})
-	b.Open(k.url + "/api/v3/system/upgrade")
-	b.Says("kvd 1.0.0", "Nothing is staged", k.program+" upgrade FILE")
-	k.upload("system/upgrade/stage", packed(t, "1.1.0", 2, k.key, nil)).ok(t, http.StatusCreated)
-	k.http.CloseIdleConnections() // else the server waits for this one
-	b.Says("kvd 1.0.0 → 1.1.0", "Staged, and not started")
+	user, _ := k.login()
+	b, archive := openPage(t, k)
+	b.Choose("Upload a release", archive(build{version: "1.1.0"}, 2))
+	b.Says("Start the upgrade to 1.1.0?", "What to expect")
+	b.Type("#reason", "ticket <4711>")
+	b.Keep("server-plan")
 	b.Click("Start")
-	b.Says("Start the upgrade to 1.1.0?")
-	b.Click("Start")
-	b.Says("Finished: kvd 1.1.0")
+	b.Says("Upgraded to 1.1.0", "started by "+user+": “ticket <4711>”")
+	const phases = "[...document.querySelectorAll('.turn i')].map(i => i.className).join()"
+	if got := browsertest.Eval[string](b, phases); got != "preparing,away,trial" {
+		t.Errorf("the timeline has %q", got)
+	}
+	b.Keep("server-finished")
 	k.finish("1.1.0")
 
 	// An open page must not make the server wait: a browser keeps its connections.
@@ -40,11 +61,9 @@ func TestPage(t *testing.T) {
 		t.Errorf("the restart under an open page: %+v", r)
 	}
 
-	b.Focus("#state")
-	for range 10 {
-		if b.Press(browsertest.Tab); b.Focused() == "Roll back" {
-			break
-		}
+	b.Focus("#actions button")
+	if b.Press(browsertest.Tab); b.Focused() != "Roll back" {
+		t.Fatalf("the second button is %q", b.Focused())
 	}
 	b.Press(browsertest.Enter)
 	b.Says("Type 1.0.0 to go on")
@@ -54,7 +73,7 @@ func TestPage(t *testing.T) {
 		t.Errorf("after the word the focus is on %q", at)
 	}
 	b.Press(browsertest.Enter)
-	b.Says("rolled back")
+	b.Says("Rolled back to 1.0.0")
 	k.finish("1.0.0")
 	if at := b.Focused(); at == "BODY" || strings.Contains(at, "Roll back") {
 		t.Errorf("the button is gone, and the focus on %q", at)

@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/url"
 	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -160,9 +161,37 @@ func button(label string) string {
 // Click presses the button with a label, once it is there, with the mouse.
 func (b *Browser) Click(label string) {
 	b.t.Helper()
-	b.Await(button(label))
-	at := Eval[[]float64](b, `(b => { b.scrollIntoView({ block: 'center' }); const r = b.getBoundingClientRect(); return [r.x + r.width / 2, r.y + r.height / 2] })(`+button(label)+`)`)
-	b.call("click "+label, "Click", Point{X: at[0], Y: at[1]}, nil)
+	b.call("click "+label, "Click", b.middle(button(label)), nil)
+}
+
+// Tick clicks on the checkbox whose label has text in it.
+func (b *Browser) Tick(text string) {
+	b.t.Helper()
+	box := `[...document.querySelectorAll('dialog[open] label')].find(l => l.innerText.includes(` + quote(text) + `))?.control`
+	b.call("tick "+text, "Click", b.middle(box), nil)
+}
+
+// Choose presses the button with a label, and picks a file in the picker that it opens.
+func (b *Browser) Choose(label, path string) {
+	b.t.Helper()
+	b.call("choose "+path, "Choose", File{Path: path, At: b.middle(button(label))}, nil)
+}
+
+// Drop drags a file onto the button with a label.
+func (b *Browser) Drop(label, path string) {
+	b.t.Helper()
+	b.call("drop "+path, "Drop", File{Path: path, At: b.middle(button(label))}, nil)
+}
+
+// middle waits for the element that a script gives, scrolls to it, and returns where it is.
+func (b *Browser) middle(element string) Point {
+	b.t.Helper()
+	b.Await(element)
+	return Eval[Point](b, `(e => {
+		e.scrollIntoView({ block: 'center' })
+		const r = e.getBoundingClientRect()
+		return { X: r.x + r.width / 2, Y: r.y + r.height / 2 }
+	})(`+element+`)`)
 }
 
 // Press presses keys: text, Tab, Enter.
@@ -197,11 +226,32 @@ func (b *Browser) Buttons() []string {
 	return Eval[[]string](b, "[...document.querySelectorAll('#actions button')].map(b => b.textContent)")
 }
 
+// Tone is the colour of the headline: calm, good, waits or bad.
+func (b *Browser) Tone() string {
+	b.t.Helper()
+	return Eval[string](b, "document.getElementById('hero').dataset.tone")
+}
+
 // Size gives the window another size, and says whether it is dark there.
 func (b *Browser) Size(width, height int64, dark bool) {
 	b.t.Helper()
 	b.call("set the size", "Resize", Window{Width: width, Height: height, Dark: dark}, nil)
 }
+
+// Keep writes a picture of the page to DIR/name.png, if the variable LEADERLAST_PICTURES names a directory DIR.
+func (b *Browser) Keep(name string) {
+	b.t.Helper()
+	if !Pictures() {
+		return
+	}
+	Eval[bool](b, "Promise.allSettled(document.getAnimations().map(a => a.finished)).then(() => true)")
+	if err := os.WriteFile(filepath.Join(os.Getenv("LEADERLAST_PICTURES"), name+".png"), b.Picture(), 0o644); err != nil {
+		b.t.Fatal(err)
+	}
+}
+
+// Pictures reports whether Keep writes any.
+func Pictures() bool { return os.Getenv("LEADERLAST_PICTURES") != "" }
 
 // Picture is a PNG of the whole page.
 func (b *Browser) Picture() (png []byte) {

@@ -12,6 +12,12 @@ type Launch struct {
 // A Point is a place in the window, in CSS pixels.
 type Point struct{ X, Y float64 }
 
+// A File is one that is given to the page at a place.
+type File struct {
+	Path string
+	At   Point
+}
+
 // A Window is the size and the colour scheme in which a page is shown.
 type Window struct {
 	Width, Height int64

@@ -41,6 +41,9 @@ type Status struct {
 	// MaxArchive is the most bytes that the member asked takes in an archive. It is 0 from a server with an earlier version.
 	MaxArchive int64 `json:"max_archive,omitempty"`
 
+	// Left is an estimate of how long the run still works, without pauses and waits; 0 if none does.
+	Left time.Duration `json:"left_ns,omitempty"`
+
 	// Rollback is what a rollback would do now. It is nil from a server with an earlier version.
 	Rollback *StatusRollback `json:"rollback,omitempty"`
 
@@ -164,6 +167,9 @@ type StatusMember struct {
 
 	Zone string `json:"zone,omitempty"` // as the member says
 
+	// Turn is nil before its turn in this run. With more than 1,000 members it is nil after that too.
+	Turn *StatusTurn `json:"turn,omitempty"`
+
 	// ProgramPath is where its program lies; "" if it has not said. Only who may run upgrades is told.
 	ProgramPath string `json:"program_path,omitempty"`
 
@@ -204,6 +210,14 @@ type StatusMember struct {
 
 	// Bake is there while the member is in a bake time, or has failed the last one; not while a run is under way.
 	Bake *StatusBake `json:"bake,omitempty"`
+}
+
+// StatusTurn has the times of a member's turn, as far as that has come. They are read from the clocks of several members.
+type StatusTurn struct {
+	Began time.Time `json:"began_at"`          // it prepares
+	Left  time.Time `json:"left_at,omitzero"`  // it is away
+	Back  time.Time `json:"back_at,omitzero"`  // the new program is on trial
+	Ended time.Time `json:"ended_at,omitzero"` // it was accepted, or has failed
 }
 
 // StatusBake is the bake time of one member: after the run it watches the new version, and has it rolled

@@ -46,6 +46,38 @@ paths:
           content:
             text/html; charset=utf-8: {}
         default: { $ref: "#/components/responses/Refused" }
+  /system/upgrade/login:
+    description: >-
+      For the status page, and only where that is on. The page splits its login into two shares, and keeps one here for
+      15 minutes, so that it outlasts a reload.
+    parameters:
+      - { name: Upgrade-Login, in: header, required: true, description: A random ID, schema: { type: string, minLength: 32 } }
+    post:
+      summary: Keep a share
+      description: Needs the right status.
+      requestBody:
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/LoginShare" }
+      responses:
+        "204": { description: Kept }
+        default: { $ref: "#/components/responses/Refused" }
+    get:
+      summary: Get the share back
+      security: []
+      responses:
+        "200":
+          description: The share, or null
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/LoginShare" }
+        default: { $ref: "#/components/responses/Refused" }
+    delete:
+      summary: Log out
+      security: []
+      responses:
+        "204": { description: There is no such share any more }
+        default: { $ref: "#/components/responses/Refused" }
   /system/upgrade/openapi.yaml:
     get:
       summary: This file
@@ -640,6 +672,11 @@ components:
       properties:
         reason: { type: string }
         local_user: { type: string }
+    LoginShare:
+      type: object
+      additionalProperties: false
+      properties:
+        share: { type: [string, "null"], description: Base64 }
     Texts: { type: array, items: { type: string } }
     TextsOrNull: { type: [array, "null"], items: { type: string } }
     Text: { type: [string, "null"] }
@@ -1101,6 +1138,7 @@ components:
           type: array
           description: What the caller may do, by the verbs of actions, and rollback-now; only where the page is on
           items: { type: string }
+        left_ns: { type: integer, description: "An estimate of how long the run still works, without pauses and waits" }
         unsigned_allowed: { type: boolean }
         restart:
           type: object
@@ -1201,6 +1239,15 @@ components:
         until: { $ref: "#/components/schemas/TimeOrNull" }
         took_seconds: { type: number }
         away_seconds: { type: number }
+        turn:
+          type: object
+          description: The times of its turn in this run, as far as it has come
+          additionalProperties: false
+          properties:
+            began_at: { type: string, format: date-time }
+            left_at: { type: string, format: date-time }
+            back_at: { type: string, format: date-time }
+            ended_at: { type: string, format: date-time }
         attempt: { type: integer }
         boot: { type: string }
         boot_new: { type: boolean }

@@ -1,64 +1,34 @@
 package httpapi
 
 import (
-	"crypto/sha256"
-	_ "embed"
-	"encoding/base64"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/page"
 )
-
-// pageHTML is the status page. Nothing is ever written into it: what it shows it
-// asks for, through Config.Authorize like everybody else. So it may be served to
-// whoever asks, and the hashes in its policy are those of the file.
-//
-//go:embed page.html
-var pageHTML string
 
 const pagePath = "system/upgrade/"
 
-// withPage adds the page to routes, if the host wants one.
+// withPage adds the page to routes, if the host wants one. It holds no data, so it is served to whoever asks.
 func (h *Handler) withPage(routes map[string]resource) map[string]resource {
 	if !h.c.Page {
 		return routes
 	}
+	html, policy := page.Document(h.c.Origins)
 	header := map[string]string{
 		"Content-Type":               "text/html; charset=utf-8",
-		"Content-Security-Policy":    pagePolicy(h.c.Origins),
+		"Content-Security-Policy":    policy,
 		"Cross-Origin-Opener-Policy": "same-origin",
 		"Referrer-Policy":            "no-referrer",
 	}
-	page := func(*call) (reply, error) {
-		return reply{status: http.StatusOK, body: []byte(pageHTML), header: header}, nil
+	serve := func(*call) (reply, error) {
+		return reply{status: http.StatusOK, body: html, header: header}, nil
 	}
-	routes[pagePath] = resource{model: "system", key: "upgrade", methods: map[string]endpoint{http.MethodGet: {serve: page}}}
+	routes[pagePath] = resource{model: "system", key: "upgrade", methods: map[string]endpoint{http.MethodGet: {serve: serve}}}
+	routes[pagePath+"login"] = h.loginRoute()
 	return routes
-}
-
-// pagePolicy lets the page run its own script and style, and nothing else. It may ask
-// this server and, where there are pages of other members, those: by scheme alone, for
-// whoever has not logged in is not told where they are.
-func pagePolicy(origins []string) string {
-	hash := func(tag string) string {
-		_, rest, _ := strings.Cut(pageHTML, "<"+tag+">")
-		body, _, _ := strings.Cut(rest, "</"+tag+">")
-		sum := sha256.Sum256([]byte(body))
-		return "'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'"
-	}
-	ask := []string{"'self'"}
-	for _, origin := range origins {
-		if u, err := url.Parse(origin); err == nil && !slices.Contains(ask, u.Scheme+":") {
-			ask = append(ask, u.Scheme+":")
-		}
-	}
-	return strings.Join([]string{
-		"default-src 'none'", "script-src " + hash("script"), "style-src " + hash("style"), "connect-src " + strings.Join(ask, " "), "img-src data:",
-		"base-uri 'none'", "form-action 'none'", "frame-ancestors 'none'", "require-trusted-types-for 'script'",
-	}, "; ")
 }
 
 // forBrowser sets what only browsers need in an answer to r, and reports whether that
@@ -89,7 +59,7 @@ func (h *Handler) forBrowser(w http.ResponseWriter, r *http.Request) (answered b
 		return false
 	}
 	header.Set("Access-Control-Allow-Methods", "GET, POST, DELETE")
-	header.Set("Access-Control-Allow-Headers", "Authorization, If-None-Match, Prefer")
+	header.Set("Access-Control-Allow-Headers", "Authorization, Content-Type, If-None-Match, Prefer, Upgrade-Reason")
 	header.Set("Access-Control-Max-Age", "600")
 	header.Set("Cache-Control", "no-store")
 	w.WriteHeader(http.StatusNoContent)

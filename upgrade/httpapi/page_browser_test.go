@@ -1,6 +1,7 @@
 package httpapi_test
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -20,11 +21,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-var (
-	full     = flag.Bool("httpapi.full", false, "have axe-core, which npm fetches, look at the status page in each state")
-	pictures = flag.String("httpapi.pictures", "", "directory that gets a picture of the status page in each state")
-	docs     = flag.Bool("httpapi.docs", false, "take the pictures of docs/page.md anew")
-)
+var full = flag.Bool("httpapi.full", false, "have axe-core, which npm fetches, look at the status page in each state")
 
 func TestMain(m *testing.M) {
 	proctest.Guard()
@@ -44,7 +41,7 @@ func browser(t *testing.T) *browsertest.Browser {
 
 const pageAt = "/api/v3/system/upgrade/"
 
-// What each state looks like, on a desk and on a phone.
+// What each state looks like, on a desk and on a phone. No button ever is in another place than its slot.
 func TestPageStates(t *testing.T) {
 	t.Parallel()
 	f := newShown(pageStates()["none"])
@@ -52,33 +49,55 @@ func TestPageStates(t *testing.T) {
 	b := browser(t)
 	b.Open(s.URL + pageAt)
 	check := axe(t, b)
+	slots := map[string]string{}
+	stays := func(where string) {
+		check(where)
+		for slot, place := range browsertest.Eval[map[string]string](b, `Object.fromEntries([...$('actions').children].map(b =>
+			[innerWidth + ' ' + b.style.gridArea, [b.offsetLeft, b.offsetTop, b.offsetWidth, b.offsetHeight].join()]))`) {
+			if slots[slot] = cmp.Or(slots[slot], place); slots[slot] != place {
+				t.Errorf("%s: the button in %s has moved from %s to %s", where, slot, slots[slot], place)
+			}
+		}
+	}
+	const running = "Pause, Roll back now, Cancel"
 	for _, c := range []struct {
-		state, says string
-		buttons     string
+		state, tone, buttons string
+		says                 []string
 	}{
-		{"none", "Nothing is staged", "Roll back, Commit"},
-		{"offered", "1.0.0 was withdrawn: <b>loses</b> data", "Commit"},
-		{"staged", "Staged, and not started", "Start, Cancel the run"},
-		{"working", "Working, 1 of 3 members done", "Pause, Roll back now, Cancel the run"},
-		{"wave", "Working, 1 of 5 members done, 1 failed, wave 2 of 3", "Pause, Roll back now, Cancel the run"},
-		{"wave", "The upgrade has failed on m4", "Pause, Roll back now, Cancel the run"},
-		{"waiting", "m3 may not restart while m2 does not answer", "Pause, Roll back now, Cancel the run"},
-		{"waiting", "m2 does not answer: connection refused", "Pause, Roll back now, Cancel the run"},
-		{"waiting", "The certificate of m1 ends on", "Pause, Roll back now, Cancel the run"},
-		{"hangs", "/opt/raftkvd/raftkvd upgrade put-back", "Pause, Roll back now, Cancel the run"},
-		{"failed", "1.0.0 was put back there", "Retry, Roll back, Remove"},
-		{"finished", "raftkvd 1.1.0 on m2, m3, m1", "Roll back, Commit, Remove"},
+		{"none", "good", "Upload a release, Roll back, Commit",
+			[]string{"All 3 members run 1.1.0", "started by admin (local user deploy): “ticket 4711”", "0.9.0 was put back there"}},
+		{"offered", "calm", "Download release, Commit", []string{"1.0.0 was withdrawn: <b>loses</b> data", "1.1.0 is available"}},
+		{"staged", "calm", "Start, Discard", []string{"1.1.0 is ready to start"}},
+		{"working", "calm", running, []string{"m3 restarts, as planned. Nothing to do.", "1 of 3 members done", "about 20 min left"}},
+		{"trial", "calm", running, []string{"m3 is on trial. Nothing to do.", "healthy, on trial for"}},
+		{"unready", "waits", running, []string{"m3 has not become healthy with 1.1.0", "no index", "1.0.0 is put back by itself in"}},
+		{"paused", "waits", "Resume, Roll back now, Cancel", []string{"Paused by admin"}},
+		{"wave", "calm", running, []string{"1 of 5 members done, 1 failed, wave 2 of 3", "The upgrade has failed on m4"}},
+		{"waiting", "bad", running, []string{"no answer for 4 min", "Connection refused",
+			"m3 may not restart while m2 does not answer", "The certificate of m1 ends on", "Go on without it"}},
+		{"hangs", "waits", running, []string{"m2 has not come back with 1.1.0", "1.0.0 is put back by itself in",
+			"'/srv/my apps/raftkvd' upgrade put-back"}},
+		{"failed", "bad", "Roll back, Retry, Dismiss", []string{"has failed on m3", "1.0.0 was put back there", "panic: <b>index</b>"}},
+		{"finished", "good", "Upload a release, Roll back, Commit, Dismiss", []string{"Upgraded to 1.1.0", "1.0.0 is kept for a rollback"}},
 	} {
 		f.show(pageStates()[c.state])
-		b.Says(c.says)
-		if got := strings.Join(b.Buttons(), ", "); got != c.buttons {
-			t.Errorf("%s: the buttons are %s, want %s", c.state, got, c.buttons)
+		b.Says(c.says...)
+		if got := strings.Join(b.Buttons(), ", "); got != c.buttons || b.Tone() != c.tone {
+			t.Errorf("%s: the tone is %s with the buttons %s, want %s with %s", c.state, b.Tone(), got, c.tone, c.buttons)
 		}
-		look(t, b, c.state, check)
+		if n := browsertest.Eval[int](b, "$('notices').children.length"); n > 0 && (c.state == "hangs" || c.state == "trial") {
+			t.Errorf("%s: there are %d notices beside the headline", c.state, n)
+		}
+		look(t, b, c.state, stays)
 	}
 	b.Click("Commit")
 	b.Says("Give up the way back?")
 	look(t, b, "dialog", check)
+	quiet(t, b)
+}
+
+func quiet(t *testing.T, b *browsertest.Browser) {
+	t.Helper()
 	if errors := b.Errors(); len(errors) > 0 {
 		t.Errorf("the console says %q", errors)
 	}
@@ -91,8 +110,8 @@ func look(t *testing.T, b *browsertest.Browser, state string, check func(where s
 		name          string
 		width, height int64
 		dark          bool
-	}{{"desk", 1000, 640, false}, {"desk-dark", 1000, 640, true}, {"phone", 360, 740, false}, {"phone-dark", 360, 740, true}} {
-		if s.dark && *pictures == "" && !*full {
+	}{{"desk", 1200, 640, false}, {"desk-dark", 1200, 640, true}, {"phone", 360, 740, false}, {"phone-dark", 360, 740, true}} {
+		if s.dark && !browsertest.Pictures() && !*full {
 			continue
 		}
 		b.Size(s.width, s.height, s.dark)
@@ -100,19 +119,7 @@ func look(t *testing.T, b *browsertest.Browser, state string, check func(where s
 			t.Errorf("%s, %s: the page is %d wide, and the window %d", state, s.name, wide, s.width)
 		}
 		check(state + ", " + s.name)
-		if *pictures != "" {
-			keep(t, b, filepath.Join(*pictures, state+"-"+s.name+".png"))
-		}
-		if *docs && state == "waiting" && !s.dark {
-			keep(t, b, "../../docs/page-"+s.name+".png")
-		}
-	}
-}
-
-func keep(t *testing.T, b *browsertest.Browser, file string) {
-	t.Helper()
-	if err := os.WriteFile(file, b.Picture(), 0o644); err != nil {
-		t.Fatal(err)
+		b.Keep(state + "-" + s.name)
 	}
 }
 
@@ -162,17 +169,16 @@ func TestPageForWhoLooks(t *testing.T) {
 	})))
 	b := browser(t)
 	b.Open(s.URL + pageAt)
-	b.Says("Log in", "no such token")
 	b.Type("#secret", "t0ken")
 	b.Click("Log in")
-	b.Says("Failed: 1.1.0 ended 3 times on m3")
-	if buttons := b.Buttons(); len(buttons) > 0 || strings.Contains(b.Text(), "/opt/raftkvd") {
+	b.Says("1.1.0 ended 3 times on m3")
+	if buttons := b.Buttons(); len(buttons) > 0 || strings.Contains(b.Text(), "panic") || strings.Contains(b.Text(), "Drop a") {
 		t.Errorf("there are the buttons %q, and it says\n%s", buttons, b.Text())
 	}
-	f.show(pageStates()["working"])
-	b.Says("Working, 1 of 3 members done")
-	if buttons := b.Buttons(); len(buttons) > 0 {
-		t.Errorf("there are the buttons %q", buttons)
+	f.show(pageStates()["hangs"])
+	b.Says("m2 has not come back")
+	if buttons := b.Buttons(); len(buttons) > 0 || strings.Contains(b.Text(), "put-back") {
+		t.Errorf("there are the buttons %q, and it says\n%s", buttons, b.Text())
 	}
 }
 
@@ -187,7 +193,7 @@ func TestPageWithoutAnAnswer(t *testing.T) {
 		says  []string
 	}{
 		{"planned", time.Minute, 600, []string{"m1 restarts, as planned"}},
-		{"too-long", time.Minute, 2, []string{"No answer from m1: ", "What stands here is from", "If m1 hangs, go back to 1.0.0 at once", "raftkvd upgrade put-back"}},
+		{"too-long", time.Minute, 2, []string{"m1 has not come back", "/opt/raftkvd/raftkvd upgrade put-back"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			status := pageStates()["working"]
@@ -195,64 +201,19 @@ func TestPageWithoutAnAnswer(t *testing.T) {
 				status.Members[i].URL = "" // there is nobody else to ask
 			}
 			status.Members[0].State, status.Members[0].Since = "restarting", ago(c.since)
-			status.Members[1].Away = c.start
+			status.Members[1].Away, status.Members[2] = c.start, upgrade.StatusMember{ID: "m3", Healthy: true, State: "pending"}
 			s := serve(t, handler(t, pageConfig(func(c *httpapi.Config) { c.Upgrader = newShown(status) })))
 			b := browser(t)
 			b.Open(s.URL + pageAt)
 			b.Says("From m1, live")
 			s.Listener.Close()
 			s.CloseClientConnections()
-			b.Says(append(c.says, "It goes on by itself")...)
-			if buttons := b.Buttons(); len(buttons) > 0 {
-				t.Errorf("nobody answers, and there are the buttons %q", buttons)
+			b.Says(append(c.says, "No connection for")...)
+			if n := browsertest.Eval[int](b, "$('actions').querySelectorAll('[aria-disabled=false]').length"); n > 0 {
+				t.Errorf("nobody answers, and %d buttons can be pressed", n)
 			}
 			look(t, b, "away-"+c.name, func(string) {})
 		})
-	}
-}
-
-// What a server refuses is told with its reason and what to do, commands among it.
-func TestPageTellsWhyNot(t *testing.T) {
-	t.Parallel()
-	f := newShown(pageStates()["staged"])
-	f.would(upgrade.PlanReport{ID: "p1", To: "1.1.0", Problems: []upgrade.Check{{
-		ID: "restart-policy", Member: "m2", Severity: upgrade.Blocker, Title: "systemd does not start the server again <b>ever</b>",
-		Fix: upgrade.Fix{Text: "Set Restart=always.", Command: "systemctl edit raftkvd", Where: "m2"}}}}, nil)
-	s := serve(t, handler(t, pageConfig(func(c *httpapi.Config) { c.Upgrader = f })))
-	b := browser(t)
-	b.Open(s.URL + pageAt)
-	b.Click("Start")
-	b.Says("It cannot start yet", "m2: systemd does not start the server again <b>ever</b>", "On m2:", "systemctl edit raftkvd")
-	look(t, b, "not-ready", func(string) {})
-	b.Click("Back")
-	f.would(upgrade.PlanReport{ID: "p2", To: "1.1.0", Ready: true},
-		&upgrade.Refusal{Kind: upgrade.Conflict, Reason: "PlanChanged", Message: "the plan is another one by now", Remedy: "look at it again"})
-	b.Click("Start")
-	b.Says("Start the upgrade to 1.1.0?")
-	b.Click("Start")
-	b.Says("the plan is another one by now", "To do: look at it again")
-}
-
-// The question names the version and who stays behind, and the request is for exactly that.
-func TestPageRollsBackAsItSays(t *testing.T) {
-	t.Parallel()
-	status := pageStates()["finished"]
-	status.Rollback = &upgrade.StatusRollback{To: "1.0.0", Members: []string{"m1", "m2"}, Cannot: []string{"m3"}}
-	status.Members[2].Version, status.Members[2].Expected = "1.2.0", "1.1.0"
-	f := newShown(status)
-	s := serve(t, handler(t, pageConfig(func(c *httpapi.Config) { c.Upgrader = f })))
-	b := browser(t)
-	b.Open(s.URL + pageAt)
-	b.Says("m3 runs 1.2.0, another version than the last run left (1.1.0)")
-	b.Click("Roll back")
-	b.Says("Roll back to 1.0.0?", "m3 does not keep 1.0.0, and stays on 1.2.0.")
-	b.Type("#word", "1.0.0")
-	b.Click("Roll back")
-	b.Await(`!document.getElementById('ask').open && !document.querySelector('#actions [aria-disabled=true]')`)
-	f.fake.mu.Lock()
-	defer f.fake.mu.Unlock()
-	if got := f.back; got.To != "1.0.0" || strings.Join(got.Forget, " ") != "m3" {
-		t.Errorf("asked for %+v", got)
 	}
 }
 
@@ -268,4 +229,38 @@ func TestPageTellsOfData(t *testing.T) {
 	b.Says("m2: the data were changed by <b>1.1.0</b>", "put-back --restore-data")
 	b.Click("Commit")
 	b.Says("nowhere else, are removed on m2: /srv/db.aside", "removed on m2: /srv/db.saved")
+}
+
+// The timeline has the members in the order of their turns, and each phase as long as it was.
+func TestPageTimeline(t *testing.T) {
+	t.Parallel()
+	b := browser(t)
+	b.Open(serve(t, handler(t, pageConfig(func(c *httpapi.Config) { c.Upgrader = newShown(pageStates()["failed"]) }))).URL + pageAt)
+	b.Says("has failed on m3")
+	got := browsertest.Eval[string](b, `[...$('members').children].map(tr => tr.key + ':' + [...tr.querySelectorAll('i')].map(i =>
+		' ' + i.className + ' ' + Math.round(parseFloat(i.style.left) * .21) + '+' + Math.round(parseFloat(i.style.width || 0) * .21))).join()`)
+	// In seconds: the two turns have taken 21.
+	if want := "m2: preparing 0+3, away 3+1, trial 4+10,m3: preparing 14+3, away 17+1, trial 18+3, failed 21+0,m1:"; got != want {
+		t.Errorf("the timeline is\n%s, want\n%s", got, want)
+	}
+}
+
+// A fleet of 1,000 is a grid by zone. News of a few members touch their cells and no others.
+func TestPageOfALargeFleet(t *testing.T) {
+	t.Parallel()
+	f := newShown(fleetState(1000, 400, 40))
+	b := browser(t)
+	b.Open(serve(t, handler(t, pageConfig(func(c *httpapi.Config) { c.Upgrader = f }))).URL + pageAt)
+	b.Says("400 of 1000 members done", "334 of 334 on 1.1.0", "0 of 333 on 1.1.0", "in its turn: 40", "8 of 40 shown")
+	look(t, b, "fleet-1000", axe(t, b))
+	browsertest.Eval[bool](b, `window.touched = new Set, new MutationObserver(all => all.forEach(r => touched.add(r.target)))
+		.observe($('zones'), { subtree: true, attributes: true, childList: true }), true`)
+	f.show(fleetState(1000, 405, 40))
+	b.Says("405 of 1000 members done")
+	if n := browsertest.Eval[int](b, "[...touched].filter(e => e.tagName === 'I' || e.className === 'cells').length"); n > 13 || n < 10 {
+		t.Errorf("10 members in 3 zones have changed, and %d cells and zones were touched", n)
+	}
+	b.Type("#find", "m977")
+	b.Says("1 found", "m977")
+	quiet(t, b)
 }

@@ -2,6 +2,7 @@ package httpapi_test
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -18,10 +19,12 @@ type shown struct {
 	status upgrade.Status
 	plan   upgrade.PlanReport
 	no     error // that a start gets
+	past   []tracking.Ending
+	starts chan upgrade.StartOptions
 }
 
 func newShown(s upgrade.Status) *shown {
-	f := &shown{fake: staged()}
+	f := &shown{fake: staged(), starts: make(chan upgrade.StartOptions, 8), past: pastRuns()}
 	f.show(s)
 	return f
 }
@@ -47,10 +50,26 @@ func (f *shown) Status(context.Context) (upgrade.Status, error) {
 	return s, nil
 }
 
-func (f *shown) Plan(context.Context, upgrade.CheckOptions) (upgrade.PlanReport, error) {
+// Plan says that a skippable check passes once it is skipped.
+func (f *shown) Plan(_ context.Context, o upgrade.CheckOptions) (upgrade.PlanReport, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.plan, f.called("plan")
+	p := f.plan
+	p.Problems = slices.DeleteFunc(slices.Clone(p.Problems), func(c upgrade.Check) bool { return slices.Contains(o.Skip, c.ID) })
+	p.Ready, p.ID = len(p.Problems) == 0, p.ID+o.Rollout.Waves
+	return p, f.called("plan")
+}
+
+func (f *shown) History(context.Context) ([]tracking.Ending, error) { return f.past, nil }
+
+func pastRuns() []tracking.Ending {
+	const day = 24 * time.Hour
+	return []tracking.Ending{
+		{ID: "h2", Kind: "upgrade", By: "admin", From: "0.9.0", To: "1.0.0", Started: *ago(2*day + 44*time.Second), Ended: *ago(2 * day),
+			Result: "finished", Note: tracking.Note{Reason: "ticket 4711", LocalUser: "deploy"}},
+		{ID: "h1", Kind: "upgrade", By: "admin", From: "0.9.0", To: "0.9.1", Started: *ago(9*day + 6*time.Second), Ended: *ago(9 * day),
+			Result: "failed", Text: "failed: 0.9.1 ended 3 times on m2, and 0.9.0 was put back there. Next: look. Now: all 0.9.0."},
+	}
 }
 
 // would has a start go so, or be refused.
@@ -60,13 +79,45 @@ func (f *shown) would(plan upgrade.PlanReport, no error) {
 	f.plan, f.no = plan, no
 }
 
-func (f *shown) Start(context.Context, upgrade.StartOptions) (string, error) {
+func (f *shown) Start(_ context.Context, o upgrade.StartOptions) (string, error) {
+	f.starts <- o
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return "r1", f.no
 }
 
 func some[T any](v T) *T { return &v }
+
+// turn returns the times of one, in seconds before now; 0 for what is still to come.
+func turn(began, left, back, ended float64) *api.StatusTurn {
+	at := func(s float64) time.Time {
+		if s == 0 {
+			return time.Time{}
+		}
+		return *ago(time.Duration(s * float64(time.Second)))
+	}
+	return &api.StatusTurn{Began: at(began), Left: at(left), Back: at(back), Ended: at(ended)}
+}
+
+// fleetState is a fleet of n in three zones, of which the first done have the new version, and the next busy are on trial.
+func fleetState(n, done, busy int) upgrade.Status {
+	s := pageStates()["working"]
+	s.Product, s.Members, s.Fleet, s.Left = "shop", nil, &api.StatusFleet{CatchingUp: []string{}}, 4*time.Minute
+	s.Progress = upgrade.Progress{Done: done, Total: n}
+	s.Waves = &api.Waves{Rollout: tracking.Rollout{Waves: "1,5%,25%"}, Sizes: []int{1, 50, 250, 250, 250, 198, 1}, Current: 4}
+	for i := range n {
+		m := upgrade.StatusMember{ID: fmt.Sprintf("m%d", i+1), Role: "member", Healthy: true, Version: "1.0.0", State: "pending",
+			Zone: []string{"east", "north", "west"}[i*3/n]}
+		switch {
+		case i < done:
+			m.Version, m.State, m.Took, m.Turn = "1.1.0", "done", 14, turn(40, 37, 36, 26)
+		case i < done+busy:
+			m.Version, m.State, m.Since, m.Turn = "1.1.0", "rejoining", ago(time.Second), turn(9, 6-float64(i%4)/2, 3, 0)
+		}
+		s.Members = append(s.Members, m)
+	}
+	return s
+}
 
 func ago(d time.Duration) *time.Time { return some(time.Now().Add(-d)) }
 
@@ -93,6 +144,7 @@ func pageStates() map[string]upgrade.Status {
 	}
 	base := func(status string, actions ...string) upgrade.Status {
 		return upgrade.Status{
+			MaxArchive: 1 << 20,
 			ObservedBy: "m1", Product: "raftkvd", Status: status, Actions: actions, ProgramPath: "/opt/raftkvd/raftkvd",
 			Run:      &upgrade.StatusRun{ID: "r1", Kind: "upgrade", From: "1.0.0", To: "1.1.0", StartedBy: "admin", StartedAt: ago(40 * time.Second), SignedBy: []string{"8F12"}},
 			Members:  members(nil),
@@ -122,13 +174,32 @@ func pageStates() map[string]upgrade.Status {
 	all["staged"] = staged
 
 	working := base("working", "pause", "unstage")
-	working.Run.BackTo, working.Progress.Done = some("1.0.0"), 1
+	working.Run.BackTo, working.Progress.Done, working.Left = some("1.0.0"), 1, 20*time.Minute
 	working.Members = members(func(m1, m2, m3 *upgrade.StatusMember) {
 		m1.Reason = some("LeaderGoesLast")
 		m2.Version, m2.State, m2.Took, m2.Away = "1.1.0", "done", 12, 1.3
 		m3.State, m3.Since, m3.Until, m3.Healthy = "restarting", ago(3*time.Second), some(time.Now().Add(12*time.Minute)), false
+		m2.Turn, m3.Turn, m2.Away = turn(20, 17, 16, 6), turn(6, 3, 0, 0), 600 // so long may a start take
 	})
 	all["working"] = working
+
+	trial := working
+	trial.Left, trial.Members = 20*time.Second, slices.Clone(working.Members)
+	trial.Waiting = &tracking.Waiting{Gate: "C", Reason: "Soaking", Member: "m3", Message: "m3 is well", Until: time.Now().Add(7 * time.Second)}
+	trial.Members[2] = upgrade.StatusMember{ID: "m3", Role: "voter", Healthy: true, Version: "1.1.0", State: "rejoining",
+		Reason: some("Soaking"), Since: ago(3 * time.Minute), PutBackAt: some(time.Now().Add(2 * time.Minute)), Turn: turn(6, 4, 3, 0)}
+	trial.Members[1].Away = 0.6
+	all["trial"] = trial
+
+	unready := trial
+	unready.Members = slices.Clone(trial.Members)
+	unready.Waiting = &tracking.Waiting{Gate: "C", Reason: "ServerNotReady", Member: "m3", Message: "m3 is not ready: no index", Do: "look"}
+	unready.Members[2].Reason, unready.Members[2].Message = some("ServerNotReady"), some("m3 is not ready: no index")
+	all["unready"] = unready
+
+	paused := working
+	paused.Paused, paused.Actions = &api.StatusPaused{By: "admin"}, []string{"resume", "unstage"}
+	all["paused"] = paused
 
 	wave := base("working", "pause", "unstage")
 	wave.Run.BackTo, wave.Progress = some("1.0.0"), upgrade.Progress{Done: 1, Skipped: 1, Total: 5}
@@ -154,8 +225,10 @@ func pageStates() map[string]upgrade.Status {
 	hangs.Run.BackTo = some("1.0.0")
 	hangs.Members = members(func(m1, m2, m3 *upgrade.StatusMember) {
 		m1.Reason, m3.Reason = some("LeaderGoesLast"), some("OtherInFlight")
-		m2.State, m2.Since, m2.Until, m2.Healthy = "restarting", ago(3*time.Minute), some(time.Now().Add(7*time.Minute)), false
+		m2.State, m2.Since, m2.Until, m2.Healthy = "restarting", ago(45*time.Second), some(time.Now().Add(7*time.Minute)), false
+		m2.Turn, m2.PutBackAt, m2.ProgramPath = turn(48, 45, 0, 0), some(time.Now().Add(75*time.Second)), "/srv/my apps/raftkvd"
 	})
+	hangs.Waiting = &tracking.Waiting{Reason: "NotBackYet", Member: "m2", Message: "m2 is restarting, and does not answer", Do: "look"}
 	all["hangs"] = hangs
 
 	failed := base("failed", "retry", "rollback", "unstage")
@@ -165,6 +238,8 @@ func pageStates() map[string]upgrade.Status {
 	failed.Members = members(func(m1, m2, m3 *upgrade.StatusMember) {
 		m2.Version, m2.State = "1.1.0", "done"
 		m3.State, m3.Reason, m3.Message = "failed", some("PutBack"), some("1.1.0 ended 3 times, and 1.0.0 was put back")
+		m2.Turn, m3.Turn = turn(30, 27, 26, 16), turn(16, 13, 12, 9)
+		m3.Output = []string{"panic: <b>index</b> out of range", "", "goroutine 1 [running]:", "main.open()"}
 	})
 	all["failed"] = failed
 

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -30,12 +29,9 @@ func TestPageHeaders(t *testing.T) {
 		c.Origins = []string{"https://m2.example:9112", "https://m3.example:9113"}
 	}))
 	r := do(h, "GET", "/api/v3/system/upgrade/", "")
-	file, err := os.ReadFile("page.html")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got := text(t, r); r.StatusCode != 200 || got != strings.TrimSpace(string(file)) || r.Header.Get("Content-Type") != "text/html; charset=utf-8" {
-		t.Errorf("%s, %q, %.200s", r.Status, r.Header.Get("Content-Type"), got)
+	file := []byte(text(t, r))
+	if r.StatusCode != 200 || r.Header.Get("Content-Type") != "text/html; charset=utf-8" {
+		t.Errorf("%s, %q, %.200s", r.Status, r.Header.Get("Content-Type"), file)
 	}
 	policy := r.Header.Get("Content-Security-Policy")
 	for _, tag := range []string{"script", "style"} {
@@ -65,14 +61,11 @@ func TestPageHeaders(t *testing.T) {
 	}
 }
 
-// Every verb that a status may offer has a button, or is none for a browser.
+// Every verb that a status may offer has a button.
 func TestPageKnowsAllVerbs(t *testing.T) {
-	file, err := os.ReadFile("page.html")
-	if err != nil {
-		t.Fatal(err)
-	}
+	file := []byte(text(t, do(handler(t, pageConfig(nil)), "GET", pageAt, "")))
 	for _, verb := range maySee(t, nil) {
-		if verb != "stage" && !regexp.MustCompile(`(?m)^  '?`+verb+`'?: \{ label: `).Match(file) {
+		if !regexp.MustCompile(`(?m)^  '?` + verb + `'?: \{ label: `).Match(file) {
 			t.Errorf("there is no button for %s", verb)
 		}
 	}

@@ -13,8 +13,10 @@ import (
 	"time"
 
 	"github.com/chromedp/cdproto/cdp"
+	"github.com/chromedp/cdproto/dom"
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/cdproto/fetch"
+	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
 
@@ -149,6 +151,41 @@ func (d *driver) Evaluate(script string, result *[]byte) error {
 func (d *driver) Click(at browsertest.Point, _ *browsertest.None) error {
 	_, err := run(d, chromedp.MouseClickXY(at.X, at.Y))
 	return err
+}
+
+// Choose clicks, and answers the file picker that opens.
+func (d *driver) Choose(f browsertest.File, _ *browsertest.None) error {
+	ctx, cancel := context.WithTimeout(d.tab, d.timeout)
+	defer cancel()
+	opened := chromedp.Events(ctx, page.FileChooserOpened)
+	_, err := chromedp.Call(ctx, page.SetInterceptFileChooserDialog, page.SetInterceptFileChooserDialogParams{Enabled: true})
+	if err = errors.Join(err, d.Click(f.At, nil)); err != nil {
+		return err
+	}
+	for picker, err := range opened {
+		if err == nil {
+			_, err = chromedp.Call(ctx, dom.SetFileInputFiles,
+				dom.SetFileInputFilesParams{Files: []string{f.Path}, BackendNodeID: picker.BackendNodeID})
+		}
+		return err
+	}
+	return errors.New("no file picker has opened")
+}
+
+// Drop drags a file onto the page.
+func (d *driver) Drop(f browsertest.File, _ *browsertest.None) error {
+	ctx, cancel := context.WithTimeout(d.tab, d.timeout)
+	defer cancel()
+	data := &input.DragData{Items: []*input.DragDataItem{}, Files: []string{f.Path}, DragOperationsMask: 1}
+	for _, step := range []input.DispatchDragEventType{
+		input.DispatchDragEventTypeDragEnter, input.DispatchDragEventTypeDragOver, input.DispatchDragEventTypeDrop,
+	} {
+		event := input.DispatchDragEventParams{Type: step, X: f.At.X, Y: f.At.Y, Data: data}
+		if _, err := chromedp.Call(ctx, input.DispatchDragEvent, event); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Press presses keys, one after the other.

@@ -19,21 +19,26 @@ func (v View) StatusWaves() *api.Waves {
 	if v.rollout() == (tracking.Rollout{}) || v.Run.Started.IsZero() || v.Run.Status == tracking.None {
 		return nil
 	}
-	serial, w, engaged := "", v.wave(), v.engaged()
+	serial, w := "", v.wave()
 	if v.InWaves() && v.Run.Status == tracking.Working && w.Number > 0 { // before that, not all have checked themselves
 		serial = v.oneByOne()
 	}
-	due := those(v.Participants(), func(id string) bool {
+	f := v.forecast(v.Run.Rules, w, v.due(), serial)
+	if f.Failed = failedMembers(w); v.Run.Status != tracking.Working {
+		f.Left = 0
+	}
+	return f
+}
+
+// due returns the members whose turn is still to come, or in flight.
+func (v View) due() []string {
+	engaged := v.engaged()
+	return those(v.Participants(), func(id string) bool {
 		if t := v.Run.Turn(id); engaged[id] {
 			return t != nil && t.State != tracking.Accepted && t.State != tracking.TurnFailed
 		}
 		return v.Run.Status != tracking.Finished && !v.Finished(id) && (!v.Fleet || v.Healthy(id))
 	})
-	f := v.forecast(v.Run.Rules, w, due, serial)
-	if f.Failed = failedMembers(w); v.Run.Status != tracking.Working {
-		f.Left = 0
-	}
-	return f
 }
 
 // PlanWaves says how a run with rules would go through the members due; nil if they have no rollout. serial says why they

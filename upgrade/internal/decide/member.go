@@ -157,7 +157,7 @@ func (v View) turn(t tracking.Turn) Step {
 	case tracking.Claimed, tracking.Prepared, tracking.Restarting:
 		if target {
 			return v.TurnStep(v.Self, tracking.Rejoining, "rejoining, runs "+v.TargetVersion(v.Self), func(n *tracking.Turn) {
-				n.NewBoot, n.Asked, n.Answer = v.Boot, "", ""
+				n.NewBoot, n.Asked, n.Answer, n.Left, n.Back = v.Boot, "", "", t.Since, v.Now
 			})
 		}
 	}

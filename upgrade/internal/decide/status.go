@@ -70,6 +70,7 @@ func (v View) StatusMember(m cluster.Member) api.StatusMember {
 		Previous: Some(rep.Previous), Revoked: rep.Revoked, Holds: v.Holds(rep), Expected: v.Drift(id),
 		OnTrial: v.onTrial(id) && r.Turn(id) == nil, Behind: rep.Presence.Behind, Zone: rep.Zone, ProgramPath: rep.ProgramPath,
 	}
+	s.Turn = v.statusTurn(id)
 	if v.Fleet && s.Role == "voter" {
 		s.Role = "member"
 	}

@@ -23,6 +23,7 @@ func (t *Turn) Report(ctx context.Context, v decide.View) error {
 			r.Last = &tracking.LastWord{
 				Run: v.Run.ID, Attempt: own.Attempt, State: tracking.Done, Version: v.Local.Version,
 				Program: v.Local.Program, Took: v.Now.Sub(own.Began), Away: t.downtime(),
+				Began: own.Began, Left: own.Left, Back: own.Back,
 			}
 		}
 		t.noteChecked(v, *r)

@@ -1,0 +1,55 @@
+package main
+
+import (
+	"testing"
+
+	"github.com/leaderlast/leaderlast/internal/browsertest"
+)
+
+// With only the page, an operator uploads a release to a fleet of 30 and sees its canary fail, with nobody else touched. The next
+// release goes through in waves.
+func TestPageOfAFailedCanary(t *testing.T) {
+	long(t)
+	settings := quick
+	settings.Token, settings.Heartbeat = "token-of-the-test", 0
+	f := newFleet(t, sharedPostgres(t).URL(), settings)
+	for i := range 30 {
+		m := f.machine(v0)
+		m.zone = []string{"east", "north", "west"}[i%3]
+		m.suffer(dies, v1)
+		check(t, m.start())
+	}
+	f.settled(v0, f.members...)
+	b := browsertest.Start(t, browsertest.Config{Patience: patience})
+	b.Size(1200, 640, false)
+	b.Open("http://" + f.members[29].addr + "/api/v3/system/upgrade/")
+	b.Type("#secret", settings.Token)
+	b.Click("Log in")
+	b.Says("All 30 members run " + v0)
+	start := func(version string) {
+		b.Choose("Upload a release", release(version))
+		b.Type("[name=waves]", "1,10%,25%")
+		b.Says("30 members, in waves of 1, 3, ")
+		b.Keep("fleet-plan")
+		b.Click("Start")
+	}
+
+	start(v1)
+	b.Says("The upgrade to "+v1+" has failed on m", "a canary", "All members run "+v0, "failed: 1", "0 of 10 on "+v1)
+	if b.Keep("fleet-canary"); b.Tone() != "bad" || b.Buttons()[0] != "Upload a release" {
+		t.Errorf("the tone is %s, with the buttons %q", b.Tone(), b.Buttons())
+	}
+	touched := 0
+	for _, m := range f.members {
+		touched += min(1, m.logged(dies.file(v1)))
+	}
+	if touched != 1 {
+		t.Errorf("%d members have started %s", touched, v1)
+	}
+
+	start(nth(2))
+	b.Says("Upgraded to "+nth(2), "30 of 30 members done")
+	if errors := b.Errors(); len(errors) > 0 {
+		t.Errorf("the console says %q", errors)
+	}
+}

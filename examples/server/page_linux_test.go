@@ -1,0 +1,36 @@
+package main
+
+import (
+	"os/exec"
+	"testing"
+
+	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/internal/browsertest"
+)
+
+// A release hangs. The page says so although nobody answers it, its command works as pasted, and the page then tells of the
+// failure.
+func TestPageOfAHang(t *testing.T) {
+	long(t)
+	if testing.Short() {
+		t.Skip("upgrades a server through a browser")
+	}
+	t.Parallel()
+	k := startKVD(t, kvdConfig{args: []string{"--confirm-timeout", "10m"},
+		prepare: func(k *kvd, cmd *exec.Cmd) { cmd.Env = k.marked() }}) // another process serves in the end
+	b, archive := openPage(t, k)
+	b.Drop("Drop a signed archive here, or choose a file", archive(build{version: "1.1.0", spoilt: spoil.Hangs}, 2))
+	b.Says("What to expect")
+	b.Click("Start")
+	b.Says("The server has not come back with 1.1.0", "upgrade put-back")
+	if b.Keep("server-hangs"); b.Tone() != "waits" {
+		t.Errorf("the tone is %s", b.Tone())
+	}
+	pasted := exec.Command("/bin/sh", "-c", browsertest.Eval[string](b, "document.querySelector('#advice code').textContent")+" --yes")
+	pasted.Dir, pasted.Env = t.TempDir(), []string{}
+	if out, err := pasted.CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", pasted, err, out)
+	}
+	b.Says("The upgrade to 1.1.0 has failed", "The server runs 1.0.0")
+	b.Keep("server-failed")
+}

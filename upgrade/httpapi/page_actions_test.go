@@ -1,0 +1,220 @@
+package httpapi_test
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/leaderlast/leaderlast/internal/browsertest"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/httpapi"
+)
+
+// What a server refuses is told with its reason and what to do, commands among it.
+func TestPageTellsWhyNot(t *testing.T) {
+	t.Parallel()
+	f := newShown(pageStates()["staged"])
+	f.would(upgrade.PlanReport{ID: "p1", To: "1.1.0", Problems: []upgrade.Check{{
+		ID: "restart-policy", Member: "m2", Severity: upgrade.Blocker, Title: "systemd does not start the server again <b>ever</b>",
+		Fix: upgrade.Fix{Text: "Set Restart=always.", Command: "systemctl edit raftkvd", Where: "m2"}}}}, nil)
+	s := serve(t, handler(t, pageConfig(func(c *httpapi.Config) { c.Upgrader = f })))
+	b := browser(t)
+	b.Open(s.URL + pageAt)
+	b.Click("Start")
+	b.Says("It cannot start yet", "m2: systemd does not start the server again <b>ever</b>", "On m2:", "systemctl edit raftkvd")
+	look(t, b, "not-ready", func(string) {})
+	b.Click("Back")
+	f.would(upgrade.PlanReport{ID: "p2", To: "1.1.0", Ready: true},
+		&upgrade.Refusal{Kind: upgrade.Conflict, Reason: "PlanChanged", Message: "the plan is another one by now", Remedy: "look at it again"})
+	b.Click("Start")
+	b.Says("What to expect")
+	b.Click("Start")
+	b.Says("The plan is another one by now", "To do: look at it again")
+}
+
+// The question names the version and who stays behind, and the request is for exactly that.
+func TestPageRollsBackAsItSays(t *testing.T) {
+	t.Parallel()
+	status := pageStates()["finished"]
+	status.Rollback = &upgrade.StatusRollback{To: "1.0.0", Members: []string{"m1", "m2"}, Cannot: []string{"m3"}}
+	status.Members[2].Version, status.Members[2].Expected = "1.2.0", "1.1.0"
+	f := newShown(status)
+	s := serve(t, handler(t, pageConfig(func(c *httpapi.Config) { c.Upgrader = f })))
+	b := browser(t)
+	b.Open(s.URL + pageAt)
+	b.Says("m3 runs 1.2.0, another version than the last run left (1.1.0)")
+	b.Click("Roll back")
+	b.Says("Roll back to 1.0.0?", "m3 does not keep 1.0.0, and stays on 1.2.0.")
+	b.Type("#word", "1.0.0")
+	b.Click("Roll back")
+	b.Await(`!$('ask').open`)
+	f.fake.mu.Lock()
+	defer f.fake.mu.Unlock()
+	if got := f.back; got.To != "1.0.0" || strings.Join(got.Forget, " ") != "m3" {
+		t.Errorf("asked for %+v", got)
+	}
+}
+
+// A check that may be skipped is offered for that, and the start has all that was entered, with the plan that was shown for it.
+func TestPageStartsWithOptions(t *testing.T) {
+	t.Parallel()
+	status := fleetState(30, 0, 0)
+	status.Status, status.Actions, status.Waves = "staged", []string{"start"}, nil
+	f := newShown(status)
+	f.would(upgrade.PlanReport{ID: "p", To: "1.1.0", Problems: []upgrade.Check{
+		{ID: "restart-policy", Member: "m2", Severity: upgrade.Blocker, Title: "nothing starts it again", Skippable: true}}}, nil)
+	b := browser(t)
+	b.Open(serve(t, handler(t, pageConfig(func(c *httpapi.Config) { c.Upgrader = f }))).URL + pageAt)
+	b.Click("Start")
+	b.Says("It cannot start yet")
+	b.Tick("Skip the check restart-policy")
+	b.Says("What to expect")
+	b.Type("#reason", "ticket 12, 5% über")
+	b.Tick("Pause after the first")
+	b.Type("[name=waves]", "1,25%")
+	b.Click("Start")
+	want := upgrade.StartOptions{Plan: "p1,25%", Skip: []string{"restart-policy"}, PauseAfter: 1,
+		Rollout: tracking.Rollout{Waves: "1,25%"}, Note: tracking.Note{Reason: "ticket 12, 5% über"}}
+	got := <-f.starts
+	if got.By = ""; !reflect.DeepEqual(got, want) {
+		t.Errorf("started with %+v, want %+v", got, want)
+	}
+	quiet(t, b)
+}
+
+// A program that was put back is tried again only without a check, and the page offers that.
+func TestPageRetriesAfterAPutBack(t *testing.T) {
+	t.Parallel()
+	h, asked := handler(t, pageConfig(func(c *httpapi.Config) { c.Upgrader = newShown(pageStates()["failed"]) })), make(chan string, 1)
+	b := browser(t)
+	b.Open(serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == pageAt+"retry" {
+			asked <- r.URL.RawQuery
+		}
+		h.ServeHTTP(w, r)
+	})).URL + pageAt)
+	b.Click("Retry")
+	b.Tick("Skip the check failed-before")
+	b.Click("Retry")
+	if got := <-asked; got != "skip=failed-before" {
+		t.Errorf("the retry has the query %q", got)
+	}
+}
+
+// Discarding a release and cancelling a run are one request. So the question goes when somebody else starts the run.
+func TestPageWithdrawsAQuestion(t *testing.T) {
+	t.Parallel()
+	f := newShown(pageStates()["staged"])
+	b := browser(t)
+	b.Open(serve(t, handler(t, pageConfig(func(c *httpapi.Config) { c.Upgrader = f }))).URL + pageAt)
+	b.Click("Discard")
+	b.Says("Discard 1.1.0?")
+	f.show(pageStates()["working"])
+	b.Says("The run has changed while the question was open")
+	if browsertest.Eval[bool](b, "$('ask').open") {
+		t.Error("the question is still open")
+	}
+}
+
+// A file that is too large is not sent. One that a skippable check refuses is sent again without it, if the operator says so.
+func TestPageUploads(t *testing.T) {
+	t.Parallel()
+	file := func(name string, size int) string {
+		path := filepath.Join(t.TempDir(), name)
+		if err := os.WriteFile(path, make([]byte, size), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	f := &uploads{shown: newShown(pageStates()["none"]), got: make(chan string), answer: make(chan error)}
+	b := browser(t)
+	b.Open(serve(t, handler(t, pageConfig(func(c *httpapi.Config) { c.Upgrader = f }))).URL + pageAt)
+	b.Choose("Upload a release", file("huge.zip", 2<<20))
+	b.Says("huge.zip has 2 MiB, and this server takes archives of up to 1 MiB")
+	b.Drop("Drop a signed archive here, or choose a file", file("<b>.zip", 3<<10))
+	if got := <-f.got; got != "3072 bytes, skip []" {
+		t.Errorf("the first upload: %s", got)
+	}
+	b.Says("Verifying <b>.zip", "3 KiB of 3 KiB")
+	f.answer <- &upgrade.Refusal{Kind: upgrade.NotReady, Reason: "PrerequisiteFailed", Message: "a check fails",
+		Checks: []upgrade.Check{{ID: "next-start", Severity: upgrade.Blocker, Title: "it would not start", Skippable: true}}}
+	b.Tick("Skip the check next-start")
+	b.Click("Upload again")
+	if got := <-f.got; got != "3072 bytes, skip [next-start]" {
+		t.Errorf("the second upload: %s", got)
+	}
+	f.show(pageStates()["staged"])
+	f.answer <- nil
+	b.Says("Start the upgrade to", "What to expect")
+	quiet(t, b)
+}
+
+// uploads tells of each upload, and answers it as the test says.
+type uploads struct {
+	*shown
+	got    chan string
+	answer chan error
+}
+
+func (f *uploads) Stage(ctx context.Context, body io.Reader, o upgrade.StageOptions) (upgrade.Staged, error) {
+	n, _ := io.Copy(io.Discard, body)
+	select {
+	case f.got <- fmt.Sprintf("%d bytes, skip %v", n, o.Skip):
+	case <-ctx.Done():
+	}
+	select {
+	case err := <-f.answer:
+		return upgrade.Staged{Run: "r1"}, err
+	case <-ctx.Done():
+		return upgrade.Staged{}, ctx.Err()
+	}
+}
+
+// The release of the feed is shown with its notes, as text, and the download is of that release.
+func TestPageOffersARelease(t *testing.T) {
+	t.Parallel()
+	const notes = "Faster <img src=x>\n\n- and smaller"
+	f := &offering{newShown(pageStates()["offered"]), offer{notes: notes, fetched: make(chan string, 1)}}
+	b := browser(t)
+	b.Open(serve(t, handler(t, pageConfig(func(c *httpapi.Config) { c.Upgrader = f }))).URL + pageAt)
+	b.Says("1.1.0 is available", notes)
+	look(t, b, "notes", func(string) {})
+	b.Click("Download release")
+	b.Click("Download")
+	if got := <-f.fetched; got != "1.1.0" {
+		t.Errorf("the download is of %q", got)
+	}
+	quiet(t, b)
+}
+
+// An offering follows a feed that has 1.1.0.
+type offering struct {
+	*shown
+	offer
+}
+
+type offer struct {
+	api.Feed
+	notes   string
+	fetched chan string
+}
+
+func (f *offering) Feed() api.Feed                    { return f.offer }
+func (f *offering) PeerEndBake(context.Context) error { return nil }
+
+func (o offer) Available(context.Context, bool) (api.StatusFeed, error) {
+	return api.StatusFeed{Policy: api.FeedPolicy{Mode: "notify"}, Releases: []api.FeedRelease{{Version: "1.1.0", Notes: o.notes}}}, nil
+}
+
+func (o offer) Fetch(_ context.Context, asked api.FetchOptions) (api.FeedDownload, error) {
+	o.fetched <- asked.Version
+	return api.FeedDownload{}, nil
+}

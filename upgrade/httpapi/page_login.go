@@ -1,0 +1,45 @@
+package httpapi
+
+import (
+	"net/http"
+
+	"github.com/leaderlast/leaderlast/upgrade/internal/page"
+)
+
+// headerLogin has the random ID under which the page keeps a share of its login here: see page.Shares.
+const headerLogin = "Upgrade-Login"
+
+type loginShare struct {
+	Share []byte `json:"share"` // null if the server has none
+}
+
+// loginRoute keeps shares for callers who have logged in. The ID alone gets one back, or removes it.
+func (h *Handler) loginRoute() resource {
+	shares := new(page.Shares)
+	withID := func(serve func(c *call, id string) (reply, error)) func(*call) (reply, error) {
+		return func(c *call) (reply, error) {
+			id := c.r.Header.Get(headerLogin)
+			if len(id) < 32 {
+				return reply{}, badRequest("the header %s needs a random ID of 32 characters or more", headerLogin)
+			}
+			return serve(c, id)
+		}
+	}
+	return resource{model: "system", key: "upgrade", methods: map[string]endpoint{
+		http.MethodPost: {rights: []Right{RightStatus}, serve: withID(func(c *call, id string) (reply, error) {
+			var sent loginShare
+			if err := h.decode(c, page.MaxShare, &sent, true); err != nil {
+				return reply{}, err
+			}
+			shares.Put(id, c.by, sent.Share)
+			return emptyReply(http.StatusNoContent), nil
+		})},
+		http.MethodGet: {serve: withID(func(_ *call, id string) (reply, error) {
+			return jsonReply(http.StatusOK, loginShare{shares.Get(id)}), nil
+		})},
+		http.MethodDelete: {serve: withID(func(_ *call, id string) (reply, error) {
+			shares.Delete(id)
+			return emptyReply(http.StatusNoContent), nil
+		})},
+	}}
+}

@@ -1,0 +1,83 @@
+package decide
+
+import (
+	"time"
+
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+// maxTimed is the size of a cluster up to which a status has the times of the turns that are over.
+const maxTimed = 1000
+
+// statusTurn returns the times of a member's turn in this run; nil if it has had none, or they are not known.
+func (v View) statusTurn(id string) *api.StatusTurn {
+	if t := v.Run.Turn(id); t != nil {
+		s := &api.StatusTurn{Began: t.Began, Left: t.Left, Back: t.Back}
+		switch t.State {
+		case tracking.Restarting:
+			s.Left, s.Back = t.Since, time.Time{}
+		case tracking.TurnFailed:
+			if logged := v.loggedTurn(id); logged != nil {
+				return logged
+			}
+			s.Ended = t.Since
+		}
+		return s
+	}
+	if len(v.Members) > maxTimed {
+		return nil
+	}
+	if w := v.LastWord(id); w != nil && !w.Began.IsZero() {
+		return &api.StatusTurn{Began: w.Began, Left: w.Left, Back: w.Back, Ended: w.Began.Add(w.Took)}
+	}
+	return v.loggedTurn(id)
+}
+
+// loggedTurn reads a turn that is over from the transcript, as long as that has its beginning. It serves for turns that
+// have failed, and for programs of an earlier version.
+func (v View) loggedTurn(id string) (s *api.StatusTurn) {
+	for _, l := range v.Run.Log {
+		switch {
+		case l.Member != id:
+		case l.Type == "member.granted":
+			s = &api.StatusTurn{Began: l.At, Ended: l.At}
+		case s == nil:
+		case l.Type == "member.restarting":
+			s.Left, s.Ended = l.At, l.At
+		case l.Type == "member.rejoining" && s.Back.IsZero():
+			if s.Left.IsZero() { // a server that is alone asks nobody
+				s.Left = s.Ended
+			}
+			s.Back, s.Ended = l.At, l.At
+		case l.Type == "member.discarded":
+			s = nil
+		case l.Type != "member.data" && l.Type != "member.note":
+			s.Ended = l.At
+		}
+	}
+	if s != nil && v.Run.FailedMember == id && v.Run.Ended.After(s.Ended) {
+		s.Ended = v.Run.Ended
+	}
+	return s
+}
+
+// TimeLeft estimates how long the run still works, without pauses and waits; 0 if it does not work. waves is v.StatusWaves().
+func (v View) TimeLeft(waves *api.Waves) time.Duration {
+	if v.Run.Status != tracking.Working || v.Run.Wish == tracking.Cancel {
+		return 0
+	}
+	turn := v.turnTime(v.Run.Rules)
+	var left, spent time.Duration
+	if waves != nil {
+		left = waves.Left
+	} else {
+		left = turn * time.Duration(len(v.due()))
+	}
+	for _, t := range v.Run.Turns {
+		if t.State != tracking.Accepted && t.State != tracking.TurnFailed {
+			spent = max(spent, min(turn, v.Now.Sub(t.Began)))
+		}
+	}
+	return max(0, left-spent)
+}

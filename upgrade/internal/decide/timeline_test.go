@@ -1,0 +1,37 @@
+package decide
+
+import (
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+// A turn that has failed, or that an earlier version has had, leaves its times only in the transcript.
+func TestTurnFromTheTranscript(t *testing.T) {
+	at := func(second int) time.Time { return three().Run.Started.Add(time.Duration(second) * time.Second) }
+	for name, c := range map[string]struct {
+		lines []string // one a second, from 0
+		want  *api.StatusTurn
+	}{
+		"done": {[]string{"granted", "prepared", "restarting", "rejoining", "accepted", "done"},
+			&api.StatusTurn{Began: at(0), Left: at(2), Back: at(3), Ended: at(5)}},
+		"hangs": {[]string{"granted", "prepared", "restarting", "failed"}, &api.StatusTurn{Began: at(0), Left: at(2), Ended: at(3)}},
+		"alone, starts twice": {[]string{"granted", "prepared", "rejoining", "rejoining", "failed"},
+			&api.StatusTurn{Began: at(0), Left: at(1), Back: at(2), Ended: at(4)}},
+		"given back":     {[]string{"granted", "claimed", "discarded"}, nil},
+		"beginning lost": {[]string{"restarting", "rejoining", "done"}, nil},
+	} {
+		v := three()
+		for i, line := range c.lines {
+			v.Run.Log = append(v.Run.Log, tracking.Line{At: at(i), Member: "m2", Type: "member." + line},
+				tracking.Line{At: at(99), Member: "m3", Type: "member.granted"})
+		}
+		if diff := cmp.Diff(c.want, v.StatusMember(v.Members[1]).Turn); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", name, diff)
+		}
+	}
+}

@@ -1,0 +1,250 @@
+// The buttons, and what they ask of the server.
+
+let busy = false  // a button was pressed, and is not answered yet
+let upload = null // { name, size, sent, began, abort } while one is under way
+let uploaded = '' // the run of this page's upload, until its plan was shown
+
+const withQuery = (path, pairs) => pairs.length ? path + '?' + new URLSearchParams(pairs) : path
+
+// post sends a request with the options of the open question. A body is sent only if it has something to say.
+function post(path, query = [], body = {}) {
+  const fields = Object.entries(body).filter(([, value]) => value && (typeof value !== 'object' || Object.keys(value).length))
+  return request(withQuery(path, [...query, ...remedies()]), { method: 'POST', body: fields.length ? Object.fromEntries(fields) : undefined,
+    headers: reasonHeader() })
+}
+
+const previous = () => status.members.find(m => m.previous)?.previous
+const wayBack = () => status.rollback?.to || status.run?.back_to || previous()
+const staying = () => status.members.filter(m => status.rollback?.cannot?.includes(m.id))
+
+// rollback asks before a rollback. That goes where the question says, and without the members that it names.
+function rollback(title, yes, means, query, waves) {
+  const to = wayBack(), stay = staying(), keys = [...new Set(status.members.flatMap(m => m.previous_revoked || []))]
+  const exactly = [...status.rollback?.to ? [['to', to]] : [], ...stay.map(m => ['forget', m.id])]
+  return question({ title, yes, word: to || 'back', reason: true, waves,
+    lines: [...means, ...stay.slice(0, most).map(m => m.id + ' does not keep ' + to + ', and stays on ' + named(m.version) + '.'),
+      stay.length > most && 'Likewise ' + (stay.length - most) + ' more.',
+      keys.length && 'That version was signed by a key that is not trusted any more: ' + list(keys) + '.'],
+    send: () => post('rollback', [...query, ...exactly], { rollout: rollout() }) })
+}
+
+// start shows the plan. What is started is that plan and no other.
+function start() {
+  let plan
+  return question({ title: 'Start the upgrade to ' + named(status.run.to) + '?', lines: ['Checking the members…'], yes: 'Start',
+    reason: true, hold: true, waves: {},
+    async preview(current) {
+      const waves = Object.entries(rollout()).map(([name, value]) => [name.replace('_', '-'), value === true ? 1 : value])
+      const answer = await (await request(withQuery('plan', [...remedies(), ...waves]), { method: 'POST' })).json()
+      if (!current()) return false
+      plan = answer
+      write($('question'), plan.ready ? 'Start the upgrade to ' + named(plan.to) + '?' : 'It cannot start yet')
+      $('means').replaceChildren(...problems(plan.problems || []), ...plan.ready ? planned(plan) : [])
+      suggest(plan.problems || [])
+      return plan.ready
+    },
+    send: () => post('run', [['plan', plan.id]], { rollout: rollout(), pause_after: +form.elements.hold.checked }) })
+}
+
+function planned(plan) {
+  const steps = plan.steps || [], w = plan.waves, few = steps.length <= 8
+  const order = w?.rollout.waves ? steps.length + ' members, in waves of ' + w.sizes.slice(0, most).join(', ')
+      + (w.sizes.length > most ? ' and more.' : '.') + (w.left_ns >= 1e10 ? ' That takes about ' + span(w.left_ns / 1e9) + '.' : '')
+    : !few && steps.length + ' members, one at a time, the leader last.'
+  const effects = [...plan.cost || [], ...w?.notes || [], plan.way_back && 'For a rollback: ' + plan.way_back, ...plan.data || [],
+    ...plan.bake || []]
+  return [notes(plan.to), text('h3', 'Order'), order && text('p', order),
+    few && make('ol', {}, ...steps.map(s =>
+      text('li', s.member + ': ' + named(s.from) + ' → ' + named(s.to) + (s.because ? ' (' + s.because + ')' : '')))),
+    text('h3', 'What to expect'), make('ul', {}, ...effects.map(line => text('li', sentence(line))))].filter(Boolean)
+}
+
+const dataFiles = (kind, what) => status.members.flatMap(m => (m.data?.[kind] || []).map(f =>
+  what + ' removed' + (single() ? '' : ' on ' + m.id) + ': ' + f.path + ', last written ' + clock(f.written_at) + '.'))
+const unstage = () => request('stage', { method: 'DELETE', headers: $('ask').open ? reasonHeader() : {} })
+
+// deeds are what buttons do, by verb. Those without a label have their button in the advice.
+const deeds = {
+  login: { label: 'Log in', run: () => logIn() },
+  stage: { label: 'Upload a release', run: () => $('file').click() },
+  stop: { label: 'Stop the upload', run: () => upload.abort() },
+  latest: { label: 'Download release', run: () => question({ title: 'Download ' + status.feed.latest + '?', yes: 'Download', outage: false,
+    lines: [notesOf(status.feed.latest), 'The members download and verify it. Nothing restarts until you start the upgrade.'],
+    send: (version => () => {
+      const chosen = name => remedies().filter(([n]) => n === name).map(([, value]) => value)
+      return request('latest', { method: 'POST', body: { version, skip: chosen('skip'), forget: chosen('forget') } })
+    })(status.feed.latest) }) },
+  start: { label: 'Start', run: start },
+  resume: { label: 'Resume', run: () => request('resume', { method: 'POST' }) },
+  pause: { label: 'Pause', run: () => request('pause', { method: 'POST' }) },
+  retry: { label: 'Retry', run: () => question({ title: 'Retry the ' + called() + ' to ' + named(status.run.to) + '?', yes: 'Retry',
+    lines: [single() ? 'The server restarts.' : 'It goes on with the members that do not run that version yet.'], reason: true,
+    prepare() {
+      if (status.run.reason === 'PutBack' || status.run.failed_check === 'failed-before') offerSkip('failed-before')
+    },
+    send: () => post('retry') }) },
+  forget: { run: id => question({ title: 'Go on without ' + id + '?', yes: 'Go on without it', word: id,
+    lines: ['Do this only if ' + id + ' is gone for good. Nobody waits for it any more, and it gets no new program.'],
+    send: () => post('retry', [['forget', id]]) }) },
+  outage: { run: () => question({ title: 'Allow an outage?', yes: 'Allow the outage', word: 'outage',
+    lines: ['The next member restarts although too few others are up. Clients wait until it is back.'],
+    send: () => post('retry', [['allow-outage', '1'], ...(status.run.forgotten || []).map(id => ['forget', id])]) }) },
+  rollback: { label: 'Roll back', run: () => rollback('Roll back to ' + named(wayBack()) + '?', 'Roll back',
+    [single() ? 'The server restarts into that version.' : 'The members that run another version restart into it, the leader last.',
+      status.status === 'staged' && 'The staged release is removed.'], [], status.waves?.rollout || {}) },
+  'rollback-now': { label: 'Roll back now', run: () => rollback('Cancel the upgrade, and go back to ' + named(wayBack()) + '?',
+    'Roll back now', ['A member that is restarting finishes that first, so this does not end a hang any sooner.',
+      'Then all that were upgraded go back, ' + (status.waves ? 'with the same waves and limits.' : 'one at a time.')], [['now', '1']]) },
+  commit: { label: 'Commit', run: () => question({ title: 'Give up the way back?', yes: 'Give up the way back',
+    word: self()?.version || 'commit', send: () => request('commit', { method: 'POST' }),
+    lines: ['The program from before' + (previous() ? ', ' + previous() + ',' : '') + ' is removed. After that there is no rollback to it.',
+      ...dataFiles('aside', 'Data that were put aside, and are nowhere else, are'), ...dataFiles('copies', 'A copy of the data is')] }) },
+  unstage: { label: 'Cancel', run: () => question({ title: 'Cancel the ' + called() + '?', yes: 'Cancel the ' + called(), word: 'cancel',
+    lines: ['A member that is restarting finishes that, and no other begins. Members that are done keep their new program.'],
+    reason: true, send: unstage }) },
+  discard: { label: 'Discard', run: () => question({ title: 'Discard ' + named(status.run.to) + '?', yes: 'Discard',
+    lines: ['The release is removed from all members. No program has been replaced.'], send: unstage }) },
+  dismiss: { label: 'Dismiss', run: () => question({ title: 'Dismiss this result?', yes: 'Dismiss', send: unstage,
+    lines: ['The result stays in the history, and its archive is removed. No program is changed.',
+      status.status === 'failed' && 'After that you cannot retry it.'] }) },
+}
+
+const canUpload = () => may('stage') && !upload && !downloading() && (status.status === 'none' || over()) && status.phase !== 'cancelling'
+
+// slots returns the verb of each of the four places. The first is the one that makes sense now.
+function slots() {
+  if (wantsLogin !== null) return ['login']
+  if (!status) return []
+  if (upload) return [upload.sent < upload.size && 'stop']
+  const s = status, r = s.run, can = verb => s.actions.includes(verb) && may(verb) && verb
+  if (working()) {
+    const back = s.phase !== 'cancelling' && r.kind === 'upgrade' && r.back_to && may('rollback-now')
+    return [can('resume') || !single() && can('pause'), back && 'rollback-now', can('unstage')]
+  }
+  if (s.status.startsWith('stag')) return [can('resume') || can('start'), can('unstage') && 'discard', can('rollback')]
+  const next = canUpload() && (s.feed?.latest && may('start') ? 'latest' : 'stage'), dismiss = can('unstage') && 'dismiss'
+  if (s.status !== 'failed') return [can('resume') || next, can('rollback'), can('commit'), dismiss]
+  const moved = !rollingBack() && s.members.some(m => m.version === r.to)
+  const atFault = !rollingBack() && (r.reason === 'PutBack' || r.failed_check)
+  const first = can('resume') || atFault && (moved && can('rollback') || next) || can('retry') || next
+  return [first, ...[can('rollback'), can('retry'), dismiss].filter(verb => verb && verb !== first)]
+}
+
+function drawActions(at) {
+  const all = slots().map((verb, slot) => ({ verb, slot })).filter(({ verb }) => verb)
+  const focused = $('actions').contains(document.activeElement)
+  keep($('actions'), all, b => b.slot + b.verb, ({ verb, slot }) => {
+    const b = make('button', { textContent: deeds[verb].label, onclick: () => b.ariaDisabled === 'true' || act(verb) })
+    b.style.gridArea = 's' + slot
+    return b
+  }, (b, { verb, slot }) => {
+    set(b, 'className', slot || at.overdue ? '' : 'main')
+    set(b, 'ariaDisabled', String(verb !== 'stop' && verb !== 'login' && (busy || !!lostSince))) // disabled would take the focus away
+  })
+  set($('actions'), 'className', status?.may?.length === 0 ? 'none' : '')
+  if (focused && !$('actions').contains(document.activeElement)) $('state').focus({ preventScroll: true })
+}
+
+async function act(verb, argument) {
+  if (busy && verb !== 'stop' && verb !== 'login') return
+  if (verb === 'stop' || verb === 'login') return deeds[verb].run()
+  await exclusively(() => deeds[verb].run(argument))
+}
+
+// exclusively keeps all buttons from being pressed while work goes on, and shows why that has failed.
+async function exclusively(work) {
+  busy = true
+  $('answer').replaceChildren()
+  draw()
+  try {
+    await work()
+  } catch (e) {
+    $('answer').replaceChildren(...refused(e))
+  } finally {
+    busy = false
+    draw()
+    if (document.activeElement === document.body) $('state').focus({ preventScroll: true })
+  }
+}
+
+// stage uploads a file. If a check refuses it that may be skipped, it asks, and sends the file again.
+async function stage(file) {
+  if (!file || busy || !status || !canUpload()) return
+  await exclusively(async () => {
+    const limit = status.max_archive
+    if (!file.size || file.size > limit) {
+      throw { advice: file.size ? file.name + ' has ' + bytes(file.size) + ', and this server takes archives of up to ' + bytes(limit)
+        + ' (MaxArchive). Nothing was sent.' : file.name + ' is empty. Choose the archive of a release.' }
+    }
+    let options = [], failure
+    while (options && (failure = await transmit(file, options).then(() => null, e => e))) {
+      const e = failure
+      const avoidable = c => c.severity === 'blocker' && (c.skippable || c.id === 'members-healthy')
+      if (!e.checks?.some(avoidable) && !e.remedy?.includes('--forget')) throw e
+      const chosen = options
+      options = null
+      await question({ title: file.name + ' was refused', yes: 'Upload again', send: async () => { options = remedies() },
+        prepare() {
+          $('refusal').replaceChildren(...refused(e))
+          for (const [name, value] of chosen) name === 'skip' && offerSkip(value)
+          suggest(e.checks, e.remedy, false)
+          for (const box of $('remedies').querySelectorAll('input')) box.checked = chosen.some(([, value]) => value === box.value)
+        } })
+    }
+  })
+}
+
+// transmit sends file with XMLHttpRequest, since fetch tells no progress.
+function transmit(file, options) {
+  const xhr = new XMLHttpRequest()
+  upload = { name: file.name, size: file.size, sent: 0, began: Date.now(), abort: () => xhr.abort() }
+  draw()
+  return new Promise((done, fail) => {
+    xhr.open('POST', server + withQuery('stage', options))
+    xhr.withCredentials = !!server
+    xhr.responseType = 'json'
+    xhr.setRequestHeader('Content-Type', 'application/octet-stream')
+    if (login) xhr.setRequestHeader('Authorization', login)
+    xhr.upload.onprogress = e => { upload.sent = e.loaded, draw() }
+    xhr.onload = () => {
+      if (xhr.status !== 201) return fail(refusal(xhr, xhr.response))
+      uploaded = xhr.response?.Staged?.Run
+      done()
+    }
+    xhr.onabort = done
+    xhr.onerror = () => fail({ advice: 'The upload of ' + file.name + ' broke off: the file cannot be read, the connection was lost, '
+      + 'or the server has refused it early, which its log would say. Try again.' })
+    xhr.send(file)
+  }).finally(() => { upload = null })
+}
+
+// showPlanOfUpload opens the plan once the release that this page has uploaded is staged.
+function showPlanOfUpload() {
+  if (busy || !uploaded || status.run?.id !== uploaded || status.status !== 'staged') return
+  uploaded = ''
+  if (slots()[0] === 'start') act('start')
+}
+
+$('drop').onclick = () => act('stage')
+$('file').onchange = () => {
+  const [file] = $('file').files
+  $('file').value = ''
+  stage(file)
+}
+// A file that is dropped anywhere is taken, or else ignored: the browser would leave the page to show it.
+document.ondragover = e => {
+  if (!e.dataTransfer.types.includes('Files')) return
+  e.preventDefault()
+  const takes = !!status && !busy && canUpload()
+  e.dataTransfer.dropEffect = takes ? 'copy' : 'none'
+  document.body.classList.toggle('dragging', takes)
+}
+document.ondragleave = () => document.body.classList.remove('dragging')
+document.ondrop = e => {
+  const files = e.dataTransfer.files
+  document.body.classList.remove('dragging')
+  if (!files.length) return
+  e.preventDefault()
+  if (files.length > 1) $('answer').replaceChildren(...refused({ advice: 'Drop one archive. Its signature is inside it.' }))
+  else stage(files[0])
+}

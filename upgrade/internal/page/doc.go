@@ -1,0 +1,17 @@
+// Package page is the status page for browsers: one document that holds no data, and asks the HTTP API for all that it shows.
+//
+// There is no build step. [Document] puts page.css and the scripts into page.html, in this order:
+//
+//	dom.js        elements, times and lists as text
+//	situation.js  what the status means: the headline, its tone, and the advice
+//	notices.js    what else somebody should know
+//	members.js    the timeline and the grid
+//	cards.js      the release, the history and the transcript
+//	dialog.js     the question before a request, with the options that a refusal suggests
+//	actions.js    the buttons, and the upload
+//	login.js      logging in, and keeping the login over a reload
+//	follow.js     asking for the status, at another member if need be
+//
+// Nothing but textContent takes what servers say, since versions, names and reasons are what users wrote. The policy
+// of the page enforces that with Trusted Types.
+package page
