@@ -333,7 +333,10 @@ func (n *night) dies() {
 	n.shows("dies", asM2(failed, out), 1, "✗ failed:", "  now  ")
 	n.archive(2, spoil.Good)
 	n.up(3)
-	n.types("m1", n.blocks("It dies")[0], 0)
+	out = n.types("m1", strings.TrimSpace(n.blocks("It dies")[0])+" --reason 'ticket 4711'; ./raftkvd upgrade history", 0)
+	if !strings.Contains(out, `by admin (local user "root"), reason "ticket 4711"`) || strings.Contains(out, "no effect") {
+		n.Errorf("the history does not say who and why:\n%s", out)
+	}
 }
 
 func (n *night) hangs() {
