@@ -126,7 +126,8 @@ func (s *session) foreseenRefusal(before api.Status) error {
 	}
 	no := &api.Refusal{Kind: api.NotReady, Reason: reasons.NoPrevious}
 	if way.Forward != nil {
-		no.Message = "there is nothing to go back to: the kept version " + term.Clean(way.Forward.To) + " is newer than what runs, or was rolled back"
+		no.Message = "there is nothing to go back to: the kept version " + term.Clean(way.Forward.To) +
+			" is newer than what runs, or was rolled back"
 		no.Remedy = "to run it again all the same:  " + s.tree.hint(s.cmd, "rollback", "--to", way.Forward.To)
 		return no
 	}

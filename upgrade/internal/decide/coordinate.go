@@ -217,7 +217,8 @@ func (v View) turnOf(t tracking.Turn) Step {
 			fmt.Sprintf("%s was %s when it was given up", t.Member, doing(t.State)))
 	case t.Budget <= spent:
 		return v.turnFailed(t, reasons.MemberTimeout,
-			fmt.Sprintf("%s was %s when its time of %v was up%s", t.Member, doing(t.State), v.Plan.Rules.MemberTimeout, because(v.waitOf(t.Member))))
+			fmt.Sprintf("%s was %s when its time of %v was up%s", t.Member, doing(t.State),
+				v.Plan.Rules.MemberTimeout, because(v.waitOf(t.Member))))
 	case spent >= budgetRewrite:
 		r := v.Draft()
 		r.Waiting = v.Run.Waiting

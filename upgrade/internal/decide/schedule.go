@@ -87,7 +87,8 @@ func (v View) turnInCluster(t tracking.Turn) Step {
 	case t.State == tracking.TurnFailed && v.InWaves(): // it keeps its reason
 		return Step{}
 	}
-	return v.turnFailed(t, reasons.RemovedByTheCluster, fmt.Sprintf("%s was %s when it was removed from the cluster", t.Member, doing(t.State)))
+	return v.turnFailed(t, reasons.RemovedByTheCluster,
+		fmt.Sprintf("%s was %s when it was removed from the cluster", t.Member, doing(t.State)))
 }
 
 // PlannedMembers reports whether the members are those of the plan.

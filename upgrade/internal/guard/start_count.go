@@ -164,7 +164,8 @@ func (s *Started) markSurvived(stopped string) {
 		j.Ill += ill
 		if g := j.Guard; g != nil && (stopped != "" || j.Ill >= g.Confirm) {
 			j.Starts = max(j.Starts, g.Limit)
-			j.Why = cmp.Or(j.Why, stopped, fmt.Sprintf("was not healthy for %v in all while it was on trial", j.Ill.Round(time.Second))+MoreTime)
+			j.Why = cmp.Or(j.Why, stopped,
+				fmt.Sprintf("was not healthy for %v in all while it was on trial", j.Ill.Round(time.Second))+MoreTime)
 		}
 	})
 }
