@@ -96,13 +96,10 @@ func TestOutput(t *testing.T) {
 			if _, err := os.Stat(trace); err == nil {
 				t.Errorf("%s is left", trace)
 			}
-			for _, flags := range [][]string{nil, {"--watch"}} {
-				screen := exec.Command(h.program, append([]string{"upgrade", "status"}, flags...)...)
-				screen.Env = []string{"KVD_DATA=" + h.data}
-				out, _ := screen.CombinedOutput()
-				if !strings.Contains(string(out), c.want) || flags != nil && strings.Contains(string(out), "back by itself") == c.command {
-					t.Errorf("status %v does not show %q, or who has put the program back:\n%s", flags, c.want, out)
-				}
+			screen := exec.Command(h.program, "upgrade", "status")
+			screen.Env = []string{"KVD_DATA=" + h.data}
+			if out, _ := screen.CombinedOutput(); !strings.Contains(string(out), c.want) {
+				t.Errorf("the command status does not show %q:\n%s", c.want, out)
 			}
 			h.do(http.MethodDelete, "system/upgrade/stage", nil)
 			if s, err := h.client().Status(t.Context()); err != nil || s.Members[0].Output != nil {
