@@ -19,6 +19,11 @@ func start(t *testing.T, way Way) (wrong []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	defer func() {
+		if recover() != nil {
+			wrong = append(wrong, "panics")
+		}
+	}()
 	ended := false
 	p.exit = func(code int) { ended = code == status }
 	ctx, cancel := context.WithCancel(t.Context())
@@ -62,6 +67,7 @@ func TestWays(t *testing.T) {
 		Good:           nil,
 		EndsBeforeBoot: {"begin ends"},
 		EndsAtOnce:     {"booted ends"},
+		Panics:         {"panics"},
 		Hangs:          {"booted fails"},
 		OtherVersion:   {"other version"},
 		Corrupts:       {"opened ends", "data spoilt"},
