@@ -71,7 +71,7 @@ function copyable([before, line]) {
 // parts draws advice: { lines, output: [heading, lines], commands: [[before, command]], links, button: [label, verb, member] }.
 const parts = a => [
   ...(a.lines || []).filter(Boolean).map(line => text('p', line)),
-  a.output && make('div', {}, text('h3', a.output[0]), make('pre', { textContent: a.output[1].join('\n'), tabIndex: 0 })),
+  a.output && make('div', {}, text('strong', a.output[0]), make('pre', { textContent: a.output[1].join('\n'), tabIndex: 0 })),
   ...(a.commands || []).map(copyable),
   a.links?.length && make('p', {}, 'Ask another member: ',
     ...a.links.flatMap((l, i) => [i && ', ', make('a', { href: l.page, textContent: l.id })])),
