@@ -58,6 +58,11 @@ func refusals(t *testing.T, args []string) {
 				g = h.do(http.MethodPost, "system/upgrade/run", nil)
 			}
 			e := g.refused(t, map[string]int{"run": http.StatusConflict, "stage": http.StatusUnprocessableEntity}[c.refused], "")
+			var seen struct{ Checks []struct{ Seen string } } // only there is what the program wrote
+			g.into(t, &seen)
+			for _, check := range seen.Checks {
+				e.Messages = append(e.Messages, check.Seen)
+			}
 			if !strings.Contains(strings.Join(e.Messages, " "), c.word) {
 				t.Errorf("refused without the word %q: %q", c.word, e.Messages)
 			}
