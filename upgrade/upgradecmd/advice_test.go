@@ -169,7 +169,8 @@ func TestReleaseExamplesRun(t *testing.T) {
 }
 
 // documented is a command in the docs: on a line of its own, or between backticks.
-var documented = regexp.MustCompile("(?m)^(?:[A-Z]+=\\S+ )*(?:sudo .*)?[^\\s`]*?(?:kvd|hello) (upgrade .*)$|`(?:[^`\n]*(?:kvd|hello) )?(upgrade [^`\n]*)`")
+var documented = regexp.MustCompile("(?m)^(?:[A-Z]+=\\S+ )*(?:sudo .*)?[^\\s`]*?(?:kvd|hello) (upgrade .*)$|" +
+	"`(?:[^`\n]*(?:kvd|hello) )?(upgrade [^`\n]*)`")
 
 // Each command that the docs show can be pasted.
 func TestCommandsInDocs(t *testing.T) {

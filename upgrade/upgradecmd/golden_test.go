@@ -96,7 +96,8 @@ func TestGolden(t *testing.T) {
 		{"cancel-working", setup{script: "cluster-working", width: 80, stdin: "7K3F\n", args: []string{"upgrade", "cancel"}}, CodeOK},
 		{"cancel-staged", setup{script: "alone-staged", single: true, width: 80, args: []string{"upgrade", "cancel"}}, CodeOK},
 		{"cancel-finished", setup{script: "cluster-finished", width: 80, args: []string{"upgrade", "cancel"}}, CodeRefused},
-		{"cancel-hanging", setup{script: "cluster-working", width: 80, change: silentMember, stdin: "no\n", args: []string{"upgrade", "cancel"}}, CodeRefused},
+		{"cancel-hanging", setup{script: "cluster-working", width: 80, change: silentMember, stdin: "no\n",
+			args: []string{"upgrade", "cancel"}}, CodeRefused},
 		{"stage-forgotten", setup{script: "cluster", width: 80, args: []string{"upgrade", "stage", file, "--forget", "m3"}}, CodeOK},
 
 		{"pause-tty", setup{script: "cluster-working", width: 80, change: mayPause, args: []string{"upgrade", "pause"}}, CodeOK},

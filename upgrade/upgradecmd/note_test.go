@@ -36,11 +36,13 @@ func TestReasonIsSent(t *testing.T) {
 func TestNoteThatNoServerTakes(t *testing.T) {
 	for reason, want := range map[string]string{strings.Repeat("x", 201): "has 201 bytes, and may have 200", "a\nb": "a line end"} {
 		r := run(t, setup{script: "alone-staged", args: []string{"upgrade", "start", "--reason", reason}})
-		if text := r.err.String(); r.code != CodeUsage || !strings.Contains(text, "--reason") || !strings.Contains(text, want) || r.server.asked != nil {
+		if text := r.err.String(); r.code != CodeUsage || !strings.Contains(text, "--reason") ||
+			!strings.Contains(text, want) || r.server.asked != nil {
 			t.Errorf("asked %q\n%s", r.server.asked, r.text())
 		}
 	}
-	r := run(t, setup{script: "alone-staged", env: map[string]string{"SUDO_USER": strings.Repeat("j", 65)}, args: []string{"upgrade", "start"}})
+	r := run(t, setup{script: "alone-staged", env: map[string]string{"SUDO_USER": strings.Repeat("j", 65)},
+		args: []string{"upgrade", "start"}})
 	if r.code != CodeOK || !slices.Contains(r.server.notes, "run  ") {
 		t.Errorf("with a long user name the server got %q\n%s", r.server.notes, r.text())
 	}
@@ -51,7 +53,8 @@ func TestNoteIsShown(t *testing.T) {
 	note := tracking.Note{LocalUser: "joe", Reason: "by \"root\"\x1b"}
 	noted := func(s *script) {
 		s.Begin.Run["note"] = note
-		s.Past = []tracking.Ending{{By: "jane", Note: note, CancelledBy: "admin", CancelNote: tracking.Note{LocalUser: "admin", Reason: "too slow"}}}
+		s.Past = []tracking.Ending{{By: "jane", Note: note, CancelledBy: "admin",
+			CancelNote: tracking.Note{LocalUser: "admin", Reason: "too slow"}}}
 	}
 	const jane = `by jane (local user "joe"), reason "by \"root\"\x1b"`
 	for _, c := range []struct {

@@ -78,7 +78,8 @@ func TestSilentLines(t *testing.T) {
 func TestWaitingForSilentMember(t *testing.T) {
 	since, before := time.Now(), "1"
 	v := term.View{Now: since.Add(time.Minute), Loc: time.UTC, Width: 80, Hint: func(words ...string) string { return "provd upgrade " + strings.Join(words, " ") }}
-	s := api.Status{Status: "working", Actions: []string{"pause", "unstage"}, Run: &api.StatusRun{ID: "r1", From: "1", To: "2", BackTo: &before},
+	s := api.Status{Status: "working", Actions: []string{"pause", "unstage"},
+		Run:     &api.StatusRun{ID: "r1", From: "1", To: "2", BackTo: &before},
 		Waiting: &tracking.Waiting{Reason: "MemberAway", Member: "m2"}, Members: []api.StatusMember{
 			{ID: "m1", State: "done", Healthy: true, Since: &since}, {ID: "m2", State: "restarting", Since: &since}, {ID: "m3", State: "pending"},
 		}}

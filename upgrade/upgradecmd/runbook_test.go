@@ -30,7 +30,8 @@ func TestRunbookScreensAreNamed(t *testing.T) {
 		t.Skip(err) // the module was taken without it
 	}
 	tests := ""
-	for _, file := range []string{"runbook_test.go", "../../examples/raftserver/runbook_linux_test.go", "../../examples/raftserver/disk_linux_test.go"} {
+	for _, file := range []string{"runbook_test.go", "../../examples/raftserver/runbook_linux_test.go",
+		"../../examples/raftserver/disk_linux_test.go"} {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)

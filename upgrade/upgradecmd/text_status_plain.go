@@ -114,7 +114,8 @@ func statusPlain(v term.View, s api.Status) []string {
 		lines = append(lines, "warning "+text)
 	}
 	if run := s.Run; run != nil && run.Note.Reason != "" {
-		lines = append(lines, "note by="+term.Quote(run.StartedBy)+" local_user="+term.Quote(run.Note.LocalUser)+" text="+term.Quote(run.Note.Reason))
+		lines = append(lines, "note by="+term.Quote(run.StartedBy)+" local_user="+term.Quote(run.Note.LocalUser)+
+			" text="+term.Quote(run.Note.Reason))
 	}
 	if p := s.Paused; p != nil {
 		lines = append(lines, "paused by="+term.Quote(p.By)+" since="+term.Stamp(p.Since))

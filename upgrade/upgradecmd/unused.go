@@ -54,8 +54,8 @@ func (s *session) warnOfFlags() {
 		s.unused("--undo takes that back too", "commit")
 	}
 	s.cmd.Flags().Visit(func(f *pflag.Flag) { // as from a variable that is not set
-		if f.Value.Type() == "string" && f.Value.String() == "" && f.DefValue == "" && f.Name != "waves" && f.Name != "max-down" { // see checkRollout
-
+		refused := f.Name == "waves" || f.Name == "max-down" // by checkRollout
+		if f.Value.Type() == "string" && f.Value.String() == "" && f.DefValue == "" && !refused {
 			s.unused("it is empty", f.Name)
 		}
 	})

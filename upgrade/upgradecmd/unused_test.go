@@ -20,7 +20,8 @@ func TestUnusedFlags(t *testing.T) {
 		{"alone-staged", "start --plan=", "--plan has no effect: it is empty"},
 		{"alone-staged", "start --pause-after 1", "--pause-after has no effect: no member is left"},
 		{"alone-staged", "cancel --reason why", "--reason has no effect: no run is under way"},
-		{"cluster-working", "start --pause-after 1 --bake-time 1h --plan 000000", "--pause-after, --bake-time and --plan have no effect: run 7K3F has begun"},
+		{"cluster-working", "start --pause-after 1 --bake-time 1h --plan 000000",
+			"--pause-after, --bake-time and --plan have no effect: run 7K3F has begun"},
 		{"cluster-working", "start --watch --timeout 1s --reason why --allow-outage", "--reason and --allow-outage have no effect"},
 		{"cluster-working", "start --plan 5d1e90", ""},
 		{"cluster-finished", "start --skip-check dir-space --forget m3 --by-zone", "--skip-check, --forget and --by-zone have no effect"},
@@ -45,7 +46,8 @@ func TestAdviceKeepsFlags(t *testing.T) {
 		{"cluster-working", nil, "cancel --reason $why", `upgrade cancel --yes --reason \$why` + "\n"},
 		{"cluster-finished", nil, "rollback --reason why", "upgrade rollback --yes --reason why\n"},
 	} {
-		if r := run(t, setup{script: c.script, change: c.change, args: strings.Fields("upgrade " + c.args)}); !strings.Contains(r.text(), c.want) {
+		r := run(t, setup{script: c.script, change: c.change, args: strings.Fields("upgrade " + c.args)})
+		if !strings.Contains(r.text(), c.want) {
 			t.Errorf("want %q in\n%s", c.want, r.text())
 		}
 	}
