@@ -44,7 +44,7 @@ func TestRollbackAfterReleasesThatFailed(t *testing.T) {
 		f.Unstage()
 		f.Back("1.0.0")
 		f.Unstage()
-		f.RollsBack("m3", RollbackOptions{To: "1.1.0"}) // the last rollback is undone by name
+		f.Back("1.1.0") // the last rollback is undone like any run
 	})
 }
 

@@ -24,7 +24,7 @@ import (
 // The error is a *Refusal, and nothing is changed, for the same reasons as with Start,
 // and if
 //
-//	NoPrevious         no program is kept to go back to, or only a newer one, and To does not name it
+//	NoPrevious         no program is kept to go back to
 //	PreviousIsRunning  the kept program is the one that runs
 //	PreviousChanged    the kept file was changed
 //	DataNotReadable    the kept program cannot read the data (Started.NoWayBack, Config.Readable)
@@ -81,10 +81,6 @@ func (o *Orchestrator) Rollback(ctx context.Context, opt RollbackOptions) (strin
 			return true, nil
 		case way.To == "":
 			return false, o.nothingKept(ctx, v, "no member keeps a version that ran on all of them before "+v.Local.Version)
-		case opt.To == "" && v.LeadsForward(way.To):
-			return false, &Refusal{Kind: NotReady, Reason: reasons.NoPrevious,
-				Message: "there is nothing to go back to: the kept version " + way.To + " is newer than what runs, or was rolled back",
-				Remedy:  "leave it so; to run it again all the same, name it with --to (\"to\")"}
 		}
 		return false, cmp.Or(otherTarget(opt.To, way.To), v.Unreadable(way.To))
 	})

@@ -70,7 +70,7 @@ func TestClusterRollbackOfWhatWasRemoved(t *testing.T) {
 				t.Fatal(err)
 			}
 			synctest.Wait()
-			if _, err := f.At("m3").Rollback(t.Context(), RollbackOptions{To: want}); err != nil {
+			if _, err := f.At("m3").Rollback(t.Context(), RollbackOptions{}); err != nil {
 				t.Fatal(err)
 			}
 			r := f.Ends()

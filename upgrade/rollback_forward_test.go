@@ -1,16 +1,14 @@
 package upgrade_test
 
 import (
-	"slices"
 	"testing"
 	"testing/synctest"
 
-	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// A release that was rolled back is kept. No member offers it as the way back, and a rollback goes there only by its name.
-func TestNoRollbackLeadsForward(t *testing.T) {
+// A release that was rolled back is kept. Each member says that it leads forward, and a rollback still goes there.
+func TestRollbackThatLeadsForward(t *testing.T) {
 	for name, c := range map[string]struct {
 		before func(*Cluster)
 		left   string // by all members; "" if by one
@@ -29,17 +27,12 @@ func TestNoRollbackLeadsForward(t *testing.T) {
 				for id := range f.Machines {
 					s, err := f.At(id).Status(f.Ctx)
 					f.Must(err)
-					if way := s.Rollback; way.To != "" || s.Run.BackTo != nil || slices.Contains(s.Actions, "rollback") ||
-						c.left != "" && (way.Forward == nil || way.Forward.To != c.left) {
-						t.Errorf("%s offers %+v, and %v", id, way, s.Actions)
+					if way := s.Rollback; way.Forward != (way.To != "") || c.left != "" && way.To != c.left {
+						t.Errorf("%s offers %+v", id, way)
 					}
-					_, err = f.At(id).Rollback(f.Ctx, RollbackOptions{})
-					WantRefusal(t, err, NotReady, "NoPrevious")
 				}
 				if c.left != "" {
-					if r := f.RollsBack("m1", RollbackOptions{To: c.left}); r.Archive.Version != c.left {
-						t.Errorf("named, it went to %s", r.Archive.Version)
-					}
+					f.Back(c.left)
 				}
 			})
 		})

@@ -93,7 +93,8 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 	}
 	o.addOutputs(ctx, v, s.Members, said)
 	kept := slices.ContainsFunc(s.Members, func(m StatusMember) bool { return m.Previous != nil })
-	way := v.OfferedWayBack()
+	way := v.WayBack()
+	way.Forward = v.LeadsForward(way.To)
 	s.Rollback, s.Feed, s.Fleet = &way, o.feed.Status(ctx, v, said), v.StatusFleet()
 	if s.Waves = v.StatusWaves(); s.Waves != nil {
 		s.Progress.Skipped += len(s.Waves.Failed)

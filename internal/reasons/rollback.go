@@ -2,7 +2,7 @@ package reasons
 
 // Why a rollback, a commit or the command put-back is refused, or a rollback fails.
 const (
-	// The program to roll back to is not kept, or the kept one is newer and was not named.
+	// The program to roll back to is not kept.
 	NoPrevious = "NoPrevious"
 	// The kept program cannot be read, or is not the file that was kept.
 	PreviousChanged = "PreviousChanged"

@@ -77,9 +77,9 @@ type StatusRollback struct {
 	// name it in RollbackOptions.To: without that the request counts as a repetition.
 	Further bool `json:"further,omitempty"`
 
-	// Forward is set in place of the rest if the kept version is newer than what runs, or was just rolled back. That is no
-	// way back, so a rollback goes there only if RollbackOptions.To names it.
-	Forward *StatusRollback `json:"forward,omitempty"`
+	// Forward says that To is newer than what runs, or was just rolled back. A rollback goes there if it is asked for, but
+	// no screen advises it.
+	Forward bool `json:"forward,omitempty"`
 }
 
 // StatusRun is the run part of a Status.

@@ -1126,14 +1126,7 @@ components:
             members: { $ref: "#/components/schemas/TextsOrNull" }
             cannot: { $ref: "#/components/schemas/TextsOrNull" }
             further: { type: boolean, description: "A rollback has finished; to go further back, name the version with to" }
-            forward:
-              type: object
-              description: In place of the rest, if the kept version is newer or was just rolled back; a rollback has to name it with to
-              properties:
-                to: { type: string }
-                members: { $ref: "#/components/schemas/TextsOrNull" }
-                cannot: { $ref: "#/components/schemas/TextsOrNull" }
-                further: { type: boolean }
+            forward: { type: boolean, description: "The kept version is newer than what runs, or was just rolled back" }
         may:
           type: array
           description: What the caller may do, by the verbs of actions, and rollback-now; only where the page is on

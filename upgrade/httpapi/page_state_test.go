@@ -168,6 +168,11 @@ func pageStates() map[string]upgrade.Status {
 	})
 	all["none"] = none
 
+	left := none
+	left.Rollback = &api.StatusRollback{To: "1.2.0", Members: []string{"m1"}, Cannot: []string{}, Forward: true}
+	left.Product = "left"
+	all["left"] = left
+
 	staged := base("staged", "start", "unstage")
 	staged.Progress, staged.Transcript = upgrade.Progress{}, lines("m1 holds 1.1.0", "m2 holds 1.1.0", "m3 holds 1.1.0")
 	staged.Members = members(func(m1, m2, m3 *upgrade.StatusMember) { m1.Holds, m2.Holds, m3.Holds = true, true, true })

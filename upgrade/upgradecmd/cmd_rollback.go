@@ -59,9 +59,6 @@ func runRollback(ctx context.Context, s *session, args []string) error {
 	if s.onlyData(before) {
 		return s.restoreOnly(ctx, before)
 	}
-	if way := before.Rollback; way != nil && way.Forward != nil && way.Forward.To == flagText(s.cmd, "to") {
-		before.Rollback = way.Forward
-	}
 	if err := s.checkTarget(before); err != nil {
 		return err
 	}

@@ -34,9 +34,12 @@ func undoes(s api.Status) bool {
 // further reports whether a rollback has finished, and another version can still be reached.
 func further(s api.Status) bool { return s.Rollback != nil && s.Rollback.Further }
 
-// leadsForward reports whether a rollback may bring back a release that was rolled back. An earlier server offers the version that
-// last ran on all members, even if that is newer. If versions have no order, this is noticed only while a rollback is on record.
+// leadsForward reports whether a rollback may bring back a release that was rolled back. A server with an earlier version does
+// not say so. If versions have no order, this is noticed only while a rollback is on record.
 func leadsForward(s api.Status) bool {
+	if s.Rollback != nil && s.Rollback.Forward {
+		return true
+	}
 	to, back := target(s), isRollback(s.Run)
 	if to == "" || back && to == s.Run.To || !back && undoes(s) && to == s.Run.From {
 		return false
@@ -125,12 +128,6 @@ func (s *session) foreseenRefusal(before api.Status) error {
 		return nil
 	}
 	no := &api.Refusal{Kind: api.NotReady, Reason: reasons.NoPrevious}
-	if way.Forward != nil {
-		no.Message = "there is nothing to go back to: the kept version " + term.Clean(way.Forward.To) +
-			" is newer than what runs, or was rolled back"
-		no.Remedy = "to run it again all the same:  " + s.tree.hint(s.cmd, "rollback", "--to", way.Forward.To)
-		return no
-	}
 	if way.To == "" {
 		no.Message = "there is nothing to go back to: no member keeps a version that ran on all of them before"
 		return s.advise(no)

@@ -144,8 +144,8 @@
 //     rollback is refused.
 //   - A rollback that has finished is not repeated, since a reply may have been lost. If it undid a release that
 //     stopped half-way, the version before is still kept, and is reached by naming it.
-//   - A kept version that is newer than what runs, or that the rollback on record has undone, is no way back. It is not
-//     offered, and is reached only by naming it. Versions without an order are noticed only until the next run.
+//   - A kept version that is newer than what runs, or that the rollback on record has undone, is marked as leading
+//     forward, so that no screen advises it. Versions without an order are noticed only until the next run.
 //   - A rollback during an upgrade is a desired state in the run: see goback.go. It counts for that run only, so it
 //     ends if an earlier version stages something first.
 //   - A commit is refused while two versions run. It is about one version: a member that was upgraded since keeps its

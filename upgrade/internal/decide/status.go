@@ -42,7 +42,7 @@ func (v View) StatusRun() *api.StatusRun {
 		AllowOutage: r.Rules.AllowOutage, Forgotten: append([]string{}, r.Forgotten...), RetryOf: Some(r.RetryOf),
 		RollbackOf: Some(r.RollbackOf), Note: r.Note(),
 		StartedAt: someTime(r.Started), FinishedAt: someTime(r.Ended),
-		Reason: Some(r.Reason), FailedMember: Some(r.FailedMember), BackTo: Some(v.OfferedWayBack().To),
+		Reason: Some(r.Reason), FailedMember: Some(r.FailedMember), BackTo: Some(v.WayBack().To),
 	}
 	if v.Committed() {
 		s.CommittedAt, s.CommittedBy = someTime(r.Committed), r.CommittedBy

@@ -11,15 +11,6 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// OfferedWayBack is WayBack as the status shows it: one that leads forward is not offered.
-func (v View) OfferedWayBack() api.StatusRollback {
-	w := v.WayBack()
-	if v.LeadsForward(w.To) {
-		return api.StatusRollback{Members: []string{}, Cannot: []string{}, Forward: &w}
-	}
-	return w
-}
-
 // LeadsForward reports whether a rollback to that version would bring back a release that was left: the one that the rollback
 // on record has undone, or one that is newer than what runs. An upgrade on record can be undone, whatever its version is called.
 func (v View) LeadsForward(to string) bool {

@@ -116,7 +116,7 @@ function slots() {
   if (wantsLogin !== null) return ['login']
   if (!status) return []
   if (upload) return [upload.sent < upload.size && 'stop']
-  const s = status, r = s.run, can = verb => s.actions.includes(verb) && may(verb) && verb
+  const s = status, r = s.run, can = verb => offered(verb) && may(verb) && verb
   if (working()) {
     const back = s.phase !== 'cancelling' && r.kind === 'upgrade' && r.back_to && may('rollback-now')
     return [can('resume') || !single() && can('pause'), back && 'rollback-now', can('unstage')]

@@ -15,7 +15,7 @@ function stateOf(m) {
   }
   if (m.on_trial) return ['still on trial', 'calm']
   if (s.status.startsWith('stag')) return m.holds ? ['✓ has the release', 'good'] : [m.message || 'waits for it', 'dim']
-  if (s.status === 'none') return [m.previous ? 'keeps ' + m.previous + ' for a rollback' : 'healthy', 'dim']
+  if (s.status === 'none') return [m.previous ? 'healthy, keeps ' + m.previous : 'healthy', 'dim']
   switch (m.state) {
     case 'done': return ['✓ done' + (m.took_seconds ? ' in ' + span(Math.ceil(m.took_seconds)) : '')
       + (m.away_seconds ? ', away ' + (m.away_seconds < 10 ? +m.away_seconds.toFixed(2) + ' s' : span(m.away_seconds)) : ''), 'good']

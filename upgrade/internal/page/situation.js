@@ -7,6 +7,8 @@ const single = () => status.members.length < 2 && !status.fleet
 const who = m => single() ? 'The server' : m.id
 const isName = word => word === status?.product || !!status?.members.some(m => m.id === word)
 const may = verb => !status.may || status.may.includes(verb)
+// A rollback to a release that was left is not offered.
+const offered = verb => status.actions.includes(verb) && !(verb === 'rollback' && status.rollback?.forward)
 const working = () => status.status === 'working'
 const over = () => status.status === 'failed' || status.status === 'finished'
 const rollingBack = () => status.run?.kind === 'rollback'
@@ -74,7 +76,7 @@ function resting() {
   if (downloading()) return { tone: 'calm', head: d.member + ' downloads ' + d.version }
   if (gone.length) return silence(gone)
   if (Object.keys(versions()).length > 1) {
-    const catchingUp = s.fleet?.catching_up?.length, back = s.actions.includes('rollback') ? 'Roll back, or install' : 'Install'
+    const catchingUp = s.fleet?.catching_up?.length, back = offered('rollback') ? 'Roll back, or install' : 'Install'
     return { tone: catchingUp ? 'calm' : 'waits', head: 'The members run different versions',
       detail: whatRuns() + (catchingUp ? ' ' + catchingUp + ' catching up now.' : ' ' + back + ' the release that all should run.') }
   }
@@ -182,7 +184,7 @@ function ended() {
       detail: what + ' ' + whatRuns(), advice: { output: outputOf(failed), lines: [may('retry') && step] } }
   }
   if (gone.length && !s.fleet) return silence(gone)
-  const head = (rollingBack() ? 'Rolled back to ' : 'Upgraded to ') + named(r?.to), back = s.actions.includes('rollback') && wayBack()
+  const head = (rollingBack() ? 'Rolled back to ' : 'Upgraded to ') + named(r?.to), back = offered('rollback') && wayBack()
   return { tone: failed.length ? 'waits' : 'good', head: failed.length ? head + ', except ' + ids(failed) : head,
     detail: whatRuns() + (back && !rollingBack() ? ' ' + back + ' is kept for a rollback, until you commit.' : '') }
 }
