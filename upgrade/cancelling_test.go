@@ -35,13 +35,13 @@ func TestBeginWhileCancelling(t *testing.T) {
 				},
 			} {
 				no := WantRefusal(t, begin(f.At("m1")), Conflict, "Cancelling")
-				if !strings.Contains(no.Message, "being cancelled by jane") || strings.Contains(no.Remedy, "unstage") {
+				if !strings.Contains(no.Message, "being cancelled by jane") || strings.Contains(no.Remedy, "cancel it") {
 					t.Errorf("%s: %+v", what, no)
 				}
 			}
 			c, err := f.At("m1").Check(t.Context(), CheckOptions{})
 			if k := CheckOf(c.Checks, "m1", "run-in-progress"); err != nil || k.Result != Fail ||
-				!strings.Contains(k.Title, "being cancelled") || strings.Contains(k.Fix.Text, "unstage") {
+				!strings.Contains(k.Title, "being cancelled") || strings.Contains(k.Fix.Text, "cancel it") {
 				t.Errorf("check: %v, %+v", err, k)
 			}
 		})

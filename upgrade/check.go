@@ -126,7 +126,7 @@ func checkIdle(v decide.View, opt CheckOptions, rel *archive.Release) Check {
 		case tracking.Staging:
 			k.Fix = Fix{Text: "wait until it is staged, or remove it with unstage"}
 		default:
-			k.Fix = Fix{Text: "wait until it has ended, or cancel it with unstage"}
+			k.Fix = Fix{Text: "wait until it has ended, or cancel it"}
 		}
 		if v.Run.Wish == tracking.Cancel {
 			no := cancelling(v.Run)

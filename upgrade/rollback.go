@@ -51,7 +51,7 @@ func (o *Orchestrator) Rollback(ctx context.Context, opt RollbackOptions) (strin
 	if l.RestoreData = opt.RestoreData; opt.Now && opt.RestoreData {
 		return "", &Refusal{Kind: Invalid, Reason: reasons.BadRequest,
 			Message: "data are not restored while an upgrade works: which copy that would be is not known yet",
-			Remedy:  "cancel the upgrade with unstage, and go back with the data once it has ended"}
+			Remedy:  "cancel the upgrade, and go back with the data once it has ended"}
 	}
 	if opt.Now {
 		if run, err := o.rollbackNow(ctx, opt); run != "" || err != nil {

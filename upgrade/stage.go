@@ -106,7 +106,7 @@ func (o *Orchestrator) stageable(ctx context.Context, v decide.View, upload *sta
 		}
 		return nil, &Refusal{Kind: Conflict, Reason: reasons.RunInProgress,
 			Message: fmt.Sprintf("run %s is %s %s", v.Run.ID, does, decide.Title(v.Run.Archive)),
-			Remedy:  "wait until it has ended, or cancel it with unstage"}
+			Remedy:  "wait until it has ended, or cancel it"}
 	}
 	if opt.Digest != "" && !same(opt.Digest) && replaces(opt.Replace, v.Run) {
 		return nil, nil

@@ -28,7 +28,7 @@ func (o *Orchestrator) Start(ctx context.Context, opt StartOptions) (string, err
 			if back {
 				return false, &Refusal{Kind: Conflict, Reason: reasons.RunInProgress,
 					Message: fmt.Sprintf("run %s is rolling back to %s", v.Run.ID, v.Run.Archive.Version),
-					Remedy:  "wait until it has ended, or cancel it with unstage"}
+					Remedy:  "wait until it has ended, or cancel it"}
 			}
 			if err := otherRollout(v.Run, opt.Rollout); err != nil {
 				return false, err

@@ -32,7 +32,7 @@ func otherRollout(r tracking.Run, asked tracking.Rollout) error {
 	if has := r.Rules.Rollout; rollout.Resolve(asked, has) != has {
 		return &Refusal{Kind: Conflict, Reason: reasons.RunInProgress,
 			Message: fmt.Sprintf("run %s works already, with %s", r.ID, cmp.Or(rollout.Flags(has), "one member at a time")),
-			Remedy:  "let it go on so; or cancel it with unstage, and begin again with " + rollout.Flags(asked)}
+			Remedy:  "let it go on so; or cancel it, and begin again with " + rollout.Flags(asked)}
 	}
 	return nil
 }

@@ -32,7 +32,7 @@ func (v View) WantBack(b tracking.Back) (tracking.Run, error) {
 	if b.To = v.leaves(); b.To == "" {
 		return r, &api.Refusal{Kind: api.NotReady, Reason: reasons.NoPrevious,
 			Message: "there is nothing to go back to: no version is known to have run on all members before " + r.Archive.Version,
-			Remedy:  "cancel the run with unstage; then install a release that brings all members to one version"}
+			Remedy:  "cancel the run; then install a release that brings all members to one version"}
 	}
 	if err := v.Unreadable(b.To); err != nil {
 		return r, err

@@ -168,7 +168,7 @@ func (v View) tooManyDown(gate, member string) *tracking.Waiting {
 		Gate: gate, Reason: reasons.TooManyDown, Member: member, Because: named,
 		Message: fmt.Sprintf("%d of %d servers would be down while %s restarts, and max-down is %d; not serving: %s",
 			down+1, len(v.Members), member, most, listOf(named, down, " ")),
-		Do: "bring a server back, and the upgrade goes on by itself; or cancel it with unstage, and begin again with a larger --max-down",
+		Do: "bring a server back, and the upgrade goes on by itself; or cancel it, and begin again with a larger --max-down",
 	}
 }
 

@@ -245,7 +245,7 @@ func (v View) GiveUp(gone []string) error {
 		if t := v.Run.Turn(id); t != nil && v.Healthy(id) {
 			return &api.Refusal{Kind: api.Conflict, Reason: reasons.InItsTurn, Member: id,
 				Message: fmt.Sprintf("%s is in the middle of its turn (%s)", id, doing(t.State)),
-				Remedy: "wait until it is back or its time is up, or cancel the run with unstage; " +
+				Remedy: "wait until it is back or its time is up, or cancel the run; " +
 					"then retry without it"}
 		}
 	}

@@ -50,7 +50,7 @@ func (r *Record) Update(ctx context.Context, observe func(context.Context) (deci
 func (r *Record) Apply(ctx context.Context, v decide.View, s decide.Step) error {
 	if !v.Changes(s.Run) {
 		return fmt.Errorf("upgrade: the next step of run %s changes nothing in it, and is not written; "+
-			"if it does not go on, cancel it with unstage", v.Run.ID)
+			"if it does not go on, cancel it", v.Run.ID)
 	}
 	return r.Swap(ctx, v, s.Run)
 }
