@@ -109,6 +109,28 @@ func TestPageRetriesAfterAPutBack(t *testing.T) {
 	}
 }
 
+// Resume takes the place of Pause, so no button can be pressed for a moment after that.
+func TestPagePausesOnADoubleClick(t *testing.T) {
+	t.Parallel()
+	f := newShown(pageStates()["working"])
+	b := browser(t)
+	b.Open(serve(t, handler(t, pageConfig(func(c *httpapi.Config) { c.Upgrader = f }))).URL + pageAt)
+	b.Says("Upgrading to 1.1.0")
+	// The server answers at once, and the second click comes as soon as the page has nothing more to wait for but its timer.
+	asked := browsertest.Eval[[]string](b, `(async (asked = []) => {
+		request = async path => asked.push(path)
+		$('actions').firstChild.click()
+		await sleep(0)
+		status.actions = ['resume']
+		draw()
+		$('actions').firstChild.click()
+		return [$('actions').firstChild.textContent, ...asked.filter(path => path === 'pause' || path === 'resume')]
+	})()`)
+	if got := strings.Join(asked, " "); got != "Resume pause" {
+		t.Errorf("the button, and the requests: %s", got)
+	}
+}
+
 // Discarding a release and cancelling a run are one request. So the question goes when somebody else starts the run.
 func TestPageWithdrawsAQuestion(t *testing.T) {
 	t.Parallel()

@@ -72,6 +72,7 @@ func TestPageStates(t *testing.T) {
 		{"working", "calm", running, []string{"m3 restarts, as planned. Nothing to do.", "1 of 3 members done", "about 20 min left"}},
 		{"trial", "calm", running, []string{"m3 is on trial. Nothing to do.", "healthy, on trial for"}},
 		{"unready", "waits", running, []string{"m3 has not become healthy with 1.1.0", "no index", "1.0.0 is put back by itself in"}},
+		{"killed", "bad", running, []string{"m3 has stopped answering with 1.1.0", "Nothing listens there", "start it again"}},
 		{"paused", "waits", "Resume, Roll back now, Cancel", []string{"Paused by admin"}},
 		{"wave", "calm", running, []string{"1 of 5 members done, 1 failed, wave 2 of 3", "The upgrade has failed on m4"}},
 		{"waiting", "bad", running, []string{"no answer for 4 min", "Connection refused",

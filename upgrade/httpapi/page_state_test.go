@@ -202,6 +202,11 @@ func pageStates() map[string]upgrade.Status {
 	unready.Members[2].Reason, unready.Members[2].Message = some("ServerNotReady"), some("m3 is not ready: no index")
 	all["unready"] = unready
 
+	killed := trial
+	killed.Members = slices.Clone(trial.Members)
+	killed.Members[2].Healthy, killed.Members[2].PutBackAt, killed.Members[2].Silent = false, nil, "nothing listens there"
+	all["killed"] = killed
+
 	paused := working
 	paused.Paused, paused.Actions = &api.StatusPaused{By: "admin"}, []string{"resume", "unstage"}
 	all["paused"] = paused

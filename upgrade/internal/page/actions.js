@@ -61,6 +61,7 @@ function planned(plan) {
 
 const dataFiles = (kind, what) => status.members.flatMap(m => (m.data?.[kind] || []).map(f =>
   what + ' removed' + (single() ? '' : ' on ' + m.id) + ': ' + f.path + ', last written ' + clock(f.written_at) + '.'))
+const failedBefore = () => status.run.reason === 'PutBack' || status.run.failed_check === 'failed-before'
 const unstage = () => request('stage', { method: 'DELETE', headers: $('ask').open ? reasonHeader() : {} })
 
 // deeds are what buttons do, by verb. Those without a label have their button in the advice.
@@ -78,10 +79,9 @@ const deeds = {
   resume: { label: 'Resume', run: () => request('resume', { method: 'POST' }) },
   pause: { label: 'Pause', run: () => request('pause', { method: 'POST' }) },
   retry: { label: 'Retry', run: () => question({ title: 'Retry the ' + called() + ' to ' + named(status.run.to) + '?', yes: 'Retry',
-    lines: [single() ? 'The server restarts.' : 'It goes on with the members that do not run that version yet.'], reason: true,
-    prepare() {
-      if (status.run.reason === 'PutBack' || status.run.failed_check === 'failed-before') offerSkip('failed-before')
-    },
+    lines: [single() ? 'The server restarts.' : 'It goes on with the members that do not run that version yet.',
+      failedBefore() && 'This program was put back. It is tried again only if you skip the check for that.'],
+    reason: true, prepare: () => failedBefore() && offerSkip('failed-before'),
     send: () => post('retry') }) },
   forget: { run: id => question({ title: 'Go on without ' + id + '?', yes: 'Go on without it', word: id,
     lines: ['Do this only if ' + id + ' is gone for good. Nobody waits for it any more, and it gets no new program.'],
@@ -123,7 +123,8 @@ function slots() {
   }
   if (s.status.startsWith('stag')) return [can('resume') || can('start'), can('unstage') && 'discard', can('rollback')]
   const next = canUpload() && (s.feed?.latest && may('start') ? 'latest' : 'stage'), dismiss = can('unstage') && 'dismiss'
-  if (s.status !== 'failed') return [can('resume') || next, can('rollback'), can('commit'), dismiss]
+  const settled = Object.keys(versions()).length < 2 && (s.fleet || !s.members.some(down)) // else a commit is refused
+  if (s.status !== 'failed') return [can('resume') || next, can('rollback'), settled && can('commit'), dismiss]
   const moved = !rollingBack() && s.members.some(m => m.version === r.to)
   const atFault = !rollingBack() && (r.reason === 'PutBack' || r.failed_check)
   const first = can('resume') || atFault && (moved && can('rollback') || next) || can('retry') || next
@@ -142,17 +143,17 @@ function drawActions(at) {
     set(b, 'ariaDisabled', String(verb !== 'stop' && verb !== 'login' && (busy || !!lostSince))) // disabled would take the focus away
   })
   set($('actions'), 'className', status?.may?.length === 0 ? 'none' : '')
-  if (focused && !$('actions').contains(document.activeElement)) $('state').focus({ preventScroll: true })
+  if (focused && !$('actions').contains(document.activeElement)) focusTop()
 }
 
-async function act(verb, argument) {
-  if (busy && verb !== 'stop' && verb !== 'login') return
-  if (verb === 'stop' || verb === 'login') return deeds[verb].run()
-  await exclusively(() => deeds[verb].run(argument))
-}
+// act does what the button of a verb does. Some send nothing by themselves.
+const act = (verb, argument) => ['stop', 'login', 'stage'].includes(verb) ? deeds[verb].run()
+  : busy || exclusively(() => deeds[verb].run(argument))
 
-// exclusively keeps all buttons from being pressed while work goes on, and shows why that has failed.
+// exclusively keeps all buttons from being pressed while work goes on, and shows why that has failed. It lasts longer than a
+// double click, whose second half would meet Resume in the place of Pause.
 async function exclusively(work) {
+  const doubleClick = sleep(700)
   busy = true
   $('answer').replaceChildren()
   draw()
@@ -160,11 +161,11 @@ async function exclusively(work) {
     await work()
   } catch (e) {
     $('answer').replaceChildren(...refused(e))
-  } finally {
-    busy = false
-    draw()
-    if (document.activeElement === document.body) $('state').focus({ preventScroll: true })
   }
+  await doubleClick
+  busy = false
+  draw()
+  if (document.activeElement === document.body) focusTop()
 }
 
 // stage uploads a file. If a check refuses it that may be skipped, it asks, and sends the file again.
@@ -180,7 +181,9 @@ async function stage(file) {
     while (options && (failure = await transmit(file, options).then(() => null, e => e))) {
       const e = failure
       const avoidable = c => c.severity === 'blocker' && (c.skippable || c.id === 'members-healthy')
-      if (!e.checks?.some(avoidable) && !e.remedy?.includes('--forget')) throw e
+      if (!e.checks?.some(avoidable) && !e.remedy?.includes('--forget')) {
+        throw Object.assign(e, { heading: file.name + ' was refused' })
+      }
       const chosen = options
       options = null
       await question({ title: file.name + ' was refused', yes: 'Upload again', send: async () => { options = remedies() },
@@ -222,10 +225,10 @@ function transmit(file, options) {
 function showPlanOfUpload() {
   if (busy || !uploaded || status.run?.id !== uploaded || status.status !== 'staged') return
   uploaded = ''
-  if (slots()[0] === 'start') act('start')
+  if (slots()[0] === 'start' && !runsStaged()) act('start')
 }
 
-$('drop').onclick = () => act('stage')
+$('drop').onclick = () => busy || act('stage')
 $('file').onchange = () => {
   const [file] = $('file').files
   $('file').value = ''

@@ -32,12 +32,14 @@ function drawRelease() {
     sentence([r.archive_size && bytes(r.archive_size), r.unsigned ? 'not signed' : r.signed_by?.length && 'signed by ' + list(r.signed_by)]
       .filter(Boolean).join(', ')),
     r.started_by && (working() ? 'Started by ' : 'Staged by ') + byWhom(r.started_by, r.note) + '.',
+    s.status === 'staged' && may('stage') && may('unstage') && 'To upload another release, discard this one.',
   ] : [f && (f.latest ? sentence(f.waiting?.message) : 'The feed offers no newer release.')]
   const head = version && version + (held ? working() ? ' is being installed' : ' is staged' : ' is available')
   if (!head && !lines[0] && !canUpload()) lines.push('None is staged.')
   show($('release'), [head, lines, notesOf(version)], () =>
     [head && text('h3', head), notes(version), ...lines.filter(Boolean).map(line => text('p', line, 'dim'))])
   set($('drop'), 'hidden', !canUpload())
+  set($('drop'), 'ariaDisabled', String(busy))
 }
 
 // byWhom is the authenticated principal, and beside it what the caller has said.

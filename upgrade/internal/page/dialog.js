@@ -2,9 +2,13 @@
 
 const form = $('form')
 
+// forPage puts the options of a dialog in place of the flags that a server advises.
+const forPage = advice => advice?.replace(' (--allow-outage)', '')
+  .replace(/(try again with|retry)( --forget ('[^']*'|[^\s,;]+))+/g, 'choose to go on without it')
+
 const problem = c => notice({
   tone: c.severity === 'blocker' && c.result !== 'skipped' ? 'bad' : 'waits',
-  lines: [(single() || !c.member ? '' : c.member + ': ') + c.title, sentence(c.seen), sentence(c.fix?.text)],
+  lines: [(single() || !c.member ? '' : c.member + ': ') + c.title, sentence(c.seen), sentence(forPage(c.fix?.text))],
   commands: c.fix?.command && [[c.fix.where && !single() ? 'On ' + c.fix.where + ':' : '', c.fix.command]],
 })
 
@@ -16,9 +20,11 @@ function problems(checks) {
     : [problem({ ...all[0], member: list(all.map(c => c.member)) })])
 }
 
-const refused = e => e.status
-  ? [notice({ tone: 'bad', lines: [sentence(e.message), e.remedy && !e.checks.length && 'To do: ' + e.remedy] }), ...problems(e.checks)]
-  : [notice({ tone: 'bad', lines: [e.advice || 'No answer to that. If it has not begun, try again: that does no harm.'] })]
+// refused draws why a request has failed. The message of a refusal only repeats its checks, if it has any.
+const refused = e => !e.status
+  ? [notice({ tone: 'bad', lines: [e.advice || 'No answer to that. If it has not begun, try again: that does no harm.'] })]
+  : e.checks.length ? [...e.heading ? [notice({ tone: 'bad', lines: [e.heading] })] : [], ...problems(e.checks)]
+    : [notice({ tone: 'bad', lines: [e.heading, sentence(e.message), e.remedy && 'To do: ' + forPage(e.remedy)] })]
 
 // offer adds an option of the query, unless it is there already.
 function offer(name, value, label) {
@@ -51,7 +57,7 @@ function rollout() {
 
 // reasonHeader is the reason as the server takes it.
 function reasonHeader() {
-  const reason = $('why').hidden ? '' : $('reason').value.trim()
+  const reason = $('why').hidden ? '' : $('reason').value.replace(/\s+/g, ' ').trim()
   return reason ? { 'Upgrade-Reason': encodeURIComponent(reason.toWellFormed()) } : {}
 }
 
@@ -90,6 +96,7 @@ function question(q) {
     if (current()) enable()
   }
   form.reset()
+  $('reason').setCustomValidity('')
   write($('question'), q.title)
   $('means').replaceChildren(...(q.lines || []).filter(Boolean).map(line => text('p', line)))
   $('refusal').replaceChildren()
@@ -114,6 +121,8 @@ function question(q) {
       clearTimeout(typing)
       typing = setTimeout(() => { $('refusal').replaceChildren(), preview() }, e.target.type === 'checkbox' ? 0 : 500)
     }
+    const excess = new TextEncoder().encode($('reason').value.trim()).length - 200
+    $('reason').setCustomValidity(excess > 0 ? 'A reason may have 200 bytes. This one has ' + excess + ' too many.' : '')
     enable()
   }
   const asked = dialog.asked = { about: subject(), sending: () => sending }

@@ -10,6 +10,8 @@ const text = (tag, textContent, className = '') => make(tag, { textContent, clas
 const set = (e, key, value) => { if (e[key] !== value) e[key] = value }
 const write = (e, textContent) => set(e, 'textContent', textContent)
 
+const focusTop = () => $('title').focus({ preventScroll: true }) // the buttons come next
+
 // show draws what is in e anew only if that is about something else than before: people select and copy there.
 function show(e, about, draw) {
   const key = JSON.stringify(about)
@@ -17,7 +19,7 @@ function show(e, about, draw) {
   e.about = key
   const focused = e.contains(document.activeElement)
   e.replaceChildren(...draw().filter(Boolean))
-  if (focused) $('state').focus({ preventScroll: true })
+  if (focused) focusTop()
 }
 
 // keep gives parent one child for each item, in order, and reuses those that it has by their key.

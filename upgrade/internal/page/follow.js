@@ -128,7 +128,8 @@ async function follow() {
       tag = ''
       if (polling.signal.aborted) continue
       if (e.status === 401 && !server) {
-        wantsLogin = login ? sentence(e.message) : ''
+        wantsLogin = login ? sentence(e.message) : lapsed ? 'The server has restarted, or the page was closed for long. Log in again.' : ''
+        lapsed = false
         forgetLogin()
         draw()
         await new Promise(done => { loggedIn = done, logIn() })

@@ -4,6 +4,7 @@ let login = ''        // the Authorization header, once somebody has logged in h
 let wantsLogin = null // why the server wants one; null if it does not
 let loggedIn = () => {}
 let split = null      // { id, share } of the login
+let lapsed = false    // the server has lost its share
 let depositedIn = ''  // the boot ID of the process that has the share
 
 const storageKey = 'upgrade login ' + location.pathname
@@ -20,6 +21,7 @@ async function logIn() {
   write($('refused'), wantsLogin || '')
   dialog.returnValue = ''
   dialog.showModal()
+  if ($('user').value) $('secret').focus()
   await new Promise(done => { dialog.onclose = done })
   const user = $('user').value, secret = $('secret').value
   $('secret').value = ''
@@ -59,7 +61,8 @@ function depositOnce() {
 async function restoreLogin() {
   try {
     const { id, pad } = JSON.parse(sessionStorage.getItem(storageKey)), { share } = await (await askLogin('GET', id)).json()
-    if (!share) return
+    lapsed = !share
+    if (lapsed) return
     login = new TextDecoder().decode(xor(fromBase64(share), fromBase64(pad))).trimEnd()
     split = { id, share }
   } catch {

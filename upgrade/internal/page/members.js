@@ -7,7 +7,7 @@ function stateOf(m) {
   const s = status
   if (late(m)) return ['no answer for ' + span(silentFor(m)), 'waits']
   if (away(m)) return ['restarts', 'calm']
-  if (!answers(m) && !excluded(m)) return ['✕ no answer' + (silentFor(m) ? ' for ' + span(silentFor(m)) : ''), 'bad']
+  if (!answers(m) && !excluded(m) && !leaves(m)) return ['✕ no answer' + (silentFor(m) ? ' for ' + span(silentFor(m)) : ''), 'bad']
   if (unready(m)) return ['on trial, and not healthy', 'waits']
   if (inTurn(m)) {
     const soaks = s.waiting?.reason === 'Soaking' && s.waiting.member === m.id && s.waiting.until
@@ -32,7 +32,7 @@ function phasesOf(m) {
   const t = m.turn
   if (!t) return []
   const left = t.left_at || (away(m) ? m.since : null), end = t.ended_at ? Date.parse(t.ended_at) : now()
-  const marks = [['preparing', t.began_at], ['away', left], ['trial', t.back_at]].filter(([, at]) => at)
+  const marks = [['preparing', t.began_at], ['away', left], ['trial', !lostAgain(m) && t.back_at]].filter(([, at]) => at)
   let from = Date.parse(t.began_at)
   return marks.map(([phase], i) => [phase, from, from = Math.max(from, marks[i + 1] ? Date.parse(marks[i + 1][1]) : end)])
 }
@@ -62,7 +62,7 @@ function drawTimeline(members) {
   keep($('members'), rows, m => m.id, create, (tr, m) => {
     const [name, version, turn, state] = tr.children, [words, tone] = stateOf(m), to = status.run?.to
     write(name.lastChild, [['leader', 'non-voter'].includes(m.role) && m.role, m.zone].filter(Boolean).join(', '))
-    write(version, away(m) ? to + ' starts' : inTurn(m) && m.version !== to ? m.version + ' → ' + to : m.version || 'not known')
+    write(version, away(m) ? to : inTurn(m) && m.version !== to ? m.version + ' → ' + to : m.version || 'not known')
     drawTurn(turn.firstChild, m, [first, last])
     write(state, words)
     set(state, 'className', tone)

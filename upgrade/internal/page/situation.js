@@ -23,10 +23,11 @@ const inTurn = m => working() && (m.state === 'granted' || m.state === 'claimed'
 const excluded = m => (status.run?.forgotten || []).includes(m.id) && (!m.healthy || working())
 const answers = m => m.healthy && !(lostSince && m.id === status.observed_by)
 const silentFor = m => m.healthy ? secondsLost() : secondsSince(leaves(m) ? m.since : m.unhealthy_since)
-const away = m => inTurn(m) && (m.state === 'restarting' || leaves(m) && !answers(m))
+const lostAgain = m => leaves(m) && m.state === 'rejoining' && !m.healthy // it had come back
+const away = m => inTurn(m) && (m.state === 'restarting' || leaves(m) && !answers(m) && !lostAgain(m))
 // A start may take twice as long as those of the other members did, or 15 s. After that it is late.
 const startTime = () => status.startTime ??= status.members.reduce((longest, m) => Math.max(longest, 2 * (m.away_seconds || 0)), 15)
-const late = m => leaves(m) && !answers(m) && Math.max(secondsSince(m.since) * !m.healthy, silentFor(m)) >= startTime()
+const late = m => leaves(m) && !answers(m) && silentFor(m) >= (lostAgain(m) ? 5 : startTime())
 const down = m => !m.healthy && !excluded(m) && !leaves(m)
 // A program on trial gets as long to become ready as a start may take.
 const unready = m => inTurn(m) && m.state === 'rejoining' && answers(m) && m.reason && m.reason !== 'Soaking'
@@ -69,6 +70,9 @@ function resting() {
   const s = status, gone = s.members.filter(down), d = s.feed?.download
   if (s.phase === 'cancelling') return { tone: 'calm', head: 'The release is being removed' }
   if (s.status === 'staging') return { tone: 'calm', head: named(s.run?.to) + ' is being copied to the members' }
+  if (s.status === 'staged' && runsStaged()) {
+    return { tone: 'calm', head: named(s.run.to) + ' is staged, and runs already', detail: 'Discard it, unless it is another build.' }
+  }
   if (s.status === 'staged') {
     return { tone: 'calm', head: named(s.run.to) + ' is ready to start',
       detail: 'Nothing has been changed yet.' + (may('start') ? ' Start shows the plan first.' : '') }
@@ -84,6 +88,7 @@ function resting() {
     detail: s.feed?.latest ? s.feed.latest + ' is available.' : 'No upgrade is under way.' }
 }
 
+const runsStaged = () => status.members.every(m => m.version === status.run.to)
 const downloading = () => (d => d && !d.run && !d.failed)(status.feed?.download)
 
 function versions() {
@@ -115,13 +120,17 @@ const limitOf = w => w.until ? 'It waits for ' + until(w.until) + ' more.' : ''
 function running() {
   const s = status, w = s.waiting, r = s.run, gone = s.members.filter(down)
   const hanging = s.members.filter(late), slow = s.members.filter(unready)
-  if (hanging.length) return overdue(hanging, 'not come back with ' + named(r.to), 'it may hang')
+  if (hanging.length) {
+    return overdue(hanging, (lostAgain(hanging[0]) ? 'stopped answering with ' : 'not come back with ') + named(r.to), hanging[0].no_answer)
+  }
   if (slow.length) return overdue(slow, 'not become healthy with ' + named(r.to), slow[0].message)
   if (gone.length && (!s.fleet || w && !routine(w))) return silence(gone)
   if (s.phase === 'cancelling') {
     return { tone: 'calm', blocked: true, detail: activity(),
       head: r.goes_back ? 'Cancelling the upgrade, to go back to ' + r.goes_back.to : 'Cancelling the ' + called() }
   }
+  const fatal = failures().filter(m => !s.waves?.failed?.includes(m.id))
+  if (fatal.length) return { tone: 'bad', head: 'The ' + called() + ' is ending: it has failed on ' + ids(fatal), blocked: true }
   if (s.paused) {
     return { tone: 'waits', head: 'Paused' + (s.paused.by ? ' by ' + s.paused.by : ''), blocked: true,
       detail: 'No further member begins until somebody resumes. ' + activity() }
@@ -146,16 +155,19 @@ function activity() {
   ].filter(Boolean).join(' ')
 }
 
-// overdue is the situation of members whose new program hangs, or does not get healthy. A limit nears.
+// overdue is the situation of members whose new program hangs, or does not get healthy. A limit nears, or has passed.
 function overdue(members, what, why) {
-  const m = members[0], from = named(status.run.from), at = m.put_back_at
-  const byItself = at ? from + ' is put back by itself in ' + until(at) + ', at ' + clock(at) + '.'
-    : m.until ? 'The ' + called() + ' fails in ' + until(m.until) + ' if it stays so.' : ''
-  return { tone: 'waits', blocked: true, overdue: true, about: members,
+  const m = members[0], r = status.run, from = named(r.from), at = secondsSince(m.put_back_at) < 30 && m.put_back_at
+  const passed = !at && (!m.healthy || !!m.put_back_at)
+  const outlook = at ? 'If it ' + (answers(m) ? 'stays so' : 'hangs') + ', ' + from + ' is put back by itself in ' + until(at) + '.'
+    : m.until && secondsSince(m.until) < 0 && 'The ' + called() + ' fails in ' + until(m.until) + ' if it stays so.'
+  const then = status.phase === 'cancelling' && (r.goes_back ? 'The rollback to ' + r.goes_back.to : 'The cancellation') + ' waits for it.'
+  return { tone: passed ? 'bad' : 'waits', blocked: true, overdue: true, about: members,
     head: (members.length > 1 ? ids(members) + ' have ' : who(m) + ' has ') + what,
-    detail: [sentence(why), byItself, at && 'You can wait for that.'].filter(Boolean).join(' '),
-    advice: { commands: members.slice(0, 3).map(m =>
-      ['To go back to ' + from + ' at once, on the machine of ' + (single() ? 'the server' : m.id) + ':', command(m, 'put-back')]) } }
+    detail: [sentence(why), outlook, then].filter(Boolean).join(' '),
+    advice: { lines: [!answers(m) && 'If its process is gone, see its log, and start it again.'],
+      commands: members.slice(0, 3).map(m =>
+        ['To go back to ' + from + ' at once, on the machine of ' + (single() ? 'the server' : m.id) + ':', command(m, 'put-back')]) } }
 }
 
 // ending splits the last line of a run into what has happened and what to do next.
@@ -186,7 +198,8 @@ function ended() {
   if (gone.length && !s.fleet) return silence(gone)
   const head = (rollingBack() ? 'Rolled back to ' : 'Upgraded to ') + named(r?.to), back = offered('rollback') && wayBack()
   return { tone: failed.length ? 'waits' : 'good', head: failed.length ? head + ', except ' + ids(failed) : head,
-    detail: whatRuns() + (back && !rollingBack() ? ' ' + back + ' is kept for a rollback, until you commit.' : '') }
+    detail: whatRuns() + (r?.committed_at ? ' Committed' + (r.committed_by ? ' by ' + r.committed_by : '') + ': there is no way back.'
+      : back && !rollingBack() ? ' ' + back + ' is kept for a rollback, until you commit.' : '') }
 }
 
 // progress is the bar, as shares of its length, and the text on both sides below it; null if there is none.
