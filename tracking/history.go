@@ -80,7 +80,7 @@ func (r Run) Ending() (Ending, bool) {
 	case r.Reason == reasons.Cancelled, r.wasCancelled():
 		e.Result = EndCancelled
 		e.CancelledBy, e.CancelNote = shorten(oneLine(r.CancelledBy)), r.noteOf(r.CancelledBy, true)
-		e.Text = strings.TrimPrefix(e.Text, "failed: ") // clients of the profile know no other end than finished and failed
+		e.Text = strings.TrimPrefix(e.Text, "failed: ") // as an earlier version writes it
 	case r.Reason == "":
 		e.Result = EndFinished
 	}

@@ -190,7 +190,8 @@ func pageStates() map[string]upgrade.Status {
 
 	trial := working
 	trial.Left, trial.Members = 20*time.Second, slices.Clone(working.Members)
-	trial.Waiting = &tracking.Waiting{Gate: "C", Reason: "Soaking", Member: "m3", Message: "m3 is well", Until: time.Now().Add(7 * time.Second)}
+	trial.Waiting = &tracking.Waiting{Gate: "C", Reason: "Soaking", Member: "m3", Message: "m3 is healthy",
+		Until: time.Now().Add(7 * time.Second)}
 	trial.Members[2] = upgrade.StatusMember{ID: "m3", Role: "voter", Healthy: true, Version: "1.1.0", State: "rejoining",
 		Reason: some("Soaking"), Since: ago(3 * time.Minute), PutBackAt: some(time.Now().Add(2 * time.Minute)), Turn: turn(6, 4, 3, 0)}
 	trial.Members[1].Away = 0.6

@@ -150,7 +150,8 @@ func TestMetricsOfAWave(t *testing.T) {
 	}
 	s.Run.Turns[7].Waiting.Reason = "NotBackYet"
 	got := samples(scrape(t, Config{Source: s}))
-	for text, n := range map[string]int{"member=": 101, `put_back_timestamp_seconds{member="m7"}`: 1, "run_waiting": 1, `{reason="NotBackYet"} 6`: 1, "run_wave 3": 1,
+	for text, n := range map[string]int{"member=": 101, `put_back_timestamp_seconds{member="m7"}`: 1,
+		"run_waiting": 1, `{reason="NotBackYet"} 6`: 1, "run_wave 3": 1,
 		"run_failed_members 50": 1} {
 		if strings.Count(got, text) != n {
 			t.Errorf("want %s %d times in\n%s", text, n, got)

@@ -186,7 +186,8 @@ func TestHandOverUnconfirmed(t *testing.T) {
 	if h.PID != p.first.PID { // the successor, if it came to speak
 		h = p.hear()
 	}
-	if h.PID != p.first.PID || !strings.Contains(h.Err, "took longer than 200ms, before it was confirmed") || !strings.Contains(h.Err, "raise HandOverConfig.ConfirmTimeout") {
+	if h.PID != p.first.PID || !strings.Contains(h.Err, "took longer than 200ms, before it was confirmed") ||
+		!strings.Contains(h.Err, "raise HandOverConfig.ConfirmTimeout") {
 		t.Errorf("process %d says %q", h.PID, h.Err)
 	}
 	if pid := servedBy(t, p.first.Addr); pid != p.first.PID {

@@ -124,7 +124,8 @@ func TestRollbackNowUnknown(t *testing.T) {
 		s.Refuse = map[string]httpapi.Error{"rollback": {Type: string(upgrade.Conflict), Code: 409, Messages: []string{"run R is installing provd 4.12.0"}, Reason: "RunInProgress"}}
 	}
 	r := run(t, setup{script: "cluster-working", width: 300, change: old, args: []string{"upgrade", "rollback", "--now", "--yes"}})
-	if text := r.text(); r.code != CodeRefused || !strings.Contains(text, "ask one that was upgraded") || !strings.Contains(text, "provd upgrade cancel") {
+	if text := r.text(); r.code != CodeRefused || !strings.Contains(text, "ask one that was upgraded") ||
+		!strings.Contains(text, "provd upgrade cancel") {
 		t.Errorf("exit code %d\n%s", r.code, text)
 	}
 }

@@ -17,7 +17,8 @@ func TestMinAvailable(t *testing.T) {
 		spared         bool
 		check, cost    string // that each text has in it
 	}{
-		{enough: 1, others: 1, fixed: true, spared: true, check: "1 of 2 servers must be up; each can be spared", cost: "while a voter restarts, no other may fail: too few would be up until one is back"},
+		{enough: 1, others: 1, fixed: true, spared: true, check: "1 of 2 servers must be up; each can be spared",
+			cost: "while a voter restarts, no other may fail: too few would be up until one is back"},
 		{enough: 2, others: 2, fixed: true, check: "Too few servers are up while m1 or m2 restarts", cost: "too few servers from m2's exit"},
 		{enough: 0, others: 0, check: "Nobody can write while m1 or m2 restarts", cost: "no writes from m2's exit"},
 		{enough: 1, others: 0, check: "Nobody can write while m1 or m2 restarts", cost: "no writes from m2's exit"},
