@@ -118,7 +118,8 @@ func (s *watchedServer) main() {
 	if s.version == "v2" {
 		s.beforeBoot()
 	}
-	s.sockets, err = restart.New(restart.Config{AcceptWhenReady: true, LameDuck: -1, Quiet: 10 * time.Millisecond})
+	// A client that stalls between connecting and asking for longer than Quiet counts as idle, and loses its request.
+	s.sockets, err = restart.New(restart.Config{AcceptWhenReady: true, LameDuck: -1, Quiet: 2 * time.Second})
 	s.must(err)
 	s.Started, err = Boot(Identity{Product: "kvd", Version: s.version})
 	s.must(err)
