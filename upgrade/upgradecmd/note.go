@@ -53,7 +53,7 @@ func (t *tree) localUser() string {
 	return ""
 }
 
-// notedText names a principal, and behind it what that caller has said about itself: by admin (local user jane), reason "...".
+// notedText names a principal, and behind it what that caller has said about itself: by admin (local user deploy), reason "...".
 func notedText(by string, n tracking.Note) string {
 	text := byWhom(by)
 	if n.LocalUser != "" && n.LocalUser != by {
