@@ -59,22 +59,25 @@ function planned(plan) {
     text('h3', 'What to expect'), make('ul', {}, ...effects.map(line => text('li', sentence(line))))].filter(Boolean)
 }
 
+// download asks before a release of the feed is staged. That request takes its options only in the body.
+function download(version) {
+  const chosen = name => remedies().filter(([n]) => n === name).map(([, value]) => value)
+  return question({ title: 'Download ' + version + '?', yes: 'Download', outage: false,
+    lines: [notesOf(version), 'The members download and verify it. Nothing restarts until you start the upgrade.'],
+    send: () => request('latest', { method: 'POST', body: { version, skip: chosen('skip'), forget: chosen('forget') } }) })
+}
+
 const dataFiles = (kind, what) => status.members.flatMap(m => (m.data?.[kind] || []).map(f =>
   what + ' removed' + (single() ? '' : ' on ' + m.id) + ': ' + f.path + ', last written ' + clock(f.written_at) + '.'))
 const failedBefore = () => status.run.reason === 'PutBack' || status.run.failed_check === 'failed-before'
-const unstage = () => request('stage', { method: 'DELETE', headers: $('ask').open ? reasonHeader() : {} })
+const unstage = () => request('stage', { method: 'DELETE', headers: reasonHeader() })
 
 // deeds are what buttons do, by verb. Those without a label have their button in the advice.
 const deeds = {
   login: { label: 'Log in', run: () => logIn() },
   stage: { label: 'Upload a release', run: () => $('file').click() },
   stop: { label: 'Stop the upload', run: () => upload.abort() },
-  latest: { label: 'Download release', run: () => question({ title: 'Download ' + status.feed.latest + '?', yes: 'Download', outage: false,
-    lines: [notesOf(status.feed.latest), 'The members download and verify it. Nothing restarts until you start the upgrade.'],
-    send: (version => () => {
-      const chosen = name => remedies().filter(([n]) => n === name).map(([, value]) => value)
-      return request('latest', { method: 'POST', body: { version, skip: chosen('skip'), forget: chosen('forget') } })
-    })(status.feed.latest) }) },
+  latest: { label: 'Download release', run: () => download(status.feed.latest) },
   start: { label: 'Start', run: start },
   resume: { label: 'Resume', run: () => request('resume', { method: 'POST' }) },
   pause: { label: 'Pause', run: () => request('pause', { method: 'POST' }) },
