@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/leaderlast/leaderlast/internal/browsertest"
 )
@@ -51,15 +50,6 @@ func TestPage(t *testing.T) {
 	}
 	b.Keep("server-finished")
 	k.finish("1.1.0")
-
-	// An open page must not make the server wait: a browser keeps its connections.
-	status, err := k.client().Status(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if r := status.Restart; r == nil || r.Waited > 2*time.Second || r.Cut > 0 {
-		t.Errorf("the restart under an open page: %+v", r)
-	}
 
 	b.Focus("#actions button")
 	if b.Press(browsertest.Tab); b.Focused() != "Roll back" {

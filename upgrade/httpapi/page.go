@@ -34,12 +34,14 @@ func (h *Handler) withPage(routes map[string]resource) map[string]resource {
 // forBrowser sets what only browsers need in an answer to r, and reports whether that
 // is all of it: so it is with the question whether a page may ask something.
 //
-// A browser keeps the connection of a click open and idle. Nobody could ask it to leave
-// before a restart, which would wait for it, so it is closed with the answer.
+// A browser keeps its connections open, and the page goes on using only one, for the status.
+// Nobody could ask the others to leave before a restart, which would wait for them until its
+// LameDuck is over. So they are closed with the answer.
 func (h *Handler) forBrowser(w http.ResponseWriter, r *http.Request) (answered bool) {
 	origin, header := r.Header.Get("Origin"), w.Header()
 	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
-	if !reads && r.ProtoMajor < 2 && (origin != "" || r.Header.Get("Sec-Fetch-Site") != "") {
+	polls := reads && r.URL.Path == h.prefix+statusPath
+	if !polls && r.ProtoMajor < 2 && (origin != "" || r.Header.Get("Sec-Fetch-Site") != "") {
 		header.Set("Connection", "close")
 	}
 	// Addresses in the page are relative, so that it works behind any prefix. Other

@@ -131,11 +131,13 @@ func TestPageOfAnotherMember(t *testing.T) {
 	}
 }
 
-// A connection that a browser keeps open after a click makes the next restart wait.
-func TestClickClosesItsConnection(t *testing.T) {
+// A connection that a browser keeps open and idle makes the next restart wait.
+func TestBrowserKeepsOneConnection(t *testing.T) {
 	h := handler(t, pageConfig(nil))
-	if r := do(h, "POST", "/api/v3/system/upgrade/run", "", "Sec-Fetch-Site", "same-origin"); r.Header.Get("Connection") != "close" {
-		t.Errorf("a browser: %v", r.Header)
+	for path, method := range map[string]string{"run": "POST", "history": "GET", "": "GET"} {
+		if r := do(h, method, pageAt+path, "", "Sec-Fetch-Site", "same-origin"); r.Header.Get("Connection") != "close" {
+			t.Errorf("%s %q of a browser: %v", method, path, r.Header)
+		}
 	}
 	if r := do(h, "POST", "/api/v3/system/upgrade/run", ""); r.Header.Get("Connection") != "" {
 		t.Errorf("no browser: %v", r.Header)
