@@ -146,6 +146,39 @@ func TestPageWithdrawsAQuestion(t *testing.T) {
 	}
 }
 
+// A member that has had no turn answers a cancellation only when the turn of another has ended. The question goes sooner.
+func TestPageCancelsDuringATurn(t *testing.T) {
+	t.Parallel()
+	status := pageStates()["working"]
+	f := newShown(status)
+	h, asked := handler(t, pageConfig(func(c *httpapi.Config) { c.Upgrader = f })), make(chan bool, 1)
+	s := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.Method != http.MethodDelete:
+			h.ServeHTTP(w, r)
+		case r.Header.Get("Upgrade-Reason") == "":
+			http.Error(w, "", http.StatusServiceUnavailable)
+		default:
+			asked <- true
+			<-t.Context().Done()
+		}
+	}))
+	b := browser(t)
+	b.Open(s.URL + pageAt)
+	b.Click("Cancel")
+	b.Type("#word", "cancel")
+	b.Click("Cancel the upgrade")
+	b.Await("$('ask').open && $('refusal').innerText.includes('503')")
+	b.Type("#reason", "once more")
+	b.Click("Cancel the upgrade")
+	<-asked
+	status.Phase = some("cancelling")
+	f.show(status)
+	b.Says("Cancelling the upgrade")
+	b.Await("!$('ask').open")
+	quiet(t, b)
+}
+
 // A file that is too large is not sent. One that a skippable check refuses is sent again without it, if the operator says so.
 func TestPageUploads(t *testing.T) {
 	t.Parallel()

@@ -72,6 +72,14 @@ const dataFiles = (kind, what) => status.members.flatMap(m => (m.data?.[kind] ||
 const failedBefore = () => status.run.reason === 'PutBack' || status.run.failed_check === 'failed-before'
 const unstage = () => request('stage', { method: 'DELETE', headers: reasonHeader() })
 
+// cancel returns once the run is being cancelled. A member that has had no turn answers only when the turn of another has ended.
+async function cancel() {
+  const answer = unstage()
+  do {
+    if (await Promise.race([answer, sleep(100)])) return
+  } while (status.phase !== 'cancelling')
+}
+
 // deeds are what buttons do, by verb. Those without a label have their button in the advice.
 const deeds = {
   login: { label: 'Log in', run: () => logIn() },
@@ -104,7 +112,7 @@ const deeds = {
       ...dataFiles('aside', 'Data that were put aside, and are nowhere else, are'), ...dataFiles('copies', 'A copy of the data is')] }) },
   unstage: { label: 'Cancel', run: () => question({ title: 'Cancel the ' + called() + '?', yes: 'Cancel the ' + called(), word: 'cancel',
     lines: ['A member that is restarting finishes that, and no other begins. Members that are done keep their new program.'],
-    reason: true, send: unstage }) },
+    reason: true, send: cancel }) },
   discard: { label: 'Discard', run: () => question({ title: 'Discard ' + named(status.run.to) + '?', yes: 'Discard',
     lines: ['The release is removed from all members. No program has been replaced.'], send: unstage }) },
   dismiss: { label: 'Dismiss', run: () => question({ title: 'Dismiss this result?', yes: 'Dismiss', send: unstage,
