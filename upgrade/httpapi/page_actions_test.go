@@ -109,6 +109,40 @@ func TestPageRetriesAfterAPutBack(t *testing.T) {
 	}
 }
 
+// A run that waits offers its way out, which takes a typed word.
+func TestPageEndsAWait(t *testing.T) {
+	t.Parallel()
+	f := newShown(pageStates()["waiting"])
+	h, asked := handler(t, pageConfig(func(c *httpapi.Config) { c.Upgrader = f })), make(chan string, 1)
+	b := browser(t)
+	b.Open(serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == pageAt+"retry" {
+			asked <- r.URL.RawQuery
+			return
+		}
+		h.ServeHTTP(w, r)
+	})).URL + pageAt)
+	press := func(label, word, want string) {
+		b.Await("!busy")
+		b.Click(label)
+		b.Await("$('ask').open && $('yes').disabled")
+		b.Type("#word", word)
+		b.Click(label)
+		if got := <-asked; got != want {
+			t.Errorf("%s: the retry has the query %q, want %q", label, got, want)
+		}
+	}
+	press("Go on without it", "m2", "forget=m2")
+
+	status := pageStates()["waiting"]
+	status.Members[1].Healthy, status.Members[1].Ill, status.Members[1].Silent = true, nil, ""
+	status.Run.Forgotten = []string{"m4"}
+	status.Waiting.Message, status.Waiting.Do = "too few would be left", "add a member, or retry with --allow-outage"
+	f.show(status)
+	press("Allow the outage", "outage", "allow-outage=1&forget=m4")
+	quiet(t, b)
+}
+
 // Resume takes the place of Pause, so no button can be pressed for a moment after that.
 func TestPagePausesOnADoubleClick(t *testing.T) {
 	t.Parallel()
