@@ -15,7 +15,6 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
 // What a server refuses is told with its reason and what to do, commands among it.
@@ -25,9 +24,7 @@ func TestPageTellsWhyNot(t *testing.T) {
 	f.would(upgrade.PlanReport{ID: "p1", To: "1.1.0", Problems: []upgrade.Check{{
 		ID: "restart-policy", Member: "m2", Severity: upgrade.Blocker, Title: "systemd does not start the server again <b>ever</b>",
 		Fix: upgrade.Fix{Text: "Set Restart=always.", Command: "systemctl edit raftkvd", Where: "m2"}}}}, nil)
-	s := serve(t, handler(t, pageConfig(func(c *httpapi.Config) { c.Upgrader = f })))
-	b := browser(t)
-	b.Open(s.URL + pageAt)
+	b := openPage(t, showing(t, f))
 	b.Click("Start")
 	b.Says("It cannot start yet", "m2: systemd does not start the server again <b>ever</b>", "On m2:", "systemctl edit raftkvd")
 	look(t, b, "not-ready", func(string) {})
@@ -47,9 +44,7 @@ func TestPageRollsBackAsItSays(t *testing.T) {
 	status.Rollback = &upgrade.StatusRollback{To: "1.0.0", Members: []string{"m1", "m2"}, Cannot: []string{"m3"}}
 	status.Members[2].Version, status.Members[2].Expected = "1.2.0", "1.1.0"
 	f := newShown(status)
-	s := serve(t, handler(t, pageConfig(func(c *httpapi.Config) { c.Upgrader = f })))
-	b := browser(t)
-	b.Open(s.URL + pageAt)
+	b := openPage(t, showing(t, f))
 	b.Says("m3 runs 1.2.0, another version than the last run left (1.1.0)")
 	b.Click("Roll back")
 	b.Says("Roll back to 1.0.0?", "m3 does not keep 1.0.0, and stays on 1.2.0.")
@@ -71,8 +66,7 @@ func TestPageStartsWithOptions(t *testing.T) {
 	f := newShown(status)
 	f.would(upgrade.PlanReport{ID: "p", To: "1.1.0", Problems: []upgrade.Check{
 		{ID: "restart-policy", Member: "m2", Severity: upgrade.Blocker, Title: "nothing starts it again", Skippable: true}}}, nil)
-	b := browser(t)
-	b.Open(serve(t, handler(t, pageConfig(func(c *httpapi.Config) { c.Upgrader = f }))).URL + pageAt)
+	b := openPage(t, showing(t, f))
 	b.Click("Start")
 	b.Says("It cannot start yet")
 	b.Tick("Skip the check restart-policy")
@@ -90,17 +84,23 @@ func TestPageStartsWithOptions(t *testing.T) {
 	quiet(t, b)
 }
 
+// openForRetries opens the page of f. Each retry succeeds, and its query is sent to the channel.
+func openForRetries(t *testing.T, f *shown) (*browsertest.Browser, <-chan string) {
+	t.Helper()
+	h, asked := showing(t, f), make(chan string, 1)
+	return openPage(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == pageAt+"retry" {
+			asked <- r.URL.RawQuery
+			return
+		}
+		h.ServeHTTP(w, r)
+	})), asked
+}
+
 // A program that was put back is tried again only without a check, and the page offers that.
 func TestPageRetriesAfterAPutBack(t *testing.T) {
 	t.Parallel()
-	h, asked := handler(t, pageConfig(func(c *httpapi.Config) { c.Upgrader = newShown(pageStates()["failed"]) })), make(chan string, 1)
-	b := browser(t)
-	b.Open(serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == pageAt+"retry" {
-			asked <- r.URL.RawQuery
-		}
-		h.ServeHTTP(w, r)
-	})).URL + pageAt)
+	b, asked := openForRetries(t, newShown(pageStates()["failed"]))
 	b.Click("Retry")
 	b.Tick("Skip the check failed-before")
 	b.Click("Retry")
@@ -113,15 +113,7 @@ func TestPageRetriesAfterAPutBack(t *testing.T) {
 func TestPageEndsAWait(t *testing.T) {
 	t.Parallel()
 	f := newShown(pageStates()["waiting"])
-	h, asked := handler(t, pageConfig(func(c *httpapi.Config) { c.Upgrader = f })), make(chan string, 1)
-	b := browser(t)
-	b.Open(serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == pageAt+"retry" {
-			asked <- r.URL.RawQuery
-			return
-		}
-		h.ServeHTTP(w, r)
-	})).URL + pageAt)
+	b, asked := openForRetries(t, f)
 	press := func(label, word, want string) {
 		b.Await("!busy")
 		b.Click(label)
@@ -147,8 +139,7 @@ func TestPageEndsAWait(t *testing.T) {
 func TestPagePausesOnADoubleClick(t *testing.T) {
 	t.Parallel()
 	f := newShown(pageStates()["working"])
-	b := browser(t)
-	b.Open(serve(t, handler(t, pageConfig(func(c *httpapi.Config) { c.Upgrader = f }))).URL + pageAt)
+	b := openPage(t, showing(t, f))
 	b.Says("Upgrading to 1.1.0")
 	// The server answers at once, and the second click comes as soon as the page has nothing more to wait for but its timer.
 	asked := browsertest.Eval[[]string](b, `(async (asked = []) => {
@@ -169,8 +160,7 @@ func TestPagePausesOnADoubleClick(t *testing.T) {
 func TestPageWithdrawsAQuestion(t *testing.T) {
 	t.Parallel()
 	f := newShown(pageStates()["staged"])
-	b := browser(t)
-	b.Open(serve(t, handler(t, pageConfig(func(c *httpapi.Config) { c.Upgrader = f }))).URL + pageAt)
+	b := openPage(t, showing(t, f))
 	b.Click("Discard")
 	b.Says("Discard 1.1.0?")
 	f.show(pageStates()["working"])
@@ -185,8 +175,8 @@ func TestPageCancelsDuringATurn(t *testing.T) {
 	t.Parallel()
 	status := pageStates()["working"]
 	f := newShown(status)
-	h, asked := handler(t, pageConfig(func(c *httpapi.Config) { c.Upgrader = f })), make(chan bool, 1)
-	s := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	h, asked := showing(t, f), make(chan bool, 1)
+	b := openPage(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case r.Method != http.MethodDelete:
 			h.ServeHTTP(w, r)
@@ -197,8 +187,6 @@ func TestPageCancelsDuringATurn(t *testing.T) {
 			<-t.Context().Done()
 		}
 	}))
-	b := browser(t)
-	b.Open(s.URL + pageAt)
 	b.Click("Cancel")
 	b.Type("#word", "cancel")
 	b.Click("Cancel the upgrade")
@@ -224,8 +212,7 @@ func TestPageUploads(t *testing.T) {
 		return path
 	}
 	f := &uploads{shown: newShown(pageStates()["none"]), got: make(chan string), answer: make(chan error)}
-	b := browser(t)
-	b.Open(serve(t, handler(t, pageConfig(func(c *httpapi.Config) { c.Upgrader = f }))).URL + pageAt)
+	b := openPage(t, showing(t, f))
 	b.Choose("Upload a release", file("huge.zip", 2<<20))
 	b.Says("huge.zip has 2 MiB, and this server takes archives of up to 1 MiB")
 	b.Drop("Drop a signed archive here, or choose a file", file("<b>.zip", 3<<10))
@@ -272,8 +259,7 @@ func TestPageOffersARelease(t *testing.T) {
 	t.Parallel()
 	const notes = "Faster <img src=x>\n\n- and smaller"
 	f := &offering{newShown(pageStates()["offered"]), offer{notes: notes, fetched: make(chan string, 1)}}
-	b := browser(t)
-	b.Open(serve(t, handler(t, pageConfig(func(c *httpapi.Config) { c.Upgrader = f }))).URL + pageAt)
+	b := openPage(t, showing(t, f))
 	b.Says("1.1.0 is available", notes)
 	look(t, b, "notes", func(string) {})
 	b.Click("Download release")

@@ -41,13 +41,25 @@ func browser(t *testing.T) *browsertest.Browser {
 
 const pageAt = "/api/v3/system/upgrade/"
 
+// showing returns the API of u, with the page.
+func showing(t *testing.T, u httpapi.Upgrader) http.Handler {
+	t.Helper()
+	return handler(t, pageConfig(func(c *httpapi.Config) { c.Upgrader = u }))
+}
+
+// openPage serves h, and opens its page in a new browser.
+func openPage(t *testing.T, h http.Handler) *browsertest.Browser {
+	t.Helper()
+	s, b := serve(t, h), browser(t)
+	b.Open(s.URL + pageAt)
+	return b
+}
+
 // What each state looks like, on a desk and on a phone. No button ever is in another place than its slot.
 func TestPageStates(t *testing.T) {
 	t.Parallel()
 	f := newShown(pageStates()["none"])
-	s := serve(t, handler(t, pageConfig(func(c *httpapi.Config) { c.Upgrader = f })))
-	b := browser(t)
-	b.Open(s.URL + pageAt)
+	b := openPage(t, showing(t, f))
 	check := axe(t, b)
 	slots := map[string]string{}
 	stays := func(where string) {
@@ -204,7 +216,7 @@ func TestPageWithoutAnAnswer(t *testing.T) {
 			}
 			status.Members[0].State, status.Members[0].Since = "restarting", ago(c.since)
 			status.Members[1].Away, status.Members[2] = c.start, upgrade.StatusMember{ID: "m3", Healthy: true, State: "pending"}
-			s := serve(t, handler(t, pageConfig(func(c *httpapi.Config) { c.Upgrader = newShown(status) })))
+			s := serve(t, showing(t, newShown(status)))
 			b := browser(t)
 			b.Open(s.URL + pageAt)
 			b.Says("From m1, live")
@@ -225,9 +237,7 @@ func TestPageTellsOfData(t *testing.T) {
 	status := pageStates()["finished"]
 	status.Members[1].Data = &api.StatusData{Outcome: "unchecked", Text: "the data were changed by <b>1.1.0</b>", Rest: "/srv/db.saved",
 		Copies: []api.DataFile{{Path: "/srv/db.saved"}}, Aside: []api.DataFile{{Path: "/srv/db.aside"}}}
-	s := serve(t, handler(t, pageConfig(func(c *httpapi.Config) { c.Upgrader = newShown(status) })))
-	b := browser(t)
-	b.Open(s.URL + pageAt)
+	b := openPage(t, showing(t, newShown(status)))
 	b.Says("m2: the data were changed by <b>1.1.0</b>", "put-back --restore-data")
 	b.Click("Commit")
 	b.Says("nowhere else, are removed on m2: /srv/db.aside", "removed on m2: /srv/db.saved")
@@ -236,8 +246,7 @@ func TestPageTellsOfData(t *testing.T) {
 // The timeline has the members in the order of their turns, and each phase as long as it was.
 func TestPageTimeline(t *testing.T) {
 	t.Parallel()
-	b := browser(t)
-	b.Open(serve(t, handler(t, pageConfig(func(c *httpapi.Config) { c.Upgrader = newShown(pageStates()["failed"]) }))).URL + pageAt)
+	b := openPage(t, showing(t, newShown(pageStates()["failed"])))
 	b.Says("has failed on m3")
 	got := browsertest.Eval[string](b, `[...$('members').children].map(tr => tr.key + ':' + [...tr.querySelectorAll('i')].map(i =>
 		' ' + i.className + ' ' + Math.round(parseFloat(i.style.left) * .21) + '+' + Math.round(parseFloat(i.style.width || 0) * .21))).join()`)
@@ -251,8 +260,7 @@ func TestPageTimeline(t *testing.T) {
 func TestPageOfALargeFleet(t *testing.T) {
 	t.Parallel()
 	f := newShown(fleetState(1000, 400, 40))
-	b := browser(t)
-	b.Open(serve(t, handler(t, pageConfig(func(c *httpapi.Config) { c.Upgrader = f }))).URL + pageAt)
+	b := openPage(t, showing(t, f))
 	b.Says("400 of 1000 members done", "334 of 334 on 1.1.0", "0 of 333 on 1.1.0", "in its turn: 40", "8 of 40 shown")
 	look(t, b, "fleet-1000", axe(t, b))
 	browsertest.Eval[bool](b, `window.touched = new Set, new MutationObserver(all => all.forEach(r => touched.add(r.target)))
