@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -32,6 +33,20 @@ func TestTurnFromTheTranscript(t *testing.T) {
 		}
 		if diff := cmp.Diff(c.want, v.StatusMember(v.Members[1]).Turn); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
+		}
+	}
+}
+
+// Past 1,000 members a status has the times only of the turns that are in flight.
+func TestTimesOfManyTurns(t *testing.T) {
+	for size, want := range map[int]bool{1000: true, 1001: false} {
+		v := three()
+		v.Members = append(v.Members, make([]cluster.Member, size-len(v.Members))...)
+		v.done("m2")
+		v.Reports["m2"].Last.Began = v.Run.Started
+		v.Run.Turns = []tracking.Turn{{Member: "m3", State: tracking.Claimed, Began: v.Now}}
+		if over, inFlight := v.statusTurn("m2"), v.statusTurn("m3"); (over != nil) != want || inFlight == nil {
+			t.Errorf("%d members: the turn that is over has %+v, the one in flight %+v", size, over, inFlight)
 		}
 	}
 }
