@@ -122,6 +122,14 @@ func (y *yardstick) stop() {
 		p.Kill()
 	}
 	<-y.ended
+	// After a hand-over the server is not our child, so we cannot wait for it to exit. Wait for its
+	// address, which the next server needs.
+	for begun := time.Now(); time.Since(begun) < patience; time.Sleep(time.Millisecond) {
+		if l, err := net.Listen("tcp", y.kit.addr); err == nil {
+			l.Close()
+			return
+		}
+	}
 }
 
 // A plainServer is a process of a yardstick.
@@ -130,7 +138,8 @@ type plainServer struct {
 	is plainConfig
 }
 
-func newPlain(dir string) (*plainServer, error) {
+// newPlain loads the configuration and the data in dir. See openPlain for shared.
+func newPlain(dir string, shared bool) (*plainServer, error) {
 	b, err := os.ReadFile(filepath.Join(dir, "config"))
 	if err != nil {
 		return nil, err
@@ -139,7 +148,7 @@ func newPlain(dir string) (*plainServer, error) {
 	if err := json.Unmarshal(b, &c); err != nil {
 		return nil, err
 	}
-	kv, err := openPlain(filepath.Join(dir, "kv.log"))
+	kv, err := openPlain(filepath.Join(dir, "kv.log"), shared)
 	if err != nil {
 		return nil, err
 	}
@@ -174,7 +183,7 @@ func (s *plainServer) untilAsked(hup <-chan os.Signal, l net.Listener) (self str
 func servePlain(dir string) (time.Duration, error) {
 	hup := make(chan os.Signal, 1)
 	signal.Notify(hup, syscall.SIGHUP)
-	s, err := newPlain(dir)
+	s, err := newPlain(dir, false)
 	if err != nil {
 		return 0, err
 	}
@@ -194,7 +203,7 @@ func servePlain(dir string) (time.Duration, error) {
 func serveFlipped(dir string) (time.Duration, error) {
 	hup := make(chan os.Signal, 1)
 	signal.Notify(hup, syscall.SIGHUP)
-	s, err := newPlain(dir)
+	s, err := newPlain(dir, true)
 	if err != nil {
 		return 0, err
 	}
@@ -235,7 +244,7 @@ func serveBeside(dir string) (time.Duration, error) {
 	}
 	hup := make(chan os.Signal, 1)
 	signal.Notify(hup, syscall.SIGHUP)
-	s, err := newPlain(dir)
+	s, err := newPlain(dir, true)
 	if err != nil {
 		return 0, err
 	}
@@ -273,21 +282,43 @@ type plainStore struct {
 
 type plainChange struct{ Key, Value string }
 
-func openPlain(path string) (*plainStore, error) {
+// openPlain replays the log at path and ignores a partial last record: an append that crosses a page
+// boundary becomes visible in two steps. If the log is shared, the old process is still running and will
+// complete that record. Otherwise exec has killed the writer, and the record is truncated, as in kvd.
+func openPlain(path string, shared bool) (*plainStore, error) {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR|os.O_APPEND, 0o600)
 	if err != nil {
 		return nil, err
 	}
 	s := &plainStore{data: map[string]string{}, file: f}
-	lines := bufio.NewScanner(f)
-	for lines.Scan() {
+	end, partial, err := s.replay()
+	if partial && !shared {
+		err = f.Truncate(end)
+	}
+	if err != nil {
+		f.Close()
+		return nil, fmt.Errorf("replay %s at byte %d: %w", path, end, err)
+	}
+	return s, nil
+}
+
+// replay applies all complete records. It returns where they end, and whether a partial record follows.
+func (s *plainStore) replay() (end int64, partial bool, err error) {
+	for r := bufio.NewReader(s.file); ; {
+		line, err := r.ReadBytes('\n')
+		if errors.Is(err, io.EOF) {
+			return end, len(line) > 0, nil
+		}
 		var c plainChange
-		if err := json.Unmarshal(lines.Bytes(), &c); err != nil {
-			return nil, err
+		if err == nil {
+			err = json.Unmarshal(line, &c)
+		}
+		if err != nil {
+			return end, false, err
 		}
 		s.data[c.Key] = c.Value
+		end += int64(len(line))
 	}
-	return s, lines.Err()
 }
 
 func (s *plainStore) get(w http.ResponseWriter, r *http.Request) {
