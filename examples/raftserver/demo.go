@@ -74,7 +74,9 @@ func demoCommand() *cobra.Command {
 				d.Out = io.Discard
 			}
 			d.sum.Break, d.sum.Promised = d.broken, strings.ReplaceAll(breaks[d.broken].promise, "\n", " ")
-			d.promise()
+			if b, ok := breaks[d.broken]; ok {
+				d.Wrap("Fault: ", b.does)
+			}
 			err := d.run(cmd.Context())
 			if err != nil {
 				d.sum.problem("%v", err)
@@ -172,11 +174,10 @@ func (d *demo) sign(ctx context.Context) error {
 		{"upgrade", "pack", "--product", product, "--version", demoNew, "--counter", "2", "--out", d.archive, "release"},
 		{"upgrade", "sign", "--key", "release.key", d.archive},
 	} {
-		if err := d.Command(ctx, args...); err != nil {
+		if err := d.Quiet(ctx, args...); err != nil {
 			return err
 		}
 	}
-	fmt.Fprintln(d.Out)
 	return nil
 }
 
@@ -206,8 +207,8 @@ func (d *demo) bareRestarts(ctx context.Context) error {
 	}
 	l.end()
 	d.sum.BareGap = ms(l.gap)
-	d.Say("✓", "measured  %s restarted the plain way, in %s%s; then nothing could be written for up to %s",
-		d.only("it", "each member"), d.sum.BareSum, d.only("", " together"), d.sum.BareGap)
+	d.Say("✓", "baseline  a plain restart of %s blocks writes for up to %s",
+		d.only("the server", "each member"), d.sum.BareGap)
 	return ctx.Err()
 }
 

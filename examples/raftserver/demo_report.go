@@ -65,71 +65,51 @@ func (d *demo) report(stdout io.Writer) error {
 
 func (d *demo) table() {
 	s := d.sum
-	row := func(name, format string, args ...any) {
-		fmt.Fprintf(d.Out, "  %-26s%s\n", name, fmt.Sprintf(format, args...))
-	}
-	d.promise()
-	fmt.Fprintln(d.Out, "Seen")
 	for _, f := range s.Findings {
 		mark := "✓"
 		if !f.Seen {
 			mark = "✗"
 		}
-		fmt.Fprintf(d.Out, "%s %s: %s\n", mark, f.Promise, f.Detail)
+		d.Wrap(mark+" ", f.Promise+": "+f.Detail)
 	}
-	d.tellStory()
 	if len(s.Story) > 0 {
-		fmt.Fprintln(d.Out, "\nWhat was measured")
+		d.tellStory()
 	} else {
-		fmt.Fprintln(d.Out, "\nWhat happened")
+		d.measurements()
 	}
-	if len(s.Order) > 0 {
-		row("order", "%s%s", strings.Join(s.Order, " "), d.bare("%s", d.only("", " (the leader last)")))
+	if s.Kept {
+		d.next()
 	}
+}
+
+// measurements prints the figures of the run.
+func (d *demo) measurements() {
+	s := d.sum
+	row := func(name, format string, args ...any) {
+		d.Wrap(fmt.Sprintf("  %-26s", name), fmt.Sprintf(format, args...))
+	}
+	fmt.Fprintln(d.Out)
 	handoffs := ""
 	for _, l := range s.Handoffs {
 		handoffs += fmt.Sprintf(", to %s in term %d", l.Member, l.Term)
 	}
 	row("leadership seen to move", "%d%s", len(s.Handoffs), handoffs)
 	row("writes", "%d sent, %d failed, %d lost", s.Writes.Sent, s.Writes.Failed, s.Lost)
-	row("reads", "%d sent, %d failed, %d did not find what was acknowledged", s.Reads.Sent, s.Reads.Failed, s.ReadsMissing)
+	row("reads", "%d sent, %d failed, %d stale", s.Reads.Sent, s.Reads.Failed, s.ReadsMissing)
 	if n := s.Writes.Errors + s.Reads.Errors; n > 0 {
 		row("answered by another", "%d requests, after an error of the member that was asked first", n)
 	}
-	row("longest write gap", "%s%s", s.Gap, d.bare(" (%s when %s is restarted the plain way)", s.BareGap, d.only("it", "each member")))
+	row("longest write gap", "%s%s", s.Gap, d.bare(" (%s with plain restarts)", s.BareGap))
 	row("longest wait of a client", "%s for a write, %s for a read", s.Writes.Longest, s.Reads.Longest)
 	for _, m := range s.Members {
 		turn := "no turn completed"
-		switch {
-		case m.Took > 0:
+		if m.Took > 0 {
 			turn = "turn " + m.Took.String()
-		case len(s.Story) > 0 && m.ID == s.FailedMember:
-			turn = "put its program back"
-		case len(s.Story) > 0:
-			turn = "no turn"
 		}
-		row("member "+m.ID, "%s -> %s, %s%s", m.VersionBefore, orNone(m.VersionAfter), turn, d.bare(", its bare restart %s", m.BareRestart))
+		row("member "+m.ID, "%s -> %s, %s%s", m.VersionBefore, orNone(m.VersionAfter), turn, d.bare(", plain restart %s", m.BareRestart))
 	}
 	if s.Total > 0 {
-		row("total time", "%s%s", s.Total, d.bare("; the bare restarts %s, being well %d x %s", s.BareSum, d.size, ms(d.minHealthy)))
-	}
-	if s.FinalState != "" && len(s.Story) == 0 { // else it was told
-		row("final state", "%s", s.FinalState)
-	}
-	if s.Kept {
-		row("everything lies in", "%s", s.Dir)
-		d.next()
-		return
-	}
-	if s.OK {
-		row("everything lay in", "%s, removed (keep it with --keep)", s.Dir)
-	}
-}
-
-// promise says what is to go wrong, and what is promised for it.
-func (d *demo) promise() {
-	if b, ok := breaks[d.broken]; ok {
-		fmt.Fprintf(d.Out, "Promised, when %s:\n  %s\n", b.does, strings.ReplaceAll(b.promise, "\n", "\n  "))
+		row("total time", "%s%s", s.Total, d.bare("; plain restarts %s, min-healthy %d x %s", s.BareSum, d.size, ms(d.minHealthy)))
 	}
 }
 

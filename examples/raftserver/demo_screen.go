@@ -12,7 +12,7 @@ import (
 )
 
 // A screen shows pictures. On a terminal it draws each over the one before; else
-// it prints the line of a member when something about it has changed.
+// it prints the line of a member when its turn starts or ends, or when it becomes the leader.
 type screen struct {
 	out   io.Writer
 	width int // of the terminal; 0 if it is none
@@ -35,16 +35,15 @@ func newScreen(out io.Writer) *screen {
 func (s *screen) show(p picture, now time.Time) {
 	if s.width == 0 {
 		for _, m := range p.members {
-			old, since := s.said[m.id], m.since
-			if m.sign != "✓" {
-				m.since = "" // time alone is no news
-			}
-			if old == m {
-				continue
-			}
+			old := s.said[m.id]
 			s.said[m.id] = m
-			m.since = since
-			fmt.Fprintln(s.out, strings.TrimRight(now.Format("15:04:05.000")+"  "+m.line(), " "))
+			if m.role == "leader" && old.role != "leader" && old.id != "" {
+				fmt.Fprintf(s.out, "%s  %s is the new leader\n", now.Format("15:04:05.000"), m.id)
+			}
+			if m.sign != old.sign && m.sign != " " {
+				m.waits = "" // the report gives the reason for a failure in full
+				fmt.Fprintln(s.out, strings.TrimRight(now.Format("15:04:05.000")+"  "+m.line(), " "))
+			}
 		}
 		return
 	}

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -62,18 +63,12 @@ func (d *demo) start(ctx context.Context) error {
 		}
 	}
 	d.sum.StartUp = ms(time.Since(begin))
+	var names []string
 	for _, n := range d.nodes {
 		d.sum.Members = append(d.sum.Members, memberSummary{ID: n.id, URL: n.url})
-		i, err := n.info(ctx, n.fresh)
-		if err != nil {
-			return err
-		}
-		role := "follows"
-		if i.Leader == n.id {
-			role = "leads"
-		}
-		d.Say("✓", "serving   %s  %s %s, %s, %s", n.id, product, i.Version, n.url, role)
+		names = append(names, n.id)
 	}
+	d.Say("✓", "serving   %s %s on %s", product, demoOld, strings.Join(names, " "))
 	return nil
 }
 

@@ -42,22 +42,21 @@ func (d *demo) story() (steps []string) {
 			others = append(others, o.ID)
 		}
 	}
-	both := strings.Join(others, " and ")
 
-	step("%s was built spoilt: %s. Its archive is signed and whole, and a trial start answers, so no check could know.", demoNew, b.fails)
-	step("%s was the first to get its turn, and started over as %s. %s kept %s, and waited.", m.ID, demoNew, both, demoOld)
+	step("%s passed every check, but %s.", demoNew, b.fails)
+	step("%s went first; %s stayed on %s.", m.ID, strings.Join(others, ", "), demoOld)
 	if m.Restarts > 0 {
-		step("%s ended there %s, each time at once. Its supervisor (here the demo; elsewhere systemd or the like) started it again.", demoNew, times(m.Restarts))
-		step("The start after that was one too many: the guard, which is in every program that calls upgrade.Boot, counts those that do not last. It put %s back in place and became it, before anything was opened.", demoOld)
+		step("%s exited %s, and the supervisor restarted it each time.", demoNew, times(m.Restarts))
+		step("On the next start, the guard in upgrade.Boot rolled back to %s.", demoOld)
 	} else {
-		step("%s came up there and joined the cluster, but said that it was not ready. %s, which leads, did not accept it, and waited.", demoNew, s.LeaderBefore)
-		step("%s after its start the guard in %s itself gave it up: so long a new version has to get well (half of what a member may take). It put %s back in place and became it, in the same process.", ms(d.memberTimeout/2), demoNew, demoOld)
+		step("%s joined the cluster, but the leader %s did not accept it.", demoNew, s.LeaderBefore)
+		step("After %s the guard rolled back to %s, in the same process.", ms(d.memberTimeout/2), demoOld)
 	}
 	if l := d.watch.line("member.put-back"); l != nil {
-		step("%s, on %s again, told the cluster itself: %q.", m.ID, demoOld, l.Text)
+		step("%s reported: %q.", m.ID, l.Text)
 	}
-	step("With that the run ended failed, %s after it began. Nobody else got a turn: %s are the processes that they were. Clients sent %d writes; %d are lost.", s.Total, both, s.Writes.Sent, s.Lost)
-	step("%s is remembered on %s by its digest, and refused there from now on unless somebody insists.", demoNew, m.ID)
+	step("The run failed after %s, before any other member had its turn.", s.Total)
+	step("%s remembers the digest of %s and refuses it from now on.", m.ID, demoNew)
 	return steps
 }
 
@@ -73,38 +72,18 @@ func times(n int) string {
 
 // tellStory prints the steps, in lines of a width that is read with ease.
 func (d *demo) tellStory() {
-	if len(d.sum.Story) == 0 {
-		return
-	}
 	fmt.Fprintln(d.Out, "\nWhat happened, step by step")
 	for i, text := range d.sum.Story {
-		fmt.Fprintln(d.Out, strings.Join(folded(fmt.Sprintf("  %d  ", i+1), text, 100), "\n"))
+		d.Wrap(fmt.Sprintf("  %d  ", i+1), text)
 	}
 	fmt.Fprintln(d.Out, "\nWhat an operator does next")
 	for _, next := range [][2]string{
-		{"upgrade unstage", "all is as before; remove the archive"},
-		{"upgrade FILE", "go on with a release that has not that fault"},
-		{"upgrade retry --skip-check failed-before", "or try this one again, if the fault was not its own"},
+		{"upgrade unstage", "remove the archive"},
+		{"upgrade FILE", "install a fixed release"},
+		{"upgrade retry --skip-check failed-before", "or retry this one"},
 	} {
 		fmt.Fprintf(d.Out, "  %-51s%s\n", product+" "+next[0], next[1])
 	}
-}
-
-// folded breaks a text into lines, all but the first indented like its beginning.
-func folded(first, text string, width int) (lines []string) {
-	line, indent := first, strings.Repeat(" ", len(first))
-	for i, word := range strings.Fields(text) {
-		switch {
-		case i == 0:
-			line += word
-		case len(line)+1+len(word) > width:
-			lines = append(lines, line)
-			line = indent + word
-		default:
-			line += " " + word
-		}
-	}
-	return append(lines, line)
 }
 
 // line is the first of that type, nil if there is none.

@@ -137,7 +137,7 @@ func TestRowOf(t *testing.T) {
 	}
 }
 
-// Where it is no terminal only what is new is printed.
+// A pipe gets the start and end of each turn, and changes of leader.
 func TestScreen(t *testing.T) {
 	var out bytes.Buffer
 	s := newScreen(&out)
@@ -148,10 +148,16 @@ func TestScreen(t *testing.T) {
 	s.show(p, at)
 	p.members[0].state = "prepared"
 	s.show(p, at)
+	p.members[0].sign, p.members[0].state = "✓", "done"
+	s.show(p, at)
+	p.members[0].role = "leader"
+	p.members[1] = row{"✗", "m2", "voter", "1.0.0", "failed", "", ""}
+	s.show(p, at)
 	want := `
 03:04:05.000  > m1      1.0.0    voter      claimed     1 s
-03:04:05.000    m2      1.0.0    leader     pending             its turn
-03:04:05.000  > m1      1.0.0    voter      prepared    2 s
+03:04:05.000  ✓ m1      1.0.0    voter      done        2 s
+03:04:05.000  m1 is the new leader
+03:04:05.000  ✗ m2      1.0.0    voter      failed
 `
 	if out.String() != want {
 		t.Errorf("printed\n%s\nwant\n%s", out.String(), want)
@@ -191,13 +197,13 @@ func TestStory(t *testing.T) {
 	var out bytes.Buffer
 	d.Out = &out
 	d.tellStory()
-	for _, want := range []string{"  1  1.1.0 was built spoilt: it ends as soon", "m3 and m1 kept 1.0.0", "ended there 3 times", `itself: "put back 1.0.0".`, "upgrade unstage"} {
+	for _, want := range []string{"  1  1.1.0 passed every check, but it ends as soon", "m3, m1 stayed on 1.0.0", "exited 3 times", `reported: "put back 1.0.0".`, "upgrade unstage"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("it does not say %q:\n%s", want, out.String())
 		}
 	}
 	for line := range strings.Lines(out.String()) {
-		if len(line) > 110 {
+		if len(line) > 81 {
 			t.Errorf("a line of %d columns: %s", len(line), line)
 		}
 	}
@@ -218,5 +224,19 @@ func TestScreenSays(t *testing.T) {
 	s.say("↻ m1")
 	if out.String() != "\x1b[3A\r\x1b[J↻ m1\n" || s.drawn != 0 {
 		t.Errorf("%q, and %d lines to draw over", out.String(), s.drawn)
+	}
+}
+
+func TestReportJSON(t *testing.T) {
+	d := good()
+	d.judgeUpgrade()
+	var out bytes.Buffer
+	d.Out, d.json, d.sum.OK = &out, true, true
+	if err := d.report(&out); err != nil {
+		t.Fatal(err)
+	}
+	var s summary
+	if err := json.Unmarshal(out.Bytes(), &s); err != nil || !s.OK || len(s.Members) != 3 {
+		t.Errorf("want only the summary (%v):\n%s", err, &out)
 	}
 }

@@ -15,8 +15,11 @@ func (d *demo) upgrade(ctx context.Context) error {
 	if d.broken == "ARCHIVE" {
 		return d.refusals(ctx)
 	}
-	for _, args := range [][]string{{"upgrade", "check", d.archive}, {"upgrade", "stage", d.archive}, {"upgrade", "start"}} {
-		if err := d.Command(ctx, args...); err != nil {
+	if err := d.Check(ctx, d.archive); err != nil {
+		return err
+	}
+	for _, args := range [][]string{{"upgrade", "stage", d.archive}, {"upgrade", "start"}} {
+		if err := d.Quiet(ctx, args...); err != nil {
 			return err
 		}
 	}
@@ -43,7 +46,7 @@ func (d *demo) killLeader(s *upgrade.Status) {
 	for _, n := range d.nodes {
 		if n.id == d.sum.Killed {
 			n.kill()
-			d.tell("⚡", "killed    %s, which led, by SIGKILL while %s; its supervisor starts it again", n.id, d.sum.KilledWhile)
+			d.tell("⚡", "killed    the leader %s with SIGKILL while %s", n.id, d.sum.KilledWhile)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -161,6 +162,44 @@ func summed(t *testing.T, args ...string) summary {
 
 func TestDemo(t *testing.T) {
 	beside(t)
+	for name, c := range map[string]struct{ args, want string }{
+		"3":        {"--member-timeout 3m", "✓ the leader goes last"},
+		"5":        {"--member-timeout 3m --members 5", "✓ the leader goes last"},
+		"rollback": {"--member-timeout 14s --break START", "✓ it serves its old program again"},
+	} {
+		if !chosen(t.Name() + "/" + name) {
+			continue
+		}
+		t.Run(name, func(t *testing.T) {
+			d := shown(t, strings.Fields(c.args)...)
+			text := d.Out.Text() + d.Errs.Text()
+			for _, want := range []string{"✓ serving", "upgrade sign", c.want, "✓ no acknowledged write is lost"} {
+				if !strings.Contains(text, want) {
+					t.Errorf("the output lacks %q", want)
+				}
+			}
+			fitsTwoScreens(t, text)
+			d.Gone()
+		})
+	}
+}
+
+// fitsTwoScreens checks text against two screens of 80x24. Warnings depend on the machine and do not count.
+func fitsTwoScreens(t *testing.T, text string) {
+	t.Helper()
+	text = regexp.MustCompile(`(?m)^! .*\n(  .*\n)*`).ReplaceAllString(text, "")
+	if n := strings.Count(text, "\n"); n > 48 {
+		t.Errorf("the demo prints %d lines, want at most 48", n)
+	}
+	for line := range strings.SplitSeq(text, "\n") {
+		if n := len([]rune(line)); n > 80 {
+			t.Errorf("a line has %d columns, want at most 80: %s", n, line)
+		}
+	}
+}
+
+func TestDemoJSON(t *testing.T) {
+	beside(t)
 	for _, size := range []int{1, 3} {
 		if !chosen(fmt.Sprint(t.Name(), "/", size)) {
 			continue
@@ -195,7 +234,7 @@ func TestDemoBroken(t *testing.T) {
 			if s.Status != want || s.Lost != 0 || s.Break != name || s.Promised == "" {
 				t.Errorf("summary: %+v", s)
 			}
-			story := map[string]string{"START": demoNew + " ended there 3 times", "REJOIN": "in the same process"}[name]
+			story := map[string]string{"START": demoNew + " exited 3 times", "REJOIN": "in the same process"}[name]
 			if told := strings.Join(s.Story, "\n"); story == "" && told != "" || !strings.Contains(told, story) || want == "failed" && len(s.Story) != 7 {
 				t.Errorf("it tells:\n%s", told)
 			}
@@ -210,8 +249,8 @@ func TestDemoBroken(t *testing.T) {
 func TestDemoInterrupted(t *testing.T) {
 	beside(t)
 	for name, when := range map[string]string{
-		"while it serves":     "serving   m2",
-		"while it hands over": "hands over",
+		"while it serves":     "✓ serving",
+		"while it hands over": demoOld + "    leader",
 	} {
 		if !chosen(t.Name() + "/" + name) {
 			continue

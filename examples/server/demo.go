@@ -191,8 +191,11 @@ func (d *demo) start(ctx context.Context, flags ...string) error {
 // upgrade does the main job, by commands alone.
 func (d *demo) upgrade(ctx context.Context) error {
 	file := "./kvd-" + demoNew + ".zip"
+	fmt.Fprintln(d.Out)
+	if err := d.Check(ctx, file); err != nil {
+		return err
+	}
 	for _, args := range [][]string{
-		{"upgrade", "check", file},
 		{"upgrade", "stage", file},
 		{"upgrade", "start"},
 		{"upgrade", "status", "--watch"},
