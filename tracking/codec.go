@@ -5,8 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"reflect"
-	"strings"
 )
 
 // ErrFormat is returned, possibly wrapped, for a value that a newer release has written.
@@ -17,80 +15,6 @@ var ErrFormat = errors.New("written by a newer release")
 // they were cut short, changed by a failing disk, or edited by hand. They are never taken
 // for an empty value, because a running upgrade would be forgotten.
 var ErrDamaged = errors.New("damaged")
-
-// Extra holds the fields of a JSON object that this release does not know, as a
-// JSON object of their own; "" if there are none. Old and new programs share
-// the record in the middle of an upgrade, so that what one of them adds must
-// survive being rewritten by the other. Every object of the record keeps its
-// own, at every depth: a Turn that is changed keeps them, a Turn that is made
-// anew has none, and they go away with the Turn. What a newer release adds to a
-// list of plain values is such a value, and kept as one.
-type Extra string
-
-// decode reads the JSON object in data into v, a pointer to a zero struct, and
-// returns the fields that the struct does not have. Names are compared exactly;
-// package json alone would take "Status" for "status" too.
-func decode(data []byte, v any) (Extra, error) {
-	s := reflect.ValueOf(v).Elem()
-	if len(data) > 0 && data[0] == '{' && hasOnly(data, s.Type()) {
-		// By far the most: nothing of a newer release, and no need to read twice.
-		err := json.Unmarshal(data, v)
-		tidyLists(s)
-		return "", err
-	}
-	var all map[string]json.RawMessage
-	if err := json.Unmarshal(data, &all); err != nil {
-		return "", err
-	}
-	if all == nil {
-		return "", errors.New("null in place of an object")
-	}
-	for i := range s.NumField() {
-		name, _, _ := strings.Cut(s.Type().Field(i).Tag.Get("json"), ",")
-		raw, found := all[name]
-		if name == "-" || !found {
-			continue
-		}
-		delete(all, name)
-		f := s.Field(i)
-		if err := json.Unmarshal(raw, f.Addr().Interface()); err != nil {
-			return "", fmt.Errorf("%s: %w", name, err)
-		}
-	}
-	tidyLists(s)
-	if len(all) == 0 {
-		return "", nil
-	}
-	data, err := json.Marshal(all)
-	return Extra(data), err
-}
-
-// encode returns v, a struct without methods, as a JSON object with the fields
-// of x added. The fields of v win.
-func encode(v any, x Extra) ([]byte, error) {
-	data, err := json.Marshal(v)
-	if err != nil || x == "" {
-		return data, err
-	}
-	var all, known map[string]json.RawMessage
-	if err := json.Unmarshal([]byte(x), &all); err != nil {
-		return nil, fmt.Errorf("extra fields: %w", err)
-	}
-	if err := json.Unmarshal(data, &known); err != nil {
-		return nil, err
-	}
-	s := reflect.TypeOf(v)
-	for i := range s.NumField() {
-		// One that is left out because it is empty stays out.
-		if name, _, _ := strings.Cut(s.Field(i).Tag.Get("json"), ","); name != "-" {
-			delete(all, name)
-		}
-	}
-	for name, raw := range known {
-		all[name] = raw
-	}
-	return json.Marshal(all)
-}
 
 // ours is how every value begins that this release writes.
 var ours = fmt.Appendf(nil, `{"format":%d,`, Format)

@@ -16,6 +16,8 @@ type DataOutcome struct {
 	Outcome string `json:"outcome"`        // DataKept, DataUnchecked or DataReplaced
 	Text    string `json:"text"`           // the same for people
 	Rest    string `json:"rest,omitempty"` // path of the copy that was not used, or of what was put aside
+
+	Extra Extra `json:"-"`
 }
 
 // NoteData notes d in r, unless the data of another member need more attention: those that were

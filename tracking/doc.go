@@ -30,10 +30,39 @@
 // # Old and new programs
 //
 // In the middle of an upgrade old and new programs share the record. A Store carries only
-// bytes; this package alone reads and writes what is in them ([Run], [Plan], [Report]).
+// bytes; this package alone reads and writes what is in them ([Run], [Plan], [Report],
+// [History]).
 //
-//   - Fields that a release does not know are kept, at every depth (Extra).
+//   - Every object of these values keeps the fields that this release does not know ([Extra]).
 //   - A value in a newer [Format] is neither used nor overwritten ([ErrFormat]).
 //
 // A [Profile] is the record as clients of the profile API know it.
+//
+// # Where released binaries erase new fields
+//
+// A released binary may be a member, or return after a rollback. It erases unknown fields in the
+// places below when it rewrites the value. Store a new field elsewhere, or make its absence the
+// safe case.
+//
+//	Value          Objects                                           Erased by
+//	run            rules.rollout, back.rules.rollout, wave.failed[]  7fdcf13
+//	run            notes[], notes[].note, data                       7fdcf13
+//	plan           rules.rollout                                     7fdcf13
+//	history        runs[].data, runs[].note, runs[].cancel_note      7fdcf13
+//	member/<id>    presence                                          7fdcf13
+//	member/<id>    lacks, checked, rejoin                            22fa19c, 4e0a1bc, 7fdcf13
+//	feed           download                                          7fdcf13 and this version
+//	journal        the whole file                                    every version
+//	[File]         everything outside the values                     every version
+//
+// The other state files of a machine (feed, data copies) and the questions between the members of
+// a fleet keep no unknown fields either.
+//
+// In every version, a new object starts without the unknown fields of the one that it replaces. A
+// member creates lacks, rejoin and presence for each report, because they describe the running
+// process. In contrast, unknown fields at the top of run and of a report can outlive the run or
+// process that they describe: store the run ID or boot ID with them.
+//
+// The feed policy and the manifest of an archive are strict. A binary rejects them if they have an
+// unknown field, because ignoring a rule could install the wrong release.
 package tracking

@@ -1,8 +1,8 @@
 package tracking
 
-// The objects inside the values of the record keep the fields that they do not
-// know. Each is marshalled through a type without its methods, or package json
-// would call them for ever.
+// These objects keep their unknown fields also when package json is called on them directly. Each
+// is marshalled through a type without its methods, to avoid endless recursion. A new type needs
+// no such methods: see isBare.
 
 type (
 	plainArchive  Archive

@@ -52,4 +52,6 @@ type Presence struct {
 	// Output has the last lines of the program that has failed on it in the run OutputOf. They may hold secrets.
 	Output   string `json:"output,omitempty"`
 	OutputOf string `json:"output_of,omitempty"`
+
+	Extra Extra `json:"-"`
 }

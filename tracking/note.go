@@ -7,6 +7,8 @@ import "slices"
 type Note struct {
 	Reason    string `json:"reason,omitempty"`     // why, in the caller's words
 	LocalUser string `json:"local_user,omitempty"` // the caller's name on its own machine
+
+	Extra Extra `json:"-"`
 }
 
 // A RunNote is a Note on record. It counts only for the run Of, and only while By is who has begun or cancelled that run:
@@ -16,6 +18,8 @@ type RunNote struct {
 	By     string `json:"by,omitempty"`
 	Cancel bool   `json:"cancel,omitempty"` // it came with the cancellation
 	Note   Note   `json:"note"`
+
+	Extra Extra `json:"-"`
 }
 
 // SetNote puts n in the place of the note that r has for the same run and request. Notes of other runs go, except that of
@@ -25,7 +29,7 @@ func (r *Run) SetNote(n RunNote) {
 		return old.Of == n.Of && old.Cancel == n.Cancel || old.Of != r.ID && old.Of != r.Back.Run
 	})
 	if n.Note != (Note{}) {
-		n.Note = Note{Reason: shorten(oneLine(n.Note.Reason)), LocalUser: shorten(oneLine(n.Note.LocalUser))}
+		n.Note.Reason, n.Note.LocalUser = shorten(oneLine(n.Note.Reason)), shorten(oneLine(n.Note.LocalUser))
 		r.Notes = append(r.Notes, n)
 	}
 }

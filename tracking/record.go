@@ -358,6 +358,8 @@ type Lack struct {
 	// Refused says that the member will not take the release, and does not try again.
 	// Otherwise it goes on trying.
 	Refused bool `json:"refused,omitempty"`
+
+	Extra Extra `json:"-"`
 }
 
 // Checked is what a member has found before any member was changed: its prerequisites,
@@ -374,6 +376,8 @@ type Checked struct {
 	Reason string `json:"reason,omitempty"`
 	Text   string `json:"text,omitempty"`  // what is wrong; "" if nothing
 	Check  string `json:"check,omitempty"` // that fails, by its id, if it is but one
+
+	Extra Extra `json:"-"`
 }
 
 // A Rejoin shows how a member is after its restart: that the process Boot runs Program,
@@ -394,6 +398,8 @@ type Rejoin struct {
 	// PutBackAt is when that process puts the previous program back, unless it is healthy
 	// by then; zero if it does not.
 	PutBackAt time.Time `json:"put_back_at,omitzero"`
+
+	Extra Extra `json:"-"`
 }
 
 // A LastWord is how a member says that its turn has ended.

@@ -17,6 +17,8 @@ type Rollout struct {
 	// MaxFailures is how many members may fail before the run does. A canary may not. In a request, zero
 	// stands for the default of the server, and a negative number for none.
 	MaxFailures int `json:"max_failures,omitempty"`
+
+	Extra Extra `json:"-"`
 }
 
 // A Wave is how far a run with a Rollout has come. It counts only for the run Of: a program that does not
@@ -41,6 +43,8 @@ type Failure struct {
 	Member string `json:"member"`
 	Reason string `json:"reason"`
 	Text   string `json:"text,omitempty"`
+
+	Extra Extra `json:"-"`
 }
 
 type plainWave Wave

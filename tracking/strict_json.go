@@ -1,20 +1,38 @@
 package tracking
 
 import (
+	"bytes"
 	"reflect"
-	"strings"
 )
 
-// hasOnly reports whether the JSON object in data has no other names than those
-// of the fields of t, written exactly so. It may say false of one that has: then
-// the object is decoded the long way. It says true only of a text that it could
-// follow to the end, and leaves it to package json whether that is JSON.
-func hasOnly(data []byte, t reflect.Type) bool {
+// knownEnd returns the length of the JSON value that data begins with, if its objects have only
+// the exact field names of the bare type t. Otherwise it returns -1, as it may for white space or
+// null: the value is then decoded field by field. Package json validates the syntax.
+func knownEnd(data []byte, t reflect.Type) int {
+	switch {
+	case t.Kind() == reflect.Pointer:
+		return knownEnd(data, t.Elem())
+	case t.Kind() == reflect.Slice:
+		end := 0
+		for end < len(data) && (data[end] == '[' || data[end] == ',') {
+			n := knownEnd(data[end+1:], t.Elem())
+			if n < 0 {
+				return -1
+			}
+			if end += 1 + n; bytes.HasPrefix(data[end:], []byte("]")) {
+				return end + 1
+			}
+		}
+		return -1
+	case !bytes.HasPrefix(data, []byte("{")):
+		return -1
+	}
 	next := 0
-	return walk(data, func(name []byte) bool {
-		next = fieldNamed(t, name, next) + 1 // what we wrote ourselves is in the order of the fields
-		return next > 0
-	}) == len(data)
+	return walk(data, func(name, rest []byte) bool {
+		i, field := fieldNamed(t, name, next)
+		next = i + 1 // this release writes the fields in order
+		return i >= 0 && (!isBare(field) || knownEnd(bytes.TrimPrefix(rest, []byte(":")), field) >= 0)
+	})
 }
 
 // objectEnd returns the length of the JSON object that data begins with, -1 if
@@ -23,13 +41,13 @@ func objectEnd(data []byte) int {
 	if len(data) == 0 || data[0] != '{' {
 		return -1
 	}
-	return walk(data, func([]byte) bool { return true })
+	return walk(data, func(_, _ []byte) bool { return true })
 }
 
 // walk follows the JSON object or list that data begins with and returns where
 // it ends; -1 if it does not, a name of the object has an escape, or name says
-// false of one.
-func walk(data []byte, name func([]byte) bool) int {
+// false of one. rest is the text after that name.
+func walk(data []byte, name func(name, rest []byte) bool) int {
 	depth, key := 0, false
 	for i := 0; i < len(data); i++ {
 		switch data[i] {
@@ -53,7 +71,7 @@ func walk(data []byte, name func([]byte) bool) int {
 				}
 				end++
 			}
-			if end >= len(data) || key && !name(data[i+1:end]) {
+			if end >= len(data) || key && !name(data[i+1:end], data[end+1:]) {
 				return -1
 			}
 			i, key = end, false
@@ -62,17 +80,17 @@ func walk(data []byte, name func([]byte) bool) int {
 	return -1
 }
 
-// fieldNamed returns the index of the field of t that has name in JSON, -1 if
+// fieldNamed returns the index and type of the field of t that has name in JSON, -1 if
 // there is none. It looks from index next on, and then from the first.
-func fieldNamed(t reflect.Type, name []byte, next int) int {
+func fieldNamed(t reflect.Type, name []byte, next int) (int, reflect.Type) {
 	for n := range t.NumField() {
 		i := (next + n) % t.NumField()
-		tag, _, _ := strings.Cut(t.Field(i).Tag.Get("json"), ",")
-		if tag == string(name) && tag != "-" {
-			return i
+		f := t.Field(i)
+		if tag := jsonName(f); tag == string(name) && tag != "-" {
+			return i, f.Type
 		}
 	}
-	return -1
+	return -1, nil
 }
 
 // tidyLists makes nil of every empty list of the struct v points to: an empty

@@ -18,14 +18,21 @@ type Gist struct {
 }
 
 // DecodeGist reads a Gist from the value of KeyRun. Its errors are those of DecodeRun,
-// but it does not notice damage in the transcript.
+// but it may not notice damage in the transcript.
 func DecodeGist(data []byte) (Gist, error) {
 	if len(data) == 0 {
 		return Gist{}, nil
 	}
 	if run, _, found := cutLog(data); found {
-		data = run
+		// Released binaries sort the keys of a run with unknown fields, so the status may follow the cut.
+		if g, err := decodeGist(run); err == nil && g.Status != None {
+			return g, nil
+		}
 	}
+	return decodeGist(data)
+}
+
+func decodeGist(data []byte) (Gist, error) {
 	if _, err := checkFormat(data); err != nil {
 		return Gist{}, fmt.Errorf("tracking: decode %s: %w", KeyRun, err)
 	}

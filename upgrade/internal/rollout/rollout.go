@@ -73,6 +73,7 @@ func Resolve(r, defaults tracking.Rollout) tracking.Rollout {
 		ByZone:      r.ByZone || defaults.ByZone,
 		MaxDown:     canonical(cmp.Or(r.MaxDown, defaults.MaxDown)),
 		MaxFailures: max(0, cmp.Or(r.MaxFailures, defaults.MaxFailures)),
+		Extra:       cmp.Or(r.Extra, defaults.Extra),
 	}
 }
 

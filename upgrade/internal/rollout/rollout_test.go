@@ -52,6 +52,19 @@ func TestResolve(t *testing.T) {
 	}
 }
 
+// A retry and an automatic rollback inherit the limits of their run, including those of a newer release.
+func TestResolveKeepsUnknownLimits(t *testing.T) {
+	recorded := tracking.Rollout{Waves: "1,10%", Extra: `{"future":1}`}
+	for _, got := range []tracking.Rollout{
+		Resolve(tracking.Rollout{Waves: "1,10%"}, recorded),
+		Resolve(recorded, tracking.Rollout{Waves: "2"}),
+	} {
+		if got != recorded {
+			t.Errorf("got %+v, want %+v", got, recorded)
+		}
+	}
+}
+
 func TestSharesOfWavesRoundUpAndOfLimitsDown(t *testing.T) {
 	var sizes []int
 	for number := 1; number <= 4; number++ {

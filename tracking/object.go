@@ -1,0 +1,171 @@
+package tracking
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"reflect"
+	"strings"
+)
+
+// Extra holds the fields of a JSON object that this release does not know, as a JSON object
+// of their own; "" if there are none. Old and new binaries share the record during an upgrade,
+// so a field that one of them adds must survive a rewrite by the other.
+//
+// Every object of a run, plan, report or history has its own Extra: a Turn that is modified
+// keeps it, a new Turn has none, and it is removed with the Turn.
+type Extra string
+
+// isBare reports whether t is a struct without JSON methods, a pointer to one, or a slice of them.
+// decode and encode handle the Extra of such a struct, so a new type needs only that field.
+//
+// Do not give it JSON methods instead: they would turn off DisallowUnknownFields where the type
+// is used outside the record, as Rollout is in requests and in the feed policy.
+func isBare(t reflect.Type) bool {
+	if t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice {
+		t = t.Elem()
+	}
+	return t.Kind() == reflect.Struct && !t.Implements(reflect.TypeFor[json.Marshaler]())
+}
+
+func jsonName(f reflect.StructField) string {
+	name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+	return name
+}
+
+func extraOf(s reflect.Value) reflect.Value { return s.FieldByName("Extra") }
+
+// decode reads the JSON object in data into v, a pointer to a zero struct, and
+// returns the fields that the struct does not have. Names are compared exactly;
+// package json alone would take "Status" for "status" too.
+func decode(data []byte, v any) (Extra, error) {
+	s := reflect.ValueOf(v).Elem()
+	if knownEnd(data, s.Type()) == len(data) { // the usual case needs only one pass of package json
+		err := json.Unmarshal(data, v)
+		tidyLists(s)
+		return "", err
+	}
+	var all map[string]json.RawMessage
+	if err := json.Unmarshal(data, &all); err != nil {
+		return "", err
+	}
+	if all == nil {
+		return "", errors.New("null in place of an object")
+	}
+	for i := range s.NumField() {
+		name := jsonName(s.Type().Field(i))
+		raw, found := all[name]
+		if name == "-" || !found {
+			continue
+		}
+		delete(all, name)
+		if err := decodeField(raw, s.Field(i)); err != nil {
+			return "", fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	tidyLists(s)
+	if len(all) == 0 {
+		return "", nil
+	}
+	data, err := json.Marshal(all)
+	return Extra(data), err
+}
+
+// decodeField reads data into the zero value f, and fills the Extra of its objects.
+func decodeField(data []byte, f reflect.Value) error {
+	switch {
+	case !isBare(f.Type()) || string(data) == "null":
+		return json.Unmarshal(data, f.Addr().Interface())
+	case f.Kind() == reflect.Pointer:
+		f.Set(reflect.New(f.Type().Elem()))
+		return decodeField(data, f.Elem())
+	case f.Kind() == reflect.Slice:
+		var list []json.RawMessage
+		err := json.Unmarshal(data, &list)
+		f.Set(reflect.MakeSlice(f.Type(), len(list), len(list)))
+		for i := 0; i < len(list) && err == nil; i++ {
+			err = decodeField(list[i], f.Index(i))
+		}
+		return err
+	}
+	x, err := decode(data, f.Addr().Interface())
+	extraOf(f).SetString(string(x))
+	return err
+}
+
+// encode returns v, a struct without JSON methods, as a JSON object with the fields of x added.
+// The fields of v win. They come first and keep their order, which cutLog relies on.
+func encode(v any, x Extra) ([]byte, error) {
+	s := reflect.ValueOf(v)
+	data, err := json.Marshal(v)
+	if err != nil || !hasExtra(s) {
+		return data, err
+	}
+	var known, unknown map[string]json.RawMessage
+	if err := json.Unmarshal(data, &known); err != nil {
+		return nil, err
+	}
+	if x != "" {
+		if err := json.Unmarshal([]byte(x), &unknown); err != nil {
+			return nil, fmt.Errorf("extra fields: %w", err)
+		}
+	}
+	var fields []string
+	for i := range s.NumField() {
+		name := jsonName(s.Type().Field(i))
+		if name != "-" {
+			delete(unknown, name) // also if the field is empty and omitted
+		}
+		raw, found := known[name]
+		if !found {
+			continue
+		}
+		if f := s.Field(i); isBare(f.Type()) && hasExtra(f) {
+			if raw, err = encodeField(f); err != nil {
+				return nil, fmt.Errorf("%s: %w", name, err)
+			}
+		}
+		fields = append(fields, `"`+name+`":`+string(raw))
+	}
+	if len(unknown) > 0 {
+		if data, err = json.Marshal(unknown); err != nil {
+			return nil, err
+		}
+		fields = append(fields, string(data[1:len(data)-1]))
+	}
+	return []byte("{" + strings.Join(fields, ",") + "}"), nil
+}
+
+// encodeField returns f, which is bare and not nil, with the Extra of its objects.
+func encodeField(f reflect.Value) (_ []byte, err error) {
+	if f = reflect.Indirect(f); f.Kind() == reflect.Struct {
+		return encode(f.Interface(), Extra(extraOf(f).String()))
+	}
+	list := make([]json.RawMessage, f.Len())
+	for i := range list {
+		if list[i], err = encodeField(f.Index(i)); err != nil {
+			return nil, err
+		}
+	}
+	return json.Marshal(list)
+}
+
+// hasExtra reports whether package json would omit unknown fields of the bare value v.
+func hasExtra(v reflect.Value) bool {
+	switch v = reflect.Indirect(v); v.Kind() {
+	case reflect.Slice:
+		for i := range v.Len() {
+			if hasExtra(v.Index(i)) {
+				return true
+			}
+		}
+	case reflect.Struct:
+		for i := range v.NumField() {
+			f := v.Field(i)
+			if !f.IsZero() && (f.Type() == reflect.TypeFor[Extra]() || isBare(f.Type()) && hasExtra(f)) {
+				return true
+			}
+		}
+	}
+	return false
+}
