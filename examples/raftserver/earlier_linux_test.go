@@ -144,7 +144,7 @@ func toldBy(t *testing.T, status []byte) told {
 }
 
 // One member has this library and starts the upgrade, which a released commit coordinates. Another crashes in the bake
-// time and goes back to that commit, which cannot say why. The others follow.
+// time and goes back to that commit, which may be too old to report why. The others follow.
 func TestEarlierBake(t *testing.T) {
 	if testing.Short() || isPlain() {
 		t.Skip("builds an earlier version, and upgrades a cluster of it: try -raftserver.full -run TestEarlierBake")
@@ -179,7 +179,8 @@ func TestEarlierBake(t *testing.T) {
 		must(d.healthy(ctx))
 		for _, line := range []string{"stage " + d.archive, "plan --bake-time 1h", "start --bake-time 1h --watch"} {
 			out, err := d.order(t, now, first, strings.Fields(line)...)
-			if err != nil || strings.HasPrefix(line, "plan") && !strings.Contains(string(out), "earlier version of the library") {
+			warns := strings.Contains(string(out), "earlier version of the library")
+			if err != nil || strings.HasPrefix(line, "plan") && warns != committest.Before(commit, committest.Third) {
 				t.Fatalf("%s: %v\n%s", line, err, out)
 			}
 		}

@@ -17,7 +17,7 @@ import (
 )
 
 // TestEarlierOutput: every member tells the panic of a release that has failed on one of them. It is in no file of the
-// others, so not on record, and a member of a released commit has nothing that it could show to anybody.
+// others, so not on record, and a released member shows it only if it can ask the failed member.
 func TestEarlierOutput(t *testing.T) {
 	if testing.Short() || isPlain() {
 		t.Skip("builds earlier versions: try -raftserver.full -run TestEarlierOutput")
@@ -79,8 +79,9 @@ func TestEarlierOutput(t *testing.T) {
 		must(t, copyFile(released, other.program))
 		must(t, other.start())
 		must(t, other.serves(ctx))
-		if _, text := status(t, other); bytes.Contains(text, []byte(words)) {
-			t.Errorf("the released member shows the panic: %s", text)
+		want := !committest.Before(commit, committest.Third)
+		if _, text := status(t, other); bytes.Contains(text, []byte(words)) != want {
+			t.Errorf("the released member shows the panic: %t, want %t: %s", !want, want, text)
 		}
 	})
 }

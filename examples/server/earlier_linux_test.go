@@ -64,7 +64,7 @@ func testEarlier(t *testing.T, commit string) {
 			e.goes(e.now, told{"finished", "upgrade", "1.0.0", "1.1.0", "1.1.0", "1.0.0"}, "start")
 			e.featuresAreOwn(true)
 			e.goes(e.old, told{"finished", "rollback", "1.1.0", "1.0.0", "1.0.0", "1.1.0"}, "rollback", "--yes")
-			e.featuresAreOwn(false)
+			e.featuresAreOwn(!committest.Before(commit, committest.Third))
 			e.order(e.old, "unstage", "--yes") // until then another rollback is the same one
 			e.goes(e.now, told{"finished", "rollback", "1.0.0", "1.1.0", "1.1.0", "1.0.0"}, "rollback", "--yes")
 			e.order(e.old, "commit", "--yes")

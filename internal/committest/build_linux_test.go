@@ -13,13 +13,13 @@ func TestBuild(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds a server")
 	}
-	needs(t, Oldest)
+	needs(t, First)
 	dir := t.TempDir()
 	var made [3]os.FileInfo
 	var asking sync.WaitGroup
 	for i := range made {
 		asking.Go(func() {
-			program, err := build(dir, Oldest, "examples/server/kvctl", "", []string{"main.version=0.1.2"})
+			program, err := build(dir, First, "examples/server/kvctl", "", []string{"main.version=0.1.2"})
 			if err == nil {
 				made[i], err = os.Stat(program)
 			}
@@ -37,7 +37,7 @@ func TestBuild(t *testing.T) {
 			t.Errorf("there are %v and %v", info, made[0])
 		}
 	}
-	out, err := exec.Command(Build(t, dir, Oldest, "examples/server/kvctl", "main.version=0.1.2"), "version").Output()
+	out, err := exec.Command(Build(t, dir, First, "examples/server/kvctl", "main.version=0.1.2"), "version").Output()
 	if err != nil || strings.TrimSpace(string(out)) != "0.1.2" {
 		t.Errorf("it says %q, %v", out, err)
 	}

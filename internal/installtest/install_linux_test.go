@@ -77,7 +77,7 @@ func TestInstall(t *testing.T) {
 	// CHANGELOG.md says which of them to delete.
 	t.Run("cluster of five modules", func(t *testing.T) {
 		h := h.in(t)
-		mod := h.run("origin", "git", "show", committest.Oldest+":examples/raftserver/go.mod")
+		mod := h.run("origin", "git", "show", committest.First+":examples/raftserver/go.mod")
 		kept := []string{"module example.com/earlier"}
 		for line := range strings.SplitSeq(mod, "\n") {
 			if !strings.Contains(line, module) {

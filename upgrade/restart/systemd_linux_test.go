@@ -236,7 +236,7 @@ func testSystemdHandOverFromEarlier(t *testing.T, commit string) {
 			t.Parallel()
 			u := startUnitOf(t, earlier, user)
 			fromEarlier := u.reparented
-			if commit == committest.Oldest {
+			if commit == committest.First {
 				fromEarlier = u.adopted
 			}
 			u.toAndFro(earlier, self, fromEarlier)

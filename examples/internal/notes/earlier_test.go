@@ -14,7 +14,7 @@ import (
 
 // earlier is the program with the library of the first release that has package datacopy.
 func earlier(t *testing.T) string {
-	return committest.BuildWith(t, made, committest.Newest, "main.go")
+	return committest.BuildWith(t, made, committest.Second, "main.go")
 }
 
 // A released program that is put back removes the copy that it knows of. There is another.
@@ -83,4 +83,30 @@ func TestUpgradeToReleasedProgram(t *testing.T) {
 	s = newSite(t, ".", "")
 	s.install(s.tool)
 	s.ends(upgradecmd.CodeRefused, []string{"--yes", s.archive(earlier(t), 2)}, "data-copy", "earlier version of the library")
+}
+
+// This version and a released binary that checks its data restore each other's copies.
+func TestCopiesAreSharedWithReleased(t *testing.T) {
+	t.Parallel()
+	committest.Since(t, committest.Third, func(t *testing.T, commit string) {
+		released := committest.BuildWith(t, made, commit, "main.go")
+		for _, releasedFirst := range []bool{true, false} {
+			s := newSite(t, "notes.db", "format")
+			from, to := s.tool, released
+			if releasedFirst {
+				from, to = to, from
+			}
+			s.install(from)
+			s.add()
+			s.describe("1.1.0", 2, "crashes")
+			s.ends(upgradecmd.CodeFailed, []string{"--yes", s.archive(to, 1)})
+			s.serves("1.0.0 1")
+
+			s.describe("1.2.0", 2, "")
+			s.ok("--yes", s.archive(to, 2))
+			s.add()
+			s.ok("rollback", "--restore-data", "--yes", "--watch")
+			s.serves("1.0.0 1")
+		}
+	})
 }

@@ -131,7 +131,7 @@ var packing sync.Mutex
 func (s *site) archive(program string, minor int) string {
 	packing.Lock()
 	defer packing.Unlock()
-	dir := filepath.Join(made, filepath.Base(program)+"-"+versionOf(minor))
+	dir := program + "-" + versionOf(minor)
 	if _, err := os.Stat(dir + ".zip"); err != nil {
 		s.write(filepath.Join(dir, "bin/linux", runtime.GOARCH, "notes"), program, minor)
 		s.ok("pack", "--stored", "--version", versionOf(minor), "--counter", strconv.Itoa(minor+1), "--out", dir+".zip", dir)

@@ -26,7 +26,7 @@ func TestWavesBesideReleased(t *testing.T) {
 	}
 	var p programs
 	var err error
-	if p.released, err = os.ReadFile(committest.BuildWith(t, t.TempDir(), committest.Newest, "main.go")); err != nil {
+	if p.released, err = os.ReadFile(committest.BuildWith(t, t.TempDir(), committest.Second, "main.go")); err != nil {
 		t.Fatal(err)
 	}
 	if p.today, err = linktest.Link(".", nil, "main.version"); err != nil {

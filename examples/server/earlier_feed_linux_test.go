@@ -1,0 +1,69 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"runtime"
+	"testing"
+
+	"github.com/leaderlast/leaderlast/internal/committest"
+)
+
+// A released binary and this version take turns as publisher and as server. Each reads the feed,
+// the policy and the feed's state file that the other has written.
+func TestEarlierFeed(t *testing.T) {
+	long(t)
+	t.Parallel()
+	committest.Since(t, committest.Third, testEarlierFeed)
+}
+
+func testEarlierFeed(t *testing.T, commit string) {
+	e := &earlier{
+		hosted: install(t, t.TempDir(), os.Getuid(), os.Getgid()), written: map[string]string{},
+		old: committest.Build(t, builds.dir, commit, "examples/server", "main.version=1.0.0"),
+		now: filepath.Join(built(t, "1.1.0"), "kvd"),
+	}
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	site, key := filepath.Join(e.dir, "site"), filepath.Join(e.dir, "release.key")
+	text, err := e.key.Text("")
+	must(err)
+	must(os.WriteFile(key, []byte(text), 0o600))
+	publish := func(by, version string, flags ...string) {
+		t.Helper()
+		dir := t.TempDir()
+		for _, name := range []string{"kvd", "kvctl"} {
+			copyFile(t, filepath.Join(built(t, version), name), filepath.Join(dir, "bin/linux", runtime.GOARCH, name))
+		}
+		e.order(by, append([]string{"publish", dir, "--version", version, "--key", key, "--to", site}, flags...)...)
+	}
+	// switchVersion hides the feed, so that the next binary can know it only from the state file.
+	switchVersion := func(want told, args ...string) {
+		t.Helper()
+		before := e.status().Feed
+		must(os.Rename(site, site+".hidden"))
+		e.goes(e.now, want, args...)
+		if after := e.status().Feed; after.Serial == 0 || after.Serial != before.Serial || after.Policy.Only != "minor" {
+			t.Errorf("%s reports the feed as %+v, and %s as %+v", want.From, before, want.To, after)
+		}
+		must(os.Rename(site+".hidden", site))
+	}
+
+	publish(e.old, "1.1.0", "--new")
+	copyFile(t, e.old, e.program)
+	e.env, e.args = unsupervised(e.marked()), []string{"--feed", site, "--feed-interval", "1s"}
+	e.serve()
+	e.order(e.old, "auto", "download", "--only", "minor", "--min-age", "0")
+	e.until("1.1.0 is staged", func() bool { return e.status().Status == "staged" })
+	switchVersion(told{"finished", "upgrade", "1.0.0", "1.1.0", "1.1.0", "1.0.0"}, "start")
+
+	e.order(e.now, "auto", "install", "--only", "minor", "--min-age", "24h")
+	publish(e.now, "1.2.0")
+	e.until("1.2.0 is offered", func() bool { return e.status().Feed.Latest == "1.2.0" })
+	switchVersion(told{"finished", "rollback", "1.1.0", "1.0.0", "1.0.0", "1.1.0"}, "rollback", "--yes")
+	says(t, string(e.order(e.old, "available")), "1.2.0")
+}
