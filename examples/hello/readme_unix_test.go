@@ -40,8 +40,9 @@ func TestReadmeFirstCommands(t *testing.T) {
 	}
 }
 
-// The commands of "Your server" work as they are typed, in two shells at the top of the clone
-// and without a network. Only the home directory and the server's address are the test's own.
+// The commands of "Your server" work as they are typed, in two shells at the top of the clone.
+// Only the home directory and the server's address are the test's own. The workspace may download
+// modules that the tests themselves do not need.
 func TestReadmeYourServer(t *testing.T) {
 	if testing.Short() {
 		t.Skip("links a program twice, and upgrades it")
@@ -51,7 +52,7 @@ func TestReadmeYourServer(t *testing.T) {
 		t.Fatalf("want one block of commands for each terminal, found %q", blocks)
 	}
 	free := proctest.Listen(t)
-	env := append(os.Environ(), "HOME="+t.TempDir(), "ADDR="+free.Addr().String(), "GOPROXY=off", "GOWORK=", "GOFLAGS=")
+	env := append(os.Environ(), "HOME="+t.TempDir(), "ADDR="+free.Addr().String(), "GOWORK=", "GOFLAGS=")
 	for _, name := range []string{"GOCACHE", "GOMODCACHE", "GOPATH", "GOENV"} { // by default they are below HOME
 		value, err := exec.Command("go", "env", name).Output()
 		if err != nil {

@@ -20,7 +20,7 @@ const module = "github.com/leaderlast/leaderlast"
 // there they have all that they have anywhere. It takes the types from what the
 // go command compiles for the other tests anyway.
 func load(dir string) ([]*types.Package, error) {
-	cmd := exec.Command("go", "list", "-export", "-deps", "-json=ImportPath,Name,Dir,Export", "./...")
+	cmd := exec.Command("go", "list", "-buildvcs=false", "-export", "-deps", "-json=ImportPath,Name,Dir,Export", "./...")
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "GOOS=linux")
 	var stderr bytes.Buffer
