@@ -94,5 +94,5 @@
 //	localpg                       a throw-away PostgreSQL for demos and tests
 //
 // The others there are small, or serve tests. deptest holds the rules about imports, and surface the list of public
-// names. The tests with real processes are in examples/server and examples/raftserver.
+// names. tiertest assigns tests to tiers. Most tests with real processes are below examples and in upgrade/restart.
 package leaderlast

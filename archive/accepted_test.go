@@ -16,6 +16,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive/archivetest"
 	"github.com/leaderlast/leaderlast/internal/archivertest"
 	"github.com/leaderlast/leaderlast/internal/texttest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
 
 // A published release is signed, and somebody unpacks it and packs it again.
@@ -120,7 +121,7 @@ func TestAcceptedIsTheSame(t *testing.T) {
 	p := publish(t)
 	tools := slices.Sorted(maps.Keys(archivertest.Tools))
 	accepted, seeds := 0, uint64(150)
-	if *full {
+	if tiertest.Runs(t, tiertest.Proof) {
 		seeds = 1500
 	}
 	for seed := range seeds {

@@ -2,7 +2,6 @@ package archive_test
 
 import (
 	"bytes"
-	"flag"
 	"maps"
 	"slices"
 	"testing"
@@ -10,8 +9,6 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/archive/archivetest"
 )
-
-var full = flag.Bool("archive.full", false, "more seeds, and keys with a password, whose use takes seconds")
 
 var linuxAMD64 = archive.Platform{OS: "linux", Arch: "amd64"}
 

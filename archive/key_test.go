@@ -11,6 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/archivertest"
 	"github.com/leaderlast/leaderlast/internal/hosttest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
 
 func TestKeys(t *testing.T) {
@@ -94,7 +95,7 @@ func TestMinisignKeys(t *testing.T) {
 
 	mustRun(t, dir, "", minisign, "-GW", "-p", "plain.pub", "-s", "plain.key")
 	passwords := map[string]string{"plain": ""}
-	if *full { // each use of a password takes seconds, on purpose
+	if tiertest.Runs(t, tiertest.CI) { // each use of a password takes seconds, on purpose
 		passwords["locked"] = password
 		mustRun(t, dir, password+"\n"+password+"\n", minisign, "-G", "-p", "locked.pub", "-s", "locked.key")
 		for _, wrong := range []string{"", "wrong"} {

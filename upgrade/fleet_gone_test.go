@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -27,7 +28,7 @@ func waitsForTheDead(t *testing.T) *Cluster {
 // A run does not wait for ever for a member that died before its turn, and says
 // for how long it does.
 func TestClusterWaitsForTheDeadNoLongerThanATurn(t *testing.T) {
-	Long(t)
+	tiertest.Need(t, tiertest.CI)
 	synctest.Test(t, func(t *testing.T) {
 		f := waitsForTheDead(t)
 		w := f.Machines["m1"].Run().Waiting

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -84,7 +85,7 @@ func TestTwoOperators(t *testing.T) {
 				}
 				t.Run(fmt.Sprintf("%s, %s and %s", c.when, one, other), func(t *testing.T) {
 					if !testing.Short() && (i > 0 || other != c.asks[1]) {
-						Long(t)
+						tiertest.Need(t, tiertest.CI)
 					}
 					t.Parallel()
 					synctest.Test(t, func(t *testing.T) {

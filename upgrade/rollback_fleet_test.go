@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -159,6 +160,7 @@ func failed12(t *testing.T) *Cluster {
 // After a run that failed only those go back that it brought forward: nobody goes
 // to what it keeps from a run before.
 func TestClusterRollbackAfterFailed(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for _, at := range []string{"m1", "m2", "m3"} {
 		t.Run("asked at "+at, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -4,11 +4,13 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
 // A release that was rolled back is kept. Each member says that it leads forward, and a rollback still goes there.
 func TestRollbackThatLeadsForward(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for name, c := range map[string]struct {
 		before func(*Cluster)
 		left   string // by all members; "" if by one

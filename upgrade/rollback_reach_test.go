@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -68,6 +69,7 @@ func replace(f *Cluster, id string) {
 // Whatever came after the upgrade from 1.0.0 to 1.1.0, the status names the kept program, and
 // the rollback goes there.
 func TestKeptProgramIsReached(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	restored := func(before func(*Cluster), since ...string) func(*Cluster) {
 		return func(f *Cluster) {
 			before(f)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/hosttest"
 	"github.com/leaderlast/leaderlast/internal/proctest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 )
 
@@ -202,6 +203,7 @@ func (w *watchedTest) end(version string) {
 // A new program that comes to nothing is put back by the watcher, and the old one
 // serves. Clients wait for that.
 func TestWatcherPutsBack(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel() // it waits most of the time
 	for how, why := range map[string]string{
 		"exits":                "died before it came to serve (exit status 3)",
@@ -217,7 +219,7 @@ func TestWatcherPutsBack(t *testing.T) {
 	} {
 		t.Run(how, func(t *testing.T) {
 			if how == "stops" {
-				Long(t)
+				tiertest.Need(t, tiertest.CI)
 			}
 			t.Parallel()
 			w := startWatched(t, how)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -201,6 +202,7 @@ func TestWavesGoAsPlanned(t *testing.T) {
 }
 
 func TestTheHostSetsTheDefaultRollout(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	inWaveFleet(t, 7, func(n int, c *upgrade.Config) {
 		c.Rollout, c.Zone = tracking.Rollout{Waves: "1,100%", ByZone: true}, fmt.Sprint("zone-", n%2)
 	}, func(t *testing.T, f *waveFleet) {
@@ -248,6 +250,7 @@ func TestBadRolloutsAreRefused(t *testing.T) {
 }
 
 func TestFailuresInWaves(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for name, c := range map[string]struct {
 		ill                     []string
 		end                     tracking.Status
@@ -284,6 +287,7 @@ func TestFailuresInWaves(t *testing.T) {
 
 // A retry keeps the rollout. The member that has put the release back fails its check, which counts as a failure.
 func TestRetryGoesOnWithoutAFailedCanary(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	inWaveFleet(t, 5, nil, func(t *testing.T, f *waveFleet) {
 		f.start(upgrade.StartOptions{Rollout: tracking.Rollout{Waves: "1,3", MaxFailures: 1}}, "m01")
 		f.Ends(tracking.Failed)
@@ -296,6 +300,7 @@ func TestRetryGoesOnWithoutAFailedCanary(t *testing.T) {
 }
 
 func TestOperatorsInTheMiddleOfAWave(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for name, c := range map[string]struct {
 		do               func(f *waveFleet) error
 		grants, upgraded string
@@ -325,6 +330,7 @@ func TestOperatorsInTheMiddleOfAWave(t *testing.T) {
 }
 
 func TestPauseAfterCountsTurnsInFlight(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	inWaveFleet(t, 7, nil, func(t *testing.T, f *waveFleet) {
 		opt := waves("1,4")
 		opt.PauseAfter = 3
@@ -353,6 +359,7 @@ func (r countedReplacer) Prepare(ctx context.Context, rel archive.Verified) (upg
 
 // All members of a wave get to each step together, and swap one value.
 func TestNobodyStarvesInTheWidestWave(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
 		t.Skip("starts 56 members")
 	}
@@ -373,6 +380,7 @@ func TestNobodyStarvesInTheWidestWave(t *testing.T) {
 
 // In a large fleet a nudge comes with the next heartbeat, which may be later than the leader waits.
 func TestAnnouncedMembersLookForTheirGrant(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	inWaveFleet(t, 5, nil, func(t *testing.T, f *waveFleet) {
 		silent, silence := context.WithCancel(f.Ctx)
 		for n := range 300 {

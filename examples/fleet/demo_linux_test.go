@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/examples/internal/showtest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
 
 // startDemo starts the demo, with a go command that only hands out the programs that were linked before.
@@ -84,6 +85,7 @@ func TestDemoBreaksAtTheStart(t *testing.T) {
 
 // Ctrl-C in the middle of the upgrade leaves nothing, not even in a database that the demo was given.
 func TestDemoInterrupted(t *testing.T) {
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	url := ownPostgres(t).URL() // other demos have their schemas in the shared one
 	db, err := sql.Open("pgx", url)

@@ -18,6 +18,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/examples/internal/linktest"
 	"github.com/leaderlast/leaderlast/internal/proctest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
 
 func TestMain(m *testing.M) {
@@ -77,6 +78,7 @@ func (b *box) get(ctx context.Context) (string, error) {
 // The smallest server upgrades itself, loses no request meanwhile, and is served by
 // the version from before again where a new one does not even start.
 func TestHello(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
 		t.Skip("links a program, and upgrades it")
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"net"
@@ -24,9 +23,8 @@ import (
 	"github.com/leaderlast/leaderlast/cluster/raftcluster/raftnode/democerts"
 	"github.com/leaderlast/leaderlast/examples/internal/linktest"
 	"github.com/leaderlast/leaderlast/internal/proctest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
-
-var full = flag.Bool("raftkv.full", false, "upgrade a cluster with the default limits")
 
 func TestMain(m *testing.M) {
 	proctest.Guard()
@@ -98,9 +96,7 @@ func write(ctx context.Context, members []*member, key, value string) error {
 // Three members upgrade themselves, the leader last, while clients write, and nothing
 // that was acknowledged is lost.
 func TestRoll(t *testing.T) {
-	if !*full {
-		t.Skip("three members have to be well for ten seconds each: try -raftkv.full")
-	}
+	tiertest.Need(t, tiertest.CI)
 	program, err := linktest.Link(".", nil, "main.version")
 	if err != nil {
 		t.Fatal(err)

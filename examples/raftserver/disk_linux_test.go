@@ -13,6 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/examples/internal/show"
 	"github.com/leaderlast/leaderlast/internal/hosttest"
 	"github.com/leaderlast/leaderlast/internal/termtest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
@@ -20,9 +21,7 @@ import (
 // members' database, which shares that disk, goes on writing. Once there is room the same
 // commands upgrade the cluster.
 func TestFullDisk(t *testing.T) {
-	if testing.Short() || isPlain() {
-		t.Skip("upgrades a cluster with a small disk: try -raftserver.seed=1")
-	}
+	tiertest.Need(t, tiertest.CI)
 	hosttest.Needs(t, os.Geteuid() == 0, "root, to mount a small disk")
 	ctx := t.Context()
 	must := func(err error) {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -16,6 +17,7 @@ import (
 	"github.com/leaderlast/leaderlast/examples/internal/showtest"
 	"github.com/leaderlast/leaderlast/examples/internal/spoil"
 	"github.com/leaderlast/leaderlast/internal/proctest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
 
 // build builds the program, once. It can be made into any version, and be spoilt:
@@ -28,7 +30,7 @@ var build = sync.OnceValues(func() ([]byte, error) {
 	defer os.RemoveAll(dir)
 	program := filepath.Join(dir, product)
 	cmd := exec.Command("go", "build", "-buildvcs=false", "-ldflags", "-s -w -X main.version="+firstVersion+" -X main.spoilt="+spoilPlace, "-o", program, ".")
-	if !isPlain() {
+	if tiertest.Selected() != tiertest.Quick {
 		cmd.Env = append(os.Environ(), "CGO_ENABLED=0") // a program with cgo cannot give its capabilities up
 	}
 	if out, err := cmd.CombinedOutput(); err != nil {
@@ -70,6 +72,8 @@ mv "$cached.$$" "$cached"
 
 func TestMain(m *testing.M) {
 	proctest.Guard()
+	flag.Parse()
+	proctest.Overlap(3) // one cluster for each released commit
 	var err error
 	if cachingGo, err = os.MkdirTemp("", "raftkvd-go-"); err == nil {
 		err = os.WriteFile(filepath.Join(cachingGo, "go"), []byte(cachingGoScript), 0o755)
@@ -161,13 +165,13 @@ func summed(t *testing.T, args ...string) summary {
 }
 
 func TestDemo(t *testing.T) {
-	beside(t)
+	tiertest.Need(t, tiertest.CI)
 	for name, c := range map[string]struct{ args, want string }{
 		"3":        {"--member-timeout 3m", "✓ the leader goes last"},
 		"5":        {"--member-timeout 3m --members 5", "✓ the leader goes last"},
 		"rollback": {"--member-timeout 14s --break START", "✓ it serves its old program again"},
 	} {
-		if !chosen(t.Name() + "/" + name) {
+		if !chosen(t, name) {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
@@ -199,9 +203,9 @@ func fitsTwoScreens(t *testing.T, text string) {
 }
 
 func TestDemoJSON(t *testing.T) {
-	beside(t)
+	tiertest.Need(t, tiertest.CI)
 	for _, size := range []int{1, 3} {
-		if !chosen(fmt.Sprint(t.Name(), "/", size)) {
+		if !chosen(t, fmt.Sprint(size)) {
 			continue
 		}
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
@@ -223,11 +227,8 @@ func TestDemoJSON(t *testing.T) {
 }
 
 func TestDemoBroken(t *testing.T) {
-	beside(t)
+	tiertest.Need(t, tiertest.Proof)
 	for _, name := range breakNames() {
-		if !chosen(t.Name() + "/" + name) {
-			continue
-		}
 		t.Run(name, func(t *testing.T) {
 			s := summed(t, "--break", name, "--member-timeout", map[bool]string{true: "14s", false: "3m"}[breaks[name].spoil != spoil.Good])
 			want := map[string]string{"ARCHIVE": "none", "START": "failed", "REJOIN": "failed", "LEADER": "finished"}[name]
@@ -247,12 +248,12 @@ func TestDemoBroken(t *testing.T) {
 
 // Ctrl-C ends it at any moment, and nothing stays.
 func TestDemoInterrupted(t *testing.T) {
-	beside(t)
+	tiertest.Need(t, tiertest.CI)
 	for name, when := range map[string]string{
 		"while it serves":     "✓ serving",
 		"while it hands over": demoOld + "    leader",
 	} {
-		if !chosen(t.Name() + "/" + name) {
+		if !chosen(t, name) {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
@@ -269,9 +270,7 @@ func TestDemoInterrupted(t *testing.T) {
 }
 
 func TestDemoKept(t *testing.T) {
-	if isPlain() {
-		t.Skip("shows a second demo: try -raftserver.seed=1")
-	}
+	tiertest.Need(t, tiertest.CI)
 	d := shown(t, "--keep")
 	if n := len(d.Alive()); n != 3 {
 		t.Fatalf("%d processes are left, want the cluster", n)

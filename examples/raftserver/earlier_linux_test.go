@@ -14,6 +14,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/examples/internal/show"
 	"github.com/leaderlast/leaderlast/internal/committest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
@@ -29,9 +30,7 @@ type told struct {
 // present program, goes back and forward again, by the commands of either. Clients
 // read and write all the time, and no write is lost.
 func TestEarlier(t *testing.T) {
-	if testing.Short() || isPlain() {
-		t.Skip("builds an earlier version, and upgrades a cluster of it: try -raftserver.full -run TestEarlier")
-	}
+	tiertest.Need(t, tiertest.CI)
 	committest.Each(t, testEarlier)
 }
 
@@ -146,9 +145,7 @@ func toldBy(t *testing.T, status []byte) told {
 // One member has this library and starts the upgrade, which a released commit coordinates. Another crashes in the bake
 // time and goes back to that commit, which may be too old to report why. The others follow.
 func TestEarlierBake(t *testing.T) {
-	if testing.Short() || isPlain() {
-		t.Skip("builds an earlier version, and upgrades a cluster of it: try -raftserver.full -run TestEarlierBake")
-	}
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	committest.Each(t, func(t *testing.T, commit string) {
 		ctx, d := t.Context(), newTestDemo(t)

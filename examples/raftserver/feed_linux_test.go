@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/hosttest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 	types "github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -85,9 +86,7 @@ func (n *line) carry(ctx context.Context, to io.Writer, from io.Reader) {
 // A cluster follows a feed behind nginx. The download is cut, and the lead changes while it goes on. Afterwards one
 // member crashes in the bake time, and all go back.
 func TestFeedBehindNginx(t *testing.T) {
-	if testing.Short() || isPlain() {
-		t.Skip("real processes take a while; .ci/run has it")
-	}
+	tiertest.Need(t, tiertest.CI)
 	hosttest.Tool(t, "nginx")
 	t.Parallel()
 	addresses, err := freeAddresses(2)

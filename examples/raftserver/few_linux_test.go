@@ -3,24 +3,18 @@ package main
 import (
 	"flag"
 	"slices"
-	"strings"
 	"testing"
+
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
 
-var (
-	full = flag.Bool("raftserver.full", false, "try every scenario on real clusters: "+
-		"each fault in each state of each member's turn, of 1, 3 and 5 members")
-	seed = flag.Uint64("raftserver.seed", 0, "run every test, and a sample of TestProof and TestNoGood that this number "+
-		"chooses: a fifth of the usual scenarios, where each fault comes once, and one in 128 of all others")
-)
+var seed = flag.Uint64("raftserver.seed", 0, "choose the sample of TestProof and TestNoGood for the ci tier")
 
 // few are the scenarios that every go test goes through: one or two of each kind.
 var few = []string{
 	"TestProof/Killed3/handing/turn3",
 	"TestProof/Back3/next",
 	"TestNoGood/Exec/ends-at-once",
-	"TestDemo/3",
-	"TestOperating/It dies",
 }
 
 // pinned are the scenarios of TestProof and TestNoGood that are in the sample of every seed.
@@ -38,9 +32,6 @@ var pinned = []string{
 // Their names are those of scenarios that there are.
 func TestFew(t *testing.T) {
 	there := map[string]bool{}
-	for _, way := range ways {
-		there["TestOperating/"+way.name] = true
-	}
 	for test, groups := range matrices() {
 		usual, rare := scenariosOf(test, groups)
 		for _, name := range slices.Concat(usual, rare) {
@@ -49,7 +40,7 @@ func TestFew(t *testing.T) {
 	}
 	t.Logf("%d scenarios", len(there))
 	for _, name := range slices.Concat(few, pinned) {
-		if !strings.HasPrefix(name, "TestDemo") && !there[name] {
+		if !there[name] {
 			t.Errorf("there is no %s", name)
 		}
 	}
@@ -88,26 +79,23 @@ func matrices() map[string][]*group {
 	return map[string][]*group{"TestProof": proofs(), "TestNoGood": noGoods()}
 }
 
-// beside lets a test run beside others where it has few scenarios: they wait for most
-// of it.
-func beside(t *testing.T) {
-	if isPlain() {
-		t.Parallel()
+// chosen reports whether the variant name of a demo test runs in the selected tier. The demo
+// tests belong to the ci tier.
+func chosen(t *testing.T, name string) bool {
+	switch t.Name() + "/" + name {
+	case "TestDemo/3", "TestDemo/rollback", "TestDemoJSON/3", "TestDemoInterrupted/while it hands over":
+		return true
 	}
+	return tiertest.Runs(t, tiertest.Proof)
 }
-
-func isPlain() bool { return !*full && *seed == 0 }
-
-// chosen reports whether a scenario outside TestProof and TestNoGood is tried.
-func chosen(name string) bool { return !isPlain() || slices.Contains(few, name) }
 
 // chosenOf returns the full names of the scenarios of TestProof or TestNoGood that are tried.
 func chosenOf(t *testing.T, groups []*group) []string {
 	usual, rare := scenariosOf(t.Name(), groups)
 	switch {
-	case *full:
+	case tiertest.Runs(t, tiertest.Proof):
 		return slices.Concat(usual, rare)
-	case isPlain():
+	case !tiertest.Runs(t, tiertest.CI):
 		return few
 	}
 	names := sample(usual, rare, *seed)

@@ -13,15 +13,14 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/committest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
 // TestEarlierOutput: every member tells the panic of a release that has failed on one of them. It is in no file of the
 // others, so not on record, and a released member shows it only if it can ask the failed member.
 func TestEarlierOutput(t *testing.T) {
-	if testing.Short() || isPlain() {
-		t.Skip("builds earlier versions: try -raftserver.full -run TestEarlierOutput")
-	}
+	tiertest.Need(t, tiertest.CI)
 	const words = "it panics at once"
 	ctx, d := t.Context(), newTestDemo(t)
 	must := func(t *testing.T, err error) {

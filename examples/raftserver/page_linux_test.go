@@ -13,6 +13,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster/raftcluster/raftnode/democerts"
 	"github.com/leaderlast/leaderlast/internal/browsertest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
 
 // pins are the keys of the members' certificates, for a browser that does not know their
@@ -33,9 +34,7 @@ func (f *fleet) pins() (pins []string) {
 // The page of one member shows the upgrade of all, also while that member is away: it
 // asks another one then, and its buttons go on working.
 func TestPage(t *testing.T) {
-	if testing.Short() || isPlain() {
-		t.Skip("upgrades a cluster through a browser: try -raftserver.full -run TestPage")
-	}
+	tiertest.Need(t, tiertest.CI)
 	g := &group{t: t, size: 3, program: built(t), args: []string{"--member-timeout", "10m"}} // a member is held for long
 	f := g.start()
 	f.t = t

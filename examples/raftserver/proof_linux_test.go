@@ -8,6 +8,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
 
 // clusters is how many run at the same time: they wait for most of it.
@@ -93,9 +95,9 @@ func runGroups(t *testing.T, most int, groups []*group) {
 			t.Skip("needs /proc/locks:", err)
 		}
 	}
-	beside(t)
 	program := built(t)
-	if isPlain() {
+	if !tiertest.Runs(t, tiertest.CI) {
+		t.Parallel()
 		most = 2 // besides those of another test
 	}
 	room := make(chan struct{}, most)

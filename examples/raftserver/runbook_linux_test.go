@@ -28,6 +28,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/hosttest"
 	"github.com/leaderlast/leaderlast/internal/proctest"
 	"github.com/leaderlast/leaderlast/internal/termtest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
@@ -56,10 +57,10 @@ func recipes(t *testing.T) []string {
 // What "serve --help" prints makes, typed as it stands in an empty directory, certificates
 // that members and clients take, for each of the three.
 func TestRecipe(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
 		t.Skip("has openssl make many keys")
 	}
-	beside(t)
 	hosttest.Tool(t, "openssl")
 	dir := t.TempDir()
 	cmd := exec.CommandContext(t.Context(), "sh", "-ec", recipes(t)[0])
@@ -244,13 +245,13 @@ var ways = []struct {
 
 // TestOperating types what docs/operating.md shows, on a cluster that is broken in that way.
 func TestOperating(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
 		t.Skip("breaks a cluster")
 	}
 	for _, tool := range []string{"openssl", "unzip"} {
 		hosttest.Tool(t, tool)
 	}
-	beside(t)
 	page, err := os.ReadFile(runbook().Path)
 	if err != nil {
 		t.Skip(err) // the module was taken without it
@@ -276,9 +277,6 @@ func TestOperating(t *testing.T) {
 	}
 	n.up(3)
 	for _, way := range ways {
-		if !chosen(t.Name() + "/" + way.name) {
-			continue
-		}
 		if !t.Run(way.name, func(t *testing.T) {
 			n.T = t
 			way.try(n)

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
@@ -75,6 +76,7 @@ func shareSocket(a, b int) bool {
 }
 
 func TestBakeWithoutASupervisor(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	h := baking(t, build{version: "1.1.0"}, (*hosted).serve)
 	watcher := 0
@@ -100,7 +102,7 @@ func TestBakeWithoutASupervisor(t *testing.T) {
 }
 
 func TestBakeEndsOnRequest(t *testing.T) {
-	long(t)
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	h := baking(t, build{version: "1.1.0"}, (*hosted).serve)
 	for range 4 {
@@ -117,7 +119,7 @@ func TestBakeEndsOnRequest(t *testing.T) {
 
 // A supervisor starts a version again and again that no longer comes to Boot.
 func TestBakeUnderASupervisor(t *testing.T) {
-	long(t)
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	h := install(t, t.TempDir(), os.Getuid(), os.Getgid())
 	h.env, h.args = append(h.marked(), "SUPERVISOR_ENABLED=1"), []string{"--bake-time", "1h"}
@@ -134,7 +136,7 @@ func TestBakeUnderASupervisor(t *testing.T) {
 // What clients have written is never replaced by its copy, even if it shows too late that the previous version
 // cannot read it.
 func TestBakeKeepsTheData(t *testing.T) {
-	long(t)
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	for name, known := range map[string]bool{"known before": true, "found out by the previous version": false} {
 		t.Run(name, func(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/datacopy"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
@@ -39,6 +40,7 @@ func (h *hosted) aside(log int, some bool) []string {
 // TestAcknowledged: what a version on trial has answered is there once it was put
 // back: in the data if they kept their format, in the file that the log names if not.
 func TestAcknowledged(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	type cell struct{ method, format string }
 	for _, c := range some(t, 1, []cell{{"exec", "1"}, {"exec", "2"}, {"hand-over", "1"}, {"hand-over", "2"}}) {

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
@@ -58,6 +59,7 @@ func (h *hosted) kept() (names []string) {
 // TestFormat: a version that keeps the format goes back with the data as they are. After one
 // that has changed it a rollback is refused, unless the operator chooses the copy.
 func TestFormat(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	for _, method := range some(t, 1, []string{"exec", "hand-over"}) {
 		t.Run(method, func(t *testing.T) {
@@ -109,7 +111,7 @@ func TestFormat(t *testing.T) {
 // that is no good stays, its member fails by name, and a supervisor that gives up
 // leaves it so.
 func TestNoWayBack(t *testing.T) {
-	long(t)
+	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
 		t.Skip("waits for starts that do not last")
 	}

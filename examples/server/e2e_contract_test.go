@@ -22,6 +22,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -68,6 +69,7 @@ func certificate(t testing.TB, addr string) (cert, key string, pool *x509.CertPo
 // What an existing client does, request by request, with the headers that it
 // sends, over each protocol that it may speak.
 func TestContract(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	type protocol struct {
 		name  string
 		tls   bool

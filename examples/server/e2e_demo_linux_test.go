@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/examples/internal/showtest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
 
 // startDemo starts the demo. If prebuilt is set the go command is one that only
@@ -45,11 +46,12 @@ mkdir -p "${out%/*}" && cp '` + builds.dir + `'/"$version/${out##*/}" "$out"
 }
 
 func TestDemo(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
 		t.Skip("builds four programs")
 	}
 	t.Parallel()
-	d := startDemo(t, !*full, "--json")
+	d := startDemo(t, false, "--json")
 	if err := d.Wait(); err != nil {
 		t.Fatalf("the demo ends with %v", err)
 	}
@@ -67,6 +69,7 @@ func TestDemo(t *testing.T) {
 
 // Ctrl-C ends it at any moment, and nothing stays.
 func TestDemoInterrupted(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	type moment struct {
 		name     string
 		when     string // the demo has said this; at once if ""
@@ -112,7 +115,7 @@ func TestDemoInterrupted(t *testing.T) {
 }
 
 func TestDemoKept(t *testing.T) {
-	long(t)
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	d := startDemo(t, true, "--keep")
 	if err := d.Wait(); err != nil {

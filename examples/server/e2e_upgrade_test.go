@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/leaderlast/leaderlast/examples/internal/showtest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
@@ -128,6 +129,7 @@ func TestUpgrade(t *testing.T) {
 // Three upgrades in one life of the machine: with an unstage between two of them,
 // and over one that has finished.
 func TestThreeUpgrades(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	k := startKVD(t, kvdConfig{})
 	for i, version := range []string{"1.1.0", "1.2.0", "1.3.0"} {

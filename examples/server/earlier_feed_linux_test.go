@@ -7,12 +7,13 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/committest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
 
 // A released binary and this version take turns as publisher and as server. Each reads the feed,
 // the policy and the feed's state file that the other has written.
 func TestEarlierFeed(t *testing.T) {
-	long(t)
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	committest.Since(t, committest.Third, testEarlierFeed)
 }

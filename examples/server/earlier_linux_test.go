@@ -14,6 +14,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/examples/internal/spoil"
 	"github.com/leaderlast/leaderlast/internal/committest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
@@ -27,7 +28,7 @@ type told struct{ Status, Kind, From, To, Runs, Keeps string }
 // reads the data, the record and the journal of the other, and the commands of both
 // say the same of both.
 func TestEarlier(t *testing.T) {
-	long(t)
+	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
 		t.Skip("builds an earlier version, and upgrades it")
 	}
@@ -94,7 +95,7 @@ func (e *earlier) featuresAreOwn(want bool) {
 // A program of an earlier commit that an operator puts back by hand, because the release
 // hangs, stays: it does not install that once more.
 func TestEarlierPutBackByHand(t *testing.T) {
-	long(t)
+	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
 		t.Skip("builds an earlier version, and upgrades it")
 	}

@@ -8,13 +8,14 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/committest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
 
 // A rollback has a program of an earlier commit on trial, which may know nothing of the
 // sockets that its watcher holds. Who comes right after its death is answered all the
 // same, by the program that is put back; and who stops and starts it finds its port free.
 func TestEarlierWatched(t *testing.T) {
-	long(t)
+	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
 		t.Skip("builds an earlier version, and upgrades it")
 	}

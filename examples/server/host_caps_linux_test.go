@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/hosttest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
 
 // systemUser makes an ordinary user of the system, which is removed again.
@@ -57,7 +58,7 @@ func (h *hosted) inside(words ...string) *exec.Cmd {
 // proposes it succeeds. It does so too if the program belongs to root, whose
 // files the kernel lets that user neither link to nor give back.
 func TestCapabilitiesBySudo(t *testing.T) {
-	long(t)
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	needsRoot(t, "sudo", "visudo", "setcap", "getcap", "useradd", "userdel", "unshare", "nsenter", "setpriv")
 	name, uid, gid := systemUser(t)

@@ -12,12 +12,13 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/leaderlast/leaderlast/internal/hosttest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
 
 // TestRefusedByTheMachine: what a machine does not permit is found out by check
 // and refused by name at stage, with nothing touched.
 func TestRefusedByTheMachine(t *testing.T) {
-	long(t)
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	needsRoot(t, "mount", "setcap", "setpriv")
 	mount := func(t *testing.T, kind, options, at string) {

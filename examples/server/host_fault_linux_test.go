@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
 
 // TestFaults has calls of the real server fail. While staging, the upload is
@@ -16,6 +17,7 @@ import (
 // finished all the same. Nothing is left over either way, and once the disk is
 // well again an upgrade succeeds.
 func TestFaults(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	needsRoot(t, "strace")
 	release := packed(t, "1.1.0", 2, builds.key, nil)

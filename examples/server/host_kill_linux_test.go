@@ -17,6 +17,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/hosttest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
 
 // A tracer is strace at work on a server.
@@ -118,6 +119,7 @@ func (h *hosted) hold() (release func()) {
 // at its path again: that is always a complete program, and the upgrade goes on
 // where it was.
 func TestKilled(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	needsRoot(t, "strace")
 	release := packed(t, "1.1.0", 2, builds.key, nil)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/capabilities"
 	"github.com/leaderlast/leaderlast/internal/hosttest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
 
 // A powered is a server on a disk of its own, whose power can be cut.
@@ -88,6 +89,7 @@ func (p *powered) remove() {
 
 // TestPowerCutAfterTheEnd: what was reported as finished is so for good.
 func TestPowerCutAfterTheEnd(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	needsRoot(t, "mkfs.ext4", "mount", "setcap", "sync")
 	p := powerUp(t)
@@ -108,7 +110,7 @@ func TestPowerCutAfterTheEnd(t *testing.T) {
 // TestPowerCuts cuts the power at random moments of upgrades. The path always
 // has a complete program with its capabilities, and the upgrade goes on.
 func TestPowerCuts(t *testing.T) {
-	long(t)
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	needsRoot(t, "mkfs.ext4", "mount", "setcap", "sync")
 	random := seeded(t)
@@ -117,7 +119,7 @@ func TestPowerCuts(t *testing.T) {
 		"member.rejoining: ", "member.done: ", "run.finished: "}
 	ends := map[string]int{}
 	cuts := 2
-	if *full {
+	if tiertest.Runs(t, tiertest.Proof) {
 		cuts = 10
 	}
 	for range cuts {

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
@@ -71,7 +72,7 @@ func more(now, before []string) (more []string) {
 // replaced, put back by itself, rolled back, or another that it has started comes
 // to nothing.
 func TestLineage(t *testing.T) {
-	long(t)
+	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
 		t.Skip("upgrades a server again and again")
 	}
@@ -131,15 +132,17 @@ func TestLineage(t *testing.T) {
 	}
 }
 
-// TestLongLineage: after 200 programs in one line a server holds what it held after two,
+// TestLongLineage: after many programs in one line a server holds what it held after two,
 // and nothing lies beside it or in its store that did not then. Hand-overs take longer,
 // since each program before waits for its clients.
 func TestLongLineage(t *testing.T) {
-	if !*full {
-		t.Skip("takes minutes: give -server.full")
-	}
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
-	for method, programs := range map[string]int{"exec": 200, "hand-over": 60} {
+	lengths := map[string]int{"exec": 20, "hand-over": 6}
+	if tiertest.Runs(t, tiertest.Proof) {
+		lengths = map[string]int{"exec": 200, "hand-over": 60}
+	}
+	for method, programs := range lengths {
 		t.Run(method, func(t *testing.T) {
 			t.Parallel()
 			h := install(t, t.TempDir(), os.Getuid(), os.Getgid())

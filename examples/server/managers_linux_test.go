@@ -11,6 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/examples/internal/spoil"
 	"github.com/leaderlast/leaderlast/internal/machinetest"
 	"github.com/leaderlast/leaderlast/internal/systemdtest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
@@ -132,10 +133,11 @@ func (m manager) runs(t *testing.T, args string) *supervised {
 // TestManagers: check says what each manager does, before anybody is touched, and what it
 // says to do is enough.
 func TestManagers(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	all := managers()
 	for _, m := range all {
-		if *full && m.name == "supervisord" { // started by the unit of Debian's package, which is not asked
+		if m.name == "supervisord" && tiertest.Runs(t, tiertest.CI) { // started by Debian's unit, which is not asked
 			m.name += " in a unit"
 			// For systemd it has started as soon as its process runs, which is before it answers.
 			m.boots, m.prepare = true, "cp /lib/systemd/system/supervisor.service /run/systemd/system/manager.service && systemctl daemon-reload"+
@@ -176,7 +178,7 @@ func TestManagers(t *testing.T) {
 // TestContainer: a program that belongs to the image of its container is not upgraded, and
 // check says what to do instead. One on a volume is.
 func TestContainer(t *testing.T) {
-	long(t)
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	all := managers()
 	m := all[len(all)-1]
@@ -201,7 +203,7 @@ func TestContainer(t *testing.T) {
 // TestPutBackManaged: an operator who ends a version that hangs leaves it to the manager to
 // start the one before, and there is one server then.
 func TestPutBackManaged(t *testing.T) {
-	long(t)
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	all := managers()
 	m := all[slices.IndexFunc(all, func(m manager) bool { return m.name == "OpenRC" })]
@@ -221,6 +223,7 @@ func TestPutBackManaged(t *testing.T) {
 // TestManaged: under each manager, as the page says, upgrades and releases that are no good
 // end as they should, and a stop waits for clients.
 func TestManaged(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	type cell struct {
 		manager
@@ -231,7 +234,7 @@ func TestManaged(t *testing.T) {
 		cells = append(cells, cell{m, "exec"}, cell{m, "exit"})
 	}
 	ways := badWays()
-	if !*full {
+	if !tiertest.Runs(t, tiertest.CI) {
 		ways = nil // they take half a minute
 	}
 	for _, c := range some(t, 1, cells) {

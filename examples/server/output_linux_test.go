@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
@@ -50,6 +51,7 @@ func wantOutput(t testing.TB, s upgrade.Status, words string) {
 
 // TestOutput: the status in which a run is first seen failed has what the failed program wrote, whoever has put it back.
 func TestOutput(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
 		t.Skip("builds versions that are no good")
 	}

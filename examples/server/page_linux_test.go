@@ -6,12 +6,13 @@ import (
 
 	"github.com/leaderlast/leaderlast/examples/internal/spoil"
 	"github.com/leaderlast/leaderlast/internal/browsertest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
 
 // A release hangs. The page says so although nobody answers it, its command works as pasted, and the page then tells of the
 // failure.
 func TestPageOfAHang(t *testing.T) {
-	long(t)
+	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
 		t.Skip("upgrades a server through a browser")
 	}

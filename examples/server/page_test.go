@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/browsertest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
 
 // openPage logs in at the page of k, and returns a function that writes an archive of a build to a file.
@@ -30,7 +31,7 @@ func openPage(t *testing.T, k *kvd) (b *browsertest.Browser, archive func(b buil
 // An operator uploads a release in a browser with the mouse, sees the server restart, and goes
 // back with the keyboard alone.
 func TestPage(t *testing.T) {
-	long(t)
+	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
 		t.Skip("upgrades a server through a browser")
 	}

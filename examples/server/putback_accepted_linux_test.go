@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/leaderlast/leaderlast/internal/committest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
@@ -59,6 +60,7 @@ func (h *hosted) isBack(log int) {
 
 // A server that answers is left alone, and so is one that could not be asked. Once it hangs it is put back.
 func TestPutBackAcceptedHangs(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	h := accepted(t, "", (*hosted).serve)
 	words := []string{"put-back", "--yes", "--program", h.program}
@@ -73,12 +75,13 @@ func TestPutBackAcceptedHangs(t *testing.T) {
 
 // The command that a rollback prints for a dead server can be pasted.
 func TestPutBackAcceptedDead(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	putBackDead(t, "")
 }
 
 func TestEarlierPutBackAcceptedDead(t *testing.T) {
-	long(t)
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	committest.Each(t, putBackDead)
 }
@@ -104,6 +107,7 @@ func putBackDead(t *testing.T, commit string) {
 
 // The kept program gives the command while a supervisor starts the accepted one again and again.
 func TestPutBackAcceptedCrashLoop(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	var s *supervisor
 	h := accepted(t, "", func(h *hosted) {

@@ -12,12 +12,14 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/examples/internal/spoil"
 	"github.com/leaderlast/leaderlast/internal/committest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
 
 // TestPutBackCommand: an operator goes back from a version that hangs, with the program
 // that hangs, with the one that is kept, or with another copy. Who starts the old one
 // is who was there for it.
 func TestPutBackCommand(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
 		t.Skip("builds versions that hang")
 	}
@@ -35,7 +37,7 @@ func TestPutBackCommand(t *testing.T) {
 // The program before and the one that hangs may each be of a released commit. The oldest
 // knows nothing of the command put-back.
 func TestEarlierPutBackCommand(t *testing.T) {
-	long(t)
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	committest.Each(t, func(t *testing.T, commit string) {
 		t.Run("watches", putBackCase{before: commit, by: "kvd", starts: startedByWatcher}.run)

@@ -6,13 +6,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
 // TestRollbackAgain: a program that was gone back to and died on trial is still there to
 // go back to, whoever has put the one from before back.
 func TestRollbackAgain(t *testing.T) {
-	long(t)
+	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
 		t.Skip("waits for programs to be well")
 	}

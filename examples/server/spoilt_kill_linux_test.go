@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
@@ -46,7 +47,7 @@ func (h *hosted) begin(w spoil.Way) (log int) {
 // TestSpoiltKilled kills those who put a program back, or would: what comes of it
 // is the same.
 func TestSpoiltKilled(t *testing.T) {
-	long(t)
+	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
 		t.Skip("waits for starts that do not last")
 	}
@@ -143,7 +144,7 @@ func (h *hosted) next(from int, text string) int {
 // TestRetry: a good version whose starts were ended from outside is put back; the
 // operator tries it again, and once it is confirmed it stays, whatever kills it.
 func TestRetry(t *testing.T) {
-	long(t)
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	h := install(t, t.TempDir(), os.Getuid(), os.Getgid())
 	h.args = []string{"--supervised", "--start-limit", "1", "--min-healthy", "10s", "--confirm-timeout", "5m"}

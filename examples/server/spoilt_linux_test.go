@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
@@ -83,6 +84,7 @@ func (w way) arguments() []string {
 // TestSpoilt: a new version that is no good, in each way and started by each
 // method, ends with the old one serving and on disk, and the run failed.
 func TestSpoilt(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
 		t.Skip("builds a version for each way, and waits for each")
 	}

@@ -11,13 +11,14 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/archive/archivetest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
 
 // TestSpoiltRefused: what can be seen of a new program without letting it serve is
 // seen before anything is touched, and refused with the reason, however the server
 // would be started over.
 func TestSpoiltRefused(t *testing.T) {
-	long(t)
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	for _, method := range some(t, 1, [][]string{{"exec"}, {"hand-over"}, {"exit", "--supervised"}}) {
 		t.Run(method[0], func(t *testing.T) { t.Parallel(); refusals(t, append([]string{"--restart"}, method...)) })

@@ -7,12 +7,13 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
 
 // TestSpoiltSlowly: a version each of whose starts lasts, and none is well for long
 // enough before it ends, or is asked to by a supervisor that sees it, is put back.
 func TestSpoiltSlowly(t *testing.T) {
-	long(t)
+	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
 		t.Skip("waits for starts that last")
 	}

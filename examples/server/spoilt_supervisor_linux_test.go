@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
 
 // A supervisor starts a server again whenever it ends, after a pause, until the
@@ -130,7 +132,7 @@ func (c toll) String() string {
 // It leaves time for the other tests, unless it is to see the shortest gap.
 func (h *hosted) knock() (stop func() toll) {
 	pause := 10 * time.Millisecond
-	if *full {
+	if tiertest.Runs(h.t, tiertest.Proof) {
 		pause = time.Millisecond
 	}
 	ended, result := make(chan struct{}), make(chan toll)

@@ -12,6 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/examples/internal/spoil"
 	"github.com/leaderlast/leaderlast/internal/committest"
 	"github.com/leaderlast/leaderlast/internal/systemdtest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
@@ -88,7 +89,7 @@ func (u *installedUnit) set(setting string) {
 // TestSystemdPolicy: check says of a unit that systemd would not start again what to
 // add to it, and that is enough.
 func TestSystemdPolicy(t *testing.T) {
-	long(t)
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	u := startUnit(t, "kvd.service", "--min-healthy 200ms")
 	judged := func() upgrade.Check { t.Helper(); return u.judged("restart-policy") }
@@ -120,7 +121,7 @@ func TestSystemdPolicy(t *testing.T) {
 
 // TestSystemd: under a real systemd, with the units of the docs as they stand.
 func TestSystemd(t *testing.T) {
-	long(t)
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	type cell struct{ method, unit, args string }
 	for _, c := range some(t, 1, []cell{
@@ -149,7 +150,7 @@ func TestSystemd(t *testing.T) {
 // and that to the earlier one. Programs that come to nothing, before they serve or after
 // it, leave the one before serving; and whatever is left is systemd's own child.
 func TestSystemdEarlier(t *testing.T) {
-	long(t)
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	committest.Each(t, testSystemdEarlier)
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
 
 // unsupervised is the environment of a server that was started from a shell.
@@ -34,6 +35,7 @@ func alone(t *testing.T, next spoil.Way, args ...string) (h *hosted, started tim
 // TestWatched: a new version that is no good, with nobody to start anything again,
 // ends with the old one serving and on disk.
 func TestWatched(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
 		t.Skip("builds a version for each way, and waits for each")
 	}
@@ -91,7 +93,7 @@ func TestWatched(t *testing.T) {
 // TestWatchedEnds: once a version is confirmed nobody watches it, and its death is
 // its own; nor does anybody act when it is asked to end before.
 func TestWatchedEnds(t *testing.T) {
-	long(t)
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	needsRoot(t, "setcap")
 	t.Run("confirmed", func(t *testing.T) {

@@ -5,11 +5,13 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
 
 // TestWatchedStopped: who stops a server and starts it at once, in whatever state an
 // upgrade is, has it serve again, and nobody else.
 func TestWatchedStopped(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
 		t.Skip("upgrades a server for each state")
 	}

@@ -11,13 +11,14 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/hosttest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
 
 // TestWaitsForTheDisk: between the last answer of the old program and the first of the new
 // one an upgrade waits for the disk three times at most: package upgrade/internal/turn
 // names them. The new program is in place for good, and its start counted, before it opens its data.
 func TestWaitsForTheDisk(t *testing.T) {
-	long(t)
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	needsRoot(t, "strace")
 	h := install(t, t.TempDir(), 0, 0)

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"crypto/rand"
-	"flag"
 	"fmt"
 	"io/fs"
 	"net"
@@ -20,10 +19,9 @@ import (
 	"github.com/leaderlast/leaderlast/examples/internal/showtest"
 	"github.com/leaderlast/leaderlast/internal/hosttest"
 	"github.com/leaderlast/leaderlast/internal/proctest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
-
-var full = flag.Bool("tftp.full", false, "also run the demo, which builds the server twice")
 
 func TestMain(m *testing.M) {
 	proctest.Guard()
@@ -124,6 +122,7 @@ func (s *site) serves(version string) {
 // On port 69, as an ordinary user, every file arrives whole through an upgrade, a rollback and a
 // release that crashes: at curl, and at slow clients that never repeat a request.
 func TestPort69(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
 		t.Skip("links a program, and upgrades it")
 	}
@@ -170,9 +169,7 @@ func TestPort69(t *testing.T) {
 }
 
 func TestDemo(t *testing.T) {
-	if !*full {
-		t.Skip("builds the server twice: needs -tftp.full")
-	}
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	program, err := linktest.Link(".", nil, "main.version")
 	path := filepath.Join(t.TempDir(), "tftp")

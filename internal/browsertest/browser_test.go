@@ -8,11 +8,14 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
 
 // The tests of the status page expect an empty console, and ignore the pictures. So they
 // would also pass if neither reached them.
 func TestErrorsAndPicturesArrive(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
 		t.Skip("starts a browser")
 	}

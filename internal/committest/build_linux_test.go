@@ -6,10 +6,13 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
 
 // Whoever asks for a program gets the same one, which is that of the commit.
 func TestBuild(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
 		t.Skip("builds a server")
 	}

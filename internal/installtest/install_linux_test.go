@@ -2,7 +2,6 @@ package installtest
 
 import (
 	"encoding/json"
-	"flag"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -12,9 +11,8 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/committest"
 	"github.com/leaderlast/leaderlast/internal/proctest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
-
-var full = flag.Bool("installtest.full", false, "take the project home: for a minute or two, and over the network")
 
 func TestMain(m *testing.M) {
 	proctest.Guard()
@@ -51,9 +49,7 @@ func main() {
 )
 
 func TestInstall(t *testing.T) {
-	if !*full {
-		t.Skip("takes a minute, and the network; run it by -installtest.full")
-	}
+	tiertest.Need(t, tiertest.CI)
 	h := newHome(t)
 	t.Run("one server", func(t *testing.T) {
 		h := h.in(t)

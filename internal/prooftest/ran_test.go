@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/leaderlast/leaderlast/internal/deptest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
 
 var results = flag.String("prooftest.results", "", "directory with the output of go test -json of all steps of .ci/run")
@@ -28,7 +29,7 @@ var mayBeSkipped = []string{
 }
 
 // Each test that docs/proofs.md names has passed in some step of .ci/run, and so has each
-// test and subtest that one of the steps skipped.
+// test and subtest that one of the steps skipped, unless it belongs to a later tier.
 func TestAllRan(t *testing.T) {
 	if *results == "" {
 		t.Skip("needs the results of .ci/run")
@@ -50,24 +51,24 @@ func TestAllRan(t *testing.T) {
 	for _, m := range named.FindAllStringSubmatch(read(t, "docs/proofs.md"), -1) {
 		required = append(required, m[1]+"."+m[2])
 	}
-	missing, err := notPassed(io.MultiReader(all...), required)
+	missing, err := notPassed(io.MultiReader(all...), required, tiertest.Selected())
 	if err != nil {
 		t.Fatalf("read the results in %s: %v", *results, err)
 	}
 	for _, name := range missing {
-		t.Errorf("%s has passed in no step of .ci/run: mend it, or give it a step that does not skip it", name)
+		t.Errorf("%s has passed in no step of .ci/run: fix it, or give it a step that does not skip it", name)
 	}
 }
 
-// notPassed reads events of go test -json, and returns the tests that were required or
-// skipped and never passed, as "package.Test/subtest".
-func notPassed(events io.Reader, required []string) ([]string, error) {
-	passed, wanted := map[string]bool{}, map[string]bool{}
+// notPassed reads events of go test -json, and returns the tests that never passed although they are
+// required, or were skipped and belong to tier, as "package.Test/subtest".
+func notPassed(events io.Reader, required []string, tier tiertest.Tier) ([]string, error) {
+	passed, wanted, later := map[string]bool{}, map[string]bool{}, map[string]bool{}
 	for _, name := range required {
 		wanted[name] = true
 	}
 	for d := json.NewDecoder(events); ; {
-		var e struct{ Action, Package, Test string }
+		var e struct{ Action, Package, Test, Key, Value string }
 		if err := d.Decode(&e); errors.Is(err, io.EOF) {
 			break
 		} else if err != nil {
@@ -77,7 +78,9 @@ func notPassed(events io.Reader, required []string) ([]string, error) {
 		switch {
 		case e.Action == "pass":
 			passed[name] = true
-		case e.Action == "skip" && e.Test != "" && !slices.Contains(mayBeSkipped, name):
+		case e.Action == "attr" && e.Key == "tier":
+			later[name] = e.Value == string(tiertest.Proof) && tier != tiertest.Proof
+		case e.Action == "skip" && e.Test != "" && !later[name] && !slices.Contains(mayBeSkipped, name):
 			wanted[name] = true
 		}
 	}
@@ -98,14 +101,34 @@ func TestNotPassed(t *testing.T) {
 {"Action":"skip","Package":"MODULE/upgrade/upgradetest","Test":"TestSoak"}
 {"Action":"skip","Package":"MODULE/without/tests"}
 `, "MODULE", deptest.Module)
-	got, err := notPassed(strings.NewReader(events), []string{"a.TestPassed", "a.TestAbsent", "a.TestFailed"})
+	got, err := notPassed(strings.NewReader(events), []string{"a.TestPassed", "a.TestAbsent", "a.TestFailed"}, tiertest.CI)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff([]string{"a.TestAbsent", "a.TestFailed", "a.TestPartly/cell", "b.TestPassed"}, got); diff != "" {
 		t.Error(diff)
 	}
-	if _, err := notPassed(strings.NewReader(`{"Action":"pa`), nil); err == nil {
+	if _, err := notPassed(strings.NewReader(`{"Action":"pa`), nil, tiertest.CI); err == nil {
 		t.Error("results that are cut off were read without an error")
+	}
+}
+
+// Only make proof has to run a test of the proof tier, unless a promise depends on that test.
+func TestNotPassedByTier(t *testing.T) {
+	const events = `
+{"Action":"attr","Package":"a","Test":"TestLong","Key":"tier","Value":"ci"}
+{"Action":"skip","Package":"a","Test":"TestLong"}
+{"Action":"attr","Package":"a","Test":"TestMatrix","Key":"tier","Value":"proof"}
+{"Action":"skip","Package":"a","Test":"TestMatrix"}
+{"Action":"attr","Package":"a","Test":"TestPromise","Key":"tier","Value":"proof"}
+{"Action":"skip","Package":"a","Test":"TestPromise"}`
+	for tier, want := range map[tiertest.Tier][]string{
+		tiertest.CI:    {"a.TestLong", "a.TestPromise"},
+		tiertest.Proof: {"a.TestLong", "a.TestMatrix", "a.TestPromise"},
+	} {
+		got, err := notPassed(strings.NewReader(events), []string{"a.TestPromise"}, tier)
+		if err != nil || !slices.Equal(got, want) {
+			t.Errorf("%s: got %q, %v; want %q", tier, got, err, want)
+		}
 	}
 }

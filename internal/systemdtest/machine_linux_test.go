@@ -5,10 +5,13 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
 
 // A unit runs, reads what was bound, and can be spoken to.
 func TestBoot(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "word"), []byte("hello\n"), 0o644); err != nil {
 		t.Fatal(err)
@@ -39,6 +42,7 @@ ExecStart=/bin/cat /srv/test/word
 // Machines that run side by side have nothing to do with each other's units, though these
 // have one name.
 func TestBootApart(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	const unit = `printf '[Service]
 ExecStart=/bin/sleep 1000
 ' > /run/systemd/system/sleeps.service && systemctl daemon-reload && systemctl start sleeps`

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
@@ -38,6 +39,7 @@ func (f transport) RoundTrip(r *http.Request) (*http.Response, error) { return f
 
 // What a real member says is copied for each of a large fleet.
 func TestAnswersOfTheLargestFleetCanBeRead(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	var status api.Status
 	var plan api.PlanReport
 	var checks []api.Check

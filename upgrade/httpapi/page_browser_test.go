@@ -16,12 +16,11 @@ import (
 	"github.com/leaderlast/leaderlast/internal/browsertest"
 	"github.com/leaderlast/leaderlast/internal/hosttest"
 	"github.com/leaderlast/leaderlast/internal/proctest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
-
-var full = flag.Bool("httpapi.full", false, "have axe-core, which npm fetches, look at the status page in each state")
 
 func TestMain(m *testing.M) {
 	proctest.Guard()
@@ -33,6 +32,7 @@ func TestMain(m *testing.M) {
 // browser starts one, unless there is little time.
 func browser(t *testing.T) *browsertest.Browser {
 	t.Helper()
+	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
 		t.Skip("starts a browser")
 	}
@@ -125,9 +125,6 @@ func look(t *testing.T, b *browsertest.Browser, state string, check func(where s
 		width, height int64
 		dark          bool
 	}{{"desk", 1200, 640, false}, {"desk-dark", 1200, 640, true}, {"phone", 360, 740, false}, {"phone-dark", 360, 740, true}} {
-		if s.dark && !browsertest.Pictures() && !*full {
-			continue
-		}
 		b.Size(s.width, s.height, s.dark)
 		if wide := browsertest.Eval[int64](b, "document.documentElement.scrollWidth"); wide > s.width {
 			t.Errorf("%s, %s: the page is %d wide, and the window %d", state, s.name, wide, s.width)
@@ -140,7 +137,7 @@ func look(t *testing.T, b *browsertest.Browser, state string, check func(where s
 // axe returns a function that fails the test where axe-core finds a barrier.
 func axe(t *testing.T, b *browsertest.Browser) func(where string) {
 	t.Helper()
-	if !*full {
+	if !tiertest.Runs(t, tiertest.CI) {
 		return func(string) {}
 	}
 	dir := t.TempDir()

@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
@@ -56,6 +57,7 @@ func TestSlowUploads(t *testing.T) {
 // The server may limit what a request takes from its head on: an upload that
 // moves, and work on it afterwards, may take longer.
 func TestUploadOutlastsTheServersTimeouts(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	f := &fake{stage: func(ctx context.Context, body io.Reader, _ upgrade.StageOptions) (upgrade.Staged, error) {
 		s, err := take(body)

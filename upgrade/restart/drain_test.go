@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/lameduck"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
 
 // local serves h in this process.
@@ -330,6 +331,7 @@ func TestDrainPipelined(t *testing.T) {
 // Without GOAWAY an HTTP/2 connection under load never falls silent: the drain
 // gives up, and has cost nothing.
 func TestDrainUndoUnderLoad(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for _, tt := range []struct {
 		name   string
 		server serverConfig

@@ -7,14 +7,13 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/committest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
 
 // A program of an earlier version that is put back can listen, whatever this one has made of
 // its address. It gets the very socket that it had, unless that had to make way.
 func TestSocketGoesBackToEarlier(t *testing.T) {
-	if !*full {
-		t.Skip("builds with the released commits: -restart.full")
-	}
+	tiertest.Need(t, tiertest.CI)
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)

@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
 
 // badProgram is one that the kernel cannot execute.
@@ -152,6 +154,7 @@ func TestHandOverDismissesIdle(t *testing.T) {
 
 // A successor that ignores SIGTERM is ended all the same.
 func TestHandOverEndsDeafSuccessor(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	p := run(t, quick(serverConfig{}), nil)
 	hears := filepath.Join(t.TempDir(), "hears")

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
 
 func TestHandOverUnderLoad(t *testing.T) {
@@ -59,8 +61,9 @@ func TestHandOverUnderLoad(t *testing.T) {
 // A successor that is no good costs no client anything, however it ends: only what
 // it had accepted, and did not serve before it died, is lost with it.
 func TestHandOverToBadProgram(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	attempts := 2
-	if *full {
+	if tiertest.Runs(t, tiertest.Proof) {
 		attempts = 20
 	}
 	for _, bad := range []struct {

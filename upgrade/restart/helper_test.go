@@ -31,11 +31,7 @@ const roleVariable = "RESTART_TEST_SERVER"
 // badVariable makes a program one that is no good.
 const badVariable = "RESTART_TEST_BAD"
 
-var (
-	rounds = flag.Int("restart.rounds", 3, "restarts per load test")
-	full   = flag.Bool("restart.full", false, "each bad successor 20 times in place of 2, and units of root as well: "+
-		"go test ./upgrade/restart -restart.full")
-)
+var rounds = flag.Int("restart.rounds", 3, "restarts per load test")
 
 func TestMain(m *testing.M) {
 	if v := os.Getenv(roleVariable); v != "" {

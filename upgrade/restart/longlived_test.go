@@ -17,6 +17,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/lameduck"
 	"github.com/leaderlast/leaderlast/internal/proctest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
 
 // forever is longer than any test: a limit that must not be what ends a wait.
@@ -242,6 +243,7 @@ func TestCloseAfterOutOfRange(t *testing.T) {
 
 // The warnings name a client if, and only if, it then fails the drain.
 func TestWarningsForetellTheDrain(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	const limit = 700 * time.Millisecond // also how long a busy client may stall on a busy machine
 	clients := map[string]func(t *testing.T, s *Sockets, addr string) (named string){

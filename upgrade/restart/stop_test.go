@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
 
 func closes(l net.Listener) func(context.Context) error {
@@ -82,6 +84,7 @@ func TestStopsOneAfterTheOther(t *testing.T) {
 // Whatever the policy, a stop that waits for a stream is freed in time for the next stop.
 // Without a policy the log says what to set.
 func TestStopThatWaitsForAStream(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	for _, closeAfter := range []time.Duration{0, Never, forever} {
 		t.Run(closeAfter.String(), func(t *testing.T) {
@@ -148,6 +151,7 @@ func TestStopThatHangs(t *testing.T) {
 
 // A hand-over does not linger for the connections that the stop will end, and calls that.
 func TestHandOverCallsTheStop(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	p := run(t, serverConfig{Raw: true, OwnStop: true, Until: UntilReady, Linger: forever, Quiet: 10 * time.Millisecond}, nil)
 	c := dial(t, p.first.Addr)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/committest"
 	"github.com/leaderlast/leaderlast/internal/systemdtest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
 
 // A unit is serveUnit under a systemd.
@@ -133,6 +134,7 @@ func (u *unit) handOver() string {
 // After a hand-over a unit is what it was before: systemd's own child is watched, is
 // started again when it dies, whoever still has clients, and is waited for at a stop.
 func TestSystemdHandOver(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	u := startUnit(t)
 	first := u.property("MainPID")
@@ -194,6 +196,7 @@ func (u *unit) stopsGracefully() {
 
 // Every way to restart works in the sandbox of the page's units, and says so before.
 func TestSystemdSandbox(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	u := startUnit(t)
 	if out, err := u.m.Run("systemctl show --value --property=ProtectSystem app"); err != nil || out != "strict" {
@@ -214,6 +217,7 @@ func TestSystemdSandbox(t *testing.T) {
 // other. The oldest starts it as a child of its own, which systemd does not wait for; once
 // that has ended this one is systemd's.
 func TestSystemdHandOverFromEarlier(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
 		t.Skip("builds earlier versions, and boots a systemd")
 	}
@@ -228,7 +232,7 @@ func testSystemdHandOverFromEarlier(t *testing.T, commit string) {
 		t.Fatal(err)
 	}
 	users := []string{"kvd"}
-	if *full {
+	if tiertest.Runs(t, tiertest.CI) {
 		users = append(users, "root")
 	}
 	for _, user := range users {

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
@@ -36,6 +37,7 @@ func (c crowd) live(t *testing.T) (text string) {
 }
 
 func TestGoldenCrowds(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	makeArchive(t)
 	for _, c := range []crowd{{n: 15, waves: "1,3"}, {n: 30, waves: "1,3,30%"}, {n: 1000, waves: "1,5%,25%"}} {
 		var tty, pipe strings.Builder
@@ -67,6 +69,7 @@ func fitsScreen(t *testing.T, name, text string, columns int) {
 const plainColumns = 600
 
 func TestEveryScreenFitsAtTenThousand(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for _, c := range []crowd{{n: 10_000, waves: "1"}, {n: 10_000, waves: "1,5%,25%", long: true, sick: true}} {
 		v := term.View{Width: 80, Height: 24, Brief: true, Now: begun, Loc: time.UTC,
 			Hint: func(words ...string) string { return "provd upgrade " + strings.Join(words, " ") }}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
@@ -160,8 +161,9 @@ func TestPasswords(t *testing.T) {
 // A key with a password signs once that is given. To encrypt and decrypt one takes
 // a gigabyte and some seconds each.
 func TestEncryptedKey(t *testing.T) {
-	if os.Getenv("LEADERLAST_NOSKIP") == "" || testing.Short() || raceDetector {
-		t.Skip("takes a gigabyte and some seconds, with -race minutes: runs with LEADERLAST_NOSKIP=1, without -short and -race")
+	tiertest.Need(t, tiertest.CI)
+	if testing.Short() || raceDetector {
+		t.Skip("takes a gigabyte and some seconds, with -race minutes")
 	}
 	workshop(t)
 	if err := os.WriteFile("secret", []byte("correct horse\n"), 0o600); err != nil {

@@ -1,9 +1,14 @@
 package upgradetest
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/leaderlast/leaderlast/internal/tiertest"
+)
 
 // Without trouble every run finishes at once.
 func TestSimulationCalm(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for _, n := range []int{1, 2, 3, 5} {
 		out := Sim{Seed: 1, Members: n, Calm: true}.run(t)
 		if out.err != nil {

@@ -11,27 +11,28 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
 var fleetSeeds = flag.String("upgradetest.fleet", "", "simulate the fleets of these seeds: one, or a range such as 100-200")
 
-// rareInFleets is what some of the seeds must show that -upgradetest.full tries.
+// rareInFleets is what some of the seeds of the proof tier must show.
 var rareInFleets = []string{
 	"a member is passed over", "catches up", "goes back by itself", "all slots are taken", "a member says why it is behind",
 	"failed: PutBack", "failed: Vanished", "finished: rollback", "the fleet is halted",
 }
 
-// The first seeds, or those that are asked for. With -upgradetest.full they are more, and go on until all that is rare
+// The first seeds, or those that are asked for. In the proof tier they are more, and go on until all that is rare
 // was seen.
 func TestFleetSimulation(t *testing.T) {
 	first, least, most := uint64(1), uint64(10), uint64(0)
 	switch {
 	case *fleetSeeds != "":
 		first, least = seedRange(t, *fleetSeeds)
-	case testing.Short(), raceEnabled:
+	case testing.Short(), raceEnabled, !tiertest.Runs(t, tiertest.CI):
 		least = 2
-	case *full:
+	case tiertest.Runs(t, tiertest.Proof):
 		least, most = 40, 200
 	}
 	seen := map[string]int{}

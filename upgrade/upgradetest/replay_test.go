@@ -1,12 +1,17 @@
 package upgradetest
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/leaderlast/leaderlast/internal/tiertest"
+)
 
 // The same seed repeats the same calls in the same order, and another does not.
 func TestSeedRepeats(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	var traces []uint64
 	last := uint64(8)
-	if *full {
+	if tiertest.Runs(t, tiertest.Proof) {
 		last = 14
 	}
 	for i := uint64(14); i <= 2*last+1; i++ { // each twice

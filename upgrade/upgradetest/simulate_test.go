@@ -6,10 +6,11 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
 
 var (
-	full     = flag.Bool("upgradetest.full", false, "run the simulations of more seeds")
 	seedFlag = flag.Uint64("upgradetest.seed", 0, "run the simulation of this seed alone")
 	soakFlag = flag.Duration("upgradetest.soak", 0, "run simulations of fresh seeds for so long")
 	fromFlag = flag.Uint64("upgradetest.from", 0, "the first of the fresh seeds; the clock chooses if 0")
@@ -21,7 +22,7 @@ var rare = []string{
 	"program is put back without a turn", "a trial is passed without a turn", "a run waits for a trial",
 }
 
-// The first seeds, or the one that is asked for. With -upgradetest.full they are more, and
+// The first seeds, or the one that is asked for. In the proof tier they are more, and
 // go on until all that is rare was seen.
 func TestSimulation(t *testing.T) {
 	seen := map[string]int{}
@@ -32,9 +33,9 @@ func TestSimulation(t *testing.T) {
 	}
 	least, most := uint64(8), uint64(8)
 	switch {
-	case testing.Short(), raceEnabled:
+	case testing.Short(), raceEnabled, !tiertest.Runs(t, tiertest.CI):
 		least, most = 4, 4
-	case *full:
+	case tiertest.Runs(t, tiertest.Proof):
 		least, most = 40, 400
 	}
 	missing := func(what string) bool { return seen[what] == 0 }
@@ -42,7 +43,7 @@ func TestSimulation(t *testing.T) {
 		simulate(t, Sim{Seed: seed}, seen)
 	}
 	told(t, seen)
-	if *full && slices.ContainsFunc(rare, missing) {
+	if most > least && slices.ContainsFunc(rare, missing) {
 		t.Errorf("not one of %d seeds shows all of %q", most, rare)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
@@ -58,10 +59,10 @@ func TestWaveSimulation(t *testing.T) {
 	switch {
 	case *waveSeeds != "":
 		first, last = seedRange(t, *waveSeeds)
-	case testing.Short(), raceEnabled:
+	case testing.Short(), raceEnabled, !tiertest.Runs(t, tiertest.CI):
 		last = 0
-	case *full: // others than the plain run has tried
-		first, last = last+1, 2*last+1
+	case tiertest.Runs(t, tiertest.Proof):
+		last = 2*last + 1
 	}
 	seen := map[string]int{}
 	for seed := first; seed <= last; seed++ {

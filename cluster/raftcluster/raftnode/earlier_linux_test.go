@@ -3,7 +3,6 @@ package raftnode_test
 import (
 	"bytes"
 	"encoding/json"
-	"flag"
 	"maps"
 	"os/exec"
 	"testing"
@@ -14,9 +13,8 @@ import (
 	"github.com/leaderlast/leaderlast/cluster/raftcluster/raftnode"
 	"github.com/leaderlast/leaderlast/cluster/raftcluster/raftnode/democerts"
 	"github.com/leaderlast/leaderlast/internal/committest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
-
-var full = flag.Bool("raftnode.full", false, "also open the data of the released commits, which have to be built")
 
 // stored is what a member finds in its directory, as testdata/member.go prints it.
 type stored struct {
@@ -28,9 +26,7 @@ type stored struct {
 // An upgrade opens the log, the snapshots and the term that a released program has written,
 // and after a rollback that program opens ours. .ci/run also runs this with a newer raft.
 func TestDataOfReleasedCommits(t *testing.T) {
-	if !*full {
-		t.Skip("builds with the released commits: -raftnode.full")
-	}
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	ignoreTerm := cmpopts.IgnoreFields(stored{}, "Term")
 	committest.Each(t, func(t *testing.T, commit string) {

@@ -24,6 +24,7 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 
 	"github.com/leaderlast/leaderlast/internal/hosttest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
@@ -142,6 +143,7 @@ var lives = []life{
 // Whatever habit a server has, it serves after an upgrade and after a release that is no good,
 // and each of its programs starts as the first one did.
 func TestHabits(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
 		t.Skip("links a program, and upgrades it")
 	}
@@ -199,6 +201,7 @@ func (l life) live(s *site) {
 // During a trial the checks do not name the watcher. Without one, the operator's put-back starts
 // the old program as it was started at first.
 func TestPutBackByOperator(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
 		t.Skip("links a program, and upgrades it")
 	}

@@ -21,9 +21,8 @@ import (
 
 	"github.com/leaderlast/leaderlast/examples/internal/linktest"
 	"github.com/leaderlast/leaderlast/internal/proctest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
-
-var full = flag.Bool("habits.full", false, "the new program puts the old one back by itself, in place of the watcher")
 
 // made is the directory of the programs, their archives and the key.
 var made string
@@ -40,7 +39,8 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// build makes the program 1.0.0, a good release 1.1.0 and a bad release 1.2.0.
+// build makes the program 1.0.0, a good release 1.1.0 and a bad release 1.2.0. That crashes, and
+// the watchdog rolls it back. In the proof tier it is never ready instead, and rolls itself back.
 var build = sync.OnceValues(func() (*linktest.Program, error) {
 	program, err := linktest.Link(".", nil, "main.version", "main.flaw")
 	if err != nil {
@@ -49,7 +49,7 @@ var build = sync.OnceValues(func() (*linktest.Program, error) {
 	if err := program.Write(filepath.Join(made, "app"), map[string]string{"main.version": "1.0.0"}); err != nil {
 		return nil, err
 	}
-	flaw := map[bool]string{false: "crashes", true: "never ready"}[*full]
+	flaw := map[bool]string{false: "crashes", true: "never ready"}[tiertest.Selected() == tiertest.Proof]
 	_, err = program.Releases(made, "app",
 		map[string]string{"main.version": "1.1.0"}, map[string]string{"main.version": "1.2.0", "main.flaw": flaw})
 	return program, err
@@ -124,7 +124,7 @@ func (s *site) start(habit string) {
 	}
 	cmd.Env = append(s.env, "PATH="+os.Getenv("PATH"), proctest.Variable+"="+os.Getenv(proctest.Variable),
 		"HABIT="+habit, "ADDR="+s.addr, "SECRET=b\xfcro")
-	if *full {
+	if tiertest.Runs(s, tiertest.Proof) {
 		cmd.Env = append(cmd.Env, "CONFIRM=3s")
 	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}

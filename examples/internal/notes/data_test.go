@@ -9,11 +9,13 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/hosttest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
 // After a put-back the copy is the operator's choice, also by the command that goes back.
 func TestCopyAfterPutBack(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	s := newSite(t, "notes.db", "")
 	s.install(s.tool)
@@ -51,6 +53,7 @@ func TestCopyCannotBeMade(t *testing.T) {
 
 // put-back says so if the old version refuses the data, and names the cure.
 func TestPutBackIsRefusedByTheData(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	s := newSite(t, "notes.db", "check")
 	s.install(s.tool)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/committest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
@@ -19,6 +20,7 @@ func earlier(t *testing.T) string {
 
 // A released program that is put back removes the copy that it knows of. There is another.
 func TestReleasedProgramIsPutBack(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for name, c := range map[string]struct{ data, hooks, serves string }{
 		"without a check":                  {"notes.db", "", "1.0.0 cannot read them"},
 		"behind a link, with a check":      {"link.db", "check", "1.0.0 1"},
@@ -45,6 +47,7 @@ func TestReleasedProgramIsPutBack(t *testing.T) {
 // The program that leaves restores the data, so that a released one gets them too. If that fails,
 // the newer one has its own data again, and the copy is still there.
 func TestRestoreForReleasedProgram(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	s := newSite(t, "notes.db", "format")
 	s.install(earlier(t))
@@ -69,6 +72,7 @@ func TestRestoreForReleasedProgram(t *testing.T) {
 
 // A released program on trial removes the copies of all others, and does not start if it cannot make its own.
 func TestUpgradeToReleasedProgram(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	s := newSite(t, "notes.db", "format")
 	s.install(s.tool)
@@ -87,6 +91,7 @@ func TestUpgradeToReleasedProgram(t *testing.T) {
 
 // This version and a released binary that checks its data restore each other's copies.
 func TestCopiesAreSharedWithReleased(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	committest.Since(t, committest.Third, func(t *testing.T, commit string) {
 		released := committest.BuildWith(t, made, commit, "main.go")

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
@@ -35,6 +36,7 @@ type history struct {
 // Whatever happens, the screens lead to a server that can read its data, and no note that it has
 // acknowledged leaves the disk unless the operator was asked about the file that had it.
 func TestHistories(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for seed := *first; seed < *first+*seeds; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()

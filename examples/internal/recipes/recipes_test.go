@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
@@ -97,6 +98,7 @@ func (s *site) load(recipe string) (stop func()) {
 // No query is lost in an upgrade, in the automatic rollback of a release that never gets ready, and in
 // an operator's rollback. What arrives when the stops have closed the sockets is for the next program.
 func TestNothingIsLost(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for recipe := range protocols {
 		t.Run(recipe, func(t *testing.T) {
 			s := start(t, recipe)

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"flag"
 	"os"
 	"regexp"
 	"strings"
@@ -10,10 +9,9 @@ import (
 	"github.com/leaderlast/leaderlast/examples/internal/linktest"
 	"github.com/leaderlast/leaderlast/internal/committest"
 	"github.com/leaderlast/leaderlast/internal/proctest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 )
-
-var full = flag.Bool("replicas.full", false, "upgrade clusters in waves, beside a released program")
 
 func TestMain(m *testing.M) {
 	proctest.Guard()
@@ -21,9 +19,7 @@ func TestMain(m *testing.M) {
 }
 
 func TestWavesBesideReleased(t *testing.T) {
-	if !*full {
-		t.Skip("builds an earlier version, and upgrades clusters with it: try -replicas.full")
-	}
+	tiertest.Need(t, tiertest.CI)
 	var p programs
 	var err error
 	if p.released, err = os.ReadFile(committest.BuildWith(t, t.TempDir(), committest.Second, "main.go")); err != nil {

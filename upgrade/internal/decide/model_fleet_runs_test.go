@@ -50,7 +50,7 @@ func TestFleetModel(t *testing.T) {
 		{fleetConfig{members: 3, min: 2, checked: true, budget: b{freeze: 1, ill: 1, retry: 1}}, large},
 		{fleetConfig{members: 5, min: 2, late: 4, budget: b{freeze: 1}}, large},
 	} {
-		if !searched(c.size) {
+		if !searched(t, c.size) {
 			continue
 		}
 		t.Run(c.String(), func(t *testing.T) {

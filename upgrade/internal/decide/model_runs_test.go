@@ -5,18 +5,17 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
 
-var (
-	full      = flag.Bool("decide.full", false, "search the models that take from seconds to a minute as well")
-	modelFlag = flag.String("upgrade.model", "", "large: search the larger models as well, for minutes")
-)
+var modelFlag = flag.String("upgrade.model", "", "large: search the larger models as well, for minutes")
 
 // Sizes of searches.
 const (
 	small  = iota // with the race detector as well
-	middle        // in every other run
-	slow          // with -decide.full
+	middle        // from the ci tier on
+	slow          // in the proof tier
 	large         // with -upgrade.model=large
 )
 
@@ -127,13 +126,20 @@ func (c modelConfig) String() string {
 }
 
 // searched reports whether searches of that size are made in this run of the tests.
-func searched(size int) bool {
-	larger := *modelFlag == "large"
-	return !(size == large && !larger || size == slow && !larger && !*full || size >= middle && modelRace)
+func searched(t *testing.T, size int) bool {
+	switch {
+	case size == small || modelRace:
+		return size == small
+	case *modelFlag == "large":
+		return true
+	case size == middle:
+		return tiertest.Runs(t, tiertest.CI)
+	}
+	return size == slow && tiertest.Runs(t, tiertest.Proof)
 }
 
 func (c modelConfig) run(t *testing.T, size int) {
-	if !searched(size) {
+	if !searched(t, size) {
 		return
 	}
 	t.Run(c.String(), func(t *testing.T) {

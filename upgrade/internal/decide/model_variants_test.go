@@ -6,12 +6,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
 // Broken machines: each must be found out. The shipped code is as it is; what is
 // wrong lies between it and the world.
 func TestModelVariants(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for _, c := range []struct {
 		name string
 		modelConfig

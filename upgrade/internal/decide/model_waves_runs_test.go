@@ -64,7 +64,7 @@ func TestWaveModel(t *testing.T) {
 		{"released leader and a budget", slow, 4, 0, b{join: 1, ill: 1, waveBudgets: x{move: 1}},
 			waveConfig{rollout: tolerant, votes: "v---v", releasedJoins: true}},
 	} {
-		if !searched(c.size) {
+		if !searched(t, c.size) {
 			continue
 		}
 		t.Run(c.name, func(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -77,6 +78,7 @@ func (l *loneMember) does(s Step) {
 // In every state of the record each member comes to rest by itself, within a few
 // steps, and writes none that changes nothing.
 func TestEveryStateComesToRest(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	const most = 12            // steps; a turn has nine
 	const leads, ofTurn = 8, 9 // in bits
 	bits := []func(v *View, own *tracking.Turn){

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
 )
@@ -14,6 +15,7 @@ import (
 var growing = tracking.Rollout{Waves: "1,5%,25%"}
 
 func TestThousandMembersInTenMinutes(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	c := upgradeWithin(t, 1000, 10*time.Minute)
 	t.Logf("%v, %d swaps, %d lost, largest value %d bytes", c.now.Sub(modelNow).Round(time.Second), c.swaps, c.lost, c.largest)
@@ -51,6 +53,7 @@ func upgradeWithin(tb testing.TB, members int, limit time.Duration) *crowd {
 
 // However a run of 10,000 members ends, no value takes more than half of tracking.MaxValue: see crowd.measure.
 func TestValuesStaySmall(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	tolerant := tracking.Rollout{Waves: growing.Waves, MaxFailures: rollout.MaxFailures}
 	for _, tc := range []struct {
 		name, reason string
@@ -64,7 +67,7 @@ func TestValuesStaySmall(t *testing.T) {
 		{"cancelled", reasons.Cancelled, middle, crowdConfig{rollout: growing}, (*crowd).cancel},
 		{"churn", reasons.PutBack, slow, crowdConfig{rollout: growing, good: 60}, (*crowd).churn},
 	} {
-		if !searched(tc.size) {
+		if !searched(t, tc.size) {
 			continue
 		}
 		t.Run(tc.name, func(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -276,6 +277,7 @@ func TestArchives(t *testing.T) {
 }
 
 func TestSharedData(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	var mu sync.Mutex
 	told := map[string]string{}
 	// migrating has 1.1.0 change the data so that older programs cannot use them any more.

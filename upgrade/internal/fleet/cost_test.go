@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
@@ -31,6 +32,7 @@ func (c counting) Record() tracking.Store {
 }
 
 func TestCostPerMember(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	cost := func(n int) (perMember int64) {
 		synctest.Test(t, func(t *testing.T) {

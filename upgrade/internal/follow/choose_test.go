@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/feed"
@@ -102,6 +103,7 @@ func TestChannelThatTheFeedLacks(t *testing.T) {
 // Whatever the feed has, what is chosen is newer, above the floor and unmarked, and skips nothing that is required.
 // Otherwise there is a reason.
 func TestChoiceAtRandom(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	rng, chosen := rand.New(rand.NewPCG(27, 1)), 0
 	marks := []string{"", "", "", ",young", ",paused", ",withdrawn", ",tried", ",required", ",required,tried", ",beta", ",arm"}
 	for range 3000 {

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -157,6 +158,7 @@ func TestOffMeansNoRequest(t *testing.T) {
 
 // Whatever is wrong with the feed is told by name, installs nothing, and keeps no upload out.
 func TestBadFeed(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	serve := func(s *scene, edit func([]byte) []byte) {
 		path := filepath.Join(s.site.Dir, "kvd.feed")
 		file, err := os.ReadFile(path)

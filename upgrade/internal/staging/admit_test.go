@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -59,6 +60,7 @@ func TestExpiredWhileStaged(t *testing.T) {
 // A run that has begun goes on to its end, whatever expires meanwhile, and though its
 // members start anew and verify the release again.
 func TestExpiresWhileWorking(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3", "m4")
 		stageUntil(t, f.At("m1"), 3*time.Second)

@@ -19,6 +19,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/archive/archivetest"
 	"github.com/leaderlast/leaderlast/internal/hosttest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -159,6 +160,7 @@ func fullRefusal(t testing.TB, err error, member string) {
 // A server takes no archive that leaves less than the reserve on its disk, whether the
 // archive does, or what is in it; and nothing of it stays.
 func TestRoomIsLeftAlone(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	d := newDisk(t, "32m")
 	c := CrowdWith(t, on(map[string]*disk{"m1": d}), "m1")
 	m := c.Members["m1"]
@@ -234,6 +236,7 @@ var packs = map[string]func(*Crowd) archivetest.Packed{
 
 // What a member lacks only once the archive is on record ends the staging, for all.
 func TestRoomIsMissedLate(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for name, pack := range packs {
 		t.Run("for "+name, func(t *testing.T) {
 			d := newDisk(t, "32m")
@@ -270,11 +273,12 @@ func (l lastWord) Swap(ctx context.Context, key string, old tracking.Revision, v
 // Where nobody waits for the staging any more a member without room says what it lacks,
 // writes nothing until there is some, and goes on then.
 func TestRoomIsWaitedFor(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel() // it waits most of the time
 	for name, pack := range packs {
 		t.Run("for "+name, func(t *testing.T) {
 			if name == "the archive" {
-				long(t)
+				tiertest.Need(t, tiertest.CI)
 			}
 			t.Parallel()
 			d := newDisk(t, "96m")
@@ -323,6 +327,7 @@ func TestRoomIsWaitedFor(t *testing.T) {
 // An archive that was installed everywhere makes way for the next one, where the disk
 // has no room for both. That of a run which failed stays: it may be tried again.
 func TestRoomOfWhatWasStaged(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for _, status := range []tracking.Status{tracking.Finished, tracking.Failed} {
 		t.Run(string(status), func(t *testing.T) {
 			disks := map[string]*disk{"m1": newDisk(t, "64m"), "m2": newDisk(t, "64m")}

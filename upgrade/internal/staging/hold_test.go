@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -191,6 +192,7 @@ func TestRunsItSoHoldsIt(t *testing.T) {
 // was removed since. The request gives up with the names, the members do not,
 // and the same archive again waits for them.
 func TestLostOnTheWay(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel() // it waits most of the time
 	c := CrowdWith(t, func(_ string, c *upgrade.Config) { c.StageTimeout = 3 * time.Second }, "m1", "m2", "m3")
 	p := c.Release("1.1.0", 1<<20)

@@ -2,7 +2,6 @@ package swap
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"io/fs"
 	"os"
@@ -14,10 +13,9 @@ import (
 	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/internal/faultfs"
 	"github.com/leaderlast/leaderlast/internal/hosttest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/swaptest"
 )
-
-var full = flag.Bool("swap.full", false, "each kind of error in each scenario, not one kind in each")
 
 // running is an installation that was upgraded once, with a capability.
 func running(t testing.TB) *installation {
@@ -161,6 +159,7 @@ func goesBack(t testing.TB, e *Executable) error {
 // TestExecutableFaults fails every operation of every scenario, alone and with
 // all that follow, in every way.
 func TestExecutableFaults(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for i, sc := range scenarios {
 		t.Run(sc.name, func(t *testing.T) {
 			t.Parallel()
@@ -177,7 +176,7 @@ func TestExecutableFaults(t *testing.T) {
 			if strings.HasSuffix(sc.name, "in halves") {
 				errnos = errnos[:1] // each run waits until the clock of the file system has moved on
 			}
-			if !*full {
+			if !tiertest.Runs(t, tiertest.Proof) {
 				errnos = errnos[i%len(errnos):][:1]
 			}
 			for _, errno := range errnos {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/capabilities"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -127,6 +128,7 @@ func TestRepairByHand(t *testing.T) {
 // What is displaced is the program that ran when the run began, in whatever state the
 // turn is: any other one stays, started or not. The release itself counts as installed.
 func TestForeignProgramStays(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	const release, same = "1.1.0", "1.0.0"
 	for _, when := range []struct {
 		name string

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/hosttest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -57,6 +58,7 @@ func lay(t *testing.T, path, text string) {
 // a program on trial that is no good is left in place then, and its member fails
 // by name.
 func TestPutBackLooksAgain(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for name, c := range meddled {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

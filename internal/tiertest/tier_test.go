@@ -1,0 +1,52 @@
+package tiertest
+
+import (
+	"flag"
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// A recorder notes the calls that would end or mark a test.
+type recorder struct {
+	testing.TB
+	calls string
+}
+
+func (r *recorder) Attr(key, value string)         { r.calls += key + "=" + value }
+func (r *recorder) Skipf(string, ...any)           { r.calls += " skip" }
+func (r *recorder) Fatalf(format string, a ...any) { r.calls += fmt.Sprintf(format, a...) }
+
+func TestNeed(t *testing.T) {
+	run := flag.Lookup("test.run").Value
+	defer run.Set(run.String())
+	for _, c := range []struct {
+		selected, run string
+		needs         Tier
+		want          string
+	}{
+		{"", "", Quick, ""},
+		{"", "", CI, "tier=ci skip"},
+		{"", "TestLong", Proof, ""},
+		{"quick", "TestLong", CI, "tier=ci skip"},
+		{"ci", "", CI, ""},
+		{"ci", "TestLong", Proof, "tier=proof skip"},
+		{"proof", "", CI, ""},
+		{"proof", "", Proof, ""},
+	} {
+		t.Setenv(variable, c.selected)
+		run.Set(c.run)
+		r := &recorder{TB: t}
+		if Need(r, c.needs); r.calls != c.want {
+			t.Errorf("%+v: got %q", c, r.calls)
+		}
+	}
+}
+
+func TestUnknownTierFails(t *testing.T) {
+	t.Setenv(variable, "full")
+	r := &recorder{TB: t}
+	if Runs(r, CI); !strings.Contains(r.calls, `LEADERLAST_TIER is "full"`) {
+		t.Errorf("got %q", r.calls)
+	}
+}
