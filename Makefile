@@ -6,9 +6,9 @@ check:
 test:
 	go test ./...
 
-## proof: every scenario on real clusters; .ci/run tries a part of them
+## proof: check, with every scenario, matrix and repetition that it leaves out
 proof:
-	go test ./examples/raftserver -v -timeout 0 -raftserver.full
+	.ci/run proof
 
 ## soak: simulated upgrades with fresh seeds, for SOAK (1h); what fails can be repeated by its seed
 SOAK ?= 1h
