@@ -137,7 +137,7 @@ func TestManagers(t *testing.T) {
 	t.Parallel()
 	all := managers()
 	for _, m := range all {
-		if m.name == "supervisord" && tiertest.Runs(t, tiertest.CI) { // started by Debian's unit, which is not asked
+		if m.name == "supervisord" { // started by Debian's unit, which is not asked
 			m.name += " in a unit"
 			// For systemd it has started as soon as its process runs, which is before it answers.
 			m.boots, m.prepare = true, "cp /lib/systemd/system/supervisor.service /run/systemd/system/manager.service && systemctl daemon-reload"+
@@ -145,7 +145,7 @@ func TestManagers(t *testing.T) {
 			all = append(all, m)
 		}
 	}
-	for _, m := range some(t, 2, all) {
+	for _, m := range all {
 		t.Run(m.name, func(t *testing.T) {
 			t.Parallel()
 			m.without = m.line
