@@ -57,6 +57,6 @@ func Need(t testing.TB, tier Tier) {
 		return
 	}
 	if !Runs(t, tier) {
-		t.Skipf("long test: set %s=%s, or name it with -run", variable, tier)
+		t.Skipf("long test: set %s=%s", variable, tier)
 	}
 }
