@@ -102,17 +102,17 @@ func TestStrictOutsideTheRecord(t *testing.T) {
 }
 
 // Applications compare these types with ==. This fails to compile if one is not comparable.
-var _ map[struct {
-	Rollout
-	Failure
-	Note
-	RunNote
-	DataOutcome
-	Lack
-	Checked
-	Rejoin
-	Presence
-}]bool
+var (
+	_ map[Rollout]bool
+	_ map[Failure]bool
+	_ map[Note]bool
+	_ map[RunNote]bool
+	_ map[DataOutcome]bool
+	_ map[Lack]bool
+	_ map[Checked]bool
+	_ map[Rejoin]bool
+	_ map[Presence]bool
+)
 
 func TestGistWithUnknownFields(t *testing.T) {
 	const turns, log = `"turns":[{"member":"m1"}]`, `"log":[{"seq":1}]`

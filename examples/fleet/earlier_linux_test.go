@@ -1,7 +1,7 @@
 package main
 
 import (
-	"path/filepath"
+	"os"
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/committest"
@@ -16,7 +16,8 @@ func TestEarlier(t *testing.T) {
 		released := committest.Build(t, t.TempDir(), commit, "examples/fleet", "main.version="+v0)
 		join := func() *member {
 			m := f.machine(v0)
-			check(t, m.install(released, filepath.Join(shared.dir, "release.pub")))
+			check(t, os.Remove(m.program()))
+			check(t, copyFile(released, m.program(), 0o755))
 			check(t, m.start())
 			return m
 		}

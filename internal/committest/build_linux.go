@@ -96,7 +96,7 @@ func build(dir, commit, pkg, main string, values []string) (string, error) {
 		}
 		cmd := exec.Command("go", "build", "-mod=readonly", "-trimpath", "-buildvcs=false",
 			"-ldflags", flags, "-o", to, module+"/"+pkg)
-		cmd.Dir = filepath.Join(source, pkg) // the package may be in a nested module
+		cmd.Dir = filepath.Join(source, pkg)      // the package may be in a nested module
 		cmd.Env = append(os.Environ(), "GOWORK=") // the source's own, if it has one
 		return run(cmd)
 	})
