@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -89,6 +90,7 @@ func (b build) mark(marks map[string]bool, where string, v map[string]any) {
 // one that has fewer, whoever leads meanwhile: each goes on with what the other wrote,
 // and takes nothing away.
 func TestBuildsWithFurtherFields(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for _, later := range []string{"1.1.0", "1.0.0"} {
 		for _, state := range []tracking.State{"", tracking.Granted, tracking.Prepared, tracking.Rejoining} {
 			InBubble(t, fmt.Sprintf("%s has more, the leader dies while m3 is %q", later, state), func(t *testing.T) {
@@ -126,6 +128,7 @@ func TestBuildsWithFurtherFields(t *testing.T) {
 // does not know it: members stay as they are and say why, and go on once they can read
 // it again.
 func TestBuildsWithFurtherFormat(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for _, state := range []tracking.State{tracking.Granted, tracking.Prepared, tracking.Rejoining} {
 		InBubble(t, string(state), func(t *testing.T) {
 			f := NewCluster(t, "m1", "m2", "m3")

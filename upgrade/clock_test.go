@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -66,6 +67,7 @@ func settles(f *Cluster) {
 // that takes over from it, neither fails a run nor holds it up: limits are held against
 // time that has passed.
 func TestClocksJump(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for _, by := range []time.Duration{time.Hour, -time.Hour} {
 		ends := func(t *testing.T, f *Cluster, within time.Duration) {
 			t.Helper()

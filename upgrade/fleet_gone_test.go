@@ -101,6 +101,7 @@ func TestClusterGivesUpWhoHasAGrant(t *testing.T) {
 // One that dies in its turn can be given up: that ends the run at once, and the next one goes
 // on without it.
 func TestClusterGivesUpWhoHasItsTurn(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for _, state := range []tracking.State{tracking.Claimed, tracking.Restarting} {
 		InBubble(t, string(state), func(t *testing.T) {
 			f := NewCluster(t, "m1", "m2", "m3", "m4", "m5")

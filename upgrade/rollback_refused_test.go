@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -97,6 +98,7 @@ func TestCommitAfterPutBack(t *testing.T) {
 // What keeps a member from going back is found before anything is written, whichever member
 // is asked.
 func TestClusterRollbackRefused(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for _, c := range []struct {
 		reason string
 		spoil  func(f *Cluster, m *Machine)

@@ -239,6 +239,7 @@ func TestWatcherPutsBack(t *testing.T) {
 
 // A watcher goes when there is nothing to be watched any more.
 func TestWatcherEnds(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel() // it waits most of the time
 	t.Run("confirmed", func(t *testing.T) {
 		t.Parallel()

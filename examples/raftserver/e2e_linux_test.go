@@ -289,6 +289,7 @@ func TestDemoKept(t *testing.T) {
 }
 
 func TestDemoRefused(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for _, args := range [][]string{{"--members", "2"}, {"--break", "NOTHING"}, {"--break", "LEADER", "--members", "1"}} {
 		d := startDemo(t, args...)
 		if err := d.Wait(); err == nil || !strings.HasPrefix(d.Errs.Text(), "error: "+args[0]) {

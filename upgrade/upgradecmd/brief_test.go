@@ -103,6 +103,7 @@ func TestEveryScreenFitsAtTenThousand(t *testing.T) {
 
 // The same for whole commands, with fewer members: most of their time goes into JSON.
 func TestEveryCommandFits(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	makeArchive(t)
 	c := crowd{n: 120, waves: "1,5%,25%", long: true, sick: true}
 	for _, screen := range c.screens(4) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
@@ -19,6 +20,7 @@ import (
 // put together wrongly. The simulation has to find it within a few seeds, and to
 // say what it breaks.
 func TestSimulationFindsBugs(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for _, tc := range []struct {
 		name string
 		sim  Sim    // its seed is one that has found it, and is tried first

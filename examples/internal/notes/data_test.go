@@ -32,6 +32,7 @@ func TestCopyAfterPutBack(t *testing.T) {
 
 // Lack of room is found before anything stops. A copy that fails all the same is no fault of the release.
 func TestCopyCannotBeMade(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	disk := hosttest.Mount(t, "none", "tmpfs", 0, "size=2m")
 	s := newSite(t, disk, "check")

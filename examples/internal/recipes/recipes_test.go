@@ -127,6 +127,7 @@ func TestNothingIsLost(t *testing.T) {
 
 // What a release has not read when it crashes or fails is answered by the program that comes back.
 func TestReleaseEnds(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for _, c := range []struct{ recipe, release, at string }{
 		{"udp", crashes, "crashes"},
 		{"tcp", fails, "closes its database"},

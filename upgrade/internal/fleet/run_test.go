@@ -16,6 +16,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -59,6 +60,7 @@ func unreadyWhile(member string, ill *atomic.Bool) func(string, *upgrade.Config)
 }
 
 func TestMembersComeAndGo(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	scene(t, "all take their turn, the leader last", func(t *testing.T) {
 		f := NewServers(t, nil, "a", "b", "c")
 		began := time.Now()

@@ -260,6 +260,7 @@ func (s *scene) hold() (ranges func() []string, release func()) {
 }
 
 func TestWhoBeganADownloadFinishesIt(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for name, c := range map[string]struct {
 		event func(s *scene)
 		want  []string
@@ -371,6 +372,7 @@ func TestWindowAndAge(t *testing.T) {
 }
 
 func TestNeverAgain(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for name, c := range map[string]struct {
 		edit  func(*upgrade.Config)
 		story func(s *scene)

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
 	. "github.com/leaderlast/leaderlast/upgrade"
@@ -18,6 +19,7 @@ import (
 // A new program that does not find its way into a cluster whose members answer it
 // is put back; one that reaches nobody has lost contact, and is left alone.
 func TestShutOut(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
 	for name, cut := range map[string]bool{"others answer": false, "nobody answers": true} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
