@@ -83,7 +83,8 @@ func (s *watchedServer) must(err error) {
 func inheritance() {
 	for _, kv := range os.Environ() {
 		name, _, _ := strings.Cut(kv, "=")
-		if strings.HasPrefix(name, "LEADERLAST_") && name != watchedKey && name != "LEADERLAST_NOSKIP" { // those two are the test's
+		ofTests := name == watchedKey || name == "LEADERLAST_NOSKIP" || name == "LEADERLAST_TIER"
+		if strings.HasPrefix(name, "LEADERLAST_") && !ofTests {
 			fmt.Print(name, " ")
 		}
 	}
