@@ -83,7 +83,7 @@ func (h *hosted) command() *exec.Cmd {
 		"--min-healthy", "100ms", "--log-level", "debug", "--listen", h.addr}, h.args)
 	cmd := exec.Command(line[0], line[1:]...)
 	cmd.Dir, cmd.Env, cmd.ExtraFiles = h.dir, h.env, h.files
-	if h.uid != 0 && h.with == nil {
+	if h.uid != os.Getuid() && h.with == nil { // only root may set credentials, even unchanged ones
 		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: uint32(h.uid), Gid: uint32(h.gid)}}
 	}
 	return cmd

@@ -34,6 +34,7 @@ func Tool(t testing.TB, name string) string {
 // Setcap gives the file at path capabilities, which takes root.
 func Setcap(t testing.TB, caps, path string) {
 	t.Helper()
+	Needs(t, os.Geteuid() == 0, "root, for setcap")
 	tool, err := exec.LookPath("setcap")
 	if err != nil {
 		tool = "/usr/sbin/setcap"
