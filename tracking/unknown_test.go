@@ -78,6 +78,15 @@ func keepsUnknownFields[T any](t *testing.T, name string, decode func([]byte) (T
 	t.Run(name+" everywhere", survives)
 }
 
+// Released binaries read a Gist only from the fields before the transcript.
+func TestUnknownFieldsKeepTheOrder(t *testing.T) {
+	r := Run{Status: Working, Turns: []Turn{{Member: "m1"}}, Log: []Line{{Seq: 1}}, Extra: `{"future":1}`}
+	data, err := r.Encode()
+	if head, _, _ := bytes.Cut(data, logField); err != nil || !bytes.Contains(head, []byte(`"turns":`)) {
+		t.Errorf("the turns do not precede the transcript: %s, %v", data, err)
+	}
+}
+
 // An object that is omitted when empty is still written if it has only unknown fields.
 func TestObjectWithOnlyUnknownFields(t *testing.T) {
 	const rollout = `"rollout":{"max_errors":"1%"}`
