@@ -80,7 +80,7 @@ func (r Run) Encode() ([]byte, error) {
 		return nil, err
 	}
 	r.Format = Format
-	return encode(r, r.Extra)
+	return encode(r)
 }
 
 // DecodePlan reads the value of KeyPlan. Its errors are those of DecodeRun.
@@ -108,7 +108,7 @@ func (p Plan) Encode() ([]byte, error) {
 	if p.Members == nil {
 		p.Members = []string{}
 	}
-	return encode(p, p.Extra)
+	return encode(p)
 }
 
 // DecodeReport reads the value of a member's key. Its errors are those of DecodeRun.
@@ -136,5 +136,5 @@ func (r Report) Encode() ([]byte, error) {
 	if r.Formats == nil {
 		r.Formats = []int{}
 	}
-	return encode(r, r.Extra)
+	return encode(r)
 }

@@ -23,7 +23,7 @@ func nested(data []byte, v any) (Extra, error) {
 }
 
 // MarshalJSON implements json.Marshaler; it adds a.Extra.
-func (a Archive) MarshalJSON() ([]byte, error) { return encode(plainArchive(a), a.Extra) }
+func (a Archive) MarshalJSON() ([]byte, error) { return encode(plainArchive(a)) }
 
 // UnmarshalJSON implements json.Unmarshaler; it fills a.Extra.
 func (a *Archive) UnmarshalJSON(data []byte) (err error) {
@@ -33,7 +33,7 @@ func (a *Archive) UnmarshalJSON(data []byte) (err error) {
 }
 
 // MarshalJSON implements json.Marshaler; it adds t.Extra.
-func (t Turn) MarshalJSON() ([]byte, error) { return encode(plainTurn(t), t.Extra) }
+func (t Turn) MarshalJSON() ([]byte, error) { return encode(plainTurn(t)) }
 
 // UnmarshalJSON implements json.Unmarshaler; it fills t.Extra.
 func (t *Turn) UnmarshalJSON(data []byte) (err error) {
@@ -43,7 +43,7 @@ func (t *Turn) UnmarshalJSON(data []byte) (err error) {
 }
 
 // MarshalJSON implements json.Marshaler; it adds w.Extra.
-func (w Waiting) MarshalJSON() ([]byte, error) { return encode(plainWaiting(w), w.Extra) }
+func (w Waiting) MarshalJSON() ([]byte, error) { return encode(plainWaiting(w)) }
 
 // UnmarshalJSON implements json.Unmarshaler; it fills w.Extra.
 func (w *Waiting) UnmarshalJSON(data []byte) (err error) {
@@ -53,7 +53,7 @@ func (w *Waiting) UnmarshalJSON(data []byte) (err error) {
 }
 
 // MarshalJSON implements json.Marshaler; it adds l.Extra.
-func (l Line) MarshalJSON() ([]byte, error) { return encode(plainLine(l), l.Extra) }
+func (l Line) MarshalJSON() ([]byte, error) { return encode(plainLine(l)) }
 
 // UnmarshalJSON implements json.Unmarshaler; it fills l.Extra.
 func (l *Line) UnmarshalJSON(data []byte) (err error) {
@@ -63,7 +63,7 @@ func (l *Line) UnmarshalJSON(data []byte) (err error) {
 }
 
 // MarshalJSON implements json.Marshaler; it adds r.Extra.
-func (r Rules) MarshalJSON() ([]byte, error) { return encode(plainRules(r), r.Extra) }
+func (r Rules) MarshalJSON() ([]byte, error) { return encode(plainRules(r)) }
 
 // UnmarshalJSON implements json.Unmarshaler; it fills r.Extra.
 func (r *Rules) UnmarshalJSON(data []byte) (err error) {
@@ -73,7 +73,7 @@ func (r *Rules) UnmarshalJSON(data []byte) (err error) {
 }
 
 // MarshalJSON implements json.Marshaler; it adds l.Extra.
-func (l LastWord) MarshalJSON() ([]byte, error) { return encode(plainLastWord(l), l.Extra) }
+func (l LastWord) MarshalJSON() ([]byte, error) { return encode(plainLastWord(l)) }
 
 // UnmarshalJSON implements json.Unmarshaler; it fills l.Extra.
 func (l *LastWord) UnmarshalJSON(data []byte) (err error) {
@@ -83,7 +83,7 @@ func (l *LastWord) UnmarshalJSON(data []byte) (err error) {
 }
 
 // MarshalJSON implements json.Marshaler; it adds b.Extra.
-func (b Back) MarshalJSON() ([]byte, error) { return encode(plainBack(b), b.Extra) }
+func (b Back) MarshalJSON() ([]byte, error) { return encode(plainBack(b)) }
 
 // UnmarshalJSON implements json.Unmarshaler; it fills b.Extra.
 func (b *Back) UnmarshalJSON(data []byte) (err error) {

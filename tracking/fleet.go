@@ -34,7 +34,7 @@ type FleetState struct {
 type plainFleetState FleetState
 
 // MarshalJSON implements json.Marshaler; it adds f.Extra.
-func (f FleetState) MarshalJSON() ([]byte, error) { return encode(plainFleetState(f), f.Extra) }
+func (f FleetState) MarshalJSON() ([]byte, error) { return encode(plainFleetState(f)) }
 
 // UnmarshalJSON implements json.Unmarshaler; it fills f.Extra.
 func (f *FleetState) UnmarshalJSON(data []byte) (err error) {

@@ -135,13 +135,13 @@ func (h History) Encode() ([]byte, error) {
 	if h.Runs == nil {
 		h.Runs = []Ending{}
 	}
-	return encode(h, h.Extra)
+	return encode(h)
 }
 
 type plainEnding Ending
 
 // MarshalJSON implements json.Marshaler; it adds e.Extra.
-func (e Ending) MarshalJSON() ([]byte, error) { return encode(plainEnding(e), e.Extra) }
+func (e Ending) MarshalJSON() ([]byte, error) { return encode(plainEnding(e)) }
 
 // UnmarshalJSON implements json.Unmarshaler; it fills e.Extra.
 func (e *Ending) UnmarshalJSON(data []byte) (err error) {

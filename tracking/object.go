@@ -93,9 +93,9 @@ func decodeField(data []byte, f reflect.Value) error {
 	return err
 }
 
-// encode returns v, a struct without JSON methods, as a JSON object with the fields of x added.
+// encode returns v, a struct without JSON methods, as a JSON object with its Extra added.
 // The fields of v win. They come first and keep their order, which cutLog relies on.
-func encode(v any, x Extra) ([]byte, error) {
+func encode(v any) ([]byte, error) {
 	s := reflect.ValueOf(v)
 	data, err := json.Marshal(v)
 	if err != nil || !hasExtra(s) {
@@ -105,7 +105,7 @@ func encode(v any, x Extra) ([]byte, error) {
 	if err := json.Unmarshal(data, &known); err != nil {
 		return nil, err
 	}
-	if x != "" {
+	if x := extraOf(s).String(); x != "" {
 		if err := json.Unmarshal([]byte(x), &unknown); err != nil {
 			return nil, fmt.Errorf("extra fields: %w", err)
 		}
@@ -139,7 +139,7 @@ func encode(v any, x Extra) ([]byte, error) {
 // encodeField returns f, which is bare and not nil, with the Extra of its objects.
 func encodeField(f reflect.Value) (_ []byte, err error) {
 	if f = reflect.Indirect(f); f.Kind() == reflect.Struct {
-		return encode(f.Interface(), Extra(extraOf(f).String()))
+		return encode(f.Interface())
 	}
 	list := make([]json.RawMessage, f.Len())
 	for i := range list {

@@ -50,7 +50,7 @@ type Failure struct {
 type plainWave Wave
 
 // MarshalJSON implements json.Marshaler; it adds w.Extra.
-func (w Wave) MarshalJSON() ([]byte, error) { return encode(plainWave(w), w.Extra) }
+func (w Wave) MarshalJSON() ([]byte, error) { return encode(plainWave(w)) }
 
 // UnmarshalJSON implements json.Unmarshaler; it fills w.Extra.
 func (w *Wave) UnmarshalJSON(data []byte) (err error) {
