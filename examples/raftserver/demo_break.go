@@ -81,7 +81,8 @@ func (d *demo) refusals(ctx context.Context) error {
 	if err := os.WriteFile(filepath.Join(d.Dir, "damaged.zip"), damaged, 0o600); err != nil {
 		return err
 	}
-	if err := d.Quiet(ctx, "upgrade", "pack", "--product", product, "--version", demoNew, "--counter", "2", "--out", "unsigned.zip", "release"); err != nil {
+	if err := d.Quiet(ctx, "upgrade", "pack", "--product", product, "--version", demoNew,
+		"--counter", "2", "--out", "unsigned.zip", "release"); err != nil {
 		return err
 	}
 	for _, file := range []string{"./damaged.zip", "./unsigned.zip"} {

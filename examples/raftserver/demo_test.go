@@ -197,7 +197,10 @@ func TestStory(t *testing.T) {
 	var out bytes.Buffer
 	d.Out = &out
 	d.tellStory()
-	for _, want := range []string{"  1  1.1.0 passed every check, but it ends as soon", "m3, m1 stayed on 1.0.0", "exited 3 times", `reported: "put back 1.0.0".`, "upgrade unstage"} {
+	for _, want := range []string{
+		"  1  1.1.0 passed every check, but it ends as soon", "m3, m1 stayed on 1.0.0",
+		"exited 3 times", `reported: "put back 1.0.0".`, "upgrade unstage",
+	} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("it does not say %q:\n%s", want, out.String())
 		}
