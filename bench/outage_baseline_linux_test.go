@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/internal/proctest"
 )
 
@@ -45,7 +46,7 @@ func TestPlainStorePartialRecord(t *testing.T) {
 
 func TestStopFreesAddress(t *testing.T) {
 	l := proctest.Listen(t)
-	l.Close()
+	freeport.Release(l)
 	k := &kit{addr: l.Addr().String()}
 	for range 5 {
 		y := &yardstick{kit: k, job: "outage-tableflip", dir: t.TempDir()}
@@ -60,6 +61,6 @@ func TestStopFreesAddress(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		l.Close()
+		freeport.Release(l)
 	}
 }

@@ -21,6 +21,7 @@ import (
 
 	"github.com/cloudflare/tableflip"
 
+	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/internal/proctest"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
@@ -126,7 +127,7 @@ func (y *yardstick) stop() {
 	// address, which the next server needs.
 	for begun := time.Now(); time.Since(begun) < patience; time.Sleep(time.Millisecond) {
 		if l, err := net.Listen("tcp", y.kit.addr); err == nil {
-			l.Close()
+			freeport.Release(l)
 			return
 		}
 	}

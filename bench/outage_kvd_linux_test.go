@@ -25,6 +25,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/internal/proctest"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
@@ -50,7 +51,7 @@ func (k *kit) public() string                { return filepath.Join(k.dir, "rele
 func newKit(b *testing.B) *kit {
 	b.Helper()
 	l := proctest.Listen(b)
-	l.Close()
+	freeport.Release(l)
 	k := &kit{dir: b.TempDir(), addr: l.Addr().String()}
 	for _, version := range versions {
 		for name, pkg := range map[string]string{"kvd": "./examples/server", "kvctl": "./examples/server/kvctl"} {

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/internal/hosttest"
 	"github.com/leaderlast/leaderlast/internal/proctest"
 	"github.com/leaderlast/leaderlast/internal/tiertest"
@@ -42,7 +43,7 @@ func startWatched(t *testing.T, how string) *watchedTest {
 		t.Fatal(err)
 	}
 	free := proctest.Listen(t)
-	free.Close()
+	freeport.Release(free)
 	w := &watchedTest{t: t, how: how, dir: hosttest.FastDir(t), addr: free.Addr().String()}
 	w.path = filepath.Join(w.dir, "kvd")
 	next := append(self[:len(self):len(self)], "v2"...)

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leaderlast/leaderlast/cluster/raftcluster"
+	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/internal/proctest"
 )
 
@@ -100,7 +101,7 @@ func (f *joined) begin(members int) {
 	for i := range members {
 		free := proctest.Listen(t)
 		s := &joiner{f: f, id: raft.ServerID(fmt.Sprintf("m%d", i+1)), addr: free.Addr().String(), logs: raft.NewInmemStore(), snaps: raft.NewInmemSnapshotStore()}
-		free.Close()
+		freeport.Release(free)
 		s.conf = raft.DefaultConfig()
 		s.conf.LocalID = s.id
 		// Long, so that no leader is lost on a machine with other things to do.

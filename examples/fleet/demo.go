@@ -16,6 +16,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/examples/internal/show"
 	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
@@ -277,7 +278,7 @@ func freeAddress() (addr string, err error) {
 	for range 100 {
 		var l net.Listener
 		if l, err = net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", 10_000+rand.IntN(10_000))); err == nil {
-			return l.Addr().String(), l.Close()
+			return l.Addr().String(), freeport.Release(l)
 		}
 	}
 	return "", fmt.Errorf("find a free port: %w", err)

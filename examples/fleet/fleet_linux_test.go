@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/internal/proctest"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
@@ -82,7 +83,7 @@ func (f *fleet) grow(n int) *fleet {
 func (f *fleet) machine(version string) *member {
 	f.t.Helper()
 	free := proctest.Listen(f.t)
-	defer free.Close()
+	defer freeport.Release(free)
 	m := &member{f: f, server: &server{rehearsal: f.settings, database: f.database, addr: free.Addr().String()}}
 	m.ID = fmt.Sprintf("m%d", len(f.members)+1)
 	m.dir = filepath.Join(f.dir, m.ID)

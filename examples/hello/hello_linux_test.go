@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/examples/internal/linktest"
+	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/internal/proctest"
 	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
@@ -92,7 +93,7 @@ func TestHello(t *testing.T) {
 	b.run(t, 0, "keygen", "--no-password", "--out", "release")
 	good, bad := b.release(t, "1.1.0", 2, b.addr), b.release(t, "1.2.0", 3, "nowhere")
 
-	free.Close()
+	freeport.Release(free)
 	server := exec.Command("./hello")
 	log := &strings.Builder{}
 	server.Dir, server.Stdout, server.Stderr = b.dir, log, log

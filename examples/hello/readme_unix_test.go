@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/internal/proctest"
 )
 
@@ -77,7 +78,7 @@ func TestReadmeYourServer(t *testing.T) {
 		return string(text), err
 	}
 
-	free.Close()
+	freeport.Release(free)
 	server := shell(`cp() { grep -q '"127.0.0.1:8080"' "$1"; sed "s/127.0.0.1:8080/$ADDR/" "$1" >"$2/main.go"; }` + "\n" + blocks[0])
 	if err := server.Start(); err != nil {
 		t.Fatal(err)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster/raftcluster/raftnode/democerts"
+	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/internal/proctest"
 	"github.com/leaderlast/leaderlast/upgrade/httpserver"
 )
@@ -71,8 +72,8 @@ func TestColdStart(t *testing.T) {
 		all, addrs = append(all, fmt.Sprintf("m%d=%s", i+1, peers.Addr())), append(addrs, free.Addr().String())
 		dirs = append(dirs, t.TempDir())
 		certify(t, ca, i, peers, dirs[i])
-		free.Close()
-		peers.Close()
+		freeport.Release(free)
+		freeport.Release(peers)
 	}
 	begin := func(i int, join string) (*life, error) {
 		return live(t, fmt.Sprint("m", i+1), dirs[i], addrs[i], strings.Join(all, ","), join)

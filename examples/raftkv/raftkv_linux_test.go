@@ -22,6 +22,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster/raftcluster/raftnode/democerts"
 	"github.com/leaderlast/leaderlast/examples/internal/linktest"
+	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/internal/proctest"
 	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
@@ -118,8 +119,8 @@ func TestRoll(t *testing.T) {
 		free, peers := proctest.Listen(t), proctest.Listen(t)
 		m := &member{dir: filepath.Join(versions, fmt.Sprint("m", i+1)), addr: free.Addr().String(), ended: make(chan error, 1)}
 		members, all = append(members, m), append(all, fmt.Sprintf("m%d=%s", i+1, peers.Addr()))
-		free.Close()
-		peers.Close()
+		freeport.Release(free)
+		freeport.Release(peers)
 		build("1.0.0", filepath.Join(m.dir, "raftkv"))
 		certify(t, ca, i, peers, m.dir)
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/examples/internal/show"
+	"github.com/leaderlast/leaderlast/internal/freeport"
 )
 
 // How long the demo's supervisor waits before it starts a server again: one that
@@ -153,7 +154,7 @@ func freeAddresses(count int) ([]string, error) {
 		l, err := net.Listen("tcp", fmt.Sprintf("%s:%d", host, 12000+rand.IntN(20000)))
 		switch {
 		case err == nil:
-			defer l.Close() // all at once, so that none is given out twice
+			defer freeport.Release(l) // all at once, so that none is given out twice
 			addrs = append(addrs, l.Addr().String())
 		case try > 100*count:
 			return nil, fmt.Errorf("find a free port: %w", err)

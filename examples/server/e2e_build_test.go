@@ -16,6 +16,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive/archivetest"
 	"github.com/leaderlast/leaderlast/examples/internal/linktest"
 	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/internal/proctest"
 )
 
@@ -61,7 +62,7 @@ func TestMain(m *testing.M) {
 func freeAddress(t testing.TB) string {
 	t.Helper()
 	l := proctest.Listen(t)
-	defer l.Close()
+	defer freeport.Release(l)
 	return l.Addr().String()
 }
 

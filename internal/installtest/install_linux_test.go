@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/committest"
+	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/internal/proctest"
 	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
@@ -149,7 +150,7 @@ func (h *home) upgrades() {
 		"--listen", l.Addr().String())
 	serve.Cancel = func() error { return serve.Process.Signal(os.Interrupt) }
 	serve.Stdout, serve.Stderr, serve.WaitDelay = t.Output(), t.Output(), 15*time.Second
-	l.Close()
+	freeport.Release(l)
 	if err := serve.Start(); err != nil {
 		t.Fatal(err)
 	}

@@ -19,6 +19,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/internal/wait"
 )
 
@@ -78,7 +79,7 @@ func freePort() (port int) {
 	for range 100 {
 		port = 20000 + rand.IntN(12000)
 		if l, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(port)); err == nil {
-			l.Close()
+			freeport.Release(l)
 			break
 		}
 	}

@@ -11,9 +11,9 @@ import (
 // whatever else runs on this machine, tests of other packages and other runs of
 // the same ones included. It is closed with t at the latest.
 //
-// A server that is to listen there by itself gets the text of the address. Close the
-// listener right before it starts: Linux has addresses in plenty, and keeps this one
-// free; where there is only 127.0.0.1, just the port is the server's own, from then on.
+// A server that is to listen there by itself gets the text of the address. Pass the
+// listener to freeport.Release right before the server starts. On Linux the address then
+// stays free; where there is only 127.0.0.1, another test may take the port.
 func Listen(t testing.TB) net.Listener {
 	t.Helper()
 	var l net.Listener

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/internal/proctest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
@@ -41,7 +42,7 @@ type machine struct {
 
 func newMachine(t *testing.T, h http.Handler) *machine {
 	l := proctest.Listen(t)
-	l.Close()
+	freeport.Release(l)
 	m := &machine{t: t, h: h, addr: l.Addr().String()}
 	m.start()
 	t.Cleanup(m.stop)

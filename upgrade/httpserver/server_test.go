@@ -22,6 +22,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/internal/proctest"
 	"github.com/leaderlast/leaderlast/internal/texttest"
 	"github.com/leaderlast/leaderlast/upgrade"
@@ -58,7 +59,7 @@ func begin(t *testing.T, s *Server, srv *http.Server) (host string, stop func() 
 	t.Helper()
 	free := proctest.Listen(t)
 	addr := free.Addr().String()
-	free.Close()
+	freeport.Release(free)
 	l, err := s.Sockets.Listen(t.Context(), "tcp", addr)
 	if err != nil {
 		t.Fatal(err)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/committest"
+	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
 
@@ -34,7 +35,7 @@ func TestSocketGoesBackToEarlier(t *testing.T) {
 				t.Fatal(err)
 			}
 			_, port, _ := net.SplitHostPort(free.Addr().String())
-			free.Close()
+			freeport.Release(free)
 			p := run(t, serverConfig{Addr: c.now + ":" + port}, func(cmd *exec.Cmd) {
 				cmd.Path, cmd.Env = earlier, append(cmd.Env, "RESTART_TEST_BEFORE="+c.first+":"+port)
 			})

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/internal/texttest"
 
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -95,7 +96,7 @@ func TestNoAnswerSaysWhy(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	listener.Close()
+	freeport.Release(listener)
 	for _, args := range [][]string{{"--timeout", "1s"}, {}} {
 		r := run(t, setup{args: append([]string{"upgrade", "status", "--endpoint", "http://" +
 			listener.Addr().String()}, args...)})

@@ -16,6 +16,7 @@ import (
 	_ "github.com/jackc/pgx/v5/stdlib"
 	_ "github.com/lib/pq"
 
+	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/internal/hosttest"
 	"github.com/leaderlast/leaderlast/internal/localpg"
 	"github.com/leaderlast/leaderlast/internal/proctest"
@@ -116,7 +117,7 @@ ignore_startup_parameters = extra_float_digits
 		cmd.Args = append(cmd.Args, "--user=nobody")
 	}
 	cmd.Stderr = os.Stderr
-	l.Close()
+	freeport.Release(l)
 	must(t, cmd.Start())
 	t.Cleanup(func() {
 		_ = cmd.Process.Kill()

@@ -23,6 +23,7 @@ import (
 
 	gocmp "github.com/google/go-cmp/cmp"
 
+	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/internal/hosttest"
 	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
@@ -302,13 +303,13 @@ func exists(path string) bool {
 
 func unixSocket(s *site) { s.network, s.addr = "unix", s.path("app.sock") }
 
-// ownPort gives the site a port that is free on all addresses, and that the kernel hands to
-// nobody else: one below its own range. Two sites differ in parity.
+// ownPort gives the site a port that is free on all addresses: above the ports of other tests
+// and of the demos, and below those that the kernel assigns. Two sites differ in parity.
 func ownPort(s *site, parity int) {
 	host, _, _ := net.SplitHostPort(s.addr)
-	for port := 20000 + os.Getpid()%5000*2 + parity; port < 32000; port += 2 {
+	for port := 32000 + os.Getpid()%300*2 + parity; port < 32768; port += 2 {
 		if l, err := net.Listen("tcp", fmt.Sprint(":", port)); err == nil {
-			s.must(l.Close())
+			s.must(freeport.Release(l))
 			s.addr = fmt.Sprint(host, ":", port)
 			return
 		}

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/examples/internal/linktest"
+	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/internal/proctest"
 	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
@@ -73,7 +74,7 @@ type site struct {
 
 func newSite(t *testing.T) *site {
 	free := proctest.Listen(t)
-	free.Close()
+	freeport.Release(free)
 	s := &site{T: t, name: "app", script: `exec "$@"`, scheme: "http", network: "tcp", addr: free.Addr().String()}
 	dir, err := os.MkdirTemp("", "site-") // shorter than that of the test, for a socket
 	s.must(err)

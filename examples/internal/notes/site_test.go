@@ -25,6 +25,7 @@ import (
 
 	shellquote "github.com/kballard/go-shellquote"
 
+	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/internal/hosttest"
 	"github.com/leaderlast/leaderlast/internal/proctest"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -69,7 +70,7 @@ type site struct {
 func newSite(t *testing.T, data, hooks string) *site {
 	hosttest.Tool(t, "sqlite3")
 	free := proctest.Listen(t)
-	free.Close()
+	freeport.Release(free)
 	s := &site{T: t, data: data, hooks: hooks, addr: free.Addr().String()}
 	var err error
 	s.tool, err = today()

@@ -16,6 +16,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/examples/internal/linktest"
 	"github.com/leaderlast/leaderlast/examples/internal/showtest"
+	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/internal/proctest"
 )
 
@@ -74,7 +75,7 @@ func start(t *testing.T, recipe string, env ...string) *site {
 	}
 	t.Parallel()
 	free := proctest.Listen(t)
-	free.Close()
+	freeport.Release(free)
 	s := &site{T: t, dir: t.TempDir(), addr: free.Addr().String(), log: showtest.NewOutput(t)}
 	s.env = append(env, "RECIPE="+recipe, "ADDR="+s.addr, proctest.Variable+"="+os.Getenv(proctest.Variable))
 	program, err := build()

@@ -19,6 +19,7 @@ import (
 	"github.com/leaderlast/leaderlast/examples/internal/linktest"
 	"github.com/leaderlast/leaderlast/examples/internal/show"
 	"github.com/leaderlast/leaderlast/examples/internal/showtest"
+	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/internal/proctest"
 	"github.com/leaderlast/leaderlast/tracking"
 )
@@ -94,8 +95,8 @@ func (s *site) join(id, version string) {
 	toHTTP, toRaft := proctest.Listen(s.t), proctest.Listen(s.t)
 	m := &member{http: toHTTP.Addr().String(), raft: toRaft.Addr().String()}
 	s.install(filepath.Join(s.dir, id, "replicas"), version)
-	toHTTP.Close()
-	toRaft.Close()
+	freeport.Release(toHTTP)
+	freeport.Release(toRaft)
 	cmd := exec.Command("./replicas", "-id", id, "-http", m.http, "-raft", m.raft, fmt.Sprint("-first=", id == "v1"))
 	cmd.Dir = filepath.Join(s.dir, id)
 	var err error
