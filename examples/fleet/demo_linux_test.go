@@ -60,6 +60,7 @@ func TestDemo(t *testing.T) {
 }
 
 func TestDemoInWaves(t *testing.T) {
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	d := startDemo(t, "--members", "5", "--waves", "1,50%", "--database", sharedPostgres(t).URL())
 	if err := d.Wait(); err != nil {

@@ -68,7 +68,7 @@ func (f *fleet) haproxy(tool, options string) (addr string) {
 	return addr
 }
 
-// Behind a real HAProxy, with nobody who tries a request again, three servers are rolled ten times and no request fails.
+// Behind a real HAProxy, with nobody who tries a request again, three servers are rolled repeatedly and no request fails.
 func TestRollsBehindHAProxy(t *testing.T) {
 	long(t)
 	tool := haproxyTool(t)
@@ -83,7 +83,7 @@ func TestRollsBehindHAProxy(t *testing.T) {
 			t.Errorf("the first that failed: %v", failed[0])
 		}
 	}()
-	for i := 1; i <= rolls; i++ {
+	for i := 1; i <= rolls(); i++ {
 		f.members[i%len(f.members)].roll(nth(i))
 		f.settled(nth(i), f.members...)
 	}

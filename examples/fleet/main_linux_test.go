@@ -17,13 +17,19 @@ import (
 	"github.com/leaderlast/leaderlast/internal/hosttest"
 	"github.com/leaderlast/leaderlast/internal/localpg"
 	"github.com/leaderlast/leaderlast/internal/proctest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
 
 // The versions of most tests.
 const v0, v1, v2 = demoOld, demoNew, "1.2.0"
 
-// rolls is how many releases there are after v0.
-const rolls = 10
+// rolls returns the number of releases after v0.
+func rolls() int {
+	if tiertest.Selected() == tiertest.Proof {
+		return 10
+	}
+	return 3
+}
 
 func nth(release int) string { return fmt.Sprintf("1.%d.0", release) }
 
@@ -59,7 +65,7 @@ func program(t testing.TB, version string) string {
 	t.Helper()
 	shared.link.Do(func() {
 		var releases []map[string]string
-		for i := range rolls + 1 {
+		for i := range rolls() + 1 {
 			releases = append(releases, map[string]string{"main.version": nth(i)})
 		}
 		var linked *linktest.Program

@@ -270,7 +270,7 @@ func TestDemoInterrupted(t *testing.T) {
 }
 
 func TestDemoKept(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	tiertest.Need(t, tiertest.Proof)
 	d := shown(t, "--keep")
 	if n := len(d.Alive()); n != 3 {
 		t.Fatalf("%d processes are left, want the cluster", n)
