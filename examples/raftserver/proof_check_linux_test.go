@@ -159,13 +159,16 @@ func (f *fleet) runs() {
 	f.t.Helper()
 	for _, b := range f.boxes {
 		want := versionName(b.version)
-		path, _, err1 := f.eye.digest(b.program)
-		exe, _, err2 := f.eye.digest(fmt.Sprintf("/proc/%d/exe", b.runs()))
 		var i nodeInfo
-		err3 := f.again(func(ctx context.Context) (err error) {
+		err1 := f.again(func(ctx context.Context) (err error) {
 			i, err = b.info(ctx, b.fresh)
+			if err == nil && f.watched && i.PID != b.runs() {
+				return fmt.Errorf("the test has not yet found process %d of %s", i.PID, b.id)
+			}
 			return err
 		})
+		path, _, err2 := f.eye.digest(b.program)
+		exe, _, err3 := f.eye.digest(fmt.Sprintf("/proc/%d/exe", b.runs()))
 		if f.versionOf(path) != want || f.versionOf(exe) != want || i.Version != want {
 			f.problem("%s has %s at its path, runs %s, and says %s; want %s (%v, %v, %v)",
 				b.id, f.versionOf(path), f.versionOf(exe), i.Version, want, err1, err2, err3)

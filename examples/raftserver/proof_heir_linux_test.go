@@ -18,7 +18,10 @@ import (
 func (b *box) follow(p *show.Process) {
 	last := p.PID
 	for b.has(p, last) {
-		next := b.heir()
+		next := last
+		if !isServer(last) {
+			next = b.heir() // reads all of /proc
+		}
 		switch {
 		case next == 0:
 		case next != last:
@@ -43,11 +46,16 @@ func (b *box) has(p *show.Process, pid int) bool {
 // heir is the process that serves as this member, 0 if there is none.
 func (b *box) heir() int {
 	for _, pid := range b.kin() {
-		if line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)); err == nil && bytes.Contains(line, []byte("\x00serve\x00")) {
+		if isServer(pid) {
 			return pid
 		}
 	}
 	return 0
+}
+
+func isServer(pid int) bool {
+	line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
+	return err == nil && bytes.Contains(line, []byte("\x00serve\x00"))
 }
 
 // kin are all processes that were started in the directory of this member.
