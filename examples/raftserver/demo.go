@@ -187,7 +187,7 @@ func (d *demo) bareRestarts(ctx context.Context) error {
 	if d.broken != "" {
 		return nil // it is no yardstick then
 	}
-	l := startLoad(ctx, "bare", d.nodes, d.client)
+	l := startLoad(ctx, "bare", pace, d.nodes, d.client)
 	defer l.abort()
 	order, err := d.leaderLast(ctx)
 	if err != nil {
@@ -232,7 +232,7 @@ func (d *demo) leaderLast(ctx context.Context) ([]*node, error) {
 }
 
 func (d *demo) startLoad(ctx context.Context) error {
-	d.load = startLoad(ctx, "load", d.nodes, d.client)
+	d.load = startLoad(ctx, "load", pace, d.nodes, d.client)
 	return nil
 }
 

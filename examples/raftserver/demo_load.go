@@ -48,8 +48,8 @@ type tally struct {
 }
 
 // startLoad begins: for each member a writer on fresh connections, one that keeps
-// its connection, and a reader.
-func startLoad(ctx context.Context, name string, nodes []*node, client func(fresh bool) *http.Client) *load {
+// its connection, and a reader. Each waits for pause between two requests.
+func startLoad(ctx context.Context, name string, pause time.Duration, nodes []*node, client func(fresh bool) *http.Client) *load {
 	ctx, abort := context.WithCancel(ctx)
 	l := &load{name: name, limit: patience, nodes: nodes, abort: abort, stop: make(chan struct{}), acked: map[string]string{}, lastAck: time.Now()}
 	for i := range nodes {
@@ -63,7 +63,7 @@ func startLoad(ctx context.Context, name string, nodes []*node, client func(fres
 					select {
 					case <-l.stop:
 						return
-					case <-time.After(pace):
+					case <-time.After(pause):
 					}
 					each(ctx, h)
 				}

@@ -61,7 +61,7 @@ func never(*http.Request) int { return 0 }
 // runLoad lets a load run until some writes were acknowledged.
 func runLoad(t *testing.T, nodes []*node) *load {
 	t.Helper()
-	l := startLoad(context.Background(), "load", nodes, func(fresh bool) *http.Client { return show.Client(fresh, nil) })
+	l := startLoad(context.Background(), "load", pace, nodes, func(fresh bool) *http.Client { return show.Client(fresh, nil) })
 	for {
 		l.mu.Lock()
 		enough := len(l.acked) > 20 && l.reads.Sent > 5
@@ -130,7 +130,7 @@ func TestLoadMisses(t *testing.T) {
 // The time in which the last reader finishes is no gap in writes.
 func TestLoadEndsWithSlowReader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := startLoad(t.Context(), "load", nil, nil)
+		l := startLoad(t.Context(), "load", pace, nil, nil)
 		l.done.Go(func() { time.Sleep(time.Minute) })
 		time.Sleep(time.Second)
 		l.end()

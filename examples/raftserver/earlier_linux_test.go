@@ -51,7 +51,11 @@ func testEarlier(t *testing.T, commit string) {
 	must(d.sign(ctx))
 	must(d.start(ctx))
 	must(d.healthy(ctx))
-	must(d.startLoad(ctx))
+	pause := pace
+	if !tiertest.Runs(t, tiertest.Proof) {
+		pause = 200 * time.Millisecond // three clusters share the processors
+	}
+	d.load = startLoad(ctx, "load", pause, d.nodes, d.client)
 	defer d.load.abort()
 
 	order := func(program string, n *node, args ...string) []byte {

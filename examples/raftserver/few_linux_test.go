@@ -83,7 +83,7 @@ func matrices() map[string][]*group {
 // tests belong to the ci tier.
 func chosen(t *testing.T, name string) bool {
 	switch t.Name() + "/" + name {
-	case "TestDemo/3", "TestDemo/rollback", "TestDemoJSON/3", "TestDemoInterrupted/while it hands over":
+	case "TestDemo/3", "TestDemoJSON/3", "TestDemoInterrupted/while it hands over":
 		return true
 	}
 	return tiertest.Runs(t, tiertest.Proof)
@@ -120,7 +120,7 @@ func scenariosOf(test string, groups []*group) (usual, rare []string) {
 }
 
 // So many seeds in a row cover all usual scenarios, and all rare ones.
-const usualStride, rareStride = 5, 128
+const usualStride, rareStride = 8, 256
 
 // sample takes the pinned scenarios and every n-th of the others, from where the seed says.
 // So all samples are of nearly one size.

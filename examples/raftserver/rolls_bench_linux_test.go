@@ -39,7 +39,7 @@ func BenchmarkRolls(b *testing.B) {
 	var stageGaps, gaps, idleGaps, totals, bareGaps, bareTotals []ms
 	var writes tally
 	gapDuring := func(n int, verb, arg string) ms {
-		d.load = startLoad(ctx, verb+versionName(n), d.nodes, d.client)
+		d.load = startLoad(ctx, verb+versionName(n), pace, d.nodes, d.client)
 		d.load.warm(ctx)
 		must(d.Command(ctx, "upgrade", verb, arg))
 		d.lostNothing(b)
@@ -70,7 +70,7 @@ func BenchmarkRolls(b *testing.B) {
 		must(client.Unstage(ctx))
 		must(os.Remove(filepath.Join(d.Dir, d.archive)))
 		if n%7 == 1 {
-			d.load = startLoad(ctx, "idle"+versionName(n), d.nodes, d.client)
+			d.load = startLoad(ctx, "idle"+versionName(n), pace, d.nodes, d.client)
 			d.load.warm(ctx)
 			must(wait.For(ctx, time.Duration(totals[n-1])))
 			d.lostNothing(b)

@@ -115,7 +115,7 @@ func TestDemoInterrupted(t *testing.T) {
 }
 
 func TestDemoKept(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
+	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	d := startDemo(t, true, "--keep")
 	if err := d.Wait(); err != nil {
