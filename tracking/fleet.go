@@ -18,6 +18,11 @@ type FleetState struct {
 	// Oldest is the oldest version that can use the shared data; "" if any can.
 	Oldest string `json:"oldest,omitempty"`
 
+	// Limits are the values that Oldest has had since the last commit, the latest last. They count only while the
+	// last one is Oldest, since released binaries do not update them.
+	Limits    []string     `json:"limits,omitempty"`
+	Retracted []Retraction `json:"retracted,omitempty"`
+
 	// CatchingUp are the members that may restart into Target now, without a run.
 	CatchingUp []string `json:"catching_up,omitempty"`
 
@@ -43,9 +48,20 @@ func (f *FleetState) UnmarshalJSON(data []byte) (err error) {
 	return err
 }
 
+// A Retraction is an operator's declaration that a release has called NoWayBack, and has left the schema unchanged.
+// It stays on record until that release is installed again.
+type Retraction struct {
+	Version string    `json:"version"`
+	By      string    `json:"by,omitempty"`
+	At      time.Time `json:"at"`
+
+	Extra Extra `json:"-"`
+}
+
 // A Presence is what a member of a fleet keeps up to date in its Report, since nobody can ask it.
 type Presence struct {
 	Unready bool   `json:"unready,omitempty"` // by the word of the application
+	Hung    bool   `json:"hung,omitempty"`    // its engine hangs; Unready is then set too
 	Behind  string `json:"behind,omitempty"`  // why it has not caught up
 	Peer    string `json:"peer,omitempty"`    // its report for other members, as JSON
 

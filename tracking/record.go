@@ -131,6 +131,10 @@ type Run struct {
 	// all members run now.
 	Ran []string `json:"ran,omitempty"`
 
+	// Rejected are the last versions that were rolled back before this run, and not installed successfully since.
+	// A rollback goes to one of them only if a person names it.
+	Rejected []string `json:"rejected,omitempty"`
+
 	// Back is a rollback that begins by itself once this run has ended, which is being
 	// cancelled for it.
 	Back Back `json:"back,omitzero"`
@@ -372,6 +376,9 @@ type Checked struct {
 
 	// Waves says that both the program that has checked and its target can have a turn beside others.
 	Waves bool `json:"waves,omitempty"`
+
+	// FromArchive is set if a member of a fleet does not keep the target of a rollback, and installs its archive.
+	FromArchive bool `json:"from_archive,omitempty"`
 
 	Reason string `json:"reason,omitempty"`
 	Text   string `json:"text,omitempty"`  // what is wrong; "" if nothing

@@ -114,6 +114,10 @@ func checkIdle(v decide.View, opt CheckOptions, rel *archive.Release) Check {
 		k.Title = "it is staged already"
 		return k
 	}
+	if opt.Head != nil && v.Replaceable() {
+		k.Title = "no member serves, so the upgrade to " + decide.Title(v.Run.Archive) + " is cancelled for it"
+		return k
+	}
 	if opt.Head != nil && replaces(opt.Replace, v.Run) {
 		k.Title = decide.Title(v.Run.Archive) + " is staged, and makes room for it"
 		return k

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -44,7 +45,25 @@ func TestRollbackAfterReleasesThatFailed(t *testing.T) {
 		f.Unstage()
 		f.Back("1.0.0")
 		f.Unstage()
-		f.Back("1.1.0") // the last rollback is undone like any run
+		_, err := f.At("m1").Rollback(t.Context(), RollbackOptions{})
+		RefusedFor(t, err, "NoPrevious") // 1.1.0 is kept, but was rolled back
+	})
+}
+
+// A release whose rollback has stopped half-way is no target for the rollback of the next one.
+func TestRollbackSkipsRejectedRelease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := Upgraded(t, "m1", "m2", "m3")
+		_, err := f.At("m1").Rollback(t.Context(), RollbackOptions{})
+		f.Must(err)
+		time.Sleep(5 * time.Second)
+		f.Unstage()
+		time.Sleep(time.Minute)
+		Stage(t, f.At("m1"), "1.2.0")
+		_, err = f.At("m1").Start(t.Context(), StartOptions{})
+		f.Must(err)
+		f.Ends()
+		f.Back("1.0.0")
 	})
 }
 

@@ -41,7 +41,7 @@ func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, may func(dec
 	var nudge []cluster.Member // members that do not follow the record now
 	patience := time.Now().Add(peer.UnseenFor)
 	err := o.update(ctx, func(v decide.View) (*tracking.Run, error) {
-		id, begun, nudge = "", "", nil
+		id, begun, nudge, v.Named = "", "", nil, l.To
 		if v.Run.Wish == tracking.Cancel || v.Run.GoesBack() {
 			no := cancelling(v.Run)
 			if !l.Back && !v.Run.GoesBack() {
@@ -114,7 +114,7 @@ func (o *Orchestrator) begin(ctx context.Context, v decide.View, l *decide.Launc
 			Message: fmt.Sprintf("plan %s is no longer what would be done; it is %s now", l.Plan, plan.ID),
 			Remedy:  "look at the plan again and start that one"}
 	}
-	if err := v.WithinMaxDown(plan.Rules.Rollout); err != nil {
+	if err := v.WithinMaxDown(plan.Rules.Rollout, l.By); err != nil {
 		return r, err
 	}
 	l.RestoreData = l.RestoreData || l.Again && v.Run.Rules.RestoreData
@@ -166,7 +166,7 @@ func (o *Orchestrator) begin(ctx context.Context, v decide.View, l *decide.Launc
 // rollback has none.
 func (o *Orchestrator) newRun(ctx context.Context, v decide.View, l decide.Launch) (r tracking.Run, rel archive.Verified, err error) {
 	old := v.Run
-	again := l.Again || l.Back && v.ResumesRollback()
+	again := l.Again || l.Back && v.ResumesRollback() && v.WayBack().To == old.Archive.Version
 	switch {
 	case again:
 		r = tracking.Run{
@@ -183,7 +183,7 @@ func (o *Orchestrator) newRun(ctx context.Context, v decide.View, l decide.Launc
 	}
 	if r.ID == "" {
 		r.ID, r.Takeover, r.Leader, r.Boot, r.Rev, r.Extra = runID(), old.Takeover, old.Leader, old.Boot, old.Rev, old.Extra
-		r.Ran, r.Fleet = old.Ran, old.Fleet
+		r.Ran, r.Rejected, r.Fleet = old.Ran, v.Rejected(), old.Fleet
 	}
 	if err == nil && r.Kind != tracking.KindRollback {
 		if rel, err = o.staging.Release(ctx, v.Run); err == nil {
@@ -200,7 +200,7 @@ func (o *Orchestrator) runChecks(ctx context.Context, v decide.View, r tracking.
 	if r.Kind == tracking.KindRollback {
 		return o.checkRollback(ctx, v, r, l)
 	}
-	result, checks := o.checker.ForRun(ctx, r.ID, rel, l.Skip)
+	result, checks := o.checker.ForRun(ctx, v, r.ID, rel, l.Skip)
 	members := v.Without(l.Forget).Members
 	checks = append(checks, o.peers.CheckReady(ctx, members, l.Skip)...)
 	certificates := o.peers.CheckCertificates(ctx, members, o.c.MemberTimeout*time.Duration(len(v.Members)))

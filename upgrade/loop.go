@@ -105,6 +105,9 @@ func (o *Orchestrator) loop(ctx context.Context) error {
 	reader := o.record.NewReader()
 	backoff := time.Duration(0)
 	for ctx.Err() == nil {
+		if o.fleet != nil {
+			o.fleet.Reading()
+		}
 		if o.started.UpgradedFrom != "" && reader.Cold() {
 			_ = o.health.ReadyWithin(ctx, firstAnswers)
 		}
@@ -114,6 +117,9 @@ func (o *Orchestrator) loop(ctx context.Context) error {
 		if err == nil {
 			backoff = 0
 			o.noteShortage(nil)
+			if o.fleet != nil {
+				o.fleet.Waiting()
+			}
 			reader.Await(ctx, timeout)
 			continue
 		}
@@ -212,13 +218,19 @@ func (o *Orchestrator) decide(ctx context.Context, v *decide.View) decide.Step {
 
 // do has the part that owns it do the step s, which was decided from v.
 func (o *Orchestrator) do(ctx context.Context, v decide.View, s decide.Step) error {
+	if o.fleet != nil {
+		o.fleet.Doing(o.c.stepLimit(s))
+		defer o.fleet.Doing(0)
+	}
 	switch s.Do {
 	case decide.ActSweep:
 		return o.staging.Sweep(ctx)
 	case decide.ActCatchUp:
 		return o.fleet.CatchUp(ctx, v)
 	case decide.ActShut:
-		return o.fleet.Shut()
+		return o.fleet.Shut(v)
+	case decide.ActReopen:
+		return o.fleet.Reopen()
 	}
 	err := o.turn.Do(ctx, v, s)
 	if err == nil && s.Do == decide.ActSwap && s.Run.ID != v.Run.ID && len(v.Members) > decide.LargeCluster {

@@ -119,6 +119,9 @@ func New(c Config) (*Orchestrator, error) {
 	})
 	o.data = turn.NewData(c.Started.data, started)
 	o.trust = staging.Trust{Configured: c.policy(started), Journal: started.Ledger}
+	if member != nil {
+		o.trust.OnDisk = o.binaries.OnDisk
+	}
 	o.staging = staging.New(staging.Config{
 		Self: o.self, StartedAt: started.At, Archives: c.Archives, Machine: machine, Trust: o.trust,
 		Slots: c.UploadSlots, Timeout: c.StageTimeout, Prune: turn.Pruner(o.binaries, o.data, log),
@@ -145,7 +148,7 @@ func New(c Config) (*Orchestrator, error) {
 	notices := &events.Notices{Product: started.Identity.Product, Hook: c.Notify, Log: log}
 	o.bake = bake.New(bake.Config{
 		Self: o.self, Started: started, LastRun: func() tracking.Run { return o.snapshot.Load().Run }, Observe: o.observe,
-		NoWayBack: o.checker.NoWayBack, Rollback: o.Rollback,
+		NoWayBack: o.checker.NoWayBack, Rollback: o.Rollback, Disabled: c.StartLimit < 0,
 		Cluster: c.Cluster, Record: o.record, Health: o.health, Peers: o.peers, Notices: notices, Log: log,
 	})
 	o.feed = o.newFollower(notices)

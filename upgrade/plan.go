@@ -80,6 +80,13 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 		p.Cost = v.Cost(busy, atOnce, o.c.Restart.Name, fixed)
 		p.WayBack += " on every member"
 	}
+	if v.Fleet {
+		earlier := ""
+		if opt.Head == nil && o.checker.StagedLacks(ctx, v.Run, decide.FleetRollbackMark) {
+			earlier = p.To
+		}
+		p.WayBack += v.EarlierInFleet(earlier)
+	}
 	p.Data = o.data.Describe(p, said)
 	if length := cmp.Or(opt.BakeTime, o.c.BakeTime); length > 0 {
 		earlier := opt.Head == nil && o.checker.StagedIsEarlier(ctx, v.Run)

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	shellquote "github.com/kballard/go-shellquote"
+
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
@@ -20,6 +22,9 @@ import (
 // count. Members that run that version already are passed over. It is a run like any other:
 // one member at a time or in waves, the leader last, and each program is on trial. An archive that is
 // still there is removed.
+//
+// A fleet goes to the target that held before the run that is undone, and a member that does not
+// keep that binary installs its archive. A release that was rolled back is a target only if To names it.
 //
 // The error is a *Refusal, and nothing is changed, for the same reasons as with Start,
 // and if
@@ -46,7 +51,7 @@ import (
 // has ended, in whatever way, and has the ID that was returned. All of this is on record,
 // so neither the caller nor this process has to stay. Asking again changes nothing.
 func (o *Orchestrator) Rollback(ctx context.Context, opt RollbackOptions) (string, error) {
-	l := decide.Launch{Forget: opt.Forget, Back: true}
+	l := decide.Launch{Forget: opt.Forget, Back: true, To: opt.To}
 	l.StartOptions = StartOptions{By: opt.By, Note: opt.Note, Skip: opt.Skip, AllowOutage: opt.AllowOutage, Rollout: opt.Rollout}
 	if l.RestoreData = opt.RestoreData; opt.Now && opt.RestoreData {
 		return "", &Refusal{Kind: Invalid, Reason: reasons.BadRequest,
@@ -79,6 +84,10 @@ func (o *Orchestrator) Rollback(ctx context.Context, opt RollbackOptions) (strin
 				Remedy:  "build the older state as a newer release, and install that"}
 		case back && repeated && v.AllBack(opt.Forget):
 			return true, nil
+		case way.To == "" && len(way.ByName) > 0:
+			return false, &Refusal{Kind: NotReady, Reason: reasons.NoPrevious,
+				Message: "there is nothing to go back to but " + way.ByName[0] + ", which was rolled back",
+				Remedy:  "if you want it again, name it: rollback --to " + shellquote.Join(way.ByName[0])}
 		case way.To == "":
 			return false, o.nothingKept(ctx, v, "no member keeps a version that ran on all of them before "+v.Local.Version)
 		}

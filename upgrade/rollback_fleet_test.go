@@ -61,7 +61,7 @@ func TestClusterRollback(t *testing.T) {
 	})
 }
 
-// After the record was removed it is undone as well; and so is the rollback.
+// After the record was removed it is undone as well; and so is the rollback, if the version is named.
 func TestClusterRollbackOfWhatWasRemoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := Upgraded(t, "m1", "m2", "m3")
@@ -71,7 +71,7 @@ func TestClusterRollbackOfWhatWasRemoved(t *testing.T) {
 				t.Fatal(err)
 			}
 			synctest.Wait()
-			if _, err := f.At("m3").Rollback(t.Context(), RollbackOptions{}); err != nil {
+			if _, err := f.At("m3").Rollback(t.Context(), RollbackOptions{To: want}); err != nil {
 				t.Fatal(err)
 			}
 			r := f.Ends()

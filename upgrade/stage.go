@@ -3,6 +3,7 @@ package upgrade
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 
@@ -24,7 +25,7 @@ import (
 //   - before it reads body, while a member does not answer or cannot read the record;
 //   - while something else is staged or a run works. A run that has ended is replaced, and
 //     so is what was staged as the run StageOptions.Replace. Staging the same archive again
-//     succeeds;
+//     succeeds. An upgrade is cancelled for it if NoWayBack has left no member of a fleet in service;
 //   - if the archive does not fit on the disk of a member. Other checks that may be
 //     skipped are made by Start.
 //
@@ -94,10 +95,13 @@ func (o *Orchestrator) stageable(ctx context.Context, v decide.View, upload *sta
 	default:
 		return nil, nil
 	}
+	same := func(d archive.Digest) bool { return string(d) == v.Run.Archive.Digest }
+	if v.Replaceable() && !same(opt.Digest) {
+		return nil, nil
+	}
 	if v.Run.Wish == tracking.Cancel {
 		return nil, cancelling(v.Run)
 	}
-	same := func(d archive.Digest) bool { return string(d) == v.Run.Archive.Digest }
 	back := v.Run.Kind == tracking.KindRollback
 	if v.Run.Status == tracking.Working && (back || !same(opt.Digest)) {
 		does := "installing"
@@ -157,6 +161,12 @@ func (o *Orchestrator) publish(ctx context.Context, v decide.View, upload *stagi
 	err = o.update(ctx, func(now decide.View) (*tracking.Run, error) {
 		v = now
 		switch s := v.Run.Status; {
+		case v.Replaceable() && string(d) != v.Run.Archive.Digest: // it ends first, for the history
+			err := o.record.Swap(ctx, v, v.Abandon(opt.By, "none serves, and another release replaces this one"))
+			if err != nil && !errors.Is(err, tracking.ErrConflict) {
+				return nil, record.Unavailable(err)
+			}
+			return nil, record.ErrRetry
 		case s == tracking.Working && v.Run.Wish == tracking.Cancel, v.Run.GoesBack():
 			return nil, cancelling(v.Run)
 		case replaces(opt.Replace, v.Run):
@@ -168,7 +178,7 @@ func (o *Orchestrator) publish(ctx context.Context, v decide.View, upload *stagi
 		r := tracking.Run{
 			Takeover: v.Run.Takeover, Leader: v.Run.Leader, Boot: v.Run.Boot, Ran: v.Run.Ran, Fleet: v.Run.Fleet,
 			ID: run, Kind: tracking.KindUpgrade, Status: tracking.Staging, From: o.started.Identity.Version,
-			By: opt.By, Overrides: opt.Skip, Forgotten: opt.Forget,
+			By: opt.By, Overrides: opt.Skip, Forgotten: opt.Forget, Rejected: v.Rejected(),
 			Archive: tracking.Archive{
 				Digest: string(d), Sums: string(rel.Sums), Size: rel.Size, SignedBy: rel.SignedBy, Unsigned: rel.Unsigned,
 				Product: rel.Manifest.Product, Version: rel.Manifest.Version, Counter: rel.Manifest.Counter,

@@ -100,7 +100,8 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 		s.Progress.Skipped += len(s.Waves.Failed)
 	}
 	s.Left = v.TimeLeft(s.Waves)
-	s.Actions = decide.Actions(r, kept && !v.Committed() && r.Fleet.Halted == "", len(way.Members) > 0 && !v.ResumesRollback())
+	commits := kept && !v.Committed() && r.Fleet.Halted == "" && v.Outdated() == ""
+	s.Actions = decide.Actions(r, commits, len(way.Members) > 0 && !v.ResumesRollback())
 	if x := r.Archive.Expires; !x.IsZero() && !v.Now.Before(x) { // both would be refused
 		s.Actions = slices.DeleteFunc(s.Actions, func(verb string) bool { return verb == "start" || verb == "retry" })
 	}

@@ -13,7 +13,15 @@ import (
 // archive, its unpacked files, and the record. It returns when that is done on this
 // member. If the turn of this member can no longer be stopped, it returns when the
 // cancellation is on record. Repeating it within a minute succeeds.
+//
+// With SchemaUnchanged it restores the fleet's limit from before the NoWayBack of that version. That is
+// refused (NotRetractable) after a commit of the version, and while a member serves with it or a newer one.
 func (o *Orchestrator) Unstage(ctx context.Context, opt UnstageOptions) error {
+	if opt.SchemaUnchanged != "" {
+		return o.update(ctx, func(v decide.View) (*tracking.Run, error) {
+			return v.DeclareUnchanged(opt.SchemaUnchanged, opt.By, opt.Note)
+		})
+	}
 	cancelled, removed := "", false
 	err := o.update(ctx, func(v decide.View) (*tracking.Run, error) {
 		r := v.Draft()

@@ -50,7 +50,7 @@ func (o *Orchestrator) planWaves(ctx context.Context, v decide.View, rules track
 	serial, unknown := "", false
 	if rules.Rollout.Waves != "" && !v.Alone() {
 		serial, unknown = v.RunsWithoutWaves(), opt.Head != nil
-		if serial == "" && !unknown && o.checker.StagedLacksWaves(ctx, v.Run) {
+		if serial == "" && !unknown && o.checker.StagedLacks(ctx, v.Run, decide.WavesMark) {
 			serial = p.To + " does not know waves"
 		}
 	}

@@ -22,6 +22,10 @@ const (
 	NotFinished = "NotFinished"
 	// No member keeps a previous program.
 	NothingToCommit = "NothingToCommit"
+	// The schema cannot be declared unchanged: that NoWayBack is not the limit, or a newer member serves.
+	NotRetractable = "NotRetractable"
+	// NoWayBack is refused, because an operator has declared that this release left the schema unchanged.
+	SchemaUnchanged = "SchemaUnchanged"
 	// No program is on trial at that path, and no previous one is kept.
 	NotOnTrial = "NotOnTrial"
 	// It is not clear which of the kept programs to put back.

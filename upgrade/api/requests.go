@@ -73,6 +73,10 @@ type PauseOptions struct {
 type UnstageOptions struct {
 	By string
 
+	// SchemaUnchanged names a version that has called NoWayBack in a fleet, and declares that its migration has
+	// changed nothing. Older members then serve again. An upgrade to that version is cancelled; any other run stays.
+	SchemaUnchanged string
+
 	Note tracking.Note // of By
 }
 
@@ -87,7 +91,7 @@ type RollbackOptions struct {
 	AllowOutage bool
 
 	// To is the version that the caller expects to go back to; any if "". If the rollback would go
-	// to another one, it is refused. A server with an earlier version ignores it.
+	// to another one, it is refused, unless To is in StatusRollback.ByName. A server with an earlier version ignores it.
 	To string
 
 	// Now cancels an upgrade that works first. What that was allowed, an outage and

@@ -59,10 +59,14 @@ type Status struct {
 
 // StatusFleet is what holds for a fleet beyond one run.
 type StatusFleet struct {
-	Target       string   `json:"target"`        // version that late members catch up to; "" until a run has finished
+	Target       string   `json:"target"`        // version that late members catch up to; "" if there is none
 	Oldest       string   `json:"oldest"`        // version that can still use the shared data; "" if any can
 	MinAvailable int      `json:"min_available"` // members that must serve while another one restarts
 	CatchingUp   []string `json:"catching_up"`   // members that do so now
+
+	// Migration is the version whose NoWayBack keeps older members out of service while no newer one serves.
+	// If its migration has failed, see UnstageOptions.SchemaUnchanged.
+	Migration string `json:"migration,omitempty"`
 }
 
 // StatusRollback says where a rollback would go, by what the members run and keep. A member in
@@ -77,9 +81,12 @@ type StatusRollback struct {
 	// name it in RollbackOptions.To: without that the request counts as a repetition.
 	Further bool `json:"further,omitempty"`
 
-	// Forward says that To is newer than what runs, or was just rolled back. A rollback goes there if it is asked for, but
-	// no screen advises it.
+	// Forward says that To is newer than what runs. A rollback goes there if it is asked for, but no screen advises it.
 	Forward bool `json:"forward,omitempty"`
+
+	// ByName are other kept versions, such as one that was rolled back. A rollback goes to one of them only if
+	// RollbackOptions.To names it.
+	ByName []string `json:"by_name,omitempty"`
 }
 
 // StatusRun is the run part of a Status.

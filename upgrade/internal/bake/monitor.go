@@ -38,6 +38,7 @@ type Config struct {
 	Observe   func(context.Context) (decide.View, error)
 	NoWayBack func(context.Context) string
 	Rollback  func(context.Context, api.RollbackOptions) (string, error)
+	Disabled  bool // the application has turned automatic rollback off
 
 	Cluster cluster.Membership
 	Record  *record.Record

@@ -39,7 +39,7 @@ func (m *Monitor) judge(ctx context.Context, fault string, outage bool) {
 	outcome := ""
 	switch noWay := cmp.Or(b.NoWay, b.Barred); {
 	case fault == "" || !b.Active():
-	case noWay != "" && b.Failed == "":
+	case noWay != "" && b.Failed == "" && !m.needsArchive(b):
 		outcome = "it is not rolled back: " + noWay
 	case outage && b.Crashing() == "":
 		outcome = "it is not rolled back: the record could not be read meanwhile, so the release may not be at fault"
@@ -54,6 +54,17 @@ func (m *Monitor) judge(ctx context.Context, fault string, outage bool) {
 			b.Alarm += "; " + outcome
 		}
 	})
+}
+
+// needsArchive reports whether the rollback of b would use the fleet's archive here. The state of the previous binary
+// is then no obstacle, and the rollback has checks of its own.
+func (m *Monitor) needsArchive(b journal.Bake) bool {
+	fleet, previous := m.c.LastRun().Fleet, m.c.Started.Ledger.Now().Target()
+	to := fleet.Target
+	if to.Version == b.Version {
+		to = fleet.Before
+	}
+	return !m.c.Disabled && to.Digest != "" && (previous == nil || previous.OldVersion != to.Version)
 }
 
 // othersFault finds a member that has gone back to an earlier version of the library, and so cannot say why.
@@ -102,7 +113,7 @@ func (m *Monitor) rollBack(ctx context.Context, b journal.Bake, fault string) st
 	switch way := v.WayBack(); {
 	case r.Kind == tracking.KindRollback && r.Status == tracking.Working || r.GoesBack():
 		return "it is being rolled back"
-	case !v.AnyRuns(b.Version):
+	case !v.AnyRuns(b.Version) && r.Fleet.Target.Version != b.Version: // new machines would install the target
 		return ""
 	case (!ours || r.Status != tracking.Working) && rolledBack(history, b): // a run enters the history when it ends
 		return "its rollback has not brought all members back, and is not tried again"
@@ -114,15 +125,18 @@ func (m *Monitor) rollBack(ctx context.Context, b journal.Bake, fault string) st
 		return not + "there is no version that all members can go back to"
 	default:
 		for _, member := range v.Members {
-			if keys := answers[string(member.ID)].Revoked; len(keys) > 0 {
+			a := answers[string(member.ID)]
+			if keys := a.Revoked; len(keys) > 0 && (!v.Fleet || a.Previous == way.To) {
 				return fmt.Sprintf("%s%s does not trust %s any more, which has signed %s", not, member.ID, strings.Join(keys, " and "), way.To)
 			}
 		}
 		what, _, _ := strings.Cut(fault, ": ") // an error of the application is not for all who see the status
-		o := api.RollbackOptions{By: "the bake time (" + what + ")", To: way.To, Now: r.Status == tracking.Working}
+		o := api.RollbackOptions{By: decide.ByBakeTime + what + ")", To: way.To, Now: r.Status == tracking.Working}
 		if ours {
 			o.Skip, o.AllowOutage, o.Forget = r.Overrides, r.Rules.AllowOutage, slices.DeleteFunc(slices.Clone(r.Forgotten), v.Healthy)
-			o.Rollout = r.Rules.Rollout
+			if o.Rollout = r.Rules.Rollout; v.Fleet {
+				o.Forget = nil // they are skipped anyway, and may have been evicted
+			}
 		}
 		if _, err := m.c.Rollback(ctx, o); err != nil {
 			return "it is not rolled back yet: " + err.Error()

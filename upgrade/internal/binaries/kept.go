@@ -1,6 +1,7 @@
 package binaries
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/durable"
+	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
@@ -41,6 +43,12 @@ func (s *Set) Kept() (versions []string) {
 		versions = append(versions, v.Name)
 	}
 	return versions
+}
+
+// OnDisk returns the versions of the running binary, the previous one and the other kept ones.
+func (s *Set) OnDisk() []string {
+	all := decide.Union([]string{s.started.Identity.Version}, append(s.Kept(), s.PreviousVersion()))
+	return slices.DeleteFunc(all, func(version string) bool { return version == "" })
 }
 
 // KeepBoth gives the running binary, whose digest is running, and the previous one names of their
@@ -83,7 +91,8 @@ func (s *Set) Prune(ctx context.Context, r tracking.Run) error {
 		return err
 	}
 	running := s.started.Identity.Version
-	if target := decide.Before(r.Ran, running); target != "" {
+	good := slices.DeleteFunc(slices.Clone(r.Ran), func(ran string) bool { return slices.Contains(r.Rejected, ran) })
+	if target := cmp.Or(decide.Before(good, running), decide.Before(r.Ran, running)); target != "" {
 		if err := s.recall(ctx, target); err != nil {
 			return err
 		}
@@ -92,11 +101,27 @@ func (s *Set) Prune(ctx context.Context, r tracking.Run) error {
 	if n := len(r.Ran); n > 0 {
 		last = r.Ran[n-1]
 	}
+	anchors := []string{s.anchor(r.Fleet.Target.Version), s.anchor(r.Fleet.Before.Version)}
 	return s.whileIdle(func() error {
 		return swap.DropVersions(s.files, func(v program.Version) bool {
-			return last == "" || last != running && slices.Contains(r.Ran, v.Name)
+			return last == "" || last != running && slices.Contains(r.Ran, v.Name) || slices.Contains(anchors, v.Name)
 		})
 	})
+}
+
+// anchor returns the kept version that a member of a fleet needs to roll back to target: the newest that is no newer.
+// Without it the member would refuse the archive. It is "" if the running or the previous binary will do.
+func (s *Set) anchor(target string) (newest string) {
+	notNewer := func(a, b string) bool { order, ok := version.Compare(a, b); return ok && order <= 0 }
+	for _, have := range s.OnDisk() {
+		if notNewer(have, target) && (newest == "" || notNewer(newest, have)) {
+			newest = have
+		}
+	}
+	if newest == s.started.Identity.Version || newest == s.PreviousVersion() {
+		return ""
+	}
+	return newest
 }
 
 // DeleteAll deletes the previous binary and all kept ones.

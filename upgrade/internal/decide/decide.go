@@ -29,6 +29,8 @@ type View struct {
 	MinAvailable int  // of a fleet: so many others must serve while one restarts
 	Rewound      bool // the run of a fleet lacks a swap that this member has seen
 
+	Named string // the rollback target that a request names; "" if none
+
 	AsPlanned bool               // PlannedMembers, where that is known already
 	Codec     *tracking.RunCodec // that has decoded run; nil if none did
 
@@ -84,6 +86,8 @@ type Local struct {
 	CanCatchUp bool              // this member has what it needs for that, and may try now
 	NoWayBack  bool              // the application has said so of the program that runs, and the fleet has yet to hear it
 	Fallback   string            // the version that this machine would go back to by itself; "" if none
+	Barred     string            // the previous version, if the journal says that it cannot read the data
+	Fetch      bool              // it needs the archive of the rollback target
 
 	// Of the leadership that this member has to hand over before its restart.
 	Fixed     bool          // the backend says that it cannot be
@@ -114,6 +118,7 @@ const (
 	ActEndTrial action = "end-trial" // end it without accepting the program
 	ActCatchUp  action = "catch-up"  // install the target of the fleet, without a run
 	ActShut     action = "shut"      // note that the previous program cannot read the shared data
+	ActReopen   action = "reopen"    // undo that, after the schema was declared unchanged
 )
 
 // A Step is what decide wants done next.

@@ -17,14 +17,18 @@ const (
 	FeatureFeed          = "feed"           // it obeys the policy of the feed, if it follows one
 	FeatureBake          = "bake"           // it obeys Rules.BakeTime
 	FeatureWaves         = "waves"          // it obeys Rules.Rollout, and can have its turn beside others
+	FeatureFleetRollback = "fleet-rollback" // it rolls back by the fleet's archive, and obeys FleetState.Retracted
 )
 
 // WavesMark is in the file of every program that has FeatureWaves, for those who cannot ask it.
 const WavesMark = `json:"by_zone,`
 
+// FleetRollbackMark is the same for FeatureFleetRollback.
+const FleetRollbackMark = `json:"from_archive,`
+
 // Features returns those of this program.
 func Features() []string {
-	return []string{FeaturePauseAfter, FeatureRollbackCheck, FeatureFeed, FeatureBake, FeatureWaves}
+	return []string{FeaturePauseAfter, FeatureRollbackCheck, FeatureFeed, FeatureBake, FeatureWaves, FeatureFleetRollback}
 }
 
 // Supports reports whether the process that wrote the last report of member has the feature. A list

@@ -34,18 +34,26 @@ func (v View) passedOver(m cluster.Member) string {
 	switch {
 	case !v.answers(m):
 		return "does not answer"
+	case r.Presence.Hung:
+		return "hangs"
 	case slices.Contains(v.Run.Stalled, id):
 		return "did not get on with its turn"
-	case v.astray(id, r) != "", c != nil && lacksTarget(c.Reason):
+	case v.astray(id, r) != "", v.lacksTarget(id):
 		return "does not keep " + v.Run.Archive.Version
 	case v.unready(id) && c != nil, c != nil && c.Check == checkReady:
 		return "is not ready"
-	case c != nil || v.Local.Waits[id] < v.fleetPatience():
+	case c != nil || v.Local.Waits[id] < v.fleetPatience() || v.fetches(id):
 		return ""
 	case v.unready(id):
 		return "is not ready"
 	}
 	return "has not checked itself in time"
+}
+
+// lacksTarget reports whether a member has found that it can neither keep nor get the target of the rollback.
+func (v View) lacksTarget(id string) bool {
+	c := v.checked(id)
+	return c != nil && LacksTarget(c.Reason)
 }
 
 // checkReady is the ID of the check that asks the application whether it is ready.
@@ -89,6 +97,9 @@ func (v View) grantInFleet() Step {
 	case len(due) == 0 && awaited:
 		return Step{Wait: time.Second}
 	case len(due) == 0 && done == 0 && len(engaged) == 0:
+		if !slices.ContainsFunc(v.answering(), func(id string) bool { return !v.lacksTarget(id) }) {
+			return v.notReady(v.Self, reasons.NoPrevious, v.checked(v.Self).Text, 0)
+		}
 		return v.beforeTurn(&tracking.Waiting{
 			Gate: "A", Reason: reasons.ServerNotReady, Member: v.Self, Message: "no member can take a turn: " + v.skipped(),
 			Do: "mend that; the upgrade then goes on by itself",
@@ -109,6 +120,9 @@ func (v View) turnInFleet(t tracking.Turn) Step {
 	stands := v.Local.Stands[t.Member]
 	switch t.State {
 	case tracking.Restarting, tracking.Rejoining:
+		if v.Run.Wish == tracking.Cancel && v.Replaceable() {
+			return commit(v.Abandon(v.Run.CancelledBy, "none serves"))
+		}
 		if !member && stands >= t.Confirm { // it would have put the previous program back by now
 			return v.turnFailed(t, reasons.Vanished,
 				fmt.Sprintf("%s fell silent after its restart into %s, and was evicted; the release may have killed it", t.Member, v.Brought()))
@@ -121,6 +135,8 @@ func (v View) turnInFleet(t tracking.Turn) Step {
 		switch {
 		case !member || v.silent(t):
 			return v.dropTurn(t.Member, "member.revoked", "passed over: it does not answer")
+		case v.Reports[t.Member].Presence.Hung && len(v.Run.Stalled) < maxListed:
+			return v.stall(t, "it hangs")
 		case v.Run.Fleet.Halted != "":
 			return v.dropTurn(t.Member, "member.revoked", "turn taken back: the fleet is halted")
 		case stands < Patience, t.State == tracking.Granted && stands < v.fleetPatience():
@@ -128,12 +144,17 @@ func (v View) turnInFleet(t tracking.Turn) Step {
 			return v.dropTurn(t.Member, "member.revoked", "passed over: it is not ready")
 		case len(v.Run.Stalled) >= maxListed: // it fails when its time is up
 		case t.State == tracking.Granted, stands >= t.Budget/2 && v.waitOf(t.Member) == nil:
-			s := v.dropTurn(t.Member, "member.revoked", fmt.Sprintf("passed over: it has been %s for %s", doing(t.State), seconds(stands)))
-			s.Run.Stalled = append(slices.Clone(s.Run.Stalled), t.Member)
-			return s
+			return v.stall(t, fmt.Sprintf("it has been %s for %s", doing(t.State), seconds(stands)))
 		}
 	}
 	return Step{}
+}
+
+// stall takes the turn t back. Its member gets no other in this run.
+func (v View) stall(t tracking.Turn, why string) Step {
+	s := v.dropTurn(t.Member, "member.revoked", "passed over: "+why)
+	s.Run.Stalled = append(slices.Clone(s.Run.Stalled), t.Member)
+	return s
 }
 
 // Goodbye is what a member of a fleet writes before it leaves; the step is zero if there is nothing.
@@ -164,6 +185,9 @@ func (v View) stagedInFleet() bool {
 // spread counts the members that answer, and those of them that hold the release.
 func (v View) spread() (answering, holding int) {
 	for _, id := range v.answering() {
+		if v.Reports[id].Presence.Hung {
+			continue
+		}
 		if answering++; v.Holds(v.Reports[id]) {
 			holding++
 		}

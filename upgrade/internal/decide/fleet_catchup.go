@@ -19,12 +19,14 @@ const slotPoll = 2 * time.Second
 func (v View) Late() (kind string) {
 	f, own := v.Run.Fleet, v.Local.Version
 	switch to := f.Target.Version; {
-	case to == "" || to == own || to == f.Undone || v.tooOld(to):
+	case to == "" || to == own || v.isRejected(to) || v.tooOld(to):
 		return ""
 	case own == f.Undone:
 		return tracking.KindRollback
 	case v.precedes(own, to):
 		return tracking.KindUpgrade
+	case v.isRejected(own):
+		return tracking.KindRollback
 	}
 	return ""
 }
@@ -107,8 +109,11 @@ func (v View) inFleet(next func() Step) Step {
 			return s
 		}
 	}
-	if v.tooOld(v.Local.Fallback) {
+	switch l := &v.Local; {
+	case v.tooOld(l.Fallback) && !v.tooOld(l.Version): // an outdated member loses nothing by it, and the limit may fall
 		return Step{Do: ActShut}
+	case l.Barred != "" && !v.tooOld(l.Barred) && len(v.Run.Fleet.Retracted) > 0 && l.Version != v.Run.Fleet.Oldest:
+		return Step{Do: ActReopen}
 	}
 	if own := v.Reports[v.Self]; own.Boot != v.Boot || own.Presence != v.Local.Presence {
 		return Step{Do: ActReport}

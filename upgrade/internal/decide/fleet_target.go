@@ -48,33 +48,8 @@ func (v View) Unreadable(to string) error {
 		Remedy:  "build a newer release instead, and install that"}
 }
 
-// CloseWayBack notes in r that no program older than that of the local member can use the shared data.
-// It reports false if r says so already.
-func (v View) CloseWayBack(r *tracking.Run) bool {
-	own := v.Local.Version
-	if !v.Fleet || own == r.Fleet.Oldest || v.tooOld(own) {
-		return false
-	}
-	r.Fleet.Oldest = own
-	if v.precedes(r.Fleet.Before.Version, own) {
-		r.Fleet.Before = tracking.Archive{}
-	}
-	return true
-}
-
 // Unshared reports whether the fleet does not know yet that version cannot read the data.
 func (v View) Unshared(version string) bool { return !v.tooOld(version) }
-
-// ShareNoWayBack is the swap that makes the local member's NoWayBack hold for all; zero if it does.
-func (v View) ShareNoWayBack() Step {
-	r := v.Draft()
-	if !v.CloseWayBack(&r) {
-		return Step{}
-	}
-	r.Waiting = v.Run.Waiting
-	r.Add(v.Now, v.Self, "member.note", "older programs than "+v.Local.Version+" cannot read the shared data any more")
-	return commit(r)
-}
 
 // noteGrant is what a fleet remembers of a grant to a member that runs the version from.
 func (v View) noteGrant(f *tracking.FleetState, from string) {
@@ -106,11 +81,14 @@ func withPast(past []string, version string) []string {
 // setTarget makes the release of r, which has finished, the one that the fleet should run.
 func (v View) setTarget(r *tracking.Run) {
 	f, was := &r.Fleet, r.Fleet.Target
-	f.SetBy, f.Skip, f.Undone = r.ID, r.Overrides, ""
+	f.SetBy, f.Skip, f.Undone, r.Rejected = r.ID, r.Overrides, "", v.Rejected()
 	switch to := r.Archive.Version; {
 	case r.Kind != tracking.KindRollback:
-		if f.Target = r.Archive; was.Version != to {
-			f.Before, f.Past = was, withPast(f.Past, was.Version)
+		f.Target, f.Past, f.Retracted = r.Archive, withPast(f.Past, was.Version), withoutRetraction(f.Retracted, to)
+		if was.Version != to && !v.isRejected(was.Version) {
+			f.Before = was
+		} else if f.Before.Version == to {
+			f.Before = tracking.Archive{}
 		}
 	case to == was.Version: // it has undone an upgrade that stopped half-way
 	case to == f.Before.Version:
@@ -122,9 +100,6 @@ func (v View) setTarget(r *tracking.Run) {
 		f.Undone = r.From
 	}
 	v.noteHealthy(f)
-	if v.precedes(f.Before.Version, f.Oldest) {
-		f.Before = tracking.Archive{}
-	}
 	f.Past = slices.DeleteFunc(slices.Clone(f.Past), func(past string) bool { return past == f.Target.Version })
 }
 
@@ -157,6 +132,13 @@ func (v View) StatusFleet() *api.StatusFleet {
 		return nil
 	}
 	f := v.Run.Fleet
-	return &api.StatusFleet{Target: f.Target.Version, Oldest: f.Oldest, MinAvailable: v.MinAvailable,
+	s := &api.StatusFleet{Target: f.Target.Version, Oldest: f.Oldest, MinAvailable: v.MinAvailable,
 		CatchingUp: append([]string{}, v.slots()...)}
+	if v.isRejected(s.Target) {
+		s.Target = ""
+	}
+	if len(v.limitHistory()) > 1 && v.stranded() {
+		s.Migration = f.Oldest
+	}
+	return s
 }

@@ -49,8 +49,11 @@ func (v View) WantBack(b tracking.Back) (tracking.Run, error) {
 // leaves is the version that the run on record takes the members away from, the last
 // that ran on all of them before it; "" if none is known.
 func (v View) leaves() string {
+	if good := v.goodTarget(); good != "" {
+		return good
+	}
 	to := v.Run.Archive.Version
-	if all := v.allRun(v.saying()); all != "" && all != to {
+	if all := v.allRun(v.saying()); all != "" && all != to && !v.isRejected(all) {
 		return all // the history lacks a version that a cancelled run has brought to all
 	}
 	if n := len(v.Run.Ran); n > 0 && v.Run.Ran[n-1] == to {
@@ -68,6 +71,7 @@ func (v View) goBack() Step {
 		ID: b.Run, Kind: tracking.KindRollback, Status: tracking.Working, RollbackOf: old.Chain(), From: old.Archive.Version,
 		Archive: tracking.Archive{Product: old.Archive.Product, Version: b.To},
 		By:      b.By, Plan: b.Plan, Rules: b.Rules, Forgotten: b.Forgotten, Overrides: b.Overrides, Started: v.Now, Notes: old.Notes,
+		Rejected: v.Rejected(),
 	}
 	if !v.untouched() {
 		r.Add(v.Now, "", "run.started", Begun(r))

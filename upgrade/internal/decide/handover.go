@@ -62,7 +62,7 @@ func (v View) successors(from string) []string {
 	for _, m := range v.Participants() {
 		id := string(m.ID)
 		switch {
-		case id == from || !m.Voter || !m.Healthy || v.Run.Turn(id) != nil:
+		case id == from || !m.Voter || !m.Healthy || v.Run.Turn(id) != nil || v.Reports[id].Presence.Hung:
 		case v.Finished(id):
 			done = append(done, id)
 		default:
@@ -73,7 +73,7 @@ func (v View) successors(from string) []string {
 		return append(done, others...)
 	}
 	for _, id := range v.Plan.Forgotten {
-		if m, _ := v.MemberOf(id); id != from && m.Voter && m.Healthy {
+		if m, _ := v.MemberOf(id); id != from && m.Voter && m.Healthy && !v.Reports[id].Presence.Hung {
 			others = append(others, id)
 		}
 	}

@@ -27,6 +27,9 @@ func Before(ran []string, version string) string {
 // BackTo is the version that a rollback goes to now; "" if there is none. Members that
 // do not answer, or have not said yet what they run, have no say.
 func (v View) BackTo() string {
+	if to := v.recordedTarget(); to != "" {
+		return to
+	}
 	all := v.allRun(v.saying())
 	if v.Run.Kind != tracking.KindRollback && v.Run.Status == tracking.Failed && all != v.Run.Archive.Version && v.AnyRuns(v.Brought()) {
 		return v.leaves() // whoever has got the release may be silent now
@@ -90,7 +93,7 @@ func (v View) ran(version string) []string {
 	return []string{version}
 }
 
-// before is the last version but now that ran on all members, as far as anybody has it.
+// before is the last version but now that ran on all members, as far as anybody has it and it is not rejected.
 func (v View) before(now string) string {
 	have := map[string]int{} // members, by version
 	var versions []string    // in the order in which they were met
@@ -101,7 +104,13 @@ func (v View) before(now string) string {
 			}
 		}
 	}
-	if last := Before(v.Run.Ran, now); have[last] > 0 {
+	f := v.Run.Fleet
+	versions = slices.DeleteFunc(versions, func(version string) bool {
+		later := f.Target.Version != "" && version != f.Target.Version && !slices.Contains(f.Past, version) &&
+			!v.precedes(version, f.Target.Version) // it came with an image, or with an upgrade that has not finished
+		return later || v.isRejected(version)
+	})
+	if last := Before(slices.DeleteFunc(slices.Clone(v.Run.Ran), v.isRejected), now); slices.Contains(versions, last) {
 		return last
 	}
 	best := ""

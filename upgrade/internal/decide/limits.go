@@ -161,7 +161,7 @@ func (v View) tooManyDown(gate, member string) *tracking.Waiting {
 	}
 	most := rollout.MaxDown(v.rollout(), len(v.Members))
 	down, named := v.downBeside(gate, member)
-	if down < most {
+	if down < most || v.unattended(v.Run.By) && down-v.awaitingEviction() < most {
 		return nil
 	}
 	return &tracking.Waiting{
@@ -172,8 +172,11 @@ func (v View) tooManyDown(gate, member string) *tracking.Waiting {
 	}
 }
 
-// WithinMaxDown refuses a run with r that could grant no turn, since too many members do not answer.
-func (v View) WithinMaxDown(r tracking.Rollout) error {
+// WithinMaxDown refuses a run with r that could grant no turn, since too many members do not answer. by asks for it.
+func (v View) WithinMaxDown(r tracking.Rollout, by string) error {
+	if v.unattended(by) || v.stranded() {
+		return nil
+	}
 	silent := those(v.Members, func(id string) bool { return !v.Healthy(id) })
 	if most := rollout.MaxDown(r, len(v.Members)); len(silent) >= most {
 		return &api.Refusal{Kind: api.NotReady, Reason: reasons.TooManyDown, Member: silent[0],

@@ -68,10 +68,10 @@ func (v View) member() Step {
 // release. A member that runs it holds it: the new program may trust other keys
 // than those that signed it.
 func (v View) needsRelease(t *tracking.Turn) bool {
-	if v.Run.Kind == tracking.KindRollback {
-		return false // there is none
+	if v.Run.Kind == tracking.KindRollback && !v.Local.Fetch {
+		return false
 	}
-	if v.Local.Holds == v.Run.Archive.Sums || v.LastWord(v.Self) != nil {
+	if v.Local.Holds == WithArchive(v.Run).Archive.Sums || v.LastWord(v.Self) != nil {
 		return false
 	}
 	if l := v.Local.Lacks; l != nil && l.Refused && t == nil {

@@ -52,16 +52,20 @@ func (m *fleetModel) judgeSwap(w *fleetWorld, i int, old, r *tracking.Run, s fle
 	for _, t := range r.Turns {
 		k, before := memberIndex(t.Member), old.Turn(t.Member)
 		permitted := t.State == tracking.Restarting && (before == nil || before.State != t.State)
-		switch left := w.count(k, server.serving); {
+		switch left := w.count(k, func(p server) bool { return p.serving() && !m.tooOld(w, p.prog) }); {
+		case before == nil && m.tooOld(w, programOf(r.Archive.Version)):
+			return fmt.Sprintf("F10: %s gets a turn into a binary that is too old", t.Member)
 		case (before == nil || permitted) && halted:
 			return fmt.Sprintf("F7: %s is %s while the fleet is halted", t.Member, t.State)
 		case before == nil && owing >= 0:
 			return fmt.Sprintf("F3: %s gets a turn, and the trial of %s has not ended", t.Member, memberName(owing))
-		case permitted && left < m.min && !m.reports.all[w.m[k].report].unready:
+		case permitted && left < m.min && !m.reports.all[w.m[k].report].unready && !m.tooOld(w, w.m[k].prog):
 			return fmt.Sprintf("F2: %s may restart, and %d others serve", t.Member, left)
 		}
 	}
 	switch slots := r.Fleet.CatchingUp; {
+	case w.committed && r.Fleet.Oldest != old.Fleet.Oldest:
+		return "F11: the commit is undone"
 	case len(slots) > MaxCatchingUp:
 		return fmt.Sprintf("F5: %d members have a slot", len(slots))
 	case slices.Contains(slots, memberName(i)) && !slices.Contains(old.Fleet.CatchingUp, memberName(i)):
@@ -85,7 +89,9 @@ func (m *fleetModel) judgeSlot(w *fleetWorld, i int, does string) string {
 		return fmt.Sprintf("F6: %s %s while a run works", memberName(i), does)
 	case r.Fleet.Halted != "" || w.m[i].rewound:
 		return fmt.Sprintf("F7: %s %s while the fleet is halted", memberName(i), does)
-	case left < m.min:
+	case m.tooOld(w, programOf(r.Fleet.Target.Version)):
+		return fmt.Sprintf("F10: %s %s, and the target is too old", memberName(i), does)
+	case left < m.min && !m.tooOld(w, w.m[i].prog):
 		return fmt.Sprintf("F2: %s %s, and %d others are there", memberName(i), does, left)
 	}
 	return ""
@@ -140,13 +146,13 @@ func (m *fleetModel) mayFail(w *fleetWorld, r *tracking.Run) bool {
 			return true
 		}
 	}
-	return r.Wish == tracking.Cancel || m.sparable(w, r) <= m.min
+	return r.Wish == tracking.Cancel || m.tooOld(w, programOf(r.Archive.Version)) || m.sparable(w, r) <= m.min
 }
 
 // sparable counts the members that serve, without those that still have a slot, or have let a turn of theirs run out.
 func (m *fleetModel) sparable(w *fleetWorld, r *tracking.Run) (n int) {
 	for i, p := range w.m[:m.n] {
-		if p.serving() && !slices.Contains(r.Fleet.CatchingUp, memberName(i)) && !slices.Contains(r.Stalled, memberName(i)) {
+		if p.serving() && !m.tooOld(w, p.prog) && !slices.Contains(r.Fleet.CatchingUp, memberName(i)) && !slices.Contains(r.Stalled, memberName(i)) {
 			n++
 		}
 	}
@@ -176,8 +182,8 @@ func (m *fleetModel) judgeRest(w *fleetWorld) string {
 	f := r.Fleet
 	for i, p := range w.m[:m.n] {
 		// The first target is the new program, which a rollback undoes from its first turn on.
-		late := f.Target.Version == modelDigest[newProgram] && f.Undone == "" && p.prog == oldProgram ||
-			f.Target.Version == modelDigest[oldProgram] && p.prog == newProgram
+		late := f.Target.Version == modelDigest[newProgram] && f.Undone == "" && len(f.Retracted) == 0 && p.prog == oldProgram ||
+			f.Target.Version == modelDigest[oldProgram] && p.prog == newProgram && !m.tooOld(w, oldProgram)
 		switch {
 		case !p.there():
 		case p.trial || p.drained || p.prepared:

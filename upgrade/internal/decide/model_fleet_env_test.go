@@ -28,6 +28,7 @@ func (m *fleetModel) environment(w fleetWorld, emit func(fleetEvent, fleetWorld)
 		m.befalls(w, i, emit)
 	}
 	m.operates(w, emit)
+	m.changesLimit(w, emit)
 	if m.waves != nil {
 		for i := range m.n {
 			m.befallsInWaves(w, i, emit)

@@ -31,6 +31,7 @@ type fleetBudgets struct {
 	unready                      uint8 // any other program stops being ready
 	lose                         uint8 // commits
 	cancel, retry, back          uint8
+	migrate, declare, commit     uint8 // NoWayBack, its retraction, and a commit of the new program
 
 	waveBudgets
 }
@@ -43,6 +44,8 @@ type fleetWorld struct {
 	budget  fleetBudgets
 	m       [modelMax]server
 	tally   tally // in waves
+
+	committed bool // the new program
 }
 
 // A server is one member of a fleet: what the backend says of it, its files, and its process.
@@ -247,7 +250,7 @@ func (m *fleetModel) view(l fleetLook) View {
 		Program: modelDigest[p.prog], Version: modelDigest[p.prog], Addr: "http://" + v.Self,
 		NeedsCleanup: p.prepared || p.drained, Drained: p.drained, Stale: p.stale, OnTrial: p.trial, Fixed: p.fixed,
 		Waits: waits, Stands: stands, Steady: stands, Questions: stands,
-		Presence: tracking.Presence{Unready: p.unready}, CanCatchUp: p.putBack == 0,
+		Forgot: true, Presence: tracking.Presence{Unready: p.unready}, CanCatchUp: p.putBack == 0,
 	}
 	m.local(&v, l)
 	if m.waves != nil {

@@ -62,7 +62,7 @@ func (m *fleetModel) byItself(w fleetWorld, i int, emit func(fleetEvent, fleetWo
 			next.leader = int8(i)
 			emit(fleetEvent{who: i, what: "takes over"}, next)
 		}
-		if q := &w.m[i]; p.trial && p.unready {
+		if q := &w.m[i]; p.trial && p.unready && !m.tooOld(&w, p.was) {
 			q.at, q.prog, q.trial, q.byTurn, q.memory = restarting, p.was, false, false, memory{}
 			q.putBack = uint8(runNumber(m.run(&w).ID)) + 1
 			emit(fleetEvent{who: i, what: "puts the previous program back"}, w)

@@ -27,6 +27,8 @@ import (
 //	F7  nobody gets a turn, a permission or a slot while the fleet is halted
 //	F8  a finished run sets the target, and names each member that it has passed over
 //	F9  when the members have come to rest no run works, and each that could catch up has done so
+//	F10 nobody gets a turn or catches up into a binary that is too old for the shared data
+//	F11 a commit is never undone, and NoWayBack is not while the new binary serves
 //	FL  they can always come to rest, without anybody coming back or being evicted
 
 // A fleetEvent is what leads from one fleetWorld to the next.

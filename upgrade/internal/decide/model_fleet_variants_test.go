@@ -29,6 +29,9 @@ func TestFleetModelVariants(t *testing.T) {
 		{"no target is set", "F8", writes(func(r *tracking.Run) { r.Fleet.Target = tracking.Archive{} }), fleetConfig{members: 2, min: 1}},
 		{"nobody is named", "F8", writes(func(r *tracking.Run) { r.FinalState = "" }), fleetConfig{members: 3, budget: b{freeze: 1}}},
 		{"nobody catches up", "F9", sees(func(v *View) { v.Local.CanCatchUp = false }), fleetConfig{members: 3, budget: b{freeze: 1}}},
+		{"the limit is ignored", "F10", ignoresLimit, fleetConfig{members: 2, min: 1, budget: b{migrate: 1, back: 1}}},
+		{"a swap forgets a commit", "F11", writes(func(r *tracking.Run) { r.Fleet.Oldest = "" }),
+			fleetConfig{members: 2, min: 1, budget: b{commit: 1, join: 1}}},
 		{"silent members get turns", "FL", grantsToTheSilent, fleetConfig{members: 3, min: 1, checked: true, budget: b{freeze: 1}}},
 	} {
 		t.Run(c.name+" breaks "+c.breaks, func(t *testing.T) {
@@ -120,7 +123,7 @@ func catchesUpInRuns(v View) Step {
 	if s := Next(v); s.Do != ActNothing || v.Run.Status != tracking.Working {
 		return s
 	}
-	v.Run.Status = tracking.Finished
+	v.Run.Status = tracking.Failed
 	s := v.catchUp()
 	s.Run.Status = tracking.Working
 	return s
@@ -131,5 +134,13 @@ func ignoresHalt(v View) Step {
 	v.Run.Fleet.Halted = ""
 	s := Next(v)
 	s.Run.Fleet.Halted += halted
+	return s
+}
+
+func ignoresLimit(v View) Step {
+	limit := v.Run.Fleet.Oldest
+	v.Run.Fleet.Oldest = ""
+	s := Next(v)
+	s.Run.Fleet.Oldest = limit
 	return s
 }

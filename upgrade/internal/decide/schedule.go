@@ -289,7 +289,7 @@ func (v View) finish(done int) Step {
 	}
 	r.LastState, r.Ran = "done", v.ran(r.Archive.Version)
 	switch {
-	case !nobodyMoved(r):
+	case !nobodyMoved(r), r.Kind == tracking.KindRollback && v.Fleet && v.AnyRuns(r.From):
 	case r.Kind == tracking.KindRollback: // who ran the other version had put it back before
 		r.FinalState += "; no member ran " + r.From + " by then"
 	default:

@@ -154,7 +154,8 @@ type Launch struct {
 	Back   bool // to the program from before
 	Forget []string
 
-	RestoreData bool // of a rollback
+	RestoreData bool   // of a rollback
+	To          string // likewise: the target that the caller names
 }
 
 // Decide puts what the operator decided into the plan, and its id.
@@ -231,7 +232,10 @@ func (v View) Startable(l Launch) error {
 // startableFleet refuses a run only if no member could be spared.
 func (v View) startableFleet(l Launch) error {
 	up := len(those(v.Members, v.Healthy))
-	if l.AllowOutage || up > v.MinAvailable {
+	if v.unattended(l.By) && up < len(v.Members) {
+		return nil // the gates wait for the eviction, after which fewer may have to serve
+	}
+	if l.AllowOutage || up > v.MinAvailable || v.stranded() {
 		return nil
 	}
 	return &api.Refusal{Kind: api.NotReady, Reason: reasons.QuorumAtRisk,

@@ -71,6 +71,9 @@ func (v View) StatusMember(m cluster.Member) api.StatusMember {
 		OnTrial: v.onTrial(id) && r.Turn(id) == nil, Behind: rep.Presence.Behind, Zone: rep.Zone, ProgramPath: rep.ProgramPath,
 	}
 	s.Turn = v.statusTurn(id)
+	if v.Fleet && s.Behind == "" && s.Expected != "" && v.lacksTarget(id) { // it has not tried to catch up yet
+		s.Behind = rep.Checked.Text
+	}
 	if v.Fleet && s.Role == "voter" {
 		s.Role = "member"
 	}

@@ -38,6 +38,9 @@ func (v View) LeadsForward(to string) bool {
 func (v View) WayBack() api.StatusRollback {
 	r := v.Run
 	w := api.StatusRollback{To: v.rollbackTarget(), Members: []string{}, Cannot: []string{}}
+	if w.ByName = v.byName(w.To); slices.Contains(w.ByName, v.Named) {
+		w.To = v.Named
+	}
 	if w.To == "" {
 		return w
 	}
@@ -50,14 +53,14 @@ func (v View) WayBack() api.StatusRollback {
 		case v.runs(id) == w.To && (!rebuilt || r.Kind == tracking.KindRollback && v.Finished(id)):
 		case v.tooOld(w.To):
 			w.Cannot = append(w.Cannot, id)
-		case slices.Contains(has, w.To), r.Turn(id) != nil: // a report is incomplete during a turn
+		case slices.Contains(has, w.To), v.mayFetch(id, w.To), r.Turn(id) != nil: // a report is incomplete during a turn
 			w.Members = append(w.Members, id)
 		default:
 			w.Cannot = append(w.Cannot, id)
 		}
 	}
-	if len(w.Cannot) > 0 && v.neverRanOnAll(w.To) {
-		return api.StatusRollback{Members: []string{}, Cannot: []string{}}
+	if len(w.Cannot) > 0 && v.neverRanOnAll(w.To) && w.To != v.recordedTarget() && !slices.Contains(w.ByName, w.To) {
+		return api.StatusRollback{Members: []string{}, Cannot: []string{}, ByName: w.ByName}
 	}
 	w.Further = r.Kind == tracking.KindRollback && r.Status == tracking.Finished && !v.Strayed()
 	return w
@@ -65,7 +68,7 @@ func (v View) WayBack() api.StatusRollback {
 
 // rollbackTarget is the version that a rollback goes to; "" if there is none. The record
 // may be older than the members' programs, so a version on record counts only while a
-// member runs or keeps it.
+// member runs or keeps it. A fleet notices an old record in another way, and goes by its targets.
 func (v View) rollbackTarget() string {
 	r := v.Run
 	back := r.Kind == tracking.KindRollback
@@ -120,8 +123,11 @@ func (v View) runs(id string) string {
 	return v.Reports[id].Version
 }
 
-// anyHas reports whether a member runs or keeps version.
+// anyHas reports whether a member runs or keeps version, or the fleet has its archive.
 func (v View) anyHas(version string) bool {
+	if ArchiveOf(v.Run, version).Digest != "" {
+		return true
+	}
 	for _, m := range v.Members {
 		if slices.Contains(v.has(string(m.ID)), version) {
 			return true
@@ -132,6 +138,14 @@ func (v View) anyHas(version string) bool {
 
 // Undone is the version that a rollback to another one takes members away from.
 func (v View) Undone(to string) string {
+	switch f, ahead := v.Run.Fleet, v.aheadOfTarget(); {
+	case ahead != "" && ahead != to:
+		return ahead
+	case f.Target.Version != "" && f.Target.Version != to: // whatever the members run
+		return f.Target.Version
+	case f.Undone != "" && f.Undone != to:
+		return f.Undone
+	}
 	if brought := v.Brought(); brought != to && !v.Run.Started.IsZero() && v.AnyRuns(brought) {
 		return brought
 	}
@@ -148,7 +162,7 @@ func (v View) Undone(to string) string {
 func (v View) KnownObstacle(id, to string, checked bool) *api.Refusal {
 	no := &api.Refusal{Kind: api.NotReady, Reason: reasons.NoPrevious, Member: id, Remedy: ByHandOrForward(id, to),
 		Message: fmt.Sprintf("%s runs %s, and does not keep %s", id, v.runs(id), to)}
-	if v.runs(id) != "" && !slices.Contains(v.has(id), to) {
+	if v.runs(id) != "" && !slices.Contains(v.has(id), to) && !v.mayFetch(id, to) {
 		return no
 	}
 	if c := v.checked(id); checked && c != nil && c.Text != "" && v.Run.Kind == tracking.KindRollback {
@@ -188,6 +202,10 @@ func (v View) Leavable(cannot []*api.Refusal, without []string) error {
 		return cannot[0] // nobody would go back
 	}
 	if first == nil {
+		if v.Fleet && len(without) > 0 { // whether these accept the archive shows only after they have fetched it
+			to := v.WayBack().To
+			stay = append(stay, those(v.Members, func(id string) bool { return !slices.Contains(v.has(id), to) })...)
+		}
 		return v.Forgettable(slices.DeleteFunc(slices.Clone(without), func(id string) bool { return slices.Contains(stay, id) }))
 	}
 	if !keepsNothing(first) {
@@ -207,10 +225,10 @@ func (v View) Leavable(cannot []*api.Refusal, without []string) error {
 	return &all
 }
 
-func keepsNothing(no *api.Refusal) bool { return lacksTarget(no.Reason) }
+func keepsNothing(no *api.Refusal) bool { return LacksTarget(no.Reason) }
 
-// lacksTarget reports whether reason says that a member has no program to go back to.
-func lacksTarget(reason string) bool {
+// LacksTarget reports whether reason says that a member has no program to go back to.
+func LacksTarget(reason string) bool {
 	return reason == reasons.NoPrevious || reason == reasons.PreviousIsRunning || reason == reasons.PreviousChanged
 }
 

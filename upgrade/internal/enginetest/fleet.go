@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -26,6 +27,7 @@ type Servers struct {
 	Backend *fleettest.Memory
 	Edit    func(id string, c *upgrade.Config) // of every process that boots; may be nil
 	all     sync.WaitGroup
+	key     *archive.PrivateKey // signs the releases; nil if they are unsigned
 
 	mu       sync.Mutex
 	machines map[string]*server
@@ -160,7 +162,7 @@ func (f *Servers) Until(ok func(tracking.Run) bool) tracking.Run {
 // Begin stages version at a member, and starts it.
 func (f *Servers) Begin(at, version string) {
 	f.T.Helper()
-	Stage(f.T, f.At(at), version)
+	f.Stage(at, version)
 	if _, err := f.At(at).Start(f.Ctx, upgrade.StartOptions{}); err != nil {
 		f.T.Fatal(err)
 	}

@@ -78,10 +78,10 @@ func (m *Machine) Installed() string {
 	if err != nil {
 		m.T.Fatalf("there is no program at the path: %v", err)
 	}
-	for _, version := range []string{"1.0.0", "1.1.0", "1.2.0", "1.3.0", "0.9.0", "nightly"} {
-		if strings.TrimPrefix(string(b), Ballast()) == Script(version) {
-			return version
-		}
+	script := strings.TrimPrefix(string(b), Ballast())
+	_, rest, _ := strings.Cut(script, `"version":"`)
+	if version, _, _ := strings.Cut(rest, `"`); script == Script(version) {
+		return version
 	}
 	m.T.Fatalf("the program at the path is none of ours:\n%s", b)
 	return ""

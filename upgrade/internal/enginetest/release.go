@@ -21,7 +21,7 @@ if [ -n "$LEADERLAST_PROBE" ]; then
 	exit 0
 fi
 echo %s # %s
-`, version, guard.Goos, guard.Goarch, version, decide.WavesMark)
+`, version, guard.Goos, guard.Goarch, version, decide.WavesMark+" "+decide.FleetRollbackMark)
 }
 
 // Packed is an archive of version, unsigned.

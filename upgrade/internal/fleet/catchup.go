@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
@@ -35,6 +36,8 @@ type late struct {
 // Follow is called by the loop with each view. It brings the journal up to date, and gets the release
 // in the background if this member is late.
 func (m *Member) Follow(ctx context.Context, v decide.View) {
+	m.Doing(0)
+	m.judgeSuspect(true)
 	m.remember(v)
 	wants, why := m.wants(v)
 	m.mu.Lock()
@@ -73,12 +76,34 @@ func (m *Member) remember(v decide.View) {
 	if seen := fmt.Sprint(state.SetBy, " ", state.Oldest, " ", state.HaltedAt.Unix()); seen != next.Seen && !v.Rewound {
 		next.Rev, next.Seen = v.Run.Rev, seen
 	}
+	if own := v.Local.Version; j.Idle() { // the NoWayBack of a binary on trial may still be retracted
+		if next.Oldest = raised(next.Oldest, state.Oldest, own); m.started.SaidNoWayBack() && v.Retracted(own) == nil {
+			next.Oldest = raised(next.Oldest, own, own)
+		}
+	}
 	if reflect.DeepEqual(next, j.Fleet) || j.Broken != nil || m.started.Program.Path == "" {
 		return
 	}
 	if err := m.started.Ledger.Note(func(j *journal.Journal) { j.Fleet = next }); err != nil && !errors.Is(err, journal.ErrReturning) {
 		m.log.Warn("cannot note the state of the fleet in the journal", "error", err)
 	}
+}
+
+// raised returns limit in place of noted, if it is higher and the running version meets it.
+func raised(noted, limit, running string) string {
+	if order, ok := version.Compare(limit, running); !ok || order > 0 {
+		return noted
+	}
+	if order, ok := version.Compare(noted, limit); noted == "" || ok && order < 0 || !ok && limit == running {
+		return limit
+	}
+	return noted
+}
+
+// keeps reports whether the previous binary has that version.
+func (m *Member) keeps(version string) bool {
+	target := m.started.Ledger.Now().Target()
+	return target != nil && target.OldVersion == version
 }
 
 // wants reports whether this member is to catch up. If it is late and is not, why says what it is kept by.
@@ -95,8 +120,8 @@ func (m *Member) wants(v decide.View) (ok bool, why string) {
 		return false, "its program was put there by hand or by a rollback, and stays"
 	case kind == tracking.KindUpgrade && state.Target.Digest == "":
 		return false, "the fleet has no archive of " + to
-	case kind == tracking.KindRollback && (j.Target() == nil || j.Target().OldVersion != to):
-		return false, "it does not keep " + to
+	case state.Target.Digest == "" && !m.keeps(to):
+		return false, "it does not keep " + to + ", and the fleet has no archive of it"
 	}
 	return true, ""
 }
@@ -113,8 +138,12 @@ func (m *Member) beginFetch(ctx context.Context, v decide.View, pause time.Durat
 		for state := v.Run.Fleet; pause == 0 || wait.For(ctx, pause) == nil; {
 			var rel archive.Verified
 			var err error
-			if v.Late() == tracking.KindUpgrade {
-				rel, err = m.Staging.Obtain(ctx, state.Target, state.Skip)
+			r := m.soloRun(v)
+			kept := r.Kind == tracking.KindRollback && m.keeps(r.Archive.Version)
+			if !kept || pause > 0 && r.Archive.Digest != "" { // after a failure the kept binary may be damaged
+				if rel, err = m.Staging.Obtain(ctx, r); kept && err != nil {
+					rel, err = archive.Verified{}, nil
+				}
 			}
 			if ctx.Err() != nil {
 				return
@@ -155,9 +184,8 @@ func (m *Member) failed(version string, err error) time.Duration {
 	return pause
 }
 
-// CatchUp installs the target of v and restarts. This member has a slot for that. Only a *turn.FatalError
-// is returned: after any other failure it serves on, and tries again later.
-func (m *Member) CatchUp(ctx context.Context, v decide.View) error {
+// soloRun returns the run that brings this member to the target of v.
+func (m *Member) soloRun(v decide.View) tracking.Run {
 	state := v.Run.Fleet
 	r := tracking.Run{
 		ID: "late-" + guard.NewID(4), Kind: v.Late(), Status: tracking.Working, Started: v.Now, Rules: m.Rules,
@@ -167,9 +195,23 @@ func (m *Member) CatchUp(ctx context.Context, v decide.View) error {
 	if v.Outdated() != "" { // it may never get ready with these data
 		r.Overrides = decide.Union(r.Overrides, []string{precheck.ServerReady})
 	}
+	if state.Target.Counter < m.started.Ledger.Now().Floor { // it has rolled back locally, to an even older binary
+		r.Kind = tracking.KindRollback
+	}
+	return r
+}
+
+// CatchUp installs the target of v and restarts. This member has a slot for that. Only a *turn.FatalError
+// is returned: after any other failure it serves on, and tries again later.
+func (m *Member) CatchUp(ctx context.Context, v decide.View) error {
+	state, r := v.Run.Fleet, m.soloRun(v)
 	m.mu.Lock()
 	rel := m.late.release
 	m.mu.Unlock()
+	if !rel.IsZero() { // a rollback looks for its archive there
+		r.Archive.Sums = string(rel.Release().Sums)
+		r.Fleet.Target = r.Archive
+	}
 	m.log.Info("catching up with the fleet", "from", v.Local.Version, "to", state.Target.Version)
 	err := m.Turn.Solo(ctx, v, turn.Solo{Run: r, Release: rel, Permitted: func(ctx context.Context) error {
 		now, err := m.ObserveAll(ctx)

@@ -5,9 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -189,26 +187,17 @@ func TestCatchUp(t *testing.T) {
 		f.Have("a 1.2.0, b 1.2.0, c 1.2.0")
 	})
 	scene(t, "after a rollback", func(t *testing.T) {
-		var log bytes.Buffer
-		f := NewServers(t, func(id string, c *upgrade.Config) {
-			if id == "born" {
-				c.Logger = slog.New(slog.NewTextHandler(&log, nil))
-			}
-		}, "a", "b", "c", "d")
+		f := NewServers(t, nil, "a", "b", "c", "d")
 		f.Upgrade("a", "1.1.0")
 		f.Upgrade("a", "1.2.0")
 		f.Terminate("d")
 		f.Add("born", "1.2.0")
 		f.Rest(time.Second)
-		says(t, rollBack(f, "a").FinalState, "passed over: born does not keep 1.1.0")
+		says(t, rollBack(f, "a").FinalState, "on a b born c")
 		f.Start("d")
 		f.Add("old", "1.0.0")
 		f.Rest(time.Minute)
-		f.Have("a 1.1.0, b 1.1.0, born 1.2.0, c 1.1.0, d 1.1.0, old 1.1.0")
-		drifts(f, "born", "1.1.0", "does not keep 1.1.0")
-		if f.Terminate("born"); strings.Contains(log.String(), "catching up") {
-			t.Errorf("it has tried in vain:\n%s", &log)
-		}
+		f.Have("a 1.1.0, b 1.1.0, born 1.1.0, c 1.1.0, d 1.1.0, old 1.1.0")
 	})
 	scene(t, "a rollback that was cancelled is not undone", func(t *testing.T) {
 		f := NewServers(t, nil, "a", "b", "c")

@@ -64,6 +64,7 @@ type Member struct {
 
 	attempted       chan struct{} // closed once entry is set
 	entry           atomic.Pointer[entry]
+	step            atomic.Pointer[step] // nil while the loop waits
 	nudges          nudges
 	viewChanged     chan struct{} // the loop has observed
 	sharedNoWayBack bool          // the fleet has heard what this process has said; only the loop uses it
@@ -80,6 +81,7 @@ type Member struct {
 
 // New returns the Member id of backend, which has not joined yet. Set its Parts before it is used.
 func New(backend Backend, id string, started *guard.Started, log record.Logger) *Member {
+	started.InFleet()
 	return &Member{
 		backend: backend, id: id, started: started, log: log, attempted: make(chan struct{}), viewChanged: make(chan struct{}, 1),
 		nudges: nudges{added: make(chan struct{}, 1)}, presence: tracking.Presence{Unready: true},
@@ -100,6 +102,7 @@ func (m *Member) Join(ctx context.Context) (end func()) {
 			all.Go(func() { m.sendNudges(running) })
 			all.Go(func() { m.attend(running) })
 			all.Go(func() { m.keepArchives(running) })
+			all.Go(func() { m.watchLoop(running) })
 			m.listen(running)
 		}
 	})

@@ -2,19 +2,22 @@ package fleet
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/record"
 )
 
-// NoWayBack puts on record that no program older than version can use the shared data. It needs no
+// NoWayBack puts on record that no program older than that of started can use the shared data. It needs no
 // engine: applications migrate their data before they start one.
-func NoWayBack(ctx context.Context, backend Backend, product, version string, log record.Logger) error {
+func NoWayBack(ctx context.Context, backend Backend, started *guard.Started, log record.Logger) error {
+	product, version := started.Identity.Product, started.Identity.Version
 	if err := claim(ctx, backend.Record(), product); err != nil {
 		return fmt.Errorf("upgrade: tell the fleet that the way back is closed: %w", err)
 	}
@@ -24,6 +27,13 @@ func NoWayBack(ctx context.Context, backend Backend, product, version string, lo
 	}})
 	err := rec.Update(ctx, rec.ReadRun, func(v decide.View) (*tracking.Run, error) {
 		v.Now, v.Local.Version = time.Now().UTC(), version
+		if no := v.Retracted(version); no != nil {
+			// The application may exit before it runs the engine, and its next start is to roll back.
+			if previous := started.Ledger.Now().Barred(); previous != "" && v.Unshared(previous) {
+				no = errors.Join(no, started.Ledger.Edit((*journal.Journal).Reopen))
+			}
+			return nil, no
+		}
 		if s := v.ShareNoWayBack(); s.Do == decide.ActSwap {
 			return &s.Run, nil
 		}
@@ -39,7 +49,15 @@ func NoWayBack(ctx context.Context, backend Backend, product, version string, lo
 }
 
 // Shut notes in the journal that the previous program cannot read the shared data, as another member has said.
-func (m *Member) Shut() error { return m.started.Ledger.Edit((*journal.Journal).Shut) }
+func (m *Member) Shut(v decide.View) error {
+	return m.started.Ledger.Edit(func(j *journal.Journal) {
+		j.Shut()
+		j.Fleet.Shared = archive.Digest(v.Local.Program) // it must not be taken for a NoWayBack of this binary
+	})
+}
+
+// Reopen notes in the journal that the previous binary can read the shared data after all.
+func (m *Member) Reopen() error { return m.started.Ledger.Edit((*journal.Journal).Reopen) }
 
 // owesNoWayBack reports whether the fleet has yet to hear of this program's NoWayBack. It hears it once: an
 // operator may open the way again, and versions without an order would overwrite each other for ever.

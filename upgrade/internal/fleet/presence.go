@@ -15,6 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/events"
 	"github.com/leaderlast/leaderlast/upgrade/internal/health"
+	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
 )
 
 const presenceInterval = time.Second
@@ -38,7 +39,7 @@ func (m *Member) Observe(v *decide.View) {
 	case target != nil && !target.Shut && j.Idle():
 		l.Fallback = target.OldVersion
 	}
-	l.NoWayBack = m.owesNoWayBack(*v)
+	l.NoWayBack, l.Barred = m.owesNoWayBack(*v), j.Barred()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	l.Presence = m.presence
@@ -77,6 +78,9 @@ const firstLook = 3 * time.Second
 
 // InService returns why this member should get no clients; nil if the fleet has nothing against that.
 func (m *Member) InService() error {
+	if m.started.Isolated() {
+		return errors.New(m.id + " runs a new binary that has not been able to use the fleet's database")
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if why := m.view.Outdated(); why != "" {
@@ -91,9 +95,24 @@ func (m *Member) InService() error {
 
 // Unreachable notes that the loop could not read the record.
 func (m *Member) Unreachable() {
+	m.judgeSuspect(false)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.joiningUntil = time.Time{}
+}
+
+// judgeSuspect blames a binary that was rolled back because it never read the record, if the first attempt of this
+// one has succeeded. Otherwise that was an outage.
+func (m *Member) judgeSuspect(reached bool) {
+	if j := m.started.Ledger.Now(); j.Fleet.Suspect.Program == "" || !j.Idle() {
+		return
+	}
+	_ = m.started.Ledger.Note(func(j *journal.Journal) { // the next change writes it too
+		if reached {
+			j.Blame(j.Fleet.Suspect)
+		}
+		j.Fleet.Suspect = journal.FailedProgram{}
+	})
 }
 
 func outdated(v decide.View) api.Notice {
@@ -145,7 +164,7 @@ func (m *Member) Reports(ctx context.Context, members []cluster.Member) map[stri
 		}
 		var peer api.PeerReport
 		if json.Unmarshal([]byte(r.Presence.Peer), &peer) == nil && peer.Member == id {
-			peer.Ready, peer.At = !r.Presence.Unready, r.At
+			peer.Ready, peer.At = !r.Presence.Unready || r.Presence.Hung, r.At
 			found[id] = peer
 		}
 	}

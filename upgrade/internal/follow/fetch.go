@@ -94,7 +94,10 @@ func (f *Follower) request(ctx context.Context, s *survey, r feed.Release, j job
 		j.Run, j.Received = s.run.ID, j.Size
 		return j, nil
 	}
-	if err := cmp.Or(s.inTheWay(j.Digest), s.view.Forgettable(j.Forget)); err != nil {
+	if err := s.inTheWay(j.Digest); err != nil && (j.By == autoBy || !s.view.Replaceable()) {
+		return j, err
+	}
+	if err := s.view.Forgettable(j.Forget); err != nil {
 		return j, err
 	}
 	if most := cmp.Or(f.c.Policy().MaxSize, archive.DefaultMaxSize); a.Size > most {

@@ -189,6 +189,9 @@ func (s *survey) recallRuns(history []tracking.Ending) {
 			s.tried[version] = "was put back on " + id
 		}
 	}
+	for _, r := range s.run.Fleet.Retracted {
+		s.tried[r.Version] = "has failed its migration"
+	}
 	job, r := s.shared.Download, s.run
 	if job == nil || r.Status != tracking.None || !r.Started.IsZero() || r.Archive.Version != job.Version {
 		return

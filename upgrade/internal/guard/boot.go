@@ -51,6 +51,9 @@ type Started struct {
 	ending    atomic.Bool // it was asked to end
 	noWayBack atomic.Bool // NoWayBack has succeeded
 
+	inFleet   atomic.Bool
+	unreached time.Duration // for which the earlier starts of this trial were isolated
+
 	Lock   *host.ProgramLock // while this process lives; nil if it could not be had
 	passed int               // descriptor of the lock that Probe has taken, or -1
 	Life   WatchdogConn
@@ -140,7 +143,7 @@ func (s *Started) BootAs(p program.Program) error {
 	case journal.StartServes:
 		_, err = s.startBaking()
 	case journal.StartOnTrial:
-		s.UpgradedFrom = j.OldVersion
+		s.UpgradedFrom, s.unreached = j.OldVersion, j.Unreached
 		s.Program = p.WithDigest(j.New) // to read it takes the time of a core from the clients that have waited
 		if err := s.count(); err != nil {
 			return err

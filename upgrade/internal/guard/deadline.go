@@ -19,11 +19,19 @@ func (s *Started) PutBackAt() time.Time {
 	if s.UpgradedFrom == "" || j.Guard == nil || j.Confirmed || j.NoWayBack {
 		return time.Time{}
 	}
-	at := s.Trial.deadline(*j.Guard, s.At, time.Now())
+	at := s.deadline(*j.Guard)
 	if !at.After(time.Now()) {
 		return time.Time{}
 	}
 	return at
+}
+
+// deadline is when the time of this start is up, as far as is known now.
+func (s *Started) deadline(g journal.Guard) time.Time {
+	if s.Isolated() {
+		return s.isolatedDeadline(g)
+	}
+	return s.Trial.deadline(g, s.At, time.Now())
 }
 
 // deadline is when the time of a start is up that began at start, as far as is known now.

@@ -151,6 +151,7 @@ func (s *Started) markSurvived(stopped string) {
 	if s.UpgradedFrom == "" || j.Confirmed {
 		return
 	}
+	s.noteIsolation()
 	first, ill := s.Trial.lives(j.Guard, s.At, time.Now())
 	if !first && ill == 0 && stopped == "" {
 		return

@@ -55,6 +55,12 @@ func (t *trial) Runs() {
 	t.outages.note(time.Now(), false, false)
 }
 
+func (t *trial) hasRun() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.ran
+}
+
 // Reached notes that the record could be read.
 func (t *trial) Reached(now time.Time) {
 	t.mu.Lock()
@@ -145,7 +151,7 @@ const minRecheck = 100 * time.Millisecond
 // watch ends with the trial. A start that has lasted is not counted, and a
 // program that is not confirmed in time is put back, out of this process.
 func (s *Started) watch(g journal.Guard) {
-	lasts, confirm := time.NewTimer(g.Lasts), time.NewTimer(g.Confirm)
+	lasts, confirm := time.NewTimer(g.Lasts), time.NewTimer(s.firstCheck(g))
 	defer lasts.Stop()
 	defer confirm.Stop()
 	for {
@@ -158,12 +164,16 @@ func (s *Started) watch(g journal.Guard) {
 			s.markSurvived("")
 			lasts.Reset(g.Lasts)
 		case <-confirm.C:
-			if left := time.Until(s.Trial.deadline(g, s.At, time.Now())); left > 0 {
+			if left := time.Until(s.deadline(g)); left > 0 {
 				s.Life.Say(WordWaits) // the watcher gives it all of its time again
 				confirm.Reset(max(left, minRecheck))
 				continue
 			}
 			why, j := s.Trial.verdict(g, time.Now()), s.Ledger.Now()
+			advice := MoreTime
+			if s.Isolated() && s.Trial.hasRun() {
+				why, advice = whyIsolated, ""
+			}
 			leaves := why != "" && !j.NoWayBack
 			if leaves && !s.waitedFor(j) { // else that one looks
 				if err := s.Returnable(context.Background()); err != nil {
@@ -176,7 +186,10 @@ func (s *Started) watch(g journal.Guard) {
 				confirm.Reset(max(g.Confirm/10, time.Second))
 				continue
 			}
-			if err := s.putBack(why + MoreTime); err != nil {
+			if why == whyIsolated {
+				s.excuseIsolation()
+			}
+			if err := s.putBack(why + advice); err != nil {
 				s.Trial.fail(err)
 			}
 			return

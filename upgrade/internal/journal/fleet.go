@@ -15,6 +15,12 @@ type Fleet struct {
 	Pinned string         `json:"pinned,omitempty"`
 	Shared archive.Digest `json:"shared,omitempty"` // the program whose NoWayBack the fleet has heard of
 
+	// Oldest is the highest commit or NoWayBack that an accepted binary has met here. It never falls.
+	Oldest string `json:"oldest,omitempty"`
+
+	// Suspect was rolled back because it never read the record. It is blamed if the previous binary does so at once.
+	Suspect FailedProgram `json:"suspect,omitzero"`
+
 	// Rev is a revision of the run that it has seen, when the fleet was last in the state Seen. If the
 	// record has a lower one, commits were lost.
 	Rev  uint64 `json:"rev,omitempty"`
@@ -22,13 +28,31 @@ type Fleet struct {
 }
 
 // Shut notes that the previous program cannot read the data any more.
-func (j *Journal) Shut() {
+func (j *Journal) Shut() { j.setShut(true) }
+
+// Reopen undoes Shut, or the NoWayBack of the running binary.
+func (j *Journal) Reopen() { j.setShut(false) }
+
+func (j *Journal) setShut(shut bool) {
 	switch {
 	case j.Phase == PhaseRunning, j.Phase == PhaseReplacing:
-		j.NoWayBack = true
+		j.NoWayBack = shut
 	case j.Kept != nil:
-		shut := *j.Kept
-		shut.Shut = true
-		j.Kept = &shut
+		kept := *j.Kept
+		kept.Shut = shut
+		j.Kept = &kept
 	}
+}
+
+// Barred returns the previous version if Reopen would change anything, and otherwise "".
+func (j Journal) Barred() string {
+	switch {
+	case j.Phase == PhaseRunning, j.Phase == PhaseReplacing:
+		if j.NoWayBack {
+			return j.OldVersion
+		}
+	case j.Kept != nil && j.Kept.Shut:
+		return j.Kept.OldVersion
+	}
+	return ""
 }

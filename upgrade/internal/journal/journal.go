@@ -66,6 +66,11 @@ type Journal struct {
 	KeepsCopies  bool `json:"keeps_copies,omitempty"`  // Old does not remove the copy of its data unchecked, as earlier versions do
 	CopyOptional bool `json:"copy_optional,omitempty"` // the trial goes on if the data cannot be copied
 
+	// In a fleet.
+	FromArchive bool          `json:"from_archive,omitempty"` // a rollback has installed New from its archive
+	Reached     bool          `json:"reached,omitempty"`      // New has read the record in its trial
+	Unreached   time.Duration `json:"unreached,omitempty"`    // for which it has run without that
+
 	Kept *RollbackTarget `json:"kept,omitempty"` // the way back, until New runs
 	Tell *returning      `json:"tell,omitempty"` // what a start of Old has to tell its host, until one of them has come to Run
 
@@ -226,14 +231,20 @@ func (j Journal) Returned(kept bool) Journal {
 	}
 	n.Run, n.Attempt, n.PutBack = j.Run, j.Attempt, j.Why
 	n.Tell = &returning{To: j.OldVersion, From: j.NewVersion, Why: j.Why}
-	if j.Excused {
-		return n
+	if !j.Excused {
+		n.Blame(FailedProgram{Program: j.New, Version: j.NewVersion, Why: j.Why})
 	}
-	n.Failed = slices.DeleteFunc(slices.Clone(j.Failed), func(f FailedProgram) bool { return f.Program == j.New })
-	n.Failed = append(n.Failed, FailedProgram{Program: j.New, Version: j.NewVersion, Why: j.Why})
-	n.Failed = n.Failed[max(0, len(n.Failed)-maxFailed):]
 	return n
 }
+
+// Blame notes that a binary has failed on this machine.
+func (j *Journal) Blame(p FailedProgram) {
+	others := slices.DeleteFunc(slices.Clone(j.Failed), func(f FailedProgram) bool { return f.Program == p.Program })
+	j.Failed = append(others[max(0, len(others)-maxFailed+1):], p)
+}
+
+// IsRollback reports whether New has come by a rollback, from a kept binary or from its archive.
+func (j Journal) IsRollback() bool { return j.Back || j.FromArchive }
 
 // Revoked is the journal while the accepted program w.New is replaced by the kept w.Old from outside.
 // It reads like a rollback to w.New that is being put back, because every released program can

@@ -20,6 +20,7 @@ type disk struct {
 	stager    *Stager
 	unchecked bool // the operator has skipped the check of the free space
 	anyTime   bool // the archive is staged: its expiry is checked when a run begins
+	older     bool // Trust.AdmitOlder replaces the floor
 
 	// clear deletes all but keep from the store, and reports whether that was anything. It is
 	// nil if nothing may be deleted.
@@ -31,7 +32,8 @@ type disk struct {
 
 // diskFor is the disk for the archive of r, which is on record.
 func (s *Stager) diskFor(r tracking.Run) disk {
-	return disk{stager: s, unchecked: skipsSpace(r.Overrides), anyTime: r.Status != tracking.Staging, clear: s.clearIfIdle}
+	return disk{stager: s, unchecked: skipsSpace(r.Overrides), anyTime: r.Status != tracking.Staging, clear: s.clearIfIdle,
+		older: s.c.Trust.liftsFloor(r)}
 }
 
 func skipsSpace(skip []string) bool { return slices.Contains(skip, "store-space") }
@@ -73,7 +75,9 @@ func (s *Stager) checkSpace(rel *archive.Release, bytes, files int64) error {
 func (d disk) verify(ctx context.Context, digest archive.Digest) (archive.Verified, archive.Unpacking, error) {
 	var need archive.Unpacking
 	p := d.stager.c.Trust.Policy()
-	p.AnyTime = d.anyTime
+	if p.AnyTime = d.anyTime; d.older {
+		p.Floor = 0
+	}
 	p.Room = func(ctx context.Context, u archive.Unpacking) error {
 		need = u
 		err := d.fitsUnpacked(ctx, u)
@@ -83,6 +87,11 @@ func (d disk) verify(ctx context.Context, digest archive.Digest) (archive.Verifi
 		return err
 	}
 	rel, err := archive.Check(ctx, d.store(), digest, p)
+	if err == nil && d.older {
+		if err := d.stager.c.Trust.AdmitOlder(rel.Release()); err != nil {
+			return archive.Verified{}, need, err
+		}
+	}
 	return rel, need, nameSetting(err)
 }
 

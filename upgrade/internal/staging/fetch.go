@@ -42,7 +42,8 @@ func (s *Stager) currentTask() *task {
 
 // CancelObsolete cancels the work in the background, unless it is for the run r.
 func (s *Stager) CancelObsolete(r tracking.Run) {
-	if t := s.currentTask(); t != nil && (t.run != r.ID || r.Status == tracking.None) {
+	over := r.Status == tracking.None || r.Kind == tracking.KindRollback && r.Status != tracking.Working
+	if t := s.currentTask(); t != nil && (t.run != r.ID || over) {
 		t.cancel()
 	}
 }

@@ -42,7 +42,8 @@ const maxCorrupt = 3
 // If this member will never hold the release, Hold says why in rejected. The caller ends the turn
 // or the run for it, or else calls Reject. An error may pass.
 func (s *Stager) Hold(ctx context.Context, v decide.View) (rejected *tracking.Lack, err error) {
-	r, digest := v.Run, archive.Digest(v.Run.Archive.Digest)
+	r := decide.WithArchive(v.Run)
+	digest := archive.Digest(r.Archive.Digest)
 	rel, need, err := s.diskFor(r).verify(ctx, digest)
 	if err == nil && !isOf(r, rel) {
 		err = &archive.Error{Reason: archive.DigestMismatch, Detail: "the archive in the store is not the release of this run"}

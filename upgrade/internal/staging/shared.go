@@ -53,14 +53,15 @@ func (d disk) copyShared(ctx context.Context, a tracking.Archive) error {
 	return err
 }
 
-// Obtain gets and verifies the release a, which need not be that of the run, with one try. The store is
+// Obtain gets and verifies the release of r, which need not be on record, with one try. The store is
 // not swept from then until Unpin.
-func (s *Stager) Obtain(ctx context.Context, a tracking.Archive, skip []string) (archive.Verified, error) {
+func (s *Stager) Obtain(ctx context.Context, r tracking.Run) (archive.Verified, error) {
+	a := r.Archive
 	if most := s.c.Trust.maxArchive(); a.Size > most {
 		return archive.Verified{}, fmt.Errorf("its archive has %d bytes, more than the %d of Config.MaxArchive", a.Size, most)
 	}
 	s.pinned.Store(true)
-	d, digest := disk{stager: s, unchecked: skipsSpace(skip)}, archive.Digest(a.Digest)
+	d, digest := disk{stager: s, unchecked: skipsSpace(r.Overrides), older: s.c.Trust.liftsFloor(r)}, archive.Digest(a.Digest)
 	rel, _, err := d.verify(ctx, digest)
 	if errors.Is(err, fs.ErrNotExist) || err != nil && s.corrupt(ctx, digest) {
 		if err = d.fits(ctx, nil, a.Size, 1); err == nil {

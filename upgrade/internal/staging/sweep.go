@@ -8,6 +8,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/record"
 )
 
@@ -54,7 +55,7 @@ func (s *Stager) sweep(ctx context.Context) error {
 	}
 	key := s.sweepKey(r)
 	s.c.Prune(ctx, r)
-	keep, err := s.referenced(ctx, r)
+	keep, err := s.referenced(ctx, decide.WithArchive(r))
 	if err != nil {
 		return err
 	}

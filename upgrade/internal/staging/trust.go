@@ -14,6 +14,8 @@ import (
 type Trust struct {
 	Configured archive.Policy // by the application, for one platform
 	Journal    *journal.Store // has what the machine has learned: the floor and the latch
+
+	OnDisk func() []string // the versions of the running and the kept binaries; nil outside a fleet
 }
 
 // Policy returns what this machine accepts now.
@@ -44,6 +46,12 @@ func (t Trust) Admit(r tracking.Run, rel archive.Verified) error {
 	age := time.Since(r.Started)
 	if touched := r.Status == tracking.Working && r.LastMember != ""; touched && age > 0 && age < maxRunAge {
 		p.Now = r.Started
+	}
+	if t.liftsFloor(r) {
+		if err := t.AdmitOlder(rel.Release()); err != nil {
+			return RefuseArchive(err)
+		}
+		p.Floor = 0
 	}
 	if err := p.Admit(rel.Release()); err != nil {
 		return RefuseArchive(err)

@@ -90,9 +90,25 @@ func (c *Checker) ForUpload(ctx context.Context, rel archive.Verified, skip []st
 
 // ForRun runs all checks for the run with that ID, and probes the binary of rel. The result has no
 // failure in it: that is in the checks.
-func (c *Checker) ForRun(ctx context.Context, run string, rel archive.Verified, skip []string) (tracking.Checked, []api.Check) {
-	m, result := c.machineFor(ctx, rel, skip), tracking.Checked{Run: run}
+func (c *Checker) ForRun(ctx context.Context, v decide.View, run string, rel archive.Verified,
+	skip []string) (tracking.Checked, []api.Check) {
+	m := c.machineFor(ctx, rel, waiveIfOutdated(v, skip))
 	m.Ready = c.Health.Ready
+	return c.checkRelease(ctx, m, run, rel)
+}
+
+// waiveIfOutdated adds the readiness check to skip on a member that may never get ready with the shared data.
+func waiveIfOutdated(v decide.View, skip []string) []string {
+	if v.Outdated() == "" {
+		return skip
+	}
+	return decide.Union(skip, []string{precheck.ServerReady})
+}
+
+// checkRelease is ForRun with the checks of m.
+func (c *Checker) checkRelease(ctx context.Context, m precheck.Machine, run string,
+	rel archive.Verified) (tracking.Checked, []api.Check) {
+	result := tracking.Checked{Run: run}
 	if !rel.IsZero() {
 		result.Target = string(c.Trust.ProgramIn(rel.Release()).Digest)
 	}
@@ -117,11 +133,8 @@ func (c *Checker) ForRun(ctx context.Context, run string, rel archive.Verified, 
 
 // upgrade checks this machine for the upgrade that works.
 func (c *Checker) upgrade(ctx context.Context, v decide.View) tracking.Checked {
-	rel, skip := c.Release(), v.Run.Overrides
-	if v.Outdated() != "" { // it may never get ready with the shared data
-		skip = decide.Union(skip, []string{precheck.ServerReady})
-	}
-	result, checks := c.ForRun(ctx, v.Run.ID, rel, skip)
+	rel := c.Release()
+	result, checks := c.ForRun(ctx, v, v.Run.ID, rel, v.Run.Overrides)
 	c.keepProbeOutput(v.Run.ID, checks)
 	var no *api.Refusal
 	if errors.As(precheck.Refuse(checks), &no) {
@@ -146,10 +159,10 @@ func knowsWaves(a api.Answer) bool {
 	return slices.Contains(strings.Fields(a.Features), decide.FeatureWaves)
 }
 
-// StagedLacksWaves reports whether the program of the run r is known not to have FeatureWaves. It is not started.
-func (c *Checker) StagedLacksWaves(ctx context.Context, r tracking.Run) bool {
+// StagedLacks reports whether the binary of the run r is known not to have the mark of a feature. It is not started.
+func (c *Checker) StagedLacks(ctx context.Context, r tracking.Run, mark string) bool {
 	rel, err := c.Staging.Release(ctx, r)
-	return err == nil && lacksMark(ctx, rel, c.Trust.ProgramIn(rel.Release()).Name, decide.WavesMark)
+	return err == nil && lacksMark(ctx, rel, c.Trust.ProgramIn(rel.Release()).Name, mark)
 }
 
 // probe starts the binary of rel once, and returns its answer. It starts it

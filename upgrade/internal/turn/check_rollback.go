@@ -43,7 +43,7 @@ func (c *Checker) answerRollback(ctx context.Context, v decide.View, report api.
 }
 
 // rollback makes the target of r the previous binary, and checks this machine for it. A refusal is in
-// the result too.
+// the result too. The result is zero if a member of a fleet has to fetch the archive first.
 func (c *Checker) rollback(ctx context.Context, v decide.View, r tracking.Run, skip []string) (tracking.Checked, *api.Refusal) {
 	running, to := archive.Digest(v.Local.Program), r.Archive.Version
 	if v.Local.Version != to && c.journal().Idle() {
@@ -65,6 +65,9 @@ func (c *Checker) rollback(ctx context.Context, v decide.View, r tracking.Run, s
 		}
 	case why != "":
 		no = c.refuse(reasons.NoPrevious, why, decide.ByHandOrForward(c.Self, to))
+	}
+	if a := decide.ArchiveOf(v.Run, to); no != nil && decide.LacksTarget(no.Reason) && c.c.InFleet && a.Digest != "" {
+		result, no = c.fromArchive(ctx, v, r, a, skip)
 	}
 	if no != nil {
 		result.Reason, result.Text, result.Check = no.Reason, no.Message, onlyCheck(no)
@@ -98,9 +101,11 @@ func (c *Checker) refuse(reason, why, remedy string) *api.Refusal {
 	return &api.Refusal{Kind: api.NotReady, Reason: reason, Member: c.Self, Message: c.Self + " " + why, Remedy: remedy}
 }
 
+// forward is the remedy where no rollback is possible.
+const forward = "build a newer release instead, and install that"
+
 // checkTarget checks that the previous binary is target, and can read the data; with restore, their copy.
 func (c *Checker) checkTarget(ctx context.Context, v decide.View, target journal.RollbackTarget, restore bool) *api.Refusal {
-	const forward = "build a newer release instead, and install that"
 	to, path := target.OldVersion, c.Started.Program.PreviousPath()
 	switch d, err := c.Binaries.PreviousDigest(ctx); {
 	case errors.Is(err, fs.ErrNotExist):
@@ -117,6 +122,13 @@ func (c *Checker) checkTarget(ctx context.Context, v decide.View, target journal
 	case target.Shut:
 		return c.refuse(reasons.DataNotReadable, fmt.Sprintf("has data that %s cannot read any more, says %s", to,
 			target.NewVersion), forward)
+	}
+	return c.checkData(ctx, v, to, restore)
+}
+
+// checkData checks that the version to can read the data; with restore, their copy.
+func (c *Checker) checkData(ctx context.Context, v decide.View, to string, restore bool) *api.Refusal {
+	switch {
 	case restore:
 		return c.Data.mayRestore(v, to, c.c.Machine.Method.Overlaps)
 	case c.c.Readable == nil:

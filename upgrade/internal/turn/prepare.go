@@ -33,6 +33,9 @@ func (t *Turn) Hold(ctx context.Context, v decide.View) error {
 	case v.Alone():
 		return t.Apply(ctx, v, v.FailRun(v.Draft(), t.Self, why.Reason, t.Self+" "+why.Text))
 	case t.Staging.Reject(ctx, v, *why): // the failed check ends a run that works
+		if v.Run.Kind == tracking.KindRollback { // which goes on without this member
+			why.Reason = reasons.NoPrevious
+		}
 		t.c.Checker.SetResult(tracking.Checked{Run: v.Run.ID, Reason: why.Reason, Text: why.Text})
 	default:
 		t.c.Checker.SetResult(tracking.Checked{Run: v.Run.ID, Target: v.Local.Program, Waves: true})
@@ -54,6 +57,12 @@ func (t *Turn) Check(ctx context.Context, v decide.View) error {
 		if no != nil {
 			checker.keepProbeOutput(v.Run.ID, no.Checks)
 		}
+		if result.Run == "" {
+			t.mu.Lock()
+			defer t.mu.Unlock()
+			t.fetchFor = v.Run.ID
+			return nil
+		}
 		checker.SetResult(result)
 	default:
 		checker.SetResult(checker.upgrade(ctx, v))
@@ -65,7 +74,8 @@ func (t *Turn) Check(ctx context.Context, v decide.View) error {
 func (t *Turn) Prepare(ctx context.Context, v decide.View) error {
 	own, rel := *v.Run.Turn(t.Self), t.Release()
 	rollback, target := v.Run.Kind == tracking.KindRollback, archive.Digest(own.Digest)
-	if j := t.journal(); !rollback && !(j.Run == v.Run.ID && j.Admitted) {
+	kept := rollback && !t.c.Checker.usesArchive(v)
+	if j := t.journal(); !kept && !(j.Run == v.Run.ID && j.Admitted) {
 		var no *api.Refusal
 		if errors.As(t.Trust.Admit(v.Run, rel), &no) {
 			return t.fail(ctx, v, no.Reason, staging.NotAccepted+no.Message)
@@ -76,7 +86,7 @@ func (t *Turn) Prepare(ctx context.Context, v decide.View) error {
 		unready = t.Health.Ready(ctx)
 	}
 	// Not while the journal is locked: this asks the cluster, which may ask this member.
-	rules := t.c.Trial.nextRules(rollback)
+	rules := t.c.Trial.nextRules(kept)
 	err := t.editJournal(func(j *journal.Journal) {
 		*j = j.Closed()
 		j.EndCommit()
@@ -87,13 +97,13 @@ func (t *Turn) Prepare(ctx context.Context, v decide.View) error {
 		j.Old, j.OldVersion = archive.Digest(v.Local.Program), v.Local.Version
 		j.OldFile = program.StampOf(program.Info(t.Started.Program))
 		j.New, j.NewVersion = target, v.TargetVersion(t.Self)
-		if !rollback {
+		if !kept {
 			j.Counter, j.NewSigned = rel.Release().Manifest.Counter, !rel.Release().Unsigned
 			j.Install(j.New, rel.Release().SignedBy)
 		}
-		j.Admitted = !rollback
+		j.Admitted, j.FromArchive = !kept, rollback && !kept
 		j.KeepsCopies, j.CopyOptional = true, slices.Contains(t.c.Checker.skipped(v.Run.Overrides), precheck.DataCopy)
-		j.Back, j.Guard, j.Trouble, j.WasReady = rollback, rules, journal.ByHand, unready == nil
+		j.Back, j.Guard, j.Trouble, j.WasReady = kept, rules, journal.ByHand, unready == nil
 	})
 	var notes []string
 	if err == nil {
@@ -135,7 +145,7 @@ func (t *Turn) Prepare(ctx context.Context, v decide.View) error {
 func (t *Turn) prepareFiles(ctx context.Context, v decide.View, rel archive.Verified, rules *journal.Guard) ([]string, error) {
 	var p swap.Prepared
 	var err error
-	if v.Run.Kind == tracking.KindRollback {
+	if t.journal().Back {
 		p, err = t.Binaries.PrepareRollback(ctx)
 	} else {
 		p, err = t.Binaries.Prepare(ctx, rel)

@@ -184,7 +184,7 @@ func (t *Turn) undoInstall(ctx context.Context, v decide.View, installed bool, c
 		// Without this a crash would make the restored binary look as if it was installed by hand.
 		_ = t.editJournal(func(j *journal.Journal) { j.Trouble = cause.Error() })
 		var err error
-		if targetKept, err = t.Binaries.Restore(ctx, v.Run.Kind == tracking.KindRollback); err != nil {
+		if targetKept, err = t.Binaries.Restore(ctx, t.journal().Back); err != nil {
 			cause = errors.Join(cause, fmt.Errorf("put the old program back: %w", err))
 		}
 	}

@@ -15,7 +15,7 @@ import (
 // A Solo is a run of this member alone, which is on no record: how a member of a fleet catches up.
 type Solo struct {
 	Run     tracking.Run     // that works
-	Release archive.Verified // zero for a rollback
+	Release archive.Verified // zero for a rollback to a kept binary
 	// Permitted is asked before the restart, also after the drain. An error calls the restart off.
 	Permitted func(context.Context) error
 }

@@ -35,7 +35,7 @@ func (t *Trial) judge(ctx context.Context, r tracking.Run, member bool) (decide.
 		}
 	}
 	// As in its turn, the binary need not be ready if the previous one was not.
-	waived := !j.WasReady && (j.Back || j.Run == r.ID && health.Waives(r))
+	waived := !j.WasReady && (j.IsRollback() || j.Run == r.ID && health.Waives(r))
 	_, problem, err := t.problem(ctx, member, !waived)
 	if err != nil {
 		return decide.Trial{}, err

@@ -39,6 +39,7 @@ type Turn struct {
 	lastSeen   tracking.Run // by Observe
 	cleanedUp  bool         // what earlier processes have prepared is removed
 	finalized  string       // decide.ForgetKey of the commit that is completed here
+	fetchFor   string       // the rollback whose check has found that it needs the archive
 	restarting bool         // this process is being replaced, so its end is not that of the server
 	request    request
 	handOver   handOver
@@ -70,6 +71,7 @@ func (t *Turn) Observe(v *decide.View) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.lastSeen = r
+	l.Fetch = t.fetchFor == r.ID || t.c.Checker.usesArchive(*v)
 	l.Forgot = t.finalized == decide.ForgetKey(r)
 	l.NeedsCleanup = !t.cleanedUp || t.request.drained || unfinished
 	t.observeRequest(l, r.ID, own)

@@ -1,0 +1,156 @@
+package decide
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+// ShareNoWayBack is the swap that makes the local member's NoWayBack hold for all; zero if it does, or may not.
+func (v View) ShareNoWayBack() Step {
+	own := v.Local.Version
+	if !v.Fleet || own == v.Run.Fleet.Oldest || v.tooOld(own) || v.Retracted(own) != nil {
+		return Step{}
+	}
+	r := v.Draft()
+	f, limits := &r.Fleet, v.limitHistory()
+	f.Oldest, f.Limits = own, append(limits[max(0, len(limits)-maxPast):], own)
+	f.Retracted, r.Waiting = withoutRetraction(f.Retracted, own), v.Run.Waiting
+	r.Add(v.Now, v.Self, "member.note", "older programs than "+own+" cannot read the shared data any more")
+	return commit(r)
+}
+
+// limitHistory returns a copy of FleetState.Limits. It starts over if anything but NoWayBack has changed the limit.
+func (v View) limitHistory() []string {
+	f := v.Run.Fleet
+	if n := len(f.Limits); n == 0 || f.Limits[n-1] != f.Oldest {
+		return []string{f.Oldest}
+	}
+	return slices.Clone(f.Limits)
+}
+
+// NoteCommit notes in r that no binary older than version can ever use the shared data again.
+func (v View) NoteCommit(r *tracking.Run, version string) {
+	if !v.Fleet {
+		return
+	}
+	f, limits := &r.Fleet, v.limitHistory()
+	switch f.Before = (tracking.Archive{}); {
+	case !v.tooOld(version):
+		f.Oldest, f.Limits = version, nil
+	case !v.precedes(version, limits[0]): // the NoWayBack of a newer release can still be retracted
+		later := slices.DeleteFunc(limits, func(limit string) bool { return !v.precedes(version, limit) })
+		f.Limits = slices.Insert(later, 0, version)
+	}
+}
+
+// upToDate returns a member that is ready and may use the shared data; "" if there is none. It needs the reports.
+func (v View) upToDate() string {
+	for _, id := range v.saying() {
+		if p := v.Reports[id].Presence; (!p.Unready || p.Hung) && !v.tooOld(v.runs(id)) {
+			return id
+		}
+	}
+	return ""
+}
+
+// stranded reports whether members are too old for the shared data, and no newer one serves. It needs the reports.
+func (v View) stranded() bool {
+	return v.Run.Fleet.Oldest != "" && v.upToDate() == "" &&
+		slices.ContainsFunc(v.saying(), func(id string) bool { return v.tooOld(v.runs(id)) })
+}
+
+// Replaceable reports whether a fixed release may replace the upgrade that works: no member serves, and the run waits
+// for one that has restarted. It needs the reports.
+func (v View) Replaceable() bool {
+	r := v.Run
+	restarted := func(t tracking.Turn) bool {
+		return t.State == tracking.Rejoining || restarts(t) && !v.Healthy(t.Member)
+	}
+	return r.Kind != tracking.KindRollback && !r.GoesBack() && slices.ContainsFunc(r.Turns, restarted) && v.stranded()
+}
+
+// Abandon returns the run after a cancellation that waits for no member. why ends its final line.
+func (v View) Abandon(by, why string) tracking.Run {
+	r := v.Draft()
+	r.Wish, r.CancelledBy = tracking.Cancel, by
+	return v.FailRun(r, "", reasons.Cancelled, "cancelled"+By(by)+" without waiting for any member: "+why).Run
+}
+
+// DeclareUnchanged returns the run after an operator has declared that version has not changed the schema. An upgrade
+// to that version is cancelled. The result is nil if the declaration is on record already.
+func (v View) DeclareUnchanged(version, by string, note tracking.Note) (*tracking.Run, error) {
+	if !v.Run.Committed.IsZero() { // a released binary does not note that in Limits
+		v.NoteCommit(&v.Run, commonVersion(v.Run))
+	}
+	no := &api.Refusal{Kind: api.Conflict, Reason: reasons.NotRetractable, Remedy: "install a fixed release"}
+	limits, oldest := v.limitHistory(), v.Run.Fleet.Oldest
+	switch serving := v.upToDate(); {
+	case version != oldest && v.retraction(version) != nil:
+		return nil, nil
+	case !v.Fleet:
+		no.Message = "this server is not in a fleet, so NoWayBack holds only for its own data"
+	case oldest == "":
+		no.Message, no.Remedy = "no release has called NoWayBack in this fleet", "look at the status"
+	case version != oldest:
+		no.Message = fmt.Sprintf("the shared data need %s or later, which is not %.100q", oldest, version)
+		no.Remedy = "name " + oldest + ", if that release has left the schema unchanged"
+	case len(limits) < 2:
+		no.Message = oldest + " was committed, or has an earlier version of the library, which records no previous limit"
+	case serving != "":
+		no.Member, no.Message = serving, fmt.Sprintf("%s serves with %s, and may rely on its schema", serving, v.runs(serving))
+		no.Remedy = "finish the upgrade; or stop the members that run " + oldest + " or later, and try again"
+	}
+	if no.Message != "" {
+		return nil, no
+	}
+	r := v.Draft()
+	if r.Waiting = v.Run.Waiting; v.installs(version) {
+		r = v.Abandon(by, "the schema is declared unchanged")
+		r.SetNote(tracking.RunNote{Of: r.ID, By: by, Cancel: true, Note: note})
+	}
+	f, others := &r.Fleet, withoutRetraction(r.Fleet.Retracted, version)
+	f.Oldest, f.Limits = limits[len(limits)-2], limits[:len(limits)-1]
+	f.Retracted = append(others[max(0, len(others)-maxPast+1):], tracking.Retraction{Version: version, By: by, At: v.Now})
+	text := fmt.Sprintf("schema declared unchanged%s: the NoWayBack of %s no longer holds", By(by), version)
+	if note.Reason != "" {
+		text += "; reason: " + note.Reason
+	}
+	r.Add(v.Now, "", "fleet.schema-unchanged", text)
+	return &r, nil
+}
+
+// installs reports whether an upgrade to version works.
+func (v View) installs(version string) bool {
+	return v.Run.Status == tracking.Working && v.Run.Kind != tracking.KindRollback && v.Run.Archive.Version == version
+}
+
+// retraction returns the declaration against version; nil if there is none, or an operator is installing it again.
+func (v View) retraction(version string) *tracking.Retraction {
+	for i, r := range v.Run.Fleet.Retracted {
+		if r.Version == version && !v.installs(version) {
+			return &v.Run.Fleet.Retracted[i]
+		}
+	}
+	return nil
+}
+
+func withoutRetraction(all []tracking.Retraction, version string) []tracking.Retraction {
+	return slices.DeleteFunc(slices.Clone(all), func(r tracking.Retraction) bool { return r.Version == version })
+}
+
+// Retracted returns a refusal if version may not call NoWayBack.
+func (v View) Retracted(version string) error {
+	r := v.retraction(version)
+	if r == nil {
+		return nil
+	}
+	return &api.Refusal{Kind: api.Conflict, Reason: reasons.SchemaUnchanged,
+		Message: fmt.Sprintf("%s may not migrate: the schema was declared unchanged%s at %s, and older binaries serve again",
+			version, By(r.By), r.At.Format(time.RFC3339)),
+		Remedy: "abort the migration; install a fixed release, or this one again"}
+}

@@ -1,0 +1,75 @@
+package decide
+
+import (
+	"encoding/json"
+	"slices"
+
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+// A release is rejected from its rollback until a run installs it successfully. Run.Rejected has those of earlier
+// runs. The effect of the run on record is derived from that run, since a released binary may have coordinated it.
+
+// isRejected reports whether version is rejected. It needs no reports.
+func (v View) isRejected(version string) bool {
+	r, f := &v.Run, &v.Run.Fleet
+	rollback := r.Kind == tracking.KindRollback
+	switch {
+	case version == "", version == r.Archive.Version && finished(*r) && v.retraction(version) == nil:
+		return false
+	case version == f.Undone, v.retraction(version) != nil, rollback && version == r.From && finished(*r):
+		return true
+	case v.Fleet && !rollback && version == r.Archive.Version && !nobodyMoved(*r) && version != f.Target.Version:
+		return false // an operator wants it again, so members must not leave it automatically
+	}
+	return slices.Contains(r.Rejected, version)
+}
+
+// Rejected returns Run.Rejected for the run that replaces the one on record.
+func (v View) Rejected() (all []string) {
+	r := v.Run
+	for _, version := range append(slices.Clone(r.Rejected), r.Fleet.Undone, r.From) {
+		if v.isRejected(version) {
+			all = withPast(all, version)
+		}
+	}
+	if r.Kind == tracking.KindRollback && r.From != r.Archive.Version && v.AnyRuns(r.Archive.Version) {
+		all = withPast(all, r.From) // also if the rollback has stopped half-way
+	}
+	if target := r.Fleet.Target.Version; target != "" && !v.AnyRuns(target) && v.rolledBackLocally(target) {
+		all = withPast(all, target)
+	}
+	return all
+}
+
+// rolledBackLocally reports whether a member of a fleet has rolled version back without a run.
+func (v View) rolledBackLocally(version string) bool {
+	for _, r := range v.Reports {
+		var peer api.PeerReport
+		if json.Unmarshal([]byte(r.Presence.Peer), &peer) == nil && slices.Contains(peer.Failed, version) {
+			return true
+		}
+	}
+	return false
+}
+
+// byName returns the kept versions that a rollback goes to only if a person names one: those that are rejected, and
+// one that new images have brought to a whole fleet without a run. usual is the target of a rollback that names none.
+func (v View) byName(usual string) (all []string) {
+	if v.Run.Status == tracking.Working || v.Run.GoesBack() || v.Committed() {
+		return nil
+	}
+	for _, id := range v.saying() {
+		for _, version := range v.has(id) {
+			if version == v.runs(id) || version == usual || slices.Contains(all, version) {
+				continue
+			}
+			byImages := v.Fleet && version != v.Run.Fleet.Target.Version && slices.Contains(v.Run.Ran, version)
+			if v.isRejected(version) || byImages && v.precedes(usual, version) {
+				all = append(all, version)
+			}
+		}
+	}
+	return all
+}

@@ -1,0 +1,127 @@
+package fleet_test
+
+import (
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
+)
+
+func declare(f *Servers, version string) error {
+	defer f.Rest(2 * time.Second)
+	return f.At("a").Unstage(f.Ctx, upgrade.UnstageOptions{By: "jane", SchemaUnchanged: version})
+}
+
+func TestFailedMigration(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
+	// stranded returns a fleet on 1.1.0 whose canary b has called NoWayBack as 1.2.0, and has died.
+	stranded := func(t *testing.T) *Servers {
+		var died atomic.Bool
+		f := NewSignedServers(t, func(_ string, c *upgrade.Config) {
+			if c.Rollout.MaxDown = "1"; c.Started.Identity.Version != "1.2.0" {
+				return
+			}
+			if err := c.Started.NoWayBack(t.Context()); err != nil || !died.Swap(true) {
+				cutOff(c)
+			}
+		}, "b", "a")
+		f.Upgrade("a", "1.1.0")
+		f.Begin("a", "1.2.0")
+		f.Rest(10 * time.Second)
+		f.Kill("b")
+		RefusedFor(t, f.At("a").Healthy(f.Ctx), reasons.Outdated)
+		says(t, status(f, "a").Fleet.Migration, "1.2.0")
+		return f
+	}
+	limit := func(f *Servers, want string) {
+		f.T.Helper()
+		if got := f.Run().Fleet.Oldest; got != want {
+			f.T.Fatalf("the limit is %q, want %q", got, want)
+		}
+	}
+	scene(t, "a cancellation does not wait", func(t *testing.T) {
+		f := stranded(t)
+		began := time.Now()
+		if must(t, f.At("a").Unstage(f.Ctx, upgrade.UnstageOptions{})); time.Since(began) > time.Second {
+			t.Errorf("it took %v", time.Since(began))
+		}
+		limit(f, "1.2.0")
+	})
+	scene(t, "a fixed release replaces the run", func(t *testing.T) {
+		f := stranded(t)
+		f.Begin("a", "1.3.0")
+		f.Rest(10 * time.Second)
+		must(t, f.At("a").Healthy(f.Ctx))
+		history, err := f.At("a").History(f.Ctx)
+		if err != nil || history[1].To != "1.2.0" || history[1].Result != tracking.EndCancelled {
+			t.Errorf("%v: %+v", err, history)
+		}
+	})
+	scene(t, "the schema is declared unchanged", func(t *testing.T) {
+		f := stranded(t)
+		RefusedFor(t, declare(f, "1.1.0"), reasons.NotRetractable)
+		must(t, declare(f, "1.2.0"))
+		must(t, declare(f, "1.2.0"))
+		must(t, f.At("a").Healthy(f.Ctx))
+		says(t, fmt.Sprint(f.Run().Log), "schema declared unchanged by jane")
+
+		f.Start("b")
+		f.Rest(90 * time.Second)
+		f.Have("a 1.1.0, b 1.1.0")
+		limit(f, "")
+		rollBack(f, "a") // the binaries that were kept before are still of use
+		f.Have("a 1.0.0, b 1.0.0")
+
+		f.Stage("a", "1.2.0")
+		_, err := f.At("a").Start(f.Ctx, upgrade.StartOptions{Skip: []string{"failed-before"}})
+		must(t, err)
+		f.Ends(tracking.Finished)
+		limit(f, "1.2.0")
+	})
+	scene(t, "a commit since then stays", func(t *testing.T) {
+		f := stranded(t)
+		must(t, f.At("a").Unstage(f.Ctx, upgrade.UnstageOptions{}))
+		must(t, f.At("a").Commit(f.Ctx, upgrade.CommitOptions{}))
+		f.Stage("a", "1.3.0")
+		must(t, declare(f, "1.2.0"))
+		limit(f, "1.1.0")
+		says(t, RefusedFor(t, declare(f, "1.1.0"), reasons.NotRetractable).Message, "committed")
+		if r := f.Run(); r.Status != tracking.Staged {
+			t.Errorf("the fixed release is %q", r.Status)
+		}
+	})
+	scene(t, "not while a newer member serves, and one NoWayBack at a time", func(t *testing.T) {
+		f := stranded(t)
+		f.Add("c", "1.3.0")
+		must(t, f.At("c").Config.Started.NoWayBack(f.Ctx))
+		f.Rest(time.Second)
+		says(t, RefusedFor(t, declare(f, "1.3.0"), reasons.NotRetractable).Message, "c serves")
+		f.Terminate("c")
+		must(t, declare(f, "1.3.0"))
+		limit(f, "1.2.0")
+		must(t, declare(f, "1.2.0"))
+		limit(f, "")
+	})
+	scene(t, "after the run has finished", func(t *testing.T) {
+		var ill atomic.Bool
+		f := NewSignedServers(t, unreadyWhile("a", &ill), "a")
+		f.Upgrade("a", "1.1.0")
+		started := f.At("a").Config.Started
+		must(t, started.NoWayBack(f.Ctx))
+		ill.Store(true)
+		f.Rest(time.Minute)
+		must(t, declare(f, "1.1.0"))
+		if f.At("a").Journal().Target().Shut {
+			t.Error("the journal still bars the previous binary")
+		}
+		says(t, RefusedFor(t, started.NoWayBack(f.Ctx), reasons.SchemaUnchanged).Message, "by jane")
+		rollBack(f, "a")
+		f.Have("a 1.0.0")
+	})
+}
