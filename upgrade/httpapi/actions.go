@@ -177,6 +177,19 @@ func (h *Handler) unstage(c *call) (reply, error) {
 	return emptyReply(http.StatusNoContent), nil
 }
 
+// schemaUnchanged has a route of its own, since a released server would take an option of unstage for a plain one.
+func (h *Handler) schemaUnchanged(c *call) (reply, error) {
+	o := api.UnstageOptions{By: c.by, Note: c.note, SchemaUnchanged: c.r.URL.Query().Get("version")}
+	if o.SchemaUnchanged == "" {
+		return reply{}, badRequest("version is missing; it names the release whose migration has failed")
+	}
+	if err := h.c.Upgrader.Unstage(c.r.Context(), o); err != nil {
+		return reply{}, err
+	}
+	h.logChange(c, "declared the schema unchanged", "version", o.SchemaUnchanged)
+	return emptyReply(http.StatusNoContent), nil
+}
+
 func (h *Handler) check(c *call) (reply, error) {
 	report, err := judge(h, c, h.c.Upgrader.Check)
 	if err != nil {

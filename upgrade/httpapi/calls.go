@@ -135,6 +135,18 @@ func (c *Client) Unstage(ctx context.Context) error {
 	return err
 }
 
+// DeclareSchemaUnchanged retracts the NoWayBack of version in a fleet: see api.UnstageOptions.
+func (c *Client) DeclareSchemaUnchanged(ctx context.Context, version string) error {
+	_, err := c.ask(ctx, question{method: http.MethodPost, path: "system/upgrade/schema-unchanged", changes: true,
+		query: url.Values{"version": {version}}})
+	if no := (*api.Refusal)(nil); errors.As(err, &no) && no.Kind == api.NotFound {
+		return &api.Refusal{Kind: api.Unsupported, Reason: reasons.EarlierVersion,
+			Message: "this server has an earlier version of the library, which cannot retract NoWayBack",
+			Remedy:  "ask a member with a later version; or cancel the upgrade, and install a fixed release"}
+	}
+	return err
+}
+
 // Check asks whether an upgrade would work.
 func (c *Client) Check(ctx context.Context, o api.CheckOptions) (api.CheckReport, error) {
 	var report api.CheckReport

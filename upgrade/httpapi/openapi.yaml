@@ -233,6 +233,17 @@ paths:
       responses:
         "204": { $ref: "#/components/responses/Done" }
         default: { $ref: "#/components/responses/Refused" }
+  /system/upgrade/schema-unchanged:
+    post:
+      summary: Declare that a failed migration in a fleet has left the schema unchanged
+      description: Needs the rights abort and run. Restores the limit from before that NoWayBack, and cancels its upgrade.
+      parameters:
+        - { name: version, in: query, required: true, description: That has called NoWayBack, schema: { type: string } }
+        - $ref: "#/components/parameters/Reason"
+        - $ref: "#/components/parameters/LocalUser"
+      responses:
+        "204": { $ref: "#/components/responses/Done" }
+        default: { $ref: "#/components/responses/Refused" }
   /system/upgrade/status:
     get:
       summary: How far it is
@@ -1126,7 +1137,8 @@ components:
             members: { $ref: "#/components/schemas/TextsOrNull" }
             cannot: { $ref: "#/components/schemas/TextsOrNull" }
             further: { type: boolean, description: "A rollback has finished; to go further back, name the version with to" }
-            forward: { type: boolean, description: "The kept version is newer than what runs, or was just rolled back" }
+            forward: { type: boolean, description: "The kept version is newer than what runs" }
+            by_name: { type: array, items: { type: string }, description: Kept versions that a rollback goes to only with to }
         may:
           type: array
           description: What the caller may do, by the verbs of actions, and rollback-now; only where the page is on
@@ -1149,9 +1161,10 @@ components:
           type: object
           description: Only where members come and go
           properties:
-            target: { type: string, description: Version that late members catch up to; empty until a run has finished }
+            target: { type: string, description: Version that late members catch up to; empty if there is none }
             oldest: { type: string, description: Version that can still use the shared data; empty if any can }
             min_available: { type: integer, description: Members that must serve while another one restarts }
+            migration: { type: string, description: Version whose NoWayBack has left no member in service }
             catching_up: { $ref: "#/components/schemas/Texts" }
     Run:
       type: [object, "null"]

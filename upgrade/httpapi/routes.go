@@ -49,6 +49,9 @@ func (h *Handler) table() map[string]resource {
 			http.MethodPost: {rights: []Right{RightRun}, serve: h.rollback, takes: rollback, changes: true}}),
 		"system/upgrade/commit": at("system", "upgrade", map[string]endpoint{
 			http.MethodPost: {rights: []Right{RightRun}, serve: h.commit, takes: bare, changes: true}}),
+		"system/upgrade/schema-unchanged": at("system", "upgrade", map[string]endpoint{
+			http.MethodPost: {rights: []Right{RightAbort, RightRun}, serve: h.schemaUnchanged, changes: true,
+				takes: &takes{query: []string{"version"}}}}),
 		"system/upgrade/status": at("profiles", tracking.ProfileName, map[string]endpoint{
 			http.MethodGet: {rights: read, serve: h.status}}),
 		"system/upgrade/history": at("system", "upgrade", map[string]endpoint{

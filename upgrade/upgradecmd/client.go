@@ -24,6 +24,7 @@ type client interface {
 	Pause(ctx context.Context) error
 	Resume(ctx context.Context) error
 	Unstage(ctx context.Context) error
+	DeclareSchemaUnchanged(ctx context.Context, version string) error
 	Check(ctx context.Context, o api.CheckOptions) (api.CheckReport, error)
 	Plan(ctx context.Context, o api.CheckOptions) (api.PlanReport, error)
 	Status(ctx context.Context) (api.Status, error)

@@ -20,7 +20,13 @@ healthy is put back. That is asked about; --yes answers. The archive is removed
 everywhere, also one that was only staged or has failed.
 
 Members that were upgraded stay so: "rollback --now" takes them back. A member
-that hangs is waited for: "put-back" on its machine ends that.`)
+that hangs is waited for: "put-back" on its machine ends that.
+
+If a release has called NoWayBack in a fleet and no member serves, nobody is
+waited for. If its migration has changed nothing, --schema-unchanged VERSION
+lets the older members serve again. That is asked about, and recorded.`)
+	cmd.Flags().String(unchangedFlag, "", "declare that this `version` has left the schema unchanged")
+	_ = cmd.RegisterFlagCompletionFunc(unchangedFlag, cobra.NoFileCompletions)
 	addReason(cmd)
 	cmd.RunE = t.verb(true, runCancel)
 	return cmd
@@ -43,6 +49,9 @@ func runCancel(ctx context.Context, s *session, args []string) error {
 		return err
 	}
 	s.reporter.doing("")
+	if s.cmd.Flags().Changed(unchangedFlag) {
+		return s.declareUnchanged(ctx, c, before)
+	}
 	if s.cmd.Name() == "cancel" && before.Status == string(tracking.Finished) && before.Run != nil {
 		return s.tooLateToCancel(before)
 	}
@@ -137,6 +146,9 @@ func whoseTurn(s api.Status) string {
 }
 
 func cancelMeans(s api.Status) string {
+	if migration(s) != "" {
+		return "Cancelling waits for no member, and removes the archive. Older members stay out of service."
+	}
 	var leaving, done []string
 	for _, m := range s.Members {
 		switch tracking.State(m.State) {

@@ -28,7 +28,12 @@ shown first and asked about; --yes answers. The command returns at once, or with
 
 A member that cannot go back is named before anything begins; --forget goes on
 without it. With --to the rollback is refused if it would go to another version.
-After a rollback has finished, only --to goes further back.
+After a rollback has finished, only --to goes further back, or to a release
+that was rolled back.
+
+A fleet goes to its previous target; a member that does not keep it installs its
+archive. --watch fails if a serving member is left behind, unless --forget or
+--max-failures covers it.
 
 If the old version cannot read the data, --restore-data gives it the copy from
 before the upgrade. What was written since is put aside until a commit.
@@ -59,6 +64,7 @@ func runRollback(ctx context.Context, s *session, args []string) error {
 	if s.onlyData(before) {
 		return s.restoreOnly(ctx, before)
 	}
+	before = withNamedTarget(before, flagText(s.cmd, "to"))
 	if err := s.checkTarget(before); err != nil {
 		return err
 	}
@@ -74,7 +80,7 @@ func runRollback(ctx context.Context, s *session, args []string) error {
 	}
 	to, way := flagText(s.cmd, "to"), backOf(before)
 	if !s.nothingToAsk(before) {
-		if err := s.advise(noWayBack(before)); err != nil {
+		if err := cmp.Or(s.advise(noWayBack(before)), s.onlyByName(before.Rollback)); err != nil {
 			return err
 		}
 		if err := s.confirmRollback(ctx, before); err != nil {

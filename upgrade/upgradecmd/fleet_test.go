@@ -25,7 +25,11 @@ func TestCommandsInAFleet(t *testing.T) {
 
 		f.Add("born", "1.1.0")
 		f.Rest(time.Second)
-		o.says(0, "rollback --yes --watch", "back from 1.1.0 to 1.0.0 on m1 m2 m3", "Not everywhere: born runs 1.1.0")
+		o.says(CodeFailed, "rollback --yes --watch", "back from 1.1.0 to 1.0.0 on m1 m2 m3", "Not everywhere: born runs 1.1.0",
+			"does not keep 1.0.0", "from an image of 1.0.0")
+		o.says(CodeFailed, "rollback --yes --watch", "Not everywhere: born runs 1.1.0")
+		o.says(0, "rollback --yes --watch --forget born", "")
+		o.says(0, "rollback --yes --watch --max-failures 1", "Not everywhere: born runs 1.1.0")
 		f.Ends(tracking.Finished)
 		o.says(CodeDrift, "status --exit-code", "It has not caught up:", "does not keep 1.0.0")
 
@@ -42,5 +46,42 @@ func TestCommandsInAFleet(t *testing.T) {
 			t.Fatal(err)
 		}
 		o.says(CodeRefused, "rollback --yes", "1.0.0 cannot read the shared data any more, says 1.2.0")
+	})
+}
+
+func TestRollbackToRejectedRelease(t *testing.T) {
+	operate(t, []string{"m1"}, func(o *operator) {
+		o.site.Publish("1.1.0")
+		o.says(0, "latest --yes", "finished")
+		o.says(0, "rollback --yes --watch", "rolled back")
+		o.says(0, "unstage", "removed")
+		o.says(CodeRefused, "rollback", "1.1.0, which was rolled back", "rollback --to 1.1.0")
+		o.says(CodeRefused, "rollback --yes", "1.1.0, which was rolled back", "rollback --to 1.1.0")
+		o.says(CodeUsage, "rollback --to 1.1.0", "from 1.0.0 to 1.1.0")
+		o.says(0, "rollback --to 1.1.0 --yes --watch", "kvd 1.1.0")
+	})
+}
+
+func TestSchemaUnchangedIsConfirmed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(begun))
+		f := enginetest.NewServers(t, nil, "m1", "m2")
+		o := &operator{Cluster: &enginetest.Cluster{T: t}, fleet: f}
+		f.Begin("m1", "1.1.0")
+		f.Until(enginetest.InState("m2", tracking.Rejoining))
+		if err := f.At("m2").Config.Started.NoWayBack(f.Ctx); err != nil {
+			t.Fatal(err)
+		}
+		f.Kill("m2")
+		f.Rest(20 * time.Second)
+		if out := o.says(0, "status", "cancel --schema-unchanged 1.1.0"); strings.Contains(out, "upgrade put-back") {
+			t.Errorf("it advises what would be refused: %s", out)
+		}
+		o.says(CodeUsage, "cancel --schema-unchanged 1.1.0", "(m2) may still be migrating", "--yes")
+		o.says(CodeUsage, "cancel --yes --schema-unchanged=", "needs the version")
+		o.says(CodeRefused, "cancel --yes --schema-unchanged 1.0.0", "name 1.1.0")
+		o.says(0, "cancel --yes --schema-unchanged 1.1.0 --reason index_failed", "no longer holds")
+		f.Rest(time.Second)
+		o.says(0, "history", "cancelled", "index failed")
 	})
 }

@@ -77,7 +77,7 @@ func (r *plainReporter) pulse() {
 	}
 	if r.waiting != nil {
 		text := "still waiting, " + term.PlainSpan(now.Add(r.ahead).Sub(r.waiting.Since))
-		r.say(strings.Join(append([]string{text}, hangLines(v, r.latest)...), ". "))
+		r.say(strings.Join(append([]string{text}, rescueLines(v, r.latest)...), ". "))
 		return
 	}
 	text := "still " + r.what

@@ -196,7 +196,7 @@ func watchLines(v term.View, s api.Status) []string {
 	if v.Brief {
 		lines = append(lines[:1], term.Flow(headline(v, s), v.Width)...)
 	}
-	hangs := hangLines(v, s)
+	hangs := rescueLines(v, s)
 	if slices.ContainsFunc(hangs, func(line string) bool { return isCut(v, line) }) {
 		hangs = []string{"Go back now:  the command stands above"}
 	}
@@ -228,7 +228,7 @@ func isCut(v term.View, line string) bool { return v.Width > 0 && term.Width(lin
 // keepWhole lets the commands of a hang stay, once each, if the region has no room for one of them.
 func (r *ttyReporter) keepWhole() {
 	v := r.view(r.ahead)
-	lines := hangLines(v, r.latest)
+	lines := rescueLines(v, r.latest)
 	if r.live == nil || !slices.ContainsFunc(lines, func(line string) bool { return isCut(v, line) }) {
 		return
 	}

@@ -22,6 +22,20 @@ func target(s api.Status) string {
 	return ""
 }
 
+// withNamedTarget returns s as it holds for a rollback that names the version to.
+func withNamedTarget(s api.Status, to string) api.Status {
+	if s.Rollback == nil || !slices.Contains(s.Rollback.ByName, to) {
+		return s
+	}
+	s.Rollback = &api.StatusRollback{To: to}
+	for _, m := range s.Members {
+		if m.Version != to { // the server finds out whether each keeps it
+			s.Rollback.Members = append(s.Rollback.Members, m.ID)
+		}
+	}
+	return s
+}
+
 func staged(s api.Status) bool {
 	return s.Status == string(tracking.Staging) || s.Status == string(tracking.Staged)
 }
@@ -119,6 +133,16 @@ func (s *session) checkTarget(before api.Status) error {
 		no.Message = "the server does not say where a rollback goes"
 	}
 	return no
+}
+
+// onlyByName refuses a rollback if all that the members keep is a release that was rolled back.
+func (s *session) onlyByName(way *api.StatusRollback) error {
+	if way == nil || way.To != "" || len(way.ByName) == 0 {
+		return nil
+	}
+	no := &api.Refusal{Kind: api.NotReady, Reason: reasons.NoPrevious, Remedy: "if you want it again, name it with --to",
+		Message: "there is nothing to go back to but " + term.Clean(way.ByName[0]) + ", which was rolled back"}
+	return &advised{no, "if you want it again:  " + s.tree.hint(s.cmd, "rollback", "--to", way.ByName[0]), true}
 }
 
 // foreseenRefusal is what the status already shows to be in the way of a rollback.

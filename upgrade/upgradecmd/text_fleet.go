@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
@@ -39,4 +40,19 @@ func passedOverText(s api.Status) string {
 		return ""
 	}
 	return " Passed over: " + namesOf(s, ids, " ") + ", which" + verb(ids, " catches up if it comes back.", " catch up if they come back.")
+}
+
+// outdated reports whether a member of a fleet is known to be too old for the shared data.
+func outdated(s api.Status, m api.StatusMember) bool {
+	order, ok := version.Compare(m.Version, s.Fleet.Oldest)
+	return ok && order < 0
+}
+
+// leftBehindLines say what to do about members that still serve another version after a rollback.
+func leftBehindLines(v term.View, s api.Status) []string {
+	if !isRollback(s.Run) || !leftOver(s) {
+		return nil
+	}
+	return term.Wrap("  ", "  ", "Replace each machine that does not catch up, from an image of "+term.Clean(s.Run.To)+
+		"; or install a fixed release:  "+term.Whole(v.Hint("FILE")), v.Width)
 }

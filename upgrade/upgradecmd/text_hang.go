@@ -71,7 +71,7 @@ type hang struct {
 func hanging(v term.View, s api.Status) (hangs []hang) {
 	var ids []string
 	for _, m := range s.Members {
-		if mayHang(v, m) {
+		if mayHang(v, m) && migration(s) == "" { // put-back is refused after NoWayBack
 			ids = append(ids, term.Clean(m.ID))
 			hangs = append(hangs, hang{term.Clean(m.ID), putBackOn(v, s, m.ID)})
 		}
@@ -177,7 +177,7 @@ func absentLines(v term.View, last api.Status, silent time.Duration) []string {
 
 // comesBackText says when the version from before comes back by itself on the member id; "" if it would not.
 func comesBackText(v term.View, s api.Status, id string) string {
-	if s.Run == nil || s.Run.From == "" || isRollback(s.Run) {
+	if s.Run == nil || s.Run.From == "" || isRollback(s.Run) || migration(s) != "" {
 		return ""
 	}
 	text := " " + term.Clean(s.Run.From) + " is put back by itself"

@@ -24,7 +24,7 @@ func endCode(s api.Status) int {
 		return CodeCancelled
 	case s.Status == string(tracking.Finished) && (!isRollback(s.Run) || !leftOver(s)):
 		return CodeOK
-	case len(down(s)) > 0:
+	case len(down(s)) > 0 && (s.Fleet == nil || s.Status != string(tracking.Finished)):
 		return CodeNeedsHands
 	}
 	return CodeFailed
@@ -115,7 +115,7 @@ func finishedText(v term.View, s api.Status) []string {
 	if away := elsewhere(s); len(away) > 0 {
 		lines := verdict(v, s, isRollback(s.Run) && !leftOver(s), text+" Not everywhere: "+elsewhereText(s, away)+".")
 		if s.Fleet != nil {
-			return slices.Concat(lines, driftLines(v, s), amissLines(v, s, "  "))
+			return slices.Concat(lines, driftLines(v, s), amissLines(v, s, "  "), leftBehindLines(v, s))
 		}
 		lines = append(append(lines, amissLines(v, s, "  ")...), "  Bring all to one version:  "+v.Hint("FILE"))
 		if may(s, "rollback") || takesAlong(s) {
@@ -198,11 +198,16 @@ func elsewhereText(s api.Status, away []string) string {
 }
 
 // leftOver reports whether such a member was not left out by the operator, or by the budget of failures.
-// A fleet leaves members out by itself.
+// In a fleet only members that serve count, and the budget also covers those that got no turn.
 func leftOver(s api.Status) bool {
-	return s.Fleet == nil && slices.ContainsFunc(s.Members, func(m api.StatusMember) bool {
-		return isElsewhere(s, m) && !slices.Contains(s.Run.Forgotten, m.ID) && !slices.Contains(tolerated(s), m.ID)
-	})
+	left := 0
+	for _, m := range s.Members {
+		if isElsewhere(s, m) && !slices.Contains(s.Run.Forgotten, m.ID) && !slices.Contains(tolerated(s), m.ID) &&
+			(s.Fleet == nil || m.Healthy && !outdated(s, m)) {
+			left++
+		}
+	}
+	return left > 0 && (s.Fleet == nil || left+len(tolerated(s)) > rolloutOf(s).MaxFailures)
 }
 
 // replacedNothing reports whether a run that finished found its version running
@@ -310,6 +315,9 @@ func nowText(s api.Status) string {
 
 func cancelledText(v term.View, s api.Status) []string {
 	lines := verdict(v, s, true, "cancelled. "+whatRuns(s))
+	if migration(s) != "" {
+		return append(lines, migrationLines(v, s)...)
+	}
 	if may(s, "rollback") {
 		return append(lines, "  Go on:    "+v.Hint("FILE"), "  Go back:  "+v.Hint(rollbackWords(s)...))
 	}

@@ -22,9 +22,9 @@ func statusText(v term.View, s api.Status) []string {
 		return append(statusPlain(v, s), feedPlain(v, s)...)
 	}
 	if v.Brief {
-		return briefStatus(v, s)
+		return append(briefStatus(v, s), migrationLines(v, s)...)
 	}
-	lines := runText(v, s)
+	lines := append(runText(v, s), migrationLines(v, s)...)
 	if more := append(bakeLines(v, s), feedLines(v, s.Feed)...); len(more) > 0 && s.Status != string(tracking.Working) {
 		lines = append(append(lines, ""), more...)
 	}
@@ -169,7 +169,7 @@ func statusEnd(v term.View, s api.Status) []string {
 		// A start that was refused leaves no trace in the record. check finds the same fault, by a trial start too.
 		return []string{"Check it:      " + v.Hint("check"), "If it passes:  " + v.Hint("start"), "Remove it:     " + v.Hint("unstage")}
 	case tracking.Staging, tracking.Working:
-		if len(hanging(v, s)) > 0 {
+		if len(hanging(v, s)) > 0 || migration(s) != "" {
 			return []string{"Watch it:     " + v.Hint("status", "--watch")}
 		}
 		lines := []string{"Watch it:  " + v.Hint("status", "--watch")}

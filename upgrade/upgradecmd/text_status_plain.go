@@ -141,6 +141,10 @@ func nextPlain(v term.View, s api.Status) (lines []string) {
 	switch {
 	case halted(s):
 		lines = append(lines, "next  "+v.Hint("resume"))
+	case migration(s) != "":
+		version := term.Clean(migration(s))
+		lines = append(lines, "next  "+v.Hint("FILE")+"  # a fixed release: no member serves since the NoWayBack of "+version,
+			"next  "+v.Hint("cancel", "--"+unchangedFlag, version)+"  # if it has not changed the schema")
 	case s.Status == string(tracking.Failed) && endCode(s) != CodeCancelled:
 		for _, next := range nextCommands(v, s, down(s)) {
 			lines = append(lines, "next  "+next[0])
