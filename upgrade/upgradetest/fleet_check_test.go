@@ -25,6 +25,8 @@ import (
 //	F7  nobody gets a turn, a permission or a slot while the fleet is halted, or from a member that knows of lost commits
 //	F8  a finished run sets the target, which is no bad release
 //	F9  in the end each living member runs the target, or says truly why not; and nothing is left over
+//	F10 nobody gets a turn into a binary that is too old for the shared data
+//	F11 no swap lowers that limit
 
 // watch is what the checks remember.
 type watch struct {
@@ -65,6 +67,9 @@ func (f *fleetSim) swapped(p *fleetProcess, value []byte) {
 	if f.waves != nil {
 		f.checkWaves(p, old, now)
 	}
+	if now.Fleet.Oldest < old.Fleet.Oldest && f.losses == 0 {
+		f.violate("F11: the limit of the shared data falls from %q to %q", old.Fleet.Oldest, now.Fleet.Oldest)
+	}
 	f.checkTurns(p, old, now)
 	f.checkSlots(old, now)
 	if old.Status != now.Status && old.ID == now.ID {
@@ -98,6 +103,9 @@ func (f *fleetSim) checkTurns(p *fleetProcess, old, now tracking.Run) {
 		if (granted || permitted) && now.Fleet.Halted != "" {
 			f.violate("F7: %s is %s while the fleet is halted", t.Member, t.State)
 		}
+		if granted && now.Kind == tracking.KindRollback && now.Archive.Version < now.Fleet.Oldest {
+			f.violate("F10: %s gets a turn into %s, and the data need %s", t.Member, now.Archive.Version, now.Fleet.Oldest)
+		}
 		if s := f.owing(now); granted && s != nil && f.waves == nil {
 			f.violate("F3: %s gets a turn, and the trial of %s has not ended", t.Member, s.id)
 		}
@@ -119,7 +127,7 @@ func (f *fleetSim) owing(run tracking.Run) *server {
 	return cmp.Or(f.those(func(s *server) bool { return s.owes == run.ID })...)
 }
 
-// spares reports whether enough members of view serve beside id. One that runs a bad release can always be spared.
+// spares reports whether enough members of view serve beside id. One with a bad or outdated release is always spared.
 func (f *fleetSim) spares(view []cluster.Member, id string) bool {
 	serving := 0
 	for _, m := range view {
@@ -127,7 +135,8 @@ func (f *fleetSim) spares(view []cluster.Member, id string) bool {
 			serving++
 		}
 	}
-	return serving >= f.needed.of(len(view)) || versionAt(f.server(id).path) == f.bad
+	runs := versionAt(f.server(id).path)
+	return serving >= f.needed.of(len(view)) || runs == f.bad || runs < f.run.Fleet.Oldest
 }
 
 func (f *fleetSim) checkSlots(old, now tracking.Run) {
@@ -239,7 +248,7 @@ func (f *fleetSim) onTarget(s *server) error {
 		return err
 	}
 	why := report.Presence.Behind
-	if why == "" || !slices.Contains(s.putBack, to) && (runs < to || s.hasRun(to)) {
+	if why == "" || !slices.Contains(s.putBack, to) && (runs < to || s.hasRun(to) || state.Target.Digest != "" && f.losses == 0) {
 		return fmt.Errorf("F9: %s runs %s and not %s, and says %q; it has run %v, and put back %v", s.id, runs, to, why, s.ran, s.putBack)
 	}
 	f.seen["a member says why it is behind"]++

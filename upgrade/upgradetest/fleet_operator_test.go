@@ -4,21 +4,26 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"math/rand/v2"
+	"slices"
 	"time"
 
+	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/archive/archivetest"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// goBack is the goal of a rollback. Any other is the version to upgrade to.
-const goBack = "back"
+// These are the goals of a rollback, a commit, and a call of NoWayBack by a member that runs the target. Any other
+// is the version to upgrade to.
+const goBack, commit, migrate = "back", "commit", "migrate"
 
 // A fleetOperator works through goals. It repeats a good release until that is installed, and gives a bad one up.
 type fleetOperator struct {
 	goals      []string
 	archives   map[string][]byte
+	key        archive.PrivateKey
 	pauseAfter int       // of each start
 	before     string    // the run on record when the first of goals was taken up
 	busy       bool      // a request is under way
@@ -28,10 +33,18 @@ type fleetOperator struct {
 func (f *fleetSim) planWork() {
 	one, two := versions[1], versions[2]
 	f.goals = draw(f, []string{one}, []string{one, goBack}, []string{one, two}, []string{one, two, goBack}, []string{one, goBack, two})
+	if f.seed%3 == 0 { // drawn apart, so that the rest of a seed stays the same
+		rng := rand.New(rand.NewPCG(f.seed, 1))
+		f.goals = slices.Insert(f.goals, 1+rng.IntN(len(f.goals)), []string{commit, migrate}[rng.IntN(2)])
+	}
+	var err error
+	if f.key, err = archive.GenerateKey(); err != nil {
+		f.violate("%w", err)
+	}
 	f.archives = map[string][]byte{}
 	for i, v := range versions[1:] {
 		f.archives[v] = archivetest.Pack(f.t, archivetest.Spec{
-			Product: "kvd", Program: "kvd", Version: v, Counter: uint64(i + 1), Unsigned: true,
+			Product: "kvd", Program: "kvd", Version: v, Counter: uint64(i + 1), Key: f.key,
 			Files: map[string][]byte{"bin/" + hostPlatform.String() + "/kvd": []byte(script(v))},
 		}).Bytes
 	}
@@ -56,6 +69,10 @@ func (f *fleetSim) operate() {
 	if len(f.goals) > 0 {
 		goal = f.goals[0]
 	}
+	if verb == migrate && p.version != f.run.Fleet.Target.Version {
+		f.nextGoal()
+		return
+	}
 	f.busy = true
 	f.all.Go(func() {
 		ctx, cancel := context.WithTimeout(p.ctx, 2*time.Minute)
@@ -67,8 +84,11 @@ func (f *fleetSim) operate() {
 				f.rests = time.Now().Add(10 * time.Second)
 			}
 			var no *upgrade.Refusal
-			if verb == "rollback" && errors.As(err, &no) && (no.Reason == reasons.NoPrevious || no.Reason == reasons.PreviousIsRunning) {
-				f.goals = f.goals[1:]
+			final := []string{reasons.NoPrevious, reasons.PreviousIsRunning, reasons.Committed, reasons.DataNotReadable}
+			if verb == commit || verb == migrate || goal == goBack && errors.As(err, &no) && slices.Contains(final, no.Reason) {
+				if f.goals = f.goals[1:]; err == nil {
+					f.seen["done: "+verb]++
+				}
 			}
 		})
 	})
@@ -89,6 +109,8 @@ func (f *fleetSim) wanted() string {
 	goal, back := f.goals[0], r.Kind == tracking.KindRollback
 	ours := r.ID != f.before && r.Status != tracking.None && (goal == goBack && back || !back && r.Archive.Version == goal)
 	switch {
+	case goal == commit, goal == migrate:
+		return goal
 	case ours && (r.Status == tracking.Finished || r.Status == tracking.Failed && goal == f.bad):
 		f.nextGoal()
 		return ""
@@ -115,6 +137,10 @@ func (p *fleetProcess) request(ctx context.Context, verb string, archive []byte)
 		_, err = p.Retry(ctx, upgrade.RetryOptions{By: "jane", Skip: again})
 	case "rollback":
 		_, err = p.Rollback(ctx, upgrade.RollbackOptions{By: "jane", Skip: again})
+	case commit:
+		err = p.Commit(ctx, upgrade.CommitOptions{By: "jane"})
+	case migrate:
+		err = p.started.NoWayBack(ctx)
 	case "unstage":
 		err = p.Unstage(ctx, upgrade.UnstageOptions{By: "jane"})
 	case "resume":

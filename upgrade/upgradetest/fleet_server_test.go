@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/archive/archivetest"
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/upgrade"
@@ -120,7 +121,7 @@ func (s *server) boot() {
 func (p *fleetProcess) config() upgrade.Config {
 	s, f := p.s, p.s.f
 	c := upgrade.Config{
-		Started: p.started, Archives: &s.blobs, AllowUnsigned: true, Logger: hclog.NewNullLogger(),
+		Started: p.started, Archives: &s.blobs, Keys: []archive.PublicKey{f.key.Public()}, Logger: hclog.NewNullLogger(),
 		Fleet: wire{p.handle, p}, MemberID: cluster.MemberID(s.id), MinAvailable: f.needed.setting,
 		MemberTimeout: fleetTurn, ConfirmTimeout: fleetTrial, MinHealthy: 4 * time.Second,
 		Ready: func(context.Context) error {

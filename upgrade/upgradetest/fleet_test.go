@@ -20,7 +20,7 @@ var fleetSeeds = flag.String("upgradetest.fleet", "", "simulate the fleets of th
 // rareInFleets is what some of the seeds of the proof tier must show.
 var rareInFleets = []string{
 	"a member is passed over", "catches up", "goes back by itself", "all slots are taken", "a member says why it is behind",
-	"failed: PutBack", "failed: Vanished", "finished: rollback", "the fleet is halted",
+	"failed: PutBack", "failed: Vanished", "finished: rollback", "the fleet is halted", "done: commit", "done: migrate",
 }
 
 // The first seeds, or those that are asked for. In the proof tier they are more, and go on until all that is rare
