@@ -14,7 +14,7 @@ import (
 )
 
 // The database is away for 20 s, which is longer than a trial may take and than a member may be silent. A new program is on trial
-// then, or it starts. It is not put back, no server ends, and the run goes on afterwards.
+// then, and stays. Or it starts then: that one is rolled back without blame, so a plain retry installs it.
 func TestDatabaseAway(t *testing.T) {
 	t.Parallel()
 	for name, held := range map[string]trouble{"on trial": notReady, "at the start": slowStart} {
@@ -25,16 +25,30 @@ func TestDatabaseAway(t *testing.T) {
 			settings.Evict, settings.ConfirmTimeout = 15*time.Second, 19*time.Second
 			f := newFleet(t, pg.URL(), settings).grow(2)
 			first, cure, _ := f.firstToSuffer(held, v1)
+			if held == notReady {
+				first.awaitStatus("it has rejoined", func(s upgrade.Status) bool {
+					m, _ := row(s, first.ID)
+					return m.State == "rejoining"
+				})
+			}
 
 			check(t, pg.Stop())
 			back := time.After(20 * time.Second)
 			cure()
 			born := newFleet(t, pg.URL(), settings).machine(v0) // a server starts all the same, and says that it has no tables yet
 			born.boot().shuns(v0)
-			<-back
+			if <-back; held == slowStart {
+				first.awaitLog("the database is unreachable for this binary too")
+			}
 			check(t, pg.Resume(t.Context()))
 
 			born.f.settled(v0, born)
+			if held == slowStart {
+				first.ends("failed")
+				f.settled(v0, f.members...)
+				first.do("retry", "--watch")
+				return
+			}
 			first.ends("finished")
 			f.settled(v1, f.members...)
 			for _, m := range f.members {

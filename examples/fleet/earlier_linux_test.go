@@ -2,6 +2,7 @@ package main
 
 import (
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/committest"
@@ -34,5 +35,35 @@ func TestEarlier(t *testing.T) {
 		canary.do("rollback", "--watch")
 		canary.ends("finished")
 		f.settled(v0, f.members...)
+	})
+}
+
+// A released binary coordinates a rollback in which the others install the archive. It cannot do so itself, which
+// plan and the exit code say.
+func TestEarlierLeadsARollback(t *testing.T) {
+	t.Parallel()
+	committest.Since(t, committest.Third, func(t *testing.T, commit string) {
+		f := newFleet(t, sharedPostgres(t).URL(), quick).grow(1)
+		first, leader := f.members[0], f.machine(v2)
+		first.roll(v1)
+		first.roll(v2)
+		released := committest.Build(t, t.TempDir(), commit, "examples/fleet", "main.version="+v2)
+		check(t, os.Remove(leader.program()))
+		check(t, copyFile(released, leader.program(), 0o755))
+		f.settled(v2, first, leader.boot())
+		first.terminate()
+		late := f.machine(v0).boot()
+		f.settled(v2, late, leader)
+
+		says(t, strings.Join(strings.Fields(late.do("plan", release(nth(3)))), " "),
+			"earlier version of the library: "+leader.ID, "only to a binary that it keeps")
+		late.do("rollback")
+		s := leader.ends("finished")
+		f.settled(v1, late)
+		out, code := late.try("status", "--watch")
+		if says(t, out, leader.ID); code != exitFailed || s.Leader.Member != leader.ID {
+			t.Errorf("exit code %d; %s has led:\n%s", code, s.Leader.Member, out)
+		}
+		f.settled(v1, f.machine(v2).boot())
 	})
 }

@@ -23,7 +23,7 @@ import (
 const patience = 4 * time.Minute
 
 // Exit codes of the operator's commands.
-const exitOK, exitRefused, exitDrift = 0, 3, 25
+const exitOK, exitRefused, exitFailed, exitDrift = 0, 3, 4, 25
 
 // quick are the settings of most tests. Nobody is evicted or put back within patience: a run that waited for that would fail its test.
 var quick = rehearsal{

@@ -30,7 +30,7 @@ func (m *member) stays(version string) {
 }
 
 // A rollback sets what the fleet should run too. Who was away meanwhile goes to its kept program, and who is older comes up to
-// it. Who was born with what was rolled back keeps nothing: it stops nobody, is named, and shows as drift.
+// it. A member that was born with the bad release keeps nothing, and installs the archive in its turn.
 func TestCatchUpAfterRollback(t *testing.T) {
 	f := startFleet(t, 3, quick)
 	m1, m2, away := f.members[0], f.members[1], f.members[2]
@@ -42,13 +42,11 @@ func TestCatchUpAfterRollback(t *testing.T) {
 	away.crash()
 	m1.do("rollback", "--watch")
 	f.names(m1.ends("finished"), away, born)
-	f.settled(v1, m1, m2)
+	f.settled(v1, m1, m2, born)
 
 	away.boot()
 	older := f.machine(v0).boot()
 	f.settled(v1, m1, m2, away, older)
-	born.serves(v2)
-	born.drifts(v1)
 }
 
 // A latecomer on which the release is no good puts it back and does not try it again, not even after a restart. A program that

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"database/sql"
 	"errors"
 	"io"
 	"log"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/cluster/sqlcluster"
 	"github.com/leaderlast/leaderlast/examples/internal/spoil"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/httpserver"
@@ -22,11 +24,12 @@ var spoilt string
 type trouble string
 
 const (
-	slowStart trouble = "slow-start"  // it does not begin to serve until the file is gone
-	slowFetch trouble = "slow-fetch"  // it gets no archive until the file is gone, and its heartbeats go on
-	notReady  trouble = "not-ready"   // it serves, and says that it is not ready
-	dies      trouble = "dies"        // it is killed when it begins to serve
-	noWayBack trouble = "no-way-back" // it closes the way back before it serves
+	slowStart  trouble = "slow-start"  // it does not begin to serve until the file is gone
+	slowFetch  trouble = "slow-fetch"  // it gets no archive until the file is gone, and its heartbeats go on
+	notReady   trouble = "not-ready"   // it serves, and says that it is not ready
+	dies       trouble = "dies"        // it is killed when it begins to serve
+	noWayBack  trouble = "no-way-back" // it closes the way back before it serves
+	noDatabase trouble = "no-database" // the fleet gets a database that it cannot use
 )
 
 func (t trouble) file(version string) string { return string(t) + "-" + version }
@@ -64,6 +67,12 @@ func invite(self *httpserver.Server) {
 		p, err := os.FindProcess(os.Getpid())
 		must(err)
 		return p.Kill()
+	}
+	if noDatabase.befalls() {
+		db, err := sql.Open("pgx", os.Getenv("DATABASE_URL"))
+		must(err)
+		must(db.Close())
+		self.Fleet = sqlcluster.New(db, sqlcluster.Config{})
 	}
 	self.Fleet = slowFleet{self.Fleet}
 	must(self.Boot())

@@ -113,6 +113,9 @@ func (m *Member) judgeSuspect(reached bool) {
 		}
 		j.Fleet.Suspect = journal.FailedProgram{}
 	})
+	if !reached {
+		m.log.Warn("the database is unreachable for this binary too, so the release that was rolled back is not blamed")
+	}
 }
 
 func outdated(v decide.View) api.Notice {

@@ -1,0 +1,42 @@
+package main
+
+import (
+	"testing"
+	"time"
+
+	"github.com/leaderlast/leaderlast/upgrade"
+)
+
+// A release that cannot connect gets no clients, and is rolled back on its canary.
+func TestReleaseWithoutDatabase(t *testing.T) {
+	settings := quick
+	settings.ConfirmTimeout = 10 * time.Second
+	f := startFleet(t, 2, settings)
+	canary, _, others := f.firstToSuffer(noDatabase, v1)
+	says(t, *others[0].ends("failed").FinalState, canary.ID+" put back "+v0)
+	f.settled(v0, f.members...)
+}
+
+// The canary dies after NoWayBack. One command brings the others back, and its next starts roll it back.
+func TestFailedMigration(t *testing.T) {
+	settings := quick
+	settings.Unwatched = true
+	f := startFleet(t, 2, settings)
+	for _, m := range f.members {
+		m.suffer(noWayBack, v1)
+	}
+	canary, _, others := f.firstToSuffer(dies, v1)
+	f.await(canary.ended)
+	others[0].shuns(v0)
+	others[0].awaitStatus("nobody serves", func(s upgrade.Status) bool { return s.Fleet.Migration == v1 })
+	others[0].do("cancel", "--schema-unchanged", v1)
+	others[0].serves(v0)
+
+	for range 2 { // the rest of StartLimit
+		check(t, canary.start())
+		f.await(canary.ended)
+	}
+	canary.awaitLog("the schema was declared unchanged")
+	canary.boot()
+	f.settled(v0, f.members...)
+}
