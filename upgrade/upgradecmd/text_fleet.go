@@ -50,7 +50,7 @@ func outdated(s api.Status, m api.StatusMember) bool {
 
 // leftBehindLines say what to do about members that still serve another version after a rollback.
 func leftBehindLines(v term.View, s api.Status) []string {
-	if !isRollback(s.Run) || !leftOver(s) {
+	if s.Fleet == nil || !isRollback(s.Run) || !leftOver(s) {
 		return nil
 	}
 	return term.Wrap("  ", "  ", "Replace each machine that does not catch up, from an image of "+term.Clean(s.Run.To)+

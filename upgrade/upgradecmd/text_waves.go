@@ -216,7 +216,7 @@ func toleratedText(v term.View, s api.Status, done string) []string {
 		lines = []string{text}
 	}
 	lines = append(lines, row(v, "failed", failureText(v, s))...)
-	lines = append(lines, row(v, "now", versionCounts(s))...)
+	lines = append(append(lines, row(v, "now", versionCounts(s))...), leftBehindLines(v, s)...)
 	if !isRollback(s.Run) {
 		lines = append(lines, commandLines(v, "  Again:    ", againWords(s))...)
 	}

@@ -165,7 +165,7 @@ func putBackThen(from string) string {
 // the new one is well by then; zero if that is not known, or was put off.
 func (v View) putsBack(t tracking.Turn) time.Time {
 	leaves := t.State == tracking.Prepared && t.Asked != "" && v.Alone() // nobody sees it go
-	if !leaves && t.State != tracking.Restarting && t.State != tracking.Rejoining {
+	if !leaves && !restarts(t) || v.tooOld(t.From) {
 		return time.Time{}
 	}
 	if at := v.startEnds(t); at.After(v.Now) {

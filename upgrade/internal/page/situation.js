@@ -49,6 +49,7 @@ function situation() {
     if (secondsLost() >= 3 || !working()) return unreachable()
   }
   if (upload) return uploading()
+  if (status.fleet?.migration) return migrating(status.fleet.migration)
   if (working()) return running()
   return over() ? ended() : resting()
 }
@@ -59,6 +60,12 @@ const unreachable = () => ({
   tone: 'bad', head: noAnswer(status.observed_by), blocked: true,
   detail: sentence(whyLost) + ' What you see is from ' + clock(status.observed_at) + '. This page keeps trying.',
   advice: { links: others().filter(o => o.id !== status.observed_by) },
+})
+
+const migrating = version => ({
+  tone: 'bad', head: 'No member serves', blocked: true,
+  detail: named(version) + ' has called NoWayBack, and is not ready anywhere. If it has failed, install a fixed release.',
+  advice: { commands: [['Or, if it has not changed the schema:', command(self() || {}, 'cancel', '--schema-unchanged', version)]] },
 })
 
 const uploading = () => ({
