@@ -1,0 +1,9 @@
+// Package cutoff keeps the application from blocking a rollback. The binary that is rolled back may hang in any hook,
+// so a deadline on the context is not enough.
+//
+//	call.go      abandons a call that ignores its deadline
+//	logger.go    the same for a logger
+//	rollback.go  marks the context of a rollback, which reaches package restart through the application's own hooks
+//
+// docs/server.md lists every step with its limit.
+package cutoff

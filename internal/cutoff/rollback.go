@@ -1,0 +1,24 @@
+package cutoff
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+)
+
+// ErrNotReleased is wrapped by the error of a hand-over in a rollback whose Release has failed or hangs. The server
+// stays drained, and only an exec frees what it holds.
+var ErrNotReleased = errors.New("the application has not released its resources")
+
+type rollbackKey struct{}
+
+// Rollback marks ctx as that of a rollback.
+func Rollback(ctx context.Context) context.Context {
+	return context.WithValue(ctx, rollbackKey{}, new(atomic.Int64))
+}
+
+// InRollback reports whether ctx has that mark.
+func InRollback(ctx context.Context) bool { return ctx.Value(rollbackKey{}) != nil }
+
+// Unfinished is where the drain of a rollback stores how many requests it has left in flight. ctx must have the mark.
+func Unfinished(ctx context.Context) *atomic.Int64 { return ctx.Value(rollbackKey{}).(*atomic.Int64) }
