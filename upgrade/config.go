@@ -12,6 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/capabilities"
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/events"
 	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
@@ -100,11 +101,15 @@ type Config struct {
 	// after Drain, and calls undo if that is refused. A server that is alone calls Drain
 	// as late as possible, right before Stop. If Drain is nil, the restart waits GraceTime,
 	// so that the last answers get out.
+	//
+	// A rollback goes on if Drain fails or outlasts DrainTimeout, and cuts the requests in
+	// flight. Pass ctx on to restart.Sockets.Drain, which then counts them.
 	Drain func(ctx context.Context) (undo func(), err error)
 
 	// Stop closes stores and child processes, just before the program is replaced and the
 	// process restarts. Nothing is undone after it. It has StopTimeout. It must not
-	// remove the server from its cluster.
+	// remove the server from its cluster. A rollback goes on without a Stop that outlasts
+	// StopTimeout, or would use up RestartLease.
 	//
 	// It is the place for a server's own Shutdown. What it closes of the listeners and packet
 	// connections of restart.Sockets stays open for the next program.
@@ -131,7 +136,7 @@ type Config struct {
 	//
 	// It is called for check and plan, when a run starts, and in the turn of this member
 	// before Drain, and again before Stop if that is seconds later. It has ten seconds, and
-	// changes nothing. A panic counts as an error.
+	// changes nothing. A panic counts as an error. A timeout does not refuse a rollback.
 	//
 	// If it is nil, the check warns of rights that the server has dropped since its start.
 	// Otherwise Startable is taken to know whether the next start needs them.
@@ -141,7 +146,7 @@ type Config struct {
 	// read the data of the server as they are now. A rollback asks this on each member
 	// before it changes any, and is refused with the error that Readable returns. In a bake
 	// time it is also asked every half minute. If it is nil, every version can read them,
-	// unless NoWayBack was called.
+	// unless NoWayBack was called. It has ten seconds; a timeout refuses the rollback.
 	Readable func(ctx context.Context, version string) error
 
 	// Committed is called after Orchestrator.Commit: no member runs the previous program
@@ -245,6 +250,9 @@ const DefaultPeerPath = peer.DefaultPath
 
 // A Logger takes a message, and keys and values in turn. hclog.Logger and *slog.Logger
 // are Loggers.
+//
+// Each call is made in a goroutine of its own, and awaited for two seconds at most. While a
+// call blocks beyond that, further lines are dropped and counted.
 type Logger interface {
 	Debug(msg string, args ...any)
 	Info(msg string, args ...any)
@@ -301,6 +309,7 @@ func (c Config) withDefaults() (Config, error) {
 	if c.Logger == nil {
 		c.Logger = hclog.Default().Named("upgrade")
 	}
+	c.Logger = cutoff.Log(c.Logger)
 	c.byStart = c.ConfirmTimeout == 0 && c.MemberTimeout == 0
 	for d, v := range map[*time.Duration]time.Duration{
 		&c.StageTimeout: 10 * time.Minute, &c.MemberTimeout: time.Hour, &c.MinHealthy: 10 * time.Second,

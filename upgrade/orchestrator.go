@@ -131,7 +131,7 @@ func New(c Config) (*Orchestrator, error) {
 	parts := turn.Parts{
 		Self: o.self, Zone: c.Zone, Started: started, Cluster: c.Cluster, Log: log, Record: o.record, Peers: o.peers,
 		Health: o.health, Staging: o.staging, Release: o.staging.Verified, Trust: o.trust, Binaries: o.binaries, Data: o.data,
-		Output: &o.output,
+		Output: &o.output, Life: o.life,
 	}
 	app := turn.App{Restart: c.Restart, Drain: c.Drain, Stop: c.Stop, DrainTimeout: c.DrainTimeout, StopTimeout: c.StopTimeout}
 	o.checker = turn.NewChecker(parts, turn.CheckConfig{

@@ -21,6 +21,8 @@ import (
 // otherwise puts that file in place by itself. The prerequisites that are about files
 // beside the program are those of Executable: none is asked of another Replacer. Package
 // upgradetest tests for everything else that is said here.
+//
+// In a rollback each call has a minute, and counts as failed after that.
 type Replacer interface {
 	// Prepare does everything but the rename: afterwards the new program lies
 	// beside the old one, durable, complete and compared, and the old one is
@@ -60,7 +62,7 @@ func backBy(own func(Program) Replacer) guard.Back {
 		return nil
 	}
 	return func(ctx context.Context, p program.Program, rollback bool) error {
-		return binaries.RestoreBy(ctx, innerReplacer{own(programOf(p))}, rollback)
+		return binaries.RestoreBy(ctx, binaries.Bounded(innerReplacer{own(programOf(p))}), rollback)
 	}
 }
 

@@ -58,6 +58,9 @@ func (o *Orchestrator) Rollback(ctx context.Context, opt RollbackOptions) (strin
 			Message: "data are not restored while an upgrade works: which copy that would be is not known yet",
 			Remedy:  "cancel the upgrade, and go back with the data once it has ended"}
 	}
+	if no, _ := o.life.Stalled(); no != nil {
+		return "", no
+	}
 	if opt.Now {
 		if run, err := o.rollbackNow(ctx, opt); run != "" || err != nil {
 			return run, err

@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/upgrade/internal/datafiles"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
@@ -226,6 +227,7 @@ func (s *Started) Platform() archive.Platform { return guard.PlatformOf(guard.Id
 // and keeps the sockets. So clients wait while the data are opened, which may take long
 // or hang. Call it right after restart.New.
 func (s *Started) LeavesBy(m restart.Method) {
-	shutdown := turn.NewShutdown(turn.App{Restart: m}, lifecycle.New(""), hclog.Default().Named("upgrade"))
+	log := cutoff.Log(hclog.Default().Named("upgrade"))
+	shutdown := turn.NewShutdown(turn.App{Restart: m}, lifecycle.New(""), log)
 	shutdown.Register(s.complete(), nil)
 }

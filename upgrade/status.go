@@ -17,6 +17,7 @@ import (
 //
 //   - ObservedAt, ObservedBy, Restart and ProgramPath;
 //   - why other members do not answer, and their certificates;
+//   - Waiting, if this member lacks resources or its engine is stalled;
 //   - Until, which is not on record and may differ by some seconds.
 func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 	v, err := o.observe(ctx)
@@ -47,6 +48,12 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 	if shortage := o.shortage.Load(); shortage != nil && decide.UnderWay(r) {
 		own := *shortage
 		s.Waiting = &own
+	}
+	if no, since := o.life.Stalled(); no != nil {
+		s.Waiting = &tracking.Waiting{
+			Reason: no.Reason, Member: o.self, Because: []string{o.self}, Since: since,
+			Message: no.Message, Do: no.Remedy,
+		}
 	}
 	s.Unsigned = o.c.AllowUnsigned && !o.started.Ledger.Now().Signed
 	if r.ID != "" {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -222,6 +223,8 @@ func New(c Config) (*Handler, error) {
 	h.c.Challenge = cmp.Or(c.Challenge, "Bearer")
 	if h.log == nil {
 		h.log = discard{}
+	} else {
+		h.log = cutoff.Log(h.log)
 	}
 	for _, origin := range c.Origins {
 		if err := h.origins.AddTrustedOrigin(origin); err != nil {

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -30,7 +31,11 @@ func (f *frozenRecord) Wait(ctx context.Context, since tracking.Revision) (track
 }
 
 // Whoever watches hears of a full disk, although that keeps the record from changing.
-func TestWatchTellsAShortage(t *testing.T) {
+func TestWatchTellsAShortage(t *testing.T) { watchReports(t, api.ReasonOutOfResources) }
+
+func TestWatchReportsStalledEngine(t *testing.T) { watchReports(t, reasons.NotRunning) }
+
+func watchReports(t *testing.T, reason string) {
 	record := &frozenRecord{}
 	h, err := New(Config{Upgrader: record, Authorize: func(*http.Request, Right) error { return nil }})
 	if err != nil {
@@ -51,7 +56,7 @@ func TestWatchTellsAShortage(t *testing.T) {
 		if e.Type == EventStatus && e.Status.Waiting != nil {
 			return
 		}
-		record.waiting.Store(&tracking.Waiting{Reason: api.ReasonOutOfResources})
+		record.waiting.Store(&tracking.Waiting{Reason: reason})
 	}
 	t.Error("the watch has ended")
 }

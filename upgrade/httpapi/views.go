@@ -63,16 +63,19 @@ func (h *Handler) document(r *http.Request) view {
 		etag := fmt.Sprintf(`W/"status-%d"`, s.Revision)
 		if s.Stale {
 			etag = fmt.Sprintf(`W/"status-%d-stale"`, s.Revision)
-		} else if outOfResources(&s) {
-			etag = fmt.Sprintf(`W/"status-%d-short"`, s.Revision)
+		} else if wait := localWait(&s); wait != "" {
+			etag = fmt.Sprintf(`W/"status-%d-%s"`, s.Revision, wait)
 		}
 		return jsonReply(http.StatusOK, permitted{s, verbs}), etag, nil
 	}
 }
 
-// outOfResources reports a wait that begins and ends without a new revision of the record.
-func outOfResources(s *api.Status) bool {
-	return s.Waiting != nil && s.Waiting.Reason == api.ReasonOutOfResources
+// localWait names a wait that begins and ends without a new revision of the record; "" if s has none.
+func localWait(s *api.Status) string {
+	if s.Waiting == nil {
+		return ""
+	}
+	return map[string]string{reasons.OutOfResources: "short", reasons.NotRunning: "stalled"}[s.Waiting.Reason]
 }
 
 // readProfiles returns the profile of the record as g sees it, in a list that is empty if

@@ -85,7 +85,7 @@
 //     trip, its request is lost. Quiet makes that rare. What an HTTP/2 client sends after
 //     GOAWAY counts here too: GOAWAY has told it to send that again.
 //   - Cut: requests that were in flight at the exec, also if only a part of them had arrived.
-//     This happens only with CutRequests, if a client spoke between Drain and exec, or to
+//     This happens only in a rollback, with CutRequests, if a client spoke between Drain and exec, or to
 //     requests that outlast DrainBound: with CloseAfter, or over golang.org/x/net/http2/h2c.
 //   - Hijacked: WebSockets, and connections of servers that are not attached, are the host's
 //     business. They end at the exec, or after [Config.CloseAfter]; [Sockets.Draining] tells the

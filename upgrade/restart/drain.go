@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/lameduck"
 )
 
@@ -53,7 +54,8 @@ type drain struct {
 //
 // If requests are still in flight at DrainBound, or if ctx ends, everything is undone and
 // nothing is lost. The error says why: a *BusyError names the requests. With CutRequests
-// they stay, and Drain succeeds.
+// they stay, and Drain succeeds. The same holds with the context that upgrade.Config.Drain
+// gets in a rollback, also at its deadline.
 //
 // undo makes the server serve on as before, also what has arrived meanwhile. It may be
 // called more than once. To replace the program, call Restart of Exec before undo. A
@@ -69,9 +71,19 @@ func (s *Sockets) drainBefore(ctx context.Context, stopFollows bool) (undo func(
 		return nil, fmt.Errorf("restart: drain: %w", err)
 	}
 	undo = sync.OnceFunc(func() { s.undrain(gates) })
-	if err := s.drainTo(ctx, d, gates); err != nil {
+	err = s.drainTo(ctx, d, gates)
+	if err != nil && cutoff.InRollback(ctx) && !errors.Is(ctx.Err(), context.Canceled) {
+		if err = nil; !s.paused.Load() { // the time was up in the lame duck
+			err = s.stopAccepting(context.WithoutCancel(ctx), d, gates)
+		}
+	}
+	if err != nil {
 		undo()
 		return nil, err
+	}
+	if cutoff.InRollback(ctx) {
+		left := s.busyError()
+		cutoff.Unfinished(ctx).Store(int64(len(left.Requests)+left.Half+left.Unattached) + s.long.cut.Load())
 	}
 	d.waited = time.Since(d.begun)
 	return undo, nil

@@ -51,7 +51,8 @@ type HandOverConfig struct {
 
 	// Release lets go of what two processes cannot have at the same time, such as a
 	// locked store. The server is drained before, and clients wait until the successor is
-	// Ready. If Release fails, it must have let go of nothing.
+	// Ready. If Release fails, it must have let go of nothing. In a rollback it has a
+	// minute; if it fails or hangs there, the engine restarts by exec instead.
 	//
 	// Reacquire is required with it, and takes everything back. It is called within a
 	// minute after the successor has ended.

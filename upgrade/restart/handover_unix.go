@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/startup"
 )
 
@@ -73,6 +74,9 @@ func (s *Sockets) restartHandOver(ctx context.Context, c HandOverConfig, path st
 		h.leave(ctx)
 		return nil // never
 	}
+	if errors.Is(err, cutoff.ErrNotReleased) {
+		return fmt.Errorf("restart: hand-over to %s: %w: %w", path, ErrNotReacquired, err)
+	}
 	err = h.back(ctx, err)
 	if told && !errors.Is(err, ErrNotReacquired) {
 		sdNotify(notifyReady)
@@ -89,7 +93,7 @@ func (h *handOver) advance(ctx context.Context, path string) (err error) {
 		if h.undo, err = s.drainBefore(ctx, false); err != nil {
 			return err
 		}
-		if err := c.Release(ctx); err != nil {
+		if err := h.release(ctx); err != nil {
 			return fmt.Errorf("release: %w", err)
 		}
 		h.released = true
@@ -121,6 +125,18 @@ func (h *handOver) advance(ctx context.Context, path string) (err error) {
 		return nil
 	}
 	return h.await(ctx, h.child.confirmed, true, c.ConfirmTimeout, "before it was confirmed")
+}
+
+// release calls Release. A rollback does not depend on it: the engine restarts by exec after ErrNotReleased.
+func (h *handOver) release(ctx context.Context) error {
+	if !cutoff.InRollback(ctx) {
+		return h.c.Release(ctx)
+	}
+	err := cutoff.Call(ctx, hookBound, h.c.Release)
+	if err != nil && ctx.Err() == nil {
+		return fmt.Errorf("%w: %w", cutoff.ErrNotReleased, err)
+	}
+	return err
 }
 
 // await waits for a word of the successor. The last one counts although it has
@@ -168,9 +184,7 @@ func (h *handOver) back(ctx context.Context, err error) error {
 	}
 	h.unshare(true)
 	if h.released {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), hookBound)
-		defer cancel()
-		if e := h.c.Reacquire(ctx); e != nil {
+		if e := cutoff.Call(context.WithoutCancel(ctx), hookBound, h.c.Reacquire); e != nil {
 			return fmt.Errorf("%w; %w: %w; the server stays drained, start it over", err, ErrNotReacquired, e)
 		}
 	}

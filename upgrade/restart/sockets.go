@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/startup"
 )
 
@@ -46,7 +47,8 @@ type Config struct {
 
 	// CutRequests lets a drain succeed although requests are still in flight at
 	// DrainBound. They go on until the program is replaced; then they are cut and
-	// counted. Without it the drain is undone, and its error names them.
+	// counted. Without it the drain is undone, and its error names them. A rollback
+	// always cuts them.
 	CutRequests bool
 
 	// CloseAfter is the policy for connections that do not end by themselves: those of a
@@ -56,7 +58,8 @@ type Config struct {
 	//     Draining is closed, the context of each event stream ends, and the stops of
 	//     AttachStop are called. Any other request is closed only once it has also lasted
 	//     DrainBound. New clients wait meanwhile, so it must not exceed DrainBound.
-	//   - With Never, a drain waits for their end, and fails at DrainBound.
+	//   - With Never, a drain waits for their end, and fails at DrainBound. That of a
+	//     rollback succeeds then, and the restart closes them.
 	//   - If it is 0, a drain waits for requests, and for connections on which the client
 	//     speaks unless there are stops of AttachStop. Silent and hijacked ones end with the
 	//     restart.
@@ -166,6 +169,7 @@ func New(c Config) (*Sockets, error) {
 	if c.Logger == nil {
 		c.Logger = slog.Default()
 	}
+	c.Logger = cutoff.Warnings(c.Logger)
 	s := &Sockets{
 		c:         c,
 		epoch:     time.Now(),

@@ -16,6 +16,7 @@ type digest struct {
 	troubles int // lines about members so far
 	wave     int // that was told last
 	part     int // of the members that was done then, in tenths or quarters
+	cuts     int // lines about cut requests
 }
 
 const (
@@ -36,6 +37,11 @@ func (d *digest) line(v term.View, l tracking.Line) (tracking.Line, bool) {
 		return l, false
 	case strings.HasPrefix(l.Type, "run."), strings.HasPrefix(l.Type, "fleet."), strings.HasPrefix(l.Type, "leader."):
 		return l, true
+	case l.Type == "member.cut":
+		if d.cuts++; d.cuts == maxTroubles+1 {
+			l = tracking.Line{At: l.At, Type: "watching", Text: "further cut requests are not shown; --all shows each"}
+		}
+		return l, d.cuts <= maxTroubles+1
 	case !bad(l):
 		return l, false
 	}

@@ -58,6 +58,8 @@ func (s *session) mayReplaceAccepted(ctx context.Context, p *putback.Plan) error
 			case run != nil && run.CommittedAt != nil && run.To == p.From:
 				return &putback.Obstacle{Reason: putback.Committed,
 					Why: "the way back was given up" + byWhom(run.CommittedBy) + " at " + term.Stamp(*run.CommittedAt)}
+			case r.answers(p.Program) && engineStalled(r.status): // no run could roll it back
+				hangs = true
 			case r.answers(p.Program) && p.Runs():
 				return &api.Refusal{Kind: api.Conflict, Reason: reasons.ServerAnswers,
 					Message: term.Clean(p.From) + " was accepted, and its server answers",

@@ -20,6 +20,11 @@ import (
 // hangsAfter is how long a server may be silent before it is told how to go back.
 const hangsAfter = 15 * time.Second
 
+// engineStalled reports whether the member that has answered with s no longer runs its engine.
+func engineStalled(s api.Status) bool {
+	return s.Waiting != nil && s.Waiting.Reason == reasons.NotRunning
+}
+
 // isAway reports whether a member has restarted, and does not answer.
 func isAway(m api.StatusMember) bool {
 	return !m.Healthy && (m.State == string(tracking.Restarting) || m.State == string(tracking.Rejoining))

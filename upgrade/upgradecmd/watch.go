@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/humanize"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
@@ -72,6 +73,9 @@ func (w *watch) follow(ctx context.Context) (status api.Status, over bool, err e
 		w.show(e, status, heard)
 		if e.Type == httpapi.EventEnd {
 			return status, !w.gone(status), nil
+		}
+		if engineStalled(status) && (isRollback(status.Run) || goesBack(status) != nil) {
+			return status, false, w.stalled(status)
 		}
 		if !w.gone(status) {
 			w.last = status
@@ -206,6 +210,15 @@ func (w *watch) unknown(err error) error {
 		"  look        " + v.Hint("status"),
 		"  if it hangs " + putBackOn(v, s, silentID(s)),
 	}}
+}
+
+// stalled ends the watch of a rollback that the observed member will never carry out.
+func (w *watch) stalled(s api.Status) error {
+	why, putBack := term.Clean(s.Waiting.Message), putBackOn(w.s.errView(0), s, s.ObservedBy)
+	return &unknownError{
+		err:   &api.Refusal{Kind: api.Unavailable, Reason: reasons.NotRunning, Message: why, Remedy: s.Waiting.Do},
+		lines: []string{why + ", so the rollback cannot finish there.", "  roll back on its machine:  " + putBack},
+	}
 }
 
 // gone reports whether s tells of another run than the one that is watched, or

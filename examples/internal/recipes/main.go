@@ -25,6 +25,10 @@ func main() {
 		must(besideHTTPServer(addr))
 		return
 	}
+	if os.Getenv("RECIPE") == "deadlock" {
+		must(deadlocking(addr, os.Getenv("FAULT")))
+		return
+	}
 	self := daemon.New(daemon.Config{Product: "app", Version: version, Keys: []string{"release.pub"}})
 	configure(&self.Upgrade)
 	self.OnStop(func(context.Context) error { pause("closes its database"); return nil })

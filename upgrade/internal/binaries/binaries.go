@@ -49,8 +49,11 @@ type Set struct {
 
 // New returns the Set of the process c.Started.
 func New(c Config) *Set {
+	if c.Builtin == nil {
+		c.Replacer = Bounded(c.Replacer)
+	}
 	return &Set{
-		started: c.Started, log: c.Log, replacer: serial{c.Replacer, c.Started.Files}, builtin: c.Builtin,
+		started: c.Started, log: c.Log, replacer: serial{r: c.Replacer, lock: c.Started.Files}, builtin: c.Builtin,
 		files:   &swap.Executable{Program: c.Started.Program, Companions: c.Companions, Copier: c.Copier},
 		scratch: make(chan struct{}, 1), running: program.StampOf(program.Info(c.Started.Program)),
 	}

@@ -2,9 +2,13 @@ package binaries
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"path/filepath"
+	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/program"
 	"github.com/leaderlast/leaderlast/upgrade/internal/swap"
@@ -91,6 +95,7 @@ func RestoreBy(ctx context.Context, r Replacer, rollback bool) error {
 }
 
 func restore(ctx context.Context, r Replacer, rollback bool) (kept bool, lost, err error) {
+	ctx = cutoff.Rollback(ctx)
 	if rollback {
 		if _, lost = r.PrepareBack(ctx); lost == nil {
 			lost = r.Commit(ctx)
@@ -105,9 +110,14 @@ func restore(ctx context.Context, r Replacer, rollback bool) (kept bool, lost, e
 // serial makes the calls of one process one after the other: the guard may restore the previous
 // binary while the loop discards.
 type serial struct {
-	r    Replacer
-	lock guard.FileLock
+	r     Replacer
+	lock  guard.FileLock
+	limit time.Duration // of a call in a rollback; 0 is none
 }
+
+// Bounded returns the application's own Replacer r with a limit on each call in a rollback. Calls still never overlap:
+// those after an abandoned one wait for it, within their own limit.
+func Bounded(r Replacer) Replacer { return serial{r, guard.NewFileLock(), time.Minute} }
 
 func (s serial) Prepare(ctx context.Context, v archive.Verified) (p swap.Prepared, err error) {
 	err = s.locked(ctx, func(ctx context.Context) error {
@@ -117,12 +127,15 @@ func (s serial) Prepare(ctx context.Context, v archive.Verified) (p swap.Prepare
 	return p, err
 }
 
-func (s serial) PrepareBack(ctx context.Context) (p swap.Prepared, err error) {
-	err = s.locked(ctx, func(ctx context.Context) error {
+func (s serial) PrepareBack(ctx context.Context) (swap.Prepared, error) {
+	var p swap.Prepared
+	if err := s.locked(ctx, func(ctx context.Context) (err error) {
 		p, err = s.r.PrepareBack(ctx)
 		return err
-	})
-	return p, err
+	}); err != nil {
+		return swap.Prepared{}, err // an abandoned call may still write p
+	}
+	return p, nil
 }
 
 func (s serial) Commit(ctx context.Context) error  { return s.locked(ctx, s.r.Commit) }
@@ -131,6 +144,17 @@ func (s serial) Restore(ctx context.Context) error { return s.locked(ctx, s.r.Re
 func (s serial) Forget(ctx context.Context) error  { return s.locked(ctx, s.r.Forget) }
 
 func (s serial) locked(ctx context.Context, f func(context.Context) error) error {
+	if s.limit == 0 || !cutoff.InRollback(ctx) {
+		return s.holding(ctx, f)
+	}
+	err := cutoff.Call(ctx, s.limit, func(ctx context.Context) error { return s.holding(ctx, f) })
+	if errors.Is(err, cutoff.ErrAbandoned) {
+		return fmt.Errorf("the application's Replacer hangs: %w; restart the server", err)
+	}
+	return err
+}
+
+func (s serial) holding(ctx context.Context, f func(context.Context) error) error {
 	if err := s.lock.Hold(ctx); err != nil {
 		return err
 	}

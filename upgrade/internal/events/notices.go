@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
@@ -52,10 +52,9 @@ func (s *Notices) Send(ctx context.Context, n api.Notice) bool {
 	}
 	var err error
 	if s.Hook != nil {
-		call, cancel := wait.Within(ctx, hookTimeout)
-		defer cancel()
 		n.Product, n.At = s.Product, last.first
-		err = s.Hook(call, n)
+		// The caller may be the bake time, which still has to ask for its rollback.
+		err = cutoff.Call(ctx, hookTimeout, func(ctx context.Context) error { return s.Hook(ctx, n) })
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

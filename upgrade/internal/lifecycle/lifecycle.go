@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"sync/atomic"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
@@ -17,22 +18,26 @@ type State struct {
 	ended   chan struct{} // closed when the loop returns
 	serving context.Context
 	stop    context.CancelFunc
+	due     atomic.Pointer[time.Time] // see Expect; nil while the loop is idle
 }
 
 // New returns the State of the member self, whose loop has not begun.
 func New(self string) *State {
 	s := &State{self: self, begun: make(chan struct{}), ended: make(chan struct{})}
 	s.serving, s.stop = context.WithCancel(context.Background())
+	s.Expect(StepLimit)
 	return s
 }
 
 // Begin notes that the loop runs. The server shuts down when ctx is done or end is called.
 func (s *State) Begin(ctx context.Context) (end func()) {
+	s.Expect(StepLimit)
 	close(s.begun)
 	release := context.AfterFunc(ctx, s.stop)
 	return func() {
 		release()
 		s.stop()
+		s.Expect(exitLimit)
 		close(s.ended)
 	}
 }

@@ -28,7 +28,9 @@ func (p Machine) Restartable(ctx context.Context) error {
 // if it has dropped rights: its start may need them, though many do not.
 func (p Machine) nextStart(ctx context.Context) finding {
 	if p.Startable != nil {
-		if err := p.askStartable(ctx); err != nil {
+		if err := p.askStartable(ctx); err != nil && ctx.Err() != nil && p.Back != "" {
+			return p.nextStartOverdue(err.Error())
+		} else if err != nil {
 			return fails("The server could not start again.", err.Error(),
 				"Mend that first: neither the new program nor the old one would start. The server runs on meanwhile.", "")
 		}
@@ -55,9 +57,12 @@ func (p Machine) nextStart(ctx context.Context) finding {
 	return f
 }
 
-func nextStartOverdue(seen string) finding {
-	return fails("The server has not said in time whether it could start again.", seen,
+// nextStartOverdue only warns in a rollback: the hook may hang because of the fault that is being rolled back.
+func (p Machine) nextStartOverdue(seen string) finding {
+	f := fails("The server has not said in time whether it could start again.", seen,
 		"See what its Startable hook waits for: the next start may wait for the same.", "")
+	f.Warns = p.Back != ""
+	return f
 }
 
 // askStartable calls the hook, and returns a panic as an error: bad settings must not end the

@@ -179,7 +179,7 @@ func (p Machine) list() []prereq {
 			why: "a restart ends no child process, and cannot ask every client to leave", judge: p.restartEffects},
 		{id: api.CheckNextStart, severity: api.Blocker, skippable: true, title: "The server says that it could start again.",
 			why: "what stops the new program at its start also stops the old one when that is put back", judge: p.nextStart,
-			overdue: nextStartOverdue},
+			overdue: p.nextStartOverdue},
 		{id: "restart-policy", severity: api.Blocker, skippable: true, title: "The server is started again when it ends.",
 			why: "a new program that dies is put back at its next start", judge: p.restartPolicy},
 		{id: ServerReady, severity: api.Blocker, skippable: true, limit: -1, title: "The server is ready.",

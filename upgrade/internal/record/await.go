@@ -8,11 +8,13 @@ import (
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/lifecycle"
 )
 
 // Subscribe finds the position in the store from which Await waits, unless that is known. Call it
 // before Read, so that no change between the two is missed.
 func (c *Reader) Subscribe(ctx context.Context) error {
+	c.record.c.Life.Expect(lifecycle.StepLimit) // also after a step that has failed
 	if c.position != "" {
 		return nil
 	}
@@ -36,6 +38,8 @@ func (c *Reader) SetPolling(idleFor, pollInterval, debounce time.Duration) {
 // is none. With a negative timeout it returns at once: this member has just done a step, and may
 // have written the run or its report.
 func (c *Reader) Await(ctx context.Context, timeout time.Duration) {
+	c.record.c.Life.Idle()
+	defer c.record.c.Life.Expect(lifecycle.StepLimit)
 	if timeout < 0 {
 		c.InvalidateOwn()
 		return

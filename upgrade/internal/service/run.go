@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
@@ -47,6 +48,7 @@ type running struct {
 // Run serves until ctx is done, which counts as a request to end, or until a server of app has
 // returned. Boot has been called.
 func (s *Service) Run(ctx context.Context, c *Config, app App) error {
+	c.Upgrade.Logger = cutoff.Log(c.Upgrade.Logger)
 	defer c.Started.AskedToEndBy(ctx)()
 	if s.booted != nil && *s.booted != c.bootSettings() {
 		c.Upgrade.Logger.Warn("changes of Config.Restart or Config.Data have no effect: make them before Boot and the first Listen")

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/datacopy"
@@ -77,7 +78,7 @@ func (s *Service) Boot(c *Config) error {
 	c.cleanEnv()
 	var err error
 	if c.Started, err = upgrade.Boot(c.identity()); err != nil {
-		c.Upgrade.Logger.Warn("serves, but cannot upgrade itself", "error", err)
+		cutoff.Log(c.Upgrade.Logger).Warn("serves, but cannot upgrade itself", "error", err)
 	}
 	c.Started.InFleet(c.Fleet)
 	if err := s.prepareData(c); err != nil {
@@ -110,6 +111,7 @@ func (s *Service) prepareData(c *Config) error {
 	if data.Logger == nil {
 		data.Logger = c.Upgrade.Logger
 	}
+	data.Logger = cutoff.Log(data.Logger)
 	s.data = datacopy.New(data)
 	return s.data.Prepare(c.Started)
 }

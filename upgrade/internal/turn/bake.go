@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
-	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/bake"
 	"github.com/leaderlast/leaderlast/upgrade/internal/health"
@@ -46,9 +45,7 @@ func (c *Checker) NoWayBack(ctx context.Context) string {
 	case c.c.Readable == nil:
 		return ""
 	}
-	ctx, cancel := wait.Within(ctx, hookTimeout)
-	defer cancel()
-	if err := c.c.Readable(ctx, target.OldVersion); err != nil {
+	if err := c.readable(ctx, target.OldVersion); err != nil {
 		return fmt.Sprintf("%s cannot read the data: %v", target.OldVersion, err)
 	}
 	return ""

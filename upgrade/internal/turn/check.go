@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
@@ -68,7 +69,16 @@ func (c *Checker) run(ctx context.Context, m precheck.Machine) []api.Check {
 
 // restartable returns a refusal unless the server could start again now.
 func (c *Checker) restartable(ctx context.Context, r tracking.Run) error {
-	return c.machine(r.Overrides).Restartable(ctx)
+	m := c.machine(r.Overrides)
+	if target := c.journal().Target(); target != nil && r.Kind == tracking.KindRollback {
+		m.Back = target.Old
+	}
+	return m.Restartable(ctx)
+}
+
+// readable calls the hook Readable, which must be set.
+func (c *Checker) readable(ctx context.Context, version string) error {
+	return cutoff.Call(ctx, hookTimeout, func(ctx context.Context) error { return c.c.Readable(ctx, version) })
 }
 
 // machineFor is machine for the release rel, which is in the store; or for none, if rel is zero.

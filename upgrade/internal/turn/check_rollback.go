@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/reasons"
-	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
@@ -23,6 +23,9 @@ import (
 // still be refused, so this ends no trial. If one is in the way, the result is zero, and the member
 // checks itself later.
 func (c *Checker) ForRollback(ctx context.Context, v decide.View, r tracking.Run, skip []string) (tracking.Checked, *api.Refusal) {
+	if no, _ := c.Life.Stalled(); no != nil && !c.c.InFleet { // a fleet can go on without this member
+		return tracking.Checked{Run: r.ID, Reason: no.Reason, Text: no.Message}, no
+	}
 	if c.trialBlocks(r) {
 		return tracking.Checked{}, nil
 	}
@@ -134,9 +137,11 @@ func (c *Checker) checkData(ctx context.Context, v decide.View, to string, resto
 	case c.c.Readable == nil:
 		return nil
 	}
-	ctx, cancel := wait.Within(ctx, hookTimeout)
-	defer cancel()
-	err := c.c.Readable(ctx, to)
+	err := c.readable(ctx, to)
+	if errors.Is(err, cutoff.ErrAbandoned) || errors.Is(err, context.DeadlineExceeded) {
+		return c.refuse(reasons.DataNotReadable, fmt.Sprintf("cannot check whether %s can read the data: %v", to, err),
+			"its Readable hook hangs: restart that server and repeat the rollback, or stop it and use put-back")
+	}
 	if err == nil {
 		return nil
 	}

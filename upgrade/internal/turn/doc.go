@@ -6,6 +6,7 @@
 //	          drain.go       draining, the request for the restart, and its lease
 //	          leadership.go  handing leadership over, and the pauses between the tries
 //	          restart.go     stop, install, restart, in the order that a crash depends on
+//	          cut.go         the limits of these steps in a rollback, and reporting what was cut
 //	          overlap.go     resuming after a failed restart by hand-over
 //	          report.go      what this member's report says
 //	          cleanup.go     after a turn, and after a commit
@@ -28,6 +29,12 @@
 //     the wall clock. The one that ends it first counts.
 //   - If a watchdog is needed, the turn goes on only when that is ready. Otherwise it fails with the reason, and
 //     nothing was stopped or replaced.
+//
+// # In a rollback
+//
+// The running binary may hang anywhere, so Do marks the context, and hooks are called through package cutoff. A Drain
+// or Stop that fails or hangs does not prevent the restart. A check of the data that hangs does. The gates and the
+// lease apply as in an upgrade.
 //
 // # What clients wait for
 //

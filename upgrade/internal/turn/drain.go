@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -18,6 +19,7 @@ type request struct {
 	checkedAt time.Time // when it was last checked that the server can start again
 	drained   bool      // clients have left; on a server that is alone, they will in Restart
 	undrain   func()    // nil until clients have left
+	overdue   string    // what the drain of a rollback has left in flight
 
 	nonce  string    // of the request in flight; "" if there is none
 	sentAt time.Time // taken before the request; its lease counts from here
@@ -116,7 +118,15 @@ func (t *Turn) Ask(ctx context.Context, v decide.View) error {
 // drain makes the clients leave. If they do not, ok is false, and the turn tries again or has failed.
 func (t *Turn) drain(ctx context.Context, v decide.View) (ok bool, err error) {
 	var undo func()
-	if app := &t.c.App; app.Drain != nil && !app.Restart.Overlaps {
+	var overdue string
+	switch app := &t.c.App; {
+	case app.Drain == nil || app.Restart.Overlaps:
+	case cutoff.InRollback(ctx):
+		if undo, overdue = app.forceDrain(ctx, t.Log); ctx.Err() != nil {
+			undo()
+			return false, context.Cause(ctx)
+		}
+	default:
 		limit, cancel := context.WithTimeoutCause(ctx, app.DrainTimeout, fmt.Errorf("requests did not end within %v", app.DrainTimeout))
 		undo, err = app.Drain(limit)
 		cancel()
@@ -125,7 +135,7 @@ func (t *Turn) drain(ctx context.Context, v decide.View) (ok bool, err error) {
 		if undo == nil {
 			undo = func() {}
 		}
-		t.editRequest(func(q *request) { q.drained, q.undrain = true, undo })
+		t.editRequest(func(q *request) { q.drained, q.undrain, q.overdue = true, undo, overdue })
 		return true, nil
 	}
 	if ctx.Err() != nil {

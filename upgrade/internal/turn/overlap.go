@@ -8,6 +8,7 @@ import (
 	"os"
 	"strconv"
 
+	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
@@ -31,6 +32,11 @@ func (t *Turn) announceWait() (end func()) {
 func (t *Turn) resume(ctx context.Context, cause error) error {
 	if ctx.Err() != nil {
 		return nil // the server shuts down: its next start finds the new binary on trial
+	}
+	if errors.Is(cause, cutoff.ErrNotReleased) { // no process was started, and the rollback target is installed
+		t.Log.Warn("cannot hand over, restarting by exec", "error", cause)
+		t.abort(func(j *journal.Journal) { j.Waits = "" })
+		return t.restartAnyway(ctx, cause)
 	}
 	t.trace().End()
 	t.Log.Error("the new process failed", "error", cause)

@@ -10,6 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/health"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/lifecycle"
 	"github.com/leaderlast/leaderlast/upgrade/internal/output"
 	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/record"
@@ -25,6 +26,7 @@ type Parts struct {
 	Cluster cluster.Membership
 	Log     Logger
 
+	Life     *lifecycle.State
 	Record   *record.Record
 	Peers    *peer.Others
 	Health   *health.Monitor

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
@@ -91,11 +92,12 @@ func (t *Turn) restartWatched(ctx context.Context, v decide.View, next durable.I
 				return nil
 			}
 		}
+		t.announceCut(ctx, v)
 		var stopErr error
 		if stopped = t.c.App.Stop != nil && !overlaps; stopped {
 			stopErr = t.stop(ctx)
 		}
-		err = t.Data.beforeInstall(v, overlaps, stopErr)
+		err = t.checkData(ctx, v, stopErr)
 	}
 	if err == nil {
 		// Stop may have taken long, or this process may have been frozen, and the run may be over.
@@ -120,6 +122,10 @@ func (t *Turn) restartWatched(ctx context.Context, v decide.View, next durable.I
 		if err := t.editJournal((*journal.Journal).Placed); err != nil {
 			t.Log.Warn("cannot note in the journal that the new binary is installed", "error", err)
 		}
+	}
+	t.Life.Idle() // a hand-over lasts for the whole trial
+	if installed && !overlaps && cutoff.InRollback(ctx) {
+		defer time.AfterFunc(restartTimeout, t.forceRestart).Stop()
 	}
 	if err != nil {
 		err = fmt.Errorf("put the new program in place: %w", err)
@@ -163,11 +169,15 @@ func (t *Turn) advance(ctx context.Context) (rest *swap.HalfCommit, err error) {
 	return rest, err
 }
 
-func (t *Turn) stop(ctx context.Context) error {
+func (t *Turn) stop(ctx context.Context) (err error) {
 	app := &t.c.App
 	ctx, cancel := context.WithTimeoutCause(ctx, app.StopTimeout, fmt.Errorf("not done within %v", app.StopTimeout))
 	defer cancel()
-	err := app.stop(ctx)
+	if cutoff.InRollback(ctx) {
+		err = cutoff.Call(ctx, t.stopLimit(), app.stop)
+	} else {
+		err = app.stop(ctx)
+	}
 	if err != nil {
 		t.Log.Warn(stopFailed, "error", err)
 	}

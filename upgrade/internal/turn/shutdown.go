@@ -2,17 +2,15 @@ package turn
 
 import (
 	"context"
-	"fmt"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/lifecycle"
 )
 
-const (
-	parkTimeout = 5 * time.Second // ample for the loop to end the step that it is at
-	hookGrace   = time.Second     // ample for a hook to return once its time is up
-)
+// parkTimeout is ample for the loop to end the step that it is at.
+const parkTimeout = 5 * time.Second
 
 // stopFailed is logged if the application's Stop returns an error. The restart goes on.
 const stopFailed = "cannot stop the application before the restart"
@@ -71,6 +69,7 @@ func (s *Shutdown) Park(ctx context.Context) error {
 		return nil
 	}
 	close(s.parked)
+	s.life.Expect(lifecycle.StepLimit + s.app.DrainTimeout + s.app.StopTimeout)
 	select {
 	case err := <-s.fatal:
 		return err
@@ -94,14 +93,12 @@ func (s *Shutdown) awaitParked() bool {
 
 // drain makes the clients leave, if the application has said how. undo is never nil.
 func (s *Shutdown) drain(ctx context.Context) (undo func()) {
-	if s.app.Drain != nil {
-		var err error
-		if undo, err = within(ctx, s.app.DrainTimeout, "requests did not end", s.app.Drain); err != nil {
-			s.log.Warn("cannot drain the clients before the restart", "error", err)
-		}
-	}
-	if undo == nil {
+	if s.app.Drain == nil {
 		return func() {}
+	}
+	undo, overdue := s.app.forceDrain(ctx, s.log)
+	if overdue != "" {
+		s.log.Warn("cannot drain the clients before the restart", "error", overdue)
 	}
 	return undo
 }
@@ -111,39 +108,7 @@ func (s *Shutdown) stop(ctx context.Context) {
 	if s.app.Stop == nil {
 		return
 	}
-	stop := func(ctx context.Context) (struct{}, error) { return struct{}{}, s.app.stop(ctx) }
-	if _, err := within(ctx, s.app.StopTimeout, "not done", stop); err != nil {
+	if err := cutoff.Call(ctx, s.app.StopTimeout, s.app.stop); err != nil {
 		s.log.Warn(stopFailed, "error", err)
-	}
-}
-
-// within returns what f returns. If f has not returned a moment after limit, it returns without it,
-// with an error that begins with late.
-func within[T any](ctx context.Context, limit time.Duration, late string,
-	f func(context.Context) (T, error)) (result T, err error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("%s within %v", late, limit))
-	defer cancel()
-	type outcome struct {
-		result T
-		err    error
-	}
-	done := make(chan outcome, 1)
-	go func() {
-		var out outcome
-		defer func() { done <- out }() // also if f calls runtime.Goexit
-		out.result, out.err = f(ctx)
-	}()
-	select {
-	case out := <-done:
-		return out.result, out.err
-	case <-ctx.Done():
-	}
-	grace := time.NewTimer(hookGrace)
-	defer grace.Stop()
-	select {
-	case out := <-done:
-		return out.result, out.err
-	case <-grace.C:
-		return result, context.Cause(ctx)
 	}
 }

@@ -80,6 +80,7 @@ func (t *Turn) Observe(v *decide.View) {
 
 // Apply writes the step s, which was decided from v.
 func (t *Turn) Apply(ctx context.Context, v decide.View, s decide.Step) error {
+	t.noteCut(v, &s.Run)
 	t.Data.note(v, &s.Run)
 	return t.Record.Apply(ctx, v, s)
 }

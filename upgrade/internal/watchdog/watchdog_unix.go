@@ -17,6 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/program"
@@ -364,5 +365,9 @@ func (w *watcher) complain(err error) int {
 
 // say writes to the log of the server, as far as that is what it has for stderr.
 func (w *watcher) say(text string) {
-	fmt.Fprintf(os.Stderr, "upgrade: the process %d that watched %s (%d): %s\n", os.Getpid(), w.program, w.pid, text)
+	line := fmt.Sprintf("upgrade: the process %d that watched %s (%d): %s\n", os.Getpid(), w.program, w.pid, text)
+	_ = cutoff.Call(context.Background(), time.Second, func(context.Context) error { // it may be a full pipe
+		_, err := os.Stderr.WriteString(line)
+		return err
+	})
 }

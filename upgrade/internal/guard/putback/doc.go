@@ -18,9 +18,10 @@
 //
 // The command replaces that too, because a rollback of the cluster needs a server that answers.
 //
-//   - It refuses while the server answers, since a rollback loses no request and minds the quorum. Each endpoint is
+//   - It refuses while the server answers, since a rollback drains clients and minds the quorum. Each endpoint is
 //     asked for itself, and only an answer from this machine and this binary counts. A server that listens but could
-//     not be asked is not taken to hang. Package upgradecmd does the asking.
+//     not be asked is not taken to hang. Package upgradecmd does the asking. An answer that reports a stalled engine
+//     counts as none.
 //   - It refuses after NoWayBack and after a commit. A member that was down may not know of the commit, so the others
 //     are asked.
 //   - The journal then reads like a rollback whose target has failed. So every released program can finish it: the two

@@ -1,0 +1,78 @@
+//go:build linux
+
+package main
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/tiertest"
+	"github.com/leaderlast/leaderlast/upgrade/httpapi"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
+)
+
+// prints runs an upgrade command, which must exit with code and print want.
+func (s *site) prints(command string, code int, want ...string) string {
+	s.Helper()
+	out := s.begin(strings.Fields("upgrade " + command)...)(code)
+	for _, text := range want {
+		if !strings.Contains(out, text) {
+			s.Errorf("%s has not printed %q:\n%s", command, text, out)
+		}
+	}
+	return out
+}
+
+func TestRollbackOfDeadlock(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
+	t.Parallel()
+	const counted = "1 with an HTTP request in flight"
+	for fault, want := range map[string][]string{
+		"full log pipe": {"the rollback cuts 1 request", counted},
+		"Release fails": {counted},
+	} {
+		t.Run(fault, func(t *testing.T) {
+			s := start(t, "deadlock", "FAULT="+fault)
+			s.upgrade(good)(0)
+			hanging, err := http.Get("http://" + s.addr)
+			s.must(err)
+			defer hanging.Body.Close()
+			s.prints("rollback --yes --watch", 0, want...)
+		})
+	}
+}
+
+func TestWatchdogWithFullLogPipe(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
+	start(t, "deadlock", "FAULT=log pipe fills in the checks").upgrade(crashes)(upgradecmd.CodeFailed)
+}
+
+func TestPutBackWithoutEngine(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
+	s := start(t, "deadlock", "FAULT=outlives Run")
+	s.upgrade(good)(0)
+	s.must(s.server.Process.Signal(syscall.SIGTERM))
+	s.log.Await("Run has returned")
+	endpoint := "http://" + s.addr
+	client, err := httpapi.NewClient(httpapi.ClientConfig{Servers: []string{endpoint}})
+	s.must(err)
+	for range patience / time.Second {
+		status, err := client.Status(t.Context())
+		if s.must(err); status.Waiting != nil {
+			break
+		}
+		time.Sleep(time.Second)
+	}
+	s.prints("rollback --yes --watch --endpoint "+endpoint, upgradecmd.CodeUnknown, "is not running", "put-back")
+	out := s.prints("put-back --yes --program app --endpoint "+endpoint, 0, "1.1.0 is kept as")
+	var pid int // of the new server, which is in a session of its own
+	_, rest, _ := strings.Cut(out, "put back 1.0.0, process ")
+	_, err = fmt.Sscanf(rest, "%d", &pid)
+	s.must(err)
+	defer syscall.Kill(pid, syscall.SIGKILL)
+	s.prints("status", upgradecmd.CodeOK, "1.0.0")
+}

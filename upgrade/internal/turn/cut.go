@@ -1,0 +1,112 @@
+package turn
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/internal/humanize"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
+)
+
+const (
+	lineCut = "member.cut" // the type of the transcript lines of this file
+
+	undoTimeout    = 5 * time.Second
+	noteTimeout    = 2 * time.Second // for a line of the transcript, while clients wait
+	installMargin  = 3 * time.Second // of the lease, for what follows the deadline of Stop
+	restartTimeout = 2 * time.Minute // longer than restart.Command waits
+)
+
+// forceDrain is the drain of a rollback, which cannot fail. overdue says what was not drained; "" if all was.
+// undo also undoes a Drain that succeeds after it was abandoned.
+func (a *App) forceDrain(ctx context.Context, log Logger) (undo func(), overdue string) {
+	ctx, undos := cutoff.Rollback(ctx), make(chan func(), 1)
+	err := cutoff.Call(ctx, a.DrainTimeout, func(ctx context.Context) error {
+		defer close(undos)
+		undo, err := a.Drain(ctx)
+		if err == nil {
+			undos <- undo
+		}
+		return err
+	})
+	if n := int(cutoff.Unfinished(ctx).Load()); n > 0 {
+		overdue = "the rollback cuts " + humanize.Count(n, "request", "requests") + " that outlasted the drain"
+	} else if err != nil {
+		overdue = "the rollback cuts any requests in flight, because Drain failed: " + err.Error()
+	}
+	return func() {
+		if err := cutoff.Call(context.Background(), undoTimeout, func(context.Context) error {
+			if undo := <-undos; undo != nil {
+				undo()
+			}
+			return nil
+		}); err != nil {
+			log.Warn("cannot undo the drain; restart the server if it accepts no clients", "error", err)
+		}
+	}, overdue
+}
+
+// stopLimit is the time for Stop in a rollback. If Stop used up the lease, the failing binary would be started again.
+func (t *Turn) stopLimit() time.Duration {
+	left := t.c.RestartLease - time.Since(t.currentRequest().sentAt)
+	return min(t.c.App.StopTimeout, max(left-installMargin, t.c.RestartLease/4))
+}
+
+// checkData is Data.beforeInstall. A check that hangs refuses the rollback. A restore is never abandoned.
+func (t *Turn) checkData(ctx context.Context, v decide.View, stopErr error) error {
+	check := func(context.Context) error { return t.Data.beforeInstall(v, t.c.App.Restart.Overlaps, stopErr) }
+	if !cutoff.InRollback(ctx) || v.Run.Rules.RestoreData {
+		return check(ctx)
+	}
+	v.Reports = maps.Clone(v.Reports) // the loop reuses the map
+	err := cutoff.Call(ctx, t.c.RestartLease, check)
+	if errors.Is(err, cutoff.ErrAbandoned) {
+		return fmt.Errorf("check the format of the data: %w; repeat the rollback", err)
+	}
+	return err
+}
+
+// forceRestart starts the installed rollback target by exec, if the restart method has not ended this process.
+func (t *Turn) forceRestart() {
+	t.Log.Warn("the restart method has not ended this process, restarting by exec", "after", restartTimeout)
+	t.Log.Error("cannot start the rollback target; restart the server", "error", t.Started.StartOver())
+}
+
+// announceCut writes what the drain has left into the transcript. The next process may not know: not every restart
+// method passes counts on, and an earlier version does not report them.
+func (t *Turn) announceCut(ctx context.Context, v decide.View) {
+	text := t.currentRequest().overdue
+	if text == "" {
+		return
+	}
+	ctx, cancel := wait.Within(ctx, noteTimeout)
+	defer cancel()
+	reread := func(ctx context.Context) (decide.View, error) { return t.Record.Reread(ctx, v) }
+	if err := t.Record.Update(ctx, reread, func(v decide.View) (*tracking.Run, error) {
+		r := v.Draft()
+		r.Add(v.Now, t.Self, lineCut, text)
+		return &r, nil
+	}); err != nil {
+		t.Log.Warn("cannot write to the transcript", "text", text, "error", err)
+	}
+}
+
+// noteCut adds to r what the restart has cut, if r is the step with which this member returns from a rollback.
+func (t *Turn) noteCut(v decide.View, r *tracking.Run) {
+	was, is, last := v.Run.Turn(t.Self), r.Turn(t.Self), t.c.App.Restart.Last
+	if last == nil || was == nil || is == nil || was.State == is.State || was.OldBoot == "" || was.OldBoot == v.Boot {
+		return
+	}
+	rolledBack := is.State == tracking.Rejoining && r.Kind == tracking.KindRollback ||
+		is.State == tracking.TurnFailed && v.Local.PutBack != ""
+	if c := last(); rolledBack && c.Cut+c.Hijacked > 0 {
+		r.Add(v.Now, t.Self, lineCut, fmt.Sprintf("the restart closed %s: %d with an HTTP request in flight",
+			humanize.Count(c.Cut+c.Hijacked, "connection", "connections"), c.Cut))
+	}
+}
