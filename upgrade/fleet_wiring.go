@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/leaderlast/leaderlast/tracking"
-	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/events"
 	"github.com/leaderlast/leaderlast/upgrade/internal/fleet"
 	"github.com/leaderlast/leaderlast/upgrade/internal/record"
@@ -57,7 +55,7 @@ func (c *Config) enterFleet() (*fleet.Member, *record.Fleet) {
 func (o *Orchestrator) fleetParts(notices *events.Notices) fleet.Parts {
 	return fleet.Parts{
 		Record: o.record, Health: o.health, Staging: o.staging, Archives: o.c.Archives, Turn: o.turn, Notices: notices, Output: &o.output,
-		Rules: o.c.rules(), Check: o.Check, EndBake: o.bake.End, FromFeed: o.feed.Archive,
+		Life: o.life, Rules: o.c.rules(), Check: o.Check, EndBake: o.bake.End, FromFeed: o.feed.Archive,
 		Look:    func() { _ = o.PeerLook(context.Background()) },
 		Observe: o.observeOwn, ObserveAll: o.observe,
 		Report: func(ctx context.Context) PeerReport {
@@ -70,20 +68,4 @@ func (o *Orchestrator) fleetParts(notices *events.Notices) fleet.Parts {
 // rules are those of a run that begins here.
 func (c Config) rules() tracking.Rules {
 	return tracking.Rules{MaxUnavailable: 1, MemberTimeout: c.MemberTimeout, RestartLease: c.RestartLease, MinHealthy: c.MinHealthy}
-}
-
-// stepLimit is how long the step s may take by limits of its own, before a member of a fleet can count as hung.
-func (c Config) stepLimit(s decide.Step) time.Duration {
-	const files = time.Minute // for the checks, and to verify or copy a binary on a slow disk
-	switch s.Do {
-	case decide.ActHold, decide.ActPrepare, decide.ActCheck:
-		return files + c.ProbeTimeout
-	case decide.ActAsk:
-		return c.DrainTimeout
-	case decide.ActLeave:
-		return files + c.DrainTimeout + c.StopTimeout
-	case decide.ActCatchUp:
-		return c.MemberTimeout
-	}
-	return 0
 }

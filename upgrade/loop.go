@@ -105,9 +105,6 @@ func (o *Orchestrator) loop(ctx context.Context) error {
 	reader := o.record.NewReader()
 	backoff := time.Duration(0)
 	for ctx.Err() == nil {
-		if o.fleet != nil {
-			o.fleet.Reading()
-		}
 		if o.started.UpgradedFrom != "" && reader.Cold() {
 			_ = o.health.ReadyWithin(ctx, firstAnswers)
 		}
@@ -117,9 +114,6 @@ func (o *Orchestrator) loop(ctx context.Context) error {
 		if err == nil {
 			backoff = 0
 			o.noteShortage(nil)
-			if o.fleet != nil {
-				o.fleet.Waiting()
-			}
 			reader.Await(ctx, timeout)
 			continue
 		}
@@ -218,10 +212,6 @@ func (o *Orchestrator) decide(ctx context.Context, v *decide.View) decide.Step {
 
 // do has the part that owns it do the step s, which was decided from v.
 func (o *Orchestrator) do(ctx context.Context, v decide.View, s decide.Step) error {
-	if o.fleet != nil {
-		o.fleet.Doing(o.c.stepLimit(s))
-		defer o.fleet.Doing(0)
-	}
 	switch s.Do {
 	case decide.ActSweep:
 		return o.staging.Sweep(ctx)

@@ -58,7 +58,7 @@ func (o *Orchestrator) Rollback(ctx context.Context, opt RollbackOptions) (strin
 			Message: "data are not restored while an upgrade works: which copy that would be is not known yet",
 			Remedy:  "cancel the upgrade, and go back with the data once it has ended"}
 	}
-	if no, _ := o.life.Stalled(); no != nil {
+	if no, _ := o.life.Stalled(); no != nil && o.fleet == nil { // a fleet goes on without this member
 		return "", no
 	}
 	if opt.Now {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/internal/datafiles"
 )
@@ -72,6 +73,7 @@ func New(c Config) *Data {
 	if c.Logger == nil {
 		c.Logger = hclog.Default().Named("data")
 	}
+	c.Logger = cutoff.Log(c.Logger)
 	dir, _ := os.Getwd() // without one, paths stay relative
 	return &Data{Config: c, dir: dir}
 }

@@ -119,18 +119,18 @@ type serial struct {
 // those after an abandoned one wait for it, within their own limit.
 func Bounded(r Replacer) Replacer { return serial{r, guard.NewFileLock(), time.Minute} }
 
-func (s serial) Prepare(ctx context.Context, v archive.Verified) (p swap.Prepared, err error) {
-	err = s.locked(ctx, func(ctx context.Context) error {
-		p, err = s.r.Prepare(ctx, v)
-		return err
-	})
-	return p, err
+func (s serial) Prepare(ctx context.Context, v archive.Verified) (swap.Prepared, error) {
+	return s.prepare(ctx, func(ctx context.Context) (swap.Prepared, error) { return s.r.Prepare(ctx, v) })
 }
 
 func (s serial) PrepareBack(ctx context.Context) (swap.Prepared, error) {
+	return s.prepare(ctx, s.r.PrepareBack)
+}
+
+func (s serial) prepare(ctx context.Context, f func(context.Context) (swap.Prepared, error)) (swap.Prepared, error) {
 	var p swap.Prepared
 	if err := s.locked(ctx, func(ctx context.Context) (err error) {
-		p, err = s.r.PrepareBack(ctx)
+		p, err = f(ctx)
 		return err
 	}); err != nil {
 		return swap.Prepared{}, err // an abandoned call may still write p

@@ -36,7 +36,6 @@ type late struct {
 // Follow is called by the loop with each view. It brings the journal up to date, and gets the release
 // in the background if this member is late.
 func (m *Member) Follow(ctx context.Context, v decide.View) {
-	m.Doing(0)
 	m.judgeSuspect(true)
 	m.remember(v)
 	wants, why := m.wants(v)

@@ -9,6 +9,7 @@
 //	questions.go  asking others, and answering them
 //	archives.go   sharing archives, and removing them
 //	catchup.go    installing the target without a run
+//	hang.go       giving up the lead while the loop hangs
 //	noway.go      NoWayBack, before there is an engine
 //
 // # In place of requests

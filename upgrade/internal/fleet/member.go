@@ -18,6 +18,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/events"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/health"
+	"github.com/leaderlast/leaderlast/upgrade/internal/lifecycle"
 	"github.com/leaderlast/leaderlast/upgrade/internal/output"
 	"github.com/leaderlast/leaderlast/upgrade/internal/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/staging"
@@ -34,6 +35,7 @@ type Backend interface {
 
 // Parts are those of the engine that a Member uses. They are built on it, and so are attached later.
 type Parts struct {
+	Life     *lifecycle.State
 	Record   *record.Record
 	Health   *health.Monitor
 	Staging  *staging.Stager
@@ -64,7 +66,6 @@ type Member struct {
 
 	attempted       chan struct{} // closed once entry is set
 	entry           atomic.Pointer[entry]
-	step            atomic.Pointer[step] // nil while the loop waits
 	nudges          nudges
 	viewChanged     chan struct{} // the loop has observed
 	sharedNoWayBack bool          // the fleet has heard what this process has said; only the loop uses it

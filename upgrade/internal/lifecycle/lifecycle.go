@@ -25,19 +25,19 @@ type State struct {
 func New(self string) *State {
 	s := &State{self: self, begun: make(chan struct{}), ended: make(chan struct{})}
 	s.serving, s.stop = context.WithCancel(context.Background())
-	s.Expect(StepLimit)
+	s.Expect(0)
 	return s
 }
 
 // Begin notes that the loop runs. The server shuts down when ctx is done or end is called.
 func (s *State) Begin(ctx context.Context) (end func()) {
-	s.Expect(StepLimit)
+	s.Expect(0)
 	close(s.begun)
 	release := context.AfterFunc(ctx, s.stop)
 	return func() {
 		release()
 		s.stop()
-		s.Expect(exitLimit)
+		s.Expect(0)
 		close(s.ended)
 	}
 }

@@ -8,13 +8,13 @@ import (
 )
 
 const (
-	// StepLimit is ample for a step of the loop that neither copies files nor drains.
-	StepLimit = 2 * time.Minute
+	// stallLimit is how long the loop may be overdue until it counts as stalled.
+	stallLimit = 2 * time.Minute
 	// exitLimit is ample for a process to stop answering after its loop has returned.
 	exitLimit = 30 * time.Second
 )
 
-// Expect notes that the loop is stalled unless it calls Expect again within limit.
+// Expect notes that the loop begins a step, which has that limit of its own; 0 if it has none.
 func (s *State) Expect(limit time.Duration) {
 	due := time.Now().Add(limit)
 	s.due.Store(&due)
@@ -23,11 +23,24 @@ func (s *State) Expect(limit time.Duration) {
 // Idle notes that the loop may wait for any length of time.
 func (s *State) Idle() { s.due.Store(nil) }
 
+// Overdue returns for how long the present step has outlasted its limit; 0 if it has not.
+func (s *State) Overdue() time.Duration {
+	if due := s.due.Load(); due != nil {
+		return max(0, time.Since(*due))
+	}
+	return 0
+}
+
 // Stalled returns a refusal, and since when it applies, if the loop is overdue: it hangs, has returned, or has never
 // begun. No run can roll this member back then. It takes a second to say so, since the process may have been frozen.
 func (s *State) Stalled() (no *api.Refusal, since time.Time) {
-	due := s.due.Load()
-	if due == nil || time.Now().Before(*due) {
+	due, limit := s.due.Load(), stallLimit
+	select {
+	case <-s.ended:
+		limit = exitLimit
+	default:
+	}
+	if due == nil || time.Since(*due) < limit {
 		return nil, since
 	}
 	if time.Sleep(time.Second); s.due.Load() != due {

@@ -28,7 +28,7 @@ func (p Machine) Restartable(ctx context.Context) error {
 // if it has dropped rights: its start may need them, though many do not.
 func (p Machine) nextStart(ctx context.Context) finding {
 	if p.Startable != nil {
-		if err := p.askStartable(ctx); err != nil && ctx.Err() != nil && p.Back != "" {
+		if err := p.askStartable(ctx); err != nil && ctx.Err() != nil && p.rollsBack() {
 			return p.nextStartOverdue(err.Error())
 		} else if err != nil {
 			return fails("The server could not start again.", err.Error(),
@@ -61,7 +61,7 @@ func (p Machine) nextStart(ctx context.Context) finding {
 func (p Machine) nextStartOverdue(seen string) finding {
 	f := fails("The server has not said in time whether it could start again.", seen,
 		"See what its Startable hook waits for: the next start may wait for the same.", "")
-	f.Warns = p.Back != ""
+	f.Warns = p.rollsBack()
 	return f
 }
 

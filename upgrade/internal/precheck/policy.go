@@ -39,7 +39,7 @@ func (p Machine) restartPolicy(ctx context.Context) finding {
 		f = fails(title, fmt.Sprintf("%s has Restart=%s", policy.Unit, policy.Restart),
 			todo+" Set Restart=always in the unit; that needs no restart.", setRestart(policy))
 	}
-	f.Warns = policy.CleanOnly || policy.Doubtful || p.Back != "" || p.Rollback
+	f.Warns = policy.CleanOnly || policy.Doubtful || p.rollsBack()
 	return f
 }
 

@@ -58,7 +58,7 @@ type Machine struct {
 	Skip       []string                // ids to go on without, accepted by ValidateSkip
 	Lock       *host.ProgramLock       // from host.Hold; nil if it could not be had
 	Journal    error                   // why the journal could not be read when the server was started
-	Rollback   bool                    // Release is the target of one
+	Rollback   bool                    // the checks are for one, even without Back
 	Failed     []journal.FailedProgram // that were put back on this machine
 	Back       archive.Digest          // of the kept program, if that is to be put in place and no release
 
@@ -313,3 +313,5 @@ func Refuse(checks []api.Check) error {
 
 // notHere reports whether err says that this operating system cannot tell.
 func notHere(err error) bool { return errors.Is(err, errors.ErrUnsupported) }
+
+func (p Machine) rollsBack() bool { return p.Rollback || p.Back != "" }

@@ -8,13 +8,12 @@ import (
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
-	"github.com/leaderlast/leaderlast/upgrade/internal/lifecycle"
 )
 
 // Subscribe finds the position in the store from which Await waits, unless that is known. Call it
 // before Read, so that no change between the two is missed.
 func (c *Reader) Subscribe(ctx context.Context) error {
-	c.record.c.Life.Expect(lifecycle.StepLimit) // also after a step that has failed
+	c.record.c.Life.Expect(0) // also after a step that has failed
 	if c.position != "" {
 		return nil
 	}
@@ -39,7 +38,7 @@ func (c *Reader) SetPolling(idleFor, pollInterval, debounce time.Duration) {
 // have written the run or its report.
 func (c *Reader) Await(ctx context.Context, timeout time.Duration) {
 	c.record.c.Life.Idle()
-	defer c.record.c.Life.Expect(lifecycle.StepLimit)
+	defer c.record.c.Life.Expect(0)
 	if timeout < 0 {
 		c.InvalidateOwn()
 		return

@@ -32,6 +32,7 @@ type Reader struct {
 	members []cluster.Member // whose reports are all cached or marked stale
 
 	matchingPlan string // ID of the plan that is known to list exactly those members
+	size         int    // the most members that Read has seen
 	leads        bool   // this member led at the last read
 
 	idleFor, pollInterval, debounce time.Duration // see decide.View.Polling
@@ -61,8 +62,15 @@ func (c *Reader) Read(ctx context.Context) (decide.View, error) {
 		c.InvalidateRun()
 	default:
 	}
-	return c.read(ctx, false)
+	c.record.c.Life.Expect(time.Duration(c.size) * reportTime)
+	defer c.record.c.Life.Expect(0)
+	v, err := c.read(ctx, false)
+	c.size = max(c.size, len(v.Members))
+	return v, err
 }
+
+// reportTime is the limit of Read for each member: a new leader reads every report.
+const reportTime = 100 * time.Millisecond
 
 // ReadOwn is Read beside the loop: it leaves a Wake to that.
 func (c *Reader) ReadOwn(ctx context.Context) (decide.View, error) { return c.read(ctx, false) }

@@ -111,7 +111,6 @@ func (s *Service) prepareData(c *Config) error {
 	if data.Logger == nil {
 		data.Logger = c.Upgrade.Logger
 	}
-	data.Logger = cutoff.Log(data.Logger)
 	s.data = datacopy.New(data)
 	return s.data.Prepare(c.Started)
 }

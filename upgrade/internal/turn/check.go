@@ -70,9 +70,7 @@ func (c *Checker) run(ctx context.Context, m precheck.Machine) []api.Check {
 // restartable returns a refusal unless the server could start again now.
 func (c *Checker) restartable(ctx context.Context, r tracking.Run) error {
 	m := c.machine(r.Overrides)
-	if target := c.journal().Target(); target != nil && r.Kind == tracking.KindRollback {
-		m.Back = target.Old
-	}
+	m.Rollback = r.Kind == tracking.KindRollback
 	return m.Restartable(ctx)
 }
 

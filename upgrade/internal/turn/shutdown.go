@@ -69,7 +69,7 @@ func (s *Shutdown) Park(ctx context.Context) error {
 		return nil
 	}
 	close(s.parked)
-	s.life.Expect(lifecycle.StepLimit + s.app.DrainTimeout + s.app.StopTimeout)
+	s.life.Expect(s.app.DrainTimeout + s.app.StopTimeout)
 	select {
 	case err := <-s.fatal:
 		return err

@@ -7,22 +7,23 @@ import (
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
-	"github.com/leaderlast/leaderlast/upgrade/internal/lifecycle"
 )
 
-// stepLimit is how long the step s may take before the loop counts as stalled.
+// stepLimit is how long the step s may take before the loop is overdue.
 func (t *Turn) stepLimit(s decide.Step) time.Duration {
 	switch s.Do {
 	case decide.ActAsk, decide.ActLeave:
-		return lifecycle.StepLimit + t.c.App.DrainTimeout + t.c.App.StopTimeout + t.c.RestartLease
-	case decide.ActHold, decide.ActCheck, decide.ActPrepare, decide.ActForget:
+		return t.c.App.DrainTimeout + t.c.App.StopTimeout + t.c.RestartLease
+	case decide.ActHold, decide.ActCheck, decide.ActPrepare:
 		return filesLimit
+	case decide.ActForget:
+		return hookTimeout
 	}
-	return lifecycle.StepLimit
+	return 0
 }
 
-// filesLimit is ample for a step that verifies, copies or deletes large files.
-const filesLimit = 10 * time.Minute
+// filesLimit is ample for a step that verifies, probes or copies a large binary.
+const filesLimit = 2 * time.Minute
 
 // Do does the step s, which was decided from v, if it is one of a turn or of the record.
 func (t *Turn) Do(ctx context.Context, v decide.View, s decide.Step) error {
