@@ -1,6 +1,7 @@
 package sqlcluster
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"database/sql/driver"
@@ -16,7 +17,7 @@ import (
 
 // A database runs the statements of one Fleet.
 type database struct {
-	pool    *sql.DB
+	pool    *pool
 	fleet   string
 	schema  string
 	invalid error // what is wrong with the arguments of New
@@ -31,13 +32,13 @@ type lane struct {
 	limit time.Duration // for a statement, with its wait for the lane and its repetitions
 }
 
-func newDatabase(pool *sql.DB, c Config) *database {
+func newDatabase(db *sql.DB, c Config) *database {
 	d := &database{
-		pool: pool, fleet: c.Name, schema: c.Schema, invalid: c.check(),
+		pool: &pool{db: db, kept: make(chan *sql.Conn, 1)}, fleet: c.Name, schema: c.Schema, invalid: c.check(),
 		beats: lane{make(chan struct{}, 1), 5 * time.Second},
 		work:  lane{make(chan struct{}, 1), 15 * time.Second},
 	}
-	if pool == nil {
+	if db == nil {
 		d.invalid = fmt.Errorf("New was given a nil *sql.DB: %w", fs.ErrInvalid)
 	}
 	return d
@@ -69,7 +70,15 @@ func (d *database) run(ctx context.Context, l lane, s *statement) error {
 		return err
 	}
 	limit, cancel := wait.Within(context.WithoutCancel(ctx), l.limit)
-	late := func() error { return fmt.Errorf("PostgreSQL: %w", context.Cause(limit)) }
+	late := func() error {
+		return cmp.Or(d.pool.exhausted(context.Cause(limit)), fmt.Errorf("PostgreSQL: %w", context.Cause(limit)))
+	}
+	abandoned := func() error {
+		if errors.Is(ctx.Err(), context.Canceled) {
+			return context.Cause(ctx)
+		}
+		return cmp.Or(d.pool.exhausted(context.Cause(ctx)), context.Cause(ctx))
+	}
 	select {
 	case l.taken <- struct{}{}:
 	case <-limit.Done():
@@ -77,7 +86,7 @@ func (d *database) run(ctx context.Context, l lane, s *statement) error {
 		return late()
 	case <-ctx.Done():
 		cancel()
-		return context.Cause(ctx)
+		return abandoned()
 	}
 	done := make(chan error, 1)
 	go func() {
@@ -93,7 +102,7 @@ func (d *database) run(ctx context.Context, l lane, s *statement) error {
 	case err := <-done:
 		return err
 	case <-ctx.Done():
-		return context.Cause(ctx)
+		return abandoned()
 	case <-limit.Done():
 		if errors.Is(limit.Err(), context.Canceled) {
 			return <-done
@@ -105,18 +114,21 @@ func (d *database) run(ctx context.Context, l lane, s *statement) error {
 // persist repeats s while its failures are of a kind that passes. It looks at the tables only after a failure that they may
 // explain, so that a start costs nothing where they exist.
 func (d *database) persist(ctx context.Context, s *statement) error {
-	spare := d.pool.Stats().Idle + 1 // each connection that was idle while the server restarted or failed over fails once
+	// Each connection that was idle or kept while the server restarted or failed over fails once.
+	spare := d.pool.db.Stats().Idle + len(d.pool.kept) + 1
 	suspect, looks := false, 0
 	for try := 0; ; try++ {
-		conn, err := d.pool.Conn(ctx)
+		conn, err := d.pool.get(ctx)
 		if err != nil {
 			return err
 		}
+		running, cancel := d.pool.extend(ctx)
 		if suspect {
-			err = d.prepare(ctx, conn)
+			err = d.prepare(running, conn)
 		}
 		if err == nil {
-			err = conn.QueryRowContext(ctx, d.expand(withHere+s.text), append([]any{d.fleet}, s.args...)...).Scan(s.into...)
+			args := append([]any{d.fleet}, s.args...)
+			err = conn.QueryRowContext(running, d.expand(withHere+s.text), args...).Scan(s.into...)
 		}
 		code := sqlState(err)
 		unfit := errors.Is(err, errStandby) || code == readOnly
@@ -124,10 +136,12 @@ func (d *database) persist(ctx context.Context, s *statement) error {
 			// After a failover the pool may hold connections to the former primary. This has it dial anew.
 			_ = conn.Raw(func(any) error { return driver.ErrBadConn })
 		}
-		conn.Close()
+		answered := err == nil || code != "" || errors.Is(err, sql.ErrNoRows)
+		d.pool.put(conn, answered && !unfit && !isBroken(err) && running.Err() == nil)
+		cancel()
 		switch {
-		case err == nil:
-			return nil
+		case err == nil || ctx.Err() != nil:
+			return err
 		case code == serializationFailure || code == deadlock:
 			if wait.For(ctx, jitter(time.Millisecond<<min(try, 6))) != nil {
 				return err

@@ -1,7 +1,9 @@
-// Package sqlcluster keeps a fleet in PostgreSQL: its members, its record and its archives. It implements upgrade.Fleet over the
-// host's own *sql.DB, and imports no driver.
+// Package sqlcluster keeps a fleet in PostgreSQL: its members, its record and its archives. It implements upgrade.Fleet over a
+// *sql.DB, and imports no driver. Give it a *sql.DB of its own, which the application cannot exhaust:
 //
-//	self.Fleet = sqlcluster.New(db, sqlcluster.Config{})
+//	fleetDB, err := sql.Open("pgx", os.Getenv("DATABASE_URL"))
+//	...
+//	self.Fleet = sqlcluster.New(fleetDB, sqlcluster.Config{})
 //
 // # The database
 //
@@ -10,10 +12,26 @@
 // PgBouncer in transaction mode the driver must not prepare statements ahead, as for the host's own queries: add
 // default_query_exec_mode=exec (pgx) or binary_parameters=yes (lib/pq) to the URL.
 //
-// A Fleet uses at most two connections of the pool at a time: one for heartbeats, and one for the record and the archives. It keeps
-// none between statements, so a pool of one works too, though heartbeats then wait for whatever else uses it. lib/pq cannot give up
-// a connection whose peer has vanished without a word. Calls fail in time even so, but succeed again only once the system has
-// closed that connection.
+// A Fleet uses at most two connections at a time: one for heartbeats, and one for the record and the archives. A pool
+// of one works too, though heartbeats then wait for whatever else uses it. lib/pq cannot abandon a connection whose
+// peer has vanished. Calls fail in time even so, but succeed again only once the system has closed that connection.
+//
+// # Sharing a pool with the application
+//
+// While MaxOpenConns is 4 or more, a member keeps one of its two connections between statements, from its first
+// heartbeat until a second after the context of Join is done. If the application holds all others, heartbeats, the
+// record and the archives take turns on that one. Each member keeps its own, so do not join many over one limited pool.
+//
+//   - Every 30 seconds the member takes a free connection and then returns the kept one, so that ConnMaxLifetime
+//     applies. While none is free, the kept one outlives that limit.
+//   - SetMaxOpenConns and Close take effect with the next statement.
+//   - Drivers close the connection of a cancelled statement. So while the pool is exhausted, a statement may run for
+//     30 seconds past its deadline. Its caller still gets an error in time.
+//   - A connection that breaks or leads to a standby is replaced, but database/sql may give its slot to the
+//     application.
+//
+// If a call times out while the application holds every connection, its error names the pool, and the engine sends the
+// notice fleet.pool_exhausted. The limits of a pgxpool.Pool or of PgBouncer are not visible here.
 //
 // # Tables and grants
 //
@@ -75,6 +93,7 @@
 //
 //	fleet.go       Config and Fleet
 //	database.go    running a statement: the two connections, deadlines, repetitions
+//	pool.go        getting a connection, and keeping one
 //	errors.go      what the errors of the database mean, and what to do about them
 //	schema.go      making and checking the tables
 //	changes.go     the log of changes, in the database and in memory

@@ -34,6 +34,23 @@ var (
 	errRaced   = errors.New("another process makes the tables")
 )
 
+// An exhaustedError reports that a statement timed out while the application held every connection of the pool.
+type exhaustedError struct {
+	size  int
+	cause error
+}
+
+func (e *exhaustedError) Error() string {
+	return fmt.Sprintf("the connection pool is exhausted: the application holds every connection (MaxOpenConns is "+
+		"%d); look for open transactions and slow queries, and give sqlcluster.New a *sql.DB of its own; if this "+
+		"release leaks connections, run on each machine: upgrade put-back", e.size)
+}
+
+func (e *exhaustedError) Unwrap() error { return e.cause }
+
+// PoolExhausted marks the error for the engine, which raises an alarm.
+func (*exhaustedError) PoolExhausted() {}
+
 // sqlState returns the code of an error that the server has sent, and "" for any other.
 func sqlState(err error) string {
 	var coded interface{ SQLState() string }

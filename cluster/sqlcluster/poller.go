@@ -116,6 +116,7 @@ func (p *poller) join(m *membership) error {
 		return errors.New("this Fleet has joined before: make a new one for each member")
 	}
 	p.member, m.firstRound, p.urgent = m, p.begun+1, true
+	p.db.pool.keepUntil(m.ctx)
 	p.rouse()
 	context.AfterFunc(m.ctx, func() {
 		p.mu.Lock()

@@ -45,8 +45,7 @@ func run(m *testing.M) (err error) {
 			return err
 		}
 		defer admin.Close()
-		admin.SetMaxOpenConns(8)
-		admin.SetMaxIdleConns(8)
+		admin.SetMaxIdleConns(32) // no MaxOpenConns: each of the many members would keep a connection
 	} else if !errors.Is(err, exec.ErrNotFound) {
 		return err
 	}

@@ -97,7 +97,7 @@ func TestSwapWhoseAnswerIsLost(t *testing.T) {
 // testFailover has a replica take over that lacks the last commits.
 func testFailover(t *testing.T, primary *localpg.Server) {
 	c := still()
-	pgx, pq := open(t, "pgx", primary.URL()), open(t, "postgres", primary.URL())
+	pgx, pq := open(t, "pgx", primary.URL()), openLimited(t, "postgres", primary.URL())
 	a, b := join(t, sqlcluster.New(pgx, c), "a"), join(t, sqlcluster.New(pq, c), "b")
 	kept := write(t, a.Fleet, "k", "kept")
 	replica, err := primary.Replica(t.Context())
@@ -113,13 +113,17 @@ func testFailover(t *testing.T, primary *localpg.Server) {
 	w := newWire(t)
 	w.lead(primary.Addr())
 	moved := sqlcluster.New(open(t, "pgx", urlOf("postgres", w.addr)), c)
+	keeper := join(t, sqlcluster.New(openLimited(t, "pgx", urlOf("postgres", w.addr)), still()), "keeper")
 	wantValue(t, moved, "k", "kept")
 	w.lead(replica.Addr())
 	w.setCut(true)
 	w.setCut(false)
 	_, _, err = moved.Record().Load(t.Context(), "k")
 	wantError(t, err, "standby")
+	wantError(t, keeper.Sync(t.Context()), "standby")
 	w.lead(primary.Addr()) // connections to the standby stay open
+	keeper.wantView(t, "keeper*")
+	keeper.stop()
 	wantValue(t, moved, "k", "kept")
 	must(t, replica.Stop())
 

@@ -14,7 +14,8 @@ import (
 // testFleet runs the suites of a fleet, which include those of its record, its archives and its membership.
 func testFleet(t *testing.T, driver, url string) {
 	db := open(t, driver, url)
-	db.SetMaxOpenConns(10) // a new connection costs the server more than many statements
+	db.SetMaxOpenConns(100) // each member keeps one
+	db.SetMaxIdleConns(100) // a new connection costs the server more than many statements
 	fleettest.TestFleet(t, func(*testing.T) func() upgrade.Fleet {
 		c := quick()
 		return func() upgrade.Fleet { return sqlcluster.New(db, c) }

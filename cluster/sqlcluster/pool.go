@@ -1,0 +1,177 @@
+package sqlcluster
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/wait"
+)
+
+const (
+	minPoolToKeep = 4                // the smallest MaxOpenConns of which a member keeps a connection
+	leaveTime     = time.Second      // how long the connection is kept after the member has ended, for Leave
+	dialTime      = time.Second      // how long a statement waits for a new connection before it takes the kept one
+	renewEvery    = 30 * time.Second // how often the kept connection is exchanged
+	maxOverrun    = 30 * time.Second // how long a statement may run past its deadline to save its connection
+)
+
+// A pool lends connections of the application's *sql.DB to statements, and keeps one between them.
+type pool struct {
+	db   *sql.DB
+	kept chan *sql.Conn // holds the kept connection while no statement uses it
+	busy atomic.Int32   // statements that use or dial a connection
+
+	mu      sync.Mutex // held while sending to kept
+	member  bool
+	renewed time.Time
+}
+
+// keepUntil keeps a connection from the next statement until shortly after ctx is done.
+func (p *pool) keepUntil(ctx context.Context) {
+	p.setMember(true)
+	context.AfterFunc(ctx, func() { time.AfterFunc(leaveTime, func() { p.setMember(false) }) })
+}
+
+func (p *pool) setMember(member bool) {
+	p.mu.Lock()
+	p.member, p.renewed = member, time.Now()
+	p.mu.Unlock()
+	select {
+	case conn := <-p.kept:
+		conn.Close()
+	default:
+	}
+}
+
+// keeps reports whether a connection is to be kept. The caller holds p.mu.
+func (p *pool) keeps() bool { return p.member && p.db.Stats().MaxOpenConnections >= minPoolToKeep }
+
+// full reports whether a request for a connection would have to wait.
+func (p *pool) full() bool {
+	s := p.db.Stats()
+	return s.MaxOpenConnections > 0 && s.InUse >= s.MaxOpenConnections
+}
+
+// closed reports whether the *sql.DB is closed, which does not affect connections that are in use.
+func (p *pool) closed() bool {
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	_, err := p.db.Conn(ctx) // checks for Close, then the context, and only then looks for a connection
+	return !errors.Is(err, context.Canceled)
+}
+
+// get returns a connection, which the caller passes to put.
+func (p *pool) get(ctx context.Context) (conn *sql.Conn, err error) {
+	select {
+	case conn = <-p.kept:
+		if !p.closed() {
+			p.busy.Add(1)
+			return p.renew(ctx, conn), nil
+		}
+		conn.Close()
+	default:
+	}
+	var delay time.Duration
+	if !p.full() {
+		delay = dialTime
+		p.busy.Add(1)
+		defer p.busy.Add(-1)
+	}
+	if conn, err = p.await(ctx, delay); err == nil {
+		p.busy.Add(1)
+	}
+	return conn, err
+}
+
+// renew exchanges the kept connection from time to time, since database/sql applies ConnMaxLifetime only to those that
+// are returned. It gets the new one first: otherwise a burst of requests could take both.
+func (p *pool) renew(ctx context.Context, kept *sql.Conn) *sql.Conn {
+	p.mu.Lock()
+	due := time.Since(p.renewed) >= renewEvery && !p.full()
+	if due {
+		p.renewed = time.Now()
+	}
+	p.mu.Unlock()
+	if !due {
+		return kept
+	}
+	ctx, cancel := context.WithTimeout(ctx, dialTime)
+	defer cancel()
+	conn, err := p.db.Conn(ctx)
+	if err != nil {
+		return kept
+	}
+	kept.Close()
+	return conn
+}
+
+// await waits for a connection of the *sql.DB and, after delay, also for the one that another statement is using.
+func (p *pool) await(ctx context.Context, delay time.Duration) (*sql.Conn, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	var kept *sql.Conn
+	var other sync.WaitGroup
+	other.Go(func() {
+		if wait.For(ctx, delay) == nil {
+			select {
+			case kept = <-p.kept:
+				cancel()
+			case <-ctx.Done():
+			}
+		}
+	})
+	conn, err := p.db.Conn(ctx)
+	cancel()
+	if other.Wait(); kept == nil {
+		return conn, err
+	}
+	if err == nil {
+		conn.Close()
+	}
+	return kept, nil
+}
+
+// put keeps conn if it is usable and none is kept yet. Otherwise it returns conn to the *sql.DB.
+func (p *pool) put(conn *sql.Conn, usable bool) {
+	defer p.busy.Add(-1)
+	p.mu.Lock()
+	keep := usable && p.keeps() && len(p.kept) == 0
+	if keep {
+		p.kept <- conn
+	}
+	p.mu.Unlock()
+	if !keep {
+		conn.Close()
+	}
+}
+
+// extend returns the context for a statement whose deadline is ctx. Drivers close the connection of a cancelled
+// statement, so the cancellation is delayed while that connection could not be replaced.
+func (p *pool) extend(ctx context.Context) (context.Context, context.CancelFunc) {
+	extended, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	irreplaceable := func() bool {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		return p.keeps() && len(p.kept) == 0 && p.full()
+	}
+	stop := context.AfterFunc(ctx, func() {
+		defer cancel()
+		for end := time.Now().Add(maxOverrun); irreplaceable() && time.Now().Before(end); {
+			if wait.For(extended, 100*time.Millisecond) != nil {
+				return
+			}
+		}
+	})
+	return extended, func() { stop(); cancel() }
+}
+
+// exhausted returns an error that wraps cause if the application holds every connection, and otherwise nil.
+func (p *pool) exhausted(cause error) error {
+	if !p.full() || p.busy.Load() > 0 || len(p.kept) > 0 {
+		return nil
+	}
+	return &exhaustedError{size: p.db.Stats().MaxOpenConnections, cause: cause}
+}
