@@ -28,17 +28,21 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	db.SetMaxOpenConns(10) // the fleet takes two of them at most
+	db.SetMaxOpenConns(10)
 	db.SetMaxIdleConns(10)
 	s := &shop{db: db}
 	http.HandleFunc("POST /orders", s.order)
 
-	self.Fleet = sqlcluster.New(db, sqlcluster.Config{})
+	fleetDB, err := sql.Open("pgx", os.Getenv("DATABASE_URL")) // a separate pool, which a bad release cannot exhaust
+	if err != nil {
+		log.Fatal(err)
+	}
+	self.Fleet = sqlcluster.New(fleetDB, sqlcluster.Config{})
 	self.Health = "/healthz"              // for the load balancer: 503 from a few seconds before a restart
 	self.Upgrade.Zone = os.Getenv("ZONE") // for --by-zone
 	self.Upgrade.Ready = s.migrate        // a release that cannot make its tables gets no clients, and is put back
 
-	rehearse(self, db) // for the demo and the tests: leave this line out of your copy
+	rehearse(self, fleetDB) // for the demo and the tests: leave this line out of your copy
 	if err := self.ListenAndServe(&http.Server{Addr: cmp.Or(os.Getenv("SHOP_ADDR"), "127.0.0.1:8080")}); err != nil {
 		log.Fatal(err)
 	}

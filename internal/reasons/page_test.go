@@ -18,7 +18,7 @@ func TestPage(t *testing.T) {
 	text, _, _ := strings.Cut(string(page), "\n## Checks\n")
 	missing := sentences(t, source(t, token.NewFileSet())[self])
 	row := regexp.MustCompile("^\\| `(\\w+)` \\| ([^|]+) \\| ([^|]+\\.) \\| [^|]+ \\|$")
-	seenAs := regexp.MustCompile(`^((wait|failure|refusal|member|feed)(, |$))+$`)
+	seenAs := regexp.MustCompile(`^((wait|failure|refusal|member|feed|notice)(, |$))+$`)
 	for line := range strings.SplitSeq(text, "\n") {
 		if !strings.HasPrefix(line, "| `") {
 			continue

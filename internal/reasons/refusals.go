@@ -48,6 +48,8 @@ const (
 	CheckUnfinished = "CheckUnfinished"
 	// The record cannot be read or written.
 	RecordUnavailable = "RecordUnavailable"
+	// The application holds every connection of the pool that it shares with the fleet.
+	PoolExhausted = "PoolExhausted"
 	// The server does not take part in upgrades yet, or no longer.
 	NotRunning = "NotRunning"
 	// The server is about to stop or restart.

@@ -5,6 +5,7 @@
 //	identity.go   the ID of the member, and how many must serve
 //	product.go    keeping two products out of one fleet
 //	presence.go   what it keeps up to date in its report; telling the application that it is outdated
+//	pool.go       the alarm for an exhausted connection pool
 //	nudge.go      making others read the record
 //	questions.go  asking others, and answering them
 //	archives.go   sharing archives, and removing them

@@ -68,6 +68,7 @@ type Member struct {
 	entry           atomic.Pointer[entry]
 	nudges          nudges
 	viewChanged     chan struct{} // the loop has observed
+	poolErrors      chan error    // from notePool to alarmOnPool
 	sharedNoWayBack bool          // the fleet has heard what this process has said; only the loop uses it
 	answering       sync.Mutex    // held while the answers are written
 
@@ -86,7 +87,7 @@ func New(backend Backend, id string, started *guard.Started, log record.Logger) 
 	return &Member{
 		backend: backend, id: id, started: started, log: log, attempted: make(chan struct{}), viewChanged: make(chan struct{}, 1),
 		nudges: nudges{added: make(chan struct{}, 1)}, presence: tracking.Presence{Unready: true},
-		joiningUntil: time.Now().Add(firstLook),
+		joiningUntil: time.Now().Add(firstLook), poolErrors: make(chan error, 1),
 	}
 }
 
@@ -98,6 +99,7 @@ func (m *Member) Join(ctx context.Context) (end func()) {
 	running, cancel := context.WithCancel(ctx)
 	var all sync.WaitGroup
 	all.Go(func() { m.keepPresence(running) })
+	go m.alarmOnPool(running) // not awaited: the Notify hook may itself wait for the pool
 	all.Go(func() {
 		if m.enter(running, beating) {
 			all.Go(func() { m.sendNudges(running) })
@@ -147,6 +149,7 @@ func (m *Member) enter(ctx, beating context.Context) bool {
 		if m.entry.Store(e); first {
 			close(m.attempted)
 		}
+		m.notePool(e.err)
 		pause := retryPause
 		if errors.As(e.err, new(*api.Refusal)) {
 			pause = time.Minute

@@ -133,6 +133,7 @@ func (m *Member) listen(ctx context.Context) {
 			err = answers.read(ctx)
 		}
 		if err != nil {
+			m.notePool(err)
 			wait.For(ctx, retryPause)
 			continue
 		}
