@@ -4,8 +4,8 @@ import "slices"
 
 // What may have become of the data of a member that went back to an earlier program.
 const (
-	DataKept      = "kept"      // they are as they were, or that program has checked that it can read them
-	DataUnchecked = "unchecked" // the newer program has changed them, and nobody has checked them
+	DataKept      = "kept"      // the copied files are unchanged, or that program has checked that it can read them
+	DataUnchecked = "unchecked" // the newer program may have changed them, and no check has passed
 	DataReplaced  = "replaced"  // by their copy; what was written since was put aside
 )
 

@@ -48,6 +48,9 @@ type Config struct {
 	// Skip names files and directories below Path that are no data, such as logs or keys.
 	// They are never copied, replaced or put aside. Nor are the program, its companions and
 	// the files of this library, which need not be named.
+	//
+	// A symbolic link below Path is copied without its target. If the target is outside Path,
+	// the check data-copy warns, unless the link is named here.
 	Skip []string
 
 	// NoCopy leaves the copy out: the host writes nothing that the version from before

@@ -46,7 +46,7 @@ func TestCopyCannotBeMade(t *testing.T) {
 
 	obstacle := filepath.Join(disk, ".leaderlast/data.copy.1.0.0-wal")
 	hosttest.WriteFile(t, obstacle, "x", "")
-	s.ends(upgradecmd.CodeFailed, upgrade, "through no fault of its own", "the data are as they were")
+	s.ends(upgradecmd.CodeFailed, upgrade, "through no fault of its own", "found readable by 1.0.0")
 	s.must(os.RemoveAll(obstacle))
 	s.ok("retry", "--yes", "--watch")
 	s.serves("1.1.0 1")

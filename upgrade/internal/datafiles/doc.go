@@ -18,6 +18,9 @@
 //   - Hooks get closed data. So nothing is asked when a binary is accepted, and its predecessor's copy stays even if
 //     the format is the same. Only a rollback asks Format of open data. If that waits for a lock, it is asked again
 //     after Stop, and the restart is called off there.
+//   - A copy lacks the paths in Skip, and the targets of links that lead out of the data: see uncopied.go. With such a
+//     link, equal files or an equal Format prove nothing, so Check is always called.
+//   - A missing copy does not prove that the data are unchanged: the other version may not make copies.
 //
 // # Restoring it
 //

@@ -46,10 +46,28 @@ type outcome struct {
 	State string `json:"state"`
 	Text  string `json:"text"`
 	Path  string `json:"path,omitempty"`
+
+	// Unreadable is set if For has started although Check refuses the data behind a link.
+	Unreadable bool `json:"unreadable,omitempty"`
 }
 
-func unchanged(version string) outcome {
-	return outcome{For: version, State: tracking.DataKept, Text: "the data are as they were"}
+// unchanged is the outcome for the data at root if everything that a copy covers is as version left it. v is the
+// verdict on them, which matters only for the data behind links.
+func (l layout) unchanged(version, root string, v verdict) outcome {
+	o := outcome{For: version, State: tracking.DataKept, Text: "the data are as they were"}
+	if rest := l.uncopied(root); rest != "" {
+		o.Text = "the copied files are unchanged" + rest
+	}
+	switch {
+	case v.bad != nil:
+		o.State, o.Unreadable = tracking.DataUnchecked, true
+		o.Text += "; the Check of " + version + " refuses the data: stop the server and restore a backup"
+	case v.checked:
+		o.Text += "; " + version + " found the data readable"
+	case len(l.outwardLinks(root)) > 0:
+		o.State, o.Text = tracking.DataUnchecked, o.Text+"; the data were not checked"
+	}
+	return o
 }
 
 func checked(version, other string) outcome {
@@ -64,7 +82,7 @@ func (l layout) unchecked(version, other, copy string) outcome {
 		o.Text = fmt.Sprintf("the data may have been changed by %s, and were not checked; there is no copy", other)
 		return o
 	}
-	o.Text += fmt.Sprintf("; their copy of %s is %s", clock(l.measure(copy).written), copy)
+	o.Text += l.uncopied(copy) + fmt.Sprintf("; their copy of %s is %s", clock(l.measure(copy).written), copy)
 	return o
 }
 
@@ -72,9 +90,9 @@ func (l layout) replaced(o outcome, m move) outcome {
 	o = outcome{For: o.For, By: o.By, State: tracking.DataReplaced,
 		Text: "the data were replaced by their copy of " + clock(l.measure(m.In).written)}
 	if exists(l.path) {
-		o.Path, o.Text = m.Out, o.Text+"; what was written since is in "+m.Out
+		o.Path, o.Text = m.Out, o.Text+l.uncopied(m.In)+"; what was written since is in "+m.Out
 	} else {
-		o.Text += ": they were gone"
+		o.Text += ": they were gone" + l.uncopied(m.In)
 	}
 	return o
 }

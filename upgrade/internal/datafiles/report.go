@@ -52,7 +52,8 @@ type Needs struct {
 	Files  int64
 	Shares func() bool // reports whether a copy would share its blocks with the data
 
-	Obstacle error // why the data cannot be copied, or not be put back
+	Links    []string // symbolic links whose targets are outside the data, and are not copied
+	Obstacle error    // why the data cannot be copied, or not be put back
 
 	// What a program of an earlier version can do with them.
 	EarlierCopies, EarlierRestores bool
@@ -78,6 +79,9 @@ func (s *Set) Needs() Needs {
 		n.Bytes, n.Files = n.Bytes+host.Allocated(l.path+rest), n.Files+1
 		switch {
 		case info.Mode()&fs.ModeSymlink != 0:
+			if l.leadsOut(l.path, rest) {
+				n.Links = append(n.Links, l.path+rest)
+			}
 			return nil
 		case info.IsDir() && durable.InfoOf(info).UID != os.Geteuid(): // one's own can be opened up
 			return mayWrite(l.path + rest)

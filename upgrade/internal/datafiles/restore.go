@@ -134,12 +134,16 @@ func (l layout) restore(n note) (note, error) {
 // undoRestore gives this program its own data back, and the other one its copy.
 func (s *Set) undoRestore(l layout, n note) error {
 	u := n.Undo
-	n = note{Move: move{Out: u.Copy, In: u.Aside}, Outcome: unchanged(s.Version)}
+	n = note{Move: move{Out: u.Copy, In: u.Aside}, Outcome: l.unchanged(s.Version, u.Aside, verdict{})}
 	fresh := l.untouched(u) && !exists(u.Copy)
 	if !fresh {
 		n.Move.Out = l.asidePath()
-		n.Outcome = outcome{For: s.Version, State: tracking.DataKept, Path: n.Move.Out,
-			Text: fmt.Sprintf("the data are as they were before the rollback; what %s has written is in %s", u.For, n.Move.Out)}
+		text := "the data are as they were before the rollback"
+		if rest := l.uncopied(u.Aside); rest != "" {
+			text = "the files from before the rollback are back" + rest
+		}
+		n.Outcome.Path = n.Move.Out
+		n.Outcome.Text = fmt.Sprintf("%s; what %s has written is in %s", text, u.For, n.Move.Out)
 	}
 	err := l.each(only(s.Version), func(k kept) error { // the trial has made it, of the data that were restored
 		if fresh || exists(u.Copy) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"path/filepath"
 
 	"github.com/leaderlast/leaderlast/tracking"
 )
@@ -115,6 +116,9 @@ func (s *Set) keep(l layout, n note, start Start) (note, error) {
 	if err := restoreName(path); err != nil || exists(path) {
 		return n, err
 	}
+	if !exists(l.path) && mayWrite(filepath.Dir(l.home)) == nil { // the next start must not copy what this one creates
+		n.Trial, n.Uncopied = start.Run, true
+	}
 	return n, l.copy(path, l.path)
 }
 
@@ -164,10 +168,10 @@ func (s *Set) judgeRollback(l layout, n note, start Start) (note, error) {
 	}
 	n = note{}
 	switch {
-	case v.same:
-		n.Outcome = unchanged(s.Version)
 	case v.bad != nil:
 		return n, v.bad
+	case v.same:
+		n.Outcome = l.unchanged(s.Version, l.path, v)
 	case v.checked || v.sameFormat:
 		n.Outcome = checked(s.Version, start.UpgradedFrom)
 	default: // under the name that it keeps

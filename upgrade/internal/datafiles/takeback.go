@@ -65,6 +65,8 @@ func (s *Set) comeBack(l layout, n note, other string, afterTrial bool) (err err
 func (s *Set) goOn(l layout, o outcome, older kept, other string, uncopied bool) (outcome, error) {
 	v, err := s.judge(l, "")
 	switch err = cmp.Or(err, v.bad); {
+	case v.bad != nil && o.Unreadable: // an earlier start has decided to go on
+		return o, nil
 	case err != nil && o.State == tracking.DataReplaced && o.By != "":
 		return o, l.refuse(note{Outcome: o}, err, "they are a copy that was restored; to go back to those of "+o.By+" in "+o.Path+
 			": upgrade put-back --restore-data --to "+o.By)
@@ -76,12 +78,12 @@ func (s *Set) goOn(l layout, o outcome, older kept, other string, uncopied bool)
 	case err != nil:
 		return o, l.refuse(note{Outcome: l.unchecked(s.Version, other, "")}, err,
 			"there is no copy of them; put a backup in their place, or go back to the version that wrote them: upgrade put-back --to VERSION")
-	case v.checked && (uncopied || o.State == tracking.DataUnchecked):
+	case o == outcome{} && !uncopied && !exists(l.path):
+		return outcome{For: s.Version, State: tracking.DataKept, Text: "there are no data, and no copy was made"}, nil
+	case v.checked && (uncopied || o == outcome{} || o.State == tracking.DataUnchecked):
 		return checked(s.Version, other), nil
-	case uncopied:
+	case uncopied || o == outcome{}: // the other version may have opened them without making a copy
 		return l.unchecked(s.Version, other, ""), nil
-	case o == outcome{}: // the other version never came to open them
-		return unchanged(s.Version), nil
 	}
 	return o, nil
 }
@@ -105,13 +107,16 @@ func (l layout) refuseFor(n note, why error) error {
 func (s *Set) choose(l layout, k kept, other string, mayRestore bool) (n note, err error) {
 	v, err := s.judge(l, k.path)
 	switch {
-	case err != nil, v.bad != nil && !mayRestore:
+	case err != nil, v.bad != nil && !mayRestore && !v.same:
 		if n.Outcome = l.unchecked(s.Version, other, k.path); !mayRestore {
 			n.Unjudged = k.path
 		}
 		return n, l.refuseFor(n, cmp.Or(err, v.bad))
-	case v.same:
-		return note{Outcome: unchanged(s.Version)}, remove(k.path)
+	case v.same: // restoring the copy would change nothing
+		if n.Outcome = l.unchanged(s.Version, l.path, v); v.bad != nil {
+			s.Logger.Warn("starting with data that Check refuses", "result", n.Outcome.Text, "error", v.bad)
+		}
+		return n, remove(k.path)
 	case v.bad == nil && v.checked && !v.otherFormat: // clients were answered from them
 		return note{Outcome: checked(s.Version, other)}, remove(k.path)
 	case v.bad == nil:
@@ -132,8 +137,9 @@ func (s *Set) choose(l layout, k kept, other string, mayRestore bool) (n note, e
 		l.ask(k.path, func() { worse = s.Check(k.path) })
 	}
 	if worse != nil {
-		return n, fmt.Errorf("neither the data in %s nor the copy of them in %s can be read: %w; %w; "+
-			"put a backup in place of %[1]s, move the copy away, and start the server again", l.path, k.path, v.bad, worse)
+		return n, fmt.Errorf("neither the data in %s nor the copy of them in %s can be read: %w; %w%s; "+
+			"put a backup in place of %[1]s, move the copy away, and start the server again",
+			l.path, k.path, v.bad, worse, l.uncopied(k.path))
 	}
 	n.Move = move{Out: l.asidePath(), In: k.path}
 	n.Outcome = l.replaced(outcome{For: s.Version}, n.Move)
@@ -147,7 +153,7 @@ func (s *Set) choose(l layout, k kept, other string, mayRestore bool) (n note, e
 
 // A verdict is what this version makes of the data.
 type verdict struct {
-	same                    bool  // as their copy
+	same                    bool  // as their copy; the targets of links are not compared
 	checked                 bool  // Check has passed them
 	sameFormat, otherFormat bool  // than their copy, by Format
 	bad                     error // why they cannot be read; it wraps ErrUnreadable
@@ -156,9 +162,11 @@ type verdict struct {
 // judge looks at the data, which are closed, and at their copy if that is not "". An error says
 // nothing about them: the disk may not answer.
 func (s *Set) judge(l layout, copy string) (v verdict, err error) {
+	v.same = copy != "" && l.same(l.path, copy)
+	linked := copy != "" && len(l.outwardLinks(copy)) > 0 // then the data and their copy share files
 	switch {
-	case copy != "" && l.same(l.path, copy):
-		return verdict{same: true}, nil
+	case v.same && !linked:
+		return v, nil
 	case copy == "" && !exists(l.path):
 		return v, nil
 	case !exists(l.path):
@@ -169,22 +177,22 @@ func (s *Set) judge(l layout, copy string) (v verdict, err error) {
 	if s.Check != nil {
 		switch err := s.Check(l.Path); {
 		case errors.Is(err, ErrUnreadable):
-			return verdict{bad: err}, nil
+			return verdict{same: v.same, bad: err}, nil
 		case errors.Is(err, fs.ErrNotExist): // a file among them
-			return verdict{bad: fmt.Errorf("%w: %w", ErrUnreadable, err)}, nil
+			return verdict{same: v.same, bad: fmt.Errorf("%w: %w", ErrUnreadable, err)}, nil
 		case err != nil:
 			return v, fmt.Errorf("check them: %w", err)
 		}
 		v.checked = true
 	}
-	if s.Format == nil || copy == "" {
+	if s.Format == nil || copy == "" || v.same {
 		return v, nil
 	}
 	switch then, now, err := s.formats(l, copy); {
 	case err != nil: // then they count as not checked
 		s.Logger.Warn("ask for the format of the data", "error", err)
 	case now == then:
-		v.sameFormat = true
+		v.sameFormat = !linked
 	case v.checked:
 		v.otherFormat = true
 	default:

@@ -19,6 +19,23 @@ func (p Machine) dataCopy(context.Context) finding {
 		return passes("the library keeps no copies of them")
 	}
 	need := p.Data()
+	f := p.canCopy(need)
+	if len(need.Links) == 0 || f.Result == api.Fail && !f.Warns {
+		return f
+	}
+	seen := "a rollback does not restore " + datafiles.LinkTargets(need.Links)
+	if f.Warns {
+		f.Seen += "; " + seen
+		return f
+	}
+	f = fails("A symbolic link leads out of the data, and its target is not copied.", seen,
+		"Back up the target first, or move it into Data.Path. If it holds no data, add the link to Data.Skip.", "")
+	f.Warns = true
+	return f
+}
+
+// canCopy checks permissions and free space, and that the next binary can handle the copy.
+func (p Machine) canCopy(need datafiles.Needs) finding {
 	if need.Obstacle != nil {
 		return fails("The data cannot be copied, or not be put back.", need.Obstacle.Error(),
 			"Give "+host.WhoRuns()+" that right, or name what is no data in datacopy.Config.Skip.", "")
