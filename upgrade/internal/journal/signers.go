@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"encoding/json"
 	"slices"
 
 	"github.com/leaderlast/leaderlast/archive"
@@ -11,7 +12,10 @@ import (
 // been taken out since.
 type SignedProgram struct {
 	Program archive.Digest `json:"program"`
-	By      []string       `json:"by"` // ids of keys
+	By      []string       `json:"by"` // ids of keys whose signatures were verified
+
+	// Head has the signatures of the release if some are not verified yet. Released binaries erase it.
+	Head *archive.Head `json:"head,omitempty"`
 }
 
 // maxSigners is of how many programs the keys are remembered: more than are ever kept.
@@ -21,7 +25,7 @@ const maxSigners = 8
 func (j *Journal) Install(program archive.Digest, by []string) {
 	j.Signers = slices.DeleteFunc(slices.Clone(j.Signers), func(s SignedProgram) bool { return s.Program == program })
 	if len(by) > 0 {
-		j.Signers = append(j.Signers, SignedProgram{program, slices.Clone(by)})
+		j.Signers = append(j.Signers, SignedProgram{Program: program, By: slices.Clone(by)})
 	}
 	j.Signers = j.Signers[max(0, len(j.Signers)-maxSigners):]
 }
@@ -32,6 +36,28 @@ func (j Journal) SignedBy(program archive.Digest) []string {
 		if s.Program == program {
 			return s.By
 		}
+	}
+	return nil
+}
+
+// maxHead is the size of the largest Head that is saved, in bytes of JSON. Clients wait for writes of the journal.
+const maxHead = 32 << 10
+
+// Cosign replaces By and Head of a program that Install has noted. head may be nil.
+func (j *Journal) Cosign(program archive.Digest, by []string, head *archive.Head) {
+	if text, err := json.Marshal(head); err != nil || len(text) > maxHead {
+		head = nil
+	}
+	if i := slices.IndexFunc(j.Signers, func(s SignedProgram) bool { return s.Program == program }); i >= 0 {
+		j.Signers = slices.Clone(j.Signers)
+		j.Signers[i].By, j.Signers[i].Head = by, head
+	}
+}
+
+// SignedHead returns the Head of program, which the caller must verify; nil if none is saved.
+func (j Journal) SignedHead(program archive.Digest) *archive.Head {
+	if i := slices.IndexFunc(j.Signers, func(s SignedProgram) bool { return s.Program == program }); i >= 0 {
+		return j.Signers[i].Head
 	}
 	return nil
 }

@@ -2,6 +2,7 @@
 //
 //	upload.go          an operator's upload, and its size limit
 //	trust.go           which releases this machine accepts: keys, floor, latch, expiry
+//	cosigners.go       signatures of an installed release that its installer could not verify
 //	hold.go, fetch.go  verifying the release of a run, and getting it from other members
 //	shared.go          getting it in a fleet, also for a member that catches up
 //	serve.go           giving it to other members, and how many may fetch at once
@@ -14,6 +15,13 @@
 //
 // The verified release is set by an upload, Stager.Hold and Stager.Release. A sweep clears it once the record names no
 // archive.
+//
+// # Signatures of the previous binary
+//
+// The previous binary is a valid target of an automatic rollback while Threshold of the keys that signed its release
+// are trusted. A key counts only once this machine has verified its signature. The binary that installs a release notes
+// the keys that it trusts. The new binary reads the archive again, adds the keys that it trusts, and saves the head of
+// the archive if other signatures remain. Released binaries keep the keys and erase the head, which is the safe case.
 //
 // # Spreading an archive
 //

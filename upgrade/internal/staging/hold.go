@@ -144,19 +144,33 @@ func (s *Stager) corrupt(ctx context.Context, d archive.Digest) bool {
 
 // installed reports whether this member runs the binary that the archive has for it, by its digest alone.
 func (s *Stager) installed(ctx context.Context, v decide.View) bool {
-	r, size, err := s.c.Archives.Open(ctx, archive.Digest(v.Run.Archive.Digest))
-	if err != nil {
-		return false
-	}
-	defer r.Close()
-	head, err := archive.ReadHead(seekingAt{r}, size)
+	head, err := s.head(ctx, archive.Digest(v.Run.Archive.Digest))
 	if err != nil || string(archive.DigestOf(head.Sums)) != v.Run.Archive.Sums {
 		return false
 	}
-	p := s.c.Trust.Policy()
+	program := s.c.Trust.listedProgram(head)
+	return program != "" && string(program) == v.Local.Program
+}
+
+// head reads the head of the archive d in the store.
+func (s *Stager) head(ctx context.Context, d archive.Digest) (archive.Head, error) {
+	r, size, err := s.c.Archives.Open(ctx, d)
+	if err != nil {
+		return archive.Head{}, err
+	}
+	defer r.Close()
+	return archive.ReadHead(seekingAt{r}, size)
+}
+
+// listedProgram returns the binary that head lists for this machine; "" if there is none. It verifies no signature.
+func (t Trust) listedProgram(head archive.Head) archive.Digest {
+	p := t.Policy()
 	p.Keys, p.Threshold, p.AllowUnsigned, p.Floor, p.AnyTime = nil, 0, true, 0, true
 	rel, err := p.CheckHead(head)
-	return err == nil && string(s.c.Trust.ProgramIn(rel).Digest) == v.Local.Program
+	if err != nil {
+		return ""
+	}
+	return t.ProgramIn(rel).Digest
 }
 
 // seekingAt is an io.ReaderAt for one reader at a time.

@@ -56,6 +56,8 @@ type Stager struct {
 	slots     chan struct{} // one is held for each member that fetches from this one
 	pinned    atomic.Bool   // the store has what Obtain has got
 
+	cosignersNoted bool // guarded by exclusive
+
 	mu       sync.Mutex
 	verified archive.Verified // the release that this process has verified last
 	sweptFor string           // sweepKey at the last sweep; "" if one is due

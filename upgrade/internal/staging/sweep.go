@@ -53,6 +53,7 @@ func (s *Stager) sweep(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	s.noteCosigners(ctx)
 	key := s.sweepKey(r)
 	s.c.Prune(ctx, r)
 	keep, err := s.referenced(ctx, decide.WithArchive(r))
@@ -102,6 +103,7 @@ func (s *Stager) referenced(ctx context.Context, r tracking.Run) (map[archive.Di
 // clear deletes all but keep from the store to free space, and reports whether that was anything.
 // The caller holds s.exclusive.
 func (s *Stager) clear(ctx context.Context, keep ...archive.Digest) (deleted bool) {
+	s.noteCosigners(ctx)
 	for info, err := range s.c.Archives.List(ctx) {
 		if err == nil && !slices.Contains(keep, info.Digest) {
 			err = s.c.Archives.Delete(ctx, info.Digest)

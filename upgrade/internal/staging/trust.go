@@ -72,7 +72,8 @@ func (t Trust) Revoked() []string {
 	revoked := slices.DeleteFunc(slices.Clone(signers), func(id string) bool {
 		return slices.ContainsFunc(t.Configured.Keys, func(k archive.PublicKey) bool { return k.ID() == id })
 	})
-	if len(signers)-len(revoked) >= max(1, t.Configured.Threshold) {
+	if len(signers)-len(revoked) >= max(1, t.Configured.Threshold) ||
+		len(t.signersOf(target.Old, j.SignedHead(target.Old))) > 0 {
 		return nil
 	}
 	return revoked
