@@ -1,5 +1,5 @@
-// Package sqlcluster keeps a fleet in PostgreSQL: its members, its record and its archives. It implements upgrade.Fleet over a
-// *sql.DB, and imports no driver. Give it a *sql.DB of its own, which the application cannot exhaust:
+// Package sqlcluster keeps a fleet in PostgreSQL: its members, its record and its archives. It implements
+// upgrade.Fleet over a *sql.DB, and imports no driver. Give it a pool of its own, which the application cannot exhaust:
 //
 //	fleetDB, err := sql.Open("pgx", os.Getenv("DATABASE_URL"))
 //	...

@@ -45,7 +45,8 @@ func TestOutwardLinks(t *testing.T) {
 		s.must(os.Symlink(target, filepath.Join(s.Path, name)))
 	}
 	need := s.as("1").Needs()
-	if got := strings.ReplaceAll(strings.Join(need.Links, " "), need.Path, ""); got != "/a\x1b\n /dangling /via /wal/out" {
+	got := strings.ReplaceAll(strings.Join(need.Links, " "), need.Path, "")
+	if got != "/a\x1b\n /dangling /via /wal/out" {
 		t.Fatalf("links = %q", got)
 	}
 	if text := LinkTargets(need.Links); !strings.Contains(text, `a\x1b\n"`) || !strings.HasSuffix(text, "and 2 more") {
