@@ -9,11 +9,15 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// confirmNextStart shows the warnings that a server may not be able to start again, and asks
+// dataCopyCheck is the ID of the check that warns of data that a rollback would not restore.
+const dataCopyCheck = "data-copy"
+
+// confirmNextStart shows the warnings that a server may not start again or get its data back, and asks
 // whether to go on. Without a terminal it only shows them: many such servers do start.
 func (s *session) confirmNextStart(ctx context.Context, checks []api.Check) error {
 	warned := slices.DeleteFunc(slices.Clone(checks), func(c api.Check) bool {
-		return c.ID != api.CheckNextStart || c.Result != api.Fail || c.Severity != api.Warning
+		return c.ID != api.CheckNextStart && c.ID != dataCopyCheck ||
+			c.Result != api.Fail || c.Severity != api.Warning
 	})
 	if len(warned) == 0 {
 		return nil

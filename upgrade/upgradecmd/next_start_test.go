@@ -9,12 +9,16 @@ import (
 
 // Each command that restarts a server asks at a terminal if that has dropped rights. Without a
 // terminal, or with --yes, it goes on.
-func TestAsksAboutNextStart(t *testing.T) {
+func TestAsksAboutNextStart(t *testing.T) { testAsksAbout(t, api.CheckNextStart) }
+
+func TestAsksAboutUncopiedData(t *testing.T) { testAsksAbout(t, "data-copy") }
+
+func testAsksAbout(t *testing.T, check string) {
 	dropped := func(s *script) {
 		if s.Check == nil {
 			s.Check = &api.CheckReport{Ready: true}
 		}
-		s.Check.Checks = append(s.Check.Checks, api.Check{ID: api.CheckNextStart, Member: "m1", Severity: api.Warning,
+		s.Check.Checks = append(s.Check.Checks, api.Check{ID: check, Member: "m1", Severity: api.Warning,
 			Result: api.Fail, Title: "The server has dropped rights.", Fix: api.Fix{Text: "Nobody starts it."}})
 	}
 	for _, c := range []struct {
