@@ -47,6 +47,7 @@
 //	Value          Objects                                           Erased by
 //	run            rules.rollout, back.rules.rollout, wave.failed[]  7fdcf13
 //	run            notes[], notes[].note, data                       7fdcf13
+//	run            the top level, at an upload                       every version
 //	plan           rules.rollout                                     7fdcf13
 //	history        runs[].data, runs[].note, runs[].cancel_note      7fdcf13
 //	member/<id>    presence                                          7fdcf13

@@ -58,7 +58,7 @@ const (
 // What a run is for: its Kind.
 const (
 	KindUpgrade  = "upgrade"
-	KindRollback = "rollback" // to the previous program, which each member keeps
+	KindRollback = "rollback" // to the previous version
 )
 
 // A Run is the value of KeyRun. It holds everything that decides what may happen next:

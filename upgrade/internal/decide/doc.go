@@ -95,7 +95,8 @@
 //   - The gates ask only that MinAvailable others serve. One serves if it sends heartbeats, is ready, is not too old
 //     for the shared data, and is neither on trial nor catching up.
 //   - A member that is silent or not ready is passed over, and gets its turn if it is back in time. So is one that
-//     takes longer than [Patience] to check itself, or in a rollback keeps nothing. Any other failed check ends the run.
+//     takes longer than [Patience] to check itself, whose engine hangs, or that can neither keep nor get the target of
+//     a rollback. Any other failed check ends the run.
 //   - A member that leaves gives up its turn ([View.Goodbye]). One that falls silent after its permission to restart
 //     keeps its turn, so no other takes its place. The run fails once it is evicted and the time of its trial is up.
 //   - A finished run sets the target. A late member catches up while no run works, by a slot in the run: every permission
@@ -138,14 +139,15 @@
 //   - The record may come from a backup, so the members' binaries count first: a version on record is a target only
 //     while a member runs or keeps it. If an earlier version has led and the record has no versions, the target is the
 //     one that most members run or keep.
+//   - A fleet goes to its previous target instead, if it had one: see fleet_rollback.go.
+//   - A version that was rolled back is a target only by name: see rejected.go.
 //   - Members that run the target are passed over.
 //   - A member that cannot go back may be excluded. The quorum still goes by who answers. If only one voter goes back,
 //     it has to transfer leadership to an excluded member. If it runs an earlier version, which cannot, the
 //     rollback is refused.
 //   - A rollback that has finished is not repeated, since a reply may have been lost. If it undid a release that
 //     stopped half-way, the version before is still kept, and is reached by naming it.
-//   - A kept version that is newer than what runs, or that the rollback on record has undone, is marked as leading
-//     forward, so that no screen advises it. Versions without an order are noticed only until the next run.
+//   - A kept version that is newer than what runs is marked as leading forward, so that no screen advises it.
 //   - A rollback during an upgrade is a desired state in the run: see goback.go. It counts for that run only, so it
 //     ends if an earlier version stages something first.
 //   - A commit is refused while two versions run. It is about one version: a member that was upgraded since keeps its
@@ -168,7 +170,7 @@
 //	failures.go     the budget of failures
 //	size.go         the limit on members; bounded lists and lines
 //	waiting.go      where a wait is written
-//	fleet*.go       passing members over; the target and the shared data; catching up
+//	fleet*.go       passing members over; the target; rollback; NoWayBack and its retraction; catching up
 //	gates.go        the three gates
 //	timers.go       how long things have lasted
 //	features.go     what a member's program can do, and how to declare a new feature

@@ -4,6 +4,7 @@
 //	trust.go           which releases this machine accepts: keys, floor, latch, expiry
 //	cosigners.go       signatures of an installed release that its installer could not verify
 //	hold.go, fetch.go  verifying the release of a run, and getting it from other members
+//	rollback.go        which archives below the floor a member of a fleet accepts
 //	shared.go          getting it in a fleet, also for a member that catches up
 //	serve.go           giving it to other members, and how many may fetch at once
 //	await.go           waiting until all members hold it
