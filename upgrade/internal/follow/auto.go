@@ -120,7 +120,7 @@ func (f *Follower) cleared(ctx context.Context) (api.CheckReport, error) {
 	}
 	checks := slices.Clone(report.Checks)
 	for i, k := range checks {
-		asks := k.ID == api.CheckNextStart || k.ID == api.CheckOlder || k.ID == api.CheckSignature
+		asks := k.ID == api.CheckNextStart || k.ID == api.CheckOlder || k.ID == api.CheckSignature || k.ID == precheck.DataCopy
 		// Whoever owns the program would put their own version back. To skip that check is not enough for a machine.
 		owned := k.ID == precheck.Container || k.ID == precheck.InPackage
 		if k.Result == api.Fail && (asks || owned) || k.Result == api.Skipped && owned || k.Result == api.NotRun && k.ID == api.CheckOwn {

@@ -21,6 +21,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/datacopy"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/feed"
 )
@@ -439,6 +440,24 @@ func TestStopsForAPerson(t *testing.T) {
 			}
 			s.latest("m3", "")
 			s.waits("1.2.0", "UpToDate")
+		})
+	})
+	t.Run("a link that leads out of the data", func(t *testing.T) {
+		data := t.TempDir()
+		if err := os.Symlink(t.TempDir(), filepath.Join(data, "db")); err != nil {
+			t.Fatal(err)
+		}
+		play(t, []string{"m1"}, func(c *upgrade.Config) {
+			if err := datacopy.New(datacopy.Config{Path: data, Version: c.Started.Identity.Version}).Prepare(c.Started); err != nil {
+				t.Error(err)
+			}
+		}, func(t *testing.T, s *scene) {
+			s.site.Publish("1.1.0")
+			s.policy(atOnce)
+			s.after(poll)
+			if w := s.waits("1.0.0", "PrerequisiteFailed"); !strings.Contains(w.Message, "data-copy") {
+				t.Errorf("%+v", w)
+			}
 		})
 	})
 	t.Run("a check that fails", func(t *testing.T) {
