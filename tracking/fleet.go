@@ -15,6 +15,9 @@ type FleetState struct {
 	Undone string   `json:"undone,omitempty"` // the version that a rollback has taken away
 	Past   []string `json:"past,omitempty"`   // versions that upgrades have replaced, the latest last
 
+	// Unfinished are the versions that upgrades have begun to install since the last finished run.
+	Unfinished []string `json:"unfinished,omitempty"`
+
 	// Oldest is the oldest version that can use the shared data; "" if any can.
 	Oldest string `json:"oldest,omitempty"`
 

@@ -25,6 +25,7 @@ func (v View) Late() (kind string) {
 		return tracking.KindRollback
 	case v.precedes(own, to):
 		return tracking.KindUpgrade
+	case v.unfinished(own) && v.Local.Previous != "" && v.retraction(own) == nil: // an operator has installed it again
 	case v.isRejected(own):
 		return tracking.KindRollback
 	}

@@ -12,13 +12,17 @@ import (
 
 // ShareNoWayBack is the swap that makes the local member's NoWayBack hold for all; zero if it does, or may not.
 func (v View) ShareNoWayBack() Step {
-	own := v.Local.Version
-	if !v.Fleet || own == v.Run.Fleet.Oldest || v.tooOld(own) || v.Retracted(own) != nil {
+	own, limits := v.Local.Version, v.limitHistory()
+	at := len(limits)
+	for at > 0 && v.precedes(own, limits[at-1]) { // it has to hold even if a higher limit is retracted
+		at--
+	}
+	if !v.Fleet || at == 0 || own == limits[at-1] || v.retraction(own) != nil {
 		return Step{}
 	}
-	r := v.Draft()
-	f, limits := &r.Fleet, v.limitHistory()
-	f.Oldest, f.Limits = own, append(limits[max(0, len(limits)-maxPast):], own)
+	r, limits := v.Draft(), slices.Insert(limits, at, own)
+	f := &r.Fleet
+	f.Oldest, f.Limits = limits[len(limits)-1], limits[max(0, len(limits)-maxPast):]
 	f.Retracted, r.Waiting = withoutRetraction(f.Retracted, own), v.Run.Waiting
 	r.Add(v.Now, v.Self, "member.note", "older programs than "+own+" cannot read the shared data any more")
 	return commit(r)
@@ -33,9 +37,9 @@ func (v View) limitHistory() []string {
 	return slices.Clone(f.Limits)
 }
 
-// NoteCommit notes in r that no binary older than version can ever use the shared data again.
+// NoteCommit notes in r that version stays, and that no older binary can use the data of a fleet again.
 func (v View) NoteCommit(r *tracking.Run, version string) {
-	if !v.Fleet {
+	if accept(r, version); !v.Fleet {
 		return
 	}
 	f, limits := &r.Fleet, v.limitHistory()
@@ -51,7 +55,7 @@ func (v View) NoteCommit(r *tracking.Run, version string) {
 // upToDate returns a member that is ready and may use the shared data; "" if there is none. It needs the reports.
 func (v View) upToDate() string {
 	for _, id := range v.saying() {
-		if p := v.Reports[id].Presence; (!p.Unready || p.Hung) && !v.tooOld(v.runs(id)) {
+		if !v.Reports[id].Presence.Unready && !v.tooOld(v.runs(id)) {
 			return id
 		}
 	}
@@ -65,19 +69,20 @@ func (v View) stranded() bool {
 }
 
 // Replaceable reports whether a fixed release may replace the upgrade that works: no member serves, and the run waits
-// for one that has restarted. It needs the reports.
+// for one that has restarted, or is paused. It needs the reports.
 func (v View) Replaceable() bool {
 	r := v.Run
 	restarted := func(t tracking.Turn) bool {
 		return t.State == tracking.Rejoining || restarts(t) && !v.Healthy(t.Member)
 	}
-	return r.Kind != tracking.KindRollback && !r.GoesBack() && slices.ContainsFunc(r.Turns, restarted) && v.stranded()
+	waits := slices.ContainsFunc(r.Turns, restarted) || Paused(r) != nil && len(r.Turns) == 0
+	return waits && r.Kind != tracking.KindRollback && (!r.GoesBack() || v.tooOld(r.Back.To)) && v.stranded()
 }
 
 // Abandon returns the run after a cancellation that waits for no member. why ends its final line.
 func (v View) Abandon(by, why string) tracking.Run {
 	r := v.Draft()
-	r.Wish, r.CancelledBy = tracking.Cancel, by
+	r.Wish, r.CancelledBy, r.Back = tracking.Cancel, by, tracking.Back{}
 	return v.FailRun(r, "", reasons.Cancelled, "cancelled"+By(by)+" without waiting for any member: "+why).Run
 }
 

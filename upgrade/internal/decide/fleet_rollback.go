@@ -10,10 +10,22 @@ import (
 // ByBakeTime begins Run.By of a rollback that the bake time has requested.
 const ByBakeTime = "the bake time ("
 
-// goodTarget is the latest target of the fleet that is not rejected; "" if there is none.
+// usable reports whether a target of the fleet is neither rejected nor older than a commit.
+func (v View) usable(version string) bool {
+	return !v.isRejected(version) && !v.precedes(version, v.limitHistory()[0])
+}
+
+// unfinished reports whether an upgrade to version has begun since the last finished run.
+func (v View) unfinished(version string) bool {
+	r := v.Run // a released binary does not note the run on record in Unfinished
+	return slices.Contains(r.Fleet.Unfinished, version) ||
+		r.Kind != tracking.KindRollback && version == r.Archive.Version && !r.Started.IsZero() && !finished(r)
+}
+
+// goodTarget is the latest target of the fleet that is usable; "" if there is none.
 func (v View) goodTarget() string {
 	for _, version := range []string{v.Run.Fleet.Target.Version, v.Run.Fleet.Before.Version} {
-		if !v.isRejected(version) {
+		if v.usable(version) {
 			return version
 		}
 	}
@@ -27,7 +39,7 @@ func (v View) recordedTarget() string {
 	if good := v.goodTarget(); good != f.Target.Version || v.aheadOfTarget() != "" {
 		return good
 	}
-	if v.isRejected(f.Before.Version) {
+	if !v.usable(f.Before.Version) {
 		return ""
 	}
 	return f.Before.Version
@@ -43,7 +55,7 @@ func (v View) aheadOfTarget() string {
 	for _, m := range v.Members {
 		switch runs, last := v.runs(string(m.ID)), v.Reports[string(m.ID)].Last; {
 		case runs == "" || runs == target:
-		case r.Kind != tracking.KindRollback && runs == r.Archive.Version && !r.Started.IsZero():
+		case v.unfinished(runs):
 			return runs // also on a member that has missed its heartbeats since
 		case !v.answers(m) || v.precedes(runs, target):
 		case v.isRejected(runs), last != nil && last.Version == runs:

@@ -55,6 +55,7 @@ func (v View) Unshared(version string) bool { return !v.tooOld(version) }
 func (v View) noteGrant(f *tracking.FleetState, from string) {
 	switch {
 	case v.Run.Kind != tracking.KindRollback:
+		f.Unfinished = withPast(f.Unfinished, v.Brought())
 		if f.Past = withPast(f.Past, from); f.Undone == v.Brought() && f.Undone != f.Target.Version {
 			f.Undone = "" // it is wanted again, even if this run does not finish
 		}
@@ -81,10 +82,11 @@ func withPast(past []string, version string) []string {
 // setTarget makes the release of r, which has finished, the one that the fleet should run.
 func (v View) setTarget(r *tracking.Run) {
 	f, was := &r.Fleet, r.Fleet.Target
-	f.SetBy, f.Skip, f.Undone, r.Rejected = r.ID, r.Overrides, "", v.Rejected()
+	f.SetBy, f.Skip, f.Undone, f.Unfinished, r.Rejected = r.ID, r.Overrides, "", nil, v.Rejected()
+	accept(r, r.Archive.Version)
 	switch to := r.Archive.Version; {
 	case r.Kind != tracking.KindRollback:
-		f.Target, f.Past, f.Retracted = r.Archive, withPast(f.Past, was.Version), withoutRetraction(f.Retracted, to)
+		f.Target, f.Past = r.Archive, withPast(f.Past, was.Version)
 		if was.Version != to && !v.isRejected(was.Version) {
 			f.Before = was
 		} else if f.Before.Version == to {

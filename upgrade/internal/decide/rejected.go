@@ -20,8 +20,6 @@ func (v View) isRejected(version string) bool {
 		return false
 	case version == f.Undone, v.retraction(version) != nil, rollback && version == r.From && finished(*r):
 		return true
-	case v.Fleet && !rollback && version == r.Archive.Version && !nobodyMoved(*r) && version != f.Target.Version:
-		return false // an operator wants it again, so members must not leave it automatically
 	}
 	return slices.Contains(r.Rejected, version)
 }
@@ -37,10 +35,18 @@ func (v View) Rejected() (all []string) {
 	if r.Kind == tracking.KindRollback && r.From != r.Archive.Version && v.AnyRuns(r.Archive.Version) {
 		all = withPast(all, r.From) // also if the rollback has stopped half-way
 	}
-	if target := r.Fleet.Target.Version; target != "" && !v.AnyRuns(target) && v.rolledBackLocally(target) {
+	if target := r.Fleet.Target.Version; r.ID == r.Fleet.SetBy && !v.AnyRuns(target) && v.rolledBackLocally(target) {
 		all = withPast(all, target)
 	}
 	return all
+}
+
+// accept removes version from everything in r that rejects it.
+func accept(r *tracking.Run, version string) {
+	r.Rejected = slices.DeleteFunc(slices.Clone(r.Rejected), func(other string) bool { return other == version })
+	if r.Fleet.Retracted = withoutRetraction(r.Fleet.Retracted, version); r.Fleet.Undone == version {
+		r.Fleet.Undone = ""
+	}
 }
 
 // rolledBackLocally reports whether a member of a fleet has rolled version back without a run.
@@ -62,7 +68,7 @@ func (v View) byName(usual string) (all []string) {
 	}
 	for _, id := range v.saying() {
 		for _, version := range v.has(id) {
-			if version == v.runs(id) || version == usual || slices.Contains(all, version) {
+			if version == v.runs(id) || version == usual || slices.Contains(all, version) || v.retraction(version) != nil {
 				continue
 			}
 			byImages := v.Fleet && version != v.Run.Fleet.Target.Version && slices.Contains(v.Run.Ran, version)

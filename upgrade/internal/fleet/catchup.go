@@ -36,6 +36,9 @@ type late struct {
 // Follow is called by the loop with each view. It brings the journal up to date, and gets the release
 // in the background if this member is late.
 func (m *Member) Follow(ctx context.Context, v decide.View) {
+	if v.Reports[m.id].Boot == v.Boot { // it has read what it wrote
+		m.started.UsedRecord()
+	}
 	m.judgeSuspect(true)
 	m.remember(v)
 	wants, why := m.wants(v)
@@ -76,14 +79,16 @@ func (m *Member) remember(v decide.View) {
 		next.Rev, next.Seen = v.Run.Rev, seen
 	}
 	if own := v.Local.Version; j.Idle() { // the NoWayBack of a binary on trial may still be retracted
-		if next.Oldest = raised(next.Oldest, state.Oldest, own); m.started.SaidNoWayBack() && v.Retracted(own) == nil {
-			next.Oldest = raised(next.Oldest, own, own)
-		}
+		next.Oldest = raised(raised(next.Oldest, state.Oldest, own), next.Migrated, own)
 	}
 	if reflect.DeepEqual(next, j.Fleet) || j.Broken != nil || m.started.Program.Path == "" {
 		return
 	}
-	if err := m.started.Ledger.Note(func(j *journal.Journal) { j.Fleet = next }); err != nil && !errors.Is(err, journal.ErrReturning) {
+	note := func(j *journal.Journal) {
+		next.Migrated, next.Suspect = j.Fleet.Migrated, j.Fleet.Suspect // other goroutines write these
+		j.Fleet = next
+	}
+	if err := m.started.Ledger.Note(note); err != nil && !errors.Is(err, journal.ErrReturning) {
 		m.log.Warn("cannot note the state of the fleet in the journal", "error", err)
 	}
 }

@@ -1,18 +1,32 @@
 package fleet_test
 
 import (
+	"io/fs"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/tracking/trackingtest"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/fleettest"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
+	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
 )
 
 func cutOff(c *upgrade.Config) { c.Fleet.(*fleettest.Handle).SetAway(true) }
+
+type readOnly struct{ upgrade.Fleet }
+
+func (f readOnly) Record() tracking.Store {
+	return trackingtest.Faulty(f.Fleet.Record(), func(op, _ string) (bool, error) {
+		if op == trackingtest.OpSwap {
+			return false, fs.ErrPermission
+		}
+		return true, nil
+	})
+}
 
 func TestBinaryThatNeverReadsTheRecord(t *testing.T) {
 	// canary returns once b runs 1.1.0, whose start is changed by edit. ConfirmTimeout is a minute.
@@ -50,6 +64,13 @@ func TestBinaryThatNeverReadsTheRecord(t *testing.T) {
 		f.Have("a 1.0.0, b 1.0.0")
 		rolledBack(f, 1)
 	})
+	scene(t, "also if it can only read", func(t *testing.T) {
+		f := canary(t, func(c *upgrade.Config) { c.Fleet = readOnly{c.Fleet} })
+		if f.At("b").Healthy(f.Ctx) == nil {
+			t.Error("it is healthy for the load balancer")
+		}
+		rolledBack(f, 1)
+	})
 	scene(t, "is excused in an outage", func(t *testing.T) {
 		f := canary(t, cutOff)
 		f.Backend.SetAway(true)
@@ -77,6 +98,20 @@ func TestBinaryThatNeverReadsTheRecord(t *testing.T) {
 		f.Kill("b")
 		f.Start("b")
 		stays(f, "a 1.0.0, b 1.1.0")
+	})
+	scene(t, "is not blamed if it crashes before its rollback, and then connects", func(t *testing.T) {
+		var again atomic.Bool
+		f := canary(t, func(c *upgrade.Config) {
+			if !again.Swap(true) {
+				cutOff(c)
+			}
+		})
+		f.Kill("b")
+		f.Machine("b").Rewrite(func(j *journal.Journal) { j.Fleet.Suspect.Program = j.New })
+		f.Start("b")
+		if f.Ends(tracking.Finished); len(f.At("b").Journal().Failed) > 0 {
+			t.Error("the accepted binary is blamed")
+		}
 	})
 	scene(t, "stays after NoWayBack", func(t *testing.T) {
 		stays(canary(t, func(c *upgrade.Config) {

@@ -123,5 +123,36 @@ func TestFailedMigration(t *testing.T) {
 		says(t, RefusedFor(t, started.NoWayBack(f.Ctx), reasons.SchemaUnchanged).Message, "by jane")
 		rollBack(f, "a")
 		f.Have("a 1.0.0")
+		if names := status(f, "a").Rollback.ByName; len(names) > 0 {
+			t.Errorf("a rollback could go to %v, which may not migrate", names)
+		}
+	})
+	scene(t, "a NoWayBack below the limit outlasts its retraction", func(t *testing.T) {
+		f := stranded(t)
+		must(t, f.At("a").Config.Started.NoWayBack(f.Ctx))
+		must(t, declare(f, "1.2.0"))
+		limit(f, "1.1.0")
+	})
+	scene(t, "in a paused run", func(t *testing.T) {
+		f := NewSignedServers(t, nil, "a", "b")
+		must(t, f.At(pauseAtCanary(f, "1.1.0")).Config.Started.NoWayBack(f.Ctx))
+		f.Kill("b")
+		f.Rest(10 * time.Second)
+		f.Upgrade("a", "1.2.0")
+	})
+	scene(t, "after rollback --now was accepted", func(t *testing.T) {
+		f := NewSignedServers(t, func(_ string, c *upgrade.Config) {
+			if c.Started.Identity.Version == "1.1.0" {
+				time.Sleep(20 * time.Second) // the migration
+				must(t, c.Started.NoWayBack(t.Context()))
+				cutOff(c)
+			}
+		}, "a", "b")
+		f.Begin("a", "1.1.0")
+		f.Rest(10 * time.Second)
+		_, err := f.At("a").Rollback(f.Ctx, upgrade.RollbackOptions{Now: true})
+		must(t, err)
+		f.Rest(20 * time.Second)
+		f.Upgrade("a", "1.2.0")
 	})
 }

@@ -45,6 +45,9 @@ func NoWayBack(ctx context.Context, backend Backend, started *guard.Started, log
 	if err != nil {
 		return fmt.Errorf("upgrade: tell the fleet that the way back is closed: %w", err)
 	}
+	if started.Program.Path != "" && started.Ledger.Now().Fleet.Migrated != version {
+		_ = started.Ledger.Note(func(j *journal.Journal) { j.Fleet.Migrated = version }) // the guard writes it again
+	}
 	return nil
 }
 

@@ -108,7 +108,7 @@ func (m *Member) judgeSuspect(reached bool) {
 		return
 	}
 	_ = m.started.Ledger.Note(func(j *journal.Journal) { // the next change writes it too
-		if reached {
+		if reached && j.New != j.Fleet.Suspect.Program { // or else a crash has prevented the rollback
 			j.Blame(j.Fleet.Suspect)
 		}
 		j.Fleet.Suspect = journal.FailedProgram{}

@@ -17,6 +17,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
+	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
 )
 
 // twiceUpgraded returns the members a, b and c, after upgrades to 1.1.0 and 1.2.0.
@@ -149,15 +150,16 @@ func TestRollbackByArchive(t *testing.T) {
 func TestForgedRollback(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for _, c := range []struct {
-		name, signed, claimed string
-		commit, unsigned      bool
-		refusal               string
+		name, signed, claimed      string
+		commit, unsigned, migrates bool
+		refusal                    string
 	}{
 		{name: "within the range", signed: "1.2.0", claimed: "1.2.0"},
 		{name: "older than the kept binary", signed: "1.0.0", claimed: "1.0.0", refusal: "older than the binaries"},
 		{name: "under a false version", signed: "1.0.0", claimed: "1.2.0", refusal: "older than the binaries"},
 		{name: "without an order", signed: "nightly", claimed: "nightly", refusal: "no order"},
 		{name: "below a commit", signed: "1.2.0", claimed: "1.2.0", commit: true, refusal: "commit or NoWayBack of 1.3.0"},
+		{name: "below its own NoWayBack", signed: "1.2.0", claimed: "1.2.0", migrates: true, refusal: "NoWayBack"},
 		{name: "unsigned", signed: "1.2.0", claimed: "1.2.0", unsigned: true, refusal: "sign"},
 	} {
 		scene(t, c.name, func(t *testing.T) {
@@ -171,6 +173,9 @@ func TestForgedRollback(t *testing.T) {
 			if c.unsigned {
 				release = Packed(t, c.signed)
 			}
+			if f.Terminate("a"); c.migrates { // no engine runs to see it on record
+				must(t, f.At("a").Config.Started.NoWayBack(f.Ctx))
+			}
 			forge(f, func(r *tracking.Run) {
 				r.Archive.Version = c.claimed
 				r.Fleet = tracking.FleetState{SetBy: "FORGED", Undone: "1.4.0", Past: []string{"1.1.0", c.claimed, "1.4.0"}}
@@ -180,6 +185,8 @@ func TestForgedRollback(t *testing.T) {
 			})
 			_, err := f.Backend.Handle().Archives().Put(f.Ctx, "", bytes.NewReader(release))
 			must(t, err)
+			f.Machine("a").Rewrite(func(j *journal.Journal) { j.Fleet.Shared = j.Fleet.Program }) // or it would repeat it
+			f.Start("a")
 			if f.Rest(20 * time.Second); c.refusal == "" {
 				f.Have("a " + c.signed)
 				return

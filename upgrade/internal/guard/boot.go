@@ -51,7 +51,7 @@ type Started struct {
 	ending    atomic.Bool // it was asked to end
 	noWayBack atomic.Bool // NoWayBack has succeeded
 
-	inFleet   atomic.Bool
+	joining   atomic.Bool   // it is in a fleet, and has not used the record yet
 	unreached time.Duration // for which the earlier starts of this trial were isolated
 
 	Lock   *host.ProgramLock // while this process lives; nil if it could not be had

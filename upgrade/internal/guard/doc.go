@@ -84,7 +84,7 @@
 // the binary itself is at fault (ShutOut). Time before Run counts, because nobody has tried to read the record yet: an
 // application that waits for its store there calls StillStarting.
 //
-// The exception is a binary in a fleet that has never read the record: see isolated.go. Its clock runs, over all its
+// The exception is a binary in a fleet that has never used the record: see isolated.go. Its clock runs, over all its
 // starts. It is rolled back as excused, and package fleet blames it if the previous binary reads the record at once.
 //
 // # Files

@@ -10,22 +10,22 @@ import (
 const whyIsolated = "could not use the fleet's database at any time of its trial"
 
 // InFleet notes that this process is a member of a fleet.
-func (s *Started) InFleet() { s.inFleet.Store(true) }
+func (s *Started) InFleet() { s.joining.Store(true) }
 
-// Isolated reports whether this binary is on trial in the upgrade of a fleet, and has not read the record in any of
+// Isolated reports whether this binary is on trial in the upgrade of a fleet, and has not used the record in any of
 // its starts. No other member can tell it whether that is an outage, so the previous binary has to find out.
 func (s *Started) Isolated() bool {
-	if !s.inFleet.Load() || s.Trial.EverReached() {
+	if !s.joining.Load() {
 		return false
 	}
 	j := s.Ledger.Now()
 	return s.OnTrial() && !j.Reached && !j.NoWayBack && !j.IsRollback()
 }
 
-// Reached notes that this binary on trial has read the record.
-func (s *Started) Reached(now time.Time) {
+// UsedRecord notes that this process has read and written the record of its fleet.
+func (s *Started) UsedRecord() {
 	isolated := s.Isolated()
-	if s.Trial.Reached(now); isolated { // it was an outage; after an error the next start finds out again
+	if s.joining.Store(false); isolated { // after an error the next start finds out again
 		_ = s.Ledger.Note(func(j *journal.Journal) { j.Reached, j.Unreached = true, 0 })
 	}
 }

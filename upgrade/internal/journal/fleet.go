@@ -17,8 +17,10 @@ type Fleet struct {
 
 	// Oldest is the highest commit or NoWayBack that an accepted binary has met here. It never falls.
 	Oldest string `json:"oldest,omitempty"`
+	// Migrated is the version that last called NoWayBack here, unless that was retracted.
+	Migrated string `json:"migrated,omitempty"`
 
-	// Suspect was rolled back because it never read the record. It is blamed if the previous binary does so at once.
+	// Suspect was rolled back because it never used the record. It is blamed if the previous binary does so at once.
 	Suspect FailedProgram `json:"suspect,omitzero"`
 
 	// Rev is a revision of the run that it has seen, when the fleet was last in the state Seen. If the
@@ -31,7 +33,10 @@ type Fleet struct {
 func (j *Journal) Shut() { j.setShut(true) }
 
 // Reopen undoes Shut, or the NoWayBack of the running binary.
-func (j *Journal) Reopen() { j.setShut(false) }
+func (j *Journal) Reopen() {
+	j.setShut(false)
+	j.Fleet.Migrated = ""
+}
 
 func (j *Journal) setShut(shut bool) {
 	switch {

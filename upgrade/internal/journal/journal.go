@@ -68,7 +68,7 @@ type Journal struct {
 
 	// In a fleet.
 	FromArchive bool          `json:"from_archive,omitempty"` // a rollback has installed New from its archive
-	Reached     bool          `json:"reached,omitempty"`      // New has read the record in its trial
+	Reached     bool          `json:"reached,omitempty"`      // New has read and written the record in its trial
 	Unreached   time.Duration `json:"unreached,omitempty"`    // for which it has run without that
 
 	Kept *RollbackTarget `json:"kept,omitempty"` // the way back, until New runs

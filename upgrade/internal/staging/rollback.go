@@ -33,6 +33,8 @@ func (t Trust) AdmitOlder(rel archive.Release) error {
 		why = "it is older than the binaries on this machine (" + strings.Join(have, ", ") + "), or has no order among them"
 	case j.Fleet.Oldest != "" && !notNewer(j.Fleet.Oldest):
 		why = "this machine has seen a commit or NoWayBack of " + j.Fleet.Oldest
+	case j.Fleet.Migrated != "" && !notNewer(j.Fleet.Migrated):
+		why = j.Fleet.Migrated + " has called NoWayBack on this machine"
 	default:
 		return nil
 	}

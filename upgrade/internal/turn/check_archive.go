@@ -45,7 +45,9 @@ func (c *Checker) fromArchive(ctx context.Context, v decide.View, r tracking.Run
 	result, checks := c.checkRelease(ctx, m, r.ID, rel)
 	result.FromArchive, result.Version = true, cmp.Or(result.Version, a.Version)
 	var no *api.Refusal
-	errors.As(precheck.Refuse(checks), &no)
+	if errors.As(precheck.Refuse(checks), &no) {
+		no.Reason = reasons.NoPrevious // the others roll back without this member
+	}
 	return result, no
 }
 

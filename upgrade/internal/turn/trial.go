@@ -54,7 +54,7 @@ func (t *Trial) RecordRead() {
 		}
 		return
 	}
-	t.Started.Reached(time.Now())
+	trial.Reached(time.Now())
 	if err := trial.Failure(); err != nil {
 		t.Log.Error("automatic rollback failed", "error", err)
 	}
