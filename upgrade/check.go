@@ -165,11 +165,15 @@ func checkOlder(v decide.View, c CheckReport, next string) []Check {
 			runs, who = m.Version, m.ID
 		}
 	}
+	which := "which runs"
+	if order, ok := version.Compare(next, v.Run.Fleet.Oldest); runs == "" && ok && order < 0 {
+		runs, who, which = v.Run.Fleet.Oldest, v.Self, "which the shared data need"
+	}
 	if runs == "" {
 		return nil
 	}
 	k := Check{ID: api.CheckOlder, Member: who, Severity: Warning, Skippable: true, Result: Fail, At: v.Now,
-		Title: fmt.Sprintf("%s is older than %s, which runs.", next, runs),
+		Title: fmt.Sprintf("%s is older than %s, %s.", next, runs, which),
 		Why:   "an older program may not read the data of a newer one",
 		Fix:   Fix{Text: "go on only if you mean to go back"}}
 	return []Check{k}

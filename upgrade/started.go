@@ -170,7 +170,8 @@ func (s *Started) complete() *guard.Started {
 // In a fleet the data are shared, so it holds for all members, whatever this one keeps: from then on
 // those with an older program are out of service until they have caught up. After an error it may hold
 // for the others all the same. So migrate in a transaction, call NoWayBack last, and commit only if it
-// succeeds. It fails after an operator has declared the schema unchanged, until this release is installed again.
+// succeeds. It fails while this release is being rolled back. It also fails after an operator has declared the
+// schema unchanged, until this release is installed again.
 func (s *Started) NoWayBack(ctx context.Context) error {
 	if s.fleet != nil && ctx.Err() == nil {
 		if f := s.fleet(); f != nil {

@@ -178,12 +178,16 @@ func (s *session) confirmRollback(ctx context.Context, before api.Status) error 
 		where, means = where+"\n"+text, append(means, text)
 		s.sayFirst(text)
 	}
+	again := []string{"rollback"}
+	if to := flagText(s.cmd, "to"); to != "" {
+		again = append(again, "--to", to)
+	}
 	return s.confirm(ctx, consent{
 		unasked:  "there is no terminal to ask on whether to go back" + where,
 		to:       "To go back unasked",
 		means:    means,
 		question: "Go back? [y/N] ",
-		stays:    "to go back after all:  " + s.tree.hint(s.cmd, "rollback"),
+		stays:    "to go back after all:  " + s.tree.hint(s.cmd, again...),
 	})
 }
 

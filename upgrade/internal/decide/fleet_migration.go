@@ -148,8 +148,15 @@ func withoutRetraction(all []tracking.Retraction, version string) []tracking.Ret
 	return slices.DeleteFunc(slices.Clone(all), func(r tracking.Retraction) bool { return r.Version == version })
 }
 
-// Retracted returns a refusal if version may not call NoWayBack.
-func (v View) Retracted(version string) error {
+// MayMigrate returns a refusal if the NoWayBack of the local member has to fail.
+func (v View) MayMigrate() error {
+	version, run := v.Local.Version, v.Run
+	leaves := run.GoesBack() && run.Archive.Version == version ||
+		run.Kind == tracking.KindRollback && run.Status == tracking.Working && run.From == version
+	if leaves && v.ShareNoWayBack().Do != ActNothing {
+		return &api.Refusal{Kind: api.Conflict, Reason: reasons.RunInProgress, Remedy: "abort the migration",
+			Message: version + " may not migrate while it is being rolled back"}
+	}
 	r := v.retraction(version)
 	if r == nil {
 		return nil

@@ -87,6 +87,9 @@ func (v View) ran(version string) []string {
 	if n := len(v.Run.Ran); version == "" || n > 0 && v.Run.Ran[n-1] == version {
 		return v.Run.Ran
 	}
+	if r := v.Run; v.Fleet && r.Kind == tracking.KindRollback && r.From == Before(r.Ran, version) {
+		return []string{r.From, version} // and not the image of some machine
+	}
 	if before := v.before(version); before != "" {
 		return []string{before, version}
 	}

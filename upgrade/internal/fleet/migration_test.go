@@ -10,6 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -140,12 +141,12 @@ func TestFailedMigration(t *testing.T) {
 		f.Rest(10 * time.Second)
 		f.Upgrade("a", "1.2.0")
 	})
-	scene(t, "after rollback --now was accepted", func(t *testing.T) {
+	// undone returns a fleet in which rollback --now is accepted while the canary migrates. It then calls ended.
+	undone := func(t *testing.T, ended func(*upgrade.Config)) *Servers {
 		f := NewSignedServers(t, func(_ string, c *upgrade.Config) {
 			if c.Started.Identity.Version == "1.1.0" {
-				time.Sleep(20 * time.Second) // the migration
-				must(t, c.Started.NoWayBack(t.Context()))
-				cutOff(c)
+				time.Sleep(20 * time.Second)
+				ended(c)
 			}
 		}, "a", "b")
 		f.Begin("a", "1.1.0")
@@ -153,6 +154,42 @@ func TestFailedMigration(t *testing.T) {
 		_, err := f.At("a").Rollback(f.Ctx, upgrade.RollbackOptions{Now: true})
 		must(t, err)
 		f.Rest(20 * time.Second)
+		return f
+	}
+	scene(t, "a rollback that was accepted first aborts it", func(t *testing.T) {
+		undone(t, func(c *upgrade.Config) {
+			if c.Started.NoWayBack(t.Context()) == nil {
+				t.Error("NoWayBack has succeeded")
+			}
+		}).Have("a 1.0.0, b 1.0.0")
+	})
+	scene(t, "a released binary migrates in spite of that rollback", func(t *testing.T) {
+		f := undone(t, cutOff)
+		forge(f, func(r *tracking.Run) { r.Fleet.Oldest = "1.1.0" })
+		f.Rest(time.Second)
 		f.Upgrade("a", "1.2.0")
+	})
+	scene(t, "a fixed release comes from the feed", func(t *testing.T) {
+		site := NewSite(t)
+		site.Publish("1.2.0")
+		f := NewServers(t, func(id string, c *upgrade.Config) {
+			c.Cluster = named(id)
+			site.Follow(c)
+			c.Cluster = nil
+		}, "a", "b", "c")
+		must(t, f.At(pauseAtCanary(f, "1.1.0")).Config.Started.NoWayBack(f.Ctx))
+		f.Kill("b")
+		f.Rest(10 * time.Second)
+		_, err := f.At("c").Feed().Fetch(f.Ctx, api.FetchOptions{Wait: true})
+		if must(t, err); f.Run().Archive.Version != "1.2.0" {
+			t.Errorf("on record: %+v", f.Run().Archive)
+		}
+	})
+	scene(t, "a release below the limit is warned of", func(t *testing.T) {
+		f := stranded(t)
+		f.Stage("a", "1.1.0")
+		report, err := f.At("a").Check(f.Ctx, upgrade.CheckOptions{})
+		must(t, err)
+		says(t, fmt.Sprint(report.Checks), "1.1.0 is older than 1.2.0, which the shared data need")
 	})
 }

@@ -27,7 +27,7 @@ func NoWayBack(ctx context.Context, backend Backend, started *guard.Started, log
 	}})
 	err := rec.Update(ctx, rec.ReadRun, func(v decide.View) (*tracking.Run, error) {
 		v.Now, v.Local.Version = time.Now().UTC(), version
-		if no := v.Retracted(version); no != nil {
+		if no := v.MayMigrate(); no != nil {
 			// The application may exit before it runs the engine, and its next start is to roll back.
 			if previous := started.Ledger.Now().Barred(); previous != "" && v.Unshared(previous) {
 				no = errors.Join(no, started.Ledger.Edit((*journal.Journal).Reopen))

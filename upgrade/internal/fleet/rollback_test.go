@@ -73,6 +73,9 @@ func TestRollbackByArchive(t *testing.T) {
 			if f.Have(back); r.From != "1.2.0" || f.At("b").Journal().Floor != max(floor, 2) {
 				t.Errorf("it has undone %s; the floor was %d, and is %d", r.From, floor, f.At("b").Journal().Floor)
 			}
+			if way := status(f, "a").Rollback; way.To != "" {
+				t.Errorf("the next rollback would go to the image: %+v", way)
+			}
 		})
 	}
 	scene(t, "a kept binary is damaged, and a member is away", func(t *testing.T) {

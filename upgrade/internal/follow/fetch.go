@@ -65,13 +65,14 @@ func (x *facts) offer(version string) (*feed.Release, *tracking.Waiting) {
 	}
 }
 
-// inTheWay returns a refusal if the archive with that digest may not take the place of what is on record.
-func (x *facts) inTheWay(digest string) error {
-	switch r := x.run; {
+// inTheWay returns a refusal if the archive of j may not take the place of what is on record.
+func (s *survey) inTheWay(j job) error {
+	switch r, digest := s.run, j.Digest; {
+	case j.By != autoBy && s.view.Replaceable():
 	case r.Status == tracking.Working && r.Archive.Digest != digest:
 		return &api.Refusal{Kind: api.Conflict, Reason: reasons.RunInProgress, Message: "run " + r.ID + " is under way",
 			Remedy: "wait until it has ended"}
-	case x.staged() && r.Archive.Digest != digest && (r.By != autoBy || r.Status == tracking.Staging):
+	case s.staged() && r.Archive.Digest != digest && (r.By != autoBy || r.Status == tracking.Staging):
 		return &api.Refusal{Kind: api.Conflict, Reason: reasons.AlreadyStaged, Message: r.Archive.Version + " is staged already",
 			Remedy: "start it, or unstage it first"}
 	}
@@ -94,10 +95,7 @@ func (f *Follower) request(ctx context.Context, s *survey, r feed.Release, j job
 		j.Run, j.Received = s.run.ID, j.Size
 		return j, nil
 	}
-	if err := s.inTheWay(j.Digest); err != nil && (j.By == autoBy || !s.view.Replaceable()) {
-		return j, err
-	}
-	if err := s.view.Forgettable(j.Forget); err != nil {
+	if err := cmp.Or(s.inTheWay(j), s.view.Forgettable(j.Forget)); err != nil {
 		return j, err
 	}
 	if most := cmp.Or(f.c.Policy().MaxSize, archive.DefaultMaxSize); a.Size > most {

@@ -116,7 +116,7 @@ func (f *Follower) wanted(ctx context.Context, j job) (s *survey, r *feed.Releas
 	}
 	for _, a := range r.Archives {
 		if string(a.Digest()) == j.Digest {
-			return s, r, a, s.inTheWay(j.Digest)
+			return s, r, a, s.inTheWay(j)
 		}
 	}
 	return s, nil, a, mismatch("the feed has other archives for %s than when the download was asked for", j.Version)
