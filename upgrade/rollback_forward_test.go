@@ -1,14 +1,17 @@
 package upgrade_test
 
 import (
+	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 
 	"github.com/leaderlast/leaderlast/internal/tiertest"
+	"github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// A release that was rolled back is kept. Each member says that it leads forward, and a rollback still goes there.
+// A release that was rolled back is kept. No member offers it, and a rollback goes there only by name.
 func TestRollbackThatLeadsForward(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for name, c := range map[string]struct {
@@ -29,12 +32,15 @@ func TestRollbackThatLeadsForward(t *testing.T) {
 				for id := range f.Machines {
 					s, err := f.At(id).Status(f.Ctx)
 					f.Must(err)
-					if way := s.Rollback; way.Forward != (way.To != "") || c.left != "" && way.To != c.left {
+					if way := s.Rollback; way.To != "" || c.left != "" && !slices.Equal(way.ByName, []string{c.left}) {
 						t.Errorf("%s offers %+v", id, way)
 					}
 				}
 				if c.left != "" {
-					f.Back(c.left)
+					_, err := f.At("m1").Rollback(f.Ctx, upgrade.RollbackOptions{To: c.left})
+					if f.Must(err); f.Ends().Reason != "" || strings.Count(f.Versions(), c.left) != 3 {
+						t.Errorf("the members run %s", f.Versions())
+					}
 				}
 			})
 		})

@@ -44,7 +44,7 @@ func TestFleetHistories(t *testing.T) {
 	if tiertest.Runs(t, tiertest.Proof) {
 		seeds = 150
 	} else if tiertest.Runs(t, tiertest.CI) {
-		seeds = 6
+		seeds = 12
 	}
 	for seed := range seeds {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster/sqlcluster"
-	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
 
 func openLimited(t *testing.T, driver, url string) *sql.DB {
@@ -100,7 +99,6 @@ func TestLostConnectionIsReportedAndKeptAgain(t *testing.T) {
 }
 
 func TestKeptConnectionSurvivesATimeout(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
 	eachDriver(t, func(t *testing.T, driver string) {
 		w := newWire(t)
 		db := openLimited(t, driver, urlOf("postgres", w.addr))

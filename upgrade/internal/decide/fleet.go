@@ -142,12 +142,22 @@ func (v View) turnInFleet(t tracking.Turn) Step {
 		case stands < Patience, t.State == tracking.Granted && stands < v.fleetPatience():
 		case v.unready(t.Member):
 			return v.dropTurn(t.Member, "member.revoked", "passed over: it is not ready")
+		case v.refusedB(t) && !v.sparedAnyway(t.Member) && slices.ContainsFunc(v.Participants(), v.downUntilItsTurn):
+			return v.dropTurn(t.Member, "member.revoked", "turn taken back: a member that does not serve goes first")
 		case len(v.Run.Stalled) >= maxListed: // it fails when its time is up
 		case t.State == tracking.Granted, stands >= t.Budget/2 && v.waitOf(t.Member) == nil:
 			return v.stall(t, fmt.Sprintf("it has been %s for %s", doing(t.State), seconds(stands)))
 		}
 	}
 	return Step{}
+}
+
+// downUntilItsTurn reports whether m is out of service, and due for a turn that may end that.
+func (v View) downUntilItsTurn(m cluster.Member) bool {
+	id := string(m.ID)
+	c := v.checked(id)
+	return v.sparedAnyway(id) && c != nil && c.Text == "" && v.passedOver(m) == "" && !v.arrived(id) &&
+		v.Run.Turn(id) == nil && v.failure(id) == nil
 }
 
 // stall takes the turn t back. Its member gets no other in this run.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
@@ -86,6 +87,14 @@ func TestRollbackByArchive(t *testing.T) {
 		rollBack(f, "a")
 		f.Start("c")
 		f.Rest(20 * time.Second)
+		f.Have(back)
+	})
+	scene(t, "after a later release has failed on that member", func(t *testing.T) {
+		f := twiceUpgraded(t, func(_ string, c *upgrade.Config) { UnreadyAs(c, "1.3.0", "no licence") })
+		f.Replace("1.0.0", "a", "b", "c")
+		f.Begin("a", "1.3.0")
+		f.Ends(tracking.Failed)
+		rollBack(f, "a")
 		f.Have(back)
 	})
 	scene(t, "a slow download is waited for", func(t *testing.T) {
@@ -228,6 +237,29 @@ func TestRejectedRelease(t *testing.T) {
 	})
 }
 
+// The bad release takes a member down while another waits for its restart. Only a turn can cure the first.
+func TestFailingMemberGoesFirst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var ill atomic.Bool
+		f := NewSignedServers(t, func(id string, c *upgrade.Config) {
+			if c.MinAvailable = "2"; c.Started.Identity.Version != "1.1.0" {
+				return
+			}
+			unreadyWhile("c", &ill)(id, c)
+			c.Drain = func(context.Context) (func(), error) {
+				ill.Store(true)
+				time.Sleep(5 * time.Second)
+				return func() {}, nil
+			}
+		}, "a", "b", "c")
+		f.Upgrade("a", "1.1.0")
+		f.Restarts()
+		if rollBack(f, "a"); f.Restarts() != "c a b" {
+			t.Error(f.Run().Log)
+		}
+	})
+}
+
 func TestBakeTimeRollsAFleetBack(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	baking := func(ill *atomic.Bool) func(string, *upgrade.Config) {
@@ -258,6 +290,8 @@ func TestBakeTimeRollsAFleetBack(t *testing.T) {
 			f.Kill("a")
 			f.Start("a")
 		}
+		f.Have("a 1.1.0")
+		says(t, f.At("a").Config.Started.PutBackWhy, "crashed")
 		f.Rest(20 * time.Second)
 		f.Add("new", "1.0.0")
 		f.Rest(20 * time.Second)
