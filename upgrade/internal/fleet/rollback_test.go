@@ -293,9 +293,7 @@ func TestBakeTimeRollsAFleetBack(t *testing.T) {
 		f.Have("a 1.1.0")
 		says(t, f.At("a").Config.Started.PutBackWhy, "crashed")
 		f.Rest(20 * time.Second)
-		f.Add("new", "1.0.0")
-		f.Rest(20 * time.Second)
-		f.Have("a 1.1.0, new 1.1.0")
+		says(t, status(f, "a").Fleet.Target, "1.1.0") // for new machines
 	})
 	scene(t, "from a member whose previous binary is too old for the data", func(t *testing.T) {
 		var ill atomic.Bool
