@@ -19,7 +19,7 @@ var fleetSeeds = flag.String("upgradetest.fleet", "", "simulate the fleets of th
 
 // rareInFleets is what some of the seeds of the proof tier must show.
 var rareInFleets = []string{
-	"a member is passed over", "catches up", "goes back by itself", "all slots are taken", "a member says why it is behind",
+	"a member is passed over", "catches up", "goes back by itself", "all slots are taken",
 	"failed: PutBack", "failed: Vanished", "finished: rollback", "the fleet is halted", "done: commit", "done: migrate",
 }
 

@@ -62,9 +62,10 @@ func (s *Set) KeepBoth(ctx context.Context, running archive.Digest) {
 	err := s.whileIdle(func() error {
 		defer s.linking()()
 		var previous, current error
+		anchors := j.Fleet.Oldest != "" && j.Fleet.Oldest != s.started.Identity.Version // a version in between is valid
 		switch target := j.Target(); {
 		case target == nil || target.New != running:
-		case target.Shut: // it cannot read the data, and so nothing older can
+		case target.Shut && !anchors: // it cannot read the data, and so nothing older can
 			previous = s.deleteKept()
 		default:
 			previous = swap.KeepVersion(s.files, ctx, program.VersionOf(target.OldVersion, target.Old), true)

@@ -90,7 +90,10 @@ func TestRollbackByArchive(t *testing.T) {
 		f.Have(back)
 	})
 	scene(t, "after a later release has failed on that member", func(t *testing.T) {
-		f := twiceUpgraded(t, func(_ string, c *upgrade.Config) { UnreadyAs(c, "1.3.0", "no licence") })
+		f := NewSignedServers(t, func(_ string, c *upgrade.Config) { UnreadyAs(c, "1.3.0", "no licence") }, "a", "b", "c")
+		f.Upgrade("a", "1.1.0")
+		must(t, f.At("a").Commit(f.Ctx, upgrade.CommitOptions{}))
+		f.Upgrade("a", "1.2.0")
 		f.Replace("1.0.0", "a", "b", "c")
 		f.Begin("a", "1.3.0")
 		f.Ends(tracking.Failed)
