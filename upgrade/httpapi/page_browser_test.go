@@ -79,6 +79,7 @@ func TestPageStates(t *testing.T) {
 		{"none", "good", "Upload a release, Roll back, Commit",
 			[]string{"All 3 members run 1.1.0", "started by admin (local user deploy): “ticket 4711”", "0.9.0 was put back there"}},
 		{"left", "good", "Upload a release, Commit", []string{"left\n"}},
+		{"migrating", "bad", "Upload a release", []string{"No member serves", "cancel --schema-unchanged 1.2.0"}},
 		{"offered", "calm", "Download release, Commit", []string{"1.0.0 was withdrawn: <b>loses</b> data", "1.1.0 is available"}},
 		{"staged", "calm", "Start, Discard", []string{"1.1.0 is ready to start"}},
 		{"working", "calm", running, []string{"m3 restarts, as planned. Nothing to do.", "1 of 3 members done", "about 20 min left"}},

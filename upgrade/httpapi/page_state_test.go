@@ -173,6 +173,11 @@ func pageStates() map[string]upgrade.Status {
 	left.Product = "left"
 	all["left"] = left
 
+	migrating := none
+	migrating.Actions = []string{"stage"}
+	migrating.Fleet = &api.StatusFleet{Oldest: "1.2.0", Migration: "1.2.0", CatchingUp: []string{}}
+	all["migrating"] = migrating
+
 	staged := base("staged", "start", "unstage")
 	staged.Progress, staged.Transcript = upgrade.Progress{}, lines("m1 holds 1.1.0", "m2 holds 1.1.0", "m3 holds 1.1.0")
 	staged.Members = members(func(m1, m2, m3 *upgrade.StatusMember) { m1.Holds, m2.Holds, m3.Holds = true, true, true })
