@@ -50,6 +50,12 @@ func Compare(a, b string) (order int, ok bool) {
 	return 0, x.rest == y.rest
 }
 
+// AtMost reports whether a is known to be no newer than b.
+func AtMost(a, b string) bool {
+	order, ok := Compare(a, b)
+	return ok && order <= 0
+}
+
 func parse(s string) (v version, ok bool) {
 	s = strings.TrimPrefix(strings.TrimPrefix(s, "v"), "V")
 	s = day().ReplaceAllString(s, "$1.$2.$3")

@@ -113,9 +113,8 @@ func (s *Set) Prune(ctx context.Context, r tracking.Run) error {
 // anchor returns the kept version that a member of a fleet needs to roll back to target: the newest that is no newer.
 // Without it the member would refuse the archive. It is "" if the running or the previous binary will do.
 func (s *Set) anchor(target string) (newest string) {
-	notNewer := func(a, b string) bool { order, ok := version.Compare(a, b); return ok && order <= 0 }
 	for _, have := range s.OnDisk() {
-		if notNewer(have, target) && (newest == "" || notNewer(newest, have)) {
+		if version.AtMost(have, target) && (newest == "" || version.AtMost(newest, have)) {
 			newest = have
 		}
 	}

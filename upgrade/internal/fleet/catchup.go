@@ -95,7 +95,7 @@ func (m *Member) remember(v decide.View) {
 
 // raised returns limit in place of noted, if it is higher and the running version meets it.
 func raised(noted, limit, running string) string {
-	if order, ok := version.Compare(limit, running); !ok || order > 0 {
+	if !version.AtMost(limit, running) {
 		return noted
 	}
 	if order, ok := version.Compare(noted, limit); noted == "" || ok && order < 0 || !ok && limit == running {

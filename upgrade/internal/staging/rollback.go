@@ -19,10 +19,7 @@ func (t Trust) liftsFloor(r tracking.Run) bool {
 // chooses rel, so everything that it is compared with comes from this machine.
 func (t Trust) AdmitOlder(rel archive.Release) error {
 	j, to := t.Journal.Now(), rel.Manifest.Version
-	notNewer := func(limit string) bool {
-		order, ok := version.Compare(limit, to)
-		return ok && order <= 0 && to != ""
-	}
+	notNewer := func(limit string) bool { return to != "" && version.AtMost(limit, to) }
 	var why string
 	switch have := t.OnDisk(); {
 	case rel.Manifest.Counter >= j.Floor:
