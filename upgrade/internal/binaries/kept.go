@@ -62,10 +62,12 @@ func (s *Set) KeepBoth(ctx context.Context, running archive.Digest) {
 	err := s.whileIdle(func() error {
 		defer s.linking()()
 		var previous, current error
-		anchors := j.Fleet.Oldest != "" && j.Fleet.Oldest != s.started.Identity.Version // a version in between is valid
+		// A fleet may still roll back to a version between its limit and the running one. To accept that archive,
+		// the member needs an older binary as the lower bound, even one that cannot read the data.
+		needsBound := j.Fleet.Oldest != "" && j.Fleet.Oldest != s.started.Identity.Version
 		switch target := j.Target(); {
 		case target == nil || target.New != running:
-		case target.Shut && !anchors: // it cannot read the data, and so nothing older can
+		case target.Shut && !needsBound: // it cannot read the data, and so nothing older can
 			previous = s.deleteKept()
 		default:
 			previous = swap.KeepVersion(s.files, ctx, program.VersionOf(target.OldVersion, target.Old), true)
@@ -102,17 +104,17 @@ func (s *Set) Prune(ctx context.Context, r tracking.Run) error {
 	if n := len(r.Ran); n > 0 {
 		last = r.Ran[n-1]
 	}
-	anchors := []string{s.anchor(r.Fleet.Target.Version), s.anchor(r.Fleet.Before.Version)}
+	bounds := []string{s.lowerBound(r.Fleet.Target.Version), s.lowerBound(r.Fleet.Before.Version)}
 	return s.whileIdle(func() error {
 		return swap.DropVersions(s.files, func(v program.Version) bool {
-			return last == "" || last != running && slices.Contains(r.Ran, v.Name) || slices.Contains(anchors, v.Name)
+			return last == "" || last != running && slices.Contains(r.Ran, v.Name) || slices.Contains(bounds, v.Name)
 		})
 	})
 }
 
-// anchor returns the kept version that a member of a fleet needs to roll back to target: the newest that is no newer.
-// Without it the member would refuse the archive. It is "" if the running or the previous binary will do.
-func (s *Set) anchor(target string) (newest string) {
+// lowerBound returns the newest kept version that is no newer than target. Without it a member of a fleet would
+// refuse the archive of target. It is "" if the running or the previous binary will do.
+func (s *Set) lowerBound(target string) (newest string) {
 	for _, have := range s.OnDisk() {
 		if version.AtMost(have, target) && (newest == "" || version.AtMost(newest, have)) {
 			newest = have

@@ -111,7 +111,7 @@ func (v View) inFleet(next func() Step) Step {
 		}
 	}
 	switch l := &v.Local; {
-	case v.tooOld(l.Fallback) && !v.tooOld(l.Version): // an outdated member loses nothing by it, and the limit may fall
+	case v.tooOld(l.Fallback) && !v.tooOld(l.Version): // not on an outdated member: the limit may be retracted
 		return Step{Do: ActShut}
 	case l.Barred != "" && !v.tooOld(l.Barred) && len(v.Run.Fleet.Retracted) > 0 && l.Version != v.Run.Fleet.Oldest:
 		return Step{Do: ActReopen}

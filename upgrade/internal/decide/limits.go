@@ -172,7 +172,8 @@ func (v View) tooManyDown(gate, member string) *tracking.Waiting {
 	}
 }
 
-// WithinMaxDown refuses a run with r that could grant no turn, since too many members do not answer. by asks for it.
+// WithinMaxDown refuses a run with r that could grant no turn, since too many members do not answer.
+// by is the caller that requests the run.
 func (v View) WithinMaxDown(r tracking.Rollout, by string) error {
 	if v.unattended(by) || v.stranded() {
 		return nil

@@ -58,7 +58,7 @@ type Machine struct {
 	Skip       []string                // ids to go on without, accepted by ValidateSkip
 	Lock       *host.ProgramLock       // from host.Hold; nil if it could not be had
 	Journal    error                   // why the journal could not be read when the server was started
-	Rollback   bool                    // the checks are for one, even without Back
+	Rollback   bool                    // set for a rollback; Back implies it
 	Failed     []journal.FailedProgram // that were put back on this machine
 	Back       archive.Digest          // of the kept program, if that is to be put in place and no release
 
