@@ -19,7 +19,8 @@ func (s *Started) PrepareData(files *datafiles.Set) error {
 	}
 	err := files.Prepare(datafiles.Start{
 		Program: s.Program.Path, UpgradedFrom: s.UpgradedFrom, PutBackFrom: s.PutBackFrom,
-		Run: j.Run, Rollback: j.IsRollback() && s.UpgradedFrom != "", Earlier: j.Run != "" && !j.KeepsCopies, Optional: j.CopyOptional,
+		Run: j.Run, Rollback: j.IsRollback() && s.UpgradedFrom != "",
+		Earlier: j.Run != "" && !j.KeepsCopies, Optional: j.CopyOptional,
 		Beside: errors.Is(j.Broken, fs.ErrExist), AtWork: s.StillStarting, Baked: g.BackFromBake(),
 	})
 	switch {

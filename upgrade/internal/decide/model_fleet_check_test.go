@@ -152,7 +152,8 @@ func (m *fleetModel) mayFail(w *fleetWorld, r *tracking.Run) bool {
 // sparable counts the members that serve, without those that still have a slot, or have let a turn of theirs run out.
 func (m *fleetModel) sparable(w *fleetWorld, r *tracking.Run) (n int) {
 	for i, p := range w.m[:m.n] {
-		if p.serving() && !m.tooOld(w, p.prog) && !slices.Contains(r.Fleet.CatchingUp, memberName(i)) && !slices.Contains(r.Stalled, memberName(i)) {
+		if p.serving() && !m.tooOld(w, p.prog) &&
+			!slices.Contains(r.Fleet.CatchingUp, memberName(i)) && !slices.Contains(r.Stalled, memberName(i)) {
 			n++
 		}
 	}
