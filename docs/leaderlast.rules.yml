@@ -7,6 +7,14 @@
 groups:
 - name: leaderlast
   rules:
+  - alert: UpgradeFleetUnavailable # a member that does not export leaderlast_serving counts as serving
+    expr: |
+      count by (job) (leaderlast_program_info) - sum by (job) (1 - leaderlast_serving)
+        < max by (job) (leaderlast_min_available_members)
+    for: 1m
+    labels: {severity: critical}
+    annotations:
+      summary: "{{ $labels.job }}: too few members are serving: {{ $value }}. Next: upgrade status"
   - alert: UpgradeMemberDown
     expr: up == 0 and on (job) last_over_time(leaderlast_program_info[1d])
     for: 3m # a restart is over by then
@@ -52,7 +60,7 @@ groups:
   - alert: UpgradeWaits
     expr: |
       time() - max by (job, reason) (
-        leaderlast_run_waiting_timestamp_seconds{reason!~"Soaking|Paused"}
+        leaderlast_run_waiting_timestamp_seconds{reason!~"Paused|LeaderGoesLast|OtherInFlight|OtherZone|Soaking"}
       ) > 900
     labels: {severity: warning}
     annotations:

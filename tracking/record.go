@@ -340,6 +340,9 @@ type Report struct {
 	// turn. It counts only if it is Boot: a program that does not know this field keeps it.
 	OnTrial string `json:"on_trial,omitempty"`
 
+	// NoWayBack is the boot ID of a process whose binary has ruled out a rollback. It also counts only if it is Boot.
+	NoWayBack string `json:"no_way_back,omitempty"`
+
 	// Features name what the program of the process FeaturesOf can do. They count only if that
 	// is Boot: a program that does not know these two fields keeps them as they are.
 	Features   []string `json:"features,omitempty"`

@@ -11,6 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/version"
+	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
@@ -40,11 +41,18 @@ func (o *Orchestrator) checkMachine(ctx context.Context, opt CheckOptions) (Chec
 }
 
 func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckReport, error) {
-	v, err := o.observe(ctx)
-	if err != nil {
-		return CheckReport{}, record.Unavailable(err)
+	var v decide.View
+	var unseen []string
+	for patience := time.Now().Add(peer.UnseenFor); ; { // as long as a start waits for a member that has just returned
+		var err error
+		if v, err = o.observe(ctx); err != nil {
+			return CheckReport{}, record.Unavailable(err)
+		}
+		unseen = o.probeUnhealthy(ctx, &v, peer.IsNotReady)
+		if len(unseen) == 0 || time.Now().After(patience) || wait.For(ctx, peer.UnseenFor/24) != nil {
+			break
+		}
 	}
-	unseen := o.probeUnhealthy(ctx, &v, peer.IsNotReady)
 	o.askVersions(ctx, v)
 	if err := precheck.ValidateSkip(opt.Skip); err != nil {
 		return CheckReport{}, err
@@ -74,6 +82,9 @@ func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckRep
 		c.Members = append(c.Members, MemberBrief{ID: s.ID, Role: s.Role, Version: s.Version, Healthy: s.Healthy})
 	}
 	c.Checks = slices.Concat(c.Checks, others, certificates, o.checkCluster(ctx, v, quorum, unseen, unchecked))
+	if v.Fleet {
+		c.Checks = append(c.Checks, v.MembersServing())
+	}
 	leftOut(c.Checks, api.CheckOwn, opt.Forget)
 	leftOut(c.Checks, api.CheckMembers, decide.Union(opt.Forget, excluded(v)))
 	c.Checks = append(c.Checks, checkIdle(v, opt, c.Archive))

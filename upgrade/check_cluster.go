@@ -26,7 +26,7 @@ func (o *Orchestrator) checkCluster(ctx context.Context, v decide.View, quorum [
 	checks = append(checks, quorum...)
 	checks = append(checks, o.leaderCanHandOver(ctx, v), ownChecks(v, unchecked))
 	if k := &checks[0]; k.Result == Fail && len(unseen) > 0 {
-		k.Seen, k.Fix.Text = peer.DescribeUnseen(unseen)
+		k.Seen, k.Fix.Text = peer.DescribeUnseen(v, unseen)
 		k.Title = "Not all members are in touch."
 	} else if k.Result == Fail {
 		var why []string

@@ -73,7 +73,7 @@ func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, may func(dec
 			if time.Now().Before(patience) && wait.For(ctx, peer.UnseenFor/24) == nil {
 				return nil, record.ErrRetry
 			}
-			no.Message, no.Remedy = peer.DescribeUnseen(unseen)
+			no.Message, no.Remedy = peer.DescribeUnseen(v, unseen)
 			return nil, no
 		}
 		if v.Run.Status == tracking.Staged && !back {

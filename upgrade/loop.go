@@ -48,6 +48,10 @@ func (o *Orchestrator) Run(ctx context.Context) error {
 	go o.events.Run(looping)
 	defer beside(looping, o.bake.Run)()
 	defer beside(looping, o.feed.Run)()
+	go o.notices.WatchLocal(looping, func() (tracking.Run, *tracking.Waiting) {
+		r := o.snapshot.Load().Run
+		return r, localWait(o.life, o.shortage.Load(), r)
+	})
 	defer cancel()
 	err := o.loop(looping)
 	if err == nil {

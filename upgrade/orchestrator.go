@@ -42,6 +42,7 @@ type Orchestrator struct {
 	health   *health.Monitor
 	peers    *peer.Others
 	events   *events.Notifier
+	notices  *events.Notices
 	binaries *binaries.Set
 	data     *turn.Data
 	trust    staging.Trust
@@ -145,17 +146,17 @@ func New(c Config) (*Orchestrator, error) {
 		App: app, Committed: c.Committed, RestartLease: c.RestartLease, GraceTime: c.GraceTime,
 		Checker: o.checker, Trial: o.trial, Shutdown: o.shutdown,
 	})
-	notices := &events.Notices{Product: started.Identity.Product, Hook: c.Notify, Log: log}
+	o.notices = &events.Notices{Product: started.Identity.Product, Hook: c.Notify, Log: log}
 	o.bake = bake.New(bake.Config{
 		Self: o.self, Started: started, LastRun: func() tracking.Run { return o.snapshot.Load().Run }, Observe: o.observe,
 		NoWayBack: o.checker.NoWayBack, Rollback: o.Rollback, Disabled: c.StartLimit < 0,
-		Cluster: c.Cluster, Record: o.record, Health: o.health, Peers: o.peers, Notices: notices, Log: log,
+		Cluster: c.Cluster, Record: o.record, Health: o.health, Peers: o.peers, Notices: o.notices, Log: log,
 	})
-	o.feed = o.newFollower(notices)
+	o.feed = o.newFollower(o.notices)
 	o.shutdown.Register(started, o.binaries.ForGuard())
 	o.snapshot.Store(o.localSnapshot())
 	if member != nil {
-		member.Parts = o.fleetParts(notices)
+		member.Parts = o.fleetParts(o.notices)
 	}
 	return o, nil
 }

@@ -36,7 +36,7 @@ func (o *Orchestrator) PeerReport(ctx context.Context) (PeerReport, error) {
 	}
 	r.OutputOf, r.Output = o.output.Get()
 	r.Leader, r.Members = o.peers.Leader()
-	r.Room, r.At = o.staging.FreeSpace(ctx), time.Now().UTC()
+	r.Room, r.At, r.OnTrial = o.staging.FreeSpace(ctx), time.Now().UTC(), o.started.OnTrial()
 	return r, nil
 }
 
@@ -52,6 +52,7 @@ func (o *Orchestrator) machineReport(ctx context.Context) (PeerReport, error) {
 	program, err := s.Program.Digest(ctx)
 	if err == nil {
 		r.Program, r.AtPath = string(program), o.binaries.AtPath(ctx)
+		r.NoWayBack = o.fleet == nil && s.Ledger.Now().Irreversible(program)
 	}
 	return r, err
 }

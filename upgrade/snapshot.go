@@ -30,6 +30,10 @@ type Snapshot struct {
 	// Expected is the version that the last run left, if this member runs another one (drift).
 	Expected string
 
+	// Outside a fleet these are zero. NotServing is as in StatusMember, and MinAvailable is at least 1.
+	NotServing   string
+	MinAvailable int
+
 	Previous string             // version that is kept to go back to; "" if none is
 	Rejected int                // programs that were put back on this machine and are remembered
 	Last     *tracking.LastWord // how the last turn of this member has ended; nil if it had none
@@ -43,6 +47,9 @@ type Snapshot struct {
 func (o *Orchestrator) Snapshot() Snapshot {
 	s := *o.snapshot.Load()
 	s.Bake, s.Feed = o.bake.Status(), o.feed.Snapshot()
+	if o.fleet != nil {
+		s.NotServing, s.MinAvailable = o.fleet.NotServing()
+	}
 	if !s.PutBack.After(time.Now()) {
 		s.PutBack = time.Time{}
 	}

@@ -1,12 +1,15 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/lifecycle"
 	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/record"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
@@ -24,7 +27,8 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 	if err != nil {
 		return Status{}, record.Unavailable(err)
 	}
-	o.probeUnhealthy(ctx, &v, peer.IsReady)
+	members, inContact := v.Members, slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return m.Healthy })
+	unready := o.probeUnhealthy(ctx, &v, peer.IsReady)
 	due := o.peers.DueCertificates(ctx, v.Members)
 	said := o.askVersions(ctx, v)
 	r := v.Run
@@ -42,19 +46,7 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 	if r.Status == tracking.None {
 		s.Status = "none"
 	}
-	if s.Waiting == nil {
-		s.Waiting = v.Unknown()
-	}
-	if shortage := o.shortage.Load(); shortage != nil && decide.UnderWay(r) {
-		own := *shortage
-		s.Waiting = &own
-	}
-	if no, since := o.life.Stalled(); no != nil {
-		s.Waiting = &tracking.Waiting{
-			Reason: no.Reason, Member: o.self, Because: []string{o.self}, Since: since,
-			Message: no.Message, Do: no.Remedy,
-		}
-	}
+	s.Waiting = cmp.Or(localWait(o.life, o.shortage.Load(), r), s.Waiting, v.Unknown())
 	s.Unsigned = o.c.AllowUnsigned && !o.started.Ledger.Now().Signed
 	if r.ID != "" {
 		s.Run = v.StatusRun()
@@ -65,8 +57,19 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 	if r.Leader != "" {
 		s.Leader = &StatusLeader{Member: r.Leader, Takeover: r.Takeover}
 	}
-	for _, m := range v.Members {
+	if !v.Fleet { // a fleet has readiness on record
+		unready = append(unready, o.peers.Unready(ctx, v, said, o.health)...)
+	}
+	for i, m := range v.Members {
 		sm := v.StatusMember(m)
+		switch {
+		case v.Fleet, r.Turn(sm.ID) != nil:
+		case slices.Contains(unready, sm.ID):
+			sm.NotServing = reasons.ServerNotReady
+		case m.Healthy && !members[i].Healthy && (inContact || sm.ID == o.self) &&
+			(sm.OnTrial || r.Status != tracking.Working && v.Now.Sub(r.Ended) > peer.UnseenFor):
+			sm.NotServing = reasons.CatchingUp // it responds, and the membership has had time to notice that
+		}
 		if string(m.ID) == o.self {
 			sm.Previous, sm.Revoked = decide.Some(o.binaries.PreviousVersion()), o.trust.Revoked()
 			sm.ProgramPath = s.ProgramPath
@@ -100,7 +103,7 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 	}
 	o.addOutputs(ctx, v, s.Members, said)
 	kept := slices.ContainsFunc(s.Members, func(m StatusMember) bool { return m.Previous != nil })
-	way := v.WayBack()
+	way := v.PossibleRollback()
 	way.Forward = v.LeadsForward(way.To)
 	s.Rollback, s.Feed, s.Fleet = &way, o.feed.Status(ctx, v, said), v.StatusFleet()
 	if s.Waves = v.StatusWaves(); s.Waves != nil {
@@ -118,6 +121,19 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 		}
 	}
 	return s, nil
+}
+
+// localWait returns what this member waits for and cannot write to the record; nil if there is nothing.
+func localWait(life *lifecycle.State, shortage *tracking.Waiting, r tracking.Run) *tracking.Waiting {
+	if no, since := life.Stalled(); no != nil {
+		return &tracking.Waiting{Reason: no.Reason, Member: no.Member, Because: []string{no.Member}, Since: since,
+			Message: no.Message, Do: no.Remedy}
+	}
+	if shortage == nil || !decide.UnderWay(r) {
+		return nil
+	}
+	own := *shortage
+	return &own
 }
 
 // maxOutputs is for how many members a status has the output of the failed program.

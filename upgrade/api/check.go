@@ -39,6 +39,7 @@ const (
 	CheckIdle = "run-in-progress"
 
 	CheckMembers   = "members-healthy"
+	CheckServing   = "members-serving" // in a fleet; warns
 	CheckLeader    = "leader-known"
 	CheckQuorum    = "quorum-without-one"
 	CheckTwoVoters = "two-voters"           // in place of CheckQuorum where there are two

@@ -87,6 +87,8 @@ type StatusFeed struct {
 
 	// Withdrawn says why the maintainer has withdrawn a version that runs here; "" if none is.
 	Withdrawn string `json:"withdrawn,omitempty"`
+	// WithdrawnReleases has the reason for each release that the feed has withdrawn, by version.
+	WithdrawnReleases map[string]string `json:"withdrawn_releases,omitempty"`
 
 	Problem  *tracking.Waiting `json:"problem,omitempty"` // with the feed or its source; nothing is installed meanwhile
 	Waiting  *tracking.Waiting `json:"waiting,omitempty"` // why nothing is installed by itself now; nil if that is about to be

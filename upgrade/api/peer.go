@@ -28,6 +28,9 @@ type PeerReport struct {
 
 	Zone string `json:"zone,omitempty"` // as in StatusMember
 
+	OnTrial   bool `json:"on_trial,omitempty"`    // with or without a turn
+	NoWayBack bool `json:"no_way_back,omitempty"` // as in StatusMember
+
 	AtPath      string `json:"at_path,omitempty"`      // as in StatusMember
 	ProgramPath string `json:"program_path,omitempty"` // as in StatusMember
 

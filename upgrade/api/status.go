@@ -75,7 +75,7 @@ type StatusFleet struct {
 type StatusRollback struct {
 	To      string   `json:"to"`      // version; "" if there is no way back
 	Members []string `json:"members"` // that would go back
-	Cannot  []string `json:"cannot"`  // that do not keep To; the rollback is refused unless they are forgotten
+	Cannot  []string `json:"cannot"`  // that cannot go back; the rollback is refused unless they are forgotten
 
 	// Further says that a rollback has finished, and To is older than its target. To go there,
 	// name it in RollbackOptions.To: without that the request counts as a repetition.
@@ -118,6 +118,9 @@ type StatusRun struct {
 	CommittedBy  string     `json:"committed_by"`
 
 	Note tracking.Note `json:"note,omitzero"` // of StartedBy
+
+	Message     string `json:"message,omitempty"`      // why it has failed: Reason as a sentence
+	RestoreData bool   `json:"restore_data,omitempty"` // as in RollbackOptions
 
 	// GoesBack is the rollback that begins by itself once this run is cancelled.
 	GoesBack *StatusBack `json:"goes_back,omitempty"`
@@ -173,6 +176,11 @@ type StatusMember struct {
 	Previous *string    `json:"previous"` // version of the program that is kept
 
 	Zone string `json:"zone,omitempty"` // as the member says
+
+	// NotServing is the reason why the member serves no clients, such as Outdated; "" if it does.
+	// Healthy only means that the member responds.
+	NotServing string `json:"not_serving,omitempty"`
+	NoWayBack  bool   `json:"no_way_back,omitempty"` // its binary has ruled out a rollback
 
 	// Turn is nil before its turn in this run. With more than 1,000 members it is nil after that too.
 	Turn *StatusTurn `json:"turn,omitempty"`

@@ -49,7 +49,9 @@ func New(c Config) prometheus.Collector {
 		name, help string
 		labels     []string
 	}{
-		{&m.program, "program_info", "The program that this member runs.", []string{"product", "version"}},
+		{&m.program, "program_info", "The binary that this member runs.", []string{"product", "version"}},
+		{&m.serving, "serving", "1 if this member of a fleet serves clients; otherwise 0, with the reason.", []string{"reason"}},
+		{&m.needed, "min_available_members", "Members of the fleet that must serve.", nil},
 		{&m.status, "run_status", "1 for the status of the run on record.", []string{"status"}},
 		{&m.run, "run_info", "The run on record.", []string{"kind", "from", "to", "reason"}},
 		{&m.started, "run_start_timestamp_seconds", "When the run on record has started.", nil},
@@ -59,13 +61,13 @@ func New(c Config) prometheus.Collector {
 		{&m.failures, "run_failed_members", "Members after whose failure the run has gone on.", nil},
 		{&m.turn, "turn_state_timestamp_seconds", "Since when a member in its turn is in its state.", []string{"member", "state"}},
 		{&m.deadline, "turn_deadline_timestamp_seconds", "When the time of a turn is up.", []string{"member"}},
-		{&m.putBack, "turn_put_back_timestamp_seconds", "When a restarted member that is not healthy yet is put back.",
+		{&m.putBack, "turn_put_back_timestamp_seconds", "When a restarted member that is not healthy yet rolls back.",
 			[]string{"member"}},
-		{&m.trial, "trial_deadline_timestamp_seconds", "When this member puts the program from before back, unless the new one is well by then.", nil},
-		{&m.rejected, "rejected_programs", "Programs that were put back on this machine, and are remembered.", nil},
+		{&m.trial, "trial_deadline_timestamp_seconds", "When this member rolls back, unless the new binary is healthy by then.", nil},
+		{&m.rejected, "rejected_programs", "Binaries that were rolled back on this machine, and are remembered.", nil},
 		{&m.took, "last_turn_duration_seconds", "How long the last turn of this member has taken.", nil},
 		{&m.away, "last_outage_duration_seconds", "For how long clients did not reach this member in its last turn.", nil},
-		{&m.previous, "previous_program_info", "The program that this member keeps to go back to.", []string{"version"}},
+		{&m.previous, "previous_program_info", "The previous binary that this member keeps for a rollback.", []string{"version"}},
 		{&m.drift, "version_drift_info", "This member runs another version than the last run left.", []string{"version", "expected"}},
 		{&m.failing, "record_unreachable_timestamp_seconds", "Since when this member cannot read the record.", nil},
 		{&m.feed, "feed_info", "This member follows a feed: the mode of the policy, and why nothing is installed.", []string{"mode", "reason"}},
@@ -75,7 +77,7 @@ func New(c Config) prometheus.Collector {
 		{&m.withdrawn, "feed_withdrawn", "1 if a version runs that the feed has withdrawn.", nil},
 		{&m.bake, "bake_end_timestamp_seconds", "When the bake time of this member ends.", []string{"version"}},
 		{&m.alarm, "bake_alarm", "1 if the version has failed its bake time on this member.", []string{"version"}},
-		{&m.expiry, "certificate_expiry_timestamp_seconds", "When the first certificate runs out that this member needs to come back.", nil},
+		{&m.expiry, "certificate_expiry_timestamp_seconds", "When the first certificate expires that this member needs to rejoin.", nil},
 	} {
 		*d.to = prometheus.NewDesc("leaderlast_"+d.name, d.help, d.labels, nil)
 		m.all = append(m.all, *d.to)
@@ -90,7 +92,7 @@ type collector struct {
 	program, status, run, started, ended, waiting, turn, deadline *prometheus.Desc
 	trial, rejected, took, away, previous, drift, failing, expiry *prometheus.Desc
 	feed, available, problem, feedExpiry, withdrawn, bake, alarm  *prometheus.Desc
-	wave, failures, putBack                                       *prometheus.Desc
+	wave, failures, putBack, serving, needed                      *prometheus.Desc
 }
 
 // Describe implements prometheus.Collector.
@@ -116,6 +118,10 @@ func (m *collector) Collect(to chan<- prometheus.Metric) {
 		}
 	}
 	set(m.program, 1, s.Product, s.Version)
+	if s.MinAvailable > 0 {
+		set(m.serving, oneIf(s.NotServing == ""), s.NotServing)
+		set(m.needed, float64(s.MinAvailable))
+	}
 	for _, status := range []tracking.Status{tracking.None, tracking.Staging, tracking.Staged, tracking.Working, tracking.Finished, tracking.Failed} {
 		set(m.status, oneIf(r.Status == status), name(status))
 	}

@@ -76,6 +76,7 @@ type Local struct {
 	Led          time.Duration            // for which this member has coordinated the run, since its last pause
 	Rejoin       *tracking.Rejoin         // own evidence, as just observed; nil outside rejoining
 	SawEnd       bool                     // the journal says that the run on record has ended
+	Irreversible bool                     // the running binary has called NoWayBack; a fleet goes by its shared limit instead
 	OnTrial      bool                     // the program that runs is neither confirmed nor put back yet
 	Soak         time.Duration            // left until that evidence is no longer Soaking
 	Trial        *Trial                   // how it does, as just observed; nil unless it has lost its turn
@@ -159,7 +160,8 @@ func (v View) next() Step {
 	if member && v.restored() {
 		return v.endRestored()
 	}
-	if member && v.Reports[v.Self].OnTrial != v.TrialBoot() {
+	unreported := v.Local.Irreversible && UnderWay(v.Run) && v.Reports[v.Self].NoWayBack != v.Boot
+	if member && (v.Reports[v.Self].OnTrial != v.TrialBoot() || unreported) {
 		return Step{Do: ActReport} // also once the run was removed: a commit goes by it
 	}
 	if v.Run.Status == tracking.None {

@@ -19,7 +19,7 @@ func (v View) serves(m cluster.Member) bool {
 	id := string(m.ID)
 	r := v.Reports[id]
 	return v.answers(m) && r.Boot != "" && !r.Presence.Unready && !v.tooOld(v.runs(id)) &&
-		!v.onTrial(id) && !slices.Contains(v.Run.Fleet.CatchingUp, id)
+		!v.OnTrial(id) && !slices.Contains(v.Run.Fleet.CatchingUp, id)
 }
 
 // fleetPatience is Patience with the time that a member of a large fleet takes to hear of anything.

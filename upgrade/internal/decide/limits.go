@@ -30,11 +30,11 @@ func (v View) outage() outage {
 	o := outage{down: map[string]bool{}}
 	for _, m := range v.Members {
 		id := string(m.ID)
-		if v.Fleet && v.serves(m) || !v.Fleet && v.answers(m) && !v.onTrial(id) {
+		if v.Fleet && v.serves(m) || !v.Fleet && v.answers(m) && !v.OnTrial(id) {
 			continue
 		}
 		o.down[id], o.order = true, append(o.order, id)
-		if v.onTrial(id) && v.answers(m) || slices.Contains(v.Run.Fleet.CatchingUp, id) {
+		if v.OnTrial(id) && v.answers(m) || slices.Contains(v.Run.Fleet.CatchingUp, id) {
 			o.restless = append(o.restless, id)
 		}
 	}

@@ -61,7 +61,7 @@ func (v View) Committable(own string) (kept string, err error) {
 			continue
 		case version == "" || v.Run.Status == tracking.None && !v.Healthy(id):
 			return "", notFinished(id, id+" does not say what it runs")
-		case v.onTrial(id):
+		case v.OnTrial(id):
 			return "", &api.Refusal{Kind: api.Conflict, Reason: reasons.NotFinished, Member: id,
 				Message: fmt.Sprintf("%s is still on trial with %s, and may have to put the previous program back", id, version),
 				Remedy:  "wait for the end of its trial; then commit"}

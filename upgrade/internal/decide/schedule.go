@@ -235,13 +235,13 @@ func (v View) unchecked(m cluster.Member) Step {
 	switch {
 	case len(v.Run.Turns) > 0:
 		return Step{}
-	case left <= 0 && v.onTrial(id):
+	case left <= 0 && v.OnTrial(id):
 		return v.FailRun(v.Draft(), id, reasons.PrerequisiteFailed,
 			fmt.Sprintf("%s has not finished the trial of an earlier run within %v", id, v.Plan.Rules.MemberTimeout))
 	case left <= 0:
 		return v.FailRun(v.Draft(), id, reasons.PrerequisiteFailed,
 			fmt.Sprintf("%s has not said within %v whether it is ready", id, v.Plan.Rules.MemberTimeout))
-	case !v.Healthy(id) && v.onTrial(id): // it may be the program on trial that makes it so
+	case !v.Healthy(id) && v.OnTrial(id): // it may be the program on trial that makes it so
 		w := trialWait(id, v.Reports[id].Version)
 		w.Because, w.Until, w.Owner = []string{id}, v.Now.Add(left), "the run's limit for "+id
 		w.Message += "; it is not healthy, or does not answer"

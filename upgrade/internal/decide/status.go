@@ -40,9 +40,9 @@ func (v View) StatusRun() *api.StatusRun {
 		Archive: r.Archive.Digest, ArchiveSize: r.Archive.Size, SignedBy: append([]string{}, r.Archive.SignedBy...),
 		Unsigned: r.Archive.Unsigned, Expires: someTime(r.Archive.Expires), Overrides: append([]string{}, r.Overrides...), StartedBy: r.By,
 		AllowOutage: r.Rules.AllowOutage, Forgotten: append([]string{}, r.Forgotten...), RetryOf: Some(r.RetryOf),
-		RollbackOf: Some(r.RollbackOf), Note: r.Note(),
+		RollbackOf: Some(r.RollbackOf), Note: r.Note(), RestoreData: r.Rules.RestoreData,
 		StartedAt: someTime(r.Started), FinishedAt: someTime(r.Ended),
-		Reason: Some(r.Reason), FailedMember: Some(r.FailedMember), BackTo: Some(v.WayBack().To),
+		Reason: Some(r.Reason), FailedMember: Some(r.FailedMember), BackTo: Some(v.PossibleRollback().To),
 	}
 	if v.Committed() {
 		s.CommittedAt, s.CommittedBy = someTime(r.Committed), r.CommittedBy
@@ -56,7 +56,7 @@ func (v View) StatusRun() *api.StatusRun {
 	case r.Status == tracking.Finished, r.Status == tracking.None && !r.Ended.IsZero() && r.Reason == "":
 		s.Result = Some("finished")
 	case r.Status == tracking.Failed, r.Reason != "":
-		s.Result, s.FailedCheck = Some("failed"), Some(v.failedCheck(r.FailedMember))
+		s.Result, s.FailedCheck, s.Message = Some("failed"), Some(v.failedCheck(r.FailedMember)), r.LastState
 	}
 	return s
 }
@@ -68,9 +68,9 @@ func (v View) StatusMember(m cluster.Member) api.StatusMember {
 		ID: id, URL: m.Addr, Role: roleOf(m, len(v.Members)), Healthy: m.Healthy,
 		Version: rep.Version, Program: rep.Program, Boot: rep.Boot, State: string(tracking.Pending),
 		Previous: Some(rep.Previous), Revoked: rep.Revoked, Holds: v.Holds(rep), Expected: v.Drift(id),
-		OnTrial: v.onTrial(id) && r.Turn(id) == nil, Behind: rep.Presence.Behind, Zone: rep.Zone, ProgramPath: rep.ProgramPath,
+		OnTrial: v.OnTrial(id) && r.Turn(id) == nil, Behind: rep.Presence.Behind, Zone: rep.Zone, ProgramPath: rep.ProgramPath,
 	}
-	s.Turn = v.statusTurn(id)
+	s.Turn, s.NotServing, s.NoWayBack = v.statusTurn(id), v.notServing(m), v.irreversible(id)
 	if v.Fleet && s.Behind == "" && s.Expected != "" && v.lacksTarget(id) { // it has not tried to catch up yet
 		s.Behind = rep.Checked.Text
 	}
@@ -165,7 +165,7 @@ func putBackThen(from string) string {
 // the new one is well by then; zero if that is not known, or was put off.
 func (v View) putsBack(t tracking.Turn) time.Time {
 	leaves := t.State == tracking.Prepared && t.Asked != "" && v.Alone() // nobody sees it go
-	if !leaves && !restarts(t) || v.tooOld(t.From) {
+	if !leaves && !restarts(t) || v.tooOld(t.From) || v.irreversible(t.Member) && v.runs(t.Member) != t.From {
 		return time.Time{}
 	}
 	if at := v.startEnds(t); at.After(v.Now) {

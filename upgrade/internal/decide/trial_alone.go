@@ -101,8 +101,8 @@ func (v View) waitsForTrialOf(member string) bool {
 	return w != nil && w.Reason == reasons.OnTrial && w.Member == member
 }
 
-// onTrial reports whether the program of member is on trial, by its own word.
-func (v View) onTrial(member string) bool {
+// OnTrial reports whether the program of member is on trial, by its own word.
+func (v View) OnTrial(member string) bool {
 	if member == v.Self {
 		return v.Local.OnTrial
 	}
@@ -120,7 +120,7 @@ func (v View) stillOnTrial() (text string) {
 		}
 	}
 	for _, m := range v.Members {
-		if id := string(m.ID); v.onTrial(id) && v.Run.Turn(id) == nil {
+		if id := string(m.ID); v.OnTrial(id) && v.Run.Turn(id) == nil {
 			say(id, "is still")
 		}
 	}
@@ -128,7 +128,7 @@ func (v View) stillOnTrial() (text string) {
 		_, member := v.MemberOf(t.Member)
 		switch {
 		case t.State == tracking.TurnFailed, v.Fleet && !member:
-		case v.onTrial(t.Member), !member && t.State == tracking.Rejoining:
+		case v.OnTrial(t.Member), !member && t.State == tracking.Rejoining:
 			say(t.Member, "is still")
 		case t.State == tracking.Restarting, t.State == tracking.Rejoining && v.Reports[t.Member].Boot != t.NewBoot:
 			say(t.Member, "may be")

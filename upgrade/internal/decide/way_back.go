@@ -66,6 +66,25 @@ func (v View) WayBack() api.StatusRollback {
 	return w
 }
 
+// PossibleRollback is WayBack without what NoWayBack rules out. If that leaves no member, it has no target.
+func (v View) PossibleRollback() api.StatusRollback {
+	w := v.WayBack()
+	barred := slices.DeleteFunc(slices.Clone(w.Members), func(id string) bool { return !v.irreversible(id) })
+	w.Members, w.Cannot = slices.DeleteFunc(w.Members, v.irreversible), append(w.Cannot, barred...)
+	if len(barred) > 0 && len(w.Members) == 0 || v.tooOld(w.To) && len(w.Cannot) > 0 {
+		w.To, w.Further = "", false
+	}
+	return w
+}
+
+// irreversible reports whether the binary of a member has called NoWayBack. It is false in a fleet: see tooOld.
+func (v View) irreversible(id string) bool {
+	if id == v.Self {
+		return v.Local.Irreversible
+	}
+	return v.Reports[id].NoWayBack != "" && v.Reports[id].NoWayBack == v.Reports[id].Boot
+}
+
 // rollbackTarget is the version that a rollback goes to; "" if there is none. The record
 // may be older than the members' programs, so a version on record counts only while a
 // member runs or keeps it. A fleet notices an old record in another way, and goes by its targets.
@@ -162,6 +181,11 @@ func (v View) Undone(to string) string {
 func (v View) KnownObstacle(id, to string, checked bool) *api.Refusal {
 	no := &api.Refusal{Kind: api.NotReady, Reason: reasons.NoPrevious, Member: id, Remedy: ByHandOrForward(id, to),
 		Message: fmt.Sprintf("%s runs %s, and does not keep %s", id, v.runs(id), to)}
+	if v.irreversible(id) && v.runs(id) != to {
+		no.Reason, no.Remedy = reasons.DataNotReadable, "install a fixed release"
+		no.Message = fmt.Sprintf("%s cannot roll back to %s: %s has migrated its data (NoWayBack)", id, to, v.runs(id))
+		return no
+	}
 	if v.runs(id) != "" && !slices.Contains(v.has(id), to) && !v.mayFetch(id, to) {
 		return no
 	}

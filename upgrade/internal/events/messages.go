@@ -11,23 +11,18 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 )
 
 // stuckAfter is how long a wait may last before a person is called. A member that restarts for a moment calls nobody.
 const stuckAfter = 2 * time.Minute
-
-// needsPerson reports whether a wait for reason may last until somebody acts. The others end by themselves, as does a trial.
-func needsPerson(reason string) bool {
-	return slices.Contains([]string{reasons.MemberUnhealthy, reasons.QuorumAtRisk, reasons.TooManyDown, reasons.ServerNotReady,
-		reasons.HandOverRefused, reasons.JournalNotWritable, reasons.UnknownState}, reason)
-}
 
 // messagesOf returns what there is to tell of r at the time now, and when there will be more if r stays as it is; 0 for never.
 func messagesOf(r tracking.Run, now time.Time) (all []message, due time.Duration) {
 	if at := r.Fleet.HaltedAt; !at.IsZero() {
 		halt := tracking.Run{Archive: tracking.Archive{Product: r.Archive.Product}} // of no run: it outlasts them
 		all = append(all, notice(halt, "upgrade.waiting", reasons.CommitsLost, stamp(at), at,
-			"the fleet waits for you: "+r.Fleet.Halted+". Next: check the status, then resume."))
+			"the fleet needs manual intervention: "+r.Fleet.Halted+". Next: check the status, then resume."))
 	}
 	if e, ended := r.Ending(); ended && r.Status != tracking.None && r.Told != e.ID {
 		all = append(all, message{ID: e.ID, End: &e})
@@ -44,18 +39,21 @@ func messagesOf(r tracking.Run, now time.Time) (all []message, due time.Duration
 	switch w := r.WaitsFor(); {
 	case r.Wish == tracking.Pause:
 		all = append(all, notice(r, "upgrade.waiting", reasons.Paused, stamp(r.PausedAt), r.PausedAt,
-			title+" waits for you: paused"+decide.By(r.PausedBy)+". Next: resume, or cancel."))
-	case w == nil || !needsPerson(w.Reason):
+			title+" is paused"+decide.By(r.PausedBy)+". Next: resume, or cancel."))
+	case w == nil || situation.ReasonOf(w.Reason).Wait != situation.Manual:
 	case now.Sub(w.Since) < stuckAfter:
 		due = stuckAfter - now.Sub(w.Since)
 	default:
-		text := title + " waits for you: " + strings.TrimSuffix(w.Message, ".") + "."
-		if w.Do != "" {
-			text += " Next: " + strings.TrimSuffix(w.Do, ".") + "."
-		}
-		all = append(all, notice(r, "upgrade.waiting", w.Reason, stamp(w.Since), w.Since.Add(stuckAfter), text))
+		all = append(all, stuck(r, title, w))
 	}
 	return all, due
+}
+
+// stuck returns the message for a wait that needs a person.
+func stuck(r tracking.Run, title string, w *tracking.Waiting) message {
+	text := fmt.Sprintf("%s needs manual intervention: %s. Next: %s.", title, strings.TrimSuffix(w.Message, "."),
+		situation.ReasonOf(w.Reason).FixOn(w.Member))
+	return notice(r, "upgrade.waiting", w.Reason, stamp(w.Since), w.Since.Add(stuckAfter), text)
 }
 
 // refusal returns the message for a release that a check has kept from being started as the run r, if it has failed its trial
@@ -65,7 +63,7 @@ func refusal(r tracking.Run, checks []api.Check, now time.Time) (_ message, foun
 	if i < 0 {
 		return message{}, false
 	}
-	text := fmt.Sprintf("%s was not installed: it fails its trial start on %s. Nothing was changed. Next: stage a release that starts.",
+	text := fmt.Sprintf("%s was not installed: it failed to start in a probe on %s. Nothing was changed. Next: stage a release that starts.",
 		r.Archive.Version, checks[i].Member)
 	return notice(r, "upgrade.refused", reasons.PrerequisiteFailed, "", now, text), true
 }

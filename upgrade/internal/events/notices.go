@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
@@ -72,4 +74,14 @@ func (s *Notices) Send(ctx context.Context, n api.Notice) bool {
 	last.next = time.Now().Add(max(last.backoff, retryAfter(err)))
 	s.pending[n.ID] = last
 	return false
+}
+
+// WatchLocal notifies of waits that this member cannot write to the record, until ctx is done.
+func (s *Notices) WatchLocal(ctx context.Context, current func() (tracking.Run, *tracking.Waiting)) {
+	for sent := (time.Time{}); s.Hook != nil && wait.For(ctx, stuckAfter/4) == nil; {
+		r, w := current()
+		if w != nil && w.Since != sent && time.Since(w.Since) >= stuckAfter && s.Send(ctx, *stuck(r, w.Member, w).Notice) {
+			sent = w.Since
+		}
+	}
 }

@@ -93,6 +93,20 @@ func (m *Member) InService() error {
 	return nil
 }
 
+// NotServing returns the reason why this member serves no clients, "" if it does, and how many members must serve.
+// It does not call the application.
+func (m *Member) NotServing() (reason string, needed int) {
+	err := m.InService()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.view.Outdated() != "" {
+		reason = reasons.Outdated
+	} else if err != nil || m.presence.Unready {
+		reason = reasons.ServerNotReady
+	}
+	return reason, max(1, m.view.MinAvailable)
+}
+
 // Unreachable notes that the loop could not read the record.
 func (m *Member) Unreachable() {
 	m.judgeSuspect(false)

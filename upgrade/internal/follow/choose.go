@@ -110,6 +110,11 @@ func (x *facts) forbidden(r feed.Release) *tracking.Waiting {
 	}
 	for _, step := range slices.Backward(x.newer()) {
 		if step.Required && step.Withdrawn == "" && step.Counter < r.Counter && step.Counter >= x.floor {
+			if why, tried := x.tried[step.Version]; tried {
+				return waiting(reasons.RequiredFirst,
+					"have the maintainer withdraw "+step.Version+", or try it again: latest --version "+step.Version,
+					"%s is blocked by the required release %s, which %s", r.Version, step.Version, why)
+			}
 			return waiting(reasons.RequiredFirst, "install that one", "%s has to be installed before %s", step.Version, r.Version)
 		}
 	}
@@ -123,7 +128,7 @@ func (x *facts) forbidden(r feed.Release) *tracking.Waiting {
 
 // unfit says why r is not what a person gets as the latest.
 func (x *facts) unfit(r feed.Release) *tracking.Waiting {
-	if why, tried := x.tried[r.Version]; tried && r.Withdrawn == "" {
+	if why, tried := x.tried[r.Version]; tried && r.Withdrawn == "" && r.Counter >= x.floor {
 		return waiting(reasons.TriedBefore, "wait for the next release, or name this one to try it again: latest --version "+r.Version,
 			"%s %s, and is not tried again", r.Version, why)
 	}
@@ -190,6 +195,8 @@ func (x *facts) pick(against func(feed.Release) *tracking.Waiting) (*feed.Releas
 		switch why := against(r); {
 		case why == nil:
 			return &r, nil
+		case best != nil && best.Reason == reasons.RequiredFirst &&
+			(!r.Required || why.Reason == reasons.TriedBefore || why.Reason == reasons.Withdrawn):
 		case best == nil, best.Reason == reasons.RequiredFirst, why.Reason == reasons.AwaitsCommit,
 			!why.Until.IsZero() && (best.Until.IsZero() || why.Until.Before(best.Until)):
 			best = why

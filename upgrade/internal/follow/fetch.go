@@ -59,7 +59,7 @@ func (x *facts) offer(version string) (*feed.Release, *tracking.Waiting) {
 	case r == nil:
 		return nil, waiting(reasons.NoSuchRelease, "see what it has: available", "the feed has no release %.130q", version)
 	case !x.forward(*r):
-		return nil, waiting(reasons.UpToDate, "to go back: rollback", "%s is not newer than what runs", r.Version)
+		return nil, waiting(reasons.UpToDate, "to see where a rollback would go: status", "%s is not newer than what runs", r.Version)
 	default:
 		return r, x.forbidden(*r)
 	}

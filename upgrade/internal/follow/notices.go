@@ -8,6 +8,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/events"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 )
 
 // maxNotified is how many notices a machine remembers having sent.
@@ -33,8 +34,10 @@ func (s *survey) notices(product string, status api.StatusFeed) (all []api.Notic
 		add("feed.failing", "", p.Reason, p.Since.Format(time.DateOnly), p.Message)
 	}
 	w, failed := status.Waiting, s.shared.Download != nil && s.shared.Download.Failed != nil
-	if w != nil && acts(status.Policy) && (w.Reason == reasons.MixedVersions || w.Reason == reasons.AwaitsCommit ||
-		w == s.answers[s.view.Self].Feed.Obstacle || failed && w == s.shared.Download.Failed) {
+	if situation.FeedBlocked(status) != nil {
+		add("auto.stopped", status.Latest, w.Reason, w.Message, w.Message+". Next: "+w.Do)
+	} else if w != nil && acts(status.Policy) &&
+		(w == s.answers[s.view.Self].Feed.Obstacle || failed && w == s.shared.Download.Failed) {
 		add("auto.stopped", status.Latest, w.Reason, "", w.Message)
 	}
 	return all

@@ -221,6 +221,12 @@ func (f *Follower) status(s *survey) api.StatusFeed {
 	}
 	if s.feed != nil {
 		status.Serial, status.Expires = s.feed.Serial, s.feed.Expires
+		status.WithdrawnReleases = map[string]string{}
+		for _, r := range s.feed.Releases {
+			if r.Withdrawn != "" {
+				status.WithdrawnReleases[r.Version] = r.Withdrawn
+			}
+		}
 	}
 	if r, _ := s.latest(); r != nil {
 		status.Latest = r.Version

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -77,6 +78,12 @@ func (m *Monitor) ReadyWithin(ctx context.Context, patience time.Duration) error
 		return last.err
 	}
 	return fmt.Errorf("%s%v", Unanswered, patience)
+}
+
+// Failing reports whether the hook returns an error. It waits only briefly, and a slow hook does not count.
+func (m *Monitor) Failing(ctx context.Context) bool {
+	err := m.ReadyWithin(ctx, MaxAge/2)
+	return err != nil && m.c.Life.Running() == nil && !strings.HasPrefix(err.Error(), Unanswered)
 }
 
 // join returns the call whose answer counts now, and starts one if there is none. The call outlives

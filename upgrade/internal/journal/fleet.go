@@ -29,6 +29,12 @@ type Fleet struct {
 	Seen string `json:"seen,omitempty"`
 }
 
+// Irreversible reports whether the binary running has called NoWayBack since the upgrade to it.
+func (j Journal) Irreversible(running archive.Digest) bool {
+	target := j.Target()
+	return j.NoWayBack && j.New == running || target != nil && target.Shut && target.New == running
+}
+
 // Shut notes that the previous program cannot read the data any more.
 func (j *Journal) Shut() { j.setShut(true) }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/health"
 )
 
 // ProbeUnhealthy asks directly the members that the membership calls unhealthy: it may not yet have
@@ -51,12 +52,16 @@ func (o *Others) ProbeUnhealthy(ctx context.Context, v *decide.View, own func(co
 		if a.Member == "" {
 			continue
 		}
+		r := v.Reports[a.Member]
+		if a.OnTrial { // a member that is cut off cannot write that to the record
+			r.Boot, r.OnTrial = a.Boot, a.Boot
+			v.Reports[a.Member] = r
+		}
 		if !counts(a) {
 			unseen = append(unseen, a.Member)
 			continue
 		}
 		v.Members[i].Healthy = true
-		r := v.Reports[a.Member]
 		r.Version, r.Program, r.Previous, r.Revoked = a.Version, a.Program, a.Previous, a.Revoked
 		v.Reports[a.Member] = r
 	}
@@ -81,7 +86,11 @@ const UnseenFor = 12 * time.Second
 
 // DescribeUnseen says that these members serve and the cluster does not reach them. It replaces
 // the text of a refusal or a check by which they do not answer.
-func DescribeUnseen(unseen []string) (text, remedy string) {
+func DescribeUnseen(v decide.View, unseen []string) (text, remedy string) {
+	if i := slices.IndexFunc(unseen, v.OnTrial); i >= 0 {
+		return unseen[i] + " is still on trial, and its new binary has not rejoined the cluster",
+			"wait for the end of that trial; the member rolls back automatically unless it becomes healthy"
+	}
 	ids := strings.Join(unseen, " ")
 	text = ids + " answers, but the rest of the cluster does not reach it"
 	if len(unseen) > 1 {
@@ -118,8 +127,31 @@ func (o *Others) Versions(ctx context.Context, v decide.View) map[string]api.Pee
 		}
 		r.Boot, r.Version, r.Program, r.Platform, r.Zone = a.Boot, a.Version, a.Program, a.Platform, a.Zone
 		r.Previous, r.Revoked, r.Features, r.FeaturesOf = a.Previous, a.Revoked, a.Features, a.Boot
-		r.ProgramPath = a.ProgramPath
+		if r.ProgramPath = a.ProgramPath; a.NoWayBack {
+			r.NoWayBack = a.Boot
+		}
 		v.Reports[a.Member], answers[a.Member] = r, a
 	}
 	return answers
+}
+
+// Unready returns the healthy members whose readiness check fails; one that is merely slow does not count. answers
+// are those of Versions, and own asks this member. While a run is moving, only its record counts.
+func (o *Others) Unready(ctx context.Context, v decide.View, answers map[string]api.PeerReport,
+	own *health.Monitor) (ids []string) {
+	if v.Run.Status == tracking.Staged || decide.Paused(v.Run) != nil && len(v.Run.Turns) == 0 {
+		v.Run.Status, v.Reports = tracking.None, maps.Clone(v.Reports)
+		answers = o.Versions(ctx, v)
+	} else if decide.UnderWay(v.Run) {
+		return nil
+	}
+	if own.Failing(ctx) {
+		ids = append(ids, o.self)
+	}
+	for id, a := range answers {
+		if a.Trouble != "" && !strings.HasPrefix(a.Trouble, health.Unanswered) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
 }

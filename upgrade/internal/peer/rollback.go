@@ -51,8 +51,10 @@ func (o *Others) CheckRollback(ctx context.Context, v decide.View, to string,
 // Files are changing, so it goes by the reports on record. The members excluded may be left out.
 func (o *Others) CheckRollbackNow(ctx context.Context, v decide.View, b tracking.Back, excluded []string) error {
 	var cannot []*api.Refusal
-	for _, id := range v.WayBack().Cannot {
-		cannot = append(cannot, v.KnownObstacle(id, b.To, false))
+	for _, id := range v.PossibleRollback().Cannot {
+		if no := v.KnownObstacle(id, b.To, false); no != nil {
+			cannot = append(cannot, no)
+		}
 	}
 	if err := v.Leavable(cannot, excluded); err != nil {
 		return err

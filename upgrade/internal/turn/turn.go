@@ -55,7 +55,7 @@ func (t *Turn) Observe(v *decide.View) {
 	own, running := r.Turn(t.Self), archive.Digest(l.Program)
 	l.Version, l.Addr, l.Zone = t.Started.Identity.Version, v.Addr(t.Self), t.Zone
 	l.OnTrial, l.Stuck = t.Started.OnTrial(), cmp.Or(t.Started.Stuck, t.Started.Trial.Sticks())
-	l.SawEnd = j.HasEnded(r.ID)
+	l.SawEnd, l.Irreversible = j.HasEnded(r.ID), !v.Fleet && j.Irreversible(running)
 	if target := j.Target(); target != nil {
 		l.Previous, l.Rebuilt = target.OldVersion, target.OldVersion == l.Version && target.New == running
 	}

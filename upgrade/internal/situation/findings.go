@@ -1,0 +1,154 @@
+package situation
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+// The topics of findings, besides the kinds of a Trouble.
+const (
+	TopicRun     = "run"
+	TopicServing = "serving"
+	TopicRelease = "release"
+	TopicStale   = "stale"
+	TopicFeed    = "feed"
+	TopicData    = "data"
+)
+
+// findings returns all but the outage. Of two with one severity, the more important comes first.
+func (m *moment) findings() (all []Finding) {
+	add := func(topic string, severity Severity, headline, detail string) {
+		all = append(all, Finding{Topic: topic, Severity: severity, Headline: headline, Detail: detail})
+	}
+	feed := cmp.Or(m.Feed, &api.StatusFeed{})
+	if feed.Withdrawn != "" {
+		add(TopicRelease, Critical, "A withdrawn release is running", feed.Withdrawn)
+	}
+	all = append(append(all, m.runFinding()), m.memberFindings()...)
+	if w := m.Waiting; w != nil && !Working(m.Status) {
+		add(TopicRun, Warning, "Upgrades are blocked, and need manual intervention", w.Message)
+	}
+	if why := m.unusableArchive(); why != "" && !Idle(m.Status) && !Finished(m.Status) && !Working(m.Status) {
+		add(TopicRelease, Warning, "The archive of "+m.Run.To+" can no longer be installed", why)
+	}
+	if m.Stale {
+		add(TopicStale, Warning, "This status may be outdated",
+			"The cluster did not respond, so "+m.ObservedBy+" reports its own copy")
+	}
+	trouble := cmp.Or(feed.Problem, cmp.Or(feed.Download, &api.FeedDownload{}).Failed)
+	if trouble = cmp.Or(trouble, FeedBlocked(*feed)); trouble != nil {
+		add(TopicFeed, Warning, "Updates from the feed are blocked: "+trouble.Message, trouble.Do)
+	}
+	return all
+}
+
+// FeedBlocked returns the wait of a feed if it cannot end without a person; nil otherwise.
+func FeedBlocked(f api.StatusFeed) *tracking.Waiting {
+	if f.Waiting == nil || ReasonOf(f.Waiting.Reason).Wait != ManualFeed {
+		return nil
+	}
+	return f.Waiting
+}
+
+// unusableArchive returns why no run can start with the archive on record; "" if one can.
+func (m *moment) unusableArchive() string {
+	switch who := ids(m.Status, distrusts); {
+	case m.Run == nil || IsRollback(m.Run):
+	case Expired(m.Status):
+		return "It expired on " + m.Run.Expires.UTC().Format("2006-01-02 15:04 UTC")
+	case Withdrawal(m.Status, m.Run.To) != "":
+		return "It was withdrawn: " + Withdrawal(m.Status, m.Run.To)
+	case len(who) > 0 && Staged(m.Status):
+		return "It is not trusted by " + names(who)
+	}
+	return ""
+}
+
+// memberFindings has one finding for all members with the same trouble; in a large status, with the same kind.
+func (m *moment) memberFindings() (all []Finding) {
+	index := map[[3]string]int{}
+	for _, t := range m.troubles {
+		key := [3]string{t.Topic + string(t.Severity), t.Headline, t.Detail}
+		if t.Topic == Failed && is(m.Status, tracking.Failed) { // the finding about the run has that
+			continue
+		} else if Large(m.Status) {
+			key[1], key[2] = "", ""
+		}
+		if _, seen := index[key]; !seen {
+			index[key], all = len(all), append(all, t.Finding)
+		}
+		all[index[key]].Members = append(all[index[key]].Members, t.Member.ID)
+	}
+	for i, f := range all {
+		all[i].Headline, all[i].Members = m.subject(f.Members[0])+" "+f.Headline, f.Members[:min(len(f.Members), 50)]
+		if len(f.Members) > 1 {
+			all[i].Headline += " (also " + names(f.Members[1:]) + ")"
+		}
+	}
+	return all
+}
+
+func (m *moment) subject(id string) string {
+	if Single(m.Status) && m.Fleet == nil {
+		return "The server"
+	}
+	return id
+}
+
+func (m *moment) runFinding() Finding {
+	s, run := m.Status, cmp.Or(m.Run, &api.StatusRun{})
+	to, versions := cmp.Or(run.To, "the new release"), m.versions()
+	title := "The " + Kind(run) + " to " + to
+	f := Finding{Topic: TopicRun, Severity: Info}
+	switch w := s.Waiting; {
+	case run.GoesBack != nil:
+		f.Headline = "Cancelling the upgrade, then rolling back to " + run.GoesBack.To
+	case Cancelling(s):
+		f.Headline = title + " is being cancelled"
+	case Idle(s) && len(versions) > 1:
+		f.Severity, f.Headline, f.Detail = Warning, "The members run different versions", names(versions)
+	case Idle(s):
+		f.Severity, f.Headline = OK, "No upgrade is in progress"
+	case is(s, tracking.Staging):
+		f.Headline = "Copying " + to + " to the members"
+	case Staged(s):
+		f.Headline, f.Detail = title+" is staged", "Nothing has been changed yet"
+	case Working(s) && s.Paused != nil:
+		f.Severity, f.Headline = Warning, strings.TrimSuffix("Paused by "+s.Paused.By, " by ")
+	case Working(s) && w != nil && ReasonOf(w.Reason).Wait == Manual:
+		f.Severity, f.Headline, f.Detail = Warning, title+" needs manual intervention", w.Message
+		f.Then, f.Deadline = "The wait times out", w.Until
+	case Working(s):
+		if f.Headline = title + " is in progress"; w != nil {
+			f.Detail = w.Message
+		}
+	case Result(s) == StateCancelled:
+		f.Severity, f.Headline = Warning, title+" was cancelled"
+	case Finished(s):
+		f.Severity, f.Headline = OK, title+" has finished"
+	default:
+		f.Severity, f.Headline, f.Detail = Critical, title+" has failed", Failure(s)
+		if id := value(run.FailedMember); id != "" && !Single(s) {
+			f.Headline += " on " + id
+		}
+		if ReasonOf(value(run.Reason)).Contained {
+			f.Severity = Warning
+		}
+	}
+	return f
+}
+
+// versions returns those of the members that respond.
+func (m *moment) versions() (all []string) {
+	for _, member := range m.Members {
+		if member.Healthy && member.Version != "" {
+			all = append(all, member.Version)
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}

@@ -1,0 +1,146 @@
+package situation
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/leaderlast/leaderlast/internal/version"
+
+	"github.com/kballard/go-shellquote"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/lazy"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+// Each function here supplies a fact for which servers of the released commits have no field.
+
+// Failure returns why the run has failed, without the versions and the advice that end its final state.
+func Failure(s api.Status) string {
+	if s.Run != nil && s.Run.Message != "" {
+		return s.Run.Message
+	}
+	text := strings.TrimPrefix(strings.TrimSuffix(value(s.FinalState), "."), "failed: ")
+	for _, part := range []string{". Next: ", ". Now: "} {
+		if i := strings.LastIndex(text, part); i > 0 {
+			text = text[:i]
+		}
+	}
+	return cmp.Or(text, "the "+Kind(s.Run)+" did not finish")
+}
+
+// failedForData reports whether a rollback has failed in a way that a copy of the data might avoid.
+func failedForData(s api.Status) bool {
+	reason, text := value(s.Run.Reason), value(s.FinalState)
+	restored, unreadable := s.Run.RestoreData, reason == reasons.RestartFailed || reason == reasons.PrepareFailed
+	if s.Run.Message == "" {
+		restored, unreadable = strings.Contains(text, "that was restored"), strings.Contains(text, "cannot read the data")
+	}
+	return IsRollback(s.Run) && !restored && (unreadable || reason == reasons.PutBack || reason == reasons.DataNotReadable)
+}
+
+// NotServing returns the reason why a member does not serve; "" if it does.
+func NotServing(s api.Status, m api.StatusMember) string {
+	switch {
+	case m.NotServing != "":
+		return m.NotServing
+	case Restarting(m):
+		return reasons.NotBackYet
+	case !m.Healthy:
+		return reasons.MemberUnhealthy
+	case tooOld(s, m.Version):
+		return reasons.Outdated
+	}
+	return ""
+}
+
+// tooOld reports whether a version is known to be too old for the shared data of a fleet.
+func tooOld(s api.Status, v string) bool {
+	if s.Fleet == nil || s.Fleet.Oldest == "" {
+		return false
+	}
+	order, ok := version.Compare(v, s.Fleet.Oldest)
+	return ok && order < 0
+}
+
+// Expected returns the version that a member should run, if it runs another one; "" otherwise.
+func Expected(s api.Status, m api.StatusMember) string {
+	if s.Rollback == nil && Finished(s) && m.Healthy && OffTarget(s, m) {
+		return s.Run.To
+	}
+	return m.Expected
+}
+
+// Target returns the version that a rollback would go to; "" if there is none, or the server does not report it.
+func Target(s api.Status) string {
+	if s.Rollback != nil {
+		return s.Rollback.To
+	}
+	return value(cmp.Or(s.Run, &api.StatusRun{}).BackTo)
+}
+
+// LeadsForward reports whether a rollback may bring back a release that was rolled back. If versions have no order,
+// that is noticed only while a rollback is on record.
+func LeadsForward(s api.Status) bool {
+	if s.Rollback != nil && s.Rollback.Forward {
+		return true
+	}
+	to, back := Target(s), IsRollback(s.Run)
+	if to == "" || back && to == s.Run.To || !back && Undoes(s) && to == s.Run.From {
+		return false
+	}
+	forward := back
+	for runs := range s.Versions {
+		order, ok := version.Compare(to, runs)
+		if ok && order < 0 {
+			return back && to == s.Run.From
+		}
+		forward = forward || ok && order > 0
+	}
+	return forward
+}
+
+// resumesRollback reports whether repeating a finished rollback would move a member, which Actions may not show.
+func resumesRollback(s api.Status) bool {
+	return IsRollback(s.Run) && s.Rollback == nil && Finished(s) && len(ids(s, func(m api.StatusMember) bool {
+		return OffTarget(s, m) && (value(m.Previous) == s.Run.To || !slices.Contains(s.Run.Forgotten, m.ID))
+	})) > 0
+}
+
+// ArchiveReason returns why a check has rejected an archive; "" if the check is about something else.
+func ArchiveReason(c api.Check) string {
+	guess, ofArchive := map[string]string{api.CheckSignature: archive.UnknownKey, api.CheckCounter: archive.RolledBack,
+		api.CheckExpiry: archive.Expired, api.CheckContents: ""}[c.ID]
+	if !ofArchive {
+		return ""
+	}
+	if i := strings.LastIndex(c.Seen, "("); i >= 0 && strings.HasSuffix(c.Seen, ")") {
+		guess = c.Seen[i+1 : len(c.Seen)-1]
+	}
+	return cmp.Or(c.Reason, guess)
+}
+
+// embeddedCommand is the form in which a remedy names a command. Released commands rely on it.
+var embeddedCommand = lazy.Regexp(`\b(?:retry|rollback|start)(?: --(?:forget|skip-check) (?:'[^']*'|[^\s,;.']+)|` +
+	` --allow-outage| --now)+|: (?:latest(?: --version \S+)?|available|start|commit|rollback|status)$`)
+
+// ExpandCommands replaces each command in a remedy by what format returns for its words.
+func ExpandCommands(remedy string, format func(words ...string) string) string {
+	return embeddedCommand().ReplaceAllStringFunc(remedy, func(found string) string {
+		command, last := strings.CutPrefix(found, ": ")
+		if words, err := shellquote.Split(command); err == nil {
+			return map[bool]string{true: ":  "}[last] + format(words...)
+		}
+		return found
+	})
+}
+
+// absolutePath matches a path in a sentence, but not that of a URL.
+var absolutePath = lazy.Regexp(`(^|[\s(="])/[^\s"'(),;:/]([^\s"'(),;:]*[^\s"'(),;:.])?`)
+
+// WithoutPaths removes paths from a text in which only older members have any.
+func WithoutPaths(text string) string {
+	return absolutePath().ReplaceAllString(text, "${1}a path of the server")
+}

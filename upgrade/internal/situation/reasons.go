@@ -1,0 +1,155 @@
+package situation
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+// A Wait says how a wait ends.
+type Wait int
+
+// The zero Wait is for reasons that are no waits, or are unknown to this version.
+const (
+	Routine    Wait = iota + 1 // is part of every run
+	Bounded                    // ends automatically, at worst with a rollback
+	Manual                     // may last until a person acts
+	ManualFeed                 // likewise, and blocks updates from the feed
+)
+
+// A Recovery is a way to continue after a failed run.
+type Recovery int
+
+// The recoveries. A Reason may combine them.
+const (
+	Retry      Recovery = 1 << iota
+	RetrySame           // with a binary that is remembered as bad
+	NewRelease          // a fixed or newer one
+	Restage             // the same archive
+)
+
+// A Reason is what a reason in a status means for an operator. docs/reasons.md is generated from these.
+type Reason struct {
+	Summary   string // has no path or address, so read-only callers get it in place of the message
+	Wait      Wait
+	Contained bool     // the failure leaves the member on a binary that works
+	Fix       string   // the manual step, if there is one
+	Then      Recovery // after that step, if the run has failed
+}
+
+// ReasonOf returns the meaning of a reason. For one that is not in the table, the advice is to retry.
+func ReasonOf(reason string) Reason {
+	if r, known := Table()[reason]; known {
+		return r
+	}
+	return Reason{Summary: reason, Fix: fixError, Then: Retry}
+}
+
+const (
+	checkLog  = "check the log of the member"
+	fixError  = "fix the reported error on the member"
+	bringBack = "bring the unavailable members back"
+	signIt    = "sign the release with enough trusted keys"
+)
+
+// Table returns the meaning of each reason for which a run waits or fails, or a member does not serve.
+var Table = sync.OnceValue(func() map[string]Reason {
+	wait := func(w Wait, summary, fix string) Reason {
+		return Reason{Summary: summary, Wait: w, Fix: fix, Then: Retry}
+	}
+	fails := func(summary, fix string, then Recovery) Reason { return Reason{Summary: summary, Fix: fix, Then: then} }
+	contained := func(summary, fix string, then Recovery) Reason { return Reason{summary, 0, true, fix, then} }
+	return map[string]Reason{
+		reasons.Soaking:        wait(Routine, "healthy, and has to stay healthy", ""),
+		reasons.LeaderGoesLast: wait(Routine, "the leader restarts last", ""),
+		reasons.OtherInFlight:  wait(Routine, "another member is being upgraded", ""),
+		reasons.OtherZone:      wait(Routine, "another zone is being upgraded", ""),
+
+		reasons.NotBackYet:        wait(Bounded, "restarting", ""),
+		reasons.CatchingUp:        wait(Bounded, "not in sync with the cluster", ""),
+		reasons.ReadyHookNotReady: wait(Bounded, "the new binary is not ready", ""),
+		reasons.PuttingBack:       wait(Bounded, "rolling back", ""),
+		reasons.OnTrial:           wait(Bounded, "still on trial from an earlier run", ""),
+
+		reasons.MemberUnhealthy:    wait(Manual, "not responding", bringBack),
+		reasons.QuorumAtRisk:       wait(Manual, "too few members are available", bringBack+", or add one"),
+		reasons.TooManyDown:        wait(Manual, "more members are down than --max-down allows", bringBack),
+		reasons.HandOverRefused:    wait(Manual, "leadership cannot be transferred", "make sure another voter is healthy"),
+		reasons.ServerNotReady:     wait(Manual, "the readiness check fails", "make the readiness check of the member pass"),
+		reasons.JournalNotWritable: wait(Manual, "the journal cannot be written", "fix disk or permissions on the member"),
+		reasons.OutOfResources:     wait(Manual, "out of resources", "free disk space or file descriptors on the member"),
+		reasons.NotRunning:         wait(Manual, "the upgrade engine has stalled", "restart the member"),
+		reasons.UnknownState:       wait(Manual, "a newer release wrote the record", "ask a member with the newer release"),
+		reasons.CommitsLost:        wait(Manual, "the database has lost commits", "verify the run and the versions"),
+
+		reasons.RequiredFirst: {Wait: ManualFeed, Summary: "a required release has failed here",
+			Fix: "install the required release, or have the maintainer withdraw it"},
+		reasons.AwaitsCommit:  {Wait: ManualFeed, Summary: "a commit is required", Fix: "commit the running release"},
+		reasons.MixedVersions: {Wait: ManualFeed, Summary: "versions differ", Fix: "finish the upgrade, or roll back"},
+		reasons.BelowFloor:    {Wait: ManualFeed, Summary: "the counter is too low", Fix: "ask for a higher release counter"},
+		reasons.NoPlatform:    {"a platform is missing", ManualFeed, false, "get a build for every platform", NewRelease},
+
+		reasons.PutBack:            contained("the new binary failed, and was rolled back", "", NewRelease|RetrySame),
+		reasons.PrerequisiteFailed: contained("a check failed", "fix the failed check on the member", Retry),
+		reasons.PrepareFailed:      contained("the new binary could not be prepared", fixError, Retry),
+		reasons.NoSpace:            contained("the disk is full", "free disk space on the member", Retry),
+		reasons.DrainFailed:        contained("requests did not finish", "disconnect the reported clients", Retry),
+
+		reasons.RestartFailed:       fails("the restart failed", fixError, Retry),
+		reasons.NoWayBack:           fails("the new binary failed, and cannot be rolled back", checkLog, NewRelease),
+		reasons.WrongDigest:         fails("an unexpected binary runs", "find out who replaced the binary", Retry),
+		reasons.MemberTimeout:       fails("timed out", checkLog, Retry),
+		reasons.RemovedByTheCluster: fails("removed from the cluster", "", Retry),
+		reasons.Vanished:            fails("lost during its trial", "find out why the member disappeared", Retry),
+		reasons.ArchiveLost:         fails("the archive is lost", "", Restage),
+		reasons.RecordRestored:      fails("the record is from a backup", "verify the version of each member", 0),
+		reasons.Outdated:            fails("too old for the shared data", "let the member catch up, or replace it", 0),
+
+		reasons.Unsigned:       fails("the archive is not signed", signIt, Restage),
+		reasons.UnknownKey:     fails("the signing key is not trusted", signIt, Restage),
+		reasons.ThresholdUnmet: fails("too few signatures", signIt, Restage),
+		reasons.NotYetValid:    fails("the archive is dated in the future", "set the clock of the member", Retry),
+		reasons.Expired:        fails("the archive has expired", "", NewRelease),
+		reasons.RolledBack:     fails("the counter is too low", "", NewRelease),
+
+		reasons.NoPrevious:        fails("the previous binary is missing", "", NewRelease),
+		reasons.PreviousIsRunning: fails("the previous binary is the running one", "", NewRelease),
+		reasons.PreviousChanged:   fails("the previous binary was changed", "find out who changed it", NewRelease),
+		reasons.DataNotReadable:   fails("the previous version cannot use the data", "", NewRelease),
+	}
+})
+
+// failureReason is ReasonOf for a run that has failed, refined by the check that it failed and by how far it got.
+func failureReason(run *api.StatusRun) Reason {
+	r := ReasonOf(value(run.Reason))
+	switch check := value(run.FailedCheck); {
+	case check == failedBefore:
+		r = ReasonOf(reasons.PutBack)
+	case check == "new-program-starts":
+		r.Then |= NewRelease
+	case run.StartedAt == nil && r.Then == Retry:
+		r.Then = Restage
+	}
+	return r
+}
+
+// FixOn returns r.Fix with the name of the member, if that is known.
+func (r Reason) FixOn(member string) string {
+	return strings.Replace(r.Fix, "the member", cmp.Or(member, "the member"), 1)
+}
+
+// Remedy returns what to do about a failed run, as one clause for the record and for notifications.
+func Remedy(run *api.StatusRun) string {
+	r, ways := failureReason(run), []string(nil)
+	for i, text := range []string{"retry", "retry --skip-check " + failedBefore, "stage a fixed release", "stage it again"} {
+		if r.Then&(1<<i) != 0 {
+			ways = slices.Insert(ways, 0, text)
+		}
+	}
+	parts := []string{r.FixOn(value(run.FailedMember)), strings.Join(ways, ", or ")}
+	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), "; then ")
+}

@@ -1,0 +1,162 @@
+// Package situation decides what a status means: its state and severity, which members serve, what is wrong, and
+// what to do next. The commands, the page, the notifications and the alert rules only present that.
+//
+// The package is pure, and its results are never stored. It decides by fields; only legacy.go reads sentences.
+// Its texts quote the server unescaped, so escape them for the place where they are shown.
+package situation
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+// A State is what `status --exit-code` reports.
+type State string
+
+// The states. Each has one exit code.
+const (
+	StateOK          State = "ok"
+	StateStaged      State = "staged"
+	StateWorking     State = "working"
+	StateWaiting     State = "waiting"
+	StatePaused      State = "paused"
+	StateStalled     State = "stalled"
+	StateDrift       State = "drift"
+	StateCancelled   State = "cancelled"
+	StateFailed      State = "failed"
+	StateMemberDown  State = "needs-hands"
+	StateUnavailable State = "unavailable"
+)
+
+// A Severity has the names that the alert rules use.
+type Severity string
+
+// The severities.
+const (
+	Critical Severity = "critical"
+	Warning  Severity = "warning"
+	Info     Severity = "info"
+	OK       Severity = "ok"
+)
+
+func (s Severity) rank() int { return slices.Index([]Severity{Warning, Critical}, s) }
+
+// A Situation is the meaning of one status. Its size does not grow with the number of members.
+type Situation struct {
+	State    State         `json:"state"`
+	Severity Severity      `json:"severity"` // of the first finding
+	Headline string        `json:"headline"` // likewise
+	Serving  Serving       `json:"serving"`
+	Left     time.Duration `json:"left_ns,omitempty"` // 0 if the run is held up, or none is in progress
+	Findings []Finding     `json:"findings"`          // the worst first; never empty
+	Next     []Step        `json:"next,omitempty"`
+}
+
+// A Finding is one fact that an operator should know.
+type Finding struct {
+	Topic    string   `json:"topic"`
+	Severity Severity `json:"severity"`
+	Headline string   `json:"headline"`          // without a full stop
+	Detail   string   `json:"detail,omitempty"`  // likewise
+	Members  []string `json:"members,omitempty"` // the first of those that it is about
+
+	// Then happens at Deadline unless something changes.
+	Then     string    `json:"then,omitempty"`
+	Deadline time.Time `json:"deadline,omitzero"`
+}
+
+// A moment is a status at the time at which it is judged.
+type moment struct {
+	api.Status
+	now       time.Time
+	startTime time.Duration // that a restart may take
+	troubles  []Trouble
+}
+
+// MinStartTime is how long a member may take to restart before it is overdue, unless others were slow too.
+const MinStartTime = 15 * time.Second
+
+func at(s api.Status, now time.Time) *moment {
+	m := &moment{Status: s, now: now, startTime: MinStartTime}
+	for _, member := range s.Members {
+		m.startTime = max(m.startTime, time.Duration(2*member.Away*float64(time.Second)))
+	}
+	m.findTroubles()
+	return m
+}
+
+// Of returns the meaning of s. now is on the clock of the server.
+func Of(s api.Status, now time.Time) Situation { return OfMember(s, now, "") }
+
+// OfMember is Of without the troubles of members other than id. If id is empty, it is Of.
+func OfMember(s api.Status, now time.Time, id string) Situation {
+	m := at(s, now)
+	sit := Situation{Serving: CountServing(s), Left: TimeLeft(s), Next: m.steps()}
+	outage := m.unavailable(sit.Serving)
+	m.troubles = slices.DeleteFunc(m.troubles, func(t Trouble) bool { return id != "" && t.Member.ID != id })
+	if sit.State = m.state(); outage {
+		sit.State, sit.Findings = StateUnavailable, []Finding{m.outage(sit.Serving)}
+	}
+	sit.Findings = append(sit.Findings, m.findings()...)
+	slices.SortStableFunc(sit.Findings, func(a, b Finding) int { return b.Severity.rank() - a.Severity.rank() })
+	sit.Severity, sit.Headline = sit.Findings[0].Severity, sit.Findings[0].Headline
+	if len(m.with(Overdue, Unready)) > 0 {
+		sit.Left = 0
+	}
+	return sit
+}
+
+func (m *moment) state() State {
+	switch s := m.Status; {
+	case Halted(s), Working(s) && s.Paused != nil:
+		return StatePaused
+	case (Idle(s) || Finished(s)) && len(m.with(Drifted)) > 0:
+		return StateDrift
+	case Ended(s):
+		return Result(s)
+	case Staged(s):
+		return StateStaged
+	case !Working(s):
+		return StateOK
+	case len(m.with(Overdue))+len(m.awaitedDown()) > 0:
+		return StateStalled
+	case s.Waiting != nil:
+		return StateWaiting
+	}
+	return StateWorking
+}
+
+// Result returns how the run of s has ended.
+func Result(s api.Status) State {
+	switch {
+	case s.Run != nil && value(s.Run.Result) == tracking.EndCancelled:
+		return StateCancelled
+	case Finished(s) && (!IsRollback(s.Run) || !leftBehind(s)):
+		return StateOK
+	case len(Down(s)) > 0 && (s.Fleet == nil || !Finished(s)):
+		return StateMemberDown
+	}
+	return StateFailed
+}
+
+// LongWait is how long a wait may last beside turns in flight before the run counts as held up.
+const LongWait = 30 * time.Second
+
+// HeldUp reports whether the run waits for more than its turns in flight.
+func HeldUp(s api.Status) bool {
+	w := s.Waiting
+	return w != nil && ReasonOf(w.Reason).Wait != Routine &&
+		(len(InFlightIDs(s)) == 0 || s.ObservedAt.Sub(w.Since) >= LongWait)
+}
+
+// TimeLeft estimates the rest of the run; 0 if that is not possible.
+func TimeLeft(s api.Status) time.Duration {
+	if !Working(s) || HeldUp(s) || s.Paused != nil || Cancelling(s) {
+		return 0
+	}
+	return cmp.Or(cmp.Or(s.Waves, &api.Waves{}).Left, s.Left)
+}

@@ -1,0 +1,228 @@
+package situation
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
+)
+
+// A Step is something to do next. Steps without a command are manual, and have to be done before the commands that
+// follow them. The commands are alternatives, and the server accepts each of them.
+type Step struct {
+	Text    string   `json:"text"`
+	Command []string `json:"command,omitempty"` // verb and flags; the verb File stands for an archive
+	Member  string   `json:"member,omitempty"`  // on whose machine to run it; "" for anywhere
+}
+
+const (
+	// File is the verb that installs an archive.
+	File = "FILE"
+
+	failedBefore = "failed-before" // the check that refuses a binary which was rolled back
+	restoreCopy  = "roll back with the copy of the data; later writes are set aside"
+	maxLocal     = 3 // steps for single machines
+)
+
+func step(text string, command ...string) Step { return Step{Text: text, Command: command} }
+
+// A plan collects the steps for a moment.
+type plan struct {
+	*moment
+	all []Step
+}
+
+func (p *plan) add(when bool, text string, command ...string) {
+	if when && text != "" {
+		p.all = append(p.all, step(text, command...))
+	}
+}
+
+// addLocal adds a put-back for the machines of the first few of members.
+func (p *plan) addLocal(members []string, text string, flags ...string) {
+	for _, id := range members[:min(len(members), maxLocal)] {
+		p.all = append(p.all, Step{text, append([]string{"put-back"}, flags...), id})
+	}
+}
+
+func (m *moment) steps() []Step {
+	s, p := m.Status, &plan{moment: m}
+	if w := s.Waiting; w != nil && ReasonOf(w.Reason).Wait == Manual {
+		p.add(true, ReasonOf(w.Reason).FixOn(w.Member))
+	}
+	switch version := Migration(s); {
+	case Halted(s):
+		p.add(true, "let the fleet continue", "resume")
+	case EngineStalled(s):
+	case version != "" && !Staged(s) && !(Working(s) && s.Run.To != version):
+		p.add(true, "install a fixed release", p.install()...)
+		p.add(true, "if "+version+" did not change the schema", "cancel", "--schema-unchanged", version)
+	case Working(s), Cancelling(s), PendingRollback(s) != nil, is(s, tracking.Staging):
+		p.whileWorking()
+	case !p.recoverMembers():
+	case Staged(s):
+		usable := m.unusableArchive() == ""
+		p.add(usable, "run the checks", "check")
+		p.add(usable, "start the upgrade, if they pass", "start")
+		p.add(true, "remove the archive", "unstage")
+	case is(s, tracking.Failed) && s.Run != nil && Result(s) != StateCancelled:
+		p.afterFailure()
+	default:
+		p.atRest()
+	}
+	p.addLocal(ids(s, CanRestoreCopy), "restore the copy of the data", "--restore-data")
+	return p.all
+}
+
+func (p *plan) whileWorking() {
+	s, late, down := p.Status, p.with(Overdue, Unready), p.awaitedDown()
+	stuck := ids(s, func(m api.StatusMember) bool { return slices.Contains(late, m.ID) && Reversible(s, m) })
+	p.addLocal(stuck, "roll back immediately")
+	p.add(len(stuck) < len(late), "check the log of "+names(late))
+	p.add(s.Paused != nil, "continue", "resume")
+	p.add(s.Paused == nil, "watch the progress", "status", "--watch")
+	if !Working(s) || Cancelling(s) || len(late) > 0 { // the steps below would wait for a late member
+		return
+	}
+	retry := append([]string{"retry"}, exclusions(s, down)...)
+	p.add(len(down) > 0 && s.Fleet == nil, "continue without "+names(down)+", if permanently lost", retry...)
+	p.add(len(down) == 0 && waitsFor(s, reasons.QuorumAtRisk) && len(retry) > 1, "accept an outage", retry...)
+	p.add(RollbackCancels(s) && p.rollbackAdvisable(), "cancel and roll back to "+Target(s), RollbackCommand(s)...)
+	p.add(s.Waiting != nil && ReasonOf(s.Waiting.Reason).Wait == Manual, "stop the "+Kind(s.Run), "cancel")
+}
+
+// recoverMembers adds what members need before a run can start. It returns false if all else has to wait for that.
+func (p *plan) recoverMembers() bool {
+	s := p.Status
+	if count := CountServing(s); s.Fleet != nil { // a fleet skips the members that are down
+		p.add(count.Count <= s.Fleet.MinAvailable && len(Down(s)) > 0 || count.Total < count.Needed,
+			"bring the unavailable members back, or add members")
+		stuck := ids(s, func(m api.StatusMember) bool { return m.Healthy && m.Behind != "" })
+		p.add(len(stuck) > 0, "fix or replace the members that cannot catch up: "+names(stuck))
+		return true
+	}
+	trials, unsynced := p.with(OnTrial), p.notServing(reasons.CatchingUp)
+	p.add(len(Down(s)) > 0, "check the log of "+names(Down(s))+", and start the server there")
+	p.add(len(trials) > 0, "wait for the end of the trial on "+names(trials))
+	p.add(len(trials) == 0 && len(unsynced) > 0, "check the log and the network of "+names(unsynced))
+	return len(trials) == 0
+}
+
+func (p *plan) notServing(reason string) []string {
+	return ids(p.Status, func(m api.StatusMember) bool { return NotServing(p.Status, m) == reason })
+}
+
+func (p *plan) afterFailure() {
+	s, run, r := p.Status, p.Run, failureReason(p.Run)
+	id, reason, down := value(run.FailedMember), value(run.Reason), Down(s)
+	retries, retry := Allows(s, "retry") && p.unusableArchive() == "", []string{"retry"}
+	if r.Then&RetrySame != 0 {
+		retry = append(retry, "--skip-check", failedBefore)
+	}
+	p.add(!strings.HasPrefix(r.Fix, bringBack) && r.Fix != checkLog || len(p.all) == 0, r.FixOn(id))
+	p.add(reason == reasons.PrerequisiteFailed && r.Then&Retry != 0 && !IsRollback(run), "repeat the checks", "check")
+	p.add(retries && r.Then&Retry != 0, "continue the "+Kind(run), slices.Concat(retry, options(s, nil))...)
+	if r.Then&NewRelease != 0 && Undoes(s) && !IsRollback(run) { // members still run the bad release
+		p.rollback()
+	}
+	p.add(r.Then&NewRelease != 0 || p.unusableArchive() != "", "install a fixed release", p.install()...)
+	p.add(r.Then&Restage != 0 && p.unusableArchive() == "", "upload the release again", p.install()...)
+	p.add(retries && r.Then&RetrySame != 0, "try the same binary again", slices.Concat(retry, options(s, nil))...)
+	p.add(retries && r.Then&(Retry|RetrySame) != 0 && len(down) > 0 && s.Fleet == nil,
+		"continue without "+names(down)+", if permanently lost", slices.Concat(retry, options(s, down))...)
+	p.add(IsRollback(run) && reason == reasons.NoPrevious && s.Rollback != nil && len(s.Rollback.Members) > 0 && id != "",
+		"roll back without "+id, slices.Concat(retry, options(s, []string{id}))...)
+	p.add(failedForData(s) && hasCopy(s, id, run.To), restoreCopy, "rollback", "--restore-data")
+	if r.Then != 0 && !slices.ContainsFunc(p.all, func(st Step) bool { return slices.Contains(st.Command, "rollback") }) {
+		p.rollback()
+	}
+	p.add(true, "dismiss this run; changes no member", "unstage")
+}
+
+// atRest adds the steps after a run that has finished or was cancelled, or without a run.
+func (p *plan) atRest() {
+	s, feed, mixed := p.Status, cmp.Or(p.Feed, &api.StatusFeed{}), len(p.versions()) > 1
+	unready := p.notServing(reasons.ServerNotReady)
+	switch {
+	case feed.Withdrawn != "" && feed.Latest != "":
+		p.add(true, "install "+feed.Latest, append([]string{"latest"}, p.install()[1:]...)...)
+	case feed.Withdrawn != "":
+		p.add(true, "look for a fixed release", "available")
+	case len(unready)+len(p.with(Alarmed)) > 0:
+		p.add(true, "check the log of "+names(slices.Compact(append(unready, p.with(Alarmed)...))))
+	case len(Tolerated(s)) > 0 && !IsRollback(s.Run) && mixed:
+		p.add(true, "try the failed members again", append(p.install(), "--skip-check", failedBefore)...)
+	case mixed || len(p.with(Drifted)) > 0 || len(p.notServing(reasons.Outdated)) > 0:
+		p.add(true, "install the release that should run everywhere", p.install()...)
+	default:
+		sound := len(p.with(OutOfService, Replaced, OnTrial)) == 0 && len(p.all) == 0
+		p.add(sound && Allows(s, "commit"), "make this version final (no rollback)", "commit")
+	}
+	p.rollback()
+}
+
+func (p *plan) rollback() {
+	s := p.Status
+	p.add((Allows(s, "rollback") || resumesRollback(s)) && (s.Rollback == nil || p.rollbackAdvisable()),
+		"roll back to "+cmp.Or(Target(s), "the previous version"), RollbackCommand(s)...)
+}
+
+func (p *plan) rollbackAdvisable() bool {
+	to := Target(p.Status)
+	return to != "" && !tooOld(p.Status, to) && Withdrawal(p.Status, to) == ""
+}
+
+// install returns the command for another archive, with the options that the cluster needs.
+func (p *plan) install() []string {
+	words := append([]string{File}, exclusions(p.Status, nil)...)
+	if unready := len(p.notServing(reasons.ServerNotReady)); unready > 0 && Migration(p.Status) == "" {
+		words = append(words, "--skip-check", "server-ready")
+	}
+	return append(words, strings.Fields(rollout.Flags(Rollout(p.Status)))...)
+}
+
+// options returns exclusions, and the checks that the last run has skipped: a new run inherits neither.
+func options(s api.Status, without []string) []string {
+	words := exclusions(s, without)
+	for _, check := range cmp.Or(s.Run, &api.StatusRun{}).Overrides {
+		if check != failedBefore {
+			words = append(words, "--skip-check", check)
+		}
+	}
+	return words
+}
+
+// exclusions returns the flags for a run without those members, and without the ones that are excluded already.
+// They allow an outage if the other voters cannot spare one.
+func exclusions(s api.Status, without []string) []string {
+	voters, left, named := 0, 0, slices.Sorted(slices.Values(without))
+	without = ids(s, func(m api.StatusMember) bool {
+		_, out := slices.BinarySearch(named, m.ID)
+		out = out || Excluded(s, m) && !m.Healthy
+		if s.Fleet == nil && (m.Role == "voter" || m.Role == "leader") {
+			if voters++; !out || m.Healthy {
+				left++
+			}
+		}
+		return out
+	})
+	if s.Run != nil && s.Run.AllowOutage || left < voters && left-1 <= voters/2 {
+		return append(forget(s, without), "--allow-outage")
+	}
+	return forget(s, without)
+}
+
+// forget returns the flags that exclude members. For many members of a large cluster it shows only their form.
+func forget(s api.Status, members []string) (words []string) {
+	if Large(s) && len(members) > 1 && len(strings.Join(members, " --forget ")) > 36 {
+		members = []string{"ID"}
+	}
+	for _, id := range members {
+		words = append(words, "--forget", id)
+	}
+	return words
+}

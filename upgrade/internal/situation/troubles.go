@@ -1,0 +1,161 @@
+package situation
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+// The kinds of a Trouble. Each is also the topic of a Finding, and a key of the plain output.
+const (
+	Failed       = "failed"
+	Overdue      = "overdue" // not back from its restart
+	Unready      = "unready" // back, and not healthy
+	Alarmed      = "alarmed"
+	Replaced     = "replaced"
+	Refusing     = "refusing"
+	OutOfService = "not serving"
+	Drifted      = "drifted"
+	OnTrial      = "on trial"
+	Unresponsive = "not answering"
+	Noted        = "with a note"
+)
+
+// A Trouble is a finding about one member. Its headline lacks the subject, which is that member.
+type Trouble struct {
+	Finding
+	Member *api.StatusMember
+}
+
+// Troubles returns what is wrong with each member, in the order of the kinds above.
+func Troubles(s api.Status, now time.Time) []Trouble { return at(s, now).troubles }
+
+func (m *moment) findTroubles() {
+	for i := range m.Members {
+		member := &m.Members[i]
+		add := func(kind string, severity Severity, headline, detail string) *Trouble {
+			f := Finding{Topic: kind, Severity: severity, Headline: headline, Detail: strings.TrimSuffix(detail, ".")}
+			m.troubles = append(m.troubles, Trouble{f, member})
+			return &m.troubles[len(m.troubles)-1]
+		}
+		if Working(m.Status) && InFlight(member.State) && m.Run != nil {
+			m.judgeTurn(member, add)
+		} else if !Excluded(m.Status, *member) {
+			m.judgeService(member, add)
+			m.judgeFiles(member, add)
+		}
+	}
+	order := []string{Failed, Overdue, Unready, Alarmed, Replaced, Refusing, OutOfService, Drifted, OnTrial,
+		Unresponsive, Noted, TopicData}
+	slices.SortStableFunc(m.troubles, func(a, b Trouble) int {
+		return slices.Index(order, a.Topic) - slices.Index(order, b.Topic)
+	})
+}
+
+type addTrouble func(kind string, severity Severity, headline, detail string) *Trouble
+
+func (m *moment) judgeTurn(member *api.StatusMember, add addTrouble) {
+	var t *Trouble
+	switch reason := value(member.Reason); {
+	case member.Since == nil || m.now.Sub(*member.Since) < m.startTime:
+		return
+	case Restarting(*member):
+		t = add(Overdue, Critical, "is not responding after its restart into "+m.Run.To, member.Silent)
+	case !member.Healthy:
+		t = add(Unresponsive, Critical, "is not responding", member.Silent)
+	case member.State == string(tracking.Rejoining) && reason != "" && ReasonOf(reason).Wait != Routine:
+		t = add(Unready, Critical, "has not become healthy on "+m.Run.To, value(member.Message))
+	default:
+		return
+	}
+	if member.PutBackAt != nil && Reversible(m.Status, *member) {
+		t.Severity, t.Deadline = Warning, *member.PutBackAt
+		t.Then = "Unless it recovers, it rolls back to " + m.Run.From
+	} else if member.Until != nil {
+		t.Then, t.Deadline = "Unless it recovers, its "+Kind(m.Run)+" fails", *member.Until
+	}
+}
+
+func (m *moment) judgeService(member *api.StatusMember, add addTrouble) {
+	s, severity := m.Status, Critical
+	if s.Fleet != nil { // the count of those that serve decides whether that is critical
+		severity = Warning
+	}
+	if member.State == string(tracking.TurnFailed) && !Idle(s) {
+		add(Failed, Warning, "failed its "+Kind(s.Run), cmp.Or(value(member.Message), value(member.Reason)))
+	}
+	switch reason := NotServing(s, *member); {
+	case !member.Healthy:
+		add(Unresponsive, severity, "is not responding", member.Silent)
+	case reason != "":
+		add(OutOfService, severity, "is not serving: "+ReasonOf(reason).Summary, "")
+	case (waitsFor(s, reasons.TooManyDown) || waitsFor(s, reasons.QuorumAtRisk)) && m.awaits(member.ID):
+		add(OutOfService, Warning, "counts as unavailable, and blocks the run", "")
+	}
+	if member.Bake != nil && member.Bake.Alarm != "" {
+		add(Alarmed, Critical, "raised an alarm in the bake time", member.Bake.Alarm)
+	}
+	if expected := Expected(s, *member); expected != "" {
+		t := add(Drifted, Warning, "runs "+member.Version+", but should run "+expected, "")
+		if s.Fleet != nil && slices.Contains(s.Fleet.CatchingUp, member.ID) {
+			t.Severity, t.Detail = Info, "It is catching up"
+		} else if member.Behind != "" {
+			t.Detail = "It has not caught up: " + strings.TrimSuffix(member.Behind, ".")
+		}
+	}
+	if member.OnTrial {
+		add(OnTrial, Warning, "is still on trial with "+member.Version,
+			"It keeps that version if it becomes healthy, and otherwise rolls back if it can")
+	}
+}
+
+func (m *moment) judgeFiles(member *api.StatusMember, add addTrouble) {
+	if member.AtPath == api.AtPathNone {
+		add(Replaced, Critical, "cannot restart: its binary was deleted", "Restore the file")
+	} else if member.AtPath != "" {
+		add(Replaced, Warning, "will restart into a different binary: the file was replaced",
+			"Restart the server, or restore the file")
+	}
+	if Staged(m.Status) && (distrusts(*member) || !member.Holds && value(member.Message) != "") {
+		add(Refusing, Warning, "has not accepted the archive", cmp.Or(value(member.Message), value(member.Reason)))
+	}
+	if end := member.Certificate; end != nil {
+		add(Noted, Warning, "needs a new certificate: it is valid until "+end.UTC().Format("2006-01-02 15:04 UTC"),
+			"A member cannot rejoin with an expired certificate")
+	}
+	if d := member.Data; d != nil && d.Outcome != "" && d.Outcome != tracking.DataKept {
+		add(TopicData, Warning, "has rolled back, and its data is "+d.Outcome, d.Text)
+	}
+}
+
+// distrusts reports whether a member rejects the staged archive for good, for example after its key was removed.
+func distrusts(m api.StatusMember) bool {
+	return m.Reason != nil && api.RefuseArchive(&archive.Error{Reason: *m.Reason}).Kind == api.Untrusted
+}
+
+// with returns the members that have one of those troubles.
+func (m *moment) with(kinds ...string) (ids []string) {
+	for _, t := range m.troubles {
+		if slices.Contains(kinds, t.Topic) {
+			ids = append(ids, t.Member.ID)
+		}
+	}
+	return ids
+}
+
+func (m *moment) awaits(id string) bool {
+	return m.Waiting != nil && slices.Contains(m.Waiting.Because, id)
+}
+
+// awaitedDown returns the members that do not respond, and that the run waits for.
+func (m *moment) awaitedDown() []string {
+	return slices.DeleteFunc(m.with(Unresponsive), func(id string) bool {
+		return !m.awaits(id) && (m.Waiting == nil || m.Waiting.Member != id)
+	})
+}
