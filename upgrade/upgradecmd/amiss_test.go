@@ -1,13 +1,7 @@
 package upgradecmd
 
 import (
-	"slices"
-	"strings"
 	"testing"
-	"time"
-
-	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
 // What has gone wrong since the end of a run is said before anybody settles on it.
@@ -62,25 +56,5 @@ func endsAmiss(s *script) {
 func aloneGone(s *script) {
 	for _, m := range s.Begin.Members {
 		m["at_path"] = "none"
-	}
-}
-
-// A member whose certificate has expired is not started again in vain.
-func TestAmissCertificate(t *testing.T) {
-	past := time.Now().Add(-time.Hour)
-	s := api.Status{Members: []api.StatusMember{{ID: "m1", Healthy: true}, {ID: "m2", Certificate: &past}}}
-	if got := amiss(s); len(got) != 1 || !strings.Contains(got[0], "certificate has expired. Renew it") {
-		t.Errorf("%q", got)
-	}
-}
-
-// Where the version from before is gone, the same rollback is not offered again.
-func TestNoPreviousIsNotRetried(t *testing.T) {
-	v := term.View{Hint: func(words ...string) string { return strings.Join(words, " ") }}
-	reason := "NoPrevious"
-	s := api.Status{Status: "failed", Run: &api.StatusRun{ID: "r2", Kind: kindRollback, Reason: &reason}, Actions: []string{"retry", "unstage"}}
-	next := nextCommands(v, s, nil)
-	if slices.ContainsFunc(next, func(c [2]string) bool { return c[0] == "retry" }) || !strings.Contains(next[0][1], "higher --counter") {
-		t.Errorf("%q", next)
 	}
 }

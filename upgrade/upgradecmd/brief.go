@@ -6,20 +6,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// Output fits one screen at any size. Above maxListed members sentences count them (text_names.go), and screens are brief:
+// Output fits one screen at any size. Above situation.MaxListed members sentences count them (text_names.go), and screens are brief:
 // they have counts, and rows only for members in flight or in trouble. --all brings the other rows back. JSON is never brief.
-
-// maxListed is the most members that are all listed.
-const maxListed = 20
-
-// large reports whether s has more members than that.
-func large(s api.Status) bool { return len(s.Members) > maxListed }
-
-// oneOfMany reports whether --member has cut a status down. Its Versions still count everybody.
-func oneOfMany(s api.Status) bool { return alone(s) && counts(s.Versions).sum() > 1 }
 
 func addAll(cmd *cobra.Command) {
 	cmd.Flags().Bool("all", false, "show every member, also of more than 20")
@@ -27,7 +19,7 @@ func addAll(cmd *cobra.Command) {
 
 // brief reports whether this command writes brief screens, by the last answer of its server.
 func (s *session) brief() bool {
-	return s.size.Load() > maxListed && !s.json && !flagBool(s.cmd, "all") && flagText(s.cmd, "member") == ""
+	return s.size.Load() > situation.MaxListed && !s.json && !flagBool(s.cmd, "all") && flagText(s.cmd, "member") == ""
 }
 
 // screenRows is how many lines a brief screen may have: the prompt needs one too.

@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/tiertest"
+	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -42,7 +44,7 @@ func TestGoldenCrowds(t *testing.T) {
 	for _, c := range []crowd{{n: 15, waves: "1,3"}, {n: 30, waves: "1,3,30%"}, {n: 1000, waves: "1,5%,25%"}} {
 		var tty, pipe strings.Builder
 		for _, screen := range c.screens(min(c.n, 8)) {
-			if c.n <= maxListed && !slices.Contains([]string{"working", "tolerated", "plan", "rollback-now"}, screen.name) {
+			if c.n <= situation.MaxListed && !slices.Contains([]string{"working", "tolerated", "plan", "rollback-now"}, screen.name) {
 				continue
 			}
 			tty.WriteString(run(t, screen.at(80)).text() + "\n")
@@ -85,11 +87,12 @@ func TestEveryScreenFitsAtTenThousand(t *testing.T) {
 			"working": c.status("working", c.n/3, 50, true), "failed": c.status("failed", c.n/3, 0, true),
 			"finished": c.status("finished", c.n, 0, false), "tolerated": c.status("finished", c.n, 0, true),
 		} {
-			fits("status, "+state, statusText(v, s), statusText(plain, s))
-			fits("question, "+state, nil, append(backOf(s).text(s), whoseTurn(s), cancelMeans(s), revokedText(s), whatRuns(s)))
-			if ended(s) {
+			fits("status, "+state, statusOf(v, s), statusOf(plain, s))
+			fits("question, "+state, nil, append(backOf(s).text(s), whoseTurn(s), cancelMeans(s), runningText(s),
+				strings.Join(situation.RollbackWarnings(s), " ")))
+			if situation.Ended(s) {
 				fits("result, "+state, endingText(v, s), endingText(plain, s))
-			} else if lines := watchLines(v, s); !idle(s) {
+			} else if lines := watchLines(v, s); !situation.Idle(s) {
 				fits("live, "+state, append(lines, "", ""), nil)
 			}
 		}
@@ -111,7 +114,7 @@ func TestEveryCommandFits(t *testing.T) {
 		fitsScreen(t, screen.name+" in a pipe", r.out.String()+r.err.String(), plainColumns)
 		fitsScreen(t, screen.name, run(t, screen.at(80)).screen.Text(), 80)
 	}
-	for _, c := range []crowd{c, {n: maxListed, waves: "1,100%"}} {
+	for _, c := range []crowd{c, {n: situation.MaxListed, waves: "1,100%"}} {
 		if live := c.live(t); !strings.Contains(live, "Ctrl-C") {
 			t.Errorf("%+v: the live view has lost its end:\n%s", c, live)
 		}
@@ -137,8 +140,8 @@ func TestBriefWatchTellsOnlyWaitsThatLast(t *testing.T) {
 // A rollback that leaves a member behind has failed, unless that was within its budget.
 func TestToleratedFailuresKeepTheExitCode(t *testing.T) {
 	s := crowd{n: 10, waves: "1,50%"}.status("finished", 10, 0, true)
-	if s.Fleet, s.Run.Kind = nil, kindRollback; endCode(s) != CodeOK {
-		t.Errorf("exit code %d", endCode(s))
+	if s.Fleet, s.Run.Kind = nil, tracking.KindRollback; codeOfState(situation.Result(s)) != CodeOK {
+		t.Errorf("exit code %d", codeOfState(situation.Result(s)))
 	}
 }
 

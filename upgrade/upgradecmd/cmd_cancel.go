@@ -9,6 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -55,7 +56,7 @@ func runCancel(ctx context.Context, s *session, args []string) error {
 	if s.cmd.Name() == "cancel" && before.Status == string(tracking.Finished) && before.Run != nil {
 		return s.tooLateToCancel(before)
 	}
-	if goesBack(before) != nil {
+	if situation.PendingRollback(before) != nil {
 		return &api.Refusal{Kind: api.Conflict, Reason: reasons.Cancelling, Message: goesBackText(before),
 			Remedy: "wait until the rollback works, and cancel that"}
 	}
@@ -78,7 +79,7 @@ func runCancel(ctx context.Context, s *session, args []string) error {
 	}
 	w := &watch{s: s, c: c, last: before, seq: before.Transcript.Total}
 	w.act = func(ctx context.Context, now api.Status) error {
-		if ended(now) || w.gone(now) {
+		if situation.Ended(now) || w.gone(now) {
 			return nil
 		}
 		return c.Unstage(ctx)
@@ -89,16 +90,16 @@ func runCancel(ctx context.Context, s *session, args []string) error {
 // tooLateToCancel keeps an operator from taking the removal of an archive for the way back.
 func (s *session) tooLateToCancel(now api.Status) error {
 	next := "see how it stands:  " + s.tree.hint(s.cmd, "status")
-	if may(now, "rollback") {
-		next = "to take it back:  " + s.tree.hint(s.cmd, rollbackWords(now)...)
+	if situation.Allows(now, "rollback") {
+		next = "to take it back:  " + s.tree.hint(s.cmd, situation.RollbackCommand(now)...)
 	}
 	return &advised{&api.Refusal{Kind: api.Conflict, Reason: reasons.NotWorking, Remedy: seeStatus,
-		Message: "the " + called(now.Run) + " to " + versionText(now.Run.To) + " has finished; there is nothing to cancel"}, next, true}
+		Message: "the " + situation.Kind(now.Run) + " to " + versionText(now.Run.To) + " has finished; there is nothing to cancel"}, next, true}
 }
 
 func removedText(s api.Status) string {
 	where := ""
-	if !alone(s) {
+	if !situation.Single(s) {
 		where = ", on " + memberIDs(s, s.Members)
 	}
 	text := "the archive and the record"
@@ -106,8 +107,8 @@ func removedText(s api.Status) string {
 		text = "the record"
 	}
 	text += where
-	if kept := keptText(s); kept != "" && ended(s) {
-		text += "; " + strings.TrimSuffix(kept, ".")
+	if kept := keptPhrase(s); kept != "" && situation.Ended(s) {
+		text += "; " + kept
 	}
 	return text
 }
@@ -122,13 +123,13 @@ func (s *session) confirmCancel(ctx context.Context, before api.Status) error {
 		question: "Cancel it? Type the run's name, " + name + ": ",
 		word:     []string{name, before.Run.ID},
 		not:      "is not the name of the run, " + name,
-		stays:    "the " + called(before.Run) + " goes on; watch it:  " + s.tree.hint(s.cmd, "status", "--watch"),
+		stays:    "the " + situation.Kind(before.Run) + " goes on; watch it:  " + s.tree.hint(s.cmd, "status", "--watch"),
 	})
 }
 
 // whoseTurn says where the members are: ": m2 is done, m3 is restarting".
 func whoseTurn(s api.Status) string {
-	if large(s) {
+	if situation.Large(s) {
 		return ": " + censusOf(s).statesText()
 	}
 	var parts []string
@@ -146,7 +147,7 @@ func whoseTurn(s api.Status) string {
 }
 
 func cancelMeans(s api.Status) string {
-	if migration(s) != "" {
+	if situation.Migration(s) != "" {
 		return "Cancelling waits for no member, and removes the archive. Older members stay out of service."
 	}
 	var leaving, done []string

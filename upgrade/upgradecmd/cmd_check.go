@@ -13,6 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -129,6 +130,11 @@ func checkText(v term.View, r api.CheckReport, file string, all bool) []string {
 			}
 		}
 	}
+	for _, c := range r.Checks {
+		if c.ID == api.CheckServing && c.Result == api.Pass {
+			lines = append(lines, term.Wrap("", "  ", serverText(v, c.Title+" "+c.Seen), v.Width)...)
+		}
+	}
 	lines = append(lines, problemLines(v, problems(r.Checks))...)
 	if all {
 		lines = append(lines, "")
@@ -166,7 +172,7 @@ type unasked []string
 
 // text says of a report that nothing is in the way who has said so, and who has not.
 func (ids unasked) text(r api.CheckReport) string {
-	if len(r.Members) > maxListed {
+	if len(r.Members) > situation.MaxListed {
 		return fmt.Sprintf("%d are ready. %s%s when the upgrade starts.", len(r.Members)-len(ids), abridged(ids),
 			verb(ids, " runs its checks", " run their checks"))
 	}
@@ -207,7 +213,7 @@ func readyText(r api.CheckReport) (text string, warned []string) {
 	for _, c := range problems(r.Checks) {
 		warned = append(warned, strings.TrimPrefix(member(c)+": ", "--: ")+term.Clean(c.ID))
 	}
-	if len(r.Members) > maxListed {
+	if len(r.Members) > situation.MaxListed {
 		return briefReadyText(r, later), warned
 	}
 	var ids []string
@@ -251,7 +257,7 @@ func notReadyText(checks []api.Check, brief bool) string {
 	if n == 1 {
 		text = "Not ready: 1 check fails"
 	}
-	if len(on) > maxListed || brief && len(on) > 0 {
+	if len(on) > situation.MaxListed || brief && len(on) > 0 {
 		text += ", on " + abridged(on)
 	} else if len(on) > 0 {
 		text += ", on " + strings.Join(on, " ")
@@ -268,7 +274,7 @@ func refusalOf(checks []api.Check) *api.Refusal {
 		if c.Result != api.Fail || c.Severity != api.Blocker {
 			continue
 		}
-		if reason := archiveReason(c); reason != "" {
+		if reason := situation.ArchiveReason(c); reason != "" {
 			no.Kind, no.Reason, no.Remedy = api.RefuseArchive(&archive.Error{Reason: reason}).Kind, reason, c.Fix.Text
 			break
 		}
@@ -277,23 +283,6 @@ func refusalOf(checks []api.Check) *api.Refusal {
 		}
 	}
 	return no
-}
-
-// archiveReason is why the archive is refused that c is about; "" if it is about none.
-func archiveReason(c api.Check) string {
-	switch c.ID {
-	case api.CheckSignature, api.CheckCounter, api.CheckExpiry, api.CheckContents:
-	default:
-		return ""
-	}
-	if c.Reason != "" {
-		return c.Reason
-	}
-	// A server of an earlier version ends with it what it has seen, if it says that at all.
-	if _, last, ok := strings.Cut(c.Seen, "("); ok && strings.HasSuffix(last, ")") {
-		return last[strings.LastIndex(last, "(")+1 : len(last)-1]
-	}
-	return map[string]string{api.CheckSignature: archive.UnknownKey, api.CheckCounter: archive.RolledBack, api.CheckExpiry: archive.Expired}[c.ID]
 }
 
 // checkPlain is a check with one record a line, for programs.

@@ -9,6 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -31,7 +32,7 @@ func runCommit(ctx context.Context, s *session, args []string) error {
 	if before.Status == string(tracking.Working) && before.Run != nil {
 		return s.advise(&api.Refusal{Kind: api.Conflict, Reason: reasons.NotFinished,
 			Message: "run " + term.ShortRun(before.Run.ID) + " is still running; only one that has finished can be committed",
-			Remedy:  "wait until it has ended"})
+			Remedy:  "wait until it has ended"}, before)
 	}
 	kept := keptOn(before)
 	if before.Run == nil || before.Run.CommittedAt == nil {
@@ -42,7 +43,7 @@ func runCommit(ctx context.Context, s *session, args []string) error {
 	s.ifLeft("Whether it was committed is not known.", "Look:  "+s.tree.hint(s.cmd, "status"))
 	s.reporter.doing("committing")
 	if err := c.Commit(ctx); err != nil {
-		return s.advise(err)
+		return s.advise(err, before)
 	}
 	fields := map[string]any{}
 	if before.Run != nil {
@@ -57,8 +58,8 @@ func runCommit(ctx context.Context, s *session, args []string) error {
 		fields["given_up"] = given
 		text = "the way back to " + keptList(before, kept, " is given up", ", to ", "")
 	}
-	if away := down(before); len(away) > 0 && !alone(before) {
-		text += "; " + namesOf(before, away, " ") + " does so when it is back"
+	if away := situation.Down(before); len(away) > 0 && !situation.Single(before) {
+		text += "; " + namesOf(before, cleaned(away), " ") + " does so when it is back"
 	}
 	s.reporter.done(step{"committed", text, fields})
 	for _, file := range dataFiles(s.outView(0), before) {
@@ -73,10 +74,8 @@ func (s *session) confirmCommit(ctx context.Context, before api.Status, kept []k
 		to = " to " + kept[0].version
 		means = "This gives up " + keptList(before, kept, ", kept", "; ", " beside the program") + ". After that there is no rollback to it."
 	}
-	if s.yes { // no question shows it
-		s.stay(func(v term.View) []string { return amissLines(v, before, "") })
-	}
-	all := append(firstOf(s.outView(0), amiss(before)), means)
+	s.stay(func(v term.View) []string { return findingLines(v, situation.Of(before, before.ObservedAt)) })
+	all := []string{means}
 	if slices.ContainsFunc(before.Members, func(m api.StatusMember) bool { return m.Bake != nil && !m.Bake.Until.IsZero() }) {
 		all, to = append(all, "It ends the bake time."), to+"\nIt ends the bake time."
 	}

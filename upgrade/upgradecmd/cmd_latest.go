@@ -10,6 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -109,7 +110,7 @@ func (s *session) awaitDownload(ctx context.Context, c client, d api.FeedDownloa
 		if err != nil {
 			return now, err
 		}
-		ours := now.Run != nil && now.Run.Archive == d.Digest && !idle(now)
+		ours := now.Run != nil && now.Run.Archive == d.Digest && !situation.Idle(now)
 		if ours && (now.Status == string(tracking.Staged) || now.Status == string(tracking.Working)) {
 			return now, nil
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -41,7 +42,7 @@ func runPause(ctx context.Context, s *session, args []string) error {
 	text, fields := "no member begins any more", map[string]any{}
 	if now, err := c.Status(ctx); err == nil && now.Run != nil { // it is paused, whatever became of this
 		fields["run"] = now.Run.ID
-		if busy := inFlightIDs(now); len(busy) > 0 {
+		if busy := situation.InFlightIDs(now); len(busy) > 0 {
 			fields["in_flight"] = busy
 			text = pausedText(now, busy)
 		}
@@ -74,16 +75,6 @@ func runResume(ctx context.Context, s *session, args []string) error {
 	return nil
 }
 
-func inFlightIDs(s api.Status) []string {
-	var ids []string
-	for _, m := range s.Members {
-		if inFlight(m.State) {
-			ids = append(ids, m.ID)
-		}
-	}
-	return ids
-}
-
 func pausedText(s api.Status, busy []string) string {
 	verb := " is in flight and will be completed"
 	if len(busy) > 1 {
@@ -92,7 +83,7 @@ func pausedText(s api.Status, busy []string) string {
 	return countOf(s, cleaned(busy)) + verb + "; then nothing starts"
 }
 
-// pausedLines say that a run is paused, by whom, and how it goes on.
+// pausedLines say that a run is paused, and by whom.
 func pausedLines(v term.View, s api.Status) []string {
 	if s.Paused == nil {
 		return nil
@@ -102,8 +93,8 @@ func pausedLines(v term.View, s api.Status) []string {
 		line += " by " + term.Clean(s.Paused.By)
 	}
 	line += " since " + v.Clock(s.Paused.Since)
-	if busy := inFlightIDs(s); len(busy) > 0 {
+	if busy := situation.InFlightIDs(s); len(busy) > 0 {
 		line += "; " + countOf(s, cleaned(busy)) + " will be completed"
 	}
-	return term.Wrap(line+"; go on: ", "  ", term.Whole(v.Hint("resume")), v.Width)
+	return term.Wrap("", "  ", line, v.Width)
 }

@@ -164,7 +164,7 @@ func planAlone(v term.View, p api.PlanReport) []string {
 	if v.Width >= 120 {
 		lines[0] += "   digest " + term.ShortDigest(step.Now, 4, 2) + " -> " + term.ShortDigest(step.Then, 4, 2) + "   " + term.Clean(step.Addr)
 	}
-	if step.Because != "" && step.Because != "it is alone" {
+	if step.Because != "" && step.Now == step.Then {
 		lines = append(lines, term.Wrap("Because    ", "           ", term.Clean(step.Because), v.Width)...)
 	}
 	return lines

@@ -12,6 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -72,15 +73,15 @@ func runRollback(ctx context.Context, s *session, args []string) error {
 	if now && restore {
 		return usagef("--now and --%s do not go together: which copy that would be is not known while an upgrade works", restoreFlag)
 	}
-	if goesBack(before) != nil || now && mayGoBackNow(before) {
+	if situation.PendingRollback(before) != nil || now && situation.RollbackCancels(before) {
 		return s.rollbackNow(ctx, c, before)
 	}
-	if err := s.checkRunning(before); err != nil && isRollback(before.Run) {
+	if err := s.checkRunning(before); err != nil && situation.IsRollback(before.Run) {
 		return err
 	}
 	to, way := flagText(s.cmd, "to"), backOf(before)
 	if !s.nothingToAsk(before) {
-		if err := cmp.Or(s.advise(noWayBack(before)), s.onlyByName(before.Rollback)); err != nil {
+		if err := cmp.Or(s.advise(noWayBack(before), before), s.onlyByName(before.Rollback)); err != nil {
 			return err
 		}
 		if err := s.confirmRollback(ctx, before); err != nil {
@@ -89,7 +90,7 @@ func runRollback(ctx context.Context, s *session, args []string) error {
 		if err := s.checkNextStart(ctx, c, tracking.Status(before.Status)); err != nil {
 			return err
 		}
-		to = cmp.Or(to, target(before)) // where the operator has agreed to go, and nowhere else
+		to = cmp.Or(to, situation.Target(before)) // where the operator has agreed to go, and nowhere else
 	}
 	return s.follow(ctx, c, before, successor{
 		way: way.back,
@@ -100,29 +101,16 @@ func runRollback(ctx context.Context, s *session, args []string) error {
 			})
 		},
 		become: func(run *api.StatusRun, of *string) {
-			if idle(before) || run.RetryOf != nil || before.Rollback != nil && !undoes(before) {
+			if situation.Idle(before) || run.RetryOf != nil || before.Rollback != nil && !situation.Undoes(before) {
 				of = nil // what was removed may never have begun, and of those that went on it is the first
 			}
-			*run = api.StatusRun{ID: run.ID, Kind: kindRollback, From: run.To, To: run.From, RollbackOf: of}
+			*run = api.StatusRun{ID: run.ID, Kind: tracking.KindRollback, From: run.To, To: run.From, RollbackOf: of}
 			if before.Rollback != nil && len(way.back) > 0 {
 				run.From, run.To = way.back[0].from, way.to
 			}
 		},
 		mended: "after the fix:  " + s.tree.hint(s.cmd, "rollback"),
 	})
-}
-
-// kindRollback is the Kind of a run that goes back.
-const kindRollback = "rollback"
-
-func isRollback(run *api.StatusRun) bool { return run != nil && run.Kind == kindRollback }
-
-// called is what a run is called in sentences.
-func called(run *api.StatusRun) string {
-	if isRollback(run) {
-		return "rollback"
-	}
-	return "upgrade"
 }
 
 // noWayBack is why there can be no rollback now, as far as the status says so. It
@@ -135,7 +123,7 @@ func noWayBack(s api.Status) error {
 	case s.Status == string(tracking.Working):
 		no.Reason, no.Message = reasons.RunInProgress,
 			"run "+term.ShortRun(run.ID)+" is still running; it has to be cancelled before it can be rolled back"
-	case staged(s) && s.Rollback == nil: // a server with an earlier version refuses that
+	case situation.Staged(s) && s.Rollback == nil: // a server with an earlier version refuses that
 		no.Reason, no.Message = reasons.AlreadyStaged,
 			"an archive is staged, "+versionText(run.To)+"; it would be in the way of a rollback"
 	case run.CommittedAt != nil:
@@ -157,24 +145,20 @@ func (s *session) confirmRollback(ctx context.Context, before api.Status) error 
 	if len(b.back) > 0 {
 		where = " from " + b.back[0].from + " to " + b.back[0].to
 	}
-	s.sayRevoked(before)
+	s.warnOfTarget(before)
 	means := b.text(before)
-	if leadsForward(before) {
+	if situation.LeadsForward(before) {
 		means = append(means, b.to+" may be a release that was rolled back: it is not known to be older than what runs.")
 	}
 	if flags := rollout.Flags(flagRollout(s.cmd)); flags != "" {
 		means = append(means, "They go with "+flags+".")
-	} else if large(before) {
+	} else if situation.Large(before) {
 		means = append(means, "Without --waves they go one at a time, unless the server has a default.")
 	}
-	if staged(before) {
+	if situation.Staged(before) {
 		means = append(means, "The staged archive of "+versionText(before.Run.To)+" is removed.")
 	}
-	if text := revokedText(before); text != "" {
-		where += "\n" + text
-		means = append(means, text)
-	}
-	for _, text := range firstOf(s.outView(0), rollbackData(before, target(before), flagBool(s.cmd, restoreFlag))) {
+	for _, text := range firstOf(s.outView(0), rollbackData(before, situation.Target(before), flagBool(s.cmd, restoreFlag))) {
 		where, means = where+"\n"+text, append(means, text)
 		s.sayFirst(text)
 	}
@@ -213,20 +197,20 @@ func (l leg) fields() map[string]any {
 // not say it. Then who is at home follows from the run, if there was one that began: what was
 // staged since tells nothing. A rollback that was removed is undone as any other run.
 func backOf(s api.Status) wayBack {
-	b := wayBack{to: term.Clean(target(s))}
-	gone := idle(s)
+	b := wayBack{to: term.Clean(situation.Target(s))}
+	gone := situation.Idle(s)
 	var going map[string]bool
 	if s.Rollback != nil {
 		going = setOf(s.Rollback.Members)
 	}
 	for _, m := range s.Members {
-		if givenUp(s, m) {
+		if situation.Excluded(s, m) {
 			continue
 		}
 		id, now, kept := term.Clean(m.ID), versionOf(m), term.Clean(deref(m.Previous))
 		home := now == kept
 		if s.Run != nil && s.Run.StartedAt != nil && (!gone || s.Versions[s.Run.To] > 0) {
-			home = (now == term.Clean(s.Run.To)) == (isRollback(s.Run) && !gone)
+			home = (now == term.Clean(s.Run.To)) == (situation.IsRollback(s.Run) && !gone)
 		}
 		if b.to != "" { // servers of an earlier version do not say so
 			if home = now == b.to; kept != b.to {
@@ -246,7 +230,7 @@ func backOf(s api.Status) wayBack {
 			b.lost = append(b.lost, id)
 		default:
 			last := len(b.back) - 1
-			if large(s) { // one leg for each way, in whatever order the members are
+			if situation.Large(s) { // one leg for each way, in whatever order the members are
 				last = slices.IndexFunc(b.back, func(l leg) bool { return l.from == now && l.to == kept })
 			}
 			if last < 0 || b.back[last].from != now || b.back[last].to != kept {
@@ -260,18 +244,18 @@ func backOf(s api.Status) wayBack {
 
 // text says it to the operator, a paragraph each.
 func (b wayBack) text(s api.Status) []string {
-	if large(s) {
+	if situation.Large(s) {
 		return []string{b.counted(s)}
 	}
 	var said []string
 	for _, l := range b.back {
 		who := andList(l.members)
-		if alone(s) {
+		if situation.Single(s) {
 			who = "the server"
 		}
 		said = append(said, "This takes "+who+" from "+l.from+" back to "+l.to+".")
 	}
-	if len(said) > 0 && idle(s) && isRollback(s.Run) && b.back[0].from == term.Clean(s.Run.To) {
+	if len(said) > 0 && situation.Idle(s) && situation.IsRollback(s.Run) && b.back[0].from == term.Clean(s.Run.To) {
 		said = append(said, "That undoes the last rollback.")
 	}
 	if len(b.home) > 0 {
@@ -331,7 +315,7 @@ func wayText(s api.Status, way []leg) string {
 	parts := make([]string, len(way))
 	for i, l := range way {
 		parts[i] = "from " + l.from + " to " + l.to
-		if !alone(s) {
+		if !situation.Single(s) {
 			parts[i] += " on " + countOf(s, l.members)
 		}
 	}

@@ -11,40 +11,19 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
-
-// goesBack is the rollback that begins by itself once the run of s is cancelled; nil if
-// there is none.
-func goesBack(s api.Status) *api.StatusBack {
-	if s.Run == nil {
-		return nil
-	}
-	return s.Run.GoesBack
-}
-
-// mayGoBackNow reports whether s tells of an upgrade that a rollback has to cancel first,
-// or that is being cancelled for one.
-func mayGoBackNow(s api.Status) bool {
-	return goesBack(s) != nil || s.Run != nil && !isRollback(s.Run) && s.Status == string(tracking.Working)
-}
 
 // goesBackText tells both as one thing.
 func goesBackText(s api.Status) string {
 	return "going back to " + term.Clean(s.Run.GoesBack.To) + ": the upgrade to " + term.Clean(s.Run.To) + " is being cancelled first"
 }
 
-func goesBackLines(v term.View, s api.Status) []string {
-	if goesBack(s) == nil {
-		return nil
-	}
-	return term.Wrap("", "  ", v.Yellow(goesBackText(s)), v.Width)
-}
-
 // rollbackNow has an upgrade that works cancelled and taken back. The server does both:
 // nobody has to stay.
 func (s *session) rollbackNow(ctx context.Context, c client, before api.Status) error {
-	if goesBack(before) == nil { // else there is nothing left to decide
+	if situation.PendingRollback(before) == nil { // else there is nothing left to decide
 		if err := s.confirmBackNow(ctx, before); err != nil {
 			return err
 		}
@@ -55,7 +34,7 @@ func (s *session) rollbackNow(ctx context.Context, c client, before api.Status) 
 	s.reporter.doing("cancelling")
 	id, err := c.Rollback(ctx, api.RollbackOptions{
 		Skip: flagList(s.cmd, "skip-check"), Forget: flagList(s.cmd, "forget"), AllowOutage: flagBool(s.cmd, "allow-outage"), Now: true,
-		To: target(before), Rollout: flagRollout(s.cmd),
+		To: situation.Target(before), Rollout: flagRollout(s.cmd),
 	})
 	var no *api.Refusal
 	if errors.As(err, &no) && no.Reason == reasons.RunInProgress { // it does not know what was asked for
@@ -63,13 +42,13 @@ func (s *session) rollbackNow(ctx context.Context, c client, before api.Status) 
 			s.tree.hint(s.cmd, "cancel"), true}
 	}
 	if err != nil {
-		return s.adviseWithout(err, before)
+		return s.advise(err, before)
 	}
 	if id == before.Run.ID {
 		return s.sayNothingBack(before)
 	}
 	back := &api.StatusBack{Run: id, To: deref(before.Run.BackTo)}
-	if now, err := c.Status(ctx); err == nil && goesBack(now) != nil {
+	if now, err := c.Status(ctx); err == nil && situation.PendingRollback(now) != nil {
 		back = now.Run.GoesBack
 	}
 	run := *before.Run
@@ -103,17 +82,14 @@ func (s *session) confirmBackNow(ctx context.Context, before api.Status) error {
 	if to == "" {
 		to = "the version from before"
 	}
-	pace := cmp.Or(withFlags(rollout.Resolve(flagRollout(s.cmd), rolloutOf(before))), ", one at a time")
+	pace := cmp.Or(withFlags(rollout.Resolve(flagRollout(s.cmd), situation.Rollout(before))), ", one at a time")
 	then := "It is cancelled: who is restarting finishes that, and no other member begins. Then all that run " +
 		term.Clean(before.Run.To) + " go back to " + to + pace + "."
-	if alone(before) {
+	if situation.Single(before) {
 		then = "It is cancelled. Then the server goes back to " + to + ", if it has been upgraded by then."
 	}
-	s.sayRevoked(before)
+	s.warnOfTarget(before)
 	means := []string{"Run " + name + " is running" + whoseTurn(before) + ".", then}
-	if text := revokedText(before); text != "" {
-		means = append(means, text)
-	}
 	return s.confirm(ctx, consent{
 		unasked:  "run " + name + " is running, and there is no terminal to ask on whether to cancel it and go back",
 		to:       "To do so unasked",

@@ -13,6 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -180,7 +181,7 @@ func stagedText(s api.Status, staged api.Staged, forgotten []string) string {
 		return what + " is what run " + term.ShortRun(staged.Run) + " works on; nothing was staged again"
 	case staged.Already:
 		return what + " was staged before; " + signed
-	case alone(s):
+	case situation.Single(s):
 		return what + "; " + signed
 	case staged.Release.Unsigned:
 		return "on " + memberIDs(s, there) + "; each checked the digest by itself, NOT signed"
@@ -192,7 +193,7 @@ func stagedText(s api.Status, staged api.Staged, forgotten []string) string {
 // somebody else has staged that, it asks first. The server holds it against a start meanwhile.
 func (s *session) takePlace(ctx context.Context, c client, file *archiveFile, before api.Status) error {
 	run := before.Run
-	if run == nil || before.Status != string(tracking.Staged) || run.Archive == string(file.digest) || isRollback(run) {
+	if run == nil || before.Status != string(tracking.Staged) || run.Archive == string(file.digest) || situation.IsRollback(run) {
 		return nil
 	}
 	file.replaces = run.ID
@@ -223,7 +224,7 @@ func (s *session) inTheWay(ctx context.Context, c client, err error) error {
 		return err
 	}
 	now, seen := c.Status(ctx)
-	if seen != nil || now.Run == nil || idle(now) {
+	if seen != nil || now.Run == nil || situation.Idle(now) {
 		return err
 	}
 	told, by := *no, ""

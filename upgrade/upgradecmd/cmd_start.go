@@ -8,6 +8,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -57,13 +58,13 @@ func runStart(ctx context.Context, s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	if goesBack(before) != nil {
+	if situation.PendingRollback(before) != nil {
 		return &api.Refusal{Kind: api.Conflict, Reason: reasons.Cancelling, Message: goesBackText(before),
 			Remedy: "wait until that is done, and then stage an archive again"}
 	}
-	if cancelling(before) { // a server of an earlier version would take it for started
+	if situation.Cancelling(before) { // a server of an earlier version would take it for started
 		return &api.Refusal{Kind: api.Conflict, Reason: reasons.Cancelling,
-			Message: "the " + called(before.Run) + " is being cancelled",
+			Message: "the " + situation.Kind(before.Run) + " is being cancelled",
 			Remedy:  "wait until it is gone, and then stage an archive again"}
 	}
 	if err := s.run(ctx, c, before); err != nil {
@@ -85,7 +86,7 @@ func (s *session) sayThere(before api.Status) bool {
 		return false
 	case before.Status == string(tracking.Finished):
 		said := step{"finished", "already; nothing to start", map[string]any{"run": before.Run.ID}}
-		if isRollback(before.Run) && !s.json {
+		if situation.IsRollback(before.Run) && !s.json {
 			said.word, said.text = "unchanged", "the rollback to "+versionText(before.Run.To)+" has been done already"
 		}
 		s.reporter.done(said)

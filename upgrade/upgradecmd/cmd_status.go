@@ -10,6 +10,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -43,12 +44,19 @@ func runStatus(ctx context.Context, s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	s.document(status, func() []string {
-		v := s.outView(skew(status.ObservedAt, time.Now()))
-		v.Plain = v.Plain || !s.out.TTY
-		return statusText(v, status)
-	})
-	if code := stateCode(status); flagBool(s.cmd, "exit-code") && code != CodeOK {
+	v := s.outView(skew(status.ObservedAt, time.Now()))
+	v.Plain = v.Plain || !s.out.TTY
+	sit := situation.OfMember(status, status.ObservedAt, flagText(s.cmd, "member"))
+	if id := flagText(s.cmd, "member"); id != "" {
+		all := len(status.Members)
+		status.Members = slices.DeleteFunc(status.Members, func(m api.StatusMember) bool { return m.ID != id })
+		if all > 0 && len(status.Members) == 0 {
+			return usagef("no member is called %s", term.Quote(id))
+		}
+		status.Transcript.Lines = slices.DeleteFunc(status.Transcript.Lines, func(l tracking.Line) bool { return l.Member != id })
+	}
+	s.document(situation.Document{Status: status, Situation: sit}, func() []string { return statusText(v, status, sit) })
+	if code := codeOfState(sit.State); flagBool(s.cmd, "exit-code") && code != CodeOK {
 		return &ExitError{Code: code}
 	}
 	return nil
@@ -73,14 +81,6 @@ func (s *session) readStatus(ctx context.Context, args []string) (api.Status, cl
 			"  without --fresh:  " + s.tree.hint(s.cmd, "status"),
 		}}
 	}
-	if id := flagText(s.cmd, "member"); id != "" {
-		all := len(status.Members)
-		status.Members = slices.DeleteFunc(status.Members, func(m api.StatusMember) bool { return m.ID != id })
-		if all > 0 && len(status.Members) == 0 {
-			return status, nil, usagef("no member is called %s", term.Quote(id))
-		}
-		status.Transcript.Lines = slices.DeleteFunc(status.Transcript.Lines, func(l tracking.Line) bool { return l.Member != id })
-	}
 	return status, c, nil
 }
 
@@ -97,57 +97,16 @@ func watchStatus(ctx context.Context, s *session, args []string) error {
 		return (&watch{s: s, c: c, last: status}).toEnd(ctx)
 	}
 	s.ended(status)
-	s.stay(func(v term.View) []string { return statusText(v, status) })
-	code := stateCode(status)
-	if (code == CodeDrift || code == CodePaused) && !flagBool(s.cmd, "exit-code") { // a watch says how the run ended
-		if code = CodeOK; ended(status) {
-			code = endCode(status)
+	sit := situation.Of(status, status.ObservedAt)
+	s.stay(func(v term.View) []string { return statusText(v, status, sit) })
+	code := codeOfState(sit.State)
+	if !flagBool(s.cmd, "exit-code") { // a watch says how the run ended
+		if code = CodeOK; situation.Ended(status) {
+			code = codeOfState(situation.Result(status))
 		}
 	}
 	if code != CodeOK {
 		return &ExitError{Code: code, Err: errors.New("the upgrade ended " + ExitName(code))}
 	}
 	return nil
-}
-
-// stateCode is the exit code that a state has for status --exit-code.
-func stateCode(s api.Status) int {
-	switch {
-	case halted(s):
-		return CodePaused
-	case (idle(s) || s.Status == string(tracking.Finished)) && drifts(s):
-		return CodeDrift
-	case ended(s):
-		return endCode(s)
-	case s.Status == string(tracking.Staging), s.Status == string(tracking.Staged):
-		return CodeStaged
-	case s.Status == string(tracking.Working) && s.Paused != nil:
-		return CodePaused
-	case s.Status == string(tracking.Working) && stalls(s):
-		return CodeStalled
-	case s.Status == string(tracking.Working) && s.Waiting != nil:
-		return CodeWaiting
-	case s.Status == string(tracking.Working):
-		return CodeWorking
-	}
-	return CodeOK
-}
-
-// stalls reports whether a run waits for a member that does not answer, and not only for the
-// moment that a restart takes.
-func stalls(s api.Status) bool {
-	var because map[string]bool
-	if s.Waiting != nil {
-		because = setOf(s.Waiting.Because)
-	}
-	for _, m := range s.Members {
-		if m.Healthy || givenUp(s, m) {
-			continue
-		}
-		waited := s.Waiting != nil && (s.Waiting.Member == m.ID || because[m.ID])
-		if waited && !inFlight(m.State) || mayHang(term.View{Now: s.ObservedAt}, m) {
-			return true
-		}
-	}
-	return false
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 )
 
 // A crowd makes the documents of a large fleet in three zones. Its first member leads, and one in a hundred is away.
@@ -48,7 +49,7 @@ func (c crowd) listed(text string) string {
 
 // wavesAt are the waves once so many members have had their turns.
 func (c crowd) wavesAt(done int) *api.Waves {
-	w := &api.Waves{Rollout: tracking.Rollout{Waves: c.waves, ByZone: c.n > maxListed, MaxFailures: 5}}
+	w := &api.Waves{Rollout: tracking.Rollout{Waves: c.waves, ByZone: c.n > situation.MaxListed, MaxFailures: 5}}
 	if !w.Rollout.ByZone {
 		w.Rollout.MaxDown = "50%"
 	}
@@ -74,14 +75,14 @@ func (c crowd) status(state string, done, busy int, fail bool) api.Status {
 		Actions: map[string][]string{"none": {"stage", "rollback", "commit"}, "staged": {"start", "unstage"},
 			"working": {"pause", "unstage"}, "finished": {"rollback", "commit", "unstage"},
 			"failed": {"retry", "rollback", "unstage"}}[state]}
-	began := !idle(s) && !staged(s)
+	began := !situation.Idle(s) && !situation.Staged(s)
 	if began {
 		s.Waves, s.Run.StartedAt, s.Progress.Total = c.wavesAt(done), ptr(begun.Add(-72*time.Second)), c.n
 	}
 	if began && !fail {
 		s.Waves.Rollout.MaxFailures = 0
 	}
-	if ended(s) {
+	if situation.Ended(s) {
 		s.Run.FinishedAt, s.Run.Result, s.Waves.Left = &begun, &state, 0
 	}
 	for i := range c.n {

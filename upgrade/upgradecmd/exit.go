@@ -14,6 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 )
 
 // Exit codes. They mean the same for every verb.
@@ -37,6 +38,8 @@ const (
 	CodeStalled = 24 // working, and a member does not answer that it waits for
 	CodeDrift   = 25 // none or finished, and a member runs another version than the last run left
 
+	CodeUnavailable = 26 // no member serves, or fewer than the MinAvailable of a fleet
+
 	CodeInterrupt = 130 // Ctrl-C: stopped watching; a run goes on
 	CodeTerminate = 143 // SIGTERM, likewise
 )
@@ -46,6 +49,7 @@ var exitNames = map[int]string{
 	CodeNeedsHands: "needs-hands", CodeDenied: "denied", CodeUnknown: "unknown", CodeTimeout: "timeout",
 	CodeCancelled: "cancelled", CodeStaged: "staged", CodeWorking: "working", CodeWaiting: "waiting",
 	CodePaused: "paused", CodeStalled: "stalled", CodeDrift: "drift", CodeInterrupt: "signal", CodeTerminate: "signal",
+	CodeUnavailable: "unavailable",
 }
 
 // ExitName returns the name of an exit code, as -o json prints it.
@@ -54,6 +58,16 @@ func ExitName(code int) string {
 		return name
 	}
 	return "error"
+}
+
+// codeOfState returns the exit code that has the name of state.
+func codeOfState(state situation.State) int {
+	for code, name := range exitNames {
+		if name == string(state) {
+			return code
+		}
+	}
+	return CodeError
 }
 
 // An ExitError is returned by the commands for everything but success. They have already

@@ -9,6 +9,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -38,7 +39,7 @@ func (s *session) follow(ctx context.Context, c client, before api.Status, next 
 	s.ifLeft("Whether it was started is not known.", "Look:  "+s.tree.hint(s.cmd, "status"))
 	s.reporter.doing("starting")
 	id, err := next.begin(ctx, c)
-	if err = s.adviseWithout(err, before); err != nil {
+	if err = s.advise(err, before); err != nil {
 		var led *advised
 		var no *api.Refusal
 		if !errors.As(err, &led) && errors.As(err, &no) && no.Remedy == "" {
@@ -57,7 +58,7 @@ func (s *session) follow(ctx context.Context, c client, before api.Status, next 
 			return (&watch{s: s, c: c, last: before}).toEnd(ctx)
 		}
 		if s.sayThere(before) {
-			if further(before) {
+			if situation.Further(before) {
 				s.stay(func(v term.View) []string { return furtherLines(v, before) })
 			}
 			return nil

@@ -11,6 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -167,7 +168,7 @@ func upgradeFile(ctx context.Context, s *session, args []string) error {
 		return err
 	}
 	defer file.Close()
-	switch same := before.Run != nil && before.Run.Archive == string(file.digest) && !cancelling(before); {
+	switch same := before.Run != nil && before.Run.Archive == string(file.digest) && !situation.Cancelling(before); {
 	case same && before.Status == string(tracking.Working):
 		if err := s.checkRunning(before); err != nil {
 			return err
@@ -249,7 +250,7 @@ func (s *session) startAndWatch(ctx context.Context, c client) error {
 	if err != nil {
 		return err
 	}
-	if ended(before) {
+	if situation.Ended(before) {
 		if err := s.run(ctx, c, before); err != nil {
 			return err
 		}

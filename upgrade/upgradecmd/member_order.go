@@ -8,6 +8,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -60,7 +61,7 @@ func urgency(m api.StatusMember) int {
 	switch {
 	case m.State == string(tracking.TurnFailed) || m.State == "reverted":
 		return 3
-	case inFlight(m.State):
+	case situation.InFlight(m.State):
 		return 2
 	case !m.Healthy:
 		return 1

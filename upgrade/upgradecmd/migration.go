@@ -2,41 +2,13 @@ package upgradecmd
 
 import (
 	"context"
-	"slices"
 
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
 const unchangedFlag = "schema-unchanged"
-
-// migration returns the version whose NoWayBack has left no member of a fleet in service; "" if there is none.
-func migration(s api.Status) string {
-	if s.Fleet == nil {
-		return ""
-	}
-	return s.Fleet.Migration
-}
-
-// migrationLines name the commands that end such an outage.
-func migrationLines(v term.View, s api.Status) []string {
-	version := term.Clean(migration(s))
-	if version == "" {
-		return nil
-	}
-	text := "No member serves: " + version + " has called NoWayBack, and is not ready anywhere. If it has failed:"
-	return append(term.Wrap("", "  ", text, v.Width),
-		"  Install a fixed release:  "+v.Hint("FILE"),
-		"  Or, if it has not changed the schema:  "+v.Hint("cancel", "--"+unchangedFlag, version))
-}
-
-// rescueLines are the commands that a watch shows once a member has not come back from its restart.
-func rescueLines(v term.View, s api.Status) []string {
-	if !slices.ContainsFunc(s.Members, func(m api.StatusMember) bool { return mayHang(v, m) }) {
-		return nil
-	}
-	return append(hangLines(v, s), migrationLines(v, s)...)
-}
 
 // declareUnchanged is "cancel --schema-unchanged VERSION".
 func (s *session) declareUnchanged(ctx context.Context, c client, before api.Status) error {
@@ -45,8 +17,8 @@ func (s *session) declareUnchanged(ctx context.Context, c client, before api.Sta
 		return usagef("--%s needs the version whose migration has failed", unchangedFlag)
 	}
 	shown, who := term.Clean(version), "A member that does not answer"
-	if silent := down(before); len(silent) > 0 {
-		who += " (" + abridged(silent) + ")"
+	if silent := situation.Down(before); len(silent) > 0 {
+		who += " (" + abridged(cleaned(silent)) + ")"
 	}
 	risk := who + " may still be migrating. Stop it, and check the schema in the database first."
 	err := s.confirm(ctx, consent{
@@ -69,8 +41,9 @@ func (s *session) declareUnchanged(ctx context.Context, c client, before api.Sta
 		map[string]any{"version": version}})
 	now, err := c.Status(ctx)
 	s.stay(func(v term.View) []string {
-		if err == nil && migration(now) != "" { // an earlier release has called it too
-			return migrationLines(v, now)
+		if err == nil && situation.Migration(now) != "" { // an earlier release has called it too
+			sit := situation.Of(now, now.ObservedAt)
+			return append(findingLines(v, sit), stepLines(v, now, sit.Next)...)
 		}
 		return []string{"See who still runs it:  " + v.Hint("status")}
 	})

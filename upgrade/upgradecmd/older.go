@@ -8,6 +8,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -30,7 +31,7 @@ func (s *session) confirmOlder(ctx context.Context, checks []api.Check) error {
 // confirmStaged does the same with what is staged.
 func (s *session) confirmStaged(ctx context.Context, c client) error {
 	now, err := c.Status(ctx)
-	if err != nil || now.Run == nil || now.Status != string(tracking.Staged) || isRollback(now.Run) {
+	if err != nil || now.Run == nil || now.Status != string(tracking.Staged) || situation.IsRollback(now.Run) {
 		return err
 	}
 	if slices.Contains(slices.Concat(flagList(s.cmd, "skip-check"), now.Run.Overrides), api.CheckOlder) {

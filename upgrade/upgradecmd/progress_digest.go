@@ -7,6 +7,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -28,9 +29,6 @@ const (
 
 // line returns what stays of l, if anything.
 func (d *digest) line(v term.View, l tracking.Line) (tracking.Line, bool) {
-	if _, why, ok := strings.Cut(l.Text, "the run goes on without it: "); ok { // the counts say the rest
-		l.Text = why
-	}
 	l.Text = serverText(v, l.Text)
 	switch {
 	case l.Type == "wave.started", l.Type == "member.done", l.Type == "member.joined", l.Type == "member.left", l.Type == "member.caught-up":
@@ -73,7 +71,7 @@ func (d *digest) status(s api.Status) (tracking.Line, bool) {
 
 // standing says in a line how far a large run is.
 func standing(s api.Status) string {
-	text := fmt.Sprintf("%s, %d in flight", progressText(s), len(inFlightIDs(s)))
+	text := fmt.Sprintf("%s, %d in flight", progressText(s), len(situation.InFlightIDs(s)))
 	if w := s.Waves; w != nil && w.Current > 0 {
 		text += ", wave " + waveText(w)
 	}

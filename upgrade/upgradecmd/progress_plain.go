@@ -8,13 +8,13 @@ import (
 
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
 const (
 	heartbeat  = time.Minute      // of a watch in which nothing happens
 	uploadBeat = 30 * time.Second // of an upload that is slow
-	longWait   = 30 * time.Second // from which on a brief watch tells of a wait
 )
 
 // A plainReporter appends: one line for each thing that happened, and nothing
@@ -68,7 +68,7 @@ func (r *plainReporter) close() {
 func (r *plainReporter) pulse() {
 	now := time.Now()
 	v := r.view(r.ahead)
-	if w := r.latest.Waiting; v.Brief && w != nil && !soaks(r.latest) && v.Now.Sub(w.Since) >= longWait && !sameWait(r.waiting, w) {
+	if w := r.latest.Waiting; v.Brief && w != nil && !situation.Soaking(r.latest) && v.Now.Sub(w.Since) >= situation.LongWait && !sameWait(r.waiting, w) {
 		r.waiting = w
 		r.say("waiting " + waitingPlain(v, w))
 	}
@@ -86,7 +86,7 @@ func (r *plainReporter) pulse() {
 		return
 	}
 	for _, m := range r.latest.Members {
-		if inFlight(m.State) {
+		if situation.InFlight(m.State) {
 			text += ", " + term.Clean(m.ID) + " " + turnWord(m.State)
 			if m.Since != nil {
 				text += " for " + term.PlainSpan(now.Add(r.ahead).Sub(*m.Since))

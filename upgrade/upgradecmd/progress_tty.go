@@ -9,6 +9,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -183,7 +184,7 @@ func (r *ttyReporter) status(s api.Status, heard time.Time) {
 		r.said = true
 		r.stay(note(r.outv(r.ahead), "clock", skewText(s.ObservedBy, r.ahead))...)
 	}
-	if ended(s) {
+	if situation.Ended(s) {
 		r.show(nil)
 		return
 	}
@@ -196,13 +197,16 @@ func watchLines(v term.View, s api.Status) []string {
 	if v.Brief {
 		lines = append(lines[:1], term.Flow(headline(v, s), v.Width)...)
 	}
-	hangs := rescueLines(v, s)
+	sit, hangs := situation.Of(s, v.Now), rescueLines(v, s)
 	if slices.ContainsFunc(hangs, func(line string) bool { return isCut(v, line) }) {
-		hangs = []string{"Go back now:  the command stands above"}
+		hangs = []string{"Next:  see the command above"}
 	}
-	tail := slices.Concat(awayLines(v, s), hangs, cancelLines(v, s), waitingLines(v, s), pausedLines(v, s), goesBackLines(v, s))
-	if stop := stopText(v, s); stop != "" && goesBack(s) == nil && len(hangs) == 0 {
-		if leave := "Ctrl-C leaves the " + called(s.Run) + " running."; !isCut(v, leave+"   "+stop) {
+	tail := slices.Concat(findingLines(v, sit), cancelLines(v, s), waitingLines(v, s), pausedLines(v, s), hangs)
+	if s.Waiting != nil && len(sit.Next) > 0 && sit.Next[0].Command == nil {
+		tail = append(tail, stepLines(v, s, sit.Next[:1])...)
+	}
+	if stop := stopText(v, s); stop != "" && situation.PendingRollback(s) == nil && len(hangs) == 0 {
+		if leave := "Ctrl-C leaves the " + situation.Kind(s.Run) + " running."; !isCut(v, leave+"   "+stop) {
 			tail = append(tail, leave+"   "+stop)
 		} else if tail = append(tail, leave); !isCut(v, stop) { // half a command is of no use
 			tail = append(tail, stop)
@@ -244,11 +248,11 @@ func (r *ttyReporter) keepWhole() {
 // it is being cancelled.
 func stopText(v term.View, s api.Status) string {
 	switch {
-	case cancelling(s):
+	case situation.Cancelling(s):
 		return ""
 	case s.Paused != nil:
 		return "Resume: " + v.Hint("resume")
-	case !alone(s):
+	case !situation.Single(s):
 		return "Pause: " + v.Hint("pause")
 	}
 	return "Cancel: " + v.Hint("cancel")

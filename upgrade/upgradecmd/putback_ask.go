@@ -18,6 +18,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard/putback"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -58,7 +59,7 @@ func (s *session) mayReplaceAccepted(ctx context.Context, p *putback.Plan) error
 			case run != nil && run.CommittedAt != nil && run.To == p.From:
 				return &putback.Obstacle{Reason: putback.Committed,
 					Why: "the way back was given up" + byWhom(run.CommittedBy) + " at " + term.Stamp(*run.CommittedAt)}
-			case r.answers(p.Program) && engineStalled(r.status): // no run could roll it back
+			case r.answers(p.Program) && situation.EngineStalled(r.status): // no run could roll it back
 				hangs = true
 			case r.answers(p.Program) && p.Runs():
 				return &api.Refusal{Kind: api.Conflict, Reason: reasons.ServerAnswers,

@@ -83,14 +83,14 @@ func TestWaitingForSilentMember(t *testing.T) {
 		Waiting: &tracking.Waiting{Reason: "MemberAway", Member: "m2"}, Members: []api.StatusMember{
 			{ID: "m1", State: "done", Healthy: true, Since: &since}, {ID: "m2", State: "restarting", Since: &since}, {ID: "m3", State: "pending"},
 		}}
-	const want = "Go back now:  provd upgrade put-back   # on m2"
-	const plain = "next  provd upgrade put-back  # on m2, if it hangs"
+	const want = "Next:  provd upgrade put-back # on m2: roll back immediately"
+	const plain = "next  provd upgrade put-back  # on m2: roll back immediately"
 	for _, waiting := range []*tracking.Waiting{s.Waiting, nil} { // who would put it on record led until then
 		s.Waiting = waiting
-		for i, lines := range [][]string{statusText(v, s), statusPlain(v, s), watchLines(v, s)} {
+		for i, lines := range [][]string{statusOf(v, s), statusOf(plainView(v), s), watchLines(v, s)} {
 			text := strings.Join(lines, "\n")
 			first := slices.IndexFunc(lines, func(line string) bool { return strings.Contains(line, "provd upgrade") })
-			if first < 0 || lines[first] != []string{want, plain, want}[i] || strings.Count(text, "put-back") != 1 {
+			if first < 0 || !slices.Equal(strings.Fields(lines[first]), strings.Fields([]string{want, plain, want}[i])) || strings.Count(text, "put-back") != 1 {
 				t.Errorf("put-back is not the first command, or not once:\n%s", text)
 			}
 			for _, vain := range []string{"--now", "upgrade pause", "upgrade cancel", "upgrade unstage"} {
@@ -101,7 +101,7 @@ func TestWaitingForSilentMember(t *testing.T) {
 		}
 	}
 	s.Members[1].Healthy = true
-	for _, lines := range [][]string{statusText(v, s), statusPlain(v, s), watchLines(v, s)} {
+	for _, lines := range [][]string{statusOf(v, s), statusOf(plainView(v), s), watchLines(v, s)} {
 		if text := strings.Join(lines, "\n"); strings.Contains(text, "put-back") {
 			t.Errorf("for one that answers:\n%s", text)
 		}
@@ -125,7 +125,7 @@ func TestPutBackOnItsMachine(t *testing.T) {
 		}
 		for _, args := range []string{"status", "status --watch --timeout 1s"} {
 			r := run(t, setup{script: "cluster-working", width: 80, change: hangs, args: strings.Fields("upgrade " + args)})
-			if !strings.Contains(r.screen.Written(), "Go back now:  "+want+"   # on m3") {
+			if !strings.Contains(r.screen.Written(), "Next:  "+want) {
 				t.Errorf("want %s in\n%s", want, r.screen.Written())
 			}
 		}

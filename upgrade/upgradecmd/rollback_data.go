@@ -8,6 +8,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard/putback"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -16,7 +17,7 @@ import (
 func (s *session) onlyData(before api.Status) bool {
 	to := flagText(s.cmd, "to")
 	return flagBool(s.cmd, restoreFlag) && slices.ContainsFunc(before.Members, func(m api.StatusMember) bool {
-		return mayTakeCopy(m) && (to == m.Version || to == "" && (target(before) == "" || s.nothingToAsk(before)))
+		return situation.CanRestoreCopy(m) && (to == m.Version || to == "" && (situation.Target(before) == "" || s.nothingToAsk(before)))
 	})
 }
 
@@ -26,7 +27,7 @@ func (s *session) restoreOnly(ctx context.Context, before api.Status) error {
 	ask, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
 	path := before.ProgramPath
-	if !alone(before) || path == "" || !slices.ContainsFunc(s.askEndpoints(ask), func(r endpointReply) bool { return r.answers(path) }) {
+	if !situation.Single(before) || path == "" || !slices.ContainsFunc(s.askEndpoints(ask), func(r endpointReply) bool { return r.answers(path) }) {
 		return &api.Refusal{Kind: api.Conflict, Reason: reasons.RolledBack,
 			Message: "the program is back already, and only its data are left to restore",
 			Remedy: "give this command on the machine of each server that status names:  " +
@@ -44,9 +45,9 @@ func (s *session) restoreOnly(ctx context.Context, before api.Status) error {
 // lacksCopy is the refusal of --restore-data that the status already shows.
 func (s *session) lacksCopy(before api.Status) error {
 	for _, m := range before.Members {
-		to := cmp.Or(target(before), deref(m.Previous)) // the oldest servers do not say where it goes
+		to := cmp.Or(situation.Target(before), deref(m.Previous)) // the oldest servers do not say where it goes
 		goes := to != "" && deref(m.Previous) == to && m.Healthy && !slices.Contains(flagList(s.cmd, "forget"), m.ID)
-		if flagBool(s.cmd, restoreFlag) && goes && m.Data.CopyFor(to) == nil && !staged(before) {
+		if flagBool(s.cmd, restoreFlag) && goes && m.Data.CopyFor(to) == nil && !situation.Staged(before) {
 			return &api.Refusal{Kind: api.NotReady, Reason: reasons.NoCopy, Member: m.ID,
 				Message: term.Clean(m.ID) + " has no copy of its data for " + term.Clean(to),
 				Remedy:  "go back without --" + restoreFlag + ", or restore a backup by hand"}

@@ -13,6 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -117,18 +118,10 @@ func takesRollout(word string) bool {
 	return word == "rollback" || word == "plan" || takesPause(word)
 }
 
-// rolloutOf is what the run of s goes by.
-func rolloutOf(s api.Status) tracking.Rollout {
-	if s.Waves == nil {
-		return tracking.Rollout{}
-	}
-	return s.Waves.Rollout
-}
-
 // checkRunning refuses to join a run that works with other waves or limits than the flags ask for: they are fixed
 // when it begins. The same flags again are fine.
 func (s *session) checkRunning(now api.Status) error {
-	asked, has := flagRollout(s.cmd), rolloutOf(now)
+	asked, has := flagRollout(s.cmd), situation.Rollout(now)
 	if now.Run == nil || now.Status != string(tracking.Working) || rollout.Resolve(asked, has) == rollout.Resolve(has, has) {
 		return nil
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -149,7 +150,7 @@ func briefSteps(v term.View, p api.PlanReport) []string {
 
 // plannedZones counts the members of a large plan by zone; "" if none has one.
 func plannedZones(v term.View, p api.PlanReport) string {
-	if len(p.Steps) <= maxListed || !slices.ContainsFunc(p.Steps, func(step api.PlanStep) bool { return step.Zone != "" }) {
+	if len(p.Steps) <= situation.MaxListed || !slices.ContainsFunc(p.Steps, func(step api.PlanStep) bool { return step.Zone != "" }) {
 		return ""
 	}
 	zones := counts{}

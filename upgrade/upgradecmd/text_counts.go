@@ -9,6 +9,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -47,13 +48,15 @@ func hasZones(s api.Status) bool {
 // stateWord is what a member is counted as.
 func stateWord(s api.Status, m api.StatusMember) string {
 	switch {
-	case idle(s) && m.Healthy:
+	case situation.Idle(s) && m.Healthy && situation.NotServing(s, m) != "":
+		return "unavailable"
+	case situation.Idle(s) && m.Healthy:
 		return "healthy"
-	case idle(s):
+	case situation.Idle(s):
 		return "silent"
-	case staged(s) && m.Holds:
+	case situation.Staged(s) && m.Holds:
 		return "verified"
-	case staged(s):
+	case situation.Staged(s):
 		return "unverified"
 	}
 	return turnWord(m.State)
@@ -74,13 +77,13 @@ func censusOf(s api.Status) census {
 		c.states[stateWord(s, m)]++
 		c.zones[zone]++
 		switch {
-		case inFlight(m.State) && !idle(s):
+		case situation.InFlight(m.State) && !situation.Idle(s):
 			c.inFlight++
 			c.busyIn[zone]++
 		case !m.Healthy:
 			c.silent++
 		}
-		if s.Run != nil && m.Version == s.Run.To && !inFlight(m.State) {
+		if s.Run != nil && m.Version == s.Run.To && !situation.InFlight(m.State) {
 			c.doneIn[zone]++
 		}
 	}
@@ -98,7 +101,9 @@ func versionCounts(s api.Status) string {
 // statesText counts the members in the order in which they go through the states.
 func (c census) statesText() string {
 	left, parts := maps.Clone(c.states), []string(nil)
-	maps.DeleteFunc(left, func(state string, _ int) bool { return inFlight(state) || state == preparing || state == "silent" })
+	maps.DeleteFunc(left, func(state string, _ int) bool {
+		return situation.InFlight(state) || state == preparing || state == "silent"
+	})
 	left["in flight"] = c.inFlight
 	for _, state := range slices.Concat([]string{"done", "in flight", "pending", "skipped", "failed"}, left.keys()) {
 		if left[state] > 0 {
@@ -115,7 +120,7 @@ func (c census) statesText() string {
 
 // zoneParts say how far each zone is, those with turns in flight first; outside a run, how many members it has.
 func (c census) zoneParts(s api.Status) []string {
-	if s.Status != string(tracking.Working) && !ended(s) {
+	if s.Status != string(tracking.Working) && !situation.Ended(s) {
 		return c.zones.parts("%d in %s")
 	}
 	parts := slices.SortedFunc(maps.Keys(c.zones), func(a, b string) int {
@@ -130,7 +135,7 @@ func (c census) zoneParts(s api.Status) []string {
 
 // countLines count the members of a large status by state, version and zone.
 func countLines(v term.View, s api.Status) []string {
-	if !large(s) {
+	if !situation.Large(s) {
 		return nil
 	}
 	c := censusOf(s)
@@ -144,14 +149,14 @@ func countLines(v term.View, s api.Status) []string {
 
 // countsPlain is countLines for programs.
 func countsPlain(v term.View, s api.Status) (lines []string) {
-	if !large(s) {
+	if !situation.Large(s) {
 		return nil
 	}
 	c := censusOf(s)
 	add := func(word string, of counts) {
 		keys := of.keys()
 		for i, key := range keys {
-			if v.Brief && i == maxListed {
+			if v.Brief && i == situation.MaxListed {
 				word += fmt.Sprintf("  more=%d", len(keys)-i)
 				break
 			}

@@ -1,13 +1,9 @@
 package upgradecmd
 
 import (
-	"os"
-	"strings"
-
-	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/guard/putback"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -16,58 +12,13 @@ const restoreFlag = "restore-data"
 
 // onMember is " on ID" in a cluster.
 func onMember(s api.Status, m api.StatusMember) string {
-	if alone(s) {
+	if situation.Single(s) {
 		return ""
 	}
 	return " on " + term.Clean(m.ID)
 }
 
-// mayTakeCopy reports whether m goes on with data that nobody has checked, and has their copy.
-func mayTakeCopy(m api.StatusMember) bool {
-	d := m.Data
-	return d != nil && d.Outcome == tracking.DataUnchecked && !d.Replicated && d.CopyFor(m.Version) != nil
-}
-
-// failedForData reports whether the rollback of s has failed where a copy of the data might help.
-func failedForData(s api.Status) bool {
-	if !isRollback(s.Run) || s.Status != string(tracking.Failed) || strings.Contains(deref(s.FinalState), "that was restored") {
-		return false
-	}
-	for _, m := range s.Members {
-		if m.ID == deref(s.Run.FailedMember) && m.Data.CopyFor(s.Run.To) != nil && !m.Data.Replicated {
-			return wasPutBack(s) || deref(s.Run.Reason) == reasons.DataNotReadable ||
-				strings.Contains(deref(s.FinalState), "cannot read the data")
-		}
-	}
-	return false
-}
-
-// dataCommands are what can be done about the data, each with what it does.
-func dataCommands(v term.View, s api.Status) (next [][2]string) {
-	var many []string
-	for _, m := range s.Members {
-		if mayTakeCopy(m) && v.Brief {
-			many = append(many, term.Clean(m.ID))
-		} else if mayTakeCopy(m) {
-			words := []string{"put-back"}
-			if self, _ := os.Executable(); m.ID == s.ObservedBy && s.ProgramPath != "" {
-				if server, _ := putback.Server(self); server != s.ProgramPath {
-					words = append(words, "--program", s.ProgramPath)
-				}
-			}
-			next = append(next, [2]string{v.Hint(append(words, "--"+restoreFlag)...), "to take that copy" + onMember(s, m)})
-		}
-	}
-	if len(many) > 0 {
-		next = append(next, [2]string{v.Hint("put-back", "--"+restoreFlag), "on " + abridged(many)})
-	}
-	if failedForData(s) {
-		next = append(next, [2]string{v.Hint("rollback", "--"+restoreFlag), "to go back with the copy of the data"})
-	}
-	return next
-}
-
-// dataLines say what has become of the data of members that went back, and what can be done.
+// dataLines say what has become of the data of members that went back.
 func dataLines(v term.View, s api.Status) (lines []string) {
 	var grave, kept []string
 	for _, m := range s.Members {
@@ -75,7 +26,7 @@ func dataLines(v term.View, s api.Status) (lines []string) {
 			continue
 		}
 		text := term.Clean(m.Data.Text)
-		if !alone(s) {
+		if !situation.Single(s) {
 			text = term.Clean(m.ID) + ": " + text
 		}
 		if v.Brief && m.Data.Outcome == tracking.DataKept { // only the first is shown
@@ -85,10 +36,7 @@ func dataLines(v term.View, s api.Status) (lines []string) {
 		}
 	}
 	for _, text := range firstOf(v, append(grave, kept...)) {
-		lines = append(lines, term.Wrap("  "+term.Pad("data", 11)+" ", "              ", text, v.Width)...)
-	}
-	for _, next := range dataCommands(v, s) {
-		lines = append(lines, "              "+next[1]+":  "+next[0])
+		lines = append(lines, row(v, "data", text)...)
 	}
 	return lines
 }
@@ -121,7 +69,7 @@ func dataFiles(v term.View, s api.Status) (said []string) {
 // dataFileLines show them in a status.
 func dataFileLines(v term.View, s api.Status) (lines []string) {
 	for _, text := range dataFiles(v, s) {
-		lines = append(lines, term.Wrap("  "+term.Pad("kept", 11)+" ", "              ", text, v.Width)...)
+		lines = append(lines, row(v, "kept", text)...)
 	}
 	return lines
 }
@@ -148,9 +96,6 @@ func dataPlain(v term.View, s api.Status) (lines []string) {
 		for _, text := range briefDataFiles(s) {
 			lines = append(lines, "kept "+text)
 		}
-	}
-	for _, next := range dataCommands(v, s) {
-		lines = append(lines, "next  "+next[0]+"  # "+next[1])
 	}
 	return lines
 }

@@ -2,6 +2,7 @@ package upgradecmd
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"slices"
 	"strings"
@@ -146,7 +147,7 @@ func refusalLines(v term.View, code int, no *api.Refusal, left string) []string 
 		lines = append(lines, row(v, "until", v.Clock(no.Until))...)
 	}
 	lines = append(lines, slices.DeleteFunc(problemLines(v, no.Checks), func(line string) bool { return line == "" })...)
-	if no.Remedy != "" && no.Remedy != "leave it so" && !fixesSay(no.Checks, no.Remedy) {
+	if no.Remedy != "" && no.Reason != reasons.NothingToCommit && !fixesSay(no.Checks, no.Remedy) {
 		lines = append(lines, row(v, "do", commandsIn(v, serverText(v, remedyText(no))))...)
 	}
 	return lines
@@ -172,7 +173,7 @@ func remedyText(no *api.Refusal) string {
 	if no.Reason == httpapi.ReasonUnauthenticated {
 		return "the token is wrong or has expired: give a new one with --token-file FILE"
 	}
-	if strings.Contains(text, "SSL_CERT_FILE=") { // for whoever has no flag
+	if errors.As(no.Err, new(x509.UnknownAuthorityError)) {
 		return "name the file with the certificate of that authority: --ca-file ca.pem"
 	}
 	one, whole := strings.CutSuffix(text, ".")

@@ -3,15 +3,16 @@ package upgradecmd
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/leaderlast/leaderlast/internal/lazy"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/feed"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -39,9 +40,6 @@ func policyText(p api.FeedPolicy) string {
 	return term.Clean(strings.Join(withRollout([]string{text}, p.Rollout), " "))
 }
 
-// feedCommand is a command at the end of what a server advises.
-var feedCommand = lazy.Regexp(`: (latest( --version \S+)?|available|start|commit|rollback)$`)
-
 // whyLines say why something waits, until when, and what can be done.
 func whyLines(v term.View, label string, w *tracking.Waiting) []string {
 	text := term.Clean(w.Message) + " (" + term.Clean(w.Reason) + ")"
@@ -50,8 +48,7 @@ func whyLines(v term.View, label string, w *tracking.Waiting) []string {
 	}
 	lines := labelled(v, label, text)
 	if do := term.Clean(w.Do); do != "" {
-		do = feedCommand().ReplaceAllStringFunc(do, func(found string) string { return ":  " + v.Hint(strings.Fields(found[1:])...) })
-		lines = append(lines, labelled(v, "", do)...)
+		lines = append(lines, labelled(v, "", commandsIn(v, do))...)
 	}
 	return lines
 }
@@ -65,9 +62,6 @@ func feedHead(v term.View, f *api.StatusFeed) []string {
 	lines := labelled(v, "Feed", text)
 	if f.Policy.Mode != "" {
 		lines = append(lines, labelled(v, "Policy", policyText(f.Policy))...)
-	}
-	if f.Withdrawn != "" {
-		lines = append(lines, labelled(v, "ALERT", term.Clean(f.Withdrawn)+"; it runs here")...)
 	}
 	if f.Problem != nil {
 		p := *f.Problem
@@ -85,15 +79,17 @@ func feedLines(v term.View, f *api.StatusFeed) []string {
 	lines, w, d := feedHead(v, f), f.Waiting, f.Download
 	switch {
 	case w == nil:
-		return append(lines, labelled(v, "Next", "the next step is about to be taken")...)
+		return append(lines, labelled(v, "Updates", "the next step is about to be taken")...)
 	case f.Problem != nil && w.Reason == f.Problem.Reason:
 		return lines
+	case situation.FeedBlocked(*f) != nil:
+		return append(lines, whyLines(v, "BLOCKED", w)...)
 	case w.Reason == reasons.Downloading && d != nil:
-		return append(lines, labelled(v, "Next", term.Clean(w.Message)+", "+term.SizeOf(d.Received, d.Size))...)
+		return append(lines, labelled(v, "Updates", term.Clean(w.Message)+", "+term.SizeOf(d.Received, d.Size))...)
 	case d != nil && d.Failed != nil && d.Version == f.Latest && d.Failed.Reason != w.Reason:
 		lines = append(lines, labelled(v, "Download", term.Clean(d.Failed.Message+" ("+d.Failed.Reason+")"))...)
 	}
-	return append(lines, whyLines(v, "Next", w)...)
+	return append(lines, whyLines(v, "Updates", w)...)
 }
 
 // maxShown is how many releases available shows.
@@ -102,6 +98,13 @@ const maxShown = 10
 // availableText is what `available` prints.
 func availableText(v term.View, f api.StatusFeed) []string {
 	lines := feedLines(v, &f)
+	if f.Withdrawn != "" {
+		text := term.Clean(f.Withdrawn) + "; it is running here. For the next steps:  " + v.Hint("status")
+		lines = append(labelled(v, "ALERT", text), lines...)
+	}
+	if all := slices.Sorted(maps.Keys(f.WithdrawnReleases)); len(all) > 0 {
+		lines = append(lines, labelled(v, "Avoid", "withdrawn releases: "+andMore(cleaned(all), maxShown, ", "))...)
+	}
 	for _, r := range f.Releases[:min(len(f.Releases), maxShown)] {
 		head := term.Clean(r.Version) + "   published " + v.Clock(r.Published)
 		if r.Required {
@@ -128,24 +131,17 @@ func availableText(v term.View, f api.StatusFeed) []string {
 	return lines
 }
 
-// bakeLines say until when the members bake, and what has gone wrong in that time.
+// bakeLines say until when the members bake.
 func bakeLines(v term.View, s api.Status) (lines []string) {
 	var last *api.StatusBake
-	var alarms []string
 	crashes := 0
 	for _, m := range s.Members {
 		if m.Bake == nil {
 			continue
 		}
-		if m.Bake.Alarm != "" {
-			alarms = append(alarms, term.Clean(m.Bake.Alarm))
-		}
 		if crashes += m.Bake.Crashes; !m.Bake.Until.IsZero() && (last == nil || m.Bake.Until.After(last.Until)) {
 			last = m.Bake
 		}
-	}
-	for _, text := range firstOf(v, alarms) {
-		lines = append(lines, labelled(v, "ALARM", text)...)
 	}
 	if last == nil {
 		return lines
@@ -154,7 +150,7 @@ func bakeLines(v term.View, s api.Status) (lines []string) {
 	if crashes > 0 {
 		text += fmt.Sprintf("; crashes so far: %d", crashes)
 	}
-	return append(labelled(v, "Bake", text), lines...)
+	return labelled(v, "Bake", text)
 }
 
 // feedPlain is bakeLines and feedLines for programs.
@@ -192,6 +188,9 @@ func feedPlain(v term.View, s api.Status) (lines []string) {
 		if w != nil && (name == 0 || f.Problem == nil || w.Reason != f.Problem.Reason) {
 			key := []string{"feed-problem=", "feed-waiting="}[name]
 			lines = append(lines, key+term.Clean(w.Reason)+stamp("until", w.Until)+"  "+term.Quote(w.Message))
+			if w == situation.FeedBlocked(*f) {
+				lines = append(lines, "todo  "+term.Clean(w.Do))
+			}
 		}
 	}
 	return lines

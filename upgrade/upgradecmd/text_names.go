@@ -7,6 +7,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -64,7 +65,7 @@ func abridged(ids []string) string {
 
 // namesOf joins ids, for members that somebody may have to look after.
 func namesOf(s api.Status, ids []string, between string) string {
-	if large(s) {
+	if situation.Large(s) {
 		return abridged(ids)
 	}
 	return strings.Join(ids, between)
@@ -72,7 +73,7 @@ func namesOf(s api.Status, ids []string, between string) string {
 
 // sentenceOf is namesOf with "and" before the last.
 func sentenceOf(s api.Status, ids []string) string {
-	if large(s) {
+	if situation.Large(s) {
 		return abridged(ids)
 	}
 	return andList(ids)
@@ -80,7 +81,7 @@ func sentenceOf(s api.Status, ids []string) string {
 
 // countOf joins ids where their number says enough: "997 members".
 func countOf(s api.Status, ids []string) string {
-	if large(s) && len(ids) > 1 {
+	if situation.Large(s) && len(ids) > 1 {
 		return humanize.Count(len(ids), "member", "members")
 	}
 	return namesOf(s, ids, " ")
@@ -88,7 +89,7 @@ func countOf(s api.Status, ids []string) string {
 
 // partsOf joins a list that has a part for each version, or the like.
 func partsOf(s api.Status, parts []string, between string) string {
-	if large(s) {
+	if situation.Large(s) {
 		return andMore(parts, maxParts, between)
 	}
 	return strings.Join(parts, between)
@@ -104,7 +105,7 @@ func firstOf(v term.View, sentences []string) []string {
 
 // forgetWords are the flags that give up ids. Of many in a large status they show only the form.
 func forgetWords(s api.Status, ids []string) (words []string) {
-	if large(s) && len(ids) > 1 && fitting(ids, len(" --forget "), namesWidth) < len(ids) {
+	if situation.Large(s) && len(ids) > 1 && fitting(ids, len(" --forget "), namesWidth) < len(ids) {
 		return []string{"--forget", "ID"}
 	}
 	for _, id := range ids {

@@ -17,7 +17,7 @@ func outputLines(s api.Status) (lines []string) {
 	if shown == nil {
 		return nil
 	}
-	lines = []string{"  " + term.Pad("output", 11) + " of the failed program on " + term.Clean(shown.ID) + ":"}
+	lines = []string{"  output of the failed binary on " + term.Clean(shown.ID) + ":"}
 	for _, line := range shown.Output {
 		lines = append(lines, "    | "+term.Clean(line))
 	}

@@ -1,7 +1,6 @@
 package upgradecmd
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 	"strings"
@@ -10,12 +9,9 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
-
-// alone reports whether there is but one member: then there is nothing to tell
-// apart, and no table.
-func alone(s api.Status) bool { return len(s.Members) <= 1 }
 
 // product is the name of what is upgraded.
 func product(s api.Status) string {
@@ -46,15 +42,18 @@ func howFar(v term.View, s api.Status) string {
 		word += " for " + term.SpanText(v.Now.Sub(*run.StartedAt))
 	}
 	head := word
-	if !alone(s) && s.Status == string(tracking.Working) {
+	if !situation.Single(s) && s.Status == string(tracking.Working) {
 		head += "   " + progressText(s)
+		if s.Waves == nil { // else the line about the waves has it
+			head += leftSuffix(s)
+		}
 	}
 	switch {
 	case deref(s.Phase) == "cancelling":
 		head += "   " + v.Yellow("CANCELLING")
 	case s.Paused != nil:
 		head += "   " + v.Yellow("PAUSED")
-	case s.Waiting != nil && !soaks(s):
+	case s.Waiting != nil && !situation.Soaking(s):
 		head += "   " + v.Yellow("WAITING")
 	}
 	return head
@@ -64,10 +63,10 @@ func howFar(v term.View, s api.Status) string {
 // back.
 func title(s api.Status) string {
 	text := product(s) + " " + versions(s.Run.From, s.Run.To)
-	if isRollback(s.Run) && s.Run.From == s.Run.To { // the one before it was cancelled
+	if situation.IsRollback(s.Run) && s.Run.From == s.Run.To { // the one before it was cancelled
 		text = product(s) + " back to " + versionText(s.Run.To)
 	}
-	if isRollback(s.Run) {
+	if situation.IsRollback(s.Run) {
 		text += ", rollback"
 	}
 	return text
@@ -108,7 +107,7 @@ func memberLines(v term.View, s api.Status, limit int) []string {
 	if len(s.Members) == 0 {
 		return nil
 	}
-	if alone(s) {
+	if situation.Single(s) {
 		return aloneLines(v, s, s.Members[0])
 	}
 	if s.Status == string(tracking.Staging) {
@@ -122,7 +121,7 @@ func memberLines(v term.View, s api.Status, limit int) []string {
 		t.Min = append(t.Min, 8)
 		head = append(head, "BOOT", "TRY", "REASON")
 	}
-	zones := hasZones(s) && (large(s) || rolloutOf(s).ByZone)
+	zones := hasZones(s) && (situation.Large(s) || situation.Rollout(s).ByZone)
 	if zones { // in place of the role, which is the same for nearly all
 		head[2] = "ZONE"
 	}
@@ -135,7 +134,7 @@ func memberLines(v term.View, s api.Status, limit int) []string {
 	shown, rest := fit(inTurn(s.Members), limit-1, limit > 0)
 	for _, m := range shown {
 		row := []string{
-			memberSign(v, m), term.Clean(m.ID), term.Clean(m.Role), startedVersion(s, m),
+			memberSign(v, s, m), term.Clean(m.ID), term.Clean(m.Role), startedVersion(s, m),
 			stepBar(v.Style, m.State), memberFor(v, m), memberUntil(v, s, m),
 		}
 		if zones {
@@ -176,20 +175,15 @@ func stagingLines(v term.View, s api.Status) []string {
 	return term.Wrap("  staging   ", "            ", strings.Join(parts, ", "), v.Width)
 }
 
-// messages are the last words of the members that are at work, or have failed in a wave.
+// messages are the latest messages of the members that are in their turns.
 func messages(v term.View, s api.Status, members []api.StatusMember) []string {
 	var lines []string
 	for _, m := range members {
-		if s.Waiting != nil && deref(m.Message) == s.Waiting.Message || overdue(v, s, m) {
+		if s.Waiting != nil && deref(m.Message) == s.Waiting.Message || situation.Restarting(m) {
 			continue // that is told in full
 		}
-		failed := m.State == string(tracking.TurnFailed) && s.Waves != nil && !ended(s) // the run goes on, and its end is far
-		if (inFlight(m.State) || failed) && deref(m.Message) != "" {
-			words := *m.Message
-			if failed {
-				words = strings.TrimPrefix(words, m.ID+" ")
-			}
-			lines = append(lines, term.Wrap(term.Clean(m.ID)+": ", "  ", term.Clean(words), v.Width)...)
+		if situation.InFlight(m.State) && deref(m.Message) != "" {
+			lines = append(lines, term.Wrap(term.Clean(m.ID)+": ", "  ", term.Clean(*m.Message), v.Width)...)
 		}
 	}
 	return lines
@@ -200,7 +194,7 @@ func aloneLines(v term.View, s api.Status, m api.StatusMember) []string {
 		return nil
 	}
 	line := "  " + term.Pad("step", 9) + " " + stepBar(v.Style, m.State)
-	if m.Since != nil && inFlight(m.State) {
+	if m.Since != nil && situation.InFlight(m.State) {
 		line += " for " + term.SpanText(v.Now.Sub(*m.Since))
 	}
 	if until := untilOf(v, s, m); until != nil {
@@ -209,24 +203,16 @@ func aloneLines(v term.View, s api.Status, m api.StatusMember) []string {
 	return append([]string{line}, messages(v, s, []api.StatusMember{m})...)
 }
 
-func inFlight(state string) bool {
-	switch tracking.State(state) {
-	case tracking.Granted, tracking.Claimed, tracking.Prepared, tracking.Restarting, tracking.Rejoining, tracking.Accepted:
-		return true
-	}
-	return false
-}
-
-func memberSign(v term.View, m api.StatusMember) string {
+func memberSign(v term.View, s api.Status, m api.StatusMember) string {
 	switch {
 	case deref(m.Reason) == reasons.Forgotten:
 		return ""
-	case m.State == string(tracking.TurnFailed), m.State == "reverted", m.State == string(tracking.Done) && !m.Healthy,
-		m.AtPath != "":
+	case m.State == string(tracking.TurnFailed), m.State == "reverted", m.AtPath != "",
+		!situation.InFlight(m.State) && situation.NotServing(s, m) != "":
 		return v.Failed()
 	case m.State == string(tracking.Done), m.State == string(tracking.Skipped):
 		return v.OK()
-	case inFlight(m.State):
+	case situation.InFlight(m.State):
 		return ">"
 	}
 	return ""
@@ -283,11 +269,11 @@ func stepBar(st term.Style, state string) string {
 
 func memberFor(v term.View, m api.StatusMember) string {
 	switch {
-	case !m.Healthy && !inFlight(m.State):
+	case !m.Healthy && !situation.InFlight(m.State):
 		return "" // that is history; what it is now matters more
 	case m.State == string(tracking.Done) && m.Took > 0:
 		return term.SpanText(time.Duration(m.Took * float64(time.Second)))
-	case inFlight(m.State) && m.Since != nil:
+	case situation.InFlight(m.State) && m.Since != nil:
 		return term.SpanText(v.Now.Sub(*m.Since))
 	}
 	return ""
@@ -297,9 +283,9 @@ func memberFor(v term.View, m api.StatusMember) string {
 // of a whole turn would stand an hour ahead, and give way to a nearer one a second later.
 func untilOf(v term.View, s api.Status, m api.StatusMember) *time.Time {
 	switch w := s.Waiting; {
-	case overdue(v, s, m):
-		return cmp.Or(m.PutBackAt, m.Until)
-	case inFlight(m.State) && w != nil && w.Member == m.ID && !w.Until.IsZero():
+	case situation.Restarting(m) && m.PutBackAt != nil:
+		return m.PutBackAt
+	case situation.InFlight(m.State) && w != nil && w.Member == m.ID && !w.Until.IsZero():
 		return &w.Until
 	}
 	return nil
@@ -309,7 +295,7 @@ func memberUntil(v term.View, s api.Status, m api.StatusMember) string {
 	switch until := untilOf(v, s, m); {
 	case until != nil:
 		return v.Clock(*until)
-	case inFlight(m.State):
+	case situation.InFlight(m.State):
 		return ""
 	case m.State == string(tracking.Pending) && deref(m.Reason) == reasons.LeaderGoesLast:
 		return "goes last"
@@ -317,6 +303,8 @@ func memberUntil(v term.View, s api.Status, m api.StatusMember) string {
 		return v.Yellow("not healthy for " + term.SpanText(v.Now.Sub(*m.Ill)))
 	case !m.Healthy:
 		return v.Yellow("not healthy")
+	case situation.NotServing(s, m) != "":
+		return v.Yellow("not serving")
 	}
 	return ""
 }

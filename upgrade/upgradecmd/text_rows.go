@@ -6,9 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/leaderlast/leaderlast/internal/reasons"
-	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -19,61 +18,24 @@ type notable struct {
 	note string
 }
 
-// troubles are the kinds of trouble, the worst first.
-var troubles = []string{"failed", "overdue", "alarmed", "replaced", "refusing", "drifted", "on trial", "not serving", "not answering",
-	"with a note"}
-
-// troubleOf says what is wrong with m; "" if nothing is.
-func troubleOf(v term.View, s api.Status, m api.StatusMember) (kind, note string) {
-	switch {
-	case m.State == string(tracking.TurnFailed) && !idle(s):
-		return "failed", cmp.Or(deref(m.Message), deref(m.Reason))
-	case mayHang(v, m):
-		return "overdue", "not back from its restart"
-	case inFlight(m.State) && !idle(s), givenUp(s, m):
-		return "", ""
-	case m.Bake != nil && m.Bake.Alarm != "":
-		return "alarmed", m.Bake.Alarm
-	case !m.Healthy:
-		return "not answering", cmp.Or(m.Silent, "does not answer")
-	case m.AtPath == api.AtPathNone:
-		return "replaced", "its program is gone"
-	case m.AtPath != "":
-		return "replaced", "its program was replaced"
-	case staged(s) && !m.Holds && deref(m.Message) != "":
-		return "refusing", *m.Message
-	case expected(s, m) != "":
-		return "drifted", "should run " + expected(s, m) + "." + catchUpText(s, m)
-	case m.OnTrial:
-		return "on trial", "still on trial"
-	case holdsUp(s, m):
-		return "not serving", "does not serve; the run waits for it"
-	case m.Certificate != nil:
-		return "with a note", "certificate ends " + expiryText(*m.Certificate)
-	case m.Data != nil && m.Data.Outcome != "" && m.Data.Outcome != tracking.DataKept:
-		return "with a note", "data " + m.Data.Outcome + ": " + m.Data.Text
-	}
-	return "", ""
-}
-
-// holdsUp reports whether m is among those out of service that a limit of the run waits for.
-func holdsUp(s api.Status, m api.StatusMember) bool {
-	w := s.Waiting
-	return w != nil && (w.Reason == reasons.TooManyDown || w.Reason == reasons.QuorumAtRisk) && slices.Contains(w.Because, m.ID)
-}
-
 // notables chooses n of the members that are in trouble or in flight, and counts the others by kind. Neither group pushes the
 // other out. The worst trouble comes first, and the turns that have been longest in their state.
 func notables(v term.View, s api.Status, n int) (shown []notable, rest counts) {
 	var troubled, busy []notable
+	listed := map[string]bool{}
+	for _, t := range situation.Troubles(s, v.Now) {
+		if note := strings.TrimSuffix(t.Headline+": "+t.Detail, ": "); !listed[t.Member.ID] {
+			if t.Topic == situation.Failed { // its state says the rest
+				note = t.Detail
+			}
+			troubled, listed[t.Member.ID] = append(troubled, notable{t.Member, t.Topic, note}), true
+		}
+	}
 	for i, m := range s.Members {
-		if kind, note := troubleOf(v, s, m); kind != "" {
-			troubled = append(troubled, notable{&s.Members[i], kind, note})
-		} else if inFlight(m.State) && !idle(s) {
+		if situation.InFlight(m.State) && !situation.Idle(s) && !listed[m.ID] {
 			busy = append(busy, notable{&s.Members[i], "in flight", deref(m.Message)})
 		}
 	}
-	slices.SortStableFunc(troubled, func(a, b notable) int { return slices.Index(troubles, a.kind) - slices.Index(troubles, b.kind) })
 	slices.SortStableFunc(busy, func(a, b notable) int { return cmp.Or(a.Since, &v.Now).Compare(*cmp.Or(b.Since, &v.Now)) })
 	ill := min(len(troubled), max(n-len(busy), (n+1)/2))
 	working := min(len(busy), n-ill)

@@ -2,63 +2,64 @@ package upgradecmd
 
 import (
 	"fmt"
+	"maps"
 	"slices"
-	"sort"
 	"strings"
 	"time"
 
-	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
 // lastLines is how many lines of the transcript a status shows.
 const lastLines = 6
 
-// statusText is what `status` prints.
-func statusText(v term.View, s api.Status) []string {
+// statusText is what `status` prints. The findings come first, and the next steps last.
+func statusText(v term.View, s api.Status, sit situation.Situation) []string {
 	if v.Plain {
-		return append(statusPlain(v, s), feedPlain(v, s)...)
+		return append(statusPlain(v, s, sit), feedPlain(v, s)...)
 	}
-	if v.Brief {
-		return append(briefStatus(v, s), migrationLines(v, s)...)
+	head, body, tail := findingLines(v, sit), []string(nil), waitingLines(v, s)
+	if len(head) > 0 && !v.Brief {
+		head = append(head, "")
 	}
-	lines := append(runText(v, s), migrationLines(v, s)...)
-	if more := append(bakeLines(v, s), feedLines(v, s.Feed)...); len(more) > 0 && s.Status != string(tracking.Working) {
-		lines = append(append(lines, ""), more...)
-	}
-	return lines
-}
-
-// runText is the part of the status that is about the run and the members.
-func runText(v term.View, s api.Status) []string {
-	if s.Run == nil || idle(s) && goesBack(s) == nil {
-		lines := append([]string{"No upgrade is staged or running. " + runningText(s) + "."}, idleTable(v, s)...)
-		return slices.Concat(lines, memberNotes(v, s), driftLines(v, s), idleEnd(v, s),
-			dataLines(v, s), dataFileLines(v, s), staleLines(v, s))
-	}
-	lines := slices.Concat(runHead(v, s), staleLines(v, s), wavesLines(v, s), countLines(v, s))
-	if members := memberLines(v, s, 0); len(members) > 0 {
-		lines = append(append(lines, ""), members...)
-	}
-	lines = slices.Concat(lines, memberNotes(v, s), awayLines(v, s), hangLines(v, s))
-	if staged(s) {
-		lines = append(lines, driftLines(v, s)...)
-	}
-	lines = append(lines, cancelLines(v, s)...)
-	lines = append(lines, waitingLines(v, s)...)
-	lines = append(lines, pausedLines(v, s)...)
-	lines = append(lines, goesBackLines(v, s)...)
-	if log := untold(s); len(log) > 0 && len(hanging(v, s)) == 0 {
-		lines = append(lines, "")
-		first := "Last lines  "
-		for _, l := range log[max(0, len(log)-lastLines):] {
-			lines = append(lines, lineText(v, first, l)...)
-			first = "            "
+	if s.Run == nil || situation.Idle(s) && situation.PendingRollback(s) == nil {
+		head = append(head, term.Wrap("", "  ", "No upgrade is staged or running. "+runningText(s)+".", v.Width)...)
+		if body = idleTable(v, s); keptPhrase(s) != "" && (situation.Allows(s, "rollback") || situation.Allows(s, "commit")) {
+			tail = append(tail, term.Wrap("Not committed: ", "  ", keptPhrase(s)+".", v.Width)...)
+		}
+	} else {
+		head, tail = append(head, runHead(v, s)...), slices.Concat(tail, pausedLines(v, s), cancelLines(v, s))
+		if !v.Brief {
+			body, tail = append([]string{""}, memberLines(v, s, 0)...), append(tail, recentLines(v, s)...)
+		}
+		if tail = append(tail, ""); situation.Ended(s) {
+			tail = append(tail, resultLines(v, s, sit)...)
 		}
 	}
-	return slices.Concat(lines, statusEnd(v, s), dataLines(v, s), dataFileLines(v, s))
+	if !situation.Working(s) {
+		tail = slices.Concat(tail, dataLines(v, s), dataFileLines(v, s), bakeLines(v, s), feedLines(v, s.Feed))
+	}
+	head, tail = append(head, servingLines(v, sit.Serving)...), append(tail, stepLines(v, s, sit.Next)...)
+	if v.Brief {
+		return briefScreen(v, s, head, tail, screenRows(v))
+	}
+	lines := slices.Concat(head, wavesLines(v, s), countLines(v, s), body, tail)
+	return slices.CompactFunc(lines, func(a, b string) bool { return a+b == "" })
+}
+
+// recentLines are the last lines of the transcript, without those that the result repeats.
+func recentLines(v term.View, s api.Status) []string {
+	log := slices.DeleteFunc(slices.Clone(s.Transcript.Lines), func(l tracking.Line) bool {
+		return situation.Ended(s) && slices.Contains([]string{"run.failed", "run.finished", "member.data", "member.put-back"}, l.Type)
+	})
+	lines, first := []string{""}, "Last lines  "
+	for _, l := range log[max(0, len(log)-lastLines):] {
+		lines, first = append(lines, lineText(v, first, l)...), "            "
+	}
+	return lines
 }
 
 // runHead says which run it is, and how far.
@@ -73,7 +74,7 @@ func runHead(v term.View, s api.Status) []string {
 
 // idleTable lists the members of a large status without a run: its first sentence only counts them.
 func idleTable(v term.View, s api.Status) []string {
-	if !large(s) {
+	if !situation.Large(s) || v.Brief {
 		return nil
 	}
 	var t term.Table
@@ -81,131 +82,21 @@ func idleTable(v term.View, s api.Status) []string {
 	for _, m := range s.Members {
 		t.Add(term.Clean(m.ID), term.Clean(m.Role), versionOf(m), stateWord(s, m), term.Clean(m.Zone))
 	}
-	return slices.Concat(countLines(v, s), []string{""}, t.Lines())
-}
-
-// idleEnd says what there is to do without a run.
-func idleEnd(v term.View, s api.Status) (lines []string) {
-	if halted(s) {
-		lines = waitingLines(v, s)
-	}
-	if kept := keptPhrase(s); kept != "" && (may(s, "rollback") || may(s, "commit")) {
-		lines = append(lines, "Not committed: "+kept+".")
-		if len(down(s)) == 0 || large(s) && s.Fleet != nil { // else both would be refused
-			lines = append(append(lines, amissLines(v, s, "")...), settleLines(v, s, "")...)
-		}
-	} else if len(down(s)) == 0 {
-		lines = append(lines, amissLines(v, s, "")...)
-	}
-	return lines
-}
-
-// memberNotes say why a member does not answer, who is on trial, and whose certificate runs out soon.
-func memberNotes(v term.View, s api.Status) []string {
-	var lines []string
-	say := func(m api.StatusMember, text string) {
-		id := term.Clean(m.ID)
-		if alone(s) {
-			id = "the server"
-		}
-		lines = append(lines, term.Wrap(id+": ", "  ", text, v.Width)...)
-	}
-	for _, m := range s.Members {
-		switch away := !m.Healthy && !givenUp(s, m); {
-		case away && overdue(v, s, m): // awayLines tell that
-		case away && m.Silent != "":
-			say(m, term.Clean(m.Silent)+".")
-		case m.OnTrial:
-			say(m, v.Yellow("is "+stillOnTrial))
-		case m.Certificate != nil && m.Certificate.Before(v.Now):
-			say(m, v.Yellow("its certificate expired on "+expiryText(*m.Certificate)+". Renew it."))
-		case m.Certificate != nil:
-			say(m, v.Yellow("its certificate expires on "+expiryText(*m.Certificate)+". Renew it before that."))
-		}
-	}
-	return lines
+	return append([]string{""}, t.Lines()...)
 }
 
 // cancelLines say what a run waits for that is being cancelled.
 func cancelLines(v term.View, s api.Status) []string {
-	if s.Run == nil || s.Status != string(tracking.Working) || !cancelling(s) || goesBack(s) != nil {
+	if situation.PendingRollback(s) != nil {
+		return term.Wrap("", "  ", v.Yellow(goesBackText(s)), v.Width)
+	} else if !situation.Working(s) || !situation.Cancelling(s) {
 		return nil
 	}
-	text := "The " + called(s.Run) + " is being cancelled."
-	if busy := inFlightIDs(s); len(busy) > 0 && !alone(s) {
+	text := "The " + situation.Kind(s.Run) + " is being cancelled."
+	if busy := situation.InFlightIDs(s); len(busy) > 0 && !situation.Single(s) {
 		text += " It ends when " + sentenceOf(s, cleaned(busy)) + verb(busy, " is done.", " are done.")
 	}
 	return term.Wrap("", "  ", term.Clean(text), v.Width)
-}
-
-// untold are the lines of the transcript but those that the end of a status tells.
-func untold(s api.Status) []tracking.Line {
-	if !ended(s) {
-		return s.Transcript.Lines
-	}
-	return slices.DeleteFunc(slices.Clone(s.Transcript.Lines), func(l tracking.Line) bool {
-		return l.Type == "run.failed" || l.Type == "run.finished" || l.Type == "member.data" || l.Type == "member.put-back" && wasPutBack(s)
-	})
-}
-
-// idle reports whether nothing is staged or running. There may have been a run
-// that was removed; what the members still know of it is history.
-func idle(s api.Status) bool { return s.Status == "" || s.Status == "none" }
-
-// statusEnd is the last part of a status: how it ended, or what to type next.
-func statusEnd(v term.View, s api.Status) []string {
-	if halted(s) {
-		return []string{"Go on:  " + v.Hint("resume")}
-	}
-	switch tracking.Status(s.Status) {
-	case tracking.Staged:
-		if x := expired(s); x != nil {
-			return []string{v.Yellow("It expired on " + expiryText(*x) + ": no server starts it any more."), "Remove it: " + v.Hint("unstage")}
-		}
-		if who, why := refusing(s); who != "" {
-			text := namesOf(s, []string{who}, "") + " does not take it any more (" + why + "): no upgrade begins with it."
-			return []string{v.Yellow(text), "Remove it: " + v.Hint("unstage")}
-		}
-		// A start that was refused leaves no trace in the record. check finds the same fault, by a trial start too.
-		return []string{"Check it:      " + v.Hint("check"), "If it passes:  " + v.Hint("start"), "Remove it:     " + v.Hint("unstage")}
-	case tracking.Staging, tracking.Working:
-		if len(hanging(v, s)) > 0 || migration(s) != "" {
-			return []string{"Watch it:     " + v.Hint("status", "--watch")}
-		}
-		lines := []string{"Watch it:  " + v.Hint("status", "--watch")}
-		if mayCancelBack(s) {
-			lines = append(lines, "Go back:   "+v.Hint("rollback", "--now"))
-		}
-		return lines
-	case tracking.Finished, tracking.Failed:
-		return append([]string{""}, stateText(v, s)...)
-	}
-	return nil
-}
-
-// mayCancelBack reports whether the upgrade that works can be taken back at once.
-func mayCancelBack(s api.Status) bool {
-	return s.Status == string(tracking.Working) && !cancelling(s) && mayGoBackNow(s) && goesBack(s) == nil && deref(s.Run.BackTo) != ""
-}
-
-// refusing is the first member that refuses what is staged, as after its key was taken out,
-// and why.
-func refusing(s api.Status) (who, why string) {
-	for _, m := range s.Members {
-		reason := deref(m.Reason)
-		if reason != "" && api.RefuseArchive(&archive.Error{Reason: reason}).Kind == api.Untrusted {
-			return term.Clean(m.ID), term.Clean(reason)
-		}
-	}
-	return "", ""
-}
-
-// expired is since when no run begins with the archive of s; nil if one does.
-func expired(s api.Status) *time.Time {
-	if s.Run == nil || s.Run.Expires == nil || s.ObservedAt.Before(*s.Run.Expires) {
-		return nil
-	}
-	return s.Run.Expires
 }
 
 // originText says whose run of what it is.
@@ -243,50 +134,24 @@ func signedText(by []string, unsigned bool) string {
 	return "signed by " + term.Clean(strings.Join(by, ", "))
 }
 
-// runningText says which versions run where, and who does not answer.
+// runningText says which versions run on the members that respond.
 func runningText(s api.Status) string {
-	if gone := down(s); len(gone) > 0 {
-		away, all := namesOf(s, gone, " ")+verb(gone, " does not answer", " do not answer"), s
-		s.Members = slices.DeleteFunc(slices.Clone(s.Members), func(m api.StatusMember) bool { return !m.Healthy })
-		if len(s.Members) == 0 {
-			return away
-		}
-		return whereRuns(all, s.Members) + "; " + away
-	}
-	if alone(s) {
-		text := product(s)
-		for _, m := range s.Members {
-			text += " " + term.Clean(m.Version)
-		}
-		return text + " runs"
-	}
-	return whereRuns(s, s.Members)
-}
-
-// whereRuns says what some members of s run.
-func whereRuns(s api.Status, members []api.StatusMember) string {
 	groups := map[string][]string{}
-	var order []string
-	for _, m := range members {
-		version := versionOf(m)
-		if groups[version] == nil {
-			order = append(order, version)
+	for _, m := range s.Members {
+		if m.Healthy {
+			groups[versionOf(m)] = append(groups[versionOf(m)], term.Clean(m.ID))
 		}
-		groups[version] = append(groups[version], term.Clean(m.ID))
 	}
-	sort.Strings(order)
-	parts := make([]string, 0, len(order))
-	for _, version := range order {
-		parts = append(parts, term.Clean(version)+" on "+countOf(s, groups[version]))
+	parts := slices.Sorted(maps.Keys(groups))
+	if len(parts) == 0 {
+		return "no member responds"
+	} else if situation.Single(s) {
+		return product(s) + " " + parts[0] + " is running"
+	}
+	for i, version := range parts {
+		parts[i] += " on " + countOf(s, groups[version])
 	}
 	return product(s) + " " + partsOf(s, parts, ", ")
-}
-
-func staleLines(v term.View, s api.Status) []string {
-	if !s.Stale {
-		return nil
-	}
-	return []string{v.Yellow("as of " + v.Clock(s.ObservedAt) + ", from " + term.Clean(s.ObservedBy) + "'s own copy: the cluster did not answer")}
 }
 
 // lineText is one line of the transcript as people read it; a long one goes on

@@ -6,11 +6,12 @@ import (
 
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
 // statusPlain is a status with one record a line.
-func statusPlain(v term.View, s api.Status) []string {
+func statusPlain(v term.View, s api.Status, sit situation.Situation) []string {
 	state := s.Status
 	if state == "" {
 		state = "none"
@@ -18,27 +19,27 @@ func statusPlain(v term.View, s api.Status) []string {
 	head := "status=" + term.Clean(state) + "  product=" + product(s)
 	if run := s.Run; run != nil {
 		head += "  run=" + term.Clean(run.ID) + "  from=" + term.Clean(run.From) + "  to=" + versionText(run.To)
-		if result := deref(run.Result); idle(s) && result != "" {
+		if result := deref(run.Result); situation.Idle(s) && result != "" {
 			head += "  result=" + term.Clean(result)
-		} else if !idle(s) {
+		} else if !situation.Idle(s) {
 			head += fmt.Sprintf("  done=%d  skipped=%d  total=%d", s.Progress.Done, skippedCount(s), s.Progress.Total)
 		}
-		if isRollback(run) {
-			head += "  kind=" + kindRollback
+		if situation.IsRollback(run) {
+			head += "  kind=" + tracking.KindRollback
 			if of := deref(run.RollbackOf); of != "" {
 				head += "  rollback_of=" + term.Clean(of)
 			}
 		}
 		if run.CommittedAt != nil {
 			head += "  committed=" + term.Stamp(*run.CommittedAt)
-		} else if may(s, "commit") {
+		} else if situation.Allows(s, "commit") {
 			head += "  committed=no"
 		}
-		if b := goesBack(s); b != nil {
+		if b := situation.PendingRollback(s); b != nil {
 			head += "  goes_back=" + term.Clean(b.To)
 		}
-		if x := expired(s); x != nil && s.Status == string(tracking.Staged) {
-			head += "  expired=" + term.Stamp(*x)
+		if situation.Expired(s) && s.Status == string(tracking.Staged) {
+			head += "  expired=" + term.Stamp(*run.Expires)
 		}
 		if phase := deref(s.Phase); phase != "" {
 			head += "  phase=" + term.Clean(phase)
@@ -64,7 +65,7 @@ func statusPlain(v term.View, s api.Status) []string {
 		cannot = setOf(s.Rollback.Cannot)
 	}
 	for _, m := range members {
-		if idle(s) { // nobody has a turn, or waits for one
+		if situation.Idle(s) { // nobody has a turn, or waits for one
 			m.State, m.Since, m.Until, m.Reason = "-", nil, nil, nil
 		}
 		line := fmt.Sprintf("%s  %s  %s  %s", term.Clean(m.ID), term.Clean(m.Role), versionOf(m), term.Clean(m.State))
@@ -101,18 +102,21 @@ func statusPlain(v term.View, s api.Status) []string {
 		if m.AtPath != "" {
 			line += "  at_path=" + term.Clean(m.AtPath)
 		}
-		if version := expected(s, m); version != "" {
+		if version := situation.Expected(s, m); version != "" {
 			line += "  expected_version=" + term.Clean(version)
 		}
 		if cannot[m.ID] {
 			line += "  can_go_back=false"
 		}
+		if reason := situation.NotServing(s, m); reason != "" && m.Healthy {
+			line += "  not_serving=" + term.Clean(reason)
+		}
 		lines = append(lines, line)
 	}
 	lines = append(lines, more...)
-	for _, text := range firstOf(v, driftText(s)) {
-		lines = append(lines, "warning "+text)
-	}
+	lines = append(lines, fmt.Sprintf("state=%s  severity=%s  serving=%d  members=%d  headline=%s", sit.State, sit.Severity,
+		sit.Serving.Count, sit.Serving.Total, term.Quote(sit.Headline)))
+	lines = append(lines, findingLines(v, sit)...)
 	if run := s.Run; run != nil && run.Note.Reason != "" {
 		lines = append(lines, "note by="+term.Quote(run.StartedBy)+" local_user="+term.Quote(run.Note.LocalUser)+
 			" text="+term.Quote(run.Note.Reason))
@@ -128,52 +132,5 @@ func statusPlain(v term.View, s api.Status) []string {
 		lines = append(lines, linePlain(l))
 	}
 	lines = append(lines, outputPlain(s)...)
-	return slices.Concat(lines, dataPlain(v, s), nextPlain(v, s))
-}
-
-// nextPlain are the commands that make sense now. The way back on the machine of a member
-// that may hang comes first, as on the screen.
-func nextPlain(v term.View, s api.Status) (lines []string) {
-	hung := hanging(v, s)
-	for _, h := range hung {
-		lines = append(lines, "next  "+h.putBack+"  # on "+h.who+", if it hangs")
-	}
-	switch {
-	case halted(s):
-		lines = append(lines, "next  "+v.Hint("resume"))
-	case migration(s) != "":
-		version := term.Clean(migration(s))
-		lines = append(lines, "next  "+v.Hint("FILE")+"  # a fixed release: no member serves since the NoWayBack of "+version,
-			"next  "+v.Hint("cancel", "--"+unchangedFlag, version)+"  # if it has not changed the schema")
-	case s.Status == string(tracking.Failed) && endCode(s) != CodeCancelled:
-		for _, next := range nextCommands(v, s, down(s)) {
-			lines = append(lines, "next  "+next[0])
-		}
-	case idle(s) && keptPhrase(s) != "" && len(down(s)) == 0:
-		for _, verb := range []string{"commit", "rollback"} {
-			if may(s, verb) {
-				lines = append(lines, "next  "+v.Hint(settleWords(s, verb)...))
-			}
-		}
-	case s.Paused != nil:
-		lines = append(lines, "next  "+v.Hint("resume"))
-	case s.Status == string(tracking.Staging), s.Status == string(tracking.Working):
-		lines = append(lines, "next  "+v.Hint("status", "--watch"))
-		if mayCancelBack(s) && len(hung) == 0 {
-			lines = append(lines, "next  "+v.Hint("rollback", "--now"))
-		}
-	case s.Status == string(tracking.Finished), s.Status == string(tracking.Staged):
-		who, _ := refusing(s)
-		for _, verb := range s.Actions {
-			switch {
-			case verb == "start" && who != "", !may(s, verb):
-			case verb == "start": // nobody keeps on record why a start was refused
-				lines = append(lines, "next  "+v.Hint("check"), "next  "+v.Hint(verb))
-			case verb == "unstage" && ended(s): // the next archive takes the place of this one by itself
-			default:
-				lines = append(lines, "next  "+v.Hint(settleWords(s, verb)...))
-			}
-		}
-	}
-	return lines
+	return slices.Concat(lines, dataPlain(v, s), stepsPlain(v, s, sit.Next))
 }

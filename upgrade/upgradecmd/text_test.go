@@ -5,6 +5,9 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
 // Remedies come from the server in one form and from its library in another.
@@ -70,4 +73,11 @@ func TestParseExpiry(t *testing.T) {
 			t.Errorf("%q: %v", text, got)
 		}
 	}
+}
+
+func statusOf(v term.View, s api.Status) []string { return statusText(v, s, situation.Of(s, v.Now)) }
+
+func plainView(v term.View) term.View {
+	v.Plain = true
+	return v
 }

@@ -16,11 +16,11 @@ func TestWhoIsStillOnTrial(t *testing.T) {
 		{ID: "m1", Version: "1", Healthy: true}, {ID: "m2", Version: "2", Healthy: true, OnTrial: true},
 	}}
 	for want, lines := range map[string][]string{
-		"m2 is still on trial":  cancelledText(v, s),
-		"m2: is still on trial": statusText(v, s),
-		"on_trial=true":         statusPlain(v, s),
+		"m2 is still on trial":                endingText(v, s),
+		"wait for the end of the trial on m2": statusOf(v, s),
+		"on_trial=true":                       statusOf(plainView(v), s),
 	} {
-		if text := strings.Join(lines, "\n"); strings.Count(text, want) != 1 || strings.Count(text, "trial") != 1 {
+		if text := strings.Join(lines, "\n"); strings.Count(text, want) != 1 {
 			t.Errorf("%q is not said once:\n%s", want, text)
 		}
 	}

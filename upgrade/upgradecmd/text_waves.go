@@ -11,6 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -59,22 +60,17 @@ func waveText(w *api.Waves) string {
 	return fmt.Sprintf("%d of %d", w.Current, max(w.Current, len(w.Sizes)))
 }
 
-// heldUp reports whether the run of s waits for more than the next of its turns in flight. Nobody knows the time left then.
-func heldUp(s api.Status) bool {
-	return s.Waiting != nil && !soaks(s) && (len(inFlightIDs(s)) == 0 || s.ObservedAt.Sub(s.Waiting.Since) >= longWait)
-}
-
 // leftSuffix ends a line about the run of s with the time left, if that is known.
 func leftSuffix(s api.Status) string {
-	if s.Waves == nil || s.Waves.Left <= 0 || heldUp(s) {
-		return ""
+	if left := situation.TimeLeft(s); left > 0 {
+		return ", about " + leftSpan(left) + " left"
 	}
-	return ", about " + leftSpan(s.Waves.Left) + " left"
+	return ""
 }
 
 // paceUnknown reports whether AtOnce may be about what is left of a run that has ended, and not about its waves.
 func paceUnknown(s api.Status) bool {
-	return ended(s) && s.Waves.AtOnce <= 1 && slices.ContainsFunc(s.Waves.Sizes, func(n int) bool { return n > 1 })
+	return situation.Ended(s) && s.Waves.AtOnce <= 1 && slices.ContainsFunc(s.Waves.Sizes, func(n int) bool { return n > 1 })
 }
 
 // wavesText says what the waves are, and how far they have come.
@@ -125,7 +121,7 @@ func wavesLines(v term.View, s api.Status) []string {
 	if limits := limitsText(w, len(failedIDs(s))); limits != "" {
 		lines = append(lines, labelled(v, "Limits", limits)...)
 	}
-	if len(w.Notes) > 0 && !ended(s) {
+	if len(w.Notes) > 0 && !situation.Ended(s) {
 		lines = append(lines, labelled(v, "Note", notesText(v, w))...)
 	}
 	return lines
@@ -141,7 +137,7 @@ func wavesPlain(v term.View, s api.Status) []string {
 	if paceUnknown(s) {
 		atOnce = "-"
 	}
-	if heldUp(s) {
+	if situation.HeldUp(s) {
 		left = "-"
 	}
 	line := fmt.Sprintf("wave=%d  waves=%d  at_once=%s  left=%s  failed=%d  rollout=%s",
@@ -160,16 +156,8 @@ func withFlags(r tracking.Rollout) string {
 	return ""
 }
 
-// tolerated are the members that have failed without ending the run.
-func tolerated(s api.Status) []string {
-	if s.Waves == nil {
-		return nil
-	}
-	return s.Waves.Failed
-}
-
 // skippedCount is how many members were skipped. Progress has those among them that have failed without ending the run.
-func skippedCount(s api.Status) int { return max(0, s.Progress.Skipped-len(tolerated(s))) }
+func skippedCount(s api.Status) int { return max(0, s.Progress.Skipped-len(situation.Tolerated(s))) }
 
 // failedIDs are all members whose turns have failed, also the one that has ended the run.
 func failedIDs(s api.Status) (ids []string) {
@@ -178,77 +166,10 @@ func failedIDs(s api.Status) (ids []string) {
 			ids = append(ids, term.Clean(m.ID))
 		}
 	}
-	for _, id := range cleaned(tolerated(s)) { // it may have left the fleet since
+	for _, id := range cleaned(situation.Tolerated(s)) { // it may have left the fleet since
 		if !slices.Contains(ids, id) {
 			ids = append(ids, id)
 		}
 	}
 	return ids
-}
-
-// failureText names them, with the last words of the first; "" if there are none.
-func failureText(v term.View, s api.Status) string {
-	var first *api.StatusMember
-	for i, m := range s.Members {
-		if m.State == string(tracking.TurnFailed) && (first == nil || deref(first.Message) == "" && deref(m.Message) != "") {
-			first = &s.Members[i]
-		}
-	}
-	ids := failedIDs(s)
-	text := namesOf(s, ids, " ")
-	if first == nil {
-		return text
-	}
-	if len(ids) > 1 {
-		text += "; " + namesOf(s, []string{term.Clean(first.ID)}, "")
-	}
-	if words := strings.TrimPrefix(deref(first.Message), first.ID+" "); words != "" {
-		text += ": " + serverText(v, words)
-	}
-	return text + " (" + term.Clean(deref(first.Reason)) + ")"
-}
-
-// toleratedText is the end of a run that has finished although members have failed. done says where it has succeeded.
-func toleratedText(v term.View, s api.Status, done string) []string {
-	text := fmt.Sprintf("%s, but %d failed.%s", done, len(tolerated(s)), passedOverText(s))
-	lines := term.Wrap(v.Yellow("!")+" ", "  ", text, v.Width)
-	if v.Plain {
-		lines = []string{text}
-	}
-	lines = append(lines, row(v, "failed", failureText(v, s))...)
-	lines = append(append(lines, row(v, "now", versionCounts(s))...), leftBehindLines(v, s)...)
-	if !isRollback(s.Run) {
-		lines = append(lines, commandLines(v, "  Again:    ", againWords(s))...)
-	}
-	if may(s, "rollback") {
-		lines = append(lines, commandLines(v, "  Go back:  ", rollbackWords(s))...)
-	}
-	return lines
-}
-
-// againWords is the upgrade for the members that the run of s has left behind. Those that have failed remember the program.
-func againWords(s api.Status) []string {
-	words := []string{"FILE"}
-	if len(tolerated(s)) > 0 && !isRollback(s.Run) {
-		words = append(words, "--skip-check", "failed-before")
-	}
-	return withRollout(words, rolloutOf(s))
-}
-
-// commandLines writes a command behind a label. One that is too long for the terminal goes on after a backslash, as in a shell.
-func commandLines(v term.View, label string, words []string) []string {
-	command := v.Hint(words...)
-	if v.Plain || v.Width == 0 || term.Width(label+command) <= v.Width || strings.ContainsAny(command, `'\`) {
-		return []string{label + command}
-	}
-	parts := strings.Split(command, " --")
-	lines := []string{label + parts[0]}
-	for _, flag := range parts[1:] {
-		if term.Width(lines[len(lines)-1]+" --"+flag+` \`) > v.Width {
-			lines[len(lines)-1] += ` \`
-			lines = append(lines, strings.Repeat(" ", len(label)+1))
-		}
-		lines[len(lines)-1] += " --" + flag
-	}
-	return lines
 }

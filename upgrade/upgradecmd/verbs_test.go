@@ -149,9 +149,6 @@ func TestKept(t *testing.T) {
 	if got := keptList(three, keptOn(three), " is given up", ", to ", ""); got != "1 is given up on m1 m3, to 0 on m2" {
 		t.Errorf("given up: %s", got)
 	}
-	if got := keptText(three); got != "" {
-		t.Errorf("not all keep the same: %s", got)
-	}
 	if got := keptPhrase(upgrade.Status{Members: make([]upgrade.StatusMember, 2)}); got != "" {
 		t.Errorf("nobody keeps anything: %s", got)
 	}

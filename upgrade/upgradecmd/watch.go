@@ -11,6 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -74,7 +75,7 @@ func (w *watch) follow(ctx context.Context) (status api.Status, over bool, err e
 		if e.Type == httpapi.EventEnd {
 			return status, !w.gone(status), nil
 		}
-		if engineStalled(status) && (isRollback(status.Run) || goesBack(status) != nil) {
+		if situation.EngineStalled(status) && (situation.IsRollback(status.Run) || situation.PendingRollback(status) != nil) {
 			return status, false, w.stalled(status)
 		}
 		if !w.gone(status) {
@@ -132,10 +133,10 @@ func (w *watch) show(e httpapi.Event, s api.Status, heard time.Time) {
 	case httpapi.EventLost:
 		w.outage = &outage{
 			planned: planned(w.last),
-			run:     called(w.last.Run),
+			run:     situation.Kind(w.last.Run),
 			product: product(w.last),
 			member:  w.last.ObservedBy,
-			single:  alone(w.last),
+			single:  situation.Single(w.last),
 			since:   time.Now(),
 			err:     e.Err,
 			targets: w.targets(),
@@ -165,21 +166,21 @@ func (w *watch) show(e httpapi.Event, s api.Status, heard time.Time) {
 // watch is about to restart. One that is alone may do it before it could be seen.
 func planned(s api.Status) bool {
 	for _, m := range s.Members {
-		if !alone(s) && m.ID != s.ObservedBy {
+		if !situation.Single(s) && m.ID != s.ObservedBy {
 			continue
 		}
 		switch tracking.State(m.State) {
 		case tracking.Granted, tracking.Claimed, tracking.Prepared, tracking.Restarting:
 			return true
 		case tracking.Pending, "":
-			return alone(s) && (s.Status == string(tracking.Working) || s.Status == string(tracking.Staged))
+			return situation.Single(s) && (s.Status == string(tracking.Working) || s.Status == string(tracking.Staged))
 		}
 	}
 	return false
 }
 
 func (w *watch) targets() string {
-	if alone(w.last) {
+	if situation.Single(w.last) {
 		return term.Clean(w.s.endpoints[0])
 	}
 	return memberIDs(w.last, w.last.Members)
@@ -190,17 +191,17 @@ func (w *watch) targets() string {
 func (w *watch) unknown(err error) error {
 	s, v := w.last, w.s.errView(0)
 	who := "no member"
-	if alone(s) {
+	if situation.Single(s) {
 		who = "the server was not"
 	}
 	seen := v.Clock(w.outage.since) + ", " + term.Clean(s.Status)
 	for _, m := range s.Members {
-		if inFlight(m.State) && !large(s) {
+		if situation.InFlight(m.State) && !situation.Large(s) {
 			seen += ", " + term.Clean(m.ID) + " " + turnWord(m.State)
 		}
 	}
-	if !alone(s) {
-		seen += fmt.Sprintf(", %d of %d done", s.Progress.Done+max(0, s.Progress.Skipped-len(tolerated(s))), s.Progress.Total)
+	if !situation.Single(s) {
+		seen += fmt.Sprintf(", %d of %d done", s.Progress.Done+max(0, s.Progress.Skipped-len(situation.Tolerated(s))), s.Progress.Total)
 	}
 	return &unknownError{err: err, lines: []string{
 		who + " reachable for " + term.LimitText(time.Since(w.outage.since).Round(time.Minute)) +

@@ -2,19 +2,20 @@ package upgradecmd
 
 import (
 	"context"
-	"strings"
+	"slices"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
 // toEnd watches until the run is over, says how it ended, and returns its code.
 func (w *watch) toEnd(ctx context.Context) error {
-	goes := "The " + called(w.last.Run) + " goes on."
-	if goesBack(w.last) != nil {
+	goes := "The " + situation.Kind(w.last.Run) + " goes on."
+	if situation.PendingRollback(w.last) != nil {
 		goes = "It goes back all the same."
 	}
 	w.s.ifLeft(goes, "Come back:  "+w.s.tree.hint(w.s.cmd, "status", "--watch"))
@@ -23,7 +24,7 @@ func (w *watch) toEnd(ctx context.Context) error {
 		return err
 	}
 	for _, s := range []api.Status{status, w.last} {
-		if b := goesBack(s); b != nil {
+		if b := situation.PendingRollback(s); b != nil {
 			return w.toRollback(ctx, b, status)
 		}
 	}
@@ -37,7 +38,7 @@ func (w *watch) toEnd(ctx context.Context) error {
 		switch {
 		case deref(status.Run.RetryOf) == w.runID():
 			did = "failed, and was started again"
-		case isRollback(status.Run) && !isRollback(w.last.Run):
+		case situation.IsRollback(status.Run) && !situation.IsRollback(w.last.Run):
 			did = "is rolled back"
 		}
 		if did != "" {
@@ -52,13 +53,13 @@ func (w *watch) toEnd(ctx context.Context) error {
 		return wasCancelled("the run that was watched was cancelled")
 	}
 	w.s.stay(func(v term.View) []string {
-		lines := stamped(v, status, append(endingText(v, status), dataLines(v, status)...))
-		if !v.Plain && !alone(status) {
+		lines := stamped(v, status, endingText(v, status))
+		if !v.Plain && !situation.Single(status) {
 			lines = append([]string{""}, lines...) // apart from the lines about members
 		}
 		return lines
 	})
-	if code := endCode(status); code != CodeOK {
+	if code := codeOfState(situation.Result(status)); code != CodeOK {
 		return &ExitError{Code: code, Err: endError(status)}
 	}
 	return nil
@@ -71,7 +72,13 @@ const backPatience = 3 * time.Second
 // heardOf waits a moment if a member that put its program back does not answer, by
 // the word of the one that is asked: it has said so itself, and serves.
 func (w *watch) heardOf(ctx context.Context, s api.Status) api.Status {
-	for limit := time.Now().Add(backPatience); wasPutBack(s) && whoIsBack(s) == "" && time.Now().Before(limit); {
+	returning := func() bool {
+		return s.Run != nil && deref(s.Run.Reason) == reasons.PutBack && slices.ContainsFunc(s.Members,
+			func(m api.StatusMember) bool {
+				return m.ID == deref(s.Run.FailedMember) && situation.NotServing(s, m) != ""
+			})
+	}
+	for limit := time.Now().Add(backPatience); returning() && time.Now().Before(limit); {
 		select {
 		case <-time.After(backPatience / 15):
 		case <-ctx.Done():
@@ -86,25 +93,21 @@ func (w *watch) heardOf(ctx context.Context, s api.Status) api.Status {
 	return s
 }
 
-// cancelling reports whether the run of s is being cancelled, or was, and is removed
-// next.
-func cancelling(s api.Status) bool { return deref(s.Phase) == "cancelling" }
-
 // removed waits a moment for the removal of a run that was cancelled, which follows its
 // end: only then it is known what can be done next. That the run was cancelled holds
 // whatever came in between, such as a program that was put back. Who cancelled it and
 // who only watches are told the same.
 func (w *watch) removed(ctx context.Context, s api.Status) api.Status {
-	if !cancelling(s) || s.Run == nil {
+	if !situation.Cancelling(s) || s.Run == nil {
 		return s
 	}
 	run, result := s.Run.ID, "cancelled"
-	for limit := time.Now().Add(backPatience); !idle(s) && time.Now().Before(limit); {
+	for limit := time.Now().Add(backPatience); !situation.Idle(s) && time.Now().Before(limit); {
 		now, err := w.c.Status(ctx)
 		if err != nil || now.Run == nil || now.Run.ID != run {
 			break
 		}
-		if s = now; idle(s) {
+		if s = now; situation.Idle(s) {
 			break
 		}
 		select {
@@ -128,12 +131,7 @@ func (w *watch) toCancelled(ctx context.Context) error {
 	}
 	w.s.reporter.doing("")
 	w.s.ended(status)
-	w.s.stay(func(v term.View) []string {
-		if over && deref(status.Run.Result) != "cancelled" { // it had come too far
-			return stamped(v, status, append(endingText(v, status), dataLines(v, status)...))
-		}
-		return stamped(v, status, append(cancelledText(v, status), dataLines(v, status)...))
-	})
+	w.s.stay(func(v term.View) []string { return stamped(v, status, endingText(v, status)) })
 	return nil
 }
 
@@ -159,7 +157,7 @@ func wasCancelled(what string) error {
 }
 
 func endError(s api.Status) error {
-	no := &api.Refusal{Kind: api.Conflict, Reason: reasons.Failed, Message: "the " + called(s.Run) + " failed",
+	no := &api.Refusal{Kind: api.Conflict, Reason: reasons.Failed, Message: "the " + situation.Kind(s.Run) + " failed",
 		Remedy: "mend what it says; then " + seeStatus}
 	if s.Run != nil && deref(s.Run.Reason) != "" {
 		no.Reason = *s.Run.Reason
@@ -181,7 +179,7 @@ func (w *watch) runID() string {
 // followedText says that somebody was quicker than this watch.
 func followedText(v term.View, before, now api.Status) []string {
 	text := "failed: run " + term.ShortRun(before.Run.ID) + ", and goes on as run " + term.ShortRun(now.Run.ID)
-	if isRollback(now.Run) && !isRollback(before.Run) {
+	if situation.IsRollback(now.Run) && !situation.IsRollback(before.Run) {
 		text = "rolled back: run " + term.ShortRun(before.Run.ID) + ", as run " + term.ShortRun(now.Run.ID)
 	}
 	return []string{v.Sign(false, text+byWhom(now.Run.StartedBy)+"."), "  Watch it:  " + v.Hint("status", "--watch")}
@@ -190,9 +188,7 @@ func followedText(v term.View, before, now api.Status) []string {
 func goneText(v term.View, before, now api.Status, cancel *tracking.Line) []string {
 	text := "cancelled: run " + term.ShortRun(before.Run.ID)
 	if cancel != nil {
-		_, said := lineWords(*cancel)
-		said, _, _ = strings.Cut(said, ";")
-		text += ", " + said + " at " + v.Clock(cancel.At)
+		text += " at " + v.Clock(cancel.At)
 	}
-	return append(term.Wrap(v.Sign(false, text+". "), "  ", whatRuns(now), v.Width), "  Look:  "+v.Hint("status"))
+	return append(term.Wrap(v.Sign(false, text+". "), "  ", runningText(now)+".", v.Width), "  Look:  "+v.Hint("status"))
 }

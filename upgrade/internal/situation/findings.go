@@ -35,6 +35,9 @@ func (m *moment) findings() (all []Finding) {
 	if why := m.unusableArchive(); why != "" && !Idle(m.Status) && !Finished(m.Status) && !Working(m.Status) {
 		add(TopicRelease, Warning, "The archive of "+m.Run.To+" can no longer be installed", why)
 	}
+	if to := Target(m.Status); Withdrawal(m.Status, to) != "" {
+		add(TopicRelease, Info, "The rollback target, "+to+", was withdrawn", Withdrawal(m.Status, to))
+	}
 	if m.Stale {
 		add(TopicStale, Warning, "This status may be outdated",
 			"The cluster did not respond, so "+m.ObservedBy+" reports its own copy")
@@ -117,6 +120,9 @@ func (m *moment) runFinding() Finding {
 		f.Headline = "Copying " + to + " to the members"
 	case Staged(s):
 		f.Headline, f.Detail = title+" is staged", "Nothing has been changed yet"
+		if run.Unsigned {
+			f.Severity, f.Detail = Warning, "The release is not signed"
+		}
 	case Working(s) && s.Paused != nil:
 		f.Severity, f.Headline = Warning, strings.TrimSuffix("Paused by "+s.Paused.By, " by ")
 	case Working(s) && w != nil && ReasonOf(w.Reason).Wait == Manual:
@@ -130,6 +136,11 @@ func (m *moment) runFinding() Finding {
 		f.Severity, f.Headline = Warning, title+" was cancelled"
 	case Finished(s):
 		f.Severity, f.Headline = OK, title+" has finished"
+		if run.CommittedAt != nil {
+			f.Detail = "It is committed; rollback is no longer possible"
+		} else if Allows(s, "rollback") && Target(s) != "" {
+			f.Detail = Target(s) + " is kept for a rollback until you commit"
+		}
 	default:
 		f.Severity, f.Headline, f.Detail = Critical, title+" has failed", Failure(s)
 		if id := value(run.FailedMember); id != "" && !Single(s) {

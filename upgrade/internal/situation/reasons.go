@@ -123,6 +123,17 @@ var Table = sync.OnceValue(func() map[string]Reason {
 	}
 })
 
+// QuotesNoError reports whether the messages for a wait have only our own words, members and versions.
+func QuotesNoError(reason string) bool {
+	w := ReasonOf(reason).Wait
+	return w == Routine || w == ManualFeed || slices.Contains([]string{reasons.MemberUnhealthy, reasons.QuorumAtRisk,
+		reasons.TooManyDown, reasons.NotBackYet, reasons.OnTrial, reasons.CommitsLost, reasons.NotRunning, reasons.Forgotten,
+		reasons.UpToDate, reasons.PolicyTells, reasons.Withdrawn, reasons.ReleasePaused, reasons.TriedBefore,
+		reasons.VersionUnknown, reasons.BeyondPolicy, reasons.NotInPhase, reasons.TooYoung, reasons.OutsideWindow,
+		reasons.DailyLimit, reasons.Downloading, reasons.Baking, reasons.FeedNotRead, reasons.RunInProgress,
+		reasons.AlreadyStaged, reasons.StillStaging}, reason)
+}
+
 // failureReason is ReasonOf for a run that has failed, refined by the check that it failed and by how far it got.
 func failureReason(run *api.StatusRun) Reason {
 	r := ReasonOf(value(run.Reason))

@@ -52,8 +52,15 @@ type Situation struct {
 	Headline string        `json:"headline"` // likewise
 	Serving  Serving       `json:"serving"`
 	Left     time.Duration `json:"left_ns,omitempty"` // 0 if the run is held up, or none is in progress
+	Start    time.Duration `json:"start_ns"`          // that a restart may take, for a client that loses contact
 	Findings []Finding     `json:"findings"`          // the worst first; never empty
 	Next     []Step        `json:"next,omitempty"`
+}
+
+// A Document is a status with its meaning, as the API and the commands write it in JSON.
+type Document struct {
+	api.Status
+	Situation Situation `json:"situation"`
 }
 
 // A Finding is one fact that an operator should know.
@@ -95,7 +102,7 @@ func Of(s api.Status, now time.Time) Situation { return OfMember(s, now, "") }
 // OfMember is Of without the troubles of members other than id. If id is empty, it is Of.
 func OfMember(s api.Status, now time.Time, id string) Situation {
 	m := at(s, now)
-	sit := Situation{Serving: CountServing(s), Left: TimeLeft(s), Next: m.steps()}
+	sit := Situation{Serving: CountServing(s), Left: TimeLeft(s), Start: m.startTime, Next: m.steps()}
 	outage := m.unavailable(sit.Serving)
 	m.troubles = slices.DeleteFunc(m.troubles, func(t Trouble) bool { return id != "" && t.Member.ID != id })
 	if sit.State = m.state(); outage {

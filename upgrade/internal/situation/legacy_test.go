@@ -1,4 +1,4 @@
-package httpapi
+package situation
 
 import "testing"
 
@@ -13,7 +13,7 @@ func TestWithoutPaths(t *testing.T) {
 		"seen (/proc/1/exe) and 1/2 of 3 / 4":   "seen (a path of the server) and 1/2 of 3 / 4",
 		"m1 verified kvd 1.2.0, signed by 9F2C": "m1 verified kvd 1.2.0, signed by 9F2C",
 	} {
-		if got := withoutPaths(in); got != want {
+		if got := WithoutPaths(in); got != want {
 			t.Errorf("%q becomes %q", in, got)
 		}
 	}

@@ -1,0 +1,153 @@
+package upgradecmd
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
+)
+
+// signed writes a paragraph behind the sign of a severity.
+func signed(v term.View, severity situation.Severity, text string) []string {
+	sign := map[situation.Severity]string{situation.Critical: v.Failed(), situation.OK: v.OK()}[severity]
+	if v.Plain {
+		return []string{text}
+	}
+	return term.Wrap(cmp.Or(sign, v.Yellow("!"))+" ", "  ", text, v.Width)
+}
+
+// findingLines show the findings that have no section of their own; on a brief screen, only the worst of them.
+func findingLines(v term.View, sit situation.Situation) (lines []string) {
+	for _, f := range sit.Findings {
+		own := f.Topic == situation.TopicRun || f.Topic == situation.TopicFeed || f.Topic == situation.TopicData
+		if own || v.Brief && len(lines) > 0 {
+			continue
+		}
+		text, detail := f.Headline+".", strings.TrimSuffix(f.Detail, ".")
+		if detail != "" && isUpper(detail[0]) {
+			text += " " + detail + "."
+		} else if detail != "" {
+			text = f.Headline + ": " + detail + "."
+		}
+		if !f.Deadline.IsZero() {
+			text += " " + f.Then + " at " + v.Clock(f.Deadline) + "."
+		}
+		if v.Plain {
+			text = "warning " + text
+		}
+		lines = append(lines, signed(v, f.Severity, serverText(v, text))...)
+	}
+	return lines
+}
+
+// servingLines count the members that serve. A standalone server has a finding if it does not.
+func servingLines(v term.View, count situation.Serving) []string {
+	text := fmt.Sprintf("%d of %d members", count.Count, count.Total)
+	if count.Total < 2 {
+		return nil
+	} else if count.Why != "" {
+		text += " (" + term.Clean(count.Why) + ")"
+	}
+	if v.Brief {
+		return []string{term.Cut("Serving  "+text, v.Width)}
+	}
+	return labelled(v, "Serving", text)
+}
+
+// stepText returns the command of a step, ready to paste, and its purpose.
+func stepText(v term.View, s api.Status, st situation.Step) (command, text string) {
+	switch text = term.Clean(st.Text); {
+	case st.Command == nil:
+		return "", text
+	case st.Member == "":
+		return v.Hint(slices.Clone(st.Command)...), text
+	}
+	return putBackOn(v, s, st.Member, st.Command[1:]...), "on " + term.Clean(st.Member) + ": " + text
+}
+
+// stepLines list the next steps, with each purpose as a shell comment.
+func stepLines(v term.View, s api.Status, steps []situation.Step) (lines []string) {
+	const indent = "       "
+	fits := func(command int, text string) bool {
+		return v.Plain || len(indent)+command+4+term.Width(text) <= v.Width
+	}
+	column, label := 0, "Next:  "
+	for _, st := range steps {
+		if command, text := stepText(v, s, st); fits(len(command), text) {
+			column = max(column, len(command))
+		}
+	}
+	for _, st := range steps {
+		switch command, text := stepText(v, s, st); {
+		case command == "":
+			lines = append(lines, term.Wrap(label, indent, text, v.Width)...)
+		case fits(max(column, len(command)), text):
+			lines = append(lines, label+term.Pad(command, column)+"  # "+text)
+		case fits(len(command), text):
+			lines = append(lines, label+command+"  # "+text)
+		case v.Brief:
+			lines = append(lines, commandLines(v, label, command)...)
+		default:
+			lines = append(append(lines, commandLines(v, label, command)...), term.Wrap(indent+"  # ", indent+"  # ", text, v.Width)...)
+		}
+		label = indent
+	}
+	return lines
+}
+
+// commandLines write a command behind a label. One that is too long continues after a backslash, as in a shell.
+func commandLines(v term.View, label, command string) []string {
+	parts := strings.Split(command, " --")
+	if v.Width == 0 || term.Width(label+command) <= v.Width || strings.ContainsAny(command, `'\`) {
+		return []string{label + command}
+	}
+	lines := []string{label + parts[0]}
+	for _, flag := range parts[1:] {
+		if term.Width(lines[len(lines)-1]+" --"+flag+` \`) > v.Width {
+			lines[len(lines)-1] += ` \`
+			lines = append(lines, strings.Repeat(" ", len(label)+1))
+		}
+		lines[len(lines)-1] += " --" + flag
+	}
+	return lines
+}
+
+// stepsPlain is stepLines for scripts. Only a command that has a condition gets a comment.
+func stepsPlain(v term.View, s api.Status, steps []situation.Step) (lines []string) {
+	for _, st := range steps {
+		switch command, text := stepText(v, s, st); {
+		case command == "":
+			lines = append(lines, "todo  "+text)
+		case st.Member != "" || situation.Migration(s) != "" || slices.Contains(st.Command, "--restore-data"):
+			lines = append(lines, "next  "+command+"  # "+text)
+		default:
+			lines = append(lines, "next  "+command)
+		}
+	}
+	return lines
+}
+
+// rescueLines are the steps that a watch shows while a member has not returned from its restart, a line each.
+func rescueLines(v term.View, s api.Status) (lines []string) {
+	sit := situation.Of(s, v.Now)
+	late := slices.ContainsFunc(sit.Findings, func(f situation.Finding) bool { return f.Topic == situation.Overdue })
+	for _, st := range sit.Next {
+		if command, text := stepText(v, s, st); st.Member != "" || late && situation.Migration(s) != "" && command != "" {
+			lines = append(lines, "Next:  "+command+"  # "+text)
+		}
+	}
+	return lines
+}
+
+// heldUpLines warn that a cancellation waits for a member that has not returned.
+func heldUpLines(v term.View, s api.Status) []string {
+	if v.Now = s.ObservedAt; len(rescueLines(v, s)) == 0 || situation.Migration(s) != "" {
+		return nil
+	}
+	return slices.Concat(findingLines(v, situation.Of(s, v.Now)),
+		[]string{"Cancelling waits for a member that is restarting; put-back does not."}, rescueLines(v, s))
+}
