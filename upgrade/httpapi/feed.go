@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
-	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
@@ -98,31 +97,6 @@ func peerFeed(c *call, s Subscriber) (reply, error) {
 
 func peerEndBake(c *call, s Subscriber) (reply, error) {
 	return emptyReply(http.StatusNoContent), s.PeerEndBake(c.r.Context())
-}
-
-// feedFor returns f without what only those see who may run upgrades: where the feed is, and what a check has seen.
-func feedFor(f *api.StatusFeed) *api.StatusFeed {
-	if f == nil {
-		return nil
-	}
-	hide := func(w *tracking.Waiting) *tracking.Waiting {
-		if w == nil {
-			return nil
-		}
-		plain := *w
-		plain.Message, plain.Do = aURL().ReplaceAllString(recorded(w.Message), "its source"), recorded(w.Do)
-		if w.Reason == reasons.PrerequisiteFailed {
-			plain.Do = askWhoRuns
-		}
-		return &plain
-	}
-	shown := *f
-	shown.Source, shown.Problem, shown.Waiting = "", hide(f.Problem), hide(f.Waiting)
-	if f.Download != nil {
-		d := *f.Download
-		d.Failed, shown.Download = hide(d.Failed), &d
-	}
-	return &shown
 }
 
 // bakeTime reads the parameter bake-time of a plan.

@@ -27,9 +27,7 @@ func (h *Handler) history(c *call) (reply, error) {
 			runs, err := past.History(ctx)
 			runs = append([]tracking.Ending{}, runs...)
 			if !g.mayRun {
-				for i := range runs {
-					runs[i].Text = recorded(runs[i].Text)
-				}
+				runs = edited(runs, endingFor)
 			}
 			return runs, err
 		})

@@ -1,23 +1,24 @@
 package httpapi
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
-	"maps"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
+	"syscall"
 
-	"github.com/leaderlast/leaderlast/internal/lazy"
-	"github.com/leaderlast/leaderlast/internal/subprocess"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 )
 
-// What checks have seen on a server, and the files that errors are about, is for those who
-// may run upgrades. Everybody else hears what is wrong, and not where. What is wrong with an
-// archive is no secret.
+// A caller without the right run learns what is wrong, but no path, address or error text of the server. Any message
+// may quote an error, so such a caller gets the summary of its reason instead. Faults of an archive are no secret.
+
+const askWhoRuns = "The details require the permission to run upgrades."
 
 func (h *Handler) mayRun(r *http.Request) bool { return h.c.Authorize(r, RightRun) == nil }
 
@@ -26,156 +27,148 @@ func (h *Handler) checksFor(r *http.Request, all []api.Check) []api.Check {
 	if len(all) == 0 || h.mayRun(r) {
 		return all
 	}
-	return outline(all)
+	return edited(all, outline)
 }
 
-func outline(all []api.Check) []api.Check {
+// edited returns a copy of all in which edit has changed each element.
+func edited[T any](all []T, edit func(*T)) []T {
 	all = slices.Clone(all)
 	for i := range all {
-		c := &all[i]
-		c.Title = withoutPaths(c.Title)
-		if ofArchive(c.ID) { // whoever has the archive may know what is wrong with it
-			c.Seen, c.Fix.Text, c.Fix.Command = withoutPaths(c.Seen), withoutPaths(c.Fix.Text), ""
-			continue
-		}
-		c.Seen = ""
-		if c.Fix != (api.Fix{}) {
-			c.Fix = api.Fix{Text: askWhoRuns, Where: c.Fix.Where}
-		}
+		edit(&all[i])
 	}
 	return all
 }
 
-const askWhoRuns = "Somebody who may run upgrades sees here what to do."
-
-func ofArchive(id string) bool {
-	switch id {
-	case api.CheckSignature, api.CheckCounter, api.CheckExpiry, api.CheckContents, api.CheckOlder, "archive-platform":
-		return true
+func outline(c *api.Check) {
+	c.Title, c.Fix.Command = situation.WithoutPaths(c.Title), ""
+	switch c.ID {
+	case api.CheckSignature, api.CheckCounter, api.CheckExpiry, api.CheckContents, api.CheckOlder, api.CheckServing,
+		"archive-platform":
+		c.Seen, c.Fix.Text = situation.WithoutPaths(c.Seen), situation.WithoutPaths(c.Fix.Text)
+	default:
+		if c.Seen = ""; c.Result == api.Fail || c.Fix.Text != "" {
+			c.Fix.Text = askWhoRuns
+		}
 	}
-	return false
 }
 
-// tell returns err as the caller of r hears it: without what is to be known of the server
-// alone, if there is any such thing in it and the caller may not run upgrades.
+// tell returns err as the caller of r may see it.
 func (h *Handler) tell(r *http.Request, err error) error {
-	var no *api.Refusal
-	if !errors.As(err, &no) {
-		no = &api.Refusal{Err: err}
+	no := refusalOf(err)
+	internal := no == nil || !known(no.Kind)
+	private := internal || len(no.Checks) > 0 || no.Kind == api.Unavailable || no.Kind == api.NoSpace ||
+		errors.As(no.Err, new(*fs.PathError)) || situation.WithoutPaths(no.Error()+" "+no.Remedy) != no.Error()+" "+no.Remedy
+	if !private || h.mayRun(r) {
+		return err
+	} else if internal {
+		return errors.New("the server failed; its log has the details")
 	}
 	brief := *no
+	brief.Err, brief.Checks = nil, edited(no.Checks, outline)
+	brief.Message, brief.Remedy = situation.WithoutPaths(no.Message), situation.WithoutPaths(no.Remedy)
+	if errno := syscall.Errno(0); errors.As(no.Err, &errno) {
+		brief.Err = errno
+	}
 	if len(no.Checks) > 0 {
-		brief.Checks = outline(no.Checks)
-		for i, c := range no.Checks {
-			if c.Seen != "" && brief.Checks[i].Seen != c.Seen {
-				short, _, _ := strings.Cut(c.Seen, subprocess.LastWords) // a member of an earlier version has all of it in its message
-				brief.Message = strings.NewReplacer(" ("+c.Seen+")", "", " ("+short+")", "").Replace(brief.Message)
-			}
-			if brief.Checks[i].Fix.Text == askWhoRuns && brief.Remedy != "" {
-				brief.Remedy = askWhoRuns
-			}
-		}
-	}
-	brief.Message, brief.Remedy = withoutPaths(brief.Message), withoutPaths(brief.Remedy)
-	if word := systemWord(no.Err); word != nil {
-		brief.Err = word
-	} else if no.Err != nil {
-		if text := no.Err.Error(); withoutPaths(text) != text {
-			brief.Err = errors.New(withoutPaths(text))
-		}
-	}
-	same := len(no.Checks) == 0 && brief.Message == no.Message && brief.Remedy == no.Remedy && brief.Err == no.Err
-	switch {
-	case same, h.mayRun(r):
-		return err
-	case no.Kind == "":
-		return errors.New("the server failed: " + brief.Err.Error() + "; its log says more")
+		brief.Message, brief.Remedy = summary(no.Member, reasons.PrerequisiteFailed), brief.Checks[0].Fix.Text
+	} else if no.Kind == api.NoSpace {
+		brief.Message, brief.Remedy = summary(no.Member, reasons.NoSpace), askWhoRuns
 	}
 	return &brief
 }
 
-// systemWord is what a system call has said where err is about a file; else nil.
-func systemWord(err error) error {
-	var path *fs.PathError
-	var link *os.LinkError
-	switch {
-	case errors.As(err, &path):
-		return path.Err
-	case errors.As(err, &link):
-		return link.Err
+// summary stands for a message about a member, which may be empty.
+func summary(member, reason string) string {
+	if reason == "" {
+		return ""
 	}
-	return nil
+	return strings.TrimPrefix(member+": ", ": ") + situation.ReasonOf(reason).Summary
 }
 
-// aPath is an absolute path in a sentence. That of a URL follows its host.
-var aPath = lazy.Regexp(`(^|[\s(="])/[^\s"'(),;:/]+(/[^\s"'(),;:/]*)*`)
-
-var aURL = lazy.Regexp(`https?://[^\s]*[^\s:,;]`)
-
-// withoutPaths returns text, which may come from any member, without the names of files.
-func withoutPaths(text string) string {
-	return aPath().ReplaceAllStringFunc(text, func(found string) string {
-		before, path, _ := strings.Cut(found, "/")
-		end := ""
-		if strings.HasSuffix(path, ".") {
-			end = "."
-		}
-		return before + "a path of the server" + end
-	})
+// finalFor returns the last line of a run that has ended for that reason.
+func finalFor(text, member, reason string) string {
+	if reason == "" || reason == reasons.Cancelled {
+		return text
+	}
+	return "failed: " + summary(member, reason)
 }
 
-// aSeen is what a check has seen, where the record has it as a sentence: "id on member: what
-// is wrong (what was seen)".
-var aSeen = lazy.Regexp(`(\b[a-z]+(?:-[a-z]+)* on \S+: [^()]+) \(.*\)`)
+func waitingFor(w *tracking.Waiting) *tracking.Waiting {
+	if w == nil || situation.QuotesNoError(w.Reason) {
+		return w
+	}
+	brief := *w
+	brief.Message, brief.Do = summary(w.Member, w.Reason), askWhoRuns
+	return &brief
+}
 
-// recorded returns a text of the record without what is to be known of a server alone.
-func recorded(text string) string { return withoutPaths(aSeen().ReplaceAllString(text, "$1")) }
+// lineFor keeps the text only for those types of lines that never quote an error.
+func lineFor(l *tracking.Line) {
+	switch kind, event, _ := strings.Cut(l.Type, "."); {
+	case kind == "run" && event != "failed", kind == "wave", kind == "fleet", kind == "leader":
+	case slices.Contains([]string{"granted", "restarting", "rejoining", "accepted", "done", "joined", "left", "revoked",
+		"forgotten", "caught-up", "received", "verified"}, event):
+	default:
+		l.Text = strings.ReplaceAll(event, "-", " ")
+	}
+}
 
-// statusFor hides in s what only those see who may run upgrades.
+// statusFor returns s for a caller without the right run.
 func statusFor(s api.Status) api.Status {
-	s.ProgramPath, s.Feed = "", feedFor(s.Feed)
-	hide := func(text *string) *string {
-		if text == nil {
-			return nil
-		}
-		plain := recorded(*text)
-		return &plain
-	}
-	s.FinalState = hide(s.FinalState)
-	if s.Waiting != nil {
-		w := *s.Waiting
-		w.Message, w.Do = recorded(w.Message), recorded(w.Do)
-		s.Waiting = &w
-	}
-	s.Members = slices.Clone(s.Members)
-	for i := range s.Members {
-		s.Members[i].ProgramPath, s.Members[i].Output = "", nil
-		s.Members[i].Message = hide(s.Members[i].Message)
-		if b := s.Members[i].Bake; b != nil {
-			s.Members[i].Bake = &api.StatusBake{Version: b.Version, Until: b.Until, Crashes: b.Crashes, Alarm: recorded(b.Alarm)}
+	text := func(of *string) string { return *cmp.Or(of, new(string)) }
+	s.ProgramPath, s.Feed, s.Waiting = "", feedFor(s.Feed), waitingFor(s.Waiting)
+	s.Transcript.Lines = edited(s.Transcript.Lines, lineFor)
+	if s.Run != nil && s.FinalState != nil {
+		run := *s.Run
+		final := finalFor(*s.FinalState, text(run.FailedMember), text(run.Reason))
+		if s.Run, s.FinalState = &run, &final; run.Message != "" {
+			run.Message = summary(text(run.FailedMember), text(run.Reason))
 		}
 	}
-	s.Transcript.Lines = slices.Clone(s.Transcript.Lines)
-	for i := range s.Transcript.Lines {
-		s.Transcript.Lines[i].Text = recorded(s.Transcript.Lines[i].Text)
-	}
+	s.Members = edited(s.Members, func(m *api.StatusMember) {
+		m.ProgramPath, m.Output, m.Silent = "", nil, ""
+		if message := summary("", text(m.Reason)); m.Message != nil && !situation.QuotesNoError(text(m.Reason)) {
+			m.Message = &message
+		}
+		if m.Behind != "" {
+			m.Behind = askWhoRuns
+		}
+		if b := m.Bake; b != nil && b.Alarm != "" {
+			m.Bake = &api.StatusBake{Version: b.Version, Until: b.Until, Crashes: b.Crashes, Alarm: askWhoRuns}
+		}
+		if d, hide := m.Data, func(f *api.DataFile) { f.Path = "" }; d != nil {
+			m.Data = &api.StatusData{Outcome: d.Outcome, Text: d.Outcome, Copies: edited(d.Copies, hide),
+				Aside: edited(d.Aside, hide), Replicated: d.Replicated, PreviousUnchecked: d.PreviousUnchecked}
+		}
+	})
 	return s
 }
 
-// profileFor hides in p what only those see who may run upgrades.
-func profileFor(p tracking.Profile) tracking.Profile {
-	p.Params = maps.Clone(p.Params)
-	for key, value := range p.Params {
-		switch v := value.(type) {
-		case string:
-			p.Params[key] = recorded(v)
-		case []string:
-			v = slices.Clone(v)
-			for i := range v {
-				v[i] = recorded(v[i])
-			}
-			p.Params[key] = v
-		}
+// feedFor is statusFor for the feed.
+func feedFor(f *api.StatusFeed) *api.StatusFeed {
+	if f == nil {
+		return nil
 	}
-	return p
+	shown := *f
+	shown.Source, shown.Problem, shown.Waiting = "", waitingFor(f.Problem), waitingFor(f.Waiting)
+	if f.Download != nil {
+		d := *f.Download
+		d.Failed, shown.Download = waitingFor(d.Failed), &d
+	}
+	return &shown
+}
+
+// runFor is statusFor for the parts of a run that its profile shows.
+func runFor(r tracking.Run) tracking.Run {
+	r.FinalState, r.Waiting, r.Log = finalFor(r.FinalState, r.FailedMember, r.Reason), waitingFor(r.Waiting), edited(r.Log, lineFor)
+	if r.LastState != "" && r.Status != tracking.Finished {
+		r.LastState = cmp.Or(summary("", r.Reason), string(r.Status))
+	}
+	r.Turns = edited(r.Turns, func(t *tracking.Turn) { t.Text, t.Waiting = summary("", t.Reason), waitingFor(t.Waiting) })
+	return r
+}
+
+// endingFor is statusFor for an entry of the history.
+func endingFor(e *tracking.Ending) {
+	e.Text, e.Data = finalFor(e.Text, e.FailedMember, e.Reason), tracking.DataOutcome{Member: e.Data.Member, Outcome: e.Data.Outcome}
 }

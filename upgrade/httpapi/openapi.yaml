@@ -977,6 +977,8 @@ components:
             free: { type: integer }
             most: { type: integer }
         floor: { type: integer }
+        on_trial: { type: boolean }
+        no_way_back: { type: boolean }
         failed: { $ref: "#/components/schemas/Texts" }
         bake: { $ref: "#/components/schemas/Bake" }
         feed:
@@ -1036,6 +1038,7 @@ components:
         policy: { $ref: "#/components/schemas/Policy" }
         latest: { type: string, description: Version that the route latest would stage }
         withdrawn: { type: string, description: Why a version that runs was withdrawn }
+        withdrawn_releases: { type: object, additionalProperties: { type: string }, description: Reasons by version }
         problem: { $ref: "#/components/schemas/Waiting" }
         waiting: { $ref: "#/components/schemas/Waiting" }
         download: { $ref: "#/components/schemas/Download" }
@@ -1139,6 +1142,35 @@ components:
             further: { type: boolean, description: "A rollback has finished; to go further back, name the version with to" }
             forward: { type: boolean, description: "The kept version is newer than what runs" }
             by_name: { type: array, items: { type: string }, description: Kept versions that a rollback goes to only with to }
+        situation:
+          type: object
+          description: What the status means; see docs/monitoring.md. Its texts may change, and states and topics may be added.
+          properties:
+            state: { type: string, description: The name of the exit code of status --exit-code }
+            severity: { type: string, enum: [ok, info, warning, critical] }
+            headline: { type: string }
+            left_ns: { type: integer }
+            start_ns: { type: integer, description: How long a restart may take before it is overdue }
+            serving:
+              type: object
+              properties: { count: { type: integer }, total: { type: integer }, needed: { type: integer }, why: { type: string } }
+            findings:
+              type: array
+              items:
+                type: object
+                properties:
+                  topic: { type: string }
+                  severity: { type: string }
+                  headline: { type: string }
+                  detail: { type: string }
+                  members: { $ref: "#/components/schemas/Texts" }
+                  then: { type: string, description: What happens at the deadline }
+                  deadline: { type: string, format: date-time }
+            next:
+              type: array
+              items:
+                type: object
+                properties: { text: { type: string }, command: { $ref: "#/components/schemas/Texts" }, member: { type: string } }
         may:
           type: array
           description: What the caller may do, by the verbs of actions, and rollback-now; only where the page is on
@@ -1194,6 +1226,8 @@ components:
         reason: { $ref: "#/components/schemas/Text" }
         failed_member: { $ref: "#/components/schemas/Text" }
         failed_check: { type: string }
+        message: { type: string, description: Why it has failed }
+        restore_data: { type: boolean }
         committed_at: { $ref: "#/components/schemas/TimeOrNull" }
         committed_by: { type: string }
         goes_back:
@@ -1263,6 +1297,8 @@ components:
         zone: { type: string }
         put_back_at: { type: string, format: date-time, description: When that is put back unless the new one is well by then }
         on_trial: { type: boolean, description: "Its program is on trial without a turn, and it finishes that trial by itself" }
+        not_serving: { type: string, description: "The reason why it serves no clients, such as Outdated" }
+        no_way_back: { type: boolean, description: Its binary has ruled out a rollback }
         no_answer: { type: string, description: Why it does not answer }
         certificate_until: { type: string, format: date-time, description: "When its certificate ends, if it should have been renewed" }
         expected_version: { type: string, description: "What the last run left, if the member runs another version" }

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/page"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 )
 
 const pagePath = "system/upgrade/"
@@ -71,7 +71,7 @@ func (h *Handler) forBrowser(w http.ResponseWriter, r *http.Request) (answered b
 // permitted is an api.Status with what the caller may do, for the page: nobody should
 // see a button that does nothing.
 type permitted struct {
-	api.Status
+	situation.Document
 	May []string `json:"may,omitzero"` // verbs: those of Actions, and rollback-now
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 )
 
 // StatusMediaType in the header Accept asks for an api.Status in place of the profile.
@@ -61,12 +62,15 @@ func (h *Handler) document(r *http.Request) view {
 		// Weak: two documents of one revision differ in when they were made. The
 		// record is shared, so members give the same tag.
 		etag := fmt.Sprintf(`W/"status-%d"`, s.Revision)
+		doc := situation.Document{Status: s, Situation: situation.Of(s, s.ObservedAt)}
 		if s.Stale {
 			etag = fmt.Sprintf(`W/"status-%d-stale"`, s.Revision)
 		} else if wait := localWait(&s); wait != "" {
 			etag = fmt.Sprintf(`W/"status-%d-%s"`, s.Revision, wait)
+		} else if state := doc.Situation.State; state == situation.StateStalled || state == situation.StateUnavailable {
+			etag = fmt.Sprintf(`W/"status-%d-%s"`, s.Revision, state) // these too come without a new revision
 		}
-		return jsonReply(http.StatusOK, permitted{s, verbs}), etag, nil
+		return jsonReply(http.StatusOK, permitted{doc, verbs}), etag, nil
 	}
 }
 
@@ -86,12 +90,12 @@ func (h *Handler) readProfiles(ctx context.Context, g *readers) ([]tracking.Prof
 		if err != nil {
 			return nil, err
 		}
+		if !g.mayRun {
+			run = runFor(run)
+		}
 		p, ok := run.Profile()
 		if !ok {
 			return []tracking.Profile{}, nil
-		}
-		if !g.mayRun {
-			p = profileFor(p)
 		}
 		return []tracking.Profile{p}, nil
 	})

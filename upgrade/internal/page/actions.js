@@ -20,11 +20,13 @@ const staying = () => status.members.filter(m => status.rollback?.cannot?.includ
 // rollback asks before a rollback. That goes where the question says, and without the members that it names.
 function rollback(title, yes, means, query, waves) {
   const to = wayBack(), stay = staying(), keys = [...new Set(status.members.flatMap(m => m.previous_revoked || []))]
+  const withdrawn = status.feed?.withdrawn_releases?.[to]
   const exactly = [...status.rollback?.to ? [['to', to]] : [], ...stay.map(m => ['forget', m.id])]
   return question({ title, yes, word: to || 'back', reason: true, waves,
-    lines: [...means, ...stay.slice(0, most).map(m => m.id + ' does not keep ' + to + ', and stays on ' + named(m.version) + '.'),
-      stay.length > most && 'Likewise ' + (stay.length - most) + ' more.',
-      keys.length && 'That version was signed by a key that is not trusted any more: ' + list(keys) + '.'],
+    lines: [...means, ...stay.slice(0, most).map(m => m.id + ' cannot roll back to ' + to + ', and stays on ' + named(m.version) + '.'),
+      stay.length > most && 'The same applies to ' + (stay.length - most) + ' more.',
+      withdrawn && 'Warning: ' + to + ' was withdrawn by its maintainer: ' + withdrawn,
+      keys.length && 'That version was signed by a key that is no longer trusted: ' + list(keys) + '.'],
     send: () => post('rollback', [...query, ...exactly], { rollout: rollout() }) })
 }
 
@@ -38,7 +40,7 @@ function start() {
       const answer = await (await request(withQuery('plan', [...remedies(), ...waves]), { method: 'POST' })).json()
       if (!current()) return false
       plan = answer
-      write($('question'), plan.ready ? 'Start the upgrade to ' + named(plan.to) + '?' : 'It cannot start yet')
+      write($('question'), plan.ready ? 'Start the upgrade to ' + named(plan.to) + '?' : 'The upgrade cannot start yet')
       $('means').replaceChildren(...problems(plan.problems || []), ...plan.ready ? planned(plan) : [])
       suggest(plan.problems || [])
       return plan.ready
@@ -69,7 +71,7 @@ function download(version) {
 
 const dataFiles = (kind, what) => status.members.flatMap(m => (m.data?.[kind] || []).map(f =>
   what + ' removed' + (single() ? '' : ' on ' + m.id) + ': ' + f.path + ', last written ' + clock(f.written_at) + '.'))
-const failedBefore = () => status.run.reason === 'PutBack' || status.run.failed_check === 'failed-before'
+const failedBefore = () => steps().some(step => step.command?.includes('failed-before'))
 const unstage = () => request('stage', { method: 'DELETE', headers: reasonHeader() })
 
 // cancel returns once the run is being cancelled. A member that has had no turn answers only when the turn of another has ended.
@@ -90,33 +92,32 @@ const deeds = {
   resume: { label: 'Resume', run: () => request('resume', { method: 'POST' }) },
   pause: { label: 'Pause', run: () => request('pause', { method: 'POST' }) },
   retry: { label: 'Retry', run: () => question({ title: 'Retry the ' + called() + ' to ' + named(status.run.to) + '?', yes: 'Retry',
-    lines: [single() ? 'The server restarts.' : 'It goes on with the members that do not run that version yet.',
-      failedBefore() && 'This program was put back. It is tried again only if you skip the check for that.'],
+    lines: [single() ? 'The server restarts.' : 'It continues with the members that do not run that version yet.',
+      failedBefore() && 'This binary was rolled back. To try it again, skip the check failed-before.'],
     reason: true, prepare: () => failedBefore() && offerSkip('failed-before'),
     send: () => post('retry') }) },
-  forget: { run: id => question({ title: 'Go on without ' + id + '?', yes: 'Go on without it', word: id,
-    lines: ['Do this only if ' + id + ' is gone for good. Nobody waits for it any more, and it gets no new program.'],
-    send: () => post('retry', [['forget', id]]) }) },
-  outage: { run: () => question({ title: 'Allow an outage?', yes: 'Allow the outage', word: 'outage',
-    lines: ['The next member restarts although too few others are up. Clients wait until it is back.'],
-    send: () => post('retry', [['allow-outage', '1'], ...(status.run.forgotten || []).map(id => ['forget', id])]) }) },
+  proceed: { run: ({ text, command }) => question({ title: sentence(text + '?'), yes: 'Continue', word: 'continue',
+    lines: ['The run does not wait for an excluded member, and does not upgrade it.',
+      command.includes('--allow-outage') && 'Too few members are left, so clients may have to wait during each restart.'],
+    send: () => post('retry', command.flatMap((word, i) =>
+      word === '--forget' ? [['forget', command[i + 1]]] : word === '--allow-outage' ? [['allow-outage', '1']] : [])) }) },
   rollback: { label: 'Roll back', run: () => rollback('Roll back to ' + named(wayBack()) + '?', 'Roll back',
     [single() ? 'The server restarts into that version.' : 'The members that run another version restart into it, the leader last.',
       status.status === 'staged' && 'The staged release is removed.'], [], status.waves?.rollout || {}) },
-  'rollback-now': { label: 'Roll back now', run: () => rollback('Cancel the upgrade, and go back to ' + named(wayBack()) + '?',
-    'Roll back now', ['A member that is restarting finishes that first, so this does not end a hang any sooner.',
-      'Then all that were upgraded go back, ' + (status.waves ? 'with the same waves and limits.' : 'one at a time.')], [['now', '1']]) },
-  commit: { label: 'Commit', run: () => question({ title: 'Give up the way back?', yes: 'Give up the way back',
+  'rollback-now': { label: 'Roll back now', run: () => rollback('Cancel the upgrade and roll back to ' + named(wayBack()) + '?',
+    'Roll back now', ['This waits for a member that is restarting, even if it hangs.',
+      'Then the upgraded members roll back, ' + (status.waves ? 'with the same waves and limits.' : 'one at a time.')], [['now', '1']]) },
+  commit: { label: 'Commit', run: () => question({ title: 'Commit this version?', yes: 'Commit permanently',
     word: self()?.version || 'commit', send: () => request('commit', { method: 'POST' }),
-    lines: ['The program from before' + (previous() ? ', ' + previous() + ',' : '') + ' is removed. After that there is no rollback to it.',
-      ...dataFiles('aside', 'Data that were put aside, and are nowhere else, are'), ...dataFiles('copies', 'A copy of the data is')] }) },
+    lines: ['The previous binary' + (previous() ? ', ' + previous() + ',' : '') + ' is deleted, so rollback is no longer possible.',
+      ...dataFiles('aside', 'Data that was set aside, and exists nowhere else, is'), ...dataFiles('copies', 'A copy of the data is')] }) },
   unstage: { label: 'Cancel', run: () => question({ title: 'Cancel the ' + called() + '?', yes: 'Cancel the ' + called(), word: 'cancel',
-    lines: ['A member that is restarting finishes that, and no other begins. Members that are done keep their new program.'],
+    lines: ['A restart in progress is completed, and no other starts. Upgraded members keep the new binary.'],
     reason: true, send: cancel }) },
   discard: { label: 'Discard', run: () => question({ title: 'Discard ' + named(status.run.to) + '?', yes: 'Discard',
-    lines: ['The release is removed from all members. No program has been replaced.'], send: unstage }) },
+    lines: ['The release is removed from all members. No binary has been replaced.'], send: unstage }) },
   dismiss: { label: 'Dismiss', run: () => question({ title: 'Dismiss this result?', yes: 'Dismiss', send: unstage,
-    lines: ['The result stays in the history, and its archive is removed. No program is changed.',
+    lines: ['The result stays in the history, and its archive is removed. No binary is changed.',
       status.status === 'failed' && 'After that you cannot retry it.'] }) },
 }
 
@@ -127,19 +128,18 @@ function slots() {
   if (wantsLogin !== null) return ['login']
   if (!status) return []
   if (upload) return [upload.sent < upload.size && 'stop']
-  const s = status, r = s.run, can = verb => offered(verb) && may(verb) && verb
+  const s = status, r = s.run,
+    can = verb => offered(verb) && may(verb) && (advised(verb) || !['start', 'retry', 'commit'].includes(verb)) && verb
   if (working()) {
     const back = s.phase !== 'cancelling' && r.kind === 'upgrade' && r.back_to && may('rollback-now')
     return [can('resume') || !single() && can('pause'), back && 'rollback-now', can('unstage')]
   }
   if (s.status.startsWith('stag')) return [can('resume') || can('start'), can('unstage') && 'discard', can('rollback')]
   const next = canUpload() && (s.feed?.latest && may('start') ? 'latest' : 'stage'), dismiss = can('unstage') && 'dismiss'
-  const settled = Object.keys(versions()).length < 2 && (s.fleet || !s.members.some(down)) // else a commit is refused
-  if (s.status !== 'failed') return [can('resume') || next, can('rollback'), settled && can('commit'), dismiss]
-  const moved = !rollingBack() && s.members.some(m => m.version === r.to)
-  const atFault = !rollingBack() && (r.reason === 'PutBack' || r.failed_check)
-  const first = can('resume') || atFault && (moved && can('rollback') || next) || can('retry') || next
-  return [first, ...[can('rollback'), can('retry'), dismiss].filter(verb => verb && verb !== first)]
+  const buttons = { rollback: can('rollback'), retry: can('retry'), FILE: next, latest: next }
+  const urgent = sent().severity !== 'ok' && steps().map(step => buttons[step.command?.[0]]).find(Boolean)
+  const first = can('resume') || urgent || next, rest = [can('rollback'), can('retry') || can('commit'), dismiss]
+  return [first, ...rest.map(verb => verb === first ? next : verb)]
 }
 
 function drawActions(at) {
@@ -150,7 +150,7 @@ function drawActions(at) {
     b.style.gridArea = 's' + slot
     return b
   }, (b, { verb, slot }) => {
-    set(b, 'className', slot || at.overdue ? '' : 'main')
+    set(b, 'className', slot || at.advice?.commands?.length ? '' : 'main')
     set(b, 'ariaDisabled', String(verb !== 'stop' && verb !== 'login' && (busy || !!lostSince))) // disabled would take the focus away
   })
   set($('actions'), 'className', status?.may?.length === 0 ? 'none' : '')
@@ -185,14 +185,14 @@ async function stage(file) {
   await exclusively(async () => {
     const limit = status.max_archive
     if (!file.size || file.size > limit) {
-      throw { advice: file.size ? file.name + ' has ' + bytes(file.size) + ', and this server takes archives of up to ' + bytes(limit)
+      throw { advice: file.size ? file.name + ' has ' + bytes(file.size) + ', and this server accepts archives of up to ' + bytes(limit)
         + ' (MaxArchive). Nothing was sent.' : file.name + ' is empty. Choose the archive of a release.' }
     }
     let options = [], failure
     while (options && (failure = await transmit(file, options).then(() => null, e => e))) {
       const e = failure
       const avoidable = c => c.severity === 'blocker' && (c.skippable || c.id === 'members-healthy')
-      if (!e.checks?.some(avoidable) && !e.remedy?.includes('--forget')) {
+      if (!e.checks?.some(avoidable) && e.reason !== 'MemberUnhealthy') {
         throw Object.assign(e, { heading: file.name + ' was refused' })
       }
       const chosen = options
@@ -201,7 +201,7 @@ async function stage(file) {
         prepare() {
           $('refusal').replaceChildren(...refused(e))
           for (const [name, value] of chosen) name === 'skip' && offerSkip(value)
-          suggest(e.checks, e.remedy, false)
+          suggest(e.checks, e.reason, false)
           for (const box of $('remedies').querySelectorAll('input')) box.checked = chosen.some(([, value]) => value === box.value)
         } })
     }
@@ -226,8 +226,8 @@ function transmit(file, options) {
       done()
     }
     xhr.onabort = done
-    xhr.onerror = () => fail({ advice: 'The upload of ' + file.name + ' broke off: the file cannot be read, the connection was lost, '
-      + 'or the server has refused it early, which its log would say. Try again.' })
+    xhr.onerror = () => fail({ advice: 'The upload of ' + file.name + ' was interrupted: the file cannot be read, the connection was lost, '
+      + 'or the server rejected it early (check its log). Try again.' })
     xhr.send(file)
   }).finally(() => { upload = null })
 }

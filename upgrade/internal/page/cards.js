@@ -35,7 +35,7 @@ function drawRelease() {
     s.status === 'staged' && may('stage') && may('unstage') && 'To upload another release, discard this one.',
   ] : [f && (f.latest ? sentence(f.waiting?.message) : 'The feed offers no newer release.')]
   const head = version && version + (held ? working() ? ' is being installed' : ' is staged' : ' is available')
-  if (!head && !lines[0] && !canUpload()) lines.push('None is staged.')
+  if (!head && !lines[0] && !canUpload()) lines.push('No release is staged.')
   show($('release'), [head, lines, notesOf(version)], () =>
     [head && text('h3', head), notes(version), ...lines.filter(Boolean).map(line => text('p', line, 'dim'))])
   set($('drop'), 'hidden', !canUpload())
@@ -56,10 +56,10 @@ function drawHistory() {
       make('time', { dateTime: e.ended_at, textContent: clock(e.ended_at) }),
       text('p', sentence(e.result + took + (e.by ? ', started by ' + byWhom(e.by, e.note) : '')), 'dim'),
       e.cancelled_by ? text('p', 'Cancelled by ' + byWhom(e.cancelled_by, e.cancel_note) + '.')
-        : e.result !== 'finished' && text('p', ending(e.text).what))
+        : e.result !== 'finished' && text('p', sentence(e.text)))
   }
   show($('history'), [runs, new Date().toDateString()], () => [runs?.length ? make('ol', { tabIndex: 0 }, ...runs.map(entry))
-    : text('p', runs ? 'No run has ended yet.' : 'The server has not told its history.', 'dim')])
+    : text('p', runs ? 'No run has ended yet.' : 'The history is not available.', 'dim')])
 }
 
 function drawTranscript() {

@@ -2,13 +2,9 @@
 
 const form = $('form')
 
-// forPage puts the options of a dialog in place of the flags that a server advises.
-const forPage = advice => advice?.replace(' (--allow-outage)', '')
-  .replace(/(try again with|retry)( --forget ('[^']*'|[^\s,;]+))+/g, 'choose to go on without it')
-
 const problem = c => notice({
   tone: c.severity === 'blocker' && c.result !== 'skipped' ? 'bad' : 'waits',
-  lines: [(single() || !c.member ? '' : c.member + ': ') + c.title, sentence(c.seen), sentence(forPage(c.fix?.text))],
+  lines: [(single() || !c.member ? '' : c.member + ': ') + c.title, sentence(c.seen), sentence(c.fix?.text)],
   commands: c.fix?.command && [[c.fix.where && !single() ? 'On ' + c.fix.where + ':' : '', c.fix.command]],
 })
 
@@ -22,9 +18,9 @@ function problems(checks) {
 
 // refused draws why a request has failed. The message of a refusal only repeats its checks, if it has any.
 const refused = e => !e.status
-  ? [notice({ tone: 'bad', lines: [e.advice || 'No answer to that. If it has not begun, try again: that does no harm.'] })]
+  ? [notice({ tone: 'bad', lines: [e.advice || 'The server did not respond. It is safe to try again.'] })]
   : e.checks.length ? [...e.heading ? [notice({ tone: 'bad', lines: [e.heading] })] : [], ...problems(e.checks)]
-    : [notice({ tone: 'bad', lines: [e.heading, sentence(e.message), e.remedy && 'To do: ' + forPage(e.remedy)] })]
+    : [notice({ tone: 'bad', lines: [e.heading, sentence(e.message), e.remedy && 'To do: ' + e.remedy] })]
 
 // offer adds an option of the query, unless it is there already.
 function offer(name, value, label) {
@@ -33,15 +29,17 @@ function offer(name, value, label) {
 }
 
 const offerSkip = id => offer('skip', id, 'Skip the check ' + id
-  + (id === 'failed-before' ? ': try a program that has failed there once more' : ''))
+  + (id === 'failed-before' ? ': retry a binary that has already failed there' : ''))
 
-// suggest offers what is the remedy for failed checks, or for a refusal that says remedy.
-function suggest(checks, remedy = '', outage = true) {
-  const blockers = checks.filter(c => c.severity === 'blocker'), fixes = remedy + blockers.map(c => c.fix?.text).join(' ')
+// suggest offers what is the remedy for failed checks, or for a refusal with that reason.
+function suggest(checks, reason = '', outage = true) {
+  const blockers = checks.filter(c => c.severity === 'blocker')
+  const quorum = ['QuorumAtRisk', 'TwoVoters'].includes(reason)
+    || blockers.some(c => c.id === 'two-voters' || c.id === 'quorum-without-one')
   for (const c of blockers) if (c.skippable) offerSkip(c.id)
-  if (outage && fixes.includes('--allow-outage')) offer('allow-outage', '1', 'Allow an outage: clients wait while a member restarts')
-  if (!blockers.length && !remedy) return
-  for (const m of status.members.filter(down).slice(0, most)) offer('forget', m.id, 'Go on without ' + m.id + ': it is gone for good')
+  if (outage && quorum) offer('allow-outage', '1', 'Allow an outage: clients wait while a member restarts')
+  if (!blockers.length && !reason) return
+  for (const m of status.members.filter(down).slice(0, most)) offer('forget', m.id, 'Exclude ' + m.id + ': it is permanently lost')
 }
 
 const remedies = () => [...$('remedies').querySelectorAll(':checked')].map(i => [i.name, i.value])
@@ -68,7 +66,7 @@ function withdrawQuestion() {
   const { open, asked } = $('ask')
   if (!open || asked.about === subject() || asked.sending()) return
   $('ask').close()
-  $('answer').replaceChildren(notice({ tone: 'calm', lines: ['The run has changed while the question was open. Nothing was sent.'] }))
+  $('answer').replaceChildren(notice({ tone: 'calm', lines: ['The run has changed while the dialog was open. Nothing was sent.'] }))
 }
 
 // question asks, and calls q.send until that succeeds or the operator goes back. q has:
@@ -85,7 +83,7 @@ function question(q) {
   const enable = () => { $('yes').disabled = !ready || sending || !!q.word && $('word').value.trim() !== q.word }
   const report = e => {
     $('refusal').replaceChildren(...refused(e))
-    if (e.status) suggest(e.checks, e.remedy, q.outage)
+    if (e.status) suggest(e.checks, e.reason, q.outage)
   }
   const preview = async () => {
     const mine = ++previews, current = () => mine === previews
@@ -109,7 +107,7 @@ function question(q) {
     if (form.elements[name]) form.elements[name][name === 'by_zone' ? 'checked' : 'value'] = value < 0 ? 0 : value
   }
   $('typed').hidden = !q.word
-  write($('typed').firstChild, 'Type ' + q.word + ' to go on')
+  write($('typed').firstChild, 'Type ' + q.word + ' to confirm')
   write($('yes'), q.yes)
   $('yes').className = q.word ? 'main bad' : 'main'
   $('no').onclick = () => dialog.close()

@@ -3,8 +3,7 @@
 // There is no build step. [Document] puts page.css and the scripts into page.html, in this order:
 //
 //	dom.js        elements, times and lists as text
-//	situation.js  what the status means: the headline, its tone, and the advice
-//	notices.js    what else somebody should know
+//	situation.js  presents what package situation has decided, and judges lost contact
 //	members.js    the timeline and the grid
 //	cards.js      the release, the history and the transcript
 //	dialog.js     the question before a request, with the options that a refusal suggests

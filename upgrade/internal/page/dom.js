@@ -75,7 +75,7 @@ const parts = a => [
   ...(a.lines || []).filter(Boolean).map(line => text('p', line)),
   a.output && make('div', {}, text('strong', a.output[0]), make('pre', { textContent: a.output[1].join('\n'), tabIndex: 0 })),
   ...(a.commands || []).map(copyable),
-  a.links?.length && make('p', {}, 'Ask another member: ',
+  a.links?.length && make('p', {}, 'Try another member: ',
     ...a.links.flatMap((l, i) => [i && ', ', make('a', { href: l.page, textContent: l.id })])),
   a.button && make('button', { textContent: a.button[0], onclick: () => act(...a.button.slice(1)) }),
 ]

@@ -10,7 +10,8 @@ let polling = new AbortController()
 
 const secondsLost = () => lostSince ? Math.round((Date.now() - lostSince) / 1000) : 0
 
-const refusal = (answer, e) => Object.assign(Error(e?.Messages?.[0] || 'the server answered ' + answer.status + ' ' + answer.statusText),
+const refusal = (answer, e) => Object.assign(Error(e?.Messages?.[0] || 'the server answered ' + answer.status + ' ' + answer.statusText
+  + (answer.status === 413 ? '; check the upload size limit of the proxy in front of it' : '')),
   { checks: e?.Checks || [], remedy: e?.Remedy, reason: e?.Reason, status: answer.status })
 
 // request asks the API, and throws what that refuses. body is sent as JSON.
@@ -52,13 +53,12 @@ function drawTop(at) {
   set($('title'), 'title', title)
   write($('product'), s.product)
   write($('source'), wantsLogin !== null ? 'As of ' + clock(s.observed_at) : lostSince ? 'No connection for ' + span(secondsLost())
-    : 'From ' + s.observed_by + ', live' + (server && s.observed_by !== home ? ', while ' + home + ' is away' : ''))
+    : 'Connected to ' + s.observed_by + (server && s.observed_by !== home ? ', while ' + home + ' is unreachable' : ''))
   set(document, 'title', ({ bad: '✕ ', waits: '! ', good: '✓ ' }[at.tone] || '') + at.head + ' – ' + s.product)
 }
 
 function draw() {
-  const at = situation(), all = status ? notices(at.about) : []
-  if (at.tone === 'good' && all.some(n => n.tone !== 'calm')) at.tone = 'calm' // not all is well
+  const at = situation(), all = status ? notices(at) : []
   drawTop(at)
   if (!status) return
   show($('notices'), all, () => all.map(notice))
@@ -128,7 +128,7 @@ async function follow() {
       tag = ''
       if (polling.signal.aborted) continue
       if (e.status === 401 && !server) {
-        wantsLogin = login ? sentence(e.message) : lapsed ? 'The server has restarted, or the page was closed for long. Log in again.' : ''
+        wantsLogin = login ? sentence(e.message) : lapsed ? 'The server has restarted, or the page was closed for too long. Log in again.' : ''
         lapsed = false
         forgetLogin()
         draw()
@@ -138,7 +138,7 @@ async function follow() {
       if (e.status === 403 && !server) wantsLogin = null
       if (!lostSince || !server) { // what other members say to us is not why this one is away
         refusing = !!e.status
-        whyLost = e.status ? e.message : e.name === 'TimeoutError' ? 'it took too long' : 'there is no connection'
+        whyLost = e.status ? e.message : e.name === 'TimeoutError' ? 'the request timed out' : 'there is no connection'
       }
       lostSince ||= Date.now()
       const all = ['', ...others().map(o => o.page)]

@@ -27,7 +27,7 @@ async function logIn() {
   $('secret').value = ''
   if (dialog.returnValue !== 'yes') return
   if (!user && /[^ -~]/.test(secret.trim())) {
-    wantsLogin = 'That is no token: it has characters that no header can carry. For a password, enter the user too.'
+    wantsLogin = 'This token has invalid characters. For a password, enter the user too.'
     return logIn()
   }
   login = user ? 'Basic ' + toBase64(new TextEncoder().encode(user + ':' + secret)) : 'Bearer ' + secret.trim()

@@ -5,26 +5,27 @@ let picked = '' // the member whose cell was clicked last
 // stateOf returns what a member does, and the tone of that.
 function stateOf(m) {
   const s = status
-  if (late(m)) return ['no answer for ' + span(silentFor(m)), 'waits']
-  if (away(m)) return ['restarts', 'calm']
-  if (!answers(m) && !excluded(m) && !leaves(m)) return ['✕ no answer' + (silentFor(m) ? ' for ' + span(silentFor(m)) : ''), 'bad']
+  if (late(m)) return ['no response for ' + span(silentFor(m)), 'waits']
+  if (away(m)) return ['restarting', 'calm']
+  if (!answers(m) && !excluded(m) && !leaves(m)) return ['✕ no response' + (silentFor(m) ? ' for ' + span(silentFor(m)) : ''), 'bad']
   if (unready(m)) return ['on trial, and not healthy', 'waits']
   if (inTurn(m)) {
     const soaks = s.waiting?.reason === 'Soaking' && s.waiting.member === m.id && s.waiting.until
-    return [m.state !== 'rejoining' ? 'prepares' : soaks ? 'healthy, on trial for ' + until(s.waiting.until) + ' more' : 'on trial', 'calm']
+    return [m.state !== 'rejoining' ? 'preparing' : soaks ? 'healthy, on trial for ' + until(s.waiting.until) + ' more' : 'on trial', 'calm']
   }
+  if (m.not_serving && !excluded(m)) return ['✕ not serving (' + m.not_serving + ')', 'bad']
   if (m.on_trial) return ['still on trial', 'calm']
-  if (s.status.startsWith('stag')) return m.holds ? ['✓ has the release', 'good'] : [m.message || 'waits for it', 'dim']
+  if (s.status.startsWith('stag')) return m.holds ? ['✓ has the release', 'good'] : [m.message || 'fetching the release', 'dim']
   if (s.status === 'none') return [m.previous ? 'healthy, keeps ' + m.previous : 'healthy', 'dim']
   switch (m.state) {
     case 'done': return ['✓ done' + (m.took_seconds ? ' in ' + span(Math.ceil(m.took_seconds)) : '')
-      + (m.away_seconds ? ', away ' + (m.away_seconds < 10 ? +m.away_seconds.toFixed(2) + ' s' : span(m.away_seconds)) : ''), 'good']
-    case 'failed': return [m.reason === 'PutBack' ? '✕ failed, ' + named(m.version) + ' is back' : '✕ failed', 'bad']
-    case 'skipped': return [m.message || (m.version === s.run?.to ? 'runs it already' : 'passed over'), 'dim']
+      + (m.away_seconds ? ', down ' + (m.away_seconds < 10 ? +m.away_seconds.toFixed(2) + ' s' : span(m.away_seconds)) : ''), 'good']
+    case 'failed': return [m.reason === 'PutBack' ? '✕ failed, rolled back to ' + named(m.version) : '✕ failed', 'bad']
+    case 'skipped': return [m.message || (m.version === s.run?.to ? 'already up to date' : 'skipped'), 'dim']
   }
-  if (!working()) return ['not touched', 'dim']
-  return [{ LeaderGoesLast: 'goes last, because it leads', Paused: 'paused', CancelPending: 'gets no turn' }[m.reason]
-    || 'waits for its turn', 'dim']
+  if (!working()) return ['unchanged', 'dim']
+  return [{ LeaderGoesLast: 'the leader goes last', Paused: 'paused', CancelPending: 'cancelled' }[m.reason]
+    || 'pending', 'dim']
 }
 
 // phasesOf returns the turn of a member as [phase, from, to], in ms. Its times are of several clocks, so they are put in order.
@@ -76,9 +77,9 @@ function drawGrid() {
   const s = status, count = versions(), target = s.status !== 'none' && s.run?.to || s.fleet?.target
   const known = [...new Set([target, ...Object.keys(count).sort((a, b) => count[b] - count[a])])].filter(Boolean)
   const shade = version => 'v' + (known.includes(version) ? Math.min(3, known.indexOf(version)) : 3)
-  const marks = { busy: 'in its turn', late: 'overdue', broken: 'failed', silent: 'no answer' }
+  const marks = { busy: 'upgrading', late: 'overdue', broken: 'failed', silent: 'not serving' }
   const cell = m => late(m) || unready(m) ? 'late' : inTurn(m) ? 'busy' : m.state === 'failed' && s.status !== 'none' ? 'broken'
-    : !m.healthy ? 'silent' : shade(m.version)
+    : !m.healthy || m.not_serving ? 'silent' : shade(m.version)
   const zones = new Map(), marked = {}
   for (const m of s.members) zones.get(m.zone || '')?.push(m) ?? zones.set(m.zone || '', [m])
   $('zones').style.setProperty('--cell', s.members.length > 300 ? '.875rem' : s.members.length > 60 ? '1.25rem' : '1.875rem')
@@ -108,7 +109,7 @@ function drawMembers() {
   else for (const id of ['zones', 'legend']) $(id).replaceChildren(), $(id).about = ''
   if (!many) return drawTimeline(all)
   const sought = $('find').value.trim().toLowerCase(), limit = sought ? most : 8
-  const troubled = m => m.state === 'failed' && status.status !== 'none' || late(m) || unready(m) || down(m)
+  const troubled = m => m.state === 'failed' && status.status !== 'none' || late(m) || down(m) || m.not_serving && !away(m)
   const matters = m => m.id === picked ? 3 : troubled(m) ? 2 : +inTurn(m)
   const found = sought ? all.filter(m => [m.id, m.zone, m.version].some(word => word?.toLowerCase().includes(sought)))
     : all.filter(matters).sort((a, b) => matters(b) - matters(a))
