@@ -1,48 +1,48 @@
-// Package leaderlast is the root of a library with which a server replaces its own running program: alone, or one
-// member at a time across its cluster, the leader last. This package has no code.
+// Package leaderlast is the root of a library for servers that self-update with zero downtime: standalone, or as a
+// rolling upgrade of a cluster, the leader last. This package has no code.
 //
 // Start here:
 //
 //	upgrade/httpserver  a server with net/http, in two calls
 //	upgrade/daemon      any other server: UDP, plain TCP, gRPC, a framework
-//	upgrade             the engine, to wire by hand
+//	upgrade             the engine, for manual wiring
 //
 // To see an upgrade from start to finish:
 //
 //	go run ./examples/server demo
 //
-// # Parts that an application can replace
+// # Custom backends
 //
 // Each is an interface with an implementation and a test suite:
 //
-//	archive       what gets installed              archive/archivetest
-//	cluster       who is in the cluster            cluster/clustertest
-//	tracking      how far an upgrade has come      tracking/trackingtest
-//	upgrade       how a program is replaced        upgrade/upgradetest
-//	upgrade       what a fleet of servers shares   upgrade/fleettest
-//	capabilities  how it keeps its capabilities    capabilities/capabilitiestest
+//	archive       archive storage                  archive/archivetest
+//	cluster       cluster membership               cluster/clustertest
+//	tracking      shared upgrade state (record)    tracking/trackingtest
+//	upgrade       binary installation              upgrade/upgradetest
+//	upgrade       a fleet's shared database        upgrade/fleettest
+//	capabilities  copying file capabilities        capabilities/capabilitiestest
 //
-// # Where to change what
+// # Package index
 //
-// DESIGN.md has the architecture and the glossary, and the doc.go of each package its rules. "An earlier version" is
-// always one of this library.
+// DESIGN.md explains the architecture, docs/glossary.md the terms, and each package's doc.go its rules. In comments,
+// "an earlier version" means an earlier release of this library; CHANGELOG.md lists them.
 //
-// What operators and applications see:
+// Packages for applications and operators:
 //
-//	upgrade                       Config, its defaults and hooks (Ready, Stop, Ended); what each verb does
+//	upgrade                       Config, its defaults and hooks (Ready, Stop, Ended); the control loop; operations
 //	upgrade/api                   the fields of requests, status, checks and refusals
-//	upgrade/httpapi               routes, rights, limits, the client, the status page, the OpenAPI description
+//	upgrade/httpapi               routes, permissions, limits, the client, the status page, the OpenAPI description
 //	upgrade/upgradecmd            commands, flags, output, exit codes
-//	upgrade/httpserver            the wiring of all this for net/http; the API on the application's port
-//	upgrade/daemon                the wiring for other servers: their stops, frameworks that own main
+//	upgrade/httpserver            integration with net/http; the API on the application's port
+//	upgrade/daemon                integration with other servers: stop functions, frameworks that own main
 //	upgrade/metrics               metrics for Prometheus
 //	upgrade/notify                the webhooks for the end of a run, for releases and for alarms
 //	upgrade/datacopy              the settings for copies of the application's data
-//	upgrade/restart               draining, long-lived connections, inherited sockets, the ways to restart, restart policies
+//	upgrade/restart               draining, long-lived connections, inherited sockets, restart methods and policies
 //
 // The contracts and their backends:
 //
-//	archive                       archive formats, manifest, keys and signatures, the store on the disk
+//	archive                       archive formats, manifest, keys and signatures, on-disk storage
 //	tracking                      the stored fields of run, plan, report and history; the record in a file
 //	cluster                       membership, quorum arithmetic, a fixed list of servers
 //	cluster/raftcluster           membership and record over the application's own raft
@@ -52,47 +52,48 @@
 //
 // The engine, below upgrade/internal:
 //
-//	service                       what httpserver and daemon share: their directory, defaults, the commands' socket, Health
-//	decide                        order, gates, time limits, cancellation, the rollback target, poll intervals; features
+//	service                       code shared by httpserver and daemon: directory, defaults, command socket, Health
+//	decide                        order, gates, waves, timeouts, cancellation, rollback target, drift, polling, features
 //	record                        reading, writing and polling the record; history; logging the transcript
-//	peer                          requests to other members: health, checks, versions, certificates, nudges, downloads
+//	peer                          requests to other members: health, checks, versions, certificates, wake-ups, downloads
 //	staging                       which releases are accepted; receiving, serving and removing archives; free space
 //	turn                          the steps of this member's own turn, its report, and judging a binary on trial
-//	binaries                      which old binaries are kept; binaries installed by hand; calling the Replacer
-//	health                        calling the hook Ready
+//	binaries                      which old binaries are kept; binaries installed manually; calling the Replacer
+//	health                        calling the Ready hook
 //	events                        calling the hooks Ended and Notify, with retries
-//	lifecycle                     what requests get before Run, and when the server shuts down
+//	lifecycle                     handling requests before Run and during shutdown
 //	precheck                      the prerequisite checks of a machine, their texts and remedies
 //	swap                          writing the new binary, its owner and mode, the rename, and undoing it
-//	program                       the names of the files beside the program
-//	journal                       this machine's own state, and what a start does
-//	guard                         when a binary on trial has failed; its automatic rollback; the version probe
+//	program                       the names of the files next to the binary
+//	journal                       local upgrade state, and recovery at startup
+//	guard                         detecting a failed trial; automatic rollback; the version probe
 //	guard/putback                 the manual rollback of one machine (put-back)
-//	output                        the last lines of a program that has failed
+//	output                        capturing the output of a failed binary
 //	watchdog                      the process that watches a server without a supervisor
-//	bake                          watching a binary after its run, and having it rolled back
-//	fleet                         joining and leaving a fleet, asking through the record, shared archives, catching up
+//	bake                          monitoring a binary after an upgrade, and requesting its rollback
+//	fleet                         joining and leaving a fleet, requests through the record, shared archives, catching up
 //	follow                        following the feed: polling, the policy, which release is next, one download
 //	feed                          the format of the feed, and its signatures
 //	download                      getting a feed or an archive from a URL or a directory: resuming, tokens, redirects
 //	page                          the status page: its markup, style and scripts; keeping its login over a reload
-//	rollout                       the sizes of waves and their limits, as operators type them
-//	window                        maintenance windows, and the days when clocks change
-//	publish                       the maintainer's folder: GoReleaser's dist, counters, mirrors
+//	rollout                       parsing wave sizes and limits
+//	window                        maintenance windows, including daylight saving time
+//	publish                       the published directory: GoReleaser's dist, counters, mirrors
 //	datafiles                     making and restoring copies of the application's data
-//	host                          what the operating system says of disks, mounts and processes
+//	host                          operating system information on disks, mounts and processes
 //
 // Shared helpers, below internal:
 //
 //	reasons                       every reason for a wait, a failure or a refusal
 //	durable                       atomic writes and fsync
+//	cutoff                        time limits on the application's hooks and logger
 //	sched                         leaving processor time to the application
-//	startup                       arguments, environment and directory of the next program
+//	startup                       arguments, environment and directory of the next binary
 //	supervisor                    recognizing a supervisor by its process
 //	plaintext, certfile           reading files that people edit
-//	version                       comparing versions, and the counter that follows from one
-//	localpg                       a throw-away PostgreSQL for demos and tests
+//	version                       comparing versions, and deriving release counters from them
+//	localpg                       a temporary PostgreSQL for demos and tests
 //
-// The others there are small, or serve tests. deptest holds the rules about imports, and surface the list of public
-// names. tiertest assigns tests to tiers. Most tests with real processes are below examples and in upgrade/restart.
+// The remaining internal packages are small or support tests: deptest enforces the import rules, surface lists the
+// public names, and tiertest assigns tests to tiers.
 package leaderlast
