@@ -95,11 +95,11 @@ func TestEveryPromiseHasARow(t *testing.T) {
 	_, promises, _ := strings.Cut(read(t, "README.md"), "\n## What it promises\n")
 	promises, _, _ = strings.Cut(promises, "\n## ")
 	promised := len(regexp.MustCompile(`(?m)^\d+\. `).FindAllString(promises, -1))
-	if got := len(rows(t, page, "What the README promises")); promised == 0 || got != promised {
+	if got := len(rows(t, page, "Core guarantees")); promised == 0 || got != promised {
 		t.Errorf("the README promises %d things, and docs/proofs.md has %d rows for them", promised, got)
 	}
-	against := len(rows(t, read(t, "SECURITY.md"), "What leaderlast protects, and against whom"))
-	if got := len(rows(t, page, "Against whom SECURITY.md protects")); got != against {
+	against := len(rows(t, read(t, "SECURITY.md"), "Threat model"))
+	if got := len(rows(t, page, "Threat model")); got != against {
 		t.Errorf("SECURITY.md names %d, and docs/proofs.md has %d rows for them", against, got)
 	}
 }
