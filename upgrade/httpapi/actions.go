@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
-	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
 )
@@ -86,34 +85,11 @@ func (h *Handler) upload(c *call, done string, receive receive) (reply, error) {
 }
 
 func (h *Handler) run(c *call) (reply, error) {
-	q := c.r.URL.Query()
-	o := api.StartOptions{By: c.by, Note: c.note, Plan: q.Get("plan"), Skip: q["skip"], Forget: q["forget"]}
-	var err error
-	if o.AllowOutage, err = asked(q, "allow-outage"); err != nil {
+	o, err := h.runOptions(c, rollout.Start)
+	if err != nil {
 		return reply{}, err
 	}
-	var sent struct {
-		Plan        string   `json:"plan"`
-		Skip        []string `json:"skip"`
-		AllowOutage bool     `json:"allow_outage"`
-		Forget      []string `json:"forget"`
-		PauseAfter  int      `json:"pause_after"`
-
-		BakeTime time.Duration    `json:"bake_time_ns"`
-		Rollout  tracking.Rollout `json:"rollout"`
-	}
-	if err := h.options(c, &sent); err != nil {
-		return reply{}, err
-	}
-	if sent.PauseAfter < 0 {
-		return reply{}, badRequest("pause_after is %d; it is a number of members", sent.PauseAfter)
-	}
-	if o.Plan, err = either("plan", o.Plan, sent.Plan); err != nil {
-		return reply{}, err
-	}
-	o.Skip, o.Forget, o.PauseAfter = append(o.Skip, sent.Skip...), append(o.Forget, sent.Forget...), sent.PauseAfter
-	o.AllowOutage, o.BakeTime, o.Rollout = o.AllowOutage || sent.AllowOutage, sent.BakeTime, sent.Rollout
-	return h.start(c, o)
+	return h.start(c, o.ForStart())
 }
 
 func (h *Handler) start(c *call, o api.StartOptions) (reply, error) {
@@ -209,19 +185,13 @@ func (h *Handler) plan(c *call) (reply, error) {
 }
 
 func (h *Handler) checkOptions(c *call) (api.CheckOptions, error) {
-	q := c.r.URL.Query()
-	o := api.CheckOptions{Skip: q["skip"], Forget: q["forget"], Replace: q.Get("replace")}
-	var err error
-	if o.AllowOutage, err = asked(q, "allow-outage"); err != nil {
+	sent, err := h.runOptions(c, rollout.Check|rollout.Plan)
+	o, q := sent.ForCheck(), c.r.URL.Query()
+	if err != nil {
 		return o, err
 	}
+	o.Replace = q.Get("replace")
 	if o.Probe, err = asked(q, "probe"); err != nil {
-		return o, err
-	}
-	if o.BakeTime, err = bakeTime(q); err != nil {
-		return o, err
-	}
-	if o.Rollout, err = rolloutIn(q); err != nil {
 		return o, err
 	}
 	// Only who could start the new program anyway has it started for a check.

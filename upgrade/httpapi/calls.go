@@ -12,13 +12,13 @@ import (
 	"net/url"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
 )
 
 // ReasonUploadLost says that the connection was lost during an upload.
@@ -54,60 +54,34 @@ func (c *Client) Legacy(ctx context.Context, body io.Reader, size int64, o Uploa
 // Run starts what is staged, and returns the ID of the run. The server ignores
 // StartOptions.By: it knows who asks. One with an earlier version refuses a Rollout.
 func (c *Client) Run(ctx context.Context, o api.StartOptions) (string, error) {
-	q := url.Values{"skip": o.Skip, "forget": o.Forget}
-	if o.Plan != "" {
-		q.Set("plan", o.Plan)
-	}
-	allow(q, o.AllowOutage)
-	ask := question{method: http.MethodPost, path: "system/upgrade/run", query: q, changes: true}
-	// A server of an earlier version refuses these in the body, and would pass over them in the query.
-	if o.PauseAfter > 0 || o.BakeTime != 0 || o.Rollout != (tracking.Rollout{}) {
-		ask.body, _ = json.Marshal(struct {
-			Rollout    tracking.Rollout `json:"rollout,omitzero"` // first: a refusal names the first unknown field
-			PauseAfter int              `json:"pause_after,omitempty"`
-			BakeTime   time.Duration    `json:"bake_time_ns,omitempty"`
-		}{o.Rollout, max(o.PauseAfter, 0), o.BakeTime})
-	}
-	a, err := c.ask(ctx, ask)
-	return a.header.Get(headerRun), explainRollout(err)
-}
-
-func allow(q url.Values, outage bool) {
-	if outage {
-		q.Set("allow-outage", "1")
-	}
+	q := queryOf(rollout.Start, rollout.Options{Skip: o.Skip, Forget: o.Forget, AllowOutage: o.AllowOutage, Plan: o.Plan})
+	body := rollout.Options{Rollout: o.Rollout, PauseAfter: max(o.PauseAfter, 0), BakeTime: o.BakeTime}
+	return c.begin(ctx, "run", q, body)
 }
 
 // Retry goes on after a run that failed, and returns the id of the new one.
 func (c *Client) Retry(ctx context.Context, o api.RetryOptions) (string, error) {
-	return c.follow(ctx, "system/upgrade/retry", o, url.Values{}, nil)
+	q := queryOf(rollout.Retry, rollout.Options{Skip: o.Skip, Forget: o.Forget, AllowOutage: o.AllowOutage})
+	return c.begin(ctx, "retry", q, rollout.Options{})
 }
 
 // Rollback goes back to the previous version, and returns the ID of the run that does it.
 // A server with an earlier version does not know Now: it refuses a rollback while an
 // upgrade works. It refuses RestoreData and Rollout too.
 func (c *Client) Rollback(ctx context.Context, o api.RollbackOptions) (string, error) {
-	q := url.Values{}
-	if o.Now {
-		q.Set("now", "1")
-	}
-	if o.To != "" {
-		q.Set("to", o.To)
-	}
-	var body []byte
-	if o.RestoreData || o.Rollout != (tracking.Rollout{}) { // in the query, an earlier version would pass them over and go back without
-		body, _ = json.Marshal(struct {
-			Rollout     tracking.Rollout `json:"rollout,omitzero"`
-			RestoreData bool             `json:"restore_data,omitempty"`
-		}{o.Rollout, o.RestoreData})
-	}
-	return c.follow(ctx, "system/upgrade/rollback", api.RetryOptions{Skip: o.Skip, Forget: o.Forget, AllowOutage: o.AllowOutage}, q, body)
+	q := queryOf(rollout.Rollback,
+		rollout.Options{Skip: o.Skip, Forget: o.Forget, AllowOutage: o.AllowOutage, To: o.To, Now: o.Now})
+	return c.begin(ctx, "rollback", q, rollout.Options{Rollout: o.Rollout, RestoreData: o.RestoreData})
 }
 
-func (c *Client) follow(ctx context.Context, path string, o api.RetryOptions, q url.Values, body []byte) (string, error) {
-	q["skip"], q["forget"] = o.Skip, o.Forget
-	allow(q, o.AllowOutage)
-	a, err := c.ask(ctx, question{method: http.MethodPost, path: path, query: q, body: body, changes: true})
+// begin requests a run and returns its ID. New options belong in body: older servers reject unknown JSON keys, but
+// ignore unknown query parameters.
+func (c *Client) begin(ctx context.Context, route string, query url.Values, body rollout.Options) (string, error) {
+	q := question{method: http.MethodPost, path: "system/upgrade/" + route, query: query, changes: true}
+	if data, _ := json.Marshal(body); string(data) != "{}" {
+		q.body = data
+	}
+	a, err := c.ask(ctx, q)
 	return a.header.Get(headerRun), explainRollout(err)
 }
 
@@ -160,18 +134,14 @@ func (c *Client) Plan(ctx context.Context, o api.CheckOptions) (api.PlanReport, 
 }
 
 func (c *Client) report(ctx context.Context, path string, o api.CheckOptions, into any) error {
-	q := question{method: http.MethodGet, path: path, query: url.Values{"skip": o.Skip, "forget": o.Forget}}
-	allow(q.query, o.AllowOutage)
+	q := question{method: http.MethodGet, path: path, query: queryOf(rollout.Check|rollout.Plan, rollout.Options{
+		Skip: o.Skip, Forget: o.Forget, AllowOutage: o.AllowOutage, BakeTime: o.BakeTime, Rollout: o.Rollout})}
 	if o.Probe {
 		q.query.Set("probe", "1")
 	}
 	if o.Replace != "" {
 		q.query.Set("replace", o.Replace)
 	}
-	if o.BakeTime != 0 {
-		q.query.Set("bake-time", o.BakeTime.String())
-	}
-	addRollout(q.query, o.Rollout)
 	if o.Head != nil {
 		var err error
 		if q.body, err = json.Marshal(o.Head); err != nil {

@@ -13,32 +13,8 @@
 //
 // # Parameters
 //
-// A request is named by the last part of its path; legacy is POST system/upgrade. In the query:
-//
-//	stage, legacy                      sha256=HEX      digest of the body; Content-Digest does the same
-//	run                                plan=ID         start only this plan
-//	stage, legacy                      skip=ID         go on without this check, here and in the run; may be repeated
-//	run, retry, rollback, check, plan  skip=ID         go on without this check; may be repeated
-//	run, retry, rollback, check, plan  allow-outage=1  although nobody can write while a member restarts
-//	check, plan                        probe=1         start the new program of what is staged once on each member, as a run does first; takes the right run
-//	stage, run, retry, rollback,       forget=MEMBER   gone for good, not waited for; may be repeated
-//	check, plan
-//	stage, check                       replace=RUN     take the place of what is staged as that run, unless it has begun; stage takes the right abort too
-//	rollback                           now=1           cancel a run that works first; takes the right abort too
-//	rollback                           to=VERSION      refuse if it would go to another version
-//	rollback                           restore-data=1  replace the data by their copy, and put them aside
-//	plan                               bake-time=1h    as bake_time_ns of run
-//	check, plan                        waves=1,5%25    as in the rollout of run; also by-zone=1, max-down=N and max-failures=N
-//	status                             view=2          api.Status in place of the profile
-//
-// Some requests take a JSON body in place of the query:
-//
-//	run              {"plan":"ID","skip":["ID"],"forget":["MEMBER"],"allow_outage":true,"pause_after":1}
-//	run              also "bake_time_ns":3600000000000; negative for none
-//	latest           {"version":"VERSION","skip":["ID"],"forget":["MEMBER"]}
-//	retry, rollback  {"skip":["ID"],"forget":["MEMBER"],"allow_outage":true}
-//	rollback         also "now":true, "to":"VERSION" and "restore_data":true
-//	run, rollback    also "rollout":{"waves":"1,5%,25%","by_zone":true,"max_down":"10%","max_failures":3}
+// openapi.yaml, which the handler also serves, lists the query parameters and the JSON body of every request. The
+// parameters replace (of an upload) and now (of a rollback) also require RightAbort, and probe requires RightRun.
 //
 // status takes the header Accept: application/vnd.leaderlast.status+json in place of view=2. A
 // body POSTed to check or plan is the archive.Head of an archive that is not here yet, at most

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"net/url"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
@@ -97,18 +96,6 @@ func peerFeed(c *call, s Subscriber) (reply, error) {
 
 func peerEndBake(c *call, s Subscriber) (reply, error) {
 	return emptyReply(http.StatusNoContent), s.PeerEndBake(c.r.Context())
-}
-
-// bakeTime reads the parameter bake-time of a plan.
-func bakeTime(q url.Values) (time.Duration, error) {
-	if !q.Has("bake-time") {
-		return 0, nil
-	}
-	d, err := time.ParseDuration(q.Get("bake-time"))
-	if err != nil {
-		return 0, badRequest("bake-time is %q; it is a duration such as 1h", q.Get("bake-time"))
-	}
-	return d, nil
 }
 
 // Available says what the feed offers. The server asks its source first, if the caller has the right run.

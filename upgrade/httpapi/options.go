@@ -5,14 +5,19 @@ import (
 	"maps"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
+
+	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
 )
 
 // takes is all that a route reads of a request. Anything else is refused, since it may have been meant to hold a run back.
 // The routes of members have none: a newer member may say more than this one knows.
 type takes struct {
-	query []string
-	body  bool // the route reads it, and refuses what it does not know
+	scope rollout.Scope // selects the run options
+	query []string      // other parameters
+	body  bool          // the route reads it, and refuses what it does not know
 }
 
 // vet refuses a request that has more than t.
@@ -21,17 +26,28 @@ func (h *Handler) vet(c *call, t takes) error {
 	if err != nil {
 		return badRequest("the query cannot be read: %v; write %% as %%25, and ; as %%3B", err)
 	}
+	repeatable, keys := map[string]bool{"sha256": true}, map[string]string{}
+	if t.scope == rollout.Latest {
+		keys["version"] = "version"
+	}
+	for _, o := range new(rollout.Options).Table() {
+		if o.Query&t.scope != 0 {
+			t.query, repeatable[o.Param] = append(slices.Clip(t.query), o.Param), o.List != nil
+		} else if o.Body&t.scope != 0 {
+			keys[cmp.Or(o.Param, o.Flag)], keys[o.Key] = o.Key, o.Key
+		}
+	}
 	for _, name := range slices.Sorted(maps.Keys(q)) {
 		switch known := slices.Contains(t.query, name); {
 		case name == "token", name == "access_token": // credentials, for Config.Authorize
 		case !known:
 			no := badRequest("%.64q is not read from the query of this request, which takes %s", name,
 				cmp.Or(strings.Join(t.query, ", "), "no options there"))
-			if key := bodyKey(c.path, name); key != "" {
+			if key := cmp.Or(keys[name], keys[strings.ReplaceAll(name, "_", "-")]); key != "" {
 				no.Remedy = `Send it in a JSON body, as "` + key + `".`
 			}
 			return no
-		case len(q[name]) > 1 && name != "skip" && name != "forget" && name != "sha256":
+		case len(q[name]) > 1 && !repeatable[name]:
 			return badRequest("%s is in the query more than once", name)
 		}
 	}
@@ -41,18 +57,53 @@ func (h *Handler) vet(c *call, t takes) error {
 	return h.options(c, new(struct{}))
 }
 
-// bodyKey returns the key under which the body of the route at path takes the option name; "" if it does not.
-func bodyKey(path, name string) string {
-	route := strings.TrimPrefix(path, "system/upgrade/")
-	switch name = strings.ReplaceAll(name, "-", "_"); {
-	case route == "run" && name == "pause_after", route == "latest" && (name == "version" || name == "skip" || name == "forget"):
-		return name
-	case route == "run" && strings.HasPrefix(name, "bake_time"):
-		return "bake_time_ns"
-	case (route == "run" || route == "rollback") && slices.Contains([]string{"waves", "by_zone", "max_down", "max_failures"}, name):
-		return "rollout"
+// runOptions reads the run options of a route from its query and, if the route begins a run, from its body.
+func (h *Handler) runOptions(c *call, route rollout.Scope) (all rollout.Options, err error) {
+	all.By, all.Note = c.by, c.note
+	if route&(rollout.Start|rollout.Retry|rollout.Rollback) != 0 {
+		err = h.options(c, &all)
 	}
-	return ""
+	q := c.r.URL.Query()
+	for _, o := range all.Table() {
+		switch text := q.Get(o.Param); {
+		case err != nil:
+		case o.Key != "" && o.Body&route == 0 && o.Values() != nil:
+			err = badRequest("this request does not accept %q in its body", o.Key)
+		case o.Min > 0 && *o.Count < 0:
+			err = badRequest("%s is %d; expected a number of members", o.Key, *o.Count)
+		case o.Query&route == 0 || !q.Has(o.Param):
+		case o.List != nil:
+			*o.List = append(q[o.Param], *o.List...)
+		case o.Bool != nil:
+			var set bool
+			set, err = asked(q, o.Param)
+			*o.Bool = *o.Bool || set
+		case o.Count != nil:
+			if *o.Count, err = strconv.Atoi(text); err != nil {
+				err = badRequest("%s is %q; expected a number of members", o.Param, text)
+			}
+		case o.Span != nil:
+			if *o.Span, err = time.ParseDuration(text); err != nil {
+				err = badRequest("%s is %q; expected a duration such as 1h", o.Param, text)
+			}
+		case *o.Text == "":
+			*o.Text = text
+		case text != "" && text != *o.Text:
+			err = badRequest("%s is %q in the query, and %q in the body", o.Param, text, *o.Text)
+		}
+	}
+	return all, err
+}
+
+// queryOf encodes the run options that route accepts in its query.
+func queryOf(route rollout.Scope, all rollout.Options) url.Values {
+	q := url.Values{}
+	for _, o := range all.Table() {
+		if o.Query&route != 0 {
+			q[o.Param] = o.Values()
+		}
+	}
+	return q
 }
 
 // options reads the JSON body that may be in place of the query, and refuses keys that into does not have.
@@ -74,12 +125,4 @@ func asked(q url.Values, name string) (bool, error) {
 	default:
 		return false, badRequest("%s is %q; it is 1 or 0", name, v)
 	}
-}
-
-// either returns the option name from the query or from the body, unless the two differ.
-func either(name, query, body string) (string, error) {
-	if query != "" && body != "" && query != body {
-		return "", badRequest("%s is %q in the query, and %q in the body", name, query, body)
-	}
-	return cmp.Or(query, body), nil
 }

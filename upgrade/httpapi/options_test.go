@@ -30,6 +30,9 @@ func TestNoOptionIsPassedOver(t *testing.T) {
 	}
 	refused("POST /run?pause_after=1", "", "JSON body")
 	refused("POST /latest?version=1.0.0", "", "JSON body")
+	refused("POST /retry", `{"rollout":{"waves":"2"}}`, "rollout")
+	refused("POST /run", `{"now":true}`, "now")
+	refused("POST /rollback", `{"pause_after":1}`, "pause_after")
 	refused("POST /exec?plan=a", "", "plan")
 	refused("POST /retry?to=1.0.0", "", `\"to\"`)
 	refused("POST /run?plan=a&plan=b", "", "plan is in the query more than once")

@@ -1,13 +1,11 @@
 package httpapi
 
 import (
-	"net/url"
-	"strconv"
 	"strings"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
-	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
 )
 
 // No server may ignore a rollout: its limits were meant to hold a run back. A request that changes something has it in the
@@ -17,38 +15,12 @@ import (
 // headerRollout is that confirmation.
 const headerRollout = "Upgrade-Rollout"
 
-// addRollout writes r into the query of a check or plan.
-func addRollout(q url.Values, r tracking.Rollout) {
-	if r.Waves != "" {
-		q.Set("waves", r.Waves)
-	}
-	if r.ByZone {
-		q.Set("by-zone", "1")
-	}
-	if r.MaxDown != "" {
-		q.Set("max-down", r.MaxDown)
-	}
-	if r.MaxFailures != 0 {
-		q.Set("max-failures", strconv.Itoa(r.MaxFailures))
-	}
-}
-
-// rolloutIn reads what addRollout writes.
-func rolloutIn(q url.Values) (r tracking.Rollout, err error) {
-	r.Waves, r.MaxDown = q.Get("waves"), q.Get("max-down")
-	if q.Has("max-failures") {
-		if r.MaxFailures, err = strconv.Atoi(q.Get("max-failures")); err != nil {
-			return r, badRequest("max-failures is %q; it is a number of members", q.Get("max-failures"))
-		}
-	}
-	r.ByZone, err = asked(q, "by-zone")
-	return r, err
-}
-
 // confirmRollout adds headerRollout to the reply to a check or plan that has one.
 func confirmRollout(c *call, rep reply) reply {
-	if q := c.r.URL.Query(); q.Has("waves") || q.Has("by-zone") || q.Has("max-down") || q.Has("max-failures") {
-		rep.header[headerRollout] = "1"
+	for _, o := range new(rollout.Options).Table() {
+		if o.InRollout() && c.r.URL.Query().Has(o.Param) {
+			rep.header[headerRollout] = "1"
+		}
 	}
 	return rep
 }

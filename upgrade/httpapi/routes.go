@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
 )
 
 // table returns the routes with a fixed path.
@@ -14,21 +15,19 @@ func (h *Handler) table() map[string]resource {
 	at := func(model, key string, methods map[string]endpoint) resource {
 		return resource{model: model, key: key, methods: methods}
 	}
-	bare, body := &takes{}, &takes{body: true}
-	with := func(query ...string) *takes { return &takes{query: query, body: true} }
-	upload := with("sha256", "skip", "forget", "replace")
-	run, retry := with("plan", "skip", "forget", "allow-outage"), with("skip", "forget", "allow-outage")
-	rollback := with("skip", "forget", "allow-outage", "to", "now", "restore-data")
+	bare := &takes{}
+	with := func(scope rollout.Scope, query ...string) *takes { return &takes{scope, query, true} }
+	upload := with(rollout.Stage, "sha256", "replace")
+	run, retry, rollback := with(rollout.Start), with(rollout.Retry), with(rollout.Rollback)
 	judging := func(serve func(*call) (reply, error)) map[string]endpoint {
-		query := []string{"skip", "forget", "allow-outage", "probe", "replace", "bake-time",
-			"waves", "by-zone", "max-down", "max-failures"}
+		scope, query := rollout.Check|rollout.Plan, []string{"probe", "replace"}
 		return map[string]endpoint{
-			http.MethodGet:  {rights: read, serve: serve, takes: &takes{query: query}},
-			http.MethodPost: {rights: read, serve: serve, takes: with(query...)}}
+			http.MethodGet:  {rights: read, serve: serve, takes: &takes{scope: scope, query: query}},
+			http.MethodPost: {rights: read, serve: serve, takes: with(scope, query...)}}
 	}
 	latest, auto := h.subscribed(h.latest, RightStage, RightRun), h.subscribed(h.auto, RightStage, RightRun)
-	latest.takes, latest.changes = body, true
-	auto.takes, auto.changes = body, true
+	latest.takes, latest.changes = with(rollout.Latest), true
+	auto.takes, auto.changes = with(rollout.Auto), true
 	return map[string]resource{
 		"system/upgrade": at("system", "upgrade", map[string]endpoint{
 			http.MethodPost: {rights: []Right{RightStage, RightRun}, serve: h.legacy, takes: upload, changes: true}}),

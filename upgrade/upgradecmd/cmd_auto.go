@@ -3,11 +3,17 @@ package upgradecmd
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -30,8 +36,6 @@ committed by itself. "status" says why nothing happens, and until when.`)
 	f.String("only", "", "largest step: patch, minor or major; minor if not given, and patch below version 1")
 	f.String("channel", "", "channel to follow besides stable, such as beta")
 	f.Float64("wariness", 0, "place in a phased roll-out, from 0 (first) to 1 (last); another for each release if not given")
-	f.String("bake-time", "", "how long a new version is watched after its run; 1h if neither this nor the server says")
-	addRollout(cmd)
 	_ = cmd.RegisterFlagCompletionFunc("only", fixed("patch", "minor", "major"))
 	cmd.ValidArgsFunction = fixed(api.AutoOff, api.AutoNotify, api.AutoDownload, api.AutoInstall)
 	cmd.RunE = t.verb(false, runAuto)
@@ -39,7 +43,7 @@ committed by itself. "status" says why nothing happens, and until when.`)
 }
 
 func runAuto(ctx context.Context, s *session, args []string) error {
-	p, err := policyFlags(s.cmd)
+	p, err := policyFlags(s.cmd, s.asked)
 	switch {
 	case err != nil:
 		return err
@@ -52,6 +56,9 @@ func runAuto(ctx context.Context, s *session, args []string) error {
 	}
 	if len(args) == 1 {
 		p.Mode = args[0]
+		if err := s.confirmPolicy(ctx, c, p); err != nil {
+			return err
+		}
 		s.ifLeft("Whether the policy was set is not known.", "Look:  "+s.tree.hint(s.cmd, "auto"))
 		_, err = c.SetPolicy(ctx, p)
 	}
@@ -74,16 +81,68 @@ func runAuto(ctx context.Context, s *session, args []string) error {
 	return nil
 }
 
-func policyFlags(cmd *cobra.Command) (p api.FeedPolicy, err error) {
+func policyFlags(cmd *cobra.Command, run rollout.Options) (p api.FeedPolicy, err error) {
 	p.Window, p.Only, p.Channel = flagText(cmd, "window"), flagText(cmd, "only"), flagText(cmd, "channel")
 	if wariness, _ := cmd.Flags().GetFloat64("wariness"); cmd.Flags().Changed("wariness") {
 		if p.Wariness = &wariness; !(wariness >= 0 && wariness <= 1) {
 			return p, usagef("--wariness is from 0 to 1")
 		}
 	}
-	if p.MinAge, err = flagSpan(cmd, "min-age"); err == nil {
-		p.BakeTime, err = flagSpan(cmd, "bake-time")
+	p.BakeTime, p.Rollout = run.BakeTime, run.Rollout
+	p.MinAge, err = flagSpan(cmd, "min-age")
+	return p, err
+}
+
+// confirmPolicy warns about the restrictions that next loosens or drops, and asks for confirmation on a terminal.
+// Turning automatic updates off is never held up.
+func (s *session) confirmPolicy(ctx context.Context, c client, next api.FeedPolicy) error {
+	acts := func(p api.FeedPolicy) bool { return p.Mode == api.AutoDownload || p.Mode == api.AutoInstall }
+	now, err := c.Status(ctx)
+	if isConnection(err) && acts(next) {
+		return err
+	} else if err != nil { // a caller may have permission to set the policy, but not to read it
+		s.warn("cannot read the current policy; its restrictions are replaced")
 	}
-	p.Rollout = flagRollout(cmd)
-	return p, cmp.Or(err, checkRollout(cmd))
+	if now.Feed == nil || !acts(now.Feed.Policy) {
+		return nil
+	}
+	var changes []string
+	from, to := restrictionsOf(now.Feed.Policy), restrictionsOf(next)
+	for _, flag := range slices.Sorted(maps.Keys(from)) {
+		switch old := term.Quote(from[flag]); {
+		case !s.loosens(flag, from[flag], to[flag]):
+		case !s.cmd.Flags().Changed(flag) || to[flag] == "":
+			changes = append(changes, strings.TrimSuffix("drops --"+flag+" "+old, ` "true"`))
+		default:
+			changes = append(changes, "changes --"+flag+" from "+old+" to "+term.Quote(to[flag]))
+		}
+	}
+	if !slices.Contains([]string{"", "stable", now.Feed.Policy.Channel}, next.Channel) {
+		changes = append(changes, "adds --channel "+term.Quote(next.Channel))
+	}
+	if len(changes) > 0 {
+		s.warn("the new policy " + strings.Join(changes, "; ") + ". Omitted flags are reset to their defaults.")
+	}
+	if len(changes) == 0 || !acts(next) || !s.asks() {
+		return nil
+	}
+	return s.confirm(ctx, consent{question: "Apply the new policy? [y/N] ",
+		stays: "repeat the command with the flags that you want to keep"})
+}
+
+// restrictionsOf returns the settings of p by flag name, with the documented defaults for omitted ones.
+func restrictionsOf(p api.FeedPolicy) map[string]string {
+	if p.Mode != api.AutoDownload {
+		p.MinAge = cmp.Or(p.MinAge, day)
+	}
+	flags := map[string]string{"window": p.Window, "only": cmp.Or(p.Only, "minor"), "min-age": spanText(p.MinAge),
+		"bake-time": spanText(cmp.Or(p.BakeTime, time.Hour))}
+	if p.Wariness != nil {
+		flags["wariness"] = fmt.Sprint(*p.Wariness)
+	}
+	for _, setting := range strings.Split(" "+rollout.Flags(p.Rollout), " --")[1:] {
+		flag, value, _ := strings.Cut(setting, " ")
+		flags[flag] = cmp.Or(value, "true")
+	}
+	return flags
 }

@@ -28,7 +28,6 @@ waited for. If its migration has changed nothing, --schema-unchanged VERSION
 lets the older members serve again. That is asked about, and recorded.`)
 	cmd.Flags().String(unchangedFlag, "", "declare that this `version` has left the schema unchanged")
 	_ = cmd.RegisterFlagCompletionFunc(unchangedFlag, cobra.NoFileCompletions)
-	addReason(cmd)
 	cmd.RunE = t.verb(true, runCancel)
 	return cmd
 }
@@ -39,7 +38,6 @@ func (t *tree) unstage() *cobra.Command {
 but it also does that after an upgrade that has finished, which frees the room
 of its archive. No member is changed then.`)
 	cmd.Aliases = []string{"remove"}
-	addReason(cmd)
 	cmd.RunE = t.verb(true, runCancel)
 	return cmd
 }

@@ -1,7 +1,6 @@
 package upgradecmd
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -25,9 +24,6 @@ an earlier version runs its own when the upgrade starts. FILE is not sent: its
 signature, manifest and list of files are. Nothing is changed.
 Exit code 3 means not ready, 6 that the archive is not trusted.`)
 	cmd.Flags().Bool("all", false, "list the checks that passed too, and every member of more than 20")
-	addChecks(cmd)
-	addOutage(cmd)
-	t.addForget(cmd)
 	cmd.ValidArgsFunction = completeArchive
 	cmd.RunE = t.verb(false, runCheck)
 	return cmd
@@ -56,10 +52,10 @@ func runCheck(ctx context.Context, s *session, args []string) error {
 // the name of the file, "" if there is none.
 func askAbout[T any](ctx context.Context, s *session, args []string, doing string,
 	ask func(client, context.Context, api.CheckOptions) (T, error)) (report T, file string, err error) {
-	o, err := s.checkOptions(args)
-	if err != nil {
-		return report, "", err
+	if len(args) > 1 {
+		return report, "", usagef("one FILE at a time")
 	}
+	o := s.asked.ForCheck()
 	s.ifLeft("Nothing was changed.")
 	var c client
 	if o.Probe = len(args) == 0; o.Probe {
@@ -80,17 +76,6 @@ func askAbout[T any](ctx context.Context, s *session, args []string, doing strin
 	}
 	s.reporter.doing("")
 	return report, file, nil
-}
-
-// checkOptions reads the flags of a check or plan.
-func (s *session) checkOptions(args []string) (o api.CheckOptions, err error) {
-	if len(args) > 1 {
-		return o, usagef("one FILE at a time")
-	}
-	o.Skip, o.AllowOutage = flagList(s.cmd, "skip-check"), flagBool(s.cmd, "allow-outage")
-	o.Forget, o.Rollout = flagList(s.cmd, "forget"), flagRollout(s.cmd)
-	o.BakeTime, err = flagSpan(s.cmd, "bake-time")
-	return o, cmp.Or(err, checkRollout(s.cmd))
 }
 
 // checkText is what `check` prints on a terminal.

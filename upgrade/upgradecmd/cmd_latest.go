@@ -48,22 +48,12 @@ watch as with FILE. It does not wait for a roll-out, a minimum age or a window.
 A release that was put back or rolled back here is taken only by --version. If
 there is nothing newer, it says so, and the exit code is 0.`)
 	cmd.Flags().String("version", "", "install this release of the feed")
-	addChecks(cmd)
-	addOutage(cmd)
-	t.addForget(cmd)
-	addPause(cmd)
-	addBake(cmd)
-	addRollout(cmd)
-	addReason(cmd)
 	addAll(cmd)
 	cmd.RunE = t.verb(true, runLatest)
 	return cmd
 }
 
 func runLatest(ctx context.Context, s *session, args []string) error {
-	if err := checkStart(s.cmd); err != nil {
-		return err
-	}
 	c, err := s.connectAlone(ctx, args, "latest takes no words; to name a release: --version VERSION")
 	if err != nil {
 		return err
@@ -71,7 +61,7 @@ func runLatest(ctx context.Context, s *session, args []string) error {
 	s.ifLeft("A download may go on; nothing is started.", "Look:  "+s.tree.hint(s.cmd, "status"))
 	s.reporter.doing("reading the feed")
 	version := flagText(s.cmd, "version")
-	d, err := c.Fetch(ctx, api.FetchOptions{Version: version, Skip: flagList(s.cmd, "skip-check"), Forget: flagList(s.cmd, "forget")})
+	d, err := c.Fetch(ctx, api.FetchOptions{Version: version, Skip: s.asked.Skip, Forget: s.asked.Forget})
 	if no := asRefusal(err); no != nil && no.Reason == reasons.UpToDate && version == "" {
 		s.reporter.done(step{word: "current", text: term.Clean(no.Message)})
 		return nil

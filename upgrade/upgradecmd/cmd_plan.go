@@ -20,11 +20,6 @@ limits, what clients will notice, and the way back. The plan has an id: with
 --plan ID an upgrade is refused if archive, members or policy changed since.
 Nothing is changed. Exit code 3 means that checks fail, 6 that the archive
 is not trusted.`)
-	addChecks(cmd)
-	addOutage(cmd)
-	t.addForget(cmd)
-	addBake(cmd)
-	addRollout(cmd)
 	addAll(cmd)
 	cmd.ValidArgsFunction = completeArchive
 	cmd.RunE = t.verb(false, runPlan)

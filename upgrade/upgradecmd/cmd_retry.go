@@ -40,12 +40,10 @@ func runRetry(ctx context.Context, s *session, args []string) error {
 	}
 	return s.follow(ctx, c, before, successor{
 		begin: func(ctx context.Context, c client) (string, error) {
-			return c.Retry(ctx, api.RetryOptions{
-				Skip: flagList(s.cmd, "skip-check"), Forget: flagList(s.cmd, "forget"), AllowOutage: flagBool(s.cmd, "allow-outage"),
-			})
+			return c.Retry(ctx, s.asked.ForRetry())
 		},
 		become: func(run *api.StatusRun, of *string) { run.RetryOf = of },
-		gone:   flagList(s.cmd, "forget"),
+		gone:   s.asked.Forget,
 		mended: "the archive stays staged; after the fix:  " + s.tree.hint(s.cmd, "retry"),
 	})
 }

@@ -44,20 +44,11 @@ itself: it can be asked for through any member, and nobody has to stay.
 
 `+outageHelp)
 	t.addSuccessor(cmd)
-	addRollout(cmd)
-	cmd.Flags().Bool("now", false, "cancel an upgrade that works, and then go back")
-	cmd.Flags().Bool(restoreFlag, false, "replace the data by their copy, and put them aside")
-	cmd.Flags().String("to", "", "go back only if it is to this version")
-	_ = cmd.RegisterFlagCompletionFunc("to", cobra.NoFileCompletions)
-	cmd.Flags().Lookup("forget").Usage = "go on without this member: it is gone for good, or cannot go back; may be repeated, is recorded"
 	cmd.RunE = t.verb(true, runRollback)
 	return cmd
 }
 
 func runRollback(ctx context.Context, s *session, args []string) error {
-	if err := checkRollout(s.cmd); err != nil {
-		return err
-	}
 	c, before, err := s.beginRollback(ctx, args, "rollback takes no words; it goes back to what each member keeps")
 	if err != nil {
 		return err
@@ -95,10 +86,7 @@ func runRollback(ctx context.Context, s *session, args []string) error {
 	return s.follow(ctx, c, before, successor{
 		way: way.back,
 		begin: func(ctx context.Context, c client) (string, error) {
-			return c.Rollback(ctx, api.RollbackOptions{
-				Skip: flagList(s.cmd, "skip-check"), Forget: flagList(s.cmd, "forget"), AllowOutage: flagBool(s.cmd, "allow-outage"), Now: now,
-				To: to, RestoreData: restore, Rollout: flagRollout(s.cmd),
-			})
+			return c.Rollback(ctx, s.asked.ForRollback(to))
 		},
 		become: func(run *api.StatusRun, of *string) {
 			if situation.Idle(before) || run.RetryOf != nil || before.Rollback != nil && !situation.Undoes(before) {
@@ -150,7 +138,7 @@ func (s *session) confirmRollback(ctx context.Context, before api.Status) error 
 	if situation.LeadsForward(before) {
 		means = append(means, b.to+" may be a release that was rolled back: it is not known to be older than what runs.")
 	}
-	if flags := rollout.Flags(flagRollout(s.cmd)); flags != "" {
+	if flags := rollout.Flags(s.asked.Rollout); flags != "" {
 		means = append(means, "They go with "+flags+".")
 	} else if situation.Large(before) {
 		means = append(means, "Without --waves they go one at a time, unless the server has a default.")

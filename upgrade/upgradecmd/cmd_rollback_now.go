@@ -32,10 +32,9 @@ func (s *session) rollbackNow(ctx context.Context, c client, before api.Status) 
 	}
 	s.ifLeft("Whether it is going back is not known.", "Look:  "+s.tree.hint(s.cmd, "status"))
 	s.reporter.doing("cancelling")
-	id, err := c.Rollback(ctx, api.RollbackOptions{
-		Skip: flagList(s.cmd, "skip-check"), Forget: flagList(s.cmd, "forget"), AllowOutage: flagBool(s.cmd, "allow-outage"), Now: true,
-		To: situation.Target(before), Rollout: flagRollout(s.cmd),
-	})
+	o := s.asked.ForRollback(situation.Target(before))
+	o.Now, o.RestoreData = true, false // also when joining a pending rollback without --now
+	id, err := c.Rollback(ctx, o)
 	var no *api.Refusal
 	if errors.As(err, &no) && no.Reason == reasons.RunInProgress { // it does not know what was asked for
 		return &advised{no, "this member runs an earlier version: ask one that was upgraded (--endpoint URL), or cancel the upgrade, and go back when that is over:  " +
@@ -82,7 +81,7 @@ func (s *session) confirmBackNow(ctx context.Context, before api.Status) error {
 	if to == "" {
 		to = "the version from before"
 	}
-	pace := cmp.Or(withFlags(rollout.Resolve(flagRollout(s.cmd), situation.Rollout(before))), ", one at a time")
+	pace := cmp.Or(withFlags(rollout.Resolve(s.asked.Rollout, situation.Rollout(before))), ", one at a time")
 	then := "It is cancelled: who is restarting finishes that, and no other member begins. Then all that run " +
 		term.Clean(before.Run.To) + " go back to " + to + pace + "."
 	if situation.Single(before) {

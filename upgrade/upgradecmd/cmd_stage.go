@@ -25,9 +25,6 @@ already is fine. It takes the place of another one that was not started, and
 asks first if somebody else has staged that. Ctrl-C aborts the upload, and the
 server keeps nothing of it; once all of it is sent the members go on, and Ctrl-C
 says what they do. FILE may be a URL, or - for the standard input.`)
-	addChecks(cmd)
-	t.addForget(cmd)
-	addReason(cmd)
 	cmd.ValidArgsFunction = completeArchive
 	cmd.RunE = t.verb(true, runStage)
 	return cmd
@@ -95,7 +92,7 @@ func (s *session) send(ctx context.Context, c client, file *archiveFile, before 
 	defer body.stop()
 	s.reporter.sending(0, file.size, to)
 	staged, err := c.Stage(ctx, body, file.size, httpapi.UploadOptions{
-		Digest: file.digest, Skip: flagList(s.cmd, "skip-check"), Forget: flagList(s.cmd, "forget"), Replace: file.replaces})
+		Digest: file.digest, Skip: s.asked.Skip, Forget: s.asked.Forget, Replace: file.replaces})
 	if err != nil {
 		if cause := context.Cause(ctx); isStall(cause) {
 			return staged, cause
@@ -117,7 +114,7 @@ func (s *session) send(ctx context.Context, c client, file *archiveFile, before 
 	if staged.Already && s.cmd.Name() == "stage" {
 		s.warnStaged(before)
 	}
-	text := stagedText(before, staged, flagList(s.cmd, "forget"))
+	text := stagedText(before, staged, s.asked.Forget)
 	s.reporter.done(step{"staged", text, map[string]any{"run": staged.Run, "digest": file.digest, "already": staged.Already, "version": staged.Release.Manifest.Version}})
 	return staged, nil
 }

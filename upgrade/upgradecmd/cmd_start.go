@@ -21,14 +21,6 @@ Starting an upgrade that is under way is fine, and changes nothing.
 `+outageHelp)
 	cmd.Aliases = []string{"run"}
 	cmd.Flags().Bool("watch", false, "stay and watch until it finished or failed")
-	addChecks(cmd)
-	addPlan(cmd)
-	addOutage(cmd)
-	t.addForget(cmd)
-	addPause(cmd)
-	addBake(cmd)
-	addRollout(cmd)
-	addReason(cmd)
 	addAll(cmd)
 	cmd.RunE = t.verb(true, runStart)
 	return cmd
@@ -37,9 +29,6 @@ Starting an upgrade that is under way is fine, and changes nothing.
 func runStart(ctx context.Context, s *session, args []string) error {
 	if len(args) > 0 {
 		return usagef("start takes no words; to stage and start FILE in one:  %s", s.tree.hint(s.cmd, fileWord(args[0])))
-	}
-	if err := checkStart(s.cmd); err != nil {
-		return err
 	}
 	c, err := s.connect(ctx)
 	if err != nil {

@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	shellquote "github.com/kballard/go-shellquote"
@@ -88,6 +87,10 @@ func New(c Config) *cobra.Command {
 		t.available(), t.latest(), t.auto())
 	addGroup(group, "When it goes wrong:", t.pause(), t.resume(), t.cancel(), t.retry(), t.rollback(), t.putBack(), t.unstage())
 	addGroup(group, "Making releases:", t.keygen(), t.pack(), t.sign(), t.inspect(), t.publish(), t.feed())
+	for _, cmd := range append([]*cobra.Command{group}, group.Commands()...) {
+		t.addRunFlags(cmd)
+	}
+	trackValues(group)
 	return group
 }
 
@@ -156,22 +159,7 @@ func (t *tree) hint(cmd *cobra.Command, words ...string) string {
 	if !local(words) {
 		words = append(words, serverFlags(cmd, words)...)
 	}
-	if text := flagText(cmd, "bake-time"); text != "" && cmd.Name() != "auto" && (takesPause(words[0]) || words[0] == "plan") &&
-		!slices.Contains(words, "--bake-time") {
-		words = append(words, "--bake-time", text)
-	}
-	if begins(words[0]) {
-		words = append(words, chosen(cmd, words)...)
-	}
-	if n := pauseAfter(cmd); n > 0 && takesPause(words[0]) && !slices.Contains(words, "--pause-after") {
-		words = append(words, "--pause-after", strconv.Itoa(n))
-	}
-	if reason := flagText(cmd, "reason"); reason != "" && keepsReason(cmd, words[0]) && !slices.Contains(words, "--reason") {
-		words = append(words, "--reason", reason)
-	}
-	if takesRollout(words[0]) && cmd.Name() != "auto" {
-		words = withRollout(words, flagRollout(cmd))
-	}
+	words = t.echoRunFlags(cmd, words)
 	for i, w := range words {
 		words[i] = term.Clean(w)
 	}
@@ -181,55 +169,8 @@ func (t *tree) hint(cmd *cobra.Command, words ...string) string {
 // serverFlags are the flags that led cmd to its server, without those that stand among the words already.
 func serverFlags(cmd *cobra.Command, there []string) (words []string) {
 	for _, name := range []string{"endpoint", "token-file", "ca-file"} {
-		flag := cmd.Flags().Lookup(name)
-		if flag == nil || !flag.Changed || slices.Contains(there, "--"+name) {
-			continue
-		}
-		values := []string{flag.Value.String()}
-		if list, ok := flag.Value.(interface{ GetSlice() []string }); ok {
-			values = list.GetSlice()
-		}
-		for _, v := range values {
-			words = append(words, "--"+name, v)
-		}
-	}
-	return words
-}
-
-// begins reports whether a command begins a run, or says what that would be like.
-func begins(word string) bool {
-	switch word {
-	case "check", "plan", "start", "retry", "latest":
-		return true
-	}
-	return isArchiveName(word)
-}
-
-// takesPause reports whether a command starts an upgrade, and so has --pause-after and --bake-time.
-func takesPause(word string) bool {
-	return word == "start" || word == "latest" || word == "FILE" || isArchiveName(word)
-}
-
-// keepsReason reports whether the command that begins with word is cmd again, or starts what cmd was to start.
-// What stage was told stays with the run.
-func keepsReason(cmd *cobra.Command, word string) bool {
-	return word == cmd.Name() || takesPause(word) && cmd.Flags().Lookup("pause-after") != nil
-}
-
-// chosen are the flags by which the operator goes on all the same, without those
-// that stand among the words already.
-func chosen(cmd *cobra.Command, there []string) (words []string) {
-	for _, id := range flagList(cmd, "skip-check") {
-		if !slices.Contains(there, id) && !slices.Contains(words, id) {
-			words = append(words, "--skip-check", id)
-		}
-	}
-	if flagBool(cmd, "allow-outage") && !slices.Contains(there, "--allow-outage") {
-		words = append(words, "--allow-outage")
-	}
-	for _, id := range flagList(cmd, "forget") {
-		if !slices.Contains(there, id) {
-			words = append(words, "--forget", id)
+		if f := cmd.Flags().Lookup(name); f != nil && !slices.Contains(there, "--"+name) {
+			words = withFlag(words, f)
 		}
 	}
 	return words

@@ -26,10 +26,6 @@ type successor struct {
 // addSuccessor adds the flags of commands that begin one.
 func (t *tree) addSuccessor(cmd *cobra.Command) {
 	cmd.Flags().Bool("watch", false, "stay and watch until it finished or failed")
-	t.addForget(cmd)
-	addChecks(cmd)
-	addOutage(cmd)
-	addReason(cmd)
 	addAll(cmd)
 }
 
@@ -137,5 +133,5 @@ func (s *session) sayRun(run *api.StatusRun, way []leg, status api.Status) {
 		text += ", back " + wayText(status, way)
 		fields["back"] = legs
 	}
-	s.reporter.done(step{"started", text + withFlags(flagRollout(s.cmd)), fields})
+	s.reporter.done(step{"started", text + withFlags(s.asked.Rollout), fields})
 }

@@ -50,14 +50,6 @@ func (t *tree) group() *cobra.Command {
 		ValidArgsFunction:          completeGroup,
 	}
 	t.addFlags(cmd)
-	addChecks(cmd)
-	addPlan(cmd)
-	addOutage(cmd)
-	t.addForget(cmd)
-	addPause(cmd)
-	addBake(cmd)
-	addRollout(cmd)
-	addReason(cmd)
 	addAll(cmd)
 	whole := t.verb(true, upgradeFile)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -86,46 +78,10 @@ func leaf(use, short, long string) *cobra.Command {
 	}
 }
 
-func addChecks(cmd *cobra.Command) {
-	cmd.Flags().StringArray("skip-check", nil, "go on without this check, by its id; may be repeated, is recorded")
-	_ = cmd.RegisterFlagCompletionFunc("skip-check", cobra.NoFileCompletions)
-}
-
 // outageHelp is what --allow-outage means, for the commands that take it.
 const outageHelp = `A cluster of two voters cannot write while one of them restarts: no client can,
 from the exit of a member to its return, once for each of the two. Such an
 upgrade is refused unless --allow-outage says that your clients can wait.`
-
-func addOutage(cmd *cobra.Command) {
-	cmd.Flags().Bool("allow-outage", false, "go on although nobody can write while a member restarts (two voters); is recorded")
-}
-
-func (t *tree) addForget(cmd *cobra.Command) {
-	cmd.Flags().StringArray("forget", nil, "do not wait for this member, it is gone for good; may be repeated, is recorded")
-	_ = cmd.RegisterFlagCompletionFunc("forget", t.completeMembers(func(m api.StatusMember) bool { return !m.Healthy }))
-}
-
-func addPause(cmd *cobra.Command) {
-	cmd.Flags().Var(new(decimalFlag), "pause-after", "pause once so many members have been upgraded; \"resume\" goes on")
-	_ = cmd.RegisterFlagCompletionFunc("pause-after", cobra.NoFileCompletions)
-}
-
-func checkPause(cmd *cobra.Command) error {
-	if n := pauseAfter(cmd); n < 0 || n == 0 && cmd.Flags().Changed("pause-after") {
-		return usagef("--pause-after %d: give a number of members, 1 or more", n)
-	}
-	return nil
-}
-
-func pauseAfter(cmd *cobra.Command) int {
-	n, _ := cmd.Flags().GetInt("pause-after")
-	return n
-}
-
-func addPlan(cmd *cobra.Command) {
-	cmd.Flags().String("plan", "", "start only what the plan with this id said")
-	_ = cmd.RegisterFlagCompletionFunc("plan", cobra.NoFileCompletions)
-}
 
 func flagText(cmd *cobra.Command, name string) string {
 	v, _ := cmd.Flags().GetString(name)
@@ -159,9 +115,6 @@ func upgradeFile(ctx context.Context, s *session, args []string) error {
 	}
 	if len(args) > 1 {
 		return usagef("one FILE at a time, and flags go after it")
-	}
-	if err := checkStart(s.cmd); err != nil {
-		return err
 	}
 	file, c, before, err := s.openUpload(ctx, args[0])
 	if err != nil {
@@ -207,8 +160,7 @@ func upgradeFile(ctx context.Context, s *session, args []string) error {
 func (s *session) checkFirst(ctx context.Context, c client, file *archiveFile) error {
 	s.ifLeft("Nothing was changed.")
 	s.reporter.doing("checking")
-	o := api.CheckOptions{Skip: flagList(s.cmd, "skip-check"), AllowOutage: flagBool(s.cmd, "allow-outage"), Forget: flagList(s.cmd, "forget")}
-	o.Rollout = flagRollout(s.cmd) // a server that cannot do that says so before the upload
+	o := s.asked.ForCheck() // a server that does not support the rollout refuses it before the upload
 	if o.Probe = file == nil; !o.Probe {
 		o.Head, o.Replace = &file.head, file.replaces
 	}
@@ -297,11 +249,7 @@ func (s *session) run(ctx context.Context, c client, before api.Status) error {
 	}
 	s.ifLeft("Whether it was started is not known.", "Look:  "+s.tree.hint(s.cmd, "status"))
 	s.reporter.doing("starting")
-	bake, _ := flagSpan(s.cmd, "bake-time") // checkStart has refused a wrong one
-	_, err := c.Run(ctx, api.StartOptions{
-		Plan: flagText(s.cmd, "plan"), Skip: flagList(s.cmd, "skip-check"), AllowOutage: flagBool(s.cmd, "allow-outage"),
-		Forget: flagList(s.cmd, "forget"), PauseAfter: pauseAfter(s.cmd), BakeTime: bake, Rollout: flagRollout(s.cmd),
-	})
+	_, err := c.Run(ctx, s.asked.ForStart())
 	var no *api.Refusal
 	if errors.As(err, &no) && before.Status == string(tracking.Staged) && staysStaged(no.Kind) {
 		return &notStarted{no}

@@ -40,7 +40,7 @@ func (s *session) checkNextStart(ctx context.Context, c client, from tracking.St
 		return err
 	}
 	s.reporter.doing("checking")
-	report, err := c.Check(ctx, api.CheckOptions{Skip: flagList(s.cmd, "skip-check"), Forget: flagList(s.cmd, "forget")})
+	report, err := c.Check(ctx, api.CheckOptions{Skip: s.asked.Skip, Forget: s.asked.Forget})
 	if err != nil {
 		return context.Cause(ctx)
 	}

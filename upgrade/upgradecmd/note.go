@@ -4,30 +4,14 @@ import (
 	"os/user"
 	"strings"
 
-	"github.com/spf13/cobra"
-
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// addReason is for the commands that begin a run or cancel one.
-func addReason(cmd *cobra.Command) {
-	cmd.Flags().String("reason", "", "why, for the history: one line of at most 200 bytes")
-	_ = cmd.RegisterFlagCompletionFunc("reason", cobra.NoFileCompletions)
-}
-
-// checkReason refuses a --reason that no server would take. That of a feed has other limits.
-func (s *session) checkReason() error {
-	if fault := noteFault(tracking.Note{Reason: flagText(s.cmd, "reason")}); fault != "" && !local([]string{s.topName()}) {
-		return usagef("--reason: %s", fault)
-	}
-	return nil
-}
-
 // note is what the history keeps beside the principal. A user name that no server would take is left out.
 func (s *session) note() tracking.Note {
-	n := tracking.Note{Reason: flagText(s.cmd, "reason")}
+	n := s.asked.Note
 	if name := s.localUser(); noteFault(tracking.Note{LocalUser: name}) == "" {
 		n.LocalUser = name
 	}

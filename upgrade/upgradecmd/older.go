@@ -34,7 +34,7 @@ func (s *session) confirmStaged(ctx context.Context, c client) error {
 	if err != nil || now.Run == nil || now.Status != string(tracking.Staged) || situation.IsRollback(now.Run) {
 		return err
 	}
-	if slices.Contains(slices.Concat(flagList(s.cmd, "skip-check"), now.Run.Overrides), api.CheckOlder) {
+	if slices.Contains(slices.Concat(s.asked.Skip, now.Run.Overrides), api.CheckOlder) {
 		return nil
 	}
 	for _, m := range now.Members {

@@ -69,20 +69,7 @@ func (s *session) confirm(ctx context.Context, c consent) error {
 // withYes is this command again, with what was chosen and --yes.
 func (s *session) withYes() string {
 	words := append(s.words(), "--yes")
-	s.cmd.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
-		list, many := f.Value.(pflag.SliceValue)
-		switch {
-		case !f.Changed:
-		case many:
-			for _, value := range list.GetSlice() {
-				words = append(words, "--"+f.Name, value)
-			}
-		case f.Value.Type() != "bool":
-			words = append(words, "--"+f.Name, f.Value.String())
-		case f.Value.String() == "true":
-			words = append(words, "--"+f.Name)
-		}
-	})
+	s.cmd.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) { words = withFlag(words, f) })
 	return s.tree.hint(s.cmd, words...)
 }
 

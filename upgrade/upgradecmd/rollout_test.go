@@ -99,14 +99,7 @@ func TestRolloutIsNeverIgnored(t *testing.T) {
 }
 
 func TestPolicyIsShownAsItIsTyped(t *testing.T) {
-	cmd, _, _ := New(Config{}).Find([]string{"auto"})
-	if err := cmd.ParseFlags(strings.Fields(allLimits)); err != nil {
-		t.Fatal(err)
-	}
-	p, err := policyFlags(cmd)
-	if p.Mode = "install"; err != nil || policyText(p) != "install "+allLimits {
-		t.Errorf("got %q, %v", policyText(p), err)
-	}
+	operate(t, []string{"m1"}, func(o *operator) { o.says(0, "auto install "+allLimits, allLimits) })
 }
 
 func TestSlipsInFlagsOfWaves(t *testing.T) {

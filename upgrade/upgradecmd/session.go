@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -25,6 +26,7 @@ type session struct {
 	*tree
 	options
 	cmd      *cobra.Command
+	asked    rollout.Options // run options from the command line
 	out, err term.Stream
 	reporter reporter
 	watches  bool // writes JSON lines rather than one document
@@ -58,7 +60,7 @@ func (t *tree) verb(watches bool, b body) func(*cobra.Command, []string) error {
 		if parent == nil {
 			parent = context.Background()
 		}
-		if err = cmp.Or(err, checkWaves(cmd, args), s.checkReason()); err != nil {
+		if err = cmp.Or(err, s.checkRepeated(), s.readRunFlags(args)); err != nil {
 			return s.finish(parent, err)
 		}
 		switch {

@@ -12,28 +12,29 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-const (
-	day     = 24 * time.Hour
-	maxSpan = 365 * day
-)
+const day = 24 * time.Hour
 
-// flagSpan reads a flag such as 90m, 3d or 1d12h. It returns 0 if that is not given, and -1 if it is zero: to a server
-// the one means its default, and the other none.
+// flagSpan reads a duration flag. It returns 0, the server's default, if the flag is unset, and -1 if it is zero.
 func flagSpan(cmd *cobra.Command, name string) (time.Duration, error) {
 	text := plaintext.Value(flagText(cmd, name))
-	if text == "" {
-		return 0, nil
+	if d, ok := parseSpan(text); ok {
+		return cmp.Or(d, -1), nil
+	} else if text != "" {
+		return 0, usagef("--%s %s is not a duration from 0 to 365d, such as 90m, 12h or 3d", name, term.Quote(text))
 	}
+	return 0, nil
+}
+
+// parseSpan parses a duration of at most a year, such as 90m, 3d or 1d12h.
+func parseSpan(text string) (time.Duration, bool) {
 	count, rest, hasDays := strings.Cut(text, "d")
 	if !hasDays {
 		count, rest = "0", text
 	}
 	days, notDays := strconv.ParseUint(count, 10, 16)
 	d, err := time.ParseDuration(cmp.Or(rest, "0"))
-	if notDays != nil || err != nil || d < 0 || d > maxSpan || d+time.Duration(days)*day > maxSpan {
-		return 0, usagef("--%s %s is no time from 0 to 365d, such as 90m, 12h or 3d", name, term.Quote(text))
-	}
-	return cmp.Or(d+time.Duration(days)*day, -1), nil
+	total := d + time.Duration(days)*day
+	return total, text != "" && notDays == nil && err == nil && d >= 0 && max(d, total) <= 365*day
 }
 
 // spanText writes what flagSpan reads.
@@ -47,16 +48,4 @@ func spanText(d time.Duration) string {
 		return strconv.Itoa(int(d/time.Hour)) + "h"
 	}
 	return term.LimitText(d)
-}
-
-func addBake(cmd *cobra.Command) {
-	cmd.Flags().String("bake-time", "",
-		"watch the new version so long after the run, and roll it back if it keeps crashing or stays unhealthy")
-	_ = cmd.RegisterFlagCompletionFunc("bake-time", cobra.NoFileCompletions)
-}
-
-// checkStart refuses flags of a start that are not valid.
-func checkStart(cmd *cobra.Command) error {
-	_, err := flagSpan(cmd, "bake-time")
-	return cmp.Or(err, checkPause(cmd), checkRollout(cmd))
 }

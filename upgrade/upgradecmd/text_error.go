@@ -219,6 +219,8 @@ func archiveErrorLines(v term.View, code int, bad *archive.Error) []string {
 // notDone says what a command has not done whose question was answered with no.
 func notDone(command string) string {
 	switch command {
+	case "auto":
+		return "Policy not applied."
 	case "commit":
 		return "Not committed."
 	case "rollback":

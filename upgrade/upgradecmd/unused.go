@@ -10,6 +10,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -54,8 +55,7 @@ func (s *session) warnOfFlags() {
 		s.unused("--undo takes that back too", "commit")
 	}
 	s.cmd.Flags().Visit(func(f *pflag.Flag) { // as from a variable that is not set
-		refused := f.Name == "waves" || f.Name == "max-down" // by checkRollout
-		if f.Value.Type() == "string" && f.Value.String() == "" && f.DefValue == "" && !refused {
+		if f.Value.Type() == "string" && f.Value.String() == "" && f.DefValue == "" {
 			s.unused("it is empty", f.Name)
 		}
 	})
@@ -76,33 +76,36 @@ func (s *session) warnBegun(now api.Status) {
 	if run == nil {
 		return
 	}
-	within := func(flag string, have []string) bool {
-		return !slices.ContainsFunc(flagList(s.cmd, flag), func(id string) bool { return !slices.Contains(have, id) })
+	within := func(asked, have []string) bool {
+		return !slices.ContainsFunc(asked, func(id string) bool { return !slices.Contains(have, id) })
 	}
-	late := []string{"pause-after", "bake-time"} // the status does not show them
-	for _, f := range []struct {
-		name string
-		kept bool
-	}{
-		{"plan", flagText(s.cmd, "plan") == run.Plan},
-		{"reason", flagText(s.cmd, "reason") == run.Note.Reason},
-		{"skip-check", within("skip-check", run.Overrides)},
-		{"allow-outage", run.AllowOutage || s.forgetsLate(now)},
-		{"forget", within("forget", run.Forgotten) || s.forgetsLate(now)},
-	} {
-		if !f.kept {
-			late = append(late, f.name)
-		}
+	kept := map[string]bool{
+		"plan":         s.asked.Plan == run.Plan,
+		"reason":       s.asked.Note.Reason == run.Note.Reason,
+		"skip-check":   within(s.asked.Skip, run.Overrides),
+		"allow-outage": run.AllowOutage || s.forgetsLate(now),
+		"forget":       within(s.asked.Forget, run.Forgotten) || s.forgetsLate(now),
 	}
-	if now.Status != string(tracking.Working) { // else checkRunning refuses others than the run has
-		late = append(late, "waves", "by-zone", "max-down", "max-failures")
-	}
-	s.unused("run "+term.ShortRun(run.ID)+" has begun before, and keeps the options of then", late...)
+	working := now.Status == string(tracking.Working) // checkRunning has then compared the rollout
+	s.unusedRunFlags("run "+term.ShortRun(run.ID)+" has begun before, and keeps the options of then",
+		func(o rollout.Option) bool { return kept[o.Flag] || selectsTarget(o) || o.InRollout() && working })
 }
+
+// unusedRunFlags warns about every given run option that does not apply.
+func (s *session) unusedRunFlags(why string, applies func(rollout.Option) bool) {
+	var flags []string
+	for _, o := range slices.DeleteFunc(s.asked.Table(), applies) {
+		flags = append(flags, o.Flag)
+	}
+	s.unused(why, flags...)
+}
+
+// selectsTarget reports whether o selects what a rollback restores, as opposed to how it proceeds.
+func selectsTarget(o rollout.Option) bool { return o.Commands == rollout.Rollback }
 
 // warnStaged is for a stage that finds its archive staged.
 func (s *session) warnStaged(before api.Status) {
-	if before.Run != nil && before.Run.Note.Reason != flagText(s.cmd, "reason") {
+	if before.Run != nil && before.Run.Note.Reason != s.asked.Note.Reason {
 		s.unused("the archive was staged before; give the reason with start", "reason")
 	}
 }
@@ -115,7 +118,7 @@ func (s *session) forgetsLate(now api.Status) bool {
 
 // warnNoPause is for a start whose --pause-after leaves nobody to hold back.
 func (s *session) warnNoPause(before api.Status) {
-	if n := len(before.Members); n > 0 && pauseAfter(s.cmd) >= n {
+	if n := len(before.Members); n > 0 && s.asked.PauseAfter >= n {
 		s.unused("no member is left to upgrade after so many", "pause-after")
 	}
 }

@@ -1,11 +1,12 @@
-// Package rollout reads a tracking.Rollout: it validates what an operator has typed, and turns sizes and
-// shares into numbers of members. Package decide enforces them.
+// Package rollout declares the options of a run for the commands and the HTTP API: see Options.Table. It also
+// validates a tracking.Rollout and converts its sizes to numbers of members, which package decide enforces.
 package rollout
 
 import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -115,20 +116,19 @@ func MaxDown(r tracking.Rollout, members int) int {
 	}
 }
 
-// Flags returns r as the flags of a command; "" for the zero value.
-func Flags(r tracking.Rollout) string {
-	var flags []string
-	if r.Waves != "" {
-		flags = append(flags, "--waves "+canonical(r.Waves))
+// Flags returns r as command-line flags, without those listed in omit. It returns "" for the zero value.
+func Flags(r tracking.Rollout, omit ...string) string {
+	var words []string
+	for _, o := range (&Options{Rollout: r}).Table() {
+		switch flag := "--" + o.Flag; {
+		case o.Values() == nil || slices.Contains(omit, flag):
+		case o.Bool != nil:
+			words = append(words, flag)
+		case o.Count != nil:
+			words = append(words, flag, strconv.Itoa(max(0, *o.Count)))
+		default:
+			words = append(words, flag, canonical(o.Values()[0]))
+		}
 	}
-	if r.ByZone {
-		flags = append(flags, "--by-zone")
-	}
-	if r.MaxDown != "" {
-		flags = append(flags, "--max-down "+canonical(r.MaxDown))
-	}
-	if r.MaxFailures != 0 {
-		flags = append(flags, "--max-failures "+strconv.Itoa(max(0, r.MaxFailures)))
-	}
-	return strings.Join(flags, " ")
+	return strings.Join(words, " ")
 }

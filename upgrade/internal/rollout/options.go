@@ -1,0 +1,163 @@
+package rollout
+
+import (
+	"strconv"
+	"time"
+
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+// Options are the options of a run. Their JSON form is the body of a run, retry or rollback request.
+type Options struct {
+	// Rollout is first, because the client recognizes an older server by the first field that it rejects.
+	Rollout     tracking.Rollout `json:"rollout,omitzero"`
+	PauseAfter  int              `json:"pause_after,omitempty"`
+	BakeTime    time.Duration    `json:"bake_time_ns,omitempty"`
+	Plan        string           `json:"plan,omitempty"`
+	Skip        []string         `json:"skip,omitempty"`
+	Forget      []string         `json:"forget,omitempty"`
+	AllowOutage bool             `json:"allow_outage,omitempty"`
+	To          string           `json:"to,omitempty"`
+	Now         bool             `json:"now,omitempty"`
+	RestoreData bool             `json:"restore_data,omitempty"`
+	Note        tracking.Note    `json:"-"` // sent in headers
+	By          string           `json:"-"`
+}
+
+// A Scope is a set of operations, each of which is a command and a route.
+type Scope uint
+
+// The operations. Start includes "upgrade FILE", and Cancel includes unstage.
+const (
+	Stage Scope = 1 << iota
+	Check
+	Plan
+	Start
+	Latest
+	Retry
+	Rollback
+	Auto
+	Cancel
+)
+
+// A Restriction describes how the value of a flag limits a run. The zero value is a flag that restricts nothing.
+type Restriction int
+
+// The kinds of restriction.
+const (
+	Exact   Restriction = iota + 1 // any other value may allow more
+	Ceiling                        // a higher value allows more
+	Floor                          // a lower value allows more
+)
+
+// An Option declares one field of Options for the command line and the HTTP API.
+type Option struct {
+	Flag, Usage string
+	Param, Key  string // query parameter and top-level JSON key
+	Restricts   Restriction
+
+	Commands    Scope // commands that have the flag
+	Echo        Scope // suggested commands to which the flag is copied
+	Query, Body Scope // routes that accept the option there
+
+	// Exactly one of these points to the field. An explicit zero Count or Span is stored as -1.
+	Text  *string
+	List  *[]string
+	Bool  *bool
+	Count *int
+	Span  *time.Duration
+	Min   int // smallest valid Count on the command line
+}
+
+// Table declares every option, bound to the fields of o.
+func (o *Options) Table() []Option {
+	const (
+		upgrades = Start | Latest
+		checked  = Check | Plan | upgrades | Retry
+		runs     = Start | Retry | Rollback
+		paced    = Plan | upgrades | Rollback
+	)
+	limit := func(l Option) Option {
+		l.Param, l.Key = l.Flag, "rollout"
+		l.Commands, l.Echo, l.Query, l.Body = paced|Auto, paced, Check|Plan, Start|Rollback
+		return l
+	}
+	return []Option{
+		{Flag: "bake-time", Span: &o.BakeTime, Restricts: Floor, Commands: Plan | upgrades | Auto, Echo: Plan | upgrades,
+			Param: "bake-time", Query: Check | Plan, Key: "bake_time_ns", Body: Start,
+			Usage: "monitor the new version for this long; roll back if it keeps crashing or stays unhealthy"},
+		{Flag: "skip-check", List: &o.Skip, Commands: Stage | checked | Rollback, Echo: checked,
+			Param: "skip", Query: Stage | Check | Plan | runs, Key: "skip", Body: runs | Latest,
+			Usage: "skip the check with this `ID` (repeatable, recorded)"},
+		{Flag: "allow-outage", Bool: &o.AllowOutage, Commands: checked | Rollback, Echo: checked,
+			Param: "allow-outage", Query: Check | Plan | runs, Key: "allow_outage", Body: runs,
+			Usage: "accept a write outage while a member restarts, as with two voters (recorded)"},
+		{Flag: "forget", List: &o.Forget, Commands: Stage | checked | Rollback, Echo: checked,
+			Param: "forget", Query: Stage | Check | Plan | runs, Key: "forget", Body: runs | Latest,
+			Usage: "exclude a permanently removed `MEMBER` (repeatable, recorded)"},
+		{Flag: "pause-after", Count: &o.PauseAfter, Restricts: Ceiling, Min: 1, Commands: upgrades, Echo: upgrades,
+			Key: "pause_after", Body: Start, Usage: "pause after `N` members are upgraded; continue with \"resume\""},
+		{Flag: "plan", Text: &o.Plan, Restricts: Exact, Commands: Start, Param: "plan", Query: Start,
+			Key: "plan", Body: Start, Usage: "start only if the plan with this `ID` is still current"},
+		{Flag: "reason", Text: &o.Note.Reason, Commands: Stage | Latest | runs | Cancel,
+			Usage: "reason to record in the history (one line, at most 200 bytes)"},
+		limit(Option{Flag: "waves", Text: &o.Rollout.Waves, Restricts: Ceiling,
+			Usage: "wave sizes, such as 1,5%,25%; the first wave is the canary, the last size repeats"}),
+		limit(Option{Flag: "by-zone", Bool: &o.Rollout.ByZone, Restricts: Floor,
+			Usage: "finish each zone before starting the next"}),
+		limit(Option{Flag: "max-down", Text: &o.Rollout.MaxDown, Restricts: Ceiling,
+			Usage: "maximum number of members unavailable at once, for any reason: N or N%"}),
+		limit(Option{Flag: "max-failures", Count: &o.Rollout.MaxFailures, Restricts: Ceiling,
+			Usage: "tolerate `N` failed members; a failed canary always aborts"}),
+		{Flag: "to", Text: &o.To, Restricts: Exact, Commands: Rollback, Param: "to", Query: Rollback,
+			Key: "to", Body: Rollback, Usage: "roll back only if the target is this `VERSION`"},
+		{Flag: "now", Bool: &o.Now, Commands: Rollback, Param: "now", Query: Rollback, Key: "now", Body: Rollback,
+			Usage: "cancel the upgrade in progress, then roll back"},
+		{Flag: "restore-data", Bool: &o.RestoreData, Commands: Rollback, Param: "restore-data", Query: Rollback,
+			Key: "restore_data", Body: Rollback, Usage: "restore the pre-upgrade data and set the current data aside"},
+	}
+}
+
+// InRollout reports whether the option is a field of tracking.Rollout.
+func (o Option) InRollout() bool { return o.Key == "rollout" }
+
+// Values returns the value of the option in query syntax, or nil if the option is not set.
+func (o Option) Values() []string {
+	switch {
+	case o.List != nil && len(*o.List) > 0:
+		return *o.List
+	case o.Text != nil && *o.Text != "":
+		return []string{*o.Text}
+	case o.Bool != nil && *o.Bool:
+		return []string{"1"}
+	case o.Count != nil && *o.Count != 0:
+		return []string{strconv.Itoa(*o.Count)}
+	case o.Span != nil && *o.Span != 0:
+		return []string{o.Span.String()}
+	}
+	return nil
+}
+
+// ForStart returns the options that apply to a start.
+func (o Options) ForStart() api.StartOptions {
+	return api.StartOptions{By: o.By, Note: o.Note, Skip: o.Skip, Forget: o.Forget, AllowOutage: o.AllowOutage,
+		Rollout: o.Rollout, BakeTime: o.BakeTime, Plan: o.Plan, PauseAfter: o.PauseAfter}
+}
+
+// ForCheck returns the options that apply to a check or plan.
+func (o Options) ForCheck() api.CheckOptions {
+	return api.CheckOptions{Skip: o.Skip, Forget: o.Forget, AllowOutage: o.AllowOutage, Rollout: o.Rollout,
+		BakeTime: o.BakeTime}
+}
+
+// ForRetry returns the options that apply to a retry.
+func (o Options) ForRetry() api.RetryOptions {
+	return api.RetryOptions{By: o.By, Note: o.Note, Skip: o.Skip, Forget: o.Forget, AllowOutage: o.AllowOutage}
+}
+
+// ForRollback returns the options that apply to a rollback with the expected target to.
+func (o Options) ForRollback(to string) api.RollbackOptions {
+	return api.RollbackOptions{By: o.By, Note: o.Note, Skip: o.Skip, Forget: o.Forget, AllowOutage: o.AllowOutage,
+		Rollout: o.Rollout, To: to, Now: o.Now, RestoreData: o.RestoreData}
+}
