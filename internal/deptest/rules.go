@@ -152,9 +152,16 @@ var table = []row{
 		"upgrade/upgradecmd"}, Others: []string{hclog, cobra}},
 	{Package: "upgrade/upgradecmd",
 		Ours: []string{"upgrade/upgradecmd/internal/term", "upgrade/internal/guard", "upgrade/internal/guard/putback",
-			"upgrade/internal/download", "upgrade/internal/feed", "upgrade/internal/publish", "upgrade/internal/rollout",
+			"upgrade/upgradecmd/internal/cli", "upgrade/upgradecmd/internal/release",
+			"upgrade/internal/download", "upgrade/internal/feed", "upgrade/internal/rollout",
 			"upgrade/api", "upgrade/httpapi", "archive", "cluster", "tracking", "capabilities", "internal/..."},
 		Others: []string{cobra, pflag, xterm, xsys, hclog, shellquote}},
+	{Package: "upgrade/upgradecmd/internal/release", Ours: []string{"upgrade/upgradecmd/internal/cli",
+		"upgrade/upgradecmd/internal/term", "upgrade/internal/guard", "upgrade/internal/download", "upgrade/api",
+		"upgrade/internal/feed", "upgrade/internal/publish", "archive", "internal/..."},
+		Others: []string{cobra, shellquote}},
+	{Package: "upgrade/upgradecmd/internal/cli", Others: []string{cobra},
+		Ours: []string{"upgrade/upgradecmd/internal/term", "upgrade/internal/download", "internal/plaintext"}},
 	{Package: "upgrade/upgradecmd/internal/term", Ours: []string{"internal/humanize"}, Others: []string{xterm, xsys}},
 
 	// The suites: what they test, each other's helpers for the last.

@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -90,7 +91,7 @@ func paste(line string) error {
 		return err
 	}
 	for i, word := range words { // these would be fetched or read before a server is asked
-		if isStream(word) && !strings.HasPrefix(words[i-1], "--") {
+		if cli.IsStream(word) && !strings.HasPrefix(words[i-1], "--") {
 			words[i] = "./FILE"
 		}
 	}

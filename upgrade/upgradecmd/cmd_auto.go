@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -36,8 +38,8 @@ committed by itself. "status" says why nothing happens, and until when.`)
 	f.String("only", "", "largest step: patch, minor or major; minor if not given, and patch below version 1")
 	f.String("channel", "", "channel to follow besides stable, such as beta")
 	f.Float64("wariness", 0, "place in a phased roll-out, from 0 (first) to 1 (last); another for each release if not given")
-	_ = cmd.RegisterFlagCompletionFunc("only", fixed("patch", "minor", "major"))
-	cmd.ValidArgsFunction = fixed(api.AutoOff, api.AutoNotify, api.AutoDownload, api.AutoInstall)
+	_ = cmd.RegisterFlagCompletionFunc("only", cli.Fixed("patch", "minor", "major"))
+	cmd.ValidArgsFunction = cli.Fixed(api.AutoOff, api.AutoNotify, api.AutoDownload, api.AutoInstall)
 	cmd.RunE = t.verb(false, runAuto)
 	return cmd
 }
@@ -76,7 +78,6 @@ func runAuto(ctx context.Context, s *session, args []string) error {
 		return &api.Refusal{Kind: api.Unsupported, Reason: reasons.NoFeed, Message: "this server follows no feed",
 			Remedy: "start it with the URL or directory of one"}
 	}
-	s.reporter.doing("")
 	s.document(now.Feed, func() []string { return feedLines(s.outView(0), now.Feed) })
 	return nil
 }
@@ -89,7 +90,7 @@ func policyFlags(cmd *cobra.Command, run rollout.Options) (p api.FeedPolicy, err
 		}
 	}
 	p.BakeTime, p.Rollout = run.BakeTime, run.Rollout
-	p.MinAge, err = flagSpan(cmd, "min-age")
+	p.MinAge, err = cli.FlagSpan(cmd, "min-age")
 	return p, err
 }
 
@@ -145,4 +146,19 @@ func restrictionsOf(p api.FeedPolicy) map[string]string {
 		flags[flag] = cmp.Or(value, "true")
 	}
 	return flags
+}
+
+const day = 24 * time.Hour
+
+// spanText formats a duration in the syntax of the flags.
+func spanText(d time.Duration) string {
+	switch {
+	case d <= 0:
+		return "0"
+	case d%day == 0:
+		return strconv.Itoa(int(d/day)) + "d"
+	case d%time.Hour == 0:
+		return strconv.Itoa(int(d/time.Hour)) + "h"
+	}
+	return term.LimitText(d)
 }

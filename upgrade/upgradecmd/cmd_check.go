@@ -13,6 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -24,7 +25,7 @@ an earlier version runs its own when the upgrade starts. FILE is not sent: its
 signature, manifest and list of files are. Nothing is changed.
 Exit code 3 means not ready, 6 that the archive is not trusted.`)
 	cmd.Flags().Bool("all", false, "list the checks that passed too, and every member of more than 20")
-	cmd.ValidArgsFunction = completeArchive
+	cmd.ValidArgsFunction = cli.CompleteArchive
 	cmd.RunE = t.verb(false, runCheck)
 	return cmd
 }
@@ -64,7 +65,7 @@ func askAbout[T any](ctx context.Context, s *session, args []string, doing strin
 		var f *archiveFile
 		if f, c, _, err = s.openUpload(ctx, args[0]); err == nil {
 			f.Close()
-			o.Head, file = &f.head, args[0]
+			o.Head, file = &f.Head, args[0]
 		}
 	}
 	if err != nil {

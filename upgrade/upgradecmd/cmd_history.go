@@ -31,7 +31,6 @@ func runHistory(ctx context.Context, s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	s.reporter.doing("")
 	s.document(runs, func() []string { return historyText(runs) })
 	return nil
 }

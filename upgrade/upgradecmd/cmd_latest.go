@@ -30,7 +30,6 @@ trusted or has expired.`)
 		if err != nil {
 			return err
 		}
-		s.reporter.doing("")
 		s.document(f, func() []string { return availableText(s.outView(0), f) })
 		if f.Problem != nil {
 			no := api.RefuseFeed(f.Problem)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -21,7 +22,7 @@ limits, what clients will notice, and the way back. The plan has an id: with
 Nothing is changed. Exit code 3 means that checks fail, 6 that the archive
 is not trusted.`)
 	addAll(cmd)
-	cmd.ValidArgsFunction = completeArchive
+	cmd.ValidArgsFunction = cli.CompleteArchive
 	cmd.RunE = t.verb(false, runPlan)
 	return cmd
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -25,7 +26,7 @@ already is fine. It takes the place of another one that was not started, and
 asks first if somebody else has staged that. Ctrl-C aborts the upload, and the
 server keeps nothing of it; once all of it is sent the members go on, and Ctrl-C
 says what they do. FILE may be a URL, or - for the standard input.`)
-	cmd.ValidArgsFunction = completeArchive
+	cmd.ValidArgsFunction = cli.CompleteArchive
 	cmd.RunE = t.verb(true, runStage)
 	return cmd
 }
@@ -60,7 +61,8 @@ func runStage(ctx context.Context, s *session, args []string) error {
 // That is asked before the file is read, for its limit. If the file is no archive either, that is what is said.
 func (s *session) openUpload(ctx context.Context, name string) (file *archiveFile, c client, before api.Status, err error) {
 	var unreached error
-	file, err = openArchive(ctx, s, name, func(size int64) error {
+	file = &archiveFile{name: name}
+	file.Archive, err = s.openArchive(ctx, name, func(size int64) error {
 		c, before, unreached = s.begin(ctx, nil, "")
 		return checkSize(size, before)
 	})
@@ -88,11 +90,11 @@ func (s *session) send(ctx context.Context, c client, file *archiveFile, before 
 	began := time.Now()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	body := newUploadBody(file, func(sent int64) { s.reporter.sending(sent, file.size, to) }, cancel)
+	body := newUploadBody(file, func(sent int64) { s.reporter.sending(sent, file.Size, to) }, cancel)
 	defer body.stop()
-	s.reporter.sending(0, file.size, to)
-	staged, err := c.Stage(ctx, body, file.size, httpapi.UploadOptions{
-		Digest: file.digest, Skip: s.asked.Skip, Forget: s.asked.Forget, Replace: file.replaces})
+	s.reporter.sending(0, file.Size, to)
+	staged, err := c.Stage(ctx, body, file.Size, httpapi.UploadOptions{
+		Digest: file.Digest, Skip: s.asked.Skip, Forget: s.asked.Forget, Replace: file.replaces})
 	if err != nil {
 		if cause := context.Cause(ctx); isStall(cause) {
 			return staged, cause
@@ -108,14 +110,14 @@ func (s *session) send(ctx context.Context, c client, file *archiveFile, before 
 	}
 	if body.sentAll() {
 		s.reporter.done(step{"uploaded",
-			term.SizeText(file.size) + " to " + to + " in " + term.TookText(body.took(began)) + ", sha256 " + term.ShortDigest(string(file.digest), 6, 4),
-			map[string]any{"bytes": file.size, "digest": file.digest, "to": before.ObservedBy}})
+			term.SizeText(file.Size) + " to " + to + " in " + term.TookText(body.took(began)) + ", sha256 " + term.ShortDigest(string(file.Digest), 6, 4),
+			map[string]any{"bytes": file.Size, "digest": file.Digest, "to": before.ObservedBy}})
 	}
 	if staged.Already && s.cmd.Name() == "stage" {
 		s.warnStaged(before)
 	}
 	text := stagedText(before, staged, s.asked.Forget)
-	s.reporter.done(step{"staged", text, map[string]any{"run": staged.Run, "digest": file.digest, "already": staged.Already, "version": staged.Release.Manifest.Version}})
+	s.reporter.done(step{"staged", text, map[string]any{"run": staged.Run, "digest": file.Digest, "already": staged.Already, "version": staged.Release.Manifest.Version}})
 	return staged, nil
 }
 
@@ -139,7 +141,7 @@ func (s *session) leftUpload(ctx context.Context, c client, file *archiveFile) {
 			return
 		}
 		status := tracking.Status(now.Status)
-		switch ours := now.Run != nil && now.Run.Archive == string(file.digest); {
+		switch ours := now.Run != nil && now.Run.Archive == string(file.Digest); {
 		case ours && status == tracking.Staging:
 			s.ifLeft("All of the archive was sent, and the members go on staging it.", "Watch:  "+hint("status", "--watch"), "Remove it:  "+hint("unstage"))
 			return
@@ -190,7 +192,7 @@ func stagedText(s api.Status, staged api.Staged, forgotten []string) string {
 // somebody else has staged that, it asks first. The server holds it against a start meanwhile.
 func (s *session) takePlace(ctx context.Context, c client, file *archiveFile, before api.Status) error {
 	run := before.Run
-	if run == nil || before.Status != string(tracking.Staged) || run.Archive == string(file.digest) || situation.IsRollback(run) {
+	if run == nil || before.Status != string(tracking.Staged) || run.Archive == string(file.Digest) || situation.IsRollback(run) {
 		return nil
 	}
 	file.replaces = run.ID

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/release"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -86,7 +87,7 @@ func New(c Config) *cobra.Command {
 	addGroup(group, "Every day:", t.status(), t.check(), t.plan(), t.stage(), t.start(), t.commit(), t.history(),
 		t.available(), t.latest(), t.auto())
 	addGroup(group, "When it goes wrong:", t.pause(), t.resume(), t.cancel(), t.retry(), t.rollback(), t.putBack(), t.unstage())
-	addGroup(group, "Making releases:", t.keygen(), t.pack(), t.sign(), t.inspect(), t.publish(), t.feed())
+	addGroup(group, "Making releases:", release.Commands(release.Config{Product: c.Product, Run: t.releaseVerb})...)
 	for _, cmd := range append([]*cobra.Command{group}, group.Commands()...) {
 		t.addRunFlags(cmd)
 	}

@@ -48,8 +48,9 @@
 //
 // # Where to read on in the source
 //
-// Each command is in cmd_VERB.go, with what it prints: resume in cmd_pause.go, unstage in cmd_cancel.go, keygen and sign in cmd_key.go.
-// group.go has "upgrade FILE" and the flags that several commands take, options.go the flags of all, and exit.go the
+// Each operator's command is in cmd_VERB.go (resume in cmd_pause.go, unstage in cmd_cancel.go), and the release
+// commands are in internal/release. group.go has "upgrade FILE", options.go the common flags, and exit.go the
 // exit codes. The status, the checks, errors and the end of a watch are put into words in text_*.go, and a watch is
-// drawn in progress*.go. rollout.go has the flags of waves, note.go has --reason, and unused.go warns of flags that have no effect.
+// drawn in progress*.go. run_flags.go derives the run options from rollout.Options.Table. repeated.go and unused.go
+// report flags that are repeated or have no effect.
 package upgradecmd

@@ -105,15 +105,6 @@ func Execute(ctx context.Context, cmd *cobra.Command) int {
 	return ExitCode(cmd.ExecuteContext(ctx))
 }
 
-// usageError is a wrong word or flag.
-type usageError struct{ text string }
-
-func (e *usageError) Error() string { return e.text }
-
-func usagef(format string, args ...any) error {
-	return &usageError{fmt.Sprintf(format, args...)}
-}
-
 // Causes with which the context of a command ends.
 type signalCause struct{ sig os.Signal }
 

@@ -17,6 +17,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
 )
 
 func TestCodeOf(t *testing.T) {
@@ -152,12 +153,12 @@ func TestMounting(t *testing.T) {
 		t.Errorf("alone: %q", got)
 	}
 	for _, word := range []string{"./x", "x.zip", "x.TGZ", "a.tar.gz", `C:\x`} {
-		if !isArchiveName(word) {
+		if !cli.IsArchiveName(word) {
 			t.Errorf("%s is no archive", word)
 		}
 	}
 	for _, word := range []string{"status", ".zip", "zip", "x.gz", ""} {
-		if isArchiveName(word) {
+		if cli.IsArchiveName(word) {
 			t.Errorf("%s is an archive", word)
 		}
 	}

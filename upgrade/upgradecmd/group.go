@@ -12,6 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -61,42 +62,16 @@ func (t *tree) group() *cobra.Command {
 	}
 	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		return t.verb(false, func(context.Context, *session, []string) error {
-			return &usageError{flagFault(err)}
+			return usagef("%s", flagFault(err))
 		})(cmd, nil)
 	})
 	return cmd
-}
-
-// leaf is a command of the group; its errors are told by its session.
-func leaf(use, short, long string) *cobra.Command {
-	return &cobra.Command{
-		Use: use, Short: short, Long: long,
-		Args:              cobra.ArbitraryArgs,
-		SilenceErrors:     true,
-		SilenceUsage:      true,
-		ValidArgsFunction: cobra.NoFileCompletions,
-	}
 }
 
 // outageHelp is what --allow-outage means, for the commands that take it.
 const outageHelp = `A cluster of two voters cannot write while one of them restarts: no client can,
 from the exit of a member to its return, once for each of the two. Such an
 upgrade is refused unless --allow-outage says that your clients can wait.`
-
-func flagText(cmd *cobra.Command, name string) string {
-	v, _ := cmd.Flags().GetString(name)
-	return v
-}
-
-func flagList(cmd *cobra.Command, name string) []string {
-	v, _ := cmd.Flags().GetStringArray(name)
-	return v
-}
-
-func flagBool(cmd *cobra.Command, name string) bool {
-	v, _ := cmd.Flags().GetBool(name)
-	return v
-}
 
 // unknownWord says that a word is neither a command nor a file.
 func (s *session) unknownWord(word string) error {
@@ -110,7 +85,7 @@ func (s *session) unknownWord(word string) error {
 
 // upgradeFile is "upgrade FILE": all in one.
 func upgradeFile(ctx context.Context, s *session, args []string) error {
-	if !isArchiveName(args[0]) {
+	if !cli.IsArchiveName(args[0]) {
 		return s.unknownWord(args[0])
 	}
 	if len(args) > 1 {
@@ -121,7 +96,7 @@ func upgradeFile(ctx context.Context, s *session, args []string) error {
 		return err
 	}
 	defer file.Close()
-	switch same := before.Run != nil && before.Run.Archive == string(file.digest) && !situation.Cancelling(before); {
+	switch same := before.Run != nil && before.Run.Archive == string(file.Digest) && !situation.Cancelling(before); {
 	case same && before.Status == string(tracking.Working):
 		if err := s.checkRunning(before); err != nil {
 			return err
@@ -162,7 +137,7 @@ func (s *session) checkFirst(ctx context.Context, c client, file *archiveFile) e
 	s.reporter.doing("checking")
 	o := s.asked.ForCheck() // a server that does not support the rollout refuses it before the upload
 	if o.Probe = file == nil; !o.Probe {
-		o.Head, o.Replace = &file.head, file.replaces
+		o.Head, o.Replace = &file.Head, file.replaces
 	}
 	report, err := c.Check(ctx, o)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leaderlast/leaderlast/internal/plaintext"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -41,8 +42,8 @@ func (t *tree) addFlags(cmd *cobra.Command) {
 	f.Duration("timeout", 0, "stop after this long; an upgrade goes on ("+t.variable("TIMEOUT")+")")
 	f.Bool("yes", false, "answer questions with yes ("+t.variable("YES")+")")
 	f.Bool("no-color", false, "no colours (NO_COLOR)")
-	_ = cmd.RegisterFlagCompletionFunc("output", fixed("text", "json"))
-	_ = cmd.RegisterFlagCompletionFunc("progress", fixed(modeAuto, modeTTY, modePlain, modeNone))
+	_ = cmd.RegisterFlagCompletionFunc("output", cli.Fixed("text", "json"))
+	_ = cmd.RegisterFlagCompletionFunc("progress", cli.Fixed(modeAuto, modeTTY, modePlain, modeNone))
 	_ = cmd.RegisterFlagCompletionFunc("timeout", cobra.NoFileCompletions)
 }
 
@@ -129,3 +130,13 @@ func (t *tree) options(cmd *cobra.Command) (options, error) {
 	}
 	return o, nil
 }
+
+// Short names for the most used helpers of package cli.
+type usageError = cli.UsageError
+
+func usagef(format string, args ...any) error           { return cli.Usagef(format, args...) }
+func leaf(use, short, long string) *cobra.Command       { return cli.Leaf(use, short, long) }
+func flagText(cmd *cobra.Command, name string) string   { return cli.FlagText(cmd, name) }
+func flagList(cmd *cobra.Command, name string) []string { return cli.FlagList(cmd, name) }
+func flagBool(cmd *cobra.Command, name string) bool     { return cli.FlagBool(cmd, name) }
+func fileWord(name string) string                       { return cli.FileWord(name) }

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf16"
+
+	"github.com/leaderlast/leaderlast/archive"
 )
 
 func packArgs(out string, what ...string) []string {
@@ -20,7 +22,10 @@ func packArgs(out string, what ...string) []string {
 func packed(t *testing.T, args ...string) (taken, left []string) {
 	t.Helper()
 	r := run(t, setup{args: append([]string{"upgrade", "-o", "json"}, args...)})
-	var doc packResult
+	var doc struct {
+		Release archive.Release
+		LeftOut []struct{ Name string } `json:"left_out"`
+	}
 	if err := json.Unmarshal([]byte(r.out.String()), &doc); err != nil || r.code != CodeOK {
 		t.Fatalf("%v: %v\n%s", args, err, r.text())
 	}

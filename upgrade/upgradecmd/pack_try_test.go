@@ -7,9 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/hosttest"
-	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 // What every server would refuse is found before it is signed, and what may be a mistake
@@ -88,16 +86,4 @@ func TestPackTriesPrograms(t *testing.T) {
 			t.Error(r.text())
 		}
 	})
-}
-
-// What the program calls itself is advised as one word for a shell.
-func TestPackQuotesItsAdvice(t *testing.T) {
-	for want, a := range map[string]api.Answer{
-		`--version 1.1\$\(id\)`: {Product: "provd", Version: "1.1$(id)"}, `--product a\;b`: {Product: "a;b", Version: "1.1"},
-	} {
-		tried := trial{manifest: &archive.Manifest{Product: "provd", Version: "1.1"}}
-		if err := tried.fits("provd", a); err == nil || !strings.HasSuffix(err.Error(), want) {
-			t.Errorf("%v\nwant %s", err, want)
-		}
-	}
 }

@@ -12,12 +12,13 @@ import (
 	"github.com/leaderlast/leaderlast/internal/plaintext"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
 // scopeOf returns the operation of the command that begins with word, or 0 if it takes no run options.
 func scopeOf(word string) rollout.Scope {
-	if word == "FILE" || isArchiveName(word) {
+	if word == "FILE" || cli.IsArchiveName(word) {
 		return rollout.Start
 	}
 	return map[string]rollout.Scope{"stage": rollout.Stage, "check": rollout.Check, "plan": rollout.Plan,
@@ -69,7 +70,7 @@ func (s *session) readRunFlags(args []string) (err error) {
 		case o.Bool != nil:
 			*o.Bool = flagBool(s.cmd, o.Flag)
 		case o.Span != nil:
-			*o.Span, err = flagSpan(s.cmd, o.Flag)
+			*o.Span, err = cli.FlagSpan(s.cmd, o.Flag)
 		case o.Count != nil:
 			n, _ := s.cmd.Flags().GetInt(o.Flag)
 			if *o.Count = cmp.Or(n, -1); n < o.Min {

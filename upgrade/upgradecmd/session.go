@@ -18,6 +18,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/release"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -100,6 +101,17 @@ func (t *tree) verb(watches bool, b body) func(*cobra.Command, []string) error {
 			}
 		}
 	}
+}
+
+// releaseVerb is verb for a command of package release.
+func (t *tree) releaseVerb(b release.Body) func(*cobra.Command, []string) error {
+	return t.verb(false, func(ctx context.Context, s *session, args []string) error {
+		return b(ctx, &release.Session{Cmd: s.cmd, Path: t.path(), Product: t.Product, MaxArchive: t.MaxArchive,
+			View: s.outView(0), Interactive: s.asks(), Getenv: t.Getenv, Progress: s.reporter.doing,
+			OnInterrupt: s.ifLeft, Result: s.document, AskSecret: s.askSecret, Open: s.openArchive,
+			ReleaseText: releaseText, PlatformsText: platformsText, SignedText: signedText, ValidText: validText,
+			ExpiryText: expiryText}, args)
+	})
 }
 
 // finish tells the operator how the command ended, and returns what cobra should.
@@ -194,6 +206,7 @@ func (s *session) emit(object any) {
 
 // document writes the result of a command: text in lines, or one JSON document.
 func (s *session) document(object any, lines func() []string) {
+	s.reporter.doing("")
 	if !s.json {
 		s.print(lines()...)
 		return

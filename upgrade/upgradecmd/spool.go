@@ -13,9 +13,6 @@ import (
 // maxSpooled is the most that an archive can have.
 const maxSpooled = 4 << 30
 
-// isStream reports whether name is a URL, or the standard input.
-func isStream(name string) bool { return name == "-" || download.IsURL(name) }
-
 // spool copies a stream into a temporary file, since an archive is read more than once. The caller removes the file.
 // It is this command that downloads: no server can be aimed at an address.
 func (s *session) spool(ctx context.Context, name string) (path string, err error) {

@@ -46,7 +46,7 @@ func (s *session) errorLines(ctx context.Context, code int, err error) []string 
 	}
 	switch {
 	case errors.As(err, &usage):
-		lines := strings.Split(usage.text, "\n")
+		lines := strings.Split(usage.Text, "\n")
 		lines[0] = "usage: " + lines[0]
 		return append(lines, "Help:  "+s.typed(s.cmd)+" --help")
 	case errors.As(err, &unknown):

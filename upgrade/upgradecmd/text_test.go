@@ -56,25 +56,6 @@ func TestMeter(t *testing.T) {
 	}
 }
 
-func TestParseExpiry(t *testing.T) {
-	now := time.Date(2026, 11, 22, 12, 0, 0, 5, time.UTC)
-	for text, want := range map[string]string{
-		"2027-02-01":           "2027-02-01T23:59:59Z",
-		"2027-02-01T10:00:00Z": "2027-02-01T10:00:00Z",
-		"90d":                  "2027-02-20T12:00:00Z",
-	} {
-		got, err := parseExpiry(text, now)
-		if err != nil || got.Format(time.RFC3339) != want {
-			t.Errorf("%s: %v, %v; want %s", text, got, err, want)
-		}
-	}
-	for _, text := range []string{"", "90", "-1d", "0d", "90days", "2027-13-01"} {
-		if got, err := parseExpiry(text, now); err == nil {
-			t.Errorf("%q: %v", text, got)
-		}
-	}
-}
-
 func statusOf(v term.View, s api.Status) []string { return statusText(v, s, situation.Of(s, v.Now)) }
 
 func plainView(v term.View) term.View {

@@ -57,7 +57,7 @@ func (s *session) told(ctx context.Context, err error) *api.Refusal {
 	case errors.As(err, &bad):
 		return api.RefuseArchive(bad)
 	case errors.As(err, &usage):
-		return &api.Refusal{Kind: kindUsage, Reason: reasons.Usage, Message: usage.text,
+		return &api.Refusal{Kind: kindUsage, Reason: reasons.Usage, Message: usage.Text,
 			Remedy: "see " + s.typed(s.cmd) + " --help"}
 	case errors.As(err, &unknown), isConnection(err):
 		return &api.Refusal{Kind: api.Unavailable, Reason: httpapi.ReasonUnreachable, Message: err.Error(),

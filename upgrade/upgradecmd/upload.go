@@ -15,26 +15,25 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/release"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
 // An archiveFile is an archive on this machine: open, scanned and hashed.
 type archiveFile struct {
-	*os.File
-	name   string // as it was given
-	size   int64
-	digest archive.Digest
-	head   archive.Head
-
+	*release.Archive
+	name     string // as it was given
 	replaces string // the run that was staged and not started, and whose place it takes
 }
 
 // openArchive finds out here what can be found out here: a file that is no
 // archive need not travel. admit, if not nil, may refuse the file by its size before it is read.
-func openArchive(ctx context.Context, s *session, name string, admit func(size int64) error) (_ *archiveFile, err error) {
+func (s *session) openArchive(ctx context.Context, name string,
+	admit func(size int64) error) (_ *release.Archive, err error) {
 	s.ifLeft("Nothing was changed.")
 	path, shown := name, name
-	if isStream(name) {
+	if cli.IsStream(name) {
 		if path, err = s.spool(ctx, name); err != nil {
 			return nil, err
 		}
@@ -63,15 +62,15 @@ func openArchive(ctx context.Context, s *session, name string, admit func(size i
 		}
 	}
 	s.reporter.doing("reading " + term.Clean(filepath.Base(shown)))
-	a := &archiveFile{File: f, name: name, size: info.Size()}
-	if a.head, err = archive.ReadHead(f, a.size); err != nil {
+	a := &release.Archive{File: f, Size: info.Size()}
+	if a.Head, err = archive.ReadHead(f, a.Size); err != nil {
 		return nil, fmt.Errorf("read the archive %s: %w", shown, err)
 	}
 	h := sha256.New()
-	if _, err := io.Copy(h, &contextReader{ctx, io.NewSectionReader(f, 0, a.size)}); err != nil {
+	if _, err := io.Copy(h, &contextReader{ctx, io.NewSectionReader(f, 0, a.Size)}); err != nil {
 		return nil, fmt.Errorf("read the archive %s: %w", shown, err)
 	}
-	a.digest = archive.Digest("sha256:" + hex.EncodeToString(h.Sum(nil)))
+	a.Digest = archive.Digest("sha256:" + hex.EncodeToString(h.Sum(nil)))
 	return a, nil
 }
 
@@ -119,7 +118,7 @@ type uploadBody struct {
 }
 
 func newUploadBody(file *archiveFile, told func(int64), cancel context.CancelCauseFunc) *uploadBody {
-	b := &uploadBody{r: io.NewSectionReader(file, 0, file.size), size: file.size, told: told, cancel: cancel}
+	b := &uploadBody{r: io.NewSectionReader(file, 0, file.Size), size: file.Size, told: told, cancel: cancel}
 	b.timer = time.AfterFunc(pieceLimit, b.stalled)
 	return b
 }

@@ -1,4 +1,4 @@
-package upgradecmd
+package release
 
 import (
 	"context"
@@ -13,11 +13,12 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-func (t *tree) keygen() *cobra.Command {
-	cmd := leaf("keygen --out NAME", "Make a key that signs archives",
+func (t Config) keygen() *cobra.Command {
+	cmd := cli.Leaf("keygen --out NAME", "Make a key that signs archives",
 		`Make NAME.key, which signs, and NAME.pub, which servers are given to check what
 it signed. Both are as minisign writes them. The key is encrypted with a
 password, asked for or read from a file, unless --no-password says otherwise.
@@ -25,7 +26,7 @@ Files that are there already are never overwritten.`)
 	cmd.Flags().String("out", "", "name of the files, without .key and .pub")
 	cmd.Flags().Bool("no-password", false, "do not encrypt the key; then its file is all it takes to sign")
 	addPassword(cmd)
-	cmd.RunE = t.verb(false, runKeygen)
+	cmd.RunE = t.Run(runKeygen)
 	return cmd
 }
 
@@ -40,12 +41,12 @@ type keyResult struct {
 	Text   string `json:"public_text"`
 }
 
-func runKeygen(ctx context.Context, s *session, args []string) error {
-	name := flagText(s.cmd, "out")
+func runKeygen(ctx context.Context, s *Session, args []string) error {
+	name := cli.FlagText(s.Cmd, "out")
 	if name == "" || len(args) > 0 {
-		return usagef("give --out NAME; NAME.key and NAME.pub are written")
+		return cli.Usagef("give --out NAME; NAME.key and NAME.pub are written")
 	}
-	s.ifLeft("No key was written.")
+	s.OnInterrupt("No key was written.")
 	for _, file := range []string{name + ".key", name + ".pub"} {
 		if _, err := os.Lstat(file); err == nil {
 			return refuseOverwrite(file)
@@ -55,7 +56,7 @@ func runKeygen(ctx context.Context, s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	s.reporter.doing("making a key")
+	s.Progress("making a key")
 	key, err := archive.GenerateKey()
 	if err != nil {
 		return err
@@ -74,9 +75,8 @@ func runKeygen(ctx context.Context, s *session, args []string) error {
 		os.Remove(name + ".key") // made a moment ago by this very command
 		return err
 	}
-	s.reporter.doing("")
-	s.document(keyResult{key.ID(), name + ".key", name + ".pub", key.Public().String()}, func() []string {
-		v := s.outView(0)
+	s.Result(keyResult{key.ID(), name + ".key", name + ".pub", key.Public().String()}, func() []string {
+		v := s.View
 		return []string{
 			v.Step("wrote", term.Clean(name)+".key (mode 0600, keep it offline) and "+term.Clean(name)+".pub"),
 			"Key " + key.ID() + ". Sign with it:  " + v.Hint("sign", "--key", name+".key", "FILE"),
@@ -112,41 +112,8 @@ func writeNew(name string, mode os.FileMode, text string) (err error) {
 	return nil
 }
 
-// newPassword asks for the password of a new key, twice; "" is none.
-func newPassword(ctx context.Context, s *session) (string, error) {
-	file := flagText(s.cmd, "password-file")
-	switch {
-	case flagBool(s.cmd, "no-password") && file != "":
-		return "", usagef("--no-password and --password-file contradict each other")
-	case flagBool(s.cmd, "no-password"):
-		return "", nil
-	case file != "":
-		return readNewPassword(file)
-	case !s.asks():
-		return "", usagef("there is no terminal to ask for a password on\nGive one:  %s\nOr none:   %s",
-			s.tree.hint(s.cmd, "keygen", "--out", flagText(s.cmd, "out"), "--password-file", "FILE"),
-			s.tree.hint(s.cmd, "keygen", "--out", flagText(s.cmd, "out"), "--no-password"))
-	}
-	first, err := s.askSecret(ctx, "Password for the new key: ")
-	if err != nil {
-		return "", err
-	}
-	if first == "" {
-		return "", usagef("the password is empty; to make a key without one:  %s",
-			s.tree.hint(s.cmd, "keygen", "--out", flagText(s.cmd, "out"), "--no-password"))
-	}
-	second, err := s.askSecret(ctx, "Repeat the password: ")
-	if err != nil {
-		return "", err
-	}
-	if first != second {
-		return "", usagef("the two passwords differ; no key was written")
-	}
-	return first, nil
-}
-
-func (t *tree) sign() *cobra.Command {
-	cmd := leaf("sign --key FILE ARCHIVE", "Sign an archive",
+func (t Config) sign() *cobra.Command {
+	cmd := cli.Leaf("sign --key FILE ARCHIVE", "Sign an archive",
 		`Add the signature of a key to an archive, or replace the one it made before.
 What is signed is checked first. The archive is replaced as a whole, or with
 --out a new one is written. minisign can check the signature, and its keys can
@@ -155,8 +122,8 @@ be used.`)
 	cmd.Flags().String("out", "", "file to write in place of ARCHIVE")
 	addPassword(cmd)
 	addKeyEnv(cmd)
-	cmd.ValidArgsFunction = completeArchive
-	cmd.RunE = t.verb(false, runSign)
+	cmd.ValidArgsFunction = cli.CompleteArchive
+	cmd.RunE = t.Run(runSign)
 	return cmd
 }
 
@@ -166,25 +133,25 @@ type signResult struct {
 	Manifest archive.Manifest `json:"manifest"` // without product and version if it has none
 }
 
-func runSign(ctx context.Context, s *session, args []string) error {
-	keyFiles := slices.DeleteFunc([]string{flagText(s.cmd, "key")}, func(file string) bool { return file == "" })
-	if len(args) != 1 || (len(keyFiles) == 0) == (flagText(s.cmd, "key-env") == "") {
-		return usagef("give --key FILE and one archive to sign")
+func runSign(ctx context.Context, s *Session, args []string) error {
+	keyFiles := slices.DeleteFunc([]string{cli.FlagText(s.Cmd, "key")}, func(file string) bool { return file == "" })
+	if len(args) != 1 || (len(keyFiles) == 0) == (cli.FlagText(s.Cmd, "key-env") == "") {
+		return cli.Usagef("give --key FILE and one archive to sign")
 	}
-	if isStream(args[0]) && flagText(s.cmd, "out") == "" {
-		return usagef("give --out FILE: what is signed is no file")
+	if cli.IsStream(args[0]) && cli.FlagText(s.Cmd, "out") == "" {
+		return cli.Usagef("give --out FILE: what is signed is no file")
 	}
-	file, err := openArchive(ctx, s, args[0], nil)
+	file, err := s.Open(ctx, args[0], nil)
 	if err != nil {
 		return err
 	}
 	defer file.Close()
 	if m := file.manifest(); !m.Expires.IsZero() && !m.Expires.After(time.Now()) {
 		return &api.Refusal{Kind: api.Untrusted, Reason: archive.Expired,
-			Message: "the archive expired on " + expiryText(m.Expires) + ", and no server would take it",
+			Message: "the archive expired on " + s.ExpiryText(m.Expires) + ", and no server would take it",
 			Remedy:  "pack it again with a later --expires"}
 	}
-	s.ifLeft("The archive is as it was.")
+	s.OnInterrupt("The archive is as it was.")
 	keys, err := readKeys(ctx, s, keyFiles)
 	if err != nil {
 		return err
@@ -194,21 +161,20 @@ func runSign(ctx context.Context, s *session, args []string) error {
 	if err != nil {
 		return fmt.Errorf("sign: %w", err)
 	}
-	out := flagText(s.cmd, "out")
+	out := cli.FlagText(s.Cmd, "out")
 	if out == "" {
 		out = args[0]
 	}
-	s.reporter.doing("signing")
+	s.Progress("signing")
 	err = writeFile(out, info.Mode().Perm(), func(w io.Writer) error {
-		return archive.Sign(&contextWriter{ctx, w}, file, file.size, key, "")
+		return archive.Sign(&contextWriter{ctx, w}, file, file.Size, key, "")
 	})
 	if err != nil {
 		return err
 	}
 	manifest := file.manifest()
-	s.reporter.doing("")
-	s.document(signResult{out, key.ID(), manifest}, func() []string {
-		return []string{s.outView(0).Step("signed", "by "+key.ID()+", "+validText(manifest))}
+	s.Result(signResult{out, key.ID(), manifest}, func() []string {
+		return []string{s.View.Step("signed", "by "+key.ID()+", "+s.ValidText(manifest))}
 	})
 	return nil
 }

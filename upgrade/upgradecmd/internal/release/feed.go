@@ -1,4 +1,4 @@
-package upgradecmd
+package release
 
 import (
 	"cmp"
@@ -12,18 +12,19 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/download"
 	"github.com/leaderlast/leaderlast/upgrade/internal/feed"
 	"github.com/leaderlast/leaderlast/upgrade/internal/publish"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-func (t *tree) feed() *cobra.Command {
-	cmd := leaf("feed", "Change a feed that publish has written, or copy it",
+func (t Config) feed() *cobra.Command {
+	cmd := cli.Leaf("feed", "Change a feed that publish has written, or copy it",
 		`Change the feed in a folder, and sign it again. Copy it to its host afterwards.
 Servers see the change at their next poll, within an hour.`)
-	cmd.RunE = t.verb(false, func(_ context.Context, s *session, args []string) error {
+	cmd.RunE = t.Run(func(_ context.Context, s *Session, args []string) error {
 		if len(args) == 0 {
 			return cmd.Help()
 		}
-		return usagef("feed has no command %s", term.Quote(args[0]))
+		return cli.Usagef("feed has no command %s", term.Quote(args[0]))
 	})
 	promote := t.feedEdit("promote", "Offer a release in another channel",
 		`Offer VERSION in one more channel. Its roll-out begins anew, and so does its
@@ -31,8 +32,8 @@ age on the servers.`, promoteRelease)
 	addOffer(promote, feed.Stable)
 	pause := t.feedEdit("pause", "Stop offering a release for now",
 		`No server fetches or starts VERSION from the feed until --undo. Those that run
-it are not alerted.`, func(s *session, r *feed.Release) (string, error) {
-			r.Paused = !flagBool(s.cmd, "undo")
+it are not alerted.`, func(s *Session, r *feed.Release) (string, error) {
+			r.Paused = !cli.FlagBool(s.Cmd, "undo")
 			return isOrNot(r.Paused, "paused"), nil
 		})
 	withdraw := t.feedEdit("withdraw", "Take a bad release back",
@@ -42,9 +43,9 @@ next release without waiting for its roll-out. They do not go back.`, withdrawRe
 	withdraw.Flags().String("reason", "", "what operators are told")
 	require := t.feedEdit("require", "Let no server skip a release",
 		`Servers install VERSION before any later release, for example because it
-migrates the data or brings a new key.`, func(s *session, r *feed.Release) (string, error) {
-			r.Required = !flagBool(s.cmd, "undo")
-			r.Commit = r.Required && flagBool(s.cmd, "commit")
+migrates the data or brings a new key.`, func(s *Session, r *feed.Release) (string, error) {
+			r.Required = !cli.FlagBool(s.Cmd, "undo")
+			r.Commit = r.Required && cli.FlagBool(s.Cmd, "commit")
 			if r.Commit {
 				return "is required, and has to be committed", nil
 			}
@@ -66,12 +67,12 @@ func isOrNot(is bool, what string) string {
 }
 
 // feedEdit returns the command that changes one release. edit says what that is now, after its version.
-func (t *tree) feedEdit(name, short, long string, edit func(*session, *feed.Release) (string, error)) *cobra.Command {
-	cmd := leaf(name+" VERSION --key FILE --to FOLDER", short, long)
+func (t Config) feedEdit(name, short, long string, edit func(*Session, *feed.Release) (string, error)) *cobra.Command {
+	cmd := cli.Leaf(name+" VERSION --key FILE --to FOLDER", short, long)
 	t.addFeedFlags(cmd)
-	cmd.RunE = t.verb(false, func(ctx context.Context, s *session, args []string) error {
+	cmd.RunE = t.Run(func(ctx context.Context, s *Session, args []string) error {
 		if len(args) != 1 {
-			return usagef("give one VERSION")
+			return cli.Usagef("give one VERSION")
 		}
 		return changeFeed(ctx, s, func(f *publish.Folder) (*feed.Release, string, error) {
 			r, err := f.Release(args[0])
@@ -86,7 +87,7 @@ func (t *tree) feedEdit(name, short, long string, edit func(*session, *feed.Rele
 	return cmd
 }
 
-func changeFeed(ctx context.Context, s *session, change func(*publish.Folder) (*feed.Release, string, error)) error {
+func changeFeed(ctx context.Context, s *Session, change func(*publish.Folder) (*feed.Release, string, error)) error {
 	c, err := signingConfig(ctx, s)
 	if err != nil {
 		return err
@@ -101,75 +102,75 @@ func changeFeed(ctx context.Context, s *session, change func(*publish.Folder) (*
 		err = f.Save()
 	}
 	if err == nil {
-		s.sayFeed(f, feedResult{Release: r}, step{word: "signed", text: text})
+		s.printFeed(f, feedResult{Release: r}, step{word: "signed", text: text})
 	}
 	return err
 }
 
-func promoteRelease(s *session, r *feed.Release) (string, error) {
-	channel, rollout, err := offerFlags(s.cmd)
+func promoteRelease(s *Session, r *feed.Release) (string, error) {
+	channel, rollout, err := offerFlags(s.Cmd)
 	if channel = cmp.Or(channel, feed.Stable); !slices.Contains(r.Channels, channel) {
 		r.Channels, r.Published, r.RolloutHours = append(r.Channels, channel), time.Now().UTC().Truncate(time.Second), 0
 	}
-	if s.cmd.Flags().Changed("rollout") {
+	if s.Cmd.Flags().Changed("rollout") {
 		r.RolloutHours = rollout.Hours()
 	}
 	return "is in " + channelsOf(*r), err
 }
 
-func withdrawRelease(s *session, r *feed.Release) (string, error) {
-	r.Withdrawn = strings.TrimSpace(flagText(s.cmd, "reason"))
-	switch undo := flagBool(s.cmd, "undo"); {
+func withdrawRelease(s *Session, r *feed.Release) (string, error) {
+	r.Withdrawn = strings.TrimSpace(cli.FlagText(s.Cmd, "reason"))
+	switch undo := cli.FlagBool(s.Cmd, "undo"); {
 	case undo == (r.Withdrawn != ""):
-		return "", usagef("give either --reason, which operators are told, or --undo")
+		return "", cli.Usagef("give either --reason, which operators are told, or --undo")
 	case len(r.Withdrawn) > 500:
-		return "", usagef("--reason has more than 500 bytes")
+		return "", cli.Usagef("--reason has more than 500 bytes")
 	case r.Required && !undo:
 		return "is withdrawn, so servers may skip it now: require the release that takes its place", nil
 	}
 	return isOrNot(r.Withdrawn != "", "withdrawn"), nil
 }
 
-func (t *tree) feedRenew() *cobra.Command {
-	cmd := leaf("renew --key FILE --to FOLDER", "Sign a feed again, before it expires",
+func (t Config) feedRenew() *cobra.Command {
+	cmd := cli.Leaf("renew --key FILE --to FOLDER", "Sign a feed again, before it expires",
 		`Give the feed a new expiry, as every other change does too. Servers install
 nothing from a feed that has expired. It is signed by the keys that are given.`)
 	t.addFeedFlags(cmd)
-	cmd.RunE = t.verb(false, func(ctx context.Context, s *session, args []string) error {
+	cmd.RunE = t.Run(func(ctx context.Context, s *Session, args []string) error {
 		if len(args) > 0 {
-			return usagef("renew takes no words")
+			return cli.Usagef("renew takes no words")
 		}
 		return changeFeed(ctx, s, func(*publish.Folder) (*feed.Release, string, error) { return nil, "renewed", nil })
 	})
 	return cmd
 }
 
-func (t *tree) feedMirror() *cobra.Command {
-	cmd := leaf("mirror SOURCE --pub KEY --to FOLDER", "Copy a feed and its archives into a folder",
+func (t Config) feedMirror() *cobra.Command {
+	cmd := cli.Leaf("mirror SOURCE --pub KEY --to FOLDER", "Copy a feed and its archives into a folder",
 		`Fetch the feed at SOURCE, a URL or a directory, and the archives that FOLDER
 lacks, except withdrawn ones. Serve that folder, or carry it over an air gap.
 It needs no secret key. With --token-file that token is sent to SOURCE.`)
 	t.addFolderFlags(cmd, "public key, or its file, that has signed the feed; may be repeated")
-	cmd.RunE = t.verb(false, func(ctx context.Context, s *session, args []string) error {
+	cmd.RunE = t.Run(func(ctx context.Context, s *Session, args []string) error {
 		c, err := folderConfig(s)
 		if err != nil {
 			return err
 		}
 		if len(args) != 1 || len(c.Trusted) == 0 {
-			return usagef("give one SOURCE, and --pub with the key that has signed its feed")
+			return cli.Usagef("give one SOURCE, and --pub with the key that has signed its feed")
 		}
-		source, err := download.Open(args[0], c.Product, download.Options{TokenFile: s.tokenFile})
+		source, err := download.Open(args[0], c.Product, download.Options{TokenFile: cli.FlagText(s.Cmd, "token-file")})
 		if err != nil {
-			return usagef("%v", err)
+			return cli.Usagef("%v", err)
 		}
-		s.ifLeft("The feed there is as it was. The same command goes on where this one has stopped.")
+		s.OnInterrupt("The feed there is as it was. The same command goes on where this one has stopped.")
 		var steps []step
 		f, err := publish.Mirror(ctx, source, c, func(path string) {
-			s.reporter.doing("fetching " + path)
+			s.Progress("fetching " + path)
 			steps = append(steps, step{word: "fetched", text: path})
 		})
 		if err == nil {
-			s.sayFeed(f, feedResult{}, steps...)
+			s.printFeed(f, feedResult{}, steps...)
 		}
 		return err
 	})

@@ -1,4 +1,4 @@
-package upgradecmd
+package release
 
 import (
 	"context"
@@ -20,26 +20,27 @@ import (
 	"github.com/leaderlast/leaderlast/internal/lazy"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// tryTime is for a program to say who it is.
-const tryTime = 10 * time.Second
+// probeTimeout is for a program to say who it is.
+const probeTimeout = 10 * time.Second
 
-// A trial looks at what every server will look at before it installs a release. Whoever
+// A probe looks at what every server will look at before it installs a release. Whoever
 // signs it learns that here: an archive cannot be mended once it is signed.
-type trial struct {
+type probe struct {
 	manifest *archive.Manifest
 	names    []string // that servers look for, the product first
 	notes    []string // what is no fault for sure
 	warnings []string // for which servers refuse the archive, unless it is so on this machine alone
 }
 
-// tryPrograms looks at the programs among files, which are to be released with m.
-func tryPrograms(ctx context.Context, s *session, m *archive.Manifest, files []archive.PackFile) (trial, error) {
-	own, _, _ := strings.Cut(s.path(), " ")
-	t := trial{manifest: m, names: []string{m.Product, own}}
-	s.reporter.doing("trying the program")
+// probeBinaries looks at the programs among files, which are to be released with m.
+func probeBinaries(ctx context.Context, s *Session, m *archive.Manifest, files []archive.PackFile) (probe, error) {
+	own, _, _ := strings.Cut(s.Path, " ")
+	t := probe{manifest: m, names: []string{m.Product, own}}
+	s.Progress("trying the program")
 	err := t.programs(ctx, files)
 	return t, err
 }
@@ -58,7 +59,7 @@ func platformIn(name string) (p archive.Platform, base string, ok bool) {
 }
 
 // programs looks at the programs of each build.
-func (t *trial) programs(ctx context.Context, files []archive.PackFile) error {
+func (t *probe) programs(ctx context.Context, files []archive.PackFile) error {
 	builds := map[archive.Platform][]archive.PackFile{}
 	var order []archive.Platform
 	for _, f := range files {
@@ -88,7 +89,7 @@ func (t *trial) programs(ctx context.Context, files []archive.PackFile) error {
 }
 
 // server finds the program of the servers in a build, and says where they would not.
-func (t *trial) server(p archive.Platform, files []archive.PackFile) (found archive.PackFile, ok bool) {
+func (t *probe) server(p archive.Platform, files []archive.PackFile) (found archive.PackFile, ok bool) {
 	var others []string // builds of the same program, by their names
 	for _, f := range files {
 		base := strings.TrimSuffix(path.Base(f.Name), ".exe")
@@ -131,7 +132,7 @@ func open(f archive.PackFile) (io.ReadCloser, error) {
 	return os.Open(f.Path)
 }
 
-func (t *trial) runs(f archive.PackFile, p archive.Platform) error {
+func (t *probe) runs(f archive.PackFile, p archive.Platform) error {
 	r, err := open(f)
 	if err != nil {
 		return fmt.Errorf("pack: %w", err)
@@ -142,7 +143,7 @@ func (t *trial) runs(f archive.PackFile, p archive.Platform) error {
 
 // ask starts the program as a server does, from a copy: what a build leaves, and a
 // download, may not be executable.
-func (t *trial) ask(ctx context.Context, f archive.PackFile) error {
+func (t *probe) ask(ctx context.Context, f archive.PackFile) error {
 	r, err := open(f)
 	if err != nil {
 		return fmt.Errorf("pack: %w", err)
@@ -172,7 +173,7 @@ func (t *trial) ask(ctx context.Context, f archive.PackFile) error {
 			"Without that no server takes this archive", name)
 		return nil
 	}
-	a, err := guard.Ask(ctx, copied.Name(), tryTime)
+	a, err := guard.Ask(ctx, copied.Name(), probeTimeout)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -193,7 +194,7 @@ func (t *trial) ask(ctx context.Context, f archive.PackFile) error {
 const noLibrary = 127
 
 // untried is no fault: the machine that builds may lack what the servers have.
-func (t *trial) untried(name string, why error) error {
+func (t *probe) untried(name string, why error) error {
 	t.note("%s could not be tried on this machine: %s", name, wordsOf(why))
 	return nil
 }
@@ -203,11 +204,11 @@ func wordsOf(err error) string {
 }
 
 // fits compares what the program says of itself with what the archive will say.
-func (t *trial) fits(name string, a api.Answer) error {
+func (t *probe) fits(name string, a api.Answer) error {
 	version := t.manifest.Version
 	switch {
 	case a.Product != t.manifest.Product:
-		return usagef("%s says that it is %s, and the archive would say %s: servers refuse that\nPack it as what it is:  --product %s",
+		return cli.Usagef("%s says that it is %s, and the archive would say %s: servers refuse that\nPack it as what it is:  --product %s",
 			term.Clean(name), term.Clean(a.Product), term.Clean(t.manifest.Product), shellquote.Join(term.Clean(a.Product)))
 	case a.Version == version, strings.ContainsFunc(version, func(r rune) bool { return r <= ' ' || r > '~' }):
 		return nil // or refused for what it is
@@ -218,14 +219,14 @@ func (t *trial) fits(name string, a api.Answer) error {
 	}
 	advice := "Build it so:            go build -ldflags " + shellquote.Join("-X main.version="+term.Clean(version)) + " ..."
 	advice += "\nOr pack it as what it is:  --version " + shellquote.Join(term.Clean(a.Version))
-	return usagef("%s calls itself %s, and the archive would say %s: servers refuse that\n%s",
+	return cli.Usagef("%s calls itself %s, and the archive would say %s: servers refuse that\n%s",
 		term.Clean(name), term.Clean(a.Version), term.Clean(version), advice)
 }
 
-func (t *trial) warn(format string, args ...any) {
+func (t *probe) warn(format string, args ...any) {
 	t.warnings = append(t.warnings, fmt.Sprintf(format, args...))
 }
 
-func (t *trial) note(format string, args ...any) {
+func (t *probe) note(format string, args ...any) {
 	t.notes = append(t.notes, fmt.Sprintf(format, args...))
 }

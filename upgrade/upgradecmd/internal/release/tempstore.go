@@ -1,4 +1,4 @@
-package upgradecmd
+package release
 
 import (
 	"context"
@@ -20,7 +20,7 @@ import (
 // and what is unpacked lies in a directory of its own, which goes with it.
 type scratch struct {
 	dir  string
-	file *archiveFile
+	file *Archive
 }
 
 func (s *scratch) path(d archive.Digest) string {
@@ -28,8 +28,8 @@ func (s *scratch) path(d archive.Digest) string {
 }
 
 func (s *scratch) Open(_ context.Context, d archive.Digest) (io.ReadSeekCloser, int64, error) {
-	if d == s.file.digest {
-		return sectionCloser{io.NewSectionReader(s.file, 0, s.file.size)}, s.file.size, nil
+	if d == s.file.Digest {
+		return sectionCloser{io.NewSectionReader(s.file, 0, s.file.Size)}, s.file.Size, nil
 	}
 	f, err := os.Open(s.path(d))
 	if err != nil {
@@ -59,7 +59,7 @@ func (s *scratch) Put(ctx context.Context, want archive.Digest, r io.Reader) (_ 
 		}
 	}()
 	h := sha256.New()
-	if _, err := io.Copy(io.MultiWriter(f, h), &contextReader{ctx, r}); err != nil {
+	if _, err := io.Copy(&contextWriter{ctx, io.MultiWriter(f, h)}, r); err != nil {
 		return "", err
 	}
 	d := archive.Digest("sha256:" + hex.EncodeToString(h.Sum(nil)))

@@ -1,4 +1,4 @@
-package upgradecmd
+package release
 
 import (
 	"errors"
@@ -14,6 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/litter"
 	"github.com/leaderlast/leaderlast/upgrade/internal/publish"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -52,11 +53,11 @@ func (p *packer) add(arg string) error {
 	}
 	slashed := filepath.ToSlash(full)
 	i := strings.LastIndex(slashed, "/bin/")
-	if i < 0 && isArchiveName(filepath.Base(arg)) {
-		return usagef("%s is an archive, and no program\nIf GoReleaser has made it, give its directory dist.", term.Clean(arg))
+	if i < 0 && cli.IsArchiveName(filepath.Base(arg)) {
+		return cli.Usagef("%s is an archive, and no program\nIf GoReleaser has made it, give its directory dist.", term.Clean(arg))
 	}
 	if i < 0 {
-		return usagef("where %s belongs in the archive cannot be told from its path\nSay it:  bin/<os>/<arch>/%s=%s",
+		return cli.Usagef("where %s belongs in the archive cannot be told from its path\nSay it:  bin/<os>/<arch>/%s=%s",
 			term.Clean(arg), term.Clean(filepath.Base(arg)), term.Clean(arg))
 	}
 	name := slashed[i+1:]
@@ -85,7 +86,7 @@ func (p *packer) addAs(name, file string) error {
 		return fmt.Errorf("pack: read %s: %w", file, err)
 	}
 	if signsReleases(start) {
-		return usagef("%s is a secret key that signs releases\nWhoever gets the archive could sign in your name: keep it away from what is packed.", term.Clean(file))
+		return cli.Usagef("%s is a secret key that signs releases\nWhoever gets the archive could sign in your name: keep it away from what is packed.", term.Clean(file))
 	}
 	p.files = append(p.files, archive.PackFile{Name: name, Path: file})
 	return nil

@@ -1,4 +1,4 @@
-package upgradecmd
+package release
 
 import (
 	"cmp"
@@ -15,11 +15,12 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/download"
 	"github.com/leaderlast/leaderlast/upgrade/internal/feed"
 	"github.com/leaderlast/leaderlast/upgrade/internal/publish"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-func (t *tree) publish() *cobra.Command {
-	cmd := leaf("publish DIR|FILES...|ARCHIVE --key FILE --to FOLDER", "Add a release to a feed that servers follow",
+func (t Config) publish() *cobra.Command {
+	cmd := cli.Leaf("publish DIR|FILES...|ARCHIVE --key FILE --to FOLDER", "Add a release to a feed that servers follow",
 		`Write a signed archive for each platform and one for all into FOLDER, and last
 the signed feed PRODUCT.feed. Any static host can serve that folder. DIR is the
 dist of GoReleaser, which has version and notes, or a directory as for pack. An
@@ -38,12 +39,12 @@ the highest with --highest-counter. To publish the same release again is fine.`)
 	f.String("archive-url", "", "URL of a folder that has the archives too, such as the assets of a GitHub release")
 	addOffer(cmd, "stable, or beta for a pre-release")
 	cmd.ValidArgsFunction = nil
-	cmd.RunE = t.verb(false, runPublish)
+	cmd.RunE = t.Run(runPublish)
 	return cmd
 }
 
 // addFeedFlags adds those of every command that signs a feed.
-func (t *tree) addFeedFlags(cmd *cobra.Command) {
+func (t Config) addFeedFlags(cmd *cobra.Command) {
 	t.addFolderFlags(cmd, "public key, or its file, that may have signed the feed in place of --key; may be repeated")
 	cmd.Flags().StringArray("key", nil, "file of a key that signs; may be repeated")
 	cmd.Flags().String("expires", "", "when the feed expires: 2027-02-01, or 90d from now; as long as last time, at first 180d")
@@ -51,7 +52,7 @@ func (t *tree) addFeedFlags(cmd *cobra.Command) {
 	addKeyEnv(cmd)
 }
 
-func (t *tree) addFolderFlags(cmd *cobra.Command, pub string) {
+func (t Config) addFolderFlags(cmd *cobra.Command, pub string) {
 	cmd.Flags().String("to", "", "folder of the feed")
 	cmd.Flags().String("product", t.Product, "product that the feed is for")
 	cmd.Flags().StringArray("pub", nil, pub)
@@ -64,29 +65,29 @@ func addOffer(cmd *cobra.Command, channel string) {
 
 // offerFlags reads those of addOffer.
 func offerFlags(cmd *cobra.Command) (channel string, rollout time.Duration, err error) {
-	if channel = flagText(cmd, "channel"); channel != "" {
+	if channel = cli.FlagText(cmd, "channel"); channel != "" {
 		if err := feed.CheckChannel(channel); err != nil {
-			return "", 0, usagef("%v", err)
+			return "", 0, cli.Usagef("%v", err)
 		}
 	}
-	if rollout, err = flagSpan(cmd, "rollout"); rollout > feed.MaxRollout {
-		err = usagef("--rollout is at most 90d")
+	if rollout, err = cli.FlagSpan(cmd, "rollout"); rollout > feed.MaxRollout {
+		err = cli.Usagef("--rollout is at most 90d")
 	}
 	return channel, max(rollout, 0), err
 }
 
 // folderConfig reads the flags of addFolderFlags.
-func folderConfig(s *session) (c publish.Config, err error) {
-	c.Dir, c.Product = flagText(s.cmd, "to"), flagText(s.cmd, "product")
+func folderConfig(s *Session) (c publish.Config, err error) {
+	c.Dir, c.Product = cli.FlagText(s.Cmd, "to"), cli.FlagText(s.Cmd, "product")
 	switch {
 	case c.Dir == "":
-		return c, usagef("--to is needed: the folder of the feed")
+		return c, cli.Usagef("--to is needed: the folder of the feed")
 	case strings.Contains(c.Dir, "://"):
-		return c, usagef("--to is a folder on this machine; copy that to its host afterwards, the feed last")
+		return c, cli.Usagef("--to is a folder on this machine; copy that to its host afterwards, the feed last")
 	case c.Product == "" || strings.ContainsAny(c.Product, `/\`):
-		return c, usagef("--product is needed, and has no slash in it")
+		return c, cli.Usagef("--product is needed, and has no slash in it")
 	}
-	for _, text := range flagList(s.cmd, "pub") {
+	for _, text := range cli.FlagList(s.Cmd, "pub") {
 		key, err := archive.ReadPublicKey(text)
 		if err != nil {
 			return c, err
@@ -97,20 +98,20 @@ func folderConfig(s *session) (c publish.Config, err error) {
 }
 
 // signingConfig reads the flags of addFeedFlags, and the keys.
-func signingConfig(ctx context.Context, s *session) (c publish.Config, err error) {
+func signingConfig(ctx context.Context, s *Session) (c publish.Config, err error) {
 	if c, err = folderConfig(s); err != nil {
 		return c, err
 	}
-	if text := flagText(s.cmd, "expires"); text != "" {
+	if text := cli.FlagText(s.Cmd, "expires"); text != "" {
 		if c.Expires, err = parseExpiry(text, time.Now()); err != nil {
 			return c, err
 		}
 		if !c.Expires.After(time.Now()) {
-			return c, usagef("--expires %s is over: no server would install from the feed", term.Clean(text))
+			return c, cli.Usagef("--expires %s is over: no server would install from the feed", term.Clean(text))
 		}
 	}
-	s.ifLeft("The feed is as it was.")
-	c.Keys, err = readKeys(ctx, s, flagList(s.cmd, "key"))
+	s.OnInterrupt("The feed is as it was.")
+	c.Keys, err = readKeys(ctx, s, cli.FlagList(s.Cmd, "key"))
 	return c, err
 }
 
@@ -125,12 +126,14 @@ type feedResult struct {
 	Warnings []string      `json:"warnings,omitempty"`
 }
 
-// sayFeed says what was done, in steps, and how the feed stands.
-func (s *session) sayFeed(f *publish.Folder, r feedResult, steps ...step) {
+// A step is one labeled line of output.
+type step struct{ word, text string }
+
+// printFeed says what was done, in steps, and how the feed stands.
+func (s *Session) printFeed(f *publish.Folder, r feedResult, steps ...step) {
 	r.File, r.Serial, r.Expires, r.Warnings = f.Path(), f.Feed.Serial, f.Feed.Expires, append(r.Warnings, f.Warnings...)
-	s.reporter.doing("")
-	s.document(r, func() (lines []string) {
-		v := s.outView(0)
+	s.Result(r, func() (lines []string) {
+		v := s.View
 		for _, l := range r.LeftOut {
 			steps = append(steps, step{word: "left out", text: l.Name + ", " + l.Why})
 		}
@@ -138,7 +141,7 @@ func (s *session) sayFeed(f *publish.Folder, r feedResult, steps ...step) {
 			steps = append(steps, step{word: "note", text: note})
 		}
 		steps = append(steps, step{word: "feed", text: fmt.Sprintf("%s, %s, serial %d, expires %s",
-			r.File, humanize.Count(len(f.Feed.Releases), "release", "releases"), r.Serial, expiryText(r.Expires))})
+			r.File, humanize.Count(len(f.Feed.Releases), "release", "releases"), r.Serial, s.ExpiryText(r.Expires))})
 		for _, st := range steps {
 			lines = append(lines, term.Wrap(v.Step(st.word, ""), "  ", term.Clean(st.text), v.Width)...)
 		}
@@ -149,19 +152,19 @@ func (s *session) sayFeed(f *publish.Folder, r feedResult, steps ...step) {
 	})
 }
 
-func runPublish(ctx context.Context, s *session, args []string) error {
-	s.ifLeft("The feed is as it was.")
+func runPublish(ctx context.Context, s *Session, args []string) error {
+	s.OnInterrupt("The feed is as it was.")
 	d, r, err := draft(ctx, s, args)
 	if err != nil {
 		return refusePack(err)
 	}
-	highest, _ := s.cmd.Flags().GetUint64("highest-counter")
-	begins, ownCounters := flagBool(s.cmd, "new"), s.cmd.Flags().Changed("counter")
-	switch given := s.cmd.Flags().Changed("highest-counter"); {
+	highest, _ := s.Cmd.Flags().GetUint64("highest-counter")
+	begins, ownCounters := cli.FlagBool(s.Cmd, "new"), s.Cmd.Flags().Changed("counter")
+	switch given := s.Cmd.Flags().Changed("highest-counter"); {
 	case given && (!begins || ownCounters):
-		return usagef("--highest-counter goes with --new, and not with --counter")
+		return cli.Usagef("--highest-counter goes with --new, and not with --counter")
 	case highest > publish.MaxCounterBase:
-		return usagef("above --highest-counter %d there is no room for counters that follow from versions: give each with --counter", highest)
+		return cli.Usagef("above --highest-counter %d there is no room for counters that follow from versions: give each with --counter", highest)
 	case begins && !given && !ownCounters:
 		r.Notes = append(r.Notes, "counters follow from the versions; if a server has installed a higher one of your own, "+
 			"begin again with --highest-counter")
@@ -178,7 +181,7 @@ func runPublish(ctx context.Context, s *session, args []string) error {
 		return err
 	}
 	defer f.Close()
-	s.reporter.doing("packing and signing")
+	s.Progress("packing and signing")
 	release, changed, err := f.Add(ctx, d)
 	if err == nil && changed {
 		err = cmp.Or(context.Cause(ctx), f.Save())
@@ -194,7 +197,7 @@ func runPublish(ctx context.Context, s *session, args []string) error {
 	if r.Release = &release; !changed {
 		text += ", as it was before; the feed is not changed"
 	}
-	s.sayFeed(f, r, append(steps, step{word: "published", text: text})...)
+	s.printFeed(f, r, append(steps, step{word: "published", text: text})...)
 	return nil
 }
 
@@ -211,26 +214,26 @@ func channelsOf(r feed.Release) string {
 }
 
 // draft finds out what is to be published.
-func draft(ctx context.Context, s *session, args []string) (d publish.Draft, r feedResult, err error) {
+func draft(ctx context.Context, s *Session, args []string) (d publish.Draft, r feedResult, err error) {
 	if len(args) == 0 {
-		return d, r, usagef("give the dist of GoReleaser, or the directory that holds bin/<os>/<arch>/<name>")
+		return d, r, cli.Usagef("give the dist of GoReleaser, or the directory that holds bin/<os>/<arch>/<name>")
 	}
-	if d.Channel, d.Rollout, err = offerFlags(s.cmd); err != nil {
+	if d.Channel, d.Rollout, err = offerFlags(s.Cmd); err != nil {
 		return d, r, err
 	}
-	if d.ArchiveURL = flagText(s.cmd, "archive-url"); d.ArchiveURL != "" &&
+	if d.ArchiveURL = cli.FlagText(s.Cmd, "archive-url"); d.ArchiveURL != "" &&
 		(!download.IsURL(d.ArchiveURL) || strings.ContainsAny(d.ArchiveURL, "?#@")) {
-		return d, r, usagef("--archive-url is the https URL of a folder, without a query or a password")
+		return d, r, cli.Usagef("--archive-url is the https URL of a folder, without a query or a password")
 	}
 	m := &d.Manifest
-	m.Product, m.Version = flagText(s.cmd, "product"), flagText(s.cmd, "version")
-	m.Counter, _ = s.cmd.Flags().GetUint64("counter")
+	m.Product, m.Version = cli.FlagText(s.Cmd, "product"), cli.FlagText(s.Cmd, "version")
+	m.Counter, _ = s.Cmd.Flags().GetUint64("counter")
 	if len(args) == 1 && isPacked(args[0]) {
 		err = draftPacked(ctx, s, &d, args[0])
 	} else {
 		err = draftFiles(ctx, s, &d, &r, args)
 	}
-	if file := flagText(s.cmd, "notes-file"); err == nil && file != "" {
+	if file := cli.FlagText(s.Cmd, "notes-file"); err == nil && file != "" {
 		d.Notes, err = publish.ReadText(file)
 	}
 	return d, r, err
@@ -247,8 +250,8 @@ func isPacked(name string) bool {
 	return err == nil && isRelease(start)
 }
 
-func draftPacked(ctx context.Context, s *session, d *publish.Draft, name string) error {
-	file, err := openArchive(ctx, s, name, nil)
+func draftPacked(ctx context.Context, s *Session, d *publish.Draft, name string) error {
+	file, err := s.Open(ctx, name, nil)
 	if err != nil {
 		return err
 	}
@@ -256,14 +259,14 @@ func draftPacked(ctx context.Context, s *session, d *publish.Draft, name string)
 	m, want := file.manifest(), d.Manifest
 	if m.Counter == 0 || m.Product != want.Product || m.Version != cmp.Or(want.Version, m.Version) ||
 		m.Counter != cmp.Or(want.Counter, m.Counter) {
-		return usagef("%s is %s %s with the counter %d: it needs a counter, and what the flags say", term.Clean(name), m.Product, m.Version,
+		return cli.Usagef("%s is %s %s with the counter %d: it needs a counter, and what the flags say", term.Clean(name), m.Product, m.Version,
 			m.Counter)
 	}
 	d.Manifest, d.Archive = m, name
 	return nil
 }
 
-func draftFiles(ctx context.Context, s *session, d *publish.Draft, r *feedResult, args []string) error {
+func draftFiles(ctx context.Context, s *Session, d *publish.Draft, r *feedResult, args []string) error {
 	p := packer{}
 	for _, arg := range args {
 		if err := p.add(arg); err != nil {
@@ -273,12 +276,12 @@ func draftFiles(ctx context.Context, s *session, d *publish.Draft, r *feedResult
 	m := &d.Manifest
 	m.Product, m.Version = cmp.Or(m.Product, p.dist.Project), cmp.Or(m.Version, p.dist.Version)
 	if m.Product == "" || m.Version == "" {
-		return usagef("--version and --product are needed, unless the dist of GoReleaser has them")
+		return cli.Usagef("--version and --product are needed, unless the dist of GoReleaser has them")
 	}
-	if err := s.cmd.Flags().Set("product", m.Product); err != nil {
+	if err := s.Cmd.Flags().Set("product", m.Product); err != nil {
 		return err
 	}
-	t, err := tryPrograms(ctx, s, m, p.files)
+	t, err := probeBinaries(ctx, s, m, p.files)
 	d.Files, d.Notes, r.LeftOut, r.Notes, r.Warnings = p.files, p.dist.Notes, p.left, t.notes, t.warnings
 	return err
 }

@@ -1,4 +1,4 @@
-package upgradecmd
+package release
 
 import (
 	"cmp"
@@ -14,11 +14,12 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/plaintext"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-func (t *tree) inspect() *cobra.Command {
-	cmd := leaf("inspect ARCHIVE", "See what is in an archive, and whether a server would take it",
+func (t Config) inspect() *cobra.Command {
+	cmd := cli.Leaf("inspect ARCHIVE", "See what is in an archive, and whether a server would take it",
 		`Check an archive as a server does, with the keys given by --pub: every file
 against its digest, the layout, the manifest, the signature. Exit code 0 means
 that a server with these keys would take it; 3 that it would refuse the archive
@@ -26,9 +27,9 @@ for what it is, 6 for who signed it. Without --pub signatures are listed, but
 not checked.`)
 	cmd.Flags().StringArray("pub", nil, "public key that is trusted, or its file; may be repeated")
 	cmd.Flags().String("program", "", "name of the server's program in the archive; found out if not given")
-	cmd.ValidArgsFunction = completeArchive
+	cmd.ValidArgsFunction = cli.CompleteArchive
 	_ = cmd.RegisterFlagCompletionFunc("program", cobra.NoFileCompletions)
-	cmd.RunE = t.verb(false, runInspect)
+	cmd.RunE = t.Run(runInspect)
 	return cmd
 }
 
@@ -40,12 +41,12 @@ type inspectResult struct {
 	Release    archive.Release `json:"release"`
 }
 
-func runInspect(ctx context.Context, s *session, args []string) error {
+func runInspect(ctx context.Context, s *Session, args []string) error {
 	if len(args) != 1 {
-		return usagef("give one archive to inspect")
+		return cli.Usagef("give one archive to inspect")
 	}
 	policy := archive.Policy{Product: s.Product, MaxSize: cmp.Or(s.MaxArchive, archive.DefaultMaxSize)}
-	for _, name := range flagList(s.cmd, "pub") {
+	for _, name := range cli.FlagList(s.Cmd, "pub") {
 		key, err := archive.ReadPublicKey(name)
 		if err != nil {
 			return err
@@ -54,7 +55,7 @@ func runInspect(ctx context.Context, s *session, args []string) error {
 	}
 	checked := len(policy.Keys) > 0
 	policy.AllowUnsigned = !checked
-	file, err := openArchive(ctx, s, args[0], func(size int64) error {
+	file, err := s.Open(ctx, args[0], func(size int64) error {
 		if size <= policy.MaxSize {
 			return nil
 		}
@@ -71,33 +72,33 @@ func runInspect(ctx context.Context, s *session, args []string) error {
 	if policy.Product == "" {
 		policy.Product = "unknown" // no manifest: CheckHead says so, or that it needs none
 	}
-	policy.Program, policy.Platforms = file.program(flagText(s.cmd, "program"), s.path())
-	s.reporter.doing("checking " + term.Clean(args[0]))
+	policy.Program, policy.Platforms = file.program(cli.FlagText(s.Cmd, "program"), s.Path)
+	s.Progress("checking " + term.Clean(args[0]))
 	release, err := file.check(ctx, policy)
 	if err != nil {
 		return err
 	}
-	s.reporter.doing("")
-	r := inspectResult{args[0], policy.Program, checked, file.head.Signers(), release}
-	s.document(r, func() []string { return inspectText(s.outView(0), r) })
+	r := inspectResult{args[0], policy.Program, checked, file.Head.Signers(), release}
+	s.Result(r, func() []string { return inspectText(s, r) })
 	return nil
 }
 
-func inspectText(v term.View, r inspectResult) []string {
-	signed := signedText(r.Signatures, false)
+func inspectText(s *Session, r inspectResult) []string {
+	v := s.View
+	signed := s.SignedText(r.Signatures, false)
 	switch {
 	case r.Checked:
-		signed = signedText(r.Release.SignedBy, false)
+		signed = s.SignedText(r.Release.SignedBy, false)
 	case len(r.Signatures) > 0:
 		signed += " (not checked: give --pub)"
 	}
-	head := releaseText(r.Release)
+	head := s.ReleaseText(r.Release)
 	if r.Release.Manifest.Counter > 0 {
 		head += fmt.Sprintf("  counter %d", r.Release.Manifest.Counter)
 	}
 	head += "  " + signed + "  layout ok"
 	if m := r.Release.Manifest; !m.Expires.IsZero() {
-		head += "  " + validText(m)
+		head += "  " + s.ValidText(m)
 	}
 	t := term.Table{Right: map[int]bool{1: true}}
 	for _, f := range r.Release.Files {
@@ -114,9 +115,9 @@ func inspectText(v term.View, r inspectResult) []string {
 }
 
 // manifest returns what the archive says of itself, unchecked.
-func (a *archiveFile) manifest() archive.Manifest {
+func (a *Archive) manifest() archive.Manifest {
 	var m archive.Manifest
-	if json.Unmarshal(plaintext.Unix(a.head.Manifest), &m) != nil {
+	if json.Unmarshal(plaintext.Unix(a.Head.Manifest), &m) != nil {
 		return archive.Manifest{}
 	}
 	return m
@@ -125,9 +126,9 @@ func (a *archiveFile) manifest() archive.Manifest {
 // program finds out which program an archive is for, and for which platforms: the
 // one that was asked for, else the one that this command is part of, else the
 // first one that is there for the most platforms.
-func (a *archiveFile) program(asked, mine string) (string, []archive.Platform) {
+func (a *Archive) program(asked, mine string) (string, []archive.Platform) {
 	platforms := map[string][]archive.Platform{}
-	for name := range a.head.Sizes {
+	for name := range a.Head.Sizes {
 		if p, base, ok := platformIn(name); ok {
 			platforms[base] = append(platforms[base], p)
 		}
@@ -155,7 +156,7 @@ func (a *archiveFile) program(asked, mine string) (string, []archive.Platform) {
 
 // check unpacks the archive as a server does, into a directory that is removed
 // again.
-func (a *archiveFile) check(ctx context.Context, p archive.Policy) (archive.Release, error) {
+func (a *Archive) check(ctx context.Context, p archive.Policy) (archive.Release, error) {
 	if len(p.Platforms) == 0 {
 		return archive.Release{}, &archive.Error{Reason: archive.NoPlatform, Detail: "there is no program in it, no bin/<os>/<arch>/<name>"}
 	}
@@ -164,7 +165,7 @@ func (a *archiveFile) check(ctx context.Context, p archive.Policy) (archive.Rele
 		return archive.Release{}, fmt.Errorf("inspect: %w", err)
 	}
 	defer os.RemoveAll(dir)
-	v, err := archive.Check(ctx, &scratch{dir, a}, a.digest, p)
+	v, err := archive.Check(ctx, &scratch{dir, a}, a.Digest, p)
 	if err != nil {
 		return archive.Release{}, err
 	}

@@ -1,4 +1,4 @@
-package upgradecmd
+package release
 
 import (
 	"cmp"
@@ -16,11 +16,12 @@ import (
 	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/publish"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-func (t *tree) pack() *cobra.Command {
-	cmd := leaf("pack --version V --counter N --out FILE DIR|FILES...", "Make an archive from built programs",
+func (t Config) pack() *cobra.Command {
+	cmd := cli.Leaf("pack --version V --counter N --out FILE DIR|FILES...", "Make an archive from built programs",
 		`Make an archive of the files in DIR, which holds bin/<os>/<arch>/<name>, or is
 that bin itself; or of FILES that lie so, or are given as NAME=FILE, NAME being
 the name in the archive. The same input makes the same bytes. What comes out is
@@ -43,11 +44,11 @@ one that calls itself otherwise than the archive.`)
 	for _, name := range []string{"product", "version", "counter", "expires"} {
 		_ = cmd.RegisterFlagCompletionFunc(name, cobra.NoFileCompletions)
 	}
-	_ = cmd.RegisterFlagCompletionFunc("format", fixed(string(archive.Zip), string(archive.TarGzip)))
+	_ = cmd.RegisterFlagCompletionFunc("format", cli.Fixed(string(archive.Zip), string(archive.TarGzip)))
 	cmd.ValidArgsFunction = func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 		return nil, cobra.ShellCompDirectiveDefault
 	}
-	cmd.RunE = t.verb(false, runPack)
+	cmd.RunE = t.Run(runPack)
 	return cmd
 }
 
@@ -61,17 +62,17 @@ type packResult struct {
 	Warnings []string        `json:"warnings,omitempty"`
 }
 
-func runPack(ctx context.Context, s *session, args []string) error {
+func runPack(ctx context.Context, s *Session, args []string) error {
 	config, out, left, err := packConfig(s, args)
 	if err != nil {
 		return refusePack(err)
 	}
-	s.ifLeft("Nothing was written.")
-	t, err := tryPrograms(ctx, s, &config.Manifest, config.Files)
+	s.OnInterrupt("Nothing was written.")
+	t, err := probeBinaries(ctx, s, &config.Manifest, config.Files)
 	if err != nil {
 		return refusePack(err)
 	}
-	s.reporter.doing("packing")
+	s.Progress("packing")
 	var release archive.Release
 	err = writeFile(out, 0o644, func(w io.Writer) (err error) {
 		release, err = archive.Pack(&contextWriter{ctx, w}, config)
@@ -80,9 +81,8 @@ func runPack(ctx context.Context, s *session, args []string) error {
 	if err != nil {
 		return refusePack(err)
 	}
-	s.reporter.doing("")
 	r := packResult{out, len(config.Files), true, release, left, t.notes, t.warnings}
-	s.document(r, func() []string { return packText(s.outView(0), r) })
+	s.Result(r, func() []string { return packText(s, r) })
 	return nil
 }
 
@@ -119,9 +119,10 @@ func refusePack(err error) error {
 // programs for several platforms. A release with a web page in it has hundreds.
 const maxPackedNames = 20
 
-func packText(v term.View, r packResult) []string {
+func packText(s *Session, r packResult) []string {
+	v := s.View
 	text := fmt.Sprintf("%s, %s, %s, sha256 %s; NOT signed yet", humanize.Count(r.Packed, "file", "files"),
-		platformsText(r.Release), term.SizeText(r.Release.Size), term.ShortDigest(string(r.Release.Archive), 6, 4))
+		s.PlatformsText(r.Release), term.SizeText(r.Release.Size), term.ShortDigest(string(r.Release.Archive), 6, 4))
 	t := term.Table{Right: map[int]bool{1: true}}
 	files := slices.DeleteFunc(slices.Clone(r.Release.Files), func(f archive.File) bool { return f.Name == archive.ManifestName })
 	for _, f := range files[:min(len(files), maxPackedNames)] {
@@ -138,20 +139,20 @@ func packText(v term.View, r packResult) []string {
 		lines = append(lines, term.Wrap(v.Step("note", ""), "  ", term.Clean(note), v.Width)...)
 	}
 	if len(r.Warnings) == 0 {
-		return append(lines, "Sign it:  "+v.Hint("sign", "--key", "KEY", fileWord(r.File)))
+		return append(lines, "Sign it:  "+v.Hint("sign", "--key", "KEY", cli.FileWord(r.File)))
 	}
 	for _, text := range r.Warnings {
 		lines = append(lines, term.Wrap(v.Yellow("warning: "), "  ", term.Clean(text)+".", v.Width)...)
 	}
-	return append(lines, "Mend that, and pack again. If it is so on this machine alone, sign it:  "+v.Hint("sign", "--key", "KEY", fileWord(r.File)))
+	return append(lines, "Mend that, and pack again. If it is so on this machine alone, sign it:  "+v.Hint("sign", "--key", "KEY", cli.FileWord(r.File)))
 }
 
-func packConfig(s *session, args []string) (c archive.PackConfig, out string, left []leftOut, err error) {
-	c.Manifest.Product = flagText(s.cmd, "product")
-	c.Manifest.Version = flagText(s.cmd, "version")
-	c.Manifest.Counter, _ = s.cmd.Flags().GetUint64("counter")
-	c.Stored = flagBool(s.cmd, "stored")
-	out = flagText(s.cmd, "out")
+func packConfig(s *Session, args []string) (c archive.PackConfig, out string, left []leftOut, err error) {
+	c.Manifest.Product = cli.FlagText(s.Cmd, "product")
+	c.Manifest.Version = cli.FlagText(s.Cmd, "version")
+	c.Manifest.Counter, _ = s.Cmd.Flags().GetUint64("counter")
+	c.Stored = cli.FlagBool(s.Cmd, "stored")
+	out = cli.FlagText(s.Cmd, "out")
 	p := packer{out: out}
 	for _, arg := range args {
 		if err = p.add(arg); err != nil {
@@ -167,25 +168,25 @@ func packConfig(s *session, args []string) (c archive.PackConfig, out string, le
 		{"product", c.Manifest.Product}, {"version", c.Manifest.Version}, {"out", out},
 	} {
 		if need.value == "" {
-			return c, out, nil, usagef("--%s is needed", need.name)
+			return c, out, nil, cli.Usagef("--%s is needed", need.name)
 		}
 	}
-	if !s.cmd.Flags().Changed("counter") {
-		return c, out, nil, usagef("--counter is needed: a number greater than that of the release before")
+	if !s.Cmd.Flags().Changed("counter") {
+		return c, out, nil, cli.Usagef("--counter is needed: a number greater than that of the release before")
 	}
 	if len(args) == 0 {
-		return c, out, nil, usagef("give the directory that holds bin/<os>/<arch>/<name>, or the files")
+		return c, out, nil, cli.Usagef("give the directory that holds bin/<os>/<arch>/<name>, or the files")
 	}
-	if text := flagText(s.cmd, "expires"); text != "" {
+	if text := cli.FlagText(s.Cmd, "expires"); text != "" {
 		now := time.Now()
 		if c.Manifest.Expires, err = parseExpiry(text, now); err != nil {
 			return c, out, nil, err
 		}
 		if !c.Manifest.Expires.After(now) {
-			return c, out, nil, usagef("--expires %s is over: no server would take the archive", term.Clean(text))
+			return c, out, nil, cli.Usagef("--expires %s is over: no server would take the archive", term.Clean(text))
 		}
 	}
-	switch format := flagText(s.cmd, "format"); format {
+	switch format := cli.FlagText(s.Cmd, "format"); format {
 	case string(archive.Zip), string(archive.TarGzip):
 		c.Format = archive.Format(format)
 	case "":
@@ -194,7 +195,7 @@ func packConfig(s *session, args []string) (c archive.PackConfig, out string, le
 			c.Format = archive.TarGzip
 		}
 	default:
-		return c, out, nil, usagef("the format %s is neither zip nor tar.gz", term.Quote(format))
+		return c, out, nil, cli.Usagef("the format %s is neither zip nor tar.gz", term.Quote(format))
 	}
 	c.Files = p.files
 	return c, out, p.left, unread
@@ -213,7 +214,7 @@ func parseExpiry(text string, now time.Time) (time.Time, error) {
 	if n, err := fmt.Sscanf(text, "%dd", &days); err == nil && n == 1 && days > 0 && text == fmt.Sprintf("%dd", days) {
 		return now.UTC().Truncate(time.Second).AddDate(0, 0, days), nil
 	}
-	return time.Time{}, usagef("--expires %s is no day (2027-02-01), time (RFC 3339) or number of days (90d)", term.Quote(text))
+	return time.Time{}, cli.Usagef("--expires %s is no day (2027-02-01), time (RFC 3339) or number of days (90d)", term.Quote(text))
 }
 
 // A contextWriter stops when its context ends.

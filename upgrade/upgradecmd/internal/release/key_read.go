@@ -1,4 +1,4 @@
-package upgradecmd
+package release
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -18,16 +19,16 @@ func addKeyEnv(cmd *cobra.Command) {
 }
 
 // readKeys reads the keys in files, and that of --key-env, each once. There is at least one.
-func readKeys(ctx context.Context, s *session, files []string) (keys []archive.PrivateKey, err error) {
+func readKeys(ctx context.Context, s *Session, files []string) (keys []archive.PrivateKey, err error) {
 	add := func(name, text string) error {
-		key, err := unlockKey(ctx, s, name, text, len(files) > 1 || len(files) == 1 && flagText(s.cmd, "key-env") != "")
+		key, err := unlockKey(ctx, s, name, text, len(files) > 1 || len(files) == 1 && cli.FlagText(s.Cmd, "key-env") != "")
 		if err == nil && !slices.ContainsFunc(keys, func(k archive.PrivateKey) bool { return k.ID() == key.ID() }) {
 			keys = append(keys, key)
 		}
 		return err
 	}
 	for _, file := range files {
-		data, err := readOwn(file)
+		data, err := cli.ReadSecretFile(file)
 		if err == nil {
 			err = add(file, string(data))
 		}
@@ -40,35 +41,35 @@ func readKeys(ctx context.Context, s *session, files []string) (keys []archive.P
 	case err == nil && name != "":
 		err = add(name, text)
 	case err == nil && len(keys) == 0:
-		err = usagef("give --key FILE, or --key-env NAME")
+		err = cli.Usagef("give --key FILE, or --key-env NAME")
 	}
 	return keys, err
 }
 
 // secretOf returns the variable of the environment that flag names; "" if the flag is not given.
-func (s *session) secretOf(flag string) (name, value string, err error) {
-	if name = flagText(s.cmd, flag); name == "" {
+func (s *Session) secretOf(flag string) (name, value string, err error) {
+	if name = cli.FlagText(s.Cmd, flag); name == "" {
 		return "", "", nil
 	}
 	if value = s.Getenv(name); value == "" { // the name is not shown: it may be the secret itself
-		return "", "", usagef("--%s takes the name of a variable of the environment, and that one is not set or empty", flag)
+		return "", "", cli.Usagef("--%s takes the name of a variable of the environment, and that one is not set or empty", flag)
 	}
 	return "$" + name, value, nil
 }
 
 // unlockKey parses the key from name, and asks for its password if it has one. With several keys, the password that is
 // given need not be for this one.
-func unlockKey(ctx context.Context, s *session, name, text string, several bool) (archive.PrivateKey, error) {
+func unlockKey(ctx context.Context, s *Session, name, text string, several bool) (archive.PrivateKey, error) {
 	from, password, err := s.secretOf("password-env")
 	password = strings.TrimRight(password, "\r\n")
-	if file := flagText(s.cmd, "password-file"); err == nil && file != "" {
+	if file := cli.FlagText(s.Cmd, "password-file"); err == nil && file != "" {
 		from = file
 		password, err = readSecret(file)
 	}
 	if err != nil {
 		return archive.PrivateKey{}, err
 	}
-	s.reporter.doing("reading the key")
+	s.Progress("reading the key")
 	if key, err := archive.ParsePrivateKey(text, ""); err == nil && several {
 		return key, nil
 	}
@@ -80,16 +81,16 @@ func unlockKey(ctx context.Context, s *session, name, text string, several bool)
 		}
 		return key, err
 	}
-	if password != "" && !(several && s.asks()) {
+	if password != "" && !(several && s.Interactive) {
 		return key, wrongPassword(from, password)
 	}
-	if !s.asks() {
-		return key, usagef("the key has a password, and there is no terminal to ask for it on: give --password-file FILE, or --password-env NAME")
+	if !s.Interactive {
+		return key, cli.Usagef("the key has a password, and there is no terminal to ask for it on: give --password-file FILE, or --password-env NAME")
 	}
-	s.reporter.doing("")
-	if password, err = s.askSecret(ctx, "Password of "+term.Clean(name)+": "); err != nil {
+	s.Progress("")
+	if password, err = s.AskSecret(ctx, "Password of "+term.Clean(name)+": "); err != nil {
 		return key, err
 	}
-	s.reporter.doing("decrypting the key")
+	s.Progress("decrypting the key")
 	return archive.ParsePrivateKey(text, password)
 }

@@ -1,0 +1,78 @@
+// Package cli has the command-line helpers that the operator's commands and the release commands share.
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leaderlast/leaderlast/internal/plaintext"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
+)
+
+// A UsageError reports an invalid argument or flag.
+type UsageError struct{ Text string }
+
+func (e *UsageError) Error() string { return e.Text }
+
+// Usagef returns a formatted UsageError.
+func Usagef(format string, args ...any) error { return &UsageError{fmt.Sprintf(format, args...)} }
+
+// leaf is a command of the group; its errors are told by its session.
+func Leaf(use, short, long string) *cobra.Command {
+	return &cobra.Command{
+		Use: use, Short: short, Long: long,
+		Args:              cobra.ArbitraryArgs,
+		SilenceErrors:     true,
+		SilenceUsage:      true,
+		ValidArgsFunction: cobra.NoFileCompletions,
+	}
+}
+
+func FlagText(cmd *cobra.Command, name string) string {
+	v, _ := cmd.Flags().GetString(name)
+	return v
+}
+
+func FlagList(cmd *cobra.Command, name string) []string {
+	v, _ := cmd.Flags().GetStringArray(name)
+	return v
+}
+
+func FlagBool(cmd *cobra.Command, name string) bool {
+	v, _ := cmd.Flags().GetBool(name)
+	return v
+}
+
+// FlagSpan reads a duration flag. It returns 0, the server's default, if the flag is unset, and -1 if it is zero.
+func FlagSpan(cmd *cobra.Command, name string) (time.Duration, error) {
+	text := plaintext.Value(FlagText(cmd, name))
+	if d, ok := ParseSpan(text); ok {
+		return cmp.Or(d, -1), nil
+	} else if text != "" {
+		return 0, Usagef("--%s %s is not a duration from 0 to 365d, such as 90m, 12h or 3d", name, term.Quote(text))
+	}
+	return 0, nil
+}
+
+// ParseSpan parses a duration of at most a year, such as 90m, 3d or 1d12h.
+func ParseSpan(text string) (time.Duration, bool) {
+	const day = 24 * time.Hour
+	count, rest, hasDays := strings.Cut(text, "d")
+	if !hasDays {
+		count, rest = "0", text
+	}
+	days, notDays := strconv.ParseUint(count, 10, 16)
+	d, err := time.ParseDuration(cmp.Or(rest, "0"))
+	total := d + time.Duration(days)*day
+	return total, text != "" && notDays == nil && err == nil && d >= 0 && max(d, total) <= 365*day
+}
+
+// fixed completes a flag with one of a few words.
+func Fixed(words ...string) cobra.CompletionFunc {
+	return cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp)
+}

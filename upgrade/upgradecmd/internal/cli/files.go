@@ -1,0 +1,72 @@
+package cli
+
+import (
+	"bytes"
+	"fmt"
+	"io/fs"
+	"os"
+	"runtime"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leaderlast/leaderlast/internal/plaintext"
+	"github.com/leaderlast/leaderlast/upgrade/internal/download"
+)
+
+// CompleteArchive completes one argument with archives only.
+func CompleteArchive(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
+	if len(args) > 0 {
+		return nil, cobra.ShellCompDirectiveNoFileComp
+	}
+	return []string{"zip", "tgz", "tar.gz"}, cobra.ShellCompDirectiveFilterFileExt
+}
+
+// IsArchiveName reports whether a word can only mean a file: it has a slash in
+// it, or ends as archives do. Everything else is a verb, known or not.
+func IsArchiveName(word string) bool {
+	if strings.ContainsAny(word, `/\`) || word == "-" {
+		return true
+	}
+	for _, end := range []string{".zip", ".tgz", ".tar.gz"} {
+		if strings.HasSuffix(strings.ToLower(word), end) && len(word) > len(end) {
+			return true
+		}
+	}
+	return false
+}
+
+// FileWord writes the name of a file so that the group takes it for one.
+func FileWord(name string) string {
+	if IsArchiveName(name) {
+		return name
+	}
+	return "./" + name
+}
+
+// IsStream reports whether name is a URL, or the standard input.
+func IsStream(name string) bool { return name == "-" || download.IsURL(name) }
+
+// ReadSecretFile reads a file that holds a secret, and refuses one that others may read: by then
+// it is not secret any more.
+func ReadSecretFile(path string) ([]byte, error) {
+	info, err := os.Stat(path)
+	if err != nil {
+		return nil, fmt.Errorf("read the secret: %w", err)
+	}
+	if runtime.GOOS != "windows" && info.Mode().IsRegular() && info.Mode().Perm()&0o077 != 0 {
+		return nil, fmt.Errorf("read the secret %s: others may read it, mode %04o: %w; make a new secret, then: chmod 600 %s",
+			path, info.Mode().Perm(), fs.ErrPermission, path)
+	}
+	if info.Size() > 64<<10 {
+		return nil, fmt.Errorf("read the secret %s: %d bytes are no secret: %w", path, info.Size(), fs.ErrInvalid)
+	}
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return nil, fmt.Errorf("read the secret: %w", err)
+	}
+	if len(bytes.Trim(plaintext.Decode(data), "\r\n")) == 0 {
+		return nil, fmt.Errorf("read the secret %s: it is empty: %w", path, fs.ErrInvalid)
+	}
+	return data, nil
+}

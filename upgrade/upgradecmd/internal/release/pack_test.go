@@ -1,0 +1,41 @@
+package release
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+func TestParseExpiry(t *testing.T) {
+	now := time.Date(2026, 11, 22, 12, 0, 0, 5, time.UTC)
+	for text, want := range map[string]string{
+		"2027-02-01":           "2027-02-01T23:59:59Z",
+		"2027-02-01T10:00:00Z": "2027-02-01T10:00:00Z",
+		"90d":                  "2027-02-20T12:00:00Z",
+	} {
+		got, err := parseExpiry(text, now)
+		if err != nil || got.Format(time.RFC3339) != want {
+			t.Errorf("%s: %v, %v; want %s", text, got, err, want)
+		}
+	}
+	for _, text := range []string{"", "90", "-1d", "0d", "90days", "2027-13-01"} {
+		if got, err := parseExpiry(text, now); err == nil {
+			t.Errorf("%q: %v", text, got)
+		}
+	}
+}
+
+// What the program calls itself is advised as one word for a shell.
+func TestPackQuotesItsAdvice(t *testing.T) {
+	for want, a := range map[string]api.Answer{
+		`--version 1.1\$\(id\)`: {Product: "provd", Version: "1.1$(id)"}, `--product a\;b`: {Product: "a;b", Version: "1.1"},
+	} {
+		tried := probe{manifest: &archive.Manifest{Product: "provd", Version: "1.1"}}
+		if err := tried.fits("provd", a); err == nil || !strings.HasSuffix(err.Error(), want) {
+			t.Errorf("%v\nwant %s", err, want)
+		}
+	}
+}
