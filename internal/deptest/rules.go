@@ -159,7 +159,7 @@ var table = []row{
 	{Package: "upgrade/upgradecmd/internal/release", Ours: []string{"upgrade/upgradecmd/internal/cli",
 		"upgrade/upgradecmd/internal/term", "upgrade/internal/guard", "upgrade/internal/download", "upgrade/api",
 		"upgrade/internal/feed", "upgrade/internal/publish", "archive", "internal/..."},
-		Others: []string{cobra, shellquote}},
+		Others: []string{cobra, shellquote, xsys}},
 	{Package: "upgrade/upgradecmd/internal/cli", Others: []string{cobra},
 		Ours: []string{"upgrade/upgradecmd/internal/term", "upgrade/internal/download", "internal/plaintext"}},
 	{Package: "upgrade/upgradecmd/internal/term", Ours: []string{"internal/humanize"}, Others: []string{xterm, xsys}},

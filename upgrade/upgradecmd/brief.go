@@ -14,7 +14,7 @@ import (
 // they have counts, and rows only for members in flight or in trouble. --all brings the other rows back. JSON is never brief.
 
 func addAll(cmd *cobra.Command) {
-	cmd.Flags().Bool("all", false, "show every member, also of more than 20")
+	cmd.Flags().Bool("all", false, "list every member, even if there are more than 20")
 }
 
 // brief reports whether this command writes brief screens, by the last answer of its server.

@@ -20,24 +20,25 @@ import (
 )
 
 func (t *tree) auto() *cobra.Command {
-	cmd := leaf("auto [off|notify|download|install]", "Say what the cluster does by itself with its feed",
-		`Set the policy of the whole cluster, or show it. Flags that are left out get
-their defaults.
+	cmd := leaf("auto [off|notify|download|install]", "Show or set the automatic update policy",
+		`Show or replace the cluster's update policy. Omitted flags are reset to their
+defaults. Before it loosens or drops a restriction, the command warns; on a
+terminal, download and install also ask for confirmation.
 
-  off       the feed is read only when a person asks; a download is ended
-  notify    status, metrics and the webhook tell of new releases (the default)
-  download  the newest release that the flags allow is staged
-  install   and started in the window, at most once a day, with a bake time
+  off       read the feed only on request, and stop any download
+  notify    report new releases in status, metrics and the webhook (default)
+  download  also stage the newest release that the flags allow
+  install   also install it in the window, at most once a day, with a bake time
 
-Nothing is installed by itself that is older, was put back or rolled back, fails
-a check, or belongs to a package manager or a container image. Nothing is
-committed by itself. "status" says why nothing happens, and until when.`)
+Automatic updates never commit, downgrade, retry a rolled-back release, ignore a
+failed check, or replace a binary owned by a package manager or container image.
+The default bake time is the server's, or 1h. "status" explains delays.`)
 	f := cmd.Flags()
-	f.String("window", "", "when a run may begin: 'Sat,Sun 02:00 2h Europe/Berlin'; at any time if not given")
-	f.String("min-age", "", "how long the cluster must have known a release, such as 3d or 0; for install 24h if not given")
-	f.String("only", "", "largest step: patch, minor or major; minor if not given, and patch below version 1")
-	f.String("channel", "", "channel to follow besides stable, such as beta")
-	f.Float64("wariness", 0, "place in a phased roll-out, from 0 (first) to 1 (last); another for each release if not given")
+	f.String("window", "", "maintenance window, such as 'Sat,Sun 02:00 2h Europe/Berlin' (default: any time)")
+	f.String("min-age", "", "delay after a release is first seen, such as 3d or 0 (default for install: 24h)")
+	f.String("only", "", "largest version change: patch, minor or major (default: minor; patch before 1.0)")
+	f.String("channel", "", "channel to follow in addition to stable, such as beta")
+	f.Float64("wariness", 0, "position in a phased rollout, from 0 (first) to 1 (last) (default: varies by release)")
 	_ = cmd.RegisterFlagCompletionFunc("only", cli.Fixed("patch", "minor", "major"))
 	cmd.ValidArgsFunction = cli.Fixed(api.AutoOff, api.AutoNotify, api.AutoDownload, api.AutoInstall)
 	cmd.RunE = t.verb(false, runAuto)

@@ -14,19 +14,18 @@ import (
 )
 
 func (t *tree) cancel() *cobra.Command {
-	cmd := leaf("cancel", "Stop the upgrade that runs, or drop what is staged",
-		`Cancel the upgrade or rollback that runs: a member that has restarted already is
-completed, no other one begins, and only a program on trial that does not get
-healthy is put back. That is asked about; --yes answers. The archive is removed
-everywhere, also one that was only staged or has failed.
+	cmd := leaf("cancel", "Cancel the upgrade in progress, or remove the staged archive",
+		`Cancel the upgrade or rollback in progress, after confirmation. A member that
+has restarted finishes its trial, and rolls back if it is unhealthy. No other
+member starts. The archive is removed everywhere, even if only staged or failed.
 
-Members that were upgraded stay so: "rollback --now" takes them back. A member
-that hangs is waited for: "put-back" on its machine ends that.
+Upgraded members keep the new version; use "rollback --now" to revert them.
+Cancellation waits for a hung member; run "put-back" on that member's machine.
 
-If a release has called NoWayBack in a fleet and no member serves, nobody is
-waited for. If its migration has changed nothing, --schema-unchanged VERSION
-lets the older members serve again. That is asked about, and recorded.`)
-	cmd.Flags().String(unchangedFlag, "", "declare that this `version` has left the schema unchanged")
+If a release has called NoWayBack in a fleet and no member is serving, cancel
+does not wait. If the migration changed nothing, --schema-unchanged VERSION lets
+older members serve again. This requires confirmation and is recorded.`)
+	cmd.Flags().String(unchangedFlag, "", "declare that this `VERSION` did not change the schema")
 	_ = cmd.RegisterFlagCompletionFunc(unchangedFlag, cobra.NoFileCompletions)
 	cmd.RunE = t.verb(true, runCancel)
 	return cmd
@@ -34,9 +33,8 @@ lets the older members serve again. That is asked about, and recorded.`)
 
 func (t *tree) unstage() *cobra.Command {
 	cmd := leaf("unstage", "Remove the archive from every member",
-		`Remove the archive and the record of the upgrade, everywhere. This is "cancel",
-but it also does that after an upgrade that has finished, which frees the room
-of its archive. No member is changed then.`)
+		`Remove the archive and the upgrade record from every member, like "cancel".
+After a finished upgrade, this frees disk space and changes no member's version.`)
 	cmd.Aliases = []string{"remove"}
 	cmd.RunE = t.verb(true, runCancel)
 	return cmd

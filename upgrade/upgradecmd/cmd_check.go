@@ -18,13 +18,12 @@ import (
 )
 
 func (t *tree) check() *cobra.Command {
-	cmd := leaf("check [FILE]", "See whether an upgrade would be refused, and why",
-		`Run the checks of the cluster and of every member, and say what stands in the
-way of an upgrade to FILE, or to what is staged, or of any upgrade. A member of
-an earlier version runs its own when the upgrade starts. FILE is not sent: its
-signature, manifest and list of files are. Nothing is changed.
-Exit code 3 means not ready, 6 that the archive is not trusted.`)
-	cmd.Flags().Bool("all", false, "list the checks that passed too, and every member of more than 20")
+	cmd := leaf("check [FILE]", "Check whether an upgrade would be accepted",
+		`Run the cluster and member checks for FILE, for the staged archive, or for any
+upgrade. Only the signature, manifest and file list of FILE are sent, and
+nothing is changed. Members with an older library are checked when the upgrade
+starts. Exits 3 if a check fails, and 6 if the archive is not trusted.`)
+	cmd.Flags().Bool("all", false, "also list passed checks, and every member if there are more than 20")
 	cmd.ValidArgsFunction = cli.CompleteArchive
 	cmd.RunE = t.verb(false, runCheck)
 	return cmd
@@ -72,11 +71,8 @@ func askAbout[T any](ctx context.Context, s *session, args []string, doing strin
 		return report, file, err
 	}
 	s.reporter.doing(doing)
-	if report, err = ask(c, ctx, o); err != nil {
-		return report, file, err
-	}
-	s.reporter.doing("")
-	return report, file, nil
+	report, err = ask(c, ctx, o)
+	return report, file, err
 }
 
 // checkText is what `check` prints on a terminal.

@@ -14,12 +14,10 @@ import (
 )
 
 func (t *tree) commit() *cobra.Command {
-	cmd := leaf("commit", "Keep the new version for good (no rollback after that)",
-		`Settle on the version that runs: every member gives up the program that it keeps
-from before, and from then on there is no rollback. The copies of the data go
-too, and so do data that were put aside. What is given up is shown first and
-asked about; --yes answers. Committing what is committed is fine, and changes
-nothing.`)
+	cmd := leaf("commit", "Make the current version permanent (no rollback afterwards)",
+		`Delete the previous binary, the data copies and any data set aside on every
+member. Rollback is no longer possible afterwards. The command lists what it
+deletes and asks for confirmation. Committing again has no effect.`)
 	cmd.RunE = t.verb(true, runCommit)
 	return cmd
 }

@@ -10,11 +10,10 @@ import (
 )
 
 func (t *tree) history() *cobra.Command {
-	cmd := leaf("history", "List the last upgrades, and how they ended",
-		`List the last twenty upgrades and rollbacks, the latest first: when each ended,
-what it was, who asked for it and why, and how it ended. What is under way is
-not among them: see "status". The name after "by" is the one that has logged in.
-Nobody has verified the local user and the reason behind it.`)
+	cmd := leaf("history", "List recent upgrades and their outcomes",
+		`List the last 20 completed upgrades and rollbacks, newest first; "status" shows
+the one in progress. The name after "by" is the authenticated user. The local
+user and the reason are supplied by the client and are not verified.`)
 	cmd.RunE = t.verb(false, runHistory)
 	return cmd
 }

@@ -15,11 +15,10 @@ import (
 )
 
 func (t *tree) available() *cobra.Command {
-	cmd := leaf("available", "See which releases the feed offers",
-		`Have the server read its feed now. Show the newer releases with their notes, why
-each waits, and until when. Nothing is changed. The exit code is 0 whether or
-not there is a newer release, 3 if the feed cannot be used, and 6 if it is not
-trusted or has expired.`)
+	cmd := leaf("available", "List newer releases in the feed",
+		`Refresh the feed and list newer releases with their notes, and why and until
+when each is held back. Exits 0 whether or not there is a newer release, 3 if
+the feed is unusable, and 6 if it is untrusted or expired.`)
 	cmd.RunE = t.verb(false, func(ctx context.Context, s *session, args []string) error {
 		c, err := s.connectAlone(ctx, args, "available takes no words")
 		if err != nil {
@@ -41,12 +40,11 @@ trusted or has expired.`)
 }
 
 func (t *tree) latest() *cobra.Command {
-	cmd := leaf("latest", "Upgrade to the newest release of the feed",
-		`Have the cluster download the newest release of its feed, then check, start and
-watch as with FILE. It does not wait for a roll-out, a minimum age or a window.
-A release that was put back or rolled back here is taken only by --version. If
-there is nothing newer, it says so, and the exit code is 0.`)
-	cmd.Flags().String("version", "", "install this release of the feed")
+	cmd := leaf("latest", "Upgrade to the newest release in the feed",
+		`Download the newest release, then check, start and watch the upgrade. Phased
+rollouts, the minimum age and the maintenance window are ignored. A release that
+was rolled back here requires --version. Exits 0 if nothing is newer.`)
+	cmd.Flags().String("version", "", "install this version instead of the newest")
 	addAll(cmd)
 	cmd.RunE = t.verb(true, runLatest)
 	return cmd

@@ -12,19 +12,17 @@ import (
 )
 
 func (t *tree) pause() *cobra.Command {
-	cmd := leaf("pause", "Let no further member begin",
-		`Hold the upgrade that runs: members that have begun are completed, and no other
-one begins until "resume". The command returns as soon as that is on record.
-Pausing an upgrade that is paused is fine, and changes nothing.`)
+	cmd := leaf("pause", "Pause the upgrade in progress",
+		`Members that have started upgrading finish, and no others start until "resume".
+The command returns once the pause is recorded. Pausing again has no effect.`)
 	cmd.RunE = t.verb(true, runPause)
 	return cmd
 }
 
 func (t *tree) resume() *cobra.Command {
-	cmd := leaf("resume", "Let a paused upgrade go on",
-		`Let members begin again after "pause". Resuming an upgrade that is not paused is
-fine, and changes nothing. It also lets a fleet go on whose database has
-lost commits.`)
+	cmd := leaf("resume", "Resume a paused upgrade",
+		`Resume a paused upgrade, or a fleet that halted because its database lost
+commits. Otherwise the command has no effect.`)
 	cmd.RunE = t.verb(true, runResume)
 	return cmd
 }

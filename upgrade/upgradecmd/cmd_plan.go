@@ -15,12 +15,11 @@ import (
 )
 
 func (t *tree) plan() *cobra.Command {
-	cmd := leaf("plan [FILE]", "See what an upgrade would do, in which order, and what it costs",
-		`Show the order of the members and why, what has to hold before each step, the
-limits, what clients will notice, and the way back. The plan has an id: with
---plan ID an upgrade is refused if archive, members or policy changed since.
-Nothing is changed. Exit code 3 means that checks fail, 6 that the archive
-is not trusted.`)
+	cmd := leaf("plan [FILE]", "Preview the order and impact of an upgrade",
+		`Show the member order, the preconditions and time limits of each step, the
+impact on clients, and the rollback target. Nothing is changed. An upgrade with
+--plan ID is refused if the archive, members or policy have changed since. Exits
+3 if a check fails, and 6 if the archive is not trusted.`)
 	addAll(cmd)
 	cmd.ValidArgsFunction = cli.CompleteArchive
 	cmd.RunE = t.verb(false, runPlan)

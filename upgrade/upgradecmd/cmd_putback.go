@@ -19,27 +19,24 @@ import (
 )
 
 func (t *tree) putBack() *cobra.Command {
-	cmd := leaf("put-back", "Go back at once, on the machine of a server that does not answer",
-		`End a server that hangs or crashes, put the version from before back, and see
-that somebody starts it. This needs no server: give it on the machine itself, as
-the user of the server or as root. The supervisor starts the old version, or the
-process that watches the new one; where there is neither, this command does,
-and the server goes on without it. If no server ran, start it as always.
+	cmd := leaf("put-back", "Roll back locally when the server does not respond",
+		`Stop a hung or crashing server and restore its previous binary. Run this on the
+server's machine, as the server's user or root. The supervisor, the watchdog or
+this command then restarts the server. If none was running, start it as usual.
 
-A version that was accepted is kept in turn. It is not replaced while its server
-answers ("rollback" goes back then), after it has closed the way back, or after
-a commit. In a cluster no quorum is checked, and no other member is changed.
+A binary that passed its trial is kept as the new previous binary. It is not
+replaced while its server responds (use "rollback"), after NoWayBack, or after a
+commit. Quorum is not checked, and no other member is changed.
 
-With --restore-data the old version gets its copy of the data, and what was
-written since is put aside. If it is back already, on data that were not
-checked, or if --to names it, it stays and is only restarted with its copy.
+--restore-data restores the pre-upgrade data and sets the current data aside. If
+the previous version already runs on unchecked data, or --to names the running
+version, the server is only restarted with its data copy.
 
-The server is the one whose program this is, or beside whose program this one is
-kept; any other copy needs --program. So if the program dies before it comes to
-its commands, give this one with the kept program: .NAME.previous beside it.`)
-	cmd.Flags().String("program", "", "path of the server's program, if this is another copy of it")
-	cmd.Flags().String("to", "", "version to put back, if it is another kept one than the previous")
-	cmd.Flags().Bool(restoreFlag, false, "replace the data by their copy, and put them aside")
+Run this command from the server's binary or, if that crashes at startup, from
+.NAME.previous in the same directory. Any other copy requires --program.`)
+	cmd.Flags().String("program", "", "path of the server's binary, when running another copy")
+	cmd.Flags().String("to", "", "retained version to restore (default: the previous version)")
+	cmd.Flags().Bool(restoreFlag, false, "restore the pre-upgrade data and set the current data aside")
 	cmd.RunE = t.verb(true, runPutBack)
 	return cmd
 }

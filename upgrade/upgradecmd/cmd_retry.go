@@ -13,13 +13,11 @@ import (
 )
 
 func (t *tree) retry() *cobra.Command {
-	cmd := leaf("retry", "Go on after an upgrade that failed",
-		`Start the upgrade again that failed, with the archive that is staged. Members
-that run it already are skipped, and all others are checked again before one is
-touched. A member that is gone for good holds nothing up with --forget: nobody
-waits for it, and it gets no turn; that is so also for an upgrade that works and
-waits for it. The command returns at once, or with --watch when the upgrade
-finished or failed.
+	cmd := leaf("retry", "Retry a failed upgrade",
+		`Restart the failed upgrade with the staged archive. Upgraded members are
+skipped, and all others are checked first. --forget excludes a permanently
+removed member, even from a running upgrade that is waiting for it. The command
+returns immediately unless --watch is set.
 
 `+outageHelp)
 	t.addSuccessor(cmd)

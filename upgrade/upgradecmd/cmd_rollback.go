@@ -17,30 +17,26 @@ import (
 )
 
 func (t *tree) rollback() *cobra.Command {
-	cmd := leaf("rollback", "Go back to the version from before",
-		`Bring all members back to the last version that ran on all of them before what
-runs now; each member keeps its program. That is a run as any other: one member
-at a time or in waves, with the same rules, the leader last; members that run
-that version already are skipped. There is a way back until "commit" gives it up
-or another version has run on all members: a release that failed, was cancelled
-or is only staged does not count, and its archive is removed. What it means is
-shown first and asked about; --yes answers. The command returns at once, or with
---watch when all are back or the run failed.
+	cmd := leaf("rollback", "Roll back to the previous version",
+		`Roll back, after confirmation, to the previous version that ran on all members.
+A rollback follows the rules of an upgrade: one member at a time or in waves,
+the leader last. The command returns immediately unless --watch is set.
 
-A member that cannot go back is named before anything begins; --forget goes on
-without it. With --to the rollback is refused if it would go to another version.
-After a rollback has finished, only --to goes further back, or to a release
-that was rolled back.
+The rollback target is kept until "commit", or until another version has run on
+all members. A failed, cancelled or staged release does not count, and its
+archive is removed. After a rollback, --to is required to roll back further or
+to return to the rolled-back release. Members that cannot roll back are reported
+first; --forget excludes them.
 
-A fleet goes to its previous target; a member that does not keep it installs its
+A fleet returns to its previous target; members without that binary install its
 archive. --watch fails if a serving member is left behind, unless --forget or
 --max-failures covers it.
 
-If the old version cannot read the data, --restore-data gives it the copy from
-before the upgrade. What was written since is put aside until a commit.
+If the previous version cannot read the data, --restore-data restores the
+pre-upgrade copy. The current data is set aside until the next commit.
 
-While an upgrade works, --now cancels it first, and the rollback then begins by
-itself: it can be asked for through any member, and nobody has to stay.
+During an upgrade, --now cancels it and the server then starts the rollback. Any
+member accepts the request, and the command need not keep running.
 
 `+outageHelp)
 	t.addSuccessor(cmd)

@@ -19,13 +19,12 @@ import (
 )
 
 func (t *tree) stage() *cobra.Command {
-	cmd := leaf("stage FILE", "Upload an archive, and have it verified everywhere",
-		`Send FILE and return when every member has it and has verified it by itself.
-Nothing runs it yet; "start" does that. Staging the archive that is staged
-already is fine. It takes the place of another one that was not started, and
-asks first if somebody else has staged that. Ctrl-C aborts the upload, and the
-server keeps nothing of it; once all of it is sent the members go on, and Ctrl-C
-says what they do. FILE may be a URL, or - for the standard input.`)
+	cmd := leaf("stage FILE", "Upload an archive and verify it on every member",
+		`Upload FILE (a path, a URL, or - for standard input) and wait until every member
+has verified it; "start" installs it. Staging the same archive again has no
+effect. Another staged archive is replaced, after confirmation if another user
+staged it. Ctrl-C discards a partial upload; after a complete upload, staging
+continues.`)
 	cmd.ValidArgsFunction = cli.CompleteArchive
 	cmd.RunE = t.verb(true, runStage)
 	return cmd

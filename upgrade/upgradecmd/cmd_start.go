@@ -13,14 +13,14 @@ import (
 )
 
 func (t *tree) start() *cobra.Command {
-	cmd := leaf("start", "Start the upgrade to what is staged",
-		`Start the upgrade to the archive that is staged. The server does the rest: the
-command returns at once, or with --watch when the upgrade finished or failed.
-Starting an upgrade that is under way is fine, and changes nothing.
+	cmd := leaf("start", "Start the upgrade to the staged archive",
+		`Start the upgrade to the staged archive. The upgrade runs on the server, and the
+command returns immediately unless --watch is set. Starting an upgrade that is
+in progress has no effect.
 
 `+outageHelp)
 	cmd.Aliases = []string{"run"}
-	cmd.Flags().Bool("watch", false, "stay and watch until it finished or failed")
+	cmd.Flags().Bool("watch", false, "wait until the run finishes or fails")
 	addAll(cmd)
 	cmd.RunE = t.verb(true, runStart)
 	return cmd

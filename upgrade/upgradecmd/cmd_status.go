@@ -15,17 +15,22 @@ import (
 )
 
 func (t *tree) status() *cobra.Command {
-	cmd := leaf("status", "See how far an upgrade is",
-		`Show how far an upgrade is, which member runs what, and what to type next. With
---watch stay until it finished or failed; the exit code then says which. Without
-it the exit code is 0 whenever the status could be read, unless --exit-code asks
-for more: 0 none or finished, 4 failed, 5 failed with a member down, 9
-cancelled, 20 staging or staged, 21 working, 22 waiting with all members well,
-23 paused, 24 stalled: it waits for a member that does not answer, 25 drift:
-none or finished, but a member runs another version than the last run left.`)
-	cmd.Flags().Bool("watch", false, "stay and watch until it finished or failed")
-	cmd.Flags().Bool("exit-code", false, "say by the exit code how far it is")
-	cmd.Flags().Bool("fresh", false, "no answer rather than an old one, if the cluster does not answer (exit code 7)")
+	cmd := leaf("status", "Show upgrade progress and member versions",
+		`Show the progress of the upgrade, each member's version, and the next steps.
+With --watch, wait until the run ends; the exit code reports its outcome.
+Otherwise the exit code is 0 if the status could be read.
+
+With --exit-code:
+   0  ok       idle or finished (4, 5 and 9: the run failed or was cancelled)
+  20  staged   an archive is staged or being staged
+  21  working  a run is in progress
+  22  waiting  the run is waiting, and all members are healthy
+  23  paused   the run is paused, or the fleet is halted
+  24  stalled  the run is waiting for an unreachable member
+  25  drift    a member's version differs from the result of the last run`)
+	cmd.Flags().Bool("watch", false, "wait until the run finishes or fails")
+	cmd.Flags().Bool("exit-code", false, "report the state in the exit code")
+	cmd.Flags().Bool("fresh", false, "exit 7 instead of showing a stale status if the cluster is unreachable")
 	cmd.Flags().String("member", "", "show this member only")
 	addAll(cmd)
 	_ = cmd.RegisterFlagCompletionFunc("member", t.completeMembers(func(api.StatusMember) bool { return true }))

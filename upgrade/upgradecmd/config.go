@@ -84,10 +84,11 @@ func New(c Config) *cobra.Command {
 	group := t.group()
 	t.root = group
 	group.SetHelpFunc(t.help)
-	addGroup(group, "Every day:", t.status(), t.check(), t.plan(), t.stage(), t.start(), t.commit(), t.history(),
+	addGroup(group, "Upgrade Commands:", t.status(), t.check(), t.plan(), t.stage(), t.start(), t.commit(), t.history(),
 		t.available(), t.latest(), t.auto())
-	addGroup(group, "When it goes wrong:", t.pause(), t.resume(), t.cancel(), t.retry(), t.rollback(), t.putBack(), t.unstage())
-	addGroup(group, "Making releases:", release.Commands(release.Config{Product: c.Product, Run: t.releaseVerb})...)
+	addGroup(group, "Recovery Commands:", t.pause(), t.resume(), t.cancel(), t.retry(), t.rollback(),
+		t.putBack(), t.unstage())
+	addGroup(group, "Release Commands:", release.Commands(release.Config{Product: c.Product, Run: t.releaseVerb})...)
 	for _, cmd := range append([]*cobra.Command{group}, group.Commands()...) {
 		t.addRunFlags(cmd)
 	}

@@ -25,7 +25,7 @@ type successor struct {
 
 // addSuccessor adds the flags of commands that begin one.
 func (t *tree) addSuccessor(cmd *cobra.Command) {
-	cmd.Flags().Bool("watch", false, "stay and watch until it finished or failed")
+	cmd.Flags().Bool("watch", false, "wait until the run finishes or fails")
 	addAll(cmd)
 }
 

@@ -16,32 +16,30 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-const groupHelp = `Replace the program of a running server by a newer one.
-
-With FILE, an archive, everything in one: check, upload, start, and watch until
-the upgrade finished or failed. FILE has a / in it or ends in .zip, .tgz or
-.tar.gz; any other word is a command. It may be a URL, which this command
-downloads, or - for the standard input.
+const groupHelp = `Upgrade a running server or cluster: check, upload and install the archive FILE,
+and wait for the result. FILE is a path that contains a / or ends in .zip, .tgz
+or .tar.gz; a URL, which this command downloads; or - for standard input.
 
 ` + outageHelp + `
 
-Exit codes, the same for every command:
-    0  ok           did what was asked; for FILE: finished
-    1  error        anything not below
-    2  usage        wrong flags or words, or --yes is missing without a terminal
-    3  refused      a check, a plan or a conflict said no; nothing was changed
-    4  failed       the upgrade failed; every member runs a whole program
-    5  needs-hands  the upgrade failed, and a member is down or unclear
-    6  denied       not logged in, not allowed, or the archive is not trusted
-    7  unknown      nobody could be reached; an upgrade may go on
-    8  timeout      your --timeout ended; an upgrade goes on
-    9  cancelled    somebody cancelled the upgrade that was watched
-  130  signal       Ctrl-C: stopped watching; an upgrade goes on (143: TERM)`
+Exit codes of all commands:
+    0  ok           success; with FILE, the upgrade finished
+    1  error        any error not listed below
+    2  usage        invalid flags or arguments, or no terminal and no --yes
+    3  refused      failed check, outdated plan or conflict; nothing changed
+    4  failed       the upgrade failed; every member runs an intact binary
+    5  needs-hands  the upgrade failed; a member needs manual intervention
+    6  denied       not authenticated, not authorized, or untrusted archive
+    7  unknown      no server was reachable; the upgrade may continue
+    8  timeout      --timeout expired; the upgrade continues
+    9  cancelled    the watched upgrade was cancelled
+  130  signal       interrupted by Ctrl-C; the upgrade continues
+  143  signal       stopped by SIGTERM; the upgrade continues`
 
 func (t *tree) group() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   t.Name + " [FILE]",
-		Short: "Replace the program of a running server",
+		Short: "Upgrade a running server or cluster",
 		Long:  groupHelp,
 		Args:  cobra.ArbitraryArgs,
 
@@ -69,9 +67,8 @@ func (t *tree) group() *cobra.Command {
 }
 
 // outageHelp is what --allow-outage means, for the commands that take it.
-const outageHelp = `A cluster of two voters cannot write while one of them restarts: no client can,
-from the exit of a member to its return, once for each of the two. Such an
-upgrade is refused unless --allow-outage says that your clients can wait.`
+const outageHelp = `A cluster of two voters cannot accept writes while either member restarts, so
+it requires --allow-outage.`
 
 // unknownWord says that a word is neither a command nor a file.
 func (s *session) unknownWord(word string) error {

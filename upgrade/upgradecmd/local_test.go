@@ -116,12 +116,12 @@ func TestPackUsage(t *testing.T) {
 		want string
 		code int
 	}{
-		{[]string{"--counter", "1", "--out", "a.zip", "bin"}, "--version is needed", CodeUsage},
-		{[]string{"--version", "1", "--out", "a.zip", "bin"}, "--counter is needed", CodeUsage},
-		{[]string{"--version", "1", "--counter", "1", "bin"}, "--out is needed", CodeUsage},
-		{[]string{"--version", "1", "--counter", "1", "--out", "a.zip"}, "give the directory", CodeUsage},
+		{[]string{"--counter", "1", "--out", "a.zip", "bin"}, "--version is required", CodeUsage},
+		{[]string{"--version", "1", "--out", "a.zip", "bin"}, "--counter is required", CodeUsage},
+		{[]string{"--version", "1", "--counter", "1", "bin"}, "--out is required", CodeUsage},
+		{[]string{"--version", "1", "--counter", "1", "--out", "a.zip"}, "specify the directory", CodeUsage},
 		{[]string{"--version", "1", "--counter", "1", "--out", "a.zip", "--format", "rar", "bin"}, "neither zip nor tar.gz", CodeUsage},
-		{[]string{"--version", "1", "--counter", "1", "--out", "a.zip", "--expires", "soon", "bin"}, "no day", CodeUsage},
+		{[]string{"--version", "1", "--counter", "1", "--out", "a.zip", "--expires", "soon", "bin"}, "not a date", CodeUsage},
 		{[]string{"--version", "1", "--counter", "1", "--out", "a.zip", "bin/linux/amd64"}, "no file named bin/", CodeRefused},
 		{[]string{"--version", "1", "--counter", "1", "--out", "a.zip", "nosuch"}, "no such file", CodeError},
 		{[]string{"--version", "1 2", "--counter", "1", "--out", "a.zip", "bin"}, "version", CodeRefused},

@@ -28,20 +28,20 @@ type options struct {
 // addServerFlags adds those that say which server is meant, and who asks it.
 func (t *tree) addServerFlags(cmd *cobra.Command) {
 	f := cmd.PersistentFlags()
-	f.StringArray("endpoint", nil, "URL of the API; may be repeated, tried in order ("+t.variable("ENDPOINTS")+")")
-	f.String("token-file", "", "file with the token to send; nobody else may read it")
-	f.String("ca-file", "", "certificate of the authority that signed that of the server ("+t.variable("CA_FILE")+")")
+	f.StringArray("endpoint", nil, "API URL; repeatable, tried in order ("+t.variable("ENDPOINTS")+")")
+	f.String("token-file", "", "bearer token file, accessible only to its owner")
+	f.String("ca-file", "", "CA certificate file ("+t.variable("CA_FILE")+")")
 	_ = cmd.RegisterFlagCompletionFunc("endpoint", cobra.NoFileCompletions)
 }
 
 func (t *tree) addFlags(cmd *cobra.Command) {
 	t.addServerFlags(cmd)
 	f := cmd.PersistentFlags()
-	f.StringP("output", "o", "text", "text or json ("+t.variable("OUTPUT")+")")
-	f.String("progress", modeAuto, "auto, tty, plain or none ("+t.variable("PROGRESS")+")")
-	f.Duration("timeout", 0, "stop after this long; an upgrade goes on ("+t.variable("TIMEOUT")+")")
-	f.Bool("yes", false, "answer questions with yes ("+t.variable("YES")+")")
-	f.Bool("no-color", false, "no colours (NO_COLOR)")
+	f.StringP("output", "o", "text", "output format: text or json ("+t.variable("OUTPUT")+")")
+	f.String("progress", modeAuto, "progress display: auto, tty, plain or none ("+t.variable("PROGRESS")+")")
+	f.Duration("timeout", 0, "stop waiting after this long; the upgrade continues ("+t.variable("TIMEOUT")+")")
+	f.Bool("yes", false, "skip confirmation prompts ("+t.variable("YES")+")")
+	f.Bool("no-color", false, "disable colors (NO_COLOR)")
 	_ = cmd.RegisterFlagCompletionFunc("output", cli.Fixed("text", "json"))
 	_ = cmd.RegisterFlagCompletionFunc("progress", cli.Fixed(modeAuto, modeTTY, modePlain, modeNone))
 	_ = cmd.RegisterFlagCompletionFunc("timeout", cobra.NoFileCompletions)

@@ -147,10 +147,10 @@ func TestPackAdvice(t *testing.T) {
 		want string
 	}{
 		{[]string{"bin/linux/amd64/my program"}, "rename that file"},
-		{[]string{"."}, "put the file itself there"},
-		{[]string{"--version", "1 2", "bin/linux/amd64/provd"}, "mend --product, --version"},
-		{[]string{"bin/linux/amd64/provd", "bin/linux/amd64/PROVD=bin/linux/amd64/provd"}, "leave one of the two out"},
-		{[]string{"doc/x=bin/linux/amd64/provd"}, "put each program at bin/<os>/<arch>/<name>"},
+		{[]string{"."}, "replace it with a regular file"},
+		{[]string{"--version", "1 2", "bin/linux/amd64/provd"}, "fix --product, --version"},
+		{[]string{"bin/linux/amd64/provd", "bin/linux/amd64/PROVD=bin/linux/amd64/provd"}, "remove one of the two"},
+		{[]string{"doc/x=bin/linux/amd64/provd"}, "put each binary at bin/<os>/<arch>/<name>"},
 	} {
 		r := command(t, CodeRefused, packArgs("a.zip", c.args...)...)
 		if text := strings.Join(strings.Fields(r.text()), " "); !strings.Contains(text, "do "+c.want) || strings.Contains(text, "pack the archive again") {

@@ -28,11 +28,11 @@ func TestPackTriesPrograms(t *testing.T) {
 		"forgotten ldflags": {files: map[string]string{provd: answers("provd", "0.0.0-dev")},
 			code: CodeUsage, want: "-ldflags '-X main.version=4.12.0'"},
 		"a tag with its v": {files: map[string]string{provd: good},
-			version: "v4.12.0", want: "the version is 4.12.0, as the program calls itself"},
+			version: "v4.12.0", want: "the version is 4.12.0, as the binary reports"},
 		"another product": {files: map[string]string{provd: answers("kvd", "4.12.0")},
 			code: CodeUsage, want: "--product kvd"},
 		"over": {files: map[string]string{provd: good},
-			flags: []string{"--expires", "2026-01-01"}, code: CodeUsage, want: "is over"},
+			flags: []string{"--expires", "2026-01-01"}, code: CodeUsage, want: "is in the past"},
 		"no program": {files: map[string]string{provd: "<html>log in</html>"},
 			code: CodeRefused, want: "does not run on"},
 		"none elsewhere": {files: map[string]string{provd: good, elsewhere + "provd": "\x7fELF"},
@@ -42,17 +42,17 @@ func TestPackTriesPrograms(t *testing.T) {
 		"the name of download": {files: map[string]string{elsewhere + "provd-linux-s390x": "x"},
 			want: "pack it as bin/linux/s390x/provd=FILE"},
 		"another name": {files: map[string]string{elsewhere + "server": "x"},
-			want: "servers look for provd, and find server only if"},
+			want: "servers look for provd, and use server only if"},
 		"without Probe": {files: map[string]string{provd: "#!/bin/sh\ntouch \"$0.started\"\n"},
-			want: "warning: provd was not tried: its main seems not to begin with httpserver.New"},
+			want: "warning: provd was not probed: its main does not seem to call httpserver.New"},
 		"dies": {files: map[string]string{provd: "#!/bin/sh\n# LEADERLAST_PROBE\necho no release.pub >&2\nexit 1\n"},
-			want: "warning: provd was started to ask for its version, in vain: " +
-				"the new program ends with exit status 1; last words \"no release.pub\". Servers do the same, and none takes this archive"},
+			want: "warning: provd failed the version probe: " +
+				"the new program ends with exit status 1; last words \"no release.pub\". Servers reject the archive"},
 		"has nothing to say": {files: map[string]string{provd: "#!/bin/sh\n# LEADERLAST_PROBE\n"},
-			want: "warning: provd was started to ask for its version, in vain"},
+			want: "warning: provd failed the version probe"},
 		"needs what is not here": {
 			files: map[string]string{provd: "#!/bin/sh\n# LEADERLAST_PROBE\necho no such library >&2\nexit 127\n"},
-			want:  "note provd could not be tried on this machine"},
+			want:  "note provd could not be probed on this machine"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Chdir(t.TempDir())

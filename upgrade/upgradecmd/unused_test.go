@@ -22,7 +22,8 @@ func TestUnusedFlags(t *testing.T) {
 		{"alone-staged", "cancel --reason why", "--reason has no effect: no run is under way"},
 		{"cluster-working", "start --pause-after 1 --bake-time 1h --plan 000000",
 			"--bake-time, --pause-after and --plan have no effect: run 7K3F has begun"},
-		{"cluster-working", "start --watch --timeout 1s --reason why --allow-outage", "--allow-outage and --reason have no effect"},
+		{"cluster-working", "start --watch --timeout 1s --reason why --allow-outage",
+			"--allow-outage and --reason have no effect"},
 		{"cluster-working", "start --plan 5d1e90", ""},
 		{"cluster-finished", "start --skip-check dir-space --forget m3 --by-zone", "--skip-check, --forget and --by-zone have no effect"},
 	} {

@@ -67,24 +67,11 @@ func (s *session) openArchive(ctx context.Context, name string,
 		return nil, fmt.Errorf("read the archive %s: %w", shown, err)
 	}
 	h := sha256.New()
-	if _, err := io.Copy(h, &contextReader{ctx, io.NewSectionReader(f, 0, a.Size)}); err != nil {
+	if _, err := io.Copy(cli.ContextWriter{Ctx: ctx, W: h}, io.NewSectionReader(f, 0, a.Size)); err != nil {
 		return nil, fmt.Errorf("read the archive %s: %w", shown, err)
 	}
 	a.Digest = archive.Digest("sha256:" + hex.EncodeToString(h.Sum(nil)))
 	return a, nil
-}
-
-// A contextReader stops reading when its context ends.
-type contextReader struct {
-	ctx context.Context
-	r   io.Reader
-}
-
-func (r *contextReader) Read(p []byte) (int, error) {
-	if r.ctx.Err() != nil {
-		return 0, context.Cause(r.ctx)
-	}
-	return r.r.Read(p)
 }
 
 // Limits of an upload: for the next piece to be taken, and for the answer after

@@ -22,7 +22,7 @@ func (e *UsageError) Error() string { return e.Text }
 // Usagef returns a formatted UsageError.
 func Usagef(format string, args ...any) error { return &UsageError{fmt.Sprintf(format, args...)} }
 
-// leaf is a command of the group; its errors are told by its session.
+// Leaf returns a command whose errors are printed by the session, not by cobra.
 func Leaf(use, short, long string) *cobra.Command {
 	return &cobra.Command{
 		Use: use, Short: short, Long: long,
@@ -72,7 +72,7 @@ func ParseSpan(text string) (time.Duration, bool) {
 	return total, text != "" && notDays == nil && err == nil && d >= 0 && max(d, total) <= 365*day
 }
 
-// fixed completes a flag with one of a few words.
+// Fixed completes a flag with one of a few words.
 func Fixed(words ...string) cobra.CompletionFunc {
 	return cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp)
 }

@@ -2,7 +2,9 @@ package cli
 
 import (
 	"bytes"
+	"context"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"runtime"
@@ -22,8 +24,7 @@ func CompleteArchive(_ *cobra.Command, args []string, _ string) ([]string, cobra
 	return []string{"zip", "tgz", "tar.gz"}, cobra.ShellCompDirectiveFilterFileExt
 }
 
-// IsArchiveName reports whether a word can only mean a file: it has a slash in
-// it, or ends as archives do. Everything else is a verb, known or not.
+// IsArchiveName reports whether word names a file rather than a command: it has a slash or an archive extension.
 func IsArchiveName(word string) bool {
 	if strings.ContainsAny(word, `/\`) || word == "-" {
 		return true
@@ -36,7 +37,7 @@ func IsArchiveName(word string) bool {
 	return false
 }
 
-// FileWord writes the name of a file so that the group takes it for one.
+// FileWord returns name in a form that cannot be mistaken for a command.
 func FileWord(name string) string {
 	if IsArchiveName(name) {
 		return name
@@ -47,8 +48,7 @@ func FileWord(name string) string {
 // IsStream reports whether name is a URL, or the standard input.
 func IsStream(name string) bool { return name == "-" || download.IsURL(name) }
 
-// ReadSecretFile reads a file that holds a secret, and refuses one that others may read: by then
-// it is not secret any more.
+// ReadSecretFile reads a secret, and rejects a file that other users can access.
 func ReadSecretFile(path string) ([]byte, error) {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -59,7 +59,7 @@ func ReadSecretFile(path string) ([]byte, error) {
 			path, info.Mode().Perm(), fs.ErrPermission, path)
 	}
 	if info.Size() > 64<<10 {
-		return nil, fmt.Errorf("read the secret %s: %d bytes are no secret: %w", path, info.Size(), fs.ErrInvalid)
+		return nil, fmt.Errorf("read the secret %s: the file is too large (%d bytes): %w", path, info.Size(), fs.ErrInvalid)
 	}
 	data, err := os.ReadFile(path)
 	if err != nil {
@@ -69,4 +69,17 @@ func ReadSecretFile(path string) ([]byte, error) {
 		return nil, fmt.Errorf("read the secret %s: it is empty: %w", path, fs.ErrInvalid)
 	}
 	return data, nil
+}
+
+// A ContextWriter writes to W until Ctx is done.
+type ContextWriter struct {
+	Ctx context.Context
+	W   io.Writer
+}
+
+func (w ContextWriter) Write(p []byte) (int, error) {
+	if w.Ctx.Err() != nil {
+		return 0, context.Cause(w.Ctx)
+	}
+	return w.W.Write(p)
 }

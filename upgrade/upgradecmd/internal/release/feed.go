@@ -17,43 +17,42 @@ import (
 )
 
 func (t Config) feed() *cobra.Command {
-	cmd := cli.Leaf("feed", "Change a feed that publish has written, or copy it",
-		`Change the feed in a folder, and sign it again. Copy it to its host afterwards.
-Servers see the change at their next poll, within an hour.`)
+	cmd := cli.Leaf("feed", "Edit or mirror a published feed",
+		`Edit and re-sign a feed in a local directory, then upload it to the feed host
+yourself. Servers see the change at their next poll, within an hour.`)
 	cmd.RunE = t.Run(func(_ context.Context, s *Session, args []string) error {
 		if len(args) == 0 {
 			return cmd.Help()
 		}
-		return cli.Usagef("feed has no command %s", term.Quote(args[0]))
+		return cli.Usagef("unknown feed command %s", term.Quote(args[0]))
 	})
-	promote := t.feedEdit("promote", "Offer a release in another channel",
-		`Offer VERSION in one more channel. Its roll-out begins anew, and so does its
-age on the servers.`, promoteRelease)
+	promote := t.feedEdit("promote", "Add a release to another channel",
+		`Add VERSION to a channel. This restarts its phased rollout and its minimum age.`, promoteRelease)
 	addOffer(promote, feed.Stable)
-	pause := t.feedEdit("pause", "Stop offering a release for now",
-		`No server fetches or starts VERSION from the feed until --undo. Those that run
-it are not alerted.`, func(s *Session, r *feed.Release) (string, error) {
+	pause := t.feedEdit("pause", "Temporarily stop offering a release",
+		`Servers do not download or start VERSION from the feed until --undo. Servers
+that already run it raise no alert.`, func(s *Session, r *feed.Release) (string, error) {
 			r.Paused = !cli.FlagBool(s.Cmd, "undo")
 			return isOrNot(r.Paused, "paused"), nil
 		})
-	withdraw := t.feedEdit("withdraw", "Take a bad release back",
-		`No server fetches VERSION any more, and one that has staged it from the feed
-removes it. Servers that run it raise an alert with the reason, and take the
-next release without waiting for its roll-out. They do not go back.`, withdrawRelease)
-	withdraw.Flags().String("reason", "", "what operators are told")
-	require := t.feedEdit("require", "Let no server skip a release",
+	withdraw := t.feedEdit("withdraw", "Withdraw a faulty release",
+		`Servers stop downloading VERSION and remove it if they staged it from the feed.
+Servers that run it raise an alert and do not roll back; they accept the next
+release without waiting for its phased rollout.`, withdrawRelease)
+	withdraw.Flags().String("reason", "", "reason shown to operators")
+	require := t.feedEdit("require", "Prevent servers from skipping a release",
 		`Servers install VERSION before any later release, for example because it
-migrates the data or brings a new key.`, func(s *Session, r *feed.Release) (string, error) {
+migrates the data or introduces a new key.`, func(s *Session, r *feed.Release) (string, error) {
 			r.Required = !cli.FlagBool(s.Cmd, "undo")
 			r.Commit = r.Required && cli.FlagBool(s.Cmd, "commit")
 			if r.Commit {
-				return "is required, and has to be committed", nil
+				return "is required and must be committed", nil
 			}
 			return isOrNot(r.Required, "required"), nil
 		})
-	require.Flags().Bool("commit", false, "the operator also has to commit it first")
+	require.Flags().Bool("commit", false, "also require a commit of this release before later ones")
 	for _, c := range []*cobra.Command{pause, withdraw, require} {
-		c.Flags().Bool("undo", false, "take that back")
+		c.Flags().Bool("undo", false, "undo the effect of this command")
 	}
 	cmd.AddCommand(promote, pause, withdraw, require, t.feedRenew(), t.feedMirror())
 	return cmd
@@ -66,13 +65,13 @@ func isOrNot(is bool, what string) string {
 	return "is not " + what
 }
 
-// feedEdit returns the command that changes one release. edit says what that is now, after its version.
+// feedEdit returns a command that changes one release. edit returns a description of the new state.
 func (t Config) feedEdit(name, short, long string, edit func(*Session, *feed.Release) (string, error)) *cobra.Command {
 	cmd := cli.Leaf(name+" VERSION --key FILE --to FOLDER", short, long)
 	t.addFeedFlags(cmd)
 	cmd.RunE = t.Run(func(ctx context.Context, s *Session, args []string) error {
 		if len(args) != 1 {
-			return cli.Usagef("give one VERSION")
+			return cli.Usagef("specify one VERSION")
 		}
 		return changeFeed(ctx, s, func(f *publish.Folder) (*feed.Release, string, error) {
 			r, err := f.Release(args[0])
@@ -122,23 +121,23 @@ func withdrawRelease(s *Session, r *feed.Release) (string, error) {
 	r.Withdrawn = strings.TrimSpace(cli.FlagText(s.Cmd, "reason"))
 	switch undo := cli.FlagBool(s.Cmd, "undo"); {
 	case undo == (r.Withdrawn != ""):
-		return "", cli.Usagef("give either --reason, which operators are told, or --undo")
+		return "", cli.Usagef("specify either --reason or --undo")
 	case len(r.Withdrawn) > 500:
-		return "", cli.Usagef("--reason has more than 500 bytes")
+		return "", cli.Usagef("--reason is longer than 500 bytes")
 	case r.Required && !undo:
-		return "is withdrawn, so servers may skip it now: require the release that takes its place", nil
+		return "is withdrawn, so servers may skip it now: mark its replacement as required", nil
 	}
 	return isOrNot(r.Withdrawn != "", "withdrawn"), nil
 }
 
 func (t Config) feedRenew() *cobra.Command {
-	cmd := cli.Leaf("renew --key FILE --to FOLDER", "Sign a feed again, before it expires",
-		`Give the feed a new expiry, as every other change does too. Servers install
-nothing from a feed that has expired. It is signed by the keys that are given.`)
+	cmd := cli.Leaf("renew --key FILE --to FOLDER", "Extend the expiry of a feed",
+		`Re-sign the feed with the given keys and a new expiry, as every other change
+also does. Servers install nothing from an expired feed.`)
 	t.addFeedFlags(cmd)
 	cmd.RunE = t.Run(func(ctx context.Context, s *Session, args []string) error {
 		if len(args) > 0 {
-			return cli.Usagef("renew takes no words")
+			return cli.Usagef("renew takes no arguments")
 		}
 		return changeFeed(ctx, s, func(*publish.Folder) (*feed.Release, string, error) { return nil, "renewed", nil })
 	})
@@ -146,24 +145,24 @@ nothing from a feed that has expired. It is signed by the keys that are given.`)
 }
 
 func (t Config) feedMirror() *cobra.Command {
-	cmd := cli.Leaf("mirror SOURCE --pub KEY --to FOLDER", "Copy a feed and its archives into a folder",
-		`Fetch the feed at SOURCE, a URL or a directory, and the archives that FOLDER
-lacks, except withdrawn ones. Serve that folder, or carry it over an air gap.
-It needs no secret key. With --token-file that token is sent to SOURCE.`)
-	t.addFolderFlags(cmd, "public key, or its file, that has signed the feed; may be repeated")
+	cmd := cli.Leaf("mirror SOURCE --pub KEY --to FOLDER", "Copy a feed and its archives to a directory",
+		`Copy the feed at SOURCE (a URL or directory) and any missing archives, except
+withdrawn ones, to FOLDER, for example for an air-gapped site. No secret key is
+required. The token from --token-file is sent to SOURCE.`)
+	t.addFolderFlags(cmd, "public key or key file that verifies the feed (repeatable)")
 	cmd.RunE = t.Run(func(ctx context.Context, s *Session, args []string) error {
 		c, err := folderConfig(s)
 		if err != nil {
 			return err
 		}
 		if len(args) != 1 || len(c.Trusted) == 0 {
-			return cli.Usagef("give one SOURCE, and --pub with the key that has signed its feed")
+			return cli.Usagef("specify one SOURCE, and --pub with the key that signed its feed")
 		}
 		source, err := download.Open(args[0], c.Product, download.Options{TokenFile: cli.FlagText(s.Cmd, "token-file")})
 		if err != nil {
 			return cli.Usagef("%v", err)
 		}
-		s.OnInterrupt("The feed there is as it was. The same command goes on where this one has stopped.")
+		s.OnInterrupt("The mirrored feed is unchanged. Repeat the command to resume.")
 		var steps []step
 		f, err := publish.Mirror(ctx, source, c, func(path string) {
 			s.Progress("fetching " + path)

@@ -19,14 +19,12 @@ import (
 )
 
 func (t Config) inspect() *cobra.Command {
-	cmd := cli.Leaf("inspect ARCHIVE", "See what is in an archive, and whether a server would take it",
-		`Check an archive as a server does, with the keys given by --pub: every file
-against its digest, the layout, the manifest, the signature. Exit code 0 means
-that a server with these keys would take it; 3 that it would refuse the archive
-for what it is, 6 for who signed it. Without --pub signatures are listed, but
-not checked.`)
-	cmd.Flags().StringArray("pub", nil, "public key that is trusted, or its file; may be repeated")
-	cmd.Flags().String("program", "", "name of the server's program in the archive; found out if not given")
+	cmd := cli.Leaf("inspect ARCHIVE", "List and verify the contents of an archive",
+		`Verify the digests, layout, manifest and signature as a server does. Without
+--pub, signatures are listed but not verified. Exits 0 if a server with these
+keys would accept the archive, 3 if it is invalid, and 6 if it is not trusted.`)
+	cmd.Flags().StringArray("pub", nil, "trusted public key or key file (repeatable)")
+	cmd.Flags().String("program", "", "name of the server binary in the archive (default: detected)")
 	cmd.ValidArgsFunction = cli.CompleteArchive
 	_ = cmd.RegisterFlagCompletionFunc("program", cobra.NoFileCompletions)
 	cmd.RunE = t.Run(runInspect)
@@ -37,13 +35,13 @@ type inspectResult struct {
 	File       string          `json:"file"`
 	Program    string          `json:"program"`
 	Checked    bool            `json:"signatures_checked"`
-	Signatures []string        `json:"signatures"` // ids of the keys they are by
+	Signatures []string        `json:"signatures"` // key IDs
 	Release    archive.Release `json:"release"`
 }
 
 func runInspect(ctx context.Context, s *Session, args []string) error {
 	if len(args) != 1 {
-		return cli.Usagef("give one archive to inspect")
+		return cli.Usagef("specify one archive to inspect")
 	}
 	policy := archive.Policy{Product: s.Product, MaxSize: cmp.Or(s.MaxArchive, archive.DefaultMaxSize)}
 	for _, name := range cli.FlagList(s.Cmd, "pub") {
@@ -66,12 +64,8 @@ func runInspect(ctx context.Context, s *Session, args []string) error {
 		return err
 	}
 	defer file.Close()
-	if policy.Product == "" {
-		policy.Product = file.manifest().Product
-	}
-	if policy.Product == "" {
-		policy.Product = "unknown" // no manifest: CheckHead says so, or that it needs none
-	}
+	// Without a manifest, CheckHead decides whether one is required.
+	policy.Product = cmp.Or(policy.Product, file.manifest().Product, "unknown")
 	policy.Program, policy.Platforms = file.program(cli.FlagText(s.Cmd, "program"), s.Path)
 	s.Progress("checking " + term.Clean(args[0]))
 	release, err := file.check(ctx, policy)
@@ -114,7 +108,7 @@ func inspectText(s *Session, r inspectResult) []string {
 	return append(term.Wrap("", "  ", head, v.Width), t.Lines()...)
 }
 
-// manifest returns what the archive says of itself, unchecked.
+// manifest returns the unverified manifest.
 func (a *Archive) manifest() archive.Manifest {
 	var m archive.Manifest
 	if json.Unmarshal(plaintext.Unix(a.Head.Manifest), &m) != nil {
@@ -123,9 +117,7 @@ func (a *Archive) manifest() archive.Manifest {
 	return m
 }
 
-// program finds out which program an archive is for, and for which platforms: the
-// one that was asked for, else the one that this command is part of, else the
-// first one that is there for the most platforms.
+// program selects the server binary and its platforms: asked, else this binary, else the one with most platforms.
 func (a *Archive) program(asked, mine string) (string, []archive.Platform) {
 	platforms := map[string][]archive.Platform{}
 	for name := range a.Head.Sizes {
@@ -145,7 +137,7 @@ func (a *Archive) program(asked, mine string) (string, []archive.Platform) {
 		}
 	}
 	list := platforms[program]
-	if list == nil { // for a program that is missing everywhere, CheckHead says where
+	if list == nil { // CheckHead reports the platforms that lack the binary
 		for _, has := range platforms {
 			list = append(list, has...)
 		}
@@ -154,11 +146,10 @@ func (a *Archive) program(asked, mine string) (string, []archive.Platform) {
 	return program, slices.Compact(list)
 }
 
-// check unpacks the archive as a server does, into a directory that is removed
-// again.
+// check verifies the archive as a server does, in a temporary directory.
 func (a *Archive) check(ctx context.Context, p archive.Policy) (archive.Release, error) {
 	if len(p.Platforms) == 0 {
-		return archive.Release{}, &archive.Error{Reason: archive.NoPlatform, Detail: "there is no program in it, no bin/<os>/<arch>/<name>"}
+		return archive.Release{}, &archive.Error{Reason: archive.NoPlatform, Detail: "it has no bin/<os>/<arch>/<name>"}
 	}
 	dir, err := os.MkdirTemp("", "inspect-*")
 	if err != nil {

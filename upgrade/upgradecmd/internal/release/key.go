@@ -1,6 +1,7 @@
 package release
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,20 +19,19 @@ import (
 )
 
 func (t Config) keygen() *cobra.Command {
-	cmd := cli.Leaf("keygen --out NAME", "Make a key that signs archives",
-		`Make NAME.key, which signs, and NAME.pub, which servers are given to check what
-it signed. Both are as minisign writes them. The key is encrypted with a
-password, asked for or read from a file, unless --no-password says otherwise.
-Files that are there already are never overwritten.`)
-	cmd.Flags().String("out", "", "name of the files, without .key and .pub")
-	cmd.Flags().Bool("no-password", false, "do not encrypt the key; then its file is all it takes to sign")
+	cmd := cli.Leaf("keygen --out NAME", "Generate a signing key pair",
+		`Write the secret key NAME.key and the public key NAME.pub in minisign format.
+The secret key is encrypted with a password unless --no-password is set.
+Existing files are never overwritten.`)
+	cmd.Flags().String("out", "", "output path, without .key or .pub")
+	cmd.Flags().Bool("no-password", false, "do not encrypt the key; anyone with the file can sign")
 	addPassword(cmd)
 	cmd.RunE = t.Run(runKeygen)
 	return cmd
 }
 
 func addPassword(cmd *cobra.Command) {
-	cmd.Flags().String("password-file", "", "file with the password of the key; nobody else may read it")
+	cmd.Flags().String("password-file", "", "key password file, accessible only to its owner")
 }
 
 type keyResult struct {
@@ -44,7 +44,7 @@ type keyResult struct {
 func runKeygen(ctx context.Context, s *Session, args []string) error {
 	name := cli.FlagText(s.Cmd, "out")
 	if name == "" || len(args) > 0 {
-		return cli.Usagef("give --out NAME; NAME.key and NAME.pub are written")
+		return cli.Usagef("specify --out NAME to write NAME.key and NAME.pub")
 	}
 	s.OnInterrupt("No key was written.")
 	for _, file := range []string{name + ".key", name + ".pub"} {
@@ -56,7 +56,7 @@ func runKeygen(ctx context.Context, s *Session, args []string) error {
 	if err != nil {
 		return err
 	}
-	s.Progress("making a key")
+	s.Progress("generating a key")
 	key, err := archive.GenerateKey()
 	if err != nil {
 		return err
@@ -72,7 +72,7 @@ func runKeygen(ctx context.Context, s *Session, args []string) error {
 		return err
 	}
 	if err := writeNew(name+".pub", 0o644, key.Public().Text()); err != nil {
-		os.Remove(name + ".key") // made a moment ago by this very command
+		os.Remove(name + ".key") // created above
 		return err
 	}
 	s.Result(keyResult{key.ID(), name + ".key", name + ".pub", key.Public().String()}, func() []string {
@@ -86,40 +86,34 @@ func runKeygen(ctx context.Context, s *Session, args []string) error {
 }
 
 func refuseOverwrite(file string) error {
-	return &os.PathError{Op: "make a key in", Path: file, Err: fmt.Errorf("%w; a key that is lost cannot be made again, so give another --out", os.ErrExist)}
+	return &os.PathError{Op: "create key", Path: file,
+		Err: fmt.Errorf("%w; keys are never overwritten, so choose another --out", os.ErrExist)}
 }
 
-// writeNew makes a file that was not there.
+// writeNew creates a file that must not exist yet.
 func writeNew(name string, mode os.FileMode, text string) (err error) {
 	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
 	if errors.Is(err, os.ErrExist) {
 		return refuseOverwrite(name)
 	}
 	if err != nil {
-		return fmt.Errorf("make a key: %w", err)
+		return fmt.Errorf("create key: %w", err)
 	}
 	_, err = io.WriteString(f, text)
-	if err == nil {
-		err = f.Sync()
-	}
-	if e := f.Close(); err == nil {
-		err = e
-	}
-	if err != nil {
+	if err = cmp.Or(err, f.Sync(), f.Close()); err != nil {
 		os.Remove(name)
-		return fmt.Errorf("make a key: %w", err)
+		return fmt.Errorf("create key: %w", err)
 	}
 	return nil
 }
 
 func (t Config) sign() *cobra.Command {
 	cmd := cli.Leaf("sign --key FILE ARCHIVE", "Sign an archive",
-		`Add the signature of a key to an archive, or replace the one it made before.
-What is signed is checked first. The archive is replaced as a whole, or with
---out a new one is written. minisign can check the signature, and its keys can
-be used.`)
-	cmd.Flags().String("key", "", "file of the key that signs; nobody else may read it")
-	cmd.Flags().String("out", "", "file to write in place of ARCHIVE")
+		`Verify an archive and sign it, replacing any earlier signature by the same key.
+The archive is replaced atomically unless --out is set. Keys and signatures are
+compatible with minisign.`)
+	cmd.Flags().String("key", "", "secret key file, accessible only to its owner")
+	cmd.Flags().String("out", "", "output file (default: replace ARCHIVE)")
 	addPassword(cmd)
 	addKeyEnv(cmd)
 	cmd.ValidArgsFunction = cli.CompleteArchive
@@ -130,16 +124,16 @@ be used.`)
 type signResult struct {
 	File     string           `json:"file"`
 	Key      string           `json:"key"`
-	Manifest archive.Manifest `json:"manifest"` // without product and version if it has none
+	Manifest archive.Manifest `json:"manifest"` // empty if the archive has none
 }
 
 func runSign(ctx context.Context, s *Session, args []string) error {
 	keyFiles := slices.DeleteFunc([]string{cli.FlagText(s.Cmd, "key")}, func(file string) bool { return file == "" })
 	if len(args) != 1 || (len(keyFiles) == 0) == (cli.FlagText(s.Cmd, "key-env") == "") {
-		return cli.Usagef("give --key FILE and one archive to sign")
+		return cli.Usagef("specify --key FILE and one archive to sign")
 	}
 	if cli.IsStream(args[0]) && cli.FlagText(s.Cmd, "out") == "" {
-		return cli.Usagef("give --out FILE: what is signed is no file")
+		return cli.Usagef("--out FILE is required when the archive is a URL or standard input")
 	}
 	file, err := s.Open(ctx, args[0], nil)
 	if err != nil {
@@ -148,10 +142,10 @@ func runSign(ctx context.Context, s *Session, args []string) error {
 	defer file.Close()
 	if m := file.manifest(); !m.Expires.IsZero() && !m.Expires.After(time.Now()) {
 		return &api.Refusal{Kind: api.Untrusted, Reason: archive.Expired,
-			Message: "the archive expired on " + s.ExpiryText(m.Expires) + ", and no server would take it",
+			Message: "the archive expired on " + s.ExpiryText(m.Expires) + ", so servers would reject it",
 			Remedy:  "pack it again with a later --expires"}
 	}
-	s.OnInterrupt("The archive is as it was.")
+	s.OnInterrupt("The archive is unchanged.")
 	keys, err := readKeys(ctx, s, keyFiles)
 	if err != nil {
 		return err
@@ -161,13 +155,10 @@ func runSign(ctx context.Context, s *Session, args []string) error {
 	if err != nil {
 		return fmt.Errorf("sign: %w", err)
 	}
-	out := cli.FlagText(s.Cmd, "out")
-	if out == "" {
-		out = args[0]
-	}
+	out := cmp.Or(cli.FlagText(s.Cmd, "out"), args[0])
 	s.Progress("signing")
 	err = writeFile(out, info.Mode().Perm(), func(w io.Writer) error {
-		return archive.Sign(&contextWriter{ctx, w}, file, file.Size, key, "")
+		return archive.Sign(cli.ContextWriter{Ctx: ctx, W: w}, file, file.Size, key, "")
 	})
 	if err != nil {
 		return err

@@ -14,11 +14,11 @@ import (
 )
 
 func addKeyEnv(cmd *cobra.Command) {
-	cmd.Flags().String("key-env", "", "variable of the environment that holds a key, for CI")
-	cmd.Flags().String("password-env", "", "variable of the environment that holds the password of the key")
+	cmd.Flags().String("key-env", "", "environment variable that contains a secret key")
+	cmd.Flags().String("password-env", "", "environment variable that contains the key password")
 }
 
-// readKeys reads the keys in files, and that of --key-env, each once. There is at least one.
+// readKeys returns the distinct keys from files and --key-env. It fails if there are none.
 func readKeys(ctx context.Context, s *Session, files []string) (keys []archive.PrivateKey, err error) {
 	add := func(name, text string) error {
 		key, err := unlockKey(ctx, s, name, text, len(files) > 1 || len(files) == 1 && cli.FlagText(s.Cmd, "key-env") != "")
@@ -41,24 +41,23 @@ func readKeys(ctx context.Context, s *Session, files []string) (keys []archive.P
 	case err == nil && name != "":
 		err = add(name, text)
 	case err == nil && len(keys) == 0:
-		err = cli.Usagef("give --key FILE, or --key-env NAME")
+		err = cli.Usagef("specify --key FILE or --key-env NAME")
 	}
 	return keys, err
 }
 
-// secretOf returns the variable of the environment that flag names; "" if the flag is not given.
+// secretOf returns the environment variable that flag names, or "" if the flag is unset.
 func (s *Session) secretOf(flag string) (name, value string, err error) {
 	if name = cli.FlagText(s.Cmd, flag); name == "" {
 		return "", "", nil
 	}
 	if value = s.Getenv(name); value == "" { // the name is not shown: it may be the secret itself
-		return "", "", cli.Usagef("--%s takes the name of a variable of the environment, and that one is not set or empty", flag)
+		return "", "", cli.Usagef("--%s must name an environment variable; that variable is not set or empty", flag)
 	}
 	return "$" + name, value, nil
 }
 
-// unlockKey parses the key from name, and asks for its password if it has one. With several keys, the password that is
-// given need not be for this one.
+// unlockKey parses a key, prompting if necessary. With several keys, the given password may belong to another.
 func unlockKey(ctx context.Context, s *Session, name, text string, several bool) (archive.PrivateKey, error) {
 	from, password, err := s.secretOf("password-env")
 	password = strings.TrimRight(password, "\r\n")
@@ -77,7 +76,7 @@ func unlockKey(ctx context.Context, s *Session, name, text string, several bool)
 	if !errors.Is(err, archive.ErrPassword) {
 		var bad *archive.Error
 		if errors.As(err, &bad) {
-			bad.Name, bad.Detail = name, "holds no key that can be used: "+bad.Detail
+			bad.Name, bad.Detail = name, "contains no usable key: "+bad.Detail
 		}
 		return key, err
 	}
@@ -85,7 +84,8 @@ func unlockKey(ctx context.Context, s *Session, name, text string, several bool)
 		return key, wrongPassword(from, password)
 	}
 	if !s.Interactive {
-		return key, cli.Usagef("the key has a password, and there is no terminal to ask for it on: give --password-file FILE, or --password-env NAME")
+		return key, cli.Usagef("the key is encrypted and there is no terminal: " +
+			"use --password-file FILE or --password-env NAME")
 	}
 	s.Progress("")
 	if password, err = s.AskSecret(ctx, "Password of "+term.Clean(name)+": "); err != nil {

@@ -21,33 +21,29 @@ import (
 )
 
 func (t Config) pack() *cobra.Command {
-	cmd := cli.Leaf("pack --version V --counter N --out FILE DIR|FILES...", "Make an archive from built programs",
-		`Make an archive of the files in DIR, which holds bin/<os>/<arch>/<name>, or is
-that bin itself; or of FILES that lie so, or are given as NAME=FILE, NAME being
-the name in the archive. The same input makes the same bytes. What comes out is
-not signed. DIR may also be the dist of GoReleaser, which has the version.
+	cmd := cli.Leaf("pack --version V --counter N --out FILE DIR|FILES...", "Create an archive from built binaries",
+		`Create a reproducible, unsigned archive. DIR contains bin/<os>/<arch>/<name>, is
+that bin directory, or is GoReleaser's dist, which also provides the version.
+FILES follow the same layout, or are NAME=FILE with NAME as the archive path.
 
-All of DIR is taken, but secret keys, archives that pack made, and what version
-control, desktops and editors keep there; what is left out is named. NAME=FILE
-takes any file but a key that signs releases.
+Secret keys, earlier archives, and version control, desktop and editor files are
+excluded and listed. NAME=FILE accepts any file except a signing key.
 
-If the program runs on this machine, it is asked for its version: servers refuse
-one that calls itself otherwise than the archive.`)
+A binary that runs on this machine is probed for its version, because servers
+reject a binary whose version differs from the archive's.`)
 	f := cmd.Flags()
-	f.String("product", t.Product, "product that the archive is a release of")
-	f.String("version", "", "version of the release")
-	f.Uint64("counter", 0, "number that grows with every release, whatever its version")
-	f.String("expires", "", "day after which no server takes it any more: 2027-02-01, a time (RFC 3339), or 90d from now")
-	f.String("format", "", "zip or tar.gz; by the name of --out if not given")
-	f.String("out", "", "file to write")
+	f.String("product", t.Product, "product name")
+	f.String("version", "", "release version (default: from GoReleaser's dist)")
+	f.Uint64("counter", 0, "release counter; must increase with every release")
+	f.String("expires", "", "archive expiry: a date (2027-02-01), an RFC 3339 time, or days from now (90d)")
+	f.String("format", "", "zip or tar.gz (default: from the extension of --out)")
+	f.String("out", "", "output file")
 	f.Bool("stored", false, "do not compress: larger to send, faster to stage")
 	for _, name := range []string{"product", "version", "counter", "expires"} {
 		_ = cmd.RegisterFlagCompletionFunc(name, cobra.NoFileCompletions)
 	}
 	_ = cmd.RegisterFlagCompletionFunc("format", cli.Fixed(string(archive.Zip), string(archive.TarGzip)))
-	cmd.ValidArgsFunction = func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
-		return nil, cobra.ShellCompDirectiveDefault
-	}
+	cmd.ValidArgsFunction = nil
 	cmd.RunE = t.Run(runPack)
 	return cmd
 }
@@ -75,7 +71,7 @@ func runPack(ctx context.Context, s *Session, args []string) error {
 	s.Progress("packing")
 	var release archive.Release
 	err = writeFile(out, 0o644, func(w io.Writer) (err error) {
-		release, err = archive.Pack(&contextWriter{ctx, w}, config)
+		release, err = archive.Pack(cli.ContextWriter{Ctx: ctx, W: w}, config)
 		return err
 	})
 	if err != nil {
@@ -86,8 +82,7 @@ func runPack(ctx context.Context, s *Session, args []string) error {
 	return nil
 }
 
-// refusePack says what whoever packs can do. An archive that is refused later gets the
-// advice to pack it again.
+// refusePack converts an archive error to a refusal with advice for the release author.
 func refusePack(err error) error {
 	var bad *archive.Error
 	if !errors.As(err, &bad) {
@@ -96,27 +91,26 @@ func refusePack(err error) error {
 	no := api.RefuseArchive(bad)
 	switch {
 	case bad.Name == archive.ManifestName:
-		no.Remedy = "mend --product, --version, --counter or --expires"
+		no.Remedy = "fix --product, --version, --counter or --expires"
 	case errors.Is(bad, archive.ErrDigest):
-		no.Remedy = "see that nothing writes to that file, and pack again"
+		no.Remedy = "make sure that nothing writes to that file, and pack again"
 	case bad.Reason == archive.WrongMachine:
-		no.Remedy = "build the program for that platform, or put it where its own belongs: bin/<os>/<arch>/<name>"
+		no.Remedy = "build the binary for that platform, or move it to the matching bin/<os>/<arch>/<name>"
 	case bad.Reason == archive.BadName:
 		no.Remedy = "rename that file: letters, digits and . _ + - are allowed"
 	case bad.Reason == archive.DuplicateName:
-		no.Remedy = "leave one of the two out"
+		no.Remedy = "remove one of the two files"
 	case bad.Reason == archive.SpecialFile:
-		no.Remedy = "put the file itself there, or move it out of what is packed"
+		no.Remedy = "replace it with a regular file, or move it out of the packed directory"
 	case bad.Reason == archive.TooManyFiles, bad.Reason == archive.TooLarge:
-		no.Remedy = "leave out what the servers do not need"
+		no.Remedy = "remove files that the servers do not need"
 	default:
-		no.Remedy = "put each program at bin/<os>/<arch>/<name>, or say where it belongs: bin/<os>/<arch>/NAME=FILE"
+		no.Remedy = "put each binary at bin/<os>/<arch>/<name>, or specify its path: bin/<os>/<arch>/NAME=FILE"
 	}
 	return no
 }
 
-// maxPackedNames is how many files are named of those that were taken: enough for
-// programs for several platforms. A release with a web page in it has hundreds.
+// maxPackedNames limits the file listing: a release with web assets has hundreds of files.
 const maxPackedNames = 20
 
 func packText(s *Session, r packResult) []string {
@@ -124,13 +118,14 @@ func packText(s *Session, r packResult) []string {
 	text := fmt.Sprintf("%s, %s, %s, sha256 %s; NOT signed yet", humanize.Count(r.Packed, "file", "files"),
 		s.PlatformsText(r.Release), term.SizeText(r.Release.Size), term.ShortDigest(string(r.Release.Archive), 6, 4))
 	t := term.Table{Right: map[int]bool{1: true}}
-	files := slices.DeleteFunc(slices.Clone(r.Release.Files), func(f archive.File) bool { return f.Name == archive.ManifestName })
+	files := slices.DeleteFunc(slices.Clone(r.Release.Files),
+		func(f archive.File) bool { return f.Name == archive.ManifestName })
 	for _, f := range files[:min(len(files), maxPackedNames)] {
 		t.Add("  "+term.Clean(f.Name), term.SizeText(f.Size))
 	}
 	lines := append([]string{v.Step("packed", text)}, t.Lines()...)
 	if more := len(files) - maxPackedNames; more > 0 {
-		lines = append(lines, fmt.Sprintf("  and %d more; -o json names them all", more))
+		lines = append(lines, fmt.Sprintf("  and %d more; -o json lists them all", more))
 	}
 	for _, l := range r.LeftOut {
 		lines = append(lines, term.Wrap(v.Step("left out", ""), "  ", term.Clean(l.Name)+", "+l.Why, v.Width)...)
@@ -144,7 +139,8 @@ func packText(s *Session, r packResult) []string {
 	for _, text := range r.Warnings {
 		lines = append(lines, term.Wrap(v.Yellow("warning: "), "  ", term.Clean(text)+".", v.Width)...)
 	}
-	return append(lines, "Mend that, and pack again. If it is so on this machine alone, sign it:  "+v.Hint("sign", "--key", "KEY", cli.FileWord(r.File)))
+	return append(lines, "Fix this and pack again. If it affects only this machine, sign it:  "+
+		v.Hint("sign", "--key", "KEY", cli.FileWord(r.File)))
 }
 
 func packConfig(s *Session, args []string) (c archive.PackConfig, out string, left []leftOut, err error) {
@@ -156,11 +152,12 @@ func packConfig(s *Session, args []string) (c archive.PackConfig, out string, le
 	p := packer{out: out}
 	for _, arg := range args {
 		if err = p.add(arg); err != nil {
-			break // what is wrong with the flags comes first
+			break // flag errors are reported first
 		}
 	}
 	unread := err
-	c.Manifest.Product, c.Manifest.Version = cmp.Or(c.Manifest.Product, p.dist.Project), cmp.Or(c.Manifest.Version, p.dist.Version)
+	c.Manifest.Product = cmp.Or(c.Manifest.Product, p.dist.Project)
+	c.Manifest.Version = cmp.Or(c.Manifest.Version, p.dist.Version)
 	if unread != nil && slices.ContainsFunc(args, publish.IsDist) {
 		return c, out, nil, unread
 	}
@@ -168,14 +165,14 @@ func packConfig(s *Session, args []string) (c archive.PackConfig, out string, le
 		{"product", c.Manifest.Product}, {"version", c.Manifest.Version}, {"out", out},
 	} {
 		if need.value == "" {
-			return c, out, nil, cli.Usagef("--%s is needed", need.name)
+			return c, out, nil, cli.Usagef("--%s is required", need.name)
 		}
 	}
 	if !s.Cmd.Flags().Changed("counter") {
-		return c, out, nil, cli.Usagef("--counter is needed: a number greater than that of the release before")
+		return c, out, nil, cli.Usagef("--counter is required and must be higher than that of the previous release")
 	}
 	if len(args) == 0 {
-		return c, out, nil, cli.Usagef("give the directory that holds bin/<os>/<arch>/<name>, or the files")
+		return c, out, nil, cli.Usagef("specify the directory that contains bin/<os>/<arch>/<name>, or the files")
 	}
 	if text := cli.FlagText(s.Cmd, "expires"); text != "" {
 		now := time.Now()
@@ -183,7 +180,7 @@ func packConfig(s *Session, args []string) (c archive.PackConfig, out string, le
 			return c, out, nil, err
 		}
 		if !c.Manifest.Expires.After(now) {
-			return c, out, nil, cli.Usagef("--expires %s is over: no server would take the archive", term.Clean(text))
+			return c, out, nil, cli.Usagef("--expires %s is in the past; servers would reject it", term.Clean(text))
 		}
 	}
 	switch format := cli.FlagText(s.Cmd, "format"); format {
@@ -201,8 +198,7 @@ func packConfig(s *Session, args []string) (c archive.PackConfig, out string, le
 	return c, out, p.left, unread
 }
 
-// parseExpiry reads a day, a time, or a number of days from now. A day counts to
-// its end.
+// parseExpiry parses a date (meaning the end of that day), a time, or a number of days from now.
 func parseExpiry(text string, now time.Time) (time.Time, error) {
 	if day, err := time.Parse("2006-01-02", text); err == nil {
 		return day.Add(24*time.Hour - time.Second), nil
@@ -214,18 +210,6 @@ func parseExpiry(text string, now time.Time) (time.Time, error) {
 	if n, err := fmt.Sscanf(text, "%dd", &days); err == nil && n == 1 && days > 0 && text == fmt.Sprintf("%dd", days) {
 		return now.UTC().Truncate(time.Second).AddDate(0, 0, days), nil
 	}
-	return time.Time{}, cli.Usagef("--expires %s is no day (2027-02-01), time (RFC 3339) or number of days (90d)", term.Quote(text))
-}
-
-// A contextWriter stops when its context ends.
-type contextWriter struct {
-	ctx context.Context
-	w   io.Writer
-}
-
-func (w *contextWriter) Write(p []byte) (int, error) {
-	if w.ctx.Err() != nil {
-		return 0, context.Cause(w.ctx)
-	}
-	return w.w.Write(p)
+	return time.Time{}, cli.Usagef("--expires %s is not a date (2027-02-01), time (RFC 3339) or number of days (90d)",
+		term.Quote(text))
 }

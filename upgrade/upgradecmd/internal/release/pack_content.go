@@ -12,7 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/plaintext"
 )
 
-// startOf returns as much of a file as it takes to tell what it is.
+// startOf reads enough of a file to detect its type.
 func startOf(r io.Reader) ([]byte, error) {
 	start := make([]byte, 64<<10)
 	n, err := io.ReadFull(r, start)
@@ -22,8 +22,7 @@ func startOf(r io.Reader) ([]byte, error) {
 	return start[:n], err
 }
 
-// isRelease reports whether this is the start of an archive as pack writes them: with
-// the sums first.
+// isRelease reports whether start begins an archive written by pack, which puts the checksums first.
 func isRelease(start []byte) bool {
 	if name, ok := bytes.CutPrefix(start, []byte("PK\x03\x04")); ok {
 		return len(name) > 26 && bytes.HasPrefix(name[26:], []byte(archive.SumsName))
@@ -37,12 +36,12 @@ func isRelease(start []byte) bool {
 	return err == nil && string(name) == archive.SumsName+"\x00"
 }
 
-// signsReleases reports whether a text has a secret key of minisign in it, with or
-// without a password, however it was saved.
+// signsReleases reports whether text contains a minisign secret key, encrypted or not, in any text encoding.
 func signsReleases(text []byte) bool {
 	for word := range bytes.FieldsSeq(plain(text)) {
 		// A key is 158 bytes: "Ed", two bytes for the way it is encrypted, and the rest.
-		if key, err := base64.StdEncoding.DecodeString(string(word)); err == nil && len(key) == 158 && string(key[:2]) == "Ed" {
+		key, err := base64.StdEncoding.DecodeString(string(word))
+		if err == nil && len(key) == 158 && string(key[:2]) == "Ed" {
 			return true
 		}
 	}
@@ -54,7 +53,7 @@ var privateKey = lazy.Regexp(`(?m)^-----BEGIN [A-Z0-9 ]*PRIVATE KEY( BLOCK)?----
 
 func holdsPrivateKey(text []byte) bool { return privateKey().Match(plain(text)) }
 
-// plain returns a text in UTF-8, and of a binary file nothing.
+// plain converts text to UTF-8. It returns nil for binary data.
 func plain(b []byte) []byte {
 	if b = plaintext.Unix(b); bytes.IndexByte(b, 0) >= 0 {
 		return nil

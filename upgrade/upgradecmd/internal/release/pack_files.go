@@ -18,21 +18,21 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// A packer collects what goes into an archive.
+// A packer collects the files of an archive.
 type packer struct {
 	out   string // the archive to write
 	files []archive.PackFile
 	left  []leftOut
-	dist  publish.Dist // if that of GoReleaser was among them
+	dist  publish.Dist // set if an argument is GoReleaser's dist directory
 }
 
-// A leftOut is a file or directory that pack did not take.
+// A leftOut is a file or directory that pack excluded.
 type leftOut struct {
 	Name string `json:"name"`
 	Why  string `json:"why"`
 }
 
-// add takes the files that one argument stands for.
+// add adds the files that one argument selects.
 func (p *packer) add(arg string) error {
 	info, err := os.Stat(arg)
 	if name, file, ok := strings.Cut(arg, "="); ok && (strings.HasPrefix(name, "bin/") || errors.Is(err, fs.ErrNotExist)) {
@@ -54,10 +54,10 @@ func (p *packer) add(arg string) error {
 	slashed := filepath.ToSlash(full)
 	i := strings.LastIndex(slashed, "/bin/")
 	if i < 0 && cli.IsArchiveName(filepath.Base(arg)) {
-		return cli.Usagef("%s is an archive, and no program\nIf GoReleaser has made it, give its directory dist.", term.Clean(arg))
+		return cli.Usagef("%s is an archive, not a binary\nFor GoReleaser, specify its dist directory.", term.Clean(arg))
 	}
 	if i < 0 {
-		return cli.Usagef("where %s belongs in the archive cannot be told from its path\nSay it:  bin/<os>/<arch>/%s=%s",
+		return cli.Usagef("cannot determine the platform of %s from its path\nSpecify it:  bin/<os>/<arch>/%s=%s",
 			term.Clean(arg), term.Clean(filepath.Base(arg)), term.Clean(arg))
 	}
 	name := slashed[i+1:]
@@ -73,8 +73,7 @@ func (p *packer) add(arg string) error {
 	return nil
 }
 
-// addAs takes a file that was given its name in the archive, whatever it is, but
-// no key that signs releases.
+// addAs adds a file under an explicit name. It rejects only release signing keys.
 func (p *packer) addAs(name, file string) error {
 	f, err := os.Open(file)
 	if err != nil {
@@ -86,7 +85,8 @@ func (p *packer) addAs(name, file string) error {
 		return fmt.Errorf("pack: read %s: %w", file, err)
 	}
 	if signsReleases(start) {
-		return cli.Usagef("%s is a secret key that signs releases\nWhoever gets the archive could sign in your name: keep it away from what is packed.", term.Clean(file))
+		return cli.Usagef("%s is a secret key that signs releases\n"+
+			"Do not pack it: anyone with the archive could sign releases.", term.Clean(file))
 	}
 	p.files = append(p.files, archive.PackFile{Name: name, Path: file})
 	return nil
@@ -97,7 +97,7 @@ func (p *packer) addDist(dir string) (err error) {
 		return fmt.Errorf("pack: %w", err)
 	}
 	for _, name := range p.dist.LeftOut {
-		p.leave(name, "for no one os and arch")
+		p.leave(name, "not built for a single platform")
 	}
 	p.files = append(p.files, p.dist.Files...)
 	return nil
@@ -124,7 +124,7 @@ func (p *packer) leave(name, why string) {
 	p.left = append(p.left, leftOut{filepath.ToSlash(name), why})
 }
 
-// A packedDir is a directory without what a release does not take.
+// A packedDir is a directory with the excluded files filtered out.
 type packedDir struct {
 	fs.FS
 	root   string
@@ -143,7 +143,7 @@ func (d *packedDir) ReadDir(dir string) ([]fs.DirEntry, error) {
 		name := path.Join(dir, e.Name())
 		why := leftBehind(e.Name())
 		if made := path.Join(d.prefix, name); made == archive.ManifestName || made == archive.SumsName {
-			why = "made anew, from what is packed and the flags"
+			why = "regenerated from the packed files and the flags"
 		}
 		if info, err := e.Info(); why == "" && err == nil && info.Mode().IsRegular() {
 			open := func() (io.ReadCloser, error) { return d.Open(name) }
@@ -160,14 +160,13 @@ func (d *packedDir) ReadDir(dir string) ([]fs.DirEntry, error) {
 	return taken, nil
 }
 
-// whyNot says why a regular file, with that name in the archive, is left out; ""
-// if it is taken.
+// whyNot returns the reason to exclude a regular file, or "" to include it.
 func (p *packer) whyNot(name string, info fs.FileInfo, open func() (io.ReadCloser, error)) (string, error) {
 	if why := leftBehind(path.Base(name)); why != "" {
 		return why, nil
 	}
 	if last, err := os.Stat(p.out); err == nil && os.SameFile(last, info) {
-		return "the archive that is written", nil
+		return "the output archive", nil
 	}
 	r, err := open()
 	if err != nil {
@@ -188,8 +187,7 @@ func (p *packer) whyNot(name string, info fs.FileInfo, open func() (io.ReadClose
 	return "", nil
 }
 
-// leftBehind says what leaves a file or directory of that name behind, "" if nothing
-// is known to.
+// leftBehind returns the kind of tool that creates files with this name, or "" if none is known.
 func leftBehind(name string) string {
 	lower := strings.ToLower(name)
 	is := func(names ...string) bool { return slices.Contains(names, lower) }
@@ -198,8 +196,8 @@ func leftBehind(name string) string {
 		return "version control"
 	case litter.Desktop(name):
 		return "left by a desktop"
-	case is(".idea", ".vscode"), strings.HasSuffix(name, "~"), strings.HasPrefix(name, ".#"), strings.HasPrefix(name, ".~lock."),
-		len(name) > 2 && name[0] == '#' && name[len(name)-1] == '#',
+	case is(".idea", ".vscode"), strings.HasSuffix(name, "~"), strings.HasPrefix(name, ".#"),
+		strings.HasPrefix(name, ".~lock."), len(name) > 2 && name[0] == '#' && name[len(name)-1] == '#',
 		strings.HasPrefix(name, ".") && (strings.HasSuffix(name, ".swp") || strings.HasSuffix(name, ".swo")):
 		return "left by an editor"
 	}

@@ -1,6 +1,7 @@
 package release
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,28 +25,27 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// probeTimeout is for a program to say who it is.
+// probeTimeout limits how long a binary may take to report its version.
 const probeTimeout = 10 * time.Second
 
-// A probe looks at what every server will look at before it installs a release. Whoever
-// signs it learns that here: an archive cannot be mended once it is signed.
+// A probe runs the servers' checks of a binary before the archive is signed.
 type probe struct {
 	manifest *archive.Manifest
 	names    []string // that servers look for, the product first
-	notes    []string // what is no fault for sure
-	warnings []string // for which servers refuse the archive, unless it is so on this machine alone
+	notes    []string // possible problems
+	warnings []string // problems for which servers would reject the archive
 }
 
-// probeBinaries looks at the programs among files, which are to be released with m.
+// probeBinaries checks the binaries among files against the manifest m.
 func probeBinaries(ctx context.Context, s *Session, m *archive.Manifest, files []archive.PackFile) (probe, error) {
 	own, _, _ := strings.Cut(s.Path, " ")
 	t := probe{manifest: m, names: []string{m.Product, own}}
-	s.Progress("trying the program")
+	s.Progress("probing the binary")
 	err := t.programs(ctx, files)
 	return t, err
 }
 
-// platformIn takes the name of a program in an archive apart.
+// platformIn splits the archive path of a binary into platform and file name.
 func platformIn(name string) (p archive.Platform, base string, ok bool) {
 	parts := strings.Split(name, "/")
 	if parts[0] != "bin" || len(parts) != 4 && len(parts) != 5 {
@@ -58,7 +58,7 @@ func platformIn(name string) (p archive.Platform, base string, ok bool) {
 	return p, parts[len(parts)-1], true
 }
 
-// programs looks at the programs of each build.
+// programs checks the server binary of each platform.
 func (t *probe) programs(ctx context.Context, files []archive.PackFile) error {
 	builds := map[archive.Platform][]archive.PackFile{}
 	var order []archive.Platform
@@ -88,9 +88,9 @@ func (t *probe) programs(ctx context.Context, files []archive.PackFile) error {
 	return nil
 }
 
-// server finds the program of the servers in a build, and says where they would not.
+// server finds the server binary of a platform, and notes file names that servers would not find.
 func (t *probe) server(p archive.Platform, files []archive.PackFile) (found archive.PackFile, ok bool) {
-	var others []string // builds of the same program, by their names
+	var others []string // files whose names suggest another build of the binary
 	for _, f := range files {
 		base := strings.TrimSuffix(path.Base(f.Name), ".exe")
 		if slices.Contains(t.names, base) {
@@ -101,23 +101,24 @@ func (t *probe) server(p archive.Platform, files []archive.PackFile) (found arch
 	}
 	switch {
 	case ok && len(others) > 0:
-		t.note("there are two builds for %s: servers take %s, and %s is sent along", p, path.Base(found.Name),
+		t.note("there are two builds for %s: servers use %s, and %s is only included", p, path.Base(found.Name),
 			strings.Join(others, ", "))
 	case ok || p.Variant != "": // the plain build has it
 	case len(others) > 0:
-		t.note("servers look for %[1]s, and find %[2]s only if their own file is called so: pack it as bin/%[3]s/%[1]s=FILE",
+		t.note("servers look for %[1]s, and use %[2]s only if their binary has that name: "+
+			"pack it as bin/%[3]s/%[1]s=FILE",
 			t.names[0], others[0], p)
 	case len(files) == 1:
-		t.note("servers look for %s, and find %s only if their own file is called so", t.names[0],
+		t.note("servers look for %s, and use %s only if their binary has that name", t.names[0],
 			path.Base(files[0].Name))
 	default:
-		t.note("servers look for %s, and for %s there is none: only those find their program whose own file is called as one of these",
+		t.note("servers look for %s, which is missing for %s: a server needs a file named like its binary",
 			t.names[0], p)
 	}
 	return found, ok
 }
 
-// buildSuffix is what release builds and copies have behind the name of the program.
+// buildSuffix matches the suffixes that builds and backups add to the name of a binary.
 var buildSuffix = lazy.Regexp(`^[-_.](v?[0-9]|linux|darwin|windows|freebsd|amd64|arm64|x86|old|new|bak|orig)`)
 
 func isBuildOf(base, name string) bool {
@@ -141,8 +142,7 @@ func (t *probe) runs(f archive.PackFile, p archive.Platform) error {
 	return archive.CheckProgram(r, f.Name, p)
 }
 
-// ask starts the program as a server does, from a copy: what a build leaves, and a
-// download, may not be executable.
+// ask probes a copy of the binary, because the original may not be executable.
 func (t *probe) ask(ctx context.Context, f archive.PackFile) error {
 	r, err := open(f)
 	if err != nil {
@@ -159,18 +159,12 @@ func (t *probe) ask(ctx context.Context, f archive.PackFile) error {
 	if err == nil {
 		_, err = io.Copy(copied, r)
 	}
-	if err == nil {
-		err = copied.Chmod(0o700)
-	}
-	if e := copied.Close(); err == nil {
-		err = e
-	}
-	switch {
+	switch err = cmp.Or(err, copied.Chmod(0o700), copied.Close()); {
 	case err != nil:
 		return t.untried(name, err)
 	case !answers:
-		t.warn("%s was not tried: its main seems not to begin with httpserver.New, daemon.New or upgrade.Probe. "+
-			"Without that no server takes this archive", name)
+		t.warn("%s was not probed: its main does not seem to call httpserver.New, daemon.New or upgrade.Probe. "+
+			"Servers reject the archive without that call", name)
 		return nil
 	}
 	a, err := guard.Ask(ctx, copied.Name(), probeTimeout)
@@ -185,17 +179,17 @@ func (t *probe) ask(ctx context.Context, f archive.PackFile) error {
 	case errors.As(err, &unstarted), errors.As(err, &ended) && ended.ExitCode() == noLibrary:
 		return t.untried(name, err)
 	}
-	t.warn("%s was started to ask for its version, in vain: %s. Servers do the same, and none takes this archive if that fails there too",
+	t.warn("%s failed the version probe: %s. Servers reject the archive if the probe also fails there",
 		name, wordsOf(err))
 	return nil
 }
 
-// noLibrary is the exit status of a program for which the system lacks a library.
+// noLibrary is the exit status of a binary whose shared library is missing.
 const noLibrary = 127
 
-// untried is no fault: the machine that builds may lack what the servers have.
+// untried records only a note: the build machine may lack something that the servers have.
 func (t *probe) untried(name string, why error) error {
-	t.note("%s could not be tried on this machine: %s", name, wordsOf(why))
+	t.note("%s could not be probed on this machine: %s", name, wordsOf(why))
 	return nil
 }
 
@@ -203,23 +197,23 @@ func wordsOf(err error) string {
 	return strings.TrimPrefix(err.Error(), "upgrade: probe: ")
 }
 
-// fits compares what the program says of itself with what the archive will say.
+// fits compares the product and version that the binary reports with the manifest.
 func (t *probe) fits(name string, a api.Answer) error {
 	version := t.manifest.Version
 	switch {
 	case a.Product != t.manifest.Product:
-		return cli.Usagef("%s says that it is %s, and the archive would say %s: servers refuse that\nPack it as what it is:  --product %s",
+		return cli.Usagef("%s reports product %s, not %s; servers would reject it\nPack it with:  --product %s",
 			term.Clean(name), term.Clean(a.Product), term.Clean(t.manifest.Product), shellquote.Join(term.Clean(a.Product)))
 	case a.Version == version, strings.ContainsFunc(version, func(r rune) bool { return r <= ' ' || r > '~' }):
-		return nil // or refused for what it is
+		return nil // archive.Pack rejects an invalid version
 	case strings.TrimPrefix(a.Version, "v") == strings.TrimPrefix(version, "v"):
 		t.manifest.Version = a.Version
-		t.note("the version is %s, as the program calls itself; --version says %s", a.Version, version)
+		t.note("the version is %s, as the binary reports; --version is %s", a.Version, version)
 		return nil
 	}
-	advice := "Build it so:            go build -ldflags " + shellquote.Join("-X main.version="+term.Clean(version)) + " ..."
-	advice += "\nOr pack it as what it is:  --version " + shellquote.Join(term.Clean(a.Version))
-	return cli.Usagef("%s calls itself %s, and the archive would say %s: servers refuse that\n%s",
+	advice := "Rebuild it with:  go build -ldflags " + shellquote.Join("-X main.version="+term.Clean(version)) + " ..."
+	advice += "\nOr pack it with:  --version " + shellquote.Join(term.Clean(a.Version))
+	return cli.Usagef("%s reports version %s, not %s; servers would reject it\n%s",
 		term.Clean(name), term.Clean(a.Version), term.Clean(version), advice)
 }
 

@@ -17,8 +17,7 @@ func readSecret(path string) (string, error) {
 	return strings.TrimRight(string(plaintext.Decode(data)), "\r\n"), err
 }
 
-// readNewPassword reads the password of a key to be made, and refuses one that its owner
-// could not type again.
+// readNewPassword reads the password for a new key, and rejects one that could not be typed again.
 func readNewPassword(path string) (string, error) {
 	text, err := readSecret(path)
 	if err != nil {
@@ -30,8 +29,7 @@ func readNewPassword(path string) (string, error) {
 	return text, nil
 }
 
-// wrongPassword says of a password that does not fit what its owner may not see in the
-// file. All of that counts, but for its last line end.
+// wrongPassword reports a wrong password, pointing out file content that is easy to overlook.
 func wrongPassword(path, password string) error {
 	why := passwordFault(password)
 	switch {
@@ -41,18 +39,17 @@ func wrongPassword(path, password string) error {
 	case password != strings.TrimSpace(password):
 		why = "has a space at an end, which counts"
 	case plaintext.Value(password) != password:
-		why = "stands in quotes, which count"
+		why = "is in quotes, which count"
 	default:
-		why = "does not fit the key"
+		why = "does not match the key"
 	}
 	return &archive.Error{Reason: archive.BadKey, Name: path, Detail: "the password there " + why,
 		Err: archive.ErrPassword}
 }
 
-// passwordFault says what an editor or a system has made of a password that somebody had
-// typed. Bytes that nobody types are a password too.
+// passwordFault describes how an editor has altered a typed password. Random bytes are a valid password.
 func passwordFault(text string) string {
-	for _, whole := range []string{text, text + "\n"} { // half of the last line end is off
+	for _, whole := range []string{text, text + "\n"} { // trimming removed half of a UTF-16 newline
 		if plaintext.Trace([]byte(whole)) == "is in UTF-16" {
 			return "is in UTF-16 without a byte-order mark: save it as UTF-8"
 		}
@@ -69,25 +66,25 @@ func passwordFault(text string) string {
 	first, _, more := strings.Cut(text, "\n")
 	switch {
 	case strings.TrimSpace(first) == "":
-		return "begins with a blank line: take it out"
+		return "begins with a blank line: remove it"
 	case more && strings.HasPrefix(first, "#"):
-		return "begins with a comment, which would belong to it: take that line out"
+		return "begins with a comment, which would be part of the password: remove that line"
 	}
 	return ""
 }
 
-// newPassword asks for the password of a new key, twice; "" is none.
+// newPassword reads or prompts for the password of a new key; "" means no encryption.
 func newPassword(ctx context.Context, s *Session) (string, error) {
 	file := cli.FlagText(s.Cmd, "password-file")
 	switch {
 	case cli.FlagBool(s.Cmd, "no-password") && file != "":
-		return "", cli.Usagef("--no-password and --password-file contradict each other")
+		return "", cli.Usagef("--no-password and --password-file are mutually exclusive")
 	case cli.FlagBool(s.Cmd, "no-password"):
 		return "", nil
 	case file != "":
 		return readNewPassword(file)
 	case !s.Interactive:
-		return "", cli.Usagef("there is no terminal to ask for a password on\nGive one:  %s\nOr none:   %s",
+		return "", cli.Usagef("no terminal to prompt for a password\nUse a file:   %s\nNo password:  %s",
 			s.View.Hint("keygen", "--out", cli.FlagText(s.Cmd, "out"), "--password-file", "FILE"),
 			s.View.Hint("keygen", "--out", cli.FlagText(s.Cmd, "out"), "--no-password"))
 	}
@@ -96,7 +93,7 @@ func newPassword(ctx context.Context, s *Session) (string, error) {
 		return "", err
 	}
 	if first == "" {
-		return "", cli.Usagef("the password is empty; to make a key without one:  %s",
+		return "", cli.Usagef("the password is empty; to create an unencrypted key:  %s",
 			s.View.Hint("keygen", "--out", cli.FlagText(s.Cmd, "out"), "--no-password"))
 	}
 	second, err := s.AskSecret(ctx, "Repeat the password: ")

@@ -33,7 +33,7 @@ func TestPasswordAsSaved(t *testing.T) {
 		"the end mark of DOS":        "the end mark of DOS in it",
 
 		"a comment line":        "begins with a comment",
-		"a spreadsheet":         "stands in quotes, which count",
+		"a spreadsheet":         "is in quotes, which count",
 		"non-breaking spaces":   "a non-breaking space in it",
 		"indented":              "has a space at an end, which counts",
 		"a sign without width":  "a sign without width in it",

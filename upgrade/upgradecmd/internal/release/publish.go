@@ -20,50 +20,49 @@ import (
 )
 
 func (t Config) publish() *cobra.Command {
-	cmd := cli.Leaf("publish DIR|FILES...|ARCHIVE --key FILE --to FOLDER", "Add a release to a feed that servers follow",
-		`Write a signed archive for each platform and one for all into FOLDER, and last
-the signed feed PRODUCT.feed. Any static host can serve that folder. DIR is the
-dist of GoReleaser, which has version and notes, or a directory as for pack. An
-ARCHIVE that is signed already is published as it is.
+	cmd := cli.Leaf("publish DIR|FILES...|ARCHIVE --key FILE --to FOLDER", "Publish a release to a feed",
+		`Write signed archives (one per platform and one for all) and then the signed
+feed PRODUCT.feed to FOLDER, which any static host can serve. DIR is as for
+"pack". A signed ARCHIVE is published unchanged. Publishing again has no effect.
 
---new begins a feed. Its counters follow from the versions, unless --counter is
-given then. If servers have installed archives with counters of your own, name
-the highest with --highest-counter. To publish the same release again is fine.`)
+--new creates the feed, with counters derived from versions unless --counter is
+set. If servers have installed manually numbered archives, set --highest-counter
+to the highest number used.`)
 	t.addFeedFlags(cmd)
 	f := cmd.Flags()
-	f.Bool("new", false, "begin the feed; there is none in FOLDER")
-	f.Uint64("highest-counter", 0, "with --new: the highest counter that you have used before")
-	f.Uint64("counter", 0, "of this release, in a feed whose counters do not follow from the versions")
-	f.String("version", "", "version of the release, unless DIR is that of GoReleaser")
-	f.String("notes-file", "", "text that operators are shown; the changelog of GoReleaser if not given")
-	f.String("archive-url", "", "URL of a folder that has the archives too, such as the assets of a GitHub release")
+	f.Bool("new", false, "create a new feed in FOLDER")
+	f.Uint64("highest-counter", 0, "with --new: the highest counter used so far")
+	f.Uint64("counter", 0, "release counter, for a feed that does not derive counters from versions")
+	f.String("version", "", "release version (default: from GoReleaser's dist)")
+	f.String("notes-file", "", "release notes file (default: GoReleaser's changelog)")
+	f.String("archive-url", "", "additional base URL of the archives, such as a GitHub release")
 	addOffer(cmd, "stable, or beta for a pre-release")
 	cmd.ValidArgsFunction = nil
 	cmd.RunE = t.Run(runPublish)
 	return cmd
 }
 
-// addFeedFlags adds those of every command that signs a feed.
+// addFeedFlags adds the flags of every command that signs a feed.
 func (t Config) addFeedFlags(cmd *cobra.Command) {
-	t.addFolderFlags(cmd, "public key, or its file, that may have signed the feed in place of --key; may be repeated")
-	cmd.Flags().StringArray("key", nil, "file of a key that signs; may be repeated")
-	cmd.Flags().String("expires", "", "when the feed expires: 2027-02-01, or 90d from now; as long as last time, at first 180d")
+	t.addFolderFlags(cmd, "additional public key or key file that verifies the existing feed (repeatable)")
+	cmd.Flags().StringArray("key", nil, "secret key file (repeatable)")
+	cmd.Flags().String("expires", "", "feed expiry: 2027-02-01 or 90d (default: the last period, initially 180d)")
 	addPassword(cmd)
 	addKeyEnv(cmd)
 }
 
 func (t Config) addFolderFlags(cmd *cobra.Command, pub string) {
-	cmd.Flags().String("to", "", "folder of the feed")
-	cmd.Flags().String("product", t.Product, "product that the feed is for")
+	cmd.Flags().String("to", "", "feed directory")
+	cmd.Flags().String("product", t.Product, "product name")
 	cmd.Flags().StringArray("pub", nil, pub)
 }
 
 func addOffer(cmd *cobra.Command, channel string) {
-	cmd.Flags().String("channel", "", "channel that offers it; "+channel+" if not given")
-	cmd.Flags().String("rollout", "", "time over which automatic upgrades are spread, such as 48h or 3d")
+	cmd.Flags().String("channel", "", "release channel (default: "+channel+")")
+	cmd.Flags().String("rollout", "", "spread automatic updates over this period, such as 48h or 3d")
 }
 
-// offerFlags reads those of addOffer.
+// offerFlags reads the flags of addOffer.
 func offerFlags(cmd *cobra.Command) (channel string, rollout time.Duration, err error) {
 	if channel = cli.FlagText(cmd, "channel"); channel != "" {
 		if err := feed.CheckChannel(channel); err != nil {
@@ -81,11 +80,11 @@ func folderConfig(s *Session) (c publish.Config, err error) {
 	c.Dir, c.Product = cli.FlagText(s.Cmd, "to"), cli.FlagText(s.Cmd, "product")
 	switch {
 	case c.Dir == "":
-		return c, cli.Usagef("--to is needed: the folder of the feed")
+		return c, cli.Usagef("--to is required: the feed directory")
 	case strings.Contains(c.Dir, "://"):
-		return c, cli.Usagef("--to is a folder on this machine; copy that to its host afterwards, the feed last")
+		return c, cli.Usagef("--to must be a local directory; upload it afterwards, the feed file last")
 	case c.Product == "" || strings.ContainsAny(c.Product, `/\`):
-		return c, cli.Usagef("--product is needed, and has no slash in it")
+		return c, cli.Usagef("--product is required and must not contain a slash")
 	}
 	for _, text := range cli.FlagList(s.Cmd, "pub") {
 		key, err := archive.ReadPublicKey(text)
@@ -107,15 +106,15 @@ func signingConfig(ctx context.Context, s *Session) (c publish.Config, err error
 			return c, err
 		}
 		if !c.Expires.After(time.Now()) {
-			return c, cli.Usagef("--expires %s is over: no server would install from the feed", term.Clean(text))
+			return c, cli.Usagef("--expires %s is in the past; servers would reject the feed", term.Clean(text))
 		}
 	}
-	s.OnInterrupt("The feed is as it was.")
+	s.OnInterrupt("The feed is unchanged.")
 	c.Keys, err = readKeys(ctx, s, cli.FlagList(s.Cmd, "key"))
 	return c, err
 }
 
-// A feedResult is what a command has made of a feed.
+// A feedResult is the JSON output of a command that writes a feed.
 type feedResult struct {
 	File     string        `json:"file"`
 	Serial   uint64        `json:"serial"`
@@ -129,7 +128,7 @@ type feedResult struct {
 // A step is one labeled line of output.
 type step struct{ word, text string }
 
-// printFeed says what was done, in steps, and how the feed stands.
+// printFeed prints the completed steps and the state of the feed.
 func (s *Session) printFeed(f *publish.Folder, r feedResult, steps ...step) {
 	r.File, r.Serial, r.Expires, r.Warnings = f.Path(), f.Feed.Serial, f.Feed.Expires, append(r.Warnings, f.Warnings...)
 	s.Result(r, func() (lines []string) {
@@ -153,7 +152,7 @@ func (s *Session) printFeed(f *publish.Folder, r feedResult, steps ...step) {
 }
 
 func runPublish(ctx context.Context, s *Session, args []string) error {
-	s.OnInterrupt("The feed is as it was.")
+	s.OnInterrupt("The feed is unchanged.")
 	d, r, err := draft(ctx, s, args)
 	if err != nil {
 		return refusePack(err)
@@ -162,12 +161,12 @@ func runPublish(ctx context.Context, s *Session, args []string) error {
 	begins, ownCounters := cli.FlagBool(s.Cmd, "new"), s.Cmd.Flags().Changed("counter")
 	switch given := s.Cmd.Flags().Changed("highest-counter"); {
 	case given && (!begins || ownCounters):
-		return cli.Usagef("--highest-counter goes with --new, and not with --counter")
+		return cli.Usagef("--highest-counter requires --new and cannot be combined with --counter")
 	case highest > publish.MaxCounterBase:
-		return cli.Usagef("above --highest-counter %d there is no room for counters that follow from versions: give each with --counter", highest)
+		return cli.Usagef("--highest-counter %d is too high to derive counters from versions; use --counter", highest)
 	case begins && !given && !ownCounters:
-		r.Notes = append(r.Notes, "counters follow from the versions; if a server has installed a higher one of your own, "+
-			"begin again with --highest-counter")
+		r.Notes = append(r.Notes, "counters are derived from versions; if a server has installed a higher counter, "+
+			"recreate the feed with --highest-counter")
 	}
 	c, err := signingConfig(ctx, s)
 	if err != nil {
@@ -195,13 +194,13 @@ func runPublish(ctx context.Context, s *Session, args []string) error {
 	}
 	text := fmt.Sprintf("%s in %s, counter %d", release.Version, channelsOf(release), release.Counter)
 	if r.Release = &release; !changed {
-		text += ", as it was before; the feed is not changed"
+		text += ", already published; the feed is not changed"
 	}
 	s.printFeed(f, r, append(steps, step{word: "published", text: text})...)
 	return nil
 }
 
-// channelsOf says where r is offered.
+// channelsOf describes the channels that offer r.
 func channelsOf(r feed.Release) string {
 	switch text := strings.Join(r.Channels, " and "); {
 	case r.Withdrawn != "":
@@ -213,17 +212,17 @@ func channelsOf(r feed.Release) string {
 	}
 }
 
-// draft finds out what is to be published.
+// draft builds the release to publish from the arguments and flags.
 func draft(ctx context.Context, s *Session, args []string) (d publish.Draft, r feedResult, err error) {
 	if len(args) == 0 {
-		return d, r, cli.Usagef("give the dist of GoReleaser, or the directory that holds bin/<os>/<arch>/<name>")
+		return d, r, cli.Usagef("specify GoReleaser's dist directory, or one that contains bin/<os>/<arch>/<name>")
 	}
 	if d.Channel, d.Rollout, err = offerFlags(s.Cmd); err != nil {
 		return d, r, err
 	}
 	if d.ArchiveURL = cli.FlagText(s.Cmd, "archive-url"); d.ArchiveURL != "" &&
 		(!download.IsURL(d.ArchiveURL) || strings.ContainsAny(d.ArchiveURL, "?#@")) {
-		return d, r, cli.Usagef("--archive-url is the https URL of a folder, without a query or a password")
+		return d, r, cli.Usagef("--archive-url must be the https URL of a directory, without a query or a password")
 	}
 	m := &d.Manifest
 	m.Product, m.Version = cli.FlagText(s.Cmd, "product"), cli.FlagText(s.Cmd, "version")
@@ -259,8 +258,8 @@ func draftPacked(ctx context.Context, s *Session, d *publish.Draft, name string)
 	m, want := file.manifest(), d.Manifest
 	if m.Counter == 0 || m.Product != want.Product || m.Version != cmp.Or(want.Version, m.Version) ||
 		m.Counter != cmp.Or(want.Counter, m.Counter) {
-		return cli.Usagef("%s is %s %s with the counter %d: it needs a counter, and what the flags say", term.Clean(name), m.Product, m.Version,
-			m.Counter)
+		return cli.Usagef("%s is %s %s with counter %d: it must have a counter and match the flags",
+			term.Clean(name), m.Product, m.Version, m.Counter)
 	}
 	d.Manifest, d.Archive = m, name
 	return nil
@@ -276,7 +275,7 @@ func draftFiles(ctx context.Context, s *Session, d *publish.Draft, r *feedResult
 	m := &d.Manifest
 	m.Product, m.Version = cmp.Or(m.Product, p.dist.Project), cmp.Or(m.Version, p.dist.Version)
 	if m.Product == "" || m.Version == "" {
-		return cli.Usagef("--version and --product are needed, unless the dist of GoReleaser has them")
+		return cli.Usagef("--version and --product are required, unless GoReleaser's dist directory provides them")
 	}
 	if err := s.Cmd.Flags().Set("product", m.Product); err != nil {
 		return err

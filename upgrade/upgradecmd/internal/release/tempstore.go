@@ -14,10 +14,10 @@ import (
 	"strings"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
 )
 
-// A scratch is a store for the time of one check: the archive stays where it is,
-// and what is unpacked lies in a directory of its own, which goes with it.
+// A scratch is a temporary store for one check. It reads the archive in place and unpacks into dir.
 type scratch struct {
 	dir  string
 	file *Archive
@@ -59,7 +59,7 @@ func (s *scratch) Put(ctx context.Context, want archive.Digest, r io.Reader) (_ 
 		}
 	}()
 	h := sha256.New()
-	if _, err := io.Copy(&contextWriter{ctx, io.MultiWriter(f, h)}, r); err != nil {
+	if _, err := io.Copy(cli.ContextWriter{Ctx: ctx, W: io.MultiWriter(f, h)}, r); err != nil {
 		return "", err
 	}
 	d := archive.Digest("sha256:" + hex.EncodeToString(h.Sum(nil)))
