@@ -1,11 +1,10 @@
 package httpapi
 
 import (
-	"strings"
-
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 )
 
 // No server may ignore a rollout: its limits were meant to hold a run back. A request that changes something has it in the
@@ -27,7 +26,7 @@ func confirmRollout(c *call, rep reply) reply {
 
 // explainRollout replaces the refusal of an earlier version to read a body with a rollout.
 func explainRollout(err error) error {
-	if no := refusalOf(err); no != nil && no.Reason == ReasonBadRequest && strings.Contains(no.Message, `unknown field "rollout"`) {
+	if no := refusalOf(err); no != nil && situation.KnowsNoRollout(no) {
 		return knowsNoRollout()
 	}
 	return err

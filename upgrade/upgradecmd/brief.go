@@ -7,10 +7,9 @@ import (
 
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
-	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// Output fits one screen at any size. Above situation.MaxListed members sentences count them (text_names.go), and screens are brief:
+// Output fits one screen at any size. Above situation.MaxListed members sentences count them, and screens are brief:
 // they have counts, and rows only for members in flight or in trouble. --all brings the other rows back. JSON is never brief.
 
 func addAll(cmd *cobra.Command) {
@@ -21,9 +20,6 @@ func addAll(cmd *cobra.Command) {
 func (s *session) brief() bool {
 	return s.size.Load() > situation.MaxListed && !s.json && !flagBool(s.cmd, "all") && flagText(s.cmd, "member") == ""
 }
-
-// screenRows is how many lines a brief screen may have: the prompt needs one too.
-func screenRows(v term.View) int { return max(v.Height, 24) - 1 }
 
 // A sizedClient tells its session how many members the answers have, and what kind of server gives them.
 type sizedClient struct {

@@ -14,6 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -29,7 +30,7 @@ func (c crowdScreen) at(width int, more ...string) setup {
 func (c crowd) live(t *testing.T) (text string) {
 	synctest.Test(t, func(t *testing.T) {
 		r := start(t, crowdScreen{line: "status --watch", play: c.screens(0)[2].play}.at(80))
-		time.Sleep(redrawEvery + redrawEvery/2)
+		time.Sleep(screen.RedrawEvery + screen.RedrawEvery/2)
 		synctest.Wait()
 		text = r.screen.Text()
 		r.signals <- os.Interrupt
@@ -43,13 +44,13 @@ func TestGoldenCrowds(t *testing.T) {
 	makeArchive(t)
 	for _, c := range []crowd{{n: 15, waves: "1,3"}, {n: 30, waves: "1,3,30%"}, {n: 1000, waves: "1,5%,25%"}} {
 		var tty, pipe strings.Builder
-		for _, screen := range c.screens(min(c.n, 8)) {
-			if c.n <= situation.MaxListed && !slices.Contains([]string{"working", "tolerated", "plan", "rollback-now"}, screen.name) {
+		for _, scene := range c.screens(min(c.n, 8)) {
+			if c.n <= situation.MaxListed && !slices.Contains([]string{"working", "tolerated", "plan", "rollback-now"}, scene.name) {
 				continue
 			}
-			tty.WriteString(run(t, screen.at(80)).text() + "\n")
-			if slices.Contains([]string{"working", "check-refused", "run"}, screen.name) {
-				pipe.WriteString(run(t, screen.at(0)).text() + "\n")
+			tty.WriteString(run(t, scene.at(80)).text() + "\n")
+			if slices.Contains([]string{"working", "check-refused", "run"}, scene.name) {
+				pipe.WriteString(run(t, scene.at(0)).text() + "\n")
 			}
 		}
 		golden(t, fmt.Sprintf("waves-%d-tty", c.n), tty.String()+"$ provd upgrade status --watch\n"+c.live(t))
@@ -88,18 +89,18 @@ func TestEveryScreenFitsAtTenThousand(t *testing.T) {
 			"finished": c.status("finished", c.n, 0, false), "tolerated": c.status("finished", c.n, 0, true),
 		} {
 			fits("status, "+state, statusOf(v, s), statusOf(plain, s))
-			fits("question, "+state, nil, append(backOf(s).text(s), whoseTurn(s), cancelMeans(s), runningText(s),
+			fits("question, "+state, nil, append(backOf(s).text(s), screen.WhoseTurn(s), cancelMeans(s), screen.RunningText(s),
 				strings.Join(situation.RollbackWarnings(s), " ")))
 			if situation.Ended(s) {
-				fits("result, "+state, endingText(v, s), endingText(plain, s))
-			} else if lines := watchLines(v, s); !situation.Idle(s) {
+				fits("result, "+state, screen.EndingText(v, s), screen.EndingText(plain, s))
+			} else if lines := screen.WatchLines(v, s); !situation.Idle(s) {
 				fits("live, "+state, append(lines, "", ""), nil)
 			}
 		}
 		for _, fails := range []bool{false, true} {
 			r := *c.check(fails)
-			fits("check", checkText(v, r, "", false), checkPlain(plain, r))
-			fits("plan", planText(v, *c.plan(fails), ""), refusalLines(plain, CodeRefused, refusalOf(r.Checks), ""))
+			fits("check", screen.CheckText(v, r, "", false), screen.CheckPlain(plain, r))
+			fits("plan", screen.PlanText(v, *c.plan(fails), ""), refusalLines(plain, CodeRefused, refusalOf(r.Checks), ""))
 		}
 	}
 }
@@ -109,10 +110,10 @@ func TestEveryCommandFits(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	makeArchive(t)
 	c := crowd{n: 120, waves: "1,5%,25%", long: true, sick: true}
-	for _, screen := range c.screens(4) {
-		r := run(t, screen.at(0))
-		fitsScreen(t, screen.name+" in a pipe", r.out.String()+r.err.String(), plainColumns)
-		fitsScreen(t, screen.name, run(t, screen.at(80)).screen.Text(), 80)
+	for _, scene := range c.screens(4) {
+		r := run(t, scene.at(0))
+		fitsScreen(t, scene.name+" in a pipe", r.out.String()+r.err.String(), plainColumns)
+		fitsScreen(t, scene.name, run(t, scene.at(80)).screen.Text(), 80)
 	}
 	for _, c := range []crowd{c, {n: situation.MaxListed, waves: "1,100%"}} {
 		if live := c.live(t); !strings.Contains(live, "Ctrl-C") {
@@ -148,15 +149,15 @@ func TestToleratedFailuresKeepTheExitCode(t *testing.T) {
 func TestAllShowsEverybody(t *testing.T) {
 	makeArchive(t)
 	c := crowd{n: 30, waves: "1,10%,50%"}
-	for _, screen := range c.screens(2) {
-		if verb := strings.Fields(screen.line)[0]; verb != "status" && verb != "plan" && verb != "check" {
+	for _, scene := range c.screens(2) {
+		if verb := strings.Fields(scene.line)[0]; verb != "status" && verb != "plan" && verb != "check" {
 			continue
 		}
 		for _, width := range []int{0, 80} {
-			words := setOf(strings.Fields(run(t, screen.at(width, "--all")).text()))
+			words := screen.SetOf(strings.Fields(run(t, scene.at(width, "--all")).text()))
 			for i := range c.n {
 				if !words[c.id(i)] {
-					t.Errorf("%s --all at %d columns lacks %s", screen.name, width, c.id(i))
+					t.Errorf("%s --all at %d columns lacks %s", scene.name, width, c.id(i))
 				}
 			}
 		}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -70,7 +71,7 @@ func TestCAFile(t *testing.T) {
 // A command that a server names is typed in full, and not broken over two lines.
 func TestCommandsOfServers(t *testing.T) {
 	v := term.View{Width: 40, Hint: func(words ...string) string { return "provd upgrade " + shellquote.Join(words...) }}
-	got := strings.Join(row(v, "do", commandsIn(v, "bring it back; or, if m3 is gone for good, retry --forget m3 --forget 'm 4'")), "\n")
+	got := strings.Join(screen.Row(v, "do", screen.CommandsIn(v, "bring it back; or, if m3 is gone for good, retry --forget m3 --forget 'm 4'")), "\n")
 	if !strings.Contains(got, "provd upgrade retry --forget m3 --forget 'm 4'") {
 		t.Errorf("%s", got)
 	}

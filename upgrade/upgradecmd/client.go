@@ -1,6 +1,7 @@
 package upgradecmd
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"iter"
@@ -49,7 +50,7 @@ func (s *session) connect(ctx context.Context) (client, error) {
 	if _, err := httpapi.NewClient(httpapi.ClientConfig{Servers: s.endpoints}); err != nil {
 		return nil, usagef("%s", strings.TrimPrefix(err.Error(), newClientPrefix))
 	}
-	s.reporter.doing("connecting to " + term.Clean(s.endpoints[0]))
+	s.reporter.Doing("connecting to " + term.Clean(s.endpoints[0]))
 	config, err := s.reach(ctx, s.options, Target{Endpoints: s.endpoints})
 	if err != nil {
 		return nil, err
@@ -71,7 +72,7 @@ func (s *session) unanswered(server, next string) {
 	if next != "" {
 		text += "; asking " + term.Clean(next) + " too"
 	}
-	s.reporter.aside(func() { _, _ = io.WriteString(s.err, text+"\n") })
+	s.reporter.Aside(func() { _, _ = io.WriteString(s.err, text+"\n") })
 }
 
 // connectAlone is connect for a command that takes no words: alone says so.
@@ -126,3 +127,5 @@ func (t *tree) reach(ctx context.Context, o options, target Target) (httpapi.Cli
 func goesByFile(c *http.Client) bool {
 	return c == nil || c.Transport == nil || certfile.Plain(c.Transport) != nil
 }
+
+func deref(text *string) string { return *cmp.Or(text, new(string)) }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -16,6 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -79,7 +79,7 @@ func runAuto(ctx context.Context, s *session, args []string) error {
 		return &api.Refusal{Kind: api.Unsupported, Reason: reasons.NoFeed, Message: "this server follows no feed",
 			Remedy: "start it with the URL or directory of one"}
 	}
-	s.document(now.Feed, func() []string { return feedLines(s.outView(0), now.Feed) })
+	s.document(now.Feed, func() []string { return screen.FeedLines(s.outView(0), now.Feed) })
 	return nil
 }
 
@@ -137,8 +137,8 @@ func restrictionsOf(p api.FeedPolicy) map[string]string {
 	if p.Mode != api.AutoDownload {
 		p.MinAge = cmp.Or(p.MinAge, day)
 	}
-	flags := map[string]string{"window": p.Window, "only": cmp.Or(p.Only, "minor"), "min-age": spanText(p.MinAge),
-		"bake-time": spanText(cmp.Or(p.BakeTime, time.Hour))}
+	flags := map[string]string{"window": p.Window, "only": cmp.Or(p.Only, "minor"), "min-age": screen.SpanText(p.MinAge),
+		"bake-time": screen.SpanText(cmp.Or(p.BakeTime, time.Hour))}
 	if p.Wariness != nil {
 		flags["wariness"] = fmt.Sprint(*p.Wariness)
 	}
@@ -150,16 +150,3 @@ func restrictionsOf(p api.FeedPolicy) map[string]string {
 }
 
 const day = 24 * time.Hour
-
-// spanText formats a duration in the syntax of the flags.
-func spanText(d time.Duration) string {
-	switch {
-	case d <= 0:
-		return "0"
-	case d%day == 0:
-		return strconv.Itoa(int(d/day)) + "d"
-	case d%time.Hour == 0:
-		return strconv.Itoa(int(d/time.Hour)) + "h"
-	}
-	return term.LimitText(d)
-}

@@ -2,7 +2,6 @@ package upgradecmd
 
 import (
 	"context"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -10,6 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -45,7 +45,7 @@ func runCancel(ctx context.Context, s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	s.reporter.doing("")
+	s.reporter.Doing("")
 	if s.cmd.Flags().Changed(unchangedFlag) {
 		return s.declareUnchanged(ctx, c, before)
 	}
@@ -53,12 +53,12 @@ func runCancel(ctx context.Context, s *session, args []string) error {
 		return s.tooLateToCancel(before)
 	}
 	if situation.PendingRollback(before) != nil {
-		return &api.Refusal{Kind: api.Conflict, Reason: reasons.Cancelling, Message: goesBackText(before),
+		return &api.Refusal{Kind: api.Conflict, Reason: reasons.Cancelling, Message: screen.GoesBackText(before),
 			Remedy: "wait until the rollback works, and cancel that"}
 	}
 	working := before.Status == string(tracking.Working) && before.Run != nil
 	if working {
-		s.stay(func(v term.View) []string { return heldUpLines(v, before) })
+		s.stay(func(v term.View) []string { return screen.HeldUpLines(v, before) })
 		if err := s.confirmCancel(ctx, before); err != nil {
 			return err
 		}
@@ -66,11 +66,11 @@ func runCancel(ctx context.Context, s *session, args []string) error {
 	s.ifLeft("Whether it was removed is not known.", "Look:  "+s.tree.hint(s.cmd, "status"))
 	if !working {
 		s.unused("no run is under way, so the history gets no entry", "reason")
-		s.reporter.doing("removing")
+		s.reporter.Doing("removing")
 		if err := c.Unstage(ctx); err != nil {
 			return err
 		}
-		s.reporter.done(step{"removed", removedText(before), nil})
+		s.done("removed", removedText(before), nil)
 		return nil
 	}
 	w := &watch{s: s, c: c, last: before, seq: before.Transcript.Total}
@@ -90,20 +90,20 @@ func (s *session) tooLateToCancel(now api.Status) error {
 		next = "to take it back:  " + s.tree.hint(s.cmd, situation.RollbackCommand(now)...)
 	}
 	return &advised{&api.Refusal{Kind: api.Conflict, Reason: reasons.NotWorking, Remedy: seeStatus,
-		Message: "the " + situation.Kind(now.Run) + " to " + versionText(now.Run.To) + " has finished; there is nothing to cancel"}, next, true}
+		Message: "the " + situation.Kind(now.Run) + " to " + screen.VersionText(now.Run.To) + " has finished; there is nothing to cancel"}, next, true}
 }
 
 func removedText(s api.Status) string {
 	where := ""
 	if !situation.Single(s) {
-		where = ", on " + memberIDs(s, s.Members)
+		where = ", on " + screen.MemberIDs(s, s.Members)
 	}
 	text := "the archive and the record"
-	if stagedWord(s) == "record" {
+	if screen.StagedWord(s) == "record" {
 		text = "the record"
 	}
 	text += where
-	if kept := keptPhrase(s); kept != "" && situation.Ended(s) {
+	if kept := screen.KeptPhrase(s); kept != "" && situation.Ended(s) {
 		text += "; " + kept
 	}
 	return text
@@ -115,31 +115,12 @@ func (s *session) confirmCancel(ctx context.Context, before api.Status) error {
 	return s.confirm(ctx, consent{
 		unasked:  "run " + name + " is running, and there is no terminal to ask on whether to cancel it",
 		to:       "To cancel it unasked",
-		means:    []string{"Run " + name + " is running" + whoseTurn(before) + ".", cancelMeans(before)},
+		means:    []string{"Run " + name + " is running" + screen.WhoseTurn(before) + ".", cancelMeans(before)},
 		question: "Cancel it? Type the run's name, " + name + ": ",
 		word:     []string{name, before.Run.ID},
 		not:      "is not the name of the run, " + name,
 		stays:    "the " + situation.Kind(before.Run) + " goes on; watch it:  " + s.tree.hint(s.cmd, "status", "--watch"),
 	})
-}
-
-// whoseTurn says where the members are: ": m2 is done, m3 is restarting".
-func whoseTurn(s api.Status) string {
-	if situation.Large(s) {
-		return ": " + censusOf(s).statesText()
-	}
-	var parts []string
-	for _, m := range s.Members {
-		state := "is " + turnWord(m.State)
-		if m.State == string(tracking.Pending) {
-			state = "has not begun"
-		}
-		parts = append(parts, term.Clean(m.ID)+" "+state)
-	}
-	if len(parts) == 0 {
-		return ""
-	}
-	return ": " + strings.Join(parts, ", ")
 }
 
 func cancelMeans(s api.Status) string {
@@ -157,10 +138,10 @@ func cancelMeans(s api.Status) string {
 	}
 	text := "Cancelling "
 	if len(leaving) > 0 {
-		text += "lets " + countOf(s, leaving) + " finish, "
+		text += "lets " + screen.CountOf(s, leaving) + " finish, "
 	}
 	if keep := append(done, leaving...); len(keep) > 0 {
-		text += "keeps " + term.Clean(s.Run.To) + " on " + countOf(s, keep) + ", and "
+		text += "keeps " + term.Clean(s.Run.To) + " on " + screen.CountOf(s, keep) + ", and "
 	}
 	if len(leaving) > 0 {
 		return text + "removes the archive everywhere. Only a program on trial that does not get healthy is put back."

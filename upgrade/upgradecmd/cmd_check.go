@@ -2,19 +2,16 @@ package upgradecmd
 
 import (
 	"context"
-	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/leaderlast/leaderlast/archive"
-	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
-	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 )
 
 func (t *tree) check() *cobra.Command {
@@ -37,9 +34,9 @@ func runCheck(ctx context.Context, s *session, args []string) error {
 	s.document(report, func() []string {
 		v := s.outView(0)
 		if v.Plain || !s.out.TTY {
-			return checkPlain(v, report)
+			return screen.CheckPlain(v, report)
 		}
-		return checkText(v, report, file, flagBool(s.cmd, "all"))
+		return screen.CheckText(v, report, file, flagBool(s.cmd, "all"))
 	})
 	if !report.Ready {
 		no := refusalOf(report.Checks)
@@ -64,194 +61,22 @@ func askAbout[T any](ctx context.Context, s *session, args []string, doing strin
 		var f *archiveFile
 		if f, c, _, err = s.openUpload(ctx, args[0]); err == nil {
 			f.Close()
-			o.Head, file = &f.Head, args[0]
+			o.Head, file = &f.Head, cli.FileWord(args[0])
 		}
 	}
 	if err != nil {
 		return report, file, err
 	}
-	s.reporter.doing(doing)
+	s.reporter.Doing(doing)
 	report, err = ask(c, ctx, o)
 	return report, file, err
-}
-
-// checkText is what `check` prints on a terminal.
-func checkText(v term.View, r api.CheckReport, file string, all bool) []string {
-	lines := archiveLines(v, r.Archive)
-	if len(lines) > 0 {
-		lines = append(lines, "")
-	}
-	if len(r.Members) == 1 {
-		m := r.Members[0]
-		pass, warn, fail := tally(r.Checks)
-		lines = append(lines, fmt.Sprintf("Server    %s %s  %s   %d pass  %d warn  %d fail",
-			term.Clean(r.Product), term.Clean(m.Version), term.Clean(r.Platform.String()), pass, warn, fail))
-	} else if v.Brief {
-		lines = append(lines, checkedLines(v, r)...)
-	} else {
-		by, asked := talliesOf(r.Checks), lookedAt(r.Checks)
-		t := term.Table{Min: []int{6, 6, 7}, Right: map[int]bool{3: true, 4: true, 5: true}}
-		t.Add("MEMBER", "ROLE", "VERSION", "PASS", "WARN", "FAIL")
-		for _, m := range r.Members {
-			cells := []string{"-", "-", "-"}
-			if n := by[m.ID]; asked[m.ID] || n[1]+n[2] > 0 {
-				for i := range n {
-					cells[i] = fmt.Sprint(n[i])
-				}
-			}
-			version := term.Clean(m.Version)
-			if version == "" {
-				version = "?"
-			}
-			t.Add(append([]string{term.Clean(m.ID), term.Clean(m.Role), version}, cells...)...)
-		}
-		lines = append(lines, t.Lines()...)
-		for _, c := range r.Checks {
-			if c.ID == api.CheckOwn && c.Result == api.NotRun && c.Seen != "" {
-				lines = append(lines, term.Wrap("", "  ", "Not asked: "+term.Clean(c.Seen)+".", v.Width)...)
-			}
-		}
-	}
-	for _, c := range r.Checks {
-		if c.ID == api.CheckServing && c.Result == api.Pass {
-			lines = append(lines, term.Wrap("", "  ", serverText(v, c.Title+" "+c.Seen), v.Width)...)
-		}
-	}
-	lines = append(lines, problemLines(v, problems(r.Checks))...)
-	if all {
-		lines = append(lines, "")
-		for _, c := range r.Checks {
-			if c.Result == api.Pass {
-				lines = append(lines, term.Wrap(v.OK()+" "+member(c)+"  "+term.Clean(c.ID)+"  ", "      ", term.Clean(c.Title), v.Width)...)
-			}
-		}
-	}
-	lines = append(lines, "")
-	again := []string{"check"}
-	if file != "" {
-		again = append(again, fileWord(file))
-	}
-	if !r.Ready {
-		return append(append(lines, notReadyLines(v, r.Checks)...), againLine(v, r.Checks, again...))
-	}
-	ready := "Ready."
-	if later := notAsked(r); len(later) > 0 {
-		ready = later.text(r)
-	}
-	lines = append(lines, term.Wrap("", "  ", ready+" Nothing was changed.", v.Width)...)
-	switch {
-	case file != "":
-		lines = append(lines, "Run it:  "+v.Hint(fileWord(file)))
-	case r.Archive != nil:
-		lines = append(lines, "Run it:  "+v.Hint("start"))
-	}
-	return lines
-}
-
-// unasked are members whose machines nobody has looked at: each does that itself when the
-// upgrade is started.
-type unasked []string
-
-// text says of a report that nothing is in the way who has said so, and who has not.
-func (ids unasked) text(r api.CheckReport) string {
-	if len(r.Members) > situation.MaxListed {
-		return fmt.Sprintf("%d are ready. %s%s when the upgrade starts.", len(r.Members)-len(ids), abridged(ids),
-			verb(ids, " runs its checks", " run their checks"))
-	}
-	var ready []string
-	for _, m := range r.Members {
-		if id := term.Clean(m.ID); !slices.Contains(ids, id) {
-			ready = append(ready, id)
-		}
-	}
-	text := andList(ids) + verb(ids, " runs its checks", " run their checks") + " when the upgrade starts."
-	if len(ready) > 0 {
-		text = andList(ready) + verb(ready, " is ready. ", " are ready. ") + text
-	}
-	return text
-}
-
-// andList writes names as a sentence has them.
-func andList(ids []string) string {
-	if len(ids) < 2 {
-		return strings.Join(ids, "")
-	}
-	return strings.Join(ids[:len(ids)-1], ", ") + " and " + ids[len(ids)-1]
-}
-
-func notAsked(r api.CheckReport) (ids unasked) {
-	asked := lookedAt(r.Checks)
-	for _, m := range r.Members {
-		if len(r.Members) > 1 && !asked[m.ID] {
-			ids = append(ids, term.Clean(m.ID))
-		}
-	}
-	return ids
-}
-
-// readyText sums up checks that let an upgrade pass.
-func readyText(r api.CheckReport) (text string, warned []string) {
-	later := notAsked(r)
-	for _, c := range problems(r.Checks) {
-		warned = append(warned, strings.TrimPrefix(member(c)+": ", "--: ")+term.Clean(c.ID))
-	}
-	if len(r.Members) > situation.MaxListed {
-		return briefReadyText(r, later), warned
-	}
-	var ids []string
-	for _, m := range r.Members {
-		if id := term.Clean(m.ID); !slices.Contains(later, id) {
-			ids = append(ids, id)
-		}
-	}
-	text = strings.Join(ids, " ") + " ready"
-	if len(later) > 0 {
-		text += ", " + strings.Join(later, " ") + " checked at start"
-	}
-	if len(warned) > 0 {
-		text += ", " + humanize.Count(len(warned), "warning", "warnings") + " (" + strings.Join(warned, ", ") + ")"
-	}
-	return text, warned
-}
-
-// notReadyLines end the screen of checks that fail.
-func notReadyLines(v term.View, checks []api.Check) []string {
-	text := notReadyText(checks, v.Brief) + " Nothing was changed."
-	if v.Brief {
-		return term.Wrap("", "  ", text, v.Width)
-	}
-	return []string{text}
-}
-
-func notReadyText(checks []api.Check, brief bool) string {
-	n, on, seen := 0, []string(nil), map[string]bool{}
-	for _, c := range problems(checks) {
-		if c.Result != api.Fail || c.Severity != api.Blocker {
-			continue
-		}
-		n++
-		if c.Member != "" && !seen[c.Member] {
-			seen[c.Member] = true
-			on = append(on, term.Clean(c.Member))
-		}
-	}
-	text := fmt.Sprintf("Not ready: %d checks fail", n)
-	if n == 1 {
-		text = "Not ready: 1 check fails"
-	}
-	if len(on) > situation.MaxListed || brief && len(on) > 0 {
-		text += ", on " + abridged(on)
-	} else if len(on) > 0 {
-		text += ", on " + strings.Join(on, " ")
-	}
-	return text + "."
 }
 
 // refusalOf is the "no" that checks come to. An archive that is refused has the reason
 // that it has where it is staged, whatever else is in the way.
 func refusalOf(checks []api.Check) *api.Refusal {
-	no := &api.Refusal{Kind: api.NotReady, Reason: reasons.NotReady, Message: notReadyText(checks, false),
-		Checks: problems(checks)}
+	no := &api.Refusal{Kind: api.NotReady, Reason: reasons.NotReady, Message: screen.NotReadyText(checks, false),
+		Checks: screen.Problems(checks)}
 	for _, c := range no.Checks {
 		if c.Result != api.Fail || c.Severity != api.Blocker {
 			continue
@@ -265,46 +90,4 @@ func refusalOf(checks []api.Check) *api.Refusal {
 		}
 	}
 	return no
-}
-
-// checkPlain is a check with one record a line, for programs.
-func checkPlain(v term.View, r api.CheckReport) []string {
-	t, checks, more := term.Table{}, r.Checks, []string(nil)
-	if v.Brief {
-		checks, more = briefChecks(v, checks)
-	}
-	for _, c := range checks {
-		word := string(c.Result)
-		if c.Result == api.Fail && c.Severity == api.Warning {
-			word = "warn"
-		}
-		text := term.Clean(c.Title)
-		switch {
-		case c.Seen == "" || c.Result == api.Pass:
-		case c.Result == api.NotRun:
-			text = term.Clean(c.Seen)
-		default: // the title says what, and of the cluster also who
-			text += "  seen=" + term.Quote(c.Seen)
-		}
-		if c.Result == api.Fail {
-			fix := c.Fix.Command
-			if fix == "" {
-				fix = c.Fix.Text
-			}
-			text += "  fix=" + term.Quote(fix)
-		}
-		t.Add(member(c), term.Clean(word), term.Clean(c.ID), text)
-	}
-	_, warn, fail := tally(r.Checks)
-	word := "ready"
-	if !r.Ready {
-		word = "not ready"
-	}
-	result := fmt.Sprintf("result: %s, %d fail, %d warn", word, fail, warn)
-	if later := notAsked(r); len(later) > 0 && v.Brief {
-		result += "; not asked: " + abridged(later)
-	} else if len(later) > 0 {
-		result += "; not asked: " + strings.Join(later, " ")
-	}
-	return slices.Concat(t.Lines(), more, []string{result})
 }

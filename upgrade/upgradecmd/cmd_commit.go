@@ -10,6 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -32,14 +33,14 @@ func runCommit(ctx context.Context, s *session, args []string) error {
 			Message: "run " + term.ShortRun(before.Run.ID) + " is still running; only one that has finished can be committed",
 			Remedy:  "wait until it has ended"}, before)
 	}
-	kept := keptOn(before)
+	kept := screen.KeptOn(before)
 	if before.Run == nil || before.Run.CommittedAt == nil {
 		if err := s.confirmCommit(ctx, before, kept); err != nil {
 			return err
 		}
 	}
 	s.ifLeft("Whether it was committed is not known.", "Look:  "+s.tree.hint(s.cmd, "status"))
-	s.reporter.doing("committing")
+	s.reporter.Doing("committing")
 	if err := c.Commit(ctx); err != nil {
 		return s.advise(err, before)
 	}
@@ -51,33 +52,33 @@ func runCommit(ctx context.Context, s *session, args []string) error {
 	if len(kept) > 0 {
 		given := map[string][]string{}
 		for _, k := range kept {
-			given[k.version] = k.members
+			given[k.Version] = k.Members
 		}
 		fields["given_up"] = given
-		text = "the way back to " + keptList(before, kept, " is given up", ", to ", "")
+		text = "the way back to " + screen.KeptList(before, kept, " is given up", ", to ", "")
 	}
 	if away := situation.Down(before); len(away) > 0 && !situation.Single(before) {
-		text += "; " + namesOf(before, cleaned(away), " ") + " does so when it is back"
+		text += "; " + screen.NamesOf(before, screen.Cleaned(away), " ") + " does so when it is back"
 	}
-	s.reporter.done(step{"committed", text, fields})
-	for _, file := range dataFiles(s.outView(0), before) {
-		s.reporter.done(step{"removes", file, nil})
+	s.done("committed", text, fields)
+	for _, file := range screen.DataFiles(s.outView(0), before) {
+		s.done("removes", file, nil)
 	}
 	return nil
 }
 
-func (s *session) confirmCommit(ctx context.Context, before api.Status, kept []keep) error {
+func (s *session) confirmCommit(ctx context.Context, before api.Status, kept []screen.Keep) error {
 	to, means := "", "No member is known to keep a program from before. What is kept all the same, this gives up."
 	if len(kept) > 0 {
-		to = " to " + kept[0].version
-		means = "This gives up " + keptList(before, kept, ", kept", "; ", " beside the program") + ". After that there is no rollback to it."
+		to = " to " + kept[0].Version
+		means = "This gives up " + screen.KeptList(before, kept, ", kept", "; ", " beside the program") + ". After that there is no rollback to it."
 	}
-	s.stay(func(v term.View) []string { return findingLines(v, situation.Of(before, before.ObservedAt)) })
+	s.stay(func(v term.View) []string { return screen.FindingLines(v, situation.Of(before, before.ObservedAt)) })
 	all := []string{means}
 	if slices.ContainsFunc(before.Members, func(m api.StatusMember) bool { return m.Bake != nil && !m.Bake.Until.IsZero() }) {
 		all, to = append(all, "It ends the bake time."), to+"\nIt ends the bake time."
 	}
-	for _, file := range dataFiles(s.outView(0), before) {
+	for _, file := range screen.DataFiles(s.outView(0), before) {
 		all, to = append(all, "It removes "+file+"."), to+"\nIt removes "+file+"."
 	}
 	return s.confirm(ctx, consent{

@@ -5,8 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leaderlast/leaderlast/tracking"
-	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 )
 
 func (t *tree) history() *cobra.Command {
@@ -30,28 +29,6 @@ func runHistory(ctx context.Context, s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	s.document(runs, func() []string { return historyText(runs) })
+	s.document(runs, func() []string { return screen.HistoryText(runs) })
 	return nil
-}
-
-// historyText has two lines for each run, the second one for how it ended, and a third for the note of who has cancelled it.
-func historyText(runs []tracking.Ending) []string {
-	if len(runs) == 0 {
-		return []string{"No upgrade has ended yet."}
-	}
-	var lines []string
-	for _, e := range runs {
-		head := term.Stamp(e.Ended) + "  " + term.Clean(e.Product) + " " + term.Clean(e.From) + " -> " + term.Clean(e.To)
-		if e.Kind == tracking.KindRollback {
-			head += "  rollback"
-		}
-		if who := notedText(e.By, e.Note); who != "" {
-			head += "  " + who
-		}
-		lines = append(lines, head, "  "+term.Clean(e.Text))
-		if e.CancelNote != (tracking.Note{}) {
-			lines = append(lines, "  cancelled "+notedText(e.CancelledBy, e.CancelNote))
-		}
-	}
-	return lines
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -24,12 +25,12 @@ the feed is unusable, and 6 if it is untrusted or expired.`)
 		if err != nil {
 			return err
 		}
-		s.reporter.doing("reading the feed")
+		s.reporter.Doing("reading the feed")
 		f, err := c.Available(ctx)
 		if err != nil {
 			return err
 		}
-		s.document(f, func() []string { return availableText(s.outView(0), f) })
+		s.document(f, func() []string { return screen.AvailableText(s.outView(0), f) })
 		if f.Problem != nil {
 			no := api.RefuseFeed(f.Problem)
 			return &ExitError{Code: codeOfRefusal(no), Err: no}
@@ -56,11 +57,11 @@ func runLatest(ctx context.Context, s *session, args []string) error {
 		return err
 	}
 	s.ifLeft("A download may go on; nothing is started.", "Look:  "+s.tree.hint(s.cmd, "status"))
-	s.reporter.doing("reading the feed")
+	s.reporter.Doing("reading the feed")
 	version := flagText(s.cmd, "version")
 	d, err := c.Fetch(ctx, api.FetchOptions{Version: version, Skip: s.asked.Skip, Forget: s.asked.Forget})
 	if no := asRefusal(err); no != nil && no.Reason == reasons.UpToDate && version == "" {
-		s.reporter.done(step{word: "current", text: term.Clean(no.Message)})
+		s.done("current", term.Clean(no.Message), nil)
 		return nil
 	}
 	if err != nil {
@@ -76,11 +77,11 @@ func runLatest(ctx context.Context, s *session, args []string) error {
 			return err
 		}
 		s.warnBegun(now)
-		s.reporter.done(step{word: "running", text: "run " + term.ShortRun(now.Run.ID) + " of " + term.Clean(d.Version) + " has begun already"})
+		s.done("running", "run "+term.ShortRun(now.Run.ID)+" of "+term.Clean(d.Version)+" has begun already", nil)
 		return (&watch{s: s, c: c, last: now}).toEnd(ctx)
 	}
-	s.reporter.done(step{"staged", term.Clean(d.Version) + " from the feed, " + term.SizeText(d.Size) + "; signature and digest checked",
-		map[string]any{"run": now.Run.ID, "digest": d.Digest, "version": d.Version}})
+	s.done("staged", term.Clean(d.Version)+" from the feed, "+term.SizeText(d.Size)+"; signature and digest checked",
+		map[string]any{"run": now.Run.ID, "digest": d.Digest, "version": d.Version})
 	if err := s.checkFirst(ctx, c, nil); err != nil {
 		return err
 	}
@@ -119,7 +120,7 @@ func (s *session) awaitDownload(ctx context.Context, c client, d api.FeedDownloa
 		}
 		if text != said {
 			said = text
-			s.reporter.doing(text)
+			s.reporter.Doing(text)
 		}
 		if err := wait.For(ctx, downloadPoll); err != nil {
 			return now, err

@@ -8,6 +8,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -33,7 +34,7 @@ func runPause(ctx context.Context, s *session, args []string) error {
 		return err
 	}
 	s.ifLeft("Whether it was paused is not known.", "Look:  "+s.tree.hint(s.cmd, "status"))
-	s.reporter.doing("pausing")
+	s.reporter.Doing("pausing")
 	if err := c.Pause(ctx); err != nil {
 		return err
 	}
@@ -45,7 +46,7 @@ func runPause(ctx context.Context, s *session, args []string) error {
 			text = pausedText(now, busy)
 		}
 	}
-	s.reporter.done(step{"paused", text, fields})
+	s.done("paused", text, fields)
 	s.stay(func(v term.View) []string { return []string{"Go on:  " + v.Hint("resume")} })
 	return nil
 }
@@ -56,7 +57,7 @@ func runResume(ctx context.Context, s *session, args []string) error {
 		return err
 	}
 	s.ifLeft("Whether it goes on is not known.", "Look:  "+s.tree.hint(s.cmd, "status"))
-	s.reporter.doing("resuming")
+	s.reporter.Doing("resuming")
 	if err := c.Resume(ctx); err != nil {
 		return err
 	}
@@ -68,7 +69,7 @@ func runResume(ctx context.Context, s *session, args []string) error {
 			text = "the fleet is not halted any more"
 		}
 	}
-	s.reporter.done(step{"resumed", text, fields})
+	s.done("resumed", text, fields)
 	s.stay(func(v term.View) []string { return []string{"Watch it:  " + v.Hint("status", "--watch")} })
 	return nil
 }
@@ -78,21 +79,5 @@ func pausedText(s api.Status, busy []string) string {
 	if len(busy) > 1 {
 		verb = " are in flight and will be completed"
 	}
-	return countOf(s, cleaned(busy)) + verb + "; then nothing starts"
-}
-
-// pausedLines say that a run is paused, and by whom.
-func pausedLines(v term.View, s api.Status) []string {
-	if s.Paused == nil {
-		return nil
-	}
-	line := v.Yellow("PAUSED")
-	if s.Paused.By != "" {
-		line += " by " + term.Clean(s.Paused.By)
-	}
-	line += " since " + v.Clock(s.Paused.Since)
-	if busy := situation.InFlightIDs(s); len(busy) > 0 {
-		line += "; " + countOf(s, cleaned(busy)) + " will be completed"
-	}
-	return term.Wrap("", "  ", line, v.Width)
+	return screen.CountOf(s, screen.Cleaned(busy)) + verb + "; then nothing starts"
 }

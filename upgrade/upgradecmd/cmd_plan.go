@@ -2,16 +2,11 @@ package upgradecmd
 
 import (
 	"context"
-	"fmt"
-	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/leaderlast/leaderlast/internal/humanize"
-	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
-	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 )
 
 func (t *tree) plan() *cobra.Command {
@@ -31,168 +26,10 @@ func runPlan(ctx context.Context, s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	s.document(plan, func() []string { return planText(s.outView(0), plan, file) })
+	s.document(plan, func() []string { return screen.PlanText(s.outView(0), plan, file) })
 	if !plan.Ready {
 		no := refusalOf(plan.Problems)
 		return &ExitError{Code: codeOfRefusal(no), Err: no}
 	}
 	return nil
-}
-
-// planText is what `plan` prints.
-func planText(v term.View, p api.PlanReport, file string) []string {
-	single := len(p.Steps) <= 1
-	head := "Plan " + term.Clean(p.ID) + "   " + strings.TrimSpace(term.Clean(p.Product)+" "+versions(p.From, p.To))
-	if single {
-		head += "   one server, alone"
-	} else if p.Fleet {
-		head += fmt.Sprintf("   %s, %s", humanize.Count(p.Voters, "server", "servers"), paceText(p.Waves))
-	} else {
-		head += fmt.Sprintf("   %s, quorum %d, %s", humanize.Count(p.Voters, "voter", "voters"), p.Quorum, paceText(p.Waves))
-	}
-	lines := []string{head, ""}
-	switch {
-	case single:
-		lines = append(lines, planAlone(v, p)...)
-	case v.Brief:
-		lines = append(lines, briefSteps(v, p)...)
-	default:
-		lines = append(lines, planTable(v, p)...)
-	}
-	if p.Ready || !v.Brief { // a brief screen needs the room for what is in the way
-		lines = slices.Concat(lines, []string{""}, planWaves(v, p), planGates(v, p), planCost(v, p))
-	}
-	if v.Brief && p.Ready && len(p.Problems) > 0 {
-		lines = append(lines, term.Pad("Warnings", 11)+oneLine(v, findingParts(p.Problems)))
-	} else {
-		lines = append(lines, problemLines(v, p.Problems)...)
-	}
-	lines = append(lines, "")
-	again := []string{"plan"}
-	next := []string{"start"}
-	if file != "" {
-		again = append(again, fileWord(file))
-		next = []string{fileWord(file)}
-	}
-	if !p.Ready {
-		return append(lines, "Not ready. Nothing was changed.", againLine(v, p.Problems, again...))
-	}
-	return append(lines, "Ready. Nothing was changed.", "Run it:  "+v.Hint(append(next, "--plan", p.ID)...))
-}
-
-// planRows are paragraphs behind one word. In a brief screen there is one for all.
-func planRows(v term.View, word string, texts ...string) (lines []string) {
-	texts = slices.Clone(texts)
-	for i, text := range texts {
-		texts[i] = serverText(v, text)
-	}
-	if v.Brief {
-		texts = []string{andMore(texts, maxParts, "; ")}
-	}
-	for _, text := range texts {
-		if text != "" {
-			lines = append(lines, term.Wrap(term.Pad(word, 9)+"  ", "           ", text, v.Width)...)
-			word = ""
-		}
-	}
-	return lines
-}
-
-func planWaves(v term.View, p api.PlanReport) []string {
-	lines := planRows(v, "Zones", plannedZones(v, p))
-	if w := p.Waves; w != nil {
-		text := wavesText(w) + ", " + paceText(w)
-		if w.Left > 0 {
-			text += ", about " + leftSpan(w.Left)
-		}
-		lines = slices.Concat(lines, planRows(v, "Waves", text), planRows(v, "", limitsText(w, 0)), planRows(v, "Note", w.Notes...))
-	}
-	return lines
-}
-
-// planGates say what has to hold before each step, and for how long a member may take.
-func planGates(v term.View, p api.PlanReport) []string {
-	steady, limit := term.LimitText(p.Limits.MinHealthy), term.LimitText(p.Limits.Member)
-	if len(p.Steps) <= 1 {
-		return append(planRows(v, "Rules", "done when         restarted, new program runs, ready for "+steady),
-			planRows(v, "Limits", limit+" (then: the run fails)")...)
-	}
-	room, then := "nobody else in flight", "the run fails"
-	if p.Waves != nil && p.Waves.AtOnce > 1 {
-		room = "its wave has room"
-	}
-	if p.Waves != nil && p.Waves.Rollout.MaxFailures > 0 && p.Fleet {
-		then = "it has failed"
-	}
-	limit += " a member (then: " + then + ")"
-	if v.Brief {
-		return planRows(v, "Limits", limit+", done when ready for "+steady)
-	}
-	start, without, done := "all others healthy", humanize.Count(p.Quorum, "voter", "voters")+" up", "caught up, ready"
-	if p.Fleet {
-		start, without, done = "it answers and is ready", humanize.Count(p.Quorum, "server serves", "servers serve"), "ready"
-	}
-	return append(planRows(v, "Rules",
-		"start a member    "+start+", "+room,
-		"restart it        it does not lead, "+without+" without it",
-		"done when         restarted, new program runs, "+done+" for "+steady), planRows(v, "Limits", limit)...)
-}
-
-// planCost says what clients notice, and what the way back is.
-func planCost(v term.View, p api.PlanReport) (lines []string) {
-	if len(p.Cost) > 0 && !v.Brief {
-		lines = []string{""}
-	}
-	return slices.Concat(lines, planRows(v, "Cost", p.Cost...), planRows(v, "Way back", p.WayBack),
-		planRows(v, "Data", plannedData(p)...), planRows(v, "Bake", p.Bake...))
-}
-
-func planAlone(v term.View, p api.PlanReport) []string {
-	if len(p.Steps) == 0 {
-		return []string{"Server     nothing to do"}
-	}
-	step := p.Steps[0]
-	lines := []string{"Server     " + term.Clean(step.Member) + "  " + versions(step.From, step.To)}
-	if step.Last > 0 {
-		lines[0] += "   last time " + lastTime(step)
-	}
-	if v.Width >= 120 {
-		lines[0] += "   digest " + term.ShortDigest(step.Now, 4, 2) + " -> " + term.ShortDigest(step.Then, 4, 2) + "   " + term.Clean(step.Addr)
-	}
-	if step.Because != "" && step.Now == step.Then {
-		lines = append(lines, term.Wrap("Because    ", "           ", term.Clean(step.Because), v.Width)...)
-	}
-	return lines
-}
-
-func planTable(v term.View, p api.PlanReport) []string {
-	wide := v.Width >= 120
-	t := term.Table{Min: []int{1, 6, 6, 6}}
-	if wide {
-		t.Right = map[int]bool{7: true}
-		t.Add("#", "MEMBER", "ADDRESS", "NOW", "THEN", "DIGEST NOW -> THEN", "BECAUSE", "LAST TIME")
-	} else {
-		t.Right = map[int]bool{5: true}
-		t.Add("#", "MEMBER", "NOW", "THEN", "BECAUSE", "LAST TIME")
-	}
-	for i, step := range p.Steps {
-		row := []string{fmt.Sprint(i + 1), term.Clean(step.Member)}
-		if wide {
-			row = append(row, term.Clean(step.Addr))
-		}
-		row = append(row, term.Clean(step.From), versionText(step.To))
-		if wide {
-			row = append(row, term.ShortDigest(step.Now, 4, 2)+" -> "+term.ShortDigest(step.Then, 4, 2))
-		}
-		t.Add(append(row, term.Clean(step.Because), lastTime(step))...)
-	}
-	return append(t.Lines(), "   Whoever leads at that moment goes last, not "+term.Clean(p.Steps[len(p.Steps)-1].Member)+" by name.")
-}
-
-// lastTime is measured or unknown, never guessed.
-func lastTime(step api.PlanStep) string {
-	if step.Last <= 0 {
-		return "unknown"
-	}
-	return term.SpanText(step.Last)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard/putback"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -69,12 +70,12 @@ func (s *session) doPutBack(ctx context.Context, p *putback.Plan) error {
 		return err
 	}
 	s.ifLeft("Whether "+term.Clean(p.To)+" was put back is not known.", "Give the same command again: it goes on.")
-	s.reporter.doing("ending " + term.Clean(p.From))
+	s.reporter.Doing("ending " + term.Clean(p.From))
 	out, err := p.Do(ctx, whoAmI())
 	if err != nil {
 		return s.notPutBack(path, err)
 	}
-	s.reporter.doing("")
+	s.reporter.Doing("")
 	fields := map[string]any{"program": p.Program, "from": p.From, "to": p.To, "starts": string(out.Starter), "process": out.Server}
 	if out.Kept != "" {
 		fields["kept"] = out.Kept
@@ -86,7 +87,7 @@ func (s *session) doPutBack(ctx context.Context, p *putback.Plan) error {
 	if p.DataOnly {
 		word = "restarted"
 	}
-	s.reporter.done(step{word, startedText(p, out), fields})
+	s.done(word, startedText(p, out), fields)
 	s.stay(func(v term.View) []string { return append(s.afterPutBack(v, p, out), s.dataAfterPutBack(v, p, out)...) })
 	if out.Refused != "" {
 		return &ExitError{Code: CodeNeedsHands, Err: errors.New(p.To + " does not start: " + out.Refused)}
@@ -133,7 +134,7 @@ func (s *session) putBackRemedy(no *putback.Obstacle) string {
 	const byHand = "stop the server, copy a mended release's program over this one, and start it"
 	switch {
 	case len(no.Kept) > 0:
-		return "name the version to put back; kept: " + term.Clean(andList(no.Kept)) + ":  " + s.putBackAgain("--to", no.Kept[0])
+		return "name the version to put back; kept: " + term.Clean(screen.AndList(no.Kept)) + ":  " + s.putBackAgain("--to", no.Kept[0])
 	case no.Reason == putback.NoWayBack, no.Reason == putback.Committed:
 		return "go forward: install a mended release; if the server does not answer, " + byHand +
 			". An older program needs a backup of its data"
@@ -161,7 +162,7 @@ func (s *session) inCluster(p *putback.Plan) bool { return p.InCluster() || len(
 func (s *session) afterPutBack(v term.View, p *putback.Plan, out putback.Outcome) (lines []string) {
 	from, to := term.Clean(p.From), term.Clean(p.To)
 	if len(p.Others) > 0 {
-		lines = row(v, "or", "if "+to+" does not start, put "+term.Clean(p.Others[0])+" in its place:  "+s.putBackAgain("--to", p.Others[0]))
+		lines = screen.Row(v, "or", "if "+to+" does not start, put "+term.Clean(p.Others[0])+" in its place:  "+s.putBackAgain("--to", p.Others[0]))
 	}
 	if !p.Accepted {
 		return lines
@@ -170,9 +171,9 @@ func (s *session) afterPutBack(v term.View, p *putback.Plan, out putback.Outcome
 	if out.Kept != "" {
 		kept = from + " is kept as " + term.Clean(out.Kept)
 	}
-	lines = append(lines, row(v, "kept", kept)...)
+	lines = append(lines, screen.Row(v, "kept", kept)...)
 	if s.inCluster(p) {
-		lines = append(lines, row(v, "then", "take the other members back too:  "+v.Hint("rollback"))...)
+		lines = append(lines, screen.Row(v, "then", "take the other members back too:  "+v.Hint("rollback"))...)
 	}
 	return lines
 }
@@ -207,7 +208,7 @@ func (s *session) confirmPutBack(ctx context.Context, p *putback.Plan) error {
 	}
 	paragraphs := []string{means + " " + starts(p)}
 	if p.Copy != nil {
-		text := restoreText("", *p.Copy)
+		text := screen.RestoreText("", *p.Copy)
 		paragraphs, whether = append(paragraphs, text), whether+"\n"+text
 		s.sayFirst(text)
 	}

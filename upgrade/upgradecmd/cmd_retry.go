@@ -9,6 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -57,7 +58,7 @@ func (s *session) confirmReplaced(ctx context.Context, before api.Status) error 
 		if m.ID != deref(run.FailedMember) {
 			continue
 		}
-		id, now, to := term.Clean(m.ID), versionOf(m), term.Clean(run.To)
+		id, now, to := term.Clean(m.ID), screen.VersionOf(m), term.Clean(run.To)
 		return s.confirm(ctx, consent{
 			unasked:  fmt.Sprintf("there is no terminal to ask on whether %s may take the place of what %s runs, %s", to, id, now),
 			to:       "To replace it unasked",

@@ -13,6 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
 	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -109,10 +110,10 @@ func noWayBack(s api.Status) error {
 			"run "+term.ShortRun(run.ID)+" is still running; it has to be cancelled before it can be rolled back"
 	case situation.Staged(s) && s.Rollback == nil: // a server with an earlier version refuses that
 		no.Reason, no.Message = reasons.AlreadyStaged,
-			"an archive is staged, "+versionText(run.To)+"; it would be in the way of a rollback"
+			"an archive is staged, "+screen.VersionText(run.To)+"; it would be in the way of a rollback"
 	case run.CommittedAt != nil:
 		no.Reason, no.Message = reasons.Committed,
-			"the way back was given up"+byWhom(run.CommittedBy)+" at "+term.Stamp(*run.CommittedAt)
+			"the way back was given up"+screen.ByWhom(run.CommittedBy)+" at "+term.Stamp(*run.CommittedAt)
 	default:
 		return nil
 	}
@@ -140,9 +141,9 @@ func (s *session) confirmRollback(ctx context.Context, before api.Status) error 
 		means = append(means, "Without --waves they go one at a time, unless the server has a default.")
 	}
 	if situation.Staged(before) {
-		means = append(means, "The staged archive of "+versionText(before.Run.To)+" is removed.")
+		means = append(means, "The staged archive of "+screen.VersionText(before.Run.To)+" is removed.")
 	}
-	for _, text := range firstOf(s.outView(0), rollbackData(before, situation.Target(before), flagBool(s.cmd, restoreFlag))) {
+	for _, text := range screen.FirstOf(s.outView(0), screen.RollbackData(before, situation.Target(before), flagBool(s.cmd, restoreFlag))) {
 		where, means = where+"\n"+text, append(means, text)
 		s.sayFirst(text)
 	}
@@ -185,13 +186,13 @@ func backOf(s api.Status) wayBack {
 	gone := situation.Idle(s)
 	var going map[string]bool
 	if s.Rollback != nil {
-		going = setOf(s.Rollback.Members)
+		going = screen.SetOf(s.Rollback.Members)
 	}
 	for _, m := range s.Members {
 		if situation.Excluded(s, m) {
 			continue
 		}
-		id, now, kept := term.Clean(m.ID), versionOf(m), term.Clean(deref(m.Previous))
+		id, now, kept := term.Clean(m.ID), screen.VersionOf(m), term.Clean(deref(m.Previous))
 		home := now == kept
 		if s.Run != nil && s.Run.StartedAt != nil && (!gone || s.Versions[s.Run.To] > 0) {
 			home = (now == term.Clean(s.Run.To)) == (situation.IsRollback(s.Run) && !gone)
@@ -233,7 +234,7 @@ func (b wayBack) text(s api.Status) []string {
 	}
 	var said []string
 	for _, l := range b.back {
-		who := andList(l.members)
+		who := screen.AndList(l.members)
 		if situation.Single(s) {
 			who = "the server"
 		}
@@ -243,20 +244,20 @@ func (b wayBack) text(s api.Status) []string {
 		said = append(said, "That undoes the last rollback.")
 	}
 	if len(b.home) > 0 {
-		said = append(said, andList(b.home)+verb(b.home, " runs ", " run ")+oldVersion(b)+" already.")
+		said = append(said, screen.AndList(b.home)+screen.Verb(b.home, " runs ", " run ")+oldVersion(b)+" already.")
 	}
 	if s.Rollback != nil {
 		for _, m := range s.Members {
 			if slices.Contains(s.Rollback.Cannot, m.ID) {
-				said = append(said, term.Clean(m.ID)+" does not keep "+b.to+", and stays on "+versionOf(m)+".")
+				said = append(said, term.Clean(m.ID)+" does not keep "+b.to+", and stays on "+screen.VersionOf(m)+".")
 			} else if slices.Contains(b.lost, term.Clean(m.ID)) {
 				said = append(said, term.Clean(m.ID)+" has not said what it runs.")
 			}
 		}
 	} else if len(b.lost) > 0 && b.to != "" {
-		said = append(said, strings.Join(b.lost, " ")+verb(b.lost, " neither runs nor keeps ", " neither run nor keep ")+b.to+": it will be refused.")
+		said = append(said, strings.Join(b.lost, " ")+screen.Verb(b.lost, " neither runs nor keeps ", " neither run nor keep ")+b.to+": it will be refused.")
 	} else if len(b.lost) > 0 {
-		said = append(said, strings.Join(b.lost, " ")+verb(b.lost, " is", " are")+" not known to keep a program to go back to.")
+		said = append(said, strings.Join(b.lost, " ")+screen.Verb(b.lost, " is", " are")+" not known to keep a program to go back to.")
 	}
 	return []string{strings.Join(said, " ")}
 }
@@ -265,16 +266,16 @@ func (b wayBack) text(s api.Status) []string {
 func (b wayBack) counted(s api.Status) string {
 	var said, legs []string
 	for _, l := range b.back {
-		legs = append(legs, countOf(s, l.members)+" from "+l.from+" back to "+l.to)
+		legs = append(legs, screen.CountOf(s, l.members)+" from "+l.from+" back to "+l.to)
 	}
 	if len(legs) > 0 {
-		said = append(said, "This takes "+partsOf(s, legs, ", ")+".")
+		said = append(said, "This takes "+screen.PartsOf(s, legs, ", ")+".")
 	}
 	if len(b.home) > 0 {
-		said = append(said, countOf(s, b.home)+verb(b.home, " runs ", " run ")+oldVersion(b)+" already.")
+		said = append(said, screen.CountOf(s, b.home)+screen.Verb(b.home, " runs ", " run ")+oldVersion(b)+" already.")
 	}
 	if len(b.lost) > 0 {
-		said = append(said, abridged(b.lost)+verb(b.lost, " is", " are")+" not known to keep "+oldVersion(b)+", and cannot go back.")
+		said = append(said, screen.Abridged(b.lost)+screen.Verb(b.lost, " is", " are")+" not known to keep "+oldVersion(b)+", and cannot go back.")
 	}
 	return strings.Join(said, " ")
 }
@@ -300,23 +301,8 @@ func wayText(s api.Status, way []leg) string {
 	for i, l := range way {
 		parts[i] = "from " + l.from + " to " + l.to
 		if !situation.Single(s) {
-			parts[i] += " on " + countOf(s, l.members)
+			parts[i] += " on " + screen.CountOf(s, l.members)
 		}
 	}
-	return partsOf(s, parts, ", ")
-}
-
-// verb is the form that goes with so many.
-func verb(of []string, one, more string) string {
-	if len(of) == 1 {
-		return one
-	}
-	return more
-}
-
-func byWhom(name string) string {
-	if name == "" {
-		return ""
-	}
-	return " by " + term.Clean(name)
+	return screen.PartsOf(s, parts, ", ")
 }

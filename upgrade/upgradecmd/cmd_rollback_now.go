@@ -12,13 +12,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
 	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
-
-// goesBackText tells both as one thing.
-func goesBackText(s api.Status) string {
-	return "going back to " + term.Clean(s.Run.GoesBack.To) + ": the upgrade to " + term.Clean(s.Run.To) + " is being cancelled first"
-}
 
 // rollbackNow has an upgrade that works cancelled and taken back. The server does both:
 // nobody has to stay.
@@ -31,7 +27,7 @@ func (s *session) rollbackNow(ctx context.Context, c client, before api.Status) 
 		s.warnGoingBack()
 	}
 	s.ifLeft("Whether it is going back is not known.", "Look:  "+s.tree.hint(s.cmd, "status"))
-	s.reporter.doing("cancelling")
+	s.reporter.Doing("cancelling")
 	o := s.asked.ForRollback(situation.Target(before))
 	o.Now, o.RestoreData = true, false // also when joining a pending rollback without --now
 	id, err := c.Rollback(ctx, o)
@@ -52,8 +48,8 @@ func (s *session) rollbackNow(ctx context.Context, c client, before api.Status) 
 	}
 	run := *before.Run
 	run.GoesBack, before.Run = back, &run
-	s.reporter.done(step{"back", goesBackText(before), map[string]any{"run": id, "to": back.To, "cancels": run.ID}})
-	s.stay(func(v term.View) []string { return heldUpLines(v, before) })
+	s.done("back", screen.GoesBackText(before), map[string]any{"run": id, "to": back.To, "cancels": run.ID})
+	s.stay(func(v term.View) []string { return screen.HeldUpLines(v, before) })
 	if !flagBool(s.cmd, "watch") {
 		s.stay(func(v term.View) []string { return []string{"Watch it:  " + v.Hint("status", "--watch")} })
 		return nil
@@ -64,8 +60,8 @@ func (s *session) rollbackNow(ctx context.Context, c client, before api.Status) 
 // sayNothingBack says that the run which was to be taken back had ended by then, and that
 // no member runs what it was about.
 func (s *session) sayNothingBack(before api.Status) error {
-	s.reporter.done(step{"unchanged", "run " + term.ShortRun(before.Run.ID) + " is over, and no member runs " + term.Clean(before.Run.To) + ": there is nothing to take back",
-		map[string]any{"run": before.Run.ID}})
+	s.done("unchanged", "run "+term.ShortRun(before.Run.ID)+" is over, and no member runs "+term.Clean(before.Run.To)+": there is nothing to take back",
+		map[string]any{"run": before.Run.ID})
 	if before.Status != string(tracking.Working) {
 		s.stay(func(v term.View) []string { return furtherLines(v, before) })
 	}
@@ -81,14 +77,14 @@ func (s *session) confirmBackNow(ctx context.Context, before api.Status) error {
 	if to == "" {
 		to = "the version from before"
 	}
-	pace := cmp.Or(withFlags(rollout.Resolve(s.asked.Rollout, situation.Rollout(before))), ", one at a time")
+	pace := cmp.Or(screen.WithFlags(rollout.Resolve(s.asked.Rollout, situation.Rollout(before))), ", one at a time")
 	then := "It is cancelled: who is restarting finishes that, and no other member begins. Then all that run " +
 		term.Clean(before.Run.To) + " go back to " + to + pace + "."
 	if situation.Single(before) {
 		then = "It is cancelled. Then the server goes back to " + to + ", if it has been upgraded by then."
 	}
 	s.warnOfTarget(before)
-	means := []string{"Run " + name + " is running" + whoseTurn(before) + ".", then}
+	means := []string{"Run " + name + " is running" + screen.WhoseTurn(before) + ".", then}
 	return s.confirm(ctx, consent{
 		unasked:  "run " + name + " is running, and there is no terminal to ask on whether to cancel it and go back",
 		to:       "To do so unasked",

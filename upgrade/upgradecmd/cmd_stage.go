@@ -15,6 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -46,7 +47,7 @@ func runStage(ctx context.Context, s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	s.reporter.doing("")
+	s.reporter.Doing("")
 	s.stay(func(v term.View) []string {
 		if isInstalled(before, staged) {
 			return []string{nextOfRun(v, before)}
@@ -89,9 +90,9 @@ func (s *session) send(ctx context.Context, c client, file *archiveFile, before 
 	began := time.Now()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	body := newUploadBody(file, func(sent int64) { s.reporter.sending(sent, file.Size, to) }, cancel)
+	body := newUploadBody(file, func(sent int64) { s.reporter.Sending(sent, file.Size, to) }, cancel)
 	defer body.stop()
-	s.reporter.sending(0, file.Size, to)
+	s.reporter.Sending(0, file.Size, to)
 	staged, err := c.Stage(ctx, body, file.Size, httpapi.UploadOptions{
 		Digest: file.Digest, Skip: s.asked.Skip, Forget: s.asked.Forget, Replace: file.replaces})
 	if err != nil {
@@ -103,20 +104,20 @@ func (s *session) send(ctx context.Context, c client, file *archiveFile, before 
 		}
 		return staged, s.inTheWay(ctx, c, err)
 	}
-	s.reporter.doing("")
+	s.reporter.Doing("")
 	if file.replaces != "" {
-		s.reporter.done(step{"replaced", notStartedText(before), map[string]any{"run": file.replaces}})
+		s.done("replaced", notStartedText(before), map[string]any{"run": file.replaces})
 	}
 	if body.sentAll() {
-		s.reporter.done(step{"uploaded",
-			term.SizeText(file.Size) + " to " + to + " in " + term.TookText(body.took(began)) + ", sha256 " + term.ShortDigest(string(file.Digest), 6, 4),
-			map[string]any{"bytes": file.Size, "digest": file.Digest, "to": before.ObservedBy}})
+		s.done("uploaded",
+			term.SizeText(file.Size)+" to "+to+" in "+term.TookText(body.took(began))+", sha256 "+term.ShortDigest(string(file.Digest), 6, 4),
+			map[string]any{"bytes": file.Size, "digest": file.Digest, "to": before.ObservedBy})
 	}
 	if staged.Already && s.cmd.Name() == "stage" {
 		s.warnStaged(before)
 	}
 	text := stagedText(before, staged, s.asked.Forget)
-	s.reporter.done(step{"staged", text, map[string]any{"run": staged.Run, "digest": file.Digest, "already": staged.Already, "version": staged.Release.Manifest.Version}})
+	s.done("staged", text, map[string]any{"run": staged.Run, "digest": file.Digest, "already": staged.Already, "version": staged.Release.Manifest.Version})
 	return staged, nil
 }
 
@@ -133,7 +134,7 @@ func (s *session) leftUpload(ctx context.Context, c client, file *archiveFile) {
 	defer cancel()
 	hint := func(words ...string) string { return s.tree.hint(s.cmd, words...) }
 	s.ifLeft("Whether the archive was staged is not known.", "Look:  "+hint("status"))
-	s.reporter.doing("asking what became of the upload")
+	s.reporter.Doing("asking what became of the upload")
 	for again := false; ; again = true {
 		now, err := c.Status(ctx)
 		if err != nil {
@@ -182,9 +183,9 @@ func stagedText(s api.Status, staged api.Staged, forgotten []string) string {
 	case situation.Single(s):
 		return what + "; " + signed
 	case staged.Release.Unsigned:
-		return "on " + memberIDs(s, there) + "; each checked the digest by itself, NOT signed"
+		return "on " + screen.MemberIDs(s, there) + "; each checked the digest by itself, NOT signed"
 	}
-	return "on " + memberIDs(s, there) + "; each checked signature and digest by itself"
+	return "on " + screen.MemberIDs(s, there) + "; each checked signature and digest by itself"
 }
 
 // takePlace has file take the place of another archive that is staged and was not started. If
@@ -211,7 +212,7 @@ func (s *session) takePlace(ctx context.Context, c client, file *archiveFile, be
 }
 
 func notStartedText(s api.Status) string {
-	return versionText(s.Run.To) + " was staged" + byWhom(s.Run.StartedBy) + ", and not started"
+	return screen.VersionText(s.Run.To) + " was staged" + screen.ByWhom(s.Run.StartedBy) + ", and not started"
 }
 
 // inTheWay adds to a refusal because of another archive whose that is, and how to put this
@@ -229,7 +230,7 @@ func (s *session) inTheWay(ctx context.Context, c client, err error) error {
 	if now.Run.StartedBy != "" {
 		by = ", by " + term.Clean(now.Run.StartedBy)
 	}
-	told.Message = versionText(now.Run.To) + " is staged already" + by
+	told.Message = screen.VersionText(now.Run.To) + " is staged already" + by
 	if now.Status != string(tracking.Staged) {
 		return &advised{&told, "that one is under way; watch it:  " + s.tree.hint(s.cmd, "status", "--watch"), true}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -48,7 +49,7 @@ func runStart(ctx context.Context, s *session, args []string) error {
 		return err
 	}
 	if situation.PendingRollback(before) != nil {
-		return &api.Refusal{Kind: api.Conflict, Reason: reasons.Cancelling, Message: goesBackText(before),
+		return &api.Refusal{Kind: api.Conflict, Reason: reasons.Cancelling, Message: screen.GoesBackText(before),
 			Remedy: "wait until that is done, and then stage an archive again"}
 	}
 	if situation.Cancelling(before) { // a server of an earlier version would take it for started
@@ -74,11 +75,11 @@ func (s *session) sayThere(before api.Status) bool {
 	case before.Run == nil:
 		return false
 	case before.Status == string(tracking.Finished):
-		said := step{"finished", "already; nothing to start", map[string]any{"run": before.Run.ID}}
+		said := screen.Step{Word: "finished", Text: "already; nothing to start", Fields: map[string]any{"run": before.Run.ID}}
 		if situation.IsRollback(before.Run) && !s.json {
-			said.word, said.text = "unchanged", "the rollback to "+versionText(before.Run.To)+" has been done already"
+			said.Word, said.Text = "unchanged", "the rollback to "+screen.VersionText(before.Run.To)+" has been done already"
 		}
-		s.reporter.done(said)
+		s.reporter.Done(said)
 	case before.Status == string(tracking.Working):
 		s.sayWorking(before)
 	default:
@@ -95,7 +96,7 @@ func (s *session) sayWorking(now api.Status) {
 	if now.Paused != nil {
 		text = "is paused"
 	}
-	s.reporter.done(step{"running", "run " + term.ShortRun(now.Run.ID) + " " + text + "; nothing was started", map[string]any{"run": now.Run.ID}})
+	s.done("running", "run "+term.ShortRun(now.Run.ID)+" "+text+"; nothing was started", map[string]any{"run": now.Run.ID})
 	s.stay(func(v term.View) []string { return []string{nextOfRun(v, now)} })
 }
 

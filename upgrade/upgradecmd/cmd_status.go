@@ -11,6 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -49,7 +50,7 @@ func runStatus(ctx context.Context, s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	v := s.outView(skew(status.ObservedAt, time.Now()))
+	v := s.outView(screen.Skew(status.ObservedAt, time.Now()))
 	v.Plain = v.Plain || !s.out.TTY
 	sit := situation.OfMember(status, status.ObservedAt, flagText(s.cmd, "member"))
 	if id := flagText(s.cmd, "member"); id != "" {
@@ -60,7 +61,7 @@ func runStatus(ctx context.Context, s *session, args []string) error {
 		}
 		status.Transcript.Lines = slices.DeleteFunc(status.Transcript.Lines, func(l tracking.Line) bool { return l.Member != id })
 	}
-	s.document(situation.Document{Status: status, Situation: sit}, func() []string { return statusText(v, status, sit) })
+	s.document(situation.Document{Status: status, Situation: sit}, func() []string { return screen.StatusText(v, status, sit) })
 	if code := codeOfState(sit.State); flagBool(s.cmd, "exit-code") && code != CodeOK {
 		return &ExitError{Code: code}
 	}
@@ -79,7 +80,7 @@ func (s *session) readStatus(ctx context.Context, args []string) (api.Status, cl
 	if err != nil {
 		return api.Status{}, nil, err
 	}
-	s.reporter.doing("")
+	s.reporter.Doing("")
 	if status.Stale && flagBool(s.cmd, "fresh") {
 		return status, nil, &unknownError{lines: []string{
 			"the cluster did not answer; " + term.Clean(status.ObservedBy) + " knows only how it was at " + term.Stamp(status.ObservedAt),
@@ -103,7 +104,7 @@ func watchStatus(ctx context.Context, s *session, args []string) error {
 	}
 	s.ended(status)
 	sit := situation.Of(status, status.ObservedAt)
-	s.stay(func(v term.View) []string { return statusText(v, status, sit) })
+	s.stay(func(v term.View) []string { return screen.StatusText(v, status, sit) })
 	code := codeOfState(sit.State)
 	if !flagBool(s.cmd, "exit-code") { // a watch says how the run ended
 		if code = CodeOK; situation.Ended(status) {

@@ -10,6 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
 	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 )
 
 // A crowd makes the documents of a large fleet in three zones. Its first member leads, and one in a hundred is away.
@@ -171,7 +172,7 @@ func (c crowd) check(fails bool) *api.CheckReport {
 func (c crowd) plan(fails bool) *api.PlanReport {
 	w := c.wavesAt(0)
 	p := &api.PlanReport{ID: "5d1e90", Product: "provd", From: "4.11.2", To: "4.12.0", Voters: c.n, Quorum: 1, Fleet: true, Ready: !fails,
-		Limits: api.PlanLimits{Member: time.Hour, MinHealthy: 10 * time.Second}, Waves: w, Problems: problems(c.check(fails).Checks),
+		Limits: api.PlanLimits{Member: time.Hour, MinHealthy: 10 * time.Second}, Waves: w, Problems: screen.Problems(c.check(fails).Checks),
 		Cost: []string{c.listed(fmt.Sprintf("%d members, up to %d at a time: a member's API is away while it restarts (exec)",
 			c.n, w.AtOnce))},
 		Data: []string{"the server keeps no copy of its data"}, WayBack: "4.11.2 is kept beside the program on every member"}

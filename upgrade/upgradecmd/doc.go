@@ -50,7 +50,7 @@
 //
 // Each operator's command is in cmd_VERB.go (resume in cmd_pause.go, unstage in cmd_cancel.go), and the release
 // commands are in internal/release. group.go has "upgrade FILE", options.go the common flags, and exit.go the
-// exit codes. The status, the checks, errors and the end of a watch are put into words in text_*.go, and a watch is
-// drawn in progress*.go. run_flags.go derives the run options from rollout.Options.Table. repeated.go and unused.go
+// exit codes. Package situation decides what a status means, and internal/screen renders it and the
+// progress of a watch. run_flags.go derives the run options from rollout.Options.Table. repeated.go and unused.go
 // report flags that are repeated or have no effect.
 package upgradecmd

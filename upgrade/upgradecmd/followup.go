@@ -10,6 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -33,7 +34,7 @@ func (t *tree) addSuccessor(cmd *cobra.Command) {
 // until it is over.
 func (s *session) follow(ctx context.Context, c client, before api.Status, next successor) error {
 	s.ifLeft("Whether it was started is not known.", "Look:  "+s.tree.hint(s.cmd, "status"))
-	s.reporter.doing("starting")
+	s.reporter.Doing("starting")
 	id, err := next.begin(ctx, c)
 	if err = s.advise(err, before); err != nil {
 		var led *advised
@@ -50,7 +51,7 @@ func (s *session) follow(ctx context.Context, c client, before api.Status, next 
 		s.sayGone(ctx, c, next.gone)
 		if watches && before.Status == string(tracking.Working) {
 			s.warnBegun(before)
-			s.reporter.done(step{word: "running", text: "run " + term.ShortRun(id) + " is under way; nothing was started"})
+			s.done("running", "run "+term.ShortRun(id)+" is under way; nothing was started", nil)
 			return (&watch{s: s, c: c, last: before}).toEnd(ctx)
 		}
 		if s.sayThere(before) {
@@ -96,8 +97,8 @@ func (s *session) sayGone(ctx context.Context, c client, gone []string) {
 	if err != nil || now.Run == nil || slices.ContainsFunc(gone, func(id string) bool { return !slices.Contains(now.Run.Forgotten, id) }) {
 		return
 	}
-	names := namesOf(now, cleaned(gone), ", ")
-	s.reporter.done(step{"forgotten", names + "; nobody waits for it any more", map[string]any{"run": now.Run.ID, "forgotten": gone}})
+	names := screen.NamesOf(now, screen.Cleaned(gone), ", ")
+	s.done("forgotten", names+"; nobody waits for it any more", map[string]any{"run": now.Run.ID, "forgotten": gone})
 }
 
 // sayRun says that a run has begun, with as much as is known of it; and which way
@@ -133,5 +134,5 @@ func (s *session) sayRun(run *api.StatusRun, way []leg, status api.Status) {
 		text += ", back " + wayText(status, way)
 		fields["back"] = legs
 	}
-	s.reporter.done(step{"started", text + withFlags(s.asked.Rollout), fields})
+	s.done("started", text+screen.WithFlags(s.asked.Rollout), fields)
 }

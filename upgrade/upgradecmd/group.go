@@ -13,6 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -99,7 +100,7 @@ func upgradeFile(ctx context.Context, s *session, args []string) error {
 			return err
 		}
 		s.warnBegun(before)
-		s.reporter.done(step{word: "running", text: "run " + term.ShortRun(before.Run.ID) + " of this archive is under way; nothing is sent"})
+		s.done("running", "run "+term.ShortRun(before.Run.ID)+" of this archive is under way; nothing is sent", nil)
 		return (&watch{s: s, c: c, last: before}).toEnd(ctx)
 	case same && before.Status == string(tracking.Staging):
 		// Members are still fetching it, which would stand in the way of its own check.
@@ -113,7 +114,7 @@ func upgradeFile(ctx context.Context, s *session, args []string) error {
 		if err := s.checkFirst(ctx, c, nil); err != nil {
 			return err
 		}
-		s.reporter.done(step{word: "staged", text: "this archive is staged already; nothing is sent"})
+		s.done("staged", "this archive is staged already; nothing is sent", nil)
 	default:
 		if err := s.takePlace(ctx, c, file, before); err != nil {
 			return err
@@ -131,7 +132,7 @@ func upgradeFile(ctx context.Context, s *session, args []string) error {
 // checkFirst runs the checks, against file or what is staged, and stops at a no.
 func (s *session) checkFirst(ctx context.Context, c client, file *archiveFile) error {
 	s.ifLeft("Nothing was changed.")
-	s.reporter.doing("checking")
+	s.reporter.Doing("checking")
 	o := s.asked.ForCheck() // a server that does not support the rollout refuses it before the upload
 	if o.Probe = file == nil; !o.Probe {
 		o.Head, o.Replace = &file.Head, file.replaces
@@ -145,25 +146,25 @@ func (s *session) checkFirst(ctx context.Context, c client, file *archiveFile) e
 		return s.inTheWay(ctx, c, &api.Refusal{Kind: api.Conflict, Reason: reasons.AlreadyStaged})
 	}
 	if report.Ready {
-		text, warned := readyText(report)
-		s.reporter.done(step{"checked", text, map[string]any{"warnings": warned}})
+		text, warned := screen.ReadyText(report)
+		s.done("checked", text, map[string]any{"warnings": warned})
 		if err := s.confirmOlder(ctx, report.Checks); err != nil {
 			return err
 		}
 		return s.confirmNextStart(ctx, report.Checks)
 	}
-	s.reporter.doing("")
+	s.reporter.Doing("")
 	no := refusalOf(report.Checks)
 	s.stay(func(v term.View) []string {
-		lines := problemLines(v, no.Checks)
+		lines := screen.ProblemLines(v, no.Checks)
 		if len(lines) > 0 {
 			lines = append(lines[1:], "")
 		}
-		lines = append(lines, notReadyLines(v, report.Checks)...)
+		lines = append(lines, screen.NotReadyLines(v, report.Checks)...)
 		if file != nil {
-			return append(lines, againLine(v, no.Checks, fileWord(file.name)))
+			return append(lines, screen.AgainLine(v, no.Checks, fileWord(file.name)))
 		}
-		return append(lines, "The archive stays staged. "+againLine(v, no.Checks, "start"))
+		return append(lines, "The archive stays staged. "+screen.AgainLine(v, no.Checks, "start"))
 	})
 	return &ExitError{Code: codeOfRefusal(no), Err: no}
 }
@@ -220,7 +221,7 @@ func (s *session) run(ctx context.Context, c client, before api.Status) error {
 		s.warnNoPause(before)
 	}
 	s.ifLeft("Whether it was started is not known.", "Look:  "+s.tree.hint(s.cmd, "status"))
-	s.reporter.doing("starting")
+	s.reporter.Doing("starting")
 	_, err := c.Run(ctx, s.asked.ForStart())
 	var no *api.Refusal
 	if errors.As(err, &no) && before.Status == string(tracking.Staged) && staysStaged(no.Kind) {

@@ -12,9 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
-	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
 // moments runs a command on a terminal and notes what the screen shows at some
@@ -362,27 +360,5 @@ func TestStagingGoesOn(t *testing.T) {
 	}
 	if got := strings.Join(order, " "); got != "stage check run" || r.code != CodeOK {
 		t.Errorf("asked for %q, exit code %d, want stage check run; %s%s", got, r.code, r.out.String(), r.err.String())
-	}
-}
-
-// The line about a restart is held back until that goes wrong, but never shown below a later one.
-func TestLinesStayInOrder(t *testing.T) {
-	restarting := tracking.Line{At: begun, Type: "member.restarting", Member: "m1"}
-	taken := tracking.Line{At: begun.Add(time.Second), Type: "run.taken-over", Member: "m2"}
-	failed := tracking.Line{At: begun.Add(time.Minute), Type: "member.put-back", Member: "m1"}
-	for want, lines := range map[string][]tracking.Line{
-		"-- watching 12:01:55 m1 restarting 12:02:55 m1 put back": {restarting, failed},
-		"-- watching 12:01:56 m2 taken over 12:02:55 m1 put back": {restarting, taken, failed},
-	} {
-		var shown []string
-		view := func(time.Duration) term.View { return term.View{Now: failed.At, Loc: time.UTC} }
-		r := &ttyReporter{print: func(l ...string) { shown = append(shown, l...) }, view: view, outv: view, held: map[string]tracking.Line{}}
-		r.stay(note(view(0), "watching", "")...)
-		for _, l := range lines {
-			r.line(l)
-		}
-		if got := flat(strings.Join(shown, "\n")); got != want {
-			t.Errorf("%s\nwant %s", got, want)
-		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -18,7 +19,7 @@ func (s *session) declareUnchanged(ctx context.Context, c client, before api.Sta
 	}
 	shown, who := term.Clean(version), "A member that does not answer"
 	if silent := situation.Down(before); len(silent) > 0 {
-		who += " (" + abridged(cleaned(silent)) + ")"
+		who += " (" + screen.Abridged(screen.Cleaned(silent)) + ")"
 	}
 	risk := who + " may still be migrating. Stop it, and check the schema in the database first."
 	err := s.confirm(ctx, consent{
@@ -37,13 +38,13 @@ func (s *session) declareUnchanged(ctx context.Context, c client, before api.Sta
 	if err := c.DeclareSchemaUnchanged(ctx, version); err != nil {
 		return err
 	}
-	s.reporter.done(step{"declared", "the schema is unchanged; the NoWayBack of " + shown + " no longer holds",
-		map[string]any{"version": version}})
+	s.done("declared", "the schema is unchanged; the NoWayBack of "+shown+" no longer holds",
+		map[string]any{"version": version})
 	now, err := c.Status(ctx)
 	s.stay(func(v term.View) []string {
 		if err == nil && situation.Migration(now) != "" { // an earlier release has called it too
 			sit := situation.Of(now, now.ObservedAt)
-			return append(findingLines(v, sit), stepLines(v, now, sit.Next)...)
+			return append(screen.FindingLines(v, sit), screen.StepLines(v, now, sit.Next)...)
 		}
 		return []string{"See who still runs it:  " + v.Hint("status")}
 	})

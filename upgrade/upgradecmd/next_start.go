@@ -6,6 +6,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -22,7 +23,7 @@ func (s *session) confirmNextStart(ctx context.Context, checks []api.Check) erro
 	if len(warned) == 0 {
 		return nil
 	}
-	s.stay(func(v term.View) []string { return problemLines(v, warned)[1:] })
+	s.stay(func(v term.View) []string { return screen.ProblemLines(v, warned)[1:] })
 	if !s.asks() {
 		return nil
 	}
@@ -39,7 +40,7 @@ func (s *session) checkNextStart(ctx context.Context, c client, from tracking.St
 	if now, err := c.Status(ctx); err != nil || now.Status != string(from) {
 		return err
 	}
-	s.reporter.doing("checking")
+	s.reporter.Doing("checking")
 	report, err := c.Check(ctx, api.CheckOptions{Skip: s.asked.Skip, Forget: s.asked.Forget})
 	if err != nil {
 		return context.Cause(ctx)

@@ -6,7 +6,6 @@ import (
 
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
-	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
 // note is what the history keeps beside the principal. A user name that no server would take is left out.
@@ -35,16 +34,4 @@ func (t *tree) localUser() string {
 		return me.Username
 	}
 	return ""
-}
-
-// notedText names a principal, and behind it what that caller has said about itself: by admin (local user deploy), reason "...".
-func notedText(by string, n tracking.Note) string {
-	text := byWhom(by)
-	if n.LocalUser != "" && n.LocalUser != by {
-		text += " (local user " + term.Quote(n.LocalUser) + ")"
-	}
-	if n.Reason != "" {
-		text += ", reason " + term.Quote(n.Reason)
-	}
-	return strings.TrimLeft(text, ", ")
 }

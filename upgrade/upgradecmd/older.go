@@ -9,6 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -22,7 +23,7 @@ func (s *session) confirmOlder(ctx context.Context, checks []api.Check) error {
 		return nil
 	}
 	if s.yes || !s.asks() {
-		s.stay(func(v term.View) []string { return checkLines(v, checks[i]) })
+		s.stay(func(v term.View) []string { return screen.CheckLines(v, checks[i]) })
 		return nil
 	}
 	return s.confirmBack(ctx, checks[i].Title)

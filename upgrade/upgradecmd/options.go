@@ -12,6 +12,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
+// Values of --progress.
+const modeAuto, modeTTY, modePlain, modeNone = "auto", "tty", "plain", "none"
+
 // options are the flags that every command has, after the environment and the
 // host's defaults had their say.
 type options struct {

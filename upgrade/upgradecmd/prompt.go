@@ -38,7 +38,7 @@ func (s *session) confirm(ctx context.Context, c consent) error {
 	if s.yes {
 		return nil
 	}
-	s.reporter.doing("")
+	s.reporter.Doing("")
 	if !s.asks() {
 		return usagef("%s\n%s:  %s", c.unasked, c.to, cmp.Or(c.withYes, s.withYes()))
 	}

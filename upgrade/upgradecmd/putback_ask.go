@@ -19,6 +19,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard/putback"
 	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -48,7 +49,7 @@ func (s *session) mayReplaceAccepted(ctx context.Context, p *putback.Plan) error
 	if !p.Runs() && !s.inCluster(p) {
 		return nil
 	}
-	s.reporter.doing("asking whether the server answers")
+	s.reporter.Doing("asking whether the server answers")
 	ask, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
 	stop := fmt.Sprintf("stop the server (process %d), and give this command again", p.Server)
@@ -58,7 +59,7 @@ func (s *session) mayReplaceAccepted(ctx context.Context, p *putback.Plan) error
 			switch run := r.status.Run; {
 			case run != nil && run.CommittedAt != nil && run.To == p.From:
 				return &putback.Obstacle{Reason: putback.Committed,
-					Why: "the way back was given up" + byWhom(run.CommittedBy) + " at " + term.Stamp(*run.CommittedAt)}
+					Why: "the way back was given up" + screen.ByWhom(run.CommittedBy) + " at " + term.Stamp(*run.CommittedAt)}
 			case r.answers(p.Program) && situation.EngineStalled(r.status): // no run could roll it back
 				hangs = true
 			case r.answers(p.Program) && p.Runs():

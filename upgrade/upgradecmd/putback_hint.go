@@ -15,6 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard/putback"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -57,7 +58,7 @@ func (s *session) localPutBack(ctx context.Context) string {
 		} else if !errors.Is(err, fs.ErrPermission) {
 			continue
 		}
-		words := putBackWords(path)
+		words := screen.PutBackWords(path)
 		return s.bySelf(s.tree.hint(s.cmd, append(words, serverFlags(s.cmd, words)...)...))
 	}
 	return ""

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -53,22 +54,22 @@ func TestSilentLines(t *testing.T) {
 	v := term.View{Width: 40, Hint: func(words ...string) string { return "provd upgrade " + strings.Join(words, " ") }}
 	works := api.Status{Status: "working", Run: &api.StatusRun{From: "1.0", To: "1.1"}, Members: []api.StatusMember{{ID: "m1", Role: "single"}}, ProgramPath: path}
 	want := []string{"If the server hangs on 1.1, go back to 1.0 at once, on its machine:", "  " + path + " upgrade put-back"}
-	if got := silentLines(v, works, time.Minute); !slices.Equal(got, want) {
+	if got := screen.SilentLines(v, works, time.Minute); !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
-	if got := silentLines(v, works, time.Second); got != nil {
+	if got := screen.SilentLines(v, works, time.Second); got != nil {
 		t.Errorf("after a second: %q", got)
 	}
 	works.ProgramPath = "" // an earlier server does not say it
-	if got := silentLines(v, works, time.Minute); !slices.Contains(got, "  provd upgrade put-back") {
+	if got := screen.SilentLines(v, works, time.Minute); !slices.Contains(got, "  provd upgrade put-back") {
 		t.Errorf("%q", got)
 	}
 	works.Members = []api.StatusMember{{ID: "m1", State: "done"}, {ID: "m2", State: "restarting"}}
-	if got := silentLines(v, works, time.Minute); !strings.Contains(strings.Join(got, ""), "If m2 hangs") {
+	if got := screen.SilentLines(v, works, time.Minute); !strings.Contains(strings.Join(got, ""), "If m2 hangs") {
 		t.Errorf("%q", got)
 	}
 	works.Status = "finished"
-	if got := silentLines(v, works, time.Minute); got != nil {
+	if got := screen.SilentLines(v, works, time.Minute); got != nil {
 		t.Errorf("with nothing on trial: %q", got)
 	}
 }
@@ -87,7 +88,7 @@ func TestWaitingForSilentMember(t *testing.T) {
 	const plain = "next  provd upgrade put-back  # on m2: roll back immediately"
 	for _, waiting := range []*tracking.Waiting{s.Waiting, nil} { // who would put it on record led until then
 		s.Waiting = waiting
-		for i, lines := range [][]string{statusOf(v, s), statusOf(plainView(v), s), watchLines(v, s)} {
+		for i, lines := range [][]string{statusOf(v, s), statusOf(plainView(v), s), screen.WatchLines(v, s)} {
 			text := strings.Join(lines, "\n")
 			first := slices.IndexFunc(lines, func(line string) bool { return strings.Contains(line, "provd upgrade") })
 			if first < 0 || !slices.Equal(strings.Fields(lines[first]), strings.Fields([]string{want, plain, want}[i])) || strings.Count(text, "put-back") != 1 {
@@ -101,7 +102,7 @@ func TestWaitingForSilentMember(t *testing.T) {
 		}
 	}
 	s.Members[1].Healthy = true
-	for _, lines := range [][]string{statusOf(v, s), statusOf(plainView(v), s), watchLines(v, s)} {
+	for _, lines := range [][]string{statusOf(v, s), statusOf(plainView(v), s), screen.WatchLines(v, s)} {
 		if text := strings.Join(lines, "\n"); strings.Contains(text, "put-back") {
 			t.Errorf("for one that answers:\n%s", text)
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -95,17 +96,17 @@ func (s *session) foreseenRefusal(before api.Status) error {
 		return nil // the server leaves out those that keep nothing
 	}
 	var why []string
-	cannot := setOf(way.Cannot)
+	cannot := screen.SetOf(way.Cannot)
 	for _, m := range before.Members {
 		if cannot[m.ID] && !slices.Contains(flagList(s.cmd, "forget"), m.ID) {
 			no.Member = m.ID
-			why = append(why, term.Clean(m.ID)+" runs "+versionOf(m)+", and cannot roll back to "+term.Clean(way.To))
+			why = append(why, term.Clean(m.ID)+" runs "+screen.VersionOf(m)+", and cannot roll back to "+term.Clean(way.To))
 		}
 	}
 	if len(why) == 0 {
 		return nil
 	}
-	no.Message = partsOf(before, why, "; ")
+	no.Message = screen.PartsOf(before, why, "; ")
 	return s.advise(no, before)
 }
 

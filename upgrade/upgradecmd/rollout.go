@@ -1,8 +1,6 @@
 package upgradecmd
 
 import (
-	"strings"
-
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -10,11 +8,6 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
-
-// withRollout adds the flags of r to the words of a command, except for those that it has.
-func withRollout(words []string, r tracking.Rollout) []string {
-	return append(words, strings.Fields(rollout.Flags(r, words...))...)
-}
 
 // checkRunning refuses to join a run that works with other waves or limits than the flags ask for: they are fixed
 // when it begins. The same flags again are fine.

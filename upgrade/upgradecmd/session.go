@@ -19,6 +19,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/release"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -29,7 +30,7 @@ type session struct {
 	cmd      *cobra.Command
 	asked    rollout.Options // run options from the command line
 	out, err term.Stream
-	reporter reporter
+	reporter screen.Reporter
 	watches  bool // writes JSON lines rather than one document
 	answers  *bufio.Reader
 	warned   []string     // flags that have no effect
@@ -56,7 +57,7 @@ func (t *tree) verb(watches bool, b body) func(*cobra.Command, []string) error {
 		s.err = t.Stream(cmd.ErrOrStderr(), o.noColour)
 		s.out.Style.Plain = o.mode == modePlain
 		s.err.Style.Plain = o.mode == modePlain
-		s.reporter = silent{}
+		s.reporter = screen.Silent{}
 		parent := cmd.Context()
 		if parent == nil {
 			parent = context.Background()
@@ -64,13 +65,14 @@ func (t *tree) verb(watches bool, b body) func(*cobra.Command, []string) error {
 		if err = cmp.Or(err, s.checkRepeated(), s.readRunFlags(args)); err != nil {
 			return s.finish(parent, err)
 		}
+		out := screen.Output{Print: s.print, Err: s.err, OutView: s.outView, ErrView: s.errView, Resized: t.Resized}
 		switch {
 		case o.json && watches:
-			s.reporter = &jsonReporter{emit: s.emit}
+			s.reporter = &screen.JSONReporter{Emit: s.emit}
 		case o.mode == modeTTY:
-			s.reporter = newTTYReporter(s)
+			s.reporter = screen.NewTTYReporter(out)
 		case o.mode == modePlain:
-			s.reporter = newPlainReporter(s)
+			s.reporter = screen.NewPlainReporter(out)
 		}
 		ctx, cancel := context.WithCancelCause(parent)
 		defer cancel(nil)
@@ -86,7 +88,7 @@ func (t *tree) verb(watches bool, b body) func(*cobra.Command, []string) error {
 		go func() {
 			s.warnOfFlags()
 			err := b(ctx, s, args)
-			s.reporter.close()
+			s.reporter.Close()
 			result <- err
 		}()
 		for first := true; ; first = false {
@@ -107,10 +109,8 @@ func (t *tree) verb(watches bool, b body) func(*cobra.Command, []string) error {
 func (t *tree) releaseVerb(b release.Body) func(*cobra.Command, []string) error {
 	return t.verb(false, func(ctx context.Context, s *session, args []string) error {
 		return b(ctx, &release.Session{Cmd: s.cmd, Path: t.path(), Product: t.Product, MaxArchive: t.MaxArchive,
-			View: s.outView(0), Interactive: s.asks(), Getenv: t.Getenv, Progress: s.reporter.doing,
-			OnInterrupt: s.ifLeft, Result: s.document, AskSecret: s.askSecret, Open: s.openArchive,
-			ReleaseText: releaseText, PlatformsText: platformsText, SignedText: signedText, ValidText: validText,
-			ExpiryText: expiryText}, args)
+			View: s.outView(0), Interactive: s.asks(), Getenv: t.Getenv, Progress: s.reporter.Doing,
+			OnInterrupt: s.ifLeft, Result: s.document, AskSecret: s.askSecret, Open: s.openArchive}, args)
 	})
 }
 
@@ -206,7 +206,7 @@ func (s *session) emit(object any) {
 
 // document writes the result of a command: text in lines, or one JSON document.
 func (s *session) document(object any, lines func() []string) {
-	s.reporter.doing("")
+	s.reporter.Doing("")
 	if !s.json {
 		s.print(lines()...)
 		return
@@ -277,6 +277,11 @@ func (s *session) stay(lines func(term.View) []string) {
 	if s.json {
 		return
 	}
-	s.reporter.doing("")
+	s.reporter.Doing("")
 	s.print(lines(s.outView(0))...)
+}
+
+// done reports a completed step of the command. fields are for JSON output.
+func (s *session) done(word, text string, fields map[string]any) {
+	s.reporter.Done(screen.Step{Word: word, Text: text, Fields: fields})
 }

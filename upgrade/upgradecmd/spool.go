@@ -24,13 +24,13 @@ func (s *session) spool(ctx context.Context, name string) (path string, err erro
 	if name == "-" {
 		err = s.readInput(ctx, f)
 	} else {
-		s.reporter.doing("downloading")
+		s.reporter.Doing("downloading")
 		const piece = 16 << 20 // each new text is a line where there is no terminal
 		shown := int64(0)
 		err = download.File(ctx, name, f.Name(), maxSpooled, func(n int64) {
 			if n/piece != shown {
 				shown = n / piece
-				s.reporter.doing("downloading, " + term.SizeText(n))
+				s.reporter.Doing("downloading, " + term.SizeText(n))
 			}
 		})
 	}
@@ -44,7 +44,7 @@ func (s *session) readInput(ctx context.Context, to io.Writer) error {
 	if _, _, terminal := s.Terminal(s.cmd.InOrStdin()); terminal {
 		return usagef("- stands for an archive on the standard input, and that is a terminal")
 	}
-	s.reporter.doing("reading the standard input")
+	s.reporter.Doing("reading the standard input")
 	var n int64
 	_, err := s.read(ctx, func() (_ string, err error) {
 		n, err = io.Copy(to, io.LimitReader(s.cmd.InOrStdin(), maxSpooled+1))

@@ -8,6 +8,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 )
 
 // The status of what is staged says what to type next, on a terminal or not; and once that
@@ -50,7 +51,7 @@ func TestStatusOfStagedAndRefused(t *testing.T) {
 func TestExpiryOfToday(t *testing.T) {
 	for in, hour := range map[time.Duration]bool{time.Hour: true, -time.Hour: true, 72 * time.Hour: false} {
 		at := time.Now().Add(in)
-		if text := validText(archive.Manifest{Expires: at}); strings.Contains(text, at.UTC().Format("15:04 UTC")) != hour {
+		if text := screen.ValidText(archive.Manifest{Expires: at}); strings.Contains(text, at.UTC().Format("15:04 UTC")) != hour {
 			t.Errorf("in %v: %s", in, text)
 		}
 	}

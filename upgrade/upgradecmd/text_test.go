@@ -2,11 +2,11 @@ package upgradecmd
 
 import (
 	"testing"
-	"time"
 
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -26,37 +26,9 @@ func TestRemedyText(t *testing.T) {
 	}
 }
 
-// A version that nobody knows yet leaves no gap in a sentence.
-func TestUnknownVersion(t *testing.T) {
-	for _, c := range []struct{ from, to, want string }{{"1.0.0", "", "1.0.0 -> ?"}, {"1.0.0", "1.1.0", "1.0.0 -> 1.1.0"}, {"", "1.1.0", "1.1.0"}} {
-		if got := versions(c.from, c.to); got != c.want {
-			t.Errorf("from %q to %q: %q", c.from, c.to, got)
-		}
-	}
+func statusOf(v term.View, s api.Status) []string {
+	return screen.StatusText(v, s, situation.Of(s, v.Now))
 }
-
-func TestMeter(t *testing.T) {
-	var m meter
-	now := time.Unix(0, 0)
-	if m.rate(now) != 0 {
-		t.Error("a rate before the first byte")
-	}
-	for i := range 100 {
-		m.add(now.Add(time.Duration(i)*100*time.Millisecond), int64(i)*100_000)
-	}
-	now = now.Add(9900 * time.Millisecond)
-	if got := m.rate(now); got != 1_000_000 {
-		t.Errorf("rate %v, want 1000000 a second", got)
-	}
-	if got := m.rate(now.Add(5 * time.Second)); got > 500_001 {
-		t.Errorf("rate %v after five seconds of nothing", got)
-	}
-	if len(m.marks) > 60 {
-		t.Errorf("%d marks are kept", len(m.marks))
-	}
-}
-
-func statusOf(v term.View, s api.Status) []string { return statusText(v, s, situation.Of(s, v.Now)) }
 
 func plainView(v term.View) term.View {
 	v.Plain = true

@@ -11,6 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -19,7 +20,7 @@ import (
 
 // warn writes a warning on stderr, whatever the output is.
 func (s *session) warn(text string) {
-	s.reporter.aside(func() {
+	s.reporter.Aside(func() {
 		_, _ = io.WriteString(s.err, strings.Join(term.Wrap("warning: ", "  ", text, s.errView(0).Width), "\n")+"\n")
 	})
 }
@@ -33,7 +34,7 @@ func (s *session) unused(why string, flags ...string) {
 		}
 	}
 	if len(given) > 0 {
-		s.warn(andList(given) + verb(given, " has", " have") + " no effect: " + why)
+		s.warn(screen.AndList(given) + screen.Verb(given, " has", " have") + " no effect: " + why)
 	}
 }
 
@@ -132,7 +133,7 @@ func (s *session) warnNoteLost(now api.Status) {
 
 // warnNoFile is for the group itself, which only shows its help without a FILE.
 func (t *tree) warnNoFile(cmd *cobra.Command) {
-	s := &session{tree: t, cmd: cmd, reporter: silent{}, err: t.Stream(cmd.ErrOrStderr(), true)}
+	s := &session{tree: t, cmd: cmd, reporter: screen.Silent{}, err: t.Stream(cmd.ErrOrStderr(), true)}
 	var names []string
 	cmd.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
 	s.unused("no FILE is given", names...)

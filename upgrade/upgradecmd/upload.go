@@ -61,7 +61,7 @@ func (s *session) openArchive(ctx context.Context, name string,
 			return nil, err
 		}
 	}
-	s.reporter.doing("reading " + term.Clean(filepath.Base(shown)))
+	s.reporter.Doing("reading " + term.Clean(filepath.Base(shown)))
 	a := &release.Archive{File: f, Size: info.Size()}
 	if a.Head, err = archive.ReadHead(f, a.Size); err != nil {
 		return nil, fmt.Errorf("read the archive %s: %w", shown, err)

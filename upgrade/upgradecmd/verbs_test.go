@@ -9,6 +9,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 )
 
 // Without a yes nothing is sent, whatever state the record is in.
@@ -143,13 +144,13 @@ func TestBackOf(t *testing.T) {
 func TestKept(t *testing.T) {
 	one, other := "1", "0"
 	three := upgrade.Status{Members: []upgrade.StatusMember{{ID: "m1", Previous: &one}, {ID: "m2", Previous: &other}, {ID: "m3", Previous: &one}, {ID: "m4"}}}
-	if got := keptPhrase(three); got != "1 is kept on m1 m3, 0 on m2" {
+	if got := screen.KeptPhrase(three); got != "1 is kept on m1 m3, 0 on m2" {
 		t.Errorf("kept: %s", got)
 	}
-	if got := keptList(three, keptOn(three), " is given up", ", to ", ""); got != "1 is given up on m1 m3, to 0 on m2" {
+	if got := screen.KeptList(three, screen.KeptOn(three), " is given up", ", to ", ""); got != "1 is given up on m1 m3, to 0 on m2" {
 		t.Errorf("given up: %s", got)
 	}
-	if got := keptPhrase(upgrade.Status{Members: make([]upgrade.StatusMember, 2)}); got != "" {
+	if got := screen.KeptPhrase(upgrade.Status{Members: make([]upgrade.StatusMember, 2)}); got != "" {
 		t.Errorf("nobody keeps anything: %s", got)
 	}
 }

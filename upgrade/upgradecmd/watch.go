@@ -12,6 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -28,8 +29,8 @@ type watch struct {
 	act   func(context.Context, api.Status) error
 	acted func(api.Status) // shows that it was done, once more is known of it
 
-	digest digest
-	outage *outage
+	digest screen.Digest
+	outage *screen.Outage
 	cancel *tracking.Line // that announced that the run is cancelled
 	back   bool           // the operator wants the run taken back
 }
@@ -111,54 +112,54 @@ func (w *watch) show(e httpapi.Event, s api.Status, heard time.Time) {
 			w.cancel = &e.Line
 		}
 		if !brief {
-			r.line(e.Line)
-		} else if l, ok := w.digest.line(w.s.outView(0), e.Line); ok {
-			r.line(l)
+			r.Line(e.Line)
+		} else if l, ok := w.digest.Line(w.s.outView(0), e.Line); ok {
+			r.Line(l)
 		}
 	case httpapi.EventGap:
 		if w.seq = e.To; !brief {
 			text := humanize.Count(e.To-e.From+1, "line", "lines") + " could not be shown any more"
-			r.line(tracking.Line{At: s.ObservedAt, Type: "watching", Text: text})
+			r.Line(tracking.Line{At: s.ObservedAt, Type: "watching", Text: text})
 		}
 	case httpapi.EventStatus:
 		if w.gone(s) {
 			break
 		}
-		if r.status(s, heard); !brief {
+		if r.Status(s, heard); !brief {
 			break
 		}
-		if l, ok := w.digest.status(s); ok {
-			r.line(l)
+		if l, ok := w.digest.Status(s); ok {
+			r.Line(l)
 		}
 	case httpapi.EventLost:
-		w.outage = &outage{
-			planned: planned(w.last),
-			run:     situation.Kind(w.last.Run),
-			product: product(w.last),
-			member:  w.last.ObservedBy,
-			single:  situation.Single(w.last),
-			since:   time.Now(),
-			err:     e.Err,
-			targets: w.targets(),
+		w.outage = &screen.Outage{
+			Planned: planned(w.last),
+			Run:     situation.Kind(w.last.Run),
+			Product: screen.Product(w.last),
+			Member:  w.last.ObservedBy,
+			Single:  situation.Single(w.last),
+			Since:   time.Now(),
+			Err:     e.Err,
+			Targets: w.targets(),
 		}
-		r.lost(*w.outage)
+		r.Lost(*w.outage)
 	case httpapi.EventRetry:
 		if w.outage != nil {
-			w.outage.tries, w.outage.next, w.outage.err = e.Attempt, e.Next, e.Err
-			r.lost(*w.outage)
+			w.outage.Tries, w.outage.Next, w.outage.Err = e.Attempt, e.Next, e.Err
+			r.Lost(*w.outage)
 		}
 	case httpapi.EventBack:
-		o := outage{}
+		o := screen.Outage{}
 		if w.outage != nil {
 			o, w.outage = *w.outage, nil
 		}
-		o.through, o.took = s.ObservedBy, e.Away
+		o.Through, o.Took = s.ObservedBy, e.Away
 		if !brief {
-			o.missed = max(0, s.Transcript.Total-len(s.Transcript.Lines)-w.seq)
-			o.follow = e.Missed - o.missed
+			o.Missed = max(0, s.Transcript.Total-len(s.Transcript.Lines)-w.seq)
+			o.Follow = e.Missed - o.Missed
 		}
-		r.found(o)
-		r.status(s, heard)
+		r.Found(o)
+		r.Status(s, heard)
 	}
 }
 
@@ -183,7 +184,7 @@ func (w *watch) targets() string {
 	if situation.Single(w.last) {
 		return term.Clean(w.s.endpoints[0])
 	}
-	return memberIDs(w.last, w.last.Members)
+	return screen.MemberIDs(w.last, w.last.Members)
 }
 
 // unknown says that nobody answered for as long as it made sense to wait. That is
@@ -194,28 +195,28 @@ func (w *watch) unknown(err error) error {
 	if situation.Single(s) {
 		who = "the server was not"
 	}
-	seen := v.Clock(w.outage.since) + ", " + term.Clean(s.Status)
+	seen := v.Clock(w.outage.Since) + ", " + term.Clean(s.Status)
 	for _, m := range s.Members {
 		if situation.InFlight(m.State) && !situation.Large(s) {
-			seen += ", " + term.Clean(m.ID) + " " + turnWord(m.State)
+			seen += ", " + term.Clean(m.ID) + " " + screen.TurnWord(m.State)
 		}
 	}
 	if !situation.Single(s) {
 		seen += fmt.Sprintf(", %d of %d done", s.Progress.Done+max(0, s.Progress.Skipped-len(situation.Tolerated(s))), s.Progress.Total)
 	}
 	return &unknownError{err: err, lines: []string{
-		who + " reachable for " + term.LimitText(time.Since(w.outage.since).Round(time.Minute)) +
+		who + " reachable for " + term.LimitText(time.Since(w.outage.Since).Round(time.Minute)) +
 			" (limit: the " + term.LimitText(patience-time.Minute) + " that a member may take, plus 1m).",
 		"  last seen   " + seen,
 		"  this means  the state is unknown; it is not known to have failed",
 		"  look        " + v.Hint("status"),
-		"  if it hangs " + putBackOn(v, s, silentID(s)),
+		"  if it hangs " + screen.PutBackOn(v, s, screen.SilentID(s)),
 	}}
 }
 
 // stalled ends the watch of a rollback that the observed member will never carry out.
 func (w *watch) stalled(s api.Status) error {
-	why, putBack := term.Clean(s.Waiting.Message), putBackOn(w.s.errView(0), s, s.ObservedBy)
+	why, putBack := term.Clean(s.Waiting.Message), screen.PutBackOn(w.s.errView(0), s, s.ObservedBy)
 	return &unknownError{
 		err:   &api.Refusal{Kind: api.Unavailable, Reason: reasons.NotRunning, Message: why, Remedy: s.Waiting.Do},
 		lines: []string{why + ", so the rollback cannot finish there.", "  roll back on its machine:  " + putBack},

@@ -3,9 +3,6 @@ package upgradecmd
 import (
 	"strings"
 	"testing"
-
-	"github.com/leaderlast/leaderlast/tracking"
-	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
 func TestWatchOfStalledRollbackEnds(t *testing.T) {
@@ -18,14 +15,5 @@ func TestWatchOfStalledRollbackEnds(t *testing.T) {
 	r := run(t, setup{script: "cluster-working", width: 80, change: stalls, args: args})
 	if r.code != CodeUnknown || !strings.Contains(r.text(), "upgrade put-back") {
 		t.Errorf("exit code %d:\n%s", r.code, r.text())
-	}
-}
-
-func TestDigestShowsFirstCuts(t *testing.T) {
-	var d digest
-	for i := range 10 {
-		if _, shown := d.line(term.View{}, tracking.Line{Type: "member.cut"}); shown != (i <= maxTroubles) {
-			t.Errorf("line %d is shown: %v", i, shown)
-		}
 	}
 }

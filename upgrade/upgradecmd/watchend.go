@@ -9,6 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -31,7 +32,7 @@ func (w *watch) toEnd(ctx context.Context) error {
 	if over {
 		status = w.removed(ctx, w.heardOf(ctx, status))
 	}
-	w.s.reporter.doing("")
+	w.s.reporter.Doing("")
 	w.s.ended(status)
 	if !over && status.Run != nil && w.runID() != "" {
 		did := ""
@@ -53,7 +54,7 @@ func (w *watch) toEnd(ctx context.Context) error {
 		return wasCancelled("the run that was watched was cancelled")
 	}
 	w.s.stay(func(v term.View) []string {
-		lines := stamped(v, status, endingText(v, status))
+		lines := stamped(v, status, screen.EndingText(v, status))
 		if !v.Plain && !situation.Single(status) {
 			lines = append([]string{""}, lines...) // apart from the lines about members
 		}
@@ -129,9 +130,9 @@ func (w *watch) toCancelled(ctx context.Context) error {
 	if over {
 		status = w.removed(ctx, status)
 	}
-	w.s.reporter.doing("")
+	w.s.reporter.Doing("")
 	w.s.ended(status)
-	w.s.stay(func(v term.View) []string { return stamped(v, status, endingText(v, status)) })
+	w.s.stay(func(v term.View) []string { return stamped(v, status, screen.EndingText(v, status)) })
 	return nil
 }
 
@@ -182,7 +183,7 @@ func followedText(v term.View, before, now api.Status) []string {
 	if situation.IsRollback(now.Run) && !situation.IsRollback(before.Run) {
 		text = "rolled back: run " + term.ShortRun(before.Run.ID) + ", as run " + term.ShortRun(now.Run.ID)
 	}
-	return []string{v.Sign(false, text+byWhom(now.Run.StartedBy)+"."), "  Watch it:  " + v.Hint("status", "--watch")}
+	return []string{v.Sign(false, text+screen.ByWhom(now.Run.StartedBy)+"."), "  Watch it:  " + v.Hint("status", "--watch")}
 }
 
 func goneText(v term.View, before, now api.Status, cancel *tracking.Line) []string {
@@ -190,5 +191,5 @@ func goneText(v term.View, before, now api.Status, cancel *tracking.Line) []stri
 	if cancel != nil {
 		text += " at " + v.Clock(cancel.At)
 	}
-	return append(term.Wrap(v.Sign(false, text+". "), "  ", runningText(now)+".", v.Width), "  Look:  "+v.Hint("status"))
+	return append(term.Wrap(v.Sign(false, text+". "), "  ", screen.RunningText(now)+".", v.Width), "  Look:  "+v.Hint("status"))
 }

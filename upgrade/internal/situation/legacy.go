@@ -122,6 +122,11 @@ func ArchiveReason(c api.Check) string {
 	return cmp.Or(c.Reason, guess)
 }
 
+// KnowsNoRollout reports whether a server has refused a request because it is older than waves.
+func KnowsNoRollout(no *api.Refusal) bool {
+	return no.Reason == reasons.BadRequest && strings.Contains(no.Message, `unknown field "rollout"`)
+}
+
 // embeddedCommand is the form in which a remedy names a command. Released commands rely on it.
 var embeddedCommand = lazy.Regexp(`\b(?:retry|rollback|start)(?: --(?:forget|skip-check) (?:'[^']*'|[^\s,;.']+)|` +
 	` --allow-outage| --now)+|: (?:latest(?: --version \S+)?|available|start|commit|rollback|status)$`)

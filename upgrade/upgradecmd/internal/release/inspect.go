@@ -15,6 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/plaintext"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -79,20 +80,20 @@ func runInspect(ctx context.Context, s *Session, args []string) error {
 
 func inspectText(s *Session, r inspectResult) []string {
 	v := s.View
-	signed := s.SignedText(r.Signatures, false)
+	signed := screen.SignedText(r.Signatures, false)
 	switch {
 	case r.Checked:
-		signed = s.SignedText(r.Release.SignedBy, false)
+		signed = screen.SignedText(r.Release.SignedBy, false)
 	case len(r.Signatures) > 0:
 		signed += " (not checked: give --pub)"
 	}
-	head := s.ReleaseText(r.Release)
+	head := screen.ReleaseText(r.Release)
 	if r.Release.Manifest.Counter > 0 {
 		head += fmt.Sprintf("  counter %d", r.Release.Manifest.Counter)
 	}
 	head += "  " + signed + "  layout ok"
 	if m := r.Release.Manifest; !m.Expires.IsZero() {
-		head += "  " + s.ValidText(m)
+		head += "  " + screen.ValidText(m)
 	}
 	t := term.Table{Right: map[int]bool{1: true}}
 	for _, f := range r.Release.Files {

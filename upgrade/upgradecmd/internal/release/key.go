@@ -15,6 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -142,7 +143,7 @@ func runSign(ctx context.Context, s *Session, args []string) error {
 	defer file.Close()
 	if m := file.manifest(); !m.Expires.IsZero() && !m.Expires.After(time.Now()) {
 		return &api.Refusal{Kind: api.Untrusted, Reason: archive.Expired,
-			Message: "the archive expired on " + s.ExpiryText(m.Expires) + ", so servers would reject it",
+			Message: "the archive expired on " + screen.ExpiryText(m.Expires) + ", so servers would reject it",
 			Remedy:  "pack it again with a later --expires"}
 	}
 	s.OnInterrupt("The archive is unchanged.")
@@ -165,7 +166,7 @@ func runSign(ctx context.Context, s *Session, args []string) error {
 	}
 	manifest := file.manifest()
 	s.Result(signResult{out, key.ID(), manifest}, func() []string {
-		return []string{s.View.Step("signed", "by "+key.ID()+", "+s.ValidText(manifest))}
+		return []string{s.View.Step("signed", "by "+key.ID()+", "+screen.ValidText(manifest))}
 	})
 	return nil
 }

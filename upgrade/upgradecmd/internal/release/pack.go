@@ -17,6 +17,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/publish"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -116,7 +117,7 @@ const maxPackedNames = 20
 func packText(s *Session, r packResult) []string {
 	v := s.View
 	text := fmt.Sprintf("%s, %s, %s, sha256 %s; NOT signed yet", humanize.Count(r.Packed, "file", "files"),
-		s.PlatformsText(r.Release), term.SizeText(r.Release.Size), term.ShortDigest(string(r.Release.Archive), 6, 4))
+		screen.PlatformsText(r.Release), term.SizeText(r.Release.Size), term.ShortDigest(string(r.Release.Archive), 6, 4))
 	t := term.Table{Right: map[int]bool{1: true}}
 	files := slices.DeleteFunc(slices.Clone(r.Release.Files),
 		func(f archive.File) bool { return f.Name == archive.ManifestName })

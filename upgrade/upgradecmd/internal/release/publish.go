@@ -16,6 +16,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/feed"
 	"github.com/leaderlast/leaderlast/upgrade/internal/publish"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -140,7 +141,7 @@ func (s *Session) printFeed(f *publish.Folder, r feedResult, steps ...step) {
 			steps = append(steps, step{word: "note", text: note})
 		}
 		steps = append(steps, step{word: "feed", text: fmt.Sprintf("%s, %s, serial %d, expires %s",
-			r.File, humanize.Count(len(f.Feed.Releases), "release", "releases"), r.Serial, s.ExpiryText(r.Expires))})
+			r.File, humanize.Count(len(f.Feed.Releases), "release", "releases"), r.Serial, screen.ExpiryText(r.Expires))})
 		for _, st := range steps {
 			lines = append(lines, term.Wrap(v.Step(st.word, ""), "  ", term.Clean(st.text), v.Width)...)
 		}

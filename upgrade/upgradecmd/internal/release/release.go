@@ -5,7 +5,6 @@ package release
 import (
 	"context"
 	"os"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -36,12 +35,6 @@ type Session struct {
 	Result      func(object any, lines func() []string) // prints object as JSON, or lines as text
 	AskSecret   func(ctx context.Context, prompt string) (string, error)
 	Open        func(ctx context.Context, name string, admit func(size int64) error) (*Archive, error)
-
-	// These describe an archive in the same words as the check and status screens.
-	ReleaseText, PlatformsText func(archive.Release) string
-	SignedText                 func(keys []string, unsigned bool) string
-	ValidText                  func(archive.Manifest) string
-	ExpiryText                 func(time.Time) string
 }
 
 // An Archive is an open local archive that has been scanned and hashed.

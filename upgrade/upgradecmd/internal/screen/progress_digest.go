@@ -1,4 +1,4 @@
-package upgradecmd
+package screen
 
 import (
 	"fmt"
@@ -11,9 +11,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// A digest stands for the transcript in a brief watch. It lets the first lines about trouble through, and tells the progress by
+// A Digest stands for the transcript in a brief watch. It lets the first lines about trouble through, and tells the progress by
 // the status: the record keeps too few lines for a watcher to see them all.
-type digest struct {
+type Digest struct {
 	troubles int // lines about members so far
 	wave     int // that was told last
 	part     int // of the members that was done then, in tenths or quarters
@@ -27,9 +27,9 @@ const (
 	typeProgress = "progress" // of a line of the digest that a live view shows better
 )
 
-// line returns what stays of l, if anything.
-func (d *digest) line(v term.View, l tracking.Line) (tracking.Line, bool) {
-	l.Text = serverText(v, l.Text)
+// Line returns what stays of l, if anything.
+func (d *Digest) Line(v term.View, l tracking.Line) (tracking.Line, bool) {
+	l.Text = ServerText(v, l.Text)
 	switch {
 	case l.Type == "wave.started", l.Type == "member.done", l.Type == "member.joined", l.Type == "member.left", l.Type == "member.caught-up":
 		return l, false
@@ -49,8 +49,8 @@ func (d *digest) line(v term.View, l tracking.Line) (tracking.Line, bool) {
 	return l, d.troubles <= maxTroubles+1
 }
 
-// status returns a line if s is at another wave, or another tenth of its members; a quarter, where the waves are told.
-func (d *digest) status(s api.Status) (tracking.Line, bool) {
+// Status returns a line if s is at another wave, or another tenth of its members; a quarter, where the waves are told.
+func (d *Digest) Status(s api.Status) (tracking.Line, bool) {
 	if s.Status != string(tracking.Working) {
 		return tracking.Line{}, false
 	}

@@ -1,4 +1,4 @@
-package upgradecmd
+package screen
 
 import (
 	"fmt"
@@ -105,7 +105,7 @@ func limitsText(w *api.Waves, failed int) string {
 }
 
 // notesText joins the notes about the waves.
-func notesText(v term.View, w *api.Waves) string { return serverText(v, strings.Join(w.Notes, "; ")) }
+func notesText(v term.View, w *api.Waves) string { return ServerText(v, strings.Join(w.Notes, "; ")) }
 
 // wavesLines tell the waves of a run; none without a rollout.
 func wavesLines(v term.View, s api.Status) []string {
@@ -148,8 +148,8 @@ func wavesPlain(v term.View, s api.Status) []string {
 	return []string{line}
 }
 
-// withFlags ends a sentence about a run with the flags of its rollout; "" if it has none.
-func withFlags(r tracking.Rollout) string {
+// WithFlags ends a sentence about a run with the flags of its rollout; "" if it has none.
+func WithFlags(r tracking.Rollout) string {
 	if flags := rollout.Flags(r); flags != "" {
 		return ", with " + flags
 	}
@@ -166,7 +166,7 @@ func failedIDs(s api.Status) (ids []string) {
 			ids = append(ids, term.Clean(m.ID))
 		}
 	}
-	for _, id := range cleaned(situation.Tolerated(s)) { // it may have left the fleet since
+	for _, id := range Cleaned(situation.Tolerated(s)) { // it may have left the fleet since
 		if !slices.Contains(ids, id) {
 			ids = append(ids, id)
 		}

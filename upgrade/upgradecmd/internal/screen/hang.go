@@ -1,4 +1,4 @@
-package upgradecmd
+package screen
 
 import (
 	"path"
@@ -14,17 +14,17 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// startedVersion is versionOf, but for a member that is away: that has last spoken before it started the new program.
+// startedVersion is VersionOf, but for a member that is away: that has last spoken before it started the new program.
 func startedVersion(s api.Status, m api.StatusMember) string {
 	if situation.Restarting(m) && s.Run != nil && s.Status == string(tracking.Working) {
-		return versionText(s.Run.To)
+		return VersionText(s.Run.To)
 	}
-	return versionOf(m)
+	return VersionOf(m)
 }
 
-// putBackOn is the put-back to paste on the machine of the member id. The path of a program that is called
+// PutBackOn is the put-back to paste on the machine of the member id. The path of a program that is called
 // like this one takes the place of its name; any other one may have no commands.
-func putBackOn(v term.View, s api.Status, id string, flags ...string) string {
+func PutBackOn(v term.View, s api.Status, id string, flags ...string) string {
 	file := ""
 	if id == s.ObservedBy || situation.Single(s) {
 		file = s.ProgramPath
@@ -41,17 +41,17 @@ func putBackOn(v term.View, s api.Status, id string, flags ...string) string {
 	case path.Base(file) == path.Base(program):
 		return shellquote.Join(term.Clean(file)) + " " + rest
 	}
-	return v.Hint(append(putBackWords(file), flags...)...)
+	return v.Hint(append(PutBackWords(file), flags...)...)
 }
 
-// silentLines say how to go back from a server that has not answered for long, and may
+// SilentLines say how to go back from a server that has not answered for long, and may
 // hang on a new version; none if it was last seen at something else. Whoever prints
 // them neither cuts nor breaks the command.
-func silentLines(v term.View, last api.Status, silent time.Duration) []string {
+func SilentLines(v term.View, last api.Status, silent time.Duration) []string {
 	if !situation.Working(last) || silent < situation.MinStartTime || !situation.Reversible(last, silentMemberOf(last)) {
 		return nil
 	}
-	who, id := "the server", silentID(last)
+	who, id := "the server", SilentID(last)
 	if id == "" && !situation.Single(last) {
 		who = "a member"
 	} else if !situation.Single(last) && len(situation.InFlightIDs(last)) > 0 {
@@ -59,12 +59,12 @@ func silentLines(v term.View, last api.Status, silent time.Duration) []string {
 	}
 	return []string{
 		"If " + who + " hangs on " + term.Clean(last.Run.To) + ", roll back to " + term.Clean(last.Run.From) + " on its machine:",
-		"  " + putBackOn(v, last, id),
+		"  " + PutBackOn(v, last, id),
 	}
 }
 
-// silentID is the member that most likely hangs if nobody has answered since last; "" if it may be one of several.
-func silentID(last api.Status) string {
+// SilentID is the member that most likely hangs if nobody has answered since last; "" if it may be one of several.
+func SilentID(last api.Status) string {
 	switch busy := situation.InFlightIDs(last); {
 	case len(busy) == 0, slices.Contains(busy, last.ObservedBy):
 		return last.ObservedBy
@@ -75,7 +75,7 @@ func silentID(last api.Status) string {
 }
 
 func silentMemberOf(last api.Status) api.StatusMember {
-	id := silentID(last)
+	id := SilentID(last)
 	if i := slices.IndexFunc(last.Members, func(m api.StatusMember) bool { return m.ID == id }); i >= 0 {
 		return last.Members[i]
 	}

@@ -1,4 +1,4 @@
-package upgradecmd
+package screen
 
 import (
 	"fmt"
@@ -40,8 +40,8 @@ type plainReporter struct {
 	stopped sync.WaitGroup
 }
 
-func newPlainReporter(s *session) *plainReporter {
-	r := &plainReporter{print: s.print, view: s.outView, stop: make(chan struct{}), last: time.Now(), since: time.Now()}
+func NewPlainReporter(s Output) Reporter {
+	r := &plainReporter{print: s.Print, view: s.OutView, stop: make(chan struct{}), last: time.Now(), since: time.Now()}
 	r.stopped.Go(func() {
 		tick := time.NewTicker(time.Second)
 		defer tick.Stop()
@@ -59,7 +59,7 @@ func newPlainReporter(s *session) *plainReporter {
 	return r
 }
 
-func (r *plainReporter) close() {
+func (r *plainReporter) Close() {
 	close(r.stop)
 	r.stopped.Wait()
 }
@@ -87,7 +87,7 @@ func (r *plainReporter) pulse() {
 	}
 	for _, m := range r.latest.Members {
 		if situation.InFlight(m.State) {
-			text += ", " + term.Clean(m.ID) + " " + turnWord(m.State)
+			text += ", " + term.Clean(m.ID) + " " + TurnWord(m.State)
 			if m.Since != nil {
 				text += " for " + term.PlainSpan(now.Add(r.ahead).Sub(*m.Since))
 			}
@@ -101,7 +101,7 @@ func (r *plainReporter) say(text string) {
 	r.print(term.Stamp(r.last.Add(r.ahead)) + " " + text)
 }
 
-func (r *plainReporter) doing(text string) {
+func (r *plainReporter) Doing(text string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if text != r.what {
@@ -109,18 +109,18 @@ func (r *plainReporter) doing(text string) {
 	}
 }
 
-func (r *plainReporter) done(s step) {
+func (r *plainReporter) Done(s Step) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.started = r.started || s.word == "started"
+	r.started = r.started || s.Word == "started"
 	gap := " "
-	if len(s.word) > 8 { // as on a terminal
+	if len(s.Word) > 8 { // as on a terminal
 		gap = ": "
 	}
-	r.say(s.word + gap + s.text)
+	r.say(s.Word + gap + s.Text)
 }
 
-func (r *plainReporter) sending(sent, total int64, to string) {
+func (r *plainReporter) Sending(sent, total int64, to string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := time.Now()
@@ -145,10 +145,10 @@ func (r *plainReporter) sending(sent, total int64, to string) {
 	}
 }
 
-func (r *plainReporter) status(s api.Status, heard time.Time) {
+func (r *plainReporter) Status(s api.Status, heard time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.latest, r.ahead, r.what = s, skew(s.ObservedAt, heard), term.Clean(s.Status)
+	r.latest, r.ahead, r.what = s, Skew(s.ObservedAt, heard), term.Clean(s.Status)
 	if r.ahead != 0 && !r.said {
 		r.said = true
 		r.say("clock " + skewText(s.ObservedBy, r.ahead))
@@ -167,7 +167,7 @@ func (r *plainReporter) status(s api.Status, heard time.Time) {
 	}
 }
 
-func (r *plainReporter) line(l tracking.Line) {
+func (r *plainReporter) Line(l tracking.Line) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch l.Type {
@@ -182,24 +182,24 @@ func (r *plainReporter) line(l tracking.Line) {
 	r.print(linePlain(l))
 }
 
-func (r *plainReporter) lost(o outage) {
+func (r *plainReporter) Lost(o Outage) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if lines := silentLines(r.view(r.ahead), r.latest, time.Since(o.since)); lines != nil && r.silence != o.since {
-		r.silence = o.since
+	if lines := SilentLines(r.view(r.ahead), r.latest, time.Since(o.Since)); lines != nil && r.silence != o.Since {
+		r.silence = o.Since
 		r.say(strings.Join(lines, ""))
 	}
 	switch {
-	case o.tries > 0:
-		r.what = "trying " + o.targets
-	case o.planned && o.single:
-		r.say("watching " + o.product + " is restarting; waiting for it")
-	case !o.planned:
-		r.say("connection lost: " + causeText(o.err) + "; the " + o.run + " goes on, trying " + o.targets + " again")
+	case o.Tries > 0:
+		r.what = "trying " + o.Targets
+	case o.Planned && o.Single:
+		r.say("watching " + o.Product + " is restarting; waiting for it")
+	case !o.Planned:
+		r.say("connection lost: " + causeText(o.Err) + "; the " + o.Run + " goes on, trying " + o.Targets + " again")
 	}
 }
 
-func (r *plainReporter) found(o outage) {
+func (r *plainReporter) Found(o Outage) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if text := foundText(o); text != "" {
@@ -207,4 +207,4 @@ func (r *plainReporter) found(o outage) {
 	}
 }
 
-func (r *plainReporter) aside(write func()) { write() }
+func (r *plainReporter) Aside(write func()) { write() }

@@ -1,4 +1,4 @@
-package upgradecmd
+package screen
 
 import (
 	"cmp"
@@ -13,8 +13,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// redrawEvery bounds how often a region changes; nothing flickers faster.
-const redrawEvery = 100 * time.Millisecond
+// RedrawEvery bounds how often a region changes; nothing flickers faster.
+const RedrawEvery = 100 * time.Millisecond
 
 // barAfter is how long an upload takes before its bar appears.
 const barAfter = 500 * time.Millisecond
@@ -44,19 +44,19 @@ type ttyReporter struct {
 	stopped sync.WaitGroup
 }
 
-func newTTYReporter(s *session) *ttyReporter {
+func NewTTYReporter(s Output) Reporter {
 	r := &ttyReporter{
-		print: s.print,
-		err:   s.err,
-		view:  s.errView,
-		outv:  s.outView,
+		print: s.Print,
+		err:   s.Err,
+		view:  s.ErrView,
+		outv:  s.OutView,
 		held:  map[string]tracking.Line{},
 		stop:  make(chan struct{}),
 	}
 	resized, quiet := s.Resized()
 	r.stopped.Go(func() {
 		defer quiet()
-		tick := time.NewTicker(redrawEvery)
+		tick := time.NewTicker(RedrawEvery)
 		defer tick.Stop()
 		for {
 			select {
@@ -74,7 +74,7 @@ func newTTYReporter(s *session) *ttyReporter {
 	return r
 }
 
-func (r *ttyReporter) close() {
+func (r *ttyReporter) Close() {
 	close(r.stop)
 	r.stopped.Wait()
 	r.mu.Lock()
@@ -113,7 +113,7 @@ func (r *ttyReporter) above(write func()) {
 	r.redraw()
 }
 
-func (r *ttyReporter) aside(write func()) {
+func (r *ttyReporter) Aside(write func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.above(write)
@@ -124,7 +124,7 @@ func (r *ttyReporter) show(live func(term.View) []string) {
 	r.redraw()
 }
 
-func (r *ttyReporter) doing(text string) {
+func (r *ttyReporter) Doing(text string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if text == "" {
@@ -134,15 +134,15 @@ func (r *ttyReporter) doing(text string) {
 	r.show(func(v term.View) []string { return []string{"  " + text} })
 }
 
-func (r *ttyReporter) done(s step) {
+func (r *ttyReporter) Done(s Step) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.live = nil
 	v := r.outv(r.ahead)
-	r.stay(term.Wrap(v.Step(s.word, ""), "            ", s.text, v.Width)...)
+	r.stay(term.Wrap(v.Step(s.Word, ""), "            ", s.Text, v.Width)...)
 }
 
-func (r *ttyReporter) sending(sent, total int64, to string) {
+func (r *ttyReporter) Sending(sent, total int64, to string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.meter.add(time.Now(), sent)
@@ -175,10 +175,10 @@ func uploadLines(v term.View, m *meter, now time.Time, up upload) []string {
 	return []string{line}
 }
 
-func (r *ttyReporter) status(s api.Status, heard time.Time) {
+func (r *ttyReporter) Status(s api.Status, heard time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.ahead = skew(s.ObservedAt, heard)
+	r.ahead = Skew(s.ObservedAt, heard)
 	r.latest = s
 	if r.ahead != 0 && !r.said {
 		r.said = true
@@ -188,11 +188,11 @@ func (r *ttyReporter) status(s api.Status, heard time.Time) {
 		r.show(nil)
 		return
 	}
-	r.show(func(v term.View) []string { return watchLines(v, s) })
+	r.show(func(v term.View) []string { return WatchLines(v, s) })
 }
 
-// watchLines is the region while a run is watched, bounded by the terminal.
-func watchLines(v term.View, s api.Status) []string {
+// WatchLines is the region while a run is watched, bounded by the terminal.
+func WatchLines(v term.View, s api.Status) []string {
 	lines := append([]string{""}, term.Cut(headline(v, s), v.Width))
 	if v.Brief {
 		lines = append(lines[:1], term.Flow(headline(v, s), v.Width)...)
@@ -201,9 +201,9 @@ func watchLines(v term.View, s api.Status) []string {
 	if slices.ContainsFunc(hangs, func(line string) bool { return isCut(v, line) }) {
 		hangs = []string{"Next:  see the command above"}
 	}
-	tail := slices.Concat(findingLines(v, sit), cancelLines(v, s), waitingLines(v, s), pausedLines(v, s), hangs)
+	tail := slices.Concat(FindingLines(v, sit), cancelLines(v, s), waitingLines(v, s), pausedLines(v, s), hangs)
 	if s.Waiting != nil && len(sit.Next) > 0 && sit.Next[0].Command == nil {
-		tail = append(tail, stepLines(v, s, sit.Next[:1])...)
+		tail = append(tail, StepLines(v, s, sit.Next[:1])...)
 	}
 	if stop := stopText(v, s); stop != "" && situation.PendingRollback(s) == nil && len(hangs) == 0 {
 		if leave := "Ctrl-C leaves the " + situation.Kind(s.Run) + " running."; !isCut(v, leave+"   "+stop) {
@@ -258,9 +258,9 @@ func stopText(v term.View, s api.Status) string {
 	return "Cancel: " + v.Hint("cancel")
 }
 
-// line lets a line stay, unless the region shows better what it says. The line
+// Line lets a line stay, unless the region shows better what it says. The line
 // about the restart of a member is kept back, for when it goes wrong and no later line stands there yet.
-func (r *ttyReporter) line(l tracking.Line) {
+func (r *ttyReporter) Line(l tracking.Line) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if routine(l.Type) {
@@ -299,30 +299,30 @@ func bad(l tracking.Line) bool {
 	return false
 }
 
-func (r *ttyReporter) lost(o outage) {
+func (r *ttyReporter) Lost(o Outage) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	v := r.outv(r.ahead)
-	if lines := silentLines(v, r.latest, time.Since(o.since)); lines != nil && r.silence != o.since {
-		r.silence = o.since
+	if lines := SilentLines(v, r.latest, time.Since(o.Since)); lines != nil && r.silence != o.Since {
+		r.silence = o.Since
 		r.stay(lines...) // a region is cut to the width of the terminal
 	}
-	if o.planned {
-		if o.single && o.tries == 0 {
-			r.stay(note(v, "watching", o.product+" is restarting; waiting for it")...)
+	if o.Planned {
+		if o.Single && o.Tries == 0 {
+			r.stay(note(v, "watching", o.Product+" is restarting; waiting for it")...)
 		}
 		status := r.latest
 		r.show(func(v term.View) []string {
-			lines := watchLines(v, status)
+			lines := WatchLines(v, status)
 			last := len(lines) - 1
-			return append(append(lines[:last], absentLines(v, status, time.Since(o.since))...), lines[last])
+			return append(append(lines[:last], absentLines(v, status, time.Since(o.Since))...), lines[last])
 		})
 		return
 	}
 	r.show(func(v term.View) []string { return outageLines(v, o) })
 }
 
-func (r *ttyReporter) found(o outage) {
+func (r *ttyReporter) Found(o Outage) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if text := foundText(o); text != "" {

@@ -1,4 +1,4 @@
-package upgradecmd
+package screen
 
 import (
 	"github.com/leaderlast/leaderlast/tracking"
@@ -6,9 +6,6 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
-
-// restoreFlag is that of rollback and put-back with which the operator chooses the copy of the data.
-const restoreFlag = "restore-data"
 
 // onMember is " on ID" in a cluster.
 func onMember(s api.Status, m api.StatusMember) string {
@@ -35,8 +32,8 @@ func dataLines(v term.View, s api.Status) (lines []string) {
 			grave = append(grave, text)
 		}
 	}
-	for _, text := range firstOf(v, append(grave, kept...)) {
-		lines = append(lines, row(v, "data", text)...)
+	for _, text := range FirstOf(v, append(grave, kept...)) {
+		lines = append(lines, Row(v, "data", text)...)
 	}
 	return lines
 }
@@ -46,8 +43,8 @@ func fileText(f api.DataFile) string {
 	return term.Clean(f.Path) + " (" + term.SizeText(f.Size) + ", last written " + term.Stamp(f.Written) + ")"
 }
 
-// dataFiles names all that is kept of the data, what was put aside first: a commit removes it.
-func dataFiles(v term.View, s api.Status) (said []string) {
+// DataFiles names all that is kept of the data, what was put aside first: a commit removes it.
+func DataFiles(v term.View, s api.Status) (said []string) {
 	if v.Brief {
 		return briefDataFiles(s)
 	}
@@ -68,8 +65,8 @@ func dataFiles(v term.View, s api.Status) (said []string) {
 
 // dataFileLines show them in a status.
 func dataFileLines(v term.View, s api.Status) (lines []string) {
-	for _, text := range dataFiles(v, s) {
-		lines = append(lines, row(v, "kept", text)...)
+	for _, text := range DataFiles(v, s) {
+		lines = append(lines, Row(v, "kept", text)...)
 	}
 	return lines
 }
@@ -100,14 +97,14 @@ func dataPlain(v term.View, s api.Status) (lines []string) {
 	return lines
 }
 
-// rollbackData says what a rollback to the version to does to the data, a sentence for each member
+// RollbackData says what a rollback to the version to does to the data, a sentence for each member
 // where there is something to say.
-func rollbackData(s api.Status, to string, restore bool) (said []string) {
+func RollbackData(s api.Status, to string, restore bool) (said []string) {
 	for _, m := range s.Members {
 		switch copy := m.Data.CopyFor(to); {
 		case m.Data == nil || deref(m.Previous) != to:
 		case restore && copy != nil:
-			said = append(said, restoreText(onMember(s, m), *copy))
+			said = append(said, RestoreText(onMember(s, m), *copy))
 		case !restore && m.Data.PreviousUnchecked:
 			said = append(said, term.Clean(to)+onMember(s, m)+
 				" has an earlier version of the library, and does not check the data at its start.")
@@ -123,4 +120,13 @@ func plannedData(p api.PlanReport) []string {
 			" has an earlier version of the library: if a rollback starts it, it does not check whether it can read the data"}
 	}
 	return p.Data
+}
+
+// RestoreText says what becomes of the data when the copy f is restored.
+func RestoreText(where string, f api.DataFile) string {
+	text := "The data" + where + " are replaced by their copy " + fileText(f) + "."
+	if f.Size == 0 {
+		return text + " That copy is EMPTY: all data are put aside, and stay there until a commit."
+	}
+	return text + " All that was written since is put aside, and stays there until a commit."
 }

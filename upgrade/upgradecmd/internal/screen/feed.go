@@ -1,10 +1,11 @@
-package upgradecmd
+package screen
 
 import (
 	"cmp"
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/feed"
+	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
 	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
@@ -30,14 +32,14 @@ func policyText(p api.FeedPolicy) string {
 		}
 	}
 	add("window", "'"+p.Window+"'", p.Window != "")
-	add("min-age", spanText(p.MinAge), p.MinAge != 0)
+	add("min-age", SpanText(p.MinAge), p.MinAge != 0)
 	add("only", p.Only, p.Only != "")
 	add("channel", p.Channel, p.Channel != "")
 	if p.Wariness != nil {
 		add("wariness", fmt.Sprint(*p.Wariness), true)
 	}
-	add("bake-time", spanText(p.BakeTime), p.BakeTime != 0)
-	return term.Clean(strings.Join(withRollout([]string{text}, p.Rollout), " "))
+	add("bake-time", SpanText(p.BakeTime), p.BakeTime != 0)
+	return term.Clean(strings.TrimSpace(text + " " + rollout.Flags(p.Rollout)))
 }
 
 // whyLines say why something waits, until when, and what can be done.
@@ -48,7 +50,7 @@ func whyLines(v term.View, label string, w *tracking.Waiting) []string {
 	}
 	lines := labelled(v, label, text)
 	if do := term.Clean(w.Do); do != "" {
-		lines = append(lines, labelled(v, "", commandsIn(v, do))...)
+		lines = append(lines, labelled(v, "", CommandsIn(v, do))...)
 	}
 	return lines
 }
@@ -71,8 +73,8 @@ func feedHead(v term.View, f *api.StatusFeed) []string {
 	return lines
 }
 
-// feedLines are the part of the feed in a status.
-func feedLines(v term.View, f *api.StatusFeed) []string {
+// FeedLines are the part of the feed in a status.
+func FeedLines(v term.View, f *api.StatusFeed) []string {
 	if f == nil {
 		return nil
 	}
@@ -95,15 +97,15 @@ func feedLines(v term.View, f *api.StatusFeed) []string {
 // maxShown is how many releases available shows.
 const maxShown = 10
 
-// availableText is what `available` prints.
-func availableText(v term.View, f api.StatusFeed) []string {
-	lines := feedLines(v, &f)
+// AvailableText is what `available` prints.
+func AvailableText(v term.View, f api.StatusFeed) []string {
+	lines := FeedLines(v, &f)
 	if f.Withdrawn != "" {
 		text := term.Clean(f.Withdrawn) + "; it is running here. For the next steps:  " + v.Hint("status")
 		lines = append(labelled(v, "ALERT", text), lines...)
 	}
 	if all := slices.Sorted(maps.Keys(f.WithdrawnReleases)); len(all) > 0 {
-		lines = append(lines, labelled(v, "Avoid", "withdrawn releases: "+andMore(cleaned(all), maxShown, ", "))...)
+		lines = append(lines, labelled(v, "Avoid", "withdrawn releases: "+andMore(Cleaned(all), maxShown, ", "))...)
 	}
 	for _, r := range f.Releases[:min(len(f.Releases), maxShown)] {
 		head := term.Clean(r.Version) + "   published " + v.Clock(r.Published)
@@ -153,7 +155,7 @@ func bakeLines(v term.View, s api.Status) (lines []string) {
 	return labelled(v, "Bake", text)
 }
 
-// feedPlain is bakeLines and feedLines for programs.
+// feedPlain is bakeLines and FeedLines for programs.
 func feedPlain(v term.View, s api.Status) (lines []string) {
 	stamp := func(name string, t time.Time) string {
 		if t.IsZero() {
@@ -194,4 +196,18 @@ func feedPlain(v term.View, s api.Status) (lines []string) {
 		}
 	}
 	return lines
+}
+
+// SpanText formats a duration in the syntax of the flags.
+func SpanText(d time.Duration) string {
+	const day = 24 * time.Hour
+	switch {
+	case d <= 0:
+		return "0"
+	case d%day == 0:
+		return strconv.Itoa(int(d/day)) + "d"
+	case d%time.Hour == 0:
+		return strconv.Itoa(int(d/time.Hour)) + "h"
+	}
+	return term.LimitText(d)
 }

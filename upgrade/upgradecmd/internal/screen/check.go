@@ -1,4 +1,4 @@
-package upgradecmd
+package screen
 
 import (
 	"fmt"
@@ -16,29 +16,29 @@ func archiveLines(v term.View, r *archive.Release) []string {
 	if r == nil {
 		return nil
 	}
-	head := "Archive   " + releaseText(*r)
+	head := "Archive   " + ReleaseText(*r)
 	if r.Size > 0 {
 		head += "  " + term.SizeText(r.Size)
 	}
 	if r.Manifest.Counter > 0 {
 		head += fmt.Sprintf("  counter %d", r.Manifest.Counter)
 	}
-	signed := signedText(r.SignedBy, r.Unsigned)
+	signed := SignedText(r.SignedBy, r.Unsigned)
 	if r.Unsigned {
 		signed = v.Yellow(signed)
 	}
-	return []string{head, "          " + signed + ", " + validText(r.Manifest)}
+	return []string{head, "          " + signed + ", " + ValidText(r.Manifest)}
 }
 
-func releaseText(r archive.Release) string {
+func ReleaseText(r archive.Release) string {
 	version := term.Clean(r.Manifest.Version)
 	if version == "" {
 		version = "without manifest.json"
 	}
-	return strings.TrimSpace(term.Clean(r.Manifest.Product)+" "+version) + "  " + platformsText(r)
+	return strings.TrimSpace(term.Clean(r.Manifest.Product)+" "+version) + "  " + PlatformsText(r)
 }
 
-func platformsText(r archive.Release) string {
+func PlatformsText(r archive.Release) string {
 	var names []string
 	seen := map[archive.Platform]bool{}
 	for _, f := range r.Files {
@@ -50,15 +50,15 @@ func platformsText(r archive.Release) string {
 	return strings.Join(names, " ")
 }
 
-func validText(m archive.Manifest) string {
+func ValidText(m archive.Manifest) string {
 	if m.Expires.IsZero() {
 		return "no expiry date"
 	}
-	return "valid until " + expiryText(m.Expires)
+	return "valid until " + ExpiryText(m.Expires)
 }
 
-// expiryText is the day on which an archive expires, and the time where that is close.
-func expiryText(at time.Time) string {
+// ExpiryText is the day on which an archive expires, and the time where that is close.
+func ExpiryText(at time.Time) string {
 	if time.Until(at).Abs() < 24*time.Hour {
 		return at.UTC().Format("2006-01-02 15:04 UTC")
 	}
@@ -138,8 +138,8 @@ func together(checks []api.Check) []api.Check {
 	return list
 }
 
-// problems are the checks worth reading, those that block first.
-func problems(checks []api.Check) []api.Check {
+// Problems are the checks worth reading, those that block first.
+func Problems(checks []api.Check) []api.Check {
 	var blocking, rest []api.Check
 	for _, c := range checks {
 		switch {
@@ -161,8 +161,8 @@ func otherRelease(checks []api.Check) bool {
 	})
 }
 
-// againLine is what to type once what stands in the way is mended.
-func againLine(v term.View, checks []api.Check, words ...string) string {
+// AgainLine is what to type once what stands in the way is mended.
+func AgainLine(v term.View, checks []api.Check, words ...string) string {
 	if otherRelease(checks) {
 		verb := []string{words[0], "FILE"}
 		if words[0] != "check" && words[0] != "plan" {
@@ -173,13 +173,13 @@ func againLine(v term.View, checks []api.Check, words ...string) string {
 	return "Then try again:  " + v.Hint(words...)
 }
 
-func problemLines(v term.View, checks []api.Check) []string {
+func ProblemLines(v term.View, checks []api.Check) []string {
 	if v.Brief && len(checks) > 0 {
 		return append([]string{""}, briefProblems(v, checks)...)
 	}
 	var lines []string
 	for _, c := range together(checks) {
-		lines = append(append(lines, ""), checkLines(v, c)...)
+		lines = append(append(lines, ""), CheckLines(v, c)...)
 	}
 	return lines
 }
@@ -200,8 +200,8 @@ func checkVerdict(v term.View, c api.Check) (sign, verdict string) {
 	return sign, verdict
 }
 
-// checkLines show one check that did not pass.
-func checkLines(v term.View, c api.Check) []string {
+// CheckLines show one check that did not pass.
+func CheckLines(v term.View, c api.Check) []string {
 	sign, verdict := checkVerdict(v, c)
 	lines := []string{sign + " " + member(c) + "  " + term.Clean(c.ID) + "  " + verdict}
 	lines = append(lines, term.Wrap("      ", "      ", term.Clean(c.Title), v.Width)...)

@@ -1,4 +1,4 @@
-package upgradecmd
+package screen
 
 import (
 	"fmt"
@@ -13,8 +13,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// product is the name of what is upgraded.
-func product(s api.Status) string {
+// Product is the name of what is upgraded.
+func Product(s api.Status) string {
 	if s.Product == "" {
 		return "the server"
 	}
@@ -24,7 +24,7 @@ func product(s api.Status) string {
 // headline says in one line how far a run is.
 func headline(v term.View, s api.Status) string {
 	if s.Run == nil {
-		return product(s)
+		return Product(s)
 	}
 	return title(s) + "   " + howFar(v, s)
 }
@@ -62,9 +62,9 @@ func howFar(v term.View, s api.Status) string {
 // title says what a run does: from which version to which, and whether that is
 // back.
 func title(s api.Status) string {
-	text := product(s) + " " + versions(s.Run.From, s.Run.To)
+	text := Product(s) + " " + versions(s.Run.From, s.Run.To)
 	if situation.IsRollback(s.Run) && s.Run.From == s.Run.To { // the one before it was cancelled
-		text = product(s) + " back to " + versionText(s.Run.To)
+		text = Product(s) + " back to " + VersionText(s.Run.To)
 	}
 	if situation.IsRollback(s.Run) {
 		text += ", rollback"
@@ -89,12 +89,12 @@ func versions(from, to string) string {
 	if from == "" {
 		return term.Clean(to)
 	}
-	return term.Clean(from) + " -> " + versionText(to)
+	return term.Clean(from) + " -> " + VersionText(to)
 }
 
-// versionText is a version that may not be known: an archive without manifest.json has
+// VersionText is a version that may not be known: an archive without manifest.json has
 // none, and its program is first asked at the start.
-func versionText(version string) string {
+func VersionText(version string) string {
 	if version == "" {
 		return "?"
 	}
@@ -226,8 +226,8 @@ var steps = [...]tracking.State{
 
 const preparing = "preparing"
 
-// turnWord is the state of a turn for people.
-func turnWord(state string) string {
+// TurnWord is the state of a turn for people.
+func TurnWord(state string) string {
 	if state == string(tracking.Granted) || state == string(tracking.Claimed) {
 		return preparing
 	}
@@ -237,7 +237,7 @@ func turnWord(state string) string {
 // stepBar draws the state of a turn, bar and word.
 func stepBar(st term.Style, state string) string {
 	bar := ""
-	switch word := turnWord(state); {
+	switch word := TurnWord(state); {
 	case st.Plain:
 		return word
 	case state == string(tracking.TurnFailed):
@@ -309,9 +309,9 @@ func memberUntil(v term.View, s api.Status, m api.StatusMember) string {
 	return ""
 }
 
-// versionOf is what a member runs, as far as it has said so.
-func versionOf(m api.StatusMember) string {
-	return versionText(m.Version)
+// VersionOf is what a member runs, as far as it has said so.
+func VersionOf(m api.StatusMember) string {
+	return VersionText(m.Version)
 }
 
 func deref(s *string) string {

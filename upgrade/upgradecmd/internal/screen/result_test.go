@@ -1,4 +1,4 @@
-package upgradecmd
+package screen
 
 import (
 	"strings"

@@ -1,4 +1,4 @@
-package upgradecmd
+package screen
 
 import (
 	"cmp"
@@ -19,7 +19,7 @@ func waitingLines(v term.View, s api.Status) []string {
 	if w == nil || v.Brief && situation.Soaking(s) { // a brief screen has that in the row of the member
 		return nil
 	}
-	text := serverText(v, w.Message) + " (" + term.Clean(w.Reason) + "). Since " + v.Clock(w.Since)
+	text := ServerText(v, w.Message) + " (" + term.Clean(w.Reason) + "). Since " + v.Clock(w.Since)
 	if !w.Until.IsZero() {
 		if text += ", until " + v.Clock(w.Until); w.Owner != "" && !v.Brief {
 			text += " (" + term.Clean(w.Owner) + ")"
@@ -31,20 +31,20 @@ func waitingLines(v term.View, s api.Status) []string {
 	case situation.Manual:
 		text += ". This needs manual intervention"
 	case 0: // a reason of a newer server
-		text += ". To do: " + serverText(v, cmp.Or(w.Do, "check the logs"))
+		text += ". To do: " + ServerText(v, cmp.Or(w.Do, "check the logs"))
 	}
 	return append([]string{""}, term.Wrap(v.Yellow("Waiting")+": ", "  ", text+".", v.Width)...)
 }
 
-// commandsIn writes the commands in a text of a server as they are typed, none of them
+// CommandsIn writes the commands in a text of a server as they are typed, none of them
 // broken over two lines.
-func commandsIn(v term.View, text string) string {
+func CommandsIn(v term.View, text string) string {
 	return situation.ExpandCommands(text, func(words ...string) string { return term.Whole(v.Hint(words...)) })
 }
 
-// putBackWords are the command for the server whose program lies at path, "" if that
+// PutBackWords are the command for the server whose program lies at path, "" if that
 // is not known. The program itself need not be told where it lies.
-func putBackWords(path string) []string {
+func PutBackWords(path string) []string {
 	if self, err := os.Executable(); err == nil && path != "" {
 		if own, err := putback.Server(self); err != nil || own != path {
 			return []string{"put-back", "--program", path}
@@ -53,8 +53,8 @@ func putBackWords(path string) []string {
 	return []string{"put-back"}
 }
 
-// row is a line below a heading: a word and what there is to say.
-func row(v term.View, word, text string) []string {
+// Row is a line below a heading: a word and what there is to say.
+func Row(v term.View, word, text string) []string {
 	return term.Wrap("  "+term.Pad(word, 6)+" ", "         ", commandLast(text), v.Width)
 }
 
@@ -86,9 +86,49 @@ func waitingPlain(v term.View, w *tracking.Waiting) string {
 	if !w.Until.IsZero() {
 		add("until", term.Stamp(w.Until))
 	}
-	parts = append(parts, "message="+term.Quote(serverText(v, w.Message)))
+	parts = append(parts, "message="+term.Quote(ServerText(v, w.Message)))
 	if w.Do != "" {
-		parts = append(parts, "do="+term.Quote(serverText(v, w.Do)))
+		parts = append(parts, "do="+term.Quote(ServerText(v, w.Do)))
 	}
 	return strings.Join(parts, " ")
+}
+
+// pausedLines say that a run is paused, and by whom.
+func pausedLines(v term.View, s api.Status) []string {
+	if s.Paused == nil {
+		return nil
+	}
+	line := v.Yellow("PAUSED")
+	if s.Paused.By != "" {
+		line += " by " + term.Clean(s.Paused.By)
+	}
+	line += " since " + v.Clock(s.Paused.Since)
+	if busy := situation.InFlightIDs(s); len(busy) > 0 {
+		line += "; " + CountOf(s, Cleaned(busy)) + " will be completed"
+	}
+	return term.Wrap("", "  ", line, v.Width)
+}
+
+// GoesBackText tells both as one thing.
+func GoesBackText(s api.Status) string {
+	return "going back to " + term.Clean(s.Run.GoesBack.To) + ": the upgrade to " + term.Clean(s.Run.To) + " is being cancelled first"
+}
+
+// WhoseTurn says where the members are: ": m2 is done, m3 is restarting".
+func WhoseTurn(s api.Status) string {
+	if situation.Large(s) {
+		return ": " + censusOf(s).statesText()
+	}
+	var parts []string
+	for _, m := range s.Members {
+		state := "is " + TurnWord(m.State)
+		if m.State == string(tracking.Pending) {
+			state = "has not begun"
+		}
+		parts = append(parts, term.Clean(m.ID)+" "+state)
+	}
+	if len(parts) == 0 {
+		return ""
+	}
+	return ": " + strings.Join(parts, ", ")
 }

@@ -1,4 +1,4 @@
-package upgradecmd
+package screen
 
 import (
 	"sync"
@@ -8,9 +8,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// A jsonReporter writes one JSON object for each thing that happened.
-type jsonReporter struct {
-	emit func(object any)
+// A JSONReporter writes one JSON object for each thing that happened.
+type JSONReporter struct {
+	Emit func(object any)
 
 	mu      sync.Mutex
 	quarter int64
@@ -57,15 +57,15 @@ type (
 	}
 )
 
-func (r *jsonReporter) doing(string)       {}
-func (r *jsonReporter) aside(write func()) { write() }
-func (r *jsonReporter) close()             {}
+func (r *JSONReporter) Doing(string)       {}
+func (r *JSONReporter) Aside(write func()) { write() }
+func (r *JSONReporter) Close()             {}
 
-func (r *jsonReporter) done(s step) {
-	r.emit(jsonStep{"step", time.Now().UTC(), s.word, s.text, s.fields})
+func (r *JSONReporter) Done(s Step) {
+	r.Emit(jsonStep{"step", time.Now().UTC(), s.Word, s.Text, s.Fields})
 }
 
-func (r *jsonReporter) sending(sent, total int64, _ string) {
+func (r *JSONReporter) Sending(sent, total int64, _ string) {
 	r.mu.Lock()
 	part := int64(1)
 	if total > 0 {
@@ -75,11 +75,11 @@ func (r *jsonReporter) sending(sent, total int64, _ string) {
 	r.quarter = max(part, r.quarter)
 	r.mu.Unlock()
 	if more {
-		r.emit(jsonUpload{"upload", time.Now().UTC(), sent, total})
+		r.Emit(jsonUpload{"upload", time.Now().UTC(), sent, total})
 	}
 }
 
-func (r *jsonReporter) status(s api.Status, _ time.Time) {
+func (r *JSONReporter) Status(s api.Status, _ time.Time) {
 	r.mu.Lock()
 	was, is := r.waiting, s.Waiting
 	r.waiting = is
@@ -87,19 +87,19 @@ func (r *jsonReporter) status(s api.Status, _ time.Time) {
 	if sameWait(was, is) {
 		return
 	}
-	r.emit(jsonWaiting{"waiting", time.Now().UTC(), is})
+	r.Emit(jsonWaiting{"waiting", time.Now().UTC(), is})
 }
 
-func (r *jsonReporter) line(l tracking.Line) {
-	r.emit(jsonLine{"line", l.Seq, l.At, l.Member, l.Type, l.Text})
+func (r *JSONReporter) Line(l tracking.Line) {
+	r.Emit(jsonLine{"line", l.Seq, l.At, l.Member, l.Type, l.Text})
 }
 
-func (r *jsonReporter) lost(o outage) {
-	if o.tries == 0 {
-		r.emit(jsonConnection{"connection", time.Now().UTC(), "lost", o.planned, o.err.Error(), "", 0})
+func (r *JSONReporter) Lost(o Outage) {
+	if o.Tries == 0 {
+		r.Emit(jsonConnection{"connection", time.Now().UTC(), "lost", o.Planned, o.Err.Error(), "", 0})
 	}
 }
 
-func (r *jsonReporter) found(o outage) {
-	r.emit(jsonConnection{"connection", time.Now().UTC(), "back", o.planned, "", o.through, o.missed})
+func (r *JSONReporter) Found(o Outage) {
+	r.Emit(jsonConnection{"connection", time.Now().UTC(), "back", o.Planned, "", o.Through, o.Missed})
 }

@@ -1,6 +1,8 @@
-package upgradecmd
+package screen
 
 import (
+	"io"
+	"os"
 	"time"
 
 	"github.com/leaderlast/leaderlast/tracking"
@@ -8,32 +10,32 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// Values of --progress.
-const (
-	modeAuto  = "auto"
-	modeTTY   = "tty"
-	modePlain = "plain"
-	modeNone  = "none"
-)
-
-// A reporter shows what goes on while a command works. There is one for each
-// mode. Its methods may be called by several goroutines.
-type reporter interface {
-	doing(text string)                    // what is going on, until the next call
-	done(s step)                          // a step of this command is over
-	sending(sent, total int64, to string) // bytes of an upload; called for every piece
-	status(s api.Status, heard time.Time)
-	line(l tracking.Line) // of the transcript, each once and in order
-	lost(o outage)        // the connection, and again at every further try
-	found(o outage)       // it is back
-	aside(write func())   // has write write to stderr, while nothing is redrawn there
-	close()               // nothing is shown any more
+// An Output is where a reporter writes.
+type Output struct {
+	Print            func(lines ...string) // to stdout
+	Err              io.Writer
+	OutView, ErrView func(ahead time.Duration) term.View // with the clock of the server that far ahead
+	Resized          func() (c <-chan os.Signal, stop func())
 }
 
-// A step of a command that is over, as a word, a text and for programs fields.
-type step struct {
-	word, text string
-	fields     map[string]any
+// A Reporter shows what goes on while a command works. There is one for each
+// mode. Its methods may be called by several goroutines.
+type Reporter interface {
+	Doing(text string)                    // what is going on, until the next call
+	Done(s Step)                          // a step of this command is over
+	Sending(sent, total int64, to string) // bytes of an upload; called for every piece
+	Status(s api.Status, heard time.Time)
+	Line(l tracking.Line) // of the transcript, each once and in order
+	Lost(o Outage)        // the connection, and again at every further try
+	Found(o Outage)       // it is back
+	Aside(write func())   // has write write to stderr, while nothing is redrawn there
+	Close()               // nothing is shown any more
+}
+
+// A Step of a command that is over, as a word, a text and for programs fields.
+type Step struct {
+	Word, Text string
+	Fields     map[string]any
 }
 
 // routine says which lines of the transcript a table shows better.
@@ -54,18 +56,18 @@ func sameWait(a, b *tracking.Waiting) bool {
 	return a.Reason == b.Reason && a.Member == b.Member && a.Gate == b.Gate
 }
 
-// silent is the reporter of --progress=none.
-type silent struct{}
+// Silent is the reporter of --progress=none.
+type Silent struct{}
 
-func (silent) doing(string)                 {}
-func (silent) done(step)                    {}
-func (silent) sending(int64, int64, string) {}
-func (silent) status(api.Status, time.Time) {}
-func (silent) line(tracking.Line)           {}
-func (silent) lost(outage)                  {}
-func (silent) found(outage)                 {}
-func (silent) aside(write func())           { write() }
-func (silent) close()                       {}
+func (Silent) Doing(string)                 {}
+func (Silent) Done(Step)                    {}
+func (Silent) Sending(int64, int64, string) {}
+func (Silent) Status(api.Status, time.Time) {}
+func (Silent) Line(tracking.Line)           {}
+func (Silent) Lost(Outage)                  {}
+func (Silent) Found(Outage)                 {}
+func (Silent) Aside(write func())           { write() }
+func (Silent) Close()                       {}
 
 // A meter measures the rate of an upload over its last seconds, so that neither
 // a slow start nor an old burst misleads.
@@ -112,9 +114,9 @@ func (m *meter) rate(now time.Time) float64 {
 // skewLimit is how far two clocks may be apart before it is worth a word.
 const skewLimit = 2 * time.Second
 
-// skew returns how far the clock of the server is ahead that observed something
+// Skew returns how far the clock of the server is ahead that observed something
 // which was heard at once. What was done since then is not the clock's fault.
-func skew(observed, heard time.Time) time.Duration {
+func Skew(observed, heard time.Time) time.Duration {
 	if observed.IsZero() {
 		return 0
 	}

@@ -1,4 +1,4 @@
-package upgradecmd
+package screen
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/leaderlast/leaderlast/internal/humanize"
+	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
@@ -24,8 +25,8 @@ const (
 // shortID keeps both ends of a long ID: names of machines and pods differ at either.
 func shortID(id string) string { return term.CutMiddle(id, idWidth) }
 
-// serverText is a text of the server for the screen of v.
-func serverText(v term.View, text string) string {
+// ServerText is a text of the server for the screen of v.
+func ServerText(v term.View, text string) string {
 	if v.Brief && (!v.Plain || len(text) > pipedWidth) {
 		return term.CutMiddle(term.Clean(text), textWidth)
 	}
@@ -51,8 +52,8 @@ func andMore(parts []string, n int, between string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(parts[:n], between), len(parts)-n)
 }
 
-// abridged names the first of ids: "m2 m7 and 48 more".
-func abridged(ids []string) string {
+// Abridged names the first of ids: "m2 m7 and 48 more".
+func Abridged(ids []string) string {
 	ids = slices.Clone(ids)
 	for i := range min(len(ids), namesWidth) {
 		ids[i] = shortID(ids[i])
@@ -63,44 +64,44 @@ func abridged(ids []string) string {
 	return strings.Join(ids, " ")
 }
 
-// namesOf joins ids, for members that somebody may have to look after.
-func namesOf(s api.Status, ids []string, between string) string {
+// NamesOf joins ids, for members that somebody may have to look after.
+func NamesOf(s api.Status, ids []string, between string) string {
 	if situation.Large(s) {
-		return abridged(ids)
+		return Abridged(ids)
 	}
 	return strings.Join(ids, between)
 }
 
-// sentenceOf is namesOf with "and" before the last.
+// sentenceOf is NamesOf with "and" before the last.
 func sentenceOf(s api.Status, ids []string) string {
 	if situation.Large(s) {
-		return abridged(ids)
+		return Abridged(ids)
 	}
-	return andList(ids)
+	return AndList(ids)
 }
 
-// countOf joins ids where their number says enough: "997 members".
-func countOf(s api.Status, ids []string) string {
+// CountOf joins ids where their number says enough: "997 members".
+func CountOf(s api.Status, ids []string) string {
 	if situation.Large(s) && len(ids) > 1 {
 		return humanize.Count(len(ids), "member", "members")
 	}
-	return namesOf(s, ids, " ")
+	return NamesOf(s, ids, " ")
 }
 
-// partsOf joins a list that has a part for each version, or the like.
-func partsOf(s api.Status, parts []string, between string) string {
+// PartsOf joins a list that has a part for each version, or the like.
+func PartsOf(s api.Status, parts []string, between string) string {
 	if situation.Large(s) {
 		return andMore(parts, maxParts, between)
 	}
 	return strings.Join(parts, between)
 }
 
-// firstOf keeps, in a brief screen, the first of sentences that are each about one member.
-func firstOf(v term.View, sentences []string) []string {
+// FirstOf keeps, in a brief screen, the first of sentences that are each about one member.
+func FirstOf(v term.View, sentences []string) []string {
 	if !v.Brief || len(sentences) < 2 {
 		return sentences
 	}
-	return []string{fmt.Sprintf("%s (And %d more: see status --all.)", serverText(v, sentences[0]), len(sentences)-1)}
+	return []string{fmt.Sprintf("%s (And %d more: see status --all.)", ServerText(v, sentences[0]), len(sentences)-1)}
 }
 
 // forgetWords are the flags that give up ids. Of many in a large status they show only the form.
@@ -114,7 +115,7 @@ func forgetWords(s api.Status, ids []string) (words []string) {
 	return words
 }
 
-func setOf(ids []string) map[string]bool {
+func SetOf(ids []string) map[string]bool {
 	set := make(map[string]bool, len(ids))
 	for _, id := range ids {
 		set[id] = true
@@ -122,10 +123,47 @@ func setOf(ids []string) map[string]bool {
 	return set
 }
 
-func cleaned(ids []string) []string {
+func Cleaned(ids []string) []string {
 	all := make([]string, len(ids))
 	for i, id := range ids {
 		all[i] = term.Clean(id)
 	}
 	return all
+}
+
+func IsUpper(c byte) bool { return c >= 'A' && c <= 'Z' }
+
+// AndList writes names as a sentence has them.
+func AndList(ids []string) string {
+	if len(ids) < 2 {
+		return strings.Join(ids, "")
+	}
+	return strings.Join(ids[:len(ids)-1], ", ") + " and " + ids[len(ids)-1]
+}
+
+// Verb is the form that goes with so many.
+func Verb(of []string, one, more string) string {
+	if len(of) == 1 {
+		return one
+	}
+	return more
+}
+
+func ByWhom(name string) string {
+	if name == "" {
+		return ""
+	}
+	return " by " + term.Clean(name)
+}
+
+// notedText names a principal, and behind it what that caller has said about itself: by admin (local user deploy), reason "...".
+func notedText(by string, n tracking.Note) string {
+	text := ByWhom(by)
+	if n.LocalUser != "" && n.LocalUser != by {
+		text += " (local user " + term.Quote(n.LocalUser) + ")"
+	}
+	if n.Reason != "" {
+		text += ", reason " + term.Quote(n.Reason)
+	}
+	return strings.TrimLeft(text, ", ")
 }

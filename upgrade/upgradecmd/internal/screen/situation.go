@@ -1,4 +1,4 @@
-package upgradecmd
+package screen
 
 import (
 	"cmp"
@@ -20,15 +20,15 @@ func signed(v term.View, severity situation.Severity, text string) []string {
 	return term.Wrap(cmp.Or(sign, v.Yellow("!"))+" ", "  ", text, v.Width)
 }
 
-// findingLines show the findings that have no section of their own; on a brief screen, only the worst of them.
-func findingLines(v term.View, sit situation.Situation) (lines []string) {
+// FindingLines show the findings that have no section of their own; on a brief screen, only the worst of them.
+func FindingLines(v term.View, sit situation.Situation) (lines []string) {
 	for _, f := range sit.Findings {
 		own := f.Topic == situation.TopicRun || f.Topic == situation.TopicFeed || f.Topic == situation.TopicData
 		if own || v.Brief && len(lines) > 0 {
 			continue
 		}
 		text, detail := f.Headline+".", strings.TrimSuffix(f.Detail, ".")
-		if detail != "" && isUpper(detail[0]) {
+		if detail != "" && IsUpper(detail[0]) {
 			text += " " + detail + "."
 		} else if detail != "" {
 			text = f.Headline + ": " + detail + "."
@@ -39,7 +39,7 @@ func findingLines(v term.View, sit situation.Situation) (lines []string) {
 		if v.Plain {
 			text = "warning " + text
 		}
-		lines = append(lines, signed(v, f.Severity, serverText(v, text))...)
+		lines = append(lines, signed(v, f.Severity, ServerText(v, text))...)
 	}
 	return lines
 }
@@ -66,11 +66,11 @@ func stepText(v term.View, s api.Status, st situation.Step) (command, text strin
 	case st.Member == "":
 		return v.Hint(slices.Clone(st.Command)...), text
 	}
-	return putBackOn(v, s, st.Member, st.Command[1:]...), "on " + term.Clean(st.Member) + ": " + text
+	return PutBackOn(v, s, st.Member, st.Command[1:]...), "on " + term.Clean(st.Member) + ": " + text
 }
 
-// stepLines list the next steps, with each purpose as a shell comment.
-func stepLines(v term.View, s api.Status, steps []situation.Step) (lines []string) {
+// StepLines list the next steps, with each purpose as a shell comment.
+func StepLines(v term.View, s api.Status, steps []situation.Step) (lines []string) {
 	const indent = "       "
 	fits := func(command int, text string) bool {
 		return v.Plain || len(indent)+command+4+term.Width(text) <= v.Width
@@ -116,7 +116,7 @@ func commandLines(v term.View, label, command string) []string {
 	return lines
 }
 
-// stepsPlain is stepLines for scripts. Only a command that has a condition gets a comment.
+// stepsPlain is StepLines for scripts. Only a command that has a condition gets a comment.
 func stepsPlain(v term.View, s api.Status, steps []situation.Step) (lines []string) {
 	for _, st := range steps {
 		switch command, text := stepText(v, s, st); {
@@ -143,11 +143,11 @@ func rescueLines(v term.View, s api.Status) (lines []string) {
 	return lines
 }
 
-// heldUpLines warn that a cancellation waits for a member that has not returned.
-func heldUpLines(v term.View, s api.Status) []string {
+// HeldUpLines warn that a cancellation waits for a member that has not returned.
+func HeldUpLines(v term.View, s api.Status) []string {
 	if v.Now = s.ObservedAt; len(rescueLines(v, s)) == 0 || situation.Migration(s) != "" {
 		return nil
 	}
-	return slices.Concat(findingLines(v, situation.Of(s, v.Now)),
+	return slices.Concat(FindingLines(v, situation.Of(s, v.Now)),
 		[]string{"Cancelling waits for a member that is restarting; put-back does not."}, rescueLines(v, s))
 }

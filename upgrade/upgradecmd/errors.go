@@ -11,6 +11,8 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -28,8 +30,8 @@ func (s *session) errorLines(ctx context.Context, code int, err error) []string 
 		}
 		var last *api.Refusal
 		if errors.As(err, &last) && last.Kind == api.Unavailable {
-			lines = append(lines, row(v, "last", messageOf(last))...)
-			lines = append(lines, row(v, "do", remedyText(last))...)
+			lines = append(lines, screen.Row(v, "last", messageOf(last))...)
+			lines = append(lines, screen.Row(v, "do", remedyText(last))...)
 		}
 		return lines
 	}
@@ -54,12 +56,12 @@ func (s *session) errorLines(ctx context.Context, code int, err error) []string 
 		return append(lines, unknown.lines[1:]...)
 	case errors.As(err, &start):
 		lines := refusalLines(v, code, start.Refusal, "Nothing was changed on any member; the archive stays staged.")
-		lines = append(lines, row(v, "then", start.next(v.Hint))...)
-		return append(lines, row(v, "or", "remove the archive:  "+v.Hint("unstage"))...)
+		lines = append(lines, screen.Row(v, "then", start.next(v.Hint))...)
+		return append(lines, screen.Row(v, "or", "remove the archive:  "+v.Hint("unstage"))...)
 	case refusal != nil && refusal.Reason == reasons.NotConfirmed:
 		lines := term.Wrap(v.Sign(false, ""), "  ", notDone(s.cmd.Name())+" Nothing was changed.", v.Width)
 		if refusal.Remedy != "" {
-			lines = append(lines, row(v, "do", refusal.Remedy)...)
+			lines = append(lines, screen.Row(v, "do", refusal.Remedy)...)
 		}
 		return lines
 	case errors.As(err, &refusal):
@@ -73,7 +75,7 @@ func (s *session) errorLines(ctx context.Context, code int, err error) []string 
 		}
 		lines := refusalLines(v, code, &told, left)
 		if led != nil {
-			lines = append(lines, row(v, "then", led.next)...)
+			lines = append(lines, screen.Row(v, "then", led.next)...)
 		}
 		if refusal.Reason == httpapi.ReasonUnreachable {
 			lines = append(lines, s.majorityLines(v)...)
@@ -86,8 +88,8 @@ func (s *session) errorLines(ctx context.Context, code int, err error) []string 
 		return archiveErrorLines(v, code, bad)
 	case isConnection(err):
 		lines := term.Wrap(v.Sign(false, "no answer: "), "  ", term.Clean(err.Error()), v.Width)
-		lines = append(lines, row(v, "tried", term.Clean(strings.Join(s.endpoints, " ")))...)
-		lines = append(lines, row(v, "do", seeServer)...)
+		lines = append(lines, screen.Row(v, "tried", term.Clean(strings.Join(s.endpoints, " ")))...)
+		lines = append(lines, screen.Row(v, "do", seeServer)...)
 		return append(lines, "  or     if it hangs on a new version, on its machine:  "+v.Hint("put-back"))
 	}
 	return term.Wrap(v.Sign(false, "error: "), "  ", term.Clean(err.Error()), v.Width)
@@ -98,7 +100,7 @@ func (s *session) majorityLines(v term.View) []string {
 	if len(s.endpoints) < 2 {
 		return nil
 	}
-	return row(v, "", "in a cluster, see that most members run: without a majority none answers")
+	return screen.Row(v, "", "in a cluster, see that most members run: without a majority none answers")
 }
 
 // untaken are checks without the advice to skip those that were just skipped: a server
@@ -128,7 +130,7 @@ func refusalLines(v term.View, code int, no *api.Refusal, left string) []string 
 	case CodeUnknown:
 		word = "no answer"
 	}
-	text := strings.TrimSuffix(serverText(v, messageOf(no)), ".")
+	text := strings.TrimSuffix(screen.ServerText(v, messageOf(no)), ".")
 	if no.Reason != "" {
 		text += " (" + term.Clean(no.Reason) + ")"
 	}
@@ -141,14 +143,14 @@ func refusalLines(v term.View, code int, no *api.Refusal, left string) []string 
 	}
 	lines := term.Wrap(v.Sign(false, ""), "  ", text, v.Width)
 	if no.Member != "" {
-		lines = append(lines, row(v, "member", term.Clean(no.Member))...)
+		lines = append(lines, screen.Row(v, "member", term.Clean(no.Member))...)
 	}
 	if !no.Until.IsZero() {
-		lines = append(lines, row(v, "until", v.Clock(no.Until))...)
+		lines = append(lines, screen.Row(v, "until", v.Clock(no.Until))...)
 	}
-	lines = append(lines, slices.DeleteFunc(problemLines(v, no.Checks), func(line string) bool { return line == "" })...)
+	lines = append(lines, slices.DeleteFunc(screen.ProblemLines(v, no.Checks), func(line string) bool { return line == "" })...)
 	if no.Remedy != "" && no.Reason != reasons.NothingToCommit && !fixesSay(no.Checks, no.Remedy) {
-		lines = append(lines, row(v, "do", commandsIn(v, serverText(v, remedyText(no))))...)
+		lines = append(lines, screen.Row(v, "do", screen.CommandsIn(v, screen.ServerText(v, remedyText(no))))...)
 	}
 	return lines
 }
@@ -177,13 +179,11 @@ func remedyText(no *api.Refusal) string {
 		return "name the file with the certificate of that authority: --ca-file ca.pem"
 	}
 	one, whole := strings.CutSuffix(text, ".")
-	if whole && !strings.Contains(one, ". ") && len(one) > 1 && isUpper(one[0]) && !isUpper(one[1]) {
+	if whole && !strings.Contains(one, ". ") && len(one) > 1 && screen.IsUpper(one[0]) && !screen.IsUpper(one[1]) {
 		return strings.ToLower(one[:1]) + one[1:]
 	}
 	return text
 }
-
-func isUpper(c byte) bool { return c >= 'A' && c <= 'Z' }
 
 // fixesSay reports whether the remedy of a refusal is that of one of its checks,
 // which is shown with it.
@@ -211,7 +211,7 @@ func archiveErrorLines(v term.View, code int, bad *archive.Error) []string {
 	}
 	lines := term.Wrap(v.Sign(false, word+": "), "  ", text+" ("+term.Clean(bad.Reason)+"). Nothing was changed.", v.Width)
 	if do := bad.Remedy(); do != "" {
-		lines = append(lines, row(v, "do", term.Clean(do))...)
+		lines = append(lines, screen.Row(v, "do", term.Clean(do))...)
 	}
 	return lines
 }
@@ -231,4 +231,28 @@ func notDone(command string) string {
 		return "Not cancelled."
 	}
 	return "Not started."
+}
+
+// advised is a refusal with the command that leads on from it, which a server
+// cannot know how to type.
+type advised struct {
+	*api.Refusal
+	next    string
+	instead bool // of the remedy, which says the same without the command
+}
+
+func (e *advised) Unwrap() error { return e.Refusal }
+
+// advise adds the next step to a refusal, if there is one. before is the status before the request.
+func (s *session) advise(err error, before api.Status) error {
+	no := asRefusal(err)
+	if no == nil || codeOfKind(no.Kind) != CodeRefused {
+		return err
+	}
+	next := situation.AfterRefusal(before, s.cmd.Name(), no)
+	if next.Command == nil {
+		return err
+	}
+	adds := no.Reason == reasons.PreviousChanged || no.Reason == reasons.NotFinished // the remedy has more to say
+	return &advised{no, term.Clean(next.Text) + ":  " + s.tree.hint(s.cmd, next.Command...), !adds}
 }

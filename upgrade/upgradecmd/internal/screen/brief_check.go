@@ -1,4 +1,4 @@
-package upgradecmd
+package screen
 
 import (
 	"fmt"
@@ -53,14 +53,14 @@ func briefProblems(v term.View, checks []api.Check) (lines []string) {
 	for i, f := range all[:min(len(all), maxFindings)] {
 		c := f.Check
 		sign, verdict := checkVerdict(v, c)
-		head := sign + " " + abridged(f.on) + "  " + term.Clean(c.ID) + "  "
+		head := sign + " " + Abridged(f.on) + "  " + term.Clean(c.ID) + "  "
 		if i > 0 || c.Result != api.Fail || c.Severity != api.Blocker {
 			lines = append(lines, term.Cut(head+term.Clean(c.Title), v.Width))
 			continue
 		}
-		c.Title, c.Seen, c.Fix.Text = serverText(v, c.Title), serverText(v, c.Seen), serverText(v, c.Fix.Text)
+		c.Title, c.Seen, c.Fix.Text = ServerText(v, c.Title), ServerText(v, c.Seen), ServerText(v, c.Fix.Text)
 		c.Fix.Where, c.Why = shortID(term.Clean(c.Fix.Where)), ""
-		lines = append(append(lines, term.Cut(head+verdict, v.Width)), checkLines(v, c)[1:]...)
+		lines = append(append(lines, term.Cut(head+verdict, v.Width)), CheckLines(v, c)[1:]...)
 	}
 	if more := len(all) - maxFindings; more > 0 {
 		lines = append(lines, "  ... and "+humanize.Count(more, "more check", "more checks")+"; see check --all")
@@ -72,7 +72,7 @@ func briefProblems(v term.View, checks []api.Check) (lines []string) {
 func checkedLines(v term.View, r api.CheckReport) []string {
 	by, asked, results, versions := talliesOf(r.Checks), lookedAt(r.Checks), counts{}, counts{}
 	for _, m := range r.Members {
-		versions[versionText(m.Version)]++
+		versions[VersionText(m.Version)]++
 		switch n := by[m.ID]; {
 		case n[2] > 0:
 			results["not ready"]++
@@ -87,13 +87,13 @@ func checkedLines(v term.View, r api.CheckReport) []string {
 	return []string{"Members   " + strings.Join(results.parts("%d %s"), ", "), "Versions  " + oneLine(v, versions.parts("%d on %s"))}
 }
 
-// briefReadyText is the text of readyText for a large report.
+// briefReadyText is the text of ReadyText for a large report.
 func briefReadyText(r api.CheckReport, later unasked) string {
 	text := humanize.Count(len(r.Members)-len(later), "member", "members") + " ready"
 	if len(later) > 0 {
 		text += fmt.Sprintf(", %d checked at start", len(later))
 	}
-	warned := problems(r.Checks)
+	warned := Problems(r.Checks)
 	if len(warned) == 0 {
 		return text
 	}
@@ -102,9 +102,9 @@ func briefReadyText(r api.CheckReport, later unasked) string {
 
 // briefChecks are the checks that a brief report for programs has lines for: one for each finding.
 func briefChecks(v term.View, checks []api.Check) (shown []api.Check, more []string) {
-	all := findings(problems(checks))
+	all := findings(Problems(checks))
 	for _, f := range all[:min(len(all), plainRows)] {
-		f.Title, f.Seen = serverText(v, f.Title), serverText(v, f.Seen)
+		f.Title, f.Seen = ServerText(v, f.Title), ServerText(v, f.Seen)
 		if len(f.on) > 1 {
 			f.Title += fmt.Sprintf("  also_on=%d", len(f.on)-1)
 		}
@@ -118,7 +118,7 @@ func briefSteps(v term.View, p api.PlanReport) []string {
 	var ways [][3]string
 	who := map[[3]string][]string{}
 	for _, step := range p.Steps {
-		way := [3]string{versionText(step.From), versionText(step.To), term.Clean(step.Because)}
+		way := [3]string{VersionText(step.From), VersionText(step.To), term.Clean(step.Because)}
 		if who[way] == nil {
 			ways = append(ways, way)
 		}

@@ -1,4 +1,4 @@
-package upgradecmd
+package screen
 
 import (
 	"fmt"
@@ -16,9 +16,9 @@ func statusPlain(v term.View, s api.Status, sit situation.Situation) []string {
 	if state == "" {
 		state = "none"
 	}
-	head := "status=" + term.Clean(state) + "  product=" + product(s)
+	head := "status=" + term.Clean(state) + "  product=" + Product(s)
 	if run := s.Run; run != nil {
-		head += "  run=" + term.Clean(run.ID) + "  from=" + term.Clean(run.From) + "  to=" + versionText(run.To)
+		head += "  run=" + term.Clean(run.ID) + "  from=" + term.Clean(run.From) + "  to=" + VersionText(run.To)
 		if result := deref(run.Result); situation.Idle(s) && result != "" {
 			head += "  result=" + term.Clean(result)
 		} else if !situation.Idle(s) {
@@ -62,13 +62,13 @@ func statusPlain(v term.View, s api.Status, sit situation.Situation) []string {
 	}
 	var cannot map[string]bool
 	if s.Rollback != nil {
-		cannot = setOf(s.Rollback.Cannot)
+		cannot = SetOf(s.Rollback.Cannot)
 	}
 	for _, m := range members {
 		if situation.Idle(s) { // nobody has a turn, or waits for one
 			m.State, m.Since, m.Until, m.Reason = "-", nil, nil, nil
 		}
-		line := fmt.Sprintf("%s  %s  %s  %s", term.Clean(m.ID), term.Clean(m.Role), versionOf(m), term.Clean(m.State))
+		line := fmt.Sprintf("%s  %s  %s  %s", term.Clean(m.ID), term.Clean(m.Role), VersionOf(m), term.Clean(m.State))
 		if m.Zone != "" {
 			line += "  zone=" + term.Quote(m.Zone)
 		}
@@ -116,7 +116,7 @@ func statusPlain(v term.View, s api.Status, sit situation.Situation) []string {
 	lines = append(lines, more...)
 	lines = append(lines, fmt.Sprintf("state=%s  severity=%s  serving=%d  members=%d  headline=%s", sit.State, sit.Severity,
 		sit.Serving.Count, sit.Serving.Total, term.Quote(sit.Headline)))
-	lines = append(lines, findingLines(v, sit)...)
+	lines = append(lines, FindingLines(v, sit)...)
 	if run := s.Run; run != nil && run.Note.Reason != "" {
 		lines = append(lines, "note by="+term.Quote(run.StartedBy)+" local_user="+term.Quote(run.Note.LocalUser)+
 			" text="+term.Quote(run.Note.Reason))
@@ -128,7 +128,7 @@ func statusPlain(v term.View, s api.Status, sit situation.Situation) []string {
 		lines = append(lines, "waiting "+waitingPlain(v, s.Waiting))
 	}
 	for _, l := range log {
-		l.Text = serverText(v, l.Text)
+		l.Text = ServerText(v, l.Text)
 		lines = append(lines, linePlain(l))
 	}
 	lines = append(lines, outputPlain(s)...)

@@ -1,4 +1,4 @@
-package upgradecmd
+package screen
 
 import (
 	"fmt"
@@ -46,7 +46,7 @@ func briefPlain(v term.View, s api.Status) (members []api.StatusMember, more []s
 	return members, []string{line + "  # --all lists them"}
 }
 
-// briefDataFiles is dataFiles for a brief screen.
+// briefDataFiles is DataFiles for a brief screen.
 func briefDataFiles(s api.Status) (said []string) {
 	var aside, copied []string
 	var asideSize, copiedSize int64
@@ -65,10 +65,13 @@ func briefDataFiles(s api.Status) (said []string) {
 		}
 	}
 	if len(aside) > 0 {
-		said = append(said, "data that were put aside on "+abridged(aside)+", and are nowhere else ("+term.SizeText(asideSize)+")")
+		said = append(said, "data that were put aside on "+Abridged(aside)+", and are nowhere else ("+term.SizeText(asideSize)+")")
 	}
 	if len(copied) > 0 {
-		said = append(said, "the copies of the data on "+countOf(s, copied)+" ("+term.SizeText(copiedSize)+")")
+		said = append(said, "the copies of the data on "+CountOf(s, copied)+" ("+term.SizeText(copiedSize)+")")
 	}
 	return said
 }
+
+// screenRows is how many lines a brief screen may have: the prompt needs one too.
+func screenRows(v term.View) int { return max(v.Height, 24) - 1 }

@@ -1,4 +1,4 @@
-package upgradecmd
+package screen
 
 import (
 	"fmt"
@@ -16,19 +16,19 @@ import (
 // lastLines is how many lines of the transcript a status shows.
 const lastLines = 6
 
-// statusText is what `status` prints. The findings come first, and the next steps last.
-func statusText(v term.View, s api.Status, sit situation.Situation) []string {
+// StatusText is what `status` prints. The findings come first, and the next steps last.
+func StatusText(v term.View, s api.Status, sit situation.Situation) []string {
 	if v.Plain {
 		return append(statusPlain(v, s, sit), feedPlain(v, s)...)
 	}
-	head, body, tail := findingLines(v, sit), []string(nil), waitingLines(v, s)
+	head, body, tail := FindingLines(v, sit), []string(nil), waitingLines(v, s)
 	if len(head) > 0 && !v.Brief {
 		head = append(head, "")
 	}
 	if s.Run == nil || situation.Idle(s) && situation.PendingRollback(s) == nil {
-		head = append(head, term.Wrap("", "  ", "No upgrade is staged or running. "+runningText(s)+".", v.Width)...)
-		if body = idleTable(v, s); keptPhrase(s) != "" && (situation.Allows(s, "rollback") || situation.Allows(s, "commit")) {
-			tail = append(tail, term.Wrap("Not committed: ", "  ", keptPhrase(s)+".", v.Width)...)
+		head = append(head, term.Wrap("", "  ", "No upgrade is staged or running. "+RunningText(s)+".", v.Width)...)
+		if body = idleTable(v, s); KeptPhrase(s) != "" && (situation.Allows(s, "rollback") || situation.Allows(s, "commit")) {
+			tail = append(tail, term.Wrap("Not committed: ", "  ", KeptPhrase(s)+".", v.Width)...)
 		}
 	} else {
 		head, tail = append(head, runHead(v, s)...), slices.Concat(tail, pausedLines(v, s), cancelLines(v, s))
@@ -40,9 +40,9 @@ func statusText(v term.View, s api.Status, sit situation.Situation) []string {
 		}
 	}
 	if !situation.Working(s) {
-		tail = slices.Concat(tail, dataLines(v, s), dataFileLines(v, s), bakeLines(v, s), feedLines(v, s.Feed))
+		tail = slices.Concat(tail, dataLines(v, s), dataFileLines(v, s), bakeLines(v, s), FeedLines(v, s.Feed))
 	}
-	head, tail = append(head, servingLines(v, sit.Serving)...), append(tail, stepLines(v, s, sit.Next)...)
+	head, tail = append(head, servingLines(v, sit.Serving)...), append(tail, StepLines(v, s, sit.Next)...)
 	if v.Brief {
 		return briefScreen(v, s, head, tail, screenRows(v))
 	}
@@ -80,7 +80,7 @@ func idleTable(v term.View, s api.Status) []string {
 	var t term.Table
 	t.Add("MEMBER", "ROLE", "VERSION", "STATE", "ZONE")
 	for _, m := range s.Members {
-		t.Add(term.Clean(m.ID), term.Clean(m.Role), versionOf(m), stateWord(s, m), term.Clean(m.Zone))
+		t.Add(term.Clean(m.ID), term.Clean(m.Role), VersionOf(m), stateWord(s, m), term.Clean(m.Zone))
 	}
 	return append([]string{""}, t.Lines()...)
 }
@@ -88,13 +88,13 @@ func idleTable(v term.View, s api.Status) []string {
 // cancelLines say what a run waits for that is being cancelled.
 func cancelLines(v term.View, s api.Status) []string {
 	if situation.PendingRollback(s) != nil {
-		return term.Wrap("", "  ", v.Yellow(goesBackText(s)), v.Width)
+		return term.Wrap("", "  ", v.Yellow(GoesBackText(s)), v.Width)
 	} else if !situation.Working(s) || !situation.Cancelling(s) {
 		return nil
 	}
 	text := "The " + situation.Kind(s.Run) + " is being cancelled."
 	if busy := situation.InFlightIDs(s); len(busy) > 0 && !situation.Single(s) {
-		text += " It ends when " + sentenceOf(s, cleaned(busy)) + verb(busy, " is done.", " are done.")
+		text += " It ends when " + sentenceOf(s, Cleaned(busy)) + Verb(busy, " is done.", " are done.")
 	}
 	return term.Wrap("", "  ", term.Clean(text), v.Width)
 }
@@ -110,7 +110,7 @@ func originText(s api.Status) string {
 		parts = append(parts, "plan "+term.Clean(run.Plan))
 	}
 	if run.Archive != "" {
-		parts = append(parts, "archive "+term.ShortDigest(run.Archive, 6, 4)+" "+signedText(run.SignedBy, run.Unsigned))
+		parts = append(parts, "archive "+term.ShortDigest(run.Archive, 6, 4)+" "+SignedText(run.SignedBy, run.Unsigned))
 	}
 	if len(run.Overrides) > 0 {
 		parts = append(parts, "without the checks "+term.Clean(strings.Join(run.Overrides, ", ")))
@@ -119,7 +119,7 @@ func originText(s api.Status) string {
 		parts = append(parts, "with an outage while members restart")
 	}
 	if len(run.Forgotten) > 0 {
-		parts = append(parts, "without "+namesOf(s, cleaned(run.Forgotten), ", "))
+		parts = append(parts, "without "+NamesOf(s, Cleaned(run.Forgotten), ", "))
 	}
 	if failed := deref(run.RetryOf); failed != "" {
 		parts = append(parts, "goes on after "+term.ShortRun(failed))
@@ -127,31 +127,31 @@ func originText(s api.Status) string {
 	return strings.Join(parts, ", ")
 }
 
-func signedText(by []string, unsigned bool) string {
+func SignedText(by []string, unsigned bool) string {
 	if unsigned || len(by) == 0 {
 		return "NOT signed"
 	}
 	return "signed by " + term.Clean(strings.Join(by, ", "))
 }
 
-// runningText says which versions run on the members that respond.
-func runningText(s api.Status) string {
+// RunningText says which versions run on the members that respond.
+func RunningText(s api.Status) string {
 	groups := map[string][]string{}
 	for _, m := range s.Members {
 		if m.Healthy {
-			groups[versionOf(m)] = append(groups[versionOf(m)], term.Clean(m.ID))
+			groups[VersionOf(m)] = append(groups[VersionOf(m)], term.Clean(m.ID))
 		}
 	}
 	parts := slices.Sorted(maps.Keys(groups))
 	if len(parts) == 0 {
 		return "no member responds"
 	} else if situation.Single(s) {
-		return product(s) + " " + parts[0] + " is running"
+		return Product(s) + " " + parts[0] + " is running"
 	}
 	for i, version := range parts {
-		parts[i] += " on " + countOf(s, groups[version])
+		parts[i] += " on " + CountOf(s, groups[version])
 	}
-	return product(s) + " " + partsOf(s, parts, ", ")
+	return Product(s) + " " + PartsOf(s, parts, ", ")
 }
 
 // lineText is one line of the transcript as people read it; a long one goes on

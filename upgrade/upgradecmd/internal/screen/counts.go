@@ -1,4 +1,4 @@
-package upgradecmd
+package screen
 
 import (
 	"cmp"
@@ -59,7 +59,7 @@ func stateWord(s api.Status, m api.StatusMember) string {
 	case situation.Staged(s):
 		return "unverified"
 	}
-	return turnWord(m.State)
+	return TurnWord(m.State)
 }
 
 // A census counts the members of a status.
@@ -73,7 +73,7 @@ func censusOf(s api.Status) census {
 	c := census{versions: counts{}, states: counts{}, zones: counts{}, doneIn: counts{}, busyIn: counts{}}
 	for _, m := range s.Members {
 		zone := zoneText(m.Zone)
-		c.versions[versionOf(m)]++
+		c.versions[VersionOf(m)]++
 		c.states[stateWord(s, m)]++
 		c.zones[zone]++
 		switch {

@@ -1,0 +1,60 @@
+package screen
+
+import (
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
+)
+
+// StagedWord is what there is to remove: a rollback has no archive.
+func StagedWord(s api.Status) string {
+	if situation.IsRollback(s.Run) && s.Run.Archive == "" {
+		return "record"
+	}
+	return "archive"
+}
+
+// A Keep is a version that is kept from before, and who keeps it.
+type Keep struct {
+	Version string
+	Members []string
+}
+
+// KeptPhrase says what is kept from before, and where; "" if nothing is.
+func KeptPhrase(s api.Status) string {
+	return KeptList(s, KeptOn(s), " is kept", ", ", "")
+}
+
+// KeptList writes a list of what is kept, with what there is to say after its
+// first version, and where that is on a server alone.
+func KeptList(s api.Status, list []Keep, say, between, where string) string {
+	parts := make([]string, len(list))
+	for i, k := range list {
+		if !situation.Single(s) {
+			where = " on " + CountOf(s, k.Members)
+		}
+		parts[i] = k.Version + say + where
+		say = ""
+	}
+	return PartsOf(s, parts, between)
+}
+
+// KeptOn lists what is kept from before, in the order of the members.
+func KeptOn(s api.Status) []Keep {
+	var list []Keep
+	for _, m := range s.Members {
+		version := term.Clean(deref(m.Previous))
+		if version == "" {
+			continue
+		}
+		i := 0
+		for i < len(list) && list[i].Version != version {
+			i++
+		}
+		if i == len(list) {
+			list = append(list, Keep{Version: version})
+		}
+		list[i].Members = append(list[i].Members, term.Clean(m.ID))
+	}
+	return list
+}

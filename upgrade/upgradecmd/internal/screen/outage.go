@@ -1,0 +1,88 @@
+package screen
+
+import (
+	"errors"
+	"fmt"
+	"net/url"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/humanize"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
+)
+
+// An Outage is a time without an answer.
+type Outage struct {
+	Planned bool
+	Run     string // what it is called
+	Product string
+	Member  string // through which was watched
+	Single  bool   // there is no other member
+	Since   time.Time
+	Tries   int
+	Next    time.Duration // until the next try
+	Err     error
+	Targets string // what is tried
+
+	// Once it is over.
+	Through string
+	Took    time.Duration
+	Missed  int // lines of the transcript that nobody can show any more
+	Follow  int // lines that were written meanwhile
+}
+
+// outageLines are shown while nobody answers, and nobody said that so it would be.
+func outageLines(v term.View, o Outage) []string {
+	lines := append([]string{""}, term.Wrap("Connection lost at "+v.Clock(o.Since)+": ", "  ", causeText(o.Err), v.Width)...)
+	where := "cluster"
+	if o.Single {
+		where = "server"
+	}
+	lines = append(lines, "The "+o.Run+" does not need this command; it goes on in the "+where+".")
+	line := "Trying " + o.Targets + " again"
+	if o.Tries > 0 {
+		line += fmt.Sprintf(", %s so far, next in %s", times(o.Tries), term.SpanText(max(o.Next, time.Second)))
+	}
+	return append(lines, line+".   Give up: Ctrl-C")
+}
+
+func times(n int) string {
+	if n == 1 {
+		return "once"
+	}
+	return fmt.Sprintf("%d times", n)
+}
+
+// foundText says that a server answers again; "" if that was to be expected and
+// has been said.
+func foundText(o Outage) string {
+	through := term.Clean(o.Through)
+	switch {
+	case o.Planned && o.Missed > 0:
+		return fmt.Sprintf("again; %s could not be shown any more", humanize.Count(o.Missed, "line", "lines"))
+	case o.Planned && o.Single:
+		return ""
+	case o.Planned:
+		return term.Clean(o.Member) + " is restarting; watching through " + through
+	}
+	text := "again through " + through + " after " + term.SpanText(o.Took)
+	switch {
+	case o.Missed > 0:
+		text += fmt.Sprintf("; %s could not be shown any more", humanize.Count(o.Missed, "line", "lines"))
+	case o.Follow == 1:
+		text += ", 1 missed line follows"
+	case o.Follow > 1:
+		text += fmt.Sprintf(", %d missed lines follow", o.Follow)
+	}
+	return text
+}
+
+// causeText says what became of a connection, without what was asked over it.
+func causeText(err error) string {
+	var call *url.Error
+	if errors.As(err, &call) {
+		if to, bad := url.Parse(call.URL); bad == nil {
+			return term.Clean(to.Host + ": " + call.Err.Error())
+		}
+	}
+	return term.Clean(err.Error())
+}

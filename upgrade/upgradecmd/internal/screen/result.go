@@ -1,0 +1,163 @@
+package screen
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
+)
+
+// EndingText ends a watch: how the run has ended, what is wrong, and what to do next.
+func EndingText(v term.View, s api.Status) []string {
+	sit := situation.Of(s, s.ObservedAt)
+	return slices.Concat(resultLines(v, s, sit), FindingLines(v, sit), dataLines(v, s), StepLines(v, s, sit.Next))
+}
+
+// resultLines say how a run has ended. Success has a green sign only if nothing else is wrong.
+func resultLines(v term.View, s api.Status, sit situation.Situation) []string {
+	if sit.Severity == situation.Critical { // the cross belongs to that finding
+		sit.Severity = situation.Warning
+	}
+	switch {
+	case !situation.Ended(s), situation.Result(s) == situation.StateCancelled:
+		return signed(v, sit.Severity, "cancelled. "+RunningText(s)+".")
+	case deref(s.Phase) == "untouched":
+		return signed(v, sit.Severity, "cancelled before anything was upgraded. "+RunningText(s)+".")
+	case situation.Finished(s):
+		return signed(v, sit.Severity, finishedText(v, s))
+	}
+	return failedLines(v, s)
+}
+
+func finishedText(v term.View, s api.Status) string {
+	run, text := cmp.Or(s.Run, &api.StatusRun{}), "finished: "
+	var done, skipped []string
+	for _, m := range s.Members {
+		switch {
+		case situation.Excluded(s, m), m.State == string(tracking.TurnFailed):
+		case m.Healthy && !situation.OffTarget(s, m):
+			done = append(done, term.Clean(m.ID))
+		case !m.Healthy && s.Fleet != nil && m.Version != run.To:
+			skipped = append(skipped, term.Clean(m.ID))
+		}
+	}
+	unchanged := s.Progress.Total > 0 && s.Progress.Skipped == s.Progress.Total && len(situation.Tolerated(s)) == 0
+	if situation.IsRollback(run) {
+		if text = "rolled back: "; unchanged && len(done) == len(s.Members) {
+			return "nothing left to roll back: " + RunningText(s) + "."
+		}
+	}
+	add := func(when bool, more string) {
+		if when {
+			text += more
+		}
+	}
+	text += Product(s) + " " + VersionText(run.To)
+	add(unchanged, " was already running")
+	add(!situation.Single(s) && len(done) > 0, " on "+CountOf(s, done))
+	add(unchanged, "; nothing was replaced")
+	if run.StartedAt != nil && run.FinishedAt != nil && !unchanged {
+		text += " in " + term.TookText(run.FinishedAt.Sub(*run.StartedAt))
+	}
+	add(len(run.Forgotten) > 0, ", without "+NamesOf(s, Cleaned(run.Forgotten), " "))
+	add(len(situation.Tolerated(s)) > 0, fmt.Sprintf(", but %d failed", len(situation.Tolerated(s))))
+	add(len(skipped) > 0, ". Skipped, to catch up later: "+NamesOf(s, skipped, " "))
+	if s.Leader != nil && !situation.Single(s) {
+		text += ". Leader: " + NamesOf(s, []string{term.Clean(s.Leader.Member)}, "")
+	}
+	if run.CommittedAt != nil {
+		return text + ". Committed" + ByWhom(run.CommittedBy) + " at " + v.Clock(*run.CommittedAt) +
+			"; rollback is no longer possible."
+	}
+	add(KeptPhrase(s) != "", ". Not committed: "+KeptPhrase(s))
+	return text + "."
+}
+
+// MemberIDs names some members of s, or counts them.
+func MemberIDs(s api.Status, members []api.StatusMember) string {
+	ids := make([]string, len(members))
+	for i, m := range members {
+		ids[i] = term.Clean(m.ID)
+	}
+	return CountOf(s, ids)
+}
+
+func failedLines(v term.View, s api.Status) []string {
+	text := ServerText(v, situation.Failure(s))
+	if s.Run != nil && deref(s.Run.Reason) != "" {
+		text += " (" + term.Clean(*s.Run.Reason) + ")"
+	}
+	count := situation.CountServing(s)
+	if text += "."; !situation.Single(s) {
+		text += " " + count.String() + "."
+	} else if count.Count == 1 {
+		text += " The server is up."
+	}
+	lines := term.Wrap(v.Sign(false, "failed: "), "  ", text, v.Width)
+	for _, m := range s.Members {
+		message := term.Clean(deref(m.Message))
+		if !v.Brief && m.State == string(tracking.TurnFailed) && !strings.Contains(text, message) {
+			lines = append(lines, Row(v, "error", term.Clean(m.ID)+": "+message)...)
+		}
+	}
+	if failed := failedIDs(s); len(failed) > 1 {
+		lines = append(lines, Row(v, "failed", NamesOf(s, failed, " "))...)
+	}
+	return slices.Concat(lines, outputLines(s), Row(v, "now", RunningText(s)))
+}
+
+// HistoryText has two lines for each run, the second one for how it ended, and a third for the note of who has cancelled it.
+func HistoryText(runs []tracking.Ending) []string {
+	if len(runs) == 0 {
+		return []string{"No upgrade has ended yet."}
+	}
+	var lines []string
+	for _, e := range runs {
+		head := term.Stamp(e.Ended) + "  " + term.Clean(e.Product) + " " + term.Clean(e.From) + " -> " + term.Clean(e.To)
+		if e.Kind == tracking.KindRollback {
+			head += "  rollback"
+		}
+		if who := notedText(e.By, e.Note); who != "" {
+			head += "  " + who
+		}
+		lines = append(lines, head, "  "+term.Clean(e.Text))
+		if e.CancelNote != (tracking.Note{}) {
+			lines = append(lines, "  cancelled "+notedText(e.CancelledBy, e.CancelNote))
+		}
+	}
+	return lines
+}
+
+// outputLines shows what the failed program wrote last, on the first member that tells. Lines are not
+// wrapped, so that they can be copied and searched for.
+func outputLines(s api.Status) (lines []string) {
+	var shown *api.StatusMember
+	for i, m := range s.Members {
+		if len(m.Output) > 0 && (shown == nil || s.Run != nil && m.ID == deref(s.Run.FailedMember)) {
+			shown = &s.Members[i]
+		}
+	}
+	if shown == nil {
+		return nil
+	}
+	lines = []string{"  output of the failed binary on " + term.Clean(shown.ID) + ":"}
+	for _, line := range shown.Output {
+		lines = append(lines, "    | "+term.Clean(line))
+	}
+	return lines
+}
+
+// outputPlain is the output of every member that tells, for programs.
+func outputPlain(s api.Status) (lines []string) {
+	for _, m := range s.Members {
+		for _, line := range m.Output {
+			lines = append(lines, "output member="+term.Clean(m.ID)+" text="+term.Quote(line))
+		}
+	}
+	return lines
+}
