@@ -146,7 +146,7 @@ func (t *total) entry() *Error {
 
 func (t *total) file(e entry) *Error {
 	if e.size > t.limit-t.sum {
-		return tooLarge(LimitUnpacked, e.name, fmt.Sprintf("with this file of %d bytes more than the %d allowed would be unpacked", e.size, t.limit))
+		return tooLarge(LimitUnpacked, e.name, fmt.Sprintf("this file of %d bytes takes the unpacked size over the limit of %d", e.size, t.limit))
 	}
 	t.sum += e.size
 	return nil

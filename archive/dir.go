@@ -61,7 +61,7 @@ func NewDir(fsys afero.Fs, path string) (*Dir, error) {
 		return nil, fmt.Errorf("archive: make store: %s is not a directory: %w", path, fs.ErrInvalid)
 	}
 	if m := info.Mode(); runtime.GOOS != "windows" && m.Perm()&0o002 != 0 && m&fs.ModeSticky == 0 {
-		return nil, fmt.Errorf("archive: make store: everybody may write to %s; chmod o-w it: %w", path, fs.ErrPermission)
+		return nil, fmt.Errorf("archive: make store: %s is world-writable; run chmod o-w on it: %w", path, fs.ErrPermission)
 	}
 	_ = d.Sweep(context.Background()) // the next one tries again
 	return d, nil

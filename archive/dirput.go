@@ -52,7 +52,7 @@ func (d *Dir) Put(ctx context.Context, want Digest, r io.Reader) (Digest, error)
 		if !errors.Is(err, syscall.ENOSPC) {
 			err = fmt.Errorf("%w: %w", err, syscall.ENOSPC)
 		}
-		return "", fmt.Errorf("archive: put %s: the disk is full; make room under %s: %w", what, d.path, err)
+		return "", fmt.Errorf("archive: put %s: the disk is full; free up space under %s: %w", what, d.path, err)
 	}
 	return "", fmt.Errorf("archive: put %s: %w", what, err)
 }
@@ -132,7 +132,7 @@ func (d *Dir) create() (f afero.File, temp string, locked bool, err error) {
 		f.Close()
 		d.remove(temp)
 		if try == createTries {
-			return nil, "", false, fmt.Errorf("%s is swept away each time: %w", temp, fs.ErrNotExist)
+			return nil, "", false, fmt.Errorf("%s was removed by a cleanup on every attempt: %w", temp, fs.ErrNotExist)
 		}
 	}
 }

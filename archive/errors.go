@@ -105,24 +105,24 @@ func (e *Error) Remedy() string {
 		return "fetch or upload the archive again, and pack it again if that does not help"
 	case Malformed, HiddenData, Overlap, Unsupported, Encrypted, BadName, DuplicateName, SpecialFile, SetuidRefused,
 		BadLayout, FileMissing, FileNotListed, NoSums, BadSums, NoManifest, BadManifest, TooManyFiles:
-		return "use the archive as it was published; if nobody has signed it yet, make it anew with the pack command"
+		return "use the archive as it was published; if it is not signed yet, recreate it with the pack command"
 	case TooLarge:
 		if e.Limit == "" {
-			return "leave out what need not be in it"
+			return "remove unneeded files from the archive"
 		}
 		name := e.Limit
 		if name == LimitSize {
 			name = "MaxArchive" // the setting from which a server fills Policy.MaxSize
 		}
-		return "leave out what need not be in it, or raise " + name + " on the server"
+		return "remove unneeded files from the archive, or raise " + name + " on the server"
 	case NoKeys:
 		return "configure the public key that signs releases"
 	case Unsigned:
 		return "sign the archive, or allow unsigned ones explicitly"
 	case UnknownKey:
-		return "sign with a key that is trusted there; add this one on the server only if it never was taken out"
+		return "sign with a key that the server trusts; add this key to the server only if it was never revoked"
 	case BadSignature:
-		return "do not use this archive; fetch it again from its maker"
+		return "do not use this archive; fetch it again from its publisher"
 	case ThresholdUnmet:
 		return "have it signed with further keys"
 	case RolledBack:
@@ -137,15 +137,15 @@ func (e *Error) Remedy() string {
 	case WrongProduct:
 		return "use an archive of this product"
 	case NoPlatform, NoProgram:
-		return "use an archive that has the program for every member"
+		return "use an archive that has the binary for every member"
 	case WrongMachine:
-		return "build the program for that platform and pack again"
+		return "build the binary for that platform and pack again"
 	case BadPolicy:
-		return "mend the settings that say which archives are accepted"
+		return "fix the settings that define which archives are accepted"
 	case BadInput:
-		return "mend that, and pack or sign again"
+		return "fix the error, then pack or sign again"
 	case BadKey:
-		return "use a key as upgrade keygen or minisign has made it, with its password"
+		return "use an unmodified key from upgrade keygen or minisign, with its password"
 	}
 	return ""
 }

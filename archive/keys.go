@@ -50,7 +50,7 @@ func ParsePublicKey(text string) (PublicKey, error) {
 		return PublicKey{}, refuse(BadKey, "", "there is more than one public key in it; give each a file of its own")
 	}
 	if strings.ContainsAny(line, "\r\n") || line == "" {
-		return PublicKey{}, refuse(BadKey, "", notAKey("a public key is one line of base64, with a comment line before it or without", text))
+		return PublicKey{}, refuse(BadKey, "", notAKey("a public key is one line of base64, optionally preceded by a comment line", text))
 	}
 	key, err := k.key()
 	if err != nil {

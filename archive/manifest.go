@@ -69,7 +69,7 @@ func checkKeys(b []byte) error {
 			return fmt.Errorf("unknown key %.80q", key)
 		}
 		if seen[key] {
-			return fmt.Errorf("the key %q stands there twice", key)
+			return fmt.Errorf("the key %q appears twice", key)
 		}
 		seen[key] = true
 		var value json.RawMessage
@@ -84,7 +84,7 @@ func checkKeys(b []byte) error {
 		return err
 	}
 	if _, err := d.Token(); err != io.EOF {
-		return errors.New("something follows the object")
+		return errors.New("there is extra data after the object")
 	}
 	return nil
 }
@@ -110,14 +110,14 @@ func checkSyntax(b []byte) error {
 	case at == '}' && bytes.HasSuffix(before, []byte(",")):
 		why = "there is a comma after the last value"
 	case at == '`':
-		why = "there is a fence of Markdown"
+		why = "there is a Markdown code fence"
 	case plaintext.Quoted(b):
 		why = "there are quotes around every line, as a spreadsheet writes them"
 	default:
 		sign, _ := utf8.DecodeRune(b[max(0, syntax.Offset-1):])
 		switch what := plaintext.Strange(string(sign)); {
 		case what == "a typographic quote":
-			why = `there is a sign that no programmer's editor writes; quotes are "`
+			why = `there is a typographic character; use plain quotes: "`
 		case what != "":
 			why = "there is " + what
 		case plaintext.Fault(b) != "":
@@ -132,7 +132,7 @@ func checkValue(key, value string) error {
 	switch key {
 	case "counter":
 		if _, err := strconv.ParseUint(value, 10, 64); err != nil {
-			return fmt.Errorf("the counter is %.80s; it is a number without quotes, such as 7", value)
+			return fmt.Errorf("the counter is %.80s; it must be a number without quotes, such as 7", value)
 		}
 	case "created", "expires":
 		var t time.Time
@@ -141,7 +141,7 @@ func checkValue(key, value string) error {
 		}
 	default:
 		if value[0] != '"' {
-			return fmt.Errorf("%q is %.80s; it is a text in quotes", key, value)
+			return fmt.Errorf("%q is %.80s; it must be a quoted string", key, value)
 		}
 	}
 	return nil
@@ -173,7 +173,7 @@ func checkWord(what, s string) error {
 	}
 	for i := range len(s) {
 		if s[i] <= ' ' || s[i] > '~' {
-			return fmt.Errorf("%s %q has a space or a character beyond ASCII", what, s)
+			return fmt.Errorf("%s %q has a space or a non-ASCII character", what, s)
 		}
 	}
 	return nil

@@ -23,8 +23,8 @@ func TestManifestAsSaved(t *testing.T) {
 		}
 	}
 	says := map[string]string{"a comment line": "line 1: there is a comment", "a spreadsheet": "quotes around every line",
-		"a fence of Markdown": "line 1: there is a fence of Markdown",
-		"non-breaking spaces": "line 2: there is a non-breaking space", "a word processor": "save it as plain text",
+		"a Markdown code fence": "line 1: there is a Markdown code fence",
+		"non-breaking spaces":   "line 2: there is a non-breaking space", "a word processor": "save it as plain text",
 		"a page from a browser": "a web page"}
 	for name, saved := range texttest.Marred(text) {
 		h.setManifest(t, saved)
@@ -41,12 +41,12 @@ func TestManifestFaults(t *testing.T) {
 	h := goodHead(t)
 	good := "{\"product\": \"server\",\n\"version\": \"1.2.0\",\n\"counter\": 7\n}\n"
 	for was, c := range map[string]struct{ now, says string }{
-		`: 7`:           {`: "7"`, `the counter is "7"; it is a number without quotes`},
+		`: 7`:           {`: "7"`, `the counter is "7"; it must be a number without quotes`},
 		"7\n":           {"7,\n", "line 4: there is a comma after the last value"},
 		"\"counter\"":   {"// the number\n\"counter\"", "line 3: there is a comment"},
 		"{":             {"# made by hand\n{", "line 1: there is a comment"},
-		`"1.2.0"`:       {`1.2`, `"version" is 1.2; it is a text in quotes`},
-		`"server"`:      {`“server”`, `line 1: there is a sign`},
+		`"1.2.0"`:       {`1.2`, `"version" is 1.2; it must be a quoted string`},
+		`"server"`:      {`“server”`, `line 1: there is a typographic character`},
 		"7\n}":          {"7, \"expires\": \"2031-02-01 00:00:00Z\"}", `a time is written "2027-02-01T00:00:00Z"`},
 		": 7\n}":        {": 7, \"expires\": \"2031-02-01\"}", `a time is written "2027-02-01T00:00:00Z"`},
 		`"counter": 7`:  {`"counter": 7, "created": null`, `"created" is null`},

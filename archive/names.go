@@ -89,7 +89,7 @@ func (s *nameSet) add(name string, dir bool) *Error {
 	key := strings.ToLower(name)
 	switch was := s.kind[key]; {
 	case was == 'f' || was == 'd':
-		return refuse(DuplicateName, name, "another entry has this name, upper and lower case aside")
+		return refuse(DuplicateName, name, "another entry has the same name, ignoring case")
 	case was == 'p' && !dir:
 		return refuse(DuplicateName, name, "another entry has this name as its directory")
 	}

@@ -80,7 +80,7 @@ func Pack(w io.Writer, c PackConfig) (Release, error) {
 		platform, _ := platformOf(m.name)
 		r.Files = append(r.Files, File{Name: m.name, Digest: m.digest, Size: m.size, Platform: platform})
 		if r.Unpacked += m.size; r.Unpacked > maxPacked {
-			return Release{}, refuse(TooLarge, m.name, fmt.Sprintf("with this file there are more than the %d bytes an archive may have", int64(maxPacked)))
+			return Release{}, refuse(TooLarge, m.name, fmt.Sprintf("this file takes the archive over the limit of %d bytes", int64(maxPacked)))
 		}
 	}
 	byName := func(a, b File) int { return strings.Compare(a.Name, b.Name) }
@@ -131,7 +131,7 @@ func checkPackFiles(files []PackFile) error {
 		programs = programs || platform != Platform{}
 	}
 	if !programs {
-		return refuse(BadInput, "", "there is no program, no file named bin/<os>/<arch>/<name>")
+		return refuse(BadInput, "", "there is no binary, no file named bin/<os>/<arch>/<name>")
 	}
 	return nil
 }

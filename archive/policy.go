@@ -59,7 +59,7 @@ func (p Policy) complete() (Policy, error) {
 	case p.Product == "":
 		return bad("names no product")
 	case p.Program == "" || strings.Contains(p.Program, "/"):
-		return bad("names no program by its base name")
+		return bad("names no binary by its base name")
 	case len(p.Platforms) == 0:
 		return bad("names no platform")
 	case p.MaxSize < 0 || p.MaxUnpacked < 0:
@@ -76,7 +76,7 @@ func (p Policy) complete() (Policy, error) {
 	}
 	p.Threshold = max(p.Threshold, 1)
 	if p.Threshold > len(seen) && !p.AllowUnsigned {
-		return bad(fmt.Sprintf("wants %d keys, but has %d", p.Threshold, len(seen)))
+		return bad(fmt.Sprintf("requires %d keys, but has %d", p.Threshold, len(seen)))
 	}
 	if p.MaxSize == 0 {
 		p.MaxSize = DefaultMaxSize
@@ -153,11 +153,11 @@ func (p Policy) checkSigned(h Head) (signed []string, unsigned bool, err error) 
 		// Refusing it would protect nobody: the signatures can be taken away.
 		return signed, true, nil
 	case len(h.Signatures) == 0:
-		return nil, false, refuse(Unsigned, "", "nobody has signed it")
+		return nil, false, refuse(Unsigned, "", "it is not signed")
 	case len(signed) == 0:
 		return nil, false, refuse(UnknownKey, "", "it is signed by "+strings.Join(unknown, ", ")+", which is not trusted here; trusted: "+p.keyIDs())
 	}
-	return nil, false, refuse(ThresholdUnmet, "", fmt.Sprintf("%d trusted keys have signed it (%s), %d have to", len(signed), strings.Join(signed, ", "), p.Threshold))
+	return nil, false, refuse(ThresholdUnmet, "", fmt.Sprintf("%d trusted keys have signed it (%s), %d are required", len(signed), strings.Join(signed, ", "), p.Threshold))
 }
 
 func (p Policy) keyIDs() string {
@@ -176,7 +176,7 @@ func (p Policy) files(sums []sum, sizes map[string]int64) (files []File, unpacke
 			return nil, 0, refuse(FileMissing, s.name, "is listed in "+SumsName+", but not in the archive")
 		}
 		if size < 0 || size > p.MaxUnpacked-unpacked {
-			return nil, 0, tooLarge(LimitUnpacked, s.name, fmt.Sprintf("with this file of %d bytes more than the %d allowed would be unpacked", size, p.MaxUnpacked))
+			return nil, 0, tooLarge(LimitUnpacked, s.name, fmt.Sprintf("this file of %d bytes takes the unpacked size over the limit of %d", size, p.MaxUnpacked))
 		}
 		unpacked += size
 		platform, err := platformOf(s.name)
@@ -233,16 +233,16 @@ func (p Policy) admit(m Manifest) error {
 	case p.AnyTime:
 		return nil
 	case !m.Expires.IsZero() && !p.Now.Before(m.Expires):
-		return refuse(Expired, "", "it expired on "+m.Expires.Format(time.RFC3339)+"; it is "+p.Now.UTC().Format(time.RFC3339)+" here")
+		return refuse(Expired, "", "it expired on "+m.Expires.Format(time.RFC3339)+"; the time is "+p.Now.UTC().Format(time.RFC3339)+" here")
 	case m.Created.After(p.Now.Add(clockSkew)):
-		return refuse(NotYetValid, "", "it was made on "+m.Created.Format(time.RFC3339)+"; it is "+p.Now.UTC().Format(time.RFC3339)+" here")
+		return refuse(NotYetValid, "", "it was made on "+m.Created.Format(time.RFC3339)+"; the time is "+p.Now.UTC().Format(time.RFC3339)+" here")
 	}
 	return nil
 }
 
 // rolledBack refuses a release whose counter is below floor, or that has none.
 func rolledBack(m Manifest, floor uint64) *Error {
-	no := fmt.Sprintf("here releases below %d are not accepted any more", floor)
+	no := fmt.Sprintf("releases with a counter below %d are no longer accepted here", floor)
 	switch {
 	case m.Version == "":
 		return refuse(RolledBack, ManifestName, "is missing, and with it the counter of the release; "+no)

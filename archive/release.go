@@ -135,7 +135,7 @@ func (r Release) serves(p Platform, names []string) error {
 		for _, other := range r.Platforms() {
 			have = append(have, other.String())
 		}
-		return refuse(NoPlatform, "", "it has nothing for "+p.String()+"; it has programs for "+cmp.Or(strings.Join(have, ", "), "no platform"))
+		return refuse(NoPlatform, "", "it has nothing for "+p.String()+"; it has binaries for "+cmp.Or(strings.Join(have, ", "), "no platform"))
 	}
 	if _, ok := r.Program(p, names...); ok {
 		return nil
@@ -144,6 +144,6 @@ func (r Release) serves(p Platform, names []string) error {
 	for _, name := range names {
 		wanted = append(wanted, quoteName(name))
 	}
-	return refuse(NoProgram, "", fmt.Sprintf("it has no program %s for %s, only %s",
+	return refuse(NoProgram, "", fmt.Sprintf("it has no binary %s for %s, only %s",
 		strings.Join(wanted, " or "), p, strings.Join(slices.Sorted(maps.Keys(files)), ", ")))
 }

@@ -43,7 +43,7 @@ func Sign(dst io.Writer, src io.ReaderAt, size int64, key PrivateKey, trustedCom
 	name, replaces := placeSignature(h, key.ID())
 	files := c.files()
 	if !replaces && len(files) == MaxEntries {
-		return refuse(TooManyFiles, "", fmt.Sprintf("there is no room for a signature: the archive has %d entries", MaxEntries))
+		return refuse(TooManyFiles, "", fmt.Sprintf("no signature can be added: the archive has %d entries", MaxEntries))
 	}
 	signature := entryContent{name, key.sign(h.Sums, trustedComment)}
 	// A new one stands behind what it belongs to.
@@ -146,7 +146,7 @@ func (z *zipContainer) copyWith(dst io.Writer, src io.ReaderAt, add entryContent
 	count := 0
 	write := func(record []byte, local io.Reader) error {
 		if at > maxPacked {
-			return refuse(TooLarge, "", "there is no room for a signature in it")
+			return refuse(TooLarge, "", "a signature would exceed the archive's limits")
 		}
 		directory = append(directory, record...)
 		le.PutUint32(directory[len(directory)-len(record)+42:], uint32(at))

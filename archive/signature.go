@@ -63,7 +63,7 @@ func parseSignature(name string, b []byte) (minisign.Signature, error) {
 		return bad("is not a minisign signature", err)
 	}
 	if id, _ := signatureNameID(name); id != "" && id != formatKeyID(s.KeyID) {
-		return bad("is by the key "+formatKeyID(s.KeyID)+", not by that of its name", nil)
+		return bad("is by the key "+formatKeyID(s.KeyID)+", not by the key in its file name", nil)
 	}
 	return s, nil
 }
@@ -93,7 +93,7 @@ func verifySignatures(sums []byte, signatures map[string][]byte, keys []PublicKe
 		// first and does not look could take a signature of 64 bytes for one of
 		// a hash; so only one of the two is ever accepted.
 		if s.Algorithm != minisign.HashEdDSA {
-			return nil, nil, refuse(BadSignature, name, "is of the legacy algorithm; sign with minisign 0.10 or newer, or with the sign command")
+			return nil, nil, refuse(BadSignature, name, "uses the legacy algorithm; sign with minisign 0.10 or newer, or with the sign command")
 		}
 		key, err := keys[i].key()
 		if err != nil {
@@ -102,7 +102,7 @@ func verifySignatures(sums []byte, signatures map[string][]byte, keys []PublicKe
 		if !prehashed(sums).Verify(key, b) {
 			detail := "was not made by the key " + id + " over this " + SumsName
 			if trace := plaintext.Trace(sums); trace != "" {
-				detail += ", which " + trace + " now: something has saved it anew since it was signed"
+				detail += ", which " + trace + " now: it was saved again after it was signed"
 			} else if _, err := parseSums(sums); err != nil {
 				if bad, ok := asError(err); ok && bad.Reason == BadSums {
 					detail += ", which was changed since it was signed: it " + bad.Detail

@@ -45,7 +45,7 @@ func parseSums(b []byte) ([]sum, error) {
 		}
 		name := strings.TrimPrefix(line[66:], "./")
 		if name != plaintext.Trim(name) {
-			return nil, bad(i+1, "has spaces behind its name")
+			return nil, bad(i+1, "has spaces after its name")
 		}
 		if err := checkName(name); err != nil {
 			return nil, bad(i+1, "has an unacceptable name: "+err.Detail)
@@ -74,15 +74,15 @@ func notASum(line string) string {
 	case plaintext.Strange(line) != "":
 		return "has " + plaintext.Strange(line) + " in it"
 	case line[0] == '"':
-		return "stands in quotes, as a spreadsheet writes it" + want
+		return "is in quotes, as a spreadsheet writes it" + want
 	case line[0] == ' ':
 		return "begins with a space" + want
 	case line[0] == '#':
-		return "is a comment; there are none in this file"
+		return "is a comment, which this file does not allow"
 	case line[0] == '\\':
-		return "has a name with a backslash or a line end in it, which sha256sum marks so"
+		return "has an escaped name, which contains a backslash or a newline"
 	case strings.HasPrefix(line, "SHA256") || strings.HasPrefix(line, "SHA2-256"):
-		return "is as openssl or shasum --tag write it" + want
+		return "is in the format of openssl or shasum --tag" + want
 	case len(digest) == 64 && rest != "":
 		return "has one space between digest and name" + want
 	case strings.Contains(line, "\t"):
@@ -93,7 +93,7 @@ func notASum(line string) string {
 
 func notHex(digest string) string {
 	if isHex64(strings.ToLower(digest)) {
-		return "has its digest in capitals, as PowerShell writes it; sha256sum writes small letters"
+		return "has its digest in capitals, as PowerShell writes it; sha256sum writes lower case"
 	}
 	return "has a digest that is not 64 lower-case hexadecimal digits"
 }

@@ -96,7 +96,7 @@ func TestTarCases(t *testing.T) {
 		{"old format", patch(func(h []byte) { clear(h[257:265]) }), archive.NotAnArchive},
 		{"number not octal", patch(func(h []byte) { h[124] = '9' }), archive.Malformed},
 		{"size in base 256", patch(func(h []byte) { clear(h[124:136]); h[124], h[135] = 0x80, 9 }), archive.Malformed},
-		{"data behind a name", patch(func(h []byte) { h[99] = 'x' }), archive.HiddenData},
+		{"data after a name", patch(func(h []byte) { h[99] = 'x' }), archive.HiddenData},
 		{"size too large", patch(func(h []byte) { copy(h[124:136], "00077777777\x00") }), archive.TooLarge},
 		{"size beyond the end", patch(func(h []byte) { copy(h[124:136], "00000100000\x00") }), archive.Truncated},
 		{"checksum", archivertest.Gzip(badSum), archive.Corrupt},

@@ -28,7 +28,7 @@ func (s *tarStream) header() (*tarHeader, error) {
 			return nil, err
 		}
 		if !allZero(b) {
-			return nil, refuse(Malformed, "", "a single zero block stands inside the tar archive")
+			return nil, refuse(Malformed, "", "the tar archive contains a lone zero block")
 		}
 		return nil, nil
 	}
@@ -38,7 +38,7 @@ func (s *tarStream) header() (*tarHeader, error) {
 func parseTarHeader(b []byte) (*tarHeader, error) {
 	posix := string(b[257:265]) == "ustar\x0000"
 	if !posix && string(b[257:265]) != "ustar  \x00" {
-		return nil, refuse(NotAnArchive, "", "what the gzip data holds is "+sniff(b)+", not a tar archive")
+		return nil, refuse(NotAnArchive, "", "the gzip data contains "+sniff(b)+", not a tar archive")
 	}
 	sum, err := tarNumber(b[148:156])
 	if err != nil || sum != tarChecksum(b) {
@@ -87,7 +87,7 @@ func tarChecksum(b []byte) int64 {
 func tarString(b []byte) (string, error) {
 	s, rest, _ := bytes.Cut(b, []byte{0})
 	if !allZero(rest) {
-		return "", refuse(HiddenData, "", "a tar header has data behind a name")
+		return "", refuse(HiddenData, "", "a tar header has data after a name")
 	}
 	return string(s), nil
 }

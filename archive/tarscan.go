@@ -179,7 +179,7 @@ func (s *tarStream) next() (e entry, dir bool, err error) {
 				return e, false, err
 			}
 			if extended || name != "" {
-				return e, false, refuse(Malformed, "", "a pax header for all files names one, or stands before a name")
+				return e, false, refuse(Malformed, "", "a global pax header names a file, or precedes a name")
 			}
 			s.sum.entries--
 		case '0', 0, '5':

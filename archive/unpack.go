@@ -174,7 +174,7 @@ func (u *unpacker) undo(ctx context.Context, why error) error {
 	defer cancel()
 	for _, d := range u.put {
 		if err := u.store.Delete(ctx, d); err != nil {
-			why = errors.Join(why, fmt.Errorf("what was unpacked is left in the store: %w", err))
+			why = errors.Join(why, fmt.Errorf("unpacked files remain in the store: %w", err))
 		}
 	}
 	return why

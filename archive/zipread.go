@@ -61,7 +61,7 @@ func (e *zipEntry) readLocal(r io.ReaderAt, limit int64) error {
 	case e.end > limit:
 		return refuse(Overlap, e.name, "reaches into the directory of the archive")
 	case le.Uint16(h[4:])&0xff > 20:
-		return refuse(Unsupported, e.name, "uses zip64 or another late feature")
+		return refuse(Unsupported, e.name, "uses zip64 or another unsupported feature")
 	case le.Uint16(h[6:]) != e.flags || le.Uint16(h[8:]) != e.method:
 		return refuse(Malformed, e.name, "its header and the directory give different flags or methods")
 	}
@@ -166,7 +166,7 @@ func (c *zipContent) finish(err error) error {
 	}
 	if c.buf != nil {
 		if _, err := c.buf.ReadByte(); err != io.EOF {
-			return refuse(Corrupt, name, "has bytes behind the end of its compressed data")
+			return refuse(Corrupt, name, "has bytes after the end of its compressed data")
 		}
 	}
 	switch {

@@ -101,7 +101,7 @@ func scanZip(r io.ReaderAt, size, unpacked int64, in folder) (container, error) 
 		z.entries = append(z.entries, e)
 	}
 	if len(directory) != 0 {
-		return nil, refuse(Malformed, "", "its directory has more entries than it says")
+		return nil, refuse(Malformed, "", "its directory has more entries than it declares")
 	}
 	slices.SortStableFunc(z.entries, func(a, b zipEntry) int { return cmp.Compare(a.local, b.local) })
 	if err := z.tile(r, dirAt); err != nil {
@@ -139,7 +139,7 @@ func zipDirectory(r io.ReaderAt, size int64) (at int64, directory []byte, count 
 	case all > MaxEntries:
 		return 0, nil, 0, refuse(TooManyFiles, "", fmt.Sprintf("it has %d entries, more than %d", all, MaxEntries))
 	case offset+length > size-zipEndLen:
-		return 0, nil, 0, refuse(Truncated, "", "the directory of the zip archive is cut off, or its start is")
+		return 0, nil, 0, refuse(Truncated, "", "the directory or the start of the zip archive is cut off")
 	case offset+length < size-zipEndLen:
 		return 0, nil, 0, refuse(HiddenData, "", "there are bytes that belong to no entry before the zip archive or its end record")
 	case all == 0:
@@ -194,7 +194,7 @@ func zipNoEnd(r io.ReaderAt, size int64) error {
 func zipCentral(b []byte, in folder) (e zipEntry, rest []byte, err error) {
 	le := binary.LittleEndian
 	if len(b) < zipCentralLen || le.Uint32(b) != zipCentralSig {
-		return e, nil, refuse(Malformed, "", "its directory has fewer entries than it says, or is damaged")
+		return e, nil, refuse(Malformed, "", "its directory has fewer entries than it declares, or is damaged")
 	}
 	nameLen, extraLen, commentLen := int(le.Uint16(b[28:])), int(le.Uint16(b[30:])), int(le.Uint16(b[32:]))
 	length := zipCentralLen + nameLen + extraLen + commentLen
@@ -243,9 +243,9 @@ func (e *zipEntry) check(need, disk uint16, mode uint32, dosDir bool, commentLen
 	case e.method != zipStored && e.method != zipDeflated:
 		return refuse(Unsupported, e.name, fmt.Sprintf("is compressed by method %d; stored and deflated are accepted", e.method))
 	case e.packed == 0xffffffff || e.size == 0xffffffff || e.local == 0xffffffff || need&0xff > 20:
-		return refuse(Unsupported, e.name, "uses zip64 or another late feature")
+		return refuse(Unsupported, e.name, "uses zip64 or another unsupported feature")
 	case disk != 0:
-		return refuse(Unsupported, e.name, "lies in another part of a split archive")
+		return refuse(Unsupported, e.name, "is stored in another part of a split archive")
 	case commentLen != 0:
 		return refuse(Unsupported, e.name, "has a comment")
 	case kind != 0 && kind != modeFile && kind != modeDir,

@@ -37,7 +37,7 @@ func (f File) run(ctx context.Context, dst, src string, want set) error {
 	tool := filepath.Base(words[0])
 	if raisesRights(tool) {
 		if set, _ := unix.PrctlRetInt(unix.PR_GET_NO_NEW_PRIVS, 0, 0, 0, 0); set == 1 {
-			return fmt.Errorf("%s cannot work: %w; let the service manager give the rights instead "+
+			return fmt.Errorf("%s cannot work: %w; let the service manager grant the capabilities instead "+
 				"(AmbientCapabilities= of systemd) and remove them from %s (setcap -r), or unset NoNewPrivileges=",
 				tool, ErrNoNewPrivileges, src)
 		}
@@ -47,7 +47,7 @@ func (f File) run(ctx context.Context, dst, src string, want set) error {
 		return fmt.Errorf("%w; install it, or configure another command", err)
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, commandLimit,
-		fmt.Errorf("no end after %v: %w", commandLimit, context.DeadlineExceeded))
+		fmt.Errorf("timed out after %v: %w", commandLimit, context.DeadlineExceeded))
 	defer cancel()
 
 	said := subprocess.Tail{Max: 2 << 10}

@@ -30,7 +30,7 @@ func (id MemberID) Check() error {
 	case !utf8.ValidString(string(id)):
 		wrong = "it is not UTF-8"
 	case hidden >= 0:
-		wrong = fmt.Sprintf("the character at byte %d cannot be shown", hidden)
+		wrong = fmt.Sprintf("the character at byte %d is not printable", hidden)
 	default:
 		return nil
 	}

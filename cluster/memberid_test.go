@@ -20,8 +20,8 @@ func TestMemberID(t *testing.T) {
 		"": "empty",
 		cluster.MemberID(strings.Repeat("n", cluster.MaxMemberID+1)): "513 bytes",
 		"\xffm1":   "not UTF-8",
-		"m1\n":     "byte 2 cannot",
-		"m\u200b1": "byte 1 cannot",
+		"m1\n":     "byte 2 is not",
+		"m\u200b1": "byte 1 is not",
 	} {
 		err := id.Check()
 		if (err == nil) != (wrong == "") || err != nil && (!strings.Contains(err.Error(), wrong) || !errors.Is(err, fs.ErrInvalid)) {

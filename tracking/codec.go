@@ -37,7 +37,7 @@ func checkFormat(data []byte) (int, error) {
 		return 0, fmt.Errorf("%w: it has no format", ErrDamaged)
 	}
 	if format > Format {
-		return format, fmt.Errorf("format %d, this program knows up to %d: %w", format, Format, ErrFormat)
+		return format, fmt.Errorf("format %d, this binary knows up to %d: %w", format, Format, ErrFormat)
 	}
 	return format, nil
 }
@@ -50,7 +50,7 @@ func damaged(key string, err error) error {
 // mayEncode refuses to write a value that was read from a newer release.
 func mayEncode(key string, format int) error {
 	if format > Format {
-		return fmt.Errorf("tracking: encode %s: format %d, this program writes %d: %w", key, format, Format, ErrFormat)
+		return fmt.Errorf("tracking: encode %s: format %d, this binary writes %d: %w", key, format, Format, ErrFormat)
 	}
 	return nil
 }

@@ -78,7 +78,7 @@ func decodeDocument(data []byte) (document, error) {
 		return document{}, fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
 	if file.Format > fileFormat {
-		return document{}, fmt.Errorf("file format %d, this program knows up to %d: %w; start the newer program", file.Format, fileFormat, ErrFormat)
+		return document{}, fmt.Errorf("file format %d, this binary knows up to %d: %w; start the newer binary", file.Format, fileFormat, ErrFormat)
 	}
 	if file.Format < 1 || file.Sum != sum(file.Store) {
 		return document{}, fmt.Errorf("%w: its content does not match its checksum", ErrDamaged)
@@ -94,7 +94,7 @@ func decodeDocument(data []byte) (document, error) {
 			e.value = []byte(*j.Text)
 		}
 		if e.rev < 1 || e.rev > d.Counter || e.value == nil || Check(key, e.value) != nil {
-			return document{}, fmt.Errorf("%w: key %q makes no sense", ErrDamaged, key)
+			return document{}, fmt.Errorf("%w: key %q is invalid", ErrDamaged, key)
 		}
 		d.Keys[key] = e
 	}
@@ -113,7 +113,7 @@ func readDocument(path string) (document, error) {
 	}
 	d, err := decodeDocument(data)
 	if errors.Is(err, ErrDamaged) {
-		err = fmt.Errorf("%w; if no upgrade is under way, move the file away and start again: it says how far one has come, and nothing else", err)
+		err = fmt.Errorf("%w; if no upgrade is in progress, move the file away and start again: it only records the progress of an upgrade", err)
 	}
 	return d, err
 }

@@ -146,7 +146,7 @@ func (f *File) failed(doc document, cause error) error {
 		}
 		cause = errors.Join(cause, err)
 	}
-	err := fmt.Errorf("it is not known which value a crash would bring back; see to the disk, then restart the program: %w", cause)
+	err := fmt.Errorf("it is not known which value would survive a crash; check the disk, then restart the server: %w", cause)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.broken = err

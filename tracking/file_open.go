@@ -44,7 +44,7 @@ func open(path string) (lock *os.File, doc document, err error) {
 	lock, err = lockFile(path + ".lock")
 	if err != nil {
 		if errors.Is(err, ErrLocked) {
-			err = fmt.Errorf("%w; end that one first, or give this one a path of its own", err)
+			err = fmt.Errorf("%w; stop the other process first, or give this one its own path", err)
 		}
 		return nil, doc, err
 	}

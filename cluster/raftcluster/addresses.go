@@ -65,7 +65,7 @@ func (a *addresses) ask(s raft.Server, k *address) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if err != nil && !k.failed {
-		a.log.Warn("it is not known where operators reach a member", "member", s.ID, "error", err, "do", "see to JoinConfig.URL; it is asked again until it tells")
+		a.log.Warn("the operator URL of a member is unknown", "member", s.ID, "error", err, "do", "check JoinConfig.URL; it is called again until it returns a URL")
 	}
 	k.looking, k.failed, k.next = false, err != nil, time.Now().Add(lookSoon)
 	if err == nil {
@@ -76,7 +76,7 @@ func (a *addresses) ask(s raft.Server, k *address) {
 func usable(base string) error {
 	u, err := url.Parse(base)
 	if err == nil && (u.Scheme != "http" && u.Scheme != "https" || u.Host == "") {
-		err = fmt.Errorf("%q is no URL such as https://m2.example.org:8080", base)
+		err = fmt.Errorf("%q is not a URL such as https://m2.example.org:8080", base)
 	}
 	return err
 }

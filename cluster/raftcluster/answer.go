@@ -62,7 +62,7 @@ func (m *Member) execute(ctx context.Context, request []byte) ([]byte, error) {
 
 // errHungUp is the error of a Call to a member that accepts the connection and closes it
 // without an answer. A server with raft alone does that: it does not know these requests.
-var errHungUp = errors.New("it hung up, as a version without leaderlast does")
+var errHungUp = errors.New("it closed the connection, as a version without leaderlast does")
 
 // maxHungUp is how often in a row a leader has to do that until it is believed: one that
 // just ends may do it too.
@@ -90,7 +90,7 @@ func (m *Member) onLeader(ctx context.Context, request []byte) ([]byte, error) {
 		case ctx.Err() != nil:
 			return nil, fmt.Errorf("%w, after: %v", context.Cause(ctx), last)
 		case hungUp == maxHungUp && request[1] == askIndex:
-			return nil, fmt.Errorf("%s leads, and seems not to have leaderlast yet: %w", m.leader(), errHungUp)
+			return nil, fmt.Errorf("the leader %s does not seem to include leaderlast yet: %w", m.leader(), errHungUp)
 		case m.c.Raft.State() == raft.Shutdown:
 			return nil, fmt.Errorf("%s: %w", m.c.Local, raft.ErrRaftShutdown)
 		case !errors.Is(err, errAgain):
@@ -119,7 +119,7 @@ func (m *Member) attempt(ctx context.Context, request []byte) ([]byte, error) {
 	case leader == m.c.Local:
 		return m.execute(ctx, request)
 	case leader == "":
-		return nil, fmt.Errorf("nobody is known to lead: %w", errAgain)
+		return nil, fmt.Errorf("no leader is known: %w", errAgain)
 	}
 	to := raft.Server{Suffrage: raft.Voter, ID: leader, Address: addr}
 	for _, s := range m.c.Raft.GetConfiguration().Configuration().Servers {
@@ -139,14 +139,14 @@ func (m *Member) attempt(ctx context.Context, request []byte) ([]byte, error) {
 	for {
 		changed := m.LeaderChanged()
 		if _, now := m.c.Raft.LeaderWithID(); now != leader {
-			return nil, fmt.Errorf("%s led, and has not answered: %w", leader, errAgain)
+			return nil, fmt.Errorf("the former leader %s has not answered: %w", leader, errAgain)
 		}
 		select {
 		case r := <-done:
 			return r.data, r.err
 		case <-changed:
 		case <-ctx.Done():
-			return nil, fmt.Errorf("%s leads, and has not answered: %w", leader, context.Cause(ctx))
+			return nil, fmt.Errorf("the leader %s has not answered: %w", leader, context.Cause(ctx))
 		}
 	}
 }

@@ -30,7 +30,7 @@ const (
 )
 
 // errNotOurs is returned, wrapped, for what is no command at all.
-var errNotOurs = errors.New("no command of this package")
+var errNotOurs = errors.New("not a command of this package")
 
 func (c command) encode() []byte {
 	b := make([]byte, 0, len(magic)+2+len(c.id)+2*binary.MaxVarintLen64+len(c.key)+len(c.value))

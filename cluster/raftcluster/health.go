@@ -107,7 +107,7 @@ func (m *Member) ask(a *answer) {
 	close(a.done)
 }
 
-var errUnwell = errors.New("says that it is not well")
+var errUnwell = errors.New("reports that it is unhealthy")
 
 // probe returns nil if s is well.
 func (m *Member) probe(ctx context.Context, s raft.Server) error {

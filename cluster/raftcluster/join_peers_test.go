@@ -78,7 +78,7 @@ func TestPeerClient(t *testing.T) {
 			addr: "https://example.org/m2/", want: "200 m2/x/y"},
 		"one address for all": {
 			tell: func(s raft.Server) (string, error) { return "https://example.org", nil },
-			addr: "https://example.org", want: "is the upgrade API of m1 and m2 alike"},
+			addr: "https://example.org", want: "is the upgrade API of m1 and m2:"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -71,7 +71,7 @@ func (m *Machine) Apply(index uint64, data []byte) any {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.newer == nil && errors.Is(err, tracking.ErrFormat) {
-		m.newer = fmt.Errorf("log entry %d: %w; the record goes on when this member runs that release", index, err)
+		m.newer = fmt.Errorf("log entry %d: %w; the record is updated again when this member runs that release", index, err)
 		m.wake()
 	}
 	switch {

@@ -38,7 +38,7 @@ func (m *Machine) began() bool {
 // this package. Then all commands are in the log, and fit.
 func (m *Machine) useless() error {
 	if o := m.origin; m.newer == nil && o.snapshot > 0 && (o.lacks || m.counter == 0) {
-		return fmt.Errorf("the record was not restored, and raft began from a snapshot of entry %d: the server has to call Machine.Restore at each start, with no data where there are none, before it makes the raft, also under raft's NoSnapshotRestoreOnStart: %w", o.snapshot, errNo)
+		return fmt.Errorf("the record was not restored, and raft began from a snapshot of entry %d: the server has to call Machine.Restore at each start, with empty data if it has none, before it creates the raft instance, even with raft's NoSnapshotRestoreOnStart: %w", o.snapshot, errNo)
 	}
 	return m.newer
 }

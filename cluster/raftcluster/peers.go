@@ -182,7 +182,7 @@ func (p *peers) at(u *url.URL) (to raft.Server, below string, err error) {
 	case 0:
 		return to, "", fmt.Errorf("raftcluster: %w has its upgrade API at %s", errStranger, u.Host)
 	}
-	return to, "", fmt.Errorf("raftcluster: %s is the upgrade API of %s alike: JoinConfig.URL must tell members apart: %w",
+	return to, "", fmt.Errorf("raftcluster: %s is the upgrade API of %s: JoinConfig.URL must tell members apart: %w",
 		u.Host, strings.Join(found, " and "), errors.ErrUnsupported)
 }
 
@@ -205,7 +205,7 @@ func (p *peers) serve(m *Member) {
 	})
 	srv := &http.Server{Handler: mux, ReadHeaderTimeout: headTime, IdleTimeout: 2 * idleTime}
 	err := srv.Serve(greeter{p.c.Members, m.c.exposure})
-	p.c.Logger.Debug("members are not answered any more", "because", err)
+	p.c.Logger.Debug("stopped answering requests from other members", "because", err)
 	srv.Close()
 	p.transport.CloseIdleConnections()
 }

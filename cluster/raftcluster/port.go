@@ -42,7 +42,7 @@ func listen(bind string, advertise net.Addr) (tcp, error) {
 	t := tcp{l, advertise}
 	if a, ok := t.Addr().(*net.TCPAddr); !ok || a.IP == nil || a.IP.IsUnspecified() {
 		l.Close()
-		return tcp{}, fmt.Errorf("raftcluster: nobody can dial %v: advertise an address of this host: %w", t.Addr(), fs.ErrInvalid)
+		return tcp{}, fmt.Errorf("raftcluster: other members cannot dial %v: advertise an address of this host: %w", t.Addr(), fs.ErrInvalid)
 	}
 	return t, nil
 }

@@ -24,9 +24,9 @@ import (
 func ListenTLS(bind string, advertise net.Addr, c *tls.Config) (toRaft, toMembers raft.StreamLayer, err error) {
 	switch {
 	case c == nil || c.RootCAs == nil: // the authorities of the system sign for anybody
-		return nil, nil, fmt.Errorf("raftcluster: listen on %s: set RootCAs to the authority of the members: %w", bind, fs.ErrInvalid)
+		return nil, nil, fmt.Errorf("raftcluster: listen on %s: set RootCAs to the CA of the members: %w", bind, fs.ErrInvalid)
 	case len(c.Certificates) == 0 && (c.GetCertificate == nil || c.GetClientCertificate == nil):
-		return nil, nil, fmt.Errorf("raftcluster: listen on %s: set Certificates to that of this member: %w", bind, fs.ErrInvalid)
+		return nil, nil, fmt.Errorf("raftcluster: listen on %s: set Certificates to this member's certificate: %w", bind, fs.ErrInvalid)
 	}
 	t, err := listen(bind, advertise)
 	if err != nil {

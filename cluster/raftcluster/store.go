@@ -81,7 +81,7 @@ func (s *Store) Load(ctx context.Context, key string) ([]byte, tracking.Revision
 	}
 	rev, n := binary.Uvarint(reply)
 	if n <= 0 {
-		return nil, "", fmt.Errorf("raftcluster: load %s: the leader answered %d bytes that are no value", key, len(reply))
+		return nil, "", fmt.Errorf("raftcluster: load %s: the leader answered %d bytes that are not a value", key, len(reply))
 	}
 	if rev == 0 {
 		return nil, "", nil
@@ -116,7 +116,7 @@ func (s *Store) Swap(ctx context.Context, key string, old tracking.Revision, val
 	if old != "" {
 		n, err := strconv.ParseUint(string(old), 10, 64)
 		if err != nil || n == 0 || revision(n) != old {
-			return "", fmt.Errorf("raftcluster: swap %s: %q is no revision of this store: %w", key, old, tracking.ErrConflict)
+			return "", fmt.Errorf("raftcluster: swap %s: %q is not a revision of this store: %w", key, old, tracking.ErrConflict)
 		}
 		c.old = n
 	}
@@ -128,7 +128,7 @@ func (s *Store) Swap(ctx context.Context, key string, old tracking.Revision, val
 	}
 	rev, n := binary.Uvarint(reply)
 	if n <= 0 {
-		return "", fmt.Errorf("raftcluster: swap %s: the leader answered %d bytes that are no revision", key, len(reply))
+		return "", fmt.Errorf("raftcluster: swap %s: the leader answered %d bytes that are not a revision", key, len(reply))
 	}
 	return revision(rev), nil
 }

@@ -31,7 +31,7 @@ func (m *Member) Sync(ctx context.Context) error {
 	}
 	index, n := binary.Uvarint(reply)
 	if n <= 0 {
-		return fmt.Errorf("raftcluster: sync: the leader answered %d bytes that are no index", len(reply))
+		return fmt.Errorf("raftcluster: sync: the leader answered %d bytes that are not an index", len(reply))
 	}
 	if err := m.applies(ctx, index); err != nil {
 		return fmt.Errorf("raftcluster: sync: %s has applied entry %d, and waits for %d: %w", m.c.Local, m.c.Applied(), index, err)

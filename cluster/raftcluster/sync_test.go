@@ -162,7 +162,7 @@ func TestSyncWithALeaderThatLacksThePackage(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	err = s.node.Cluster.Sync(ctx)
-	if ctx.Err() != nil || err == nil || !strings.Contains(err.Error(), "m1 leads, and seems not to have leaderlast yet") {
+	if ctx.Err() != nil || err == nil || !strings.Contains(err.Error(), "m1 does not seem to include leaderlast yet") {
 		t.Errorf("Sync = %v", err)
 	}
 	f.elect(s)

@@ -64,7 +64,7 @@ func (m *Member) TransferLeadership(ctx context.Context, to cluster.MemberID) er
 		if err = m.transfer(ctx, s); err == nil {
 			return nil
 		}
-		m.c.Logger.Warn("leadership was not taken over", "by", s.ID, "error", err)
+		m.c.Logger.Warn("no member took over leadership", "by", s.ID, "error", err)
 		if ctx.Err() != nil {
 			break
 		}

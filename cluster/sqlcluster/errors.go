@@ -31,7 +31,7 @@ const (
 
 var (
 	errStandby = errors.New("the database is a standby, whose rows may be stale: connect to the primary")
-	errRaced   = errors.New("another process makes the tables")
+	errRaced   = errors.New("another process is creating the tables")
 )
 
 // An exhaustedError reports that a statement timed out while the application held every connection of the pool.

@@ -88,8 +88,8 @@ func (d *database) checkVersion(ctx context.Context, conn *sql.Conn) error {
 	const text = `SELECT coalesce(max(version), 0), coalesce(max(needs), 0) > ` + schemaVersion + ` FROM @version`
 	err := conn.QueryRowContext(ctx, d.expand(text)).Scan(&version, &tooNew)
 	if err == nil && tooNew {
-		err = fmt.Errorf("the tables in schema %s have version %d, which this program, at version %s, cannot use: "+
-			"install a newer program, or give this one another Config.Schema", quote(d.schema), version, schemaVersion)
+		err = fmt.Errorf("the tables in schema %s have version %d, which this binary, at version %s, cannot use: "+
+			"install a newer binary, or give this one another Config.Schema", quote(d.schema), version, schemaVersion)
 	}
 	return err
 }
@@ -112,7 +112,7 @@ func (d *database) create(ctx context.Context, conn *sql.Conn, hasSchema bool, m
 	case duplicateKey, duplicateObject, duplicateSchema, duplicateTable:
 		return fmt.Errorf("%w: %w", errRaced, err)
 	case noPrivilege:
-		return fmt.Errorf("the tables are missing, and to make them the role needs %s: %v", grant, err) // not wrapped: it is explained
+		return fmt.Errorf("the tables are missing, and to create them the role needs %s: %v", grant, err) // not wrapped: it is explained
 	}
 	return err
 }

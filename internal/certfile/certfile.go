@@ -100,7 +100,7 @@ func privateKey(file string) ([]byte, error) {
 			return nil, fmt.Errorf("there is no private key in %s%s: %w", file, instead(b), fs.ErrInvalid)
 		}
 		if block.Type == "ENCRYPTED PRIVATE KEY" || block.Headers["DEK-Info"] != "" {
-			return nil, fmt.Errorf("the private key in %s has a password, and a server has nobody to ask for it; without one:  openssl pkey -in %[1]s -out plain.pem: %w",
+			return nil, fmt.Errorf("the private key in %s has a password, which a server cannot prompt for; to remove it:  openssl pkey -in %[1]s -out plain.pem: %w",
 				file, errors.ErrUnsupported)
 		}
 		if bytes.HasSuffix([]byte(block.Type), []byte("PRIVATE KEY")) {
@@ -134,7 +134,7 @@ func instead(b []byte) string {
 	}
 	// PKCS #12: a sequence that begins with the version 3 and the type of its content.
 	if len(b) > 16 && b[0] == 0x30 && bytes.Contains(b[:16], []byte{2, 1, 3, 0x30}) {
-		return ", but both in one file (PKCS #12, .pfx); take them apart with openssl pkcs12 -nodes"
+		return ", but both in one file (PKCS #12, .pfx); split them with openssl pkcs12 -nodes"
 	}
 	if fault := plaintext.Fault(b); fault != "" {
 		return ", which " + fault

@@ -53,7 +53,7 @@ func write(t *testing.T, text string) string {
 func TestAsSaved(t *testing.T) {
 	cert, key := made(t)
 	certs, keys := texttest.Saved(t, inPEM("CERTIFICATE", cert)), texttest.Saved(t, inPEM("PRIVATE KEY", key))
-	for _, form := range []string{"indented", "a spreadsheet", "a comment line", "a sign without width", "a fence of Markdown"} {
+	for _, form := range []string{"indented", "a spreadsheet", "a comment line", "a zero-width character", "a Markdown code fence"} {
 		certs[form], keys[form] = texttest.Marred(inPEM("CERTIFICATE", cert))[form], texttest.Marred(inPEM("PRIVATE KEY", key))[form]
 	}
 	certs["DER"], keys["DER"] = string(cert), string(key)
@@ -89,7 +89,7 @@ func TestRefused(t *testing.T) {
 			goodKey, "openssl pkcs12"},
 		"a web page": {write(t, "<html>"), goodKey, ", which is a web page"},
 		"a word processor": {write(t, texttest.Marred(inPEM("CERTIFICATE", cert))["a word processor"]), goodKey,
-			", which is a document of a word processor"},
+			", which is a word processor document"},
 	} {
 		if _, err := certfile.Pair(c.cert, c.key); err == nil || !strings.Contains(err.Error(), c.says) {
 			t.Errorf("%s: want a word of %q, have %v", name, c.says, err)

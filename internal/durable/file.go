@@ -96,7 +96,7 @@ func SweepTemps(path string) error {
 	}
 	entries, err := os.ReadDir(dir)
 	if err != nil {
-		return fmt.Errorf("durable: sweep beside %s: %w", path, err)
+		return fmt.Errorf("durable: sweep next to %s: %w", path, err)
 	}
 	var errs []error
 	for _, e := range entries {
@@ -106,7 +106,7 @@ func SweepTemps(path string) error {
 			continue
 		}
 		if err := os.Remove(filepath.Join(dir, e.Name())); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			errs = append(errs, fmt.Errorf("durable: sweep beside %s: %w", path, err))
+			errs = append(errs, fmt.Errorf("durable: sweep next to %s: %w", path, err))
 		}
 	}
 	return errors.Join(errs...)

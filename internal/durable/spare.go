@@ -25,10 +25,10 @@ func MakeSpare(spare string, size int, perm fs.FileMode) error {
 // holds the old content, unless the error wraps ErrUnsynced.
 func WriteSpare(path, spare string, data []byte) error {
 	if err := fillSpare(path, spare, data); err != nil {
-		return fmt.Errorf("durable: write %s into what is spare: %w", path, err)
+		return fmt.Errorf("durable: write %s into the spare file: %w", path, err)
 	}
 	if err := renameSynced(exchange, spare, path); err != nil {
-		return fmt.Errorf("durable: write %s into what is spare: %w", path, err)
+		return fmt.Errorf("durable: write %s into the spare file: %w", path, err)
 	}
 	return nil
 }
@@ -43,7 +43,7 @@ func fillSpare(path, spare string, data []byte) (err error) {
 	}
 	room := info.Size() - int64(len(data))
 	if !info.Mode().IsRegular() || room < 0 {
-		return fmt.Errorf("%s has no room for %d bytes: %w", spare, len(data), fs.ErrInvalid)
+		return fmt.Errorf("%s has too little free space for %d bytes: %w", spare, len(data), fs.ErrInvalid)
 	}
 	f, err := os.OpenFile(spare, os.O_WRONLY|noFollow, 0)
 	if err != nil {

@@ -15,7 +15,7 @@ func Fault(b []byte) string {
 	text := strings.ToLower(Trim(string(Unix(b[:min(len(b), 1<<10)]))))
 	switch {
 	case strings.HasPrefix(text, `{\rtf`), strings.HasPrefix(text, "pk\x03\x04"):
-		return "is a document of a word processor: save it as plain text"
+		return "is a word processor document: save it as plain text"
 	case strings.HasPrefix(text, "<!doctype html"), strings.HasPrefix(text, "<html"):
 		return "is a web page: save what it shows, not the page"
 	}
@@ -51,11 +51,11 @@ func hidden(r rune) string {
 	case 0:
 		return "a NUL byte"
 	case 0x1a:
-		return "the end mark of DOS"
+		return "a DOS end-of-file mark"
 	case '\ufeff':
 		return "a byte-order mark"
 	case '\u200b', '\u200e', '\u200f', '\u2060':
-		return "a sign without width"
+		return "a zero-width character"
 	}
 	return ""
 }

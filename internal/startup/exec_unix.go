@@ -18,7 +18,7 @@ func (s Start) Exec(path, dir string, env []string) (err error) {
 	if dir != "" {
 		back, unknown := os.Getwd()
 		if err := os.Chdir(dir); err != nil {
-			return fmt.Errorf("change to the working directory of the start: %w", err)
+			return fmt.Errorf("change to the original working directory: %w", err)
 		}
 		defer func() {
 			if unknown == nil { // else it had been removed

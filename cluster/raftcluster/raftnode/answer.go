@@ -33,7 +33,7 @@ func (n *Node) answerCalls(c *conn) {
 		c.SetReadDeadline(time.Now().Add(frameTime))
 		kind, body, err := readFrame(r)
 		if err != nil {
-			n.log.Warn("call ended in the middle", "member", c.id, "error", err)
+			n.log.Warn("call was interrupted", "member", c.id, "error", err)
 			return
 		}
 		c.SetReadDeadline(time.Time{})
@@ -78,6 +78,6 @@ func (n *Node) answer(ctx context.Context, kind byte, body []byte) reply {
 		}
 		return n.changeHere(ctx, change)
 	default:
-		return failed(fmt.Errorf("raftnode: %s does not know call %d: it runs an older program", n.c.ID, kind))
+		return failed(fmt.Errorf("raftnode: %s does not know call %d: it runs an older binary", n.c.ID, kind))
 	}
 }

@@ -65,7 +65,7 @@ func (n *Node) Apply(ctx context.Context, command []byte) ([]byte, error) {
 		case o.status == outcomeError:
 			return nil, &FSMError{string(o.reply)}
 		case o.status != outcomeStale || len(o.reply) != 8:
-			return nil, fmt.Errorf("raftnode: apply: an answer of a kind that this program does not know (%d)", o.status)
+			return nil, fmt.Errorf("raftnode: apply: an answer of a kind that this binary does not know (%d)", o.status)
 		case tried:
 			return nil, fmt.Errorf("raftnode: apply: more than %d other commands came between two attempts: it is not known whether this one was applied", rememberCommands)
 		}
@@ -93,7 +93,7 @@ func (n *Node) applyOnce(ctx context.Context, entry []byte) (o outcome, unsure b
 // for must bear being done twice. The answer may be that to the last of several
 // attempts; unsure says that an earlier one may have been done.
 func (n *Node) leader(ctx context.Context, kind byte, body []byte) (answer reply, unsure bool, err error) {
-	last := errors.New("nobody leads")
+	last := errors.New("there is no leader")
 	for pause := retryLeast; ; pause = min(2*pause, retryMost) {
 		if ctx.Err() != nil {
 			return reply{}, unsure, fmt.Errorf("%w; last attempt: %w", context.Cause(ctx), last)
@@ -113,7 +113,7 @@ func (n *Node) leader(ctx context.Context, kind byte, body []byte) (answer reply
 		case r.status == replyUnknown:
 			unsure, last = true, errors.New(string(r.body))
 		default:
-			last = errors.New("nobody leads")
+			last = errors.New("there is no leader")
 		}
 		select {
 		case <-changed:
@@ -137,7 +137,7 @@ func (n *Node) attempt(ctx context.Context, kind byte, body []byte) (reply, erro
 	if !ok {
 		return reply{status: replyNotLeader}, nil
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, attemptTime, fmt.Errorf("no answer of the leader %s within %v", id, attemptTime))
+	ctx, cancel := context.WithTimeoutCause(ctx, attemptTime, fmt.Errorf("no answer from the leader %s within %v", id, attemptTime))
 	defer cancel()
 	ctx, deposed := context.WithCancelCause(ctx)
 	defer deposed(nil)
@@ -161,7 +161,7 @@ func (n *Node) attempt(ctx context.Context, kind byte, body []byte) (reply, erro
 			return d.r, d.err
 		case <-look.C:
 			if _, now := n.raft.LeaderWithID(); now != id {
-				deposed(fmt.Errorf("%s does not lead any more", id))
+				deposed(fmt.Errorf("%s is no longer the leader", id))
 			}
 		}
 	}

@@ -18,7 +18,7 @@ import (
 // replaced all the same: nothing that was acknowledged is lost. The store is left open if
 // raft has not ended by then. A second Close waits for the first.
 func (n *Node) Close(ctx context.Context) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, closeTimeout, fmt.Errorf("not within %v: %w", closeTimeout, context.DeadlineExceeded))
+	ctx, cancel := context.WithTimeoutCause(ctx, closeTimeout, fmt.Errorf("timed out after %v: %w", closeTimeout, context.DeadlineExceeded))
 	defer cancel()
 	if n.closing.CompareAndSwap(false, true) {
 		if err := n.abandon(ctx); err != nil {
@@ -48,7 +48,7 @@ func (n *Node) abandon(ctx context.Context) error {
 			}
 			return true
 		case <-ctx.Done():
-			errs = append(errs, fmt.Errorf("%s: has not ended: %w", what, context.Cause(ctx)))
+			errs = append(errs, fmt.Errorf("%s: has not stopped: %w", what, context.Cause(ctx)))
 			return false
 		}
 	}

@@ -114,7 +114,7 @@ func (c Config) withDefaults() (Config, error) {
 		return c, fmt.Errorf("Config.Advertise: %w", err)
 	}
 	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
-		return c, fmt.Errorf("Config.Advertise: nobody can dial %s: name an address of this host: %w", c.Advertise, fs.ErrInvalid)
+		return c, fmt.Errorf("Config.Advertise: other members cannot dial %s: name an address of this host: %w", c.Advertise, fs.ErrInvalid)
 	}
 	if len(c.Bootstrap) > 0 && !slices.ContainsFunc(c.Bootstrap, func(s raft.Server) bool { return string(s.ID) == c.ID }) {
 		return c, fmt.Errorf("Config.Bootstrap: %s is not among the members of the new cluster: %w", c.ID, fs.ErrInvalid)
@@ -131,7 +131,7 @@ func (c Config) withDefaults() (Config, error) {
 		conf = &own
 	}
 	if conf.NoSnapshotRestoreOnStart {
-		return c, fmt.Errorf("Config.Raft.NoSnapshotRestoreOnStart: the record of upgrades, and the memory of commands that were applied, would be gone after each restart: leave it out, and have FSM.Restore pass over what it has already: %w", fs.ErrInvalid)
+		return c, fmt.Errorf("Config.Raft.NoSnapshotRestoreOnStart: the upgrade record and the list of applied commands would be lost at each restart: leave it unset, and have FSM.Restore skip what it already has: %w", fs.ErrInvalid)
 	}
 	conf.LocalID = raft.ServerID(c.ID)
 	if conf.Logger == nil {

@@ -73,7 +73,7 @@ func (m *memory) encode() []byte {
 
 func decodeMemory(b []byte) (*memory, error) {
 	const fixed = len(commandID{}) + 8 + 1 + 4
-	damaged := errors.New("the memory of commands is cut off")
+	damaged := errors.New("the list of applied commands is truncated")
 	if len(b) < 8 {
 		return nil, damaged
 	}

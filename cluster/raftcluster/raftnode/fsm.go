@@ -25,7 +25,7 @@ const (
 const hostHeader = 1 + len(commandID{}) + 8
 
 // errForeign answers an entry that this program does not know.
-var errForeign = errors.New("raftnode: entry of a kind that this program does not know")
+var errForeign = errors.New("raftnode: entry of a kind that this binary does not know")
 
 // An fsm is the record and the host's state machine over one log.
 type fsm struct {
@@ -67,7 +67,7 @@ func (f *fsm) Apply(l *raft.Log) any {
 	}
 	if !f.foreign[tag] {
 		f.foreign[tag] = true
-		f.log.Error("an entry of the log is of a kind that this program does not know: it has no effect here; run the same program on all members before new kinds are written", "index", l.Index, "kind", tag)
+		f.log.Error("an entry of the log is of a kind that this binary does not know: it has no effect here; run the same binary on all members before new kinds are written", "index", l.Index, "kind", tag)
 	}
 	return errForeign
 }
@@ -164,7 +164,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 		return fmt.Errorf("raftnode: restore: %w", err)
 	}
 	if string(head[:len(snapshotMagic)]) != snapshotMagic {
-		return fmt.Errorf("raftnode: restore: not a snapshot that this program reads: it begins with %q", head)
+		return fmt.Errorf("raftnode: restore: not a snapshot that this binary reads: it begins with %q", head)
 	}
 	var parts [2][]byte
 	for i := range parts {

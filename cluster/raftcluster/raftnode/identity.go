@@ -57,7 +57,7 @@ func LoadTLS(ca, cert, key string) (*tls.Config, error) {
 	}
 	pool, err := certfile.Pool(ca)
 	if err != nil {
-		return nil, fmt.Errorf("raftnode: members' authority: %w", err)
+		return nil, fmt.Errorf("raftnode: members' CA: %w", err)
 	}
 	return &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: pool}, nil
 }

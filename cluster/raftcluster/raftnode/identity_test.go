@@ -65,7 +65,7 @@ func TestCertificates(t *testing.T) {
 		{"no member, for raft", must(s.ca.TLS("stranger")), []string{"leaderlast-raft/1"}, `certificate names "stranger"`},
 		{"another authority", must(other.TLS("b")), []string{"leaderlast-call/1"}, "certificate signed by unknown authority"},
 		{"no certificate", &tls.Config{}, []string{"leaderlast-call/1"}, "client didn't provide a certificate"},
-		{"no purpose", must(s.ca.TLS("b")), nil, `"b" did not say by ALPN`},
+		{"no purpose", must(s.ca.TLS("b")), nil, `"b" did not select a protocol by ALPN`},
 		{"another purpose", must(s.ca.TLS("b")), []string{"h2"}, "client requested unsupported application protocols"},
 		{"peers where nothing is served to them", must(s.ca.TLS("b")), []string{"leaderlast-peer/1"}, "client requested unsupported application protocols"},
 		{"an older TLS", func() *tls.Config { c := must(s.ca.TLS("b")); c.MaxVersion = tls.VersionTLS12; return c }(), []string{"leaderlast-call/1"}, "unsupported versions"},

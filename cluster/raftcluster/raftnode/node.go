@@ -105,7 +105,7 @@ func (n *Node) open(ctx context.Context) error {
 	}
 	close(n.opened)
 	if own, ok := n.server(raft.ServerID(n.c.ID)); ok && string(own.Address) != n.c.Advertise {
-		n.log.Warn("the others dial this member elsewhere: correct Advertise, or Join it again", "advertise", n.c.Advertise, "configured", own.Address)
+		n.log.Warn("other members dial this member at a different address: correct Advertise, or Join it again", "advertise", n.c.Advertise, "configured", own.Address)
 	}
 	if err := n.upgrades(); err != nil {
 		return err
@@ -133,7 +133,7 @@ func (n *Node) openStore(ctx context.Context) error {
 	options.Timeout = wait
 	store, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: &options})
 	if errors.Is(err, bolterrors.ErrTimeout) {
-		return fmt.Errorf("%s has been locked by another process for %v: the program before still runs, end it first: %w", path, wait, os.ErrDeadlineExceeded)
+		return fmt.Errorf("%s has been locked by another process for %v: the previous process is still running, stop it first: %w", path, wait, os.ErrDeadlineExceeded)
 	}
 	if errors.Is(err, bolterrors.ErrInvalid) || errors.Is(err, bolterrors.ErrChecksum) || errors.Is(err, bolterrors.ErrVersionMismatch) {
 		return n.damaged(fmt.Errorf("%s: %w", path, err))

@@ -173,7 +173,7 @@ func (p *port) dial(ctx context.Context, addr raft.ServerAddress, want []raft.Se
 		return nil, fmt.Errorf("raftnode: dial %q at %s for %s: %w", want, addr, protocol, err)
 	}
 	if len(want) == 0 {
-		return fail(fmt.Errorf("nobody of the cluster has this address: %w", errStranger))
+		return fail(fmt.Errorf("no cluster member has this address: %w", errStranger))
 	}
 	var d net.Dialer
 	raw, err := d.DialContext(ctx, "tcp", string(addr))

@@ -207,7 +207,7 @@ func TestCloseIsBounded(t *testing.T) {
 	<-stuck
 	short, end := context.WithTimeout(context.Background(), 300*time.Millisecond)
 	defer end()
-	if err := a.Close(short); !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "raft: has not ended") {
+	if err := a.Close(short); !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "raft: has not stopped") {
 		t.Errorf("close: %v", err)
 	}
 	cancel()

@@ -36,7 +36,7 @@ func newIdentity(own raft.ServerID, c *tls.Config, member func(raft.ServerID) er
 		i.roots = c.ClientCAs
 	}
 	if i.roots == nil {
-		return nil, errors.New("Config.TLS has no RootCAs: the authority of the members' certificates is required")
+		return nil, errors.New("Config.TLS has no RootCAs: the CA of the members' certificates is required")
 	}
 	for _, pair := range c.Certificates {
 		leaf := pair.Leaf
@@ -77,7 +77,7 @@ func (i *identity) server(protocols []string) *tls.Config {
 			return fmt.Errorf("%w: %w", errStranger, err)
 		}
 		if s.NegotiatedProtocol == "" {
-			return fmt.Errorf("%w: who calls itself %q did not say by ALPN what the connection is for", errStranger, id)
+			return fmt.Errorf("%w: the peer that identifies as %q did not select a protocol by ALPN", errStranger, id)
 		}
 		if err := i.member(id); err != nil {
 			return err

@@ -127,9 +127,9 @@ func TestTablesOfALaterVersion(t *testing.T) {
 
 	execute(t, `UPDATE `+c.Schema+`.upgrade_version SET version = 3, needs = 2; ALTER TABLE `+c.Schema+`.upgrade_readers DROP slot`)
 	_, err := running.Record().Swap(t.Context(), "k", rev, nil)
-	wantError(t, err, c.Schema, "version 3", "newer program")
+	wantError(t, err, c.Schema, "version 3", "newer binary")
 	_, _, err = running.Archives().Open(t.Context(), archive.DigestOf(nil))
-	wantError(t, err, c.Schema, "version 3", "newer program")
+	wantError(t, err, c.Schema, "version 3", "newer binary")
 	execute(t, `UPDATE `+c.Schema+`.upgrade_version SET needs = 1`)
 	wantValue(t, running, "k", "value")
 }
