@@ -48,7 +48,7 @@ func TestPutBackBeforeBoot(t *testing.T) {
 		if started := begins(m); started != m.Path || m.Installed() != "1.0.0" {
 			t.Errorf("started %q, installed %s", started, m.Installed())
 		}
-		if s, err := m.Start(); err != nil || s.PutBackFrom != "1.1.0" || !strings.Contains(s.PutBackWhy, "ended 3 times") {
+		if s, err := m.Start(); err != nil || s.PutBackFrom != "1.1.0" || !strings.Contains(s.PutBackWhy, "exited 3 times") {
 			t.Errorf("%+v, %v", s, err)
 		}
 	})

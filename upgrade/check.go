@@ -116,21 +116,21 @@ func leftOut(checks []Check, id string, gone []string) {
 
 // checkIdle says whether a run is in the way.
 func checkIdle(v decide.View, opt CheckOptions, rel *archive.Release) Check {
-	k := Check{ID: api.CheckIdle, Member: v.Self, Severity: Blocker, Result: Pass, Title: "no run is in the way", At: v.Now}
+	k := Check{ID: api.CheckIdle, Member: v.Self, Severity: Blocker, Result: Pass, Title: "no other run is in progress", At: v.Now}
 	if w := v.Waiting(); v.Run.Fleet.Halted != "" && v.Run.Status != tracking.Working {
 		k.Severity, k.Result, k.Title, k.Fix = Warning, Fail, "The fleet is halted: "+w.Message+".", Fix{Text: w.Do}
 		return k
 	}
 	if rel != nil && string(rel.Sums) == v.Run.Archive.Sums && v.Run.Status == tracking.Staged {
-		k.Title = "it is staged already"
+		k.Title = "it is already staged"
 		return k
 	}
 	if opt.Head != nil && v.Replaceable() {
-		k.Title = "no member serves, so the upgrade to " + decide.Title(v.Run.Archive) + " is cancelled for it"
+		k.Title = "no member is serving, so the upgrade to " + decide.Title(v.Run.Archive) + " is cancelled for this one"
 		return k
 	}
 	if opt.Head != nil && replaces(opt.Replace, v.Run) {
-		k.Title = decide.Title(v.Run.Archive) + " is staged, and makes room for it"
+		k.Title = decide.Title(v.Run.Archive) + " is staged, and will be replaced"
 		return k
 	}
 	if v.Run.Status == tracking.Working || opt.Head != nil && (v.Run.Status == tracking.Staged || v.Run.Status == tracking.Staging) {
@@ -155,7 +155,7 @@ func checkIdle(v decide.View, opt CheckOptions, rel *archive.Release) Check {
 func underWay(r tracking.Run) string {
 	switch r.Status {
 	case tracking.Staged:
-		return decide.Title(r.Archive) + " is staged already" + decide.By(r.By) + "."
+		return decide.Title(r.Archive) + " is already staged" + decide.By(r.By) + "."
 	case tracking.Staging:
 		return decide.Title(r.Archive) + " is being staged" + decide.By(r.By) + "."
 	}
@@ -176,7 +176,7 @@ func checkOlder(v decide.View, c CheckReport, next string) []Check {
 			runs, who = m.Version, m.ID
 		}
 	}
-	which := "which runs"
+	which := "which is running"
 	if order, ok := version.Compare(next, v.Run.Fleet.Oldest); runs == "" && ok && order < 0 {
 		runs, who, which = v.Run.Fleet.Oldest, v.Self, "which the shared data need"
 	}
@@ -185,7 +185,7 @@ func checkOlder(v decide.View, c CheckReport, next string) []Check {
 	}
 	k := Check{ID: api.CheckOlder, Member: who, Severity: Warning, Skippable: true, Result: Fail, At: v.Now,
 		Title: fmt.Sprintf("%s is older than %s, %s.", next, runs, which),
-		Why:   "an older program may not read the data of a newer one",
-		Fix:   Fix{Text: "go on only if you mean to go back"}}
+		Why:   "an older binary may not read the data of a newer one",
+		Fix:   Fix{Text: "continue only if you intend to downgrade"}}
 	return []Check{k}
 }

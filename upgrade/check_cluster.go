@@ -27,7 +27,7 @@ func (o *Orchestrator) checkCluster(ctx context.Context, v decide.View, quorum [
 	checks = append(checks, o.leaderCanHandOver(ctx, v), ownChecks(v, unchecked))
 	if k := &checks[0]; k.Result == Fail && len(unseen) > 0 {
 		k.Seen, k.Fix.Text = peer.DescribeUnseen(v, unseen)
-		k.Title = "Not all members are in touch."
+		k.Title = "Not all members can reach each other."
 	} else if k.Result == Fail {
 		var why []string
 		for _, m := range v.Members {
@@ -46,7 +46,7 @@ func (o *Orchestrator) checkCluster(ctx context.Context, v decide.View, quorum [
 // ownChecks says whether every member has checked its own machine; unchecked says why one has not.
 func ownChecks(v decide.View, unchecked map[string]string) Check {
 	k := Check{ID: api.CheckOwn, Severity: Blocker, Result: Pass, Title: "Every member has checked its own machine.",
-		Why: "what is wrong with one machine shows on that machine alone"}
+		Why: "a problem on one machine can only be detected on that machine"}
 	var ids, why []string
 	for _, m := range v.Members {
 		if text := unchecked[string(m.ID)]; text != "" {
@@ -96,16 +96,16 @@ func sparable(v decide.View, opt CheckOptions) []Check {
 }
 
 func (o *Orchestrator) leaderCanHandOver(ctx context.Context, v decide.View) Check {
-	k := Check{ID: api.CheckHandOver, Severity: Warning, Skippable: true, Result: Pass, Title: "Leadership can be handed over.",
-		Why: "the leader hands over before it restarts, so that nobody has to wait for an election"}
+	k := Check{ID: api.CheckHandOver, Severity: Warning, Skippable: true, Result: Pass, Title: "Leadership can be transferred.",
+		Why: "the leader transfers leadership before it restarts, so that clients do not wait for an election"}
 	switch err := o.canHandOver(ctx, v); {
 	case err == nil:
 	case errors.Is(err, errors.ErrUnsupported):
-		k.Result, k.Title = Fail, "Leadership cannot be handed over here: who leads restarts while it leads, last."
+		k.Result, k.Title = Fail, "Leadership cannot be transferred here: the leader restarts last, without stepping down."
 		k.Seen = err.Error()
-		k.Fix = Fix{Text: "expect that nobody can write from its exit until another member leads, or it is back"}
+		k.Fix = Fix{Text: "expect writes to fail from the leader's exit until a new leader is elected or it is back"}
 	default:
-		k.Result, k.Title, k.Seen = NotRun, "Whether leadership can be handed over could not be told.", err.Error()
+		k.Result, k.Title, k.Seen = NotRun, "It is not known whether leadership can be transferred.", err.Error()
 	}
 	return k
 }

@@ -123,23 +123,23 @@ func TestClusterPlan(t *testing.T) {
 		cost    string
 	}{
 		"three": {members: "m1* m2 m3",
-			steps: "m2 not leading; needs 2 voters, has 3 | m3 not leading | m1 leads now, so it goes last",
-			cost: "m2 m3 m1, one after the other: that member's API is away while it restarts (test), 1.5s at most last time | " +
-				"writes wait once, when m1 hands leadership over | " +
-				"while a voter restarts, no other may fail: writes would stop until one is back"},
+			steps: "m2 not leading; needs 2 voters, has 3 | m3 not leading | m1 is the leader, so it goes last",
+			cost: "m2 m3 m1, one at a time: a member's API is unavailable while it restarts (test), 1.5s at most last time | " +
+				"writes pause once, when m1 transfers leadership | " +
+				"while a voter restarts, no other failure is tolerated: writes would stop until one is back"},
 		"five, and one voteless": {members: "m1 m2* m3 m4 m5 m6?",
-			steps: "m6 has no vote, so it goes first | m1 not leading | m3 not leading | m4 not leading | m5 not leading | m2 leads now, so it goes last",
-			cost: "m6 m1 m3 m4 m5 m2, one after the other: that member's API is away while it restarts (test), 1.5s at most last time | " +
-				"writes wait once, when m2 hands leadership over | while a voter restarts, 1 more may fail"},
+			steps: "m6 is a non-voter, so it goes first | m1 not leading | m3 not leading | m4 not leading | m5 not leading | m2 is the leader, so it goes last",
+			cost: "m6 m1 m3 m4 m5 m2, one at a time: a member's API is unavailable while it restarts (test), 1.5s at most last time | " +
+				"writes pause once, when m2 transfers leadership | while a voter restarts, the cluster tolerates the failure of 1 more"},
 		"two": {members: "m1* m2",
-			steps: "m2 not leading | m1 leads now, so it goes last",
-			cost: "m2 m1, one after the other: that member's API is away while it restarts (test), 1.5s at most last time | " +
-				"no writes from m1's exit to its return | no writes from m2's exit to its return, 1.5s last time | that has to be allowed: --allow-outage"},
+			steps: "m2 not leading | m1 is the leader, so it goes last",
+			cost: "m2 m1, one at a time: a member's API is unavailable while it restarts (test), 1.5s at most last time | " +
+				"no writes from m1's exit to its return | no writes from m2's exit to its return, 1.5s last time | this requires --allow-outage"},
 		"never handed over": {members: "m1* m2 m3", letGo: errors.ErrUnsupported,
-			steps: "m2 not leading; needs 2 voters, has 3 | m3 not leading | m1 leads, cannot hand over: restarts last",
-			cost: "m2 m3 m1, one after the other: that member's API is away while it restarts (test), 1.5s at most last time | " +
-				"m1 cannot hand leadership over: no writes from its exit until another member leads, or it is back | " +
-				"while a voter restarts, no other may fail: writes would stop until one is back"},
+			steps: "m2 not leading; needs 2 voters, has 3 | m3 not leading | m1 is the leader, cannot transfer leadership: restarts last",
+			cost: "m2 m3 m1, one at a time: a member's API is unavailable while it restarts (test), 1.5s at most last time | " +
+				"m1 cannot transfer leadership: no writes from its exit until a new leader is elected or it is back | " +
+				"while a voter restarts, no other failure is tolerated: writes would stop until one is back"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -180,7 +180,7 @@ func TestClusterPlan(t *testing.T) {
 				if got := strings.Join(plan.Cost, " | "); got != c.cost {
 					t.Errorf("got  %s\nwant %s", got, c.cost)
 				}
-				if plan.WayBack != "1.0.0 is kept beside the program on every member" {
+				if plan.WayBack != "1.0.0 is kept next to the binary on every member" {
 					t.Error(plan.WayBack)
 				}
 			})
@@ -202,7 +202,7 @@ func TestClusterPlanOfTwoVersions(t *testing.T) {
 		Stage(t, f.At("m1"), "1.3.0")
 		for id := range f.Machines {
 			p, err := f.At(id).Plan(t.Context(), CheckOptions{})
-			if err != nil || p.From != "1.1.0" || p.WayBack != "1.1.0 is kept beside the program on every member" {
+			if err != nil || p.From != "1.1.0" || p.WayBack != "1.1.0 is kept next to the binary on every member" {
 				t.Errorf("%s: from %s, %s: %v", id, p.From, p.WayBack, err)
 			}
 		}

@@ -92,6 +92,6 @@ func (q *checkQueue) run(ctx context.Context, key string, c *sharedCheck, opt Ch
 
 func unfinished(err error) error {
 	return &Refusal{Kind: Unavailable, Reason: reasons.CheckUnfinished, Err: err,
-		Message: "the check did not come to its end",
+		Message: "the check did not finish",
 		Remedy:  "try again; if that does not help, look at the log of this member"}
 }

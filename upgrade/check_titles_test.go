@@ -21,7 +21,7 @@ func TestCheckTitles(t *testing.T) {
 	}{
 		{"m1* m2 m3", CheckOptions{}, api.CheckMembers, "All members answer."},
 		{"m1* m2 m3! m4 m5", CheckOptions{Forget: gone}, api.CheckMembers, "not counting m3."},
-		{"m1* m2 m3", CheckOptions{}, api.CheckQuorum, "while it restarts."},
+		{"m1* m2 m3", CheckOptions{}, api.CheckQuorum, "can restart safely."},
 		{"m1* m2 m3!", CheckOptions{}, api.CheckQuorum, "once the others answer."},
 		{"m1* m2 m3!", CheckOptions{Forget: gone, AllowOutage: true}, api.CheckQuorum, "that outage is allowed."},
 	} {

@@ -41,7 +41,7 @@ func (o *Orchestrator) Commit(ctx context.Context, opt CommitOptions) error {
 		r := v.Draft()
 		r.Committed, r.CommittedBy, r.Ran = v.Now, opt.By, []string{v.Local.Version}
 		v.NoteCommit(&r, v.Local.Version)
-		r.Add(v.Now, "", "run.committed", fmt.Sprintf("committed%s: %s stays, no member keeps %s any more; there is no way back",
+		r.Add(v.Now, "", "run.committed", fmt.Sprintf("committed%s: %s stays, %s is removed from all members; rollback is no longer possible",
 			decide.By(opt.By), v.Local.Version, kept))
 		return &r, nil
 	})

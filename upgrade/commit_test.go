@@ -65,7 +65,7 @@ func TestClusterCommit(t *testing.T) {
 		if keeps(down) || told.Load() != 3 {
 			t.Errorf("m3 is back, and keeps: %v; told %d", keeps(down), told.Load())
 		}
-		f.TranscriptHas("run.committed", "committed by jane: 1.1.0 stays, no member keeps 1.0.0 any more")
+		f.TranscriptHas("run.committed", "committed by jane: 1.1.0 stays, 1.0.0 is removed from all members")
 		s, err := f.At("m2").Status(t.Context())
 		if err != nil || s.Run.CommittedAt == nil || s.Run.CommittedBy != "jane" || strings.Join(s.Actions, " ") != "unstage" {
 			t.Errorf("%+v, %v", s.Run, err)

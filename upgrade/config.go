@@ -275,7 +275,7 @@ func (c Config) withDefaults() (Config, error) {
 	need(c.Restart.Restart != nil, "Restart")
 	if len(c.Keys) == 0 && !c.AllowUnsigned {
 		missing = append(missing, errors.New("upgrade: Config.Keys is empty: nothing could ever be installed; "+
-			"configure the public key of your releases, or set AllowUnsigned if you mean it"))
+			"configure the public key of your releases, or set AllowUnsigned to accept unsigned archives"))
 	}
 	if c.Cluster != nil {
 		if err := c.Cluster.Self().Check(); err != nil {
@@ -325,7 +325,7 @@ func (c Config) withDefaults() (Config, error) {
 		c.ConfirmTimeout = max(c.MemberTimeout/2, 2*c.MinHealthy)
 	}
 	if c.ConfirmTimeout <= c.MinHealthy {
-		return c, fmt.Errorf("upgrade: Config.ConfirmTimeout is %v, and a program has to be well for MinHealthy, %v: every one would be put back", c.ConfirmTimeout, c.MinHealthy)
+		return c, fmt.Errorf("upgrade: Config.ConfirmTimeout is %v, but a new binary must be healthy for MinHealthy, %v: every upgrade would be rolled back", c.ConfirmTimeout, c.MinHealthy)
 	}
 	if c.StartLimit == 0 {
 		c.StartLimit = 3

@@ -28,7 +28,7 @@ func (s *Started) PrepareData(files *datafiles.Set) error {
 		return errors.Join(err, g.UndoBakeFailure(err))
 	case s.UpgradedFrom == "":
 	case errors.Is(err, datafiles.ErrNoCopy):
-		return errors.Join(err, g.Withdraw("was not tried, through no fault of its own: "+err.Error(), true))
+		return errors.Join(err, g.Withdraw("was not tried, for a reason unrelated to the release: "+err.Error(), true))
 	case errors.Is(err, datafiles.ErrUnreadable):
 		return errors.Join(err, g.Withdraw("refuses the data: "+err.Error(), false))
 	}

@@ -191,7 +191,7 @@ func TestClusterPause(t *testing.T) {
 		if r := f.Ends(); r.Status != tracking.Finished {
 			t.Errorf("ended %s: %s", r.Status, r.FinalState)
 		}
-		f.TranscriptHas("run.paused", "paused by jane; no member starts, m2 is in flight and will be completed")
+		f.TranscriptHas("run.paused", "paused by jane; no further member is started, m2 is in flight and will be completed")
 		f.TranscriptHas("run.resumed", "resumed by joe")
 		f.TranscriptHas("leader.hands-over", "hands over leadership to m2")
 	})

@@ -25,7 +25,7 @@ func (o *Orchestrator) exclude(ctx context.Context, v decide.View, opt RetryOpti
 	return o.record.Update(ctx, observe, func(v decide.View) (*tracking.Run, error) {
 		if v.Run.Status != tracking.Working {
 			return nil, &Refusal{Kind: Conflict, Reason: reasons.NotWorking,
-				Message: fmt.Sprintf("run %s is %s by now", v.Run.ID, v.Run.Status), Remedy: "look at its status"}
+				Message: fmt.Sprintf("run %s is now %s", v.Run.ID, v.Run.Status), Remedy: "look at its status"}
 		}
 		gone := slices.DeleteFunc(slices.Clone(opt.Forget), func(id string) bool {
 			return slices.Contains(v.Run.Forgotten, id)

@@ -70,7 +70,7 @@ func TestClusterGivesTheDeadUp(t *testing.T) {
 		if r.Status != tracking.Finished || r.ID != before || !slices.Equal(r.Forgotten, []string{"m5"}) || !strings.Contains(r.FinalState, "without m5") {
 			t.Errorf("ended %s: %s, without %s", r.Status, r.FinalState, r.Forgotten)
 		}
-		f.TranscriptHas("member.forgotten", "m5 given up by jane")
+		f.TranscriptHas("member.forgotten", "m5 excluded by jane")
 	})
 }
 
@@ -121,7 +121,7 @@ func TestClusterGivesUpWhoHasItsTurn(t *testing.T) {
 				t.Fatal(err)
 			}
 			r := f.Ends()
-			if r.Status != tracking.Failed || r.FailedMember != "m3" || !strings.Contains(r.FinalState, "when it was given up") || time.Since(began) > time.Minute {
+			if r.Status != tracking.Failed || r.FailedMember != "m3" || !strings.Contains(r.FinalState, "when it was excluded") || time.Since(began) > time.Minute {
 				t.Errorf("ended %s after %v: %s", r.Status, time.Since(began), r.FinalState)
 			}
 			if _, err := f.At("m1").Retry(t.Context(), RetryOptions{By: "jane", Forget: []string{"m3"}}); err != nil {

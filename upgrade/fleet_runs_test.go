@@ -47,7 +47,7 @@ func TestClusterLeaderCannotLetGo(t *testing.T) {
 		if got := fmt.Sprint(f.Out); got != "[m2 m3 m1]" {
 			t.Errorf("went away in the order %s", got)
 		}
-		f.TranscriptHas("member.restarting", "cannot be handed over")
+		f.TranscriptHas("member.restarting", "cannot be transferred")
 	})
 }
 

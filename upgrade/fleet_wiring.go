@@ -15,13 +15,13 @@ import (
 func (c Config) checkFleet() error {
 	if c.Fleet == nil {
 		if c.MemberID != "" || c.MinAvailable != "" {
-			return errors.New("upgrade: Config.MemberID and Config.MinAvailable are for a Config.Fleet, and there is none")
+			return errors.New("upgrade: Config.MemberID and Config.MinAvailable require Config.Fleet, which is not set")
 		}
 		return nil
 	}
 	var wrong []error
 	if c.Cluster != nil || c.Tracking != nil || c.PeerClient != nil {
-		wrong = append(wrong, errors.New("upgrade: Config.Fleet takes the place of Cluster, Tracking and PeerClient: leave those nil"))
+		wrong = append(wrong, errors.New("upgrade: Config.Fleet replaces Cluster, Tracking and PeerClient: leave those nil"))
 	}
 	if err := c.MemberID.Check(); err != nil && c.MemberID != "" {
 		wrong = append(wrong, fmt.Errorf("upgrade: Config.MemberID: %w", err))
@@ -41,7 +41,7 @@ func (c *Config) enterFleet() (*fleet.Member, *record.Fleet) {
 	if id == "" {
 		var err error
 		if id, err = fleet.ID(started); err != nil {
-			c.Logger.Warn("cannot keep the ID of this member, its next start gets another", "member", id, "error", err)
+			c.Logger.Warn("cannot save the ID of this member, it gets a new ID at its next start", "member", id, "error", err)
 		}
 	}
 	member := fleet.New(backend, id, started, c.Logger)

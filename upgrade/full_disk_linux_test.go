@@ -98,7 +98,7 @@ func TestPutBackOnAFullDisk(t *testing.T) {
 				t.Fatalf("installed %s: %v", m.Installed(), err)
 			}
 			fill()
-			toldOnAFullDisk(m, "ended 3 times within 1m0s of its start")
+			toldOnAFullDisk(m, "exited 3 times within 1m0s of its start")
 		})
 		InBubble(t, fmt.Sprint("hangs, no more names ", names), func(t *testing.T) {
 			m := NewMachine(t)
@@ -117,7 +117,7 @@ func TestPutBackOnAFullDisk(t *testing.T) {
 			time.Sleep(31 * time.Minute)
 			synctest.Wait()
 			m.Leaving()
-			toldOnAFullDisk(m, "did not come to serve within 30m0s")
+			toldOnAFullDisk(m, "did not become ready within 30m0s")
 		})
 	}
 }
@@ -228,6 +228,6 @@ func TestReadOnlyFromTheSwapOn(t *testing.T) {
 		if _, err := m.Start(); !errors.Is(err, ErrKilled) || m.Installed() != "1.0.0" {
 			t.Fatalf("installed %s: %v", m.Installed(), err)
 		}
-		toldOnAFullDisk(m, "ended 3 times within 1m0s of its start")
+		toldOnAFullDisk(m, "exited 3 times within 1m0s of its start")
 	})
 }

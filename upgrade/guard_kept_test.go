@@ -75,7 +75,7 @@ func TestNotPutBack(t *testing.T) {
 		p := m.Boot()
 		defer p.End()
 		r, err := p.EndOfRun()
-		if err != nil || r.Status != tracking.Failed || r.Reason != "NoWayBack" || !strings.Contains(r.FinalState, "ended 3 times") {
+		if err != nil || r.Status != tracking.Failed || r.Reason != "NoWayBack" || !strings.Contains(r.FinalState, "exited 3 times") {
 			t.Errorf("%v: the run is %s %s: %s", err, r.Status, r.Reason, r.FinalState)
 		}
 	})

@@ -58,13 +58,13 @@ func TestPutBackAfterDeaths(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := s.BootAs(Inner(p)); !errors.Is(err, ErrKilled) || !strings.Contains(err.Error(), "ended 3 times within 1m0s") {
+		if err := s.BootAs(Inner(p)); !errors.Is(err, ErrKilled) || !strings.Contains(err.Error(), "exited 3 times within 1m0s") {
 			t.Error(err)
 		}
 		if started != m.Path || m.Installed() != "1.0.0" {
 			t.Errorf("started %q, installed %s", started, m.Installed())
 		}
-		WantPutBack(t, m, "ended 3 times within 1m0s of its start")
+		WantPutBack(t, m, "exited 3 times within 1m0s of its start")
 	})
 }
 
@@ -110,7 +110,7 @@ func TestPutBackHung(t *testing.T) {
 		if m.Installed() != "1.0.0" {
 			t.Fatalf("installed %s", m.Installed())
 		}
-		WantPutBack(t, m, "did not come to serve within 30m0s")
+		WantPutBack(t, m, "did not become ready within 30m0s")
 	})
 }
 
@@ -171,7 +171,7 @@ func TestPutBackToldUntilRun(t *testing.T) {
 		}
 		for i := range 3 {
 			s, err := m.Start()
-			if err != nil || s.PutBackFrom != "1.1.0" || !strings.Contains(s.PutBackWhy, "ended 3 times") {
+			if err != nil || s.PutBackFrom != "1.1.0" || !strings.Contains(s.PutBackWhy, "exited 3 times") {
 				t.Fatalf("start %d: %+v, %v", i, s, err)
 			}
 			if i == 1 { // something else is noted meanwhile
@@ -180,7 +180,7 @@ func TestPutBackToldUntilRun(t *testing.T) {
 				}
 			}
 		}
-		WantPutBack(t, m, "ended 3 times")
+		WantPutBack(t, m, "exited 3 times")
 		s, err := m.Start()
 		if err != nil || s.PutBackFrom != "" {
 			t.Errorf("told again after Run: %+v, %v", s, err)

@@ -45,7 +45,7 @@ func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, may func(dec
 		if v.Run.Wish == tracking.Cancel || v.Run.GoesBack() {
 			no := cancelling(v.Run)
 			if !l.Back && !v.Run.GoesBack() {
-				no.Remedy = "wait until it is gone, and then stage an archive again"
+				no.Remedy = "wait until it is removed, and then stage an archive again"
 			}
 			return nil, no
 		}
@@ -111,8 +111,8 @@ func (o *Orchestrator) begin(ctx context.Context, v decide.View, l *decide.Launc
 	plan := o.plan(v, rel.Release(), rollout.Resolve(l.Rollout, defaults))
 	if l.Plan != "" && l.Plan != plan.ID {
 		return r, &Refusal{Kind: NotReady, Reason: reasons.PlanChanged,
-			Message: fmt.Sprintf("plan %s is no longer what would be done; it is %s now", l.Plan, plan.ID),
-			Remedy:  "look at the plan again and start that one"}
+			Message: fmt.Sprintf("plan %s is out of date; the current plan is %s", l.Plan, plan.ID),
+			Remedy:  "review the current plan and start that one"}
 	}
 	if err := v.WithinMaxDown(plan.Rules.Rollout, l.By); err != nil {
 		return r, err

@@ -40,6 +40,6 @@ func notClustered(members []cluster.Member) error {
 		return nil
 	}
 	return &Refusal{Kind: Unsupported, Reason: reasons.LegacyInCluster,
-		Message: fmt.Sprintf("this server belongs to a cluster of %d; the single-step upgrade is for a server that is alone", len(members)),
-		Remedy:  "stage the archive (POST …/stage) and start it (POST …/run): the members then go one by one"}
+		Message: fmt.Sprintf("this server belongs to a cluster of %d; the single-step upgrade is for a standalone server", len(members)),
+		Remedy:  "stage the archive (POST …/stage) and start it (POST …/run): the members are then upgraded one at a time"}
 }

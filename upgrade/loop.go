@@ -90,7 +90,7 @@ func (o *Orchestrator) announce() {
 	if s.PutBackFrom != "" {
 		log.Warn("the new binary failed, and was rolled back to this one", "in_place_of", s.PutBackFrom, "which", s.PutBackWhy)
 	} else if s.Stuck != "" {
-		log.Error("automatic rollback failed, this unhealthy binary serves on", "which", s.Stuck)
+		log.Error("automatic rollback failed, this unhealthy binary keeps serving", "which", s.Stuck)
 	}
 	if o.c.AllowUnsigned {
 		log.Warn("unsigned archives are allowed", "until", "a signed release was installed")
@@ -248,7 +248,7 @@ func (o *Orchestrator) noteShortage(err error) {
 	}
 	w := &tracking.Waiting{
 		Reason: api.ReasonOutOfResources, Member: o.self, Because: []string{o.self}, Since: time.Now().UTC(),
-		Message: o.self + " cannot go on: " + err.Error(), Do: remedy + "; it tries again by itself",
+		Message: o.self + " cannot continue: " + err.Error(), Do: remedy + "; it retries automatically",
 	}
 	// The first message stays: each try names another temporary file.
 	if was := o.shortage.Load(); was == nil || was.Do != w.Do {

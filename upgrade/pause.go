@@ -18,7 +18,7 @@ func (o *Orchestrator) Pause(ctx context.Context, opt PauseOptions) error {
 			return false
 		}
 		r.Wish, r.PausedBy, r.PausedAt = tracking.Pause, opt.By, v.Now
-		text := "paused" + decide.By(opt.By) + "; no member starts"
+		text := "paused" + decide.By(opt.By) + "; no further member is started"
 		if n := len(r.Turns); n == 1 {
 			text += fmt.Sprintf(", %s is in flight and will be completed", r.Turns[0].Member)
 		} else if n > 1 {
@@ -77,7 +77,7 @@ func (o *Orchestrator) setDesired(ctx context.Context, edit func(decide.View, *t
 			return nil, nothingStaged("stage an archive and start it")
 		case r.Status != tracking.Working:
 			return nil, &Refusal{Kind: Conflict, Reason: reasons.NotWorking,
-				Message: fmt.Sprintf("run %s is %s; only one that works can be paused or resumed", r.ID, r.Status),
+				Message: fmt.Sprintf("run %s is %s; only a run in progress can be paused or resumed", r.ID, r.Status),
 				Remedy:  "look at its status"}
 		case r.Wish == tracking.Cancel:
 			no := cancelling(r)

@@ -49,7 +49,7 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 		p.ID = o.plan(v, *c.Archive, rules.Rollout).ID
 	}
 	p.From = v.UpgradeFrom(p.To)
-	p.WayBack = p.From + " is kept beside the program"
+	p.WayBack = p.From + " is kept next to the binary"
 	p.Voters, p.Quorum = v.Voters()
 	fixed := errors.Is(o.canHandOver(ctx, v), errors.ErrUnsupported)
 	for _, m := range v.Order(rules.Rollout) {
@@ -60,9 +60,9 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 			step.Last = w.Took
 		}
 		if s.Program != "" && s.Program == step.Then {
-			step.Because = "runs it already: nothing to do"
+			step.Because = "already runs this version: nothing to do"
 		} else if v.Fleet && !m.Healthy {
-			step.Because = "does not answer: passed over unless it is back in time"
+			step.Because = "does not answer: skipped unless it is back in time"
 		}
 		p.Steps = append(p.Steps, step)
 	}
@@ -73,7 +73,7 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 	}
 	switch {
 	case len(busy) == 0:
-		p.Cost, p.WayBack = []string{"none: every member runs it already"}, "as it is now"
+		p.Cost, p.WayBack = []string{"none: every member already runs this version"}, "as it is now"
 	case v.Alone():
 		p.Cost = o.costAlone()
 	default:
@@ -120,7 +120,7 @@ func targetIn(c CheckReport, r tracking.Report) string {
 func (o *Orchestrator) costAlone() []string {
 	cost := "the server restarts once (" + o.c.Restart.Name + "); "
 	if o.c.Drain == nil {
-		return []string{cost + "connections that are open then are closed"}
+		return []string{cost + "open connections are closed"}
 	}
 	return []string{cost + "new connections wait meanwhile, requests in flight are finished first"}
 }

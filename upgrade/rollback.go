@@ -55,8 +55,8 @@ func (o *Orchestrator) Rollback(ctx context.Context, opt RollbackOptions) (strin
 	l.StartOptions = StartOptions{By: opt.By, Note: opt.Note, Skip: opt.Skip, AllowOutage: opt.AllowOutage, Rollout: opt.Rollout}
 	if l.RestoreData = opt.RestoreData; opt.Now && opt.RestoreData {
 		return "", &Refusal{Kind: Invalid, Reason: reasons.BadRequest,
-			Message: "data are not restored while an upgrade works: which copy that would be is not known yet",
-			Remedy:  "cancel the upgrade, and go back with the data once it has ended"}
+			Message: "data cannot be restored while an upgrade is running: it is not known yet which copy to use",
+			Remedy:  "cancel the upgrade, and roll back with the data once it has ended"}
 	}
 	if no, _ := o.life.Stalled(); no != nil && o.fleet == nil { // a fleet goes on without this member
 		return "", no
@@ -74,23 +74,23 @@ func (o *Orchestrator) Rollback(ctx context.Context, opt RollbackOptions) (strin
 		case back && opt.RestoreData && !r.Rules.RestoreData && repeated:
 			return false, &Refusal{Kind: Conflict, Reason: reasons.RolledBack,
 				Message: fmt.Sprintf("the rollback %s was started without the copy of the data", r.ID),
-				Remedy:  "to restore a copy after it, give this command on the machine of each member: put-back --restore-data"}
+				Remedy:  "to restore a copy after it, run this command on the machine of each member: put-back --restore-data"}
 		case back && r.Status == tracking.Working:
 			return true, cmp.Or(otherTarget(opt.To, way.To), otherRollout(r, opt.Rollout))
 		case r.Status == tracking.Working:
 			return false, &Refusal{Kind: Conflict, Reason: reasons.RunInProgress,
 				Message: fmt.Sprintf("run %s is installing %s", r.ID, decide.Title(r.Archive)),
-				Remedy:  "go back at once with rollback --now (\"now\": true), which cancels it first; or wait until it has ended"}
+				Remedy:  "use rollback --now (\"now\": true), which cancels it first; or wait until it has ended"}
 		case v.Committed():
 			return false, &Refusal{Kind: Conflict, Reason: reasons.Committed,
-				Message: fmt.Sprintf("the way back was given up%s at %s; no member keeps the program from before", decide.By(r.CommittedBy), r.Committed.Format(time.RFC3339)),
-				Remedy:  "build the older state as a newer release, and install that"}
+				Message: fmt.Sprintf("the upgrade was committed%s at %s; no member keeps the previous binary", decide.By(r.CommittedBy), r.Committed.Format(time.RFC3339)),
+				Remedy:  "build the older code as a newer release, and install that"}
 		case back && repeated && v.AllBack(opt.Forget):
 			return true, nil
 		case way.To == "" && len(way.ByName) > 0:
 			return false, &Refusal{Kind: NotReady, Reason: reasons.NoPrevious,
-				Message: "there is nothing to go back to but " + way.ByName[0] + ", which was rolled back",
-				Remedy:  "if you want it again, name it: rollback --to " + shellquote.Join(way.ByName[0])}
+				Message: "the only version to roll back to is " + way.ByName[0] + ", which was rolled back",
+				Remedy:  "to return to it anyway, name it: rollback --to " + shellquote.Join(way.ByName[0])}
 		case way.To == "":
 			return false, o.nothingKept(ctx, v, "no member keeps a version that ran on all of them before "+v.Local.Version)
 		}
@@ -104,16 +104,16 @@ func otherTarget(wanted, to string) error {
 		return nil
 	}
 	return &Refusal{Kind: Conflict, Reason: reasons.OtherTarget,
-		Message: fmt.Sprintf("a rollback goes to %s now, and not to %s", to, wanted),
-		Remedy:  "look at the status, and ask again if " + to + " is what you want"}
+		Message: fmt.Sprintf("the rollback target is now %s, not %s", to, wanted),
+		Remedy:  "look at the status, and try again if " + to + " is what you want"}
 }
 
 func cancelling(r tracking.Run) *Refusal {
 	no := &Refusal{Kind: Conflict, Reason: reasons.Cancelling,
 		Message: fmt.Sprintf("run %s is being cancelled%s", r.ID, decide.By(r.CancelledBy)),
-		Remedy:  "wait until it is gone, and then try again"}
+		Remedy:  "wait until it is removed, and then try again"}
 	if r.GoesBack() {
-		no.Message += fmt.Sprintf("; then all go back to %s%s", r.Back.To, decide.By(r.Back.By))
+		no.Message += fmt.Sprintf("; then all roll back to %s%s", r.Back.To, decide.By(r.Back.By))
 		no.Remedy = "wait until that is done, and then try again"
 	}
 	return no
@@ -137,10 +137,10 @@ func (o *Orchestrator) undone(v decide.View) tracking.Run {
 // nothingKept is the refusal where there is nothing to go back to.
 func (o *Orchestrator) nothingKept(ctx context.Context, v decide.View, why string) *Refusal {
 	no := &Refusal{Kind: NotReady, Reason: reasons.NoPrevious, Member: o.self,
-		Message: "there is nothing to go back to: " + why,
-		Remedy:  "build the older state as a newer release, and install that"}
+		Message: "there is nothing to roll back to: " + why,
+		Remedy:  "build the older code as a newer release, and install that"}
 	if d, err := o.binaries.PreviousDigest(ctx); err == nil && string(d) == v.Local.Program {
-		no.Reason, no.Message = reasons.PreviousIsRunning, fmt.Sprintf("what %s keeps is what it runs: %s", o.self, why)
+		no.Reason, no.Message = reasons.PreviousIsRunning, fmt.Sprintf("%s keeps only the running binary: %s", o.self, why)
 	}
 	return no
 }
@@ -171,8 +171,8 @@ func unconfirmed(v decide.View, answers map[string]PeerReport, excluded []string
 	for _, m := range v.Without(excluded).Members {
 		if id := string(m.ID); id != v.Self && m.Healthy && answers[id].Member == "" {
 			return &Refusal{Kind: NotReady, Reason: reasons.MemberUnhealthy, Member: id,
-				Message: id + " has not said what it runs, and where a rollback goes depends on that",
-				Remedy:  "try again; if it stays so, see the log of " + id + ", and that the members reach each other"}
+				Message: id + " has not reported its version, which determines the rollback target",
+				Remedy:  "try again; if this persists, check the log of " + id + ", and that the members reach each other"}
 		}
 	}
 	return nil

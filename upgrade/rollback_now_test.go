@@ -222,7 +222,7 @@ func TestBeginWhileGoingBack(t *testing.T) {
 			_, err2 := p.Stage(t.Context(), strings.NewReader("something else"), StageOptions{Size: -1})
 			for _, err := range []error{err, err2, p.Pause(t.Context(), PauseOptions{})} {
 				if no := WantRefusal(t, err, Conflict, "Cancelling"); !strings.Contains(no.Message,
-					"being cancelled by jane; then all go back to 1.0.0 by jane") {
+					"being cancelled by jane; then all roll back to 1.0.0 by jane") {
 					t.Errorf("%+v", no)
 				}
 			}

@@ -276,7 +276,7 @@ func TestRollbackAmongEarlierMembers(t *testing.T) {
 		f.At("m2").Reconfigure(func(c *Config) { c.Readable = func(context.Context, string) error { return errors.New("too new") } })
 		_, err = f.At("m1").Rollback(t.Context(), RollbackOptions{Forget: []string{"m3"}})
 		f.Must(err)
-		if r := f.Ends(); r.FailedMember != "m2" || !strings.Contains(r.FinalState, "nobody was touched") {
+		if r := f.Ends(); r.FailedMember != "m2" || !strings.Contains(r.FinalState, "no member was changed") {
 			t.Fatal(r.FinalState)
 		}
 		both := []string{"m2", "m3"}

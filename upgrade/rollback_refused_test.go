@@ -84,7 +84,7 @@ func TestCommitAfterPutBack(t *testing.T) {
 		}
 		synctest.Wait()
 		no := RefusedFor(t, f.At("m1").Commit(t.Context(), CommitOptions{}), "NotFinished")
-		if !strings.HasSuffix(no.Message, "failed, and all members run 1.0.0; there is nothing of it to commit") || !strings.Contains(no.Remedy, "unstage") {
+		if !strings.HasSuffix(no.Message, "failed, and all members run 1.0.0; there is nothing to commit") || !strings.Contains(no.Remedy, "unstage") {
 			t.Errorf("%s; %s", no.Message, no.Remedy)
 		}
 		f.Sim.SetHealthy("m2", false)

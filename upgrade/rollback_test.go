@@ -65,7 +65,7 @@ func TestRollbackChecksTheProgram(t *testing.T) {
 				t.Fatal(err)
 			}
 		})
-		if no := RefusedFor(t, err, "PrerequisiteFailed"); !strings.Contains(no.Message, "The program from before does not start") {
+		if no := RefusedFor(t, err, "PrerequisiteFailed"); !strings.Contains(no.Message, "The previous binary does not start") {
 			t.Error(no)
 		}
 	})

@@ -120,7 +120,7 @@ func (o *Orchestrator) stageable(ctx context.Context, v decide.View, upload *sta
 	}
 	if !same(opt.Digest) {
 		return nil, &Refusal{Kind: Conflict, Reason: reasons.AlreadyStaged,
-			Message: decide.Title(v.Run.Archive) + " is staged already",
+			Message: decide.Title(v.Run.Archive) + " is already staged",
 			Remedy:  "start it, or unstage it first"}
 	}
 	if err := o.awaitStaged(ctx, v.Run.ID); err != nil {
@@ -162,7 +162,7 @@ func (o *Orchestrator) publish(ctx context.Context, v decide.View, upload *stagi
 		v = now
 		switch s := v.Run.Status; {
 		case v.Replaceable() && string(d) != v.Run.Archive.Digest: // it ends first, for the history
-			err := o.record.Swap(ctx, v, v.Abandon(opt.By, "none serves, and another release replaces this one"))
+			err := o.record.Swap(ctx, v, v.Abandon(opt.By, "no member is serving, and another release replaces this one"))
 			if err != nil && !errors.Is(err, tracking.ErrConflict) {
 				return nil, record.Unavailable(err)
 			}

@@ -50,7 +50,7 @@ func (o *Orchestrator) Start(ctx context.Context, opt StartOptions) (string, err
 		case tracking.Failed:
 			return false, &Refusal{Kind: Conflict, Reason: reasons.RunFailed,
 				Message: fmt.Sprintf("run %s has %s", v.Run.ID, v.Run.FinalState),
-				Remedy:  "mend the cause, then retry; or unstage and stage again"}
+				Remedy:  "fix the cause, then retry; or unstage and stage again"}
 		}
 		return false, nil
 	})
@@ -77,7 +77,7 @@ func (o *Orchestrator) Retry(ctx context.Context, opt RetryOptions) (string, err
 			return false, nothingStaged("stage an archive first")
 		case v.Run.Status != tracking.Failed:
 			return false, &Refusal{Kind: Conflict, Reason: reasons.NotFailed,
-				Message: fmt.Sprintf("run %s is %s; only one that has failed can be tried again", v.Run.ID, v.Run.Status),
+				Message: fmt.Sprintf("run %s is %s; only a failed run can be retried", v.Run.ID, v.Run.Status),
 				Remedy:  "look at its status"}
 		}
 		return false, nil

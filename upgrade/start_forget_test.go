@@ -39,7 +39,7 @@ func TestClusterStartsWithoutTheDead(t *testing.T) {
 		}
 		err := upload()
 		WantRefusal(t, err, NotReady, "MemberUnhealthy")
-		if !strings.HasSuffix(err.(*Refusal).Remedy, "if m5 is gone for good, try again with --forget m5") {
+		if !strings.HasSuffix(err.(*Refusal).Remedy, "if m5 is permanently removed, try again with --forget m5") {
 			t.Errorf("no way out: %s", err.(*Refusal).Remedy)
 		}
 		WantRefusal(t, upload("m4"), Conflict, "NotGone")

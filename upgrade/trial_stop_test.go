@@ -35,7 +35,7 @@ func TestStopPutsBack(t *testing.T) {
 		is     func(s *Started) // just before
 		why    string           // it is put back; "" if it stays
 	}{
-		"hangs":                      {nil, 31 * time.Second, nil, "was stopped 31s after its start, and had not come to serve (1.0.0 took "},
+		"hangs":                      {nil, 31 * time.Second, nil, "was stopped 31s after its start, and had not become ready (1.0.0 took "},
 		"early":                      {nil, 29 * time.Second, nil, ""},
 		"early for one that is slow": {guarded(func(g *journal.Guard) { g.Took = time.Minute }), 179 * time.Second, nil, ""},
 		"late for one that is slow":  {guarded(func(g *journal.Guard) { g.Took = time.Minute }), 181 * time.Second, nil, "(1.0.0 took 1m0s)"},
@@ -48,11 +48,11 @@ func TestStopPutsBack(t *testing.T) {
 		"has lost the record":        {nil, time.Minute, func(s *Started) { ill(s); GuardOf(s).Trial.ShutOut(time.Now(), "") }, ""},
 		"is shut out": {nil, 2 * time.Minute, func(s *Started) {
 			GuardOf(s).Trial.Runs()
-			GuardOf(s).Trial.ShutOut(time.Now().Add(-time.Minute), "does not find its way")
-		}, "and does not find its way"},
+			GuardOf(s).Trial.ShutOut(time.Now().Add(-time.Minute), "cannot rejoin")
+		}, "and cannot rejoin"},
 		"nobody can be reached":  {others, time.Minute, reach(), ""},
 		"too few can be reached": {others, time.Minute, reach("m2:1"), ""},
-		"most can be reached":    {others, time.Minute, reach("m2:1", "m4:1"), "had not come to serve"},
+		"most can be reached":    {others, time.Minute, reach("m2:1", "m4:1"), "had not become ready"},
 		"there is no way back":   {nil, time.Minute, func(s *Started) { s.NoWayBack(context.Background()) }, ""},
 		"nothing is kept to go back to": {func(m *Machine) {
 			p, _ := ProgramAt(m.Path)

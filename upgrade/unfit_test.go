@@ -63,9 +63,9 @@ func TestUnfit(t *testing.T) {
 		firstStart
 		why string
 	}{
-		"another version":      {firstStart{calls: "1.1.0-other"}, `says that it is version "1.1.0-other", not "1.1.0"`},
+		"another version":      {firstStart{calls: "1.1.0-other"}, `reports version "1.1.0-other", not "1.1.0"`},
 		"one capability less":  {firstStart{rights: &guard.Rights{Permitted: every &^ rawSockets, Attainable: every}}, "runs without " + rawSockets.String() + ", which"},
-		"without capabilities": {firstStart{rights: &guard.Rights{Attainable: every}}, "runs without " + (lowPorts | rawSockets).String() + ", which the program before had"},
+		"without capabilities": {firstStart{rights: &guard.Rights{Attainable: every}}, "runs without " + (lowPorts | rawSockets).String() + ", which the previous binary had"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -89,7 +89,7 @@ func TestUnfitStays(t *testing.T) {
 		firstStart
 		stuck string
 	}{
-		"no way back": {firstStart{calls: "2", closed: true}, `says that it is version "2", not "1.1.0", and the one before cannot read its data any more`},
+		"no way back": {firstStart{calls: "2", closed: true}, `reports version "2", not "1.1.0", and the previous binary cannot read its data any more`},
 		"no guard":    {firstStart{calls: "2", freely: true}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -35,7 +35,7 @@ func (o *Orchestrator) Unstage(ctx context.Context, opt UnstageOptions) error {
 			cancelled = r.ID
 			r.Wish, r.CancelledBy, r.Waiting = tracking.Cancel, opt.By, v.Run.Waiting
 			r.SetNote(tracking.RunNote{Of: r.ID, By: opt.By, Cancel: true, Note: opt.Note})
-			r.Add(v.Now, "", "run.cancelling", "cancelling"+decide.By(opt.By)+"; no member starts any more")
+			r.Add(v.Now, "", "run.cancelling", "cancelling"+decide.By(opt.By)+"; no further member is started")
 			return &r, nil
 		case r.Status != tracking.None:
 			r, removed = v.Tombstone(opt.By).Run, true

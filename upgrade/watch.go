@@ -47,15 +47,15 @@ const (
 func (c Config) watchable() error {
 	switch {
 	case c.Watch < WatchAuto || c.Watch > WatchNever:
-		return fmt.Errorf("upgrade: Config.Watch is %d, which is none of WatchAuto, WatchAlways and WatchNever", c.Watch)
+		return fmt.Errorf("upgrade: Config.Watch is %d, which is not WatchAuto, WatchAlways or WatchNever", c.Watch)
 	case c.Watch != WatchAlways:
 		return nil
 	case !watchdog.CanWatch:
-		return fmt.Errorf("upgrade: Config.Watch is WatchAlways: no program can be watched here: %w", errors.ErrUnsupported)
+		return fmt.Errorf("upgrade: Config.Watch is WatchAlways: no watchdog can run here: %w", errors.ErrUnsupported)
 	case !c.Restart.InPlace:
-		return fmt.Errorf("upgrade: Config.Watch is WatchAlways, and restart by %s is not made in place: there is nothing to watch; leave it at WatchAuto", c.Restart.Name)
+		return fmt.Errorf("upgrade: Config.Watch is WatchAlways, and restart by %s does not happen in place: there is nothing to watch; leave it at WatchAuto", c.Restart.Name)
 	case c.StartLimit < 0:
-		return errors.New("upgrade: Config.Watch is WatchAlways, and a negative StartLimit says that nothing is put back")
+		return errors.New("upgrade: Config.Watch is WatchAlways, but a negative StartLimit turns automatic rollback off")
 	}
 	return nil
 }

@@ -207,16 +207,16 @@ func TestWatcherPutsBack(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel() // it waits most of the time
 	for how, why := range map[string]string{
-		"exits":                "died before it came to serve (exit status 3)",
+		"exits":                "died before it became ready (exit status 3)",
 		"exits later":          "died before it was confirmed (exit status 3)",
 		"is killed":            "died before it was confirmed (signal: killed)",
-		"hangs before Boot":    "did not come to serve within 500ms" + guard.MoreTime,
+		"hangs before Boot":    "did not become ready within 500ms" + guard.MoreTime,
 		"stops":                "was not confirmed within 10s of its start, and hung",
 		"never well":           "has no licence, 3s after its start" + guard.MoreTime,
 		"dies in putting back": "was never well",
-		"old is killed":        "died before it came to serve (signal: killed)",
+		"old is killed":        "died before it became ready (signal: killed)",
 
-		"exits, and clients left slowly": "died before it came to serve (exit status 3)",
+		"exits, and clients left slowly": "died before it became ready (exit status 3)",
 	} {
 		t.Run(how, func(t *testing.T) {
 			if how == "stops" {
@@ -227,7 +227,7 @@ func TestWatcherPutsBack(t *testing.T) {
 			stop := func(string) {}
 			if how != "never well" { // that puts it back by itself
 				stop = w.clients()
-				w.line("; this process puts the program from before back, and becomes it")
+				w.line("; the watchdog rolls back to the previous binary and starts it")
 			}
 			if got := w.line("put back"); !strings.Contains(got, "put back from v2, which "+why+"; [an argument]") {
 				t.Error(got)
@@ -342,7 +342,7 @@ func TestWatcherLetsGoOfClosed(t *testing.T) {
 func TestWatcherDoesNotStart(t *testing.T) {
 	t.Parallel() // it waits most of the time
 	w := startWatched(t, "watcher dies")
-	if got := w.line("stays"); !strings.Contains(got, "start the process that watches the next program: it ended at once (signal: killed)") ||
+	if got := w.line("stays"); !strings.Contains(got, "start the watchdog for the new binary: it exited immediately (signal: killed)") ||
 		!strings.HasSuffix(got, `watched false, children ""`) {
 		t.Error(got)
 	}

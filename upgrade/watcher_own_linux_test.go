@@ -32,7 +32,7 @@ func TestWatcherOwnProgramOnly(t *testing.T) {
 		s := guard.NewStarted(guard.Identity{Product: "kvd", Version: "1.0.0"})
 		s.Program = program.Program{Path: path}
 		k, err := watchdog.Start(context.Background(), s, watchdog.Config{Confirm: 1, Stop: 1})
-		if (err == nil) != want || !want && !strings.Contains(err.Error(), "ended at once (exit status 2)") {
+		if (err == nil) != want || !want && !strings.Contains(err.Error(), "exited immediately (exit status 2)") {
 			t.Errorf("%s: %v", path, err)
 		}
 		if k != nil {

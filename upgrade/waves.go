@@ -31,8 +31,8 @@ func (c Config) checkRollout() error {
 func otherRollout(r tracking.Run, asked tracking.Rollout) error {
 	if has := r.Rules.Rollout; rollout.Resolve(asked, has) != has {
 		return &Refusal{Kind: Conflict, Reason: reasons.RunInProgress,
-			Message: fmt.Sprintf("run %s works already, with %s", r.ID, cmp.Or(rollout.Flags(has), "one member at a time")),
-			Remedy:  "let it go on so; or cancel it, and begin again with " + rollout.Flags(asked)}
+			Message: fmt.Sprintf("run %s is already running, with %s", r.ID, cmp.Or(rollout.Flags(has), "one member at a time")),
+			Remedy:  "let it continue unchanged; or cancel it, and start again with " + rollout.Flags(asked)}
 	}
 	return nil
 }
@@ -51,12 +51,12 @@ func (o *Orchestrator) planWaves(ctx context.Context, v decide.View, rules track
 	if rules.Rollout.Waves != "" && !v.Alone() {
 		serial, unknown = v.RunsWithoutWaves(), opt.Head != nil
 		if serial == "" && !unknown && o.checker.StagedLacks(ctx, v.Run, decide.WavesMark) {
-			serial = p.To + " does not know waves"
+			serial = p.To + " does not support waves"
 		}
 	}
 	w := v.PlanWaves(rules, due, serial)
 	if w != nil && w.AtOnce > 1 && unknown {
-		w.Notes = append(w.Notes, "one member at a time if "+p.To+" does not know waves; that shows once it is staged")
+		w.Notes = append(w.Notes, "one member at a time if "+p.To+" does not support waves; this is known once it is staged")
 	}
 	return w
 }

@@ -174,7 +174,7 @@ func TestWavesGoAsPlanned(t *testing.T) {
 		if _, err := f.At("m01").Start(f.Ctx, opt); err != nil {
 			t.Errorf("the same request again: %v", err)
 		}
-		if _, err := f.At("m01").Start(f.Ctx, waves("1")); !strings.Contains(fmt.Sprint(err), "works already, with --waves 1,20%,4") {
+		if _, err := f.At("m01").Start(f.Ctx, waves("1")); !strings.Contains(fmt.Sprint(err), "is already running, with --waves 1,20%,4") {
 			t.Errorf("other waves for the run that works: %v", err)
 		}
 
@@ -243,7 +243,7 @@ func TestBadRolloutsAreRefused(t *testing.T) {
 		f.Kill("m01")
 		f.Rest(20 * time.Second)
 		_, err := p.Start(f.Ctx, upgrade.StartOptions{Rollout: tracking.Rollout{MaxDown: "1"}})
-		if !strings.Contains(fmt.Sprint(err), "TooManyDown: max-down is 1, so nobody could restart; no answer from m01") {
+		if !strings.Contains(fmt.Sprint(err), "TooManyDown: max-down is 1, so no member could restart; no answer from m01") {
 			t.Errorf("with one of one down: %v", err)
 		}
 	})
@@ -256,7 +256,7 @@ func TestFailuresInWaves(t *testing.T) {
 		end                     tracking.Status
 		grants, upgraded, final string
 	}{
-		"the canary":        {[]string{"m01"}, tracking.Failed, "m01", "", "; a canary may not fail"},
+		"the canary":        {[]string{"m01"}, tracking.Failed, "m01", "", "; a failed canary always aborts the run"},
 		"within the budget": {[]string{"m03"}, tracking.Finished, "m01, m02 m03 m04, m05, m00", "m00 m01 m02 m04 m05", "; failed: m03"},
 		"past the budget": {[]string{"m02", "m03"}, tracking.Failed, "m01, m02 m03 m04", "m01 m04",
 			"; that is more than max-failures 1 allows; also failed: m0"},

@@ -157,7 +157,7 @@ func TestEndBeforeServing(t *testing.T) {
 		s.Add(func() error { t.Error("it serves"); return nil }, func(context.Context) error { return errors.New("not started") })
 		err := s.Run(ctx)
 		cancel()
-		if !closed || (err != nil) != (keys != nil) || err != nil && !strings.HasPrefix(err.Error(), "daemon: the key that signs") {
+		if !closed || (err != nil) != (keys != nil) || err != nil && !strings.HasPrefix(err.Error(), "daemon: the release signing key") {
 			t.Errorf("keys %q: Run returned %v; the database is closed: %v", keys, err, closed)
 		}
 	}

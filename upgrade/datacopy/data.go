@@ -100,7 +100,7 @@ func (d *Data) files() *datafiles.Set {
 //   - Put back, it makes sure that this version finds data that it can read.
 func (d *Data) Prepare(started *upgrade.Started) error {
 	if started.PutBackFrom != "" {
-		d.Logger.Warn("this version is back", "in_place_of", started.PutBackFrom, "which", started.PutBackWhy)
+		d.Logger.Warn("rolled back to this version", "in_place_of", started.PutBackFrom, "which", started.PutBackWhy)
 	}
 	return started.PrepareData(d.files())
 }

@@ -133,7 +133,7 @@ func TestSocketTrouble(t *testing.T) {
 			}
 			other.Close()
 			os.Remove(path)
-			log.await("made the socket for the operator's commands again")
+			log.await("recreated the socket for the operator's commands")
 			if code, text := command(t, s, "status"); code != 0 {
 				t.Errorf("%d %s", code, text)
 			}

@@ -60,11 +60,11 @@ func TestHealth(t *testing.T) {
 func TestFleetSettingsAreRefusedByName(t *testing.T) {
 	fleet := fleettest.NewMemory(fleettest.MemoryConfig{}).Handle()
 	for want, edit := range map[string]func(*Server){
-		"Config.Health is \"healthz\"":     func(s *Server) { s.Health = "healthz" },
-		"Config.MinAvailable: \"half\"":    func(s *Server) { s.Fleet, s.Upgrade.MinAvailable = fleet, "half" },
-		"Config.MemberID: cluster:":        func(s *Server) { s.Fleet, s.Upgrade.MemberID = fleet, "a\nb" },
-		"Fleet takes the place of Cluster": func(s *Server) { s.Fleet, s.Upgrade.Tracking = fleet, fleet.Record() },
-		"and there is none":                func(s *Server) { s.Upgrade.MinAvailable = "2" },
+		"Config.Health is \"healthz\"":  func(s *Server) { s.Health = "healthz" },
+		"Config.MinAvailable: \"half\"": func(s *Server) { s.Fleet, s.Upgrade.MinAvailable = fleet, "half" },
+		"Config.MemberID: cluster:":     func(s *Server) { s.Fleet, s.Upgrade.MemberID = fleet, "a\nb" },
+		"Fleet replaces Cluster":        func(s *Server) { s.Fleet, s.Upgrade.Tracking = fleet, fleet.Record() },
+		"which is not set":              func(s *Server) { s.Upgrade.MinAvailable = "2" },
 	} {
 		s := config(t)
 		edit(s)

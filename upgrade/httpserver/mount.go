@@ -23,7 +23,7 @@ func (s *Server) mount(srv *http.Server, c httpapi.Config) error {
 	}
 	c.Authorize = func(r *http.Request, right httpapi.Right) error {
 		if right == httpapi.RightPeer {
-			return errors.New("only members ask this, on a port of their own")
+			return errors.New("this route is only for members, on their own port")
 		}
 		return may(r, right)
 	}
@@ -53,7 +53,7 @@ func (s *Server) health() (http.Handler, error) {
 	case s.Health == "":
 		return nil, nil
 	case !strings.HasPrefix(s.Health, "/") || strings.ContainsAny(s.Health, " ?#"):
-		return nil, fmt.Errorf("httpserver: Config.Health is %q, and has to be a path such as /healthz", s.Health)
+		return nil, fmt.Errorf("httpserver: Config.Health is %q, but must be a path such as /healthz", s.Health)
 	}
 	return s.service.Health(), nil
 }

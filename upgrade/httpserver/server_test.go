@@ -265,7 +265,7 @@ func TestSettings(t *testing.T) {
 		"no such key":     {func(s *Server) { s.Keys = []string{"nosuch.pub"} }, "upgrade keygen --out release"},
 		"no key":          {func(s *Server) { s.Keys = []string{os.Args[0]} }, "public key"},
 		"no keys":         {func(s *Server) { s.Upgrade.AllowUnsigned = false }, "Keys is empty"},
-		"others may":      {func(s *Server) { s.Dir = open }, "chmod 700"},
+		"other users can": {func(s *Server) { s.Dir = open }, "chmod 700"},
 		"the group may":   {func(s *Server) { s.Dir = group }, "chmod 700"},
 		"no directory":    {func(s *Server) { s.Dir = filepath.Join(file, "x") }, "not a directory"},
 		"a limit of ours": {func(s *Server) { s.Upgrade.MinHealthy, s.Upgrade.ConfirmTimeout = time.Hour, time.Minute }, "ConfirmTimeout"},

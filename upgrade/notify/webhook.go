@@ -87,14 +87,14 @@ func newWebhook(address, secret string) (*webhook, error) {
 	u, err := url.Parse(strings.TrimSpace(address))
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
 		// Not the address itself: whoever knows it may often post there.
-		return nil, errors.New("notify: the address of the webhook is no URL that begins with https:// or http:// and names a host")
+		return nil, errors.New("notify: the address of the webhook is not a URL that begins with https:// or http:// and names a host")
 	}
 	key, err := base64.StdEncoding.DecodeString(strings.TrimPrefix(strings.TrimSpace(secret), secretPrefix))
 	if strings.TrimSpace(secret) == noSecret {
 		key = nil
 	} else if err != nil || len(key) < leastSecret {
 		return nil, fmt.Errorf("notify: the secret of the webhook is not %s and the base64 of %d bytes or more; "+
-			"take the one that the receiver shows, or make one: echo %[1]s$(openssl rand -base64 32); "+
+			"use the one that the receiver shows, or make one: echo %[1]s$(openssl rand -base64 32); "+
 			"for Slack and other chats it is the word %[3]s", secretPrefix, leastSecret, noSecret)
 	}
 	return &webhook{to: u, key: key, client: &http.Client{
@@ -111,7 +111,7 @@ type webhook struct {
 
 func (w *webhook) send(ctx context.Context, e upgrade.Ending) error {
 	if age := time.Since(e.Ended); age > lastRequest {
-		return fmt.Errorf("notify: run %s has ended %v ago: %w", e.ID, age.Round(time.Minute), upgrade.ErrGivenUp)
+		return fmt.Errorf("notify: run %s ended %v ago: %w", e.ID, age.Round(time.Minute), upgrade.ErrGivenUp)
 	}
 	return w.post(ctx, e.ID, body{"upgrade." + e.Result, e.Ended, e, chatOf(e.Product, summary(e))})
 }
@@ -151,7 +151,7 @@ func (w *webhook) post(ctx context.Context, id string, b body) error {
 		if errors.As(err, &failed) {
 			err = failed.Err // without the address
 		}
-		return fmt.Errorf("notify: the webhook at %s was not reached: %w", w.to.Host, err)
+		return fmt.Errorf("notify: the webhook at %s is unreachable: %w", w.to.Host, err)
 	}
 	defer a.Body.Close()
 	if a.StatusCode/100 == 2 {
@@ -177,9 +177,9 @@ func (w *webhook) refusal(a *http.Response) error {
 	}
 	switch {
 	case a.StatusCode == http.StatusGone:
-		return fmt.Errorf("%s, it takes no more: %w", text, upgrade.ErrGivenUp)
+		return fmt.Errorf("%s, it accepts no more events: %w", text, upgrade.ErrGivenUp)
 	case a.StatusCode/100 == 3:
-		return fmt.Errorf("%s: it has moved; configure the address that it has now", text)
+		return fmt.Errorf("%s: it has moved; configure its new address", text)
 	}
 	return &notTaken{text, retryAfter(a.Header.Get("Retry-After"))}
 }

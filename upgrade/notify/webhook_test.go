@@ -124,7 +124,7 @@ func TestWebhookFaults(t *testing.T) {
 				http.Redirect(w, r, "/elsewhere", http.StatusTemporaryRedirect)
 			}
 		}, "has moved", false},
-		"hangs up": {func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }, "was not reached", false},
+		"hangs up": {func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }, "is unreachable", false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, send := hook(t, "/secret", c.answer)

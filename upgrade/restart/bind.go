@@ -60,8 +60,8 @@ func (s *Sockets) closeBlocking(network string, want netip.AddrPort) (found bool
 	case i < 0, slices.ContainsFunc(s.held, inUse):
 		return false, nil
 	case s.parent != nil:
-		return false, fmt.Errorf("the previous program still listens on %s, so no hand-over can change that address: "+
-			"restart the server first", s.received[i].addr)
+		return false, fmt.Errorf("the previous process still listens on %s, "+
+			"so no hand-over can change that address: restart the server first", s.received[i].addr)
 	}
 	s.inherited = slices.DeleteFunc(s.inherited, func(h *inheritedFile) bool {
 		if blocks(h) {

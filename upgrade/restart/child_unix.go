@@ -174,15 +174,15 @@ func (c *successor) end() error {
 	if closedWithin(c.ended, killBound) {
 		return nil
 	}
-	return fmt.Errorf("process %d did not end within %v of SIGKILL", c.process.Pid, killBound)
+	return fmt.Errorf("process %d did not exit within %v of SIGKILL", c.process.Pid, killBound)
 }
 
 // fate says how a successor has ended.
 func (c *successor) fate() string {
-	how := "ended, nobody knows how"
+	how := "exited with an unknown status"
 	switch {
 	case c.known && c.status.Signaled():
-		how = "was ended by a signal (" + c.status.Signal().String() + ")"
+		how = "was killed by a signal (" + c.status.Signal().String() + ")"
 	case c.known:
 		how = "exited with status " + strconv.Itoa(c.status.ExitStatus())
 	}

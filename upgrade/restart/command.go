@@ -114,7 +114,7 @@ func runDetached(ctx context.Context, args []string) error {
 	case <-ctx.Done():
 		subprocess.KillGroup(cmd)
 		<-done
-		err = fmt.Errorf("it had not ended after the time it was given, and was killed: %w", context.Cause(ctx))
+		err = fmt.Errorf("it did not exit in time, and was killed: %w", context.Cause(ctx))
 	}
 	if err == nil {
 		return nil

@@ -40,12 +40,12 @@ func (e *BusyError) Error() string {
 		}
 	}
 	add(len(e.Requests), "request is", "requests are", "still in flight: "+describeRequests(e.Requests)+
-		"; let them end, or disconnect their clients; the author of the server can end them when Draining is closed, or set CloseAfter")
-	add(e.Half, "connection is", "connections are", "half-way through a request or an answer; try again; "+
-		"the author of the server can set its ReadHeaderTimeout and WriteTimeout below DrainBound")
-	add(e.Restless, "connection is", "connections are", "never silent for long; try again; the author of the server can lower Quiet")
+		"; let them finish, or disconnect their clients; the application can end them when Draining is closed, or set CloseAfter")
+	add(e.Half, "connection is", "connections are", "half-way through a request or a response; "+
+		"try again; the application can set its ReadHeaderTimeout and WriteTimeout below DrainBound")
+	add(e.Restless, "connection is", "connections are", "never idle for long enough; try again; the application can lower Quiet")
 	add(e.Unattached, "connection is", "connections are", "still in use ("+e.peers+"); disconnect these clients; "+
-		"the author of the server can have a restart close them, with CloseAfter, or Attach the server if it is an http.Server")
+		"the application can have a restart close them, with CloseAfter, or Attach the server if it is an http.Server")
 	return fmt.Sprintf("restart: drain: after %v %s", e.Bound, strings.Join(parts, "; and "))
 }
 

@@ -10,7 +10,7 @@ import (
 )
 
 func (s *Sockets) checkExec(context.Context, string) error {
-	return fmt.Errorf("restart: exec: %s cannot replace the program of a process, let a supervisor restart the server: %w", runtime.GOOS, errors.ErrUnsupported)
+	return fmt.Errorf("restart: exec: %s cannot replace the binary of a process, let a supervisor restart the server: %w", runtime.GOOS, errors.ErrUnsupported)
 }
 
 func (s *Sockets) restartExec(ctx context.Context, path string) error { return s.checkExec(ctx, path) }

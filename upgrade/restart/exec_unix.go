@@ -36,21 +36,21 @@ func (s *Sockets) checkStart(path string) error {
 	if err := checkProgram(path); err != nil {
 		return err
 	}
-	const elsewhere = "start the server in a directory that stays"
+	const elsewhere = "start the server in a directory that is not removed"
 	dir, err := s.start.WorkDir()
 	if err == nil {
 		return nil
 	}
 	if s.start.DirErr != nil {
 		return fixable{
-			error: fmt.Errorf("the working directory of the start is not known: %w", err),
-			text:  "Restart it by hand: " + elsewhere + ".",
+			error: fmt.Errorf("the original working directory is not known: %w", err),
+			text:  "Restart it manually: " + elsewhere + ".",
 		}
 	}
-	f := fixable{error: fmt.Errorf("the new program would start in %s as this one did, and cannot: %w", dir, err)}
-	f.text = "Let its user enter that directory; or " + elsewhere + "."
+	f := fixable{error: fmt.Errorf("the new binary cannot start in %s, where this process started: %w", dir, err)}
+	f.text = "Give the server's user access to that directory; or " + elsewhere + "."
 	if errors.Is(err, fs.ErrNotExist) {
-		f.text, f.command = "Make that directory again; or "+elsewhere+".", shellquote.Join("mkdir", "-p", dir)
+		f.text, f.command = "Recreate that directory; or "+elsewhere+".", shellquote.Join("mkdir", "-p", dir)
 	}
 	return f
 }
@@ -72,13 +72,13 @@ func (s *Sockets) restartExec(ctx context.Context, path string) error {
 	}
 	dir, err := s.start.WorkDir()
 	if err != nil {
-		return fmt.Errorf("restart: exec: back to the working directory of the start, %s: %w", dir, err)
+		return fmt.Errorf("restart: exec: return to the original working directory, %s: %w", dir, err)
 	}
 	if told, _ := sdNotify(reloading()); told {
 		defer sdNotify(notifyReady) // reached only if exec failed
 	}
 	err = whileBusy(ctx, func() error { return s.execve(ctx, path, dir, asked) })
-	return fmt.Errorf("restart: exec %s: %w; this program goes on", path, err)
+	return fmt.Errorf("restart: exec %s: %w; this process keeps running", path, err)
 }
 
 // whileBusy calls start again while the program is open for writing.

@@ -42,7 +42,7 @@ func Exit(c ExitConfig) Method {
 		Name: "exit",
 		Check: func(ctx context.Context, path string) error {
 			if c.Code < 0 || c.Code > 125 {
-				return fmt.Errorf("restart: exit: %d is no exit status from 0 to 125: %w", c.Code, os.ErrInvalid)
+				return fmt.Errorf("restart: exit: %d is not an exit status from 0 to 125: %w", c.Code, os.ErrInvalid)
 			}
 			if err := checkProgram(path); err != nil {
 				return fmt.Errorf("restart: exit: %w", err)
@@ -101,5 +101,5 @@ func lookUp(ctx context.Context, code int) error {
 		return fmt.Errorf("supervisord does not start a program again that exits with status %d: set autorestart=true in the section [%s] of %s, then: supervisorctl update",
 			code, c.section, c.file)
 	}
-	return fmt.Errorf("nothing was seen that starts %s again (%s): run it under a supervisor, or set Trust if it is: %w", e.self, e, os.ErrNotExist)
+	return fmt.Errorf("no supervisor that restarts %s was detected (%s): run it under a supervisor, or set Trust if it has one: %w", e.self, e, os.ErrNotExist)
 }

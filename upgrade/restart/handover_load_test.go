@@ -73,7 +73,7 @@ func TestHandOverToBadProgram(t *testing.T) {
 		loses         bool
 	}{
 		{"exits at once", "exit 3", 0, "exited with status 3", false},
-		{"is killed", "kill -9 $$", 0, "was ended by a signal (killed)", false},
+		{"is killed", "kill -9 $$", 0, "was killed by a signal (killed)", false},
 		{"exits before it is ready", "sleep 0.3; exit 4", 0, "exited with status 4", false},
 		{"closes the sockets", badVariable + `=closes exec "$SELF"`, 0, "exited with status 3", false},
 		{"hangs", "exec sleep 600", 300 * time.Millisecond, "took longer than 300ms, before it was ready", false},
@@ -99,7 +99,7 @@ func TestHandOverToBadProgram(t *testing.T) {
 				l := startLoad(loadConfig{addr: p.first.Addr, proto: 1, fresh: true, noResend: true})
 				for range attempts {
 					served(t, l, 20)
-					if h := p.tell("handover " + program); h.PID != p.first.PID || !strings.Contains(h.Err, bad.want) || !strings.Contains(h.Err, "this program serves on") {
+					if h := p.tell("handover " + program); h.PID != p.first.PID || !strings.Contains(h.Err, bad.want) || !strings.Contains(h.Err, "this process keeps serving") {
 						t.Fatalf("process %d says %q, want process %d and %q", h.PID, h.Err, p.first.PID, bad.want)
 					}
 				}

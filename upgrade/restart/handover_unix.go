@@ -160,19 +160,19 @@ func (h *handOver) await(ctx context.Context, word <-chan struct{}, last bool, l
 		if last {
 			setting = "ConfirmTimeout"
 		}
-		return fmt.Errorf("the successor (process %d) took longer than %v, %s, and was ended: %w; "+
-			"if it is only slow, the author of the server can raise HandOverConfig.%s",
+		return fmt.Errorf("the successor (process %d) took longer than %v, %s, "+
+			"and was stopped: %w; if it is only slow, the application can raise HandOverConfig.%s",
 			c.process.Pid, limit, before, os.ErrDeadlineExceeded, setting)
 	case <-ctx.Done():
-		return fmt.Errorf("%s the successor (process %d) was ended: %w", before, c.process.Pid, context.Cause(ctx))
+		return fmt.Errorf("%s the successor (process %d) was stopped: %w", before, c.process.Pid, context.Cause(ctx))
 	}
 	switch {
 	case isClosed(word) && h.c.Until == UntilConfirmed && isClosed(c.confirmed):
 		return nil
 	case isClosed(c.ended):
-		return fmt.Errorf("the successor (process %d) %s, %s; see what it has written", c.process.Pid, c.fate(), before)
+		return fmt.Errorf("the successor (process %d) %s, %s; check its output", c.process.Pid, c.fate(), before)
 	}
-	return fmt.Errorf("the successor (process %d) closed its link to this program %s, and was ended", c.process.Pid, before)
+	return fmt.Errorf("the successor (process %d) closed its link to this process %s, and was stopped", c.process.Pid, before)
 }
 
 // back returns to where the hand-over began, and err with what could not be undone.
@@ -185,13 +185,13 @@ func (h *handOver) back(ctx context.Context, err error) error {
 	h.unshare(true)
 	if h.released {
 		if e := cutoff.Call(context.WithoutCancel(ctx), hookBound, h.c.Reacquire); e != nil {
-			return fmt.Errorf("%w; %w: %w; the server stays drained, start it over", err, ErrNotReacquired, e)
+			return fmt.Errorf("%w; %w: %w; the server stays drained, restart it", err, ErrNotReacquired, e)
 		}
 	}
 	if h.undo != nil {
 		h.undo()
 	}
-	return fmt.Errorf("%w; this program serves on", err)
+	return fmt.Errorf("%w; this process keeps serving", err)
 }
 
 // leave ends this process. The successor is on its own from here on.

@@ -174,8 +174,8 @@ func (s *Sockets) inherit() {
 func (s *Sockets) checkWatchdog() {
 	pid := startup.Getenv(watchdogPID)
 	if startup.Getenv(watchdogUsec) != "" && pid != "" && pid != strconv.Itoa(os.Getpid()) {
-		s.c.Logger.Warn("restart: the watchdog of the service manager is for another process, and this one does not feed it; "+
-			"start the server by exec where a script starts it", watchdogPID, pid)
+		s.c.Logger.Warn("restart: the watchdog of the service manager is for another process, "+
+			"and this one sends it no keep-alives; if a script starts the server, use exec", watchdogPID, pid)
 	}
 }
 

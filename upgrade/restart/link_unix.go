@@ -29,7 +29,7 @@ func claimLink(l *link, parent int) *parentProcess {
 	if setCloseOnExec(l.FD, true) != nil || unix.SetNonblock(l.FD, true) != nil {
 		return nil
 	}
-	return &parentProcess{pid: parent, link: os.NewFile(uintptr(l.FD), "link to the program before")}
+	return &parentProcess{pid: parent, link: os.NewFile(uintptr(l.FD), "link to the previous process")}
 }
 
 // hungUp reports whether the other end of a socket pair is closed.

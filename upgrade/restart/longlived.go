@@ -110,11 +110,11 @@ func (s *Sockets) drainWarnings(ctx context.Context, stopFollows bool) (list []e
 	if s.c.CloseAfter > 0 || s.c.CutRequests {
 		return nil
 	}
-	const author = "The author of the server can have a restart close them: restart.Config.CloseAfter."
+	const author = "The application can have a restart close them: restart.Config.CloseAfter."
 	if s.c.CloseAfter < 0 || !stopFollows {
 		if busy := s.lastingConnections(ctx); len(busy) > 0 {
 			list = append(list, fixable{
-				error: fmt.Errorf("%s in use (%s): if that lasts, new clients wait %v, and then the upgrade fails",
+				error: fmt.Errorf("%s in use (%s): if that continues, new clients wait %v, and then the upgrade fails",
 					humanize.Count(len(busy), "connection stays", "connections stay"), describePeers(busy), s.c.DrainBound),
 				text: "Disconnect these clients for the upgrade. " + author,
 			})
@@ -125,7 +125,7 @@ func (s *Sockets) drainWarnings(ctx context.Context, stopFollows bool) (list []e
 			error: fmt.Errorf("%s open (%s): unless the server ends such requests when it drains, "+
 				"new clients would wait %v, and then the upgrade fails",
 				humanize.Count(len(open), "request stays", "requests stay"), describeRequests(open), s.c.DrainBound),
-			text: "Let these requests end, or disconnect their clients for the upgrade. " + author,
+			text: "Let these requests finish, or disconnect their clients for the upgrade. " + author,
 		})
 	}
 	return list

@@ -34,7 +34,7 @@ func (e evidence) ofSystemd(parent int) bool {
 func managerListens() error {
 	c, err := dialManager()
 	if err != nil {
-		return fmt.Errorf("systemd cannot be told of the successor: %w; let the unit reach the socket that NOTIFY_SOCKET names", err)
+		return fmt.Errorf("systemd cannot be notified of the successor: %w; let the unit reach the socket that NOTIFY_SOCKET names", err)
 	}
 	return c.Close()
 }

@@ -8,7 +8,7 @@ import (
 
 // ErrNotReacquired is wrapped by the error of a Restart after which this process cannot
 // serve on: it has released something for the next program, and could not get it back.
-var ErrNotReacquired = errors.New("what was released for the next program could not be got back")
+var ErrNotReacquired = errors.New("resources released for the new process could not be reacquired")
 
 // A Method is a way to start the server again, with the program that is then at its path.
 type Method struct {

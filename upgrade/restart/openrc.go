@@ -15,7 +15,7 @@ import (
 func openrcOptions(service string) func(name string) (int, error) {
 	return func(name string) (int, error) {
 		if service == "" {
-			return 0, errors.New("supervise-daemon has not said by RC_SVCNAME which service this is")
+			return 0, errors.New("supervise-daemon has not set RC_SVCNAME to the service name")
 		}
 		b, err := os.ReadFile(filepath.Join("/run/openrc/options", service, name))
 		if err != nil {
@@ -51,6 +51,6 @@ func judgeOpenRC(service string, option func(name string) (int, error)) error {
 		limit -= used
 	}
 	return &PolicyError{Doubtful: limit >= enoughStarts, Seen: seen,
-		Todo:    fmt.Sprintf("Set respawn_max=0 in /etc/init.d/%s, and start the service anew.", service),
+		Todo:    fmt.Sprintf("Set respawn_max=0 in /etc/init.d/%s, and restart the service.", service),
 		Command: shellquote.Join("sudo", "rc-service", service, "restart")}
 }

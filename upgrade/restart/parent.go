@@ -63,5 +63,5 @@ func (s *Sockets) overlapped() error {
 	if s.parent == nil {
 		return nil
 	}
-	return fmt.Errorf("%w: the program before this one has not ended yet (process %d), it waits for this one to be confirmed or for the last of its clients to leave; try again then", ErrDraining, s.parent.pid)
+	return fmt.Errorf("%w: the previous process (process %d) has not exited yet: it is waiting for this one to be confirmed or for its last client to disconnect; try again later", ErrDraining, s.parent.pid)
 }

@@ -44,7 +44,7 @@ func (e *PolicyError) Error() string {
 	}
 	when := "dies"
 	if e.CleanOnly {
-		when = "ends with status 0"
+		when = "exits with status 0"
 	}
 	return fmt.Sprintf("%s has Restart=%s, and is not started again when the server %s: set Restart=always in the unit", e.Unit, e.Restart, when)
 }
@@ -84,7 +84,7 @@ func judgeStartLimit(e evidence, props map[string]string, starts int) error {
 	return &PolicyError{Doubtful: true, Command: shellquote.Join(edit...),
 		Seen: fmt.Sprintf("%s has StartLimitBurst=%d in %s, and RestartSec=%s", e.unit, burst, interval, pause),
 		Todo: fmt.Sprintf("Set StartLimitBurst=%d in the section [Unit]: "+
-			"systemd may give up before a program that crashes is put back.", max(10, starts+1))}
+			"systemd may give up before a binary that crashes is rolled back.", max(10, starts+1))}
 }
 
 // timeSpan reads a time as systemctl shows it: "1min 30s". A day or more counts as for ever.
@@ -174,7 +174,7 @@ func restartsOn(props map[string]string, code int) bool {
 // with code.
 func judgeUnit(unit string, pid int, props map[string]string, code int) error {
 	if main := props["MainPID"]; main != strconv.Itoa(pid) {
-		return fmt.Errorf("process %d is not the main process of %s (that is %s): its end restarts nothing", pid, unit, main)
+		return fmt.Errorf("process %d is not the main process of %s (that is %s): its exit restarts nothing", pid, unit, main)
 	}
 	if restartsOn(props, code) {
 		return nil

@@ -21,10 +21,10 @@ func checkProgram(path string) error {
 		return fmt.Errorf("%s is not a regular file: %w", path, fs.ErrInvalid)
 	}
 	if noExec(path) {
-		return fmt.Errorf("%s lies on a file system that is mounted noexec; remount it or move the program: %w", path, fs.ErrPermission)
+		return fmt.Errorf("%s is on a file system that is mounted noexec; remount it or move the binary: %w", path, fs.ErrPermission)
 	}
 	if err := mayExecute(path); err != nil {
-		return fmt.Errorf("%s cannot be executed by this user, see its mode and that of its directories: %w", path, err)
+		return fmt.Errorf("%s cannot be executed by this user, check its mode and that of its directories: %w", path, err)
 	}
 	return nil
 }

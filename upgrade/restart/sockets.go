@@ -25,7 +25,7 @@ const (
 // ErrDraining is wrapped by the error of a Drain while another one is running or not
 // undone, and by that of a restart while another one has begun. It is also the cause with
 // which the context of an event stream ends: see Config.CloseAfter.
-var ErrDraining = errors.New("a restart is already under way")
+var ErrDraining = errors.New("a restart is already in progress")
 
 // A Config says how long a restart may make clients wait, and what it may cost them. The
 // zero value is ready for use.
@@ -229,8 +229,8 @@ func (s *Sockets) Ready() error {
 		return nil
 	}
 	if _, err := sdNotify(notifyReady); err != nil {
-		s.c.Logger.Warn("restart: the service manager cannot be told that the server is ready, which serves all the same; "+
-			"unset NOTIFY_SOCKET if none is there", notifySocket, startup.Getenv(notifySocket), "error", err)
+		s.c.Logger.Warn("restart: cannot notify the service manager that the server is ready, serving anyway; "+
+			"unset NOTIFY_SOCKET if there is no service manager", notifySocket, startup.Getenv(notifySocket), "error", err)
 	}
 	return nil
 }

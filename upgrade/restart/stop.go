@@ -74,8 +74,8 @@ func (s *Sockets) runStops(ctx context.Context) error {
 			s.closeAll((*track).opaque)
 		}
 		if n := s.long.closed.Load() - closed; n > 0 && s.c.CloseAfter == 0 {
-			s.c.Logger.Warn("restart: connections did not end with the stop of their server, and were closed; "+
-				"set CloseAfter to say how long clients are to wait for that", "connections", n)
+			s.c.Logger.Warn("restart: connections were still open after their server stopped, "+
+				"and were closed; set CloseAfter to limit how long clients wait for that", "connections", n)
 		}
 	})
 	return s.stops.err
@@ -103,7 +103,7 @@ func (s *Sockets) runStop(ctx context.Context, stop func(context.Context) error)
 	if closedWithin(returned, stopGrace) {
 		return err
 	}
-	return fmt.Errorf("restart: a stop of the server has not returned, and is left behind: %w", context.Cause(ctx))
+	return fmt.Errorf("restart: a stop function of the server has not returned, and is abandoned: %w", context.Cause(ctx))
 }
 
 // awaitClients waits until the connections for which awaited is true have ended, and returned

@@ -144,7 +144,7 @@ func TestStopThatHangs(t *testing.T) {
 		func(context.Context) error { cancel(); <-next; return nil },
 		func(context.Context) error { close(next); return nil },
 	)(ctx)
-	if !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "is left behind") {
+	if !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "is abandoned") {
 		t.Error(err)
 	}
 }

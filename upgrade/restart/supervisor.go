@@ -13,7 +13,7 @@ func isSupervisor(name string) bool { return supervisor.Restarts(name) || superv
 // no *PolicyError: a watcher may stand by, or a supervisor that cannot be seen.
 type unsupervised struct{ seen string }
 
-func (u unsupervised) Error() string { return "no supervisor was seen: " + u.seen }
+func (u unsupervised) Error() string { return "no supervisor was detected: " + u.seen }
 
 // Unsupervised lets the prerequisites of an upgrade tell this error from others.
 func (unsupervised) Unsupervised() {}
@@ -24,12 +24,12 @@ func (e evidence) judge() error {
 	case supervisor.Always(e.parent):
 		return nil
 	case e.parent == supervisor.Launchd:
-		return &PolicyError{Doubtful: true, Seen: "launchd has started the server, and its KeepAlive does not show",
-			Todo: "See that KeepAlive is true in the property list of the job: " +
-				"a new program that dies would be the end of the service."}
+		return &PolicyError{Doubtful: true, Seen: "launchd has started the server, and its KeepAlive cannot be read",
+			Todo: "Make sure that KeepAlive is true in the property list of the job: " +
+				"otherwise the service stays down if the new binary crashes."}
 	case e.parent == supervisor.Daemon: // it overwrites its command line with a title
-		return &PolicyError{Doubtful: true, Seen: "daemon(8) has started the server, and its options do not show",
-			Todo: "See that daemon is run with -r or -R: a new program that dies would be the end of the service."}
+		return &PolicyError{Doubtful: true, Seen: "daemon(8) has started the server, and its options cannot be read",
+			Todo: "Make sure that daemon is run with -r or -R: otherwise the service stays down if the new binary crashes."}
 	case e.parent == supervisor.OpenRC:
 		service := startup.Getenv("RC_SVCNAME")
 		return judgeOpenRC(service, openrcOptions(service))
@@ -40,10 +40,10 @@ func (e evidence) judge() error {
 		}
 		return p.judge()
 	case e.first && len(e.hints) == 0:
-		return &PolicyError{Doubtful: true, Seen: "the container ends with the server, and nothing in it shows whether it is started again",
-			Todo: "Run the container with the restart policy always (docker run --restart always): a new program that dies would be the end of the service."}
+		return &PolicyError{Doubtful: true, Seen: "the container exits with the server, and its restart policy cannot be read from inside",
+			Todo: "Run the container with the restart policy always (docker run --restart always): otherwise the service stays down if the new binary crashes."}
 	case isSupervisor(e.parent) || len(e.hints) > 0:
-		return fmt.Errorf("it does not show whether %s is started again (%s)", e.self, e)
+		return fmt.Errorf("cannot determine whether %s is restarted (%s)", e.self, e)
 	}
 	return unsupervised{e.String()}
 }

@@ -29,7 +29,7 @@ func supervisordProgram(pid int) (supervisordConfig, error) {
 		if !filepath.IsAbs(main) {
 			var dir string
 			if dir, err = os.Readlink("/proc/" + strconv.Itoa(pid) + "/cwd"); err != nil {
-				err = fmt.Errorf("%s is in a directory that does not show: %w", main, err)
+				err = fmt.Errorf("%s is in an unknown directory: %w", main, err)
 				continue
 			}
 			main = filepath.Join(dir, main)
@@ -77,7 +77,7 @@ func readSupervisord(main, group, process string) (supervisordConfig, error) {
 		}
 	}
 	return supervisordConfig{}, fmt.Errorf(
-		"no configuration of supervisord that can be read has the program %s: see that its autorestart is true", process)
+		"no readable supervisord configuration has the program %s: make sure that its autorestart is true", process)
 }
 
 // programOf picks the program of a process from those of its group. One with several processes

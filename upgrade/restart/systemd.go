@@ -29,7 +29,7 @@ type evidence struct {
 func (e evidence) String() string {
 	s := "parent process " + e.parent
 	if e.parent == "" {
-		s = "no parent process in sight"
+		s = "no visible parent process"
 	}
 	if e.unit != "" {
 		s += ", control group of " + e.unit
@@ -60,8 +60,8 @@ func evidenceOf(typed, orphan bool) evidence {
 		return e
 	}
 	for v, what := range map[string]string{
-		"KUBERNETES_SERVICE_HOST": "in a Kubernetes pod, whose new container would hold the old program",
-		"SUPERVISOR_ENABLED":      "under supervisord, whose autorestart does not show",
+		"KUBERNETES_SERVICE_HOST": "in a Kubernetes pod, whose new container would hold the old binary",
+		"SUPERVISOR_ENABLED":      "under supervisord, whose autorestart cannot be read",
 	} {
 		if startup.Getenv(v) != "" {
 			e.hints = append(e.hints, what)
@@ -76,14 +76,14 @@ func evidenceOf(typed, orphan bool) evidence {
 func (e evidence) follows(pid int, trust bool) error {
 	switch {
 	case pid == 1:
-		return inPlace("this is process 1, and its container ends with it: restart by exec in place")
+		return inPlace("this is process 1, and its container exits with it: restart by exec in place")
 	case e.unit != "" && e.invocation:
 		if e.notify {
 			return nil
 		}
-		return fmt.Errorf("%s was started by systemd as %s without NOTIFY_SOCKET, and systemd cannot be told of the successor: set Type=notify in the unit: %w", e.self, e.unit, errors.ErrUnsupported)
+		return fmt.Errorf("%s was started by systemd as %s without NOTIFY_SOCKET, and systemd cannot be notified of the successor: set Type=notify in the unit: %w", e.self, e.unit, errors.ErrUnsupported)
 	case (isSupervisor(e.parent) || e.first) && !trust:
-		return inPlace(e.parent + ", which watches this process, would take its end for that of the server: restart by exec in place, or set Trust if it follows to the successor")
+		return inPlace(e.parent + ", which supervises this process, would treat its exit as the server's exit: restart by exec in place, or set Trust if it tracks the successor")
 	}
 	return nil
 }

@@ -30,7 +30,7 @@ func TestWrongVariables(t *testing.T) {
 		want string // in the one line; "" for none
 	}{
 		{"none", nil, ""},
-		{"nobody listens", map[string]string{"NOTIFY_SOCKET": filepath.Join(t.TempDir(), "notify")}, "cannot be told"},
+		{"nobody listens", map[string]string{"NOTIFY_SOCKET": filepath.Join(t.TempDir(), "notify")}, "cannot notify"},
 		{"somebody else's watchdog", map[string]string{watchdogUsec: "1000000", watchdogPID: other}, "watchdog"},
 		{"its own watchdog", map[string]string{watchdogUsec: "1000000", watchdogPID: self}, ""},
 		{"sockets that are not there", map[string]string{listenPID: self, listenFDs: "60"}, "has not passed"},

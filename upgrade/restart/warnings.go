@@ -22,21 +22,21 @@ func (s *Sockets) warnings(ctx context.Context) (list []error) {
 		list = append(list, fixable{
 			error: fmt.Errorf("%s running (%s): a child that Stop does not end outlives the restart, and may then run twice",
 				humanize.Count(len(names), "child process is", "child processes are"), strings.Join(names[:min(len(names), 5)], ", ")),
-			text: "The author of the server ends such children in Stop, or sets KeepChildren if they are meant to stay. " +
-				"Children of requests end by themselves.",
+			text: "The application should stop such children in Stop, or set KeepChildren " +
+				"if they are meant to stay. Children started by requests exit on their own.",
 		})
 	}
 	if s.h2c.Load() {
 		list = append(list, fixable{
-			error: fmt.Errorf("clients of golang.org/x/net/http2/h2c cannot be asked to leave: "+
+			error: fmt.Errorf("clients of golang.org/x/net/http2/h2c cannot be asked to disconnect: "+
 				"new clients wait up to %v for their requests, and what is still in flight then is cut", s.c.DrainBound),
-			text: "The author of the server sets http.Server.Protocols in place of h2c.NewHandler.",
+			text: "The application should set http.Server.Protocols instead of using h2c.NewHandler.",
 		})
 	}
 	if s.activationLost {
 		list = append(list, fixable{
-			error: errors.New("the server has taken the sockets of its service manager by itself, so the next program starts without them"),
-			text:  "The author of the server takes them with Sockets.Listen.",
+			error: errors.New("the server has taken the sockets of its service manager directly, so the new binary starts without them"),
+			text:  "The application should take them with Sockets.Listen.",
 		})
 	}
 	return list

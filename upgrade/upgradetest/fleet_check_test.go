@@ -183,7 +183,7 @@ func (f *fleetSim) checkEnd(old, now tracking.Run) {
 		if to := now.Fleet.Target.Version; to != now.Archive.Version || to == f.bad {
 			f.violate("F8: the run to %s has finished, the target is %q, and the bad release %q", now.Archive.Version, to, f.bad)
 		}
-		if strings.Contains(now.FinalState, "passed over") {
+		if strings.Contains(now.FinalState, "skipped") {
 			f.seen["a member is passed over"]++
 		}
 	case tracking.Failed:

@@ -206,7 +206,7 @@ func (m *machine) boot() {
 	if errors.Is(err, errStartsOver) {
 		w.seen["program is put back"]++
 		m.wentBack = time.Now()
-		w.log.add(m.name, "puts the program from before back in place of version %s", version)
+		w.log.add(m.name, "is rolling back to the previous binary in place of version %s", version)
 		m.boot()
 		return
 	}

@@ -112,7 +112,7 @@ func (w *world) checkTranscript(old, now tracking.Run) {
 func leftOpen(state, member string) bool {
 	_, is, _ := strings.Cut(state, member+" ")
 	is, _, _ = strings.Cut(is, ", ")
-	return strings.HasPrefix(is, "?") || strings.Contains(is, "when it was heard from last")
+	return strings.HasPrefix(is, "?") || strings.Contains(is, "(last known")
 }
 
 // checkEnded judges the end of a run.

@@ -146,7 +146,7 @@ func TestCrashesAgainAndAgain(t *testing.T) {
 				}
 				s.after(10 * time.Minute)
 				s.runs(allOld, 1)
-				s.alarmed("1.1.0 crashed 3 times in its bake time on " + members[0] + ", which went back to 1.0.0")
+				s.alarmed("1.1.0 crashed 3 times in its bake time on " + members[0] + ", which rolled back to 1.0.0")
 				s.crash("m2", 4) // the rollback has no bake time
 				s.runs(allOld, 1)
 				s.Goes("1.2.0")
@@ -168,7 +168,7 @@ func TestGoesBackWithoutTheRecord(t *testing.T) {
 		s.faults.Clear()
 		s.after(2 * time.Hour)
 		s.runs("m1 1.0.0", 0)
-		s.alarmed("went back to 1.0.0")
+		s.alarmed("rolled back to 1.0.0")
 	})
 }
 
@@ -252,7 +252,7 @@ func TestRolledBackOnce(t *testing.T) {
 		s.crash("m2", 3)
 		s.after(30 * time.Minute)
 		s.runs("m1 1.1.0, m2 1.0.0, m3 1.1.0", 1)
-		s.alarmed("is not tried again")
+		s.alarmed("is not retried")
 	})
 }
 
@@ -303,7 +303,7 @@ func TestAfterTheWatcherWentBack(t *testing.T) {
 		s.Must(s.At("m1").Journalize(func(j *journal.Journal) { j.Bake.Running = false }))
 		s.after(5 * time.Minute)
 		s.runs("m1 1.0.0", 0)
-		s.alarmed("went back to 1.0.0")
+		s.alarmed("rolled back to 1.0.0")
 	})
 }
 

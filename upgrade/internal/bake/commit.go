@@ -42,7 +42,7 @@ func (m *Monitor) EndAll(ctx context.Context, v decide.View, answers map[string]
 	}
 	if len(silent) > 0 {
 		return false, &api.Refusal{Kind: api.Conflict, Reason: reasons.Baking, Member: silent[0], Until: lapses,
-			Message: strings.Join(silent, " and ") + " has not confirmed the end of its bake time, and might still go back by itself",
+			Message: strings.Join(silent, " and ") + " has not confirmed the end of its bake time, and might still roll back automatically",
 			Remedy:  "bring it back, or wait; then commit"}
 	}
 	ended = len(baking) > 0 || m.c.Started.Baking()

@@ -106,7 +106,7 @@ func (m *Monitor) edit(b journal.Bake, change func(*journal.Bake)) {
 		}
 	})
 	if err != nil {
-		m.c.Log.Warn("cannot note the bake time in the journal", "error", err)
+		m.c.Log.Warn("cannot record the bake time in the journal", "error", err)
 	}
 }
 
@@ -226,7 +226,7 @@ func (m *Monitor) fault(b journal.Bake, ill spell, patience time.Duration) strin
 }
 
 func (m *Monitor) wentBack(b journal.Bake) string {
-	return fmt.Sprintf("%s %s on %s, which went back to %s", b.Version, b.Failed, m.c.Self, m.c.Started.Identity.Version)
+	return fmt.Sprintf("%s %s on %s, which rolled back to %s", b.Version, b.Failed, m.c.Self, m.c.Started.Identity.Version)
 }
 
 // notify tells the application of the alarm, once for each.

@@ -19,9 +19,9 @@ type Plan struct {
 // Describe says what the bake time means for the members of v, a sentence each.
 func (p Plan) Describe(v decide.View) []string {
 	if p.Earlier {
-		return []string{p.To + " has an earlier version of the library, which knows no bake time: it is not watched after the run"}
+		return []string{p.To + " has an earlier version of the library, without bake time support: it is not monitored after the run"}
 	}
-	watched := "after the run " + p.To + " is watched for " + p.Length.String()
+	watched := "after the run " + p.To + " is monitored for " + p.Length.String()
 	if p.Stays {
 		return []string{watched + "; a failure only raises the alarm, since the server's start limit turns automatic rollback off"}
 	}
@@ -33,10 +33,10 @@ func (p Plan) Describe(v decide.View) []string {
 		}
 	}
 	if len(old) > 0 {
-		text = append(text, "with an earlier version of the library, "+strings.Join(old, " and ")+" cannot keep the bake time in a retry, "+
-			"nor ask for the rollback or raise the alarm after going back: the other members do that")
+		text = append(text, "with an earlier version of the library, "+strings.Join(old, " and ")+" cannot continue the "+
+			"bake time in a retry, or request the rollback or raise the alarm after a local rollback: the other members do that")
 		if p.Copies {
-			text = append(text, "that version might replace the data by their copy, so a failure there only raises the alarm")
+			text = append(text, "that version might overwrite the data with the copy, so a failure there only raises the alarm")
 		}
 	}
 	return text

@@ -90,7 +90,7 @@ func (m *Monitor) othersFault(ctx context.Context, b journal.Bake) string {
 		v, err := m.c.Observe(ctx)
 		if last := v.Reports[a.Member].Last; err == nil && last != nil && last.State == tracking.Done && last.Version == b.Version &&
 			(last.Run == v.Run.ID || last.Run == b.Run) {
-			return fmt.Sprintf("%s went back from %s to %s in the bake time", a.Member, b.Version, a.Version)
+			return fmt.Sprintf("%s rolled back from %s to %s in the bake time", a.Member, b.Version, a.Version)
 		}
 	}
 	return ""
@@ -116,18 +116,18 @@ func (m *Monitor) rollBack(ctx context.Context, b journal.Bake, fault string) st
 	case !v.AnyRuns(b.Version) && r.Fleet.Target.Version != b.Version: // new machines would install the target
 		return ""
 	case (!ours || r.Status != tracking.Working) && rolledBack(history, b): // a run enters the history when it ends
-		return "its rollback has not brought all members back, and is not tried again"
+		return "its rollback did not complete on all members, and is not retried"
 	case r.Status == tracking.Working && !ours:
-		return not + "another upgrade is under way"
+		return not + "another upgrade is in progress"
 	case (way.To == "" || way.To == b.Version) && slices.ContainsFunc(v.Members, silent): // as all are just after a start
 		return "its rollback waits until the members answer"
 	case way.To == "" || way.To == b.Version:
-		return not + "there is no version that all members can go back to"
+		return not + "there is no version that all members can roll back to"
 	default:
 		for _, member := range v.Members {
 			a := answers[string(member.ID)]
 			if keys := a.Revoked; len(keys) > 0 && (!v.Fleet || a.Previous == way.To) {
-				return fmt.Sprintf("%s%s does not trust %s any more, which has signed %s", not, member.ID, strings.Join(keys, " and "), way.To)
+				return fmt.Sprintf("%s%s no longer trusts %s, which signed %s", not, member.ID, strings.Join(keys, " and "), way.To)
 			}
 		}
 		what, _, _ := strings.Cut(fault, ": ") // an error of the application is not for all who see the status

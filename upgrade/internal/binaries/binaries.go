@@ -110,6 +110,6 @@ func (s *Set) RemoveLeftovers() {
 		return
 	}
 	if err := errors.Join(s.started.Ledger.Sweep(), program.RemoveOwn(program.ProbePath(s.started.Program))); err != nil {
-		s.log.Warn("cannot remove leftover files beside the binary", "error", err)
+		s.log.Warn("cannot remove leftover files next to the binary", "error", err)
 	}
 }

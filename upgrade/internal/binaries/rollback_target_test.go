@@ -108,7 +108,7 @@ func wantTarget(t *testing.T, m *Machine, p *Proc) {
 		"rollback": func() (string, error) { return p.Rollback(t.Context(), RollbackOptions{}) },
 		"retry":    func() (string, error) { return p.Retry(t.Context(), RetryOptions{}) },
 	} {
-		if _, err := again(); !strings.Contains(fmt.Sprint(err), "put back here before") {
+		if _, err := again(); !strings.Contains(fmt.Sprint(err), "rolled back here before") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -92,7 +92,7 @@ func (s *Set) MakeWay(earlier bool) error {
 	}
 	if err == nil && !s.NoCopy {
 		if err := l.keepRoom(); err != nil {
-			s.Logger.Warn("keep room for restoring the data on a full disk", "error", err)
+			s.Logger.Warn("cannot reserve space for restoring the data on a full disk", "error", err)
 		}
 	}
 	return err
@@ -118,7 +118,7 @@ func (s *Set) LeaveCopy(ctx context.Context) {
 		// Nobody may take it for whole, also after a power cut.
 		s.Release()
 		_ = durable.SyncDir(filepath.Dir(path))
-		s.Logger.Warn("leave a copy of the data: the next version makes it", "error", err)
+		s.Logger.Warn("cannot leave a copy of the data, the next version makes it", "error", err)
 	}
 }
 

@@ -53,10 +53,10 @@ func readLocation(programPath string) (location, error) {
 		return w, err
 	}
 	if err := json.Unmarshal(text, &w); err != nil {
-		return w, fmt.Errorf("%s is damaged: %w; start the server, which writes it anew", w.file(), err)
+		return w, fmt.Errorf("%s is damaged: %w; start the server, which rewrites it", w.file(), err)
 	}
 	if w = w.mapPaths(unescape); w.Of != programPath {
-		return w, fmt.Errorf("%s tells of the program %s: %w", w.file(), w.Of, fs.ErrNotExist)
+		return w, fmt.Errorf("%s belongs to the binary %s: %w", w.file(), w.Of, fs.ErrNotExist)
 	}
 	return w, nil
 }

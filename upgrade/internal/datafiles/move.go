@@ -56,7 +56,7 @@ func (l layout) carryOut(n note) (note, error) {
 	var err error
 	if m.Step == "" {
 		if _, err := os.Lstat(m.In); err != nil {
-			return n, fmt.Errorf("the data in %s stay: %w", l.path, err)
+			return n, fmt.Errorf("the data in %s were not replaced: %w", l.path, err)
 		}
 		n.Move.Step = stepOut
 		err = l.write(n)
@@ -78,8 +78,8 @@ func (l layout) carryOut(n note) (note, error) {
 		err = l.write(n)
 	}
 	if err != nil {
-		return n, fmt.Errorf("put %s in the place of the data in %s, which go to %s: %w; nothing is lost: "+
-			"mend that, and start the server again", m.In, l.path, m.Out, err)
+		return n, fmt.Errorf("restore %s over the data in %s, which move to %s: %w; "+
+			"nothing is lost: fix the error and start the server again", m.In, l.path, m.Out, err)
 	}
 	return n, nil
 }

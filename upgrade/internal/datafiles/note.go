@@ -82,17 +82,17 @@ func (l layout) unchecked(version, other, copy string) outcome {
 		o.Text = fmt.Sprintf("the data may have been changed by %s, and were not checked; there is no copy", other)
 		return o
 	}
-	o.Text += l.uncopied(copy) + fmt.Sprintf("; their copy of %s is %s", clock(l.measure(copy).written), copy)
+	o.Text += l.uncopied(copy) + fmt.Sprintf("; the copy from %s is %s", clock(l.measure(copy).written), copy)
 	return o
 }
 
 func (l layout) replaced(o outcome, m move) outcome {
 	o = outcome{For: o.For, By: o.By, State: tracking.DataReplaced,
-		Text: "the data were replaced by their copy of " + clock(l.measure(m.In).written)}
+		Text: "the data were restored from the copy from " + clock(l.measure(m.In).written)}
 	if exists(l.path) {
-		o.Path, o.Text = m.Out, o.Text+l.uncopied(m.In)+"; what was written since is in "+m.Out
+		o.Path, o.Text = m.Out, o.Text+l.uncopied(m.In)+"; later writes are in "+m.Out
 	} else {
-		o.Text += ": they were gone" + l.uncopied(m.In)
+		o.Text += ": the data were missing" + l.uncopied(m.In)
 	}
 	return o
 }
@@ -132,8 +132,8 @@ func (l layout) read() (n note, err error) {
 			err = json.Unmarshal(text, &n)
 		}
 		if err != nil {
-			return n, fmt.Errorf("%s, which tells whether the data were being moved, cannot be read: %w; "+
-				"see that the data in %s are whole, and remove that file", notePath(home), err, l.path)
+			return n, fmt.Errorf("%s, which records whether the data were being moved, cannot be read: %w; "+
+				"verify that the data in %s are complete, then remove that file", notePath(home), err, l.path)
 		}
 		n.mapPaths(func(path string) string { return absolute(filepath.Dir(home), unescape(path)) })
 		return n, nil
@@ -159,7 +159,7 @@ func (l layout) write(n note) error {
 			err = durable.WriteFile(notePath(l.home), text, 0o600)
 		}
 		if err != nil {
-			return fmt.Errorf("note what becomes of the data: %w", err)
+			return fmt.Errorf("record the state of the data: %w", err)
 		}
 	}
 	for _, home := range l.homes {

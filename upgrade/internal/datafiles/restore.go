@@ -47,7 +47,7 @@ func (s *Set) Readable(ctx context.Context, version string) error {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	case <-time.After(formatTime):
-		s.Logger.Warn("Format does not answer while the data are open: it is asked again when they are closed", "within", formatTime)
+		s.Logger.Warn("Format does not answer while the data are open, retrying after they are closed", "within", formatTime)
 		return nil
 	}
 }
@@ -61,13 +61,13 @@ func (s *Set) StillReadable(version string) error {
 	}
 	then, now, err := s.formats(l, k.path)
 	if err == nil && now != then {
-		err = fmt.Errorf("they are of format %s by now, and what was written since its copy %s would be lost", now, k.path)
+		err = fmt.Errorf("the data now have format %s, and all writes since the copy %s would be lost", now, k.path)
 	}
 	return err
 }
 
 // ErrReplicated is why the data of a member of a cluster over raft are not restored.
-var ErrReplicated = errors.New("its data are replicated, and raft would forget what this member has promised")
+var ErrReplicated = errors.New("its data are replicated, and this member would lose acknowledged raft state")
 
 // source is what a restore gives the program to: its own data, if the last restore has put them
 // aside, and otherwise its latest copy.
@@ -93,7 +93,7 @@ func (s *Set) PlanRestore(by, to string) error {
 	case l.Replicated:
 		return ErrReplicated
 	case !found:
-		return fmt.Errorf("there is no copy of the data for %s beside %s", to, l.home)
+		return fmt.Errorf("there is no copy of the data for %s next to %s", to, l.home)
 	}
 	n = note{Move: move{In: k.path}, Outcome: outcome{For: to}}
 	if m := l.measure(k.path); by != to {
@@ -140,10 +140,10 @@ func (s *Set) undoRestore(l layout, n note) error {
 		n.Move.Out = l.asidePath()
 		text := "the data are as they were before the rollback"
 		if rest := l.uncopied(u.Aside); rest != "" {
-			text = "the files from before the rollback are back" + rest
+			text = "the files from before the rollback were restored" + rest
 		}
 		n.Outcome.Path = n.Move.Out
-		n.Outcome.Text = fmt.Sprintf("%s; what %s has written is in %s", text, u.For, n.Move.Out)
+		n.Outcome.Text = fmt.Sprintf("%s; the data written by %s are in %s", text, u.For, n.Move.Out)
 	}
 	err := l.each(only(s.Version), func(k kept) error { // the trial has made it, of the data that were restored
 		if fresh || exists(u.Copy) {
@@ -158,7 +158,7 @@ func (s *Set) undoRestore(l layout, n note) error {
 		return l.write(note{})
 	}
 	if _, err = l.carryOut(n); err == nil {
-		s.Logger.Warn("the rollback has failed, and this version has its own data back", "which_means", n.Outcome.Text)
+		s.Logger.Warn("the rollback failed, and the data of this version were restored", "which_means", n.Outcome.Text)
 	}
 	return err
 }

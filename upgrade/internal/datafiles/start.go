@@ -45,7 +45,7 @@ func (s *Set) Prepare(start Start) error {
 	}
 	if !announced && !s.NoCopy && (start.UpgradedFrom != "" || len(l.all()) > 0) {
 		if err := l.location.write(); err != nil {
-			s.Logger.Warn("note where the data lie: put-back cannot restore them", "error", err)
+			s.Logger.Warn("cannot record the data location, so put-back cannot restore the data", "error", err)
 		}
 	}
 	if start.Baked {
@@ -74,7 +74,7 @@ func (s *Set) Prepare(start Start) error {
 		n, err = s.keep(l, n, start)
 	}
 	if err != nil && start.Optional {
-		s.Logger.Warn("goes on without a copy of the data, since that check was skipped", "error", err)
+		s.Logger.Warn("continuing without a copy of the data, because that check was skipped", "error", err)
 		n.Trial, n.Uncopied, err = start.Run, true, nil
 	}
 	if err == nil && n != was {
@@ -146,10 +146,10 @@ func (s *Set) keepForEarlier(l layout, n note, start Start) (note, error) {
 	case err != nil && (!usable || theirs != l.copyPath(version)):
 		return n, err
 	case err != nil:
-		s.Logger.Warn("make a second copy of the data: the version before removes the first if it is put back", "error", err)
+		s.Logger.Warn("cannot make a second data copy, the previous version removes the first after a rollback", "error", err)
 		path = ""
 	case !usable && exists(path):
-		s.Logger.Warn("the version before cannot restore these data if it is put back: put-back --restore-data of this version can",
+		s.Logger.Warn("the previous version cannot restore these data after a rollback: use put-back --restore-data of this version",
 			"version", version, "copy", path)
 	}
 	n.Trial, n.Copy = start.Run, path
@@ -198,7 +198,7 @@ func (s *Set) Confirmed() {
 		_, err = s.accepted(l, n)
 	}
 	if err != nil {
-		s.Logger.Warn("sort out the copies of the data", "error", err)
+		s.Logger.Warn("cannot clean up the copies of the data", "error", err)
 	}
 }
 

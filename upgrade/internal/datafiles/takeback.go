@@ -55,7 +55,7 @@ func (s *Set) comeBack(l layout, n note, other string, afterTrial bool) (err err
 		return err
 	}
 	if err := l.write(n); err != nil { // on a full disk: to serve comes first
-		s.Logger.Warn("status will not say what has become of the data", "error", err)
+		s.Logger.Warn("status will not report what happened to the data", "error", err)
 	}
 	return nil
 }
@@ -68,16 +68,16 @@ func (s *Set) goOn(l layout, o outcome, older kept, other string, uncopied bool)
 	case v.bad != nil && o.Unreadable: // an earlier start has decided to go on
 		return o, nil
 	case err != nil && o.State == tracking.DataReplaced && o.By != "":
-		return o, l.refuse(note{Outcome: o}, err, "they are a copy that was restored; to go back to those of "+o.By+" in "+o.Path+
+		return o, l.refuse(note{Outcome: o}, err, "they are a copy that was restored; to return to the data of "+o.By+" in "+o.Path+
 			": upgrade put-back --restore-data --to "+o.By)
 	case err != nil && o.State == tracking.DataReplaced:
 		return o, l.refuse(note{Outcome: o}, err,
-			"they are a copy that was restored; put a backup in their place, or those from before: "+o.Path)
+			"they are a copy that was restored; replace them with a backup, or with the previous data: "+o.Path)
 	case err != nil && older.path != "":
 		return o, l.refuseFor(note{Outcome: l.unchecked(s.Version, other, older.path), Unjudged: older.path}, err)
 	case err != nil:
 		return o, l.refuse(note{Outcome: l.unchecked(s.Version, other, "")}, err,
-			"there is no copy of them; put a backup in their place, or go back to the version that wrote them: upgrade put-back --to VERSION")
+			"there is no copy of the data; restore a backup, or roll back to the version that wrote them: upgrade put-back --to VERSION")
 	case o == outcome{} && !uncopied && !exists(l.path):
 		return outcome{For: s.Version, State: tracking.DataKept, Text: "there are no data, and no copy was made"}, nil
 	case v.checked && (uncopied || o == outcome{} || o.State == tracking.DataUnchecked):
@@ -99,7 +99,7 @@ func (l layout) refuse(n note, why error, remedy string) error {
 // refuseFor is refuse where the copy that n names would help.
 func (l layout) refuseFor(n note, why error) error {
 	path := n.Outcome.Path
-	return l.refuse(n, why, fmt.Sprintf("their copy of %s is %s; to go on with that and put the rest aside: upgrade put-back --restore-data",
+	return l.refuse(n, why, fmt.Sprintf("the copy from %s is %s; to restore it and move the current data aside: upgrade put-back --restore-data",
 		clock(l.measure(path).written), path))
 }
 
@@ -124,29 +124,29 @@ func (s *Set) choose(l layout, k kept, other string, mayRestore bool) (n note, e
 		if n.Outcome = l.unchecked(s.Version, other, path); v.checked {
 			n.Outcome = checked(s.Version, other)
 		} else if err == nil {
-			s.Logger.Warn("this version goes on with data that another has changed, and has no Check that says whether it can read them",
+			s.Logger.Warn("continuing with data that another version has changed; this version has no Check to verify that it can read them",
 				"changed_by", other, "copy_from_before", path, "to_restore_it", "upgrade put-back --restore-data")
 		}
 		return n, err
 	case l.Replicated && l.looksLikeRaft():
-		return n, fmt.Errorf("the data in %s: %w; they are not replaced by their copy: raft would forget what this member has "+
-			"promised; remove the member from the cluster, and let it join again with an empty directory", l.path, v.bad)
+		return n, fmt.Errorf("the data in %s: %w; the copy is not restored: this member would lose acknowledged raft state; "+
+			"remove the member from the cluster, and let it join again with an empty directory", l.path, v.bad)
 	}
 	var worse error
 	if s.Check != nil {
 		l.ask(k.path, func() { worse = s.Check(k.path) })
 	}
 	if worse != nil {
-		return n, fmt.Errorf("neither the data in %s nor the copy of them in %s can be read: %w; %w%s; "+
-			"put a backup in place of %[1]s, move the copy away, and start the server again",
+		return n, fmt.Errorf("neither the data in %s nor the copy of them in %s can be read: "+
+			"%w; %w%s; restore a backup to %[1]s, move the copy away, and start the server again",
 			l.path, k.path, v.bad, worse, l.uncopied(k.path))
 	}
 	n.Move = move{Out: l.asidePath(), In: k.path}
 	n.Outcome = l.replaced(outcome{For: s.Version}, n.Move)
 	since := l.measure(k.path).written.Format(time.RFC3339)
 	if n, err = l.carryOut(n); err == nil {
-		s.Logger.Warn("the data are back as this version left them: what was written since is in that file only",
-			"since", since, "because", v.bad, "file", cmp.Or(n.Outcome.Path, "none: the data were gone"))
+		s.Logger.Warn("restored the data as this version left them: later writes are only in that file",
+			"since", since, "because", v.bad, "file", cmp.Or(n.Outcome.Path, "none: the data were missing"))
 	}
 	return n, err
 }
@@ -170,9 +170,9 @@ func (s *Set) judge(l layout, copy string) (v verdict, err error) {
 	case copy == "" && !exists(l.path):
 		return v, nil
 	case !exists(l.path):
-		return verdict{bad: fmt.Errorf("%w: they are gone", ErrUnreadable)}, nil
+		return verdict{bad: fmt.Errorf("%w: they are missing", ErrUnreadable)}, nil
 	case copy != "" && l.measure(l.path).size == 0 && l.measure(copy).size > 0:
-		return verdict{bad: fmt.Errorf("%w: there is nothing in them", ErrUnreadable)}, nil
+		return verdict{bad: fmt.Errorf("%w: they are empty", ErrUnreadable)}, nil
 	}
 	if s.Check != nil {
 		switch err := s.Check(l.Path); {
@@ -190,13 +190,13 @@ func (s *Set) judge(l layout, copy string) (v verdict, err error) {
 	}
 	switch then, now, err := s.formats(l, copy); {
 	case err != nil: // then they count as not checked
-		s.Logger.Warn("ask for the format of the data", "error", err)
+		s.Logger.Warn("cannot determine the format of the data", "error", err)
 	case now == then:
 		v.sameFormat = !linked
 	case v.checked:
 		v.otherFormat = true
 	default:
-		v.bad = fmt.Errorf("%w: they are of format %s, and it has left format %s", ErrUnreadable, now, then)
+		v.bad = fmt.Errorf("%w: they have format %s, but this version left them in format %s", ErrUnreadable, now, then)
 	}
 	return v, nil
 }

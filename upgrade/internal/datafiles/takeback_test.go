@@ -29,7 +29,7 @@ func TestTakeBack(t *testing.T) {
 		{name: "gone", copy: "good", data: "-", want: "good", outcome: replaced},
 		{name: "emptied", copy: "good", data: "", want: "good; aside.: ", outcome: replaced},
 		{name: "both empty", copy: "", data: "", want: "", outcome: kept},
-		{name: "both spoilt", hooks: "check", copy: "bad", data: "worse", want: "worse; copy.1: bad", says: "put a backup in place of "},
+		{name: "both spoilt", hooks: "check", copy: "bad", data: "worse", want: "worse; copy.1: bad", says: "restore a backup to "},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			each(t, func(t *testing.T, form string) {

@@ -61,9 +61,9 @@ func TestResultNamesTheLinkThatWasNotRestored(t *testing.T) {
 	}{
 		{true, "good", "good, more", tracking.DataKept, "found the data readable"},
 		{true, "good", "bad", tracking.DataUnchecked, "restore a backup"},
-		{true, "bad", "good, more", tracking.DataReplaced, "replaced by their copy"},
+		{true, "bad", "good, more", tracking.DataReplaced, "restored from the copy"},
 		{false, "good", "bad", tracking.DataUnchecked, "not checked"},
-		{false, "bad", "bad", tracking.DataUnchecked, "their copy of"},
+		{false, "bad", "bad", tracking.DataUnchecked, "the copy from"},
 	} {
 		s, outside := linkedSite(t)
 		if !c.check {

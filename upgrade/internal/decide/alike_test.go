@@ -17,11 +17,11 @@ func TestMinAvailable(t *testing.T) {
 		spared         bool
 		check, cost    string // that each text has in it
 	}{
-		{enough: 1, others: 1, fixed: true, spared: true, check: "1 of 2 servers must be up; each can be spared",
-			cost: "while a voter restarts, no other may fail: too few would be up until one is back"},
+		{enough: 1, others: 1, fixed: true, spared: true, check: "1 of 2 servers must be up; any one can restart safely",
+			cost: "while a voter restarts, no other failure is tolerated: too few would be up until one is back"},
 		{enough: 2, others: 2, fixed: true, check: "Too few servers are up while m1 or m2 restarts", cost: "too few servers from m2's exit"},
-		{enough: 0, others: 0, check: "Nobody can write while m1 or m2 restarts", cost: "no writes from m2's exit"},
-		{enough: 1, others: 0, check: "Nobody can write while m1 or m2 restarts", cost: "no writes from m2's exit"},
+		{enough: 0, others: 0, check: "Writes are unavailable while m1 or m2 restarts", cost: "no writes from m2's exit"},
+		{enough: 1, others: 0, check: "Writes are unavailable while m1 or m2 restarts", cost: "no writes from m2's exit"},
 	} {
 		v := three()
 		v.Members, v.Plan.Members, v.Run.Joined = v.Members[:2], []string{"m1", "m2"}, nil

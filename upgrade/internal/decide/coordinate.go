@@ -162,7 +162,7 @@ func (v View) staging() Step {
 	case holding == len(v.Participants()), v.Fleet && v.stagedInFleet():
 	case holding == 0 && v.lostAt(from) && (!v.Fleet || v.Local.Waits[""] >= Patience): // a fleet may have its copy
 		return v.FailRun(v.Draft(), from, reasons.ArchiveLost,
-			"nobody holds the archive any more: "+from+", which took it, has lost it or left the cluster")
+			"no member has the archive any more: "+from+", which received it, has lost it or left the cluster")
 	default:
 		return Step{}
 	}
@@ -206,7 +206,7 @@ func (v View) turnOf(t tracking.Turn) Step {
 	case t.State == tracking.TurnFailed:
 		return v.turnFailed(t, t.Reason, t.Member+" "+t.Text)
 	case !restarts(t) && t.State != tracking.Accepted && v.doomed():
-		return v.dropTurn(t.Member, "member.revoked", "turn taken back: another member has failed")
+		return v.dropTurn(t.Member, "member.revoked", "turn revoked: another member has failed")
 	case t.Budget <= spent && v.mayStillLeave(t):
 		// Whoever is told that the run has failed must not restart after it.
 		return Step{Wait: v.Plan.Rules.RestartLease}
@@ -214,10 +214,10 @@ func (v View) turnOf(t tracking.Turn) Step {
 		return Step{Wait: v.justBack(t)}
 	case t.Budget == 0: // by EndTurns
 		return v.turnFailed(t, reasons.MemberTimeout,
-			fmt.Sprintf("%s was %s when it was given up", t.Member, doing(t.State)))
+			fmt.Sprintf("%s was %s when it was excluded", t.Member, doing(t.State)))
 	case t.Budget <= spent:
 		return v.turnFailed(t, reasons.MemberTimeout,
-			fmt.Sprintf("%s was %s when its time of %v was up%s", t.Member, doing(t.State),
+			fmt.Sprintf("%s was %s when its timeout of %v expired%s", t.Member, doing(t.State),
 				v.Plan.Rules.MemberTimeout, because(v.waitOf(t.Member))))
 	case spent >= budgetRewrite:
 		r := v.Draft()
@@ -231,10 +231,10 @@ func (v View) turnOf(t tracking.Turn) Step {
 	switch t.State {
 	case tracking.Granted:
 		if v.Run.Wish == tracking.Cancel {
-			return v.dropTurn(t.Member, "member.revoked", "turn taken back")
+			return v.dropTurn(t.Member, "member.revoked", "turn revoked")
 		}
 		if v.silent(t) { // it has begun nothing, and can be given up without its turn
-			return v.dropTurn(t.Member, "member.revoked", "turn taken back: it does not answer")
+			return v.dropTurn(t.Member, "member.revoked", "turn revoked: it does not answer")
 		}
 	case tracking.Prepared:
 		if t.Asked != "" && t.Asked != t.Answer {
@@ -246,7 +246,7 @@ func (v View) turnOf(t tracking.Turn) Step {
 			return v.dropTurn(t.Member, "member.abandoned", fmt.Sprintf("runs %s, and %s; no longer waited for", v.TargetVersion(t.Member), e.Trouble))
 		}
 		if v.Run.GoesBack() && v.evidence(t) {
-			return v.dropTurn(t.Member, "member.abandoned", "runs "+v.TargetVersion(t.Member)+"; not waited for, since all go back")
+			return v.dropTurn(t.Member, "member.abandoned", "runs "+v.TargetVersion(t.Member)+"; not waited for, because all members are rolling back")
 		}
 		return v.gateC(t)
 	case tracking.Accepted:

@@ -337,9 +337,9 @@ func (v View) versionOf(id string) string {
 	case v.saidPutBack(id):
 		return cmp.Or(v.Run.Turn(id).From, r.Previous, "?") // more than one may be kept
 	case !v.Healthy(id):
-		return r.Version + " (when it was heard from last; it does not answer)"
+		return r.Version + " (last known; it does not answer)"
 	case r.HoldsFor != v.Run.ID && v.LastWord(id) == nil && v.checked(id) == nil:
-		return r.Version + " (when it was heard from last)"
+		return r.Version + " (last known)"
 	}
 	return r.Version
 }

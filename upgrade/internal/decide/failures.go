@@ -21,7 +21,7 @@ func (v View) turnFailed(t tracking.Turn, reason, text string) Step {
 	own := strings.TrimPrefix(text, t.Member+" ")
 	switch {
 	case v.failure(t.Member) != nil: // a leader of an earlier version has granted it again
-		return v.dropTurn(t.Member, "member.revoked", "turn taken back: it has failed before")
+		return v.dropTurn(t.Member, "member.revoked", "turn revoked: it has failed before")
 	case v.tolerates(t, reason):
 		s := v.tolerate(tracking.Failure{Member: t.Member, Reason: reason, Text: own})
 		v.endInWave(&s.Run)
@@ -55,7 +55,7 @@ func (v View) pastBudget() string {
 	switch most := v.rollout().MaxFailures; {
 	case most == 0:
 	case v.wave().Number <= 1:
-		return "; a canary may not fail"
+		return "; a failed canary always aborts the run"
 	case !v.withinBudget():
 		return fmt.Sprintf("; that is more than max-failures %d allows", most)
 	}
@@ -64,7 +64,7 @@ func (v View) pastBudget() string {
 
 // tolerate returns the swap after which the run goes on without the member of f.
 func (v View) tolerate(f tracking.Failure) Step {
-	text := fmt.Sprintf("failure %d of %d that are allowed; the run goes on without it: %s",
+	text := fmt.Sprintf("failure %d of %d tolerated; the run goes on without it: %s",
 		len(v.wave().Failed)+1, v.rollout().MaxFailures, f.Text)
 	s := v.dropTurn(f.Member, "member.tolerated", text)
 	v.noteFailure(&s.Run, f)

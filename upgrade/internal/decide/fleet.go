@@ -37,7 +37,7 @@ func (v View) passedOver(m cluster.Member) string {
 	case r.Presence.Hung:
 		return "hangs"
 	case slices.Contains(v.Run.Stalled, id):
-		return "did not get on with its turn"
+		return "made no progress in its turn"
 	case v.astray(id, r) != "", v.lacksTarget(id):
 		return "does not keep " + v.Run.Archive.Version
 	case v.unready(id) && c != nil, c != nil && c.Check == checkReady:
@@ -47,7 +47,7 @@ func (v View) passedOver(m cluster.Member) string {
 	case v.unready(id):
 		return "is not ready"
 	}
-	return "has not checked itself in time"
+	return "did not finish its checks in time"
 }
 
 // lacksTarget reports whether a member has found that it can neither keep nor get the target of the rollback.
@@ -101,8 +101,8 @@ func (v View) grantInFleet() Step {
 			return v.notReady(v.Self, reasons.NoPrevious, v.checked(v.Self).Text, 0)
 		}
 		return v.beforeTurn(&tracking.Waiting{
-			Gate: "A", Reason: reasons.ServerNotReady, Member: v.Self, Message: "no member can take a turn: " + v.skipped(),
-			Do: "mend that; the upgrade then goes on by itself",
+			Gate: "A", Reason: reasons.ServerNotReady, Member: v.Self, Message: "no member can be upgraded: " + v.skipped(),
+			Do: "fix the cause; the upgrade then continues automatically",
 		})
 	case len(due) == 0:
 		return v.finish(done)
@@ -121,29 +121,29 @@ func (v View) turnInFleet(t tracking.Turn) Step {
 	switch t.State {
 	case tracking.Restarting, tracking.Rejoining:
 		if v.Run.Wish == tracking.Cancel && v.Replaceable() {
-			return commit(v.Abandon(v.Run.CancelledBy, "none serves"))
+			return commit(v.Abandon(v.Run.CancelledBy, "no member is serving"))
 		}
 		if !member && stands >= t.Confirm { // it would have put the previous program back by now
 			return v.turnFailed(t, reasons.Vanished,
-				fmt.Sprintf("%s fell silent after its restart into %s, and was evicted; the release may have killed it", t.Member, v.Brought()))
+				fmt.Sprintf("%s stopped sending heartbeats after its restart into %s, and was evicted; the release may have crashed it", t.Member, v.Brought()))
 		}
 	case tracking.Accepted:
 		if !member || v.silent(t) || stands >= Patience {
-			return v.dropTurn(t.Member, "member.abandoned", "was accepted, and says no more; no longer waited for")
+			return v.dropTurn(t.Member, "member.abandoned", "was accepted, then stopped reporting; no longer waited for")
 		}
 	case tracking.Granted, tracking.Claimed, tracking.Prepared:
 		switch {
 		case !member || v.silent(t):
-			return v.dropTurn(t.Member, "member.revoked", "passed over: it does not answer")
+			return v.dropTurn(t.Member, "member.revoked", "skipped: it does not answer")
 		case v.Reports[t.Member].Presence.Hung && len(v.Run.Stalled) < maxListed:
 			return v.stall(t, "it hangs")
 		case v.Run.Fleet.Halted != "":
-			return v.dropTurn(t.Member, "member.revoked", "turn taken back: the fleet is halted")
+			return v.dropTurn(t.Member, "member.revoked", "turn revoked: the fleet is halted")
 		case stands < Patience, t.State == tracking.Granted && stands < v.fleetPatience():
 		case v.unready(t.Member):
-			return v.dropTurn(t.Member, "member.revoked", "passed over: it is not ready")
+			return v.dropTurn(t.Member, "member.revoked", "skipped: it is not ready")
 		case v.refusedB(t) && !v.sparedAnyway(t.Member) && slices.ContainsFunc(v.Participants(), v.downUntilItsTurn):
-			return v.dropTurn(t.Member, "member.revoked", "turn taken back: a member that does not serve goes first")
+			return v.dropTurn(t.Member, "member.revoked", "turn revoked: a member that is not serving goes first")
 		case len(v.Run.Stalled) >= maxListed: // it fails when its time is up
 		case t.State == tracking.Granted, stands >= t.Budget/2 && v.waitOf(t.Member) == nil:
 			return v.stall(t, fmt.Sprintf("it has been %s for %s", doing(t.State), seconds(stands)))
@@ -162,7 +162,7 @@ func (v View) downUntilItsTurn(m cluster.Member) bool {
 
 // stall takes the turn t back. Its member gets no other in this run.
 func (v View) stall(t tracking.Turn, why string) Step {
-	s := v.dropTurn(t.Member, "member.revoked", "passed over: "+why)
+	s := v.dropTurn(t.Member, "member.revoked", "skipped: "+why)
 	s.Run.Stalled = append(slices.Clone(s.Run.Stalled), t.Member)
 	return s
 }
@@ -180,7 +180,7 @@ func (v View) Goodbye() Step {
 	case v.ownWord(*t).Do != ActNothing: // nobody else could tell that it has failed
 		return v.ownWord(*t)
 	case t.State == tracking.Rejoining && v.evidence(*t) && e.Trouble != "" && v.Local.Stands[v.Self] >= Patience:
-		return v.FailTurn(*t, reasons.Vanished, fmt.Sprintf("was ended while it ran %s, which %s", v.Local.Version, e.Trouble))
+		return v.FailTurn(*t, reasons.Vanished, fmt.Sprintf("was stopped while running %s, which %s", v.Local.Version, e.Trouble))
 	}
 	return v.dropTurn(v.Self, "member.discarded", fmt.Sprintf("leaves the fleet; it was %s", doing(t.State)))
 }

@@ -67,7 +67,7 @@ func (v View) catchUp() Step {
 	case holds && !v.Local.OnTrial:
 		s := v.freeSlot()
 		if v.Local.Version == v.Run.Fleet.Target.Version {
-			s.Run.Add(v.Now, v.Self, "member.caught-up", "runs the target, "+v.Local.Version)
+			s.Run.Add(v.Now, v.Self, "member.caught-up", "runs the target version, "+v.Local.Version)
 		}
 		return s
 	case may && len(slots) < MaxCatchingUp:

@@ -24,7 +24,7 @@ func (v View) ShareNoWayBack() Step {
 	f := &r.Fleet
 	f.Oldest, f.Limits = limits[len(limits)-1], limits[max(0, len(limits)-maxPast):]
 	f.Retracted, r.Waiting = withoutRetraction(f.Retracted, own), v.Run.Waiting
-	r.Add(v.Now, v.Self, "member.note", "older programs than "+own+" cannot read the shared data any more")
+	r.Add(v.Now, v.Self, "member.note", "binaries older than "+own+" cannot read the shared data any more")
 	return commit(r)
 }
 
@@ -98,7 +98,7 @@ func (v View) DeclareUnchanged(version, by string, note tracking.Note) (*trackin
 	case version != oldest && v.retraction(version) != nil:
 		return nil, nil
 	case !v.Fleet:
-		no.Message = "this server is not in a fleet, so NoWayBack holds only for its own data"
+		no.Message = "this server is not in a fleet, so NoWayBack applies only to its own data"
 	case oldest == "":
 		no.Message, no.Remedy = "no release has called NoWayBack in this fleet", "look at the status"
 	case version != oldest:
@@ -107,7 +107,7 @@ func (v View) DeclareUnchanged(version, by string, note tracking.Note) (*trackin
 	case len(limits) < 2:
 		no.Message = oldest + " was committed, or has an earlier version of the library, which records no previous limit"
 	case serving != "":
-		no.Member, no.Message = serving, fmt.Sprintf("%s serves with %s, and may rely on its schema", serving, v.runs(serving))
+		no.Member, no.Message = serving, fmt.Sprintf("%s is serving with %s, and may rely on its schema", serving, v.runs(serving))
 		no.Remedy = "finish the upgrade; or stop the members that run " + oldest + " or later, and try again"
 	}
 	if no.Message != "" {

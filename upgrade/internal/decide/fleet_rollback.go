@@ -124,7 +124,7 @@ func (v View) EarlierInFleet(staged string) string {
 	if !v.Fleet || len(earlier) == 0 {
 		return ""
 	}
-	return ". Built with an earlier version of the library: " + list(earlier, ", ") + ". Such a binary rolls back " +
-		"only to a binary that it keeps, chooses the rollback target by what members keep, cuts no hanging requests, " +
-		"keeps the lead when it hangs, and cannot end a failed migration"
+	return ". Built with an earlier version of the library: " + list(earlier, ", ") + ". " +
+		"Such a binary rolls back only to a binary that it keeps, chooses the rollback target by what members keep, " +
+		"cuts no hanging requests, stays the leader when it hangs, and cannot recover from a failed migration"
 }

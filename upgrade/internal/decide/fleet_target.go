@@ -44,7 +44,7 @@ func (v View) Unreadable(to string) error {
 		return nil
 	}
 	return &api.Refusal{Kind: api.NotReady, Reason: reasons.DataNotReadable,
-		Message: fmt.Sprintf("%s cannot read the shared data any more, says %s", to, v.Run.Fleet.Oldest),
+		Message: fmt.Sprintf("%s cannot read the shared data any more, according to %s", to, v.Run.Fleet.Oldest),
 		Remedy:  "build a newer release instead, and install that"}
 }
 
@@ -113,8 +113,8 @@ func Needed(r tracking.Run) []string {
 
 // Halt notes in r that the record has lost commits, as the local member has found.
 func (v View) Halt(r *tracking.Run) {
-	r.Fleet.Halted, r.Fleet.HaltedAt = "the record has lost commits, as "+cmp.Or(v.Self, "a member")+" has found", v.Now
-	r.Add(v.Now, v.Self, "fleet.halted", "the record has lost commits; nobody restarts until an operator resumes")
+	r.Fleet.Halted, r.Fleet.HaltedAt = "the record has lost commits, as "+cmp.Or(v.Self, "a member")+" has detected", v.Now
+	r.Add(v.Now, v.Self, "fleet.halted", "the record has lost commits; no member restarts until an operator resumes")
 }
 
 // halted is what a fleet waits for after lost commits; nil if it is not halted.
@@ -123,8 +123,8 @@ func (v View) halted() *tracking.Waiting {
 		return nil
 	}
 	return &tracking.Waiting{
-		Reason: reasons.CommitsLost, Since: v.Run.Fleet.HaltedAt, Message: v.Run.Fleet.Halted + "; nobody is upgraded or catches up",
-		Do: "see that the status shows the run and the versions that you want, and repeat what is missing; then resume",
+		Reason: reasons.CommitsLost, Since: v.Run.Fleet.HaltedAt, Message: v.Run.Fleet.Halted + "; no member is upgraded or catches up",
+		Do: "check that the status shows the run and versions that you expect, and repeat any lost commands; then resume",
 	}
 }
 

@@ -93,10 +93,10 @@ func (v View) forecast(rules tracking.Rules, w tracking.Wave, due []string, seri
 		f.Notes = append(f.Notes, fmt.Sprintf("at most %d at a time: %s", width, why))
 	}
 	if voters > 0 && r.Waves != "" && serial == "" {
-		f.Notes = append(f.Notes, "members with a vote go one at a time, after the others")
+		f.Notes = append(f.Notes, "voters are upgraded one at a time, after the other members")
 	}
 	if r.ByZone && zones[""] > 0 {
-		f.Notes = append(f.Notes, humanize.Count(zones[""], "member says", "members say")+" no zone; all such count as one zone")
+		f.Notes = append(f.Notes, humanize.Count(zones[""], "member has", "members have")+" no zone; members without a zone count as one zone")
 	}
 	if r.ByZone && f.AtOnce > 1 {
 		rounds += max(0, len(zones)-1)
@@ -123,9 +123,9 @@ func (v View) width(rules tracking.Rules) (width int, why string) {
 			why += ", and " + humanize.Count(down, "member does", "members do") + " not answer"
 		}
 	case spare:
-		why = fmt.Sprintf("%d servers must serve", least)
+		why = fmt.Sprintf("%d servers must stay available", least)
 	default:
-		why = "a run has no more turns in flight"
+		why = "a run cannot upgrade more members at once"
 	}
 	return max(1, width), why
 }

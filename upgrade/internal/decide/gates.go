@@ -22,8 +22,8 @@ func (v View) gateA(member string) *tracking.Waiting {
 	if len(ill) > 0 {
 		return &tracking.Waiting{
 			Gate: "A", Reason: reasons.MemberUnhealthy, Member: member, Because: ill[:min(len(ill), namedAll)],
-			Message: fmt.Sprintf("%s gets no turn while %s does not answer", member, who),
-			Do:      "bring it back; the upgrade then goes on by itself",
+			Message: fmt.Sprintf("%s is not upgraded while %s does not answer", member, who),
+			Do:      "bring it back; the upgrade then continues automatically",
 		}
 	}
 	return v.limits("A", member)
@@ -57,7 +57,7 @@ func (v View) quorumWithout(gate, member string) *tracking.Waiting {
 	ill := v.ill(member)
 	w := &tracking.Waiting{
 		Gate: gate, Reason: reasons.QuorumAtRisk, Member: member, Message: err.Error(), Because: ill[:min(len(ill), namedAll)],
-		Do: "bring the other members back; the upgrade then goes on by itself",
+		Do: "bring the other members back; the upgrade then continues automatically",
 	}
 	if len(w.Because) == 0 && len(v.Plan.Forgotten) > 0 {
 		w.Do += "; or, if your clients can wait while " + member + " restarts, retry" + forget(v.Plan.Forgotten) + " --allow-outage"
@@ -79,11 +79,11 @@ func (v View) gateB(t tracking.Turn) Step {
 		if !v.mayLeadAway(t) {
 			return v.waiting(&tracking.Waiting{
 				Gate: "B", Reason: reasons.LeaderGoesLast, Member: t.Member,
-				Message: t.Member + " leads; it restarts once another member does",
-				Do:      "nothing; it hands over by itself",
+				Message: t.Member + " is the leader; it restarts after another member takes over",
+				Do:      "nothing; it transfers leadership automatically",
 			})
 		}
-		text += " while it leads: leadership cannot be handed over here"
+		text += " while it is the leader: leadership cannot be transferred here"
 	}
 	if w := v.limits("B", t.Member); w != nil {
 		return v.waiting(w)
@@ -115,12 +115,12 @@ func (v View) gateC(t tracking.Turn) Step {
 	case !v.Healthy(t.Member):
 		return v.waiting(&tracking.Waiting{
 			Gate: "C", Reason: reasons.NotBackYet, Member: t.Member,
-			Message: t.Member + " was back, and does not answer any more",
+			Message: t.Member + " restarted, and then stopped answering",
 			Do:      "look at the log of " + t.Member,
 		})
 	case e.Boot == t.OldBoot || e.Program != t.Digest:
 		return v.turnFailed(t, reasons.WrongDigest,
-			fmt.Sprintf("%s came back, but its process does not run the program of this run", t.Member))
+			fmt.Sprintf("%s restarted, but is not running the binary that this run installs", t.Member))
 	case e.Trouble != "":
 		return v.waiting(&tracking.Waiting{
 			Gate: "C", Reason: e.Reason, Member: t.Member, Message: t.Member + " " + e.Trouble,
@@ -129,7 +129,7 @@ func (v View) gateC(t tracking.Turn) Step {
 	case v.Local.Steady[t.Member] < v.Plan.Rules.MinHealthy, e.Soaking:
 		return v.waiting(&tracking.Waiting{
 			Gate: "C", Reason: reasons.Soaking, Member: t.Member,
-			Message: fmt.Sprintf("%s is healthy; it has to stay so for %s", t.Member, seconds(v.Plan.Rules.MinHealthy)),
+			Message: fmt.Sprintf("%s is healthy; it must stay healthy for %s", t.Member, seconds(v.Plan.Rules.MinHealthy)),
 			Until:   v.Now.Add(v.Plan.Rules.MinHealthy - v.Local.Steady[t.Member]), Owner: "when it is accepted, if it stays healthy",
 			Do: "nothing",
 		})

@@ -13,7 +13,7 @@ import (
 // The command that gives a member up can be pasted, whatever the member is called.
 func TestGiveUpCommand(t *testing.T) {
 	for _, id := range []string{"m1", "127.0.0.1:4112", "[::1]:4112", "rack 3's"} {
-		_, command, _ := strings.Cut(orGiveUp(id), " is gone for good, ")
+		_, command, _ := strings.Cut(orGiveUp(id), " is permanently removed, ")
 		words, err := shellquote.Split(command)
 		if err != nil || len(words) != 3 || words[2] != id {
 			t.Errorf("%s: %q, %v", id, words, err)
@@ -28,9 +28,9 @@ func TestBeginsWithoutTheDead(t *testing.T) {
 		launch Launch
 		way    string
 	}{
-		{Launch{Back: true}, "if m2 and m3 are gone for good, rollback --forget m2 --forget m3"},
-		{Launch{Again: true}, "if m2 and m3 are gone for good, retry --forget m2 --forget m3"},
-		{Launch{}, "if m2 and m3 are gone for good, start --forget m2 --forget m3"},
+		{Launch{Back: true}, "if m2 and m3 are permanently removed, rollback --forget m2 --forget m3"},
+		{Launch{Again: true}, "if m2 and m3 are permanently removed, retry --forget m2 --forget m3"},
+		{Launch{}, "if m2 and m3 are permanently removed, start --forget m2 --forget m3"},
 	} {
 		v := three()
 		v.Members[1].Healthy, v.Members[2].Healthy = false, false

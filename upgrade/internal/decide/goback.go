@@ -31,7 +31,7 @@ func (v View) WantBack(b tracking.Back) (tracking.Run, error) {
 	r.Waiting = v.Run.Waiting
 	if b.To = v.leaves(); b.To == "" {
 		return r, &api.Refusal{Kind: api.NotReady, Reason: reasons.NoPrevious,
-			Message: "there is nothing to go back to: no version is known to have run on all members before " + r.Archive.Version,
+			Message: "there is nothing to roll back to: no version is known to have run on all members before " + r.Archive.Version,
 			Remedy:  "cancel the run; then install a release that brings all members to one version"}
 	}
 	if err := v.Unreadable(b.To); err != nil {
@@ -42,7 +42,7 @@ func (v View) WantBack(b tracking.Back) (tracking.Run, error) {
 	if r.Wish != tracking.Cancel {
 		r.Wish, r.CancelledBy = tracking.Cancel, b.By
 	}
-	r.Add(v.Now, "", "run.cancelling", fmt.Sprintf("cancelling%s; no member starts any more, and then all go back to %s", By(b.By), b.To))
+	r.Add(v.Now, "", "run.cancelling", fmt.Sprintf("cancelling%s; no further member is upgraded, then all roll back to %s", By(b.By), b.To))
 	return r, nil
 }
 
@@ -111,7 +111,7 @@ func Begun(r tracking.Run) string {
 	verb := "started"
 	switch {
 	case r.RetryOf != "":
-		verb = "goes on after " + r.RetryOf
+		verb = "continues after " + r.RetryOf
 	case r.RollbackOf != "":
 		verb = "rollback of " + r.RollbackOf + " started"
 	}
@@ -120,13 +120,13 @@ func Begun(r tracking.Run) string {
 		text += ", without " + strings.Join(r.Overrides, " ")
 	}
 	if len(r.Forgotten) > 0 {
-		text += ", " + strings.Join(r.Forgotten, " ") + " forgotten"
+		text += ", " + strings.Join(r.Forgotten, " ") + " excluded"
 	}
 	if r.Rules.AllowOutage {
-		text += ", with an outage of writes while a member restarts"
+		text += ", with a write outage while a member restarts"
 	}
 	if r.Rules.RestoreData {
-		text += ", with the copies of the data"
+		text += ", restoring the copies of the data"
 	}
 	if flags := rollout.Flags(r.Rules.Rollout); flags != "" {
 		text += ", with " + flags

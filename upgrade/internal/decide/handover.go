@@ -19,21 +19,21 @@ func (v View) MustHandOver(t tracking.Turn) bool {
 func (v View) handOver(t tracking.Turn) Step {
 	if v.Local.Fixed {
 		// It came to lead in the middle of its turn.
-		return v.dropTurn(v.Self, "member.discarded", "gave its turn back: it leads, and goes last")
+		return v.dropTurn(v.Self, "member.discarded", "released its turn: it is the leader, and goes last")
 	}
 	to := v.successors(t.Member)
 	switch {
 	case len(to) == 0:
 		return v.waiting(&tracking.Waiting{
 			Reason: reasons.HandOverRefused, Member: v.Self,
-			Message: v.Self + " leads, and there is no other healthy voter to lead in its place",
-			Do:      "bring another voter back; the upgrade then goes on by itself",
+			Message: v.Self + " is the leader, and no other healthy voter can take over",
+			Do:      "bring another voter back; the upgrade then continues automatically",
 		})
 	case v.Local.Retry > 0 && v.Local.Refused != "":
 		s := v.waiting(&tracking.Waiting{
 			Reason: reasons.HandOverRefused, Member: v.Self,
-			Message: fmt.Sprintf("%s leads, and could not hand over: %s", v.Self, v.Local.Refused),
-			Do:      "nothing; it tries again, with another member if there is one",
+			Message: fmt.Sprintf("%s is the leader, and could not transfer leadership: %s", v.Self, v.Local.Refused),
+			Do:      "nothing; it retries, with another member if there is one",
 		})
 		if s.Do == ActNothing {
 			s.Wait = Soonest(s.Wait, v.Local.Retry)

@@ -198,5 +198,5 @@ func (v View) astray(id string, r tracking.Report) string {
 	if to == v.Run.Archive.Version || to == "" {
 		return ""
 	}
-	return fmt.Sprintf("%s would be left with %s, and not %s", id, to, v.Run.Archive.Version)
+	return fmt.Sprintf("%s would end up running %s instead of %s", id, to, v.Run.Archive.Version)
 }

@@ -10,9 +10,9 @@ import (
 // the transcript.
 func TestLapseSaysWhy(t *testing.T) {
 	for why, edit := range map[string]func(*View){
-		"leadership came here":           func(v *View) { v.lead("m2"); v.Run.Leader, v.Run.Boot = "m2", "b2" },
-		"it was asked for too long ago":  func(v *View) { v.Local.Stale = true },
-		"it answers an earlier question": func(v *View) { v.Local.Drained, v.Local.Nonce = false, "" },
+		"this member became the leader":         func(v *View) { v.lead("m2"); v.Run.Leader, v.Run.Boot = "m2", "b2" },
+		"it was requested too long ago":         func(v *View) { v.Local.Stale = true },
+		"it was granted for an earlier request": func(v *View) { v.Local.Drained, v.Local.Nonce = false, "" },
 	} {
 		v := three()
 		v.Self, v.Boot, v.Local.Addr = "m2", "b2", "http://m2"
@@ -20,7 +20,7 @@ func TestLapseSaysWhy(t *testing.T) {
 		v.Local.Drained, v.Local.Nonce = true, "n"
 		edit(&v)
 		s := Next(v)
-		want := "let the permission to restart lapse: " + why + "; asks again"
+		want := "did not use its permission to restart: " + why + "; requesting it again"
 		if s.Do != ActSwap || len(s.Run.Log) == 0 || s.Run.Log[len(s.Run.Log)-1].Text != want {
 			t.Errorf("%v %v, want %q", s.Do, s.Run.Log, want)
 		}

@@ -109,8 +109,8 @@ func (v View) tooFewWithout(gate, member string, servers, least int) *tracking.W
 	}
 	w := &tracking.Waiting{
 		Gate: gate, Reason: reasons.QuorumAtRisk, Member: member, Because: named,
-		Message: fmt.Sprintf("%d of %d servers would serve while %s restarts, and %d must", left, servers, member, least),
-		Do:      "bring a server back, or add one; the upgrade then goes on by itself",
+		Message: fmt.Sprintf("%d of %d servers would be up while %s restarts; %d are required", left, servers, member, least),
+		Do:      "bring a server back, or add one; the upgrade then continues automatically",
 	}
 	if down > 0 {
 		w.Message += "; not serving: " + listOf(named, down, " ")
@@ -135,7 +135,7 @@ func (v View) besideOthers(gate, member string) *tracking.Waiting {
 	}
 	return &tracking.Waiting{
 		Gate: gate, Reason: reasons.OtherInFlight, Member: member, Because: []string{rival},
-		Message: fmt.Sprintf("%s and %s both have a vote now, and restart one after the other", rival, member), Do: "nothing",
+		Message: fmt.Sprintf("%s and %s are both voters now, and restart one after the other", rival, member), Do: "nothing",
 	}
 }
 
@@ -168,7 +168,7 @@ func (v View) tooManyDown(gate, member string) *tracking.Waiting {
 		Gate: gate, Reason: reasons.TooManyDown, Member: member, Because: named,
 		Message: fmt.Sprintf("%d of %d servers would be down while %s restarts, and max-down is %d; not serving: %s",
 			down+1, len(v.Members), member, most, listOf(named, down, " ")),
-		Do: "bring a server back, and the upgrade goes on by itself; or cancel it, and begin again with a larger --max-down",
+		Do: "bring a server back, and the upgrade continues; or cancel it, and start again with a larger --max-down",
 	}
 }
 
@@ -181,8 +181,8 @@ func (v View) WithinMaxDown(r tracking.Rollout, by string) error {
 	silent := those(v.Members, func(id string) bool { return !v.Healthy(id) })
 	if most := rollout.MaxDown(r, len(v.Members)); len(silent) >= most {
 		return &api.Refusal{Kind: api.NotReady, Reason: reasons.TooManyDown, Member: silent[0],
-			Message: fmt.Sprintf("max-down is %d, so nobody could restart; no answer from %s", most, list(silent, " ")),
-			Remedy:  "bring a server back; or upgrade or go back with a larger --max-down"}
+			Message: fmt.Sprintf("max-down is %d, so no member could restart; no answer from %s", most, list(silent, " ")),
+			Remedy:  "bring a server back; or upgrade or roll back with a larger --max-down"}
 	}
 	return nil
 }

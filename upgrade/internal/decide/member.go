@@ -122,14 +122,14 @@ func (v View) ownWord(t tracking.Turn) Step {
 	case t.State == tracking.TurnFailed:
 	case v.Local.PutBack != "" && !target:
 		s := v.FailTurn(t, reasons.PutBack,
-			fmt.Sprintf("put back %s, which serves: %s %s", v.Local.Version, v.TargetVersion(v.Self), v.Local.PutBack))
+			fmt.Sprintf("put back %s (rollback complete): %s %s", v.Local.Version, v.TargetVersion(v.Self), v.Local.PutBack))
 		s.Run.Log[len(s.Run.Log)-1].Type = LinePutBack
 		return s
 	case v.Local.Stuck != "" && target && t.State != tracking.Accepted:
 		return v.FailTurn(t, reasons.NoWayBack, fmt.Sprintf("runs %s, which %s", v.Local.Version, v.Local.Stuck))
 	case v.Local.ByHand && !target:
 		return v.FailTurn(t, reasons.WrongDigest,
-			fmt.Sprintf("runs %s, which was put in place by hand while this run worked, and stays", v.Local.Version))
+			fmt.Sprintf("runs %s, which was installed manually during this run and is left in place", v.Local.Version))
 	case v.Local.Trouble != "" && !target:
 		return v.FailTurn(t, reasons.RestartFailed, "could not be restarted: "+v.Local.Trouble)
 	}
@@ -165,9 +165,9 @@ func (v View) turn(t tracking.Turn) Step {
 	case tracking.Claimed:
 		switch {
 		case cancelled:
-			return v.dropTurn(v.Self, "member.discarded", "gave its turn back; nothing was replaced")
+			return v.dropTurn(v.Self, "member.discarded", "released its turn; nothing was replaced")
 		case t.OldBoot != v.Boot:
-			return v.Again(t, "the process ended before the new program was in place")
+			return v.Again(t, "the process exited before the new binary was installed")
 		case v.Local.Unwell != "":
 			return v.unwell()
 		}
@@ -177,7 +177,7 @@ func (v View) turn(t tracking.Turn) Step {
 	case tracking.Restarting:
 		switch {
 		case t.OldBoot != v.Boot:
-			return v.Again(t, "came back as "+v.Local.Version+": the process ended before the new program was in place")
+			return v.Again(t, "came back as "+v.Local.Version+": the process exited before the new binary was installed")
 		case t.Answer == v.Local.Nonce && v.Local.Nonce != "" && !v.Local.Stale && !v.MustHandOver(t) && v.rival(v.Self) == "":
 			return Step{Do: ActLeave}
 		}
@@ -205,16 +205,16 @@ func (v View) refusedB(t tracking.Turn) bool {
 
 // Lapse gives a permission to restart back, and says why it is not used.
 func (v View) Lapse(t tracking.Turn) Step {
-	why := "it answers an earlier question" // of another process, or from before clients were let in again
+	why := "it was granted for an earlier request" // of another process, or from before clients were let in again
 	switch {
 	case v.MustHandOver(t):
-		why = "leadership came here"
+		why = "this member became the leader"
 	case v.Local.Stale:
-		why = "it was asked for too long ago"
+		why = "it was requested too long ago"
 	case v.rival(t.Member) != "":
-		why = v.rival(t.Member) + " restarts, and has a vote too"
+		why = v.rival(t.Member) + " is restarting, and is also a voter"
 	}
-	return v.TurnStep(v.Self, tracking.Prepared, "let the permission to restart lapse: "+why+"; asks again", func(n *tracking.Turn) {
+	return v.TurnStep(v.Self, tracking.Prepared, "did not use its permission to restart: "+why+"; requesting it again", func(n *tracking.Turn) {
 		n.Asked, n.Answer = "", ""
 	})
 }
@@ -224,9 +224,9 @@ func (v View) Lapse(t tracking.Turn) Step {
 func (v View) prepared(t tracking.Turn) Step {
 	switch {
 	case t.OldBoot != v.Boot:
-		return v.Again(t, "the process ended before the new program was in place")
+		return v.Again(t, "the process exited before the new binary was installed")
 	case v.Run.Wish == tracking.Cancel:
-		return v.dropTurn(v.Self, "member.discarded", "gave its turn back; nothing was replaced")
+		return v.dropTurn(v.Self, "member.discarded", "released its turn; nothing was replaced")
 	case v.MustHandOver(t) && v.Local.Drained:
 		return Step{Do: ActUndrain} // leadership came to it since; who takes it over may be long in coming
 	case v.MustHandOver(t):
@@ -278,7 +278,7 @@ func (v View) Again(t tracking.Turn, why string) Step {
 	if t.Attempt >= MaxAttempts {
 		return v.FailTurn(t, reasons.RestartFailed, fmt.Sprintf("%s, %d times", why, t.Attempt))
 	}
-	return v.TurnStep(v.Self, tracking.Claimed, why+"; tries again", func(n *tracking.Turn) {
+	return v.TurnStep(v.Self, tracking.Claimed, why+"; retrying", func(n *tracking.Turn) {
 		n.OldBoot, n.Asked, n.Answer = v.Boot, "", ""
 		n.Attempt++
 	})
@@ -288,10 +288,10 @@ func (v View) Again(t tracking.Turn, why string) Step {
 func (v View) rejoining(t tracking.Turn) Step {
 	if t.Digest != v.Local.Program {
 		return v.FailTurn(t, reasons.WrongDigest,
-			"runs "+v.Local.Version+" again, which is not the program of this run")
+			"runs "+v.Local.Version+" again, not the binary that this run installs")
 	}
 	if t.NewBoot != v.Boot {
-		return v.TurnStep(v.Self, tracking.Rejoining, "rejoining, started once more", func(n *tracking.Turn) { n.NewBoot = v.Boot })
+		return v.TurnStep(v.Self, tracking.Rejoining, "rejoining after another restart", func(n *tracking.Turn) { n.NewBoot = v.Boot })
 	}
 	if seen := v.Reports[v.Self].Rejoin; v.Local.Rejoin != nil && (seen == nil || *seen != *v.Local.Rejoin) {
 		return Step{Do: ActReport}

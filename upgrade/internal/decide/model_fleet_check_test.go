@@ -116,7 +116,7 @@ func (m *fleetModel) judgeLeave(w *fleetWorld, i int) string {
 
 // namedPassedOver are the members of whom a final line says that they were passed over.
 func (m *fleetModel) namedPassedOver(line string) (mask uint8) {
-	_, passed, _ := strings.Cut(line, "; passed over: ")
+	_, passed, _ := strings.Cut(line, "; skipped: ")
 	for i := range m.n {
 		mask |= bit(strings.Contains(passed, memberName(i)+" "), uint8(i))
 	}

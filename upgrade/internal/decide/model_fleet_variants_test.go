@@ -82,7 +82,7 @@ func dropsTurn(keeps func(View, string) bool) func(View) Step {
 	return func(v View) Step {
 		for _, t := range v.Run.Turns {
 			if v.Leads() && !keeps(v, t.Member) {
-				return v.dropTurn(t.Member, "member.revoked", "passed over")
+				return v.dropTurn(t.Member, "member.revoked", "skipped")
 			}
 		}
 		return Next(v)

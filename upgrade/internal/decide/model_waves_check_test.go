@@ -159,7 +159,7 @@ func (m *fleetModel) judgeCompany(w *fleetWorld, r *tracking.Run, granted []int)
 			bad = append(bad, fmt.Sprintf("W7: %s has failed, and gets another turn", name))
 		}
 		if several && takesPart && (!m.knows(k, p, p.prog) || !m.knows(k, p, target)) {
-			bad = append(bad, fmt.Sprintf("W8: %v get a turn, and %s does not know waves", granted, name))
+			bad = append(bad, fmt.Sprintf("W8: %v get a turn, and %s does not support waves", granted, name))
 		}
 	}
 	return m.first(bad...)

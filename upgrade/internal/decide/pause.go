@@ -23,6 +23,6 @@ func (v View) pauseAfter(n int) Step {
 	}
 	r := v.Draft()
 	r.Wish, r.PausedBy, r.PausedAt, r.Rules.PauseAfter = tracking.Pause, r.By, v.Now, 0
-	r.Add(v.Now, "", "run.paused", "paused after "+humanize.Count(n, "member", "members")+", as the start asked for"+By(r.By))
+	r.Add(v.Now, "", "run.paused", "paused after "+humanize.Count(n, "member", "members")+", as requested at the start"+By(r.By))
 	return commit(r)
 }

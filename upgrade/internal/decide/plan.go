@@ -40,11 +40,11 @@ func (v View) Because(m cluster.Member, first, fixed bool) string {
 	case v.Alone():
 		return "it is alone"
 	case m.Leader && fixed:
-		return "leads, cannot hand over: restarts last"
+		return "is the leader, cannot transfer leadership: restarts last"
 	case m.Leader:
-		return "leads now, so it goes last"
+		return "is the leader, so it goes last"
 	case !m.Voter:
-		return "has no vote, so it goes first"
+		return "is a non-voter, so it goes first"
 	case first && voters > needed && v.alike():
 		return fmt.Sprintf("not leading; %d of %d servers must be up", needed, voters)
 	case first && voters > needed:
@@ -65,9 +65,9 @@ func (v View) Cost(turns []api.PlanStep, atOnce int, method string, fixed bool) 
 			away = max(away, w.Away)
 		}
 	}
-	first := counted(ids) + ", one after the other: that member's API is away while it restarts (" + method + ")"
+	first := counted(ids) + ", one at a time: a member's API is unavailable while it restarts (" + method + ")"
 	if atOnce > 1 {
-		first = fmt.Sprintf("%s, up to %d at a time: a member's API is away while it restarts (%s)", counted(ids), atOnce, method)
+		first = fmt.Sprintf("%s, up to %d at a time: a member's API is unavailable while it restarts (%s)", counted(ids), atOnce, method)
 	}
 	if away > 0 {
 		first += ", " + seconds(away) + " at most last time"
@@ -87,12 +87,12 @@ func (v View) Cost(turns []api.PlanStep, atOnce int, method string, fixed bool) 
 	leader := v.leader()
 	switch {
 	case len(lost) > 0:
-		return append(costs, "that has to be allowed: --allow-outage")
+		return append(costs, "this requires --allow-outage")
 	case !has[leader], v.alike(): // nobody needs the leader to write
 	case fixed:
-		costs = append(costs, leader+" cannot hand leadership over: no writes from its exit until another member leads, or it is back")
+		costs = append(costs, leader+" cannot transfer leadership: no writes from its exit until a new leader is elected or it is back")
 	default:
-		costs = append(costs, "writes wait once, when "+leader+" hands leadership over")
+		costs = append(costs, "writes pause once, when "+leader+" transfers leadership")
 	}
 	if !slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return m.Voter && has[string(m.ID)] }) {
 		return costs
@@ -106,13 +106,13 @@ func (v View) Cost(turns []api.PlanStep, atOnce int, method string, fixed bool) 
 	case v.Fleet:
 		during = "a server restarts"
 	}
-	text := fmt.Sprintf("while %s, %d more may fail", during, left)
+	text := fmt.Sprintf("while %s, the cluster tolerates the failure of %d more", during, left)
 	switch {
 	case left > 0:
 	case v.alike():
-		text = "while " + during + ", no other may fail: too few would be up until one is back"
+		text = "while " + during + ", no other failure is tolerated: too few would be up until one is back"
 	default:
-		text = "while " + during + ", no other may fail: writes would stop until one is back"
+		text = "while " + during + ", no other failure is tolerated: writes would stop until one is back"
 	}
 	return append(costs, text)
 }

@@ -21,9 +21,9 @@ func (v View) endRestored() Step {
 	r := v.Draft()
 	r.Status, r.Phase, r.Reason, r.Ended = tracking.Failed, "", reasons.RecordRestored, v.Now
 	r.Turns, r.Wish, r.Back = nil, tracking.Go, tracking.Back{}
-	r.LastState = fmt.Sprintf("run %s came back with a restored backup of the record; the journal of %s shows that it had ended, "+
-		"so it does not go on", r.ID, v.Self)
-	r.FinalState = "failed: " + r.LastState + ". Next: see what each member runs; then remove this run with unstage."
+	r.LastState = fmt.Sprintf("run %s reappeared when a backup of the record was restored; "+
+		"the journal of %s shows that it had ended, so it does not continue", r.ID, v.Self)
+	r.FinalState = "failed: " + r.LastState + ". Next: check what each member runs; then remove this run with unstage."
 	r.Add(v.Now, v.Self, "run.failed", r.FinalState)
 	return commit(r)
 }

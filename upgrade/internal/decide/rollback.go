@@ -35,8 +35,8 @@ func (v View) TargetVersion(member string) string {
 func (v View) Committable(own string) (kept string, err error) {
 	notFinished := func(member, why string) error {
 		return &api.Refusal{Kind: api.Conflict, Reason: reasons.NotFinished, Member: member,
-			Message: why + "; the way back is kept until all members run one version",
-			Remedy:  "finish the upgrade, or go back; then commit"}
+			Message: why + "; the rollback target is kept until all members run one version",
+			Remedy:  "finish the upgrade, or roll back; then commit"}
 	}
 	switch r := v.Run; {
 	case r.Fleet.Halted != "":
@@ -44,8 +44,8 @@ func (v View) Committable(own string) (kept string, err error) {
 	case r.Status == tracking.Finished, r.Status == tracking.None:
 	case r.Status == tracking.Failed && v.oneVersion():
 		return "", &api.Refusal{Kind: api.Conflict, Reason: reasons.NotFinished,
-			Message: fmt.Sprintf("run %s failed, and all members run %s; there is nothing of it to commit", r.ID, v.Local.Version),
-			Remedy:  "go on with retry or another release; or leave it so, and remove the run with unstage"}
+			Message: fmt.Sprintf("run %s failed, and all members run %s; there is nothing to commit", r.ID, v.Local.Version),
+			Remedy:  "continue with retry or another release; or keep the current version, and remove the run with unstage"}
 	default:
 		return "", notFinished("", fmt.Sprintf("run %s is %s", r.ID, r.Status))
 	}
@@ -60,15 +60,15 @@ func (v View) Committable(own string) (kept string, err error) {
 		case v.Fleet && !v.Healthy(id): // it finds the commit when it is back
 			continue
 		case version == "" || v.Run.Status == tracking.None && !v.Healthy(id):
-			return "", notFinished(id, id+" does not say what it runs")
+			return "", notFinished(id, id+" has not reported its version")
 		case v.OnTrial(id):
 			return "", &api.Refusal{Kind: api.Conflict, Reason: reasons.NotFinished, Member: id,
-				Message: fmt.Sprintf("%s is still on trial with %s, and may have to put the previous program back", id, version),
+				Message: fmt.Sprintf("%s is still on trial with %s, and may have to roll back to the previous binary", id, version),
 				Remedy:  "wait for the end of its trial; then commit"}
 		case version != v.Local.Version && v.Fleet && v.Run.Fleet.Target.Version != "":
 			return "", &api.Refusal{Kind: api.Conflict, Reason: reasons.NotFinished, Member: id,
-				Message: fmt.Sprintf("%s runs %s, and %s %s; the way back is kept until all run one version", id, version, v.Self, v.Local.Version),
-				Remedy:  "wait until the late one has caught up, or end it if the status says that it cannot; then commit"}
+				Message: fmt.Sprintf("%s runs %s, and %s %s; the rollback target is kept until all members run one version", id, version, v.Self, v.Local.Version),
+				Remedy:  "wait until the outdated member has caught up, or stop it if the status shows that it cannot; then commit"}
 		case version != v.Local.Version:
 			return "", notFinished(id, fmt.Sprintf("%s runs %s, and %s %s", id, version, v.Self, v.Local.Version))
 		}
@@ -78,11 +78,11 @@ func (v View) Committable(own string) (kept string, err error) {
 		}
 	}
 	if kept == "" && v.Fleet && v.Run.Fleet.Oldest != v.Local.Version {
-		return "an older program", nil // those who start with one have to know
+		return "an older binary", nil // those who start with one have to know
 	}
 	if kept == "" {
 		return "", &api.Refusal{Kind: api.Conflict, Reason: reasons.NothingToCommit,
-			Message: "no member keeps a program to go back to", Remedy: "leave it so"}
+			Message: "no member keeps a binary to roll back to", Remedy: "leave it so"}
 	}
 	return kept, nil
 }

@@ -34,7 +34,7 @@ func TestDecideRollback(t *testing.T) {
 	}
 	v = back()
 	v.report("m3", func(r *tracking.Report) { r.Checked.Reason, r.Checked.Text = "NoPrevious", "keeps nothing" })
-	if s := Next(v); s.Run.Status != tracking.Failed || s.Run.Reason != "NoPrevious" || !strings.Contains(s.Run.FinalState, "nobody was touched") {
+	if s := Next(v); s.Run.Status != tracking.Failed || s.Run.Reason != "NoPrevious" || !strings.Contains(s.Run.FinalState, "no member was changed") {
 		t.Errorf("m3 cannot: %+v", s.Run)
 	}
 	v = back()

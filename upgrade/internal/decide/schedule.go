@@ -60,7 +60,7 @@ func (v View) membership() Step {
 		if !missing[id] {
 			r := v.Draft()
 			r.Joined = append(slices.Clone(r.Joined), id)
-			r.Add(v.Now, id, "member.joined", "joined the cluster; it gets its turn as well")
+			r.Add(v.Now, id, "member.joined", "joined the cluster; it is added to this run")
 			return commit(r)
 		}
 		delete(missing, id)
@@ -71,7 +71,7 @@ func (v View) membership() Step {
 	if i := slices.IndexFunc(known, func(id string) bool { return missing[id] }); i >= 0 {
 		r := v.Draft()
 		r.Left = append(slices.Clone(r.Left), known[i])
-		r.Add(v.Now, known[i], "member.left", "left the cluster; it gets no turn")
+		r.Add(v.Now, known[i], "member.left", "left the cluster; it is skipped")
 		return commit(r)
 	}
 	return Step{}
@@ -83,7 +83,7 @@ func (v View) turnInCluster(t tracking.Turn) Step {
 	case found:
 		return Step{}
 	case t.State == tracking.Granted:
-		return v.dropTurn(t.Member, "member.revoked", "turn taken back: it was removed from the cluster")
+		return v.dropTurn(t.Member, "member.revoked", "turn revoked: it was removed from the cluster")
 	case t.State == tracking.TurnFailed && v.InWaves(): // it keeps its reason
 		return Step{}
 	}
@@ -175,7 +175,7 @@ func (v View) notReady(id, reason, why string, done int) Step {
 	}
 	text := id + " is not ready: " + why
 	if done == 0 {
-		text += "; nobody was touched"
+		text += "; no member was changed"
 	}
 	return v.FailRun(v.Draft(), id, reason, text)
 }
@@ -188,7 +188,7 @@ func OrWithout(verb string, gone ...string) string {
 	if len(gone) > 1 {
 		are = " are"
 	}
-	return "; or, if " + strings.Join(gone, " and ") + are + " gone for good, " + verb + forget(gone)
+	return "; or, if " + strings.Join(gone, " and ") + are + " permanently removed, " + verb + forget(gone)
 }
 
 // forget are the flags that give members up.
@@ -214,7 +214,7 @@ func (v View) beforeTurn(w *tracking.Waiting) Step {
 		left -= v.Local.Waits[""]
 	}
 	if left > 0 {
-		w.Until, w.Owner = v.Now.Add(left), "the run's limit for "+who
+		w.Until, w.Owner = v.Now.Add(left), "the run's timeout for "+who
 		if w.Reason == reasons.MemberUnhealthy {
 			w.Do += orGiveUp(who)
 		}
@@ -240,19 +240,19 @@ func (v View) unchecked(m cluster.Member) Step {
 			fmt.Sprintf("%s has not finished the trial of an earlier run within %v", id, v.Plan.Rules.MemberTimeout))
 	case left <= 0:
 		return v.FailRun(v.Draft(), id, reasons.PrerequisiteFailed,
-			fmt.Sprintf("%s has not said within %v whether it is ready", id, v.Plan.Rules.MemberTimeout))
+			fmt.Sprintf("%s has not reported within %v whether it is ready", id, v.Plan.Rules.MemberTimeout))
 	case !v.Healthy(id) && v.OnTrial(id): // it may be the program on trial that makes it so
 		w := trialWait(id, v.Reports[id].Version)
-		w.Because, w.Until, w.Owner = []string{id}, v.Now.Add(left), "the run's limit for "+id
+		w.Because, w.Until, w.Owner = []string{id}, v.Now.Add(left), "the run's timeout for "+id
 		w.Message += "; it is not healthy, or does not answer"
 		w.Do = "wait for the end of its trial, or bring it back" + orGiveUp(id)
 		return v.waiting(w)
 	case !v.Healthy(id):
 		return v.waiting(&tracking.Waiting{
 			Gate: "A", Reason: reasons.MemberUnhealthy, Member: id, Because: []string{id},
-			Message: id + " does not answer, and has not been looked at",
-			Until:   v.Now.Add(left), Owner: "the run's limit for " + id,
-			Do: "bring it back; the upgrade then goes on by itself" + orGiveUp(id),
+			Message: id + " does not answer, and has not been checked",
+			Until:   v.Now.Add(left), Owner: "the run's timeout for " + id,
+			Do: "bring it back; the upgrade then continues automatically" + orGiveUp(id),
 		})
 	}
 	return Step{Wait: left}
@@ -293,7 +293,7 @@ func (v View) finish(done int) Step {
 	case r.Kind == tracking.KindRollback: // who ran the other version had put it back before
 		r.FinalState += "; no member ran " + r.From + " by then"
 	default:
-		r.FinalState += "; it ran there already, nothing was replaced"
+		r.FinalState += "; it was already running there, nothing was replaced"
 	}
 	if len(failed) > 0 {
 		r.FinalState += "; failed: " + list(failedMembers(v.wave()), " ")
@@ -302,7 +302,7 @@ func (v View) finish(done int) Step {
 	if v.Fleet {
 		down = slices.DeleteFunc(down, func(id string) bool { return !v.arrived(id) })
 		if skipped := v.skipped(); skipped != "" {
-			r.FinalState += "; passed over: " + skipped
+			r.FinalState += "; skipped: " + skipped
 		}
 	}
 	if len(down) > 0 { // since its turn

@@ -33,8 +33,8 @@ func (v View) tooMany() error {
 		return nil
 	}
 	return &api.Refusal{Kind: api.NotReady, Reason: reasons.TooManyMembers,
-		Message: fmt.Sprintf("there are %d members, and a run takes at most %d", len(v.Members), MaxMembers),
-		Remedy:  "divide them into several fleets, each with a name of its own"}
+		Message: fmt.Sprintf("there are %d members, but a run supports at most %d", len(v.Members), MaxMembers),
+		Remedy:  "split them into several fleets, each with its own name"}
 }
 
 // PlanMembers returns the members for the plan: all, or none if they are many and no program needs the list.
@@ -50,9 +50,9 @@ func (v View) PlanMembers() (ids []string) {
 func (v View) Plannable(own tracking.Checked) error {
 	if size := v.idBytes(); !v.Fleet && size > planAtMost && !v.allKnowWaves(&own) {
 		return &api.Refusal{Kind: api.NotReady, Reason: reasons.TooManyMembers,
-			Message: fmt.Sprintf("the IDs of the %d members take %d bytes; a program that does not know waves takes part, and needs them within %d",
+			Message: fmt.Sprintf("the IDs of the %d members take %d bytes; the run includes a binary without wave support, whose limit is %d",
 				len(v.Members), size, planAtMost),
-			Remedy: "install a release that knows waves by other means first, or divide the cluster"}
+			Remedy: "first install a release that supports waves by other means, or split the cluster"}
 	}
 	return nil
 }

@@ -19,32 +19,32 @@ import (
 
 func (v View) MembersHealthy() api.Check {
 	k := api.Check{ID: api.CheckMembers, Severity: api.Blocker, Result: api.Pass, Title: "All members answer.",
-		Why: "a run begins only when every member does: one more that is down could be one too many"}
+		Why: "a run starts only when every member answers: taking another one down could cause an outage"}
 	if ill := v.ill(v.Self); len(ill) > 0 {
 		k.Result, k.Title, k.Seen = api.Fail, strings.Join(ill, " ")+" does not answer.", "no answer within the last second"
 		it := "it"
 		if len(ill) > 1 {
 			k.Title, it = few(ill)+" do not answer.", "them"
 		}
-		k.Fix = api.Fix{Text: "bring " + it + " back" + OrWithout("go on without "+it+":", ill...)}
+		k.Fix = api.Fix{Text: "bring " + it + " back" + OrWithout("continue without "+it+":", ill...)}
 	}
 	if v.Fleet {
-		k.Severity, k.Skippable, k.Why = api.Warning, true, "a member that is silent is passed over, and catches up when it is back"
+		k.Severity, k.Skippable, k.Why = api.Warning, true, "a member that has missed its heartbeats is skipped, and catches up when it returns"
 		if k.Result == api.Fail {
-			k.Seen, k.Fix = "no heartbeat", api.Fix{Text: "nothing, if enough others serve"}
+			k.Seen, k.Fix = "no heartbeat", api.Fix{Text: "nothing, if enough other members are serving"}
 		}
 	}
 	return k
 }
 
 func (v View) LeaderKnown() api.Check {
-	k := api.Check{ID: api.CheckLeader, Severity: api.Blocker, Result: api.Pass, Why: "only who leads lets members restart, and whoever leads goes last"}
+	k := api.Check{ID: api.CheckLeader, Severity: api.Blocker, Result: api.Pass, Why: "the leader coordinates the restarts, and restarts last"}
 	if leader := v.leader(); leader != "" {
-		k.Title = leader + " leads."
+		k.Title = leader + " is the leader."
 		return k
 	}
-	k.Result, k.Title = api.Fail, "It is not known who leads."
-	k.Fix = api.Fix{Text: "wait until the election is over, and check again; if it does not end, see that enough voters are up"}
+	k.Result, k.Title = api.Fail, "No leader is known."
+	k.Fix = api.Fix{Text: "wait until the election is over, and check again; if it does not end, make sure that enough voters are up"}
 	return k
 }
 
@@ -62,17 +62,17 @@ func (v View) leader() string {
 func (v View) Sparable(allowed bool) []api.Check {
 	voters, needed := v.Voters()
 	k := api.Check{ID: api.CheckQuorum, Severity: api.Blocker, Result: api.Pass,
-		Title: fmt.Sprintf("%d of %d voters are needed; each can be spared while it restarts.", needed, voters),
-		Why:   "without a quorum nobody can write"}
+		Title: fmt.Sprintf("%d of %d voters are needed; any one can restart safely.", needed, voters),
+		Why:   "without a quorum the cluster accepts no writes"}
 	risk, alike := v.unsparable(), v.alike()
 	if alike {
-		k.Title = fmt.Sprintf("%d of %d servers must be up; each can be spared while it restarts.", needed, voters)
-		k.Why = "with fewer than its configuration says, the cluster does not serve its clients"
+		k.Title = fmt.Sprintf("%d of %d servers must be up; any one can restart safely.", needed, voters)
+		k.Why = "with fewer than the configured minimum, the cluster cannot serve its clients"
 	}
 	if risk == nil {
 		return []api.Check{k}
 	}
-	k.Title = fmt.Sprintf("Nobody can write while %s restarts.", list(risk, " or "))
+	k.Title = fmt.Sprintf("Writes are unavailable while %s restarts.", list(risk, " or "))
 	k.Seen = fmt.Sprintf("%s, and %d of them are needed", humanize.Count(voters, "voter", "voters"), needed)
 	k.Fix = api.Fix{Text: "add a voter; or allow the outage (--allow-outage) if your clients can wait until each of them is back"}
 	switch {
@@ -214,15 +214,15 @@ func (v View) Startable(l Launch) error {
 		case !errors.As(err, &risk) || !m.Healthy:
 		case v.alike():
 			return &api.Refusal{Kind: api.NotReady, Reason: reasons.QuorumAtRisk, Member: string(m.ID), Err: err,
-				Message: fmt.Sprintf("too few servers would be up while %s restarts: %d of %d, and %d must be", m.ID, risk.Left, risk.Voters, risk.Quorum),
+				Message: fmt.Sprintf("too few servers would be up while %s restarts: %d of %d, but %d are required", m.ID, risk.Left, risk.Voters, risk.Quorum),
 				Remedy:  "bring back or add a server; or allow the outage (--allow-outage) if your clients can wait"}
 		case risk.Voters == 2:
 			return &api.Refusal{Kind: api.NotReady, Reason: reasons.TwoVoters,
-				Message: "of two voters none can be spared: nobody could write while one of them restarts",
+				Message: "a cluster of two voters needs both for a quorum: writes would be unavailable while either restarts",
 				Remedy:  "add a voter; or allow the outage (--allow-outage) if your clients can wait for two restarts"}
 		default:
 			return &api.Refusal{Kind: api.NotReady, Reason: reasons.QuorumAtRisk, Member: string(m.ID), Err: err,
-				Message: "nobody could write while " + string(m.ID) + " restarts",
+				Message: "writes would be unavailable while " + string(m.ID) + " restarts",
 				Remedy:  "bring back or add a voter; or allow the outage (--allow-outage) if your clients can wait"}
 		}
 	}
@@ -239,7 +239,7 @@ func (v View) startableFleet(l Launch) error {
 		return nil
 	}
 	return &api.Refusal{Kind: api.NotReady, Reason: reasons.QuorumAtRisk,
-		Message: fmt.Sprintf("too few servers would be up while one restarts: %d of %d, and %d must be", up-1, len(v.Members), v.MinAvailable),
+		Message: fmt.Sprintf("too few servers would be up while one restarts: %d of %d, but %d are required", up-1, len(v.Members), v.MinAvailable),
 		Remedy:  "bring back or add a server; or allow the outage (--allow-outage) if your clients can wait"}
 }
 
@@ -249,8 +249,8 @@ func (v View) GiveUp(gone []string) error {
 		if t := v.Run.Turn(id); t != nil && v.Healthy(id) {
 			return &api.Refusal{Kind: api.Conflict, Reason: reasons.InItsTurn, Member: id,
 				Message: fmt.Sprintf("%s is in the middle of its turn (%s)", id, doing(t.State)),
-				Remedy: "wait until it is back or its time is up, or cancel the run; " +
-					"then retry without it"}
+				Remedy: "wait until it is back or times out, " +
+					"or cancel the run; then retry without it"}
 		}
 	}
 	return v.Forgettable(gone)
@@ -264,7 +264,7 @@ func (v View) EndTurns(gone []string, by string) (next tracking.Run, ends bool) 
 	for _, id := range gone {
 		if t := next.Turn(id); t != nil && t.Budget > 0 {
 			t.Budget, ends = 0, true
-			next.Add(v.Now, id, "member.forgotten", id+" given up in its turn"+By(by)+"; the run ends")
+			next.Add(v.Now, id, "member.forgotten", id+" excluded during its turn"+By(by)+"; the run ends")
 		}
 	}
 	return next, ends
@@ -276,11 +276,11 @@ func (v View) WithoutThem(gone []string, outage bool, by string) tracking.Run {
 	next := v.Draft()
 	next.Forgotten = append(slices.Clone(next.Forgotten), gone...)
 	if len(gone) > 0 {
-		next.Add(v.Now, gone[0], "member.forgotten", strings.Join(gone, " ")+" given up"+By(by)+"; nobody waits for it")
+		next.Add(v.Now, gone[0], "member.forgotten", strings.Join(gone, " ")+" excluded"+By(by)+"; no longer waited for")
 	}
 	if outage {
 		next.Rules.AllowOutage = true
-		next.Add(v.Now, "", "run.outage", "an outage of writes while a member restarts is allowed"+By(by))
+		next.Add(v.Now, "", "run.outage", "a write outage while a member restarts is allowed"+By(by))
 	}
 	return next
 }
@@ -292,8 +292,8 @@ func (v View) Forgettable(forget []string) error {
 		switch {
 		case found && (m.Healthy || id == v.Self):
 			return &api.Refusal{Kind: api.Conflict, Reason: reasons.NotGone, Member: id,
-				Message: id + " answers; only a member that is gone for good, or cannot take part in a rollback, can be forgotten",
-				Remedy:  "retry without forgetting it"}
+				Message: id + " answers; only a member that is permanently removed, or cannot join a rollback, can be excluded",
+				Remedy:  "retry without excluding it"}
 		case !found && !slices.Contains(v.Plan.Members, id):
 			return &api.Refusal{Kind: api.Invalid, Reason: reasons.NoSuchMember, Member: id,
 				Message: "there is no member " + id, Remedy: "the members are: " + few(names(v.Members))}

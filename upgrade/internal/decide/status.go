@@ -105,9 +105,9 @@ func (v View) StatusMember(m cluster.Member) api.StatusMember {
 		return s
 	case slices.Contains(r.Forgotten, id):
 		s.State, s.Reason, s.Message = string(tracking.Skipped), Some(reasons.Forgotten),
-			Some("gone for good, by the word of an operator")
+			Some("declared permanently removed by an operator")
 		if m.Healthy {
-			s.Message = Some("left out, by the word of an operator")
+			s.Message = Some("excluded by an operator")
 		}
 	case v.atTarget(id, s.Program):
 		s.State = string(tracking.Skipped)
@@ -158,7 +158,7 @@ func (v View) Waiting() *tracking.Waiting {
 
 // putBackThen says what happens at the end of a trial; from is the previous version, if that is known.
 func putBackThen(from string) string {
-	return "when " + cmp.Or(from, "the previous version") + " is put back, unless the new version is healthy"
+	return "when " + cmp.Or(from, "the previous version") + " is restored, unless the new version is healthy"
 }
 
 // putsBack is when the member of t puts the program from before back by itself, unless
@@ -220,7 +220,7 @@ func (v View) pendingFor(m cluster.Member) (reason string) {
 func doing(state tracking.State) string {
 	switch state {
 	case tracking.Granted:
-		return "due to begin its turn"
+		return "about to begin its turn"
 	case tracking.Claimed:
 		return "preparing"
 	}

@@ -190,8 +190,8 @@ func TestUntilOfAStart(t *testing.T) {
 		until time.Duration // from the last step on
 		owner string
 	}{
-		{"restarting", tracking.Restarting, nil, 2 * time.Minute, "when 1 is put back, unless the new version is healthy"},
-		{"rejoining", tracking.Rejoining, nil, 2 * time.Minute, "when 1 is put back, unless the new version is healthy"},
+		{"restarting", tracking.Restarting, nil, 2 * time.Minute, "when 1 is restored, unless the new version is healthy"},
+		{"rejoining", tracking.Rejoining, nil, 2 * time.Minute, "when 1 is restored, unless the new version is healthy"},
 		{"not gone yet", tracking.Prepared, nil, time.Hour, "the turn"},
 		{"nobody guards it", tracking.Restarting, func(_ *View, t *tracking.Turn) { t.Confirm = 0 }, time.Hour, "the turn"},
 		{"it may take longer, by its own word", tracking.Restarting, func(v *View, _ *tracking.Turn) { v.Now = v.Now.Add(3 * time.Minute) }, time.Hour, "the turn"},

@@ -89,9 +89,9 @@ func (v View) withhold(t Trial) Step {
 func trialWait(member, version string) *tracking.Waiting {
 	return &tracking.Waiting{
 		Reason: reasons.OnTrial, Member: member,
-		Message: fmt.Sprintf("%s is still on trial with %s from an earlier run, and may restart by itself; nobody gets a turn until then",
+		Message: fmt.Sprintf("%s is still on trial with %s from an earlier run, and may restart automatically; no member is upgraded until the trial ends",
 			member, version),
-		Do: "nothing; the run goes on when that program was healthy or is put back",
+		Do: "nothing; the run continues when that binary passes its trial or is rolled back",
 	}
 }
 
@@ -116,7 +116,7 @@ func (v View) stillOnTrial() (text string) {
 	members := 0
 	say := func(member, is string) {
 		if members++; members <= maxTrialsNamed {
-			text += fmt.Sprintf(". At the end of the run %s %s on trial, which it finishes by itself", member, is)
+			text += fmt.Sprintf(". At the end of the run %s %s on trial, which ends automatically", member, is)
 		}
 	}
 	for _, m := range v.Members {
@@ -135,7 +135,7 @@ func (v View) stillOnTrial() (text string) {
 		}
 	}
 	if members > maxTrialsNamed {
-		text += fmt.Sprintf(". So may %d more", members-maxTrialsNamed)
+		text += fmt.Sprintf(". The same may apply to %d more", members-maxTrialsNamed)
 	}
 	return text
 }

@@ -22,7 +22,7 @@ func (v View) Unknown() *tracking.Waiting {
 	}
 	w := &tracking.Waiting{
 		Reason: reasons.UnknownState, Since: v.Run.Started, Because: []string{v.Self},
-		Do: "ask a member that runs the newer release; if the run does not go on, install that release on " + v.Self + " by hand",
+		Do: "ask a member that runs the newer release; if the run does not continue, install that release on " + v.Self + " manually",
 	}
 	tell := func(what, value string) *tracking.Waiting {
 		w.Message = fmt.Sprintf("%s runs %s, which does not know the %s %q; a newer release has written it", v.Self, v.Local.Version, what, value)

@@ -18,7 +18,7 @@ func (v View) unwell() Step {
 	}
 	return v.waiting(&tracking.Waiting{
 		Reason: reasons.ServerNotReady, Member: v.Self,
-		Message: fmt.Sprintf("%s gets no new program while it is not ready: %s", v.Self, v.Local.Unwell),
-		Do:      "mend what it says; the upgrade then goes on by itself",
+		Message: fmt.Sprintf("%s is not upgraded while it is not ready: %s", v.Self, v.Local.Unwell),
+		Do:      "fix the reported error; the upgrade then continues automatically",
 	})
 }

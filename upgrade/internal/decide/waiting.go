@@ -28,7 +28,7 @@ func (v View) waiting(w *tracking.Waiting) Step {
 	}
 	w.Since = v.Now
 	if t != nil && w.Until.IsZero() {
-		w.Until, w.Owner = v.Now.Add(t.Budget-v.Local.Spent[w.Member]), "the run's limit for "+w.Member
+		w.Until, w.Owner = v.Now.Add(t.Budget-v.Local.Spent[w.Member]), "the run's timeout for "+w.Member
 	}
 	if old != nil && old.Gate == w.Gate && (old.Reason == w.Reason || w.Gate == "A") {
 		w.Since = old.Since

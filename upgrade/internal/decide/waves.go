@@ -79,7 +79,7 @@ func (v View) oneByOne() string {
 	}
 	for _, m := range v.Participants() {
 		if c := v.checked(string(m.ID)); c != nil && c.Text == "" && !c.Waves {
-			return string(m.ID) + " goes from or to a program that does not know waves"
+			return string(m.ID) + " changes from or to a binary that does not support waves"
 		}
 	}
 	return ""
@@ -92,9 +92,9 @@ func (v View) RunsWithoutWaves() string {
 		case id == v.Self, supports(r, FeatureWaves):
 		case v.Fleet && (!m.Healthy || r.Boot == ""): // it gets no turn
 		case r.Version == "":
-			return id + " has not said what it runs"
+			return id + " has not reported its version"
 		default:
-			return id + " runs " + r.Version + ", which does not know waves"
+			return id + " runs " + r.Version + ", which does not support waves"
 		}
 	}
 	return ""

@@ -198,7 +198,7 @@ func (v View) KnownObstacle(id, to string, checked bool) *api.Refusal {
 
 // ByHandOrForward is the remedy for a member that does not keep the version to.
 func ByHandOrForward(id, to string) string {
-	return fmt.Sprintf("put %s in place on %s by hand and start it, then try again; "+
+	return fmt.Sprintf("install %s on %s manually and start it, then try again; "+
 		"or install a newer release, which brings all members to one version", to, id)
 }
 
@@ -243,7 +243,7 @@ func (v View) Leavable(cannot []*api.Refusal, without []string) error {
 	all := *first
 	all.Message = strings.Join(why, "; ")
 	if others {
-		all.Remedy = fmt.Sprintf("go back without %s: rollback%s; or %s",
+		all.Remedy = fmt.Sprintf("roll back without %s: rollback%s; or %s",
 			strings.Join(lacking, " and "), forget(slices.Concat(without, lacking)), first.Remedy)
 	}
 	return &all

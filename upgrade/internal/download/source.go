@@ -50,7 +50,7 @@ func Open(location, product string, o Options) (*Source, error) {
 		}
 		return &Source{url: u, web: newWeb(u, o)}, nil
 	case hasScheme && scheme != "file":
-		return nil, fmt.Errorf("%.20q is no scheme of a feed: give an https or http URL, or a directory", scheme)
+		return nil, fmt.Errorf("%.20q is not a supported feed scheme: give an https or http URL, or a directory", scheme)
 	}
 	file, err := filepath.Abs(strings.TrimPrefix(location, "file://"))
 	if !strings.HasSuffix(file, feed.Suffix) {
@@ -62,7 +62,7 @@ func Open(location, product string, o Options) (*Source, error) {
 func parse(address string) (*url.URL, error) {
 	u, err := url.Parse(address)
 	if err != nil || u.Host == "" {
-		return nil, errors.New("the address is no URL such as https://example.com/releases") // it may have a password in it
+		return nil, errors.New("the address is not a URL like https://example.com/releases") // it may have a password in it
 	}
 	return u, nil
 }
@@ -136,10 +136,10 @@ type response struct {
 }
 
 func openFile(path string, offset int64) (*response, error) {
-	const remedy = "see that the file is there, and can be read; the address of a web server begins with https://"
+	const remedy = "make sure that the file exists and is readable; the address of a web server begins with https://"
 	info, err := os.Stat(path)
 	if err == nil && !info.Mode().IsRegular() { // to open a pipe would block
-		err = errors.New("it is no regular file")
+		err = errors.New("it is not a regular file")
 	}
 	if err != nil {
 		return nil, &failure{err: err, remedy: remedy}
@@ -162,8 +162,8 @@ func refusal(reason, what, where string, err error) *api.Refusal {
 		text = path.Err.Error()
 	}
 	no := &api.Refusal{Kind: api.NotReady, Reason: reason,
-		Message: fmt.Sprintf("%s cannot be got from %s: %s", what, where, feed.PlainText(text)),
-		Remedy:  "see that it is there, and that this machine reaches it; a proxy is named in HTTPS_PROXY"}
+		Message: fmt.Sprintf("%s cannot be fetched from %s: %s", what, where, feed.PlainText(text)),
+		Remedy:  "make sure that it exists and is reachable from this machine; to use a proxy, set HTTPS_PROXY"}
 	var f *failure
 	if errors.As(err, &f) {
 		if no.Until = f.retryAt; f.remedy != "" {

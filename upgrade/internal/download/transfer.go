@@ -82,7 +82,7 @@ func (t transfer) into(ctx context.Context, path string) error {
 			return unwritable(cmp.Or(cut, err))
 		}
 		if info.Size() == 0 { // or else a power cut may have spoilt the part from before
-			return t.mismatch("does not have the digest that the feed names")
+			return t.mismatch("does not match the digest in the feed")
 		}
 	}
 }
@@ -138,7 +138,7 @@ func (t transfer) once(ctx context.Context, f *os.File, have int64) (int64, erro
 	}
 	body, most := bufio.NewReaderSize(r, bufferSize), cmp.Or(t.size, t.limit)
 	if start, _ := body.Peek(512); r.offset == 0 && feed.IsWebPage(start) {
-		return have, feed.WebPage("what is at " + t.from)
+		return have, feed.WebPage("the file at " + t.from)
 	}
 	if err := t.checkSize(r.size); err != nil {
 		return have, err
@@ -181,25 +181,25 @@ func (t transfer) checkSize(size int64) error {
 	switch {
 	case t.size == 0 && size > t.limit:
 		return &api.Refusal{Kind: api.TooLarge, Reason: reasons.ArchiveTooLarge,
-			Message: fmt.Sprintf("what is at %s has more than %d bytes", t.from, t.limit), Remedy: "see that the address is that of an archive"}
+			Message: fmt.Sprintf("the file at %s has more than %d bytes", t.from, t.limit), Remedy: "make sure that the address points to an archive"}
 	case t.size == 0 || size < 0:
 	case size > t.size:
-		return t.mismatch(fmt.Sprintf("has more than the %d bytes that the feed names", t.size))
+		return t.mismatch(fmt.Sprintf("has more than the %d bytes that the feed lists", t.size))
 	case size < t.size:
 		return &api.Refusal{Kind: api.Invalid, Reason: reasons.DownloadCutOff, Remedy: "upload the archive again",
-			Message: fmt.Sprintf("%s has only %d of the %d bytes that the feed names", t.from, size, t.size)}
+			Message: fmt.Sprintf("%s has only %d of the %d bytes that the feed lists", t.from, size, t.size)}
 	}
 	return nil
 }
 
 func (t transfer) mismatch(text string) error {
 	return &api.Refusal{Kind: api.Untrusted, Reason: reasons.DownloadMismatch, Message: t.from + " " + text,
-		Remedy: "upload the archive again, as publish has written it"}
+		Remedy: "upload the archive again, exactly as publish wrote it"}
 }
 
 func unwritable(err error) error {
 	no := &api.Refusal{Kind: api.Unavailable, Reason: reasons.StoreFailed, Message: "the download cannot be written: " + err.Error(),
-		Remedy: "see to that directory"}
+		Remedy: "check that directory"}
 	if durable.NoRoom(err) {
 		no.Kind, no.Reason, no.Remedy = api.NoSpace, reasons.StoreFull, "free space there"
 	}

@@ -24,7 +24,7 @@ const (
 	maxRedirects  = 10
 )
 
-var errSilent = fmt.Errorf("nothing has arrived for %v", silence)
+var errSilent = fmt.Errorf("no data received for %v", silence)
 
 // A failure is an error after which asking again at once does not help.
 type failure struct {
@@ -63,7 +63,7 @@ func checkRedirect(r *http.Request, via []*http.Request) error {
 	r.Header.Del("Referer") // it would have the query
 	switch {
 	case len(via) >= maxRedirects:
-		return &failure{err: errors.New("it redirects in a circle")}
+		return &failure{err: errors.New("it redirects in a loop")}
 	case via[len(via)-1].URL.Scheme == "https" && r.URL.Scheme != "https":
 		return &failure{err: fmt.Errorf("it redirects from https to %s", shown(r.URL)), remedy: "have it redirect to https"}
 	}
@@ -89,7 +89,7 @@ func (a authorizer) RoundTrip(r *http.Request) (*http.Response, error) {
 	if a.tokenFile != "" {
 		token, err := readToken(a.tokenFile)
 		if err != nil {
-			return nil, &failure{err: err, remedy: "put the token alone into that file, and let the server read it"}
+			return nil, &failure{err: err, remedy: "put only the token in that file, and make it readable by the server"}
 		}
 		r.Header.Set("Authorization", "Bearer "+token)
 	}
@@ -161,7 +161,7 @@ func (w *web) get(ctx context.Context, u *url.URL, header http.Header) (*respons
 // accept says which part of the file the answer a to r has.
 func (w *web) accept(r *http.Request, a *http.Response) (*response, error) {
 	got := &response{size: a.ContentLength, etag: a.Header.Get("ETag")}
-	f := &failure{err: fmt.Errorf("the answer is %d %s", a.StatusCode, http.StatusText(a.StatusCode))}
+	f := &failure{err: fmt.Errorf("the response is %d %s", a.StatusCode, http.StatusText(a.StatusCode))}
 	switch code := a.StatusCode; {
 	case code == http.StatusOK, code == http.StatusNonAuthoritativeInfo:
 		return got, nil
@@ -177,12 +177,12 @@ func (w *web) accept(r *http.Request, a *http.Response) (*response, error) {
 	case code == http.StatusRequestedRangeNotSatisfiable:
 		return nil, errRange
 	case code == http.StatusUnauthorized, code == http.StatusForbidden:
-		f.remedy, f.missing = "see that it is there, and that the token is right", true // a bucket says 403 of a missing file
+		f.remedy, f.missing = "check that it exists and that the token is right", true // a bucket says 403 of a missing file
 	case code == http.StatusNotFound, code == http.StatusGone:
-		f.remedy, f.missing = "see that the address is right, and that the file was uploaded", true
+		f.remedy, f.missing = "make sure that the address is right, and that the file was uploaded", true
 	}
 	if f.retryAt = retryAt(a.Header.Get("Retry-After")); !f.retryAt.IsZero() {
-		f.remedy, f.missing = "wait: the source has asked for that", false
+		f.remedy, f.missing = "wait: the source has requested a delay", false
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.busy = f
@@ -193,7 +193,7 @@ func (w *web) accept(r *http.Request, a *http.Response) (*response, error) {
 }
 
 // errRange says that the source did not give the part that was asked for.
-var errRange = errors.New("it gives another part of the file than was asked for")
+var errRange = errors.New("it returned a different byte range than requested")
 
 // retryAt reads Retry-After, which is in seconds or a date (RFC 9110, 10.2.3); zero if it is neither.
 func retryAt(header string) time.Time {
@@ -234,7 +234,7 @@ func (b *watched) explain(err error) error {
 		err = request.Err
 	}
 	if errors.As(err, new(*tls.CertificateVerificationError)) {
-		return &failure{err: err, remedy: "if its authority is your own, name the certificate of that in SSL_CERT_FILE"}
+		return &failure{err: err, remedy: "if it uses a private CA, set SSL_CERT_FILE to the CA certificate file"}
 	}
 	return err
 }

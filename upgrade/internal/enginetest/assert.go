@@ -41,7 +41,7 @@ func WantPutBack(t *testing.T, m *Machine, why string) {
 	}
 	Stage(t, p, "1.1.0")
 	_, err = p.Start(t.Context(), upgrade.StartOptions{})
-	if no := WantRefusal(t, err, upgrade.NotReady, reasons.PrerequisiteFailed); !strings.Contains(no.Message, "put back here before") {
+	if no := WantRefusal(t, err, upgrade.NotReady, reasons.PrerequisiteFailed); !strings.Contains(no.Message, "rolled back here before") {
 		t.Error(no.Message)
 	}
 	if _, err := p.Start(t.Context(), upgrade.StartOptions{Skip: []string{"failed-before"}}); err != nil {

@@ -112,7 +112,7 @@ var (
 // CheckChannel says how the name of a channel is written, if this is none.
 func CheckChannel(name string) error {
 	if !channel().MatchString(name) {
-		return fmt.Errorf("the channel %.40q is no name of at most 32 small letters, digits, dots and hyphens", name)
+		return fmt.Errorf("the channel %.40q must be at most 32 lower-case letters, digits, dots and hyphens", name)
 	}
 	return nil
 }
@@ -141,11 +141,11 @@ func (f *Feed) normalize() error {
 func (r *Release) normalize() error {
 	switch {
 	case !word().MatchString(r.Version):
-		return errors.New("that is no version")
+		return errors.New("the version is not valid")
 	case r.Counter == 0 || r.Counter > maxCounter:
 		return fmt.Errorf("its counter is %d", r.Counter)
 	case r.RolloutHours < 0 || r.RolloutHours > MaxRollout.Hours():
-		return fmt.Errorf("its roll-out takes %v hours", r.RolloutHours)
+		return fmt.Errorf("its rollout takes %v hours", r.RolloutHours)
 	}
 	for _, name := range r.Channels {
 		if err := CheckChannel(name); err != nil {
@@ -166,10 +166,10 @@ func (r *Release) normalize() error {
 
 func (a Archive) check() error {
 	if !path().MatchString(a.Path) || !fs.ValidPath(a.Path) || a.Path == "." {
-		return fmt.Errorf("the path %.80q is not that of a file beside or below the feed", a.Path)
+		return fmt.Errorf("the path %.80q is not a file in or below the feed's directory", a.Path)
 	}
 	if u, err := url.Parse(a.URL); a.URL != "" && (err != nil || u.Host == "" || u.Scheme != "https" && u.Scheme != "http") {
-		return fmt.Errorf("%.80q is no http or https URL", a.URL)
+		return fmt.Errorf("%.80q is not an http or https URL", a.URL)
 	}
 	if a.Size <= 0 || a.Size > 4<<30 || !a.Digest().Valid() {
 		return fmt.Errorf("size or digest of %s is not valid", a.Path)

@@ -90,8 +90,8 @@ func Open(file []byte, product string, keys []archive.PublicKey) (*Signed, error
 	}
 	err := json.Unmarshal(s.Payload, &head)
 	if err == nil && head.Format != Format {
-		no := invalid(fmt.Sprintf("has format %d, and this program reads format %d", head.Format, Format))
-		no.Remedy = "install a newer release by hand"
+		no := invalid(fmt.Sprintf("has format %d, and this binary reads format %d", head.Format, Format))
+		no.Remedy = "install a newer release manually"
 		return nil, no
 	}
 	if err == nil {
@@ -104,7 +104,7 @@ func Open(file []byte, product string, keys []archive.PublicKey) (*Signed, error
 	case err != nil:
 		return nil, invalid("cannot be read: " + PlainText(err.Error()))
 	case product != "" && s.Product != product:
-		return nil, invalid(fmt.Sprintf("is that of %s, not of %s", s.Product, product))
+		return nil, invalid(fmt.Sprintf("is for %s, not for %s", s.Product, product))
 	}
 	return s, nil
 }
@@ -113,7 +113,7 @@ func Open(file []byte, product string, keys []archive.PublicKey) (*Signed, error
 // trusted key is an error, however many others are right.
 func (s *Signed) verify(keys []archive.PublicKey) error {
 	if len(s.File) > 1 && s.File[0] != '{' {
-		return invalid(fmt.Sprintf("is no feed: it begins with %.20q", s.File))
+		return invalid(fmt.Sprintf("is not a feed: it begins with %.20q", s.File))
 	}
 	end := bytes.Index(s.File, []byte("\n"+signatureStart)) + 1
 	lines := slices.Collect(bytes.Lines(s.File[end:]))
@@ -140,7 +140,7 @@ func (s *Signed) verify(keys []archive.PublicKey) error {
 		var key minisign.PublicKey
 		if key.UnmarshalText([]byte(keys[i].String())) != nil || signature.Algorithm != minisign.HashEdDSA ||
 			!hashed(s.Payload).Verify(key, text) {
-			return untrusted("was changed since the key "+id+" has signed it",
+			return untrusted("was changed after the key "+id+" signed it",
 				"publish the file as it was written, and change it only with the feed commands")
 		}
 		trusted = true
@@ -161,13 +161,13 @@ func IsWebPage(start []byte) bool {
 
 // WebPage is the refusal of a web page in place of what.
 func WebPage(what string) *api.Refusal {
-	return &api.Refusal{Kind: api.Invalid, Reason: reasons.WebPage, Message: what + " is a web page, perhaps that of a login or a proxy",
-		Remedy: "see that the address is right, and that it is served without a login or for the token"}
+	return &api.Refusal{Kind: api.Invalid, Reason: reasons.WebPage, Message: what + " is a web page, perhaps a login page or a proxy error",
+		Remedy: "make sure that the address is correct, and that it needs no login or accepts the token"}
 }
 
 func invalid(text string) *api.Refusal {
 	return &api.Refusal{Kind: api.Invalid, Reason: reasons.FeedInvalid, Message: "the feed " + text,
-		Remedy: "see that it is the file that publish has written for this product"}
+		Remedy: "make sure that it is the file that publish has written for this product"}
 }
 
 func untrusted(text, remedy string) *api.Refusal {
@@ -176,12 +176,12 @@ func untrusted(text, remedy string) *api.Refusal {
 
 func cutOff() *api.Refusal {
 	return &api.Refusal{Kind: api.Invalid, Reason: reasons.FeedCutOff,
-		Message: "the feed does not end with a whole signature: it was cut off, or is no feed", Remedy: "upload the feed again"}
+		Message: "the feed does not end with a complete signature: it was cut off, or is not a feed", Remedy: "upload the feed again"}
 }
 
 func tooLarge() *api.Refusal {
 	return &api.Refusal{Kind: api.TooLarge, Reason: reasons.FeedTooLarge, Message: fmt.Sprintf("the feed has more than %d KiB", MaxSize>>10),
-		Remedy: "see that it is the file that publish has written"}
+		Remedy: "make sure that it is the file that publish has written"}
 }
 
 // Follows returns a refusal unless s is the feed last, or a later one. last is kept in the file at path.
@@ -190,9 +190,9 @@ func (s *Signed) Follows(last *Signed, path string) error {
 		Remedy: "update the mirror or cache that serves it; if you have moved to another feed, remove " + path}
 	switch {
 	case s.Serial < last.Serial:
-		no.Message = fmt.Sprintf("the feed has the serial %d, and %d was seen here before", s.Serial, last.Serial)
+		no.Message = fmt.Sprintf("the feed has serial %d, but this server has already seen %d", s.Serial, last.Serial)
 	case s.Serial == last.Serial && !bytes.Equal(s.Payload, last.Payload):
-		no.Message = fmt.Sprintf("the feed is another than the one with its serial, %d, that was seen here before", s.Serial)
+		no.Message = fmt.Sprintf("the feed differs from an earlier one with the same serial, %d", s.Serial)
 	default:
 		return nil
 	}
@@ -205,6 +205,6 @@ func (f *Feed) Expired(now time.Time) *api.Refusal {
 		return nil
 	}
 	return &api.Refusal{Kind: api.Untrusted, Reason: reasons.FeedExpired,
-		Message: "the feed has expired on " + f.Expires.UTC().Format(time.RFC3339) + ", so nothing is installed from it",
-		Remedy:  "update the mirror, or have the maintainer renew it; see that the clock of this machine is right"}
+		Message: "the feed expired on " + f.Expires.UTC().Format(time.RFC3339) + ", so nothing is installed from it",
+		Remedy:  "update the mirror, or have the maintainer renew it; make sure that the clock of this machine is right"}
 }

@@ -89,7 +89,7 @@ func (m *Member) remember(v decide.View) {
 		j.Fleet = next
 	}
 	if err := m.started.Ledger.Note(note); err != nil && !errors.Is(err, journal.ErrReturning) {
-		m.log.Warn("cannot note the state of the fleet in the journal", "error", err)
+		m.log.Warn("cannot record the state of the fleet in the journal", "error", err)
 	}
 }
 
@@ -119,9 +119,9 @@ func (m *Member) wants(v decide.View) (ok bool, why string) {
 	case kind == "" || v.Local.OnTrial || v.Run.Status == tracking.Working:
 		return false, ""
 	case failed >= 0:
-		return false, fmt.Sprintf("%s was put back here, and is not tried again: it %s", to, j.Failed[failed].Why)
+		return false, fmt.Sprintf("%s was rolled back here, and is not tried again: it %s", to, j.Failed[failed].Why)
 	case j.Fleet.Pinned == state.SetBy:
-		return false, "its program was put there by hand or by a rollback, and stays"
+		return false, "its binary was installed manually or by a rollback, and is left in place"
 	case kind == tracking.KindUpgrade && state.Target.Digest == "":
 		return false, "the fleet has no archive of " + to
 	case state.Target.Digest == "" && !m.keeps(to):

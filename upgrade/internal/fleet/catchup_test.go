@@ -55,7 +55,7 @@ func TestCatchUp(t *testing.T) {
 		}
 		f.Rest(time.Minute)
 		f.Have("a 1.1.0, b 1.1.0, c 1.1.0, d 1.1.0, e 1.1.0, f 1.1.0, n0 1.1.0, n1 1.1.0, n2 1.1.0, n3 1.1.0, n4 1.1.0")
-		says(t, fmt.Sprint(f.Run().Log), "n4: runs the target, 1.1.0")
+		says(t, fmt.Sprint(f.Run().Log), "n4: runs the target version, 1.1.0")
 		if slots := f.Run().Fleet.CatchingUp; len(slots) > 0 || f.At("n4").Journal().Floor != 1 || !isEmpty(f.Machine("n4").Blobs) {
 			t.Errorf("afterwards: slots %v, floor %d", slots, f.At("n4").Journal().Floor)
 		}
@@ -87,7 +87,7 @@ func TestCatchUp(t *testing.T) {
 		f.Rest(time.Minute)
 		f.Add("d", "1.0.0")
 		f.Rest(10 * time.Second)
-		drifts(f, "d", "1.1.0", "1 of 3 servers would serve while d restarts")
+		drifts(f, "d", "1.1.0", "1 of 3 servers would be up while d restarts")
 	})
 	scene(t, "a release that was rolled back and is wanted again stays", func(t *testing.T) {
 		f := NewServers(t, nil, "a", "b", "c")
@@ -136,7 +136,7 @@ func TestCatchUp(t *testing.T) {
 		f.Add("d", "1.3.0")
 		f.Rest(time.Minute)
 		f.Have("a 1.2.0, b 1.1.0, c 1.2.0, d 1.3.0")
-		drifts(f, "b", "1.2.0", "by hand")
+		drifts(f, "b", "1.2.0", "manually")
 		drifts(f, "d", "1.2.0", "")
 		if s, err := f.At("a").Status(f.Ctx); err != nil || s.Rollback.To != "1.0.0" {
 			t.Errorf("%v: a rollback would go to %+v", err, s.Rollback)

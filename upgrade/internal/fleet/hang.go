@@ -29,7 +29,7 @@ func (m *Member) watchLoop(ctx context.Context) {
 		}
 		if !reported && m.reportHung(ctx) == nil {
 			reported = true
-			m.log.Error("the upgrade engine hangs, this member gets no turn; restart the server", "member", m.id)
+			m.log.Error("the upgrade engine hangs, this member is skipped; restart the server", "member", m.id)
 		}
 		m.giveUpLead(ctx, members)
 	}

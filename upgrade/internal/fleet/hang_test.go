@@ -58,7 +58,7 @@ func TestHungLeader(t *testing.T) {
 		leads(f, true)
 		f.Rest(4 * time.Second)
 		leads(f, false)
-		says(t, f.Ends(tracking.Finished).FinalState, "passed over: a hangs")
+		says(t, f.Ends(tracking.Finished).FinalState, "skipped: a hangs")
 		f.Have("a 1.1.0, b 1.0.0, c 1.0.0")
 		says(t, f.Status("b", "a").Behind, "hangs")
 		must(t, f.At("a").Healthy(f.Ctx))

@@ -43,7 +43,7 @@ func MinAvailable(setting string) (func(members int) int, error) {
 	case digits == "" && !share:
 		return func(members int) int { return members / 2 }, nil
 	case err != nil || n < 0 || share && n > 99:
-		return nil, fmt.Errorf("%.40q is neither a number of servers, such as 3, nor a whole share below 100%%, such as 75%%: %w",
+		return nil, fmt.Errorf("%.40q is neither a number of servers, such as 3, nor a whole percentage below 100%%, such as 75%%: %w",
 			setting, fs.ErrInvalid)
 	case !share:
 		return func(int) int { return n }, nil

@@ -63,7 +63,7 @@ func TestAnotherProductStaysOut(t *testing.T) {
 		f.Add("other", "1.3.0")
 		says(t, f.Upgrade("a", "1.1.0").FinalState, "on a b in")
 		_, err := f.At("other").Rollback(f.Ctx, upgrade.RollbackOptions{})
-		says(t, RefusedFor(t, err, reasons.OtherFleet).Message, `billing, and has not joined: its fleet is that of "kvd"`)
+		says(t, RefusedFor(t, err, reasons.OtherFleet).Message, `billing, and has not joined: its fleet belongs to "kvd"`)
 		RefusedFor(t, f.At("other").Config.Started.NoWayBack(f.Ctx), reasons.OtherFleet)
 		must(t, f.At("other").Healthy(f.Ctx))
 	})

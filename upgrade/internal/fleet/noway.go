@@ -19,7 +19,7 @@ import (
 func NoWayBack(ctx context.Context, backend Backend, started *guard.Started, log record.Logger) error {
 	product, version := started.Identity.Product, started.Identity.Version
 	if err := claim(ctx, backend.Record(), product); err != nil {
-		return fmt.Errorf("upgrade: tell the fleet that the way back is closed: %w", err)
+		return fmt.Errorf("upgrade: notify the fleet that rollback is no longer possible: %w", err)
 	}
 	look := nudges{added: make(chan struct{}, 1)}
 	rec := record.New(record.Config{Store: backend.Record(), Log: log, Fleet: &record.Fleet{
@@ -43,7 +43,7 @@ func NoWayBack(ctx context.Context, backend Backend, started *guard.Started, log
 		err = look.flush(ctx, backend.Record())
 	}
 	if err != nil {
-		return fmt.Errorf("upgrade: tell the fleet that the way back is closed: %w", err)
+		return fmt.Errorf("upgrade: notify the fleet that rollback is no longer possible: %w", err)
 	}
 	if started.Program.Path != "" && started.Ledger.Now().Fleet.Migrated != version {
 		_ = started.Ledger.Note(func(j *journal.Journal) { j.Fleet.Migrated = version }) // the guard writes it again

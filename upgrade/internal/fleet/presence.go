@@ -85,7 +85,7 @@ func (m *Member) InService() error {
 	defer m.mu.Unlock()
 	if why := m.view.Outdated(); why != "" {
 		return &api.Refusal{Kind: api.NotReady, Reason: reasons.Outdated, Member: m.id, Message: why,
-			Remedy: "wait until it has caught up; the status says if it cannot"}
+			Remedy: "wait until it has caught up; the status shows if it cannot"}
 	}
 	if m.view.Self == "" && time.Now().Before(m.joiningUntil) {
 		return errors.New(m.id + " is joining its fleet")
@@ -128,7 +128,7 @@ func (m *Member) judgeSuspect(reached bool) {
 		j.Fleet.Suspect = journal.FailedProgram{}
 	})
 	if !reached {
-		m.log.Warn("the database is unreachable for this binary too, so the release that was rolled back is not blamed")
+		m.log.Warn("the database is unreachable for this binary too, so the rolled-back release is not marked as failed")
 	}
 }
 

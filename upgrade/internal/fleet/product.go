@@ -25,7 +25,7 @@ func claim(ctx context.Context, store tracking.Store, product string) error {
 			return nil
 		case len(owner) > 0:
 			return &api.Refusal{Kind: api.Conflict, Reason: reasons.OtherFleet,
-				Message: fmt.Sprintf("this server is %s, and has not joined: its fleet is that of %.100q", product, owner),
+				Message: fmt.Sprintf("this server is %s, and has not joined: its fleet belongs to %.100q", product, owner),
 				Remedy:  "give each product a fleet of its own: set Name in sqlcluster.Config"}
 		}
 		if _, err := store.Swap(ctx, keyProduct, rev, []byte(product)); !errors.Is(err, tracking.ErrConflict) {

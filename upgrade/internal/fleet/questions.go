@@ -65,7 +65,7 @@ func (m *Member) ask(ctx context.Context, members []cluster.Member, q question) 
 	}
 	if err != nil {
 		for _, id := range open {
-			answers[id] = peer.Answer{Error: "it could not be asked: " + err.Error()}
+			answers[id] = peer.Answer{Error: "it could not be queried: " + err.Error()}
 		}
 		return answers
 	}
@@ -132,7 +132,7 @@ func (a *answerer) read(ctx context.Context) error {
 }
 
 func (m *Member) answer(ctx context.Context, q question) {
-	a, err := answer{ID: q.ID}, errors.New("it does not know that question")
+	a, err := answer{ID: q.ID}, errors.New("it does not support that request")
 	switch {
 	case q.Check != nil:
 		q.Check.Here = true

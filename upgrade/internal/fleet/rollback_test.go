@@ -145,7 +145,7 @@ func TestRollbackByArchive(t *testing.T) {
 			}
 		})
 		f.Replace("1.0.0", "b")
-		says(t, rollBack(f, "a").FinalState, "passed over: b")
+		says(t, rollBack(f, "a").FinalState, "skipped: b")
 		drifts(f, "b", "1.1.0", "key")
 	})
 	scene(t, "no member accepts the archive", func(t *testing.T) {

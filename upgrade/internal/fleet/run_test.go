@@ -65,7 +65,7 @@ func TestMembersComeAndGo(t *testing.T) {
 		f := NewServers(t, nil, "a", "b", "c")
 		began := time.Now()
 		r := f.Upgrade("b", "1.1.0")
-		if got := f.Restarts(); got != "b c a" || r.Fleet.Target.Version != "1.1.0" || strings.Contains(r.FinalState, "passed over") {
+		if got := f.Restarts(); got != "b c a" || r.Fleet.Target.Version != "1.1.0" || strings.Contains(r.FinalState, "skipped") {
 			t.Errorf("restarts %q, target %q: %s", got, r.Fleet.Target.Version, r.FinalState)
 		}
 		if took := time.Since(began); took > 40*time.Second { // in the bubble: nobody has waited for a poll
@@ -108,7 +108,7 @@ func TestMembersComeAndGo(t *testing.T) {
 		f.Until(InState("b", tracking.Rejoining))
 		f.Rest(time.Minute)
 		f.Terminate("b")
-		says(t, f.Ends(tracking.Failed).FinalState, "b was ended while it ran 1.1.0", "no licence")
+		says(t, f.Ends(tracking.Failed).FinalState, "b was stopped while running 1.1.0", "no licence")
 	})
 	scene(t, "silent on trial", func(t *testing.T) {
 		f := NewServers(t, nil, "a", "b", "c", "d", "e")
@@ -165,7 +165,7 @@ func TestMembersComeAndGo(t *testing.T) {
 			}
 		}, "a", "b", "c")
 		r := f.Upgrade("a", "1.1.0")
-		says(t, fmt.Sprint(r.Log), "on a c, not yet on b", "passed over: b has not checked itself in time")
+		says(t, fmt.Sprint(r.Log), "on a c, not yet on b", "passed over: b did not finish its checks in time")
 	})
 	scene(t, "an evicted process joins again", func(t *testing.T) {
 		f := NewServers(t, nil, "a", "b", "c")
@@ -229,7 +229,7 @@ func TestMinAvailable(t *testing.T) {
 		f.Until(InState("b", tracking.Rejoining))
 		f.Terminate("e")
 		r := f.Until(func(r tracking.Run) bool { return r.Waiting != nil && r.Waiting.Reason == reasons.QuorumAtRisk })
-		says(t, r.Waiting.Message, "3 of 4 servers would serve while c restarts, and 4 must")
+		says(t, r.Waiting.Message, "3 of 4 servers would be up while c restarts; 4 are required")
 		if f.Rest(time.Minute); f.Restarts() != "b" {
 			t.Fatal("another one has restarted")
 		}
@@ -240,7 +240,7 @@ func TestMinAvailable(t *testing.T) {
 		f := NewServers(t, least("70%"), "a", "b", "c")
 		Stage(t, f.At("a"), "1.1.0")
 		_, err := f.At("a").Start(f.Ctx, upgrade.StartOptions{})
-		says(t, RefusedFor(t, err, reasons.QuorumAtRisk).Message, "2 of 3, and 3 must be")
+		says(t, RefusedFor(t, err, reasons.QuorumAtRisk).Message, "2 of 3, but 3 are required")
 		_, err = f.At("a").Start(f.Ctx, upgrade.StartOptions{AllowOutage: true})
 		must(t, err)
 		f.Ends(tracking.Finished)

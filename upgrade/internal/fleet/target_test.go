@@ -45,7 +45,7 @@ func TestRollbackTarget(t *testing.T) {
 		f.Add("d", "1.0.0")
 		f.Rest(90 * time.Second)
 		f.Upgrade("a", "1.3.0")
-		says(t, rollBack(f, "a").FinalState, "1.2.0 on a b c", "passed over: d")
+		says(t, rollBack(f, "a").FinalState, "1.2.0 on a b c", "skipped: d")
 	})
 	scene(t, "was rolled back locally on every member, without a run", func(t *testing.T) {
 		var ill atomic.Bool

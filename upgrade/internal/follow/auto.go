@@ -48,7 +48,7 @@ func (f *Follower) lead(ctx context.Context, s *survey) error {
 	}
 	if obstacle = nil; err != nil && !errors.Is(err, errChanged) && ctx.Err() == nil {
 		obstacle = until(time.Now().Add(min(obstaclePause, f.c.Interval)), asWaiting(err))
-		obstacle.Message = step.release.Version + " is not installed by itself: " + obstacle.Message
+		obstacle.Message = step.release.Version + " is not installed automatically: " + obstacle.Message
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()

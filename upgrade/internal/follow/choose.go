@@ -99,10 +99,10 @@ func (x *facts) forbidden(r feed.Release) *tracking.Waiting {
 	case r.Withdrawn != "":
 		return waiting(reasons.Withdrawn, "wait for the next release", "%s was withdrawn: %s", r.Version, r.Withdrawn)
 	case r.Paused:
-		return waiting(reasons.ReleasePaused, "wait until it goes on", "the maintainer has paused %s", r.Version)
+		return waiting(reasons.ReleasePaused, "wait until it is resumed", "the maintainer has paused %s", r.Version)
 	case r.Counter < x.floor:
 		return waiting(reasons.BelowFloor, "wait for a later release; if none was rolled back, tell the maintainer these counters",
-			"%s has the counter %d, and %d was installed here: after a rollback, only releases from the one that was rolled back upward install",
+			"%s has the counter %d, but %d was installed here: after a rollback, only the rolled-back release or a later one can be installed",
 			r.Version, r.Counter, x.floor)
 	case !served:
 		return waiting(reasons.NoPlatform, "ask the maintainer for that build", "%s has no archive for %s", r.Version,
@@ -115,12 +115,12 @@ func (x *facts) forbidden(r feed.Release) *tracking.Waiting {
 					"have the maintainer withdraw "+step.Version+", or try it again: latest --version "+step.Version,
 					"%s is blocked by the required release %s, which %s", r.Version, step.Version, why)
 			}
-			return waiting(reasons.RequiredFirst, "install that one", "%s has to be installed before %s", step.Version, r.Version)
+			return waiting(reasons.RequiredFirst, "install that release", "%s has to be installed before %s", step.Version, r.Version)
 		}
 	}
 	for _, runs := range x.versions {
 		if own := x.feed.Find(runs); own != nil && own.Required && own.Commit && own.Withdrawn == "" && own.Counter < r.Counter && x.kept {
-			return waiting(reasons.AwaitsCommit, "if all is well: commit", "%s has to be committed before %s is installed", runs, r.Version)
+			return waiting(reasons.AwaitsCommit, "if the release is healthy: commit", "%s has to be committed before %s is installed", runs, r.Version)
 		}
 	}
 	return nil
@@ -140,15 +140,15 @@ func (x *facts) held(r feed.Release) *tracking.Waiting {
 	if why := x.unfit(r); why != nil {
 		return why
 	}
-	const byHand = "to have it now: latest"
+	const byHand = "to install it now: latest"
 	p := x.shared.policy
 	for _, runs := range x.versions {
 		_, ordered := x.compare(r, runs)
 		switch allowed, measured := within(p.Only, runs, r.Version); {
 		case !ordered || !measured:
-			return waiting(reasons.VersionUnknown, byHand, "it cannot be told how far it is from %s to %s", runs, r.Version)
+			return waiting(reasons.VersionUnknown, byHand, "the size of the step from %s to %s is unknown", runs, r.Version)
 		case !allowed:
-			return waiting(reasons.BeyondPolicy, byHand, "from %s to %s is a larger step than the policy allows", runs, r.Version)
+			return waiting(reasons.BeyondPolicy, byHand, "the step from %s to %s is larger than the policy allows", runs, r.Version)
 		}
 	}
 	old, turn := x.now.Add(minAge(p)), x.turn(r)
@@ -157,9 +157,9 @@ func (x *facts) held(r feed.Release) *tracking.Waiting {
 	}
 	switch {
 	case turn.After(x.now) && turn.After(old):
-		return until(turn, waiting(reasons.NotInPhase, byHand, "the roll-out of %s has not reached this cluster yet", r.Version))
+		return until(turn, waiting(reasons.NotInPhase, byHand, "the rollout of %s has not reached this cluster yet", r.Version))
 	case old.After(x.now) && minAge(p) > 0:
-		return until(old, waiting(reasons.TooYoung, byHand, "%s has not been known here for the minimum age yet", r.Version))
+		return until(old, waiting(reasons.TooYoung, byHand, "%s was first seen less than the minimum age ago", r.Version))
 	}
 	return nil
 }
@@ -252,11 +252,11 @@ func (x *facts) step() step {
 	case job.running():
 		why = waiting(reasons.Downloading, "", "%s is downloading %s", job.Member, job.Version)
 	case p.Mode == api.AutoOff:
-		why = waiting(reasons.PolicyTells, "to look now: available", "the policy is off: the feed is not read")
+		why = waiting(reasons.PolicyTells, "to check now: available", "the policy is off: the feed is not read")
 	case x.run.Status == tracking.Working:
-		why = waiting(reasons.RunInProgress, "", "run %s is under way", x.run.ID)
+		why = waiting(reasons.RunInProgress, "", "run %s is in progress", x.run.ID)
 	case latest != nil && x.staged() && x.run.By != autoBy:
-		why = waiting(reasons.AlreadyStaged, "start it, or unstage it", "%s was staged by a person, and is left to them", x.run.Archive.Version)
+		why = waiting(reasons.AlreadyStaged, "start it, or unstage it", "%s was staged by an operator, so automatic updates leave it alone", x.run.Archive.Version)
 	case latest != nil && p.Mode == api.AutoNotify:
 		why = waiting(reasons.PolicyTells, "to install it: latest", "%s is available; the policy is to notify", latest.Version)
 	case p.Mode == api.AutoNotify, len(x.newer()) == 0, x.unusable() != nil:
@@ -264,7 +264,7 @@ func (x *facts) step() step {
 		why = x.unready
 	case len(x.versions) > 1:
 		why = waiting(reasons.MixedVersions, "bring them to one version: retry, rollback or latest",
-			"the members run %s, so nothing is installed by itself", strings.Join(x.versions, " and "))
+			"the members run %s, so nothing is installed automatically", strings.Join(x.versions, " and "))
 	default:
 		return x.automatic()
 	}
@@ -293,7 +293,7 @@ func (x *facts) automatic() step {
 			return step{release: r, start: true}
 		}
 	case again.After(x.now) && x.run.Committed.IsZero() && !x.staged():
-		why = until(again, waiting(reasons.DailyLimit, "if all is well: commit; or, to have it now: latest",
+		why = until(again, waiting(reasons.DailyLimit, "if the release is healthy: commit; or, to install it now: latest",
 			"%s waits: the last automatic upgrade began less than a day ago", r.Version))
 	case job != nil && job.Failed != nil && job.Digest == string(a.Digest()) && job.Failed.Until.After(x.now):
 		why = job.Failed

@@ -39,7 +39,7 @@ func (f *Follower) Fetch(ctx context.Context, o api.FetchOptions) (api.FeedDownl
 		switch {
 		case err != nil:
 		case now.Download == nil || now.Download.ID != j.ID:
-			j.Failed = waiting(reasons.Downloading, "look at the status", "another download has taken the place of that of %s", j.Version)
+			j.Failed = waiting(reasons.Downloading, "look at the status", "another download has replaced the download of %s", j.Version)
 		default:
 			j = *now.Download
 		}
@@ -57,9 +57,9 @@ func (x *facts) offer(version string) (*feed.Release, *tracking.Waiting) {
 	}
 	switch r := x.feed.Find(version); {
 	case r == nil:
-		return nil, waiting(reasons.NoSuchRelease, "see what it has: available", "the feed has no release %.130q", version)
+		return nil, waiting(reasons.NoSuchRelease, "list its releases: available", "the feed has no release %.130q", version)
 	case !x.forward(*r):
-		return nil, waiting(reasons.UpToDate, "to see where a rollback would go: status", "%s is not newer than what runs", r.Version)
+		return nil, waiting(reasons.UpToDate, "to see where a rollback would go: status", "%s is not newer than the running version", r.Version)
 	default:
 		return r, x.forbidden(*r)
 	}
@@ -70,10 +70,10 @@ func (s *survey) inTheWay(j job) error {
 	switch r, digest := s.run, j.Digest; {
 	case j.By != autoBy && s.view.Replaceable():
 	case r.Status == tracking.Working && r.Archive.Digest != digest:
-		return &api.Refusal{Kind: api.Conflict, Reason: reasons.RunInProgress, Message: "run " + r.ID + " is under way",
+		return &api.Refusal{Kind: api.Conflict, Reason: reasons.RunInProgress, Message: "run " + r.ID + " is in progress",
 			Remedy: "wait until it has ended"}
 	case s.staged() && r.Archive.Digest != digest && (r.By != autoBy || r.Status == tracking.Staging):
-		return &api.Refusal{Kind: api.Conflict, Reason: reasons.AlreadyStaged, Message: r.Archive.Version + " is staged already",
+		return &api.Refusal{Kind: api.Conflict, Reason: reasons.AlreadyStaged, Message: r.Archive.Version + " is already staged",
 			Remedy: "start it, or unstage it first"}
 	}
 	return nil
@@ -100,7 +100,7 @@ func (f *Follower) request(ctx context.Context, s *survey, r feed.Release, j job
 	}
 	if most := cmp.Or(f.c.Policy().MaxSize, archive.DefaultMaxSize); a.Size > most {
 		return j, &api.Refusal{Kind: api.TooLarge, Reason: reasons.ArchiveTooLarge, Remedy: "raise Config.MaxArchive",
-			Message: fmt.Sprintf("the archive of %s has %d bytes, at most %d are taken", r.Version, a.Size, most)}
+			Message: fmt.Sprintf("the archive of %s has %d bytes, the limit is %d", r.Version, a.Size, most)}
 	}
 	need := a.Size
 	if skipsSpace(j.Skip) {

@@ -392,7 +392,7 @@ func TestNeverAgain(t *testing.T) {
 			s.Unstage()
 			s.policy(atOnce)
 		}},
-		"fetched and unstaged by a person": {story: func(s *scene) {
+		"fetched and unstaged by an operator": {story: func(s *scene) {
 			s.Must(s.fetch("m2", ""))
 			s.Unstage()
 			s.policy(atOnce)

@@ -110,8 +110,8 @@ func (f *Follower) Follows() bool { return f.c.Location != "" }
 func (f *Follower) usable() error {
 	if !f.Follows() {
 		return &api.Refusal{Kind: api.Unsupported, Reason: reasons.NoFeed, Member: f.c.Self,
-			Message: "this server follows no feed: it has none, or " + f.c.Variable + " is off",
-			Remedy:  "start it with the URL or directory of one in " + f.c.Variable + ", or upload an archive"}
+			Message: "this server follows no feed: none is configured, or " + f.c.Variable + " is off",
+			Remedy:  "start it with the URL or directory of a feed in " + f.c.Variable + ", or upload an archive"}
 	}
 	return f.c.Life.AwaitRunning()
 }

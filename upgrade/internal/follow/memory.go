@@ -53,7 +53,7 @@ func (f *Follower) recall() {
 		f.signed, err = feed.Open(f.memory.File, f.c.Product, f.c.Keys)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		f.c.Log.Warn("cannot use the feed that was seen last, and forgets its serial", "file", f.memoryPath(), "error", err)
+		f.c.Log.Warn("cannot use the last seen feed, discarding its serial", "file", f.memoryPath(), "error", err)
 		f.memory = memory{Notified: f.memory.Notified}
 	}
 	f.own.CheckedAt, f.stored = f.memory.CheckedAt, f.signed != nil

@@ -31,17 +31,17 @@ func acts(p api.FeedPolicy) bool { return p.Mode == api.AutoDownload || p.Mode =
 func checkPolicy(p api.FeedPolicy) (err error) {
 	switch {
 	case !slices.Contains([]string{api.AutoOff, api.AutoNotify, api.AutoDownload, api.AutoInstall}, p.Mode):
-		return fmt.Errorf("the mode %.40q is none of off, notify, download and install", p.Mode)
+		return fmt.Errorf("the mode %.40q is not off, notify, download or install", p.Mode)
 	case !slices.Contains([]string{"", "patch", "minor", "major"}, p.Only):
-		return fmt.Errorf("the largest step %.40q is none of patch, minor and major", p.Only)
+		return fmt.Errorf("the largest step %.40q is not patch, minor or major", p.Only)
 	case p.Wariness != nil && !(*p.Wariness >= 0 && *p.Wariness <= 1):
-		return fmt.Errorf("the wariness is %v, and not from 0 to 1", *p.Wariness)
+		return fmt.Errorf("the wariness is %v, but must be from 0 to 1", *p.Wariness)
 	case p.Mode != api.AutoInstall && (p.Window != "" || p.BakeTime != 0):
-		return errors.New("window and bake time are those of automatic runs, which only the mode install begins")
+		return errors.New("window and bake time apply to automatic runs, which require the mode install")
 	case p.Mode != api.AutoInstall && p.Rollout != tracking.Rollout{}:
-		return errors.New("waves, zones and their limits are those of automatic runs, which only the mode install begins")
+		return errors.New("waves, zones and their limits apply to automatic runs, which require the mode install")
 	case !acts(p) && (p.Only != "" || p.MinAge != 0 || p.Wariness != nil):
-		return errors.New("largest step, minimum age and wariness count only in the modes download and install")
+		return errors.New("largest step, minimum age and wariness apply only in the modes download and install")
 	case p.Channel != "":
 		return feed.CheckChannel(p.Channel)
 	}
@@ -81,7 +81,7 @@ func (f *Follower) SetPolicy(ctx context.Context, p api.FeedPolicy) (api.FeedPol
 		sh.Policy, _ = json.Marshal(p)
 		sh.Cluster = cmp.Or(sh.Cluster, rand.Text())
 		if job := sh.Download; job.running() && (p.Mode == api.AutoOff || job.By == autoBy && !acts(p)) {
-			job.Failed = waiting(reasons.DownloadFailed, "ask for it again: latest", "the download was ended by the policy %s", p.Mode)
+			job.Failed = waiting(reasons.DownloadFailed, "request it again: latest", "the download was cancelled by the policy %s", p.Mode)
 		} else if job != nil && job.Failed != nil {
 			job.Failed.Until = time.Time{}
 		}

@@ -146,7 +146,7 @@ func (f *Follower) take(ctx context.Context, s *survey, id string, fresh bool) b
 	if err == nil && len(got.File) > 0 {
 		if err = f.accept(got.File, got.Seen); err != nil {
 			s.distrust = asWaiting(err)
-			s.distrust.Message = "as " + id + " has it, " + s.distrust.Message
+			s.distrust.Message = "as " + id + " reports it, " + s.distrust.Message
 		}
 	}
 	return err == nil

@@ -62,7 +62,7 @@ func decodeShared(data []byte) (s shared) {
 	}
 	if err != nil {
 		s.policy = api.FeedPolicy{Mode: api.AutoOff}
-		s.unreadable = waiting(reasons.RecordUnavailable, "set the policy again", "the policy on record cannot be read by this program: %v", err)
+		s.unreadable = waiting(reasons.RecordUnavailable, "set the policy again", "the stored policy cannot be read by this binary: %v", err)
 	}
 	return s
 }

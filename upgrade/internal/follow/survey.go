@@ -151,13 +151,13 @@ func (s *survey) countMembers() {
 		case !m.Healthy && !answered || s.view.Reports != nil && a.Version == "":
 			s.unready = waiting(reasons.MemberUnhealthy, "bring it back, or remove it from the cluster", "%s does not answer", id)
 		case m.Leader && answered && a.Feed == nil:
-			s.unready = waiting(reasons.NoFeed, "give every member the feed", "%s leads, and follows no feed", id)
+			s.unready = waiting(reasons.NoFeed, "configure the feed on every member", "the leader %s follows no feed", id)
 		case a.Bake != nil && !a.Bake.Until.IsZero() && (s.unready == nil || s.unready.Reason == reasons.Baking):
 			s.unready = until(a.Bake.Until, waiting(reasons.Baking, "", "%s is in its bake time", a.Bake.Version))
 		}
 	}
 	if s.leaderID() == "" {
-		s.unready = waiting(reasons.MemberUnhealthy, "see that enough members are up", "it is not known who leads")
+		s.unready = waiting(reasons.MemberUnhealthy, "make sure that enough members are up", "no leader is known")
 	}
 	slices.Sort(s.versions)
 	slices.Sort(s.platforms)
@@ -174,7 +174,7 @@ func (s *survey) recallRuns(history []tracking.Ending) {
 		case e.Kind == tracking.KindRollback:
 			s.tried[e.From] = "was rolled back" + decide.By(e.By)
 		case e.Result != tracking.EndFinished:
-			s.tried[e.To] = "did not come through run " + e.ID
+			s.tried[e.To] = "did not succeed in run " + e.ID
 		case slices.Contains(s.versions, e.To):
 			delete(s.tried, e.To)
 		default:
@@ -186,7 +186,7 @@ func (s *survey) recallRuns(history []tracking.Ending) {
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.answers)) {
 		for _, version := range s.answers[id].Failed {
-			s.tried[version] = "was put back on " + id
+			s.tried[version] = "was rolled back on " + id
 		}
 	}
 	for _, r := range s.run.Fleet.Retracted {
@@ -197,7 +197,7 @@ func (s *survey) recallRuns(history []tracking.Ending) {
 		return
 	}
 	if job.Run == r.ID || job.Failed != nil && job.Failed.Reason != reasons.StoreFull { // the latter while the members fetched it
-		s.tried[job.Version] = "was unstaged by a person"
+		s.tried[job.Version] = "was unstaged by an operator"
 	}
 }
 

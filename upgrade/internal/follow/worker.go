@@ -119,7 +119,7 @@ func (f *Follower) wanted(ctx context.Context, j job) (s *survey, r *feed.Releas
 			return s, r, a, s.inTheWay(j)
 		}
 	}
-	return s, nil, a, mismatch("the feed has other archives for %s than when the download was asked for", j.Version)
+	return s, nil, a, mismatch("the feed's archives for %s have changed since the download was requested", j.Version)
 }
 
 func (f *Follower) downloadAndStage(ctx context.Context, j job) (run string, err error) {
@@ -166,7 +166,7 @@ func (f *Follower) makeRoom(path string, a feed.Archive, skip []string) error {
 	}
 	if room := precheck.RoomFor(need, 2, f.c.Dir); room.Result == api.Fail && !skipsSpace(skip) {
 		return &api.Refusal{Kind: api.NoSpace, Reason: reasons.StoreFull, Member: f.c.Self,
-			Message: fmt.Sprintf("%s has no room for the download in %s: %s", f.c.Self, f.c.Dir, room.Seen), Remedy: room.Fix.Text}
+			Message: fmt.Sprintf("%s has too little free space for the download in %s: %s", f.c.Self, f.c.Dir, room.Seen), Remedy: room.Fix.Text}
 	}
 	return nil
 }
@@ -208,5 +208,5 @@ func (f *Follower) stage(ctx context.Context, j job, path string) (run string, e
 
 func mismatch(format string, args ...any) error {
 	return &api.Refusal{Kind: api.Untrusted, Reason: reasons.DownloadMismatch, Message: fmt.Sprintf(format, args...),
-		Remedy: "tell the maintainer"}
+		Remedy: "report this to the maintainer"}
 }

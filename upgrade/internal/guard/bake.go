@@ -74,10 +74,10 @@ func (s *Started) FailBake(ctx context.Context) (why string, err error) {
 // holds returns an error unless the running and the previous binary have these digests.
 func (s *Started) holds(ctx context.Context, running, previous archive.Digest) error {
 	if d, err := s.Program.Digest(ctx); err != nil || d != running {
-		return errors.Join(errors.New("the program was replaced by hand"), err)
+		return errors.Join(errors.New("the binary was replaced manually"), err)
 	}
 	if d, err := (&swap.Executable{Program: s.Program}).Previous(ctx); err != nil || d != previous {
-		return errors.New("the previous program is gone, or was changed")
+		return errors.New("the previous binary is missing or was changed")
 	}
 	return nil
 }

@@ -156,7 +156,7 @@ func (s *Started) BootAs(p program.Program) error {
 		s.Stuck = err.Error()
 		return err
 	case journal.StartBeside:
-		err := fmt.Errorf("upgrade: another process of %s %s is on trial; this one was started beside it, does not count, and takes no part in upgrades: %w", p.Base(), s.Identity.Version, fs.ErrExist)
+		err := fmt.Errorf("upgrade: another process of %s %s is on trial; this additional process is not counted, and takes no part in upgrades: %w", p.Base(), s.Identity.Version, fs.ErrExist)
 		s.Ledger.Refuse(err)
 		return err
 	case journal.StartStuck:
@@ -208,7 +208,7 @@ func why(j journal.Journal, unfit string) string {
 	if reason := cmp.Or(j.Why, unfit); reason != "" {
 		return reason
 	}
-	return fmt.Sprintf("ended %d times within %v of its start", j.Starts, j.Guard.Lasts)
+	return fmt.Sprintf("exited %d times within %v of its start", j.Starts, j.Guard.Lasts)
 }
 
 // putBack puts the previous program in place and starts it. If it returns, that
@@ -231,9 +231,9 @@ func (s *Started) putBack(why string) error {
 	}
 	if err != nil {
 		s.Life.Over()
-		return fmt.Errorf("upgrade: %s, and the one before could not be put back: %w", s.sentence(why), err)
+		return fmt.Errorf("upgrade: %s, and the rollback failed: %w", s.sentence(why), err)
 	}
-	return fmt.Errorf("upgrade: %s; the one before is put back, and could not be started: %w; start the server again", s.sentence(why), s.reexec(why))
+	return fmt.Errorf("upgrade: %s; the previous binary was restored, but could not be started: %w; start the server again", s.sentence(why), s.reexec(why))
 }
 
 // back is how the host puts the program from before back, nil if it has no way of its own.
@@ -285,7 +285,7 @@ func (s *Started) StartOver() error {
 // NoWayBack is that of upgrade.Started.
 func (s *Started) NoWayBack(ctx context.Context) error {
 	if ctx.Err() != nil {
-		return fmt.Errorf("upgrade: close the way back: %w", context.Cause(ctx))
+		return fmt.Errorf("upgrade: disable rollback: %w", context.Cause(ctx))
 	}
 	j := s.Ledger.Now()
 	if j.New == "" && j.Kept == nil {
@@ -304,7 +304,7 @@ func (s *Started) NoWayBack(ctx context.Context) error {
 		})
 	}
 	if err != nil {
-		return fmt.Errorf("upgrade: close the way back: %w", err)
+		return fmt.Errorf("upgrade: disable rollback: %w", err)
 	}
 	s.noWayBack.Store(true)
 	return nil

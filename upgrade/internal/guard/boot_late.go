@@ -41,7 +41,7 @@ func (w *bootWait) begin(p program.Program) {
 			return
 		}
 		w.noted = s.Ledger.Edit(func(j *journal.Journal) {
-			j.Why = fmt.Sprintf("had not come to serve when it was stopped, more than %v after its start (%s took %v)", limit, j.OldVersion, j.Guard.Took.Round(time.Millisecond))
+			j.Why = fmt.Sprintf("had not become ready when it was stopped, more than %v after its start (%s took %v)", limit, j.OldVersion, j.Guard.Took.Round(time.Millisecond))
 		}) == nil
 	})
 }

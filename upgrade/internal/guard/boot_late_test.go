@@ -66,7 +66,7 @@ func TestStopBeforeBoot(t *testing.T) {
 				s.Process.Start = func(string) error { return ended }
 				err = s.BootAs(p)
 				defer s.Trial.End()
-				if back := errors.Is(err, ended) && strings.Contains(err.Error(), "2 had not come to serve when it was stopped, more than 30s after its start (1 took 1s)"); back != c.back {
+				if back := errors.Is(err, ended) && strings.Contains(err.Error(), "2 had not become ready when it was stopped, more than 30s after its start (1 took 1s)"); back != c.back {
 					t.Errorf("put back: %v; %v", back, err)
 				}
 			})

@@ -8,5 +8,5 @@ import (
 )
 
 func (s *Started) ExecAgain([]string) error {
-	return fmt.Errorf("a process cannot become %s here: %w", s.Program.Path, errors.ErrUnsupported)
+	return fmt.Errorf("cannot exec %s on this platform: %w", s.Program.Path, errors.ErrUnsupported)
 }

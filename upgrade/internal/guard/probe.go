@@ -120,7 +120,7 @@ func ask(ctx context.Context, path, dir string, env []string, limit time.Duratio
 	cmd, err := startProbe(ctx, path, dir, append(slices.Clip(env), probeEnv+"=3:"+nonce), w, words)
 	if err != nil {
 		w.Close()
-		return api.Answer{}, fmt.Errorf("upgrade: probe: the new program does not start: %w", err)
+		return api.Answer{}, fmt.Errorf("upgrade: probe: the new binary does not start: %w", err)
 	}
 	w.Close()
 	// The pipe ends with the last process that holds it; a grandchild must not
@@ -133,17 +133,17 @@ func ask(ctx context.Context, path, dir string, env []string, limit time.Duratio
 	var a api.Answer
 	switch {
 	case ctx.Err() != nil:
-		return a, fmt.Errorf("upgrade: probe: the new program hangs: %w%s", context.Cause(ctx), words)
+		return a, fmt.Errorf("upgrade: probe: the new binary hangs: %w%s", context.Cause(ctx), words)
 	case waitErr != nil && (len(data) == 0 || !errors.Is(waitErr, syscall.ECHILD)): // a server may reap every child
-		return a, fmt.Errorf("upgrade: probe: the new program ends with %w%s", waitErr, words)
+		return a, fmt.Errorf("upgrade: probe: the new binary exits with %w%s", waitErr, words)
 	case readErr != nil:
 		return a, fmt.Errorf("upgrade: probe: %w", readErr)
 	case len(data) == 0:
-		return a, fmt.Errorf("upgrade: probe: the new program ends without an answer; "+
+		return a, fmt.Errorf("upgrade: probe: the new binary exits without an answer; "+
 			"does its main begin with httpserver.New, daemon.New or upgrade.Probe?%s", words)
 	}
 	if err := json.Unmarshal(data, &a); err != nil || a.Nonce != nonce {
-		return a, fmt.Errorf("upgrade: probe: the new program answers %.80q, which is no answer to this probe%s", data, words)
+		return a, fmt.Errorf("upgrade: probe: the new binary answers %.80q, which is not a probe response%s", data, words)
 	}
 	return a, nil
 }
@@ -172,28 +172,28 @@ func startProbe(ctx context.Context, path, dir string, env []string, w *os.File,
 // Fits returns an error that says why a program that gives this answer must not
 // be installed as version of product.
 func Fits(a api.Answer, product, version, variant string) error {
-	return matches(a, "the program in the archive", "its manifest says", product, version, variant)
+	return matches(a, "the binary in the archive", "its manifest says", product, version, variant)
 }
 
 // Returns is fits of the program that is kept from before.
 func Returns(a api.Answer, product, version string) error {
-	return matches(a, "the program that is kept", "the journal says", product, version, "")
+	return matches(a, "the previous binary", "the journal says", product, version, "")
 }
 
 func matches(a api.Answer, it, source, product, version, variant string) error {
 	switch {
 	case a.Product != product:
-		return fmt.Errorf("%s says that it is %q, not %q", it, a.Product, product)
+		return fmt.Errorf("%s identifies itself as %q, not %q", it, a.Product, product)
 	case version != "" && a.Version != version:
-		return fmt.Errorf("%s says that it is version %q; %s %q", it, a.Version, source, version)
+		return fmt.Errorf("%s reports version %q; %s %q", it, a.Version, source, version)
 	case a.OS != Goos || a.Arch != Goarch:
-		return fmt.Errorf("%s says that it was built for %s/%s; this is %s/%s", it, a.OS, a.Arch, Goos, Goarch)
+		return fmt.Errorf("%s reports that it was built for %s/%s; this is %s/%s", it, a.OS, a.Arch, Goos, Goarch)
 	case variant != "" && a.Variant != "" && a.Variant != variant:
-		return fmt.Errorf("%s says that it is variant %q; this is %q", it, a.Variant, variant)
+		return fmt.Errorf("%s reports variant %q; this server is %q", it, a.Variant, variant)
 	case !slices.Contains(a.Reads, tracking.Format):
 		return fmt.Errorf("%s reads record formats %v; the record is written in %d", it, a.Reads, tracking.Format)
 	case a.Writes > tracking.Format:
-		return fmt.Errorf("%s writes record format %d at once; this one reads up to %d", it, a.Writes, tracking.Format)
+		return fmt.Errorf("%s immediately writes record format %d; this one reads up to %d", it, a.Writes, tracking.Format)
 	}
 	return nil
 }

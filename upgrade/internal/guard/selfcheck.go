@@ -61,10 +61,10 @@ func (s *Started) unfit(j journal.Journal) string {
 		return ""
 	}
 	if v := s.Identity.Version; v != j.NewVersion && j.NewVersion != "" {
-		return fmt.Sprintf("says that it is version %q, not %q", v, j.NewVersion)
+		return fmt.Sprintf("reports version %q, not %q", v, j.NewVersion)
 	}
 	if lost := s.Rights.lacks(j.Guard.Capabilities); lost != 0 {
-		return fmt.Sprintf("runs without %v, which the program before had", lost)
+		return fmt.Sprintf("runs without %v, which the previous binary had", lost)
 	}
 	return ""
 }

@@ -17,7 +17,7 @@ import (
 
 // errEnding is why a program that was put back is not started: the process ends,
 // and whoever starts the server next starts that one.
-var errEnding = errors.New("the server ends")
+var errEnding = errors.New("the server is shutting down")
 
 // A Server is what is around a program on trial: how it leaves. New fills it in.
 type Server struct {
@@ -85,13 +85,13 @@ func (s *Started) reexec(why string) error {
 		s.Life.Over()
 		undo()
 		if h != nil {
-			h.Log.Error("the program from before is put back, and could not be started; start the server again", "error", err)
+			h.Log.Error("the previous binary was restored, but could not be started; start the server again", "error", err)
 		}
 		return err
 	}
 	// Whoever watches is not told that it is over: it sees the end of this process, and
 	// starts what is in place.
-	h.Dead(fmt.Errorf("the program from before is put back, the host was stopped, and it could not be started: %w; start the server again", err))
+	h.Dead(fmt.Errorf("the previous binary was restored and the application stopped, but the binary could not be started: %w; start the server again", err))
 	if !h.Parks() {
 		s.Exit(1)
 	}
@@ -105,7 +105,7 @@ func (s *Started) shutdownHost(why string) (undo func(), err error) {
 	if h == nil {
 		return func() {}, nil
 	}
-	h.Log.Warn("this program is no good, and makes way for the one before", "which", why)
+	h.Log.Warn("this binary has failed, rolling back to the previous one", "which", why)
 	ctx, cancel := context.WithCancelCause(context.Background())
 	defer cancel(nil)
 	go s.heartbeat(ctx, cancel)
@@ -170,12 +170,12 @@ func (s *Started) waitedFor(j journal.Journal) bool {
 // process: that one reads why, and sees the end.
 func (s *Started) giveUp(why string) error {
 	if err := s.Ledger.Seal(func(j *journal.Journal) { j.Why = why }); err != nil {
-		return fmt.Errorf("upgrade: %s, and the one before could not be told: %w", s.sentence(why), err)
+		return fmt.Errorf("upgrade: %s, and the previous process could not be notified: %w", s.sentence(why), err)
 	}
 	if _, err := s.shutdownHost(why); err != nil {
 		return fmt.Errorf("upgrade: %s: %w", s.sentence(why), err)
 	}
 	s.Trial.End()
 	s.Exit(1)
-	return fmt.Errorf("upgrade: %s; the one before takes over again", s.sentence(why))
+	return fmt.Errorf("upgrade: %s; the previous process takes over again", s.sentence(why))
 }

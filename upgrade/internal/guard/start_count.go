@@ -137,7 +137,7 @@ func (s *Started) count() error {
 // startupTimeout puts a program back that has not come to Boot within limit.
 func (s *Started) startupTimeout(limit time.Duration) {
 	if _, ok := begun(); ok && s.Returnable(context.Background()) == nil {
-		_ = s.putBack(fmt.Sprintf("did not come to serve within %v", limit) + MoreTime)
+		_ = s.putBack(fmt.Sprintf("did not become ready within %v", limit) + MoreTime)
 	}
 }
 
@@ -166,7 +166,7 @@ func (s *Started) markSurvived(stopped string) {
 		if g := j.Guard; g != nil && (stopped != "" || j.Ill >= g.Confirm) {
 			j.Starts = max(j.Starts, g.Limit)
 			j.Why = cmp.Or(j.Why, stopped,
-				fmt.Sprintf("was not healthy for %v in all while it was on trial", j.Ill.Round(time.Second))+MoreTime)
+				fmt.Sprintf("was unhealthy for a total of %v during its trial", j.Ill.Round(time.Second))+MoreTime)
 		}
 	})
 }

@@ -52,7 +52,7 @@ func (t *trial) fault(g journal.Guard, now time.Time) string {
 	case t.atWork(g, now):
 		return ""
 	case !t.ran:
-		return "had not come to serve"
+		return "had not become ready"
 	case !t.shut.IsZero() && now.Sub(t.shut) > patience:
 		return t.shutWhy
 	case t.outages.failing || now.Sub(t.heard) > patience || !t.well.IsZero() || t.ill == "":
@@ -96,6 +96,6 @@ func (s *Started) reach(others []string) bool {
 // That start says so in any case.
 func (s *Started) tellStop(why string) {
 	if h := s.Trial.server(); h != nil {
-		h.Log.Warn("this program is stopped, and the next start puts the one before back", "which", why, "puts_back", s.UpgradedFrom)
+		h.Log.Warn("this binary is stopping, and the next start rolls back to the previous one", "which", why, "puts_back", s.UpgradedFrom)
 	}
 }

@@ -124,15 +124,15 @@ func (t *trial) verdict(g journal.Guard, now time.Time) string {
 	defer t.mu.Unlock()
 	patience, since := patience(g), "its start"
 	if !t.works.IsZero() {
-		since = "it last said that it was still starting"
+		since = "it last reported that it was still starting"
 	}
 	switch {
 	case t.atWork(g, now):
 		return ""
 	case !t.ran && t.works.IsZero():
-		return fmt.Sprintf("did not come to serve within %v", g.Confirm)
+		return fmt.Sprintf("did not become ready within %v", g.Confirm)
 	case !t.ran:
-		return fmt.Sprintf("did not come to serve within %v after %s", g.Confirm, since)
+		return fmt.Sprintf("did not become ready within %v after %s", g.Confirm, since)
 	case now.Sub(t.heard) > patience && !t.shut.IsZero() && now.Sub(t.shut) > patience:
 		return fmt.Sprintf("%s, %v after %s", t.shutWhy, g.Confirm, since)
 	case now.Sub(t.heard) > patience:
@@ -142,7 +142,7 @@ func (t *trial) verdict(g journal.Guard, now time.Time) string {
 	case t.ill != "":
 		return fmt.Sprintf("%s, %v after %s", t.ill, g.Confirm, since)
 	}
-	return fmt.Sprintf("was not healthy for %v within %v after %s", g.MinHealthy, g.Confirm, since)
+	return fmt.Sprintf("did not stay healthy for %v within %v after %s", g.MinHealthy, g.Confirm, since)
 }
 
 // minRecheck keeps the guard from spinning while an outage puts off a deadline that is near.
@@ -279,7 +279,7 @@ func (s *Started) Returnable(ctx context.Context) error {
 			return err
 		}
 		if runs == swap.Foreign {
-			return fmt.Errorf("%s was replaced by somebody else, and stays: %w", s.Program.Path, swap.ErrChanged)
+			return fmt.Errorf("%s was replaced externally, and is left in place: %w", s.Program.Path, swap.ErrChanged)
 		}
 	}
 	previous, err := swap.OriginOfPrevious((&swap.Executable{Program: s.Program}), ctx, j.Programs())

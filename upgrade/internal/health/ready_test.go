@@ -75,7 +75,7 @@ func TestUnreadyBeforeAndAfter(t *testing.T) {
 			if failed := r.Status == tracking.Failed; failed != c.before || m.Installed() != c.want {
 				t.Errorf("%s: %s; %s is installed", r.Status, r.FinalState, m.Installed())
 			}
-			if said := strings.Contains(m.Transcript(), "was not ready before: no database"); said == c.before {
+			if said := strings.Contains(m.Transcript(), "was already not ready: no database"); said == c.before {
 				t.Errorf("the transcript says so: %v\n%s", said, m.Transcript())
 			}
 			q := m.Boot()

@@ -35,7 +35,7 @@ func Hold(p program.Program) (*ProgramLock, error) {
 	}
 	info, err := f.Stat()
 	if err == nil && !os.SameFile(info, p.Info) {
-		err = fmt.Errorf("another file lies there now: %w", os.ErrNotExist)
+		err = fmt.Errorf("the file has been replaced: %w", os.ErrNotExist)
 	}
 	if err == nil {
 		err = unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_RDLCK})

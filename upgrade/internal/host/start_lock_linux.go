@@ -22,7 +22,7 @@ func LockStarts(p program.Program) (unlock func(), err error) {
 	held, _ := f.Stat()
 	named, _ := os.Lstat(path) // the last holder may have removed it meanwhile
 	if errors.Is(err, unix.EAGAIN) || err == nil && !os.SameFile(held, named) {
-		err = errors.New("another put-back is at work; wait until it has ended")
+		err = errors.New("another put-back is running; wait until it has finished")
 	}
 	if err != nil {
 		f.Close()

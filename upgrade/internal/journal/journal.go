@@ -271,7 +271,7 @@ func Load(p program.Program) (Journal, error) {
 }
 
 func (j *Journal) load(p program.Program) error {
-	const todo = "move it away and start the server again to go on; older and unsigned releases are no longer refused then"
+	const todo = "move it away and start the server again; older and unsigned releases are then no longer refused"
 	path := program.JournalPath(p)
 	info, err := os.Lstat(path)
 	if errors.Is(err, fs.ErrNotExist) { // it may be from before there was a directory for it
@@ -282,7 +282,7 @@ func (j *Journal) load(p program.Program) error {
 		return nil
 	}
 	if err == nil && !info.Mode().IsRegular() {
-		return fmt.Errorf("upgrade: journal %s is no regular file but %v; %s: %w", path, info.Mode().Type(), todo, fs.ErrInvalid)
+		return fmt.Errorf("upgrade: journal %s is not a regular file but %v; %s: %w", path, info.Mode().Type(), todo, fs.ErrInvalid)
 	}
 	data, err := os.ReadFile(path)
 	if err != nil {

@@ -88,9 +88,9 @@ func (f Found) Recovery() recovery {
 func (f Found) NoWay() string {
 	switch {
 	case f.NoWayBack:
-		return "the one before cannot read its data any more"
+		return "the previous binary cannot read its data any more"
 	case f.Previous == swap.Missing:
-		return "no program is kept to put back"
+		return "no previous binary is kept to roll back to"
 	}
-	return "what is kept beside it is not the program from before"
+	return "the file kept next to it is not the previous binary"
 }

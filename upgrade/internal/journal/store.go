@@ -33,11 +33,11 @@ func (s *Store) Open(p program.Program) (Journal, error) {
 }
 
 // ErrReturning is why a sealed journal is not changed.
-var ErrReturning = errors.New("the program from before is being put back: start the server again")
+var ErrReturning = errors.New("a rollback to the previous binary is in progress: start the server again")
 
 // errConfirmed is why a program is not put back that was found to be no good at the
 // moment at which it was confirmed.
-var errConfirmed = errors.New("it was confirmed at that moment, and stays")
+var errConfirmed = errors.New("it was confirmed at the same moment, and stays installed")
 
 // Seal is the last change by this process, to put the program from before back.
 func (s *Store) Seal(change func(*Journal)) error {

@@ -77,8 +77,8 @@ func (s *State) AwaitRunning() error {
 	case <-time.After(beginTimeout):
 	}
 	return &api.Refusal{Kind: api.Unavailable, Reason: reasons.NotRunning, Member: s.self,
-		Message: "this server is not taking its part in upgrades yet, or no more",
-		Remedy:  "try again; if that does not help, see that the server calls Run of its Orchestrator"}
+		Message: "the upgrade engine of this server has not started yet, or has stopped",
+		Remedy:  "try again; if that does not help, make sure that the server calls Run of its Orchestrator"}
 }
 
 // Serving is done once the server shuts down.
@@ -90,7 +90,7 @@ func (s *State) ShuttingDown() error {
 		return nil
 	}
 	return &api.Refusal{Kind: api.Unavailable, Reason: reasons.ServerEnds, Member: s.self,
-		Message: s.self + " is ending, and waits for nothing more",
+		Message: s.self + " is shutting down, and has stopped waiting",
 		Remedy:  "ask again once it is back, or ask another member"}
 }
 

@@ -50,7 +50,7 @@ func (p Client) Certificate(ctx context.Context, m cluster.Member, age time.Dura
 	}
 	now := shown{at: time.Now()}
 	if now.Certificate, now.err = look(ctx, u); now.err != nil {
-		now.err = fmt.Errorf("upgrade: look at the certificate of %s: %w", at(m), now.err)
+		now.err = fmt.Errorf("upgrade: inspect the certificate of %s: %w", at(m), now.err)
 	}
 	if ctx.Err() == nil {
 		p.certificates.mu.Lock()
@@ -90,7 +90,7 @@ func look(ctx context.Context, u *url.URL) (c Certificate, err error) {
 	case !c.Until.IsZero():
 		return c, nil
 	case err == nil:
-		err = errors.New("it shows none")
+		err = errors.New("it presents no certificate")
 	}
 	return c, err
 }

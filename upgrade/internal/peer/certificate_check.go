@@ -67,7 +67,7 @@ func certificateCheck(member string, c Certificate, run time.Duration, now time.
 	end, left := c.Until.UTC().Format("2006-01-02 15:04 UTC"), c.Until.Sub(now)
 	k := api.Check{ID: api.CheckCertificate, Member: member, Severity: api.Warning, Skippable: true, Result: api.Pass, At: now,
 		Title: "Its certificate is valid until " + end + ".",
-		Why:   "nobody talks to a server whose certificate has expired, the other members neither"}
+		Why:   "clients and other members reject a server whose certificate has expired"}
 	if left >= renewBefore(c) {
 		return k
 	}

@@ -47,11 +47,11 @@ func (o *Others) Check(ctx context.Context, v decide.View, opt api.CheckOptions,
 			return
 		}
 		found[i] = o.CheckReady(ctx, []cluster.Member{m}, opt.Skip) // every version can say that
-		switch why[i] = "has not said what it found: " + err.Error(); {
+		switch why[i] = "has not reported its check results: " + err.Error(); {
 		case errors.Is(err, errEarlier):
 			why[i] = err.Error()
 		case errors.Is(err, context.DeadlineExceeded):
-			why[i] = fmt.Sprintf("has not said what it found within %v", checkTimeout)
+			why[i] = fmt.Sprintf("has not reported its check results within %v", checkTimeout)
 		}
 	})
 	unchecked = map[string]string{}
@@ -116,5 +116,5 @@ func NotReady(r api.PeerReport) error {
 	if r.Ready {
 		return nil
 	}
-	return errors.New(cmp.Or(r.Trouble, "it does not say why"))
+	return errors.New(cmp.Or(r.Trouble, "it reports no reason"))
 }

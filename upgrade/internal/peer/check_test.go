@@ -99,7 +99,7 @@ func TestCheckAmongVersions(t *testing.T) {
 		t.Fatal(err)
 	}
 	k := checkOn(r, "", "members-own")
-	if k.Result != upgrade.NotRun || !strings.HasPrefix(k.Title, "m3 runs its checks") || k.Seen != "m3 runs an earlier version, which cannot be asked that" {
+	if k.Result != upgrade.NotRun || !strings.HasPrefix(k.Title, "m3 runs its checks") || k.Seen != "m3 runs an earlier version, which does not support this request" {
 		t.Errorf("%+v", k)
 	}
 	if checkOn(r, "m2", "binary-path").Result != upgrade.Pass || checkOn(r, "m3", "binary-path").ID != "" {
@@ -136,7 +136,7 @@ func TestCheckSaysWhyOneIsSilent(t *testing.T) {
 	c.Sim.SetHealthy("m3", false)
 	r, err := c.Members["m1"].Check(t.Context(), upgrade.CheckOptions{})
 	want := "m3: nothing listens at " + strings.TrimPrefix(c.Members["m3"].Srv.URL, "http://")
-	if k := checkOn(r, "", "members-healthy"); err != nil || k.Result != upgrade.Fail || k.Seen != want || !strings.HasSuffix(k.Fix.Text, " gone for good, go on without it: --forget m3") {
+	if k := checkOn(r, "", "members-healthy"); err != nil || k.Result != upgrade.Fail || k.Seen != want || !strings.HasSuffix(k.Fix.Text, " permanently removed, continue without it: --forget m3") {
 		t.Errorf("%+v, %v\nwant %s", k, err, want)
 	}
 }

@@ -72,7 +72,7 @@ func (p Client) report(ctx context.Context, m cluster.Member) (api.PeerReport, e
 }
 
 // errEarlier says that a member runs a version which does not know the question.
-var errEarlier = errors.New("runs an earlier version, which cannot be asked that")
+var errEarlier = errors.New("runs an earlier version, which does not support this request")
 
 // Check has m judge its own machine by opt.
 func (p Client) Check(ctx context.Context, m cluster.Member, opt api.CheckOptions) (api.CheckReport, error) {
@@ -157,7 +157,7 @@ func (p Client) blob(ctx context.Context, m cluster.Member, d archive.Digest, of
 	want := fmt.Sprintf("bytes %d-%d/%d", offset, size-1, size)
 	switch got := resp.Header.Get("Content-Range"); {
 	case resp.StatusCode == http.StatusPartialContent && got != want:
-		err = fmt.Errorf("upgrade: %s: gives %q of the archive, not %q", at(m), got, want)
+		err = fmt.Errorf("upgrade: %s: returns %q of the archive, not %q", at(m), got, want)
 	case resp.StatusCode == http.StatusOK && resp.ContentLength >= 0 && resp.ContentLength != size:
 		err = fmt.Errorf("upgrade: %s: its archive has %d bytes, not %d", at(m), resp.ContentLength, size)
 	case resp.StatusCode == http.StatusOK && offset > 0: // somebody in between knows no ranges
@@ -177,7 +177,7 @@ const (
 	blobLeast     = 16 << 10
 )
 
-var errStalled = fmt.Errorf("less than %s came in %v", humanize.Bytes(blobLeast), blobIdle)
+var errStalled = fmt.Errorf("less than %s arrived in %v", humanize.Bytes(blobLeast), blobIdle)
 
 // stallReader is the archive of another member on its way.
 type stallReader struct {
@@ -261,7 +261,7 @@ func refusalFrom(m cluster.Member, resp *http.Response) error {
 	case http.StatusNotFound:
 		no.Kind = api.NotFound
 	case http.StatusUnauthorized, http.StatusForbidden:
-		no.Kind, no.Remedy = api.Forbidden, "see that the credentials of Config.PeerClient have the right \"peer\" on all members"
+		no.Kind, no.Remedy = api.Forbidden, "make sure that the credentials of Config.PeerClient have the permission \"peer\" on all members"
 	}
 	return no
 }
@@ -269,5 +269,5 @@ func refusalFrom(m cluster.Member, resp *http.Response) error {
 func noClient() error {
 	return &api.Refusal{Kind: api.NotReady, Reason: reasons.NoPeerClient,
 		Message: "this member cannot ask the others: Config.PeerClient of its server is not set",
-		Remedy:  "set it in the server's code; its transport carries the credentials that the others take for the right \"peer\""}
+		Remedy:  "set it in the server's code; its transport carries the credentials to which the other members grant the permission \"peer\""}
 }

@@ -57,7 +57,7 @@ func (o *Others) RequireFeed(ctx context.Context, v decide.View) error {
 	for _, a := range o.reports(ctx, v.Members) {
 		if id := string(a.member.ID); !slices.Contains(a.report.Features, decide.FeatureFeed) {
 			return &api.Refusal{Kind: api.Unsupported, Reason: reasons.EarlierVersion, Member: id,
-				Message: id + " has an earlier version of the library, which would ignore the policy once it leads",
+				Message: id + " has an earlier version of the library, which would ignore the policy as the leader",
 				Remedy:  "upgrade all members first, with latest or an archive"}
 		}
 	}

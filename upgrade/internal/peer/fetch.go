@@ -187,7 +187,7 @@ func (p *puller) open() error {
 			return context.Cause(p.ctx)
 		}
 		if len(holders) == 0 && err == nil {
-			trouble = errors.New("no member says that it holds it")
+			trouble = errors.New("no member reports having it")
 		}
 		if time.Since(p.since) >= pullNote && trouble != nil {
 			p.tell(trouble)
@@ -203,7 +203,7 @@ func (p *puller) tell(trouble error) {
 	if errors.As(trouble, &no) {
 		reason = no.Reason
 	}
-	p.note(reason, "does not get the archive: "+trouble.Error())
+	p.note(reason, "cannot fetch the archive: "+trouble.Error())
 }
 
 // pause waits until next, or until the record changes: others may hold the
@@ -298,14 +298,14 @@ func (f Fetcher) Fetch(ctx context.Context, run tracking.Run, note func(reason, 
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
 		case errors.Is(err, archive.ErrDigest):
-			note(reasons.WrongBytes, fmt.Sprintf("got other bytes than those of the archive from %s; tries again", p.suspects()))
+			note(reasons.WrongBytes, fmt.Sprintf("the archive from %s does not match its digest; retrying", p.suspects()))
 			p.again(true)
 			continue
 		case errors.As(err, &no):
 		default:
 			no = f.Explain(err)
 		}
-		note(no.Reason, "cannot keep the archive: "+err.Error())
+		note(no.Reason, "cannot store the archive: "+err.Error())
 		delay := pullPauseMax/2 + p.some(pullPauseMax/2)
 		if fits && no.Kind == api.NoSpace {
 			delay = FullPause(fulls)

@@ -73,10 +73,10 @@ func (o *Others) Diagnose(ctx context.Context, members []cluster.Member, cause e
 	case removed, refused && admittedBefore():
 		return Isolation{Removed: true}
 	case refused:
-		return Isolation{ShutOut: fmt.Sprintf("is not let in by %s: %v", strings.Join(refusing, " "), cause)}
+		return Isolation{ShutOut: fmt.Sprintf("is rejected by %s: %v", strings.Join(refusing, " "), cause)}
 	case leader == "" || ownVote+answeringVoters < quorum:
 		return Isolation{}
 	}
-	return Isolation{ShutOut: fmt.Sprintf("does not find its way into the cluster, although %s answer and %s leads: %v",
+	return Isolation{ShutOut: fmt.Sprintf("cannot rejoin the cluster, although %s answer and %s is the leader: %v",
 		strings.Join(answering, " "), leader, cause)}
 }

@@ -44,7 +44,7 @@ func (o *Others) NudgeGranted(ctx context.Context, v decide.View) (again time.Du
 			ctx, cancel := context.WithTimeout(ctx, decide.NotifyTime)
 			defer cancel()
 			if err := o.client.Nudge(ctx, m); err != nil {
-				o.log.Debug("cannot nudge a member", "member", m.ID, "error", err)
+				o.log.Debug("cannot notify a member", "member", m.ID, "error", err)
 			}
 		}()
 	}

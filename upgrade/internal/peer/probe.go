@@ -92,11 +92,11 @@ func DescribeUnseen(v decide.View, unseen []string) (text, remedy string) {
 			"wait for the end of that trial; the member rolls back automatically unless it becomes healthy"
 	}
 	ids := strings.Join(unseen, " ")
-	text = ids + " answers, but the rest of the cluster does not reach it"
+	text = ids + " answers, but the rest of the cluster cannot reach it"
 	if len(unseen) > 1 {
-		text = ids + " answer, but are not in touch with each other yet"
+		text = ids + " answer, but cannot reach each other yet"
 	}
-	return text, "try again in a moment; if it stays so, see the log of " + ids + ", and that the members reach each other"
+	return text, "try again shortly; if this persists, check the log of " + ids + ", and that the members reach each other"
 }
 
 // Versions asks the healthy members what they run, writes that into v.Reports, and returns their
@@ -115,7 +115,7 @@ func (o *Others) Versions(ctx context.Context, v decide.View) map[string]api.Pee
 	answers := map[string]api.PeerReport{}
 	for _, got := range o.reports(ctx, ask) {
 		if got.err != nil {
-			o.log.Debug("cannot ask a member what it runs", "member", got.member.ID, "error", got.err)
+			o.log.Debug("cannot query the version of a member", "member", got.member.ID, "error", got.err)
 		}
 		a := got.report
 		if a.Member == "" {

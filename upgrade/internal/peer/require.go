@@ -49,18 +49,18 @@ func (o *Others) RequireAnswer(ctx context.Context, v decide.View, need int64) e
 	switch {
 	case len(down) > 0:
 		return &api.Refusal{Kind: api.NotReady, Reason: reasons.MemberUnhealthy, Member: down[0], Err: why,
-			Message: strings.Join(down, " ") + " does not answer; nothing begins before all members do",
+			Message: strings.Join(down, " ") + " does not answer; a run begins only when all members do",
 			Remedy:  "bring it back, or remove it from the cluster" + decide.OrWithout("try again with", down...)}
 	case len(forbidding) > 0:
 		return &api.Refusal{Kind: api.NotReady, Reason: reasons.PeerForbidden, Member: forbidding[0], Err: why,
-			Message: strings.Join(forbidding, " ") + " does not take the credentials of " + o.self,
-			Remedy:  "see that the credentials of Config.PeerClient have the right \"peer\" on all members"}
+			Message: strings.Join(forbidding, " ") + " rejects the credentials of " + o.self,
+			Remedy:  "make sure that the credentials of Config.PeerClient have the permission \"peer\" on all members"}
 	case len(tooOld) > 0:
 		return &api.Refusal{Kind: api.NotReady, Reason: reasons.RecordFormat, Member: tooOld[0], Err: why,
 			Message: fmt.Sprintf("%s does not read records of format %d, which are written here",
 				strings.Join(tooOld, " "), tracking.Format),
-			Remedy: "bring it to this release by hand first: " +
-				"the first release with upgrades in it, or with a new record, is rolled by hand"}
+			Remedy: "upgrade it to this release manually first: the first release that " +
+				"supports upgrades, or a new record format, must be rolled out manually"}
 	}
 	return requireSpace(answers, need)
 }
@@ -83,7 +83,7 @@ func requireSpace(answers []answer, need int64) error {
 			continue
 		}
 		first = cmp.Or(first, string(a.member.ID))
-		lacking = append(lacking, fmt.Sprintf("%s can take %s (%s free there, and a reserve is left to the server)",
+		lacking = append(lacking, fmt.Sprintf("%s can store %s (%s free there, less a reserve for the server)",
 			a.member.ID, humanize.Bytes(space.Most), humanize.Bytes(space.Free)))
 	}
 	if len(lacking) == 0 {
@@ -92,7 +92,7 @@ func requireSpace(answers []answer, need int64) error {
 	return &api.Refusal{Kind: api.NoSpace, Reason: reasons.StoreFull, Member: first,
 		Message: fmt.Sprintf("the archive needs %s on every member, and %s; nothing was kept",
 			humanize.Bytes(need), strings.Join(lacking, ", ")),
-		Remedy: "free space there, or remove what the archive need not have; then send it again"}
+		Remedy: "free space there, or remove unneeded files from the archive; then send it again"}
 }
 
 // RequirePauseAfter returns a refusal if another member of v would ignore StartOptions.PauseAfter
@@ -108,8 +108,8 @@ func (o *Others) RequirePauseAfter(ctx context.Context, v decide.View) error {
 			continue
 		}
 		return &api.Refusal{Kind: api.Unsupported, Reason: reasons.EarlierVersion, Member: string(m.ID),
-			Message: string(m.ID) + " runs an earlier version, which would not pause by itself",
-			Remedy:  "start the upgrade without that, and pause it by hand"}
+			Message: string(m.ID) + " runs an earlier version, which would not pause automatically",
+			Remedy:  "start the upgrade without that option, and pause it manually"}
 	}
 	return nil
 }

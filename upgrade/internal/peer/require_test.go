@@ -40,7 +40,7 @@ func TestStageAsksEveryMember(t *testing.T) {
 		}, "MemberUnhealthy", "m3", "m3 does not answer"},
 		"other credentials": {func(c *Crowd) {
 			c.Members["m1"].Wire.Set(func(r *http.Request) error { r.URL.RawQuery = "forget=me"; return nil }, nil)
-		}, "PeerForbidden", "m2", "m2 m3 does not take the credentials"},
+		}, "PeerForbidden", "m2", "m2 m3 rejects the credentials"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := NewCrowd(t, "m1", "m2", "m3")

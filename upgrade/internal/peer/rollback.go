@@ -83,9 +83,9 @@ func lacksRollbackCheck(report api.CheckReport, err error) bool {
 // leadership to no excluded member.
 func cannotHandOver(id, to string) error {
 	return &api.Refusal{Kind: api.Unsupported, Reason: reasons.EarlierVersion, Member: id,
-		Message: id + " is the only voter that would go back, and runs an earlier version, " +
-			"which hands leadership to no member that is left out",
-		Remedy: fmt.Sprintf("put %s in place by hand on another voter and start it, then try again", to)}
+		Message: id + " is the only voter that would roll back, " +
+			"and runs an earlier version, which cannot transfer leadership to an excluded member",
+		Remedy: fmt.Sprintf("install %s manually on another voter and start it, then try again", to)}
 }
 
 // refusalIn returns why the member id cannot roll back, by its answer; nil if it can.

@@ -70,13 +70,13 @@ func whySilent(m cluster.Member, err error) string {
 		}
 		return "its certificate expired on " + invalid.Cert.NotAfter.UTC().Format(minute)
 	case errors.As(err, &stranger):
-		return "its certificate is signed by an authority that this member does not know"
+		return "its certificate is signed by a CA that this member does not trust"
 	case errors.As(err, &name):
 		return "its certificate does not name " + name.Host
 	case isAlert(err):
 		return "it refuses the certificate of this member: " + afterLast(err.Error(), "tls: ")
 	case errors.As(err, &dns) && dns.IsNotFound:
-		return "no host is called " + dns.Name
+		return "cannot resolve the host " + dns.Name
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return "nothing listens at " + where
 	case errors.Is(err, context.DeadlineExceeded), isTimeout(err):

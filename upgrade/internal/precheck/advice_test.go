@@ -24,9 +24,9 @@ func TestAdviceForAnotherProgram(t *testing.T) {
 		want string
 	}{
 		"version":  {says(func(a *api.Answer) { a.Version = "1.0.0-dev" }), "upgrade pack --version 1.0.0-dev."},
-		"product":  {says(func(a *api.Answer) { a.Product = "kvd" }), "Pack the program of provd"},
-		"platform": {says(func(a *api.Answer) { a.OS = "plan9" }), "Pack under bin/" + runtime.GOOS},
-		"formats":  {says(func(*api.Answer) {}), "a release in between"},
+		"product":  {says(func(a *api.Answer) { a.Product = "kvd" }), "Pack the binary of provd"},
+		"platform": {says(func(a *api.Answer) { a.OS = "plan9" }), "Put a binary built for that platform under bin/" + runtime.GOOS},
+		"formats":  {says(func(*api.Answer) {}), "an intermediate release"},
 	} {
 		p := soundPrereqs(t)
 		p.Probe = func(context.Context) error {

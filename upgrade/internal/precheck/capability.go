@@ -18,17 +18,17 @@ func (p Machine) capabilityMethod(ctx context.Context) finding {
 	text, err := capabilities.Text(p.Program.Path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return unjudged("%s is not there, see binary-unchanged", p.Program.Path)
+		return unjudged("%s is missing, see binary-unchanged", p.Program.Path)
 	case err != nil:
-		return fails("The file capabilities of the program cannot be read.", err.Error(),
-			"Look at them as root, and give the program ones of the running system.",
+		return fails("The file capabilities of the binary cannot be read.", err.Error(),
+			"Inspect them as root, and set capabilities on the binary that are valid on this system.",
 			host.ShellLine("sudo", "getcap", "-n", p.Program.Path))
 	case text == "":
-		return passes("%s has no file capabilities", p.Program.Path).titled("The program has no file capabilities to pass on.")
+		return passes("%s has no file capabilities", p.Program.Path).titled("The binary has no file capabilities to copy.")
 	}
-	const title = "The file capabilities of the program cannot be given to a new one."
+	const title = "The file capabilities of the binary cannot be copied to a new one."
 	if p.Copier == nil {
-		return fails(title, p.Program.Path+" has "+text+", and nothing is configured to give them",
+		return fails(title, p.Program.Path+" has "+text+", and nothing is configured to copy them",
 			"Configure a Copier, or have the service manager grant them (AmbientCapabilities= of systemd) and remove them from the file.",
 			host.ShellLine("sudo", "setcap", "-r", p.Program.Path))
 	}
@@ -36,15 +36,15 @@ func (p Machine) capabilityMethod(ctx context.Context) finding {
 	err = p.Copier.Check(ctx, next, p.Program.Path)
 	switch {
 	case err == nil:
-		return passes("%s can be given", text)
+		return passes("%s can be set", text)
 	case errors.Is(err, fs.ErrExist):
 		return fails(title, err.Error(), "Remove what an earlier upgrade left behind.", host.ShellLine("sudo", "rm", next))
 	case errors.Is(err, fs.ErrPermission) && !capabilityWord(err):
 		if mayWrite := tryWrite(p.Program.Dir(), p.tryPrefix()); mayWrite != nil {
-			return unjudged("no file can be created to try it on, see dir-writable")
+			return unjudged("no test file can be created, see dir-writable")
 		}
 	case errors.Is(err, capabilities.ErrNoNewPrivileges):
-		return fails(title, "it takes sudo, which cannot work under no-new-privileges",
+		return fails(title, "it requires sudo, which cannot work under no-new-privileges",
 			"Have the service manager grant "+text+" instead, and remove it from the file.", p.ambient(text))
 	}
 	return fails(title, text+": "+err.Error(),
@@ -83,7 +83,7 @@ func (p Machine) noNewPrivileges(context.Context) finding {
 		return unjudged("the file capabilities of %s cannot be read, see capability-method", p.Program.Path)
 	}
 	if text == "" {
-		return passes("%s has no file capabilities", p.Program.Path).titled("The program has no file capabilities to lose.")
+		return passes("%s has no file capabilities", p.Program.Path).titled("The binary has no file capabilities to lose.")
 	}
 	set, err := host.NoNewPrivs()
 	switch {
@@ -92,11 +92,11 @@ func (p Machine) noNewPrivileges(context.Context) finding {
 	case !set:
 		if ignored, _ := host.IgnoresCapabilities(p.Program.Path); ignored {
 			return passes("%s is on a file system that is mounted nosuid", p.Program.Path).
-				titled("File capabilities take no effect on that file system, before or after an upgrade.")
+				titled("File capabilities have no effect on that file system, before or after an upgrade.")
 		}
 		return passes("no-new-privileges is not set")
 	}
-	return fails("The program has file capabilities, and the server runs under no-new-privileges.",
+	return fails("The binary has file capabilities, and the server runs under no-new-privileges.",
 		p.Program.Path+" has "+text,
 		"Have the service manager grant them instead (AmbientCapabilities= of systemd) and remove them from the file, or unset NoNewPrivileges=.",
 		p.ambient(text))

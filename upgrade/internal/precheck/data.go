@@ -16,7 +16,7 @@ const DataCopy = "data-copy"
 
 func (p Machine) dataCopy(context.Context) finding {
 	if p.Data == nil {
-		return passes("the library keeps no copies of them")
+		return passes("the library keeps no copies of the data")
 	}
 	need := p.Data()
 	f := p.canCopy(need)
@@ -37,8 +37,8 @@ func (p Machine) dataCopy(context.Context) finding {
 // canCopy checks permissions and free space, and that the next binary can handle the copy.
 func (p Machine) canCopy(need datafiles.Needs) finding {
 	if need.Obstacle != nil {
-		return fails("The data cannot be copied, or not be put back.", need.Obstacle.Error(),
-			"Give "+host.WhoRuns()+" that right, or name what is no data in datacopy.Config.Skip.", "")
+		return fails("The data cannot be copied, or cannot be restored.", need.Obstacle.Error(),
+			"Give "+host.WhoRuns()+" that permission, or list paths that hold no data in datacopy.Config.Skip.", "")
 	}
 	f := passes("there is nothing to copy")
 	if need.Files > 0 {
@@ -48,14 +48,14 @@ func (p Machine) canCopy(need datafiles.Needs) finding {
 		return f
 	}
 	if !need.EarlierCopies {
-		f = fails("The next program could not copy the data, and would not start.",
-			"it has an earlier version of the library, which needs a place beside "+need.Path,
+		f = fails("The new binary could not copy the data, and would not start.",
+			"it has an earlier version of the library, which needs to write next to "+need.Path,
 			"Build it with this version of the library, or let the server write to "+filepath.Dir(need.Path)+".", "")
 		f.Hopeless = true
 		return f
 	}
-	f = fails("The next program could not put a copy of the data back safely.",
-		"it has an earlier version of the library, and "+need.Path+" is a mount point or a link, or holds the files of upgrades",
+	f = fails("The new binary could not safely restore a copy of the data.",
+		"it has an earlier version of the library, and "+need.Path+" is a mount point or a link, or holds upgrade files",
 		"Make a backup first, and build the next release with this version of the library.", "")
 	f.Warns = true
 	return f
@@ -74,8 +74,8 @@ func (p Machine) roomForData(need datafiles.Needs) finding {
 		return passes("a copy shares its blocks with the data")
 	}
 	f.Hopeless = false // without the check the trial goes on without a copy
-	f.Title = "There is no room for a copy of the data."
+	f.Title = "There is not enough free space for a copy of the data."
 	f.Seen += " in " + need.Dir + "; the data take " + humanize.Bytes(need.Bytes)
-	f.Fix.Text += " Older copies are named by status, and a commit removes them."
+	f.Fix.Text += " The status command lists older copies, and a commit removes them."
 	return f
 }

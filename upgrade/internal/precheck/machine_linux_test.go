@@ -23,7 +23,7 @@ func TestBinaryUnchangedSaysWhatHappened(t *testing.T) {
 	}{
 		"deleted":  {func(p program.Program) error { return os.Remove(p.Path) }, "deleted"},
 		"moved":    {func(p program.Program) error { return os.Rename(p.Path, filepath.Join(p.Dir(), "x")) }, "moved"},
-		"replaced": {func(p program.Program) error { os.Remove(p.Path); return os.WriteFile(p.Path, []byte("x"), 0o755) }, "another file"},
+		"replaced": {func(p program.Program) error { os.Remove(p.Path); return os.WriteFile(p.Path, []byte("x"), 0o755) }, "a different file"},
 		"by an upgrade": {func(p program.Program) error {
 			if err := os.Rename(p.Path, p.PreviousPath()); err != nil {
 				return err

@@ -32,35 +32,35 @@ func (p Machine) nextStart(ctx context.Context) finding {
 			return p.nextStartOverdue(err.Error())
 		} else if err != nil {
 			return fails("The server could not start again.", err.Error(),
-				"Mend that first: neither the new program nor the old one would start. The server runs on meanwhile.", "")
+				"Fix this first: neither the new binary nor the old one would start. The server keeps running meanwhile.", "")
 		}
-		return passes("its Startable hook says so")
+		return passes("its Startable hook succeeded")
 	}
 	dropped := ""
 	if p.Rights != nil && (p.Method.InPlace || p.Method.Overlaps) { // else the supervisor starts the next program
 		dropped = rightsDropped(p.Rights, startup.CurrentRights())
 	}
 	if dropped == "" {
-		return unjudged("the server has no Startable hook that says whether its settings would load")
+		return unjudged("the server has no Startable hook to check whether its settings would load")
 	}
-	then := "The supervisor then has to start the server again, with the rights of its first start."
+	then := "The supervisor then has to start the server again, with the privileges of its first start."
 	switch {
 	case p.Method.Overlaps:
-		then = "This process then serves on."
+		then = "This process then keeps serving."
 	case p.Method.Alone != nil && p.Method.Alone():
-		then = "Nobody starts the server again then: you would have to."
+		then = "Nothing would restart the server then: you would have to start it manually."
 	}
-	f := fails("The server has dropped rights since its start, and the next program starts without them.", dropped,
-		"If a start needs those rights, to read a key for example, the new program fails, and so would the old one. "+then+
-			" Go on only if a start works without them.", "")
+	f := fails("The server has dropped privileges since its start, and the new binary starts without them.", dropped,
+		"If a start needs those privileges, to read a key for example, the new binary fails, and so would the old one. "+then+
+			" Continue only if a start works without them.", "")
 	f.Warns = true
 	return f
 }
 
 // nextStartOverdue only warns in a rollback: the hook may hang because of the fault that is being rolled back.
 func (p Machine) nextStartOverdue(seen string) finding {
-	f := fails("The server has not said in time whether it could start again.", seen,
-		"See what its Startable hook waits for: the next start may wait for the same.", "")
+	f := fails("The server has not reported in time whether it could start again.", seen,
+		"Check what its Startable hook waits for: the next start may wait for the same.", "")
 	f.Warns = p.rollsBack()
 	return f
 }
@@ -90,7 +90,7 @@ func rightsDropped(was, now *startup.Rights) string {
 	}
 	left := slices.DeleteFunc(slices.Clone(was.Groups), func(gid int) bool { return slices.Contains(now.Groups, gid) })
 	note(len(left) > 0, "has left the groups %v", left)
-	note(was.Bounding != now.Bounding || was.Ambient != now.Ambient, "has dropped capabilities that an exec does not give back")
+	note(was.Bounding != now.Bounding || was.Ambient != now.Ambient, "has dropped capabilities that an exec does not restore")
 	note(was.Seccomp != now.Seccomp, "has installed a seccomp filter")
 	return strings.Join(changes, "; ")
 }
@@ -98,12 +98,12 @@ func rightsDropped(was, now *startup.Rights) string {
 // restartEffects reports the warnings of the restart method.
 func (p Machine) restartEffects(ctx context.Context) finding {
 	if p.Method.Warnings == nil {
-		return unjudged("%s cannot tell", p.Method.Name)
+		return unjudged("%s cannot determine this", p.Method.Name)
 	}
 	var seen, todo []string
 	for _, err := range p.Method.Warnings(ctx) {
 		seen = append(seen, err.Error())
-		text := "See whether that does harm here."
+		text := "Check whether that is a problem for this server."
 		var knows interface{ Fix() (text, command string) }
 		if errors.As(err, &knows) {
 			text, _ = knows.Fix()
@@ -111,7 +111,7 @@ func (p Machine) restartEffects(ctx context.Context) finding {
 		todo = append(todo, text)
 	}
 	if len(seen) == 0 {
-		return passes("%s knows of none", p.Method.Name)
+		return passes("%s reports none", p.Method.Name)
 	}
 	return fails("The restart may have side effects.", strings.Join(seen, "; "), strings.Join(todo, " "), "")
 }

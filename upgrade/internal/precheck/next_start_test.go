@@ -31,9 +31,9 @@ func TestDroppedRights(t *testing.T) {
 		want     string
 	}{
 		"nothing dropped": {func(*startup.Rights) {}, exec(true), nil, api.NotRun, api.Blocker, "no Startable hook"},
-		"alone":           {user, exec(true), nil, api.Fail, api.Warning, "Nobody starts the server again"},
+		"alone":           {user, exec(true), nil, api.Fail, api.Warning, "Nothing would restart the server"},
 		"supervised":      {user, exec(false), nil, api.Fail, api.Warning, "The supervisor"},
-		"hand-over":       {user, restart.Method{Overlaps: true}, nil, api.Fail, api.Warning, "serves on"},
+		"hand-over":       {user, restart.Method{Overlaps: true}, nil, api.Fail, api.Warning, "keeps serving"},
 		"exit":            {user, restart.Method{}, nil, api.NotRun, api.Blocker, ""},
 		"settled":         {user, exec(true), says(nil), api.Pass, api.Blocker, ""},
 		"refused":         {user, exec(true), says(errors.New("tls.key: denied")), api.Fail, api.Blocker, "tls.key: denied"},

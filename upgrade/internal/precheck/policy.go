@@ -14,25 +14,25 @@ import (
 // ends with. A program that ran here before is hardly one that dies, and may be the cure.
 func (p Machine) restartPolicy(ctx context.Context) finding {
 	if p.Method.Policy == nil {
-		return unjudged("%s cannot tell", p.Method.Name)
+		return unjudged("%s cannot determine this", p.Method.Name)
 	}
 	err := p.Method.Policy(supervisor.WithStarts(ctx, max(0, p.StartLimit+1)))
 	var policy *restart.PolicyError
 	var nobody interface{ Unsupervised() }
 	switch {
 	case err == nil:
-		return passes("nothing that says otherwise was seen")
+		return passes("no setting that prevents it was detected")
 	case errors.As(err, &nobody):
 		return passes("%v", err).titled(p.withoutSupervisor())
 	case !errors.As(err, &policy):
 		return unjudged("%v", err)
 	}
-	title, todo := "The server is not started again when it dies.", "A new program that dies would be the end of the service."
+	title, todo := "The server is not restarted if it crashes.", "If the new binary crashes, the service stays down."
 	switch {
 	case policy.CleanOnly:
-		title, todo = "The server is not started again when it ends with status 0.", "A new program that does not know its arguments any more may end like that, and would stay down."
+		title, todo = "The server is not restarted if it exits with status 0.", "A new binary that no longer recognizes its arguments may exit that way, and would stay down."
 	case policy.Doubtful:
-		title = "The server may not be started again when it dies."
+		title = "The server might not be restarted if it crashes."
 	}
 	f := fails(title, policy.Seen, policy.Todo, policy.Command)
 	if policy.Unit != "" {
@@ -47,11 +47,11 @@ func (p Machine) restartPolicy(ctx context.Context) finding {
 func (p Machine) withoutSupervisor() string {
 	switch {
 	case p.Watched != nil && p.Watched():
-		return "No supervisor was seen; a watcher stands by until a new program is accepted."
+		return "No supervisor was detected; a watchdog runs until the new binary is accepted."
 	case p.Method.Overlaps:
-		return "No supervisor was seen; the old program stands by until it has handed over."
+		return "No supervisor was detected; the old process keeps running until the hand-over is complete."
 	}
-	return "No supervisor was seen, and no watcher will stand by if a new program dies."
+	return "No supervisor was detected, and no watchdog will restart the server if the new binary crashes."
 }
 
 func setRestart(policy *restart.PolicyError) (command string) {

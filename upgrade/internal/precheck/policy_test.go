@@ -27,7 +27,7 @@ func TestRestartPolicy(t *testing.T) {
 	}{
 		{"always", nil, "", nil, api.Pass, api.Blocker, ""},
 		{"never", no, "", nil, api.Fail, api.Blocker, "/etc/systemd/system/app.service.d"},
-		{"never, passed over", no, "", []string{"restart-policy"}, api.Skipped, api.Blocker, "Restart=always"},
+		{"never, skipped", no, "", []string{"restart-policy"}, api.Skipped, api.Blocker, "Restart=always"},
 		{"never, on the way back", no, "sha256:1", nil, api.Fail, api.Warning, "Restart=always"},
 		{"not after a clean end", &restart.PolicyError{Unit: "app.service", Restart: "on-failure", CleanOnly: true}, "", nil, api.Fail, api.Warning, "Restart=always"},
 		{"of a user", &restart.PolicyError{Unit: "app.service", Restart: "no", User: true}, "", nil, api.Fail, api.Blocker, "systemctl --user edit app.service"},

@@ -136,56 +136,56 @@ func fails(title, seen, todo, command string) finding {
 // know better.
 func (p Machine) list() []prereq {
 	return []prereq{
-		{id: "binary-path", severity: api.Blocker, title: "The server knows its own program.",
-			why: "the file that runs is the one to be replaced", judge: p.binaryPath},
-		{id: Journal, severity: api.Blocker, title: "The journal beside the program can be read.",
-			why: "it holds how far an upgrade of this machine is, and which releases it refuses", judge: p.journal},
-		{id: "binary-unchanged", severity: api.Blocker, title: "The running program is the file on disk.",
-			why:   "what somebody else put there would be overwritten, and could not be put back",
+		{id: "binary-path", severity: api.Blocker, title: "The server can locate its own binary.",
+			why: "an upgrade replaces the file that is running", judge: p.binaryPath},
+		{id: Journal, severity: api.Blocker, title: "The journal next to the binary can be read.",
+			why: "it records the progress of an upgrade on this machine, and which releases are refused", judge: p.journal},
+		{id: "binary-unchanged", severity: api.Blocker, title: "The running binary is the file on disk.",
+			why:   "a file installed by other means would be overwritten, and could not be restored",
 			judge: p.binaryUnchanged},
-		{id: "file-system", severity: api.Blocker, title: "Programs can be written to and started from that file system.",
-			why: "the new program is prepared, and started, where the old one lies", judge: p.fileSystem},
-		{id: "dir-writable", severity: api.Blocker, title: "The server can create files beside its own program.",
-			why: "the new program is put in place by a rename in that directory", judge: p.dirWritable},
-		{id: "file-writable", severity: api.Blocker, title: "The server may replace its own program.",
-			why: "a rename takes the place of the old file, which the directory alone does not permit everywhere", judge: p.fileWritable},
-		{id: "previous-kept", severity: api.Blocker, title: "Nothing is in the way of the files of an upgrade.",
-			why: "the new program and the one it displaces are kept under them", judge: p.previousKept},
-		{id: "capability-method", severity: api.Blocker, limit: 10 * time.Second, title: "File capabilities can be given to the new program.",
-			why: "without those of the old one it could not do what they permit", judge: p.capabilityMethod},
+		{id: "file-system", severity: api.Blocker, title: "The file system of the binary is writable and allows execution.",
+			why: "the new binary is prepared and started in the directory of the old one", judge: p.fileSystem},
+		{id: "dir-writable", severity: api.Blocker, title: "The server can create files next to its own binary.",
+			why: "the new binary is installed by a rename in that directory", judge: p.dirWritable},
+		{id: "file-writable", severity: api.Blocker, title: "The server can replace its own binary.",
+			why: "a rename replaces the old file, and write permission on the directory is not always enough for that", judge: p.fileWritable},
+		{id: "previous-kept", severity: api.Blocker, title: "The file names that an upgrade uses are available.",
+			why: "the new and the previous binary are stored under those names", judge: p.previousKept},
+		{id: "capability-method", severity: api.Blocker, limit: 10 * time.Second, title: "File capabilities can be copied to the new binary.",
+			why: "the new binary needs the same capabilities as the old one", judge: p.capabilityMethod},
 		{id: "no-new-privileges", severity: api.Blocker, skippable: true, title: "File capabilities take effect here.",
 			why: "no-new-privileges keeps sudo from working and file capabilities from being granted", judge: p.noNewPrivileges},
-		{id: "dir-space", severity: api.Blocker, skippable: true, title: "There is room beside the program.",
-			why: "the new program and a copy of the old one lie there at the same time", judge: p.dirSpace},
-		{id: "store-space", severity: api.Blocker, skippable: true, title: "There is room in the archive store.",
-			why: "the archive and what is unpacked from it are kept there", judge: p.storeSpace},
+		{id: "dir-space", severity: api.Blocker, skippable: true, title: "There is enough free space next to the binary.",
+			why: "the new binary and a copy of the old one are stored there at the same time", judge: p.dirSpace},
+		{id: "store-space", severity: api.Blocker, skippable: true, title: "There is enough free space in the archive store.",
+			why: "the archive and its unpacked files are stored there", judge: p.storeSpace},
 		{id: DataCopy, severity: api.Blocker, skippable: true, title: "The data can be copied.",
-			why: "the program that runs gets the copy back if the new one spoils them", judge: p.dataCopy},
-		{id: "archive-platform", severity: api.Blocker, title: "The archive has a program for this machine.",
+			why: "the copy is restored for the current binary if the new one damages the data", judge: p.dataCopy},
+		{id: "archive-platform", severity: api.Blocker, title: "The archive has a binary for this machine.",
 			why: "nothing else can be installed here", judge: p.archivePlatform},
-		{id: FailedBefore, severity: api.Blocker, skippable: true, title: "The new program was not put back here before.",
-			why: "one that was no good on this machine is hardly better now", judge: p.failedBefore},
+		{id: FailedBefore, severity: api.Blocker, skippable: true, title: "The new binary was not rolled back here before.",
+			why: "a binary that has failed on this machine is likely to fail again", judge: p.failedBefore},
 		{id: Withdrawn, severity: api.Blocker, skippable: true, title: "The feed has not withdrawn the release.",
-			why: "its maintainer knows of a fault in it", judge: p.withdrawn},
-		{id: Container, severity: api.Blocker, skippable: true, title: "The program does not belong to a container image.",
-			why: "what is replaced in a container is gone with the container", judge: p.container},
+			why: "a withdrawn release has a known defect", judge: p.withdrawn},
+		{id: Container, severity: api.Blocker, skippable: true, title: "The binary does not belong to a container image.",
+			why: "a file replaced inside a container is lost when the container is recreated", judge: p.container},
 		{id: "binary-shared", severity: api.Blocker, skippable: true, title: "No other server runs from the same file.",
-			why: "it would start with the new program at a time of its own, outside the upgrade", judge: p.binaryShared},
-		{id: InPackage, severity: api.Warning, skippable: true, title: "Neither dpkg nor rpm claims the program.",
-			why: "its next upgrade puts its own version back", judge: p.binaryInPackage},
-		{id: "restart-method", severity: api.Blocker, skippable: true, title: "The server can be started over.",
-			why: "the new program runs only after a restart", judge: p.restartMethod},
-		{id: "restart-effects", severity: api.Warning, skippable: true, title: "No side effect of the restart was seen.",
-			why: "a restart ends no child process, and cannot ask every client to leave", judge: p.restartEffects},
-		{id: api.CheckNextStart, severity: api.Blocker, skippable: true, title: "The server says that it could start again.",
-			why: "what stops the new program at its start also stops the old one when that is put back", judge: p.nextStart,
+			why: "that server would switch to the new binary at its next restart, outside the upgrade", judge: p.binaryShared},
+		{id: InPackage, severity: api.Warning, skippable: true, title: "The binary is not managed by dpkg or rpm.",
+			why: "the next package upgrade would overwrite the binary", judge: p.binaryInPackage},
+		{id: "restart-method", severity: api.Blocker, skippable: true, title: "The server can be restarted.",
+			why: "the new binary runs only after a restart", judge: p.restartMethod},
+		{id: "restart-effects", severity: api.Warning, skippable: true, title: "No side effect of the restart was detected.",
+			why: "a restart does not stop child processes, and cannot ask every client to disconnect", judge: p.restartEffects},
+		{id: api.CheckNextStart, severity: api.Blocker, skippable: true, title: "The server reports that it could restart.",
+			why: "whatever keeps the new binary from starting would also stop the old one after a rollback", judge: p.nextStart,
 			overdue: p.nextStartOverdue},
-		{id: "restart-policy", severity: api.Blocker, skippable: true, title: "The server is started again when it ends.",
-			why: "a new program that dies is put back at its next start", judge: p.restartPolicy},
+		{id: "restart-policy", severity: api.Blocker, skippable: true, title: "The server is restarted if it exits.",
+			why: "a new binary that crashes is rolled back at its next start", judge: p.restartPolicy},
 		{id: ServerReady, severity: api.Blocker, skippable: true, limit: -1, title: "The server is ready.",
-			why: "what is wrong before an upgrade would be taken for a fault of the new program", judge: p.serverReady},
-		{id: "new-program-starts", severity: api.Blocker, limit: -1, title: "The new program starts on this machine.",
-			why: "one that does not would leave the member down until the old one is put back", judge: p.newProgramStarts},
+			why: "an existing problem would be mistaken for a failure of the new binary", judge: p.serverReady},
+		{id: "new-program-starts", severity: api.Blocker, limit: -1, title: "The new binary starts on this machine.",
+			why: "a binary that does not start would leave the member down until it is rolled back", judge: p.newProgramStarts},
 	}
 }
 
@@ -239,13 +239,13 @@ func (p Machine) check(ctx context.Context, q prereq) api.Check {
 // failed: an upgrade would wait there too.
 func (p Machine) judge(ctx context.Context, q prereq) finding {
 	if told := q.id == ServerReady || q.id == Journal && p.Journal != nil; p.Program.Path == "" && q.id != "binary-path" && !told {
-		return unjudged("the server's own program was not found")
+		return unjudged("the server's own binary was not found")
 	}
 	if p.Own && slices.Contains([]string{"file-writable", "dir-space", "capability-method"}, q.id) {
-		return unjudged("that is up to the Replacer of this server, which is its own")
+		return unjudged("this server uses a custom Replacer, which is responsible for that")
 	}
 	if ctx.Err() != nil {
-		return unjudged("not judged: %v", context.Cause(ctx))
+		return unjudged("not checked: %v", context.Cause(ctx))
 	}
 	limit := q.limit
 	if limit == 0 {
@@ -268,14 +268,14 @@ func (p Machine) judge(ctx context.Context, q prereq) finding {
 	case <-bounded.Done():
 	}
 	if ctx.Err() != nil {
-		return unjudged("not judged: %v", context.Cause(ctx))
+		return unjudged("not checked: %v", context.Cause(ctx))
 	}
 	seen := fmt.Sprintf("no answer within %v", limit)
 	if q.overdue != nil {
 		return q.overdue(seen)
 	}
-	return fails("This could not be judged in time.", seen,
-		"See whether the disks of this machine answer, and what keeps it busy, then check again.",
+	return fails("This check did not finish in time.", seen,
+		"Check this machine for unresponsive disks and high load, then run the check again.",
 		host.ShellLine("timeout", "5", "stat", "-f", p.Program.Dir()))
 }
 

@@ -184,7 +184,7 @@ func failingPrereqs() map[string]failing {
 			}
 			return p
 		}},
-		"restart-method": {seen: "no way to restart", make: func(t *testing.T) Machine {
+		"restart-method": {seen: "no restart method", make: func(t *testing.T) Machine {
 			p := soundPrereqs(t)
 			p.Method = restart.Method{}
 			return p

@@ -35,32 +35,32 @@ func (p Machine) journal(context.Context) finding {
 	if p.Program.Path != "" { // else it is another member's
 		look = host.ShellLine("cat", program.JournalPath(p.Program))
 	}
-	return fails("The journal beside the program cannot be read.", p.Journal.Error(),
-		"Repair it, or move it away; start the server again then. Without it releases older than the newest one installed here are no longer refused, nor unsigned ones where those are allowed.",
+	return fails("The journal next to the binary cannot be read.", p.Journal.Error(),
+		"Repair it or move it away, then restart the server. Without the journal the server no longer refuses releases older than the newest one installed here, or unsigned ones where those are allowed.",
 		look)
 }
 
 // binaryPath: there is a file to replace, and it is known which.
 func (p Machine) binaryPath(context.Context) finding {
 	path := p.Program.Path
-	const title = "The server cannot find its own program."
+	const title = "The server cannot find its own binary."
 	if path == "" || p.Program.Info == nil {
-		seen := "the operating system does not tell from which file this process runs"
+		seen := "the operating system does not report the executable path of this process"
 		if link, err := os.Readlink("/proc/self/exe"); err == nil {
 			seen = "this process runs from " + link
 		}
-		return fails(title, seen, "Start the server from a program that lies on a disk, by its full path.", "")
+		return fails(title, seen, "Start the server from a binary on disk, by its full path.", "")
 	}
 	if !p.Program.Info.Mode().IsRegular() {
-		return fails(title, fmt.Sprintf("%s is no regular file (%v)", path, p.Program.Info.Mode()),
-			"Start the server from a program that lies on a disk, by its full path.", "")
+		return fails(title, fmt.Sprintf("%s is not a regular file (%v)", path, p.Program.Info.Mode()),
+			"Start the server from a binary on disk, by its full path.", "")
 	}
 	if now, err := os.Lstat(path); err == nil && now.Mode()&fs.ModeSymlink != 0 {
 		target, _ := os.Readlink(path)
-		return fails("The path of the program is a symbolic link.", fmt.Sprintf("%s points to %s", path, target),
-			"Name the file itself: a rename would replace the link.", host.ShellLine("readlink", "-f", path))
+		return fails("The path of the binary is a symbolic link.", fmt.Sprintf("%s points to %s", path, target),
+			"Use the path of the file itself: a rename would replace the link.", host.ShellLine("readlink", "-f", path))
 	}
-	return passes("running program is %s", path)
+	return passes("running binary is %s", path)
 }
 
 // binaryUnchanged: the file at the path is still the one that runs.
@@ -71,25 +71,25 @@ func (p Machine) binaryUnchanged(context.Context) finding {
 	case errors.Is(err, fs.ErrNotExist):
 		return p.binaryGone()
 	case err != nil:
-		return fails("The program cannot be looked at any more.", err.Error(),
+		return fails("The binary is no longer accessible.", err.Error(),
 			"Make its directory accessible to "+host.WhoRuns()+".", host.ShellLine("namei", "-l", path))
 	case now.Mode()&fs.ModeSymlink != 0:
 		return unjudged("%s is a symbolic link, see binary-path", path)
 	case os.SameFile(now, p.Program.Info):
 		if now.Size() != p.Program.Info.Size() {
-			return fails("The program was overwritten since the server started.",
+			return fails("The binary was overwritten since the server started.",
 				fmt.Sprintf("%s has %d bytes, had %d", path, now.Size(), p.Program.Info.Size()),
-				"Restart the server, so that it runs what lies there.", p.restartCommand())
+				"Restart the server, so that it runs the binary on disk.", p.restartCommand())
 		}
-		return passes("%s is the file that runs", path)
+		return passes("%s is the running binary", path)
 	}
-	seen := fmt.Sprintf("%s is another file, from %s", path, now.ModTime().UTC().Format(time.RFC3339))
+	seen := fmt.Sprintf("%s is a different file, from %s", path, now.ModTime().UTC().Format(time.RFC3339))
 	if kept, err := os.Lstat(p.Program.PreviousPath()); err == nil && os.SameFile(kept, p.Program.Info) {
-		seen = fmt.Sprintf("%s; what runs is kept as %s: an upgrade was put in place and the server not restarted",
+		seen = fmt.Sprintf("%s; the running binary is kept as %s: an upgrade was installed, but the server was not restarted",
 			seen, p.Program.PreviousPath())
 	}
-	return fails("The program was replaced since the server started.", seen,
-		"Restart the server, so that it runs what lies there, or put back what was there before.", p.restartCommand())
+	return fails("The binary was replaced since the server started.", seen,
+		"Restart the server, so that it runs the binary on disk, or restore the original file.", p.restartCommand())
 }
 
 // binaryGone finds out what became of a program that has lost its name.
@@ -110,8 +110,8 @@ func (p Machine) binaryGone() finding {
 		}
 	}
 	if moved != "" {
-		return fails("The program was moved since the server started.", fmt.Sprintf("%s is now %s", path, moved),
-			"Move it back, or restart the server from where it lies now.", host.ShellLine("sudo", "mv", "-n", moved, path))
+		return fails("The binary was moved since the server started.", fmt.Sprintf("%s is now %s", path, moved),
+			"Move it back, or restart the server from its new location.", host.ShellLine("sudo", "mv", "-n", moved, path))
 	}
 	command := ""
 	if _, same := host.RunningFile(p.Program.Info); same {
@@ -122,8 +122,8 @@ func (p Machine) binaryGone() finding {
 			command += " && " + restart
 		}
 	}
-	return fails("The program was deleted since the server started.", path+" does not exist any more",
-		"Put the program back and restart the server.", command)
+	return fails("The binary was deleted since the server started.", path+" does not exist any more",
+		"Restore the binary and restart the server.", command)
 }
 
 // restartCommand starts the service over, "" if it is not known how.
@@ -138,7 +138,7 @@ func (p Machine) restartCommand() string {
 // tried, since modes say little about what a kernel will permit.
 func (p Machine) dirWritable(context.Context) finding {
 	dir := p.writes()
-	const title = "The server cannot create files beside its own program."
+	const title = "The server cannot create files next to its own binary."
 	owned := p.describe(dir)
 	if immutable, appendOnly := host.FileFlags(dir); immutable || appendOnly {
 		// Not tried: in an append-only one the attempt could not be removed.
@@ -152,26 +152,26 @@ func (p Machine) dirWritable(context.Context) finding {
 	case err == nil:
 		return passes("%s", owned)
 	case errors.Is(err, fs.ErrNotExist):
-		return unjudged("%s is not there, see binary-unchanged", dir)
+		return unjudged("%s is missing, see binary-unchanged", dir)
 	case errors.Is(err, syscall.EROFS):
 		if m, merr := host.MountOf(dir); merr == nil && m.ReadOnly {
 			return unjudged("%s is read-only, see file-system", dir)
 		}
 		return fails(title, err.Error(), "Make "+dir+" writable.", host.ShellLine("findmnt", "-T", dir))
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
-		return fails(title, err.Error(), "Make room for files, not only for bytes, or raise the quota.",
+		return fails(title, err.Error(), "Free up inodes as well as space, or raise the quota.",
 			host.ShellLine("df", "-h", dir)+" && "+host.ShellLine("df", "-i", dir))
 	}
 	seen := fmt.Sprintf("%s; the server runs as %s", owned, host.WhoRuns())
 	if notes := program.NotesDir(p.Program); p.Own && dir != notes {
-		return fails(title, seen, "Make a directory there for what the server notes of its upgrades, and restart it: the programs themselves are put in place by its own Replacer.",
+		return fails(title, seen, "Create a directory there for the server's upgrade journal, and restart the server: its custom Replacer installs the binaries.",
 			host.ShellLine("sudo", "install", "-d", "-m", "0700", "-o", fmt.Sprint(os.Geteuid()), "-g", fmt.Sprint(os.Getegid()), notes))
 	}
 	if systemDir(dir) {
-		return fails(title, seen, "Move the program to a directory of its own that the server's user may write, and start it from there.",
+		return fails(title, seen, "Move the binary to a dedicated directory that the server's user can write to, and start it from there.",
 			p.moveAway())
 	}
-	return fails(title, seen, "Give the directory to the server's user.",
+	return fails(title, seen, "Make the server's user the owner of the directory.",
 		host.ShellLine("sudo", "chown", fmt.Sprintf("%d:%d", os.Geteuid(), os.Getegid()), dir))
 }
 

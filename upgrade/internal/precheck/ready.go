@@ -9,14 +9,14 @@ const ServerReady = "server-ready"
 // mends what is wrong.
 func (p Machine) serverReady(ctx context.Context) finding {
 	if p.Ready == nil {
-		return unjudged("it was not asked")
+		return unjudged("its readiness was not checked")
 	}
 	if err := p.Ready(ctx); err != nil {
 		return fails("The server is not ready.", err.Error(),
-			"Fix what its readiness check says. If the new release is the fix, go on without this check.", "")
+			"Fix the error that its readiness check reports. If the new release is the fix, continue without this check.", "")
 	}
 	if p.NoHook {
 		return passes("it takes part in upgrades").titled("The server runs; it has no readiness check.")
 	}
-	return passes("it says so")
+	return passes("its readiness check passes")
 }

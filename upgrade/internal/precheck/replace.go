@@ -34,18 +34,18 @@ func (p Machine) fileWritable(context.Context) finding {
 		switch {
 		case err == nil:
 		case notHere(err):
-			return unjudged("this operating system tells only when it is done")
+			return unjudged("this cannot be checked in advance on this operating system")
 		case errors.Is(err, fs.ErrNotExist):
-			return unjudged("%s is not there, see binary-unchanged", path)
+			return unjudged("%s is missing, see binary-unchanged", path)
 		case errors.Is(err, syscall.EROFS):
 			return unjudged("%s is read-only, see file-system", p.Program.Dir())
 		case errors.Is(err, syscall.EACCES):
-			return unjudged("%s may not be written, see dir-writable", p.Program.Dir())
+			return unjudged("%s is not writable, see dir-writable", p.Program.Dir())
 		default:
 			return p.irreplaceable(path, err)
 		}
 		if m, err := host.MountOf(path); err == nil && m.Point == path {
-			return fails("The program is mounted as a single file.", path+" is a mount point",
+			return fails("The binary is mounted as a single file.", path+" is a mount point",
 				"Mount the directory that holds it instead: nothing can be renamed over a mount point.",
 				host.ShellLine("findmnt", path))
 		}
@@ -65,7 +65,7 @@ func (p Machine) fallbacks(path string) string {
 	if !ok || uid == os.Geteuid() || os.Geteuid() == 0 {
 		return ""
 	}
-	what := fmt.Sprintf("; %s may replace it, since the directory permits it, but not give it back: the new file will be its own",
+	what := fmt.Sprintf("; %s can replace it, because the directory permits that, but cannot preserve its owner: that user will own the new file",
 		host.WhoRuns())
 	if host.LinkForbidden(path, uid) {
 		what += ", and the old one is kept as a copy"
@@ -76,14 +76,14 @@ func (p Machine) fallbacks(path string) string {
 // irreplaceable says why the kernel does not let go of a file in a directory
 // that is writable.
 func (p Machine) irreplaceable(path string, err error) finding {
-	const title = "The server may not put another file in the place of its program."
+	const title = "The server has no permission to replace its binary."
 	dir := filepath.Dir(path)
 	if immutable, appendOnly := host.FileFlags(path); immutable || appendOnly {
 		return fails(title, path+" is "+flagNames(immutable, appendOnly),
 			"Remove the attribute from the file.", unflag(path, immutable, appendOnly))
 	}
 	if immutable, appendOnly := host.FileFlags(dir); immutable || appendOnly {
-		return unjudged("%s may not be written, see dir-writable", dir)
+		return unjudged("%s is not writable, see dir-writable", dir)
 	}
 	if info, serr := os.Lstat(dir); serr == nil && info.Mode()&fs.ModeSticky != 0 {
 		seen := fmt.Sprintf("%s, sticky; %s; the server runs as %s", p.describe(dir), p.describe(path), host.WhoRuns())
@@ -91,10 +91,10 @@ func (p Machine) irreplaceable(path string, err error) finding {
 		if text, cerr := capabilities.Text(path); cerr == nil && text != "" {
 			command += " && " + host.ShellLine("sudo", "setcap", text, path) // chown takes them away
 		}
-		return fails(title, seen, "In a sticky directory a file can be replaced by its owner alone: "+
-			"give the program to the server's user, or move it to a directory of its own.", command)
+		return fails(title, seen, "In a sticky directory only the owner can replace a file: "+
+			"make the server's user the owner of the binary, or move it to a dedicated directory.", command)
 	}
-	return fails(title, err.Error(), "Move the program to a directory of its own that the server's user may write, and start it from there.",
+	return fails(title, err.Error(), "Move the binary to a dedicated directory that the server's user can write to, and start it from there.",
 		p.moveAway())
 }
 
@@ -107,15 +107,15 @@ func (p Machine) previousKept(context.Context) finding {
 	}
 	for _, path := range paths {
 		if info, err := os.Lstat(path); err == nil && !info.Mode().IsRegular() {
-			return fails("Something else lies where the upgrade keeps a file.",
-				fmt.Sprintf("%s is no regular file (%v)", path, info.Mode()),
+			return fails("A path that the upgrade needs is already taken.",
+				fmt.Sprintf("%s is not a regular file (%v)", path, info.Mode()),
 				"Move it out of the way.", host.ShellLine("sudo", "mv", "-n", path, path+".moved"))
 		}
 	}
 	if info, err := os.Lstat(p.Program.PreviousPath()); err == nil {
-		return passes("a previous program is kept, %s", humanize.Bytes(info.Size()))
+		return passes("a previous binary is kept, %s", humanize.Bytes(info.Size()))
 	}
-	return passes("no previous program is kept yet")
+	return passes("no previous binary is kept yet")
 }
 
 func flagNames(immutable, appendOnly bool) string {

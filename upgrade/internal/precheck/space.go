@@ -77,7 +77,7 @@ func (p Machine) storeSpace(context.Context) finding {
 	case p.Release == nil:
 		return unjudged("there is no archive yet")
 	case p.Staged:
-		return passes("the archive is there already").titled("The archive needs no more room in the store.")
+		return passes("the archive is there already").titled("The archive needs no more space in the store.")
 	}
 	return p.RoomInStore(p.Release.Size+p.Release.Unpacked, int64(len(p.Release.Files)+2))
 }
@@ -92,7 +92,7 @@ func (p Machine) RoomInStore(need, files int64) finding {
 	more, n := p.besidesOn(store.Dev)
 	f := RoomFor(need+more, files+n, p.Store)
 	if f.Result == api.Fail && more > 0 {
-		f.Seen += "; that is the same disk as the program's, and what dir-space needs is counted in"
+		f.Seen += "; the binary is on the same disk, so this includes what dir-space needs"
 	}
 	return f
 }
@@ -134,7 +134,7 @@ func Spare(dir string) (next int64, err error) {
 	reserve := margin(0, have.Total)
 	next = min(reserve/4, spareMost)
 	if have.Free < reserve+2*next {
-		return 0, fmt.Errorf("%s free in %s, and %s are left to the server", humanize.Bytes(have.Free), dir, humanize.Bytes(reserve))
+		return 0, fmt.Errorf("%s free in %s, and %s are reserved for the server", humanize.Bytes(have.Free), dir, humanize.Bytes(reserve))
 	}
 	return next, nil
 }
@@ -150,16 +150,16 @@ func RoomFor(need, files int64, dir string) finding {
 	want := need + margin(need, have.Total)
 	look := host.ShellLine("df", "-h", dir) + " && " + host.ShellLine("sudo", "du", "-xh", "--max-depth=1", mountPoint(dir)) + " | sort -h"
 	if have.Free < want {
-		f := fails("There is not enough room in "+dir+".",
-			fmt.Sprintf("%s free, %s needed (%s of them to spare)", humanize.Bytes(have.Free), humanize.Bytes(want), humanize.Bytes(want-need)),
+		f := fails("There is not enough free space in "+dir+".",
+			fmt.Sprintf("%s free, %s needed (%s of that as a reserve)", humanize.Bytes(have.Free), humanize.Bytes(want), humanize.Bytes(want-need)),
 			fmt.Sprintf("Free at least %s there.", humanize.Bytes(want-have.Free)), look)
 		f.Hopeless = have.Free < need // else only the reserve is missing
 		return f
 	}
 	if have.Inodes >= 0 && have.Inodes < files {
-		return fails("There is no room for more files in "+dir+".",
+		return fails("There are not enough free inodes in "+dir+".",
 			fmt.Sprintf("%d inodes free, %d needed", have.Inodes, files),
-			"Remove files there, small ones count as much as large ones.",
+			"Remove files there; each file uses one inode, whatever its size.",
 			host.ShellLine("df", "-i", dir)+" && "+host.ShellLine("sudo", "du", "--inodes", "-x", "--max-depth=1", mountPoint(dir))+" | sort -n")
 	}
 	return passes("%s free, %s needed", humanize.Bytes(have.Free), humanize.Bytes(want))
@@ -167,10 +167,10 @@ func RoomFor(need, files int64, dir string) finding {
 
 func roomUnknown(dir string, err error) finding {
 	if notHere(err) {
-		return unjudged("this operating system is not asked for free space")
+		return unjudged("free space is not checked on this operating system")
 	}
-	return fails("The room in "+dir+" cannot be found out.", err.Error(),
-		"See whether that disk is mounted and answers.", host.ShellLine("df", "-h", dir))
+	return fails("The free space in "+dir+" cannot be determined.", err.Error(),
+		"Check that the disk is mounted and responding.", host.ShellLine("df", "-h", dir))
 }
 
 // mountPoint is where the file system of dir begins, or dir.

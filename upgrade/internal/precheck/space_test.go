@@ -30,7 +30,7 @@ func TestNoRoomAtAll(t *testing.T) {
 	p := soundPrereqs(t)
 	p.Store, p.Release.Size = p.Program.Dir(), 1<<60
 	c := p.RunOne(t.Context(), "store-space")
-	if c.Result != api.Fail || c.Skippable || !strings.Contains(c.Seen, "what dir-space needs is counted in") {
+	if c.Result != api.Fail || c.Skippable || !strings.Contains(c.Seen, "this includes what dir-space needs") {
 		t.Errorf("%+v", c)
 	}
 	p.Skip = []string{"store-space"}

@@ -39,7 +39,7 @@ func (p Machine) archivePlatform(context.Context) finding {
 	} else {
 		seen += ", nor for any other platform"
 	}
-	return fails("The archive has no program for this machine.", seen,
+	return fails("The archive has no binary for this machine.", seen,
 		fmt.Sprintf("Upload an archive that has bin/%s/%s.", p.Platform, p.names()[len(p.names())-1]), "")
 }
 
@@ -47,7 +47,7 @@ func (p Machine) archivePlatform(context.Context) finding {
 // file without holding one are commands; they are only mentioned.
 func (p Machine) binaryShared(context.Context) finding {
 	if p.Lock == nil {
-		return unjudged("the program is not locked: the server is not running, or its file system keeps no locks")
+		return unjudged("the binary is not locked: the server is not running, or its file system does not support locks")
 	}
 	shared, err := p.Lock.Shared()
 	if err != nil {
@@ -56,7 +56,7 @@ func (p Machine) binaryShared(context.Context) finding {
 	servers, others, _ := host.OthersRunning(p.Program.Info)
 	if !shared {
 		if n := len(others); n > 0 {
-			return passes("no other server; %d other process(es) of the same program: %s", n, pids(others))
+			return passes("no other server; %d other process(es) of the same binary: %s", n, pids(others))
 		}
 		return passes("no other process runs it")
 	}
@@ -66,7 +66,7 @@ func (p Machine) binaryShared(context.Context) finding {
 		command = host.ShellLine("ps", "-o", "pid,user,lstart,args", "-p", strings.ReplaceAll(pids(servers), " ", ""))
 	}
 	return fails("Another server runs from the same file.", seen,
-		"Give each server a copy of the program in a directory of its own, or stop the other one.", command)
+		"Give each server a copy of the binary in a directory of its own, or stop the other one.", command)
 }
 
 func pids(all []int) string {
@@ -87,11 +87,11 @@ const (
 // restartMethod: the method itself expects to work.
 func (p Machine) restartMethod(ctx context.Context) finding {
 	if p.Method.Restart == nil {
-		return fails("The server cannot be started over.", "no way to restart is configured",
+		return fails("The server cannot be restarted.", "no restart method is configured",
 			"Configure one: exec in place, exit for a supervisor, or a command.", "")
 	}
 	if p.Method.Check == nil {
-		return unjudged("%s cannot tell beforehand", p.Method.Name)
+		return unjudged("%s cannot be checked in advance", p.Method.Name)
 	}
 	err := p.Method.Check(ctx, p.Program.Path)
 	for range restartTries - 1 {
@@ -108,35 +108,35 @@ func (p Machine) restartMethod(ctx context.Context) finding {
 		return passes("%s", p.Method.Name)
 	}
 	if _, missing := os.Lstat(p.Program.Path); errors.Is(err, fs.ErrNotExist) && errors.Is(missing, fs.ErrNotExist) {
-		return unjudged("%s is not there, see binary-unchanged", p.Program.Path)
+		return unjudged("%s is missing, see binary-unchanged", p.Program.Path)
 	}
 	var knows interface{ Fix() (text, command string) }
 	if errors.As(err, &knows) {
 		text, command := knows.Fix()
-		return fails("The server cannot be started over.", fmt.Sprintf("%s: %v", p.Method.Name, err), text, command)
+		return fails("The server cannot be restarted.", fmt.Sprintf("%s: %v", p.Method.Name, err), text, command)
 	}
-	return fails("The server cannot be started over.", fmt.Sprintf("%s: %v", p.Method.Name, err),
-		"Do as it says, or configure another way to restart.", "")
+	return fails("The server cannot be restarted.", fmt.Sprintf("%s: %v", p.Method.Name, err),
+		"Fix the reported error, or configure another restart method.", "")
 }
 
 // newProgramStarts: it was started once and answered.
 func (p Machine) newProgramStarts(ctx context.Context) finding {
 	if p.Probe == nil {
-		return unjudged("nothing is started before a run")
+		return unjudged("the new binary is only probed during a run")
 	}
 	err := p.Probe(ctx)
 	var other *OtherProgram
 	switch {
 	case errors.As(err, &other):
-		return fails("The program in the archive is another one than the archive says.", err.Error(), other.fix(), "")
+		return fails("The binary in the archive does not match what the archive declares.", err.Error(), other.fix(), "")
 	case err != nil && p.Back != "":
-		return fails("The program from before does not start on this machine any more.", err.Error(),
+		return fails("The previous binary does not start on this machine any more.", err.Error(),
 			"Fix the error shown above, or install a release that starts.", "")
 	case err != nil:
-		return fails("The new program does not start on this machine.", err.Error(),
-			fmt.Sprintf("Fix the error shown above: its main has to begin with httpserver.New, daemon.New or upgrade.Probe, "+
-				"and it has to be built for %s as this machine has it (C library, processor level). "+
-				"Then upgrade with the new archive.", p.Platform), "")
+		return fails("The new binary does not start on this machine.", err.Error(),
+			fmt.Sprintf("Fix the error shown above: its main has to begin with httpserver.New, "+
+				"daemon.New or upgrade.Probe, and it has to be built for %s to match this machine (C library, "+
+				"processor level). Then upgrade with the new archive.", p.Platform), "")
 	}
 	return passes("it started as a probe and answered")
 }
@@ -146,33 +146,33 @@ func (p Machine) withdrawn(context.Context) finding {
 		return unjudged("there is no archive yet")
 	}
 	if why := p.Withdrawn(p.Release.Manifest.Version); why != "" {
-		return fails("The maintainer has withdrawn this release.", why, "Install another release. If you know better, skip this check.", "")
+		return fails("The maintainer has withdrawn this release.", why, "Install another release. To install this one anyway, skip this check.", "")
 	}
-	return passes("as far as the last poll tells")
+	return passes("as of the last poll of the feed")
 }
 
 // failedBefore: the program of the release is not one that was put back here.
 func (p Machine) failedBefore(context.Context) finding {
-	todo := "Build another release. If what went wrong was not the program's fault, skip this check."
+	todo := "Build another release. If the binary did not cause the failure, skip this check."
 	next := p.Back
 	switch {
 	case next != "":
-		todo = "Install a release that works. If what went wrong was not the program's fault, skip this check."
+		todo = "Install a release that works. If the binary did not cause the failure, skip this check."
 	case p.Release == nil:
 		return unjudged("there is no archive yet")
 	default:
 		f, ok := p.file()
 		if !ok {
-			return unjudged("the archive has no program for this machine")
+			return unjudged("the archive has no binary for this machine")
 		}
 		next = f.Digest
 	}
 	if len(p.Failed) == 0 {
-		return passes("none was put back here")
+		return passes("no binary was rolled back here")
 	}
 	for _, was := range slices.Backward(p.Failed) {
 		if was.Program == next {
-			return fails("The new program was put back here before.", fmt.Sprintf("%s %s", was.Version, was.Why),
+			return fails("The new binary was rolled back here before.", fmt.Sprintf("%s %s", was.Version, was.Why),
 				todo, "")
 		}
 	}
@@ -194,11 +194,11 @@ func (e *OtherProgram) fix() string {
 	const again = " Then upgrade with the new archive."
 	switch {
 	case e.Says.Product != e.Product:
-		return fmt.Sprintf("Pack the program of %s, or have it say so in the Identity that it gives to upgrade.Probe.", e.Product) + again
+		return fmt.Sprintf("Pack the binary of %s, or set that product in the Identity that it passes to upgrade.Probe.", e.Product) + again
 	case e.Version != "" && e.Says.Version != e.Version:
-		return fmt.Sprintf("Build it as version %s (-ldflags, if its version is a variable), or pack it as what it is: upgrade pack --version %s.", e.Version, host.ShellLine(e.Says.Version)) + again
+		return fmt.Sprintf("Build it as version %s (-ldflags, if its version is a variable), or pack it with its actual version: upgrade pack --version %s.", e.Version, host.ShellLine(e.Says.Version)) + again
 	case e.Says.OS != runtime.GOOS || e.Says.Arch != runtime.GOARCH:
-		return fmt.Sprintf("Pack under bin/%s/%s what was built for that.", runtime.GOOS, runtime.GOARCH) + again
+		return fmt.Sprintf("Put a binary built for that platform under bin/%s/%s.", runtime.GOOS, runtime.GOARCH) + again
 	}
-	return "Install a release in between first, one that this program and the new one can both work with."
+	return "First install an intermediate release that is compatible with both the running binary and the new one."
 }

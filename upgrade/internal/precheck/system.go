@@ -22,12 +22,12 @@ func (p Machine) fileSystem(context.Context) finding {
 	m, err := host.MountOf(dir)
 	switch {
 	case notHere(err):
-		return unjudged("this operating system is not asked for its mounts")
+		return unjudged("mounts are not checked on this operating system")
 	case errors.Is(err, fs.ErrNotExist):
-		return unjudged("%s is not there, see binary-unchanged", dir)
+		return unjudged("%s is missing, see binary-unchanged", dir)
 	case err != nil:
-		return fails("The file system of the program cannot be looked at.", err.Error(),
-			"See whether that disk answers.", host.ShellLine("findmnt", "-T", dir))
+		return fails("The file system of the binary cannot be inspected.", err.Error(),
+			"Check that the disk is responding.", host.ShellLine("findmnt", "-T", dir))
 	}
 	where := fmt.Sprintf("%s (%s)", m.Point, m.Type)
 	if m.Point == "" {
@@ -37,15 +37,15 @@ func (p Machine) fileSystem(context.Context) finding {
 	switch {
 	case m.ReadOnly && !m.Whole && unit != "":
 		// Only this service sees it so: ProtectSystem= and the like.
-		return fails("The directory of the program is read-only for the server.", where+" is mounted read-only for "+unit,
-			"Let the service write to that directory, or move the program to its state directory.",
+		return fails("The directory of the binary is read-only for the server.", where+" is mounted read-only for "+unit,
+			"Let the service write to that directory, or move the binary to its state directory.",
 			host.DropIn(unit, "upgrade", "ReadWritePaths="+dir))
 	case m.ReadOnly:
-		return fails("The file system of the program is read-only.", where+" is mounted read-only",
-			"Mount it for writing, or install the program on another file system.", remount("rw", m, dir))
+		return fails("The file system of the binary is read-only.", where+" is mounted read-only",
+			"Mount it read-write, or install the binary on another file system.", remount("rw", m, dir))
 	case m.NoExec:
-		return fails("No program can be started from the file system of the program.", where+" is mounted noexec",
-			"Mount it without noexec, or install the program on another file system.", remount("exec", m, dir))
+		return fails("The file system of the binary does not allow execution.", where+" is mounted noexec",
+			"Mount it without noexec, or install the binary on another file system.", remount("exec", m, dir))
 	}
 	return passes("%s on %s", dir, where)
 }
@@ -84,16 +84,16 @@ func judgeContainer(m host.HostMount, path string, strong, weak []string) findin
 	all := slices.Concat(strong, weak)
 	seen := strings.Join(all, ", ")
 	if (layered || m.Point == "/" || m.Point == "") && (len(strong) > 0 || len(weak) > 1) {
-		return fails("The program belongs to a container image.", seen,
-			"Build an image with the new program and replace the container, or keep the program on a volume.", "")
+		return fails("The binary belongs to a container image.", seen,
+			"Build an image with the new binary and replace the container, or keep the binary on a volume.", "")
 	}
 	switch {
 	case len(all) == 0:
-		return passes("no mark of a container").titled("No sign of a container was seen.")
+		return passes("no sign of a container").titled("No container was detected.")
 	case len(strong) > 0 || len(weak) > 1:
-		return passes("in a container (%s), but on what is mounted at %s", seen, m.Point)
+		return passes("in a container (%s), but on a volume mounted at %s", seen, m.Point)
 	}
-	return passes("%s alone proves nothing", seen).titled("Too little points to a container image.")
+	return passes("%s alone is not conclusive", seen).titled("No container image was detected.")
 }
 
 // marks returns what container managers leave to be seen. Managers of whole
@@ -184,9 +184,9 @@ func cgroupMark(text string) string {
 // binaryInPackage asks the databases of dpkg and rpm.
 func (p Machine) binaryInPackage(ctx context.Context) finding {
 	path := p.Program.Path
-	const title, todo = "A package manager claims the program.", "Upgrade it as a package, or keep the package manager from touching it."
+	const title, todo = "The binary is managed by a package manager.", "Upgrade it as a package, or keep the package manager from touching it."
 	if p.root == "" && temporary(path) {
-		return passes("no package has files where %s is", path)
+		return passes("no package has files in the directory of %s", path)
 	}
 	if name := dpkgOwner(ctx, p.root, path); name != "" {
 		return fails(title, path+" belongs to the Debian package "+name, todo, host.ShellLine("sudo", "apt-mark", "hold", name))
@@ -195,9 +195,9 @@ func (p Machine) binaryInPackage(ctx context.Context) finding {
 		return fails(title, path+" belongs to the RPM package "+name, todo, host.ShellLine("sudo", "dnf", "versionlock", "add", name))
 	}
 	if ctx.Err() != nil {
-		return unjudged("the databases of packages did not answer in time")
+		return unjudged("the package databases did not answer in time")
 	}
-	return passes("no package has %s", path)
+	return passes("no package owns %s", path)
 }
 
 // temporary reports whether path lies where the system itself removes files. What a

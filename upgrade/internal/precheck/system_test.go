@@ -20,14 +20,14 @@ func TestContainer(t *testing.T) {
 		want  api.Result
 		says  []string
 	}{
-		"a machine":                         {nil, "", root, api.Pass, []string{"no mark"}},
+		"a machine":                         {nil, "", root, api.Pass, []string{"no sign"}},
 		"a machine with a stray mark":       {map[string]string{".dockerenv": ""}, "", root, api.Pass, []string{"/.dockerenv alone"}},
-		"the manager itself":                {map[string]string{"proc/self/cgroup": "0::/system.slice/docker.service\n1:x:/docker-registry.service\n"}, "", root, api.Pass, []string{"no mark"}},
+		"the manager itself":                {map[string]string{"proc/self/cgroup": "0::/system.slice/docker.service\n1:x:/docker-registry.service\n"}, "", root, api.Pass, []string{"no sign"}},
 		"overlay alone":                     {nil, "", host.HostMount{Point: "/", Type: "overlay"}, api.Pass, []string{"overlay file system under /opt/provd/provd alone"}},
 		"a live system":                     {map[string]string{"proc/self/mountinfo": "22 1 0:20 / / rw,noatime - overlay overlayroot rw,lowerdir=/media/root-ro,upperdir=/media/rw/overlay,workdir=/media/rw/work\n"}, "", host.HostMount{Point: "/", Type: "overlay"}, api.Pass, []string{"alone"}},
 		"docker by its layers":              {map[string]string{"proc/self/mountinfo": "22 1 0:20 / / rw - overlay overlay rw,lowerdir=/var/lib/docker/overlay2/l/AB:/var/lib/docker/overlay2/l/CD,upperdir=/var/lib/docker/overlay2/9/diff\n"}, "", host.HostMount{Point: "/", Type: "overlay"}, api.Fail, []string{"layers from /var/lib/docker,"}},
 		"a volume in it":                    {map[string]string{"proc/self/mountinfo": "22 1 0:20 / / rw - overlay overlay rw,lowerdir=/var/lib/docker/overlay2/l/AB\n"}, "", volume, api.Pass, []string{"mounted at /opt/provd"}},
-		"a manager's disk on the machine":   {map[string]string{"proc/self/mountinfo": "22 1 8:1 / / rw - ext4 /dev/sda1 rw\n90 22 0:50 / /var/lib/docker/overlay2/9/merged rw - overlay overlay rw,lowerdir=/var/lib/docker/overlay2/l/AB\n"}, "", root, api.Pass, []string{"no mark"}},
+		"a manager's disk on the machine":   {map[string]string{"proc/self/mountinfo": "22 1 8:1 / / rw - ext4 /dev/sda1 rw\n90 22 0:50 / /var/lib/docker/overlay2/9/merged rw - overlay overlay rw,lowerdir=/var/lib/docker/overlay2/l/AB\n"}, "", root, api.Pass, []string{"no sign"}},
 		"aufs and its mark":                 {map[string]string{".dockerenv": ""}, "", host.HostMount{Point: "/", Type: "aufs"}, api.Fail, []string{"aufs", "/.dockerenv"}},
 		"podman on an ordinary file system": {map[string]string{"run/.containerenv": ""}, "", root, api.Fail, []string{"/run/.containerenv"}},
 		"docker by control group":           {map[string]string{"proc/self/cgroup": "4:pids:/docker/0123\n"}, "", root, api.Fail, []string{"/proc/self/cgroup (docker)"}},
@@ -36,7 +36,7 @@ func TestContainer(t *testing.T) {
 		"one weak mark":                     {nil, "10.0.0.1", root, api.Pass, []string{"KUBERNETES_SERVICE_HOST alone"}},
 		"a volume in a pod":                 {map[string]string{".dockerenv": ""}, "10.0.0.1", volume, api.Pass, []string{"mounted at /opt/provd"}},
 		"podman tells systemd":              {map[string]string{"run/systemd/container": "podman\n"}, "", root, api.Fail, []string{"podman"}},
-		"a machine of LXC":                  {map[string]string{"run/systemd/container": "lxc\n"}, "", root, api.Pass, []string{"no mark"}},
+		"a machine of LXC":                  {map[string]string{"run/systemd/container": "lxc\n"}, "", root, api.Pass, []string{"no sign"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Setenv("KUBERNETES_SERVICE_HOST", test.kube)

@@ -29,16 +29,16 @@ func TestTitles(t *testing.T) {
 		result api.Result
 		want   string
 	}{
-		{"restart-policy", Machine{Method: alone, Watched: func() bool { return true }}, api.Pass, "a watcher stands by"},
-		{"restart-policy", Machine{Method: alone, Watched: func() bool { return false }}, api.Pass, "no watcher"},
-		{"restart-policy", Machine{Method: handOver}, api.Pass, "the old program stands by"},
-		{"restart-policy", Machine{}, api.NotRun, "It is not known whether the server is started again"},
+		{"restart-policy", Machine{Method: alone, Watched: func() bool { return true }}, api.Pass, "a watchdog runs"},
+		{"restart-policy", Machine{Method: alone, Watched: func() bool { return false }}, api.Pass, "no watchdog"},
+		{"restart-policy", Machine{Method: handOver}, api.Pass, "the old process keeps running"},
+		{"restart-policy", Machine{}, api.NotRun, "It is not known whether the server is restarted"},
 		{ServerReady, Machine{Ready: ready}, api.Pass, "The server is ready."},
 		{ServerReady, Machine{Ready: ready, NoHook: true}, api.Pass, "no readiness check"},
 		{Journal, Machine{}, api.Pass, "no journal yet"},
 		{"capability-method", Machine{}, api.Pass, "has no file capabilities"},
 		{"no-new-privileges", Machine{}, api.Pass, "has no file capabilities"},
-		{"store-space", Machine{Store: "/", Release: soundPrereqs(t).Release, Staged: true}, api.Pass, "needs no more room"},
+		{"store-space", Machine{Store: "/", Release: soundPrereqs(t).Release, Staged: true}, api.Pass, "needs no more space"},
 	} {
 		tt.p.Program = program
 		if c := tt.p.RunOne(t.Context(), tt.id); c.Result != tt.result || !strings.Contains(c.Title, tt.want) {

@@ -198,7 +198,7 @@ func TestPrereqsOfAnOrdinaryUser(t *testing.T) {
 	}{
 		"own directory and file": {prereqUser, prereqUser, 0o755, false, "file-writable", api.Pass, "nogroup", "", false},
 		"root's file in a directory of ours": {prereqUser, 0, 0o755, false, "file-writable", api.Pass,
-			"the new file will be its own, and the old one is kept as a copy", "", false},
+			"that user will own the new file, and the old one is kept as a copy", "", false},
 		"root's directory":           {0, 0, 0o755, false, "dir-writable", api.Fail, "root:root 0755; the server runs as nobody (uid 65534)", "chown 65534:65534", true},
 		"root's directory, our file": {0, prereqUser, 0o755, false, "file-writable", api.NotRun, "see dir-writable", "", false},
 		"sticky, root's file":        {0, 0, 0o777 | os.ModeSticky, false, "file-writable", api.Fail, "sticky", "chown 65534:65534", true},

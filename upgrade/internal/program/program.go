@@ -31,10 +31,10 @@ type Program struct {
 func Find() (Program, error) {
 	path, err := os.Executable()
 	if err != nil {
-		return Program{}, fmt.Errorf("upgrade: find the running program: %w", err)
+		return Program{}, fmt.Errorf("upgrade: find the running binary: %w", err)
 	}
 	if path, err = filepath.EvalSymlinks(path); err != nil {
-		return Program{}, fmt.Errorf("upgrade: find the running program: %w", err)
+		return Program{}, fmt.Errorf("upgrade: find the running binary: %w", err)
 	}
 	return At(path)
 }
@@ -44,16 +44,16 @@ func Find() (Program, error) {
 func At(path string) (Program, error) {
 	path, err := filepath.Abs(path)
 	if err != nil {
-		return Program{}, fmt.Errorf("upgrade: find the running program: %w", err)
+		return Program{}, fmt.Errorf("upgrade: find the running binary: %w", err)
 	}
 	f, err := os.Open(path)
 	if err != nil {
-		return Program{}, fmt.Errorf("upgrade: find the running program: %w", err)
+		return Program{}, fmt.Errorf("upgrade: find the running binary: %w", err)
 	}
 	info, err := f.Stat()
 	if err != nil {
 		f.Close()
-		return Program{}, fmt.Errorf("upgrade: find the running program: %w", err)
+		return Program{}, fmt.Errorf("upgrade: find the running binary: %w", err)
 	}
 	// The open file is the one that runs even after another took its name.
 	s := &programSum{file: f, size: info.Size(), busy: make(chan struct{}, 1)}
@@ -78,7 +78,7 @@ func (p Program) WithDigest(d archive.Digest) Program {
 // Digest returns the digest of the bytes that run. It reads them once.
 func (p Program) Digest(ctx context.Context) (archive.Digest, error) {
 	if p.Sum == nil {
-		return "", fmt.Errorf("upgrade: digest of the running program: %w", fs.ErrInvalid)
+		return "", fmt.Errorf("upgrade: digest of the running binary: %w", fs.ErrInvalid)
 	}
 	return p.Sum(ctx)
 }
@@ -171,7 +171,7 @@ func (s *programSum) get(ctx context.Context) (archive.Digest, error) {
 	}
 	h := NewHash()
 	if _, err := io.Copy(h, sched.Yielding(io.NewSectionReader(s.file, 0, s.size))); err != nil {
-		return "", fmt.Errorf("upgrade: digest of the running program: %w", err)
+		return "", fmt.Errorf("upgrade: digest of the running binary: %w", err)
 	}
 	s.d = h.Digest()
 	return s.d, nil

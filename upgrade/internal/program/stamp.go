@@ -51,7 +51,7 @@ func (s Stamp) Untouched(i durable.Info) bool {
 
 // NotOurs is what is said of something that lies where one of our files is to go.
 func NotOurs(path string, mode fs.FileMode) error {
-	return fmt.Errorf("%s is no regular file (%v), and in the way; move it away: %w", path, mode, fs.ErrExist)
+	return fmt.Errorf("%s is not a regular file (%v), and blocks the upgrade; move it away: %w", path, mode, fs.ErrExist)
 }
 
 // RemoveOwn removes a file of ours that may not be there. What is no file is not

@@ -17,16 +17,16 @@ func (f *Folder) Counter(v string, given uint64) (uint64, error) {
 	if base := f.Feed.CounterBase; base != nil {
 		derived, ok := version.Counter(v)
 		if !ok {
-			return 0, counterRefusal("no counter follows from the version "+v,
-				"give it a version such as 1.4.2 or 1.5.0-rc.1 (also alpha, beta); with GoReleaser, build a tag and no snapshot")
+			return 0, counterRefusal("no counter can be derived from the version "+v,
+				"give it a version such as 1.4.2 or 1.5.0-rc.1 (also alpha, beta); with GoReleaser, build a tag, not a snapshot")
 		}
 		if counter = *base + derived; given != 0 && given != counter {
-			return 0, counterRefusal(fmt.Sprintf("in this feed counters follow from versions: that of %s is %d, not %d", v, counter, given),
-				fmt.Sprintf("leave --counter out; or, for an archive that you pack yourself, give --counter %d", counter))
+			return 0, counterRefusal(fmt.Sprintf("this feed derives counters from versions: the counter of %s is %d, not %d", v, counter, given),
+				fmt.Sprintf("omit --counter; or, for an archive that you pack yourself, give --counter %d", counter))
 		}
 	}
 	if counter == 0 {
-		return 0, counterRefusal("this feed was begun with --counter, so each release needs one", "give --counter")
+		return 0, counterRefusal("this feed was created with --counter, so each release needs one", "give --counter")
 	}
 	if f.Feed.Find(v) != nil { // Add compares it with what is published
 		return counter, nil
@@ -35,7 +35,7 @@ func (f *Folder) Counter(v string, given uint64) (uint64, error) {
 		order, known := version.Compare(v, r.Version)
 		switch {
 		case counter == r.Counter:
-			return 0, counterRefusal(fmt.Sprintf("%s would have the counter of %s, %d", v, r.Version, counter), "give it another version")
+			return 0, counterRefusal(fmt.Sprintf("%s would have the same counter as %s, %d", v, r.Version, counter), "give it another version")
 		case known && order < 0 && counter > r.Counter:
 			return 0, counterRefusal(fmt.Sprintf("with the counter %d, a server that installs %s could never install %s, which has %d",
 				counter, v, r.Version, r.Counter), "give it a counter between those of the versions before and after it")

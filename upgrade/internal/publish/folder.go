@@ -49,7 +49,7 @@ func Open(ctx context.Context, c Config) (_ *Folder, err error) {
 	f := &Folder{c: c}
 	if _, err := os.Stat(f.Path()); errors.Is(err, fs.ErrNotExist) && !c.New {
 		return nil, &api.Refusal{Kind: api.NotFound, Reason: reasons.FeedMissing, Message: "there is no " + f.Path(),
-			Remedy: "if the feed is published, fetch it into that folder first; to begin one, publish with --new"}
+			Remedy: "if the feed is published, fetch it into that folder first; to create one, publish with --new"}
 	}
 	if f.lock, err = lock(c.Dir); err != nil {
 		return nil, err
@@ -61,15 +61,15 @@ func Open(ctx context.Context, c Config) (_ *Folder, err error) {
 	}()
 	if c.New {
 		if _, err := os.Lstat(f.Path()); err == nil {
-			return nil, &api.Refusal{Kind: api.Conflict, Reason: reasons.FeedExists, Message: f.Path() + " is there already",
-				Remedy: "leave out --new"}
+			return nil, &api.Refusal{Kind: api.Conflict, Reason: reasons.FeedExists, Message: f.Path() + " already exists",
+				Remedy: "omit --new"}
 		}
 		f.Feed = feed.Feed{Product: c.Product, CounterBase: c.CounterBase}
 		return f, nil
 	}
 	signed, err := read(ctx, f.Path(), c.Product, slices.Concat(c.Trusted, f.publicKeys()))
 	if no := new(api.Refusal); errors.As(err, &no) && no.Reason == reasons.FeedUntrusted {
-		no.Remedy = "if another key of yours has signed it, name that with --pub; otherwise restore the file as it was published"
+		no.Remedy = "if another key of yours has signed it, pass that key with --pub; otherwise restore the file as it was published"
 	}
 	if err != nil {
 		return nil, err
@@ -99,7 +99,7 @@ func lock(dir string) (*os.File, error) {
 	if err == nil && errors.Is(durable.Flock(d), durable.ErrLocked) { // some file systems have no locks
 		d.Close()
 		return nil, &api.Refusal{Kind: api.Busy, Reason: reasons.FeedBusy, Message: "another command is changing the feed in " + dir,
-			Remedy: "try again when it has ended"}
+			Remedy: "try again when it has finished"}
 	}
 	return d, err
 }
@@ -131,7 +131,7 @@ func (f *Folder) Release(version string) (*feed.Release, error) {
 		newest = append(newest, r.Version)
 	}
 	return nil, &api.Refusal{Kind: api.NotFound, Reason: reasons.NoSuchRelease, Message: "the feed has no release " + version,
-		Remedy: "its newest are: " + strings.Join(newest, ", ")}
+		Remedy: "its newest releases are: " + strings.Join(newest, ", ")}
 }
 
 // Save signs the feed with the next serial, and writes it.
@@ -142,14 +142,14 @@ func (f *Folder) Save() error {
 	}
 	if f.Feed.Issued, f.Feed.Expires = now, f.c.Expires; f.c.Expires.IsZero() {
 		if f.Feed.Expires = now.Add(lifetime); lifetime < 7*24*time.Hour {
-			f.warn("the feed lasts as long as last time, which is less than a week: --expires gives it longer")
+			f.warn("the feed keeps its previous validity period, which is less than a week: extend it with --expires")
 		}
 	}
 	f.Feed.Serial = max(f.Feed.Serial+1, uint64(now.Unix()))
 	file, err := feed.Sign(f.Feed, f.c.Keys)
 	for no := new(api.Refusal); errors.As(err, &no) && no.Reason == reasons.FeedTooLarge; file, err = feed.Sign(f.Feed, f.c.Keys) {
 		if !f.shrink() {
-			no.Remedy = "take the mark off required releases that no server needs any more: feed require --undo"
+			no.Remedy = "unmark required releases that no server needs any more: feed require --undo"
 			break
 		}
 	}

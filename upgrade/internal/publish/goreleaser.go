@@ -93,7 +93,7 @@ func ReadDist(dir string) (d Dist, err error) {
 		}
 	}
 	if len(d.Files) == 0 {
-		return d, fmt.Errorf("%s lists no program: see that .goreleaser.yaml has a build", filepath.Join(dir, artifactsName))
+		return d, fmt.Errorf("%s lists no binary: check that .goreleaser.yaml has a build", filepath.Join(dir, artifactsName))
 	}
 	return d, nil
 }
@@ -123,7 +123,7 @@ func readJSON(path string, into any) error {
 		return err
 	}
 	if err := json.Unmarshal([]byte(text), into); err != nil {
-		return fmt.Errorf("%s is not as GoReleaser writes it: %w", path, err)
+		return fmt.Errorf("%s is not in GoReleaser's format: %w", path, err)
 	}
 	return nil
 }

@@ -25,7 +25,7 @@ func Mirror(ctx context.Context, source *download.Source, c Config, fetching fun
 	}
 	signed, err := feed.Open(file, c.Product, c.Trusted)
 	if no := new(api.Refusal); errors.As(err, &no) && no.Reason == reasons.FeedUntrusted {
-		no.Remedy = "give --pub the key that the maintainer has announced"
+		no.Remedy = "pass the maintainer's published key with --pub"
 	}
 	if err != nil {
 		return nil, err

@@ -64,9 +64,9 @@ func (f *Folder) Add(ctx context.Context, d Draft) (r feed.Release, changed bool
 	same := func(a, b feed.Archive) bool { return a.Path == b.Path && a.SHA256 == b.SHA256 }
 	if old != nil && !slices.EqualFunc(old.Archives, r.Archives, same) {
 		return r, false, &api.Refusal{Kind: api.Conflict, Reason: reasons.ReleaseExists,
-			Message: old.Version + " is published already, with other programs or signatures",
-			Remedy: "publish this build as a new version, and if the published one is bad: feed withdraw. " +
-				"A rebuild is the same only without the date in its ldflags"}
+			Message: old.Version + " is already published, with different binaries or signatures",
+			Remedy: "publish this build as a new version, and if the published one is bad: " +
+				"feed withdraw. A rebuild is identical only if its ldflags contain no date"}
 	}
 	for _, a := range r.Archives {
 		if err := f.place(filepath.Join(work, path.Base(a.Path)), a); err != nil {
@@ -75,7 +75,7 @@ func (f *Folder) Add(ctx context.Context, d Draft) (r feed.Release, changed bool
 	}
 	if old != nil {
 		if !slices.Contains(old.Channels, r.Channels[0]) || r.RolloutHours != 0 && r.RolloutHours != old.RolloutHours {
-			f.warn("channel and roll-out of a published release stay as they are: feed promote changes them")
+			f.warn("channel and rollout of a published release stay as they are: feed promote changes them")
 		}
 		changed = correct(old, r)
 		return *old, changed, nil
@@ -111,8 +111,8 @@ func (f *Folder) checkKeys(files []archive.PackFile) {
 			return
 		}
 	}
-	f.warn("the program does not have the key %s in it, which signs this release: servers take it only if they have that key "+
-		"from elsewhere. If it is the wrong key, do not copy this feed to its host", f.c.Keys[0].ID())
+	f.warn("the binary does not have the key %s, which signs this release: servers accept it only if "+
+		"they get that key from elsewhere. If it is the wrong key, do not upload this feed", f.c.Keys[0].ID())
 }
 
 // insert puts r in its place, and warns if that is behind a newer release.
@@ -120,8 +120,8 @@ func (f *Folder) insert(r feed.Release) {
 	i, _ := slices.BinarySearchFunc(f.Feed.Releases, r, func(a, b feed.Release) int { return cmp.Compare(b.Counter, a.Counter) })
 	for _, newer := range slices.Backward(f.Feed.Releases[:i]) {
 		if newer.Withdrawn == "" {
-			f.warn("%s is a backport. Servers that have installed %s or later never take it. Servers that take it still accept %[2]s, "+
-				"which may lack its fix: publish the fix for the later versions too, and withdraw those with the hole", r.Version, newer.Version)
+			f.warn("%s is a backport. Servers that have installed %s or later never install it. Servers that install it still accept %[2]s, "+
+				"which may lack its fix: publish the fix for the later versions too, and withdraw the affected ones", r.Version, newer.Version)
 			break
 		}
 	}
@@ -132,7 +132,7 @@ func (f *Folder) notes(text string) string {
 	if text = feed.PlainText(text); len(text) <= maxNotes {
 		return text
 	}
-	f.warn("the notes are cut after %d KiB", maxNotes>>10)
+	f.warn("the notes are truncated to %d KiB", maxNotes>>10)
 	return strings.ToValidUTF8(text[:maxNotes], "") + "\n[...]"
 }
 
@@ -235,7 +235,7 @@ func (f *Folder) describe(path string) (a feed.Archive, err error) {
 			return err
 		}
 		if len(head.Signers()) == 0 {
-			return &api.Refusal{Kind: api.Untrusted, Reason: reasons.Unsigned, Message: "nobody has signed the archive",
+			return &api.Refusal{Kind: api.Untrusted, Reason: reasons.Unsigned, Message: "the archive is not signed",
 				Remedy: "sign it first: a feed has signed archives only"}
 		}
 		for name := range head.Sizes {
@@ -250,7 +250,7 @@ func (f *Folder) describe(path string) (a feed.Archive, err error) {
 		return err
 	})
 	if a.Size > archive.DefaultMaxSize {
-		f.warn("%s has %s: servers take it only if their MaxArchive is raised", filepath.Base(path), humanize.Bytes(a.Size))
+		f.warn("%s has %s: servers accept it only if their MaxArchive is raised", filepath.Base(path), humanize.Bytes(a.Size))
 	}
 	return a, err
 }

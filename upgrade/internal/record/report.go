@@ -22,7 +22,7 @@ func (r *Record) EditReport(ctx context.Context, edit func(*tracking.Report) err
 			return err
 		}
 		if rev = stored; r.hasRival(report.Boot) {
-			return fmt.Errorf("upgrade: another process keeps writing the report of %s: two servers have that ID, and one needs another", r.c.Self)
+			return fmt.Errorf("upgrade: another process keeps writing the report of %s: two servers have that ID, so change it on one of them", r.c.Self)
 		}
 	}
 	if err := edit(&report); err != nil {

@@ -49,8 +49,8 @@ func (r *Record) Update(ctx context.Context, observe func(context.Context) (deci
 // only texts and times: the loop would write it for ever.
 func (r *Record) Apply(ctx context.Context, v decide.View, s decide.Step) error {
 	if !v.Changes(s.Run) {
-		return fmt.Errorf("upgrade: the next step of run %s changes nothing in it, and is not written; "+
-			"if it does not go on, cancel it", v.Run.ID)
+		return fmt.Errorf("upgrade: the next step of run %s changes nothing in it, "+
+			"and is not written; if it does not continue, cancel it", v.Run.ID)
 	}
 	return r.Swap(ctx, v, s.Run)
 }

@@ -82,22 +82,22 @@ func (c *Config) noServer(dir string, err error) error {
 	}
 	if errors.Is(err, fs.ErrPermission) {
 		return &upgrade.Refusal{Kind: upgrade.Forbidden, Reason: reasons.NoLogin,
-			Message: "only the user of the server and root can enter " + dir + ", its directory for upgrades",
-			Remedy:  "give the command as one of them, with sudo for example"}
+			Message: "only the user of the server and root can access " + dir + ", its upgrade directory",
+			Remedy:  "run the command as one of them, with sudo for example"}
 	}
 	lacks := "there is no " + socketName + " in it"
-	todo := "start the server; if it runs, name its directory, which it logs as upgrades=DIR:  export " + c.variable() + "=DIR"
+	todo := "start the server; if it is running, set its directory, which it logs as upgrades=DIR:  export " + c.variable() + "=DIR"
 	if _, err := os.Stat(dir); err != nil {
 		lacks = "there is no such directory"
 	} else {
 		todo += " ; if this is that directory, its log says why it has no socket"
 	}
 	if others := c.others(dir); len(others) > 0 {
-		todo = "name the directory of the server that runs here:  export " + c.variable() + "=" +
+		todo = "set the directory of the server that runs here:  export " + c.variable() + "=" +
 			strings.Join(others, "  or  "+c.variable()+"=")
 	}
 	return &upgrade.Refusal{Kind: upgrade.Unavailable, Reason: reasons.NoServer,
-		Message: "no server was found with " + dir + " as its directory for upgrades: " + lacks, Remedy: todo}
+		Message: "no server was found with " + dir + " as its upgrade directory: " + lacks, Remedy: todo}
 }
 
 // others are directories for upgrades in which a server answers, near dir and where the

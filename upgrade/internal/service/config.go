@@ -89,15 +89,15 @@ const (
 // makeDir makes the directory, for this user alone.
 func (c *Config) makeDir(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return c.errorf("make the directory for upgrades: %w", err)
+		return c.errorf("create the upgrade directory: %w", err)
 	}
 	info, err := os.Stat(dir)
 	if err != nil {
 		return c.errorf("%w", err)
 	}
 	if !c.NoSocket && info.Mode().Perm()&0o077 != 0 && os.PathSeparator == '/' {
-		return c.errorf("others may enter %s, and who does can upgrade this server: "+
-			"give it a directory of its own, or: chmod 700 %[1]s", dir)
+		return c.errorf("other users can access %s, which lets them upgrade this server: "+
+			"use a dedicated directory, or: chmod 700 %[1]s", dir)
 	}
 	return nil
 }
@@ -108,7 +108,7 @@ func (c *Config) keys() ([]archive.PublicKey, error) {
 	for _, text := range c.Keys {
 		key, err := archive.ReadPublicKey(text)
 		if errors.Is(err, fs.ErrNotExist) {
-			return nil, c.errorf("the key that signs releases: %w; if there is none yet, make it: %s upgrade keygen --out release",
+			return nil, c.errorf("the release signing key: %w; if there is none yet, create it: %s upgrade keygen --out release",
 				err, filepath.Base(os.Args[0]))
 		}
 		if err != nil {

@@ -65,5 +65,5 @@ type unstartable struct{ error }
 func (e unstartable) Unwrap() error { return e.error }
 
 func (unstartable) Fix() (text, command string) {
-	return "Mend that first: neither the new program nor the old one would start. The server runs on meanwhile.", ""
+	return "Fix this first: neither the new binary nor the old one would start. The server keeps running meanwhile.", ""
 }

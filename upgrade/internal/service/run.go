@@ -124,17 +124,17 @@ func (c *Config) catchUp(ctx context.Context, members cluster.Membership) {
 	if most < 0 {
 		return
 	}
-	limit, cancel := context.WithTimeoutCause(ctx, most, fmt.Errorf("not within %v", most))
+	limit, cancel := context.WithTimeoutCause(ctx, most, fmt.Errorf("timed out after %v", most))
 	defer cancel()
 	if err := members.Sync(limit); err != nil && ctx.Err() == nil {
-		c.Upgrade.Logger.Warn("serves what it has, and may be behind the other members", "because", err)
+		c.Upgrade.Logger.Warn("serving with local state, which may be behind the other members", "because", err)
 	}
 }
 
 // peersOnly is for a port that only members reach.
 func peersOnly(_ *http.Request, right httpapi.Right) error {
 	if right != httpapi.RightPeer {
-		return errors.New("members ask nothing else of each other")
+		return errors.New("this route is not available between members")
 	}
 	return nil
 }
@@ -177,7 +177,7 @@ func (r *running) serve(asked context.Context) error {
 func (r *running) begin() error {
 	c := r.c
 	if err := c.Sockets.Ready(); err != nil {
-		c.Upgrade.Logger.Warn("the service manager was not told that the server serves", "error", err)
+		c.Upgrade.Logger.Warn("cannot notify the service manager that the server is ready", "error", err)
 	}
 	facts := []any{"version", c.Version, "pid", os.Getpid(), "upgrades", r.dir}
 	if r.app.URL != "" {
@@ -215,7 +215,7 @@ func shutDown(err error) bool { return err == nil || errors.Is(err, http.ErrServ
 func (c *Config) ShutdownHTTP(ctx context.Context, srv *http.Server) error {
 	err := srv.Shutdown(ctx)
 	if errors.Is(err, context.DeadlineExceeded) {
-		c.Upgrade.Logger.Warn("requests did not end in time, and are cut off", "after", c.ShutdownLimit())
+		c.Upgrade.Logger.Warn("requests did not finish in time, and are cut off", "after", c.ShutdownLimit())
 		return srv.Close()
 	}
 	return err

@@ -78,7 +78,7 @@ func (s *Service) Boot(c *Config) error {
 	c.cleanEnv()
 	var err error
 	if c.Started, err = upgrade.Boot(c.identity()); err != nil {
-		cutoff.Log(c.Upgrade.Logger).Warn("serves, but cannot upgrade itself", "error", err)
+		cutoff.Log(c.Upgrade.Logger).Warn("the server is serving, but cannot upgrade itself", "error", err)
 	}
 	c.Started.InFleet(c.Fleet)
 	if err := s.prepareData(c); err != nil {

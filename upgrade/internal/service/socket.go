@@ -67,7 +67,7 @@ func (c *commandSocket) serve(ctx context.Context) {
 			continue
 		}
 		if c.listen(ctx); c.listener != nil {
-			c.config.Upgrade.Logger.Info("made the socket for the operator's commands again", "socket", c.path())
+			c.config.Upgrade.Logger.Info("recreated the socket for the operator's commands", "socket", c.path())
 			c.accept()
 		}
 	}
@@ -107,7 +107,7 @@ func (c *commandSocket) listen(ctx context.Context) {
 		c.failure = ""
 	} else if err.Error() != c.failure && ctx.Err() == nil {
 		c.failure = err.Error()
-		c.config.Upgrade.Logger.Warn("no socket for the operator's commands: the server serves, but they cannot reach it",
+		c.config.Upgrade.Logger.Warn("no socket for the operator's commands: the server is serving, but they cannot reach it",
 			"socket", c.path(), "error", err)
 	}
 }
@@ -120,9 +120,9 @@ func (c *commandSocket) bind(ctx context.Context) (net.Listener, error) {
 	var op *net.OpError
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		return nil, errors.New("another server or another file has that path; give each server a directory of its own")
+		return nil, errors.New("another server or another file uses that path; give each server a directory of its own")
 	case errors.As(err, &op): // without the address, which may be another at each try
-		return nil, fmt.Errorf("%w; see that the server may write there, on a file system that can hold sockets", op.Err)
+		return nil, fmt.Errorf("%w; check that the server can write there, on a file system that supports sockets", op.Err)
 	}
 	return l, err
 }
@@ -153,6 +153,6 @@ func viaShortPath[T any](path string, use func(addr string) (T, error)) (v T, er
 			return use(addr)
 		}
 	}
-	return v, fmt.Errorf("the path of the socket has %d bytes, systems take %d, and no temporary directory takes a link to it: "+
-		"give a shorter Dir than %s", len(path), maxSocket, dir)
+	return v, fmt.Errorf("the socket path has %d bytes, the system limit is %d, and no link to it "+
+		"can be created in a temporary directory: use a shorter Dir than %s", len(path), maxSocket, dir)
 }

@@ -108,7 +108,7 @@ func TestAdmittedByEachMember(t *testing.T) {
 		}
 		r := f.Ends()
 		if r.Reason != archive.RolledBack || r.FailedMember != "m3" || len(f.Out) > 0 ||
-			!strings.Contains(r.FinalState, "nobody was touched") {
+			!strings.Contains(r.FinalState, "no member was changed") {
 			t.Errorf("%s, by %q for %s; away were %v", r.FinalState, r.FailedMember, r.Reason, f.Out)
 		}
 	})

@@ -44,11 +44,11 @@ func (s *Stager) AwaitStaged(ctx context.Context, run string) (full *api.Refusal
 		return nil, s.incomplete(ctx, err)
 	case last.ID != run || last.Status == tracking.None:
 		return nil, &api.Refusal{Kind: api.Conflict, Reason: reasons.Unstaged,
-			Message: "the archive was removed again while members were getting it", Remedy: "stage it again"}
+			Message: "the archive was removed while members were fetching it", Remedy: "stage it again"}
 	case last.Status == tracking.Failed && last.Staged.IsZero():
 		no := api.RefuseArchive(&archive.Error{Reason: last.Reason})
 		no.Member, no.Message = last.FailedMember, last.FinalState
-		no.Remedy = cmp.Or(no.Remedy, "mend the cause on "+last.FailedMember+", then stage it again")
+		no.Remedy = cmp.Or(no.Remedy, "fix the cause on "+last.FailedMember+", then stage it again")
 		return nil, no
 	}
 	return nil, nil
@@ -106,7 +106,7 @@ func (s *Stager) fullMember(ctx context.Context, keys []string, run string) *api
 func (s *Stager) incomplete(ctx context.Context, cause error) error {
 	no := &api.Refusal{Kind: api.Unavailable, Reason: reasons.ReplicationIncomplete, Err: cause,
 		Message: fmt.Sprintf("not every member holds the archive yet, after %v", s.c.Timeout),
-		Remedy:  "it goes on; send the same archive again to wait for it"}
+		Remedy:  "staging continues; send the same archive again to wait for it"}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Second)
 	defer cancel()
 	v, err := s.c.Record.ReadAll(ctx)
@@ -127,7 +127,7 @@ func (s *Stager) incomplete(ctx context.Context, cause error) error {
 		lacking = append(lacking, id)
 	}
 	if len(lacking) > 0 {
-		no.Message = fmt.Sprintf("the archive is not yet held by %s, after %v", strings.Join(lacking, ", "), s.c.Timeout)
+		no.Message = fmt.Sprintf("the archive has not reached %s after %v", strings.Join(lacking, ", "), s.c.Timeout)
 	}
 	return no
 }

@@ -26,7 +26,7 @@ func (s *Stager) noteCosigners(ctx context.Context) {
 				continue // most blobs are unpacked files
 			}
 			if err := s.c.Trust.noteSignatures(head); err != nil {
-				s.c.Log.Warn("cannot note the signatures of the installed release in the journal", "error", err)
+				s.c.Log.Warn("cannot record the signatures of the installed release in the journal", "error", err)
 			}
 		}
 	}

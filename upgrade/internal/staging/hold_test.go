@@ -215,8 +215,8 @@ func TestLostOnTheWay(t *testing.T) {
 	_, err := c.Stage("m1", p)
 	no := WantRefusal(t, err, upgrade.Unavailable, "ReplicationIncomplete")
 	// Whom m3 asked in vain may stand behind its name.
-	if no.Member != "m3" || !strings.Contains(no.Message, "not yet held by m3 ") &&
-		!strings.Contains(no.Message, "not yet held by m3,") {
+	if no.Member != "m3" || !strings.Contains(no.Message, "not reached m3 ") &&
+		!strings.Contains(no.Message, "not reached m3,") {
 		t.Errorf("names %q: %s", no.Member, no.Message)
 	}
 	if r := c.Run(); r.Status != tracking.Staging {

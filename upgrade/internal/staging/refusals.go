@@ -13,10 +13,10 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-const raiseMaxArchive = "pack less, or raise Config.MaxArchive of the server"
+const raiseMaxArchive = "make the archive smaller, or raise Config.MaxArchive of the server"
 
 // FreeDescriptors is the remedy for a process that can open no more files.
-const FreeDescriptors = "let clients leave, or raise the server's limit of open files"
+const FreeDescriptors = "disconnect some clients, or raise the server's limit of open files"
 
 // refuseUpload says what went wrong while an archive was read and stored.
 func refuseUpload(err error) *api.Refusal {
@@ -26,21 +26,21 @@ func refuseUpload(err error) *api.Refusal {
 		return no
 	case errors.Is(err, errTooLong):
 		return &api.Refusal{Kind: api.TooLarge, Reason: reasons.ArchiveTooLarge, Err: err,
-			Message: "the archive is longer than this server takes", Remedy: raiseMaxArchive}
+			Message: "the archive exceeds the size limit of this server", Remedy: raiseMaxArchive}
 	case errors.Is(err, archive.ErrDigest):
 		return &api.Refusal{Kind: api.Invalid, Reason: reasons.DigestMismatch, Err: err,
-			Message: "the bytes that arrived are not those that were announced", Remedy: "send it again"}
+			Message: "the uploaded bytes do not match the declared digest", Remedy: "send it again"}
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT), errors.Is(err, syscall.EFBIG):
 		return &api.Refusal{Kind: api.NoSpace, Reason: reasons.StoreFull, Err: err,
 			Message: "the disk of the archive store is full; nothing of the upload was kept",
 			Remedy:  "free space on this member and send it again"}
 	case errors.Is(err, io.ErrUnexpectedEOF):
 		return &api.Refusal{Kind: api.Short, Reason: reasons.BodyEndedEarly, Err: err,
-			Message: "the body ended early; is there a limit on requests in front of this handler?",
-			Remedy:  "raise that limit, or look why the client stopped; then send it again"}
+			Message: "the request body ended early; does a proxy or middleware limit the request size?",
+			Remedy:  "raise that limit, or find out why the client stopped; then send it again"}
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
 		return &api.Refusal{Kind: api.Short, Reason: reasons.UploadAborted, Err: err,
-			Message: "the upload did not come to its end; nothing of it was kept", Remedy: "send it again"}
+			Message: "the upload did not complete; nothing of it was kept", Remedy: "send it again"}
 	}
 	remedy := "look at the disk of the archive store on this member"
 	if durable.NoDescriptor(err) {

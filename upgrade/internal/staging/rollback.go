@@ -27,7 +27,7 @@ func (t Trust) AdmitOlder(rel archive.Release) error {
 	case rel.Unsigned:
 		why = "it is not signed"
 	case !slices.ContainsFunc(have, notNewer):
-		why = "it is older than the binaries on this machine (" + strings.Join(have, ", ") + "), or has no order among them"
+		why = "it is older than the binaries on this machine (" + strings.Join(have, ", ") + "), or not comparable to them"
 	case j.Fleet.Oldest != "" && !notNewer(j.Fleet.Oldest):
 		why = "this machine has seen a commit or NoWayBack of " + j.Fleet.Oldest
 	case j.Fleet.Migrated != "" && !notNewer(j.Fleet.Migrated):

@@ -29,12 +29,12 @@ func (s *Stager) fetchShared(ctx context.Context, r tracking.Run) error {
 		}
 		switch full := asNoSpace(err) != nil; {
 		case full:
-			s.setLack(tracking.Lack{Run: r.ID, Reason: reasons.NoSpace, Text: "cannot keep the archive: " + err.Error()})
+			s.setLack(tracking.Lack{Run: r.ID, Reason: reasons.NoSpace, Text: "cannot store the archive: " + err.Error()})
 			if fits {
 				next, fulls = peer.FullPause(fulls), fulls+1
 			}
 		case time.Since(began) > 10*time.Second:
-			s.setLack(tracking.Lack{Run: r.ID, Reason: reasons.HoldersDoNotAnswer, Text: "does not get the archive: " + err.Error()})
+			s.setLack(tracking.Lack{Run: r.ID, Reason: reasons.HoldersDoNotAnswer, Text: "cannot fetch the archive: " + err.Error()})
 		}
 		if err := wait.For(ctx, next); err != nil {
 			return err
@@ -73,7 +73,7 @@ func (s *Stager) Obtain(ctx context.Context, r tracking.Run) (archive.Verified, 
 		rel, _, err = d.verify(ctx, digest)
 	}
 	if m := rel.Release().Manifest; err == nil && m.Version != "" && m.Version != a.Version {
-		return archive.Verified{}, fmt.Errorf("the record names the archive of %s for it", m.Version)
+		return archive.Verified{}, fmt.Errorf("the record lists the archive of %s for this version", m.Version)
 	}
 	return rel, err
 }

@@ -41,7 +41,7 @@ func TestNobodyHoldsUpTheEnd(t *testing.T) {
 		began := time.Now()
 		p.End()
 		WantRefusal(t, <-ended, Unavailable, "ServerEnds")
-		if _, err := blob.Read(make([]byte, 1)); err == nil || !strings.Contains(err.Error(), "m1 is ending") {
+		if _, err := blob.Read(make([]byte, 1)); err == nil || !strings.Contains(err.Error(), "m1 is shutting down") {
 			t.Errorf("another member goes on fetching: %v", err)
 		}
 		if took := time.Since(began); took != 0 {

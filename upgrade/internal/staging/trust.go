@@ -33,7 +33,7 @@ func (t Trust) ProgramIn(r archive.Release) archive.File {
 }
 
 // NotAccepted begins what a member reports of a release that it refuses.
-const NotAccepted = "does not take the release: "
+const NotAccepted = "rejects the release: "
 
 // maxRunAge is for how long a member that comes late judges a release by the time at which the run
 // began. There has to be a limit: whoever can write the record can say that of any run.

@@ -42,7 +42,7 @@ func TestUnsignedIsLogged(t *testing.T) {
 		t.Fatal(err)
 	}
 	for id, log := range logs {
-		if log.count("unsigned archives are allowed") != 1 || log.count("nobody signed") != 0 {
+		if log.count("unsigned archives are allowed") != 1 || log.count("accepting an unsigned archive") != 0 {
 			t.Errorf("%s, before an unsigned one came:\n%s", id, log.b.String())
 		}
 	}
@@ -54,7 +54,7 @@ func TestUnsignedIsLogged(t *testing.T) {
 		t.Fatal(err)
 	}
 	for id, log := range logs {
-		if log.count("nobody signed") != 1 {
+		if log.count("accepting an unsigned archive") != 1 {
 			t.Errorf("%s does not say once that it takes an unsigned archive:\n%s", id, log.b.String())
 		}
 	}

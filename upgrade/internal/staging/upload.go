@@ -66,7 +66,7 @@ func (u *Upload) Hash(limit int64) archive.Digest {
 func (u *Upload) Needs() (int64, error) {
 	if most := u.stager.c.Trust.maxArchive(); u.opt.Size > most {
 		return 0, &api.Refusal{Kind: api.TooLarge, Reason: reasons.ArchiveTooLarge, Remedy: raiseMaxArchive,
-			Message: fmt.Sprintf("the archive has %d bytes, at most %d are taken", u.opt.Size, most)}
+			Message: fmt.Sprintf("the archive has %d bytes, the limit is %d", u.opt.Size, most)}
 	}
 	if skipsSpace(u.opt.Skip) {
 		return 0, nil
@@ -122,7 +122,7 @@ func (u *Upload) disk() disk {
 // orUnstage adds to a refusal for lack of space here that the archive of a failed run takes some.
 func (u *Upload) orUnstage(err error) error {
 	if no := asNoSpace(err); no != nil && no.Member == u.stager.c.Self && u.previous.Status == tracking.Failed {
-		no.Remedy += " Or give up run " + u.previous.ID + ", which failed and may be tried again: unstage removes its archive."
+		no.Remedy += " Or abandon run " + u.previous.ID + ", which failed and may be tried again: unstage removes its archive."
 	}
 	return err
 }
@@ -130,7 +130,7 @@ func (u *Upload) orUnstage(err error) error {
 // warnUnsigned logs each use of AllowUnsigned.
 func (s *Stager) warnUnsigned(rel archive.Release, d archive.Digest, by string) {
 	if rel.Unsigned {
-		s.c.Log.Warn("accepting an archive that nobody signed", "digest", d, "by", by)
+		s.c.Log.Warn("accepting an unsigned archive", "digest", d, "by", by)
 	}
 }
 

@@ -83,7 +83,7 @@ func (s *swap) replace(p pending) error {
 // settle makes that durable, and lets go of what a Commit needs to be gone on with.
 func (s *swap) settle(l *List) error {
 	if err := s.fs.SyncDir(s.program.Dir()); err != nil {
-		return fmt.Errorf("the outcome of a power cut is unknown: %w", err)
+		return fmt.Errorf("the change may not survive a power failure: %w", err)
 	}
 	if l.Back {
 		if err := s.rotate(l); err != nil {
@@ -138,7 +138,7 @@ func (s *swap) inspect(ctx context.Context, f listFile) (done bool, err error) {
 // seen there.
 func displaces(p program.Program, f listFile, now durable.Info) error {
 	if !f.Old.File(now) {
-		return fmt.Errorf("%s was replaced by somebody else: %w", p.Path, ErrChanged)
+		return fmt.Errorf("%s was replaced externally: %w", p.Path, ErrChanged)
 	}
 	return nil
 }
@@ -218,7 +218,7 @@ func (s *swap) rotate(l *List) error {
 		case !f.Keep || !there && was:
 			continue
 		case !there:
-			return fmt.Errorf("%s, which keeps the program to go back to, is gone: %w", program.KeptPath(p), ErrChanged)
+			return fmt.Errorf("%s, which holds the rollback target, is missing: %w", program.KeptPath(p), ErrChanged)
 		case was && kept.Same(previous): // rename would do nothing, and say that it had
 			err = s.fs.Remove(program.KeptPath(p))
 		default:
@@ -345,7 +345,7 @@ func (s *swap) undo(ctx context.Context, l *List) error {
 		}
 		back, err := s.putBack(ctx, p, from)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("put %s back: %w", f.Name, err)
+			return fmt.Errorf("restore %s: %w", f.Name, err)
 		}
 		changed = changed || back
 	}

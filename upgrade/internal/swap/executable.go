@@ -63,7 +63,7 @@ func (e *Executable) Commit(ctx context.Context) error {
 // Discard implements Replacer. After a Commit that stopped between two files it
 // puts those that were already in place back.
 func (e *Executable) Discard(ctx context.Context) error {
-	s, err := e.Swap("discard what is prepared for")
+	s, err := e.Swap("discard the prepared files of")
 	if err != nil {
 		return err
 	}
@@ -99,7 +99,7 @@ func RestoreSoon(e *Executable, ctx context.Context, p Pair, back bool) error {
 // What is prepared stays, and so does a Commit that can be gone on with. Call it
 // when no other call is under way, in this process or another.
 func (e *Executable) Sweep(ctx context.Context) error {
-	s, err := e.Swap("sweep beside")
+	s, err := e.Swap("clean up next to")
 	if err != nil {
 		return err
 	}
@@ -135,7 +135,7 @@ func (e *Executable) Swap(op string) (*swap, error) {
 		return nil, s.wrap(fmt.Errorf("its path is not absolute; use FindProgram: %w", fs.ErrInvalid))
 	}
 	if runtime.GOOS == "windows" {
-		return nil, s.wrap(fmt.Errorf("a running program cannot be replaced by one rename here: %w", errors.ErrUnsupported))
+		return nil, s.wrap(fmt.Errorf("a running binary cannot be replaced by one rename here: %w", errors.ErrUnsupported))
 	}
 	for i, name := range e.Companions {
 		switch {

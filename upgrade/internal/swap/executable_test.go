@@ -112,7 +112,7 @@ func TestExecutableCompanions(t *testing.T) {
 	t.Run("not installed", func(t *testing.T) {
 		in := install(t, swaptest.Release{"server": "server one"})
 		p := in.upgrade(t, v2)
-		if in.names(t) != ".server.previous server" || len(p.Notes) != 1 || !strings.Contains(p.Notes[0], "not installed beside") {
+		if in.names(t) != ".server.previous server" || len(p.Notes) != 1 || !strings.Contains(p.Notes[0], "not installed next to") {
 			t.Errorf("%s, %q", in.names(t), p.Notes)
 		}
 	})

@@ -133,7 +133,7 @@ func (s *swap) storeList(l *List) error {
 		err = s.fs.Rename(temp, path)
 	}
 	if err != nil {
-		return errors.Join(fmt.Errorf("write the list of what is prepared: %w", err), s.remove(temp))
+		return errors.Join(fmt.Errorf("write the list of prepared files: %w", err), s.remove(temp))
 	}
 	return s.fs.SyncDir(s.program.Dir())
 }

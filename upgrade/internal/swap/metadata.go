@@ -89,7 +89,7 @@ func (s *swap) attributes(f, like durable.File, name string) error {
 		return err
 	}
 	if !bytes.Equal(want[attrSELinux], have[attrSELinux]) {
-		s.note("the security label of %s was %q and that of the new file is %q; run restorecon on it if the policy wants another.",
+		s.note("the security label of %s was %q and that of the new file is %q; run restorecon on it if the policy requires another.",
 			filepath.Base(name), bytes.TrimRight(want[attrSELinux], "\x00"), bytes.TrimRight(have[attrSELinux], "\x00"))
 	}
 	for _, skip := range []string{attrIMA, attrEVM, attrCapability, attrSELinux} {

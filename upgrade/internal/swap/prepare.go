@@ -78,7 +78,7 @@ func (s *swap) targets(ctx context.Context, p archive.Platform, files map[string
 		file, ok := files[c.Base()]
 		switch {
 		case !there:
-			s.note("companion %s is not installed beside the server; skipped.", c.Base())
+			s.note("companion %s is not installed next to the server; skipped.", c.Base())
 		case !info.Mode.IsRegular():
 			s.note("companion %s is not a regular file but %v; skipped.", c.Base(), info.Mode.Type())
 		case !ok:
@@ -149,7 +149,7 @@ func (s *swap) prepareEach(ctx context.Context, targets []target, l *List, make 
 		if t.keep {
 			kept, err := s.keep(ctx, t.Program, t.old)
 			if err != nil {
-				return fmt.Errorf("keep the program that is to be replaced: %w", err)
+				return fmt.Errorf("keep the binary that is to be replaced: %w", err)
 			}
 			l.Files[i].Keep = kept
 		}
@@ -235,7 +235,7 @@ func (s *swap) keep(ctx context.Context, p program.Program, old durable.Info) (b
 	if err := s.clone(ctx, p, p.Path, program.KeptPath(p)); err != nil {
 		return false, err
 	}
-	s.note("the kernel does not let this process make a hard link to %s (%v); the previous program is kept as a copy.", p.Base(), ErrnoOf(why))
+	s.note("the kernel does not let this process make a hard link to %s (%v); the previous binary is kept as a copy.", p.Base(), ErrnoOf(why))
 	return true, nil
 }
 

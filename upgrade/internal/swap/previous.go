@@ -16,7 +16,7 @@ import (
 // Previous returns the digest of the program that Restore would put back. If
 // none is kept the error wraps fs.ErrNotExist. It reads the whole file.
 func (e *Executable) Previous(ctx context.Context) (archive.Digest, error) {
-	s, err := e.Swap("read the previous program of")
+	s, err := e.Swap("read the previous binary of")
 	if err != nil {
 		return "", err
 	}
@@ -56,7 +56,7 @@ func (s *swap) previousPath() (string, error) {
 
 // OriginOfPrevious says whose bytes Restore would put back, as p knows them.
 func OriginOfPrevious(e *Executable, ctx context.Context, p Pair) (Origin, error) {
-	s, err := e.Swap("read the previous program of")
+	s, err := e.Swap("read the previous binary of")
 	if err != nil {
 		return Missing, err
 	}
@@ -84,7 +84,7 @@ func (s *swap) origin(ctx context.Context, path string, p Pair) (Origin, error) 
 // one, by a second name; where the kernel refuses that, a copy of it. Companions
 // whose previous files are kept go with the server, the others stay.
 func (e *Executable) PrepareBack(ctx context.Context) (Prepared, error) {
-	s, err := e.Swap("prepare the way back of")
+	s, err := e.Swap("prepare the rollback of")
 	if err != nil {
 		return Prepared{}, err
 	}
@@ -116,7 +116,7 @@ func (s *swap) backTarget(ctx context.Context, p program.Program) (target, error
 	case err != nil:
 		return target{}, err
 	case !there:
-		return target{}, fmt.Errorf("no previous program is kept of %s: %w", p.Base(), fs.ErrNotExist)
+		return target{}, fmt.Errorf("no previous binary is kept of %s: %w", p.Base(), fs.ErrNotExist)
 	case !now.Mode.IsRegular():
 		return target{}, fmt.Errorf("%s is not a regular file but %v: %w", p.Path, now.Mode.Type(), fs.ErrInvalid)
 	case !previous.Mode.IsRegular():
@@ -169,7 +169,7 @@ func (s *swap) runs(file durable.Info) bool {
 // Forget implements Replacer. The server's previous file goes first: without it
 // none of the others is put back either.
 func (e *Executable) Forget(ctx context.Context) error {
-	s, err := e.Swap("forget the previous program of")
+	s, err := e.Swap("remove the previous binary of")
 	if err != nil {
 		return err
 	}
@@ -187,7 +187,7 @@ func (s *swap) forget(ctx context.Context) error {
 	if l != nil && l.Complete {
 		waiting, err := s.waiting(l)
 		if err == nil && waiting {
-			err = fmt.Errorf("a program is prepared; commit or discard it first: %w", fs.ErrExist)
+			err = fmt.Errorf("a binary is prepared; commit or discard it first: %w", fs.ErrExist)
 		}
 		if err != nil {
 			return err

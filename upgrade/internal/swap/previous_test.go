@@ -112,10 +112,10 @@ func TestExecutableGoesBackToItself(t *testing.T) {
 	if err := goesBack(t, in.exe); err != nil {
 		t.Fatal(err)
 	}
-	if got := in.whole(t, "went back to itself", "server", "tool", ".server.previous"); got != "v1/v1/v1" {
+	if got := in.whole(t, "rolled back to itself", "server", "tool", ".server.previous"); got != "v1/v1/v1" {
 		t.Error(got)
 	}
-	in.recovered(t, "went back to itself")
+	in.recovered(t, "rolled back to itself")
 }
 
 // A companion that has nothing to go back to stays.

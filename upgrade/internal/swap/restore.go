@@ -23,7 +23,7 @@ func (s *swap) restore(ctx context.Context, lasts bool) error {
 		return err
 	}
 	if !there {
-		return fmt.Errorf("no previous program is kept: %w", fs.ErrNotExist)
+		return fmt.Errorf("no previous binary is kept: %w", fs.ErrNotExist)
 	}
 	if !previous.Mode.IsRegular() {
 		return fmt.Errorf("%s is not a regular file but %v: %w", s.program.PreviousPath(), previous.Mode.Type(), fs.ErrInvalid)

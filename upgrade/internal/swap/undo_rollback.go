@@ -118,7 +118,7 @@ func (s *swap) rotateAside() error {
 // KeepTarget goes on with an exchange that has put the old program of p back, and
 // reports whether the one that it displaced is kept.
 func KeepTarget(e *Executable, ctx context.Context, p Pair) (bool, error) {
-	s, err := e.Swap("keep the program displaced by")
+	s, err := e.Swap("keep the binary displaced by")
 	if err != nil {
 		return false, err
 	}

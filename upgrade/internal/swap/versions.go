@@ -15,7 +15,7 @@ import (
 // which later swaps leave it alone. Its companions come first: once the server has its
 // name, all have.
 func KeepVersion(e *Executable, ctx context.Context, v program.Version, previous bool) error {
-	s, err := e.Swap("keep " + v.Name + " beside")
+	s, err := e.Swap("keep " + v.Name + " next to")
 	if err != nil {
 		return err
 	}
@@ -66,7 +66,7 @@ func (s *swap) keepVersion(ctx context.Context, v program.Version, previous bool
 // DigestOfVersion reads what is kept as v. If that is another program the error wraps
 // ErrChanged.
 func DigestOfVersion(e *Executable, ctx context.Context, v program.Version) (archive.Digest, error) {
-	s, err := e.Swap("read " + v.Name + " beside")
+	s, err := e.Swap("read " + v.Name + " next to")
 	if err != nil {
 		return "", err
 	}
@@ -81,7 +81,7 @@ func DigestOfVersion(e *Executable, ctx context.Context, v program.Version) (arc
 // RecallVersion makes what is kept as v the previous program. The server comes last, so
 // that the call can be repeated after a crash. Nothing may be in flight.
 func RecallVersion(e *Executable, ctx context.Context, v program.Version) error {
-	s, err := e.Swap("recall " + v.Name + " beside")
+	s, err := e.Swap("recall " + v.Name + " next to")
 	if err != nil {
 		return err
 	}
@@ -120,7 +120,7 @@ func (s *swap) recallVersion(ctx context.Context, v program.Version) error {
 
 // DropVersions removes what is kept by version, except for some.
 func DropVersions(e *Executable, except func(program.Version) bool) error {
-	s, err := e.Swap("remove versions beside")
+	s, err := e.Swap("remove versions next to")
 	if err != nil {
 		return err
 	}

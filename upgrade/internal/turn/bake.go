@@ -35,13 +35,13 @@ func (c *Checker) NoWayBack(ctx context.Context) string {
 	case c.c.Machine.StartLimit < 0:
 		return "the server's start limit turns automatic rollback off"
 	case target == nil:
-		return "no previous program is kept"
+		return "no previous binary is kept"
 	case target.Shut:
 		return target.OldVersion + " cannot read the data any more"
 	case len(revoked) > 0:
 		return fmt.Sprintf("%s was signed by %s, which is not trusted any more", target.OldVersion, strings.Join(revoked, " and "))
 	case c.Data.Copies() && c.Data.previousIsEarlier():
-		return target.OldVersion + " has an earlier version of the library, and might replace the data by their copy"
+		return target.OldVersion + " has an earlier version of the library, and might overwrite the data with the copy"
 	case c.c.Readable == nil:
 		return ""
 	}

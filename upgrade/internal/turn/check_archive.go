@@ -28,7 +28,7 @@ func (c *Checker) fromArchive(ctx context.Context, v decide.View, r tracking.Run
 		err = c.Trust.AdmitOlder(archive.Release{Manifest: claimed, Unsigned: a.Unsigned})
 	}
 	if signed := rel.Release().Manifest.Version; held && signed != "" && signed != a.Version {
-		err = fmt.Errorf("the record names the archive of %s for it", signed)
+		err = fmt.Errorf("the record lists the archive of %s for this version", signed)
 	}
 	if err != nil {
 		why := fmt.Sprintf("does not keep %s, and refuses its archive: %v", a.Version, err)

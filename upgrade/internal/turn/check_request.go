@@ -83,15 +83,15 @@ func (c *Checker) candidate(ctx context.Context, v decide.View, opt api.CheckOpt
 			return nil, nil, no
 		}
 		k.ID, k.Reason, k.Result = archiveCheck(no), no.Reason, api.Fail
-		k.Title, k.Seen = "This server does not take the archive.", fmt.Sprintf("%s (%s)", no.Message, no.Reason)
-		k.Fix = api.Fix{Text: cmp.Or(no.Remedy, "make the archive again with upgrade pack, and sign it"), Where: c.Self}
+		k.Title, k.Seen = "This server rejects the archive.", fmt.Sprintf("%s (%s)", no.Message, no.Reason)
+		k.Fix = api.Fix{Text: cmp.Or(no.Remedy, "recreate the archive with upgrade pack, and sign it"), Where: c.Self}
 		return nil, []api.Check{k}, nil
 	}
 	k.Title = strings.Join(append([]string{"signed by"}, rel.SignedBy...), " ")
 	if rel.Unsigned {
 		k.Severity, k.Result = api.Warning, api.Fail
-		k.Title = "Nobody signed this archive; this server takes it all the same."
-		k.Fix = api.Fix{Text: "sign it, and give the server the public key in place of allowing unsigned archives"}
+		k.Title = "This archive is not signed; this server accepts it anyway."
+		k.Fix = api.Fix{Text: "sign it, and give the server the public key instead of allowing unsigned archives"}
 	}
 	return &rel, []api.Check{k}, nil
 }
@@ -118,10 +118,10 @@ func portChecks(v decide.View) []api.Check {
 	}
 	return []api.Check{{
 		ID: api.CheckPort, Member: v.Self, Severity: api.Warning, Skippable: true, Result: api.Fail, At: v.Now,
-		Title: "The port on which the members talk to each other asks nobody for a certificate.",
+		Title: "The port for traffic between members does not require a client certificate.",
 		Seen:  "it listens on " + m.OpenPort,
-		Why:   "whoever reaches it can write the cluster's data, start and stop upgrades, and download the staged archive",
+		Why:   "anyone with access can write the cluster's data, start and stop upgrades, and download the staged archive",
 		Fix: api.Fix{Where: v.Self,
-			Text: "use mutual TLS there (raftcluster.ListenTLS), or let only members reach it by a firewall"},
+			Text: "use mutual TLS there (raftcluster.ListenTLS), or restrict it to members with a firewall"},
 	}}
 }

@@ -97,7 +97,7 @@ func rollbackTarget(j journal.Journal, r tracking.Run, running archive.Digest,
 	case target == nil:
 		return nil, fmt.Sprintf("runs %s, and does not keep %s", version, to)
 	}
-	return nil, fmt.Sprintf("runs %s and keeps %s, and not %s", version, target.OldVersion, to)
+	return nil, fmt.Sprintf("runs %s and keeps %s, not %s", version, target.OldVersion, to)
 }
 
 func (c *Checker) refuse(reason, why, remedy string) *api.Refusal {
@@ -114,16 +114,16 @@ func (c *Checker) checkTarget(ctx context.Context, v decide.View, target journal
 	case errors.Is(err, fs.ErrNotExist):
 		return c.refuse(reasons.NoPrevious, "does not keep "+to+" any more", forward)
 	case err != nil:
-		return c.refuse(reasons.PreviousChanged, "cannot read the program from before: "+err.Error(), "see what lies at "+path)
+		return c.refuse(reasons.PreviousChanged, "cannot read the previous binary: "+err.Error(), "check the file at "+path)
 	case string(d) == v.Local.Program:
-		return c.refuse(reasons.PreviousIsRunning, "keeps what it runs, "+v.Local.Version+", and not "+to, forward)
+		return c.refuse(reasons.PreviousIsRunning, "keeps its running version, "+v.Local.Version+", and not "+to, forward)
 	case d != target.Old:
-		return c.refuse(reasons.PreviousChanged, fmt.Sprintf("keeps something else than %s: %s has %s, not %s", to, path, d, target.Old),
+		return c.refuse(reasons.PreviousChanged, fmt.Sprintf("keeps a binary that is not %s: %s has %s, not %s", to, path, d, target.Old),
 			"find out who changed it; "+forward)
 	case c.c.InFleet && !slices.Contains(c.journal().Fleet.Ran, target.Old):
 		return c.refuse(reasons.NoPrevious, "keeps "+to+", which has never been a member of the fleet", forward)
 	case target.Shut:
-		return c.refuse(reasons.DataNotReadable, fmt.Sprintf("has data that %s cannot read any more, says %s", to,
+		return c.refuse(reasons.DataNotReadable, fmt.Sprintf("has data that %s cannot read any more, according to %s", to,
 			target.NewVersion), forward)
 	}
 	return c.checkData(ctx, v, to, restore)
@@ -147,7 +147,7 @@ func (c *Checker) checkData(ctx context.Context, v decide.View, to string, resto
 	}
 	no := c.refuse(reasons.DataNotReadable, fmt.Sprintf("has data that %s cannot read", to), forward)
 	if no.Err = err; c.Data.mayRestore(v, to, false) == nil {
-		no.Remedy = "go back with the copy of the data, and put aside what was written since: rollback --restore-data; or " + forward
+		no.Remedy = "roll back with the copy of the data, and move later writes aside: rollback --restore-data; or " + forward
 	}
 	return no
 }

@@ -26,14 +26,14 @@ func TestWhoGoesBack(t *testing.T) {
 		why  string
 	}{
 		{"brought by that run", rollback, "2", by("R1", "1", "2"), "1", ""},
-		{"brought by that run, from elsewhere", rollback, "2", by("R1", "0", "2"), "", "runs 2 and keeps 0, and not 1"},
+		{"brought by that run, from elsewhere", rollback, "2", by("R1", "0", "2"), "", "runs 2 and keeps 0, not 1"},
 		{"brought by another run, by the same step", rollback, "2", by("R0", "1", "2"), "1", ""},
-		{"brought by another run, from elsewhere", rollback, "2", by("R0", "0", "2"), "", "runs 2 and keeps 0, and not 1"},
+		{"brought by another run, from elsewhere", rollback, "2", by("R0", "0", "2"), "", "runs 2 and keeps 0, not 1"},
 		{"installed by hand", rollback, "2", nil, "", "runs 2, and does not keep 1"},
 		{"what the journal knows is something else", rollback, "2", by("R1", "1", "3"), "", "runs 2, and does not keep 1"},
 		{"never touched, and keeps an older one", rollback, "1", by("R0", "0", "1"), "", ""},
 		{"put back", rollback, "1", nil, "", ""},
-		{"on a version of its own", rollback, "7", by("R0", "6", "7"), "", "runs 7 and keeps 6, and not 1"},
+		{"on a version of its own", rollback, "7", by("R0", "6", "7"), "", "runs 7 and keeps 6, not 1"},
 		{"on a version of its own, from the target", rollback, "7", by("R0", "1", "7"), "1", ""},
 		{"went back already", rollback, "1", by("R2", "2", "1"), "", ""},
 		{"same version, brought by that run", same, "2", &journal.RollbackTarget{Run: "R1", Old: "dother", New: "d2",

@@ -25,10 +25,10 @@ func (t *Turn) CleanUp(ctx context.Context) error {
 	switch {
 	case err != nil && ctx.Err() == nil && !unfinished:
 		// What is in the way is not from a turn of ours. The checks will name it.
-		t.Log.Warn("cannot remove leftover files beside the binary", "error", err)
+		t.Log.Warn("cannot remove leftover files next to the binary", "error", err)
 		return nil
 	case err != nil:
-		return fmt.Errorf("upgrade: discard what was prepared: %w", err)
+		return fmt.Errorf("upgrade: discard the prepared files: %w", err)
 	case !unfinished:
 		return nil
 	}
@@ -44,7 +44,7 @@ func (t *Turn) Finalize(ctx context.Context, v decide.View) error {
 	key := decide.ForgetKey(v.Run)
 	if j := t.journal(); !j.HasEnded(key) { // or else the commit has come back with a backup of the record
 		if !j.Idle() {
-			return fmt.Errorf("upgrade: the program from before is not given up while the journal says %q", j.Phase)
+			return fmt.Errorf("upgrade: the previous binary cannot be removed while the journal is in phase %q", j.Phase)
 		}
 		if err := t.finalize(ctx, key); err != nil {
 			return err
@@ -58,7 +58,7 @@ func (t *Turn) Finalize(ctx context.Context, v decide.View) error {
 
 func (t *Turn) finalize(ctx context.Context, key string) error {
 	if err := t.Binaries.DeleteAll(ctx); err != nil {
-		return fmt.Errorf("upgrade: give the way back up: %w", err)
+		return fmt.Errorf("upgrade: remove the rollback target: %w", err)
 	}
 	err := t.editJournal(func(j *journal.Journal) {
 		*j = j.Forgotten()
@@ -70,7 +70,7 @@ func (t *Turn) finalize(ctx context.Context, key string) error {
 	ctx, cancel := wait.Within(ctx, hookTimeout)
 	defer cancel()
 	if err := t.c.Committed(ctx); err != nil {
-		return fmt.Errorf("upgrade: tell the host that the way back is given up: %w", err)
+		return fmt.Errorf("upgrade: notify the application of the commit: %w", err)
 	}
 	return nil
 }
@@ -94,7 +94,7 @@ func (t *Turn) NoteEnded(r tracking.Run) {
 			j.NoteEnded(run)
 		}
 	}); err != nil {
-		t.Log.Warn("cannot note the end of a run in the journal", "error", err)
+		t.Log.Warn("cannot record the end of a run in the journal", "error", err)
 	}
 }
 

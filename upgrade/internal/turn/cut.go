@@ -74,7 +74,7 @@ func (t *Turn) checkData(ctx context.Context, v decide.View, stopErr error) erro
 
 // forceRestart starts the installed rollback target by exec, if the restart method has not ended this process.
 func (t *Turn) forceRestart() {
-	t.Log.Warn("the restart method has not ended this process, restarting by exec", "after", restartTimeout)
+	t.Log.Warn("the restart method has not stopped this process, restarting by exec", "after", restartTimeout)
 	t.Log.Error("cannot start the rollback target; restart the server", "error", t.Started.StartOver())
 }
 

@@ -78,13 +78,13 @@ func (d *Data) makeWay(v decide.View, next string) (notes []string, err error) {
 	}
 	earlier, to := !datafiles.KnownTo(next), v.TargetVersion(v.Self)
 	if err := errors.Join(d.files.Announce(replicated(v)), d.files.MakeWay(earlier)); err != nil {
-		return nil, fmt.Errorf("see to the copies of the data: %w", err)
+		return nil, fmt.Errorf("maintain the copies of the data: %w", err)
 	}
 	path, _ := d.files.CopyFor(to)
 	switch {
 	case v.Run.Kind != tracking.KindRollback:
 	case v.Run.Rules.RestoreData:
-		notes = append(notes, "the data will be put aside, and replaced by their copy "+path)
+		notes = append(notes, "the data will be moved aside, and restored from the copy "+path)
 	case earlier:
 		notes = append(notes, to+" has an earlier version of the library, and does not check the data at its start")
 	}
@@ -185,7 +185,7 @@ func (d *Data) mayRestore(v decide.View, to string, overlaps bool) *api.Refusal 
 	if overlaps && s.PreviousUnchecked {
 		return &api.Refusal{Kind: api.NotReady, Reason: reasons.NoCopy, Member: v.Self,
 			Message: v.Self + " hands over with its data open, and " + to + " has an earlier version of the library",
-			Remedy:  "stop the server, and give this command on its machine: put-back --restore-data"}
+			Remedy:  "stop the server, and run this command on its machine: put-back --restore-data"}
 	}
 	return nil
 }

@@ -214,7 +214,7 @@ func TestBakeStaysAwayFromAnEarlierLibrary(t *testing.T) {
 			f.At("m1").Kill(ErrKilled)
 			time.Sleep(time.Minute)
 		}
-		if b := f.At("m1").Snapshot().Bake; f.Versions() != "m1 1.1.0" || !strings.Contains(b.Alarm, "might replace the data by their copy") {
+		if b := f.At("m1").Snapshot().Bake; f.Versions() != "m1 1.1.0" || !strings.Contains(b.Alarm, "might overwrite the data with the copy") {
 			t.Errorf("%s, %+v", f.Versions(), b)
 		}
 	})

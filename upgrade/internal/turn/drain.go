@@ -127,7 +127,7 @@ func (t *Turn) drain(ctx context.Context, v decide.View) (ok bool, err error) {
 			return false, context.Cause(ctx)
 		}
 	default:
-		limit, cancel := context.WithTimeoutCause(ctx, app.DrainTimeout, fmt.Errorf("requests did not end within %v", app.DrainTimeout))
+		limit, cancel := context.WithTimeoutCause(ctx, app.DrainTimeout, fmt.Errorf("requests did not finish within %v", app.DrainTimeout))
 		undo, err = app.Drain(limit)
 		cancel()
 	}
@@ -143,9 +143,9 @@ func (t *Turn) drain(ctx context.Context, v decide.View) (ok bool, err error) {
 	}
 	t.Undrain()
 	if v.Run.Turn(t.Self).Attempt >= decide.MaxAttempts {
-		return false, t.fail(ctx, v, reasons.DrainFailed, "could not let its clients finish: "+err.Error())
+		return false, t.fail(ctx, v, reasons.DrainFailed, "could not drain its clients: "+err.Error())
 	}
-	text := "clients did not finish, tries again: " + err.Error()
+	text := "clients did not finish, retrying: " + err.Error()
 	return false, t.applyAfterWork(ctx, v, func(v decide.View) decide.Step {
 		return v.TurnStep(t.Self, tracking.Prepared, text, func(own *tracking.Turn) {
 			own.Attempt++
@@ -168,7 +168,7 @@ func (t *Turn) Postpone(backoff time.Duration) {
 	t.editRequest(func(q *request) {
 		q.unanswered, q.unansweredNonce, q.retryAt = q.unanswered+1, q.nonce, time.Now().Add(backoff)
 	})
-	t.Log.Warn("restart request got no answer, letting clients in again",
-		"asks_again", "once somebody answers, and not before "+backoff.String(),
-		"do", "see that a member leads, and that it can reach the record")
+	t.Log.Warn("restart request got no answer, accepting clients again",
+		"asks_again", "once a member answers, and not before "+backoff.String(),
+		"do", "make sure that there is a leader, and that it can reach the record")
 }

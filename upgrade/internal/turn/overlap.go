@@ -52,19 +52,19 @@ func (t *Turn) resume(ctx context.Context, cause error) error {
 		return t.restartAnyway(ctx, cause)
 	}
 	if err := t.Started.Returnable(ctx); err != nil {
-		if err = fmt.Errorf("put the old program back: %w", err); released {
+		if err = fmt.Errorf("restore the previous binary: %w", err); released {
 			return t.restartAnyway(ctx, errors.Join(cause, err))
 		}
 		return giveUp(err)
 	}
 	if err := t.editJournal(func(j *journal.Journal) {
-		j.Phase, j.Why = journal.PhaseReturning, cmp.Or(j.Why, "came to nothing: "+cause.Error())
+		j.Phase, j.Why = journal.PhaseReturning, cmp.Or(j.Why, "failed to take over: "+cause.Error())
 	}); err != nil {
 		return giveUp(err)
 	}
 	targetKept, err := t.Binaries.Restore(ctx, j.Back)
 	if err != nil {
-		return giveUp(fmt.Errorf("put the old program back: %w", err))
+		return giveUp(fmt.Errorf("restore the previous binary: %w", err))
 	}
 	if released {
 		// This process did not get back what it had released for the next one. A new process of
@@ -77,7 +77,7 @@ func (t *Turn) resume(ctx context.Context, cause error) error {
 	}); err != nil {
 		return err
 	}
-	return fmt.Errorf("upgrade: the next program has written the record: %w", tracking.ErrConflict)
+	return fmt.Errorf("upgrade: the new binary has written the record: %w", tracking.ErrConflict)
 }
 
 // restartAnyway starts the binary at the path in place of this process, which cannot serve on.
@@ -87,6 +87,6 @@ func (t *Turn) restartAnyway(ctx context.Context, cause error) error {
 	}
 	t.c.Shutdown.stop(ctx)
 	err := t.Started.StartOver()
-	return &FatalError{fmt.Errorf("the next program came to nothing, this one cannot serve on, "+
-		"and it could not be started anew: %w", errors.Join(cause, err))}
+	return &FatalError{fmt.Errorf("the new binary failed, and this one can "+
+		"neither keep serving nor be restarted: %w", errors.Join(cause, err))}
 }

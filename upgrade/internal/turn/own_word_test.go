@@ -38,7 +38,7 @@ func TestSaysItPutsBack(t *testing.T) {
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		if w := m.Run().Waiting; w == nil || w.Reason != "PuttingBack" ||
-			!strings.Contains(w.Message, "puts the program from before back: 1.1.0 has no licence") {
+			!strings.Contains(w.Message, "is rolling back to the previous binary: 1.1.0 has no licence") {
 			t.Errorf("the record waits for %+v", w)
 		}
 	})

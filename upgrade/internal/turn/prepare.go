@@ -123,14 +123,14 @@ func (t *Turn) Prepare(ctx context.Context, v decide.View) error {
 	case byHand:
 		return t.Apply(ctx, v, t.failByHand(v, own))
 	case changed:
-		return t.Apply(ctx, v, v.Again(own, "its program was put in place by hand while the new one was prepared"))
+		return t.Apply(ctx, v, v.Again(own, "its binary was replaced manually while the new one was being prepared"))
 	case errors.Is(err, syscall.ENOSPC):
-		return t.fail(ctx, v, reasons.NoSpace, "has no room for the new program: "+err.Error())
+		return t.fail(ctx, v, reasons.NoSpace, "has too little free space for the new binary: "+err.Error())
 	case err != nil:
-		return t.fail(ctx, v, reasons.PrepareFailed, "could not prepare the new program: "+err.Error())
+		return t.fail(ctx, v, reasons.PrepareFailed, "could not prepare the new binary: "+err.Error())
 	}
 	if unready != nil {
-		notes = append(notes, fmt.Sprintf("was not ready before: %v; the new program need not be, either", unready))
+		notes = append(notes, fmt.Sprintf("was already not ready: %v; the new binary need not be ready either", unready))
 	}
 	return t.applyAfterWork(ctx, v, func(v decide.View) decide.Step {
 		s := v.TurnStep(t.Self, tracking.Prepared, fmt.Sprintf("prepared %s -> %s", v.Local.Version, v.TargetVersion(t.Self)), nil)
@@ -154,7 +154,7 @@ func (t *Turn) prepareFiles(ctx context.Context, v decide.View, rel archive.Veri
 		return nil, err
 	}
 	if want := v.Run.Turn(t.Self).Digest; string(p.Program) != want {
-		return nil, fmt.Errorf("prepared %s, but this run is about %s", p.Program, want)
+		return nil, fmt.Errorf("prepared %s, but this run installs %s", p.Program, want)
 	}
 	if rules != nil && !guard.KnowsSum(p.Path) { // an earlier version needs the arguments in the clear
 		withArgs := *rules
@@ -180,12 +180,12 @@ func (t *Turn) replacedByHand(ctx context.Context, v decide.View) decide.Step {
 	own := *v.Run.Turn(t.Self)
 	if t.Binaries.Installed(ctx, archive.Digest(own.Digest)) {
 		t.Undrain()
-		return v.Again(own, "the program of this run was put in place by hand")
+		return v.Again(own, "the binary of this run was installed manually")
 	}
 	return t.failByHand(v, own)
 }
 
 func (t *Turn) failByHand(v decide.View, own tracking.Turn) decide.Step {
-	return v.FailTurn(own, reasons.WrongDigest, fmt.Sprintf("still runs %s, and %s was replaced by somebody else, or removed, "+
-		"while this run worked; what lies there stays, and the next start runs it", v.Local.Version, t.Started.Program.Path))
+	return v.FailTurn(own, reasons.WrongDigest, fmt.Sprintf("still runs %s, and %s was replaced or removed externally "+
+		"during this run; the file on disk stays, and the next start runs it", v.Local.Version, t.Started.Program.Path))
 }

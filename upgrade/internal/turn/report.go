@@ -82,6 +82,6 @@ func (t *Turn) noteChecked(v decide.View, last tracking.Report) {
 		*j = j.Looked(v.Run.ID, archive.Digest(ran))
 		j.Admitted = own != nil && own.Text == "" && own.Target != v.Local.Program
 	}); err != nil {
-		t.Log.Warn("cannot note the running binary in the journal", "error", err)
+		t.Log.Warn("cannot record the running binary in the journal", "error", err)
 	}
 }

@@ -28,7 +28,7 @@ func (e *FatalError) Unwrap() error { return e.err }
 // then. The order of the steps decides what a crash leaves: see package journal.
 func (t *Turn) Restart(ctx context.Context, v decide.View) error {
 	if v.Alone() && v.Run.Wish == tracking.Cancel { // its clients have not left yet
-		const text = "let the permission to restart lapse: the run was cancelled"
+		const text = "did not use its permission to restart: the run was cancelled"
 		return t.Apply(ctx, v, v.TurnStep(t.Self, tracking.Prepared, text, func(own *tracking.Turn) { own.Asked, own.Answer = "", "" }))
 	}
 	if err := t.permitted(ctx); err != nil {
@@ -120,7 +120,7 @@ func (t *Turn) restartWatched(ctx context.Context, v decide.View, next durable.I
 	installed := err == nil
 	if installed && next.Inode == 0 {
 		if err := t.editJournal((*journal.Journal).Placed); err != nil {
-			t.Log.Warn("cannot note in the journal that the new binary is installed", "error", err)
+			t.Log.Warn("cannot record in the journal that the new binary is installed", "error", err)
 		}
 	}
 	t.Life.Idle() // a hand-over lasts for the whole trial
@@ -128,7 +128,7 @@ func (t *Turn) restartWatched(ctx context.Context, v decide.View, next durable.I
 		defer time.AfterFunc(restartTimeout, t.forceRestart).Stop()
 	}
 	if err != nil {
-		err = fmt.Errorf("put the new program in place: %w", err)
+		err = fmt.Errorf("install the new binary: %w", err)
 	} else if err = t.startNext(ctx); err == nil {
 		<-ctx.Done() // somebody else ends this process
 		return nil
@@ -151,7 +151,7 @@ func (t *Turn) restartWatched(ctx context.Context, v decide.View, next durable.I
 	}
 	stopWatchdog()
 	if again := t.exec(ctx); again != nil {
-		return &FatalError{fmt.Errorf("the host was stopped, and neither program could be started: %w", errors.Join(err, again))}
+		return &FatalError{fmt.Errorf("the application was stopped, and neither binary could be started: %w", errors.Join(err, again))}
 	}
 	<-ctx.Done()
 	return nil
@@ -195,7 +195,7 @@ func (t *Turn) undoInstall(ctx context.Context, v decide.View, installed bool, c
 		_ = t.editJournal(func(j *journal.Journal) { j.Trouble = cause.Error() })
 		var err error
 		if targetKept, err = t.Binaries.Restore(ctx, t.journal().Back); err != nil {
-			cause = errors.Join(cause, fmt.Errorf("put the old program back: %w", err))
+			cause = errors.Join(cause, fmt.Errorf("restore the previous binary: %w", err))
 		}
 	}
 	return func(j *journal.Journal) {
@@ -241,7 +241,7 @@ func (t *Turn) restartUnchanged(ctx context.Context) error {
 		"lease", t.c.RestartLease)
 	unsaved := t.editJournal(func(j *journal.Journal) { j.Phase = journal.PhaseClaimed })
 	if err := t.exec(ctx); err != nil {
-		return &FatalError{fmt.Errorf("the host was stopped, and its program could not be started again: %w", errors.Join(err, unsaved))}
+		return &FatalError{fmt.Errorf("the application was stopped, and its binary could not be started again: %w", errors.Join(err, unsaved))}
 	}
 	<-ctx.Done()
 	return nil
@@ -276,7 +276,7 @@ func (t *Turn) renewPermission(ctx context.Context, v decide.View) error {
 		return err
 	}
 	if rev != v.Rev || !v.Alone() || t.replacedByHand(ctx, v).Do != decide.ActNothing {
-		return fmt.Errorf("upgrade: something has changed while clients left: %w", tracking.ErrConflict)
+		return fmt.Errorf("upgrade: the state changed while clients were draining: %w", tracking.ErrConflict)
 	}
 	t.editRequest(func(q *request) { q.sentAt = now })
 	return nil

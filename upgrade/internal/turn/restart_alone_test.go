@@ -29,7 +29,7 @@ func TestDrainOutlastsLease(t *testing.T) {
 			}
 		})
 		<-p.Ended
-		if got := m.Installed(); got != "1.1.0" || drained != 1 || strings.Contains(m.Transcript(), "lapse") {
+		if got := m.Installed(); got != "1.1.0" || drained != 1 || strings.Contains(m.Transcript(), "did not use its permission") {
 			t.Errorf("installed %s after %d drains:\n%s", got, drained, m.Transcript())
 		}
 		m.Live()

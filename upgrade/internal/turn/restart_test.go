@@ -185,7 +185,7 @@ func TestReplacedByAnother(t *testing.T) {
 			t.Fatal(err)
 		}
 		r, err := q.EndOfRun()
-		if err != nil || r.Status != tracking.Failed || !strings.Contains(r.FinalState, "replaced by somebody else") {
+		if err != nil || r.Status != tracking.Failed || !strings.Contains(r.FinalState, "replaced or removed externally") {
 			t.Errorf("%s %s: %v", r.Status, r.FinalState, err)
 		}
 		if got := m.Installed(); got != "1.3.0" {

@@ -190,7 +190,7 @@ func TestPutBackLeavesAndCannotStart(t *testing.T) {
 // The process becomes the next program by the way that passes its sockets on, if the
 // host has named one, and without them where that fails.
 func TestStartOverBySockets(t *testing.T) {
-	refused := errors.New("a restart is already under way")
+	refused := errors.New("a restart is already in progress")
 	var by string
 	way := func(name string) func(context.Context, string) error {
 		return func(_ context.Context, path string) error { by = name + " " + filepath.Base(path); return refused }

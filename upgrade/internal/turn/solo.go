@@ -43,7 +43,7 @@ func (t *Turn) Solo(ctx context.Context, shared decide.View, s Solo) error {
 		case tracking.Failed:
 			return errors.New(v.Run.LastState)
 		case tracking.Finished:
-			return fmt.Errorf("its program is that of %s already, but says that it is %s", s.Run.Archive.Version, shared.Local.Version)
+			return fmt.Errorf("its binary is already that of %s, but reports version %s", s.Run.Archive.Version, shared.Local.Version)
 		}
 		v.Now, v.Local.Program, v.Local.Holds = time.Now().UTC(), shared.Local.Program, s.Run.Archive.Sums
 		solo.Observe(&v)
@@ -52,7 +52,7 @@ func (t *Turn) Solo(ctx context.Context, shared decide.View, s Solo) error {
 		} else if v.Local.Grace > 0 {
 			_ = wait.For(ctx, v.Local.Grace)
 		} else {
-			err = errors.New("its turn does not go on") // nobody else could move it
+			err = errors.New("its turn is making no progress") // nobody else could move it
 		}
 	}
 	if ctx.Err() != nil && !errors.As(err, new(*FatalError)) {

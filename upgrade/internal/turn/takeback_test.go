@@ -90,7 +90,7 @@ func TestTakeBack(t *testing.T) {
 				if left := h.Leftovers(); len(left) > 0 {
 					t.Errorf("left over: %v", left)
 				}
-				if _, err := p.Retry(t.Context(), RetryOptions{}); err == nil || !strings.Contains(err.Error(), "put back") {
+				if _, err := p.Retry(t.Context(), RetryOptions{}); err == nil || !strings.Contains(err.Error(), "rolled back") {
 					t.Errorf("the same program is tried again: %v", err)
 				}
 			})

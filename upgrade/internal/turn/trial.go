@@ -111,7 +111,7 @@ func (t *Trial) observeRejoin(ctx context.Context, v decide.View) (*tracking.Rej
 	switch err := t.advance(limit, *own, r); {
 	case errors.Is(err, journal.ErrReturning):
 		e.Reason = reasons.PuttingBack
-		e.Trouble = fmt.Sprintf("puts the program from before back: %s %s", v.TargetVersion(t.Self), t.journal().Why)
+		e.Trouble = fmt.Sprintf("is rolling back to the previous binary: %s %s", v.TargetVersion(t.Self), t.journal().Why)
 	case err != nil:
 		e.Reason = reasons.JournalNotWritable
 		e.Trouble = fmt.Sprintf("cannot write its journal %s: %v", program.JournalPath(t.Started.Program), swap.ErrnoOf(err))
@@ -188,7 +188,7 @@ func (t *Trial) advance(ctx context.Context, own tracking.Turn, r tracking.Run) 
 	if !accepted {
 		// The installation was cut short after its rename, so that clients need not wait.
 		if err := t.Binaries.Discard(ctx); err != nil {
-			t.Log.Warn("cannot remove what the installation has left", "error", err)
+			t.Log.Warn("cannot remove leftover installation files", "error", err)
 		}
 	}
 	var bake journal.Bake

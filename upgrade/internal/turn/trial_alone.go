@@ -76,7 +76,7 @@ func (t *Trial) End(accepted bool) error {
 		return fmt.Errorf("upgrade: end the trial: %w", err)
 	}
 	if version := t.Started.Identity.Version; accepted {
-		t.Log.Info("trial passed without a turn: this binary was healthy, and stays", "version", version)
+		t.Log.Info("trial passed outside a run: this binary was healthy, and stays installed", "version", version)
 	} else {
 		t.Log.Warn("trial ended without acceptance: a rollback takes over, or none is possible", "version", version)
 	}

@@ -214,7 +214,7 @@ func TestTrialOfAStranger(t *testing.T) {
 			}
 		}, "m1", "m2", "m3")
 		b.Start("m1", StartOptions{})
-		if r := b.Ends(); r.Reason != "PutBack" || !strings.Contains(r.FinalState, "is not let in by m1 m3") {
+		if r := b.Ends(); r.Reason != "PutBack" || !strings.Contains(r.FinalState, "is rejected by m1 m3") {
 			t.Error(r.FinalState)
 		}
 		b.want("1.0.0", false, false)

@@ -26,18 +26,18 @@ var meddled = map[string]struct {
 }{
 	"another program is installed": {func(t *testing.T, m *Machine) {
 		lay(t, m.Path, Script("1.2.0"))
-	}, "was replaced by somebody else, and stays", "1.2.0"},
+	}, "was replaced externally, and is left in place", "1.2.0"},
 	"the kept program is cut short": {func(t *testing.T, m *Machine) {
 		lay(t, previousOf(m), Script("1.0.0")[:5])
-	}, "is not the program from before", "1.1.0"},
+	}, "is not the previous binary", "1.1.0"},
 	"the kept program is another": {func(t *testing.T, m *Machine) {
 		lay(t, previousOf(m), Script("1.2.0"))
-	}, "is not the program from before", "1.1.0"},
+	}, "is not the previous binary", "1.1.0"},
 	"the kept program is gone": {func(t *testing.T, m *Machine) {
 		if err := os.Remove(previousOf(m)); err != nil {
 			t.Fatal(err)
 		}
-	}, "no program is kept to put back", "1.1.0"},
+	}, "no previous binary is kept to roll back to", "1.1.0"},
 }
 
 func previousOf(m *Machine) string { return Program{Path: m.Path}.PreviousPath() }
@@ -99,7 +99,7 @@ func TestPutBackLooksUntil(t *testing.T) {
 		lay(t, previousOf(m), Script("1.0.0"))
 		time.Sleep(5 * time.Minute)
 		synctest.Wait()
-		WantPutBack(t, m, "did not come to serve within 30m0s")
+		WantPutBack(t, m, "did not become ready within 30m0s")
 	})
 }
 

@@ -91,7 +91,7 @@ func TestStillStarting(t *testing.T) {
 		if m.Installed() != "1.0.0" {
 			t.Fatal("stays, and nothing goes on")
 		}
-		WantPutBack(t, m, "did not come to serve within 2m10s after it last said that it was still starting"+guard.MoreTime)
+		WantPutBack(t, m, "did not become ready within 2m10s after it last reported that it was still starting"+guard.MoreTime)
 	})
 }
 
@@ -109,6 +109,6 @@ func TestTimeNamesItsSetting(t *testing.T) {
 		defer GuardOf(s).Trial.End()
 		time.Sleep(30*time.Minute + time.Second)
 		synctest.Wait()
-		WantPutBack(t, m, "did not come to serve within 30m0s"+guard.MoreTime)
+		WantPutBack(t, m, "did not become ready within 30m0s"+guard.MoreTime)
 	})
 }

@@ -125,6 +125,6 @@ func (t *Turn) LogInterrupted() {
 	if limit := r.Rules.MemberTimeout; limit > 0 {
 		resumes += ", until " + own.Began.Add(limit).UTC().Format(time.RFC3339)
 	}
-	t.Log.Warn("upgrade interrupted: this server was asked to end in its turn", "run", r.ID, "turn", own.State,
+	t.Log.Warn("upgrade interrupted: this server was asked to stop during its turn", "run", r.ID, "turn", own.State,
 		"runs", t.Started.Identity.Version, "goes_on", resumes)
 }

@@ -29,7 +29,7 @@ func (l *fleetLog) ends() (lines []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for line := range strings.Lines(l.text.String()) {
-		if strings.Contains(line, "asked to end in its turn") {
+		if strings.Contains(line, "asked to stop during its turn") {
 			lines = append(lines, line)
 		}
 	}

@@ -22,11 +22,11 @@ func (t *Turn) startWatchdog(ctx context.Context) (stop func(), err error) {
 	confirm := t.journal().Guard.Confirm // the limit that the next process has too
 	w, err := watchdog.Start(ctx, s, watchdog.Config{Confirm: confirm, Stop: app.DrainTimeout + app.StopTimeout})
 	if err != nil {
-		return nil, fmt.Errorf("start the process that watches the next program: %w", err)
+		return nil, fmt.Errorf("start the watchdog for the new binary: %w", err)
 	}
 	w.Lend = app.Restart.Lend
 	s.Life.Set(w)
-	t.Log.Info("a process of this program watches the next one until that is confirmed",
+	t.Log.Info("a watchdog process monitors the new binary until it is confirmed",
 		"pid", w.Watcher, "confirm_timeout", confirm)
 	return s.Life.Over, nil
 }
@@ -43,13 +43,13 @@ func (t *Trial) WatchBake(ctx context.Context) {
 		if err != nil {
 			t.watchFailed = time.Now()
 			time.AfterFunc(time.Minute, t.Record.Wake)
-			t.Log.Warn("cannot start the watcher for the bake time, nobody starts this server again if it crashes", "error", err)
+			t.Log.Warn("cannot start the watchdog for the bake time, nothing restarts this server if it crashes", "error", err)
 			return
 		}
 		s.Life.Over()
 		s.Life.Set(w)
 		_ = t.editJournal(func(j *journal.Journal) { j.Bake.Watcher = w.Watcher }) // for the command put-back to name
-		t.Log.Info("a process of this program watches it through its bake time", "pid", w.Watcher)
+		t.Log.Info("a watchdog process monitors this binary during its bake time", "pid", w.Watcher)
 	}
 	if k := s.Life.Get(); k != nil && k.Watcher != t.bakeWatcher {
 		t.bakeWatcher = k.Watcher

@@ -18,17 +18,17 @@ import (
 func (w *watcher) end(signals <-chan os.Signal) int {
 	_, f, err := w.look()
 	if err != nil {
-		return w.complain(fmt.Errorf("its time is up, and it is left alone: %w", err))
+		return w.complain(fmt.Errorf("it timed out, and is left running: %w", err))
 	}
 	if f.Recovery() != journal.StartPutsBack {
 		return 0
 	}
-	why, advice := fmt.Sprintf("did not come to serve within %v", w.Confirm), guard.MoreTime
+	why, advice := fmt.Sprintf("did not become ready within %v", w.Confirm), guard.MoreTime
 	if w.booted {
 		why, advice = fmt.Sprintf("was not confirmed within %v of its start, and hung", w.Confirm), ""
 	}
 	if !w.server.kill() {
-		return w.complain(fmt.Errorf("it %s, and could not be ended within %v; end it by hand, and start the server again", why, killBound))
+		return w.complain(fmt.Errorf("it %s, and could not be stopped within %v; stop it manually, and start the server again", why, killBound))
 	}
 	return w.act(why+advice, signals, true)
 }
@@ -62,7 +62,7 @@ func (w *watcher) look() (*guard.Started, journal.Found, error) {
 func (w *watcher) act(why string, signals <-chan os.Signal, killed bool) int {
 	s, f, err := w.look()
 	if err != nil {
-		return w.complain(fmt.Errorf("it %s, and the program from before could not be put back: %w; start the server again", why, err))
+		return w.complain(fmt.Errorf("it %s, and the rollback failed: %w; start the server again", why, err))
 	}
 	r := f.Recovery()
 	halfWay := f.Phase == journal.PhaseReplacing && f.Runs == swap.OldProgram // it died before the rename
@@ -74,15 +74,15 @@ func (w *watcher) act(why string, signals <-chan os.Signal, killed bool) int {
 		return 0
 	default:
 	}
-	what := "this process becomes what lies there"
+	what := "the watchdog starts the installed binary"
 	if r == journal.StartPutsBack {
-		what = "this process puts the program from before back, and becomes it"
+		what = "the watchdog rolls back to the previous binary and starts it"
 	}
 	w.say(fmt.Sprintf("it %s; %s", why, what))
 	if r == journal.StartPutsBack {
 		if err := s.PutFilesBack(context.Background(), why); err != nil {
 			// The journal has it, if it can be had: what is started next tries again.
-			w.complain(fmt.Errorf("it %s, and the program from before could not be put back: %w", why, err))
+			w.complain(fmt.Errorf("it %s, and the rollback failed: %w", why, err))
 		}
 	}
 	err = s.ExecAgain(append(w.env, w.lent.pass()...))

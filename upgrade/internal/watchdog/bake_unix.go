@@ -46,10 +46,10 @@ func (w *watcher) restart(fate unix.WaitStatus, signals <-chan os.Signal) int {
 		}
 	}
 	if why != "" {
-		w.say("it " + why + "; this process puts the program from before back, and becomes it")
+		w.say("it " + why + "; the watchdog rolls back to the previous binary and starts it")
 		err = s.PutFilesBack(ctx, why)
 	} else {
-		w.say(fmt.Sprintf("it died in its bake time (%s); this process becomes the server", fateText(fate)))
+		w.say(fmt.Sprintf("it died in its bake time (%s); the watchdog restarts the server", fateText(fate)))
 	}
 	if err != nil {
 		w.complain(err)
@@ -64,7 +64,7 @@ func (w *watcher) restart(fate unix.WaitStatus, signals <-chan os.Signal) int {
 	env := w.env
 	if why == "" && j.Bakes() {
 		if next, err := Start(ctx, s, w.Config); err != nil {
-			w.complain(fmt.Errorf("its next start is not watched: %w", err))
+			w.complain(fmt.Errorf("its next start has no watchdog: %w", err))
 		} else {
 			_ = s.Ledger.Note(func(j *journal.Journal) { j.Bake.Watcher = next.Watcher }) // for the command put-back to name
 			s.Life.Set(next)

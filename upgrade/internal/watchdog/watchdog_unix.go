@@ -86,9 +86,9 @@ func Start(ctx context.Context, s *guard.Started, c Config) (*guard.Link, error)
 			return k, nil
 		}
 	case <-k.Ended:
-		err = fmt.Errorf("it ended at once (%s); %s", fateText(k.Fate), mainHint)
+		err = fmt.Errorf("it exited immediately (%s); %s", fateText(k.Fate), mainHint)
 	case <-t.C:
-		err = fmt.Errorf("it did not watch within %v: %w; %s", watchReady, os.ErrDeadlineExceeded, mainHint)
+		err = fmt.Errorf("it did not start monitoring within %v: %w; %s", watchReady, os.ErrDeadlineExceeded, mainHint)
 	case <-ctx.Done():
 		err = context.Cause(ctx)
 	}
@@ -339,9 +339,9 @@ func (w *watcher) died(fate unix.WaitStatus) string {
 	case w.booted:
 		return "died before it was confirmed" + how
 	case w.went:
-		return "died before it came to serve" + how
+		return "died before it became ready" + how
 	}
-	return "was in place when the one before it died" + how + ", and was not started"
+	return "was installed when the previous process died" + how + ", and was not started"
 }
 
 // fateText says how a process ended, "" if that is not known.

@@ -24,7 +24,7 @@ type Window struct {
 const (
 	day       = 24 * time.Hour
 	maxLength = 7 * day
-	example   = "write it as 'Sat,Sun 02:00 2h Europe/Berlin'; days and zone may be left out"
+	example   = "write it as 'Sat,Sun 02:00 2h Europe/Berlin'; days and zone are optional"
 )
 
 // Parse reads "[DAYS] HH:MM LENGTH [ZONE]". DAYS is a list such as Mon-Thu,Sat; every day if it is left out.
@@ -53,19 +53,19 @@ func parse(words []string) (w Window, err error) {
 	}
 	clock, err := time.Parse("15:04", words[0])
 	if err != nil {
-		return w, fmt.Errorf("%q is no time from 00:00 to 23:59; %s", words[0], example)
+		return w, fmt.Errorf("%q is not a time from 00:00 to 23:59; %s", words[0], example)
 	}
 	w.start = time.Duration(clock.Hour())*time.Hour + time.Duration(clock.Minute())*time.Minute
 	if w.length, err = time.ParseDuration(words[1]); err != nil || w.length < time.Minute || w.length > maxLength {
-		return w, fmt.Errorf("%q is no length from 1m to 168h; %s", words[1], example)
+		return w, fmt.Errorf("%q is not a duration from 1m to 168h; %s", words[1], example)
 	}
 	if w.zone = time.UTC; len(words) == 2 {
 		return w, nil
 	}
 	// Members may be in different zones, so Local would mean another window with each leader.
 	if w.zone, err = time.LoadLocation(words[2]); err != nil || words[2] == "Local" {
-		return w, fmt.Errorf("the zone %q is not known here: name one such as Europe/Berlin; "+
-			"a program on a machine without zone files has to import time/tzdata", words[2])
+		return w, fmt.Errorf("the time zone %q is not known here: use one such as Europe/Berlin; "+
+			"a binary on a machine without zone files has to import time/tzdata", words[2])
 	}
 	return w, nil
 }
@@ -81,7 +81,7 @@ func parseDays(list string) (days [7]bool, err error) {
 		}
 		from, to := weekday(first), weekday(last)
 		if from < 0 || to < 0 {
-			return days, fmt.Errorf("%q is no day such as Sat, and no range such as Mon-Fri", part)
+			return days, fmt.Errorf("%q is not a day such as Sat, or a range such as Mon-Fri", part)
 		}
 		for days[to] = true; from != to; from = (from + 1) % 7 {
 			days[from] = true

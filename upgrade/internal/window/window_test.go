@@ -70,9 +70,9 @@ func TestEveryDayOfAYear(t *testing.T) {
 
 func TestParseSaysWhatIsWrong(t *testing.T) {
 	for text, want := range map[string]string{
-		"": "write it as", "Sat 02:00": "write it as", "Sat 02:00 2h UTC x": "write it as", "Sa 02:00 2h": `"Sa" is no day`,
-		"Sat, 24:00 2h": "write it as", "Sat 24:00 2h": "no time", "Sat 02:00 2": "no length", "Sat 02:00 -2h": "no length",
-		"Sat 02:00 200h": "no length", "Sat 02:00 2h Europe/Bern": "not known", "Sat 02:00 2h Local": "not known",
+		"": "write it as", "Sat 02:00": "write it as", "Sat 02:00 2h UTC x": "write it as", "Sa 02:00 2h": `"Sa" is not a day`,
+		"Sat, 24:00 2h": "write it as", "Sat 24:00 2h": "not a time", "Sat 02:00 2": "not a duration", "Sat 02:00 -2h": "not a duration",
+		"Sat 02:00 200h": "not a duration", "Sat 02:00 2h Europe/Bern": "not known", "Sat 02:00 2h Local": "not known",
 		"Mon–Fri 02:00 2h": "Mon–Fri",
 	} {
 		if _, err := Parse(text); err == nil || !strings.Contains(err.Error(), want) {

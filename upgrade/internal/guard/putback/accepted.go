@@ -126,9 +126,9 @@ func (st *stock) choose(to string) (kept, error) {
 		return kept{}, &Obstacle{NoPrevious, to + " is not kept", st.versions()}
 	case len(st.kept) == 1 && st.kept[0].failed:
 		return kept{}, &Obstacle{NotChosen,
-			fmt.Sprintf("%s is in place, and %s, which is kept, has failed here", st.version, st.kept[0].version), st.versions()}
+			fmt.Sprintf("%s is installed, and the kept %s has failed here", st.version, st.kept[0].version), st.versions()}
 	}
-	return kept{}, &Obstacle{NotChosen, "it is not clear which of the kept programs ran before " + st.version, st.versions()}
+	return kept{}, &Obstacle{NotChosen, "it is not clear which of the kept binaries ran before " + st.version, st.versions()}
 }
 
 // nothingKept says why there is no program to choose.
@@ -138,16 +138,16 @@ func (st *stock) nothingKept() error {
 	switch {
 	case st.target != nil:
 		return &Obstacle{Reason: NoPrevious,
-			Why: fmt.Sprintf("%s was kept as %s, and that is gone or was changed", st.target.OldVersion, previous)}
+			Why: fmt.Sprintf("%s was kept as %s, but that file is missing or was changed", st.target.OldVersion, previous)}
 	case j.Target() != nil || slices.ContainsFunc(st.kept, func(k kept) bool { return !k.failed }):
 		return &Obstacle{Reason: NoPrevious,
-			Why: "the program was replaced by hand, or is damaged; what was kept before that is " + previous}
+			Why: "the binary was replaced manually, or is damaged; the version kept before that is " + previous}
 	case err == nil:
-		return &Obstacle{Reason: NoPrevious, Why: "no program from before is kept"}
+		return &Obstacle{Reason: NoPrevious, Why: "no previous binary is kept"}
 	case j.Floor > 0 || j.Signed: // a release was accepted here, and only a commit removes both the file and its entry
-		return &Obstacle{Reason: Committed, Why: "the way back was given up by a commit, which removed the previous program"}
+		return &Obstacle{Reason: Committed, Why: "the upgrade was committed, which removed the previous binary"}
 	}
-	return &Obstacle{Reason: NotOnTrial, Why: "no program is on trial there, and none is kept"}
+	return &Obstacle{Reason: NotOnTrial, Why: "no binary is on trial there, and no previous binary is kept"}
 }
 
 // planAccepted fills in the versions for a program that is not on trial.

@@ -55,7 +55,7 @@ func (p *Plan) planDataOnly(ctx context.Context, s *guard.Started, f journal.Fou
 	switch {
 	case version == "":
 	case to == "" && outcome == tracking.DataReplaced: // the same command again goes no further back
-		return &Obstacle{Reason: Restored, Why: "the data of " + version + " were replaced by their copy already"}
+		return &Obstacle{Reason: Restored, Why: "the data of " + version + " were already restored from the copy"}
 	case to == version, to == "" && (outcome == tracking.DataUnchecked || noProgram != nil && p.data.Source(version) != nil):
 		p.From, p.To, p.DataOnly = version, version, true
 	}

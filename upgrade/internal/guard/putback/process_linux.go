@@ -238,7 +238,7 @@ func (p *process) ids(field string) (all []int) {
 // stop returns once no thread of the process runs any more.
 func (p *process) stop() error {
 	if err := unix.PidfdSendSignal(p.fd, unix.SIGSTOP, nil, 0); err != nil && !errors.Is(err, unix.ESRCH) {
-		return fmt.Errorf("end process %d: %w", p.pid, err)
+		return fmt.Errorf("stop process %d: %w", p.pid, err)
 	}
 	for end := time.Now().Add(stopTime); ; time.Sleep(5 * time.Millisecond) {
 		if p.still() {
@@ -246,8 +246,8 @@ func (p *process) stop() error {
 		}
 		if time.Now().After(end) {
 			p.goOn()
-			return fmt.Errorf("process %d does not heed signals from here, as the first process of a container does not, or its disk does not answer; "+
-				"end it from outside, by a restart of its container say: %w", p.pid, os.ErrDeadlineExceeded)
+			return fmt.Errorf("process %d ignores signals from here (as PID 1 of a container does), or is blocked on disk I/O; "+
+				"stop it from outside, for example by restarting its container: %w", p.pid, os.ErrDeadlineExceeded)
 		}
 	}
 }
@@ -305,7 +305,7 @@ func (p *process) goOn() { _ = unix.PidfdSendSignal(p.fd, unix.SIGCONT, nil, 0) 
 // kill returns once the process is dead.
 func (p *process) kill() error {
 	if err := unix.PidfdSendSignal(p.fd, unix.SIGKILL, nil, 0); err != nil && !errors.Is(err, unix.ESRCH) {
-		return fmt.Errorf("end process %d: %w", p.pid, err)
+		return fmt.Errorf("stop process %d: %w", p.pid, err)
 	}
 	fds := []unix.PollFd{{Fd: int32(p.fd), Events: unix.POLLIN}}
 	for end := time.Now().Add(killTime); ; {
@@ -316,7 +316,7 @@ func (p *process) kill() error {
 		case err != nil && !errors.Is(err, unix.EINTR):
 			return os.NewSyscallError("poll", err)
 		case n == 0 && err == nil:
-			return fmt.Errorf("process %d was killed, and lives on: its disk may not answer: %w", p.pid, os.ErrDeadlineExceeded)
+			return fmt.Errorf("process %d survived SIGKILL: it may be blocked on disk I/O: %w", p.pid, os.ErrDeadlineExceeded)
 		}
 	}
 }
@@ -364,7 +364,7 @@ func (p *process) startAgain(path string, args []string) (pid int, err error) {
 		}
 		select {
 		case err := <-ended:
-			return 0, fmt.Errorf("it ended at once: %v", err)
+			return 0, fmt.Errorf("it exited immediately: %v", err)
 		case <-time.After(20 * time.Millisecond):
 		}
 	}

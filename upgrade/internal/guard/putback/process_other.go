@@ -18,7 +18,7 @@ type process struct {
 
 func find(path string, _ program.Stamp, _ *journal.Guard, _ ...*process) (*process, error) {
 	p := program.Program{Path: path}
-	return nil, fmt.Errorf("the server cannot be found on this system: end it, move %s to %s, and start it: %w", p.PreviousPath(), path, errors.ErrUnsupported)
+	return nil, fmt.Errorf("the server cannot be found on this system: stop it, move %s to %s, and start it: %w", p.PreviousPath(), path, errors.ErrUnsupported)
 }
 
 func (p *process) starter(journal.Journal) (Starter, string, int) { return Operator, "", 0 }

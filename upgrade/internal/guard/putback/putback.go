@@ -313,7 +313,7 @@ func (p *Plan) start(ctx context.Context) (who Starter, pid int, err error) {
 		return p.Starter, pid, nil
 	}
 	if pid, err = p.server.startAgain(p.Program, p.Args()); err != nil {
-		err = fmt.Errorf("%s is in place, and could not be started: %w", p.To, err)
+		err = fmt.Errorf("%s is installed, but could not be started: %w", p.To, err)
 	}
 	return Command, pid, err
 }
@@ -340,4 +340,4 @@ func (p *Plan) await(ctx context.Context, limit time.Duration) int {
 }
 
 // ErrUnseen is why nothing is done to a server that this user may not see.
-var ErrUnseen = errors.New("a server runs that program, and this user may not see which process it is: use sudo")
+var ErrUnseen = errors.New("a server is running that binary, but this user cannot see its process: use sudo")

@@ -22,7 +22,7 @@ func (p *Plan) planTrial(ctx context.Context, s *guard.Started, f journal.Found,
 	}
 	if to != "" && to != j.OldVersion {
 		return &Obstacle{NoPrevious,
-			fmt.Sprintf("%s is on trial, and only %s can take its place", j.NewVersion, j.OldVersion), []string{j.OldVersion}}
+			fmt.Sprintf("%s is on trial, and can only be rolled back to %s", j.NewVersion, j.OldVersion), []string{j.OldVersion}}
 	}
 	p.From, p.To = j.NewVersion, j.OldVersion
 	if f.Recovery() == journal.StartReturned {
@@ -55,7 +55,7 @@ func trialRefusal(j journal.Journal, f journal.Found) error {
 const EndedBy = "was ended at the machine by "
 
 // errChanged is why a plan is not carried out.
-var errChanged = errors.New("the program was accepted or replaced a moment ago, and nothing was changed; give the command again")
+var errChanged = errors.New("the binary was accepted or replaced a moment ago, and nothing was changed; run the command again")
 
 // replaceOnTrial puts the files back while nobody else writes. A program before that waits
 // is only told why: it does so itself.
