@@ -44,21 +44,21 @@ func TestFilesAsPeopleMakeThem(t *testing.T) {
 		{"release.key", d.signs, d.secret, texts(t, nil), nil},
 		{"the password of release.key", d.opens, "a b#c", texts(t, nil), map[string]string{
 			"blank lines":                "begins with a blank line: take it out",
-			"spaces behind":              "has a space at an end, which counts",
+			"spaces after":               "has a space at an end, which counts",
 			"UTF-16 without a mark":      "is in UTF-16 without a byte-order mark: save it as UTF-8",
 			"the same, big end first":    "is in UTF-16 without a byte-order mark: save it as UTF-8",
 			"non-breaking spaces behind": "has a non-breaking space in it: type it again",
 			"the same from Windows-1252": "has a non-breaking space in it: type it again",
 			"a NUL byte behind":          "has a NUL byte in it: type it again",
-			"the end mark of DOS":        "has the end mark of DOS in it: type it again",
+			"a DOS end-of-file mark":     "has a DOS end-of-file mark in it: type it again",
 			"a comment line":             "begins with a comment, which would belong to it: take that line out",
 			"a spreadsheet":              "stands in quotes, which count",
 			"non-breaking spaces":        "has a non-breaking space in it: type it again",
 			"indented":                   "has a space at an end, which counts",
-			"a sign without width":       "has a sign without width in it: type it again",
+			"a zero-width character":     "has a zero-width character in it: type it again",
 			"a mark in the middle":       "has a byte-order mark in it: type it again",
 			"a word processor":           "has more than one line, and all of them count",
-			"a fence of Markdown":        "has more than one line, and all of them count",
+			"a Markdown code fence":      "has more than one line, and all of them count",
 			"a page from a browser":      "has more than one line, and all of them count",
 		}},
 		{"a token", d.sends, d.token, texts(t, map[string]form{
@@ -69,8 +69,8 @@ func TestFilesAsPeopleMakeThem(t *testing.T) {
 				return `{"Info": {"id": "m1"}, "Token": "` + good + `"}`
 			},
 		}), map[string]string{
-			"a comment line":      "a comment in line 1: leave the token alone there",
-			"a fence of Markdown": "more than one line: leave the token alone there",
+			"a comment line":        "a comment in line 1: leave the token alone there",
+			"a Markdown code fence": "more than one line: leave the token alone there",
 		}},
 		{"users", d.letsIn, "admin:a b#c\nguest:g\n", texts(t, map[string]form{
 			"a comment and a blank line": func(_ testing.TB, good string) string { return "# who may upgrade\n\n" + good },
@@ -82,11 +82,11 @@ func TestFilesAsPeopleMakeThem(t *testing.T) {
 		{"sha256sums", d.lists, d.sums, sumsForms(d.folder), map[string]string{
 			"Windows line ends": "has Windows line ends", "Notepad": "begins with a byte-order mark",
 			"PowerShell": "is in UTF-16", "Get-FileHash": "line 1 has its digest in capitals",
-			"sha256sum --tag": "as openssl or shasum --tag write it", "openssl": "as openssl or shasum --tag write it",
+			"sha256sum --tag": "in the format of openssl or shasum --tag", "openssl": "in the format of openssl or shasum --tag",
 			"one space": "one space between digest and name", "a blank last line": "is blank",
 			"no newline":            "has no line end after its last line: it was cut off, or an editor has saved it",
 			"backslashes in names":  "has a backslash, as Windows writes paths",
-			"signed and saved anew": "has Windows line ends now: something has saved it anew since it was signed",
+			"signed and saved anew": "has Windows line ends now: it was saved again after it was signed",
 		}},
 		{"manifest.json", d.describes, manifestText, texts(t, map[string]form{
 			"a counter in quotes": replaced(`7`, `"7"`),
@@ -94,20 +94,20 @@ func TestFilesAsPeopleMakeThem(t *testing.T) {
 			"a trailing comma":    replaced("\"\n}", "\",\n}"),
 			"a comment":           replaced("{\n", "{\n  // by hand\n"),
 		}), map[string]string{
-			"a fence of Markdown": "line 1: there is a fence of Markdown",
-			"a counter in quotes": `the counter is "7"; it is a number without quotes`,
-			"a time with a space": `a time is written "2027-02-01T00:00:00Z"`,
-			"a trailing comma":    "line 6: there is a comma after the last value",
-			"a comment":           "line 2: there is a comment, which JSON does not have",
-			"a comment line":      "line 1: there is a comment, which JSON does not have",
-			"a spreadsheet":       "there are quotes around every line, as a spreadsheet writes them",
-			"non-breaking spaces": "line 2: there is a non-breaking space",
+			"a Markdown code fence": "line 1: there is a Markdown code fence",
+			"a counter in quotes":   `the counter is "7"; it must be a number without quotes`,
+			"a time with a space":   `a time is written "2027-02-01T00:00:00Z"`,
+			"a trailing comma":      "line 6: there is a comma after the last value",
+			"a comment":             "line 2: there is a comment, which JSON does not have",
+			"a comment line":        "line 1: there is a comment, which JSON does not have",
+			"a spreadsheet":         "there are quotes around every line, as a spreadsheet writes them",
+			"non-breaking spaces":   "line 2: there is a non-breaking space",
 		}},
 		{"a signed release, packed again", d.installs, d.archive, archiveForms(d.folder, d.files), map[string]string{
 			"7-Zip, 7z": "this is a 7z archive", "tar": "this is a tar archive that is not compressed",
 			"tar.xz": "this is an xz file", "7-Zip, LZMA": "is compressed by method 14",
 			"cut off": "it was cut off", "empty": "this is an empty file", "a web page": "this is an HTML page",
-			"a password": "is encrypted", "a zip in gzip": "what the gzip data holds is a zip archive",
+			"a password": "is encrypted", "a zip in gzip": "the gzip data contains a zip archive",
 		}},
 		{"what is packed", d.packs, d.folder, map[string]form{
 			"what the Finder leaves": left(".DS_Store", "bin/.DS_Store", "bin/linux/amd64/.DS_Store",
@@ -119,7 +119,7 @@ func TestFilesAsPeopleMakeThem(t *testing.T) {
 			"a name with a space":  left("read me"),
 			"a text for a program": left("bin/linux/amd64/raftkvd"),
 		}, map[string]string{
-			"no program":           "there is no program, no file named bin/<os>/<arch>/<name>",
+			"no program":           "there is no binary, no file named bin/<os>/<arch>/<name>",
 			"a name with a space":  "rename that file",
 			"a text for a program": "is a text, which does not run on linux/amd64",
 		}},
@@ -191,7 +191,7 @@ func TestFilesAsPeopleMakeThem(t *testing.T) {
 
 // documents are no text of any kind, but what is looked for may stand in them whole.
 var documents = map[string]string{
-	"a word processor":      "is a document of a word processor: save it as plain text",
+	"a word processor":      "is a word processor document: save it as plain text",
 	"a page from a browser": "is a web page: save what it shows, not the page",
 }
 

@@ -41,7 +41,7 @@ func (f *fleet) comesLate(state string, leave, back func(*box)) {
 	leave(b)
 	held.release()
 	s := f.record.await(f.t, "the run fails", func(s upgrade.Status) bool { return s.Status == string(tracking.Failed) })
-	f.failedWith(s, "MemberTimeout", "was "+state+" when its time of "+memberTime+" was up; .* Next: look at the log of "+b.id)
+	f.failedWith(s, "MemberTimeout", "was "+state+" when its timeout of "+memberTime+" expired; .* Next: look at the log of "+b.id)
 	if left := b.leftovers(); len(left) == 0 {
 		f.problem("%s was away, and has nothing to clean up", b.id)
 	}
@@ -62,7 +62,7 @@ func (f *fleet) comesLateAsNew() {
 	b.kill()
 	held.release()
 	s := f.record.await(f.t, "the run fails", func(s upgrade.Status) bool { return s.Status == string(tracking.Failed) })
-	f.failedWith(s, "MemberTimeout", "was restarting when its time of "+memberTime+" was up")
+	f.failedWith(s, "MemberTimeout", "was restarting when its timeout of "+memberTime+" expired")
 	b.back()
 	b.version = f.next
 	f.answers(b, true)
@@ -91,7 +91,7 @@ func (f *fleet) corrupts() {
 	f.stage()
 	id := f.begins(f.client().Run(f.t.Context(), startPlainly))
 	s := f.ended(id)
-	b := f.failedWith(s, "MemberTimeout", "was restarting when its time of "+memberTime+" was up; it waited because m. is restarting, and does not answer")
+	b := f.failedWith(s, "MemberTimeout", "was restarting when its timeout of "+memberTime+" expired; it waited because m. is restarting, and does not answer")
 	if d, _, err := f.eye.digest(b.program); err != nil || f.versionOf(d) != versionName(b.version) {
 		f.problem("%s has %s at its path (%v)", b.id, f.versionOf(d), err)
 	}

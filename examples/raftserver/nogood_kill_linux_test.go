@@ -65,7 +65,7 @@ func died(state string) func(*fleet) {
 		held := f.await(trap)
 		f.box(held.whom).crash()
 		held.release()
-		f.isBack(l, was, f.ended(id), `died before it (came to serve|was confirmed)`)
+		f.isBack(l, was, f.ended(id), `died before it became ready|was confirmed)`)
 	}
 }
 
@@ -112,7 +112,7 @@ func (f *fleet) putBackAndRetry() {
 		held.release()
 	}
 	s := f.record.await(f.t, "the run fails", func(s upgrade.Status) bool { return s.Status == string(tracking.Failed) })
-	b := f.failedWith(s, "PutBack", `ended 3 times within 30s of its start`)
+	b := f.failedWith(s, "PutBack", `exited 3 times within 30s of its start`)
 	first := ""
 	for _, m := range s.Members {
 		if m.State == string(tracking.Done) {

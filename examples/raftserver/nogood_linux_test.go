@@ -17,14 +17,14 @@ type fault struct {
 
 // Those that do not last or never get as far as to be ready are found out soon.
 var soon = []fault{
-	{spoil.EndsBeforeBoot, `ended 3 times within .* of its start`},
-	{spoil.EndsAtOnce, `ended 3 times within .* of its start`},
-	{spoil.Start, `ended 3 times within .* of its start`},
-	{spoil.Hangs, `did not come to serve within 10s`},
+	{spoil.EndsBeforeBoot, `exited 3 times within .* of its start`},
+	{spoil.EndsAtOnce, `exited 3 times within .* of its start`},
+	{spoil.Start, `exited 3 times within .* of its start`},
+	{spoil.Hangs, `did not become ready within 10s`},
 	{spoil.NeverReady, `is not ready: .*it is never ready, 10s after its start`},
-	{spoil.NoCatchUp, `(is catching up|does not find its way into the cluster, although m. m. answer and m. leads): .*, 10s after its start`},
-	{spoil.OtherVersion, `says that it is version "7\.0\....-other", not "7\.0\...."`},
-	{spoil.NoCapabilities, `runs without ` + granted + `, which the program before had`},
+	{spoil.NoCatchUp, `(is catching up|cannot rejoin the cluster, although m. m. answer and m. leads): .*, 10s after its start`},
+	{spoil.OtherVersion, `reports version "7\.0\....-other", not "7\.0\...."`},
+	{spoil.NoCapabilities, `runs without ` + granted + `, which the previous binary had`},
 }
 
 // granted are the capabilities of programs that are to lose them.
@@ -33,19 +33,19 @@ const granted = "cap_net_bind_service,cap_net_raw"
 // Those that are well for a while take longer: that while has to be shorter than
 // what they have to be well for.
 var late = []fault{
-	{spoil.EndsLate, `ended 3 times within .* of its start`},
-	{spoil.Flaps, `(is not ready: .*|was not healthy for 3s within 8s of its start)`},
+	{spoil.EndsLate, `exited 3 times within .* of its start`},
+	{spoil.Flaps, `(is not ready: .*|did not stay healthy for 3s within 8s of its start)`},
 }
 
 // atOnce are ways in which a version dies at its first start. A watcher sees that,
 // and asks for no second one.
 var atOnce = append([]fault{
-	{spoil.EndsBeforeBoot, `died before it (came to serve|was confirmed)`},
-	{spoil.EndsAtOnce, `died before it (came to serve|was confirmed)`},
-	{spoil.Start, `died before it (came to serve|was confirmed)`},
+	{spoil.EndsBeforeBoot, `died before it became ready|was confirmed)`},
+	{spoil.EndsAtOnce, `died before it became ready|was confirmed)`},
+	{spoil.Start, `died before it became ready|was confirmed)`},
 }, soon[3:]...)
 
-var lateOnce = []fault{{spoil.EndsLate, `died before it (came to serve|was confirmed)`}, late[1]}
+var lateOnce = []fault{{spoil.EndsLate, `died before it became ready|was confirmed)`}, late[1]}
 
 // TestNoGood upgrades real clusters of three to versions that are no good, each in
 // its own way, and kills whoever is about to put that right. Every time the old

@@ -132,7 +132,7 @@ func (f *fleet) exact(s upgrade.Status, state string) {
 	// Of one that is down it says so as well, and of one that was still catching up.
 	down := func(text string) string {
 		text = regexp.MustCompile(`\. At the end of the run m\d is still on trial[^.]*`).ReplaceAllString(text, "")
-		return strings.ReplaceAll(text, " (when it was heard from last; it does not answer)", "")
+		return strings.ReplaceAll(text, " (last known; it does not answer)", "")
 	}
 	if down(got) != want {
 		f.problem("the final line is %q, want %q", got, want)

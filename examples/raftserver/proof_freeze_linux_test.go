@@ -84,7 +84,7 @@ func (f *fleet) freezePermitted() {
 	f.finished(l)
 	lapsed := false
 	for _, line := range f.record.transcript(s.Run.ID) {
-		lapsed = lapsed || line.Member == held.whom && strings.Contains(line.Text, "lapse")
+		lapsed = lapsed || line.Member == held.whom && strings.Contains(line.Text, "did not use its permission")
 	}
 	if !lapsed {
 		f.problem("%s used a permission that was over", held.whom)

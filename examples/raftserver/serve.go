@@ -144,7 +144,7 @@ func (s *server) serve(ctx context.Context) (err error) {
 	}
 	started, err := upgrade.Boot(s.spoilt.Identity(identity()))
 	if err != nil {
-		s.log.Warn("serves, but cannot upgrade itself", "error", err)
+		s.log.Warn("the server is serving, but cannot upgrade itself", "error", err)
 	}
 	defer started.AskedToEndBy(ctx)() // by a signal: no start that failed
 	if err := s.spoilt.Booted(ctx); err != nil {
@@ -233,7 +233,7 @@ func (s *server) ready(ctx context.Context) error {
 // allow lets users do everything but what only members ask of each other.
 func (s *server) allow(r *http.Request, right httpapi.Right) error {
 	if right == httpapi.RightPeer {
-		return errors.New("only members ask this, on a port of their own")
+		return errors.New("this route is only for members, on their own port")
 	}
 	return s.auth.May(r, right)
 }
@@ -242,7 +242,7 @@ func (s *server) allow(r *http.Request, right httpapi.Right) error {
 // certificate of one.
 func membersOnly(_ *http.Request, right httpapi.Right) error {
 	if right != httpapi.RightPeer {
-		return errors.New("members ask nothing else of each other")
+		return errors.New("this route is not available between members")
 	}
 	return nil
 }

@@ -88,7 +88,7 @@ func TestBakeWithoutASupervisor(t *testing.T) {
 		}
 		var server int
 		server, watcher = h.watcher(watcher)
-		h.await(0, fmt.Sprintf("through its bake time: pid=%d", watcher)) // and is ready
+		h.await(0, fmt.Sprintf("during its bake time: pid=%d", watcher)) // and is ready
 		h.holds("1.1.0")
 		h.until("the watcher has the server's socket", func() bool { return shareSocket(server, watcher) })
 		killed(t, server)

@@ -23,7 +23,7 @@ func (h *hosted) aside(log int, some bool) []string {
 	if !some {
 		return nil
 	}
-	line := h.await(log, "what was written since is in that file only")
+	line := h.await(log, "later writes are only in that file")
 	_, rest, _ := strings.Cut(line, " file=")
 	path, _, _ := strings.Cut(rest, " ")
 	path = strings.Trim(path, `"`) // as it is where a name needs them
@@ -70,10 +70,10 @@ func TestAcknowledged(t *testing.T) {
 			if got := h.info().Version; got != "1.1.0" {
 				t.Fatalf("%s serves", got)
 			}
-			why := `came to nothing: .*killed`
+			why := `failed to take over: .*killed`
 			if s != nil {
 				s.signal(os.Kill)
-				why = `1.1.0 ended 1 times within`
+				why = `1.1.0 exited 1 times within`
 			} else {
 				killed(t, pid)
 			}

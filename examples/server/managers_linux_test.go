@@ -191,7 +191,7 @@ func TestContainer(t *testing.T) {
 	s.m.Must(m.stop + "; mkdir -p /srv/kvd && cp /opt/kvd/kvd /opt/kvd/kvctl /srv/kvd && sed -i s,/opt/kvd/,/srv/kvd/, /run/command")
 	s.m.Must(m.start)
 	s.m.Await("a server that listens", s.listens)
-	if c := s.judged("container"); c.Result != upgrade.Fail || !strings.Contains(c.Fix.Text, "Build an image with the new program") {
+	if c := s.judged("container"); c.Result != upgrade.Fail || !strings.Contains(c.Fix.Text, "Build an image with the new binary") {
 		t.Errorf("in the image: %+v", c)
 	}
 	s.upload("system/upgrade/stage", packed(t, "1.2.0", 3, s.key, nil)).ok(t, http.StatusCreated)

@@ -39,7 +39,7 @@ func wantOutput(t testing.TB, s upgrade.Status, words string) {
 	t.Helper()
 	got := strings.Join(s.Members[0].Output, "\n")
 	if !strings.Contains(got, words) || strings.Contains(got, "that watched") || strings.Contains(got, "rolled back to this one") ||
-		strings.Contains(got, "watches the next one") {
+		strings.Contains(got, "monitors the new binary") {
 		t.Errorf("the output is %q, want %q from the failed program alone", got, words)
 	}
 	s.Members = append([]upgrade.StatusMember{}, s.Members...)

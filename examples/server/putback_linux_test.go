@@ -80,7 +80,7 @@ func (c putBackCase) run(t *testing.T) {
 	h.run()
 	h.await(log, "way=hangs")
 	if c.unwatched {
-		syscall.Kill(h.pidIn(h.await(log, "watches the next one")), syscall.SIGKILL)
+		syscall.Kill(h.pidIn(h.await(log, "monitors the new binary")), syscall.SIGKILL)
 	}
 	by, words := h.beside(c.by), []string{"upgrade", "put-back", "--yes"}
 	if c.by == "copy" {
@@ -93,7 +93,7 @@ func (c putBackCase) run(t *testing.T) {
 	if err != nil || !strings.Contains(string(out), c.starts) {
 		t.Fatalf("%v: %s; want %q", err, out, c.starts)
 	}
-	h.failed(log, `1.1.0 (came to nothing: )?.*was ended at the machine by`)
+	h.failed(log, `1.1.0 (failed to take over: )?.*was ended at the machine by`)
 	if c.before == "" { // else it is another file
 		h.holds("1.0.0")
 	}

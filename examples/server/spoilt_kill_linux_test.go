@@ -64,31 +64,31 @@ func TestSpoiltKilled(t *testing.T) {
 		kill    func(h *hosted, s *supervisor, log int)
 	}
 	for _, c := range some(t, 1, []victim{
-		{"the old one between swap and exec", "exec", spoil.EndsAtOnce, "5m", `ended 2 times`, "[signal: killed exit status 3 exit status 3]", func(h *hosted, s *supervisor, log int) {
+		{"the old one between swap and exec", "exec", spoil.EndsAtOnce, "5m", `exited 2 times`, "[signal: killed exit status 3 exit status 3]", func(h *hosted, s *supervisor, log int) {
 			// tampered with before the run
 		}},
-		{"the old one while the new one starts beside it", "hand-over", spoil.Hangs, "3s", `did not come to serve within 3s`, "", func(h *hosted, s *supervisor, log int) {
+		{"the old one while the new one starts beside it", "hand-over", spoil.Hangs, "3s", `did not become ready within 3s`, "", func(h *hosted, s *supervisor, log int) {
 			h.await(log, "spoilt:")
 			killed(h.t, h.pid)
 		}},
-		{"the new one before it is confirmed", "exec", spoil.NeverReady, "5m", `ended 2 times`, "[signal: killed signal: killed]", func(h *hosted, s *supervisor, log int) {
+		{"the new one before it is confirmed", "exec", spoil.NeverReady, "5m", `exited 2 times`, "[signal: killed signal: killed]", func(h *hosted, s *supervisor, log int) {
 			for range 2 {
 				log = h.next(log, "serving:")
 				s.signal(os.Kill)
 			}
 		}},
-		{"the new one beside the old one", "hand-over", spoil.NeverReady, "5m", `came to nothing: .*killed`, "", func(h *hosted, s *supervisor, log int) {
+		{"the new one beside the old one", "hand-over", spoil.NeverReady, "5m", `failed to take over: .*killed`, "", func(h *hosted, s *supervisor, log int) {
 			killed(h.t, h.pidIn(h.await(log, "serving:")))
 		}},
-		{"the guard before it says so", "exec", spoil.Hangs, "4s", `did not come to serve within 4s`, "[signal: killed]", func(h *hosted, s *supervisor, log int) {
+		{"the guard before it says so", "exec", spoil.Hangs, "4s", `did not become ready within 4s`, "[signal: killed]", func(h *hosted, s *supervisor, log int) {
 			h.await(log, "spoilt:")
 			h.tamper(rename, h.beside(".kvd.upgrade.json"))
 		}},
-		{"the guard at the rename", "exec", spoil.Hangs, "4s", `did not come to serve within 4s`, "[signal: killed]", func(h *hosted, s *supervisor, log int) {
+		{"the guard at the rename", "exec", spoil.Hangs, "4s", `did not become ready within 4s`, "[signal: killed]", func(h *hosted, s *supervisor, log int) {
 			h.await(log, "spoilt:")
 			h.tamper(rename, h.program)
 		}},
-		{"the guard between the rename and the exec", "exec", spoil.Hangs, "4s", `did not come to serve within 4s`, "[signal: killed]", func(h *hosted, s *supervisor, log int) {
+		{"the guard between the rename and the exec", "exec", spoil.Hangs, "4s", `did not become ready within 4s`, "[signal: killed]", func(h *hosted, s *supervisor, log int) {
 			h.await(log, "spoilt:")
 			h.tamper("execve:signal=KILL", h.program)
 		}},
@@ -152,7 +152,7 @@ func TestRetry(t *testing.T) {
 	log := h.begin(spoil.Good)
 	h.await(log, "serving:")
 	s.signal(os.Kill)
-	h.failed(log, `1.1.0 ended 1 times within`)
+	h.failed(log, `1.1.0 exited 1 times within`)
 	if got := h.operate(upgradecmd.CodeRefused, "retry"); !strings.Contains(got, "failed-before") {
 		t.Errorf("retry is refused with %s", got)
 	}
@@ -180,7 +180,7 @@ func TestSupervisorGivesUp(t *testing.T) {
 	h.begin(spoil.EndsAtOnce)
 	h.awaitClosed(s.gaveUp)
 	h.serve()
-	h.failed(0, `ended 2 times within`)
+	h.failed(0, `exited 2 times within`)
 	h.holds("1.0.0")
 	h.tidy()
 }

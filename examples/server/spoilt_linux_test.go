@@ -26,10 +26,10 @@ type way struct {
 }
 
 const (
-	late  = `did not come to serve within 2s`
+	late  = `did not become ready within 2s`
 	never = `is not ready: this version was spoilt`
-	lies  = `says that it is version "1\.1\.0-other", not "1\.1\.0"`
-	poor  = `runs without cap_net_bind_service,cap_net_raw,cap_setfcap, which the program before had`
+	lies  = `reports version "1\.1\.0-other", not "1\.1\.0"`
+	poor  = `runs without cap_net_bind_service,cap_net_raw,cap_setfcap, which the previous binary had`
 )
 
 // ways are those of the matrix. Times are short where they are to be over, and
@@ -47,7 +47,7 @@ var ways = []way{
 	{spoilt: spoil.Start, ends: []int{1, 1}},
 	{spoilt: spoil.EndsLate, ends: []int{3, 3}, flags: []string{"--min-healthy", "10s"}},
 	{spoilt: spoil.NeverReady, why: never, flags: []string{"--confirm-timeout", "4s"}}, // to get that far
-	{spoilt: spoil.Flaps, why: never + `|was not healthy for 1s`, flags: []string{"--confirm-timeout", "4s", "--min-healthy", "1s"}},
+	{spoilt: spoil.Flaps, why: never + `|did not stay healthy for 1s`, flags: []string{"--confirm-timeout", "4s", "--min-healthy", "1s"}},
 }
 
 // name is that of its cells.
@@ -67,9 +67,9 @@ func (w way) reason(method string) string {
 	case w.ends == nil:
 		return w.why
 	case method == "hand-over":
-		return fmt.Sprintf(`came to nothing: .*exited with status %d`, w.ends[0])
+		return fmt.Sprintf(`failed to take over: .*exited with status %d`, w.ends[0])
 	}
-	return `ended 2 times within 1m0s of its start`
+	return `exited 2 times within 1m0s of its start`
 }
 
 // arguments are those of a server that meets this way.

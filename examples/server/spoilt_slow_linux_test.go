@@ -42,7 +42,7 @@ func TestSpoiltSlowly(t *testing.T) {
 				}
 				s.signal(os.Interrupt)
 			}
-			h.failed(from, `was not healthy for [5-9]s in all while it was on trial`)
+			h.failed(from, `was unhealthy for a total of [5-9]s during its trial`)
 			h.holds("1.0.0")
 			h.tidy()
 		})

@@ -49,7 +49,7 @@ func TestWatched(t *testing.T) {
 		unused bool // it has never accepted a client
 	}
 	for _, c := range some(t, 1, []meeting{
-		{spoilt: spoil.EndsBeforeBoot, why: `died before it came to serve \(exit status 3\)`, unused: true},
+		{spoilt: spoil.EndsBeforeBoot, why: `died before it became ready \(exit status 3\)`, unused: true},
 		{spoilt: spoil.EndsAtOnce, why: `died before it was confirmed \(exit status 3\)`, unused: true},
 		{spoilt: spoil.Start, why: `died before it was confirmed \(exit status 1\)`},
 		{spoilt: spoil.EndsLate, why: `died before it was confirmed \(exit status 3\)`, flags: []string{"--min-healthy", "10s"}},
@@ -118,7 +118,7 @@ func TestWatchedEnds(t *testing.T) {
 		h.await(log, "serving:")
 		for range 3 {
 			out, err := h.command().CombinedOutput()
-			if err == nil || !strings.Contains(string(out), "another process of kvd 1.1.0 is on trial; this one was started beside it") {
+			if err == nil || !strings.Contains(string(out), "another process of kvd 1.1.0 is on trial; this additional process is") {
 				t.Errorf("a second start: %v\n%s", err, out)
 			}
 		}

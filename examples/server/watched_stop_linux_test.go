@@ -23,7 +23,7 @@ func TestWatchedStopped(t *testing.T) {
 		minHealthy string
 	}{
 		{name: "while the watcher starts", line: "member.restarting: ", minHealthy: "100ms"},
-		{name: "before the restart", line: "watches the next one", minHealthy: "1m"},
+		{name: "before the restart", line: "monitors the new binary", minHealthy: "1m"},
 		{name: "hangs", line: "way=hangs", spoilt: spoil.Hangs, minHealthy: "1m"},
 		{name: "on trial", line: "serving:", minHealthy: "1m"},
 		{name: "accepted", line: "member.accepted: ", minHealthy: "100ms"},

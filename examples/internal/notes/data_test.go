@@ -25,7 +25,7 @@ func TestCopyAfterPutBack(t *testing.T) {
 	s.ends(0, []string{"history", "-o", "json"}, `"outcome": "unchecked"`)
 	s.ends(upgradecmd.CodeUsage, []string{"rollback", "--restore-data"}, "notes.db.saved.1.0.0.", "last written")
 	s.serves("1.0.0 cannot read them")
-	s.ends(0, []string{"rollback", "--restore-data", "--yes"}, "what was written since is in")
+	s.ends(0, []string{"rollback", "--restore-data", "--yes"}, "later writes are in")
 	s.serves("1.0.0 1")
 	s.ends(upgradecmd.CodeRefused, []string{"put-back", "--restore-data", "--yes", "--program", s.program()}, "already")
 }
@@ -41,12 +41,12 @@ func TestCopyCannotBeMade(t *testing.T) {
 	s.describe("1.1.0", 1, "")
 	upgrade := []string{"--yes", s.archive(s.tool, 1)}
 	s.must(os.WriteFile(filepath.Join(disk, "large"), make([]byte, 1<<20), 0o600))
-	s.ends(upgradecmd.CodeRefused, upgrade, "data-copy", "no room for a copy")
+	s.ends(upgradecmd.CodeRefused, upgrade, "data-copy", "not enough free space for a copy")
 	s.must(os.Remove(filepath.Join(disk, "large")))
 
 	obstacle := filepath.Join(disk, ".leaderlast/data.copy.1.0.0-wal")
 	hosttest.WriteFile(t, obstacle, "x", "")
-	s.ends(upgradecmd.CodeFailed, upgrade, "through no fault of its own", "found readable by 1.0.0")
+	s.ends(upgradecmd.CodeFailed, upgrade, "for a reason unrelated to the release", "found readable by 1.0.0")
 	s.must(os.RemoveAll(obstacle))
 	s.ok("retry", "--yes", "--watch")
 	s.serves("1.1.0 1")

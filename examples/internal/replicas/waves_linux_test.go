@@ -54,7 +54,7 @@ const oneAtATime = `(, \w+)+$`
 func releasedTakesPart(t *testing.T, p programs) {
 	s := newSite(t, p, "v1=1.0.0", "n1=released", "n2=released", "n3=released")
 	s.stage("1.1.0", "1.1.0")
-	s.expect("plan", s.order("plan --waves 1,2 --allow-outage"), "one member at a time: n1 runs 1.0.0, which does not know waves")
+	s.expect("plan", s.order("plan --waves 1,2 --allow-outage"), "one member at a time: n1 runs 1.0.0, which does not support waves")
 	s.order("start --waves 1,2 --allow-outage")
 	s.expect("the upgrade", s.ends(tracking.Finished), "^n1, n2, n3, v1$")
 	s.allRun("1.1.0")
@@ -65,7 +65,7 @@ func releasedTakesPart(t *testing.T, p programs) {
 
 	s = newSite(t, p, "v1=0.9.0", "n1=0.9.0", "n2=0.9.0", "n3=0.9.0")
 	s.stage(released, "1.0.0")
-	s.expect("plan", s.order("plan --waves 1,2 --allow-outage"), "one member at a time: 1.0.0 does not know waves")
+	s.expect("plan", s.order("plan --waves 1,2 --allow-outage"), "one member at a time: 1.0.0 does not support waves")
 	s.order("start --waves 1,2 --allow-outage")
 	s.expect("the upgrade to it", s.ends(tracking.Finished), "^n1, n2, n3, v1$")
 }
