@@ -45,8 +45,8 @@ func trackValues(cmd *cobra.Command) {
 	}
 }
 
-// checkRepeated reports single-valued flags that were given different values. It fails if the last value loosens a
-// restriction. Otherwise it only warns, because wrapper scripts rely on the last value taking precedence.
+// checkRepeated reports single-valued flags that were given different values. It fails for those that read like a
+// list. Otherwise it only warns, because wrapper scripts rely on the last value taking precedence.
 func (s *session) checkRepeated() (err error) {
 	s.cmd.Flags().Visit(func(f *pflag.Flag) {
 		v, ok := f.Value.(*trackedValue)
@@ -56,16 +56,16 @@ func (s *session) checkRepeated() (err error) {
 		last, twice := v.String(), "--"+f.Name+" is given more than once"
 		dropped := slices.DeleteFunc(v.given, func(text string) bool { return text == last })
 		v.given = nil // the application may execute the command again
-		switch lost := slices.IndexFunc(dropped, func(text string) bool { return s.loosens(f.Name, text, last) }); {
+		switch {
 		case len(dropped) == 0:
 		case f.Name == "waves":
 			err = usagef("%s: write the sizes with commas, as in --waves 1,5%%,25%%", twice)
-		case lost >= 0:
-			err = usagef("%s, and the restriction %s would be lost; give one value", twice, term.Quote(dropped[lost]))
+		case f.Name == "window" && dropped[0] != "":
+			err = usagef("%s, and the restriction %s would be lost; give one value", twice, term.Quote(dropped[0]))
 		case strings.HasSuffix(f.Name, "-env"): // the value may be the secret itself, by mistake
 			s.warn(twice + "; using the last value")
 		default:
-			s.warn(twice + "; using the last value, " + term.Quote(last))
+			s.warn(twice + "; using the last value, " + term.Quote(last) + ", and ignoring " + term.Quote(dropped[0]))
 		}
 	})
 	return err

@@ -6,22 +6,18 @@ import (
 )
 
 func TestRepeatedFlags(t *testing.T) {
-	for _, line := range []string{"auto install --window a --window b", "auto install --window a --window=",
-		"auto install --only patch --only major", "auto install --min-age 2d --min-age 3h",
-		"start --max-failures 0 --max-failures 1", "start --max-down 5 --max-down 4%", "start --plan a --plan b",
-		"start --by-zone --by-zone=false", "latest --bake-time 1h --bake-time 0", "rollback --to 1 --to 2",
-		"start --pause-after 1 --pause-after 3 --pause-after 2"} {
+	for _, line := range []string{"auto install --window a --window b", "auto install --window a --window="} {
 		r := run(t, setup{script: "cluster", args: upgradeWords(line)})
 		if r.code != CodeUsage || len(r.server.asked) > 0 || !strings.Contains(r.err.String(), "would be lost") {
 			t.Errorf("want a usage error before any request:\n%s", r.text())
 		}
 	}
 	for line, want := range map[string]string{
-		"status -o text -o json":                  `--output is given more than once; using the last value, "json"`,
-		"plan --max-failures 10 --max-failures 9": `using the last value, "9"`,
-		"plan --bake-time 3h --bake-time 1d":      `using the last value, "1d"`,
-		"status --timeout 60s --timeout 1m":       "",
-		"plan --forget m1 --forget m2":            "",
+		"status -o text -o json":                 `--output is given more than once; using the last value, "json"`,
+		"plan --max-failures 1 --max-failures 9": `using the last value, "9", and ignoring "1"`,
+		"plan --bake-time 3h --bake-time 1d":     `using the last value, "1d"`,
+		"status --timeout 60s --timeout 1m":      "",
+		"plan --forget m1 --forget m2":           "",
 	} {
 		r := run(t, setup{script: "cluster", args: upgradeWords(line)})
 		if said := flat(r.err.String()); r.code != CodeOK || !strings.Contains(said, want) || want == "" && said != "" {
