@@ -62,8 +62,8 @@ func unsettled(err error) error {
 		return err
 	}
 	told := *no
-	told.Remedy = "It may have been done all the same, or be done once that server goes on: " +
-		"look at the status before you ask again."
+	told.Remedy = "The request may have succeeded, or may still succeed: " +
+		"check the status before you ask again."
 	return &told
 }
 

@@ -152,15 +152,15 @@ func (b *body) early(err error) *api.Refusal {
 	if errors.As(err, &netErr) && netErr.Timeout() {
 		if b.aborted.Err() != nil {
 			return &api.Refusal{Kind: api.Unavailable, Reason: reasons.ServerEnds, Err: err,
-				Message: fmt.Sprintf("the server is ending, and gave the upload up after %d bytes", b.n), Remedy: "Upload again once it is back, or to another member."}
+				Message: fmt.Sprintf("the server is stopping, and aborted the upload after %d bytes", b.n), Remedy: "Upload again once it is back, or to another member."}
 		}
 		if !time.Now().Before(b.ends) {
 			return &api.Refusal{Kind: api.Short, Reason: ReasonUploadTooSlow, Err: err,
-				Message: fmt.Sprintf("the upload took too long and was given up after %d bytes", b.n),
+				Message: fmt.Sprintf("the upload took too long and was aborted after %d bytes", b.n),
 				Remedy:  "Upload over a faster connection, or raise Config.UploadTotal of the server."}
 		}
 		return &api.Refusal{Kind: api.Short, Reason: ReasonUploadStalled, Err: err,
-			Message: fmt.Sprintf("nothing came for %v, after %d bytes", b.idle, b.n), Remedy: "Upload again."}
+			Message: fmt.Sprintf("no data arrived for %v, after %d bytes", b.idle, b.n), Remedy: "Upload again."}
 	}
 	text := fmt.Sprintf("the body ended early, after %d bytes", b.n)
 	if b.want >= 0 {
@@ -234,7 +234,7 @@ func (h *Handler) archiveTooLarge() *api.Refusal {
 		remedy += ", and with it MaxUpload of its httpapi.Config, which has refused this upload"
 	}
 	return &api.Refusal{Kind: api.TooLarge, Reason: ReasonBodyTooLarge, Remedy: remedy + ".",
-		Message: fmt.Sprintf("the archive is larger than the %d bytes that this server takes", limit)}
+		Message: fmt.Sprintf("the archive is larger than the %d bytes that this server accepts", limit)}
 }
 
 // acceptable judges the headers of an upload.
@@ -268,7 +268,7 @@ func announced(r *http.Request) (archive.Digest, error) {
 	var found archive.Digest
 	add := func(raw []byte, err error, where, value string) error {
 		if err != nil || len(raw) != 32 {
-			return badRequest("%s is %q, which is no SHA-256", where, value)
+			return badRequest("%s is %q, which is not a SHA-256 digest", where, value)
 		}
 		d := archive.Digest("sha256:" + hex.EncodeToString(raw))
 		if found != "" && found != d {
@@ -294,7 +294,7 @@ func announced(r *http.Request) (archive.Digest, error) {
 		inner, ok := strings.CutPrefix(strings.TrimSpace(value), ":")
 		inner, ok2 := strings.CutSuffix(inner, ":")
 		if !ok || !ok2 {
-			return "", badRequest("Content-Digest is %q, which is no SHA-256", value)
+			return "", badRequest("Content-Digest is %q, which is not a SHA-256 digest", value)
 		}
 		raw, err := base64.StdEncoding.DecodeString(inner)
 		if err := add(raw, err, "Content-Digest", value); err != nil {
@@ -309,4 +309,4 @@ func badRequest(format string, args ...any) *api.Refusal {
 }
 
 // readDocs is the remedy for who has written a request wrongly.
-const readDocs = "Mend the request: go doc of package httpapi has what each route takes."
+const readDocs = "Fix the request; openapi.yaml describes each route."

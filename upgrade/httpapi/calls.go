@@ -193,7 +193,7 @@ func (c *Client) upload(ctx context.Context, path string, from io.Reader, size i
 	if o.Digest != "" {
 		raw, err := hex.DecodeString(strings.TrimPrefix(string(o.Digest), "sha256:"))
 		if err != nil || len(raw) != 32 {
-			return api.Staged{}, badRequest("the digest of the archive is %q, which is no SHA-256", o.Digest)
+			return api.Staged{}, badRequest("the digest of the archive is %q, which is not a SHA-256 digest", o.Digest)
 		}
 		header["Content-Digest"] = "sha-256=:" + base64.StdEncoding.EncodeToString(raw) + ":"
 	}

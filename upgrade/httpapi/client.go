@@ -155,9 +155,9 @@ func checkServer(text string) error {
 	}
 	if u, err := url.Parse("https://" + text); err == nil && u.Host != "" && u.RawQuery == "" &&
 		!strings.Contains(text, "//") {
-		return fmt.Errorf("the address %s does not say how to speak to the server: write https://%[1]s, or http://%[1]s if it has no certificate", text)
+		return fmt.Errorf("the address %s has no scheme: write https://%[1]s, or http://%[1]s if it has no certificate", text)
 	}
-	return fmt.Errorf("%q is no address of a server, such as https://127.0.0.1:8092", text)
+	return fmt.Errorf("%q is not a server address, such as https://127.0.0.1:8092", text)
 }
 
 // A question is a request without upload.
@@ -243,7 +243,7 @@ func (c *Client) send(r *http.Request, query url.Values, header map[string]strin
 	case a.status >= 300 && a.status != http.StatusNotModified:
 		return answer{}, redirected(from, resp.Header.Get("Location"))
 	case isJSON && len(a.body) > maxAnswer:
-		return answer{}, notTheAPI("the answer of "+from+" is longer than the %d MiB that this program reads", maxAnswer>>20)
+		return answer{}, notTheAPI("the answer of "+from+" is longer than the %d MiB that this binary reads", maxAnswer>>20)
 	case !isJSON && a.status != http.StatusNotModified:
 		return answer{}, notTheAPI("what answers at "+from+" is not the API, but sends %.50q: %s",
 			resp.Header.Get("Content-Type"), excerptOf(a.body))

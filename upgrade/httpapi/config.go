@@ -195,7 +195,7 @@ func New(c Config) (*Handler, error) {
 	case c.Upgrader == nil:
 		return nil, errors.New("httpapi: new handler: Config.Upgrader is missing")
 	case c.Authorize == nil:
-		return nil, errors.New("httpapi: new handler: Config.Authorize is missing: without it anybody could install a program")
+		return nil, errors.New("httpapi: new handler: Config.Authorize is missing: without it anybody could install a binary")
 	case c.MaxUpload < 0, c.UploadIdle < 0, c.UploadTotal < 0:
 		return nil, errors.New("httpapi: new handler: a limit is negative")
 	}

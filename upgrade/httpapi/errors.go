@@ -157,7 +157,7 @@ func refusalOf(err error) *api.Refusal {
 			Message: "the request ended before it was answered", Remedy: "Ask again.", Err: err}
 	case errors.Is(err, errors.ErrUnsupported):
 		return &api.Refusal{Kind: api.Unsupported, Reason: reasons.Unsupported,
-			Message: "this server cannot do that", Remedy: "Look at its status: the actions there are what it can do now.", Err: err}
+			Message: "this server cannot do that", Remedy: "Check the actions in its status.", Err: err}
 	}
 	return nil
 }

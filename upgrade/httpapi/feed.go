@@ -37,7 +37,7 @@ func (h *Handler) subscribed(serve func(*call, Subscriber) (reply, error), right
 func (h *Handler) available(c *call, s Subscriber) (reply, error) {
 	if !h.mayRun(c.r) {
 		if !h.checks.take() {
-			return reply{}, tooMany(maxChecks, "checks and plans of callers who may only look")
+			return reply{}, tooMany(maxChecks, "checks and plans of read-only callers")
 		}
 		defer h.checks.release()
 	}

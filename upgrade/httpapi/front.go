@@ -63,22 +63,22 @@ func front(header http.Header, from string) string {
 func inFront(status int, who string) (message, remedy string) {
 	switch status {
 	case http.StatusRequestEntityTooLarge:
-		return who + " lets no request of that size through",
+		return who + " rejects requests of that size",
 			"Raise its limit for bodies above the size of the archive (nginx: client_max_body_size), or use the address of the server itself."
 	case http.StatusBadGateway, http.StatusServiceUnavailable:
-		return who + " got no answer from the server", "See that the server runs, and that its address is set there."
+		return who + " got no answer from the server", "Check that the server runs, and that its address is set there."
 	case http.StatusGatewayTimeout, http.StatusRequestTimeout:
 		return who + " did not wait long enough", "Raise its time-out above a minute (nginx: proxy_read_timeout 90s)."
 	case http.StatusUnauthorized, http.StatusForbidden:
 		return who + " does not let this request through",
 			"Let requests to the API pass there, or use the address of the server itself."
 	case http.StatusProxyAuthRequired:
-		return "the proxy wants a login", "Give it in the environment: HTTPS_PROXY=http://USER:PASSWORD@HOST:PORT."
+		return "the proxy requires a login", "Give it in the environment: HTTPS_PROXY=http://USER:PASSWORD@HOST:PORT."
 	case http.StatusNotFound, http.StatusGone, http.StatusMethodNotAllowed:
 		return "there is no upgrade API where " + who + " looked",
 			"Check the address and the prefix of the API, and what is set there for its path."
 	}
-	return who + " answers in place of the server", "Look into its log."
+	return who + " answers in place of the server", "Check its log."
 }
 
 var login = lazy.Regexp(`(?i)log-?in|sign-?in|/auth|sso|oauth|saml|openid`)
@@ -92,7 +92,7 @@ func redirected(from, location string) error {
 		to.Hostname() == asked.Hostname():
 		return speaks("http://"+to.Host, "https", nil)
 	case login().MatchString(location):
-		return notTheAPI("something in front of "+from+" wants a login of its own, at %.200q", location)
+		return notTheAPI("something in front of "+from+" requires a login of its own, at %.200q", location)
 	}
 	return notTheAPI(from+" redirects to %.200q", location)
 }

@@ -117,7 +117,7 @@ func (h *Handler) answer(w http.ResponseWriter, r *http.Request) (rep reply) {
 	e, ok := res.methods[method]
 	if !ok {
 		rep := h.refuse(res, &api.Refusal{Kind: api.Unsupported, Reason: ReasonMethodNotAllowed,
-			Message: fmt.Sprintf("%s is not done here", strconv.Quote(r.Method)), Remedy: "Use " + res.allow() + "."})
+			Message: fmt.Sprintf("%s is not allowed here", strconv.Quote(r.Method)), Remedy: "Use " + res.allow() + "."})
 		rep.header["Allow"] = res.allow()
 		return rep
 	}
@@ -148,10 +148,10 @@ func (h *Handler) permit(r *http.Request, e endpoint) error {
 	}
 	for _, right := range e.rights {
 		err := h.c.Authorize(r, right)
-		remedy := fmt.Sprintf("Ask for the right %q.", right)
+		remedy := fmt.Sprintf("Ask for the permission %q.", right)
 		if err != nil && e.or != "" && !errors.Is(err, ErrUnauthenticated) {
 			err = h.c.Authorize(r, e.or)
-			remedy = fmt.Sprintf("Ask for the right %q or %q.", right, e.or)
+			remedy = fmt.Sprintf("Ask for the permission %q or %q.", right, e.or)
 		}
 		var own *api.Refusal
 		switch {
@@ -159,7 +159,7 @@ func (h *Handler) permit(r *http.Request, e endpoint) error {
 		case errors.Is(err, ErrUnauthenticated):
 			return &api.Refusal{Kind: api.Forbidden, Reason: ReasonUnauthenticated,
 				Message: strings.TrimSuffix(err.Error(), ": "+ErrUnauthenticated.Error()),
-				Remedy:  "Send credentials that this server knows; a token may have run out."}
+				Remedy:  "Send valid credentials; the token may have expired."}
 		case errors.As(err, &own):
 			return own
 		default:

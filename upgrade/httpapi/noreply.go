@@ -56,14 +56,14 @@ func failed(ctx context.Context, from, via string, err error) error {
 	var bad *tls.CertificateVerificationError
 	if errors.As(err, &bad) {
 		no.Reason = ReasonCertificate // asking again does not help
-		no.Message = "the certificate of " + from + " is not taken"
+		no.Message = "the certificate of " + from + " is not trusted"
 		why.text, no.Remedy = certificateFault(bad.Err)
 	} else {
 		why.text, no.Remedy = silence(err)
 	}
 	if via != "" {
 		why.text = "through the proxy " + via + ", " + why.text
-		no.Remedy = "See that this proxy runs and leads there, or name the server in NO_PROXY."
+		no.Remedy = "Check that this proxy runs and leads there, or name the server in NO_PROXY."
 	}
 	no.Err = why
 	return no
@@ -81,16 +81,16 @@ func silence(err error) (why, remedy string) {
 	case errors.As(err, &name) && name.IsNotFound:
 		return "the name " + name.Name + " is not known", "Check the name, or give the address itself."
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return "nobody listens there, the connection was refused", runs
+		return "the connection was refused", runs
 	case errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH):
-		return "there is no way to that machine", "Check the address, and the network."
+		return "the host is unreachable", "Check the address, and the network."
 	case errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE), errors.Is(err, io.EOF),
 		errors.Is(err, io.ErrUnexpectedEOF):
 		return "the connection was closed before a reply came", runs
 	case errors.Is(err, errNoAnswer):
 		return err.Error(), runs
 	case errors.As(err, &late) && late.Timeout():
-		return "nothing came back in time", "Check the address, that the server runs, and that no firewall is in between."
+		return "the request timed out", "Check the address, that the server runs, and that no firewall is in between."
 	case errors.As(err, &call):
 		return call.Err.Error(), runs
 	}
@@ -105,8 +105,8 @@ func certificateFault(err error) (why, remedy string) {
 	)
 	switch {
 	case errors.As(err, &unknown):
-		return "it is signed by an authority that is not known here",
-			"Name the file with the certificate of that authority in the environment: SSL_CERT_FILE=ca.pem."
+		return "it is signed by an unknown CA",
+			"Set the CA certificate file in the environment: SSL_CERT_FILE=ca.pem."
 	case errors.As(err, &name):
 		return strings.TrimPrefix(err.Error(), "x509: "), "Use a name or address that the certificate has."
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired && invalid.Cert != nil:

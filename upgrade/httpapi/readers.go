@@ -78,7 +78,7 @@ func judge[T any](h *Handler, c *call, check func(context.Context, api.CheckOpti
 	ctx, limited := c.r.Context(), !h.mayRun(c.r)
 	if limited {
 		if !h.checks.take() { // before the body takes up memory
-			return report, tooMany(maxChecks, "checks and plans of callers who may only look")
+			return report, tooMany(maxChecks, "checks and plans of read-only callers")
 		}
 		defer h.checks.release()
 	}

@@ -34,6 +34,6 @@ func explainRollout(err error) error {
 
 func knowsNoRollout() *api.Refusal {
 	return &api.Refusal{Kind: api.Unsupported, Reason: reasons.EarlierVersion,
-		Message: "this server has an earlier version of the library, which knows no waves, zones or their limits",
+		Message: "this server has an earlier version of the library, which does not support waves, zones or their limits",
 		Remedy:  "Leave these options out: the members then go one at a time. Or ask a member that was upgraded."}
 }

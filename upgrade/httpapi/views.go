@@ -133,7 +133,7 @@ func (h *Handler) param(c *call) (reply, error) {
 		if !ok {
 			return nil, &api.Refusal{Kind: api.NotFound, Reason: ReasonNoSuchParam,
 				Message: fmt.Sprintf("the profile has no parameter %q now", key),
-				Remedy:  "Read the whole profile: it has those that there are."}
+				Remedy:  "Read the whole profile for the current parameters."}
 		}
 		return value, nil
 	}))

@@ -124,7 +124,7 @@ func (w *watch) follow(ctx context.Context) error {
 		if err == nil && s != nil && w.status != nil && s.Revision < w.status.Revision {
 			err = &api.Refusal{Kind: api.Unavailable, Reason: ReasonRecordBehind,
 				Message: fmt.Sprintf("%s is at revision %d of the record, behind the %d that was seen", server, s.Revision, w.status.Revision),
-				Remedy:  "Ask again: it catches up by itself."}
+				Remedy:  "Ask again: it catches up automatically."}
 		}
 		switch {
 		case err != nil:
@@ -199,7 +199,7 @@ func (w *watch) lost(ctx context.Context, server string, err error) error {
 		return err
 	}
 	if away >= w.patience {
-		return fmt.Errorf("httpapi: watch: no use of any server for %v: %w", away.Round(time.Second), err)
+		return fmt.Errorf("httpapi: watch: no usable server for %v: %w", away.Round(time.Second), err)
 	}
 	pause := min(backoff(round), w.patience-away)
 	if stop := w.emit(Event{Type: EventRetry, Server: server, Err: err, Attempt: w.attempt, Next: pause}); stop != nil {
@@ -264,7 +264,7 @@ func (w *watch) tell(s *api.Status, newer bool) error {
 	if s.Run != nil && s.Run.ID != w.run {
 		return &api.Refusal{Kind: api.NotFound, Reason: ReasonRunReplaced,
 			Message: fmt.Sprintf("run %s is no longer in the record; it holds run %s, which is %s", w.run, s.Run.ID, s.Status),
-			Remedy:  "Look at the status: it shows the run that is on record."}
+			Remedy:  "Check the status: it shows the run that is on record."}
 	}
 	for _, line := range s.Transcript.Lines {
 		if line.Seq < w.next {

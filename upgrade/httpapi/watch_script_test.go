@@ -98,7 +98,7 @@ func TestWatchScripts(t *testing.T) {
 		{"not the API", httpapi.WatchOptions{}, []step{status(404, "{}")}, "", "NotFound"},
 		{"never there", httpapi.WatchOptions{}, slices.Repeat([]step{refused}, 7), "retry retry retry retry retry retry", "Unreachable"},
 		{"gone for good", httpapi.WatchOptions{Patience: 2 * time.Second}, append([]step{says(5, "working", "r1", 0, 1, 0)}, slices.Repeat([]step{refused}, 9)...),
-			"rev5:working lost retry retry ...", "no use of any server for 2s"},
+			"rev5:working lost retry retry ...", "no usable server for 2s"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -58,7 +58,7 @@ func unknownToken(s *script) {
 	s.Refuse = map[string]httpapi.Error{"unstage": {
 		Model: "system", Key: "upgrade", Type: string(upgrade.Forbidden), Code: 401,
 		Messages: []string{"the token has expired"}, Reason: httpapi.ReasonUnauthenticated,
-		Remedy: "Send credentials that this server knows; a token may have run out.",
+		Remedy: "Send valid credentials; the token may have expired.",
 	}}
 }
 

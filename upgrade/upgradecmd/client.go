@@ -44,7 +44,7 @@ const newClientPrefix = "httpapi: new client: "
 // that logs in may.
 func (s *session) connect(ctx context.Context) (client, error) {
 	if len(s.endpoints) == 0 {
-		return nil, usagef("no server to speak to: give --endpoint URL, or set %s", s.variable("ENDPOINTS"))
+		return nil, usagef("no server is configured: pass --endpoint URL, or set %s", s.variable("ENDPOINTS"))
 	}
 	// What is wrong with an address is said before a host logs in there.
 	if _, err := httpapi.NewClient(httpapi.ClientConfig{Servers: s.endpoints}); err != nil {
@@ -68,7 +68,7 @@ func (s *session) connect(ctx context.Context) (client, error) {
 
 // unanswered says on stderr which server does not answer, and who is asked in its place.
 func (s *session) unanswered(server, next string) {
-	text := "no answer yet from " + term.Clean(server)
+	text := "no response yet from " + term.Clean(server)
 	if next != "" {
 		text += "; asking " + term.Clean(next) + " too"
 	}

@@ -51,7 +51,7 @@ func runAuto(ctx context.Context, s *session, args []string) error {
 	case err != nil:
 		return err
 	case len(args) > 1, len(args) == 0 && p != api.FeedPolicy{}:
-		return usagef("give one of off, notify, download and install; a window has to stand in quotes")
+		return usagef("specify off, notify, download or install; put a window in quotes")
 	}
 	c, err := s.connect(ctx)
 	if err != nil {
@@ -62,7 +62,7 @@ func runAuto(ctx context.Context, s *session, args []string) error {
 		if err := s.confirmPolicy(ctx, c, p); err != nil {
 			return err
 		}
-		s.ifLeft("Whether the policy was set is not known.", "Look:  "+s.tree.hint(s.cmd, "auto"))
+		s.ifLeft("Whether the policy was set is not known.", "Check:  "+s.tree.hint(s.cmd, "auto"))
 		_, err = c.SetPolicy(ctx, p)
 	}
 	if no := asRefusal(err); no != nil && no.Reason == reasons.BadRequest {
@@ -76,8 +76,8 @@ func runAuto(ctx context.Context, s *session, args []string) error {
 		return err
 	}
 	if now.Feed == nil {
-		return &api.Refusal{Kind: api.Unsupported, Reason: reasons.NoFeed, Message: "this server follows no feed",
-			Remedy: "start it with the URL or directory of one"}
+		return &api.Refusal{Kind: api.Unsupported, Reason: reasons.NoFeed, Message: "this server has no feed configured",
+			Remedy: "start it with the URL or directory of a feed"}
 	}
 	s.document(now.Feed, func() []string { return screen.FeedLines(s.outView(0), now.Feed) })
 	return nil

@@ -41,7 +41,7 @@ After a finished upgrade, this frees disk space and changes no member's version.
 }
 
 func runCancel(ctx context.Context, s *session, args []string) error {
-	c, before, err := s.begin(ctx, args, s.cmd.Name()+" takes no words")
+	c, before, err := s.begin(ctx, args, s.cmd.Name()+" takes no arguments")
 	if err != nil {
 		return err
 	}
@@ -54,7 +54,7 @@ func runCancel(ctx context.Context, s *session, args []string) error {
 	}
 	if situation.PendingRollback(before) != nil {
 		return &api.Refusal{Kind: api.Conflict, Reason: reasons.Cancelling, Message: screen.GoesBackText(before),
-			Remedy: "wait until the rollback works, and cancel that"}
+			Remedy: "wait until the rollback has started, then cancel it"}
 	}
 	working := before.Status == string(tracking.Working) && before.Run != nil
 	if working {
@@ -63,9 +63,9 @@ func runCancel(ctx context.Context, s *session, args []string) error {
 			return err
 		}
 	}
-	s.ifLeft("Whether it was removed is not known.", "Look:  "+s.tree.hint(s.cmd, "status"))
+	s.ifLeft("Whether it was removed is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
 	if !working {
-		s.unused("no run is under way, so the history gets no entry", "reason")
+		s.unused("no run is in progress, so the history gets no entry", "reason")
 		s.reporter.Doing("removing")
 		if err := c.Unstage(ctx); err != nil {
 			return err
@@ -85,9 +85,9 @@ func runCancel(ctx context.Context, s *session, args []string) error {
 
 // tooLateToCancel keeps an operator from taking the removal of an archive for the way back.
 func (s *session) tooLateToCancel(now api.Status) error {
-	next := "see how it stands:  " + s.tree.hint(s.cmd, "status")
+	next := "check the status:  " + s.tree.hint(s.cmd, "status")
 	if situation.Allows(now, "rollback") {
-		next = "to take it back:  " + s.tree.hint(s.cmd, situation.RollbackCommand(now)...)
+		next = "to roll back:  " + s.tree.hint(s.cmd, situation.RollbackCommand(now)...)
 	}
 	return &advised{&api.Refusal{Kind: api.Conflict, Reason: reasons.NotWorking, Remedy: seeStatus,
 		Message: "the " + situation.Kind(now.Run) + " to " + screen.VersionText(now.Run.To) + " has finished; there is nothing to cancel"}, next, true}
@@ -113,13 +113,13 @@ func removedText(s api.Status) string {
 func (s *session) confirmCancel(ctx context.Context, before api.Status) error {
 	name := term.ShortRun(before.Run.ID)
 	return s.confirm(ctx, consent{
-		unasked:  "run " + name + " is running, and there is no terminal to ask on whether to cancel it",
-		to:       "To cancel it unasked",
+		unasked:  "run " + name + " is running; confirmation is required to cancel it",
+		to:       "To confirm without a terminal",
 		means:    []string{"Run " + name + " is running" + screen.WhoseTurn(before) + ".", cancelMeans(before)},
 		question: "Cancel it? Type the run's name, " + name + ": ",
 		word:     []string{name, before.Run.ID},
 		not:      "is not the name of the run, " + name,
-		stays:    "the " + situation.Kind(before.Run) + " goes on; watch it:  " + s.tree.hint(s.cmd, "status", "--watch"),
+		stays:    "the " + situation.Kind(before.Run) + " continues; watch it:  " + s.tree.hint(s.cmd, "status", "--watch"),
 	})
 }
 
@@ -144,7 +144,7 @@ func cancelMeans(s api.Status) string {
 		text += "keeps " + term.Clean(s.Run.To) + " on " + screen.CountOf(s, keep) + ", and "
 	}
 	if len(leaving) > 0 {
-		return text + "removes the archive everywhere. Only a program on trial that does not get healthy is put back."
+		return text + "removes the archive everywhere. A member rolls back only if its new binary does not become healthy."
 	}
-	return text + "removes the archive everywhere. Nothing is put back."
+	return text + "removes the archive everywhere. Nothing is rolled back."
 }

@@ -24,13 +24,13 @@ deletes and asks for confirmation. Committing again has no effect.`)
 }
 
 func runCommit(ctx context.Context, s *session, args []string) error {
-	c, before, err := s.begin(ctx, args, "commit takes no words")
+	c, before, err := s.begin(ctx, args, "commit takes no arguments")
 	if err != nil {
 		return err
 	}
 	if before.Status == string(tracking.Working) && before.Run != nil {
 		return s.advise(&api.Refusal{Kind: api.Conflict, Reason: reasons.NotFinished,
-			Message: "run " + term.ShortRun(before.Run.ID) + " is still running; only one that has finished can be committed",
+			Message: "run " + term.ShortRun(before.Run.ID) + " is still running; only a finished run can be committed",
 			Remedy:  "wait until it has ended"}, before)
 	}
 	kept := screen.KeptOn(before)
@@ -39,7 +39,7 @@ func runCommit(ctx context.Context, s *session, args []string) error {
 			return err
 		}
 	}
-	s.ifLeft("Whether it was committed is not known.", "Look:  "+s.tree.hint(s.cmd, "status"))
+	s.ifLeft("Whether it was committed is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
 	s.reporter.Doing("committing")
 	if err := c.Commit(ctx); err != nil {
 		return s.advise(err, before)
@@ -48,17 +48,17 @@ func runCommit(ctx context.Context, s *session, args []string) error {
 	if before.Run != nil {
 		fields["run"] = before.Run.ID
 	}
-	text := "there is no way back"
+	text := "rollback is no longer possible"
 	if len(kept) > 0 {
 		given := map[string][]string{}
 		for _, k := range kept {
 			given[k.Version] = k.Members
 		}
 		fields["given_up"] = given
-		text = "the way back to " + screen.KeptList(before, kept, " is given up", ", to ", "")
+		text = "rollback to " + screen.KeptList(before, kept, " is no longer possible", ", to ", "")
 	}
 	if away := situation.Down(before); len(away) > 0 && !situation.Single(before) {
-		text += "; " + screen.NamesOf(before, screen.Cleaned(away), " ") + " does so when it is back"
+		text += "; " + screen.NamesOf(before, screen.Cleaned(away), " ") + " commits when it returns"
 	}
 	s.done("committed", text, fields)
 	for _, file := range screen.DataFiles(s.outView(0), before) {
@@ -68,10 +68,10 @@ func runCommit(ctx context.Context, s *session, args []string) error {
 }
 
 func (s *session) confirmCommit(ctx context.Context, before api.Status, kept []screen.Keep) error {
-	to, means := "", "No member is known to keep a program from before. What is kept all the same, this gives up."
+	to, means := "", "This deletes all previous binaries, although no member reports one."
 	if len(kept) > 0 {
 		to = " to " + kept[0].Version
-		means = "This gives up " + screen.KeptList(before, kept, ", kept", "; ", " beside the program") + ". After that there is no rollback to it."
+		means = "This deletes " + screen.KeptList(before, kept, ", kept", "; ", " beside the binary") + ". Rollback will no longer be possible."
 	}
 	s.stay(func(v term.View) []string { return screen.FindingLines(v, situation.Of(before, before.ObservedAt)) })
 	all := []string{means}
@@ -82,10 +82,10 @@ func (s *session) confirmCommit(ctx context.Context, before api.Status, kept []s
 		all, to = append(all, "It removes "+file+"."), to+"\nIt removes "+file+"."
 	}
 	return s.confirm(ctx, consent{
-		unasked:  "there is no terminal to ask on whether to give up the way back" + to,
-		to:       "To give it up unasked",
+		unasked:  "confirmation is required to commit, which rules out a rollback" + to,
+		to:       "To confirm without a terminal",
 		means:    all,
 		question: "Commit? [y/N] ",
-		stays:    "to commit after all:  " + s.tree.hint(s.cmd, "commit"),
+		stays:    "to commit later:  " + s.tree.hint(s.cmd, "commit"),
 	})
 }

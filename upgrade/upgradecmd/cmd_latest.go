@@ -21,7 +21,7 @@ func (t *tree) available() *cobra.Command {
 when each is held back. Exits 0 whether or not there is a newer release, 3 if
 the feed is unusable, and 6 if it is untrusted or expired.`)
 	cmd.RunE = t.verb(false, func(ctx context.Context, s *session, args []string) error {
-		c, err := s.connectAlone(ctx, args, "available takes no words")
+		c, err := s.connectAlone(ctx, args, "available takes no arguments")
 		if err != nil {
 			return err
 		}
@@ -52,11 +52,11 @@ was rolled back here requires --version. Exits 0 if nothing is newer.`)
 }
 
 func runLatest(ctx context.Context, s *session, args []string) error {
-	c, err := s.connectAlone(ctx, args, "latest takes no words; to name a release: --version VERSION")
+	c, err := s.connectAlone(ctx, args, "latest takes no arguments; to name a release: --version VERSION")
 	if err != nil {
 		return err
 	}
-	s.ifLeft("A download may go on; nothing is started.", "Look:  "+s.tree.hint(s.cmd, "status"))
+	s.ifLeft("A download may continue; nothing is started.", "Check:  "+s.tree.hint(s.cmd, "status"))
 	s.reporter.Doing("reading the feed")
 	version := flagText(s.cmd, "version")
 	d, err := c.Fetch(ctx, api.FetchOptions{Version: version, Skip: s.asked.Skip, Forget: s.asked.Forget})
@@ -67,7 +67,7 @@ func runLatest(ctx context.Context, s *session, args []string) error {
 	if err != nil {
 		return s.inTheWay(ctx, c, err)
 	}
-	s.ifLeft("The download goes on, and is staged; nothing is started.", "Go on:  "+s.tree.hint(s.cmd, "latest"))
+	s.ifLeft("The download continues, and is staged; nothing is started.", "Continue:  "+s.tree.hint(s.cmd, "latest"))
 	now, err := s.awaitDownload(ctx, c, d)
 	if err != nil {
 		return err
@@ -77,7 +77,7 @@ func runLatest(ctx context.Context, s *session, args []string) error {
 			return err
 		}
 		s.warnBegun(now)
-		s.done("running", "run "+term.ShortRun(now.Run.ID)+" of "+term.Clean(d.Version)+" has begun already", nil)
+		s.done("running", "run "+term.ShortRun(now.Run.ID)+" of "+term.Clean(d.Version)+" has already started", nil)
 		return (&watch{s: s, c: c, last: now}).toEnd(ctx)
 	}
 	s.done("staged", term.Clean(d.Version)+" from the feed, "+term.SizeText(d.Size)+"; signature and digest checked",
@@ -110,7 +110,7 @@ func (s *session) awaitDownload(ctx context.Context, c client, d api.FeedDownloa
 			case on.Digest == d.Digest && ours && on.Run == now.Run.ID:
 				return now, nil
 			case on.Digest != d.Digest || on.Run != "" && d.Run != "":
-				return now, &api.Refusal{Kind: api.Conflict, Reason: reasons.Downloading, Remedy: "look at the status",
+				return now, &api.Refusal{Kind: api.Conflict, Reason: reasons.Downloading, Remedy: "check the status",
 					Message: "somebody has removed " + d.Version + ", or asked for another release"}
 			default:
 				d.Run = on.Run // the status may be from a moment before that

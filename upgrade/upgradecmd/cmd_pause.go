@@ -29,16 +29,16 @@ commits. Otherwise the command has no effect.`)
 }
 
 func runPause(ctx context.Context, s *session, args []string) error {
-	c, err := s.connectAlone(ctx, args, "pause takes no words")
+	c, err := s.connectAlone(ctx, args, "pause takes no arguments")
 	if err != nil {
 		return err
 	}
-	s.ifLeft("Whether it was paused is not known.", "Look:  "+s.tree.hint(s.cmd, "status"))
+	s.ifLeft("Whether it was paused is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
 	s.reporter.Doing("pausing")
 	if err := c.Pause(ctx); err != nil {
 		return err
 	}
-	text, fields := "no member begins any more", map[string]any{}
+	text, fields := "no further member will start", map[string]any{}
 	if now, err := c.Status(ctx); err == nil && now.Run != nil { // it is paused, whatever became of this
 		fields["run"] = now.Run.ID
 		if busy := situation.InFlightIDs(now); len(busy) > 0 {
@@ -47,26 +47,26 @@ func runPause(ctx context.Context, s *session, args []string) error {
 		}
 	}
 	s.done("paused", text, fields)
-	s.stay(func(v term.View) []string { return []string{"Go on:  " + v.Hint("resume")} })
+	s.stay(func(v term.View) []string { return []string{"Continue:  " + v.Hint("resume")} })
 	return nil
 }
 
 func runResume(ctx context.Context, s *session, args []string) error {
-	c, err := s.connectAlone(ctx, args, "resume takes no words")
+	c, err := s.connectAlone(ctx, args, "resume takes no arguments")
 	if err != nil {
 		return err
 	}
-	s.ifLeft("Whether it goes on is not known.", "Look:  "+s.tree.hint(s.cmd, "status"))
+	s.ifLeft("Whether it was resumed is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
 	s.reporter.Doing("resuming")
 	if err := c.Resume(ctx); err != nil {
 		return err
 	}
-	text, fields := "the upgrade goes on", map[string]any{}
+	text, fields := "the upgrade continues", map[string]any{}
 	if now, err := c.Status(ctx); err == nil && now.Run != nil {
 		fields["run"] = now.Run.ID
-		text = "run " + term.ShortRun(now.Run.ID) + " goes on"
+		text = "run " + term.ShortRun(now.Run.ID) + " continues"
 		if now.Fleet != nil && (now.Status != string(tracking.Working) || now.Paused != nil) {
-			text = "the fleet is not halted any more"
+			text = "the fleet is no longer halted"
 		}
 	}
 	s.done("resumed", text, fields)

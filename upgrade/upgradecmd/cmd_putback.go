@@ -44,7 +44,7 @@ Run this command from the server's binary or, if that crashes at startup, from
 
 func runPutBack(ctx context.Context, s *session, args []string) error {
 	if len(args) > 0 {
-		return usagef("put-back takes no words; --program PATH names the program of the server")
+		return usagef("put-back takes no arguments; --program PATH names the server's binary")
 	}
 	path, err := s.serverProgram()
 	if err != nil {
@@ -69,7 +69,7 @@ func (s *session) doPutBack(ctx context.Context, p *putback.Plan) error {
 	if err := s.confirmPutBack(ctx, p); err != nil {
 		return err
 	}
-	s.ifLeft("Whether "+term.Clean(p.To)+" was put back is not known.", "Give the same command again: it goes on.")
+	s.ifLeft("Whether "+term.Clean(p.To)+" was restored is not known.", "Repeat the command to finish.")
 	s.reporter.Doing("ending " + term.Clean(p.From))
 	out, err := p.Do(ctx, whoAmI())
 	if err != nil {
@@ -93,7 +93,7 @@ func (s *session) doPutBack(ctx context.Context, p *putback.Plan) error {
 		return &ExitError{Code: CodeNeedsHands, Err: errors.New(p.To + " does not start: " + out.Refused)}
 	}
 	if out.Server == 0 {
-		return &ExitError{Code: CodeNeedsHands, Err: errors.New("nobody has started the server yet")}
+		return &ExitError{Code: CodeNeedsHands, Err: errors.New("the server has not been started")}
 	}
 	return nil
 }
@@ -104,13 +104,13 @@ func (s *session) serverProgram() (string, error) {
 	if path == "" {
 		self, err := os.Executable()
 		if err != nil {
-			return "", usagef("where this program lies is not known: %v\nName that of the server:  %s", err, s.putBackLine("PATH"))
+			return "", usagef("cannot find the path of this binary: %v\nName the server's binary:  %s", err, s.putBackLine("PATH"))
 		}
 		path = self
 	}
 	path, err := putback.Server(path)
 	if err != nil {
-		return "", usagef("there is no program to put back: %v", err)
+		return "", usagef("there is no binary to restore: %v", err)
 	}
 	return path, nil
 }
@@ -121,36 +121,36 @@ func (s *session) notPutBack(path string, err error) error {
 	switch {
 	case errors.As(err, &no):
 		return &api.Refusal{Kind: api.Conflict, Reason: no.Reason,
-			Message: "nothing can be put back at " + path + ": " + no.Why, Remedy: s.putBackRemedy(no)}
+			Message: "cannot roll back " + path + ": " + no.Why, Remedy: s.putBackRemedy(no)}
 	case errors.Is(err, fs.ErrPermission):
 		return &api.Refusal{Kind: api.Forbidden, Reason: reasons.NotPermitted, Message: err.Error(),
-			Remedy: "give the same command as the user of the server, or with sudo", Err: err}
+			Remedy: "repeat the command as the server's user, or with sudo", Err: err}
 	}
 	return err
 }
 
 // putBackRemedy is what to do about a refusal.
 func (s *session) putBackRemedy(no *putback.Obstacle) string {
-	const byHand = "stop the server, copy a mended release's program over this one, and start it"
+	const byHand = "stop the server, copy the binary of a fixed release over this one, and start it"
 	switch {
 	case len(no.Kept) > 0:
-		return "name the version to put back; kept: " + term.Clean(screen.AndList(no.Kept)) + ":  " + s.putBackAgain("--to", no.Kept[0])
+		return "name the version to restore; kept: " + term.Clean(screen.AndList(no.Kept)) + ":  " + s.putBackAgain("--to", no.Kept[0])
 	case no.Reason == putback.NoWayBack, no.Reason == putback.Committed:
-		return "go forward: install a mended release; if the server does not answer, " + byHand +
-			". An older program needs a backup of its data"
+		return "install a fixed release; if the server does not respond, " + byHand +
+			". An older binary needs a backup of its data"
 	case no.Reason == putback.Restored:
-		return "nothing, if the server runs; else see its log. To go further back, name the version with --to"
+		return "nothing if the server is running; otherwise check its log. To go further back, name the version with --to"
 	case no.Reason == putback.NoCopy, no.Reason == putback.DataReplicated:
-		return "go back without --" + restoreFlag + ", or restore a backup"
+		return "roll back without --" + restoreFlag + ", or restore a backup"
 	case no.Reason == putback.NoPrevious:
-		return "install a release that works; if the server does not answer, " + byHand
+		return "install a release that works; if the server does not respond, " + byHand
 	}
-	remedy := "if another member hangs, type this on its machine"
+	remedy := "if another member hangs, run this command on its machine"
 	if len(s.endpoints) < 2 { // it is alone
-		remedy = "see the log of the server: no upgrade has changed this program"
+		remedy = "check the server's log: no upgrade has changed this binary"
 	}
 	if flagText(s.cmd, "program") == "" {
-		remedy += "; if this is not the server's own program, name that:  " + s.putBackLine("PATH")
+		remedy += "; if this is not the server's own binary, give its path:  " + s.putBackLine("PATH")
 	}
 	return remedy
 }
@@ -173,7 +173,7 @@ func (s *session) afterPutBack(v term.View, p *putback.Plan, out putback.Outcome
 	}
 	lines = append(lines, screen.Row(v, "kept", kept)...)
 	if s.inCluster(p) {
-		lines = append(lines, screen.Row(v, "then", "take the other members back too:  "+v.Hint("rollback"))...)
+		lines = append(lines, screen.Row(v, "then", "roll back the other members too:  "+v.Hint("rollback"))...)
 	}
 	return lines
 }
@@ -185,25 +185,25 @@ func starts(p *putback.Plan) string {
 	case putback.Supervisor:
 		return cmp.Or(term.Clean(p.Name), "Its supervisor") + " starts " + to + " then."
 	case putback.Watcher:
-		return fmt.Sprintf("The process that watches it (%d) starts %s then.", p.By, to)
+		return fmt.Sprintf("The watchdog (process %d) then starts %s.", p.By, to)
 	case putback.Parent:
-		return fmt.Sprintf("%s still runs (process %d), and goes on then.", to, p.By)
+		return fmt.Sprintf("%s still runs (process %d), and resumes serving.", to, p.By)
 	case putback.Command:
-		return "This command starts " + to + " then: nobody else is seen who does."
+		return "This command starts " + to + ", because no supervisor was detected."
 	}
-	return "No server runs; start it as always then, unless its supervisor does."
+	return "The server is not running; start it afterwards unless its supervisor does."
 }
 
 func (s *session) confirmPutBack(ctx context.Context, p *putback.Plan) error {
-	means := fmt.Sprintf("This puts %s back in place of %s at %s.", term.Clean(p.To), term.Clean(p.From), term.Clean(p.Program))
+	means := fmt.Sprintf("This restores %s in place of %s at %s.", term.Clean(p.To), term.Clean(p.From), term.Clean(p.Program))
 	if p.Server != 0 {
-		means = fmt.Sprintf("This ends %s (process %d) at once, with all its requests, and puts %s back at %s.", term.Clean(p.From), p.Server, term.Clean(p.To), term.Clean(p.Program))
+		means = fmt.Sprintf("This kills %s (process %d), aborting its requests, and restores %s at %s.", term.Clean(p.From), p.Server, term.Clean(p.To), term.Clean(p.Program))
 	}
-	whether := "go back from " + term.Clean(p.From) + " to " + term.Clean(p.To)
+	whether := "roll back from " + term.Clean(p.From) + " to " + term.Clean(p.To)
 	if p.DataOnly {
-		means, whether = term.Clean(p.To)+" stays at "+term.Clean(p.Program)+".", "go back to the copy of the data"
+		means, whether = term.Clean(p.To)+" stays at "+term.Clean(p.Program)+".", "restore the copy of the data"
 		if p.Server != 0 {
-			means += fmt.Sprintf(" Its process (%d) is ended at once, with all its requests.", p.Server)
+			means += fmt.Sprintf(" Its process (%d) is killed, aborting its requests.", p.Server)
 		}
 	}
 	paragraphs := []string{means + " " + starts(p)}
@@ -213,17 +213,17 @@ func (s *session) confirmPutBack(ctx context.Context, p *putback.Plan) error {
 		s.sayFirst(text)
 	}
 	if (p.Accepted || p.DataOnly) && s.inCluster(p) {
-		const warning = "warning: this server is a member of a cluster, and put-back checks no quorum. The other members stay as they are."
+		const warning = "warning: this server is a member of a cluster, and put-back does not check quorum. The other members stay as they are."
 		paragraphs = append(paragraphs, warning)
 		s.sayFirst(warning)
 	}
 	return s.confirm(ctx, consent{
-		unasked:  "there is no terminal to ask on whether to " + whether,
-		to:       "To go back unasked",
+		unasked:  "confirmation is required to " + whether,
+		to:       "To confirm without a terminal",
 		withYes:  s.putBackAgain("--yes"),
 		means:    paragraphs,
-		question: "Go back? [y/N] ",
-		stays:    "to go back after all:  " + s.putBackAgain(),
+		question: "Roll back? [y/N] ",
+		stays:    "to roll back later:  " + s.putBackAgain(),
 	})
 }
 
@@ -231,7 +231,7 @@ func (s *session) confirmPutBack(ctx context.Context, p *putback.Plan) error {
 func startedText(p *putback.Plan, out putback.Outcome) string {
 	to := term.Clean(p.To)
 	if out.Server == 0 {
-		text := to + ", and nobody has started it yet; start the server"
+		text := to + ", but it is not running yet; start the server"
 		switch {
 		case p.Name != "":
 			text += " by " + term.Clean(p.Name)
@@ -241,8 +241,8 @@ func startedText(p *putback.Plan, out putback.Outcome) string {
 		return text
 	}
 	who := map[putback.Starter]string{
-		putback.Supervisor: "its supervisor has started it", putback.Watcher: "the process that watched has started it",
-		putback.Parent: "it has run all the time", putback.Command: "this command has started it",
+		putback.Supervisor: "its supervisor has started it", putback.Watcher: "the watchdog has started it",
+		putback.Parent: "it never stopped", putback.Command: "this command has started it",
 	}[out.Starter]
 	if out.Starter == putback.Supervisor && p.Name != "" {
 		who = term.Clean(p.Name) + " has started it"

@@ -27,7 +27,7 @@ returns immediately unless --watch is set.
 }
 
 func runRetry(ctx context.Context, s *session, args []string) error {
-	c, before, err := s.begin(ctx, args, "retry takes no words; it goes on with what is staged")
+	c, before, err := s.begin(ctx, args, "retry takes no arguments; it uses the staged archive")
 	if err != nil {
 		return err
 	}
@@ -60,11 +60,11 @@ func (s *session) confirmReplaced(ctx context.Context, before api.Status) error 
 		}
 		id, now, to := term.Clean(m.ID), screen.VersionOf(m), term.Clean(run.To)
 		return s.confirm(ctx, consent{
-			unasked:  fmt.Sprintf("there is no terminal to ask on whether %s may take the place of what %s runs, %s", to, id, now),
-			to:       "To replace it unasked",
-			means:    []string{fmt.Sprintf("%s runs %s, which was put in place by hand. A retry puts %s there.", id, now, to)},
+			unasked:  fmt.Sprintf("confirmation is required to install %s on %s in place of %s", to, id, now),
+			to:       "To confirm without a terminal",
+			means:    []string{fmt.Sprintf("%s runs %s, which was installed manually. A retry replaces it with %s.", id, now, to)},
 			question: "Replace it? [y/N] ",
-			stays:    "to replace it after all:  " + s.tree.hint(s.cmd, "retry"),
+			stays:    "to replace it later:  " + s.tree.hint(s.cmd, "retry"),
 		})
 	}
 	return nil

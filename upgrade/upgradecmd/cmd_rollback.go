@@ -46,20 +46,20 @@ member accepts the request, and the command need not keep running.
 }
 
 func runRollback(ctx context.Context, s *session, args []string) error {
-	c, before, err := s.beginRollback(ctx, args, "rollback takes no words; it goes back to what each member keeps")
+	c, before, err := s.beginRollback(ctx, args, "rollback takes no arguments; to name a version, use --to")
 	if err != nil {
 		return err
 	}
 	if s.onlyData(before) {
 		return s.restoreOnly(ctx, before)
 	}
-	before = withNamedTarget(before, flagText(s.cmd, "to"))
+	before = withNamedTarget(before, s.asked.To)
 	if err := s.checkTarget(before); err != nil {
 		return err
 	}
-	now, restore := flagBool(s.cmd, "now"), flagBool(s.cmd, restoreFlag)
+	now, restore := s.asked.Now, s.asked.RestoreData
 	if now && restore {
-		return usagef("--now and --%s do not go together: which copy that would be is not known while an upgrade works", restoreFlag)
+		return usagef("--now and --%s cannot be combined: the data copy is not known during an upgrade", restoreFlag)
 	}
 	if situation.PendingRollback(before) != nil || now && situation.RollbackCancels(before) {
 		return s.rollbackNow(ctx, c, before)
@@ -67,7 +67,7 @@ func runRollback(ctx context.Context, s *session, args []string) error {
 	if err := s.checkRunning(before); err != nil && situation.IsRollback(before.Run) {
 		return err
 	}
-	to, way := flagText(s.cmd, "to"), backOf(before)
+	to, way := s.asked.To, backOf(before)
 	if !s.nothingToAsk(before) {
 		if err := cmp.Or(s.advise(noWayBack(before), before), s.onlyByName(before.Rollback)); err != nil {
 			return err
@@ -110,10 +110,10 @@ func noWayBack(s api.Status) error {
 			"run "+term.ShortRun(run.ID)+" is still running; it has to be cancelled before it can be rolled back"
 	case situation.Staged(s) && s.Rollback == nil: // a server with an earlier version refuses that
 		no.Reason, no.Message = reasons.AlreadyStaged,
-			"an archive is staged, "+screen.VersionText(run.To)+"; it would be in the way of a rollback"
+			"an archive is staged, "+screen.VersionText(run.To)+"; it blocks a rollback"
 	case run.CommittedAt != nil:
 		no.Reason, no.Message = reasons.Committed,
-			"the way back was given up"+screen.ByWhom(run.CommittedBy)+" at "+term.Stamp(*run.CommittedAt)
+			"the version was committed"+screen.ByWhom(run.CommittedBy)+" at "+term.Stamp(*run.CommittedAt)
 	default:
 		return nil
 	}
@@ -133,30 +133,30 @@ func (s *session) confirmRollback(ctx context.Context, before api.Status) error 
 	s.warnOfTarget(before)
 	means := b.text(before)
 	if situation.LeadsForward(before) {
-		means = append(means, b.to+" may be a release that was rolled back: it is not known to be older than what runs.")
+		means = append(means, b.to+" may be a release that was rolled back: it is not known to be older than the running version.")
 	}
 	if flags := rollout.Flags(s.asked.Rollout); flags != "" {
-		means = append(means, "They go with "+flags+".")
+		means = append(means, "The rollback uses "+flags+".")
 	} else if situation.Large(before) {
-		means = append(means, "Without --waves they go one at a time, unless the server has a default.")
+		means = append(means, "Without --waves members roll back one at a time, unless the server has a default.")
 	}
 	if situation.Staged(before) {
 		means = append(means, "The staged archive of "+screen.VersionText(before.Run.To)+" is removed.")
 	}
-	for _, text := range screen.FirstOf(s.outView(0), screen.RollbackData(before, situation.Target(before), flagBool(s.cmd, restoreFlag))) {
+	for _, text := range screen.FirstOf(s.outView(0), screen.RollbackData(before, situation.Target(before), s.asked.RestoreData)) {
 		where, means = where+"\n"+text, append(means, text)
 		s.sayFirst(text)
 	}
 	again := []string{"rollback"}
-	if to := flagText(s.cmd, "to"); to != "" {
+	if to := s.asked.To; to != "" {
 		again = append(again, "--to", to)
 	}
 	return s.confirm(ctx, consent{
-		unasked:  "there is no terminal to ask on whether to go back" + where,
-		to:       "To go back unasked",
+		unasked:  "confirmation is required to roll back" + where,
+		to:       "To confirm without a terminal",
 		means:    means,
-		question: "Go back? [y/N] ",
-		stays:    "to go back after all:  " + s.tree.hint(s.cmd, again...),
+		question: "Roll back? [y/N] ",
+		stays:    "to roll back later:  " + s.tree.hint(s.cmd, again...),
 	})
 }
 
@@ -238,7 +238,7 @@ func (b wayBack) text(s api.Status) []string {
 		if situation.Single(s) {
 			who = "the server"
 		}
-		said = append(said, "This takes "+who+" from "+l.from+" back to "+l.to+".")
+		said = append(said, "This rolls "+who+" from "+l.from+" back to "+l.to+".")
 	}
 	if len(said) > 0 && situation.Idle(s) && situation.IsRollback(s.Run) && b.back[0].from == term.Clean(s.Run.To) {
 		said = append(said, "That undoes the last rollback.")
@@ -249,15 +249,15 @@ func (b wayBack) text(s api.Status) []string {
 	if s.Rollback != nil {
 		for _, m := range s.Members {
 			if slices.Contains(s.Rollback.Cannot, m.ID) {
-				said = append(said, term.Clean(m.ID)+" does not keep "+b.to+", and stays on "+screen.VersionOf(m)+".")
+				said = append(said, term.Clean(m.ID)+" cannot roll back to "+b.to+", and stays on "+screen.VersionOf(m)+".")
 			} else if slices.Contains(b.lost, term.Clean(m.ID)) {
-				said = append(said, term.Clean(m.ID)+" has not said what it runs.")
+				said = append(said, term.Clean(m.ID)+" has not reported its version.")
 			}
 		}
 	} else if len(b.lost) > 0 && b.to != "" {
 		said = append(said, strings.Join(b.lost, " ")+screen.Verb(b.lost, " neither runs nor keeps ", " neither run nor keep ")+b.to+": it will be refused.")
 	} else if len(b.lost) > 0 {
-		said = append(said, strings.Join(b.lost, " ")+screen.Verb(b.lost, " is", " are")+" not known to keep a program to go back to.")
+		said = append(said, strings.Join(b.lost, " ")+screen.Verb(b.lost, " is", " are")+" not known to keep a previous binary.")
 	}
 	return []string{strings.Join(said, " ")}
 }
@@ -269,13 +269,13 @@ func (b wayBack) counted(s api.Status) string {
 		legs = append(legs, screen.CountOf(s, l.members)+" from "+l.from+" back to "+l.to)
 	}
 	if len(legs) > 0 {
-		said = append(said, "This takes "+screen.PartsOf(s, legs, ", ")+".")
+		said = append(said, "This rolls "+screen.PartsOf(s, legs, ", ")+".")
 	}
 	if len(b.home) > 0 {
 		said = append(said, screen.CountOf(s, b.home)+screen.Verb(b.home, " runs ", " run ")+oldVersion(b)+" already.")
 	}
 	if len(b.lost) > 0 {
-		said = append(said, screen.Abridged(b.lost)+screen.Verb(b.lost, " is", " are")+" not known to keep "+oldVersion(b)+", and cannot go back.")
+		said = append(said, screen.Abridged(b.lost)+screen.Verb(b.lost, " is", " are")+" not known to keep "+oldVersion(b)+", and cannot roll back.")
 	}
 	return strings.Join(said, " ")
 }

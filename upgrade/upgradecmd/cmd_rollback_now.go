@@ -26,14 +26,14 @@ func (s *session) rollbackNow(ctx context.Context, c client, before api.Status) 
 	} else {
 		s.warnGoingBack()
 	}
-	s.ifLeft("Whether it is going back is not known.", "Look:  "+s.tree.hint(s.cmd, "status"))
+	s.ifLeft("Whether the rollback has started is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
 	s.reporter.Doing("cancelling")
 	o := s.asked.ForRollback(situation.Target(before))
 	o.Now, o.RestoreData = true, false // also when joining a pending rollback without --now
 	id, err := c.Rollback(ctx, o)
 	var no *api.Refusal
 	if errors.As(err, &no) && no.Reason == reasons.RunInProgress { // it does not know what was asked for
-		return &advised{no, "this member runs an earlier version: ask one that was upgraded (--endpoint URL), or cancel the upgrade, and go back when that is over:  " +
+		return &advised{no, "this member runs an earlier version: ask one that was upgraded (--endpoint URL), or cancel the upgrade, then roll back:  " +
 			s.tree.hint(s.cmd, "cancel"), true}
 	}
 	if err != nil {
@@ -60,7 +60,7 @@ func (s *session) rollbackNow(ctx context.Context, c client, before api.Status) 
 // sayNothingBack says that the run which was to be taken back had ended by then, and that
 // no member runs what it was about.
 func (s *session) sayNothingBack(before api.Status) error {
-	s.done("unchanged", "run "+term.ShortRun(before.Run.ID)+" is over, and no member runs "+term.Clean(before.Run.To)+": there is nothing to take back",
+	s.done("unchanged", "run "+term.ShortRun(before.Run.ID)+" is over, and no member runs "+term.Clean(before.Run.To)+": there is nothing to roll back",
 		map[string]any{"run": before.Run.ID})
 	if before.Status != string(tracking.Working) {
 		s.stay(func(v term.View) []string { return furtherLines(v, before) })
@@ -75,22 +75,22 @@ func (s *session) confirmBackNow(ctx context.Context, before api.Status) error {
 	name := term.ShortRun(before.Run.ID)
 	to := term.Clean(deref(before.Run.BackTo))
 	if to == "" {
-		to = "the version from before"
+		to = "the previous version"
 	}
 	pace := cmp.Or(screen.WithFlags(rollout.Resolve(s.asked.Rollout, situation.Rollout(before))), ", one at a time")
-	then := "It is cancelled: who is restarting finishes that, and no other member begins. Then all that run " +
-		term.Clean(before.Run.To) + " go back to " + to + pace + "."
+	then := "The upgrade is cancelled once the restarts in progress finish. Then the members on " +
+		term.Clean(before.Run.To) + " roll back to " + to + pace + "."
 	if situation.Single(before) {
-		then = "It is cancelled. Then the server goes back to " + to + ", if it has been upgraded by then."
+		then = "The upgrade is cancelled. Then the server rolls back to " + to + ", if it has been upgraded by then."
 	}
 	s.warnOfTarget(before)
 	means := []string{"Run " + name + " is running" + screen.WhoseTurn(before) + ".", then}
 	return s.confirm(ctx, consent{
-		unasked:  "run " + name + " is running, and there is no terminal to ask on whether to cancel it and go back",
-		to:       "To do so unasked",
+		unasked:  "run " + name + " is running; confirmation is required to cancel it and roll back",
+		to:       "To confirm without a terminal",
 		means:    means,
-		question: "Cancel it and go back? [y/N] ",
-		stays:    "the upgrade goes on; watch it:  " + s.tree.hint(s.cmd, "status", "--watch"),
+		question: "Cancel it and roll back? [y/N] ",
+		stays:    "the upgrade continues; watch it:  " + s.tree.hint(s.cmd, "status", "--watch"),
 	})
 }
 
@@ -105,7 +105,7 @@ func (w *watch) toRollback(ctx context.Context, b *api.StatusBack, s api.Status)
 	for limit := time.Now().Add(beginPatience); s.Run == nil || s.Run.ID != b.Run; {
 		if s.Run != nil && s.Run.ID != w.runID() || time.Now().After(limit) {
 			w.s.stay(func(v term.View) []string { return stamped(v, s, goneText(v, w.last, s, w.cancel)) })
-			return wasCancelled("the run that was watched was cancelled, and the rollback has not begun")
+			return wasCancelled("the watched run was cancelled, and the rollback has not begun")
 		}
 		if cause := wait.For(ctx, beginPatience/300); cause != nil {
 			return cause
@@ -121,5 +121,5 @@ func (w *watch) toRollback(ctx context.Context, b *api.StatusBack, s api.Status)
 	if err != nil || w.back {
 		return err
 	}
-	return wasCancelled("the run that was watched was cancelled and taken back")
+	return wasCancelled("the watched run was cancelled and rolled back")
 }

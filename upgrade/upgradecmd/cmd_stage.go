@@ -82,7 +82,7 @@ func isInstalled(before api.Status, staged api.Staged) bool {
 
 // send uploads a file, shows how far it is, and waits until it is staged.
 func (s *session) send(ctx context.Context, c client, file *archiveFile, before api.Status) (api.Staged, error) {
-	s.ifLeft("The upload is aborted, and the server keeps nothing of it.")
+	s.ifLeft("The upload is aborted, and the server discards it.")
 	to := term.Clean(before.ObservedBy)
 	if to == "" {
 		to = "the server"
@@ -133,8 +133,8 @@ func (s *session) leftUpload(ctx context.Context, c client, file *archiveFile) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), leftLimit)
 	defer cancel()
 	hint := func(words ...string) string { return s.tree.hint(s.cmd, words...) }
-	s.ifLeft("Whether the archive was staged is not known.", "Look:  "+hint("status"))
-	s.reporter.Doing("asking what became of the upload")
+	s.ifLeft("Whether the archive was staged is not known.", "Check:  "+hint("status"))
+	s.reporter.Doing("checking the upload")
 	for again := false; ; again = true {
 		now, err := c.Status(ctx)
 		if err != nil {
@@ -143,16 +143,16 @@ func (s *session) leftUpload(ctx context.Context, c client, file *archiveFile) {
 		status := tracking.Status(now.Status)
 		switch ours := now.Run != nil && now.Run.Archive == string(file.Digest); {
 		case ours && status == tracking.Staging:
-			s.ifLeft("All of the archive was sent, and the members go on staging it.", "Watch:  "+hint("status", "--watch"), "Remove it:  "+hint("unstage"))
+			s.ifLeft("The whole archive was sent, and the members continue staging it.", "Watch:  "+hint("status", "--watch"), "Remove it:  "+hint("unstage"))
 			return
 		case ours && status == tracking.Staged:
-			s.ifLeft("All of the archive was sent, and it is staged.", "Start it:  "+hint("start"), "Remove it:  "+hint("unstage"))
+			s.ifLeft("The whole archive was sent, and it is staged.", "Start it:  "+hint("start"), "Remove it:  "+hint("unstage"))
 			return
 		case ours && status == tracking.Working:
-			s.ifLeft("The upgrade to this archive goes on.", "Come back:  "+hint("status", "--watch"))
+			s.ifLeft("The upgrade to this archive continues.", "Watch it:  "+hint("status", "--watch"))
 			return
 		case again:
-			s.ifLeft("The upload is aborted, and the server keeps nothing of it.")
+			s.ifLeft("The upload is aborted, and the server discards it.")
 			return
 		}
 		if wait.For(ctx, leftAgain) != nil {
@@ -177,15 +177,15 @@ func stagedText(s api.Status, staged api.Staged, forgotten []string) string {
 	}
 	switch {
 	case isInstalled(s, staged):
-		return what + " is what run " + term.ShortRun(staged.Run) + " works on; nothing was staged again"
+		return what + " is what run " + term.ShortRun(staged.Run) + " installs; nothing was staged again"
 	case staged.Already:
 		return what + " was staged before; " + signed
 	case situation.Single(s):
 		return what + "; " + signed
 	case staged.Release.Unsigned:
-		return "on " + screen.MemberIDs(s, there) + "; each checked the digest by itself, NOT signed"
+		return "on " + screen.MemberIDs(s, there) + "; each checked the digest, NOT signed"
 	}
-	return "on " + screen.MemberIDs(s, there) + "; each checked signature and digest by itself"
+	return "on " + screen.MemberIDs(s, there) + "; each checked signature and digest"
 }
 
 // takePlace has file take the place of another archive that is staged and was not started. If
@@ -207,7 +207,7 @@ func (s *session) takePlace(ctx context.Context, c client, file *archiveFile, be
 	return s.confirm(ctx, consent{
 		means:    []string{text + "."},
 		question: "Replace it? [y/N] ",
-		stays:    "that one stays staged; see it:  " + s.tree.hint(s.cmd, "status"),
+		stays:    "the other archive stays staged; check it:  " + s.tree.hint(s.cmd, "status"),
 	})
 }
 
@@ -232,8 +232,8 @@ func (s *session) inTheWay(ctx context.Context, c client, err error) error {
 	}
 	told.Message = screen.VersionText(now.Run.To) + " is staged already" + by
 	if now.Status != string(tracking.Staged) {
-		return &advised{&told, "that one is under way; watch it:  " + s.tree.hint(s.cmd, "status", "--watch"), true}
+		return &advised{&told, "that upgrade is in progress; watch it:  " + s.tree.hint(s.cmd, "status", "--watch"), true}
 	}
 	told.Message += ", and was not started"
-	return &advised{&told, "remove it, and take this one:  " + s.tree.hint(s.cmd, "unstage") + " && " + s.tree.hint(s.cmd, s.words()...), true}
+	return &advised{&told, "replace it with this archive:  " + s.tree.hint(s.cmd, "unstage") + " && " + s.tree.hint(s.cmd, s.words()...), true}
 }

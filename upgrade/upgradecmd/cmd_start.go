@@ -29,7 +29,7 @@ in progress has no effect.
 
 func runStart(ctx context.Context, s *session, args []string) error {
 	if len(args) > 0 {
-		return usagef("start takes no words; to stage and start FILE in one:  %s", s.tree.hint(s.cmd, fileWord(args[0])))
+		return usagef("start takes no arguments; to stage and start FILE in one:  %s", s.tree.hint(s.cmd, fileWord(args[0])))
 	}
 	c, err := s.connect(ctx)
 	if err != nil {
@@ -55,7 +55,7 @@ func runStart(ctx context.Context, s *session, args []string) error {
 	if situation.Cancelling(before) { // a server of an earlier version would take it for started
 		return &api.Refusal{Kind: api.Conflict, Reason: reasons.Cancelling,
 			Message: "the " + situation.Kind(before.Run) + " is being cancelled",
-			Remedy:  "wait until it is gone, and then stage an archive again"}
+			Remedy:  "wait until it is cancelled, and then stage an archive again"}
 	}
 	if err := s.run(ctx, c, before); err != nil {
 		return err
@@ -77,7 +77,7 @@ func (s *session) sayThere(before api.Status) bool {
 	case before.Status == string(tracking.Finished):
 		said := screen.Step{Word: "finished", Text: "already; nothing to start", Fields: map[string]any{"run": before.Run.ID}}
 		if situation.IsRollback(before.Run) && !s.json {
-			said.Word, said.Text = "unchanged", "the rollback to "+screen.VersionText(before.Run.To)+" has been done already"
+			said.Word, said.Text = "unchanged", "the rollback to "+screen.VersionText(before.Run.To)+" has already finished"
 		}
 		s.reporter.Done(said)
 	case before.Status == string(tracking.Working):
@@ -103,7 +103,7 @@ func (s *session) sayWorking(now api.Status) {
 // nextOfRun is what to type next while a run is under way.
 func nextOfRun(v term.View, now api.Status) string {
 	if now.Paused != nil {
-		return "Go on:  " + v.Hint("resume")
+		return "Continue:  " + v.Hint("resume")
 	}
 	return "Watch it:  " + v.Hint("status", "--watch")
 }

@@ -23,12 +23,13 @@ Otherwise the exit code is 0 if the status could be read.
 
 With --exit-code:
    0  ok       idle or finished (4, 5 and 9: the run failed or was cancelled)
-  20  staged   an archive is staged or being staged
-  21  working  a run is in progress
-  22  waiting  the run is waiting, and all members are healthy
-  23  paused   the run is paused, or the fleet is halted
-  24  stalled  the run is waiting for an unreachable member
-  25  drift    a member's version differs from the result of the last run`)
+  20  staged       an archive is staged or being staged
+  21  working      a run is in progress
+  22  waiting      the run is waiting, and all members are healthy
+  23  paused       the run is paused, or the fleet is halted
+  24  stalled      the run is waiting for an unreachable member
+  25  drift        a member's version differs from the result of the last run
+  26  unavailable  no member serves, or fewer than MinAvailable in a fleet`)
 	cmd.Flags().Bool("watch", false, "wait until the run finishes or fails")
 	cmd.Flags().Bool("exit-code", false, "report the state in the exit code")
 	cmd.Flags().Bool("fresh", false, "exit 7 instead of showing a stale status if the cluster is unreachable")
@@ -57,7 +58,7 @@ func runStatus(ctx context.Context, s *session, args []string) error {
 		all := len(status.Members)
 		status.Members = slices.DeleteFunc(status.Members, func(m api.StatusMember) bool { return m.ID != id })
 		if all > 0 && len(status.Members) == 0 {
-			return usagef("no member is called %s", term.Quote(id))
+			return usagef("there is no member %s", term.Quote(id))
 		}
 		status.Transcript.Lines = slices.DeleteFunc(status.Transcript.Lines, func(l tracking.Line) bool { return l.Member != id })
 	}
@@ -70,7 +71,7 @@ func runStatus(ctx context.Context, s *session, args []string) error {
 
 func (s *session) readStatus(ctx context.Context, args []string) (api.Status, client, error) {
 	if len(args) > 0 {
-		return api.Status{}, nil, usagef("status takes no words")
+		return api.Status{}, nil, usagef("status takes no arguments")
 	}
 	c, err := s.connect(ctx)
 	if err != nil {
@@ -83,7 +84,7 @@ func (s *session) readStatus(ctx context.Context, args []string) (api.Status, cl
 	s.reporter.Doing("")
 	if status.Stale && flagBool(s.cmd, "fresh") {
 		return status, nil, &unknownError{lines: []string{
-			"the cluster did not answer; " + term.Clean(status.ObservedBy) + " knows only how it was at " + term.Stamp(status.ObservedAt),
+			"the cluster did not respond; " + term.Clean(status.ObservedBy) + " has only its copy from " + term.Stamp(status.ObservedAt),
 			"  without --fresh:  " + s.tree.hint(s.cmd, "status"),
 		}}
 	}
@@ -92,7 +93,7 @@ func (s *session) readStatus(ctx context.Context, args []string) (api.Status, cl
 
 func watchStatus(ctx context.Context, s *session, args []string) error {
 	if flagText(s.cmd, "member") != "" {
-		return usagef("--member does not go with --watch")
+		return usagef("--member cannot be combined with --watch")
 	}
 	status, c, err := s.readStatus(ctx, args)
 	if err != nil {

@@ -155,7 +155,7 @@ func (c crowd) check(fails bool) *api.CheckReport {
 		r.Checks = append(r.Checks, api.Check{ID: "binary-path", Member: id, Severity: api.Blocker, Result: api.Pass, Title: "ok"})
 		if fails && (i%12 == 5 || c.sick) {
 			r.Checks = append(r.Checks, api.Check{ID: "dir-space", Member: id, Severity: api.Blocker, Result: api.Fail, Skippable: true,
-				Title: "There is too little free space beside the program.", Seen: fmt.Sprintf("%d MB are free, 76 MB are needed", i%70),
+				Title: "There is too little free space beside the binary.", Seen: fmt.Sprintf("%d MB are free, 76 MB are needed", i%70),
 				Fix: api.Fix{Text: "free some space", Where: id}})
 		}
 		if i%25 == 3 || c.sick {
@@ -175,7 +175,7 @@ func (c crowd) plan(fails bool) *api.PlanReport {
 		Limits: api.PlanLimits{Member: time.Hour, MinHealthy: 10 * time.Second}, Waves: w, Problems: screen.Problems(c.check(fails).Checks),
 		Cost: []string{c.listed(fmt.Sprintf("%d members, up to %d at a time: a member's API is away while it restarts (exec)",
 			c.n, w.AtOnce))},
-		Data: []string{"the server keeps no copy of its data"}, WayBack: "4.11.2 is kept beside the program on every member"}
+		Data: []string{"the server keeps no copy of its data"}, WayBack: "4.11.2 is kept beside the binary on every member"}
 	for turn := range c.n {
 		i := (turn + 1) % c.n
 		step := api.PlanStep{Member: c.id(i), Zone: c.zone(i), From: "4.11.2", To: "4.12.0", Because: "not leading"}

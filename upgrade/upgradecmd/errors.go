@@ -44,7 +44,7 @@ func (s *session) errorLines(ctx context.Context, code int, err error) []string 
 		bad     *archive.Error
 	)
 	if errors.As(err, &refusal) {
-		refusal.Checks = untaken(refusal.Checks, flagList(s.cmd, "skip-check"))
+		refusal.Checks = untaken(refusal.Checks, s.asked.Skip)
 	}
 	switch {
 	case errors.As(err, &usage):
@@ -100,7 +100,7 @@ func (s *session) majorityLines(v term.View) []string {
 	if len(s.endpoints) < 2 {
 		return nil
 	}
-	return screen.Row(v, "", "in a cluster, see that most members run: without a majority none answers")
+	return screen.Row(v, "", "in a cluster, check that a majority of the members is running")
 }
 
 // untaken are checks without the advice to skip those that were just skipped: a server
@@ -176,7 +176,7 @@ func remedyText(no *api.Refusal) string {
 		return "the token is wrong or has expired: give a new one with --token-file FILE"
 	}
 	if errors.As(no.Err, new(x509.UnknownAuthorityError)) {
-		return "name the file with the certificate of that authority: --ca-file ca.pem"
+		return "pass the CA certificate file: --ca-file ca.pem"
 	}
 	one, whole := strings.CutSuffix(text, ".")
 	if whole && !strings.Contains(one, ". ") && len(one) > 1 && screen.IsUpper(one[0]) && !screen.IsUpper(one[1]) {
@@ -226,7 +226,7 @@ func notDone(command string) string {
 	case "rollback":
 		return "Not rolled back."
 	case "put-back":
-		return "Not put back."
+		return "Not rolled back."
 	case "cancel", "unstage":
 		return "Not cancelled."
 	}

@@ -39,7 +39,7 @@ func TestCommandsInAFleet(t *testing.T) {
 		restore()
 		f.Rest(time.Second)
 		o.says(CodePaused, "status --exit-code", "CommitsLost", "upgrade resume")
-		o.says(0, "resume", "the fleet is not halted any more")
+		o.says(0, "resume", "the fleet is no longer halted")
 
 		f.Upgrade("m1", "1.2.0")
 		if err := f.At("m2").Config.Started.NoWayBack(f.Ctx); err != nil {

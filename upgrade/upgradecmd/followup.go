@@ -33,7 +33,7 @@ func (t *tree) addSuccessor(cmd *cobra.Command) {
 // follow begins the run that follows the one of before, and with --watch stays
 // until it is over.
 func (s *session) follow(ctx context.Context, c client, before api.Status, next successor) error {
-	s.ifLeft("Whether it was started is not known.", "Look:  "+s.tree.hint(s.cmd, "status"))
+	s.ifLeft("Whether it was started is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
 	s.reporter.Doing("starting")
 	id, err := next.begin(ctx, c)
 	if err = s.advise(err, before); err != nil {
@@ -51,7 +51,7 @@ func (s *session) follow(ctx context.Context, c client, before api.Status, next 
 		s.sayGone(ctx, c, next.gone)
 		if watches && before.Status == string(tracking.Working) {
 			s.warnBegun(before)
-			s.done("running", "run "+term.ShortRun(id)+" is under way; nothing was started", nil)
+			s.done("running", "run "+term.ShortRun(id)+" is in progress; nothing was started", nil)
 			return (&watch{s: s, c: c, last: before}).toEnd(ctx)
 		}
 		if s.sayThere(before) {
@@ -60,7 +60,7 @@ func (s *session) follow(ctx context.Context, c client, before api.Status, next 
 			}
 			return nil
 		}
-		if flagBool(s.cmd, "now") {
+		if s.asked.Now {
 			return s.sayNothingBack(before)
 		}
 	}
@@ -98,7 +98,7 @@ func (s *session) sayGone(ctx context.Context, c client, gone []string) {
 		return
 	}
 	names := screen.NamesOf(now, screen.Cleaned(gone), ", ")
-	s.done("forgotten", names+"; nobody waits for it any more", map[string]any{"run": now.Run.ID, "forgotten": gone})
+	s.done("forgotten", names+"; the run no longer waits for it", map[string]any{"run": now.Run.ID, "forgotten": gone})
 }
 
 // sayRun says that a run has begun, with as much as is known of it; and which way
@@ -111,7 +111,7 @@ func (s *session) sayRun(run *api.StatusRun, way []leg, status api.Status) {
 	if run.StartedBy != "" {
 		text += " by " + term.Clean(run.StartedBy)
 	}
-	plan := flagText(s.cmd, "plan")
+	plan := s.asked.Plan
 	if plan == "" {
 		plan = run.Plan
 	}
@@ -123,7 +123,7 @@ func (s *session) sayRun(run *api.StatusRun, way []leg, status api.Status) {
 		fields["rollback_of"] = of
 	}
 	if failed := deref(run.RetryOf); failed != "" {
-		text += ", goes on after " + term.ShortRun(failed)
+		text += ", retry of " + term.ShortRun(failed)
 		fields["retry_of"] = failed
 	}
 	if len(way) > 0 {

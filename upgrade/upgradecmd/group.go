@@ -100,7 +100,7 @@ func upgradeFile(ctx context.Context, s *session, args []string) error {
 			return err
 		}
 		s.warnBegun(before)
-		s.done("running", "run "+term.ShortRun(before.Run.ID)+" of this archive is under way; nothing is sent", nil)
+		s.done("running", "run "+term.ShortRun(before.Run.ID)+" of this archive is in progress; nothing is sent", nil)
 		return (&watch{s: s, c: c, last: before}).toEnd(ctx)
 	case same && before.Status == string(tracking.Staging):
 		// Members are still fetching it, which would stand in the way of its own check.
@@ -205,7 +205,7 @@ func (s *session) startAndWatch(ctx context.Context, c client) error {
 		} else if err := s.checkRunning(now); err != nil {
 			return err
 		}
-		s.ifLeft("The upgrade goes on.", "Come back:  "+s.tree.hint(s.cmd, "status", "--watch"))
+		s.ifLeft("The upgrade continues.", "Watch it:  "+s.tree.hint(s.cmd, "status", "--watch"))
 		w.acted = s.sayStarted
 		return nil
 	}
@@ -220,7 +220,7 @@ func (s *session) run(ctx context.Context, c client, before api.Status) error {
 	if before.Status == string(tracking.Staged) {
 		s.warnNoPause(before)
 	}
-	s.ifLeft("Whether it was started is not known.", "Look:  "+s.tree.hint(s.cmd, "status"))
+	s.ifLeft("Whether it was started is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
 	s.reporter.Doing("starting")
 	_, err := c.Run(ctx, s.asked.ForStart())
 	var no *api.Refusal

@@ -28,8 +28,8 @@ func TestLeftAfterTheUpload(t *testing.T) {
 		"the members go on": {becomes("staging", digest), []string{"the members go on staging it.", "Watch:  provd upgrade status --watch", "Remove it:  provd upgrade unstage"}},
 		"it is staged":      {becomes("staged", digest), []string{"it is staged.", "Start it:  provd upgrade start", "Remove it:  provd upgrade unstage"}},
 		"it runs":           {becomes("working", digest), []string{"The upgrade to this archive goes on.", "Come back:  provd upgrade status --watch"}},
-		"not on record":     {nil, []string{"The upload is aborted, and the server keeps nothing of it."}},
-		"another is":        {becomes("staged", "sha256:aa"), []string{"The upload is aborted, and the server keeps nothing of it."}},
+		"not on record":     {nil, []string{"The upload is aborted, and the server discards it."}},
+		"another is":        {becomes("staged", "sha256:aa"), []string{"The upload is aborted, and the server discards it."}},
 		"nobody answers":    {[]change{{After: "9s", Down: []string{"m1", "m2", "m3"}}}, []string{"Whether the archive was staged is not known.", "Look:  provd upgrade status"}},
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -141,7 +141,7 @@ func TestGap(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		r.signals <- os.Interrupt
 		r.wait(t)
-		if text := r.text(); !strings.Contains(text, "6 lines could not be shown any more") {
+		if text := r.text(); !strings.Contains(text, "6 lines no longer available") {
 			t.Errorf("no word about the gap:\n%s", text)
 		}
 	})
@@ -250,7 +250,7 @@ func TestSlowUpload(t *testing.T) {
 	}
 	still := func(s *script) { s.Rate = 1 }
 	r = run(t, setup{script: "alone", single: true, change: still, width: 80, args: []string{"upgrade", "stage", "./provd-4.12.0.zip"}})
-	if text := r.text(); !strings.Contains(text, "took nothing of the upload for 2m") || r.code != CodeError {
+	if text := r.text(); !strings.Contains(text, "read nothing of the upload for 2m") || r.code != CodeError {
 		t.Errorf("exit code %d:\n%s", r.code, text)
 	}
 	deaf := func(s *script) { s.Verify = "100h" }

@@ -17,14 +17,14 @@ func (s *session) declareUnchanged(ctx context.Context, c client, before api.Sta
 	if version == "" {
 		return usagef("--%s needs the version whose migration has failed", unchangedFlag)
 	}
-	shown, who := term.Clean(version), "A member that does not answer"
+	shown, who := term.Clean(version), "A member that does not respond"
 	if silent := situation.Down(before); len(silent) > 0 {
 		who += " (" + screen.Abridged(screen.Cleaned(silent)) + ")"
 	}
 	risk := who + " may still be migrating. Stop it, and check the schema in the database first."
 	err := s.confirm(ctx, consent{
-		unasked:  "there is no terminal to ask on whether " + shown + " has left the schema unchanged\n" + risk,
-		to:       "To declare it unasked",
+		unasked:  "confirmation is required that " + shown + " has left the schema unchanged\n" + risk,
+		to:       "To confirm without a terminal",
 		means:    []string{"Older binaries will serve again, and may damage the data if the schema has changed.", risk},
 		question: "Is the schema unchanged? Type the version, " + shown + ": ",
 		word:     []string{version},
@@ -34,7 +34,7 @@ func (s *session) declareUnchanged(ctx context.Context, c client, before api.Sta
 	if err != nil {
 		return err
 	}
-	s.ifLeft("Whether it was declared is not known.", "Look:  "+s.tree.hint(s.cmd, "status"))
+	s.ifLeft("Whether it was declared is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
 	if err := c.DeclareSchemaUnchanged(ctx, version); err != nil {
 		return err
 	}
@@ -46,7 +46,7 @@ func (s *session) declareUnchanged(ctx context.Context, c client, before api.Sta
 			sit := situation.Of(now, now.ObservedAt)
 			return append(screen.FindingLines(v, sit), screen.StepLines(v, now, sit.Next)...)
 		}
-		return []string{"See who still runs it:  " + v.Hint("status")}
+		return []string{"See which members still run it:  " + v.Hint("status")}
 	})
 	return nil
 }

@@ -27,7 +27,7 @@ func (s *session) confirmNextStart(ctx context.Context, checks []api.Check) erro
 	if !s.asks() {
 		return nil
 	}
-	return s.confirm(ctx, consent{question: "Restart it all the same? [y/N] ", stays: "to go on unasked:  " + s.withYes()})
+	return s.confirm(ctx, consent{question: "Restart it anyway? [y/N] ", stays: "to skip this question:  " + s.withYes()})
 }
 
 // checkNextStart is confirmNextStart for a command that runs no checks of its own. It runs

@@ -55,8 +55,8 @@ func (s *session) confirmStaged(ctx context.Context, c client) error {
 
 func (s *session) confirmBack(ctx context.Context, older string) error {
 	return s.confirm(ctx, consent{
-		means:    []string{term.Clean(older) + " An older program may not read the data of a newer one."},
-		question: "Go back to it? [y/N] ",
+		means:    []string{term.Clean(older) + " An older binary may not read the data of a newer one."},
+		question: "Downgrade? [y/N] ",
 		stays:    "use a newer release",
 	})
 }

@@ -83,7 +83,7 @@ func TestStageWhileItWorks(t *testing.T) {
 		change func(*script)
 		want   string
 	}{
-		{already, " 4.12.0 is what run 7K3F works on; nothing was staged again\nWatch it:  provd upgrade status --watch\n"},
+		{already, " 4.12.0 is what run 7K3F installs; nothing was staged again\nWatch it:  provd upgrade status --watch\n"},
 		{func(s *script) { already(s); isPaused(s) }, "; nothing was staged again\nGo on:  provd upgrade resume\n"},
 	} {
 		r := run(t, setup{script: "cluster-working", width: 120, change: c.change, args: []string{"upgrade", "stage", "./provd-4.12.0.zip"}})
@@ -100,7 +100,7 @@ func TestStageWhileItWorks(t *testing.T) {
 // A run that found its version everywhere does not say that it installed it.
 func TestNothingReplaced(t *testing.T) {
 	for _, c := range []struct{ script, want string }{
-		{"alone-finished", "finished: provd 4.12.0 ran there already; nothing was replaced. 4.11.2 is kept beside the program.\n"},
+		{"alone-finished", "finished: provd 4.12.0 ran there already; nothing was replaced. 4.11.2 is kept beside the binary.\n"},
 		{"cluster-working", "finished: provd 4.12.0 ran on m1 m2 m3 already; nothing was replaced. Leader: m1. None put back.\n"},
 	} {
 		skipped := func(s *script) {

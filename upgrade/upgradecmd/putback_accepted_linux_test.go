@@ -24,7 +24,7 @@ func acceptedProgram(t *testing.T, more string) string {
 }
 
 func TestPutBackAcceptedSays(t *testing.T) {
-	const warning = "put-back checks no quorum"
+	const warning = "put-back does not check quorum"
 	committed := func(s *script) {
 		s.Begin.Run["committed_at"], s.Begin.Run["committed_by"] = "2026-11-22T12:30:00Z", "jane"
 	}

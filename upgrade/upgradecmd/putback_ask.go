@@ -52,20 +52,20 @@ func (s *session) mayReplaceAccepted(ctx context.Context, p *putback.Plan) error
 	s.reporter.Doing("asking whether the server answers")
 	ask, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
-	stop := fmt.Sprintf("stop the server (process %d), and give this command again", p.Server)
+	stop := fmt.Sprintf("stop the server (process %d), and repeat this command", p.Server)
 	var unasked error
 	for hangs := false; ; {
 		for _, r := range s.askEndpoints(ask) {
 			switch run := r.status.Run; {
 			case run != nil && run.CommittedAt != nil && run.To == p.From:
 				return &putback.Obstacle{Reason: putback.Committed,
-					Why: "the way back was given up" + screen.ByWhom(run.CommittedBy) + " at " + term.Stamp(*run.CommittedAt)}
+					Why: "the version was committed" + screen.ByWhom(run.CommittedBy) + " at " + term.Stamp(*run.CommittedAt)}
 			case r.answers(p.Program) && situation.EngineStalled(r.status): // no run could roll it back
 				hangs = true
 			case r.answers(p.Program) && p.Runs():
 				return &api.Refusal{Kind: api.Conflict, Reason: reasons.ServerAnswers,
-					Message: term.Clean(p.From) + " was accepted, and its server answers",
-					Remedy:  "if it keeps crashing, " + stop + "; else go back by a run:  " + s.tree.hint(s.cmd, "rollback")}
+					Message: term.Clean(p.From) + " has passed its trial, and the server responds",
+					Remedy:  "if it keeps crashing, " + stop + "; otherwise use a normal rollback:  " + s.tree.hint(s.cmd, "rollback")}
 			case r.local && r.silent:
 				hangs = true
 			case r.err != nil && (unasked == nil || ask.Err() == nil):
@@ -85,8 +85,8 @@ func (s *session) mayReplaceAccepted(ctx context.Context, p *putback.Plan) error
 		why = unasked.Error()
 	}
 	return &api.Refusal{Kind: api.Conflict, Reason: reasons.ServerNotAsked,
-		Message: term.Clean(p.From) + " was accepted, and its server listens, but could not be asked whether it answers: " + why,
-		Remedy:  "give this command where the other commands reach that server, or name it with --endpoint URL; if it hangs, " + stop}
+		Message: term.Clean(p.From) + " has passed its trial, and the server is listening, but its API could not be reached: " + why,
+		Remedy:  "run this command where the other commands reach that server, or name it with --endpoint URL; if it hangs, " + stop}
 }
 
 // askEndpoints asks all endpoints at once, and each for itself: another member must not answer in

@@ -29,10 +29,10 @@ func (s *session) beginRollback(ctx context.Context, args []string, alone string
 	if no.Reason == httpapi.ReasonCertificate {
 		return c, before, err // it has answered
 	}
-	next := "a rollback needs a server that answers; if it crashes or hangs, go back on its machine:  " + s.tree.putBackLine("")
+	next := "a rollback needs a server that responds; if it crashes or hangs, roll back on its machine:  " + s.tree.putBackLine("")
 	if line := s.localPutBack(context.WithoutCancel(ctx)); line != "" {
-		next = "a rollback needs a server that answers, and reached none on this machine; " +
-			"if it crashes or hangs, go back without it:  " + line
+		next = "a rollback needs a server that responds, and reached none on this machine; " +
+			"if it crashes or hangs, roll back without it:  " + line
 	}
 	s.ifLeft("No server has answered.", next)
 	return c, before, &advised{no, next, false}

@@ -32,10 +32,10 @@ func TestPutBackRefused(t *testing.T) {
 	}{
 		"accepted": {[]string{"--program", path}, CodeRefused,
 			"no program is on trial there, and none is kept (NotOnTrial). Nothing was changed. " +
-				"do if another member hangs, type this on its machine"},
+				"do if another member hangs, run this command on its machine"},
 		"another copy": {nil, CodeRefused, "provd upgrade put-back --program PATH"},
-		"no program":   {[]string{"--program", path + "x"}, CodeUsage, "there is no program to put back"},
-		"a word":       {[]string{"now"}, CodeUsage, "put-back takes no words"},
+		"no program":   {[]string{"--program", path + "x"}, CodeUsage, "there is no binary to restore"},
+		"a word":       {[]string{"now"}, CodeUsage, "put-back takes no arguments"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := run(t, setup{args: append([]string{"upgrade", "put-back"}, c.args...)})

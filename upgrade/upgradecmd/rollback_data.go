@@ -29,15 +29,15 @@ func (s *session) restoreOnly(ctx context.Context, before api.Status) error {
 	path := before.ProgramPath
 	if !situation.Single(before) || path == "" || !slices.ContainsFunc(s.askEndpoints(ask), func(r endpointReply) bool { return r.answers(path) }) {
 		return &api.Refusal{Kind: api.Conflict, Reason: reasons.RolledBack,
-			Message: "the program is back already, and only its data are left to restore",
-			Remedy: "give this command on the machine of each server that status names:  " +
+			Message: "the binary is already rolled back, and only its data is left to restore",
+			Remedy: "run this command on the machine of each server that status names:  " +
 				s.tree.hint(s.cmd, "put-back", "--"+restoreFlag)}
 	}
 	p, err := putback.Look(ctx, path, before.Members[0].Version, true)
 	if err != nil {
 		return s.notPutBack(path, err)
 	}
-	s.unusedRunFlags("only the data are restored, on this machine and without a run", selectsTarget)
+	s.unusedRunFlags("only the data is restored, on this machine and without a run", selectsTarget)
 	return s.doPutBack(ctx, p)
 }
 
@@ -49,7 +49,7 @@ func (s *session) lacksCopy(before api.Status) error {
 		if s.asked.RestoreData && goes && m.Data.CopyFor(to) == nil && !situation.Staged(before) {
 			return &api.Refusal{Kind: api.NotReady, Reason: reasons.NoCopy, Member: m.ID,
 				Message: term.Clean(m.ID) + " has no copy of its data for " + term.Clean(to),
-				Remedy:  "go back without --" + restoreFlag + ", or restore a backup by hand"}
+				Remedy:  "roll back without --" + restoreFlag + ", or restore a backup manually"}
 		}
 	}
 	return nil

@@ -81,7 +81,7 @@ func backBefore(s *script) {
 
 // A rollback during an upgrade is one command, and what becomes of it is told as one thing.
 func TestRollbackNow(t *testing.T) {
-	const one = "going back to 4.11.2: the upgrade to 4.12.0 is being cancelled first"
+	const one = "rolling back to 4.11.2: the upgrade to 4.12.0 is being cancelled first"
 	for _, c := range []struct {
 		name, stdin string
 		change      func(*script)

@@ -30,12 +30,12 @@ func furtherLines(v term.View, s api.Status) []string {
 	if !situation.Allows(s, "rollback") || s.Rollback == nil {
 		return nil
 	}
-	return []string{"To go back to " + term.Clean(s.Rollback.To) + ":  " + v.Hint(situation.RollbackCommand(s)...)}
+	return []string{"To roll back to " + term.Clean(s.Rollback.To) + ":  " + v.Hint(situation.RollbackCommand(s)...)}
 }
 
 // nothingToAsk reports whether the command changes nothing, so that there is no question.
 func (s *session) nothingToAsk(before api.Status) bool {
-	run, to := before.Run, flagText(s.cmd, "to")
+	run, to := before.Run, s.asked.To
 	switch {
 	case run == nil:
 		return false
@@ -49,21 +49,21 @@ func (s *session) nothingToAsk(before api.Status) bool {
 	}
 	// --now is about the last upgrade. If that is undone already, it does not go further back.
 	over := !situation.IsRollback(run) && run.StartedAt != nil && run.From != run.To && !situation.Undoes(before)
-	return before.Rollback != nil && flagBool(s.cmd, "now") && over && (to == "" || before.Versions[to] > 0)
+	return before.Rollback != nil && s.asked.Now && over && (to == "" || before.Versions[to] > 0)
 }
 
 // checkTarget refuses --to where the rollback would go elsewhere, before anybody is asked. A server
 // with an earlier version does not know the option.
 func (s *session) checkTarget(before api.Status) error {
-	wanted, to := flagText(s.cmd, "to"), situation.Target(before)
+	wanted, to := s.asked.To, situation.Target(before)
 	if wanted == "" || wanted == to || before.Rollback != nil && (to == "" || s.nothingToAsk(before)) {
 		return nil
 	}
 	no := &api.Refusal{Kind: api.Conflict, Reason: reasons.OtherTarget,
-		Remedy:  "see how it stands:  " + s.tree.hint(s.cmd, "status"),
-		Message: "a rollback goes to " + term.Clean(to) + " now, and not to " + term.Clean(wanted)}
+		Remedy:  "check the status:  " + s.tree.hint(s.cmd, "status"),
+		Message: "a rollback goes to " + term.Clean(to) + ", not to " + term.Clean(wanted)}
 	if to == "" {
-		no.Message = "the server does not say where a rollback goes"
+		no.Message = "the server does not report its rollback target"
 	}
 	return no
 }
@@ -74,7 +74,7 @@ func (s *session) onlyByName(way *api.StatusRollback) error {
 		return nil
 	}
 	no := &api.Refusal{Kind: api.NotReady, Reason: reasons.NoPrevious, Remedy: "if you want it again, name it with --to",
-		Message: "there is nothing to go back to but " + term.Clean(way.ByName[0]) + ", which was rolled back"}
+		Message: "the only rollback target is " + term.Clean(way.ByName[0]) + ", which was rolled back"}
 	return &advised{no, "if you want it again:  " + s.tree.hint(s.cmd, "rollback", "--to", way.ByName[0]), true}
 }
 
@@ -98,7 +98,7 @@ func (s *session) foreseenRefusal(before api.Status) error {
 	var why []string
 	cannot := screen.SetOf(way.Cannot)
 	for _, m := range before.Members {
-		if cannot[m.ID] && !slices.Contains(flagList(s.cmd, "forget"), m.ID) {
+		if cannot[m.ID] && !slices.Contains(s.asked.Forget, m.ID) {
 			no.Member = m.ID
 			why = append(why, term.Clean(m.ID)+" runs "+screen.VersionOf(m)+", and cannot roll back to "+term.Clean(way.To))
 		}

@@ -22,11 +22,11 @@ func (s *session) checkRunning(now api.Status) error {
 	}
 	return &api.Refusal{Kind: api.Conflict, Reason: reasons.RunInProgress,
 		Remedy:  "to change them, cancel it and begin again:  " + s.tree.hint(s.cmd, "cancel"),
-		Message: "run " + term.ShortRun(now.Run.ID) + " is under way " + with + ", and cannot take " + rollout.Flags(asked) + " any more"}
+		Message: "run " + term.ShortRun(now.Run.ID) + " is in progress " + with + ", and cannot take " + rollout.Flags(asked) + " any more"}
 }
 
 // warnGoingBack says that the flags come too late for a rollback that waits for its upgrade to be cancelled. The status
 // does not show what that was asked for with, so this may be the same command again.
 func (s *session) warnGoingBack() {
-	s.unusedRunFlags("the rollback was asked for before, and keeps the options of then", selectsTarget)
+	s.unusedRunFlags("the rollback was already requested, and keeps its original options", selectsTarget)
 }

@@ -109,7 +109,7 @@ func TestSlipsInFlagsOfWaves(t *testing.T) {
 			"--waves 1 --waves 5": "--waves is given more than once: write the sizes with commas, as in --waves 1,5",
 			"--waves 1 5% 25%":    "--waves takes its sizes with commas and without blanks",
 			"--waves 1, 5%, 25%":  "--waves takes its sizes with commas and without blanks",
-			"--max-failures 0x10": `--max-failures "0x10" is no whole number`,
+			"--max-failures 0x10": `--max-failures "0x10" is not a whole number`,
 		} {
 			r := run(t, setup{script: "cluster", args: upgradeWords(command + " " + flags)})
 			if r.code != CodeUsage || len(r.server.asked) > 0 || !strings.Contains(r.err.String(), want) {

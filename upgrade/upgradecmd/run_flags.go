@@ -60,7 +60,7 @@ func (t *tree) addRunFlags(cmd *cobra.Command) {
 func (s *session) readRunFlags(args []string) (err error) {
 	isSize := func(word string) bool { return word != "" && strings.Trim(word, "0123456789%,") == "" }
 	if s.cmd.Flags().Changed("waves") && slices.ContainsFunc(args, isSize) {
-		return usagef("--waves takes its sizes with commas and without blanks, as in --waves 1,5%%,25%%")
+		return usagef("--waves takes its sizes with commas and without spaces, as in --waves 1,5%%,25%%")
 	}
 	for _, o := range s.runFlags(s.cmd, &s.asked) {
 		switch {

@@ -29,7 +29,7 @@ func readToken(path string) (string, error) {
 		text = plaintext.Trim(rest)
 	}
 	if text == "" || strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' }) {
-		return "", usagef("what %s holds is no token, which is one word of ASCII characters: it %s",
+		return "", usagef("%s does not contain a token (one word of ASCII characters): it %s",
 			term.Clean(path), tokenFault(text))
 	}
 	return text, nil
@@ -42,11 +42,11 @@ func tokenFault(text string) string {
 	case fault != "":
 		return fault
 	case strings.HasPrefix(line, "#"):
-		return "has a comment in line 1: leave the token alone there"
+		return "has a comment in line 1: keep only the token"
 	case strings.HasPrefix(line, "{"):
-		return "seems to be the answer of a server, and an editor has changed it: save it anew"
+		return "seems to be the answer of a server, and an editor has changed it: save it again"
 	case more:
-		return "has more than one line: leave the token alone there"
+		return "has more than one line: keep only the token"
 	case strings.Contains(line, " "):
 		return "has a space in it"
 	}

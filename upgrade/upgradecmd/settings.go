@@ -31,9 +31,9 @@ func flagFault(err error) string {
 	case "duration":
 		return flag + durationFault(value)
 	case "int":
-		return flag + term.Quote(value) + " is no whole number such as 7"
+		return flag + term.Quote(value) + " is not a whole number such as 7"
 	case "uint64":
-		return flag + term.Quote(value) + " is no whole number such as 7, from 0 on"
+		return flag + term.Quote(value) + " is not a whole number such as 7 (0 or more)"
 	}
 	return err.Error()
 }
@@ -43,7 +43,7 @@ func durationFault(text string) string {
 	if _, err := strconv.ParseFloat(text, 64); err == nil {
 		return fmt.Sprintf("%s has no unit: write %[1]ss or %[1]sm", text)
 	}
-	return term.Quote(text) + " is no duration such as 90s, 10m or 2h"
+	return term.Quote(text) + " is not a duration such as 90s, 10m or 2h"
 }
 
 // endpointList takes lists apart that stand in one word: a URL has no comma in its host.

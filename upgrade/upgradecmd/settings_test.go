@@ -30,7 +30,7 @@ func TestWrongSettings(t *testing.T) {
 		{args: []string{"--endpoint", "ftp://m1:1"}, want: "such as https://127.0.0.1:8092"},
 		{env: map[string]string{"LEADERLAST_ENDPOINTS": "m1:1 m2:1"}, want: "write https://m1:1"},
 		{args: []string{"--timeout", "5"}, want: "--timeout 5 has no unit: write 5s or 5m"},
-		{args: []string{"--timeout", "5 min"}, want: "is no duration such as 90s, 10m or 2h"},
+		{args: []string{"--timeout", "5 min"}, want: "is not a duration such as 90s, 10m or 2h"},
 		{env: map[string]string{"LEADERLAST_TIMEOUT": "5"}, want: "the timeout 5 has no unit: write 5s or 5m"},
 	} {
 		r := run(t, setup{args: append([]string{"upgrade", "status"}, c.args...), env: c.env, script: "alone"})
@@ -73,8 +73,8 @@ func TestFlagError(t *testing.T) {
 	root.Flags().Uint64("counter", 1, "")
 	for flag, want := range map[string]string{
 		"--grace=7":     "--grace 7 has no unit: write 7s or 7m",
-		"--limit=x":     "--limit \"x\" is no whole number such as 7",
-		"--counter=2.5": "--counter \"2.5\" is no whole number such as 7, from 0 on",
+		"--limit=x":     "--limit \"x\" is not a whole number such as 7",
+		"--counter=2.5": "--counter \"2.5\" is not a whole number such as 7(0 or more)",
 	} {
 		root.SetArgs([]string{flag})
 		err := root.Execute()

@@ -21,7 +21,7 @@ func TestDataOnScreens(t *testing.T) {
 			"aside":  []any{file("/srv/db.aside", "")},
 		}
 	}
-	const aside = "data that were put aside on m2, and are nowhere else: /srv/db.aside (2.0 kB, last written 2026-11-20T09:00:00Z)"
+	const aside = "data that was set aside on m2, and exists nowhere else: /srv/db.aside (2.0 kB, last written 2026-11-20T09:00:00Z)"
 	for _, c := range []struct {
 		args     string
 		change   func(*script)
@@ -36,7 +36,7 @@ func TestDataOnScreens(t *testing.T) {
 		{"commit --yes", withData, false, CodeOK, []string{"removes " + aside}},
 		{"rollback", withData, true, CodeOK, []string{"4.11.2 on m2 has an earlier version of the library, and does not check the data"}},
 		{"rollback --restore-data", withData, true, CodeOK,
-			[]string{"The data on m3 are replaced by their copy /srv/db.copy.4.11.2 (2.0 kB"}},
+			[]string{"The data on m3 is replaced by its copy /srv/db.copy.4.11.2 (2.0 kB"}},
 		{"rollback --restore-data --to 4.12.0", withData, true, CodeRefused, []string{"(RolledBack)", "put-back --restore-data"}},
 		{"rollback --restore-data --yes", nil, false, CodeRefused, []string{"has no copy of its data"}}, // an earlier version
 		{"rollback --restore-data --now", withData, true, CodeUsage, []string{"do not go together"}},

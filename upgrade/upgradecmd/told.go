@@ -21,7 +21,7 @@ const (
 )
 
 // seeServer is what to do where nobody answers.
-const seeServer = "see that the server runs, and that the endpoint is right (--endpoint URL)"
+const seeServer = "check that the server is running and the endpoint is correct (--endpoint URL)"
 
 // noLogin is why no server was spoken to: the login that it needs is not there.
 func noLogin(err error) error {
@@ -64,9 +64,9 @@ func (s *session) told(ctx context.Context, err error) *api.Refusal {
 			Remedy: seeServer}
 	case errors.As(err, &file):
 		return &api.Refusal{Kind: kindError, Reason: reasons.File, Message: err.Error(),
-			Remedy: "see that " + file.Path + " is there, and that you may use it"}
+			Remedy: "check that " + file.Path + " exists and is accessible"}
 	}
-	return &api.Refusal{Kind: kindError, Reason: httpapi.TypeInternal, Message: err.Error(), Remedy: "mend what it says, then try again"}
+	return &api.Refusal{Kind: kindError, Reason: httpapi.TypeInternal, Message: err.Error(), Remedy: "fix the error, then try again"}
 }
 
 // stopped says who ended the command, and what the servers do.
@@ -88,6 +88,6 @@ func (s *session) stopped(ctx context.Context) *api.Refusal {
 	if len(s.leaving) > 1 {
 		no.Remedy = s.leaving[1]
 	}
-	no.Remedy = cmp.Or(no.Remedy, "give the command again")
+	no.Remedy = cmp.Or(no.Remedy, "repeat the command")
 	return no
 }

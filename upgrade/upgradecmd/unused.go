@@ -42,18 +42,18 @@ func (s *session) unused(why string, flags ...string) {
 func (s *session) warnOfFlags() {
 	switch name := s.topName(); {
 	case s.cmd.Name() == "mirror":
-		s.unused("feed mirror speaks only to its SOURCE, and trusts the authorities of this machine", "endpoint", "ca-file")
+		s.unused("feed mirror connects only to its SOURCE, and uses the system's CA certificates", "endpoint", "ca-file")
 	case local([]string{name}) && name != "put-back":
-		s.unused(name+" speaks to no server", "endpoint", "token-file", "ca-file")
+		s.unused(name+" does not contact a server", "endpoint", "token-file", "ca-file")
 	}
 	if s.json && flagText(s.cmd, "progress") != modeNone {
 		s.unused("the output is JSON", "progress")
 	}
 	if flagText(s.cmd, "password-file") != "" {
-		s.unused("the password is that of --password-file", "password-env")
+		s.unused("the password comes from --password-file", "password-env")
 	}
 	if flagBool(s.cmd, "undo") {
-		s.unused("--undo takes that back too", "commit")
+		s.unused("--undo reverts that too", "commit")
 	}
 	s.cmd.Flags().Visit(func(f *pflag.Flag) { // as from a variable that is not set
 		if f.Value.Type() == "string" && f.Value.String() == "" && f.DefValue == "" {
@@ -88,7 +88,7 @@ func (s *session) warnBegun(now api.Status) {
 		"forget":       within(s.asked.Forget, run.Forgotten) || s.forgetsLate(now),
 	}
 	working := now.Status == string(tracking.Working) // checkRunning has then compared the rollout
-	s.unusedRunFlags("run "+term.ShortRun(run.ID)+" has begun before, and keeps the options of then",
+	s.unusedRunFlags("run "+term.ShortRun(run.ID)+" has already started, and keeps its original options",
 		func(o rollout.Option) bool { return kept[o.Flag] || selectsTarget(o) || o.InRollout() && working })
 }
 
@@ -120,7 +120,7 @@ func (s *session) forgetsLate(now api.Status) bool {
 // warnNoPause is for a start whose --pause-after leaves nobody to hold back.
 func (s *session) warnNoPause(before api.Status) {
 	if n := len(before.Members); n > 0 && s.asked.PauseAfter >= n {
-		s.unused("no member is left to upgrade after so many", "pause-after")
+		s.unused("no member is left to upgrade after that many", "pause-after")
 	}
 }
 

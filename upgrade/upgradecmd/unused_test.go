@@ -10,7 +10,7 @@ func TestUnusedFlags(t *testing.T) {
 	makeArchive(t)
 	for _, c := range []struct{ script, args, want string }{
 		{"", "--waves 1,5% --plan 5d1e90", "--plan and --waves have no effect: no FILE is given"},
-		{"", "inspect provd-4.12.0.zip --endpoint https://m1", "--endpoint has no effect: inspect speaks to no server"},
+		{"", "inspect provd-4.12.0.zip --endpoint https://m1", "--endpoint has no effect: inspect does not contact a server"},
 		{"", "feed renew --token-file t", "--token-file has no effect: feed speaks"},
 		{"", "feed mirror --token-file t --ca-file c", "warning: --ca-file has no effect"},
 		{"", "feed require --undo --commit", "--commit has no effect"},

@@ -54,7 +54,7 @@ func (s *session) openArchive(ctx context.Context, name string,
 		return nil, fmt.Errorf("open the archive: %w", err)
 	}
 	if !info.Mode().IsRegular() {
-		return nil, fmt.Errorf("open the archive %s: it is no regular file: %w", name, fs.ErrInvalid)
+		return nil, fmt.Errorf("open the archive %s: it is not a regular file: %w", name, fs.ErrInvalid)
 	}
 	if admit != nil {
 		if err := admit(info.Size()); err != nil {
@@ -113,9 +113,9 @@ func newUploadBody(file *archiveFile, told func(int64), cancel context.CancelCau
 func (b *uploadBody) stop() { b.timer.Stop() }
 
 func (b *uploadBody) stalled() {
-	text := "the server took nothing of the upload for " + term.LimitText(pieceLimit) + ": the upload is aborted, and the server keeps nothing of it"
+	text := "the server read nothing of the upload for " + term.LimitText(pieceLimit) + ": the upload is aborted, and the server discards it"
 	if b.sentAll() {
-		text = "the server has the whole archive, and did not answer for " + term.LimitText(answerLimit) + ": see its status before trying again"
+		text = "the server has the whole archive, and did not respond for " + term.LimitText(answerLimit) + ": see its status before trying again"
 	}
 	b.cancel(&stallError{text})
 }

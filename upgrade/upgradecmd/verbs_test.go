@@ -111,7 +111,7 @@ func TestBackOf(t *testing.T) {
 		{"different ones", up, []upgrade.StatusMember{member("m1", "2", "1"), member("m2", "2", "0"), member("m3", "2", "0")},
 			"This takes m1 from 2 back to 1. This takes m2 and m3 from 2 back to 0."},
 		{"nothing kept", up, []upgrade.StatusMember{member("m1", "2", "1"), member("m2", "2", ""), member("m3", "", "")},
-			"This takes m1 from 2 back to 1. m2 m3 are not known to keep a program to go back to."},
+			"This takes m1 from 2 back to 1. m2 m3 are not known to keep a previous binary."},
 		{"begun by one that ran it", &upgrade.StatusRun{From: "2", To: "2", StartedAt: &began}, []upgrade.StatusMember{member("m1", "2", "1"), member("m2", "2", "1")},
 			"This takes m1 and m2 from 2 back to 1."},
 		{"half back", back, []upgrade.StatusMember{member("m1", "1", ""), member("m2", "2", "1")}, "This takes m2 from 2 back to 1. m1 runs 1 already."},
@@ -147,7 +147,7 @@ func TestKept(t *testing.T) {
 	if got := screen.KeptPhrase(three); got != "1 is kept on m1 m3, 0 on m2" {
 		t.Errorf("kept: %s", got)
 	}
-	if got := screen.KeptList(three, screen.KeptOn(three), " is given up", ", to ", ""); got != "1 is given up on m1 m3, to 0 on m2" {
+	if got := screen.KeptList(three, screen.KeptOn(three), " is no longer possible", ", to ", ""); got != "1 is no longer possible on m1 m3, to 0 on m2" {
 		t.Errorf("given up: %s", got)
 	}
 	if got := screen.KeptPhrase(upgrade.Status{Members: make([]upgrade.StatusMember, 2)}); got != "" {
@@ -247,7 +247,7 @@ func TestRollbackThroughARestart(t *testing.T) {
 		}
 	}
 	r := run(t, setup{script: "cluster-finished", width: 80, change: bare, args: []string{"upgrade", "commit", "--yes"}})
-	if text := r.text(); r.code != CodeOK || !strings.Contains(text, "committed: the way back to 4.11.2 is given up on m1 m2 m3\n") {
+	if text := r.text(); r.code != CodeOK || !strings.Contains(text, "committed: rollback to 4.11.2 is no longer possible on m1 m2 m3\n") {
 		t.Errorf("exit code %d\n%s", r.code, text)
 	}
 }
@@ -275,7 +275,7 @@ func TestFollowedAlready(t *testing.T) {
 	}{
 		{"cluster-working", "retry", again, " run 8A1C is still running; nothing was started\nWatch it:  provd upgrade status --watch\n"},
 		{"cluster-working", "retry", over, " finished already; nothing to start\n"},
-		{"cluster-rollback", "rollback", backHome, " unchanged: the rollback to 4.11.2 has been done already\n"},
+		{"cluster-rollback", "rollback", backHome, " unchanged: the rollback to 4.11.2 has already finished\n"},
 		{"cluster-rollback", "rollback", still, " run 8A1C is still running; nothing was started\nWatch it:  provd upgrade status --watch\n"},
 	} {
 		r := run(t, setup{script: c.script, change: c.change, args: []string{"upgrade", c.verb}})

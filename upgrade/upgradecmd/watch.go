@@ -118,7 +118,7 @@ func (w *watch) show(e httpapi.Event, s api.Status, heard time.Time) {
 		}
 	case httpapi.EventGap:
 		if w.seq = e.To; !brief {
-			text := humanize.Count(e.To-e.From+1, "line", "lines") + " could not be shown any more"
+			text := humanize.Count(e.To-e.From+1, "line", "lines") + " no longer available"
 			r.Line(tracking.Line{At: s.ObservedAt, Type: "watching", Text: text})
 		}
 	case httpapi.EventStatus:

@@ -15,11 +15,11 @@ import (
 
 // toEnd watches until the run is over, says how it ended, and returns its code.
 func (w *watch) toEnd(ctx context.Context) error {
-	goes := "The " + situation.Kind(w.last.Run) + " goes on."
+	goes := "The " + situation.Kind(w.last.Run) + " continues."
 	if situation.PendingRollback(w.last) != nil {
-		goes = "It goes back all the same."
+		goes = "The rollback continues."
 	}
-	w.s.ifLeft(goes, "Come back:  "+w.s.tree.hint(w.s.cmd, "status", "--watch"))
+	w.s.ifLeft(goes, "Watch it:  "+w.s.tree.hint(w.s.cmd, "status", "--watch"))
 	status, over, err := w.follow(ctx)
 	if err != nil {
 		return err
@@ -46,12 +46,12 @@ func (w *watch) toEnd(ctx context.Context) error {
 			w.s.stay(func(v term.View) []string { return stamped(v, status, followedText(v, w.last, status)) })
 			return &ExitError{Code: CodeFailed,
 				Err: &api.Refusal{Kind: api.Conflict, Reason: reasons.Failed,
-					Message: "the run that was watched " + did, Remedy: seeStatus}}
+					Message: "the watched run " + did, Remedy: seeStatus}}
 		}
 	}
 	if !over {
 		w.s.stay(func(v term.View) []string { return stamped(v, status, goneText(v, w.last, status, w.cancel)) })
-		return wasCancelled("the run that was watched was cancelled")
+		return wasCancelled("the watched run was cancelled")
 	}
 	w.s.stay(func(v term.View) []string {
 		lines := stamped(v, status, screen.EndingText(v, status))
@@ -149,7 +149,7 @@ func stamped(v term.View, s api.Status, lines []string) []string {
 }
 
 // seeStatus is the remedy for scripts; a terminal has the commands themselves.
-const seeStatus = "look at the status: it names the commands that make sense now"
+const seeStatus = "run status for the next steps"
 
 // wasCancelled ends a watch of a run that somebody has cancelled.
 func wasCancelled(what string) error {
@@ -159,7 +159,7 @@ func wasCancelled(what string) error {
 
 func endError(s api.Status) error {
 	no := &api.Refusal{Kind: api.Conflict, Reason: reasons.Failed, Message: "the " + situation.Kind(s.Run) + " failed",
-		Remedy: "mend what it says; then " + seeStatus}
+		Remedy: "fix the error; then " + seeStatus}
 	if s.Run != nil && deref(s.Run.Reason) != "" {
 		no.Reason = *s.Run.Reason
 	}
@@ -179,7 +179,7 @@ func (w *watch) runID() string {
 
 // followedText says that somebody was quicker than this watch.
 func followedText(v term.View, before, now api.Status) []string {
-	text := "failed: run " + term.ShortRun(before.Run.ID) + ", and goes on as run " + term.ShortRun(now.Run.ID)
+	text := "failed: run " + term.ShortRun(before.Run.ID) + ", and continues as run " + term.ShortRun(now.Run.ID)
 	if situation.IsRollback(now.Run) && !situation.IsRollback(before.Run) {
 		text = "rolled back: run " + term.ShortRun(before.Run.ID) + ", as run " + term.ShortRun(now.Run.ID)
 	}
@@ -191,5 +191,5 @@ func goneText(v term.View, before, now api.Status, cancel *tracking.Line) []stri
 	if cancel != nil {
 		text += " at " + v.Clock(cancel.At)
 	}
-	return append(term.Wrap(v.Sign(false, text+". "), "  ", screen.RunningText(now)+".", v.Width), "  Look:  "+v.Hint("status"))
+	return append(term.Wrap(v.Sign(false, text+". "), "  ", screen.RunningText(now)+".", v.Width), "  Check:  "+v.Hint("status"))
 }

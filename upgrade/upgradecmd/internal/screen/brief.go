@@ -65,7 +65,7 @@ func briefDataFiles(s api.Status) (said []string) {
 		}
 	}
 	if len(aside) > 0 {
-		said = append(said, "data that were put aside on "+Abridged(aside)+", and are nowhere else ("+term.SizeText(asideSize)+")")
+		said = append(said, "data that was set aside on "+Abridged(aside)+", and exists nowhere else ("+term.SizeText(asideSize)+")")
 	}
 	if len(copied) > 0 {
 		said = append(said, "the copies of the data on "+CountOf(s, copied)+" ("+term.SizeText(copiedSize)+")")

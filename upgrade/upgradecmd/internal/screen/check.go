@@ -189,11 +189,11 @@ func checkVerdict(v term.View, c api.Check) (sign, verdict string) {
 	sign, verdict = v.Yellow("!"), "does not block"
 	switch {
 	case c.Result == api.NotRun:
-		sign, verdict = v.Yellow("?"), "could not be judged"
+		sign, verdict = v.Yellow("?"), "could not be checked"
 	case c.Result == api.Skipped && c.Severity == api.Warning:
-		verdict = "would be a warning; you chose to go on without it"
+		verdict = "would be a warning; skipped at your request"
 	case c.Result == api.Skipped:
-		verdict = "would block; you chose to go on without it"
+		verdict = "would block; skipped at your request"
 	case c.Severity == api.Blocker:
 		sign, verdict = v.Failed(), "blocks the upgrade"
 	}
@@ -223,10 +223,10 @@ func CheckLines(v term.View, c api.Check) []string {
 		say("fix", strings.TrimSpace(where+c.Fix.Text))
 	}
 	if c.ID == api.CheckCounter && c.Result == api.Fail {
-		say("or", "to go back to an old version, pack it again with a higher --counter")
+		say("or", "to downgrade, pack the old version again with a higher --counter")
 	}
 	if c.Result == api.Fail && c.Severity == api.Blocker && c.Skippable {
-		say("or", "go on without it: --skip-check "+c.ID)
+		say("or", "skip it: --skip-check "+c.ID)
 	}
 	return lines
 }

@@ -54,7 +54,7 @@ func DataFiles(v term.View, s api.Status) (said []string) {
 			continue
 		}
 		for _, f := range m.Data.Aside {
-			said = append(said, "data that were put aside"+onMember(s, m)+", and are nowhere else: "+fileText(f))
+			said = append(said, "data that was set aside"+onMember(s, m)+", and exists nowhere else: "+fileText(f))
 		}
 		for _, f := range m.Data.Copies {
 			copies = append(copies, "the copy of the data for "+term.Clean(f.Version)+onMember(s, m)+": "+fileText(f))
@@ -124,9 +124,9 @@ func plannedData(p api.PlanReport) []string {
 
 // RestoreText says what becomes of the data when the copy f is restored.
 func RestoreText(where string, f api.DataFile) string {
-	text := "The data" + where + " are replaced by their copy " + fileText(f) + "."
+	text := "The data" + where + " is replaced by its copy " + fileText(f) + "."
 	if f.Size == 0 {
-		return text + " That copy is EMPTY: all data are put aside, and stay there until a commit."
+		return text + " That copy is EMPTY: all data is set aside, and kept until a commit."
 	}
-	return text + " All that was written since is put aside, and stays there until a commit."
+	return text + " Later writes are set aside, and kept until a commit."
 }

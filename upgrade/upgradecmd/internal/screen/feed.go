@@ -81,7 +81,7 @@ func FeedLines(v term.View, f *api.StatusFeed) []string {
 	lines, w, d := feedHead(v, f), f.Waiting, f.Download
 	switch {
 	case w == nil:
-		return append(lines, labelled(v, "Updates", "the next step is about to be taken")...)
+		return append(lines, labelled(v, "Updates", "an automatic update is about to start")...)
 	case f.Problem != nil && w.Reason == f.Problem.Reason:
 		return lines
 	case situation.FeedBlocked(*f) != nil:
@@ -125,7 +125,7 @@ func AvailableText(v term.View, f api.StatusFeed) []string {
 	}
 	if slices.ContainsFunc(f.Releases, func(r api.FeedRelease) bool { return r.Waiting != nil && r.Waiting.Reason == reasons.TriedBefore }) {
 		lines = append(append(lines, ""),
-			term.Wrap("", "", "After a rollback only releases from the one that was rolled back upward install.", v.Width)...)
+			term.Wrap("", "", "Releases older than one that was rolled back cannot be installed.", v.Width)...)
 	}
 	if f.Latest != "" {
 		lines = append(lines, "", "Install "+term.Clean(f.Latest)+":  "+v.Hint("latest"))
@@ -148,7 +148,7 @@ func bakeLines(v term.View, s api.Status) (lines []string) {
 	if last == nil {
 		return lines
 	}
-	text := term.Clean(last.Version) + " is watched until " + v.Clock(last.Until) + ", and rolled back if it keeps crashing or stays unhealthy"
+	text := term.Clean(last.Version) + " is monitored until " + v.Clock(last.Until) + ", and rolled back if it keeps crashing or stays unhealthy"
 	if crashes > 0 {
 		text += fmt.Sprintf("; crashes so far: %d", crashes)
 	}

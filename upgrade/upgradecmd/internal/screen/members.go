@@ -165,11 +165,11 @@ func stagingLines(v term.View, s api.Status) []string {
 		case m.Holds:
 			parts[i] = term.Clean(m.ID) + " verified"
 		case !m.Healthy:
-			parts[i] = term.Clean(m.ID) + " does not answer"
+			parts[i] = term.Clean(m.ID) + " does not respond"
 		case deref(m.Message) != "":
 			parts[i] = term.Clean(m.ID) + " " + term.Clean(*m.Message)
 		default:
-			parts[i] = term.Clean(m.ID) + " gets it"
+			parts[i] = term.Clean(m.ID) + " is fetching it"
 		}
 	}
 	return term.Wrap("  staging   ", "            ", strings.Join(parts, ", "), v.Width)
@@ -243,7 +243,7 @@ func stepBar(st term.Style, state string) string {
 	case state == string(tracking.TurnFailed):
 		return "[=====x-] " + word
 	case state == "reverted":
-		return "[<------] put back"
+		return "[<------] rolled back"
 	case state == string(tracking.Skipped):
 		return "[skipped]"
 	default:

@@ -37,7 +37,7 @@ func outageLines(v term.View, o Outage) []string {
 	if o.Single {
 		where = "server"
 	}
-	lines = append(lines, "The "+o.Run+" does not need this command; it goes on in the "+where+".")
+	lines = append(lines, "The "+o.Run+" does not need this command; it continues in the "+where+".")
 	line := "Trying " + o.Targets + " again"
 	if o.Tries > 0 {
 		line += fmt.Sprintf(", %s so far, next in %s", times(o.Tries), term.SpanText(max(o.Next, time.Second)))
@@ -58,7 +58,7 @@ func foundText(o Outage) string {
 	through := term.Clean(o.Through)
 	switch {
 	case o.Planned && o.Missed > 0:
-		return fmt.Sprintf("again; %s could not be shown any more", humanize.Count(o.Missed, "line", "lines"))
+		return fmt.Sprintf("again; %s no longer available", humanize.Count(o.Missed, "line", "lines"))
 	case o.Planned && o.Single:
 		return ""
 	case o.Planned:
@@ -67,7 +67,7 @@ func foundText(o Outage) string {
 	text := "again through " + through + " after " + term.SpanText(o.Took)
 	switch {
 	case o.Missed > 0:
-		text += fmt.Sprintf("; %s could not be shown any more", humanize.Count(o.Missed, "line", "lines"))
+		text += fmt.Sprintf("; %s no longer available", humanize.Count(o.Missed, "line", "lines"))
 	case o.Follow == 1:
 		text += ", 1 missed line follows"
 	case o.Follow > 1:

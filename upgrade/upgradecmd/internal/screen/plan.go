@@ -15,7 +15,7 @@ func PlanText(v term.View, p api.PlanReport, file string) []string {
 	single := len(p.Steps) <= 1
 	head := "Plan " + term.Clean(p.ID) + "   " + strings.TrimSpace(term.Clean(p.Product)+" "+versions(p.From, p.To))
 	if single {
-		head += "   one server, alone"
+		head += "   standalone server"
 	} else if p.Fleet {
 		head += fmt.Sprintf("   %s, %s", humanize.Count(p.Voters, "server", "servers"), paceText(p.Waves))
 	} else {
@@ -85,10 +85,10 @@ func planWaves(v term.View, p api.PlanReport) []string {
 func planGates(v term.View, p api.PlanReport) []string {
 	steady, limit := term.LimitText(p.Limits.MinHealthy), term.LimitText(p.Limits.Member)
 	if len(p.Steps) <= 1 {
-		return append(planRows(v, "Rules", "done when         restarted, new program runs, ready for "+steady),
+		return append(planRows(v, "Rules", "done when         restarted, new binary runs, ready for "+steady),
 			planRows(v, "Limits", limit+" (then: the run fails)")...)
 	}
-	room, then := "nobody else in flight", "the run fails"
+	room, then := "no other member upgrading", "the run fails"
 	if p.Waves != nil && p.Waves.AtOnce > 1 {
 		room = "its wave has room"
 	}
@@ -106,7 +106,7 @@ func planGates(v term.View, p api.PlanReport) []string {
 	return append(planRows(v, "Rules",
 		"start a member    "+start+", "+room,
 		"restart it        it does not lead, "+without+" without it",
-		"done when         restarted, new program runs, "+done+" for "+steady), planRows(v, "Limits", limit)...)
+		"done when         restarted, new binary runs, "+done+" for "+steady), planRows(v, "Limits", limit)...)
 }
 
 // planCost says what clients notice, and what the way back is.
@@ -114,7 +114,7 @@ func planCost(v term.View, p api.PlanReport) (lines []string) {
 	if len(p.Cost) > 0 && !v.Brief {
 		lines = []string{""}
 	}
-	return slices.Concat(lines, planRows(v, "Cost", p.Cost...), planRows(v, "Way back", p.WayBack),
+	return slices.Concat(lines, planRows(v, "Cost", p.Cost...), planRows(v, "Rollback", p.WayBack),
 		planRows(v, "Data", plannedData(p)...), planRows(v, "Bake", p.Bake...))
 }
 
@@ -157,7 +157,7 @@ func planTable(v term.View, p api.PlanReport) []string {
 		}
 		t.Add(append(row, term.Clean(step.Because), lastTime(step))...)
 	}
-	return append(t.Lines(), "   Whoever leads at that moment goes last, not "+term.Clean(p.Steps[len(p.Steps)-1].Member)+" by name.")
+	return append(t.Lines(), "   The leader at that time goes last, even if it is no longer "+term.Clean(p.Steps[len(p.Steps)-1].Member)+".")
 }
 
 // lastTime is measured or unknown, never guessed.

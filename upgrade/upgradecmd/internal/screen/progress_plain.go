@@ -195,7 +195,7 @@ func (r *plainReporter) Lost(o Outage) {
 	case o.Planned && o.Single:
 		r.say("watching " + o.Product + " is restarting; waiting for it")
 	case !o.Planned:
-		r.say("connection lost: " + causeText(o.Err) + "; the " + o.Run + " goes on, trying " + o.Targets + " again")
+		r.say("connection lost: " + causeText(o.Err) + "; the " + o.Run + " continues, trying " + o.Targets + " again")
 	}
 }
 

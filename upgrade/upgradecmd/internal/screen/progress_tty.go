@@ -212,7 +212,7 @@ func WatchLines(v term.View, s api.Status) []string {
 			tail = append(tail, stop)
 		}
 	} else {
-		tail = append(tail, "Ctrl-C ends this watch alone.")
+		tail = append(tail, "Ctrl-C only stops watching.")
 	}
 	if v.Brief { // two lines of the region are left for absentLines
 		return briefScreen(v, s, lines, tail, cmp.Or(v.Height, 24)-2-2)

@@ -113,7 +113,7 @@ func originText(s api.Status) string {
 		parts = append(parts, "archive "+term.ShortDigest(run.Archive, 6, 4)+" "+SignedText(run.SignedBy, run.Unsigned))
 	}
 	if len(run.Overrides) > 0 {
-		parts = append(parts, "without the checks "+term.Clean(strings.Join(run.Overrides, ", ")))
+		parts = append(parts, "skipping the checks "+term.Clean(strings.Join(run.Overrides, ", ")))
 	}
 	if run.AllowOutage {
 		parts = append(parts, "with an outage while members restart")
@@ -122,7 +122,7 @@ func originText(s api.Status) string {
 		parts = append(parts, "without "+NamesOf(s, Cleaned(run.Forgotten), ", "))
 	}
 	if failed := deref(run.RetryOf); failed != "" {
-		parts = append(parts, "goes on after "+term.ShortRun(failed))
+		parts = append(parts, "retry of "+term.ShortRun(failed))
 	}
 	return strings.Join(parts, ", ")
 }

@@ -111,7 +111,7 @@ func pausedLines(v term.View, s api.Status) []string {
 
 // GoesBackText tells both as one thing.
 func GoesBackText(s api.Status) string {
-	return "going back to " + term.Clean(s.Run.GoesBack.To) + ": the upgrade to " + term.Clean(s.Run.To) + " is being cancelled first"
+	return "rolling back to " + term.Clean(s.Run.GoesBack.To) + ": the upgrade to " + term.Clean(s.Run.To) + " is being cancelled first"
 }
 
 // WhoseTurn says where the members are: ": m2 is done, m3 is restarting".
