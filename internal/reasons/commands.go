@@ -1,25 +1,25 @@
 package reasons
 
-// Why a command ends, where no server has given a reason.
+// Command-line errors. [refusal]
 const (
-	// The command line is wrong.
-	Usage = "Usage"
+	// The arguments or flags are invalid.
+	Usage = "Usage" // See `--help`.
 	// A local file cannot be used.
-	File = "File"
-	// The command has no login for the server.
-	NoLogin = "NoLogin"
-	// No server was found that uses this directory for upgrades.
-	NoServer = "NoServer"
-	// The question was not answered with yes.
-	NotConfirmed = "NotConfirmed"
-	// The checks that the command ran first found something that blocks the upgrade.
-	NotReady = "NotReady"
-	// The run that was watched failed or was rolled back, and its own reason is not known.
-	Failed = "Failed"
-	// The command was interrupted, by Ctrl-C for example.
-	Interrupted = "Interrupted"
-	// The command got SIGTERM.
-	Terminated = "Terminated"
-	// The time limit of the command was reached.
-	TimedOut = "TimedOut"
+	File = "File" // Check its path and permissions.
+	// The command has no credentials for the server.
+	NoLogin = "NoLogin" // Run it as the server's user, or pass `--token-file`.
+	// No server uses this upgrade directory.
+	NoServer = "NoServer" // Start the server, or specify its directory as the message describes.
+	// The confirmation prompt was not answered with yes.
+	NotConfirmed = "NotConfirmed" // Confirm, or pass `--yes`.
+	// A check that the command ran beforehand blocks the upgrade.
+	NotReady = "NotReady" // Fix the problem that the [check](#checks) reports, or skip the check.
+	// The run that you were watching failed or was rolled back, for an unknown reason.
+	Failed = "Failed" // Check `status`.
+	// The command was interrupted, for example by Ctrl-C. The message reports what continues on the servers.
+	Interrupted = "Interrupted" // Repeat the command, or run `status --watch`.
+	// The command received SIGTERM. The message reports what continues on the servers.
+	Terminated = "Terminated" // Repeat the command, or run `status --watch`.
+	// The command timed out. The message reports what continues on the servers.
+	TimedOut = "TimedOut" // Repeat the command, or run `status --watch`.
 )

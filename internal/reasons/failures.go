@@ -1,33 +1,38 @@
 package reasons
 
-// Why a run, or the turn of a member, fails.
+// Why a run fails. [failure]
 const (
-	// An operator cancelled the run.
-	Cancelled = "Cancelled"
-	// A check that blocks the upgrade failed, or a member did not report its checks in time.
+	// An operator cancelled the run. [failure, refusal]
+	Cancelled = "Cancelled" // Run `status` to see each member's version.
+	// A blocking check failed, or a member did not report its check results in time. [failure, refusal]
+	// If a command was refused, repeat it. Some [checks](#checks) can be skipped.
 	PrerequisiteFailed = "PrerequisiteFailed"
-	// The member could not prepare the new program beside the running one.
+	// The member could not prepare the new binary next to the running one.
 	PrepareFailed = "PrepareFailed"
-	// The member has no disk space for the new program or for the archive.
+	// The member has too little disk space for the new binary or the archive. [failure, member]
 	NoSpace = "NoSpace"
-	// The server could not let its requests finish before the restart, in any attempt.
-	DrainFailed = "DrainFailed"
-	// The server could not be restarted, or its turn was interrupted too often.
+	// Open requests did not finish before the restart, despite repeated attempts.
+	// Ending their requests also works. To prevent this, the application can
+	// [close long-lived connections](server.md#long-lived-connections),
+	DrainFailed = "DrainFailed" // or raise both `restart.Config.DrainBound` and `DrainTimeout`.
+	// The server could not be restarted, or its upgrade was interrupted too many times.
 	RestartFailed = "RestartFailed"
-	// The new program was rolled back during its trial, and the previous one serves again.
-	PutBack = "PutBack"
-	// The new program cannot be rolled back, for example because it has changed the data.
-	NoWayBack = "NoWayBack"
-	// The member runs another program than that of the run, or its file was replaced by hand.
-	WrongDigest = "WrongDigest"
-	// The turn of a member did not end within MemberTimeout.
+	// The new binary was rolled back before it was accepted. The previous binary is serving again.
+	// For the cause, see the member's log,
+	PutBack = "PutBack" // or the binary's [last output](server.md#output-of-a-failed-version) in `status`.
+	// The new binary cannot be rolled back, for example because it has migrated the data. [failure, refusal]
+	// If the server is not responding,
+	NoWayBack = "NoWayBack" // [replace its binary manually](operating.md#a-server-fails-after-the-upgrade).
+	// The member runs an unexpected binary, or the file was replaced manually.
+	WrongDigest = "WrongDigest" // Retrying overwrites that binary; to keep it, do nothing.
+	// The member did not finish its upgrade within `MemberTimeout`.
 	MemberTimeout = "MemberTimeout"
-	// The member was removed from the cluster during its turn.
-	RemovedByTheCluster = "RemovedByTheCluster"
-	// The archive is gone from the store, and no other member can supply it.
+	// The member was removed from the cluster while it was being upgraded.
+	RemovedByTheCluster = "RemovedByTheCluster" // The run continues without that member.
+	// The archive is missing from the member's store, and no other member can supply it. [failure, member]
 	ArchiveLost = "ArchiveLost"
-	// A run that had ended came back with a restored backup of the record.
-	RecordRestored = "RecordRestored"
-	// A member of a fleet was lost while its new program was on trial.
-	Vanished = "Vanished"
+	// Restoring a backup brought back a run that had already ended.
+	RecordRestored = "RecordRestored" // Then run `unstage`.
+	// A fleet member disappeared before its new binary was accepted.
+	Vanished = "Vanished" // Alternatively, run `rollback`.
 )

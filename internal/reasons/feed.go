@@ -1,85 +1,87 @@
 package reasons
 
-// What is wrong with a feed, or with a download from it.
+// Feed and download errors. [feed, refusal]
 const (
-	// The server follows no feed.
-	NoFeed = "NoFeed"
-	// The feed has not been read yet.
-	FeedNotRead = "FeedNotRead"
+	// The server has no release feed configured. [refusal]
+	NoFeed = "NoFeed" // Set `Feed` in its code, or `PRODUCT_FEED` in its environment.
+	// The feed has not been read yet. [feed]
+	FeedNotRead = "FeedNotRead" // Wait a minute, or run `available`.
 	// The feed cannot be fetched.
-	FeedUnreachable = "FeedUnreachable"
-	// A web page, such as a login page, came in place of the feed or an archive.
-	WebPage = "WebPage"
-	// The feed ends before its signature does.
-	FeedCutOff = "FeedCutOff"
-	// The feed has more than 128 KiB.
-	FeedTooLarge = "FeedTooLarge"
-	// The file is no feed, is that of another product, or has a newer format.
-	FeedInvalid = "FeedInvalid"
-	// No trusted key has signed the feed, or it was changed since.
-	FeedUntrusted = "FeedUntrusted"
-	// The feed is older than one that this machine has seen, or differs from that with the same serial.
-	FeedReplayed = "FeedReplayed"
+	FeedUnreachable = "FeedUnreachable" // Fix the URL, proxy or token, as reported. The server keeps trying.
+	// The URL returned a web page, such as a login form, instead of the feed or archive.
+	WebPage = "WebPage" // Give the server a token, allow it through the proxy, or correct the URL.
+	// The feed file is truncated.
+	FeedCutOff = "FeedCutOff" // Upload the feed again.
+	// The feed is larger than 128 KiB.
+	// Check that the URL points to a feed.
+	FeedTooLarge = "FeedTooLarge" // As the publisher, unmark required releases that no server needs any more.
+	// The file is not a feed, belongs to another product, or has a newer format.
+	FeedInvalid = "FeedInvalid" // Correct the URL. For a newer format, install one release manually.
+	// The feed is not signed by a trusted key, or was modified after signing.
+	FeedUntrusted = "FeedUntrusted" // Run `feed renew` with a key that the server trusts.
+	// The feed is older than one that this machine has seen, or has the same serial number but different content.
+	// Update the mirror or cache.
+	FeedReplayed = "FeedReplayed" // If you have switched to another feed, remove the file named in the message.
 	// The feed has expired, so nothing is installed from it.
-	FeedExpired = "FeedExpired"
+	FeedExpired = "FeedExpired" // Update the mirror, or have the maintainer run `feed renew`. Check the server's clock.
 	// The archive cannot be downloaded.
-	DownloadFailed = "DownloadFailed"
-	// The archive at the source is shorter than the feed says.
-	DownloadCutOff = "DownloadCutOff"
-	// The archive at the source is larger or other than the feed says.
-	DownloadMismatch = "DownloadMismatch"
+	DownloadFailed = "DownloadFailed" // Fix the reported error. The next attempt resumes the download.
+	// The published archive is smaller than the size in the feed.
+	DownloadCutOff = "DownloadCutOff" // Upload the archive again.
+	// The published archive does not match the size or checksum in the feed.
+	DownloadMismatch = "DownloadMismatch" // Upload the archive again. If you suspect tampering, tell the maintainer.
 )
 
-// Why a release of the feed is not installed.
+// Why a release of the feed is not installed. [feed, refusal]
 const (
 	// The feed has no newer release in this channel.
-	UpToDate = "UpToDate"
-	// The policy is off, notify or download, so a person has to go on.
-	PolicyTells = "PolicyTells"
+	UpToDate = "UpToDate" // No action is needed. If the message reports a missing channel, check its name.
+	// The update policy is `off`, `notify` or `download`, so an operator must start the upgrade. [feed]
+	PolicyTells = "PolicyTells" // Run `latest`, or change the policy with `auto`.
 	// The maintainer has withdrawn the release.
-	Withdrawn = "Withdrawn"
+	Withdrawn = "Withdrawn" // Wait for a fix. If you run this release, read the message and consider `rollback`.
 	// The maintainer has paused the release.
-	ReleasePaused = "ReleasePaused"
-	// The counter of the release is below the highest one that was installed here.
-	BelowFloor = "BelowFloor"
-	// The release was put back, rolled back or removed here, or its run did not finish.
-	TriedBefore = "TriedBefore"
-	// An earlier release has to be installed first.
+	ReleasePaused = "ReleasePaused" // Wait.
+	// The release counter is below the highest one installed here, so this would be a downgrade.
+	BelowFloor = "BelowFloor" // After a rollback, the counter must be at least that of the rolled-back release.
+	// The release was already rolled back or removed here, or its run did not finish.
+	TriedBefore = "TriedBefore" // Wait for the next release, or retry this one with `latest --version`.
+	// An earlier, required release must be installed first.
 	RequiredFirst = "RequiredFirst"
-	// The release that runs has to be committed before a later one is installed.
+	// The running release must be finalized with `commit` before a later one is installed.
 	AwaitsCommit = "AwaitsCommit"
-	// It cannot be told whether the release is newer than what runs, or by how much.
-	VersionUnknown = "VersionUnknown"
-	// The release is a larger step than the policy allows.
-	BeyondPolicy = "BeyondPolicy"
-	// The phased roll-out of the release has not reached this cluster yet.
-	NotInPhase = "NotInPhase"
-	// The cluster has not known the release for the minimum age yet.
-	TooYoung = "TooYoung"
-	// The maintenance window is closed.
-	OutsideWindow = "OutsideWindow"
-	// An automatic run has begun less than a day ago, and is not committed.
-	DailyLimit = "DailyLimit"
-	// The members run different versions, so nothing is installed by itself.
-	MixedVersions = "MixedVersions"
+	// The release's version cannot be compared with the running version. [feed]
+	VersionUnknown = "VersionUnknown" // Install the release with `latest`.
+	// The release is a larger version change than the update policy allows. [feed]
+	BeyondPolicy = "BeyondPolicy" // Install it with `latest`, or change `--only`.
+	// The phased rollout of the release has not reached this cluster yet. [feed]
+	NotInPhase = "NotInPhase" // Wait, or install it with `latest`.
+	// The release has not reached the minimum age, counted from when this cluster first saw it. [feed]
+	TooYoung = "TooYoung" // Wait, or install it with `latest`.
+	// The maintenance window is closed. [feed]
+	OutsideWindow = "OutsideWindow" // Wait, or run `start`.
+	// An automatic upgrade started less than a day ago, and is not committed. [feed]
+	DailyLimit = "DailyLimit" // Wait, or run `commit`.
+	// The members run different versions, so automatic updates are suspended. [feed]
+	MixedVersions = "MixedVersions" // Use `retry`, `latest` or `rollback`.
 	// A member is downloading a release.
-	Downloading = "Downloading"
-	// A member is in its bake time, or has not confirmed that it has left it.
-	Baking = "Baking"
+	Downloading = "Downloading" // Wait.
+	// A member's bake time (its monitoring period after an upgrade) is not known to have ended.
+	Baking = "Baking" // Wait. If that member is down, bring it back.
 )
 
-// Why a feed is not changed.
+// Feed publishing errors. [refusal]
 const (
-	// There is no feed in the folder.
-	FeedMissing = "FeedMissing"
-	// The folder has a feed already.
-	FeedExists = "FeedExists"
-	// Another command is changing the feed in that folder.
-	FeedBusy = "FeedBusy"
-	// That version is published already, with other contents.
-	ReleaseExists = "ReleaseExists"
+	// The directory contains no feed.
+	FeedMissing = "FeedMissing" // Download the published feed into it, or create one with `--new`.
+	// The directory already contains a feed.
+	FeedExists = "FeedExists" // Omit `--new`.
+	// Another command is changing the feed in that directory.
+	FeedBusy = "FeedBusy" // Run one command at a time.
+	// That version is already published with different contents.
+	ReleaseExists = "ReleaseExists" // Publish a new version.
 	// The feed has no release of that version.
-	NoSuchRelease = "NoSuchRelease"
-	// The counter of the release would lock servers out of a newer version, or does not follow from its version.
-	CounterOrder = "CounterOrder"
+	NoSuchRelease = "NoSuchRelease" // Specify a version that the message lists.
+	// The release counter would prevent servers from installing a newer version, or does not match the version.
+	CounterOrder = "CounterOrder" // Follow the advice in the message, and see [counters](publishing.md#counters).
 )

@@ -1,49 +1,50 @@
 package reasons
 
-// Why the HTTP handler refuses a request, or its client has no usable answer.
+// HTTP errors. [refusal]
+// If an error has no reason, such as one from a proxy, the client reports its `api.Kind`, for example `Unavailable`.
 const (
-	// The server does not know who asks.
-	Unauthenticated = "Unauthenticated"
-	// The caller lacks the right for this request.
-	Forbidden = "Forbidden"
-	// A page of another site sent the request.
-	CrossOrigin = "CrossOrigin"
+	// The request has no valid credentials.
+	Unauthenticated = "Unauthenticated" // Send valid credentials. Check whether the token has expired.
+	// The caller lacks the permission for this request.
+	Forbidden = "Forbidden" // Obtain the permission named in the message.
+	// A browser sent the request from another origin.
+	CrossOrigin = "CrossOrigin" // Use a page on this server, or a client other than a browser.
 	// The API has no such path.
-	NoSuchPath = "NoSuchPath"
+	NoSuchPath = "NoSuchPath" // See [the routes](http.md).
 	// There is no profile of that name.
-	NoSuchProfile = "NoSuchProfile"
-	// The profile has no such parameter at present.
-	NoSuchParam = "NoSuchParam"
-	// The path does not take this method.
-	MethodNotAllowed = "MethodNotAllowed"
-	// The body has a type or an encoding that the route does not take.
-	MediaType = "MediaType"
-	// The request is malformed, or its options do not go together.
-	BadRequest = "BadRequest"
-	// The caller's reason or local user name is too long, or not one line of percent-encoded UTF-8.
-	BadNote = "BadNote"
+	NoSuchProfile = "NoSuchProfile" // Check the name.
+	// The profile currently has no such parameter.
+	NoSuchParam = "NoSuchParam" // Read the whole profile.
+	// The path does not support this HTTP method.
+	MethodNotAllowed = "MethodNotAllowed" // Use a method from the `Allow` header.
+	// The route does not support the body's content type or encoding.
+	MediaType = "MediaType" // Use the type named in the message.
+	// The request is malformed, or its options conflict.
+	BadRequest = "BadRequest" // Fix the reported error.
+	// The audit note or local user name is too long, or is not one line of percent-encoded UTF-8.
+	BadNote = "BadNote" // Use at most 200 bytes for the note, and 64 for the name.
 	// The body is larger than the route allows.
-	BodyTooLarge = "BodyTooLarge"
-	// The requested range of bytes cannot be served.
-	RangeNotSatisfiable = "RangeNotSatisfiable"
-	// Too many requests are waiting or reading at once.
-	TooManyWaiting = "TooManyWaiting"
+	BodyTooLarge = "BodyTooLarge" // Send a smaller body. For an archive, raise `Config.MaxArchive`.
+	// The requested byte range cannot be served.
+	RangeNotSatisfiable = "RangeNotSatisfiable" // Request a range within the archive.
+	// There are too many concurrent long-polling or read requests.
+	TooManyWaiting = "TooManyWaiting" // Try again after the delay in the `Retry-After` header.
 	// The request was cancelled or timed out before it was answered.
-	RequestEnded = "RequestEnded"
-	// The server's Upgrader keeps no history.
-	NoHistory = "NoHistory"
-	// The server or the command failed with an error that has no reason of its own.
-	Internal = "Internal"
-	// No server answered.
-	Unreachable = "Unreachable"
-	// The client does not accept the certificate of the server.
-	Certificate = "Certificate"
-	// The endpoint says http for a server that speaks https, or the reverse.
-	WrongScheme = "WrongScheme"
-	// Something other than the upgrade API answered.
-	NotTheAPI = "NotTheAPI"
-	// The run that was watched is no longer the one in the record.
-	RunReplaced = "RunReplaced"
-	// Every server that answers has an older record than was seen before.
-	RecordBehind = "RecordBehind"
+	RequestEnded = "RequestEnded" // Try again.
+	// The server's `Upgrader` keeps no history.
+	NoHistory = "NoHistory" // Implement `httpapi.Historian` by adding a `History` method.
+	// The server or the command failed with an error that has no specific reason code.
+	Internal = "Internal" // Fix the reported error, and try again.
+	// No server responded.
+	Unreachable = "Unreachable" // Check that the server is running, and that `--endpoint` is correct.
+	// The client rejects the server's TLS certificate.
+	Certificate = "Certificate" // Trust its CA with `--ca-file`, renew it, or use a host name that it covers.
+	// The endpoint uses `http` for an HTTPS server, or the reverse.
+	WrongScheme = "WrongScheme" // Correct `--endpoint`.
+	// The response did not come from the upgrade API.
+	NotTheAPI = "NotTheAPI" // Correct `--endpoint` or the proxy configuration.
+	// The run that you were watching is no longer the current run.
+	RunReplaced = "RunReplaced" // Check `status`.
+	// Every responding server has an older record than the client has already seen.
+	RecordBehind = "RecordBehind" // Try again once the servers have caught up.
 )

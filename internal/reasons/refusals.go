@@ -1,57 +1,60 @@
 package reasons
 
-// Why a server refuses a command of the operator.
+// Why a server refuses a command. [refusal]
 const (
-	// Nothing is staged.
-	NothingStaged = "NothingStaged"
+	// No archive is staged.
+	NothingStaged = "NothingStaged" // Stage an archive.
 	// The archive is still being staged.
-	StillStaging = "StillStaging"
+	StillStaging = "StillStaging" // Wait until the status is `staged`.
 	// Another archive is staged.
-	AlreadyStaged = "AlreadyStaged"
+	AlreadyStaged = "AlreadyStaged" // Install it with `start`, or remove it with `unstage`.
 	// Another run is in progress.
-	RunInProgress = "RunInProgress"
+	RunInProgress = "RunInProgress" // Wait, or stop it with `cancel` or `rollback --now`.
 	// The run is being cancelled.
-	Cancelling = "Cancelling"
+	Cancelling = "Cancelling" // Wait for the cancellation to finish.
 	// The run has failed, so it cannot be started.
-	RunFailed = "RunFailed"
+	RunFailed = "RunFailed" // Run `retry`, or `unstage` and stage the archive again.
 	// The run has not failed, so there is nothing to retry.
-	NotFailed = "NotFailed"
-	// The command needs a run in progress, and this one is not.
-	NotWorking = "NotWorking"
-	// The run has only just begun, and has no plan yet.
-	NotPlanned = "NotPlanned"
-	// The plan that was named is no longer what a run would do.
-	PlanChanged = "PlanChanged"
-	// The cluster has two voters, so nobody can write while one restarts.
-	TwoVoters = "TwoVoters"
-	// There are more members than a run takes.
-	TooManyMembers = "TooManyMembers"
+	NotFailed = "NotFailed" // Check `status`.
+	// The command requires a run in progress, and there is none.
+	NotWorking = "NotWorking" // Check `status`.
+	// The run has just started, and has no plan yet.
+	NotPlanned = "NotPlanned" // Try again.
+	// The plan that you specified is out of date.
+	PlanChanged = "PlanChanged" // Run `plan` again, and start the new plan.
+	// The cluster has two voters, so it loses quorum while one restarts.
+	TwoVoters = "TwoVoters" // Add a voter, or accept the downtime with `--allow-outage`.
+	// The number of members exceeds the limit for one run.
+	TooManyMembers = "TooManyMembers" // Split them into several fleets: see [the limits](waves.md#limits).
 	// The member to exclude does not exist.
-	NoSuchMember = "NoSuchMember"
-	// The member to exclude still answers.
-	NotGone = "NotGone"
-	// The member to exclude is in the middle of its turn.
-	InItsTurn = "InItsTurn"
-	// A member has an earlier version of the library, which cannot do what was asked.
-	EarlierVersion = "EarlierVersion"
-	// A member cannot read the record format that this one writes.
-	RecordFormat = "RecordFormat"
-	// The single-step upgrade was asked of a member of a cluster.
-	LegacyInCluster = "LegacyInCluster"
+	NoSuchMember = "NoSuchMember" // Use a member ID that `status` shows.
+	// The member to exclude is still responding.
+	NotGone = "NotGone" // Omit `--forget` for that member.
+	// The member to exclude is being upgraded.
+	InItsTurn = "InItsTurn" // Wait for its upgrade to end, or run `cancel`.
+	// A member was built with an older version of this library, which does not support the request.
+	EarlierVersion = "EarlierVersion" // Omit the option, or follow the manual steps in the message.
+	// Another member cannot read the format in which this member writes the record.
+	// Install this release on that member manually.
+	RecordFormat = "RecordFormat" // If it already runs this release, check that it serves `Config.PeerPath`.
+	// The single-step upgrade request is not supported in a cluster.
+	LegacyInCluster = "LegacyInCluster" // Stage the archive, then run `start`.
 	// The check to skip does not exist.
-	CheckUnknown = "CheckUnknown"
+	CheckUnknown = "CheckUnknown" // Use a name from the [list of checks](#checks).
 	// The check cannot be skipped.
-	CheckNotSkippable = "CheckNotSkippable"
-	// Too many requests for checks are waiting.
-	ChecksInProgress = "ChecksInProgress"
-	// The checks did not run to their end.
-	CheckUnfinished = "CheckUnfinished"
-	// The record cannot be read or written.
-	RecordUnavailable = "RecordUnavailable"
-	// The application holds every connection of the pool that it shares with the fleet.
-	PoolExhausted = "PoolExhausted"
-	// The server does not take part in upgrades yet, or no longer.
+	CheckNotSkippable = "CheckNotSkippable" // Fix the problem that the check reports.
+	// Too many check requests are queued.
+	ChecksInProgress = "ChecksInProgress" // Try again.
+	// The checks did not complete.
+	CheckUnfinished = "CheckUnfinished" // Try again. If this persists, check the member's log.
+	// The shared upgrade state (the record) cannot be read or written.
+	RecordUnavailable = "RecordUnavailable" // Check the member's log. In a cluster, check that there is a quorum.
+	// The application is using every connection of the database pool that it shares with the fleet. [notice]
+	PoolExhausted = "PoolExhausted" // Give the fleet [its own pool](fleet.md#a-shared-connection-pool).
+	// The server's upgrade engine has not started yet, has stopped, or hangs. [wait, refusal]
+	// This is needed only if the engine hangs; `put-back` is an alternative. If the server was starting or stopping,
+	// try again. If the engine never starts, check that the application calls `Orchestrator.Run`.
 	NotRunning = "NotRunning"
 	// The server is about to stop or restart.
-	ServerEnds = "ServerEnds"
+	ServerEnds = "ServerEnds" // Try again after the restart, or use another member.
 )

@@ -1,51 +1,54 @@
 package reasons
 
-// Why a run waits, or a member has no turn yet.
+// Why a run or a member waits. [wait]
 const (
-	// The new program is healthy, and has to stay so for MinHealthy.
+	// The new binary is healthy, and must stay healthy for `MinHealthy` before it is accepted.
 	Soaking = "Soaking"
 	// The restarted member has not caught up with the cluster yet.
-	CatchingUp = "CatchingUp"
-	// The readiness check of the new program does not pass yet.
-	ReadyHookNotReady = "ReadyHookNotReady"
-	// The restarted member cannot write its journal.
+	CatchingUp = "CatchingUp" // If this persists, check the member's log.
+	// The new binary does not pass its readiness check yet.
+	ReadyHookNotReady = "ReadyHookNotReady" // If this persists, fix the reported error.
+	// The restarted member cannot write its local upgrade state (the journal).
 	JournalNotWritable = "JournalNotWritable"
-	// The new program failed its trial, and the member is rolling back to the previous one.
-	PuttingBack = "PuttingBack"
-	// The member whose turn it is does not answer.
-	NotBackYet = "NotBackYet"
-	// The server is not ready at the start of its turn, so its program is not replaced yet.
-	ServerNotReady = "ServerNotReady"
-	// A member is still on trial with the program of an earlier run, and may restart by itself.
+	// The new binary failed after the restart, and the member is rolling back.
+	PuttingBack = "PuttingBack" // The run then fails with `PutBack`.
+	// The member being upgraded is not responding.
+	// If this persists, check the member's log. If the new binary hangs,
+	NotBackYet = "NotBackYet" // run [`put-back`](operating.md#the-new-version-hangs) on that machine.
+	// The member fails its readiness check, so its upgrade cannot begin.
+	ServerNotReady = "ServerNotReady" // The run then continues.
+	// A member has not yet accepted the binary from an earlier run, and may still roll back and restart.
 	OnTrial = "OnTrial"
-	// The member leads, and restarts last, once another member leads.
+	// The member is the leader. It restarts last, after a leadership transfer. [wait, member]
 	LeaderGoesLast = "LeaderGoesLast"
 	// The leader could not transfer leadership to another voter.
-	HandOverRefused = "HandOverRefused"
-	// A member does not answer.
-	MemberUnhealthy = "MemberUnhealthy"
-	// Too few members would be up while one restarts.
-	QuorumAtRisk = "QuorumAtRisk"
-	// More members would be out of service than the run allows.
-	TooManyDown = "TooManyDown"
-	// A member of another zone is being upgraded.
+	HandOverRefused = "HandOverRefused" // The leader keeps trying.
+	// A member is not responding. [wait, failure, refusal]
+	// If the member is permanently lost, run `retry --forget MEMBER`,
+	MemberUnhealthy = "MemberUnhealthy" // or add `--forget MEMBER` to the refused command.
+	// Restarting a member would leave too few members available. [wait, failure, refusal]
+	// To accept downtime instead, add `--allow-outage` to the refused command or to `retry`.
+	QuorumAtRisk = "QuorumAtRisk" // A waiting run accepts it only as `retry --forget MEMBER --allow-outage`.
+	// More members would be out of service than `--max-down` allows. [wait, failure, refusal]
+	TooManyDown = "TooManyDown" // Alternatively, start a new run with a larger `--max-down`.
+	// A member in another zone is being upgraded. [wait, failure]
 	OtherZone = "OtherZone"
-	// The member that answers lacks disk space or file descriptors.
-	OutOfResources = "OutOfResources"
-	// The record holds a state that a newer release wrote, and that this member does not know.
-	UnknownState = "UnknownState"
-	// The run is paused.
-	Paused = "Paused"
-	// It is the turn of another member.
+	// The member that reports this status is out of disk space or file descriptors.
+	OutOfResources = "OutOfResources" // The member keeps trying.
+	// A newer release wrote an upgrade state that this member does not recognize.
+	UnknownState = "UnknownState" // If the run is stuck, install that release on this member manually.
+	// The run is paused. [member]
+	Paused = "Paused" // Run `resume`.
+	// Another member is being upgraded. [wait, member]
 	OtherInFlight = "OtherInFlight"
-	// The run is being cancelled, so this member gets no turn.
-	CancelPending = "CancelPending"
-	// An operator has excluded this member from the run.
-	Forgotten = "Forgotten"
-	// The database of a fleet has lost commits, so nobody restarts.
-	CommitsLost = "CommitsLost"
-	// The fleet that this server is to join is that of another product.
-	OtherFleet = "OtherFleet"
-	// A member of a fleet is too old for the shared data.
+	// The run is being cancelled, so this member will not be upgraded. [member]
+	CancelPending = "CancelPending" // Wait.
+	// An operator excluded this member from the run with `--forget`. [member]
+	Forgotten = "Forgotten" // No action is needed.
+	// The fleet's database lost committed transactions, so all upgrades are halted.
+	CommitsLost = "CommitsLost" // `status` shows both. Then run `resume`.
+	// The server tried to join a fleet that belongs to another product. [refusal]
+	OtherFleet = "OtherFleet" // Give each product its own `sqlcluster.Config.Name`.
+	// The member's version is too old for the fleet's shared schema, so it is out of service. [member, refusal]
 	Outdated = "Outdated"
 )
