@@ -15,7 +15,7 @@ import (
 // What a member that does not lead really exports sets the alert off while another hangs, and not while a healthy one is on trial.
 func TestHangAlertsThroughAnotherMember(t *testing.T) {
 	const alert = `[{exp_labels: {job: kvd, member: m2, severity: warning}, exp_annotations: {summary: ` +
-		`"m2 is not healthy after its restart, and is put back in 9m 0s. Next: upgrade status"}}]`
+		`"m2 is not healthy after its restart, and rolls back in 9m 0s. Next: upgrade status"}}]`
 	tests := ""
 	for away, want := range map[time.Duration]string{time.Hour: alert, time.Second: "[]"} {
 		synctest.Test(t, func(t *testing.T) {

@@ -33,7 +33,8 @@ var busy = Config{
 		Bake: &api.StatusBake{Version: "1.1.0", Until: at(11), Alarm: "crashed"},
 		Feed: &api.StatusFeed{Policy: api.FeedPolicy{Mode: "install"}, Latest: "1.3.0", Expires: at(12), Withdrawn: "1.1.0 was withdrawn",
 			Waiting: &tracking.Waiting{Reason: "TooYoung"}, Problem: &tracking.Waiting{Reason: "FeedExpired", Since: at(13)}},
-		Last: &tracking.LastWord{Took: 8200 * time.Millisecond, Away: 65 * time.Millisecond},
+		MinAvailable: 2,
+		Last:         &tracking.LastWord{Took: 8200 * time.Millisecond, Away: 65 * time.Millisecond},
 		Run: tracking.Run{
 			ID: "A", Kind: tracking.KindUpgrade, Status: tracking.Working, From: "1.0.0", Archive: tracking.Archive{Version: "1.1.0"},
 			Started: at(1), Ended: at(2), Waiting: &tracking.Waiting{Reason: "Soaking", Since: at(3)},
@@ -79,6 +80,7 @@ feed_problem_timestamp_seconds{reason="FeedExpired"} 13
 feed_withdrawn 1
 last_outage_duration_seconds 0.065
 last_turn_duration_seconds 8.2
+min_available_members 2
 previous_program_info{version="1.0.0"} 1
 program_info{product="kvd",version="1.1.0"} 1
 record_unreachable_timestamp_seconds 7
@@ -88,6 +90,7 @@ run_info{from="1.0.0",kind="upgrade",reason="",to="1.1.0"} 1
 run_start_timestamp_seconds 1
 run_status{status="working"} 1
 run_waiting_timestamp_seconds{reason="Soaking"} 3
+serving{reason=""} 1
 trial_deadline_timestamp_seconds 8
 turn_deadline_timestamp_seconds{member="m3"} 3604
 turn_put_back_timestamp_seconds{member="m3"} 65
@@ -114,6 +117,14 @@ run_status{status="none"} 1
 	s.Run.Wish, s.Run.PausedAt = tracking.Pause, at(6)
 	if got := samples(scrape(t, Config{Source: s})); !strings.Contains(got, `run_waiting_timestamp_seconds{reason="Paused"} 6`) || strings.Contains(got, "Soaking") {
 		t.Errorf("paused:\n%s", got)
+	}
+}
+
+func TestMemberThatDoesNotServe(t *testing.T) {
+	got := scrape(t, Config{Source: source{MinAvailable: 1, NotServing: "Outdated"}})
+	const want = `leaderlast_serving{reason="Outdated"} 0`
+	if !strings.Contains(got, want+"\n") || strings.Count(got, "leaderlast_serving{") != 1 {
+		t.Errorf("have\n%swant only %s", got, want)
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 
 const rules = "../../docs/leaderlast.rules.yml"
 
-var ruleTests = []string{"testdata/rules.test.yml", "testdata/rules-slow.test.yml"}
+var ruleTests = []string{"testdata/rules.test.yml", "testdata/rules-slow.test.yml", "testdata/rules-fleet.test.yml"}
 
 func read(t *testing.T, files ...string) (all string) {
 	t.Helper()

@@ -15,20 +15,20 @@ tests:
     alertname: UpgradeStagedAndForgotten
     exp_alerts:
     - exp_labels: {job: kvd, severity: info}
-      exp_annotations: {summary: "kvd: a release is staged for a day, and not started"}
+      exp_annotations: {summary: "kvd: a release has been staged for 24 hours, but the upgrade has not started"}
   - {eval_time: 336h, alertname: UpgradeNotCommitted, exp_alerts: []}
   - eval_time: 337h
     alertname: UpgradeNotCommitted
     exp_alerts:
     - exp_labels: {job: kvd, severity: info}
-      exp_annotations: {summary: "kvd: two weeks after the upgrade the old program is still kept. Next: upgrade commit"}
+      exp_annotations: {summary: "kvd: the upgrade is still uncommitted after two weeks. Next: upgrade commit"}
   - {eval_time: 350h, alertname: UpgradeNotCommitted, exp_alerts: []}
   - {eval_time: 23h, alertname: UpgradeCertificateRunsOut, exp_alerts: []}
   - eval_time: 25h
     alertname: UpgradeCertificateRunsOut
     exp_alerts:
     - exp_labels: {job: kvd, instance: m1, severity: warning}
-      exp_annotations: {summary: "m1: after a restart it may not come back in 13d 23h 0m 0s"}
+      exp_annotations: {summary: "m1: a certificate needed to rejoin the cluster expires in 13d 23h 0m 0s"}
 - name: the feed and the bake time
   interval: 1h
   input_series:
@@ -42,22 +42,22 @@ tests:
     alertname: UpgradeBakeFailed
     exp_alerts:
     - exp_labels: {job: kvd, instance: m1, version: "1.1", severity: critical}
-      exp_annotations: {summary: "m1: 1.1 has failed its bake time. Next: upgrade status"}
+      exp_annotations: {summary: "m1: 1.1 failed during its bake time. Next: upgrade status"}
   - {eval_time: 1h, alertname: UpgradeWithdrawnReleaseRuns, exp_alerts: []}
   - eval_time: 2h
     alertname: UpgradeWithdrawnReleaseRuns
     exp_alerts:
     - exp_labels: {job: kvd, severity: critical}
-      exp_annotations: {summary: "kvd runs a release that was withdrawn. Next: upgrade available"}
+      exp_annotations: {summary: "kvd is running a withdrawn release. Next: upgrade available"}
   - {eval_time: 6h, alertname: UpgradeFeedFails, exp_alerts: []}
   - eval_time: 7h
     alertname: UpgradeFeedFails
     exp_alerts:
     - exp_labels: {job: kvd, reason: FeedExpired, severity: warning}
-      exp_annotations: {summary: "kvd: the feed cannot be used for 7h 0m 0s: FeedExpired"}
+      exp_annotations: {summary: "kvd: the release feed has been unusable for 7h 0m 0s: FeedExpired"}
   - {eval_time: 167h, alertname: UpgradeAvailable, exp_alerts: []}
   - eval_time: 168h
     alertname: UpgradeAvailable
     exp_alerts:
     - exp_labels: {job: kvd, severity: info}
-      exp_annotations: {summary: "kvd: a newer release is available for a week. Next: upgrade available"}
+      exp_annotations: {summary: "kvd: a newer release has been available for a week. Next: upgrade available"}

@@ -1,5 +1,5 @@
-# For promtool test rules, which TestRules runs. Every alert has a moment at which it is
-# there, here or in rules-slow.test.yml, and one at which it is not.
+# For promtool test rules, which TestRules runs. Across the files in this directory,
+# every alert is tested both firing and silent.
 rule_files: [../../../docs/leaderlast.rules.yml]
 evaluation_interval: 1m
 tests:
@@ -17,13 +17,13 @@ tests:
     alertname: UpgradeFailed
     exp_alerts:
     - exp_labels: {job: kvd, from: "1.0", to: "1.1", reason: PutBack, severity: warning}
-      exp_annotations: {summary: "kvd: 1.0 to 1.1 failed: PutBack. Next: upgrade status"}
+      exp_annotations: {summary: "kvd: the run from 1.0 to 1.1 failed: PutBack. Next: upgrade status"}
   - {eval_time: 6m, alertname: UpgradeProgramPutBack, exp_alerts: []}
   - eval_time: 15m
     alertname: UpgradeProgramPutBack
     exp_alerts:
     - exp_labels: {job: kvd, instance: m2, severity: warning}
-      exp_annotations: {summary: "m2 has put the program from before back"}
+      exp_annotations: {summary: "m2 rolled back to its previous binary"}
 - name: a failure that may leave a member out of service is critical, whatever a member says that lags behind
   interval: 1m
   input_series:
@@ -35,7 +35,7 @@ tests:
     alertname: UpgradeFailed
     exp_alerts:
     - exp_labels: {job: kvd, from: "1.0", to: "1.1", reason: NoWayBack, severity: critical}
-      exp_annotations: {summary: "kvd: 1.0 to 1.1 failed: NoWayBack. Next: upgrade status"}
+      exp_annotations: {summary: "kvd: the run from 1.0 to 1.1 failed: NoWayBack. Next: upgrade status"}
 - name: a single server restarts, and later stays away; other jobs are not ours
   interval: 1m
   input_series:
@@ -60,7 +60,8 @@ tests:
     alertname: UpgradeHangs
     exp_alerts:
     - exp_labels: {job: kvd, member: m3, severity: warning}
-      exp_annotations: {summary: "m3 is not healthy after its restart, and should have been put back. Next: upgrade status"}
+      exp_annotations:
+        summary: "m3 is not healthy after its restart, and its rollback is overdue. Next: upgrade status"
 - name: what an operator has cancelled is no failure
   interval: 1m
   input_series:
@@ -81,7 +82,7 @@ tests:
     alertname: UpgradeMixedVersions
     exp_alerts:
     - exp_labels: {job: kvd, severity: warning}
-      exp_annotations: {summary: "kvd: 2 versions run, and no upgrade works on it"}
+      exp_annotations: {summary: "kvd: 2 different versions are running, and no upgrade is in progress"}
 - name: deadlines and waits
   interval: 1m
   input_series:
@@ -96,25 +97,25 @@ tests:
     alertname: UpgradePutBackNear
     exp_alerts:
     - exp_labels: {job: kvd, instance: m3, severity: warning}
-      exp_annotations: {summary: "m3 goes back to the old version in 3m 0s"}
+      exp_annotations: {summary: "m3 rolls back in 3m 0s unless its new binary is healthy"}
   - {eval_time: 15m, alertname: UpgradeWaits, exp_alerts: []}
   - eval_time: 16m
     alertname: UpgradeWaits
     exp_alerts:
     - exp_labels: {job: kvd, reason: QuorumAtRisk, severity: warning}
-      exp_annotations: {summary: "kvd: nothing moves for 16m 0s: QuorumAtRisk"}
+      exp_annotations: {summary: "kvd: the run has been blocked for 16m 0s: QuorumAtRisk"}
   - {eval_time: 240m, alertname: UpgradePausedLong, exp_alerts: []}
   - eval_time: 241m
     alertname: UpgradePausedLong
     exp_alerts:
     - exp_labels: {job: third, severity: info}
-      exp_annotations: {summary: "third: paused for 4h 1m 0s"}
+      exp_annotations: {summary: "third: the run has been paused for 4h 1m 0s"}
   - {eval_time: 2m, alertname: UpgradeRecordUnreachable, exp_alerts: []}
   - eval_time: 3m
     alertname: UpgradeRecordUnreachable
     exp_alerts:
     - exp_labels: {job: kvd, instance: m2, severity: warning}
-      exp_annotations: {summary: "m2 cannot read the record for 3m 0s"}
+      exp_annotations: {summary: "m2 has been unable to read the shared upgrade state for 3m 0s"}
 - name: a server that runs another version than the last run left is named
   interval: 1m
   input_series:
@@ -125,4 +126,4 @@ tests:
     alertname: UpgradeVersionDrift
     exp_alerts:
     - exp_labels: {job: kvd, instance: m3, version: "1.0", expected: "1.1", severity: warning}
-      exp_annotations: {summary: "m3 runs 1.0, and the last run left 1.1"}
+      exp_annotations: {summary: "m3 runs 1.0 instead of the expected version 1.1"}
