@@ -55,7 +55,7 @@ func (f *fake) set(text string, change func(*tracking.Run)) {
 	f.record.Rev++
 	if text != "" {
 		f.record.Lines++
-		f.record.Log = append(f.record.Log, tracking.Line{Seq: f.record.Lines, At: at, Member: "m1", Type: "member.moved", Text: text})
+		f.record.Log = append(f.record.Log, tracking.Line{Seq: f.record.Lines, At: at, Member: "m1", Type: "member.done", Text: text})
 	}
 	if f.changed != nil {
 		close(f.changed)

@@ -36,8 +36,8 @@ func TestInFront(t *testing.T) {
 		says, do string
 	}{
 		{413, "", nginx(413), "nginx in front of http", "client_max_body_size"},
-		{502, "", nginx(502), "got no answer from the server", "See that the server runs"},
-		{503, "", "<h1>Service Unavailable</h1>", "got no answer from the server", "See that the server runs"},
+		{502, "", nginx(502), "got no answer from the server", "Check that the server runs"},
+		{503, "", "<h1>Service Unavailable</h1>", "got no answer from the server", "Check that the server runs"},
 		{504, "", nginx(504), "did not wait long enough", "proxy_read_timeout"},
 		{403, "", nginx(403), "does not let this request through", "address of the server itself"},
 		{404, "", nginx(404), "there is no upgrade API", "prefix"},
@@ -113,7 +113,7 @@ func TestNoReply(t *testing.T) {
 			"speaks HTTP,", "Write " + plain.URL + "."},
 		"http for https": {"http" + strings.TrimPrefix(secure.URL, "https"), nil, httpapi.ReasonScheme,
 			"speaks HTTPS,", "Write " + secure.URL + "."},
-		"a strange authority": {secure.URL, nil, httpapi.ReasonCertificate, "authority that is not known here",
+		"a strange authority": {secure.URL, nil, httpapi.ReasonCertificate, "unknown CA",
 			"SSL_CERT_FILE"},
 		"another name": {secure.URL, misnamed, httpapi.ReasonCertificate, "not m9", "Use a name"},
 	} {

@@ -88,7 +88,7 @@ func summary(member, reason string) string {
 // finalFor returns the last line of a run that has ended for that reason.
 func finalFor(text, member, reason string) string {
 	if reason == "" || reason == reasons.Cancelled {
-		return text
+		return situation.WithoutPaths(text)
 	}
 	return "failed: " + summary(member, reason)
 }

@@ -26,7 +26,7 @@ func TestPageTellsWhyNot(t *testing.T) {
 		Fix: upgrade.Fix{Text: "Set Restart=always.", Command: "systemctl edit raftkvd", Where: "m2"}}}}, nil)
 	b := openPage(t, showing(t, f))
 	b.Click("Start")
-	b.Says("It cannot start yet", "m2: systemd does not start the server again <b>ever</b>", "On m2:", "systemctl edit raftkvd")
+	b.Says("The upgrade cannot start yet", "m2: systemd does not start the server again <b>ever</b>", "On m2:", "systemctl edit raftkvd")
 	look(t, b, "not-ready", func(string) {})
 	b.Click("Back")
 	f.would(upgrade.PlanReport{ID: "p2", To: "1.1.0", Ready: true},
@@ -43,11 +43,12 @@ func TestPageRollsBackAsItSays(t *testing.T) {
 	status := pageStates()["finished"]
 	status.Rollback = &upgrade.StatusRollback{To: "1.0.0", Members: []string{"m1", "m2"}, Cannot: []string{"m3"}}
 	status.Members[2].Version, status.Members[2].Expected = "1.2.0", "1.1.0"
+	status.Feed = &api.StatusFeed{WithdrawnReleases: map[string]string{"1.0.0": "corrupts data"}}
 	f := newShown(status)
 	b := openPage(t, showing(t, f))
-	b.Says("m3 runs 1.2.0, another version than the last run left (1.1.0)")
+	b.Says("m3 runs 1.2.0, but should run 1.1.0")
 	b.Click("Roll back")
-	b.Says("Roll back to 1.0.0?", "m3 does not keep 1.0.0, and stays on 1.2.0.")
+	b.Says("Roll back to 1.0.0?", "m3 cannot roll back to 1.0.0, and stays on 1.2.0.", "by its maintainer: corrupts data")
 	b.Type("#word", "1.0.0")
 	b.Click("Roll back")
 	b.Await(`!$('ask').open`)
@@ -68,7 +69,7 @@ func TestPageStartsWithOptions(t *testing.T) {
 		{ID: "restart-policy", Member: "m2", Severity: upgrade.Blocker, Title: "nothing starts it again", Skippable: true}}}, nil)
 	b := openPage(t, showing(t, f))
 	b.Click("Start")
-	b.Says("It cannot start yet")
+	b.Says("The upgrade cannot start yet")
 	b.Tick("Skip the check restart-policy")
 	b.Says("What to expect")
 	b.Type("#reason", "ticket 12, 5% über")
@@ -114,24 +115,22 @@ func TestPageEndsAWait(t *testing.T) {
 	t.Parallel()
 	f := newShown(pageStates()["waiting"])
 	b, asked := openForRetries(t, f)
-	press := func(label, word, want string) {
+	press := func(label, want string) {
 		b.Await("!busy")
 		b.Click(label)
 		b.Await("$('ask').open && $('yes').disabled")
-		b.Type("#word", word)
-		b.Click(label)
+		b.Type("#word", "continue")
+		b.Click("Continue")
 		if got := <-asked; got != want {
 			t.Errorf("%s: the retry has the query %q, want %q", label, got, want)
 		}
 	}
-	press("Go on without it", "m2", "forget=m2")
+	press("Continue without m2, if permanently lost", "forget=m2&allow-outage=1")
 
 	status := pageStates()["waiting"]
-	status.Members[1].Healthy, status.Members[1].Ill, status.Members[1].Silent = true, nil, ""
-	status.Run.Forgotten = []string{"m4"}
-	status.Waiting.Message, status.Waiting.Do = "too few would be left", "add a member, or retry with --allow-outage"
+	status.Run.Forgotten, status.Waiting.Reason, status.Waiting.Because = []string{"m2"}, "QuorumAtRisk", nil
 	f.show(status)
-	press("Allow the outage", "outage", "allow-outage=1&forget=m4")
+	press("Accept an outage", "forget=m2&allow-outage=1")
 	quiet(t, b)
 }
 
@@ -140,7 +139,7 @@ func TestPagePausesOnADoubleClick(t *testing.T) {
 	t.Parallel()
 	f := newShown(pageStates()["working"])
 	b := openPage(t, showing(t, f))
-	b.Says("Upgrading to 1.1.0")
+	b.Says("The upgrade to 1.1.0 is in progress")
 	// The server answers at once, and the second click comes as soon as the page has nothing more to wait for but its timer.
 	asked := browsertest.Eval[[]string](b, `(async (asked = []) => {
 		request = async path => asked.push(path)
@@ -164,7 +163,7 @@ func TestPageWithdrawsAQuestion(t *testing.T) {
 	b.Click("Discard")
 	b.Says("Discard 1.1.0?")
 	f.show(pageStates()["working"])
-	b.Says("The run has changed while the question was open")
+	b.Says("The run has changed while the dialog was open")
 	if browsertest.Eval[bool](b, "$('ask').open") {
 		t.Error("the question is still open")
 	}
@@ -196,7 +195,7 @@ func TestPageCancelsDuringATurn(t *testing.T) {
 	<-asked
 	status.Phase = some("cancelling")
 	f.show(status)
-	b.Says("Cancelling the upgrade")
+	b.Says("is being cancelled")
 	b.Await("!$('ask').open")
 	quiet(t, b)
 }
@@ -214,7 +213,7 @@ func TestPageUploads(t *testing.T) {
 	f := &uploads{shown: newShown(pageStates()["none"]), got: make(chan string), answer: make(chan error)}
 	b := openPage(t, showing(t, f))
 	b.Choose("Upload a release", file("huge.zip", 2<<20))
-	b.Says("huge.zip has 2 MiB, and this server takes archives of up to 1 MiB")
+	b.Says("huge.zip has 2 MiB, and this server accepts archives of up to 1 MiB")
 	b.Drop("Drop a signed archive here, or choose a file", file("<b>.zip", 3<<10))
 	if got := <-f.got; got != "3072 bytes, skip []" {
 		t.Errorf("the first upload: %s", got)

@@ -2,6 +2,7 @@ package httpapi_test
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -77,36 +79,38 @@ func TestPageStates(t *testing.T) {
 		says                 []string
 	}{
 		{"none", "good", "Upload a release, Roll back, Commit",
-			[]string{"All 3 members run 1.1.0", "started by admin (local user deploy): “ticket 4711”", "0.9.0 was put back there"}},
+			[]string{"All members run 1.1.0", "started by admin (local user deploy): “ticket 4711”", "0.9.0 was put back there"}},
 		{"left", "good", "Upload a release, Commit", []string{"left\n"}},
-		{"migrating", "bad", "Upload a release", []string{"No member serves", "cancel --schema-unchanged 1.2.0"}},
-		{"offered", "calm", "Download release, Commit", []string{"1.0.0 was withdrawn: <b>loses</b> data", "1.1.0 is available"}},
-		{"staged", "calm", "Start, Discard", []string{"1.1.0 is ready to start"}},
-		{"working", "calm", running, []string{"m3 restarts, as planned. Nothing to do.", "1 of 3 members done", "about 20 min left"}},
-		{"trial", "calm", running, []string{"m3 is on trial. Nothing to do.", "healthy, on trial for"}},
-		{"unready", "waits", running, []string{"m3 has not become healthy with 1.1.0", "no index", "1.0.0 is put back by itself in"}},
-		{"killed", "bad", running, []string{"m3 has stopped answering with 1.1.0", "Nothing listens there", "start it again"}},
+		{"migrating", "bad", "Upload a release", []string{"No member is serving", "cancel --schema-unchanged 1.2.0"}},
+		{"offered", "bad", "Download release", []string{"A withdrawn release is running", "Next: install 1.1.0",
+			"1.0.0 was withdrawn: <b>loses</b> data", "1.1.0 is available"}},
+		{"staged", "calm", "Start, Discard", []string{"The upgrade to 1.1.0 is staged"}},
+		{"working", "calm", running, []string{"2 of 3 members are serving (m3: restarting). No action is required.",
+			"1 of 3 members done", "about 20 min left"}},
+		{"trial", "calm", running, []string{"3 of 3 members are serving. No action is required.", "healthy, on trial for"}},
+		{"unready", "waits", running, []string{"m3 has not become healthy on 1.1.0", "no index", "it rolls back to 1.0.0 in"}},
+		{"killed", "bad", running, []string{"m3 is not responding after its restart into 1.1.0", "Nothing listens there", "upgrade put-back"}},
 		{"paused", "waits", "Resume, Roll back now, Cancel", []string{"Paused by admin"}},
-		{"wave", "calm", running, []string{"1 of 5 members done, 1 failed, wave 2 of 3", "The upgrade has failed on m4"}},
-		{"waiting", "bad", running, []string{"no answer for 4 min", "Connection refused",
-			"m3 may not restart while m2 does not answer", "The certificate of m1 ends on", "Go on without it"}},
-		{"hangs", "waits", running, []string{"m2 has not come back with 1.1.0", "1.0.0 is put back by itself in",
+		{"wave", "waits", running, []string{"1 of 5 members done, 1 failed, wave 2 of 3", "m4 failed its upgrade"}},
+		{"waiting", "bad", running, []string{"no response for 4 min", "Connection refused",
+			"m3 may not restart while m2 does not answer", "m1 needs a new certificate", "Continue without m2"}},
+		{"hangs", "waits", running, []string{"m2 is not responding after its restart into 1.1.0", "it rolls back to 1.0.0 in",
 			"'/srv/my apps/raftkvd' upgrade put-back"}},
-		{"failed", "bad", "Roll back, Retry, Dismiss", []string{"has failed on m3", "1.0.0 was put back there", "panic: <b>index</b>"}},
-		{"finished", "good", "Upload a release, Roll back, Commit, Dismiss", []string{"Upgraded to 1.1.0", "1.0.0 is kept for a rollback"}},
+		{"failed", "waits", "Roll back, Upload a release, Retry, Dismiss", []string{"has failed on m3", "1.0.0 was put back there", "panic: <b>index</b>"}},
+		{"finished", "good", "Upload a release, Roll back, Commit, Dismiss", []string{"The upgrade to 1.1.0 has finished", "1.0.0 is kept for a rollback"}},
 	} {
 		f.show(pageStates()[c.state])
 		b.Says(c.says...)
 		if got := strings.Join(b.Buttons(), ", "); got != c.buttons || b.Tone() != c.tone {
 			t.Errorf("%s: the tone is %s with the buttons %s, want %s with %s", c.state, b.Tone(), got, c.tone, c.buttons)
 		}
-		if n := browsertest.Eval[int](b, "$('notices').children.length"); n > 0 && (c.state == "hangs" || c.state == "trial") {
+		if n := browsertest.Eval[int](b, "$('notices').children.length"); n > 0 && c.state == "trial" {
 			t.Errorf("%s: there are %d notices beside the headline", c.state, n)
 		}
 		look(t, b, c.state, stays)
 	}
 	b.Click("Commit")
-	b.Says("Give up the way back?")
+	b.Says("Commit this version?")
 	look(t, b, "dialog", check)
 	quiet(t, b)
 }
@@ -183,12 +187,12 @@ func TestPageForWhoLooks(t *testing.T) {
 	b.Open(s.URL + pageAt)
 	b.Type("#secret", "t0ken")
 	b.Click("Log in")
-	b.Says("1.1.0 ended 3 times on m3")
+	b.Says("m3: the new binary failed, and was rolled back")
 	if buttons := b.Buttons(); len(buttons) > 0 || strings.Contains(b.Text(), "panic") || strings.Contains(b.Text(), "Drop a") {
 		t.Errorf("there are the buttons %q, and it says\n%s", buttons, b.Text())
 	}
 	f.show(pageStates()["hangs"])
-	b.Says("m2 has not come back")
+	b.Says("m2 is not responding after its restart")
 	if buttons := b.Buttons(); len(buttons) > 0 || strings.Contains(b.Text(), "put-back") {
 		t.Errorf("there are the buttons %q, and it says\n%s", buttons, b.Text())
 	}
@@ -204,8 +208,8 @@ func TestPageWithoutAnAnswer(t *testing.T) {
 		start float64       // what that took another member
 		says  []string
 	}{
-		{"planned", time.Minute, 600, []string{"m1 restarts, as planned"}},
-		{"too-long", time.Minute, 2, []string{"m1 has not come back", "/opt/raftkvd/raftkvd upgrade put-back"}},
+		{"planned", time.Minute, 600, []string{"m1 is restarting, as planned"}},
+		{"too-long", time.Minute, 2, []string{"m1 is not responding after its restart", "/opt/raftkvd/raftkvd upgrade put-back"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			status := pageStates()["working"]
@@ -217,7 +221,7 @@ func TestPageWithoutAnAnswer(t *testing.T) {
 			s := serve(t, showing(t, newShown(status)))
 			b := browser(t)
 			b.Open(s.URL + pageAt)
-			b.Says("From m1, live")
+			b.Says("Connected to m1")
 			s.Listener.Close()
 			s.CloseClientConnections()
 			b.Says(append(c.says, "No connection for")...)
@@ -234,11 +238,11 @@ func TestPageTellsOfData(t *testing.T) {
 	t.Parallel()
 	status := pageStates()["finished"]
 	status.Members[1].Data = &api.StatusData{Outcome: "unchecked", Text: "the data were changed by <b>1.1.0</b>", Rest: "/srv/db.saved",
-		Copies: []api.DataFile{{Path: "/srv/db.saved"}}, Aside: []api.DataFile{{Path: "/srv/db.aside"}}}
+		Copies: []api.DataFile{{Path: "/srv/db.saved", Version: "1.1.0"}}, Aside: []api.DataFile{{Path: "/srv/db.aside"}}}
 	b := openPage(t, showing(t, newShown(status)))
-	b.Says("m2: the data were changed by <b>1.1.0</b>", "put-back --restore-data")
+	b.Says("The data were changed by <b>1.1.0</b>", "put-back --restore-data")
 	b.Click("Commit")
-	b.Says("nowhere else, are removed on m2: /srv/db.aside", "removed on m2: /srv/db.saved")
+	b.Says("nowhere else, is removed on m2: /srv/db.aside", "removed on m2: /srv/db.saved")
 }
 
 // The timeline has the members in the order of their turns, and each phase as long as it was.
@@ -259,7 +263,7 @@ func TestPageOfALargeFleet(t *testing.T) {
 	t.Parallel()
 	f := newShown(fleetState(1000, 400, 40))
 	b := openPage(t, showing(t, f))
-	b.Says("400 of 1000 members done", "334 of 334 on 1.1.0", "0 of 333 on 1.1.0", "in its turn: 40", "8 of 40 shown")
+	b.Says("400 of 1000 members done", "334 of 334 on 1.1.0", "0 of 333 on 1.1.0", "upgrading: 40", "8 of 40 shown")
 	look(t, b, "fleet-1000", axe(t, b))
 	browsertest.Eval[bool](b, `window.touched = new Set, new MutationObserver(all => all.forEach(r => touched.add(r.target)))
 		.observe($('zones'), { subtree: true, attributes: true, childList: true }), true`)
@@ -270,5 +274,24 @@ func TestPageOfALargeFleet(t *testing.T) {
 	}
 	b.Type("#find", "m977")
 	b.Says("1 found", "m977")
+	quiet(t, b)
+}
+
+// A page that is open outlives a rollback to a server that sends no situation.
+func TestPageWithAnOlderServer(t *testing.T) {
+	t.Parallel()
+	status := pageStates()["failed"]
+	h := showing(t, newShown(status))
+	b := openPage(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != pageAt+"status" {
+			h.ServeHTTP(w, r)
+		} else if err := json.NewEncoder(w).Encode(status); err != nil {
+			t.Log(err)
+		}
+	}))
+	b.Says("Status: failed", "1.1.0 ended 3 times on m3", "reload it")
+	if !slices.Contains(b.Buttons(), "Roll back") || b.Tone() != "bad" {
+		t.Errorf("the tone is %s with the buttons %q", b.Tone(), b.Buttons())
+	}
 	quiet(t, b)
 }

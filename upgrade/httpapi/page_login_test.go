@@ -63,7 +63,7 @@ func TestPageKeepsTheLogin(t *testing.T) {
 	}
 	reload := func() {
 		b.Open(s.URL + pageAt)
-		b.Says("All 3 members run 1.1.0")
+		b.Says("All members run 1.1.0")
 	}
 	reload()
 	<-deposited

@@ -250,7 +250,7 @@ func pageStates() map[string]upgrade.Status {
 	failed := base("failed", "retry", "rollback", "unstage")
 	failed.Run.BackTo, failed.Run.Result, failed.Run.Reason, failed.Run.FailedMember = some("1.0.0"), some("failed"), some("PutBack"), some("m3")
 	failed.FinalState = some("failed: 1.1.0 ended 3 times on m3, and 1.0.0 was put back there. Next: stage a release without that fault, of which the log of m3 may say more. Now: m1 1.0.0, m2 1.1.0, m3 1.0.0.")
-	failed.Progress.Done = 1
+	failed.Progress.Done, failed.Versions = 1, map[string]int{"1.0.0": 2, "1.1.0": 1}
 	failed.Members = members(func(m1, m2, m3 *upgrade.StatusMember) {
 		m2.Version, m2.State = "1.1.0", "done"
 		m3.State, m3.Reason, m3.Message = "failed", some("PutBack"), some("1.1.0 ended 3 times, and 1.0.0 was put back")

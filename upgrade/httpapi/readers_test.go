@@ -295,7 +295,7 @@ func TestPageAmongTooMany(t *testing.T) {
 	b := browser(t)
 	b.Open(s.URL + pageAt)
 	<-again
-	if text := b.Text(); !strings.Contains(text, "From m1, live") {
+	if text := b.Text(); !strings.Contains(text, "Connected to m1") {
 		t.Errorf("after a 429 it says\n%s", text)
 	}
 	status.Run = &upgrade.StatusRun{ID: "r2", Kind: "upgrade", From: "1.0.0", To: "1.2.0"}

@@ -24,7 +24,7 @@ const advised = verb => !status.situation || steps().some(step => step.command?.
 const has = (m, topic) => sent().findings.some(f => f.topic === topic && f.members?.includes(m.id))
 
 // A standalone server may restart before it has reported its turn.
-const vanished = () => single() && !!lostSince && !refusing && sent().severity !== 'warning'
+const vanished = () => single() && !!lostSince && !refusing && !status.paused && steps().every(step => step.command)
 const leaves = m => working() && (['prepared', 'restarting', 'rejoining'].includes(m.state) || vanished())
 const inTurn = m => working() && (m.state === 'granted' || m.state === 'claimed') || leaves(m)
 const excluded = m => (status.run?.forgotten || []).includes(m.id) && (!m.healthy || working())
@@ -59,9 +59,10 @@ function situation() {
   if (upload) return uploading()
   if (lostSince && self() && late(self())) return hanging(self())
   const top = present(sent().findings[0]), count = sent().serving
-  const serving = count && !single() && count.count + ' of ' + count.total + ' members are serving'
+  const serving = lostSince && self() && leaves(self()) ? who(self()) + ' is restarting, as planned.'
+    : count && !single() && count.count + ' of ' + count.total + ' members are serving'
     + (count.why ? ' (' + count.why + ').' : '.')
-  const calm = working() && sent().severity === 'info' && 'No action is required.'
+  const calm = working() && sent().severity === 'info' && steps().every(step => step.command) && 'No action is required.'
   return { ...top, leads: true, advice: advice(),
     detail: [top.detail, serving, !working() && whatRuns(), calm].filter(Boolean).join(' ') }
 }

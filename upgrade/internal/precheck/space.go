@@ -150,15 +150,15 @@ func RoomFor(need, files int64, dir string) finding {
 	want := need + margin(need, have.Total)
 	look := host.ShellLine("df", "-h", dir) + " && " + host.ShellLine("sudo", "du", "-xh", "--max-depth=1", mountPoint(dir)) + " | sort -h"
 	if have.Free < want {
-		f := fails("There is not enough free space in "+dir+".",
-			fmt.Sprintf("%s free, %s needed (%s of that as a reserve)", humanize.Bytes(have.Free), humanize.Bytes(want), humanize.Bytes(want-need)),
+		f := fails("There is not enough free space on the disk.",
+			dir+": "+fmt.Sprintf("%s free, %s needed (%s of that as a reserve)", humanize.Bytes(have.Free), humanize.Bytes(want), humanize.Bytes(want-need)),
 			fmt.Sprintf("Free at least %s there.", humanize.Bytes(want-have.Free)), look)
 		f.Hopeless = have.Free < need // else only the reserve is missing
 		return f
 	}
 	if have.Inodes >= 0 && have.Inodes < files {
-		return fails("There are not enough free inodes in "+dir+".",
-			fmt.Sprintf("%d inodes free, %d needed", have.Inodes, files),
+		return fails("There are not enough free inodes on the disk.",
+			dir+": "+fmt.Sprintf("%d inodes free, %d needed", have.Inodes, files),
 			"Remove files there; each file uses one inode, whatever its size.",
 			host.ShellLine("df", "-i", dir)+" && "+host.ShellLine("sudo", "du", "--inodes", "-x", "--max-depth=1", mountPoint(dir))+" | sort -n")
 	}
@@ -169,7 +169,7 @@ func roomUnknown(dir string, err error) finding {
 	if notHere(err) {
 		return unjudged("free space is not checked on this operating system")
 	}
-	return fails("The free space in "+dir+" cannot be determined.", err.Error(),
+	return fails("The free disk space cannot be determined.", dir+": "+err.Error(),
 		"Check that the disk is mounted and responding.", host.ShellLine("df", "-h", dir))
 }
 

@@ -125,12 +125,14 @@ func (m *moment) runFinding() Finding {
 		}
 	case Working(s) && s.Paused != nil:
 		f.Severity, f.Headline = Warning, strings.TrimSuffix("Paused by "+s.Paused.By, " by ")
-	case Working(s) && w != nil && ReasonOf(w.Reason).Wait == Manual:
+	case Working(s) && NeedsPerson(s):
 		f.Severity, f.Headline, f.Detail = Warning, title+" needs manual intervention", w.Message
 		f.Then, f.Deadline = "The wait times out", w.Until
 	case Working(s):
 		if f.Headline = title + " is in progress"; w != nil {
 			f.Detail = w.Message
+		} else if busy := InFlightIDs(s); len(busy) > 0 && !Single(s) {
+			f.Detail = "Now working on " + names(busy)
 		}
 	case Result(s) == StateCancelled:
 		f.Severity, f.Headline = Warning, title+" was cancelled"

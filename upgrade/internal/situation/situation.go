@@ -160,6 +160,13 @@ func HeldUp(s api.Status) bool {
 		(len(InFlightIDs(s)) == 0 || s.ObservedAt.Sub(w.Since) >= LongWait)
 }
 
+// NeedsPerson reports whether s waits for something that a person has to fix. A member that has just restarted can
+// cause such a wait for a moment, so it has to last.
+func NeedsPerson(s api.Status) bool {
+	w := s.Waiting
+	return w != nil && ReasonOf(w.Reason).Wait == Manual && (Halted(s) || s.ObservedAt.Sub(w.Since) >= MinStartTime)
+}
+
 // TimeLeft estimates the rest of the run; 0 if that is not possible.
 func TimeLeft(s api.Status) time.Duration {
 	if !Working(s) || HeldUp(s) || s.Paused != nil || Cancelling(s) {
