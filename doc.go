@@ -32,7 +32,7 @@
 //	upgrade                       Config, its defaults and hooks (Ready, Stop, Ended); the control loop; operations
 //	upgrade/api                   the fields of requests, status, checks and refusals
 //	upgrade/httpapi               routes, permissions, limits, the client, the status page, the OpenAPI description
-//	upgrade/upgradecmd            commands, flags, output, exit codes
+//	upgrade/upgradecmd            commands and exit codes; output in internal/screen, releases in internal/release
 //	upgrade/httpserver            integration with net/http; the API on the application's port
 //	upgrade/daemon                integration with other servers: stop functions, frameworks that own main
 //	upgrade/metrics               metrics for Prometheus
@@ -76,7 +76,8 @@
 //	feed                          the format of the feed, and its signatures
 //	download                      getting a feed or an archive from a URL or a directory: resuming, tokens, redirects
 //	page                          the status page: its markup, style and scripts; keeping its login over a reload
-//	rollout                       parsing wave sizes and limits
+//	rollout                       the table of run options; parsing wave sizes and limits
+//	situation                     what a status means, and what to do next
 //	window                        maintenance windows, including daylight saving time
 //	publish                       the published directory: GoReleaser's dist, counters, mirrors
 //	datafiles                     making and restoring copies of the application's data

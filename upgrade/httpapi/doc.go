@@ -4,8 +4,8 @@
 //	api, err := httpapi.New(httpapi.Config{Upgrader: orchestrator, Authorize: allowed})
 //	mux.Handle("/api/v3/", api)
 //
-// Authorize decides who may do what, see [Right]. docs/http.md has the routes, with their rights
-// and answers, how to wait for a change, and the limits on requests.
+// Authorize decides who may do what, see [Right]. docs/http.md has the permissions of the routes,
+// how to wait for a change, and the limits on requests.
 //
 // Paths, methods, statuses and bodies are those that clients of Digital Rebar Provision's
 // self-upgrade use, such as drpcli. There are also keys, headers and routes beyond them, which
