@@ -31,6 +31,18 @@ func Failure(s api.Status) string {
 	return cmp.Or(text, "the "+Kind(s.Run)+" did not finish")
 }
 
+// WithoutFailureCount reduces the transcript line of a tolerated failure to its cause. Other lines are unchanged.
+func WithoutFailureCount(line string) string {
+	_, cause, _ := strings.Cut(line, "the run goes on without it: ")
+	return cmp.Or(cause, line)
+}
+
+// nothingToUndo reports whether a server that reports no rollback target has failed before upgrading any member.
+func nothingToUndo(s api.Status) bool {
+	return s.Rollback == nil && s.Run != nil && Ended(s) && !Finished(s) && !IsRollback(s.Run) &&
+		!slices.ContainsFunc(s.Members, func(m api.StatusMember) bool { return m.Version == s.Run.To })
+}
+
 // failedForData reports whether a rollback has failed in a way that a copy of the data might avoid.
 func failedForData(s api.Status) bool {
 	reason, text := value(s.Run.Reason), value(s.FinalState)

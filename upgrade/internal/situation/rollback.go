@@ -32,6 +32,9 @@ func Undoes(s api.Status) bool {
 // Further reports whether a rollback has finished, and an older version can still be reached.
 func Further(s api.Status) bool { return s.Rollback != nil && s.Rollback.Further }
 
+// TargetTooOld reports whether the rollback target cannot read the shared data of a fleet.
+func TargetTooOld(s api.Status) bool { return tooOld(s, Target(s)) }
+
 // Reversible reports whether a member in its turn can roll back locally, automatically or with put-back.
 func Reversible(s api.Status, m api.StatusMember) bool {
 	return s.Run != nil && !IsRollback(s.Run) && Migration(s) == "" && !tooOld(s, s.Run.From) &&
@@ -107,7 +110,7 @@ func AfterRefusal(s api.Status, verb string, no *api.Refusal) Step {
 		}
 		return step("stay on this version, or install a newer release", File)
 	case reasons.RunInProgress:
-		if verb == "rollback" && Target(s) != "" {
+		if verb == "rollback" && (Target(s) != "" || !Working(s)) { // the run may have started since s
 			return step("cancel it and roll back", "rollback", "--now")
 		}
 		return step("watch the progress", "status", "--watch")

@@ -102,7 +102,11 @@ func (p *plan) recoverMembers() bool {
 		p.add(count.Count <= s.Fleet.MinAvailable && len(Down(s)) > 0 || count.Total < count.Needed,
 			"bring the unavailable members back, or add members")
 		stuck := ids(s, func(m api.StatusMember) bool { return m.Healthy && m.Behind != "" })
-		p.add(len(stuck) > 0, "fix or replace the members that cannot catch up: "+names(stuck))
+		text := "fix or replace the members that cannot catch up: " + names(stuck)
+		if IsRollback(s.Run) && Finished(s) { // the current image would have the version that was rolled back
+			text += " (from an image of " + s.Run.To + ")"
+		}
+		p.add(len(stuck) > 0, text)
 		return true
 	}
 	trials, unsynced := p.with(OnTrial), p.notServing(reasons.CatchingUp)
@@ -160,15 +164,20 @@ func (p *plan) atRest() {
 		p.add(true, "install the release that should run everywhere", p.install()...)
 	default:
 		sound := len(p.with(OutOfService, Replaced, OnTrial)) == 0 && len(p.all) == 0
-		p.add(sound && Allows(s, "commit"), "make this version final (no rollback)", "commit")
+		unchanged := Finished(s) && IsRollback(s.Run) && s.Progress.Total > 0 && s.Progress.Skipped == s.Progress.Total
+		p.add(sound && !unchanged && Allows(s, "commit"), "make this version final (no rollback)", "commit")
 	}
 	p.rollback()
 }
 
 func (p *plan) rollback() {
 	s := p.Status
-	p.add((Allows(s, "rollback") || resumesRollback(s)) && (s.Rollback == nil || p.rollbackAdvisable()),
-		"roll back to "+cmp.Or(Target(s), "the previous version"), RollbackCommand(s)...)
+	text := "roll back to " + cmp.Or(Target(s), "the previous version")
+	if way := s.Rollback; way != nil && s.Fleet != nil && len(way.Cannot) > 0 { // no --forget names them
+		text += "; " + names(way.Cannot) + " may not keep it"
+	}
+	p.add((Allows(s, "rollback") || resumesRollback(s)) && (s.Rollback == nil || p.rollbackAdvisable()) &&
+		!nothingToUndo(s), text, RollbackCommand(s)...)
 }
 
 func (p *plan) rollbackAdvisable() bool {

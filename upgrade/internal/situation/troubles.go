@@ -88,7 +88,8 @@ func (m *moment) judgeService(member *api.StatusMember, add addTrouble) {
 		severity = Warning
 	}
 	if member.State == string(tracking.TurnFailed) && !Idle(s) {
-		add(Failed, Warning, "failed its "+Kind(s.Run), cmp.Or(value(member.Message), value(member.Reason)))
+		message := strings.TrimPrefix(value(member.Message), member.ID+" ")
+		add(Failed, Warning, "failed its "+Kind(s.Run), cmp.Or(message, value(member.Reason)))
 	}
 	switch reason := NotServing(s, *member); {
 	case !member.Healthy:
