@@ -90,7 +90,8 @@ func (s *session) tooLateToCancel(now api.Status) error {
 		next = "to roll back:  " + s.tree.hint(s.cmd, situation.RollbackCommand(now)...)
 	}
 	return &advised{&api.Refusal{Kind: api.Conflict, Reason: reasons.NotWorking, Remedy: seeStatus,
-		Message: "the " + situation.Kind(now.Run) + " to " + screen.VersionText(now.Run.To) + " has finished; there is nothing to cancel"}, next, true}
+		Message: "the " + situation.Kind(now.Run) + " to " + screen.VersionText(now.Run.To) +
+			" has finished; there is nothing to cancel"}, next, true}
 }
 
 func removedText(s api.Status) string {

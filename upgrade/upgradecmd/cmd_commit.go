@@ -71,7 +71,8 @@ func (s *session) confirmCommit(ctx context.Context, before api.Status, kept []s
 	to, means := "", "This deletes all previous binaries, although no member reports one."
 	if len(kept) > 0 {
 		to = " to " + kept[0].Version
-		means = "This deletes " + screen.KeptList(before, kept, ", kept", "; ", " beside the binary") + ". Rollback will no longer be possible."
+		means = "This deletes " + screen.KeptList(before, kept, ", kept", "; ", " beside the binary") +
+			". Rollback will no longer be possible."
 	}
 	s.stay(func(v term.View) []string { return screen.FindingLines(v, situation.Of(before, before.ObservedAt)) })
 	all := []string{means}

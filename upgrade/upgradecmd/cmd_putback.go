@@ -162,7 +162,8 @@ func (s *session) inCluster(p *putback.Plan) bool { return p.InCluster() || len(
 func (s *session) afterPutBack(v term.View, p *putback.Plan, out putback.Outcome) (lines []string) {
 	from, to := term.Clean(p.From), term.Clean(p.To)
 	if len(p.Others) > 0 {
-		lines = screen.Row(v, "or", "if "+to+" does not start, put "+term.Clean(p.Others[0])+" in its place:  "+s.putBackAgain("--to", p.Others[0]))
+		lines = screen.Row(v, "or",
+			"if "+to+" does not start, put "+term.Clean(p.Others[0])+" in its place:  "+s.putBackAgain("--to", p.Others[0]))
 	}
 	if !p.Accepted {
 		return lines
@@ -195,9 +196,11 @@ func starts(p *putback.Plan) string {
 }
 
 func (s *session) confirmPutBack(ctx context.Context, p *putback.Plan) error {
-	means := fmt.Sprintf("This restores %s in place of %s at %s.", term.Clean(p.To), term.Clean(p.From), term.Clean(p.Program))
+	means := fmt.Sprintf("This restores %s in place of %s at %s.",
+		term.Clean(p.To), term.Clean(p.From), term.Clean(p.Program))
 	if p.Server != 0 {
-		means = fmt.Sprintf("This kills %s (process %d), aborting its requests, and restores %s at %s.", term.Clean(p.From), p.Server, term.Clean(p.To), term.Clean(p.Program))
+		means = fmt.Sprintf("This kills %s (process %d), aborting its requests, and restores %s at %s.",
+			term.Clean(p.From), p.Server, term.Clean(p.To), term.Clean(p.Program))
 	}
 	whether := "roll back from " + term.Clean(p.From) + " to " + term.Clean(p.To)
 	if p.DataOnly {
@@ -213,7 +216,8 @@ func (s *session) confirmPutBack(ctx context.Context, p *putback.Plan) error {
 		s.sayFirst(text)
 	}
 	if (p.Accepted || p.DataOnly) && s.inCluster(p) {
-		const warning = "warning: this server is a member of a cluster, and put-back does not check quorum. The other members stay as they are."
+		const warning = "warning: this server is a member of a cluster, and put-back does not check quorum. " +
+			"The other members stay as they are."
 		paragraphs = append(paragraphs, warning)
 		s.sayFirst(warning)
 	}

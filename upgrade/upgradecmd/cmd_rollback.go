@@ -255,7 +255,8 @@ func (b wayBack) text(s api.Status) []string {
 			}
 		}
 	} else if len(b.lost) > 0 && b.to != "" {
-		said = append(said, strings.Join(b.lost, " ")+screen.Verb(b.lost, " neither runs nor keeps ", " neither run nor keep ")+b.to+": it will be refused.")
+		said = append(said, strings.Join(b.lost, " ")+
+			screen.Verb(b.lost, " neither runs nor keeps ", " neither run nor keep ")+b.to+": it will be refused.")
 	} else if len(b.lost) > 0 {
 		said = append(said, strings.Join(b.lost, " ")+screen.Verb(b.lost, " is", " are")+" not known to keep a previous binary.")
 	}
@@ -275,7 +276,8 @@ func (b wayBack) counted(s api.Status) string {
 		said = append(said, screen.CountOf(s, b.home)+screen.Verb(b.home, " runs ", " run ")+oldVersion(b)+" already.")
 	}
 	if len(b.lost) > 0 {
-		said = append(said, screen.Abridged(b.lost)+screen.Verb(b.lost, " is", " are")+" not known to keep "+oldVersion(b)+", and cannot roll back.")
+		said = append(said, screen.Abridged(b.lost)+screen.Verb(b.lost, " is", " are")+
+			" not known to keep "+oldVersion(b)+", and cannot roll back.")
 	}
 	return strings.Join(said, " ")
 }

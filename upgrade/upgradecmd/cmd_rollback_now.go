@@ -33,7 +33,8 @@ func (s *session) rollbackNow(ctx context.Context, c client, before api.Status) 
 	id, err := c.Rollback(ctx, o)
 	var no *api.Refusal
 	if errors.As(err, &no) && no.Reason == reasons.RunInProgress { // it does not know what was asked for
-		return &advised{no, "this member runs an earlier version: ask one that was upgraded (--endpoint URL), or cancel the upgrade, then roll back:  " +
+		return &advised{no, "this member runs an earlier version: ask one that was upgraded (--endpoint URL), " +
+			"or cancel the upgrade, then roll back:  " +
 			s.tree.hint(s.cmd, "cancel"), true}
 	}
 	if err != nil {
@@ -60,7 +61,8 @@ func (s *session) rollbackNow(ctx context.Context, c client, before api.Status) 
 // sayNothingBack says that the run which was to be taken back had ended by then, and that
 // no member runs what it was about.
 func (s *session) sayNothingBack(before api.Status) error {
-	s.done("unchanged", "run "+term.ShortRun(before.Run.ID)+" is over, and no member runs "+term.Clean(before.Run.To)+": there is nothing to roll back",
+	s.done("unchanged", "run "+term.ShortRun(before.Run.ID)+" is over, and no member runs "+
+		term.Clean(before.Run.To)+": there is nothing to roll back",
 		map[string]any{"run": before.Run.ID})
 	if before.Status != string(tracking.Working) {
 		s.stay(func(v term.View) []string { return furtherLines(v, before) })

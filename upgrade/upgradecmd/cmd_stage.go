@@ -110,14 +110,16 @@ func (s *session) send(ctx context.Context, c client, file *archiveFile, before 
 	}
 	if body.sentAll() {
 		s.done("uploaded",
-			term.SizeText(file.Size)+" to "+to+" in "+term.TookText(body.took(began))+", sha256 "+term.ShortDigest(string(file.Digest), 6, 4),
+			term.SizeText(file.Size)+" to "+to+" in "+term.TookText(body.took(began))+
+				", sha256 "+term.ShortDigest(string(file.Digest), 6, 4),
 			map[string]any{"bytes": file.Size, "digest": file.Digest, "to": before.ObservedBy})
 	}
 	if staged.Already && s.cmd.Name() == "stage" {
 		s.warnStaged(before)
 	}
 	text := stagedText(before, staged, s.asked.Forget)
-	s.done("staged", text, map[string]any{"run": staged.Run, "digest": file.Digest, "already": staged.Already, "version": staged.Release.Manifest.Version})
+	s.done("staged", text, map[string]any{"run": staged.Run, "digest": file.Digest, "already": staged.Already,
+		"version": staged.Release.Manifest.Version})
 	return staged, nil
 }
 
@@ -143,7 +145,8 @@ func (s *session) leftUpload(ctx context.Context, c client, file *archiveFile) {
 		status := tracking.Status(now.Status)
 		switch ours := now.Run != nil && now.Run.Archive == string(file.Digest); {
 		case ours && status == tracking.Staging:
-			s.ifLeft("The whole archive was sent, and the members continue staging it.", "Watch:  "+hint("status", "--watch"), "Remove it:  "+hint("unstage"))
+			s.ifLeft("The whole archive was sent, and the members continue staging it.",
+				"Watch:  "+hint("status", "--watch"), "Remove it:  "+hint("unstage"))
 			return
 		case ours && status == tracking.Staged:
 			s.ifLeft("The whole archive was sent, and it is staged.", "Start it:  "+hint("start"), "Remove it:  "+hint("unstage"))
@@ -235,5 +238,6 @@ func (s *session) inTheWay(ctx context.Context, c client, err error) error {
 		return &advised{&told, "that upgrade is in progress; watch it:  " + s.tree.hint(s.cmd, "status", "--watch"), true}
 	}
 	told.Message += ", and was not started"
-	return &advised{&told, "replace it with this archive:  " + s.tree.hint(s.cmd, "unstage") + " && " + s.tree.hint(s.cmd, s.words()...), true}
+	return &advised{&told,
+		"replace it with this archive:  " + s.tree.hint(s.cmd, "unstage") + " && " + s.tree.hint(s.cmd, s.words()...), true}
 }

@@ -27,7 +27,8 @@ func (s *session) restoreOnly(ctx context.Context, before api.Status) error {
 	ask, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
 	path := before.ProgramPath
-	if !situation.Single(before) || path == "" || !slices.ContainsFunc(s.askEndpoints(ask), func(r endpointReply) bool { return r.answers(path) }) {
+	if !situation.Single(before) || path == "" ||
+		!slices.ContainsFunc(s.askEndpoints(ask), func(r endpointReply) bool { return r.answers(path) }) {
 		return &api.Refusal{Kind: api.Conflict, Reason: reasons.RolledBack,
 			Message: "the binary is already rolled back, and only its data is left to restore",
 			Remedy: "run this command on the machine of each server that status names:  " +

@@ -208,7 +208,7 @@ func sleepFor(ctx context.Context, text string) error {
 	}
 }
 
-// member is the one that an address belongs to: 10.0.0.12 is m2.
+// member12 returns the member that an address belongs to: 10.0.0.12 is m2.
 func member12(host string) string {
 	i := strings.LastIndexByte(strings.Split(host, ":")[0], '.')
 	return "m" + strings.TrimPrefix(strings.Split(host, ":")[0][i+1:], "1")

@@ -113,9 +113,11 @@ func newUploadBody(file *archiveFile, told func(int64), cancel context.CancelCau
 func (b *uploadBody) stop() { b.timer.Stop() }
 
 func (b *uploadBody) stalled() {
-	text := "the server read nothing of the upload for " + term.LimitText(pieceLimit) + ": the upload is aborted, and the server discards it"
+	text := "the server read nothing of the upload for " + term.LimitText(pieceLimit) +
+		": the upload is aborted, and the server discards it"
 	if b.sentAll() {
-		text = "the server has the whole archive, and did not respond for " + term.LimitText(answerLimit) + ": see its status before trying again"
+		text = "the server has the whole archive, and did not respond for " + term.LimitText(answerLimit) +
+			": see its status before trying again"
 	}
 	b.cancel(&stallError{text})
 }

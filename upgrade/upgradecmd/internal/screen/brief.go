@@ -21,19 +21,19 @@ func briefScreen(v term.View, s api.Status, head, tail []string, height int) []s
 		if rows := rowLines(v, s, room-1); len(rows) > 0 {
 			lines = append(append(lines, ""), rows...)
 		}
-	} else if !situation.Ended(s) { // the end of a run names who has failed and who is down
+	} else if !situation.Ended(s) { // the result names the members that have failed
 		lines = append(lines, rowLines(v, s, room)...)
 	}
 	return append(lines, tail...)
 }
 
-// Of a brief status for programs.
+// Limits of a brief status in plain output.
 const (
 	plainRows  = 8 // members
 	plainLines = 2 // of the transcript
 )
 
-// briefPlain returns the members that a brief status for programs has lines for, and the line that counts the others.
+// briefPlain returns the members that a brief plain status lists, and the line that counts the others.
 func briefPlain(v term.View, s api.Status) (members []api.StatusMember, more []string) {
 	shown, rest := notables(v, s, plainRows)
 	for _, m := range shown {

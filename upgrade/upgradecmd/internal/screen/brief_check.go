@@ -100,7 +100,7 @@ func briefReadyText(r api.CheckReport, later unasked) string {
 	return text + ", " + humanize.Count(len(warned), "warning", "warnings") + " (" + andMore(findingParts(warned), maxParts, ", ") + ")"
 }
 
-// briefChecks are the checks that a brief report for programs has lines for: one for each finding.
+// briefChecks returns the checks that a brief plain report lists: one for each finding.
 func briefChecks(v term.View, checks []api.Check) (shown []api.Check, more []string) {
 	all := findings(Problems(checks))
 	for _, f := range all[:min(len(all), plainRows)] {

@@ -66,7 +66,7 @@ func stateWord(s api.Status, m api.StatusMember) string {
 type census struct {
 	versions, states, zones counts
 	doneIn, busyIn          counts // by zone
-	inFlight, silent        int    // silent ones are not in flight
+	inFlight, silent        int    // unresponsive members are not in flight
 }
 
 func censusOf(s api.Status) census {
@@ -147,7 +147,7 @@ func countLines(v term.View, s api.Status) []string {
 	return lines
 }
 
-// countsPlain is countLines for programs.
+// countsPlain is countLines for scripts.
 func countsPlain(v term.View, s api.Status) (lines []string) {
 	if !situation.Large(s) {
 		return nil

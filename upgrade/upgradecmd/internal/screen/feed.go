@@ -67,7 +67,7 @@ func feedHead(v term.View, f *api.StatusFeed) []string {
 	}
 	if f.Problem != nil {
 		p := *f.Problem
-		p.Until = time.Time{} // it is tried again then, and may well last
+		p.Until = time.Time{} // it is retried then, and may fail again
 		lines = append(lines, whyLines(v, "Problem", &p)...)
 	}
 	return lines
@@ -148,14 +148,15 @@ func bakeLines(v term.View, s api.Status) (lines []string) {
 	if last == nil {
 		return lines
 	}
-	text := term.Clean(last.Version) + " is monitored until " + v.Clock(last.Until) + ", and rolled back if it keeps crashing or stays unhealthy"
+	text := term.Clean(last.Version) + " is monitored until " + v.Clock(last.Until) +
+		", and rolled back if it keeps crashing or stays unhealthy"
 	if crashes > 0 {
 		text += fmt.Sprintf("; crashes so far: %d", crashes)
 	}
 	return labelled(v, "Bake", text)
 }
 
-// feedPlain is bakeLines and FeedLines for programs.
+// feedPlain is bakeLines and FeedLines for scripts.
 func feedPlain(v term.View, s api.Status) (lines []string) {
 	stamp := func(name string, t time.Time) string {
 		if t.IsZero() {

@@ -14,7 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// startedVersion is VersionOf, but for a member that is away: that has last spoken before it started the new program.
+// startedVersion is VersionOf, except that a restarting member is shown with the version that it is starting.
 func startedVersion(s api.Status, m api.StatusMember) string {
 	if situation.Restarting(m) && s.Run != nil && s.Status == string(tracking.Working) {
 		return VersionText(s.Run.To)
@@ -22,8 +22,8 @@ func startedVersion(s api.Status, m api.StatusMember) string {
 	return VersionOf(m)
 }
 
-// PutBackOn is the put-back to paste on the machine of the member id. The path of a program that is called
-// like this one takes the place of its name; any other one may have no commands.
+// PutBackOn returns the put-back command for the machine of the member id. If its binary has the same name as this
+// one, the command starts with its path. Any other binary may lack the commands, and is passed with --program.
 func PutBackOn(v term.View, s api.Status, id string, flags ...string) string {
 	file := ""
 	if id == s.ObservedBy || situation.Single(s) {
@@ -44,9 +44,9 @@ func PutBackOn(v term.View, s api.Status, id string, flags ...string) string {
 	return v.Hint(append(PutBackWords(file), flags...)...)
 }
 
-// SilentLines say how to go back from a server that has not answered for long, and may
-// hang on a new version; none if it was last seen at something else. Whoever prints
-// them neither cuts nor breaks the command.
+// SilentLines explain how to roll back a server that has not responded for a long time, and may hang on a new
+// version. There are none unless an upgrade was in progress.
+// The caller must not truncate or wrap the command.
 func SilentLines(v term.View, last api.Status, silent time.Duration) []string {
 	if !situation.Working(last) || silent < situation.MinStartTime || !situation.Reversible(last, silentMemberOf(last)) {
 		return nil
@@ -63,7 +63,7 @@ func SilentLines(v term.View, last api.Status, silent time.Duration) []string {
 	}
 }
 
-// SilentID is the member that most likely hangs if nobody has answered since last; "" if it may be one of several.
+// SilentID returns the member that most likely hangs if none has responded since last; "" if that is ambiguous.
 func SilentID(last api.Status) string {
 	switch busy := situation.InFlightIDs(last); {
 	case len(busy) == 0, slices.Contains(busy, last.ObservedBy):

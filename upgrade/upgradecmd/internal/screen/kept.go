@@ -14,19 +14,19 @@ func StagedWord(s api.Status) string {
 	return "archive"
 }
 
-// A Keep is a version that is kept from before, and who keeps it.
+// A Keep is a previous version, and the members that keep it.
 type Keep struct {
 	Version string
 	Members []string
 }
 
-// KeptPhrase says what is kept from before, and where; "" if nothing is.
+// KeptPhrase names the previous versions, and the members that keep them; "" if there are none.
 func KeptPhrase(s api.Status) string {
 	return KeptList(s, KeptOn(s), " is kept", ", ", "")
 }
 
-// KeptList writes a list of what is kept, with what there is to say after its
-// first version, and where that is on a server alone.
+// KeptList formats list. say follows the first version, and between separates the entries.
+// On a standalone server, where replaces the names of the members.
 func KeptList(s api.Status, list []Keep, say, between, where string) string {
 	parts := make([]string, len(list))
 	for i, k := range list {
@@ -39,7 +39,7 @@ func KeptList(s api.Status, list []Keep, say, between, where string) string {
 	return PartsOf(s, parts, between)
 }
 
-// KeptOn lists what is kept from before, in the order of the members.
+// KeptOn lists the previous versions, in the order of the members.
 func KeptOn(s api.Status) []Keep {
 	var list []Keep
 	for _, m := range s.Members {

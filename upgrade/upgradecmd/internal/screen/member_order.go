@@ -31,8 +31,8 @@ func rank(m api.StatusMember) int {
 	return 2
 }
 
-// fit chooses which members to show when there is room for n lines only: those
-// at work, waiting or failed before the others. The rest is summed up in one.
+// fit chooses which members to show in n lines. Members that are in flight,
+// waiting or failed come first. One line summarizes the rest.
 func fit(all []api.StatusMember, n int, limited bool) (shown, rest []api.StatusMember) {
 	if !limited || len(all) <= n {
 		return all, nil

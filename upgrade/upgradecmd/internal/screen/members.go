@@ -93,7 +93,7 @@ func versions(from, to string) string {
 }
 
 // VersionText is a version that may not be known: an archive without manifest.json has
-// none, and its program is first asked at the start.
+// none until its binary is probed at the start of the run.
 func VersionText(version string) string {
 	if version == "" {
 		return "?"
@@ -101,8 +101,8 @@ func VersionText(version string) string {
 	return term.Clean(version)
 }
 
-// memberLines is the part about the members: a table, or for a server alone
-// where its one turn stands. At most limit lines; 0 is no limit.
+// memberLines returns the table of members, or the current step of a standalone server,
+// in at most limit lines; 0 is no limit.
 func memberLines(v term.View, s api.Status, limit int) []string {
 	if len(s.Members) == 0 {
 		return nil
@@ -157,7 +157,7 @@ func memberLines(v term.View, s api.Status, limit int) []string {
 	return append(lines, words[:min(len(words), said)]...)
 }
 
-// stagingLines say who has the archive already.
+// stagingLines show which members have the archive.
 func stagingLines(v term.View, s api.Status) []string {
 	parts := make([]string, len(s.Members))
 	for i, m := range s.Members {
@@ -180,7 +180,7 @@ func messages(v term.View, s api.Status, members []api.StatusMember) []string {
 	var lines []string
 	for _, m := range members {
 		if s.Waiting != nil && deref(m.Message) == s.Waiting.Message || situation.Restarting(m) {
-			continue // that is told in full
+			continue // shown in full elsewhere
 		}
 		if situation.InFlight(m.State) && deref(m.Message) != "" {
 			lines = append(lines, term.Wrap(term.Clean(m.ID)+": ", "  ", term.Clean(*m.Message), v.Width)...)

@@ -26,11 +26,11 @@ type Outage struct {
 	// Once it is over.
 	Through string
 	Took    time.Duration
-	Missed  int // lines of the transcript that nobody can show any more
+	Missed  int // lines of the transcript that are no longer available
 	Follow  int // lines that were written meanwhile
 }
 
-// outageLines are shown while nobody answers, and nobody said that so it would be.
+// outageLines are shown during an unplanned loss of contact with all members.
 func outageLines(v term.View, o Outage) []string {
 	lines := append([]string{""}, term.Wrap("Connection lost at "+v.Clock(o.Since)+": ", "  ", causeText(o.Err), v.Width)...)
 	where := "cluster"

@@ -30,7 +30,7 @@ func PlanText(v term.View, p api.PlanReport, file string) []string {
 	default:
 		lines = append(lines, planTable(v, p)...)
 	}
-	if p.Ready || !v.Brief { // a brief screen needs the room for what is in the way
+	if p.Ready || !v.Brief { // a brief screen needs the space for the blocking checks
 		lines = slices.Concat(lines, []string{""}, planWaves(v, p), planGates(v, p), planCost(v, p))
 	}
 	if v.Brief && p.Ready && len(p.Problems) > 0 {
@@ -109,7 +109,7 @@ func planGates(v term.View, p api.PlanReport) []string {
 		"done when         restarted, new binary runs, "+done+" for "+steady), planRows(v, "Limits", limit)...)
 }
 
-// planCost says what clients notice, and what the way back is.
+// planCost describes the impact on clients, and the rollback target.
 func planCost(v term.View, p api.PlanReport) (lines []string) {
 	if len(p.Cost) > 0 && !v.Brief {
 		lines = []string{""}
@@ -157,7 +157,8 @@ func planTable(v term.View, p api.PlanReport) []string {
 		}
 		t.Add(append(row, term.Clean(step.Because), lastTime(step))...)
 	}
-	return append(t.Lines(), "   The leader at that time goes last, even if it is no longer "+term.Clean(p.Steps[len(p.Steps)-1].Member)+".")
+	return append(t.Lines(),
+		"   The leader at that time goes last, even if it is no longer "+term.Clean(p.Steps[len(p.Steps)-1].Member)+".")
 }
 
 // lastTime is measured or unknown, never guessed.

@@ -18,7 +18,7 @@ type Output struct {
 	Resized          func() (c <-chan os.Signal, stop func())
 }
 
-// A Reporter shows what goes on while a command works. There is one for each
+// A Reporter shows the progress of a command. There is one for each
 // mode. Its methods may be called by several goroutines.
 type Reporter interface {
 	Doing(text string)                    // what is going on, until the next call
@@ -32,7 +32,7 @@ type Reporter interface {
 	Close()               // nothing is shown any more
 }
 
-// A Step of a command that is over, as a word, a text and for programs fields.
+// A Step is a completed part of a command: a word, a text, and fields for JSON output.
 type Step struct {
 	Word, Text string
 	Fields     map[string]any
@@ -98,8 +98,8 @@ func (m *meter) add(now time.Time, sent int64) {
 	}
 }
 
-// rate returns bytes a second, 0 if it cannot be told yet. While nothing goes it
-// sinks.
+// rate returns bytes per second; 0 if that is not known yet. The rate falls while
+// nothing is sent.
 func (m *meter) rate(now time.Time) float64 {
 	if len(m.marks) == 0 {
 		return 0

@@ -11,18 +11,18 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// A Digest stands for the transcript in a brief watch. It lets the first lines about trouble through, and tells the progress by
+// A Digest replaces the transcript in a brief watch. It passes the first failures on, and derives the progress from
 // the status: the record keeps too few lines for a watcher to see them all.
 type Digest struct {
 	troubles int // lines about members so far
-	wave     int // that was told last
+	wave     int // last reported
 	part     int // of the members that was done then, in tenths or quarters
 	cuts     int // lines about cut requests
 }
 
 const (
 	maxTroubles  = 3
-	maxToldWaves = 10 // of more, only the tenths of the members are told
+	maxToldWaves = 10 // with more waves, progress is reported only in tenths of the members
 
 	typeProgress = "progress" // of a line of the digest that a live view shows better
 )
@@ -49,7 +49,7 @@ func (d *Digest) Line(v term.View, l tracking.Line) (tracking.Line, bool) {
 	return l, d.troubles <= maxTroubles+1
 }
 
-// Status returns a line if s is at another wave, or another tenth of its members; a quarter, where the waves are told.
+// Status returns a line for each new wave and quarter of the members; if waves are not reported, for each tenth.
 func (d *Digest) Status(s api.Status) (tracking.Line, bool) {
 	if s.Status != string(tracking.Working) {
 		return tracking.Line{}, false

@@ -34,7 +34,7 @@ type plainReporter struct {
 	started bool // by this command, which said so
 
 	view    func(server time.Duration) term.View
-	silence time.Time // since when nobody answers, once it was said how to go back
+	silence time.Time // start of the outage for which the put-back command was shown
 
 	stop    chan struct{}
 	stopped sync.WaitGroup
@@ -68,7 +68,8 @@ func (r *plainReporter) Close() {
 func (r *plainReporter) pulse() {
 	now := time.Now()
 	v := r.view(r.ahead)
-	if w := r.latest.Waiting; v.Brief && w != nil && !situation.Soaking(r.latest) && v.Now.Sub(w.Since) >= situation.LongWait && !sameWait(r.waiting, w) {
+	if w := r.latest.Waiting; v.Brief && w != nil && !situation.Soaking(r.latest) &&
+		v.Now.Sub(w.Since) >= situation.LongWait && !sameWait(r.waiting, w) {
 		r.waiting = w
 		r.say("waiting " + waitingPlain(v, w))
 	}
@@ -156,7 +157,7 @@ func (r *plainReporter) Status(s api.Status, heard time.Time) {
 	was, is := r.waiting, s.Waiting
 	v := r.view(r.ahead)
 	if v.Brief && !sameWait(was, is) {
-		is = nil // with many turns in flight one is always waited for; pulse tells a wait that lasts
+		is = nil // a large run always waits for some turn; pulse reports long waits
 	}
 	r.waiting = is
 	switch {

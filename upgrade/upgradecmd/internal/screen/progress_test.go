@@ -62,7 +62,7 @@ func TestMeter(t *testing.T) {
 	}
 }
 
-// A version that nobody knows yet leaves no gap in a sentence.
+// An unknown version leaves no gap in a sentence.
 func TestUnknownVersion(t *testing.T) {
 	for _, c := range []struct{ from, to, want string }{{"1.0.0", "", "1.0.0 -> ?"}, {"1.0.0", "1.1.0", "1.0.0 -> 1.1.0"}, {"", "1.1.0", "1.1.0"}} {
 		if got := versions(c.from, c.to); got != c.want {

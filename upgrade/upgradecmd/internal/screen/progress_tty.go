@@ -38,7 +38,7 @@ type ttyReporter struct {
 	kept   []string                 // by keepWhole
 	said   bool                     // that the clocks differ
 
-	silence time.Time // since when nobody answers, once it was said how to go back
+	silence time.Time // start of the outage for which the put-back command was shown
 
 	stop    chan struct{}
 	stopped sync.WaitGroup
@@ -100,7 +100,7 @@ func (r *ttyReporter) redraw() {
 	}
 }
 
-// stay takes the region away, writes lines that stay, and draws it again.
+// stay clears the region, writes permanent lines, and redraws the region.
 func (r *ttyReporter) stay(lines ...string) {
 	r.above(func() { r.print(lines...) })
 }
@@ -229,7 +229,7 @@ func WatchLines(v term.View, s api.Status) []string {
 // isCut reports whether a region would cut line.
 func isCut(v term.View, line string) bool { return v.Width > 0 && term.Width(line) >= v.Width }
 
-// keepWhole lets the commands of a hang stay, once each, if the region has no room for one of them.
+// keepWhole prints each rescue command once above the region, if the region would truncate one of them.
 func (r *ttyReporter) keepWhole() {
 	v := r.view(r.ahead)
 	lines := rescueLines(v, r.latest)
@@ -244,7 +244,7 @@ func (r *ttyReporter) keepWhole() {
 	}
 }
 
-// stopText names the mildest verb that stops a run, or the one that lets it go on; "" while
+// stopText names the least disruptive command that stops a run, or the one that resumes it; "" while
 // it is being cancelled.
 func stopText(v term.View, s api.Status) string {
 	switch {
@@ -290,7 +290,7 @@ func transcriptLines(v term.View, l tracking.Line) []string {
 	return lines
 }
 
-// bad reports whether a line tells of something that went wrong.
+// bad reports whether a line describes a failure.
 func bad(l tracking.Line) bool {
 	switch l.Type {
 	case "member.failed", "member.exited", "member.put-back", "member.tolerated":

@@ -84,11 +84,11 @@ func CheckText(v term.View, r api.CheckReport, file string, all bool) []string {
 	return lines
 }
 
-// unasked are members whose machines nobody has looked at: each does that itself when the
+// unasked are members whose machines have not been checked: each runs its own checks when the
 // upgrade is started.
 type unasked []string
 
-// text says of a report that nothing is in the way who has said so, and who has not.
+// text names the members that have passed the checks, and those that were not checked.
 func (ids unasked) text(r api.CheckReport) string {
 	if len(r.Members) > situation.MaxListed {
 		return fmt.Sprintf("%d are ready. %s%s when the upgrade starts.", len(r.Members)-len(ids), Abridged(ids),
@@ -175,7 +175,7 @@ func NotReadyText(checks []api.Check, brief bool) string {
 	return text + "."
 }
 
-// CheckPlain is a check with one record a line, for programs.
+// CheckPlain is a check with one record a line, for scripts.
 func CheckPlain(v term.View, r api.CheckReport) []string {
 	t, checks, more := term.Table{}, r.Checks, []string(nil)
 	if v.Brief {
@@ -191,7 +191,7 @@ func CheckPlain(v term.View, r api.CheckReport) []string {
 		case c.Seen == "" || c.Result == api.Pass:
 		case c.Result == api.NotRun:
 			text = term.Clean(c.Seen)
-		default: // the title says what, and of the cluster also who
+		default: // the title has the finding and, for a cluster check, the members
 			text += "  seen=" + term.Quote(c.Seen)
 		}
 		if c.Result == api.Fail {

@@ -111,7 +111,7 @@ func failedLines(v term.View, s api.Status) []string {
 	return slices.Concat(lines, outputLines(s), Row(v, "now", RunningText(s)))
 }
 
-// HistoryText has two lines for each run, the second one for how it ended, and a third for the note of who has cancelled it.
+// HistoryText has two lines for each run, the second for its result, and a third if its cancellation has a note.
 func HistoryText(runs []tracking.Ending) []string {
 	if len(runs) == 0 {
 		return []string{"No upgrade has ended yet."}
@@ -133,7 +133,7 @@ func HistoryText(runs []tracking.Ending) []string {
 	return lines
 }
 
-// outputLines shows what the failed program wrote last, on the first member that tells. Lines are not
+// outputLines shows the last output of the failed binary, from one member that reports it. Lines are not
 // wrapped, so that they can be copied and searched for.
 func outputLines(s api.Status) (lines []string) {
 	var shown *api.StatusMember
@@ -152,7 +152,7 @@ func outputLines(s api.Status) (lines []string) {
 	return lines
 }
 
-// outputPlain is the output of every member that tells, for programs.
+// outputPlain is outputLines for scripts, and covers every member.
 func outputPlain(s api.Status) (lines []string) {
 	for _, m := range s.Members {
 		for _, line := range m.Output {

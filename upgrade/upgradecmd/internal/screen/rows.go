@@ -56,7 +56,7 @@ func (c counts) sum() (n int) {
 // minRows is how many members a brief screen shows however much else it has to say.
 const minRows = 2
 
-// rowLines is the table of a brief screen, in room lines; none if nobody is in flight or in trouble.
+// rowLines is the table of a brief screen, in room lines; none if no member is in flight or in trouble.
 func rowLines(v term.View, s api.Status, room int) []string {
 	shown, rest := notables(v, s, max(room-1, minRows))
 	if len(rest) > 0 {
@@ -65,7 +65,7 @@ func rowLines(v term.View, s api.Status, room int) []string {
 	if len(shown) == 0 {
 		return nil
 	}
-	// Long names leave no room for zones; their counts stand above.
+	// Long names leave no space for zones, which are counted above the table.
 	zones := hasZones(s) && (v.Width >= 120 || !slices.ContainsFunc(shown, func(m notable) bool { return len(m.ID)+len(m.Zone) > idWidth }))
 	t := term.Table{Min: []int{1}}
 	add := func(sign, id, zone string, cells ...string) {

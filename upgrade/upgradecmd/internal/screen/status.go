@@ -53,7 +53,8 @@ func StatusText(v term.View, s api.Status, sit situation.Situation) []string {
 // recentLines are the last lines of the transcript, without those that the result repeats.
 func recentLines(v term.View, s api.Status) []string {
 	log := slices.DeleteFunc(slices.Clone(s.Transcript.Lines), func(l tracking.Line) bool {
-		return situation.Ended(s) && slices.Contains([]string{"run.failed", "run.finished", "member.data", "member.put-back"}, l.Type)
+		return situation.Ended(s) &&
+			slices.Contains([]string{"run.failed", "run.finished", "member.data", "member.put-back"}, l.Type)
 	})
 	lines, first := []string{""}, "Last lines  "
 	for _, l := range log[max(0, len(log)-lastLines):] {
@@ -154,8 +155,8 @@ func RunningText(s api.Status) string {
 	return Product(s) + " " + PartsOf(s, parts, ", ")
 }
 
-// lineText is one line of the transcript as people read it; a long one goes on
-// below itself.
+// lineText formats a line of the transcript for a terminal. A long line is wrapped
+// with a hanging indent.
 func lineText(v term.View, first string, l tracking.Line) []string {
 	member := term.Clean(l.Member)
 	if member == "" {
@@ -200,7 +201,7 @@ func lineWords(l tracking.Line) (word, text string) {
 	return word, text
 }
 
-// linePlain is one line of the transcript for programs and logs.
+// linePlain is one line of the transcript for scripts and logs.
 func linePlain(l tracking.Line) string {
 	word, text := lineWords(l)
 	parts := []string{term.Stamp(l.At)}

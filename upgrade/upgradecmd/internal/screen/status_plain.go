@@ -65,7 +65,7 @@ func statusPlain(v term.View, s api.Status, sit situation.Situation) []string {
 		cannot = SetOf(s.Rollback.Cannot)
 	}
 	for _, m := range members {
-		if situation.Idle(s) { // nobody has a turn, or waits for one
+		if situation.Idle(s) { // no member has a turn, or waits for one
 			m.State, m.Since, m.Until, m.Reason = "-", nil, nil, nil
 		}
 		line := fmt.Sprintf("%s  %s  %s  %s", term.Clean(m.ID), term.Clean(m.Role), VersionOf(m), term.Clean(m.State))

@@ -42,8 +42,8 @@ func CommandsIn(v term.View, text string) string {
 	return situation.ExpandCommands(text, func(words ...string) string { return term.Whole(v.Hint(words...)) })
 }
 
-// PutBackWords are the command for the server whose program lies at path, "" if that
-// is not known. The program itself need not be told where it lies.
+// PutBackWords returns the put-back command for the binary at path, which is "" if unknown.
+// It omits --program if that is the running binary.
 func PutBackWords(path string) []string {
 	if self, err := os.Executable(); err == nil && path != "" {
 		if own, err := putback.Server(self); err != nil || own != path {
@@ -58,7 +58,7 @@ func Row(v term.View, word, text string) []string {
 	return term.Wrap("  "+term.Pad(word, 6)+" ", "         ", commandLast(text), v.Width)
 }
 
-// commandLast keeps the command whole that ends a text, behind a colon and two blanks.
+// commandLast prevents wrapping inside a command that ends a text, after a colon and two spaces.
 func commandLast(text string) string {
 	if i := strings.LastIndex(text, ":  "); i >= 0 {
 		return text[:i+3] + term.Whole(text[i+3:])
@@ -66,7 +66,7 @@ func commandLast(text string) string {
 	return text
 }
 
-// waitingPlain is a wait on one line, for programs.
+// waitingPlain is a wait on one line, for scripts.
 func waitingPlain(v term.View, w *tracking.Waiting) string {
 	var parts []string
 	add := func(key, value string) {
@@ -109,7 +109,7 @@ func pausedLines(v term.View, s api.Status) []string {
 	return term.Wrap("", "  ", line, v.Width)
 }
 
-// GoesBackText tells both as one thing.
+// GoesBackText describes a cancellation and the rollback that follows it as one operation.
 func GoesBackText(s api.Status) string {
 	return "rolling back to " + term.Clean(s.Run.GoesBack.To) + ": the upgrade to " + term.Clean(s.Run.To) + " is being cancelled first"
 }

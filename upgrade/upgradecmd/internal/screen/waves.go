@@ -107,7 +107,7 @@ func limitsText(w *api.Waves, failed int) string {
 // notesText joins the notes about the waves.
 func notesText(v term.View, w *api.Waves) string { return ServerText(v, strings.Join(w.Notes, "; ")) }
 
-// wavesLines tell the waves of a run; none without a rollout.
+// wavesLines describe the waves of a run; none without a rollout.
 func wavesLines(v term.View, s api.Status) []string {
 	w := s.Waves
 	if w == nil {
@@ -127,7 +127,7 @@ func wavesLines(v term.View, s api.Status) []string {
 	return lines
 }
 
-// wavesPlain is wavesLines for programs.
+// wavesPlain is wavesLines for scripts.
 func wavesPlain(v term.View, s api.Status) []string {
 	w := s.Waves
 	if w == nil {
