@@ -92,6 +92,11 @@ func (s *session) foreseenRefusal(before api.Status) error {
 		}
 		return s.advise(no, before)
 	}
+	if situation.TargetTooOld(before) {
+		no.Reason = reasons.DataNotReadable
+		no.Message = term.Clean(way.To + " cannot read the shared data any more, according to " + before.Fleet.Oldest)
+		return s.advise(no, before)
+	}
 	if before.Fleet != nil {
 		return nil // the server leaves out those that keep nothing
 	}

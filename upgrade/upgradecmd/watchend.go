@@ -179,7 +179,7 @@ func (w *watch) runID() string {
 
 // followedText says that somebody was quicker than this watch.
 func followedText(v term.View, before, now api.Status) []string {
-	text := "failed: run " + term.ShortRun(before.Run.ID) + ", and continues as run " + term.ShortRun(now.Run.ID)
+	text := "failed: run " + term.ShortRun(before.Run.ID) + "; it continues as run " + term.ShortRun(now.Run.ID)
 	if situation.IsRollback(now.Run) && !situation.IsRollback(before.Run) {
 		text = "rolled back: run " + term.ShortRun(before.Run.ID) + ", as run " + term.ShortRun(now.Run.ID)
 	}

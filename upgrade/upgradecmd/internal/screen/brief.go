@@ -10,12 +10,25 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// briefScreen puts the counts and the rows of s between head and tail, in height lines. The rows get what the rest leaves.
+// briefScreen puts the counts and the rows of s between head and tail, in height lines. The rows get the remaining
+// space. If that is too little, blank lines are dropped first, and then the lines about waves.
 func briefScreen(v term.View, s api.Status, head, tail []string, height int) []string {
-	lines := slices.Concat(head, wavesLines(v, s), countLines(v, s))
-	if situation.Ended(s) && len(lines)+len(tail) > height { // the waves are history
-		lines = slices.Concat(head, countLines(v, s))
+	waves, counts := wavesLines(v, s), countLines(v, s)
+	spare := height - len(head) - len(counts)
+	if !situation.Ended(s) {
+		spare -= len(rowLines(v, s, 0))
 	}
+	if len(waves)+len(tail) > spare {
+		tail = slices.DeleteFunc(tail, func(line string) bool { return line == "" })
+	}
+	for len(waves) > 0 && len(waves)+len(tail) > spare {
+		last := len(waves) - 1
+		for last > 0 && strings.HasPrefix(waves[last], " ") { // a wrapped line is dropped as a whole
+			last--
+		}
+		waves = waves[:last]
+	}
+	lines := slices.Concat(head, waves, counts)
 	room := height - len(lines) - len(tail)
 	if room > minRows+2 { // with the head of the table, and the line that counts the others
 		if rows := rowLines(v, s, room-1); len(rows) > 0 {

@@ -93,11 +93,6 @@ func censusOf(s api.Status) census {
 	return c
 }
 
-// versionCounts says how many members run which version.
-func versionCounts(s api.Status) string {
-	return andMore(censusOf(s).versions.parts("%d on %s"), maxParts, ", ")
-}
-
 // statesText counts the members in the order in which they go through the states.
 func (c census) statesText() string {
 	left, parts := maps.Clone(c.states), []string(nil)

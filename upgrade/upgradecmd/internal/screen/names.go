@@ -104,17 +104,6 @@ func FirstOf(v term.View, sentences []string) []string {
 	return []string{fmt.Sprintf("%s (And %d more: see status --all.)", ServerText(v, sentences[0]), len(sentences)-1)}
 }
 
-// forgetWords are the flags that give up ids. Of many in a large status they show only the form.
-func forgetWords(s api.Status, ids []string) (words []string) {
-	if situation.Large(s) && len(ids) > 1 && fitting(ids, len(" --forget "), namesWidth) < len(ids) {
-		return []string{"--forget", "ID"}
-	}
-	for _, id := range ids {
-		words = append(words, "--forget", id)
-	}
-	return words
-}
-
 func SetOf(ids []string) map[string]bool {
 	set := make(map[string]bool, len(ids))
 	for _, id := range ids {

@@ -29,7 +29,7 @@ const (
 
 // Line returns what stays of l, if anything.
 func (d *Digest) Line(v term.View, l tracking.Line) (tracking.Line, bool) {
-	l.Text = ServerText(v, l.Text)
+	l.Text = ServerText(v, situation.WithoutFailureCount(l.Text))
 	switch {
 	case l.Type == "wave.started", l.Type == "member.done", l.Type == "member.joined", l.Type == "member.left", l.Type == "member.caught-up":
 		return l, false

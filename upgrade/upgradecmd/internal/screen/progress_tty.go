@@ -197,15 +197,11 @@ func WatchLines(v term.View, s api.Status) []string {
 	if v.Brief {
 		lines = append(lines[:1], term.Flow(headline(v, s), v.Width)...)
 	}
-	sit, hangs := situation.Of(s, v.Now), rescueLines(v, s)
-	if slices.ContainsFunc(hangs, func(line string) bool { return isCut(v, line) }) {
-		hangs = []string{"Next:  see the command above"}
-	}
-	tail := slices.Concat(FindingLines(v, sit), cancelLines(v, s), waitingLines(v, s), pausedLines(v, s), hangs)
-	if s.Waiting != nil && len(sit.Next) > 0 && sit.Next[0].Command == nil {
-		tail = append(tail, StepLines(v, s, sit.Next[:1])...)
-	}
-	if stop := stopText(v, s); stop != "" && situation.PendingRollback(s) == nil && len(hangs) == 0 {
+	sit := situation.Of(s, v.Now)
+	tail := slices.Concat(FindingLines(v, sit), cancelLines(v, s), waitingLines(v, s), pausedLines(v, s),
+		watchSteps(v, s, sit))
+	useful := s.Paused != nil || len(rescueSteps(s, sit)) == 0 // neither pause nor cancel ends a hang
+	if stop := stopText(v, s); stop != "" && situation.PendingRollback(s) == nil && useful {
 		if leave := "Ctrl-C leaves the " + situation.Kind(s.Run) + " running."; !isCut(v, leave+"   "+stop) {
 			tail = append(tail, leave+"   "+stop)
 		} else if tail = append(tail, leave); !isCut(v, stop) { // half a command is of no use
@@ -232,6 +228,9 @@ func isCut(v term.View, line string) bool { return v.Width > 0 && term.Width(lin
 // keepWhole prints each rescue command once above the region, if the region would truncate one of them.
 func (r *ttyReporter) keepWhole() {
 	v := r.view(r.ahead)
+	if v.Brief { // a line for each member would flood the screen
+		return
+	}
 	lines := rescueLines(v, r.latest)
 	if r.live == nil || !slices.ContainsFunc(lines, func(line string) bool { return isCut(v, line) }) {
 		return
@@ -315,7 +314,7 @@ func (r *ttyReporter) Lost(o Outage) {
 		r.show(func(v term.View) []string {
 			lines := WatchLines(v, status)
 			last := len(lines) - 1
-			return append(append(lines[:last], absentLines(v, status, time.Since(o.Since))...), lines[last])
+			return slices.Concat(lines[:last], absentLines(v, status, time.Since(o.Since)), lines[last:])
 		})
 		return
 	}

@@ -74,6 +74,9 @@ func finishedText(v term.View, s api.Status) string {
 		return text + ". Committed" + ByWhom(run.CommittedBy) + " at " + v.Clock(*run.CommittedAt) +
 			"; rollback is no longer possible."
 	}
+	if KeptPhrase(s) != "" && slices.Equal(s.Actions, []string{"unstage"}) { // this server cannot commit
+		return text + ". " + KeptPhrase(s) + "."
+	}
 	add(KeptPhrase(s) != "", ". Not committed: "+KeptPhrase(s))
 	return text + "."
 }

@@ -75,7 +75,7 @@ func StepLines(v term.View, s api.Status, steps []situation.Step) (lines []strin
 	fits := func(command int, text string) bool {
 		return v.Plain || len(indent)+command+4+term.Width(text) <= v.Width
 	}
-	column, label := 0, "Next:  "
+	column, label, wrapped := 0, "Next:  ", false
 	for _, st := range steps {
 		if command, text := stepText(v, s, st); fits(len(command), text) {
 			column = max(column, len(command))
@@ -89,14 +89,27 @@ func StepLines(v term.View, s api.Status, steps []situation.Step) (lines []strin
 			lines = append(lines, label+term.Pad(command, column)+"  # "+text)
 		case fits(len(command), text):
 			lines = append(lines, label+command+"  # "+text)
-		case v.Brief:
+		case v.Brief && st.Member != "" && wrapped: // there is space for only one machine
+		case v.Brief && !conditional(s, st) && !partial(s, st):
 			lines = append(lines, commandLines(v, label, command)...)
 		default:
-			lines = append(append(lines, commandLines(v, label, command)...), term.Wrap(indent+"  # ", indent+"  # ", text, v.Width)...)
+			comment := term.Wrap(indent+"  # ", indent+"  # ", text, v.Width)
+			lines, wrapped = slices.Concat(lines, commandLines(v, label, command), comment), wrapped || st.Member != ""
 		}
 		label = indent
 	}
 	return lines
+}
+
+// conditional reports whether a command is safe only on the machine, or under the condition, that its text names.
+func conditional(s api.Status, st situation.Step) bool {
+	return st.Member != "" || situation.Migration(s) != "" || slices.Contains(st.Command, "--restore-data") ||
+		situation.Working(s) && st.Command[0] == "retry"
+}
+
+// partial reports whether a command is a rollback that may leave members behind.
+func partial(s api.Status, st situation.Step) bool {
+	return st.Command[0] == "rollback" && s.Rollback != nil && len(s.Rollback.Cannot) > 0
 }
 
 // commandLines write a command behind a label. One that is too long continues after a backslash, as in a shell.
@@ -122,7 +135,7 @@ func stepsPlain(v term.View, s api.Status, steps []situation.Step) (lines []stri
 		switch command, text := stepText(v, s, st); {
 		case command == "":
 			lines = append(lines, "todo  "+text)
-		case st.Member != "" || situation.Migration(s) != "" || slices.Contains(st.Command, "--restore-data"):
+		case conditional(s, st):
 			lines = append(lines, "next  "+command+"  # "+text)
 		default:
 			lines = append(lines, "next  "+command)
@@ -131,16 +144,41 @@ func stepsPlain(v term.View, s api.Status, steps []situation.Step) (lines []stri
 	return lines
 }
 
-// rescueLines are the steps that a watch shows while a member has not returned from its restart, a line each.
-func rescueLines(v term.View, s api.Status) (lines []string) {
-	sit := situation.Of(s, v.Now)
+// rescueSteps are the steps that a watch shows while a member has not returned from its restart.
+func rescueSteps(s api.Status, sit situation.Situation) (steps []situation.Step) {
 	late := slices.ContainsFunc(sit.Findings, func(f situation.Finding) bool { return f.Topic == situation.Overdue })
 	for _, st := range sit.Next {
-		if command, text := stepText(v, s, st); st.Member != "" || late && situation.Migration(s) != "" && command != "" {
-			lines = append(lines, "Next:  "+command+"  # "+text)
+		if st.Member != "" || late && situation.Migration(s) != "" && st.Command != nil {
+			steps = append(steps, st)
 		}
 	}
+	return steps
+}
+
+// rescueLines are the rescueSteps, a line each.
+func rescueLines(v term.View, s api.Status) (lines []string) {
+	for _, st := range rescueSteps(s, situation.Of(s, v.Now)) {
+		command, text := stepText(v, s, st)
+		lines = append(lines, "Next:  "+command+"  # "+text)
+	}
 	return lines
+}
+
+// watchSteps is the list of next steps in the live region, which would truncate a long command.
+func watchSteps(v term.View, s api.Status, sit situation.Situation) []string {
+	var manual []situation.Step
+	if s.Waiting != nil && len(sit.Next) > 0 && sit.Next[0].Command == nil {
+		manual = sit.Next[:1]
+	}
+	narrow, steps := v, rescueSteps(s, sit)
+	narrow.Width = max(v.Width-1, 0)
+	cut := func(line string) bool { return isCut(v, line) }
+	if v.Brief && slices.ContainsFunc(StepLines(narrow, s, steps), cut) {
+		steps = []situation.Step{{Text: "run status for the next steps"}}
+	} else if !v.Brief && slices.ContainsFunc(rescueLines(v, s), cut) { // keepWhole has printed them
+		steps = []situation.Step{{Text: "see the command above"}}
+	}
+	return StepLines(narrow, s, slices.Concat(manual, steps))
 }
 
 // HeldUpLines warn that a cancellation waits for a member that has not returned.

@@ -144,8 +144,10 @@ func RunningText(s api.Status) string {
 		}
 	}
 	parts := slices.Sorted(maps.Keys(groups))
-	if len(parts) == 0 {
-		return "no member responds"
+	if len(parts) == 0 && len(s.Members) == 1 { // as with --member, where the others may respond
+		return term.Clean(s.Members[0].ID) + " is not responding"
+	} else if len(parts) == 0 {
+		return "No member is responding"
 	} else if situation.Single(s) {
 		return Product(s) + " " + parts[0] + " is running"
 	}
