@@ -23,7 +23,7 @@ import (
 
 var (
 	// advice is a command in a line of output, up to what is said about it or follows it.
-	advice  = regexp.MustCompile(`provd (upgrade .*?)(?:   |  #| && |\. Go back now|$)`)
+	advice  = regexp.MustCompile(`provd (upgrade .*?)(?:   |  #| && |$)`)
 	escapes = regexp.MustCompile(`\x1b\[[0-9;?]*[A-Za-z]|\r`)
 	pasted  sync.Map // commands that were tried, and their errors
 )

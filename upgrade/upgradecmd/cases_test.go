@@ -25,11 +25,11 @@ func upgradedAll() map[string]map[string]any {
 func refuseStart(s *script) {
 	s.Refuse = map[string]httpapi.Error{"run": {
 		Model: "system", Key: "upgrade", Type: string(upgrade.NotReady), Code: 409,
-		Messages: []string{"the new program does not start: exec format error"},
+		Messages: []string{"the new binary does not start: exec format error"},
 		Reason:   "ProbeFailed", Member: "m1", Gate: "A", Until: begun.Add(time.Hour),
 		Checks: []upgrade.Check{{ID: "program-starts", Member: "m1", Severity: upgrade.Blocker, Result: upgrade.Fail,
-			Title: "The new program was started once, and ended.", Seen: "exec \x1b[31mformat\x1b[0m error\x07",
-			Why: "it would not serve", Fix: upgrade.Fix{Text: "pack a program for linux/amd64"}}},
+			Title: "The new binary was started once, and ended.", Seen: "exec \x1b[31mformat\x1b[0m error\x07",
+			Why: "it would not serve", Fix: upgrade.Fix{Text: "pack a binary for linux/amd64"}}},
 	}}
 }
 
@@ -39,10 +39,10 @@ func refuseProbe(s *script) {
 	fix := "Mend what its last words say. Then upgrade with the new archive."
 	s.Refuse = map[string]httpapi.Error{"run": {
 		Model: "system", Key: "upgrade", Type: string(upgrade.NotReady), Code: 409,
-		Messages: []string{"new-program-starts on m1: The new program does not start on this machine (exit status 1)"},
+		Messages: []string{"new-program-starts on m1: The new binary does not start on this machine (exit status 1)"},
 		Reason:   "PrerequisiteFailed", Member: "m1", Remedy: fix,
 		Checks: []upgrade.Check{{ID: "new-program-starts", Member: "m1", Severity: upgrade.Blocker, Result: upgrade.Fail,
-			Title: "The new program does not start on this machine.", Seen: "exit status 1", Fix: upgrade.Fix{Text: fix}}},
+			Title: "The new binary does not start on this machine.", Seen: "exit status 1", Fix: upgrade.Fix{Text: fix}}},
 	}}
 }
 
@@ -66,7 +66,7 @@ func unknownToken(s *script) {
 var (
 	hold = change{
 		Status: map[string]any{"phase": "paused", "paused": map[string]any{"by": "jane", "since": "@0s"}},
-		Lines:  []map[string]any{{"type": "run.paused", "text": "paused by jane; no member starts, m3 is in flight and will be completed"}},
+		Lines:  []map[string]any{{"type": "run.paused", "text": "paused by jane; no further member is started, m3 is in flight and will be completed"}},
 	}
 	goOn = change{
 		Status: map[string]any{"phase": nil, "paused": nil},
@@ -86,12 +86,12 @@ func isPaused(s *script) {
 
 func refusePause(s *script) {
 	s.Refuse = map[string]httpapi.Error{"pause": {Model: "system", Key: "upgrade", Type: string(upgrade.Conflict), Code: 409,
-		Messages: []string{"run 7K3F is finished; only one that works can be paused or resumed"}, Reason: "NotWorking", Remedy: "look at its status"}}
+		Messages: []string{"run 7K3F is finished; only a run in progress can be paused or resumed"}, Reason: "NotWorking", Remedy: "look at its status"}}
 }
 
 func refuseForget(s *script) {
 	s.Refuse = map[string]httpapi.Error{"retry": {Model: "system", Key: "upgrade", Type: string(upgrade.Conflict), Code: 409, Member: "m2",
-		Messages: []string{"m2 answers; only a member that is gone for good can be forgotten"}, Reason: "NotGone", Remedy: "retry without forgetting it"}}
+		Messages: []string{"m2 answers; only a member that is permanently removed can be excluded"}, Reason: "NotGone", Remedy: "retry without excluding it"}}
 }
 
 // stillBack keeps a rollback where it is.
@@ -99,12 +99,12 @@ func stillBack(s *script) { s.AtOnce = nil }
 
 func refuseBack(s *script) {
 	s.Refuse = map[string]httpapi.Error{"rollback": {Model: "system", Key: "upgrade", Type: string(upgrade.NotReady), Code: 409, Member: "m3",
-		Messages: []string{"there is nothing to go back to on m3"}, Reason: "NoPrevious", Remedy: "build the older state as a newer release, and install that"}}
+		Messages: []string{"there is nothing to roll back to on m3"}, Reason: "NoPrevious", Remedy: "build the older code as a newer release, and install that"}}
 }
 
 func refuseCommit(s *script) {
 	s.Refuse = map[string]httpapi.Error{"commit": {Model: "system", Key: "upgrade", Type: string(upgrade.Conflict), Code: 409,
-		Messages: []string{"no member keeps a program from before"}, Reason: "NothingToCommit"}}
+		Messages: []string{"no member keeps a previous binary"}, Reason: "NothingToCommit"}}
 }
 
 // backFails ends a rollback at its second member.
@@ -112,10 +112,10 @@ func backFails(s *script) {
 	for i, c := range s.Back {
 		if m := c.Members["m3"]; m["state"] == "restarting" {
 			s.Back = append(s.Back[:i:i], change{After: "10s",
-				Status:  map[string]any{"status": "failed", "final_state": "failed: m3 cannot go back", "actions": []any{"retry", "rollback", "unstage"}},
+				Status:  map[string]any{"status": "failed", "final_state": "failed: m3 cannot roll back", "actions": []any{"retry", "rollback", "unstage"}},
 				Run:     map[string]any{"finished_at": "@0s", "result": "failed", "reason": "RestartFailed", "failed_member": "m3"},
 				Members: map[string]map[string]any{"m3": {"state": "failed", "reason": "RestartFailed", "message": "input/output error"}},
-				Lines:   []map[string]any{{"type": "run.failed", "text": "failed: m3 cannot go back"}},
+				Lines:   []map[string]any{{"type": "run.failed", "text": "failed: m3 cannot roll back"}},
 			})
 			return
 		}
@@ -172,7 +172,7 @@ func failedBefore(s *script) {
 // oneAsked is a check that one member alone has passed.
 func oneAsked(s *script) {
 	twoVoters(upgrade.Pass)(s)
-	s.Check.Checks[4].ID, s.Check.Checks[4].Title = "quorum-without-one", "Each voter can be spared while it restarts."
+	s.Check.Checks[4].ID, s.Check.Checks[4].Title = "quorum-without-one", "2 of 3 voters are needed; any one can restart safely."
 }
 
 // olderRelease is an archive that a member does not take, and never will.
@@ -180,7 +180,7 @@ func olderRelease(s *script) {
 	for i := range s.Check.Checks {
 		if c := &s.Check.Checks[i]; c.Result == upgrade.Fail && c.Severity == upgrade.Blocker {
 			*c = upgrade.Check{ID: "archive-counter", Member: c.Member, Severity: upgrade.Blocker, Result: upgrade.Fail,
-				Title: "This server does not take the archive.", Seen: "its counter is 1; here releases below 2 are not accepted any more (RolledBack)",
+				Title: "This server rejects the archive.", Seen: "its counter is 1; releases with a counter below 2 are no longer accepted here (RolledBack)",
 				Fix: upgrade.Fix{Text: "use a newer release", Where: c.Member}}
 		}
 	}
@@ -213,8 +213,8 @@ func twoVoters(result upgrade.Result) func(*script) {
 		s.Check.Ready = result != upgrade.Fail
 		s.Check.Members = s.Check.Members[:2]
 		s.Check.Checks = append(s.Check.Checks[:4:4], upgrade.Check{
-			ID: "two-voters", Severity: upgrade.Blocker, Result: result, Title: "Nobody can write while m1 or m2 restarts.",
-			Seen: "2 voters, and 2 of them are needed", Why: "without a quorum nobody can write",
+			ID: "two-voters", Severity: upgrade.Blocker, Result: result, Title: "Writes are unavailable while m1 or m2 restarts.",
+			Seen: "2 voters, and 2 of them are needed", Why: "without a quorum the cluster accepts no writes",
 			Fix: upgrade.Fix{Text: "add a voter; or allow the outage (--allow-outage) if your clients can wait until each of them is back"},
 		}, upgrade.Check{
 			ID: "members-own", Severity: upgrade.Blocker, Result: upgrade.NotRun, Title: "m2 runs its checks when the upgrade starts, before any member is changed.",
@@ -229,7 +229,7 @@ func isForgotten(s *script) {
 	s.Begin.Status["progress"] = map[string]any{"done": 1, "skipped": 1, "total": 3}
 	s.Begin.Run["forgotten"], s.Begin.Run["retry_of"], s.Begin.Run["allow_outage"] = []any{"m3"}, "01JD7Q8Y8A1C", true
 	s.Begin.Members["m3"] = map[string]any{"url": "https://10.0.0.13:8092", "role": "voter", "healthy": false, "version": "", "state": "skipped",
-		"reason": "Forgotten", "message": "gone for good, by the word of an operator"}
+		"reason": "Forgotten", "message": "declared permanently removed by an operator"}
 }
 
 // m2Ill is a wait of which the record says since when.
@@ -244,8 +244,8 @@ func olderArchive(s *script) {
 		s.Check.Checks = append(s.Check.Checks, upgrade.Check{ID: "archive-older", Member: "m1",
 			Severity: upgrade.Warning, Result: upgrade.Fail,
 			Title: "4.12.0 is older than 4.13.0, which runs.",
-			Why:   "an older program may not read the data of a newer one",
-			Fix:   upgrade.Fix{Text: "go on only if you mean to go back"}})
+			Why:   "an older binary may not read the data of a newer one",
+			Fix:   upgrade.Fix{Text: "continue only if you intend to downgrade"}})
 	}
 	s.Begin.Members["m1"]["version"] = "4.13.0"
 }
@@ -253,7 +253,7 @@ func olderArchive(s *script) {
 // soaking is a wait in which all is well.
 func soaking(s *script) {
 	s.Begin.Status["waiting"] = map[string]any{"gate": "C", "reason": "Soaking", "member": "m3", "since": "@-4s", "until": "@6s",
-		"message": "m3 is well; it has to stay so for 10s", "do": "nothing"}
+		"message": "m3 is healthy; it must stay healthy for 10s", "do": "nothing"}
 	s.Begin.Members["m2"]["healthy"], s.Begin.Members["m3"]["healthy"] = true, true
 }
 
@@ -284,5 +284,5 @@ func beginsMeanwhile(s *script) {
 func otherStaged(s *script) {
 	s.Begin.Members["m1"]["reason"], s.Begin.Run["to"] = "UnknownKey", "4.11.9"
 	s.Refuse = map[string]httpapi.Error{"stage": {Model: "system", Key: "upgrade", Type: string(upgrade.Conflict), Code: 409,
-		Messages: []string{"4.11.9 is staged already"}, Reason: "AlreadyStaged", Remedy: "start it, or unstage it first"}}
+		Messages: []string{"4.11.9 is already staged"}, Reason: "AlreadyStaged", Remedy: "start it, or unstage it first"}}
 }

@@ -62,7 +62,7 @@ func (c crowd) wavesAt(done int) *api.Waves {
 	}
 	w.Sizes, w.Left = append(w.Sizes, 1), time.Duration(2+(c.n-done)/max(w.AtOnce, 1))*12*time.Second
 	if w.AtOnce == 50 {
-		w.Notes = []string{"at most 50 at a time: a run has no more turns in flight"}
+		w.Notes = []string{"at most 50 at a time: a run cannot upgrade more members at once"}
 	}
 	return w
 }
@@ -107,7 +107,7 @@ func (c crowd) status(state string, done, busy int, fail bool) api.Status {
 		case turn < done+busy:
 			m.State, m.Since = []string{"rejoining", "restarting", "prepared"}[turn%3], ptr(begun.Add(-time.Duration(turn%9)*time.Second))
 			if m.State == "rejoining" {
-				m.Version, m.Message = "4.12.0", ptr("healthy, and has to stay so")
+				m.Version, m.Message = "4.12.0", ptr("healthy, and must stay healthy")
 			}
 			if c.sick {
 				m.Healthy, m.Since = false, ptr(begun.Add(-time.Minute))
@@ -173,17 +173,17 @@ func (c crowd) plan(fails bool) *api.PlanReport {
 	w := c.wavesAt(0)
 	p := &api.PlanReport{ID: "5d1e90", Product: "provd", From: "4.11.2", To: "4.12.0", Voters: c.n, Quorum: 1, Fleet: true, Ready: !fails,
 		Limits: api.PlanLimits{Member: time.Hour, MinHealthy: 10 * time.Second}, Waves: w, Problems: screen.Problems(c.check(fails).Checks),
-		Cost: []string{c.listed(fmt.Sprintf("%d members, up to %d at a time: a member's API is away while it restarts (exec)",
+		Cost: []string{c.listed(fmt.Sprintf("%d members, up to %d at a time: a member's API is unavailable while it restarts (exec)",
 			c.n, w.AtOnce))},
-		Data: []string{"the server keeps no copy of its data"}, WayBack: "4.11.2 is kept beside the binary on every member"}
+		Data: []string{"the server keeps no copy of its data"}, WayBack: "4.11.2 is kept next to the binary on every member"}
 	for turn := range c.n {
 		i := (turn + 1) % c.n
 		step := api.PlanStep{Member: c.id(i), Zone: c.zone(i), From: "4.11.2", To: "4.12.0", Because: "not leading"}
 		switch {
 		case i == 0:
-			step.Because = "leads now, so it goes last"
+			step.Because = "is the leader, so it goes last"
 		case c.away(i):
-			step.Because = "does not answer: passed over unless it is back in time"
+			step.Because = "does not answer: skipped unless it is back in time"
 		case c.sick:
 			step.From = fmt.Sprintf("4.10.%d", i%50)
 		}
@@ -214,7 +214,7 @@ func (c crowd) run(steps int, end string) (all []change) {
 		for _, m := range s.Members[before+1 : done+1] {
 			if m.State == "failed" {
 				lines = append(lines, map[string]any{"member": m.ID, "type": "member.tolerated",
-					"text": "failure 1 of 5 that are allowed; the run goes on without it: " + *m.Message})
+					"text": "failure 1 of 5 tolerated; the run goes on without it: " + *m.Message})
 			} else if len(lines) < 48 {
 				lines = append(lines, map[string]any{"member": m.ID, "type": "member.done", "text": "4.12.0 in 12s"})
 			}

@@ -92,7 +92,7 @@ func TestLatest(t *testing.T) {
 		}
 		o.says(0, "rollback --yes", "1.0.0")
 		o.Ends()
-		o.says(0, "available", "(TriedBefore)", "only releases from the one that was rolled back upward install")
+		o.says(0, "available", "(TriedBefore)", "Releases older than one that was rolled back cannot be installed")
 	})
 }
 

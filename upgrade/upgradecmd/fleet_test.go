@@ -17,19 +17,19 @@ func TestCommandsInAFleet(t *testing.T) {
 		o := &operator{Cluster: &enginetest.Cluster{T: t}, fleet: f}
 		f.Kill("m4")
 		enginetest.Stage(t, f.At("m1"), "1.1.0")
-		o.says(0, "plan", "4 servers, one at a time", "2 servers serve without it", "passed over unless it is back in time")
-		out := o.says(0, "start --yes --watch", "Passed over: m4, which catches up if it comes back")
-		if strings.Contains(out, "start it again") {
+		o.says(0, "plan", "4 servers, one at a time", "2 servers serve without it", "skipped unless it is back in time")
+		out := o.says(0, "start --yes --watch", "Skipped, to catch up later: m4.")
+		if strings.Contains(out, "start the server") || strings.Contains(out, "members back") {
 			t.Errorf("the operator is sent to a member that needs nobody: %s", out)
 		}
 
 		f.Add("born", "1.1.0")
 		f.Rest(time.Second)
-		o.says(CodeFailed, "rollback --yes --watch", "back from 1.1.0 to 1.0.0 on m1 m2 m3", "Not everywhere: born runs 1.1.0",
-			"does not keep 1.0.0", "from an image of 1.0.0")
-		o.says(CodeFailed, "rollback --yes --watch", "Not everywhere: born runs 1.1.0")
+		o.says(CodeFailed, "rollback --yes --watch", "back from 1.1.0 to 1.0.0 on m1 m2 m3",
+			"born runs 1.1.0, but should run 1.0.0", "does not keep 1.0.0", "from an image of 1.0.0")
+		o.says(CodeFailed, "rollback --yes --watch", "born runs 1.1.0, but should run 1.0.0")
 		o.says(0, "rollback --yes --watch --forget born", "")
-		o.says(0, "rollback --yes --watch --max-failures 1", "Not everywhere: born runs 1.1.0")
+		o.says(0, "rollback --yes --watch --max-failures 1", "born runs 1.1.0, but should run 1.0.0")
 		f.Ends(tracking.Finished)
 		o.says(CodeDrift, "status --exit-code", "It has not caught up:", "does not keep 1.0.0")
 
@@ -45,7 +45,8 @@ func TestCommandsInAFleet(t *testing.T) {
 		if err := f.At("m2").Config.Started.NoWayBack(f.Ctx); err != nil {
 			t.Fatal(err)
 		}
-		o.says(CodeRefused, "rollback --yes", "1.0.0 cannot read the shared data any more, says 1.2.0")
+		o.says(CodeRefused, "rollback --yes", "1.0.0 cannot read the shared data any more, according to 1.2.0")
+		o.says(CodeRefused, "rollback", "(DataNotReadable)") // before asking for confirmation
 	})
 }
 

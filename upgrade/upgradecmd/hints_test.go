@@ -62,7 +62,8 @@ func TestHintFlags(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := run(t, setup{script: "alone-staged", width: 300, args: []string{"upgrade", "status", "--endpoint", "https://10.0.0.11:8092", "--token-file", token}})
-	want := "If it passes:  provd upgrade start --endpoint https://10.0.0.11:8092 --token-file '" + token + "'"
+	want := "provd upgrade start --endpoint https://10.0.0.11:8092 --token-file '" + token +
+		"'    # start the upgrade, if they pass"
 	if text := r.text(); r.code != CodeOK || !strings.Contains(text, want) {
 		t.Errorf("exit code %d, want %s in\n%s", r.code, want, text)
 	}

@@ -25,12 +25,12 @@ func TestLeftAfterTheUpload(t *testing.T) {
 		happens []change
 		want    []string
 	}{
-		"the members go on": {becomes("staging", digest), []string{"the members go on staging it.", "Watch:  provd upgrade status --watch", "Remove it:  provd upgrade unstage"}},
+		"the members go on": {becomes("staging", digest), []string{"the members continue staging it.", "Watch:  provd upgrade status --watch", "Remove it:  provd upgrade unstage"}},
 		"it is staged":      {becomes("staged", digest), []string{"it is staged.", "Start it:  provd upgrade start", "Remove it:  provd upgrade unstage"}},
-		"it runs":           {becomes("working", digest), []string{"The upgrade to this archive goes on.", "Come back:  provd upgrade status --watch"}},
+		"it runs":           {becomes("working", digest), []string{"The upgrade to this archive continues.", "Watch it:  provd upgrade status --watch"}},
 		"not on record":     {nil, []string{"The upload is aborted, and the server discards it."}},
 		"another is":        {becomes("staged", "sha256:aa"), []string{"The upload is aborted, and the server discards it."}},
-		"nobody answers":    {[]change{{After: "9s", Down: []string{"m1", "m2", "m3"}}}, []string{"Whether the archive was staged is not known.", "Look:  provd upgrade status"}},
+		"nobody answers":    {[]change{{After: "9s", Down: []string{"m1", "m2", "m3"}}}, []string{"Whether the archive was staged is not known.", "Check:  provd upgrade status"}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			r := start(t, setup{script: "cluster", width: 80, args: []string{"upgrade", "stage", "provd-4.12.0.zip"}, change: func(s *script) {

@@ -176,7 +176,7 @@ func TestSignals(t *testing.T) {
 			if r.code != c.code {
 				t.Errorf("%s: exit code %d, want %d", c.name, r.code, c.code)
 			}
-			if text := r.text(); !strings.Contains(text, "The upgrade goes on.\nCome back:  provd upgrade status --watch\n") {
+			if text := r.text(); !strings.Contains(text, "The upgrade continues.\nWatch it:  provd upgrade status --watch\n") {
 				t.Errorf("%s: no way back:\n%s", c.name, text)
 			}
 		})
@@ -217,7 +217,7 @@ func TestTimeout(t *testing.T) {
 	if r.code != CodeTimeout {
 		t.Errorf("exit code %d, want %d", r.code, CodeTimeout)
 	}
-	for _, want := range []string{"your --timeout of 1m30s ended", "The upgrade goes on.\nCome back:  provd upgrade status --watch\n"} {
+	for _, want := range []string{"your --timeout of 1m30s ended", "The upgrade continues.\nWatch it:  provd upgrade status --watch\n"} {
 		if text := r.text(); !strings.Contains(text, want) {
 			t.Errorf("%q is missing:\n%s", want, text)
 		}
@@ -255,7 +255,7 @@ func TestSlowUpload(t *testing.T) {
 	}
 	deaf := func(s *script) { s.Verify = "100h" }
 	r = run(t, setup{script: "alone", single: true, change: deaf, width: 80, args: []string{"upgrade", "stage", "./provd-4.12.0.zip"}})
-	if text := r.text(); !strings.Contains(text, "did not answer for 30m") || r.code != CodeError {
+	if text := r.text(); !strings.Contains(text, "did not respond for 30m") || r.code != CodeError {
 		t.Errorf("exit code %d:\n%s", r.code, text)
 	}
 }

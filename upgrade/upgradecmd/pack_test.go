@@ -153,7 +153,7 @@ func TestPackAdvice(t *testing.T) {
 		{[]string{"doc/x=bin/linux/amd64/provd"}, "put each binary at bin/<os>/<arch>/<name>"},
 	} {
 		r := command(t, CodeRefused, packArgs("a.zip", c.args...)...)
-		if text := strings.Join(strings.Fields(r.text()), " "); !strings.Contains(text, "do "+c.want) || strings.Contains(text, "pack the archive again") {
+		if text := strings.Join(strings.Fields(r.text()), " "); !strings.Contains(text, "do "+c.want) || strings.Contains(text, "pack it again if") {
 			t.Errorf("%v: want %q\n%s", c.args, c.want, r.text())
 		}
 	}

@@ -47,7 +47,7 @@ func TestPackTriesPrograms(t *testing.T) {
 			want: "warning: provd was not probed: its main does not seem to call httpserver.New"},
 		"dies": {files: map[string]string{provd: "#!/bin/sh\n# LEADERLAST_PROBE\necho no release.pub >&2\nexit 1\n"},
 			want: "warning: provd failed the version probe: " +
-				"the new program ends with exit status 1; last words \"no release.pub\". Servers reject the archive"},
+				"the new binary exits with exit status 1; last words \"no release.pub\". Servers reject the archive"},
 		"has nothing to say": {files: map[string]string{provd: "#!/bin/sh\n# LEADERLAST_PROBE\n"},
 			want: "warning: provd failed the version probe"},
 		"needs what is not here": {
@@ -67,7 +67,8 @@ func TestPackTriesPrograms(t *testing.T) {
 			args := append([]string{"pack", "--version", version, "--counter", "57", "--out", "a.zip", "."}, c.flags...)
 			r := command(t, c.code, args...)
 			text := strings.Join(strings.Fields(r.text()), " ")
-			if !strings.Contains(text, c.want) || c.want == "" && strings.Contains(text, " note ") {
+			if !strings.Contains(text, c.want) ||
+				c.want == "" && (strings.Contains(text, " note ") || strings.Contains(text, "warning:")) {
 				t.Errorf("want %q:\n%s", c.want, r.text())
 			}
 			if _, err := os.Stat("a.zip"); (err == nil) != (c.code == CodeOK) {

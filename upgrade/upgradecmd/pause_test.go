@@ -66,7 +66,7 @@ func TestStartWhileItWorks(t *testing.T) {
 		want   string
 	}{
 		{nil, " run 7K3F is still running; nothing was started\nWatch it:  provd upgrade status --watch\n"},
-		{isPaused, " run 7K3F is paused; nothing was started\nGo on:  provd upgrade resume\n"},
+		{isPaused, " run 7K3F is paused; nothing was started\nContinue:  provd upgrade resume\n"},
 	} {
 		r := run(t, setup{script: "cluster-working", change: c.change, args: []string{"upgrade", "start"}})
 		if text := r.text(); r.code != CodeOK || !strings.Contains(text, c.want) {
@@ -84,7 +84,7 @@ func TestStageWhileItWorks(t *testing.T) {
 		want   string
 	}{
 		{already, " 4.12.0 is what run 7K3F installs; nothing was staged again\nWatch it:  provd upgrade status --watch\n"},
-		{func(s *script) { already(s); isPaused(s) }, "; nothing was staged again\nGo on:  provd upgrade resume\n"},
+		{func(s *script) { already(s); isPaused(s) }, "; nothing was staged again\nContinue:  provd upgrade resume\n"},
 	} {
 		r := run(t, setup{script: "cluster-working", width: 120, change: c.change, args: []string{"upgrade", "stage", "./provd-4.12.0.zip"}})
 		if text := r.text(); r.code != CodeOK || !strings.Contains(text, c.want) {
@@ -100,8 +100,10 @@ func TestStageWhileItWorks(t *testing.T) {
 // A run that found its version everywhere does not say that it installed it.
 func TestNothingReplaced(t *testing.T) {
 	for _, c := range []struct{ script, want string }{
-		{"alone-finished", "finished: provd 4.12.0 ran there already; nothing was replaced. 4.11.2 is kept beside the binary.\n"},
-		{"cluster-working", "finished: provd 4.12.0 ran on m1 m2 m3 already; nothing was replaced. Leader: m1. None put back.\n"},
+		{"alone-finished", "finished: provd 4.12.0 was already running; nothing was replaced. " +
+			"Not committed: 4.11.2 is kept.\n"},
+		{"cluster-working", "finished: provd 4.12.0 was already running on m1 m2 m3; nothing was replaced. " +
+			"Leader: m1. Not committed: 4.11.2 is kept on m2 m3.\n"},
 	} {
 		skipped := func(s *script) {
 			all := len(s.Begin.Members)
@@ -111,7 +113,7 @@ func TestNothingReplaced(t *testing.T) {
 			}
 			s.Begin.Status["status"], s.Begin.Run["started_at"], s.Begin.Run["finished_at"] = "finished", "@0s", "@0s"
 		}
-		r := run(t, setup{script: c.script, width: 120, change: skipped, args: []string{"upgrade", "status"}})
+		r := run(t, setup{script: c.script, width: 160, change: skipped, args: []string{"upgrade", "status"}})
 		if text := r.text(); !strings.Contains(text, c.want) {
 			t.Errorf("%s: %q is missing:\n%s", c.script, c.want, text)
 		}
@@ -142,7 +144,7 @@ func TestRetriedMeanwhile(t *testing.T) {
 		s.AtOnce = []change{{After: "2s", Run: map[string]any{"id": "01JD7Q8Y8A1C", "retry_of": "01JD7Q8Y7K3F", "started_by": "joe"}}}
 	}
 	r := run(t, setup{script: "cluster-working", width: 80, change: again, args: []string{"upgrade", "status", "--watch"}})
-	if text := r.text(); r.code != CodeFailed || !strings.Contains(text, "failed: run 7K3F, and goes on as run 8A1C by joe.\n") {
+	if text := r.text(); r.code != CodeFailed || !strings.Contains(text, "failed: run 7K3F; it continues as run 8A1C by joe.\n") {
 		t.Errorf("exit code %d\n%s", r.code, text)
 	}
 }

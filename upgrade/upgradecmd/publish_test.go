@@ -184,7 +184,7 @@ func TestPublishKeys(t *testing.T) {
 	m.build("1.0.0")
 	m.says(0, "published", "publish dist --to site --new --key-env SECRET")
 	m.says(0, "", "keygen --no-password --out other")
-	m.says(0, "the program does not have the key", "publish dist --to elsewhere --new --key other.key")
+	m.says(0, "the binary does not have the key", "publish dist --to elsewhere --new --key other.key")
 	m.says(CodeDenied, "(FeedUntrusted)", "feed renew --to site --key other.key")
 	// Whoever can write the folder does not get a change signed.
 	save(t, "site/provd.feed", strings.Replace(m.read("site/provd.feed"), "stable", "hacked", 1))
@@ -213,7 +213,7 @@ func TestFeedCommands(t *testing.T) {
 			t.Errorf("%s: serial %d after %d, expires %v", c[0], after.Serial, before.Serial, after.Expires)
 		}
 	}
-	m.says(CodeRefused, "its newest are: 1.0.0-rc.1", "feed pause 9 K")
+	m.says(CodeRefused, "its newest releases are: 1.0.0-rc.1", "feed pause 9 K")
 	m.says(CodeUsage, "--reason", "feed withdraw 1.0.0-rc.1 K")
 }
 

@@ -42,9 +42,9 @@ func TestPutBackAcceptedSays(t *testing.T) {
 		"cluster, asked": {setup{width: 80, stdin: "n\n"}, "", CodeRefused, warning, "new"},
 		"nobody to ask":  {setup{single: true}, "", CodeUsage, "/provd --yes", "new"},
 		"no way back": {setup{args: []string{"--yes"}}, `,"no_way_back":true`, CodeRefused,
-			"(NoWayBack). Nothing was changed. do go forward", "new"},
+			"(NoWayBack). Nothing was changed. do install a fixed release", "new"},
 		"committed while it was down": {setup{script: "cluster-finished", change: committed, args: []string{"--yes"}}, "", CodeRefused,
-			"given up by jane at 2026-11-22T12:30:00Z (Committed)", "new"},
+			"committed by jane at 2026-11-22T12:30:00Z (Committed)", "new"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := acceptedProgram(t, c.journal)

@@ -22,7 +22,7 @@ func TestPutBackRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := run(t, setup{single: true, args: []string{"upgrade", "put-back", "--program", path, "--endpoint", "https://10.0.0.11:8092"}})
-	if text := strings.Join(strings.Fields(r.text()), " "); !strings.Contains(text, "no upgrade has changed this program") {
+	if text := strings.Join(strings.Fields(r.text()), " "); !strings.Contains(text, "no upgrade has changed this binary") {
 		t.Errorf("for a server that is alone:\n%s", text)
 	}
 	for name, c := range map[string]struct {
@@ -31,7 +31,7 @@ func TestPutBackRefused(t *testing.T) {
 		want string
 	}{
 		"accepted": {[]string{"--program", path}, CodeRefused,
-			"no program is on trial there, and none is kept (NotOnTrial). Nothing was changed. " +
+			"no binary is on trial there, and no previous binary is kept (NotOnTrial). Nothing was changed. " +
 				"do if another member hangs, run this command on its machine"},
 		"another copy": {nil, CodeRefused, "provd upgrade put-back --program PATH"},
 		"no program":   {[]string{"--program", path + "x"}, CodeUsage, "there is no binary to restore"},
@@ -53,7 +53,7 @@ func TestSilentLines(t *testing.T) {
 	path := "/srv/" + strings.Repeat("a-long-name/", 10) + "provd"
 	v := term.View{Width: 40, Hint: func(words ...string) string { return "provd upgrade " + strings.Join(words, " ") }}
 	works := api.Status{Status: "working", Run: &api.StatusRun{From: "1.0", To: "1.1"}, Members: []api.StatusMember{{ID: "m1", Role: "single"}}, ProgramPath: path}
-	want := []string{"If the server hangs on 1.1, go back to 1.0 at once, on its machine:", "  " + path + " upgrade put-back"}
+	want := []string{"If the server hangs on 1.1, roll back to 1.0 on its machine:", "  " + path + " upgrade put-back"}
 	if got := screen.SilentLines(v, works, time.Minute); !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
@@ -81,7 +81,7 @@ func TestWaitingForSilentMember(t *testing.T) {
 	v := term.View{Now: since.Add(time.Minute), Loc: time.UTC, Width: 80, Hint: func(words ...string) string { return "provd upgrade " + strings.Join(words, " ") }}
 	s := api.Status{Status: "working", Actions: []string{"pause", "unstage"},
 		Run:     &api.StatusRun{ID: "r1", From: "1", To: "2", BackTo: &before},
-		Waiting: &tracking.Waiting{Reason: "MemberAway", Member: "m2"}, Members: []api.StatusMember{
+		Waiting: &tracking.Waiting{Reason: "NotBackYet", Member: "m2"}, Members: []api.StatusMember{
 			{ID: "m1", State: "done", Healthy: true, Since: &since}, {ID: "m2", State: "restarting", Since: &since}, {ID: "m3", State: "pending"},
 		}}
 	const want = "Next:  provd upgrade put-back # on m2: roll back immediately"

@@ -31,7 +31,8 @@ func TestRollbackToARevokedRelease(t *testing.T) {
 			}
 			r := run(t, setup{script: c.script, width: c.width, stdin: c.stdin, change: change, args: append([]string{"upgrade"}, c.args...)})
 			text := strings.Join(strings.Fields(r.text()), " ")
-			if r.code != c.code || strings.Contains(text, "Warning: 4.11.2 was signed by 0123456789ABCDEF, which m1 m2 m3 do not trust any more.") != revoked {
+			const warning = "warning: 4.11.2 was signed by 0123456789ABCDEF, which is no longer trusted on m1, m2, m3."
+			if r.code != c.code || strings.Contains(text, warning) != revoked {
 				t.Errorf("%q, revoked: %v: exit code %d\n%s", c.args, revoked, r.code, r.text())
 			}
 		}

@@ -16,7 +16,7 @@ func wantedBack() []change {
 	return []change{
 		{
 			Status: map[string]any{"phase": "cancelling", "actions": []any{}}, Run: cancelled,
-			Lines: []map[string]any{{"type": "run.cancelling", "text": "cancelling by joe; no member starts any more, and then all go back to 4.11.2"}},
+			Lines: []map[string]any{{"type": "run.cancelling", "text": "cancelling by joe; no further member is upgraded, then all roll back to 4.11.2"}},
 		},
 		{
 			After: "10s", Status: map[string]any{"status": "failed", "final_state": "failed: cancelled by joe. Now: m1 4.11.2, m2 4.12.0, m3 4.12.0."},
@@ -41,6 +41,9 @@ func wantedBack() []change {
 }
 
 func backNow(s *script) { s.Back = wantedBack(); s.Begin.Run["back_to"] = "4.11.2" }
+
+const m3Hangs = "m3 is not responding after its restart into 4.12.0. " +
+	"Unless it recovers, it rolls back to 4.11.2 at 12:03:15."
 
 // backNowHung is the same while a member does not come back.
 func backNowHung(s *script) { silentMember(s); backNow(s) }
@@ -90,20 +93,20 @@ func TestRollbackNow(t *testing.T) {
 		want        []string
 		queries     int
 	}{
-		{"asked, and yes", "y\n", backNow, "rollback --now", CodeOK, []string{"is running: ", "Then all that run 4.12.0 go back to 4.11.2", one, "Watch it:  provd upgrade status --watch"}, 1},
-		{"asked, and no", "n\n", backNow, "rollback --now", CodeRefused, []string{"the upgrade goes on"}, 0},
+		{"asked, and yes", "y\n", backNow, "rollback --now", CodeOK, []string{"is running: ", "Then the members on 4.12.0 roll back to 4.11.2", one, "Watch it:  provd upgrade status --watch"}, 1},
+		{"asked, and no", "n\n", backNow, "rollback --now", CodeRefused, []string{"the upgrade continues"}, 0},
 		{"to the end", "", backNow, "rollback --now --watch --yes", CodeOK, []string{one, "rolled back: provd 4.11.2 on m1 m2 m3"}, 1},
 		{"while a member hangs", "", backNowHung, "rollback --now --yes", CodeOK,
-			[]string{one, "m3 does not answer: this waits until 12:03:15. To go back at once, type this on m3: provd upgrade put-back"}, 1},
+			[]string{one, m3Hangs, "Cancelling waits", "provd upgrade put-back # on m3"}, 1},
 		{"somebody else was quicker", "", stillCancelling, "rollback --now", CodeOK, []string{one}, 1},
 		{"status", "", stillCancelling, "status", CodeOK, []string{one}, 0},
-		{"watched by another operator", "", goingBack, "status --watch", CodeCancelled, []string{"cancelling by joe; no member starts any more, and then all go back to 4.11.2", "rolled back: provd 4.11.2 on m1 m2 m3"}, 0},
-		{"before any member was upgraded", "", untouched, "rollback --now --watch --yes", CodeOK, []string{"cancelled before any member was upgraded: all run 4.11.2."}, 1},
+		{"watched by another operator", "", goingBack, "status --watch", CodeCancelled, []string{"cancelling by joe; no further member is upgraded, then all roll back to 4.11.2", "rolled back: provd 4.11.2 on m1 m2 m3"}, 0},
+		{"before any member was upgraded", "", untouched, "rollback --now --watch --yes", CodeOK, []string{"cancelled before anything was upgraded. provd 4.11.2 on m1 m2 m3. -- exit"}, 1},
 		{"put back at the machine", "", backBefore, "rollback --now --watch --yes", CodeOK,
 			[]string{"nothing left to roll back: provd 4.11.2 on m1 m2 m3. -- exit"}, 1},
-		{"unstage meanwhile", "", stillCancelling, "unstage --yes", CodeRefused, []string{one, "and cancel that"}, 0},
+		{"unstage meanwhile", "", stillCancelling, "unstage --yes", CodeRefused, []string{one, "then cancel it"}, 0},
 		{"start meanwhile", "", stillCancelling, "start", CodeRefused, []string{one, "wait until that is done"}, 0},
-		{"without --now", "", backNow, "rollback --yes", CodeRefused, []string{"(RunInProgress)", "cancel it, and go back at once:  provd upgrade rollback --now"}, 0},
+		{"without --now", "", backNow, "rollback --yes", CodeRefused, []string{"(RunInProgress)", "cancel it and roll back:  provd upgrade rollback --now"}, 0},
 	} {
 		r := run(t, setup{script: "cluster-working", width: 120, stdin: c.stdin, change: c.change, args: append([]string{"upgrade"}, strings.Fields(c.args)...)})
 		text := r.text()
@@ -134,7 +137,8 @@ func TestRollbackNowUnknown(t *testing.T) {
 func TestCancelWhileOneHangs(t *testing.T) {
 	r := run(t, setup{script: "cluster-working", change: silentMember, args: []string{"upgrade", "unstage", "--yes"}})
 	text := r.text()
-	if !strings.Contains(text, "m3 does not answer: this waits until 12:03:15") || !strings.Contains(text, "provd upgrade put-back") {
+	if !strings.Contains(text, m3Hangs) || !strings.Contains(text, "Cancelling waits") ||
+		!strings.Contains(text, "provd upgrade put-back") {
 		t.Errorf("exit code %d\n%s", r.code, text)
 	}
 }

@@ -52,7 +52,7 @@ func TestRollbackTargetAndDrift(t *testing.T) {
 		s.Begin.Run["kind"], s.Begin.Run["forgotten"] = "rollback", []any{"m3"}
 		s.Begin.Members["m3"]["version"], s.Begin.Members["m3"]["previous"] = "4.12.1", nil
 	}
-	const drift = "m2 runs 4.11.2, another version than the last run left (4.12.0)."
+	const drift = "m2 runs 4.11.2, but should run 4.12.0."
 	for _, c := range []struct {
 		name, args string
 		change     func(*script)
@@ -61,31 +61,32 @@ func TestRollbackTargetAndDrift(t *testing.T) {
 		text       string
 		query      string // of the request; "" if none is sent
 	}{
-		{"status after a put-back", "status", hotfixPutBack, true, CodeOK, "provd upgrade rollback m1 m2 m3 back to 4.11.2", ""},
+		{"status after a put-back", "status", hotfixPutBack, true, CodeOK, "provd upgrade rollback # roll back to 4.11.2", ""},
 		{"the same in a pipe", "status", hotfixPutBack, false, CodeOK, "back_to=4.11.2", ""},
 		{"a run from a backup", "status", func(s *script) { hotfixPutBack(s); s.Begin.Run["reason"] = "RecordRestored" },
-			true, CodeOK, "then provd upgrade unstage remove this old run", ""},
-		{"its question", "rollback", hotfixPutBack, true, CodeOK, "takes m1, m2 and m3 from 4.12.0 back to 4.11.2.", "to=4.11.2"},
+			true, CodeOK, "Next: verify the version of each member provd upgrade unstage # dismiss this run", ""},
+		{"its question", "rollback", hotfixPutBack, true, CodeOK, "rolls m1, m2 and m3 from 4.12.0 back to 4.11.2.", "to=4.11.2"},
 		{"--now comes too late", "rollback --now --yes", func(s *script) { hotfixPutBack(s); s.Begin.Run["id"] = "01JD7Q8Y8A1C" },
-			false, CodeOK, "nothing to roll back To go back to 4.11.2: provd upgrade rollback", "now=1"},
-		{"another target", "rollback --yes --to 4.12.0", hotfixPutBack, false, CodeRefused, "goes to 4.11.2 , not to 4.12.0", ""},
+			false, CodeOK, "nothing to roll back To roll back to 4.11.2: provd upgrade rollback", "now=1"},
+		{"another target", "rollback --yes --to 4.12.0", hotfixPutBack, false, CodeRefused, "goes to 4.11.2, not to 4.12.0", ""},
 		{"no terminal", "rollback --to 4.11.2", hotfixPutBack, false, CodeUsage, "rollback --yes --to 4.11.2", ""},
 		{"staged", "rollback", isStaged, true, CodeOK, "The staged archive of 4.12.1 is removed.", "to=4.11.2"},
-		{"no way back", "rollback", m2Drifts, true, CodeRefused, "there is nothing to go back to", ""},
+		{"no way back", "rollback", m2Drifts, true, CodeRefused, "there is no rollback target", ""},
 
 		{"replaced, status", "status", m3Replaced, false, CodeOK, "next provd upgrade rollback --forget m3", ""},
 		{"replaced, refused unasked", "rollback", m3Replaced, true, CodeRefused, "rollback --to 4.11.2 --forget m3", ""},
 		{"replaced, left out", "rollback --forget m3", m3Replaced, true, CodeOK,
-			"m3 does not keep 4.11.2, and stays on 4.12.0.", "forget=m3&to=4.11.2"},
+			"m3 cannot roll back to 4.11.2, and stays on 4.12.0.", "forget=m3&to=4.11.2"},
 		{"replaced, the result", "status --watch", leftOut, true, CodeOK,
-			"m3 runs 4.12.1. Bring all to one version: provd upgrade FILE -- exit", ""},
+			"Next: provd upgrade FILE # install the release that should run everywhere -- exit", ""},
+		{"replaced, the finding", "status --watch", leftOut, true, CodeOK, "m3 runs 4.12.1, but should run 4.12.0.", ""},
 
-		{"repeated", "rollback --yes", hotfixRolledBack, false, CodeOK, "To go back to 4.11.2: provd upgrade rollback --to 4.11.2", "?"},
+		{"repeated", "rollback --yes", hotfixRolledBack, false, CodeOK, "To roll back to 4.11.2: provd upgrade rollback --to 4.11.2", "?"},
 		{"further", "rollback --to 4.11.2", hotfixRolledBack, true, CodeOK, "from 4.12.0 back to 4.11.2.", "to=4.11.2"},
 
 		{"drift in a pipe", "status --exit-code", m2Drifts, false, CodeDrift, "expected_version=4.12.0", ""},
 		{"drift after unstage", "status --exit-code", removed, false, CodeDrift, "warning " + drift, ""},
-		{"the same on a terminal", "status --exit-code", removed, true, CodeDrift, "drift: " + drift, ""},
+		{"the same on a terminal", "status --exit-code", removed, true, CodeDrift, "! " + drift, ""},
 		{"drift at an earlier server", "status --exit-code", m2Back, false, CodeDrift, drift, ""},
 		{"a watch says how the run ended", "status --watch", m2Drifts, false, CodeOK, "m2 runs 4.11.2", ""},
 	} {

@@ -85,9 +85,9 @@ func TestRolloutIsNeverIgnored(t *testing.T) {
 		{"plan ./provd-4.12.0.zip", "cluster", nil, CodeOK, "--plan 5d1e90 " + allLimits + "\n"},
 		{"./provd-4.12.0.zip", "cluster-notready", nil, CodeRefused, "upgrade ./provd-4.12.0.zip " + allLimits + "\n"},
 		{"rollback", "cluster-finished", nil, CodeUsage, "rollback --yes --by-zone --max-down 2 --max-failures 0 --waves 1,5%\n"},
-		{"start", "cluster-working", nil, CodeRefused, "is under way without waves or limits"},
+		{"start", "cluster-working", nil, CodeRefused, "is in progress without waves or limits"},
 		{"start", "cluster-working", inWaves, CodeOK, "is still running"},
-		{"rollback", "cluster-rollback", stillBack, CodeRefused, "is under way without waves or limits"},
+		{"rollback", "cluster-rollback", stillBack, CodeRefused, "is in progress without waves or limits"},
 		{"rollback --now", "cluster-working", stillCancelling, CodeOK, "--max-failures have no effect"},
 	} {
 		makeArchive(t)
@@ -107,8 +107,8 @@ func TestSlipsInFlagsOfWaves(t *testing.T) {
 	for _, command := range []string{"./provd-4.12.0.zip", "start", "latest", "plan", "rollback", "auto install"} {
 		for flags, want := range map[string]string{
 			"--waves 1 --waves 5": "--waves is given more than once: write the sizes with commas, as in --waves 1,5",
-			"--waves 1 5% 25%":    "--waves takes its sizes with commas and without blanks",
-			"--waves 1, 5%, 25%":  "--waves takes its sizes with commas and without blanks",
+			"--waves 1 5% 25%":    "--waves takes its sizes with commas and without spaces",
+			"--waves 1, 5%, 25%":  "--waves takes its sizes with commas and without spaces",
 			"--max-failures 0x10": `--max-failures "0x10" is not a whole number`,
 		} {
 			r := run(t, setup{script: "cluster", args: upgradeWords(command + " " + flags)})

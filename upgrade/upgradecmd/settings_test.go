@@ -74,7 +74,7 @@ func TestFlagError(t *testing.T) {
 	for flag, want := range map[string]string{
 		"--grace=7":     "--grace 7 has no unit: write 7s or 7m",
 		"--limit=x":     "--limit \"x\" is not a whole number such as 7",
-		"--counter=2.5": "--counter \"2.5\" is not a whole number such as 7(0 or more)",
+		"--counter=2.5": "--counter \"2.5\" is not a whole number such as 7 (0 or more)",
 	} {
 		root.SetArgs([]string{flag})
 		err := root.Execute()

@@ -30,7 +30,7 @@ func TestDataOnScreens(t *testing.T) {
 		texts    []string
 	}{
 		{"status", withData, true, CodeOK,
-			[]string{"m2: the data were changed by", "copy on m2: provd upgrade put-back --restore-data", aside}},
+			[]string{"m2: the data were changed by", "provd upgrade put-back --restore-data # on m2: restore the copy", aside}},
 		{"status", withData, false, CodeOK, []string{"data member=m2 outcome=unchecked", "aside member=m2", "next provd upgrade put-back"}},
 		{"commit", withData, true, CodeOK, []string{"It removes " + aside + ". It removes the copy of the data for 4.11.2 on m1"}},
 		{"commit --yes", withData, false, CodeOK, []string{"removes " + aside}},
@@ -39,7 +39,7 @@ func TestDataOnScreens(t *testing.T) {
 			[]string{"The data on m3 is replaced by its copy /srv/db.copy.4.11.2 (2.0 kB"}},
 		{"rollback --restore-data --to 4.12.0", withData, true, CodeRefused, []string{"(RolledBack)", "put-back --restore-data"}},
 		{"rollback --restore-data --yes", nil, false, CodeRefused, []string{"has no copy of its data"}}, // an earlier version
-		{"rollback --restore-data --now", withData, true, CodeUsage, []string{"do not go together"}},
+		{"rollback --restore-data --now", withData, true, CodeUsage, []string{"cannot be combined"}},
 	} {
 		t.Run(c.args, func(t *testing.T) {
 			s := setup{script: "cluster-finished", change: c.change, args: append([]string{"upgrade"}, strings.Fields(c.args)...)}

@@ -22,7 +22,7 @@ func TestSilentMemberIsNamed(t *testing.T) {
 		if got := r.err.String(); strings.Count(got, line) != 1 {
 			t.Errorf("%s: stderr is %q", args, got)
 		}
-		if out := r.out.String(); strings.Contains(out, "no answer yet") {
+		if out := r.out.String(); strings.Contains(out, "no response yet") {
 			t.Errorf("%s: stdout is %q", args, out)
 		}
 	}

@@ -38,7 +38,7 @@ func TestAdvice(t *testing.T) {
 		"DataNotReadable":   "upgrade FILE",
 		"RunInProgress":     "upgrade status --watch",
 		"AlreadyStaged":     "upgrade unstage",
-		"PreviousIsRunning": "upgrade status",
+		"PreviousIsRunning": "upgrade FILE",
 		"NothingToCommit":   "upgrade status",
 		"NotFinished":       "upgrade status",
 	} {
@@ -77,7 +77,7 @@ func TestAdvice(t *testing.T) {
 func TestRollbackAfterItsCommit(t *testing.T) {
 	back := func(s *script) { s.Begin.Run["kind"], s.Begin.Run["archive_digest"] = "rollback", "" }
 	r := run(t, setup{script: "cluster-committed", width: 80, change: back, args: []string{"upgrade", "rollback", "--yes"}})
-	if text := r.text(); r.code != CodeRefused || !strings.Contains(text, "(Committed)") || strings.Contains(text, "finished already") {
+	if text := r.text(); r.code != CodeRefused || !strings.Contains(text, "(Committed)") || strings.Contains(text, "already") {
 		t.Errorf("exit code %d\n%s", r.code, text)
 	}
 }
@@ -104,29 +104,29 @@ func TestBackOf(t *testing.T) {
 		members []upgrade.StatusMember
 		want    string
 	}{
-		{"all", up, []upgrade.StatusMember{member("m1", "2", "1"), member("m2", "2", "1")}, "This takes m1 and m2 from 2 back to 1."},
-		{"some", up, []upgrade.StatusMember{member("m1", "1", ""), member("m2", "2", "1")}, "This takes m2 from 2 back to 1. m1 runs 1 already."},
+		{"all", up, []upgrade.StatusMember{member("m1", "2", "1"), member("m2", "2", "1")}, "This rolls m1 and m2 from 2 back to 1."},
+		{"some", up, []upgrade.StatusMember{member("m1", "1", ""), member("m2", "2", "1")}, "This rolls m2 from 2 back to 1. m1 runs 1 already."},
 		{"one that keeps an older one", up, []upgrade.StatusMember{member("m1", "1", "0"), member("m2", "2", "1")},
-			"This takes m2 from 2 back to 1. m1 runs 1 already."},
+			"This rolls m2 from 2 back to 1. m1 runs 1 already."},
 		{"different ones", up, []upgrade.StatusMember{member("m1", "2", "1"), member("m2", "2", "0"), member("m3", "2", "0")},
-			"This takes m1 from 2 back to 1. This takes m2 and m3 from 2 back to 0."},
+			"This rolls m1 from 2 back to 1. This rolls m2 and m3 from 2 back to 0."},
 		{"nothing kept", up, []upgrade.StatusMember{member("m1", "2", "1"), member("m2", "2", ""), member("m3", "", "")},
-			"This takes m1 from 2 back to 1. m2 m3 are not known to keep a previous binary."},
+			"This rolls m1 from 2 back to 1. m2 m3 are not known to keep a previous binary."},
 		{"begun by one that ran it", &upgrade.StatusRun{From: "2", To: "2", StartedAt: &began}, []upgrade.StatusMember{member("m1", "2", "1"), member("m2", "2", "1")},
-			"This takes m1 and m2 from 2 back to 1."},
-		{"half back", back, []upgrade.StatusMember{member("m1", "1", ""), member("m2", "2", "1")}, "This takes m2 from 2 back to 1. m1 runs 1 already."},
-		{"all back, and removed", removed, []upgrade.StatusMember{member("m1", "1", "2"), member("m2", "1", "2")}, "This takes m1 and m2 from 1 back to 2. That undoes the last rollback."},
+			"This rolls m1 and m2 from 2 back to 1."},
+		{"half back", back, []upgrade.StatusMember{member("m1", "1", ""), member("m2", "2", "1")}, "This rolls m2 from 2 back to 1. m1 runs 1 already."},
+		{"all back, and removed", removed, []upgrade.StatusMember{member("m1", "1", "2"), member("m2", "1", "2")}, "This rolls m1 and m2 from 1 back to 2. That undoes the last rollback."},
 		{"half back, and removed", removed, []upgrade.StatusMember{member("m1", "1", "2"), member("m2", "2", "1")},
-			"This takes m1 from 1 back to 2. That undoes the last rollback. m2 runs 2 already."},
-		{"none back, and removed", removed, []upgrade.StatusMember{member("m1", "2", "1"), member("m2", "2", "1")}, "This takes m1 and m2 from 2 back to 1."},
+			"This rolls m1 from 1 back to 2. That undoes the last rollback. m2 runs 2 already."},
+		{"none back, and removed", removed, []upgrade.StatusMember{member("m1", "2", "1"), member("m2", "2", "1")}, "This rolls m1 and m2 from 2 back to 1."},
 		{"all back", back, []upgrade.StatusMember{member("m1", "1", "2"), member("m2", "1", "2")}, "m1 and m2 run the old version already."},
 		{"staged and removed since", &upgrade.StatusRun{From: "2", To: "3"}, []upgrade.StatusMember{member("m1", "2", "1"), member("m2", "2", "1")},
-			"This takes m1 and m2 from 2 back to 1."},
+			"This rolls m1 and m2 from 2 back to 1."},
 		{"to one version", upTo1, []upgrade.StatusMember{member("m1", "2", "1"), member("m2", "1", "0"), member("m3", "2", "0")},
-			"This takes m1 from 2 back to 1. m2 runs 1 already. m3 neither runs nor keeps 1: it will be refused."},
+			"This rolls m1 from 2 back to 1. m2 runs 1 already. m3 neither runs nor keeps 1: it will be refused."},
 		{"without one that is gone", without3, []upgrade.StatusMember{member("m1", "2", "1"), member("m2", "2", "1"), member("m3", "2", "0")},
-			"This takes m1 and m2 from 2 back to 1."},
-		{"no record", nil, []upgrade.StatusMember{member("m1", "2", "1"), member("m2", "1", "1")}, "This takes m1 from 2 back to 1. m2 runs 1 already."},
+			"This rolls m1 and m2 from 2 back to 1."},
+		{"no record", nil, []upgrade.StatusMember{member("m1", "2", "1"), member("m2", "1", "1")}, "This rolls m1 from 2 back to 1. m2 runs 1 already."},
 	} {
 		s := upgrade.Status{Run: c.run, Members: c.members, Status: "failed", Versions: map[string]int{}}
 		if c.run == removed {
@@ -181,7 +181,7 @@ func TestRollbackIsOffered(t *testing.T) {
 		{"cancelled, on a server that cannot", "cluster-working", nil, []string{"unstage", "--yes"}, false},
 	} {
 		r := run(t, setup{script: c.script, width: 80, change: c.change, args: append([]string{"upgrade"}, c.args...)})
-		if text := r.text(); strings.Contains(text, hint) != c.want || strings.Contains(text, "not committed") {
+		if text := r.text(); strings.Contains(text, hint) != c.want || strings.Contains(text, "Not committed") {
 			t.Errorf("%s: want %v\n%s", c.name, c.want, text)
 		}
 	}
@@ -285,7 +285,7 @@ func TestFollowedAlready(t *testing.T) {
 	}
 	on := func(s *script) { s.Back = nil } // and it goes on
 	r := run(t, setup{script: "cluster-rollback", width: 80, change: on, args: []string{"upgrade", "rollback", "--watch"}})
-	if text := r.text(); r.code != CodeOK || !strings.Contains(text, "running   run 8A1C is under way; nothing was started\n") ||
+	if text := r.text(); r.code != CodeOK || !strings.Contains(text, "running   run 8A1C is in progress; nothing was started\n") ||
 		strings.Contains(text, "started   run") || !strings.Contains(text, "rolled back: provd 4.11.2") {
 		t.Errorf("exit code %d\n%s", r.code, text)
 	}
@@ -308,7 +308,10 @@ func TestWhoIsDone(t *testing.T) {
 		want   string
 	}{
 		{"given up", gone, " on m1 m2 in 2m 06s, without m3."},
-		{"elsewhere", astray, "rolled back: provd 4.11.2 on m1 m3 in 2m 06s. Not everywhere: m2 runs 4.11.9.\n  Bring all to one version:  provd upgrade FILE\n  Or go back:                provd upgrade rollback\n"},
+		{"elsewhere", astray, "rolled back: provd 4.11.2 on m1 m3 in 2m 06s. Leader: m2."},
+		{"elsewhere, the finding", astray, "! m2 runs 4.11.9, but should run 4.11.2.\n"},
+		{"elsewhere, the steps", astray, "Next:  provd upgrade FILE      # install the release that should run everywhere\n" +
+			"       provd upgrade rollback  #"},
 	} {
 		r := run(t, setup{script: "cluster-finished", width: 200, change: c.change, args: []string{"upgrade", "status"}})
 		if text := r.text(); !strings.Contains(text, c.want) {

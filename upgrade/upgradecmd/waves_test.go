@@ -24,9 +24,9 @@ func shows(t *testing.T, s api.Status, width int, line string, want ...string) {
 var thirty = crowd{n: 30, waves: "1,50%"}
 
 func TestAdviceAfterToleratedFailuresCanBePasted(t *testing.T) {
-	const again = "provd upgrade FILE --skip-check failed-before --waves 1,50% --by-zone --max-failures 5"
+	const again = "provd upgrade FILE --waves 1,50% --by-zone --max-failures 5 --skip-check failed-before"
 	s := thirty.status("finished", 30, 0, true)
-	shows(t, s, 80, "status", "Again: "+again)
+	shows(t, s, 80, "status", "Next: "+again)
 	shows(t, s, 0, "status", "next "+again)
 	shows(t, s, 0, "status --member m6", "next "+again, "!upgrade commit", "warning m6 runs 4.11.2")
 	shows(t, s, 0, "status --member m2", "!upgrade commit")
@@ -45,7 +45,7 @@ func TestCountsAgree(t *testing.T) {
 
 	s = thirty.status("failed", 30, 0, false)
 	s.Rollback.Members, s.Rollback.Cannot = s.Rollback.Members[1:], s.Rollback.Members[:1]
-	shows(t, s, 80, "status", "29 members back to 4.11.2; m1 may not keep it")
+	shows(t, s, 80, "status", "# roll back to 4.11.2; m1 may not keep it")
 }
 
 func TestRunThatIsHeldUp(t *testing.T) {
@@ -54,10 +54,25 @@ func TestRunThatIsHeldUp(t *testing.T) {
 		s.Waiting = &tracking.Waiting{Reason: "TooManyDown", Message: "too many", Since: begun.Add(-since), Because: []string{"m20", "m21"}}
 		return s
 	}
-	shows(t, waits(0, time.Second), 80, "status", "! left", "m20 eu-2 4.11.2 pending does not serve")
+	shows(t, waits(0, time.Second), 80, "status", "! left", "m20 eu-2 4.11.2 pending counts as unavailable")
 	shows(t, waits(0, time.Second), 0, "status", "left=- ", "m21 member 4.11.2 pending")
 	shows(t, waits(2, time.Minute), 80, "status", "! left")
 	shows(t, waits(2, time.Second), 80, "status", "s left") // as between any two turns
+}
+
+func TestUnknownWaitShowsTheServersRemedy(t *testing.T) {
+	s := thirty.status("working", 10, 0, false)
+	s.Waiting = &tracking.Waiting{Reason: "OfANewerServer", Message: "no licence", Since: begun, Do: "renew it"}
+	shows(t, s, 80, "status", "no licence (OfANewerServer)", "To do: renew it.")
+}
+
+func TestBriefPutBackNamesItsMachine(t *testing.T) {
+	c := crowd{n: 120, waves: "1,5%,25%", long: true, sick: true}
+	want := "provd upgrade put-back # on " + c.id(41) + ":"
+	shows(t, c.status("working", 40, 30, true), 80, "status", want)
+	if live := c.live(t); !strings.Contains(flat(live), want) || strings.Count(live, "Next:") != 1 {
+		t.Errorf("want %q in one list of steps:\n%s", want, live)
+	}
 }
 
 func TestEndedRunClaimsNoPace(t *testing.T) {
@@ -70,7 +85,7 @@ func TestEndedRunClaimsNoPace(t *testing.T) {
 func TestFailedMemberIsNamedOnce(t *testing.T) {
 	for _, s := range []api.Status{thirty.status("finished", 30, 0, true), crowd{n: 15, waves: "1,3"}.status("working", 10, 1, true)} {
 		s.Members[5].Message = ptr("m6 put 4.11.2 back")
-		shows(t, s, 80, "status", "m6: put 4.11.2 back")
+		shows(t, s, 80, "status", "m6 failed its upgrade", ": put 4.11.2 back.", "!m6 put")
 	}
 }
 
