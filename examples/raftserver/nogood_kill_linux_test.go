@@ -65,7 +65,7 @@ func died(state string) func(*fleet) {
 		held := f.await(trap)
 		f.box(held.whom).crash()
 		held.release()
-		f.isBack(l, was, f.ended(id), `died before it became ready|was confirmed)`)
+		f.isBack(l, was, f.ended(id), `died before it (became ready|was confirmed)`)
 	}
 }
 

@@ -22,7 +22,7 @@ var soon = []fault{
 	{spoil.Start, `exited 3 times within .* of its start`},
 	{spoil.Hangs, `did not become ready within 10s`},
 	{spoil.NeverReady, `is not ready: .*it is never ready, 10s after its start`},
-	{spoil.NoCatchUp, `(is catching up|cannot rejoin the cluster, although m. m. answer and m. leads): .*, 10s after its start`},
+	{spoil.NoCatchUp, `(is catching up|cannot rejoin the cluster, although m. m. answer and m. is the leader): .*, 10s after its start`},
 	{spoil.OtherVersion, `reports version "7\.0\....-other", not "7\.0\...."`},
 	{spoil.NoCapabilities, `runs without ` + granted + `, which the previous binary had`},
 }
@@ -40,12 +40,12 @@ var late = []fault{
 // atOnce are ways in which a version dies at its first start. A watcher sees that,
 // and asks for no second one.
 var atOnce = append([]fault{
-	{spoil.EndsBeforeBoot, `died before it became ready|was confirmed)`},
-	{spoil.EndsAtOnce, `died before it became ready|was confirmed)`},
-	{spoil.Start, `died before it became ready|was confirmed)`},
+	{spoil.EndsBeforeBoot, `died before it (became ready|was confirmed)`},
+	{spoil.EndsAtOnce, `died before it (became ready|was confirmed)`},
+	{spoil.Start, `died before it (became ready|was confirmed)`},
 }, soon[3:]...)
 
-var lateOnce = []fault{{spoil.EndsLate, `died before it became ready|was confirmed)`}, late[1]}
+var lateOnce = []fault{{spoil.EndsLate, `died before it (became ready|was confirmed)`}, late[1]}
 
 // TestNoGood upgrades real clusters of three to versions that are no good, each in
 // its own way, and kills whoever is about to put that right. Every time the old

@@ -43,7 +43,7 @@ func TestRollbackAgain(t *testing.T) {
 			} else {
 				killed(t, h.pidIn(line))
 			}
-			h.failed(log, `1\.0\.0 (exited|died|was ended|was stopped|was killed)`)
+			h.failed(log, `1\.0\.0 (exited|died|was killed)`)
 			if got := h.info().Version + " " + h.get("color"); got != "1.1.0 red" {
 				t.Errorf("after the death: %s", got)
 			}

@@ -102,7 +102,7 @@ func TestFailedMigration(t *testing.T) {
 		f.Add("c", "1.3.0")
 		must(t, f.At("c").Config.Started.NoWayBack(f.Ctx))
 		f.Rest(time.Second)
-		says(t, RefusedFor(t, declare(f, "1.3.0"), reasons.NotRetractable).Message, "c serves")
+		says(t, RefusedFor(t, declare(f, "1.3.0"), reasons.NotRetractable).Message, "c is serving")
 		f.Terminate("c")
 		must(t, declare(f, "1.3.0"))
 		limit(f, "1.2.0")

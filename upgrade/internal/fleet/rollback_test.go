@@ -172,7 +172,7 @@ func TestForgedRollback(t *testing.T) {
 		{name: "within the range", signed: "1.2.0", claimed: "1.2.0"},
 		{name: "older than the kept binary", signed: "1.0.0", claimed: "1.0.0", refusal: "older than the binaries"},
 		{name: "under a false version", signed: "1.0.0", claimed: "1.2.0", refusal: "older than the binaries"},
-		{name: "without an order", signed: "nightly", claimed: "nightly", refusal: "no order"},
+		{name: "without an order", signed: "nightly", claimed: "nightly", refusal: "not comparable"},
 		{name: "below a commit", signed: "1.2.0", claimed: "1.2.0", commit: true, refusal: "commit or NoWayBack of 1.3.0"},
 		{name: "below its own NoWayBack", signed: "1.2.0", claimed: "1.2.0", migrates: true, refusal: "NoWayBack"},
 		{name: "unsigned", signed: "1.2.0", claimed: "1.2.0", unsigned: true, refusal: "sign"},

@@ -82,7 +82,7 @@ func TestMembersComeAndGo(t *testing.T) {
 	scene(t, "a silent one is passed over and named, and catches up", func(t *testing.T) {
 		f := NewServers(t, nil, "a", "b", "c")
 		f.Kill("b")
-		says(t, f.Upgrade("c", "1.1.0").FinalState, "on a c in", "passed over: b does not answer")
+		says(t, f.Upgrade("c", "1.1.0").FinalState, "on a c in", "skipped: b does not answer")
 		f.Start("b")
 		f.Rest(time.Minute)
 		f.Have("a 1.1.0, b 1.1.0, c 1.1.0")
@@ -93,7 +93,7 @@ func TestMembersComeAndGo(t *testing.T) {
 		f.Until(InState("b", tracking.Rejoining))
 		f.Terminate("c")
 		f.Add("d", "1.0.0")
-		says(t, f.Ends(tracking.Finished).FinalState, "on a b d in", "passed over: c has left")
+		says(t, f.Ends(tracking.Finished).FinalState, "on a b d in", "skipped: c has left")
 	})
 	scene(t, "scaled in on trial", func(t *testing.T) {
 		f := NewServers(t, nil, "a", "b", "c")
@@ -149,7 +149,7 @@ func TestMembersComeAndGo(t *testing.T) {
 		var ill atomic.Bool
 		ill.Store(true)
 		f := NewServers(t, unreadyWhile("b", &ill), "a", "b", "c")
-		says(t, f.Upgrade("a", "1.1.0").FinalState, "passed over: b is not ready")
+		says(t, f.Upgrade("a", "1.1.0").FinalState, "skipped: b is not ready")
 		f.Rest(time.Minute)
 		says(t, f.Status("a", "b").Behind, "warming up")
 		ill.Store(false)
@@ -165,7 +165,7 @@ func TestMembersComeAndGo(t *testing.T) {
 			}
 		}, "a", "b", "c")
 		r := f.Upgrade("a", "1.1.0")
-		says(t, fmt.Sprint(r.Log), "on a c, not yet on b", "passed over: b did not finish its checks in time")
+		says(t, fmt.Sprint(r.Log), "on a c, not yet on b", "skipped: b did not finish its checks in time")
 	})
 	scene(t, "an evicted process joins again", func(t *testing.T) {
 		f := NewServers(t, nil, "a", "b", "c")

@@ -51,7 +51,7 @@ func TestShutOut(t *testing.T) {
 				}
 				r := f.Ends()
 				synctest.Wait()
-				if r.Status != tracking.Failed || r.Reason != "PutBack" || r.FailedMember != "m2" || !strings.Contains(r.FinalState, "m1 m3 answer and m1 leads: ") {
+				if r.Status != tracking.Failed || r.Reason != "PutBack" || r.FailedMember != "m2" || !strings.Contains(r.FinalState, "m1 m3 answer and m1 is the leader: ") {
 					t.Errorf("%s %s: %s", r.Status, r.Reason, r.FinalState)
 				}
 				if got := f.Versions(); got != "m1 1.0.0, m2 1.0.0, m3 1.0.0" {
