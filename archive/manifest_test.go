@@ -23,8 +23,8 @@ func TestManifestAsSaved(t *testing.T) {
 		}
 	}
 	says := map[string]string{"a comment line": "line 1: there is a comment", "a spreadsheet": "quotes around every line",
-		"a Markdown code fence": "line 1: there is a Markdown code fence",
-		"non-breaking spaces":   "line 2: there is a non-breaking space", "a word processor": "save it as plain text",
+		"a fence of Markdown": "line 1: there is a Markdown code fence",
+		"non-breaking spaces": "line 2: there is a non-breaking space", "a word processor": "save it as plain text",
 		"a page from a browser": "a web page"}
 	for name, saved := range texttest.Marred(text) {
 		h.setManifest(t, saved)

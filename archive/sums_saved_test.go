@@ -15,20 +15,20 @@ func TestSumsAsSaved(t *testing.T) {
 	good := string(h.Sums)
 	says := map[string]string{
 		"as it is": "", "no last line": "has no line end after its last line", "blank lines": "line 1 is blank",
-		"Windows": "Windows line ends", "old Mac": "line ends of old Macs", "a DOS end-of-file mark": "Windows line ends",
+		"Windows": "Windows line ends", "old Mac": "line ends of old Macs", "the end mark of DOS": "Windows line ends",
 		"Notepad": "a byte-order mark", "PowerShell": "is in UTF-16", "UTF-16, big end first": "is in UTF-16",
 		"UTF-16 without a mark": "is in UTF-16", "the same, big end first": "is in UTF-16",
-		"spaces after": "spaces after its name", "non-breaking spaces behind": "spaces after its name",
+		"spaces behind": "spaces after its name", "non-breaking spaces behind": "spaces after its name",
 		"the same from Windows-1252": "spaces after its name",
 		"a NUL byte behind":          "has no line end after its last line",
 		"a NUL byte for a line end":  "has no line end after its last line",
 
 		"a comment line": "line 1 is a comment", "a spreadsheet": "line 1 is in quotes",
 		"non-breaking spaces": "line 1 has a non-breaking space", "indented": "line 1 begins with a space",
-		"a zero-width character": "line 1 has a zero-width character", "a mark in the middle": "line 1 is blank",
+		"a sign without width": "line 1 has a zero-width character", "a mark in the middle": "line 1 is blank",
 		"a word processor":      "has no line end after its last line",
 		"a page from a browser": "line 1 is not a digest, two spaces and a name",
-		"a Markdown code fence": "line 1 is not a digest, two spaces and a name",
+		"a fence of Markdown":   "line 1 is not a digest, two spaces and a name",
 	}
 	for _, forms := range []map[string]string{texttest.Saved(t, good), texttest.Marred(good)} {
 		for name, saved := range forms {

@@ -53,7 +53,7 @@ func write(t *testing.T, text string) string {
 func TestAsSaved(t *testing.T) {
 	cert, key := made(t)
 	certs, keys := texttest.Saved(t, inPEM("CERTIFICATE", cert)), texttest.Saved(t, inPEM("PRIVATE KEY", key))
-	for _, form := range []string{"indented", "a spreadsheet", "a comment line", "a zero-width character", "a Markdown code fence"} {
+	for _, form := range []string{"indented", "a spreadsheet", "a comment line", "a sign without width", "a fence of Markdown"} {
 		certs[form], keys[form] = texttest.Marred(inPEM("CERTIFICATE", cert))[form], texttest.Marred(inPEM("PRIVATE KEY", key))[form]
 	}
 	certs["DER"], keys["DER"] = string(cert), string(key)

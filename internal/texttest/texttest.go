@@ -15,18 +15,18 @@ func Saved(t testing.TB, text string) map[string]string {
 	t.Helper()
 	text = strings.TrimRight(text, "\n") + "\n"
 	forms := map[string]string{
-		"as it is":     text,
-		"no last line": strings.TrimSuffix(text, "\n"),
-		"Windows":      strings.ReplaceAll(text, "\n", "\r\n"),
-		"old Mac":      strings.ReplaceAll(text, "\n", "\r"),
-		"blank lines":  "\n" + text + "\n \n",
-		"spaces after": strings.ReplaceAll(text, "\n", "  \t\n"),
+		"as it is":      text,
+		"no last line":  strings.TrimSuffix(text, "\n"),
+		"Windows":       strings.ReplaceAll(text, "\n", "\r\n"),
+		"old Mac":       strings.ReplaceAll(text, "\n", "\r"),
+		"blank lines":   "\n" + text + "\n \n",
+		"spaces behind": strings.ReplaceAll(text, "\n", "  \t\n"),
 
 		"non-breaking spaces behind": strings.ReplaceAll(text, "\n", "\u00a0\n"),
 		"the same from Windows-1252": strings.ReplaceAll(text, "\n", " \xa0\n"),
 		"a NUL byte behind":          text + "\x00",
 		"a NUL byte for a line end":  strings.TrimSuffix(text, "\n") + "\x00",
-		"a DOS end-of-file mark":     strings.ReplaceAll(text, "\n", "\r\n") + "\x1a",
+		"the end mark of DOS":        strings.ReplaceAll(text, "\n", "\r\n") + "\x1a",
 	}
 	for name, e := range map[string]encoding.Encoding{
 		"Notepad": unicode.UTF8BOM, "PowerShell": unicode.UTF16(unicode.LittleEndian, unicode.UseBOM),
@@ -49,14 +49,14 @@ func Marred(text string) map[string]string {
 	text = strings.TrimRight(text, "\n") + "\n"
 	quoted := strings.ReplaceAll(strings.TrimSuffix(text, "\n"), `"`, `""`)
 	return map[string]string{
-		"a comment line":         "# made by hand\n" + text,
-		"a spreadsheet":          `"` + strings.ReplaceAll(quoted, "\n", "\"\n\"") + "\"\n",
-		"non-breaking spaces":    strings.ReplaceAll(text, " ", "\u00a0"),
-		"indented":               "  " + strings.ReplaceAll(strings.TrimSuffix(text, "\n"), "\n", "\n  ") + "\n",
-		"a zero-width character": "\u200b" + text,
-		"a mark in the middle":   "\n\ufeff" + text,
-		"a word processor":       "{\\rtf1\\ansi " + strings.ReplaceAll(text, "\n", "\\par\n") + "}",
-		"a Markdown code fence":  "```\n" + text + "```\n",
-		"a page from a browser":  "<html><body><pre>" + text + "</pre></body></html>\n",
+		"a comment line":        "# made by hand\n" + text,
+		"a spreadsheet":         `"` + strings.ReplaceAll(quoted, "\n", "\"\n\"") + "\"\n",
+		"non-breaking spaces":   strings.ReplaceAll(text, " ", "\u00a0"),
+		"indented":              "  " + strings.ReplaceAll(strings.TrimSuffix(text, "\n"), "\n", "\n  ") + "\n",
+		"a sign without width":  "\u200b" + text,
+		"a mark in the middle":  "\n\ufeff" + text,
+		"a word processor":      "{\\rtf1\\ansi " + strings.ReplaceAll(text, "\n", "\\par\n") + "}",
+		"a fence of Markdown":   "```\n" + text + "```\n",
+		"a page from a browser": "<html><body><pre>" + text + "</pre></body></html>\n",
 	}
 }
