@@ -47,7 +47,7 @@ func TestPackTriesPrograms(t *testing.T) {
 			want: "warning: provd was not probed: its main does not seem to call httpserver.New"},
 		"dies": {files: map[string]string{provd: "#!/bin/sh\n# LEADERLAST_PROBE\necho no release.pub >&2\nexit 1\n"},
 			want: "warning: provd failed the version probe: " +
-				"the new binary exits with exit status 1; last words \"no release.pub\". Servers reject the archive"},
+				"the new binary fails with exit status 1; last words \"no release.pub\". Servers reject the archive"},
 		"has nothing to say": {files: map[string]string{provd: "#!/bin/sh\n# LEADERLAST_PROBE\n"},
 			want: "warning: provd failed the version probe"},
 		"needs what is not here": {
