@@ -91,6 +91,8 @@ func RollbackCommand(s api.Status) []string {
 	return slices.Concat(words, options(s, without), strings.Fields(rollout.Flags(Rollout(s))))
 }
 
+func restoreCommand(s api.Status) []string { return append(RollbackCommand(s), "--restore-data") }
+
 // AfterRefusal returns the step that leads on from the refusal of a verb; the zero Step if only its remedy does.
 // s is the status before the request.
 func AfterRefusal(s api.Status, verb string, no *api.Refusal) Step {
@@ -99,19 +101,22 @@ func AfterRefusal(s api.Status, verb string, no *api.Refusal) Step {
 	switch no.Reason {
 	case reasons.NoPrevious, reasons.PreviousChanged, reasons.PreviousIsRunning, reasons.Committed:
 		if !others {
-			return step("to downgrade anyway, pack the old version with a higher --counter and install it", File)
+			return step("to downgrade anyway, pack the old version with a higher --counter and install it",
+				startCommand(s, File)...)
 		}
 		without := slices.Compact(slices.Sorted(slices.Values(append([]string{no.Member}, way.Cannot...))))
 		s.Rollback = &api.StatusRollback{To: way.To, Members: way.Members, Cannot: without, Further: true}
 		return step("roll back without "+names(without), RollbackCommand(s)...)
 	case reasons.DataNotReadable:
 		if hasCopy(s, no.Member, way.To) {
-			return step(restoreCopy, "rollback", "--restore-data")
+			return step(restoreCopy, restoreCommand(s)...)
 		}
-		return step("stay on this version, or install a newer release", File)
+		return step("stay on this version, or install a newer release", startCommand(s, File)...)
 	case reasons.RunInProgress:
-		if verb == "rollback" && (Target(s) != "" || !Working(s)) { // the run may have started since s
+		if verb == "rollback" && !Working(s) { // the run has started since s
 			return step("cancel it and roll back", "rollback", "--now")
+		} else if verb == "rollback" && RollbackCancels(s) && Target(s) != "" {
+			return step("cancel it and roll back", RollbackCommand(s)...)
 		}
 		return step("watch the progress", "status", "--watch")
 	case reasons.AlreadyStaged:

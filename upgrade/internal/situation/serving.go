@@ -53,9 +53,9 @@ func (m *moment) unavailable(serving Serving) bool {
 
 func (m *moment) outage(serving Serving) Finding {
 	f := Finding{Topic: TopicServing, Severity: Critical, Headline: "No member is serving"}
-	switch version := Migration(m.Status); {
-	case version != "":
-		f.Detail = version + " has started a schema migration (NoWayBack), and is not ready on any member"
+	switch {
+	case migrationFailed(m.Status):
+		f.Detail = Migration(m.Status) + " has started a schema migration (NoWayBack), and is not ready on any member"
 	case serving.Count > 0:
 		f.Headline = fmt.Sprintf("Only %s; at least %d must (MinAvailable)", serving, serving.Needed)
 	case m.Fleet == nil && Single(m.Status):

@@ -12,7 +12,8 @@ import (
 )
 
 // A Step is something to do next. Steps without a command are manual, and have to be done before the commands that
-// follow them. The commands are alternatives, and the server accepts each of them.
+// follow them. The commands are alternatives, and the server accepts each of them. The exception is a rollback: only
+// its request verifies the previous binary and the data, and AfterRefusal has the step if that fails.
 type Step struct {
 	Text    string   `json:"text"`
 	Command []string `json:"command,omitempty"` // verb and flags; the verb File stands for an archive
@@ -57,8 +58,8 @@ func (m *moment) steps() []Step {
 	switch version := Migration(s); {
 	case Halted(s):
 		p.add(true, "let the fleet continue", "resume")
-	case EngineStalled(s):
-	case version != "" && !Staged(s) && !(Working(s) && s.Run.To != version):
+	case EngineStalled(s), waitsFor(s, reasons.UnknownState):
+	case migrationFailed(s) && !Staged(s) && !(Working(s) && s.Run.To != version):
 		p.add(true, "install a fixed release", p.install()...)
 		p.add(true, "if "+version+" did not change the schema", "cancel", "--schema-unchanged", version)
 	case Working(s), Cancelling(s), PendingRollback(s) != nil, is(s, tracking.Staging):
@@ -66,8 +67,9 @@ func (m *moment) steps() []Step {
 	case !p.recoverMembers():
 	case Staged(s):
 		usable := m.unusableArchive() == ""
-		p.add(usable, "run the checks", "check")
-		p.add(usable, "start the upgrade, if they pass", "start")
+		p.add(usable, "run the checks", startCommand(s, "check")...)
+		p.add(usable, "start the upgrade, if they pass", startCommand(s, "start")...)
+		p.add(!usable, "install another release", p.install()...)
 		p.add(true, "remove the archive", "unstage")
 	case is(s, tracking.Failed) && s.Run != nil && Result(s) != StateCancelled:
 		p.afterFailure()
@@ -78,21 +80,32 @@ func (m *moment) steps() []Step {
 	return p.all
 }
 
+// migrationFailed reports whether no member serves because of a release that the fleet has not adopted. If the fleet
+// has, its schema has been in use, and the members only have to catch up.
+func migrationFailed(s api.Status) bool {
+	return Migration(s) != "" && (Working(s) || s.Fleet.Target != Migration(s))
+}
+
 func (p *plan) whileWorking() {
 	s, late, down := p.Status, p.with(Overdue, Unready), p.awaitedDown()
 	stuck := ids(s, func(m api.StatusMember) bool { return slices.Contains(late, m.ID) && Reversible(s, m) })
-	p.addLocal(stuck, "roll back immediately")
+	withdrawn := s.Run != nil && !IsRollback(s.Run) && Withdrawal(s, s.Run.To) != ""
+	p.add(s.Paused != nil && s.Fleet == nil && len(p.all) == 0 && len(p.with(Unresponsive)) > 0, bringBack)
 	p.add(len(stuck) < len(late), "check the log of "+names(late))
-	p.add(s.Paused != nil, "continue", "resume")
+	p.addLocal(stuck, "roll back immediately")
+	p.add(s.Paused != nil && !withdrawn, "continue", "resume")
 	p.add(s.Paused == nil, "watch the progress", "status", "--watch")
 	if !Working(s) || Cancelling(s) || len(late) > 0 { // the steps below would wait for a late member
 		return
 	}
 	retry := append([]string{"retry"}, exclusions(s, down)...)
 	p.add(len(down) > 0 && s.Fleet == nil, "continue without "+names(down)+", if permanently lost", retry...)
-	p.add(len(down) == 0 && waitsFor(s, reasons.QuorumAtRisk) && len(retry) > 1, "accept an outage", retry...)
+	excludes := slices.Contains(retry, "--forget") // only such a retry can replace a run in progress
+	p.add(len(down) == 0 && waitsFor(s, reasons.QuorumAtRisk) && excludes, "accept an outage", retry...)
 	p.add(RollbackCancels(s) && p.rollbackAdvisable(), "cancel and roll back to "+Target(s), RollbackCommand(s)...)
-	p.add(s.Waiting != nil && ReasonOf(s.Waiting.Reason).Wait == Manual, "stop the "+Kind(s.Run), "cancel")
+	blocked := s.Waiting != nil && ReasonOf(s.Waiting.Reason).Wait == Manual
+	// A member that is out of resources may be unable to record a cancellation.
+	p.add((blocked || withdrawn) && !waitsFor(s, reasons.OutOfResources), "stop the "+Kind(s.Run), "cancel")
 }
 
 // recoverMembers adds what members need before a run can start. It returns false if all else has to wait for that.
@@ -124,11 +137,16 @@ func (p *plan) afterFailure() {
 	s, run, r := p.Status, p.Run, failureReason(p.Run)
 	id, reason, down := value(run.FailedMember), value(run.Reason), Down(s)
 	retries, retry := Allows(s, "retry") && p.unusableArchive() == "", []string{"retry"}
+	if reason == reasons.MemberTimeout && stuckOnRelease(s, id) { // a retry would spread that release
+		r = ReasonOf(reasons.NoWayBack)
+	}
 	if r.Then&RetrySame != 0 {
 		retry = append(retry, "--skip-check", failedBefore)
 	}
 	p.add(!strings.HasPrefix(r.Fix, bringBack) && r.Fix != checkLog || len(p.all) == 0, r.FixOn(id))
-	p.add(reason == reasons.PrerequisiteFailed && r.Then&Retry != 0 && !IsRollback(run), "repeat the checks", "check")
+	p.unblockFeed(reasons.RequiredFirst)
+	p.add(reason == reasons.PrerequisiteFailed && r.Then&Retry != 0 && !IsRollback(run), "repeat the checks",
+		append([]string{"check"}, options(s, nil)...)...)
 	p.add(retries && r.Then&Retry != 0, "continue the "+Kind(run), slices.Concat(retry, options(s, nil))...)
 	if r.Then&NewRelease != 0 && Undoes(s) && !IsRollback(run) { // members still run the bad release
 		p.rollback()
@@ -138,13 +156,22 @@ func (p *plan) afterFailure() {
 	p.add(retries && r.Then&RetrySame != 0, "try the same binary again", slices.Concat(retry, options(s, nil))...)
 	p.add(retries && r.Then&(Retry|RetrySame) != 0 && len(down) > 0 && s.Fleet == nil,
 		"continue without "+names(down)+", if permanently lost", slices.Concat(retry, options(s, down))...)
-	p.add(IsRollback(run) && reason == reasons.NoPrevious && s.Rollback != nil && len(s.Rollback.Members) > 0 && id != "",
+	lost := reason == reasons.NoPrevious || reason == reasons.PreviousIsRunning || reason == reasons.PreviousChanged
+	p.add(IsRollback(run) && lost && s.Rollback != nil && len(s.Rollback.Members) > 0 && id != "",
 		"roll back without "+id, slices.Concat(retry, options(s, []string{id}))...)
-	p.add(failedForData(s) && hasCopy(s, id, run.To), restoreCopy, "rollback", "--restore-data")
+	p.add(failedForData(s) && hasCopy(s, id, run.To), restoreCopy, restoreCommand(s)...)
 	if r.Then != 0 && !slices.ContainsFunc(p.all, func(st Step) bool { return slices.Contains(st.Command, "rollback") }) {
 		p.rollback()
 	}
 	p.add(true, "dismiss this run; changes no member", "unstage")
+}
+
+// stuckOnRelease reports whether a member is out of service on the new binary, and will not roll back automatically.
+func stuckOnRelease(s api.Status, id string) bool {
+	return !IsRollback(s.Run) && slices.ContainsFunc(s.Members, func(m api.StatusMember) bool {
+		why := NotServing(s, m)
+		return m.ID == id && m.Version == s.Run.To && (why == reasons.ServerNotReady || why != "" && m.NoWayBack)
+	})
 }
 
 // atRest adds the steps after a run that has finished or was cancelled, or without a run.
@@ -153,11 +180,12 @@ func (p *plan) atRest() {
 	unready := p.notServing(reasons.ServerNotReady)
 	switch {
 	case feed.Withdrawn != "" && feed.Latest != "":
-		p.add(true, "install "+feed.Latest, append([]string{"latest"}, p.install()[1:]...)...)
+		p.add(true, "install "+feed.Latest, startCommand(s, "latest")...)
 	case feed.Withdrawn != "":
 		p.add(true, "look for a fixed release", "available")
 	case len(unready)+len(p.with(Alarmed)) > 0:
 		p.add(true, "check the log of "+names(slices.Compact(append(unready, p.with(Alarmed)...))))
+		p.add(!Allows(s, "rollback") || !p.rollbackAdvisable(), "replace the release, if at fault", p.install()...)
 	case len(Tolerated(s)) > 0 && !IsRollback(s.Run) && mixed:
 		p.add(true, "try the failed members again", append(p.install(), "--skip-check", failedBefore)...)
 	case mixed || len(p.with(Drifted)) > 0 || len(p.notServing(reasons.Outdated)) > 0:
@@ -165,9 +193,18 @@ func (p *plan) atRest() {
 	default:
 		sound := len(p.with(OutOfService, Replaced, OnTrial)) == 0 && len(p.all) == 0
 		unchanged := Finished(s) && IsRollback(s.Run) && s.Progress.Total > 0 && s.Progress.Skipped == s.Progress.Total
-		p.add(sound && !unchanged && Allows(s, "commit"), "make this version final (no rollback)", "commit")
+		absent := s.Fleet == nil && len(p.notServing(reasons.MemberUnhealthy)) > 0 // even if it is excluded
+		p.unblockFeed(reasons.RequiredFirst, reasons.BelowFloor, reasons.NoPlatform)
+		p.add(sound && !absent && !unchanged && Allows(s, "commit"), "make this version final (no rollback)", "commit")
 	}
 	p.rollback()
+}
+
+// unblockFeed adds the manual step if the feed waits for one of those reasons.
+func (p *plan) unblockFeed(among ...string) {
+	if w := cmp.Or(p.Feed, &api.StatusFeed{}).Waiting; w != nil {
+		p.add(slices.Contains(among, w.Reason), "for updates from the feed, "+ReasonOf(w.Reason).Fix)
+	}
 }
 
 func (p *plan) rollback() {
@@ -185,13 +222,17 @@ func (p *plan) rollbackAdvisable() bool {
 	return to != "" && !tooOld(p.Status, to) && Withdrawal(p.Status, to) == ""
 }
 
-// install returns the command for another archive, with the options that the cluster needs.
-func (p *plan) install() []string {
-	words := append([]string{File}, exclusions(p.Status, nil)...)
-	if unready := len(p.notServing(reasons.ServerNotReady)); unready > 0 && Migration(p.Status) == "" {
+func (p *plan) install() []string { return startCommand(p.Status, File) }
+
+// startCommand returns a verb that checks or starts an upgrade, with the options that the cluster needs.
+func startCommand(s api.Status, verb string) []string {
+	words := append([]string{verb}, exclusions(s, nil)...)
+	if slices.ContainsFunc(s.Members, func(m api.StatusMember) bool {
+		return m.NotServing == reasons.ServerNotReady || m.NotServing == reasons.ReadyHookNotReady
+	}) {
 		words = append(words, "--skip-check", "server-ready")
 	}
-	return append(words, strings.Fields(rollout.Flags(Rollout(p.Status)))...)
+	return append(words, strings.Fields(rollout.Flags(Rollout(s)))...)
 }
 
 // options returns exclusions, and the checks that the last run has skipped: a new run inherits neither.
@@ -206,7 +247,7 @@ func options(s api.Status, without []string) []string {
 }
 
 // exclusions returns the flags for a run without those members, and without the ones that are excluded already.
-// They allow an outage if the other voters cannot spare one.
+// They allow an outage if the other members cannot spare one, or if the last run did and no member has returned.
 func exclusions(s api.Status, without []string) []string {
 	voters, left, named := 0, 0, slices.Sorted(slices.Values(without))
 	without = ids(s, func(m api.StatusMember) bool {
@@ -219,7 +260,9 @@ func exclusions(s api.Status, without []string) []string {
 		}
 		return out
 	})
-	if s.Run != nil && s.Run.AllowOutage || left < voters && left-1 <= voters/2 {
+	inherited := s.Run != nil && s.Run.AllowOutage && (len(s.Run.Forgotten) == 0 || len(without) > 0)
+	tight := voters > 0 && !Single(s) && left-1 <= voters/2 || s.Fleet != nil && len(s.Members) == s.Fleet.MinAvailable
+	if inherited || tight {
 		return append(forget(s, without), "--allow-outage")
 	}
 	return forget(s, without)
