@@ -1,0 +1,134 @@
+package upgradecmd
+
+import (
+	"slices"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
+)
+
+func installRelease(d *drill) { d.install("1.1.0") }
+
+func noWayBackScenes() []adviceScene {
+	during := func(d *drill) {
+		d.inject(migrates, "", "1.1.0")
+		beginUnready(d)
+	}
+	after := func(d *drill) { during(d); d.settle() }
+	finished := func(d *drill) {
+		d.inject(migrates, "", "1.1.0")
+		d.install("1.1.0")
+	}
+	noRollback := func(d *drill) {
+		before := d.document()
+		if before.Rollback.To != "" || before.Run.BackTo != nil || slices.Contains(before.Actions, "rollback") {
+			d.Errorf("the status offers a rollback: %+v, %v", before.Rollback, before.Actions)
+		}
+		d.refusal("rollback --now", reasons.DataNotReadable)
+		if now := d.document().Status; now.Status != before.Status.Status || situation.Cancelling(now) {
+			d.Errorf("the refused rollback has changed the run:\n%s", d.try("status").text())
+		}
+	}
+	return []adviceScene{
+		{name: "NoWayBack during the run", code: CodeWaiting, advice: "manual; status --watch",
+			enter: during, verify: noRollback, watched: CodeFailed},
+		{name: "NoWayBack during the run, standalone", on: standalone, code: CodeWaiting,
+			advice: "manual; status --watch",
+			enter:  during, verify: noRollback, watched: CodeFailed},
+		{reason: reasons.NoWayBack, code: CodeFailed,
+			advice: "manual; rollback; FILE --skip-check server-ready; unstage",
+			enter: func(d *drill) {
+				beginUnready(d)
+				spoilPrevious("m2", "")(d)
+				d.settle()
+			}},
+		{name: "NoWayBack after the run", code: CodeFailed, advice: "manual; FILE --skip-check server-ready; unstage",
+			enter: after, verify: noRollback},
+		{name: "NoWayBack after the run, standalone", on: standalone, code: CodeFailed,
+			advice: "manual; FILE --skip-check server-ready; unstage",
+			enter:  after, verify: noRollback},
+		{name: "NoWayBack and dismissed", advice: "manual; FILE --skip-check server-ready",
+			enter: func(d *drill) { after(d); d.exits(CodeOK, "unstage") }, verify: noRollback},
+		{name: "NoWayBack and finished", advice: "commit",
+			enter: finished, verify: noRollback},
+		{name: "NoWayBack and finished, standalone", on: standalone, advice: "commit",
+			enter: finished, verify: noRollback},
+	}
+}
+
+// spoilPrevious replaces the previous binary of a member. An empty content removes it.
+func spoilPrevious(id, content string) func(*drill) {
+	return func(d *drill) { d.machine(id).Spoil(".kvd.previous", content) }
+}
+
+// rollbackScenes are those of a rollback that has started.
+func rollbackScenes() []adviceScene {
+	despite := func(damage func(*drill)) func(*drill) {
+		return func(d *drill) {
+			d.install("1.1.0")
+			d.cluster.Once(func(r tracking.Run) bool { return r.Kind == tracking.KindRollback }, func() { damage(d) })
+			d.try("rollback")
+			d.settle()
+		}
+	}
+	return []adviceScene{
+		{name: "rolled back", advice: "commit",
+			enter: despite(func(*drill) {})},
+		{reason: reasons.NoPrevious, code: CodeFailed, advice: "FILE; retry --forget m3; unstage",
+			enter: despite(spoilPrevious("m3", ""))},
+		{reason: reasons.PreviousIsRunning, code: CodeFailed, advice: "FILE; retry --forget m3; unstage",
+			enter: despite(spoilPrevious("m3", enginetest.Script("1.1.0")))},
+		{reason: reasons.PreviousChanged, code: CodeFailed, advice: "manual; FILE; retry --forget m3; unstage",
+			enter: despite(spoilPrevious("m3", enginetest.Script("0.9.0")))},
+		{reason: reasons.DataNotReadable, code: CodeFailed, advice: "FILE; unstage",
+			enter: despite(func(d *drill) { d.inject(failsRead, "m3", "1.1.0") })},
+		{reason: reasons.RestartFailed, name: "in a rollback", code: CodeFailed, advice: "manual; retry; unstage",
+			enter: despite(func(d *drill) { d.inject(failsRestart, "m3", "") })},
+		{name: "previous version is not ready", code: CodeFailed,
+			advice: "FILE; retry --skip-check failed-before; unstage",
+			enter: func(d *drill) {
+				despite(func(d *drill) { d.inject(failsReady, "m3", "1.0.0") })(d)
+				d.clearFaults()
+			}},
+	}
+}
+
+func refusalScenes() []adviceScene {
+	upgraded := func(then func(*drill)) func(*drill) {
+		return func(d *drill) { d.install("1.1.0"); then(d) }
+	}
+	soaking := func(d *drill) { d.begin("1.1.0"); d.reach(reasons.Soaking) }
+	return []adviceScene{
+		{reason: reasons.NoPrevious, name: "refused", refused: "rollback", advice: "rollback --to 1.0.0 --forget m3",
+			enter: upgraded(spoilPrevious("m3", ""))},
+		{reason: reasons.NoPrevious, name: "refused, standalone", on: standalone, refused: "rollback", advice: "FILE",
+			enter: upgraded(spoilPrevious("m1", ""))},
+		{reason: reasons.PreviousIsRunning, name: "refused", refused: "rollback",
+			advice: "rollback --to 1.0.0 --forget m1",
+			enter:  upgraded(spoilPrevious("m1", enginetest.Script("1.1.0")))},
+		{reason: reasons.Committed, on: clusterOfTwo, refused: "rollback --allow-outage",
+			advice: "FILE --allow-outage",
+			enter: func(d *drill) {
+				d.install("1.1.0", "--allow-outage")
+				d.exits(CodeOK, "commit")
+			}},
+		{reason: reasons.DataNotReadable, name: "refused", on: standalone, refused: "rollback", code: CodeUnavailable,
+			advice: "FILE --skip-check server-ready",
+			enter: upgraded(func(d *drill) {
+				d.inject(failsRead, "", "1.1.0")
+				d.inject(failsReady, "", "1.1.0")
+			})},
+		{reason: reasons.RunInProgress, name: "rollback", refused: "rollback", code: CodeWaiting,
+			advice: "rollback --now",
+			enter:  soaking},
+		{reason: reasons.RunInProgress, name: "stage", refused: "stage FILE", code: CodeWaiting,
+			advice: "status --watch",
+			enter:  soaking},
+		{reason: reasons.NotFinished, refused: "commit", code: CodeFailed, advice: "status",
+			enter: failTrial("m3")},
+		{reason: reasons.NotFailed, on: standalone, refused: "retry", code: CodeStaged, advice: "status",
+			enter: stageRelease},
+	}
+}
