@@ -251,7 +251,7 @@ func TestRollbackNowRefused(t *testing.T) {
 		})
 		startsUpgrade(f, run)
 		r := f.Ends()
-		if r.Reason != "NoPrevious" || r.FailedMember != "m2" || !strings.Contains(r.FinalState, "Next: put 1.0.0 in place on m2 by hand") {
+		if r.Reason != "NoPrevious" || r.FailedMember != "m2" || !strings.Contains(r.FinalState, "Next: stage a fixed release") {
 			t.Errorf("%s", r.FinalState)
 		}
 		synctest.Wait()

@@ -234,7 +234,7 @@ func (d *demo) comeBack(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	d.Say("✓", "caught up %s  has installed %s by itself, in %s", d.killed.ID, demoNew, show.Took(begin))
+	d.Say("✓", "caught up %s  has installed %s automatically, in %s", d.killed.ID, demoNew, show.Took(begin))
 	fmt.Fprintln(d.Out)
 	return nil
 }

@@ -25,7 +25,7 @@ func TestPageOfAFailedCanary(t *testing.T) {
 	b.Open("http://" + f.members[29].addr + "/api/v3/system/upgrade/")
 	b.Type("#secret", settings.Token)
 	b.Click("Log in")
-	b.Says("All 30 members run " + v0)
+	b.Says("30 of 30 members are serving", "All members run "+v0)
 	start := func(version string) {
 		b.Choose("Upload a release", release(version))
 		b.Type("[name=waves]", "1,10%,25%")
@@ -35,9 +35,9 @@ func TestPageOfAFailedCanary(t *testing.T) {
 	}
 
 	start(v1)
-	b.Says("The upgrade to "+v1+" has failed on m", "a canary", "All members run "+v0, "failed: 1", "0 of 10 on "+v1)
+	b.Says("The upgrade to "+v1+" has failed on m", "All members run "+v0, "failed: 1", "0 of 10 on "+v1)
 	b.Says("The last output of "+v1+" on m", dies.file(v1))
-	if b.Keep("fleet-canary"); b.Tone() != "bad" || b.Buttons()[0] != "Upload a release" {
+	if b.Keep("fleet-canary"); b.Tone() != "waits" || b.Buttons()[0] != "Upload a release" {
 		t.Errorf("the tone is %s, with the buttons %q", b.Tone(), b.Buttons())
 	}
 	touched := 0
@@ -49,7 +49,7 @@ func TestPageOfAFailedCanary(t *testing.T) {
 	}
 
 	start(nth(2))
-	b.Says("Upgraded to "+nth(2), "30 of 30 members done")
+	b.Says("The upgrade to "+nth(2)+" has finished", "30 of 30 members done")
 	if errors := b.Errors(); len(errors) > 0 {
 		t.Errorf("the console says %q", errors)
 	}

@@ -92,7 +92,7 @@ func demoCommand() *cobra.Command {
 	f := cmd.Flags()
 	f.IntVar(&d.size, "members", 3, "members of the cluster: 1, 3 or 5")
 	f.BoolVar(&d.json, "json", false, "print the summary as one JSON object, and nothing else")
-	f.BoolVar(&d.keep, "keep", false, "leave the cluster running, and say how to go on by hand")
+	f.BoolVar(&d.keep, "keep", false, "leave the cluster running, and print commands to continue manually")
 	f.StringVar(&d.broken, "break", "", "what is to go wrong: "+strings.Join(breakNames(), ", "))
 	f.DurationVar(&d.minHealthy, "min-healthy", 1500*time.Millisecond, "time for which a new version must be well")
 	f.DurationVar(&d.memberTimeout, "member-timeout", 0, "time that one member may take (default 30s, or 10s where the new version is spoilt)")

@@ -69,8 +69,8 @@ func TestFilesAsPeopleMakeThem(t *testing.T) {
 				return `{"Info": {"id": "m1"}, "Token": "` + good + `"}`
 			},
 		}), map[string]string{
-			"a comment line":      "a comment in line 1: leave the token alone there",
-			"a fence of Markdown": "more than one line: leave the token alone there",
+			"a comment line":      "a comment in line 1: keep only the token",
+			"a fence of Markdown": "more than one line: keep only the token",
 		}},
 		{"users", d.letsIn, "admin:a b#c\nguest:g\n", texts(t, map[string]form{
 			"a comment and a blank line": func(_ testing.TB, good string) string { return "# who may upgrade\n\n" + good },

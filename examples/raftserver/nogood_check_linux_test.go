@@ -104,7 +104,7 @@ func (f *fleet) isBack(l *load, was map[string]nodeInfo, s upgrade.Status, why s
 	for _, b := range f.boxes {
 		all = append(all, b.id+" "+versionName(b.version))
 	}
-	if want := ". Now: " + strings.Join(all, ", ") + ". Next: stage a release without that fault"; !strings.Contains(*s.FinalState, want) {
+	if want := ". Now: " + strings.Join(all, ", ") + ". Next: stage a fixed release"; !strings.Contains(*s.FinalState, want) {
 		f.problem("the final line is %q, want %q", *s.FinalState, want)
 	}
 	f.inPlace(l, was, s, b)

@@ -155,7 +155,7 @@ func asM2(id, out string) string { return strings.NewReplacer(id, "m2", "m2", id
 // start starts a member by the command that the page shows for m1. The log of m2 is JSON.
 func (n *night) start(id, more string) {
 	n.Helper()
-	commands := n.blocks("Set up")
+	commands := n.blocks("Set up the example cluster")
 	line := strings.ReplaceAll(commands[len(commands)-1], "cd m1 && ", "exec ")
 	own := id[1:]
 	line = strings.NewReplacer("--id m1", "--id "+id, "--listen "+n.host+":9111", "--listen "+n.host+":911"+own,
@@ -270,7 +270,7 @@ func TestOperating(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(n.dir, product), release(built(t), 0, spoil.Good), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	set := n.blocks("Set up")
+	set := n.blocks("Set up the example cluster")
 	n.types(".", set[0]+strings.Replace(set[1], "keygen", "keygen --no-password", 1), 0)
 	for _, id := range []string{"m1", "m2", "m3"} {
 		n.start(id, "")
@@ -331,7 +331,7 @@ func (n *night) dies() {
 	n.shows("dies", asM2(failed, out), 1, "✗ failed:", "  now  ")
 	n.archive(2, spoil.Good)
 	n.up(3)
-	out = n.types("m1", strings.TrimSpace(n.blocks("It dies")[0])+" --reason 'ticket 4711'; ./raftkvd upgrade history", 0)
+	out = n.types("m1", strings.TrimSpace(n.blocks("The new version crashes")[0])+" --reason 'ticket 4711'; ./raftkvd upgrade history", 0)
 	if !strings.Contains(out, `by admin (local user "root"), reason "ticket 4711"`) || strings.Contains(out, "no effect") {
 		n.Errorf("the history does not say who and why:\n%s", out)
 	}
@@ -354,17 +354,17 @@ func (n *night) hangs() {
 	n.until("the status says how to go back", func() bool {
 		time.Sleep(time.Second) // that takes 15 s, and each look costs a process
 		screen = n.atTerminal(other, "./raftkvd upgrade status", 0)
-		return strings.Contains(screen, "Go back now:") && strings.Contains(screen, "WAITING")
+		return strings.Contains(screen, "put-back") && strings.Contains(screen, "WAITING")
 	})
-	n.shows("hangs", asM2(hung, screen), 3, "raftkvd ", "Go back now:")
-	_, advice, _ := strings.Cut(screen, "Go back now:")
+	n.shows("hangs", asM2(hung, screen), 3, "! m2", "Serving")
+	_, advice, _ := strings.Cut(screen, "Next:")
 	advice, _, _ = strings.Cut(advice, "\n")
-	commands := n.blocks("It hangs")
+	commands := n.blocks("The new version hangs")
 	if want := strings.NewReplacer("./", filepath.Join(n.dir, hung)+"/", "m2", hung).Replace(commands[0]); !slices.Equal(
 		strings.Fields(advice), strings.Fields(want)) {
 		n.Errorf("the screen advises %s, and the page %s", advice, want)
 	}
-	n.shows("put-back", asM2(hung, n.atTerminal(".", advice, 0)), 3, "This ends", "✓ put back") // as pasted, in another directory
+	n.shows("put-back", asM2(hung, n.atTerminal(".", advice, 0)), 3, "This kills", "✓ put back") // as pasted, in another directory
 	n.types(hung, commands[1], 0)
 	n.up(3)
 	n.until("the upgrade has ended", func() bool {
@@ -378,16 +378,16 @@ func (n *night) diesLater() {
 	n.archive(3, spoil.Good)
 	n.up(3)
 	n.types("m1", "./raftkvd upgrade ../raftkvd-"+versionName(3)+".zip", 0)
-	commands := n.blocks("It dies after the upgrade")
+	commands := n.blocks("A server fails after the upgrade")
 	if out := n.types("m3", commands[0], upgradecmd.CodeRefused); !strings.Contains(out, "ServerAnswers") {
 		n.Errorf("while it answers:\n%s", out)
 	}
 	n.signal("m3", syscall.SIGSTOP)
 	out := n.atTerminal("m3", commands[1], 0)
-	if !strings.Contains(out, "checks no quorum") {
+	if !strings.Contains(out, "does not check quorum") {
 		n.Errorf("there is no warning:\n%s", out)
 	}
-	n.shows("put-back-accepted", out, 3, "warning: this server", "Go back?") // who starts the old version depends on the machine
+	n.shows("put-back-accepted", out, 3, "warning: this server", "Roll back?") // who starts the old version depends on the machine
 	n.up(3)
 	n.types("m1", commands[2], 0)
 	if out := n.types("m3", "./raftkvd upgrade status -o json", 0); strings.Contains(out, `"version": "`+versionName(3)) {
@@ -469,7 +469,7 @@ func (n *night) noWayBack() {
 		n.Errorf("it does not say what to do:\n%s", out)
 	}
 	n.shows("committed", out, 4, "✗", "✗")
-	back := n.blocks("The way back is gone")
+	back := n.blocks("Downgrade without a previous binary")
 	now := strings.NewReplacer(versionName(1), versionName(4), versionName(0), versionName(2), "--counter 3", "--counter 6")
 	n.types(".", now.Replace(back[0]), 0)
 	n.types("m1", back[1], 0)
@@ -482,7 +482,7 @@ func (n *night) dead() {
 	n.up(2)
 	out := n.atTerminal("m1", "./raftkvd upgrade ../raftkvd-"+versionName(6)+".zip", upgradecmd.CodeRefused)
 	n.shows("dead", out, 6, "members-healthy", "  seen ")
-	gone := n.blocks("A member is dead")
+	gone := n.blocks("A member is down")
 	without := strings.Replace(gone[0], versionName(1), versionName(6), 1)
 	if out := n.types("m1", without, 0); !strings.Contains(out, "without m3") {
 		n.Errorf("m3 was not left out:\n%s", out)

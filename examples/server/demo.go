@@ -83,7 +83,7 @@ func demoCommand() *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&d.json, "json", false, "print the summary as one JSON object, and nothing else")
-	cmd.Flags().BoolVar(&d.keep, "keep", false, "leave the server running, and say how to go on by hand")
+	cmd.Flags().BoolVar(&d.keep, "keep", false, "leave the server running, and print commands to continue manually")
 	cmd.Flags().BoolVar(&d.feed, "feed", false, "show releases that come by themselves, and a bad one that is rolled back")
 	cmd.MarkFlagsMutuallyExclusive("feed", "keep")
 	return cmd

@@ -23,7 +23,7 @@ func TestPageOfAHang(t *testing.T) {
 	b.Drop("Drop a signed archive here, or choose a file", archive(build{version: "1.1.0", spoilt: spoil.Hangs}, 2))
 	b.Says("What to expect")
 	b.Click("Start")
-	b.Says("The server has not come back with 1.1.0", "upgrade put-back")
+	b.Says("The server is not responding after its restart into 1.1.0", "upgrade put-back")
 	if b.Keep("server-hangs"); b.Tone() != "waits" {
 		t.Errorf("the tone is %s", b.Tone())
 	}

@@ -44,7 +44,7 @@ func TestPage(t *testing.T) {
 	b.Type("#reason", "ticket <4711>")
 	b.Keep("server-plan")
 	b.Click("Start")
-	b.Says("Upgraded to 1.1.0", "started by "+user+": “ticket <4711>”")
+	b.Says("The upgrade to 1.1.0 has finished", "started by "+user+": “ticket <4711>”")
 	const phases = "[...document.querySelectorAll('.turn i')].map(i => i.className).join()"
 	if got := browsertest.Eval[string](b, phases); got != "preparing,away,trial" {
 		t.Errorf("the timeline has %q", got)
@@ -57,14 +57,14 @@ func TestPage(t *testing.T) {
 		t.Fatalf("the second button is %q", b.Focused())
 	}
 	b.Press(browsertest.Enter)
-	b.Says("Type 1.0.0 to go on")
+	b.Says("Type 1.0.0 to confirm")
 	b.Press("1.0.0")
 	b.Press(browsertest.Tab)
 	if at := b.Focused(); at != "Roll back" {
 		t.Errorf("after the word the focus is on %q", at)
 	}
 	b.Press(browsertest.Enter)
-	b.Says("Rolled back to 1.0.0")
+	b.Says("The rollback to 1.0.0 has finished")
 	k.finish("1.0.0")
 	if at := b.Focused(); at == "BODY" || strings.Contains(at, "Roll back") {
 		t.Errorf("the button is gone, and the focus on %q", at)

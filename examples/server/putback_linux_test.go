@@ -28,7 +28,7 @@ func TestPutBackCommand(t *testing.T) {
 		"watched":        {by: "kvd", starts: startedByWatcher},
 		"nobody watches": {unwatched: true, by: "copy", starts: "this command has started it"},
 		"supervised":     {supervised: true, by: ".kvd.previous", starts: "supervisord has started it"},
-		"handed over":    {args: []string{"--restart", "hand-over"}, by: "kvd", starts: "it has run all the time"},
+		"handed over":    {args: []string{"--restart", "hand-over"}, by: "kvd", starts: "it never stopped"},
 	} {
 		t.Run(name, c.run)
 	}
@@ -45,7 +45,7 @@ func TestEarlierPutBackCommand(t *testing.T) {
 	})
 }
 
-const startedByWatcher = "the process that watched has started it"
+const startedByWatcher = "the watchdog has started it"
 
 type putBackCase struct {
 	before, next string // commits of the two programs; today's source if ""

@@ -125,12 +125,12 @@ func TestPageEndsAWait(t *testing.T) {
 			t.Errorf("%s: the retry has the query %q, want %q", label, got, want)
 		}
 	}
-	press("Continue without m2, if permanently lost", "forget=m2&allow-outage=1")
+	press("Continue without m2, if permanently lost (with an outage)", "forget=m2&allow-outage=1")
 
 	status := pageStates()["waiting"]
 	status.Run.Forgotten, status.Waiting.Reason, status.Waiting.Because = []string{"m2"}, "QuorumAtRisk", nil
 	f.show(status)
-	press("Accept an outage", "forget=m2&allow-outage=1")
+	press("Continue (with an outage)", "forget=m2&allow-outage=1")
 	quiet(t, b)
 }
 

@@ -2,6 +2,7 @@ package upgradecmd
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -25,6 +26,9 @@ func noWayBackScenes() []adviceScene {
 		before := d.document()
 		if before.Rollback.To != "" || before.Run.BackTo != nil || slices.Contains(before.Actions, "rollback") {
 			d.Errorf("the status offers a rollback: %+v, %v", before.Rollback, before.Actions)
+		}
+		if end := before.FinalState; end != nil && strings.Contains(*end, "retry") {
+			d.Errorf("the record advises a retry: %s", *end)
 		}
 		d.refusal("rollback --now", reasons.DataNotReadable)
 		if now := d.document().Status; now.Status != before.Status.Status || situation.Cancelling(now) {
@@ -105,6 +109,9 @@ func refusalScenes() []adviceScene {
 			enter: upgraded(spoilPrevious("m3", ""))},
 		{reason: reasons.NoPrevious, name: "refused, standalone", on: standalone, refused: "rollback", advice: "FILE",
 			enter: upgraded(spoilPrevious("m1", ""))},
+		{reason: reasons.PreviousChanged, name: "refused", refused: "rollback",
+			advice: "rollback --to 1.0.0 --forget m3",
+			enter:  upgraded(spoilPrevious("m3", enginetest.Script("0.9.0")))},
 		{reason: reasons.PreviousIsRunning, name: "refused", refused: "rollback",
 			advice: "rollback --to 1.0.0 --forget m1",
 			enter:  upgraded(spoilPrevious("m1", enginetest.Script("1.1.0")))},

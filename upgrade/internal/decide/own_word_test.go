@@ -11,11 +11,11 @@ import (
 // What failed says what to do next; what was cancelled has nothing to mend.
 func TestNextInRecord(t *testing.T) {
 	for reason, want := range map[string]string{
-		"PutBack":             "Next: stage a release without that fault, of which the log of m2 may say more; or retry without the check failed-before, to try the same one again on m2.",
-		"NoWayBack":           "Next: look at the log of m2; then retry, or stage",
-		"MemberTimeout":       "Next: look at the log of m2; then retry.",
-		"RemovedByTheCluster": "Next: retry, which goes on without m2.",
-		"PrerequisiteFailed":  "Next: mend that; then retry.",
+		"PutBack":             "Next: stage a fixed release, or retry --skip-check failed-before.",
+		"NoWayBack":           "Next: check the log of m2; then stage a fixed release.",
+		"MemberTimeout":       "Next: check the log of m2; then retry.",
+		"RemovedByTheCluster": "Next: retry.",
+		"PrerequisiteFailed":  "Next: fix the failed check on m2; then retry.",
 		"Cancelled":           "",
 	} {
 		v := three()
@@ -32,9 +32,9 @@ func TestNextInRecord(t *testing.T) {
 // that one means it; a check would find nothing elsewhere.
 func TestNextAfterFailedBefore(t *testing.T) {
 	for check, want := range map[string]string{
-		"failed-before": "Next: stage a release without that fault, of which the log of m2 may say more; or retry without the check failed-before, to try the same one again on m2.",
-		"dir-space":     "Next: mend that; then retry.",
-		"":              "Next: mend that; then retry.",
+		"failed-before": "Next: stage a fixed release, or retry --skip-check failed-before.",
+		"dir-space":     "Next: fix the failed check on m2; then retry.",
+		"":              "Next: fix the failed check on m2; then retry.",
 	} {
 		no := &api.Refusal{Reason: "PrerequisiteFailed", Checks: []api.Check{{ID: check}, {ID: "container"}}}
 		if check != "" {

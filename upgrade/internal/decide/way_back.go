@@ -243,8 +243,8 @@ func (v View) Leavable(cannot []*api.Refusal, without []string) error {
 	all := *first
 	all.Message = strings.Join(why, "; ")
 	if others {
-		all.Remedy = fmt.Sprintf("roll back without %s: rollback%s; or %s",
-			strings.Join(lacking, " and "), forget(slices.Concat(without, lacking)), first.Remedy)
+		all.Remedy = fmt.Sprintf("%s; or roll back without %s: rollback%s", first.Remedy,
+			strings.Join(lacking, " and "), forget(slices.Concat(without, lacking)))
 	}
 	return &all
 }

@@ -82,7 +82,7 @@ var Table = sync.OnceValue(func() map[string]Reason {
 		reasons.ServerNotReady:     wait(Manual, "the readiness check fails", "make the readiness check of the member pass"),
 		reasons.JournalNotWritable: wait(Manual, "the journal cannot be written", "fix disk or permissions on the member"),
 		reasons.OutOfResources:     wait(Manual, "out of resources", "free disk space or file descriptors on the member"),
-		reasons.NotRunning:         wait(Manual, "the upgrade engine has stalled", "restart the member"),
+		reasons.NotRunning:         wait(Manual, "the upgrade engine has stalled", "restart the member, or run put-back there"),
 		reasons.UnknownState:       wait(Manual, "a newer release wrote the record", "ask a member with the newer release"),
 		reasons.CommitsLost:        wait(Manual, "the database has lost commits", "verify the run and the versions"),
 

@@ -8,7 +8,6 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
 )
 
 // A Step is something to do next. Steps without a command are manual, and have to be done before the commands that
@@ -38,6 +37,9 @@ type plan struct {
 }
 
 func (p *plan) add(when bool, text string, command ...string) {
+	if slices.Contains(command, "--allow-outage") && command[0] != "check" {
+		text += " (with an outage)"
+	}
 	if when && text != "" {
 		p.all = append(p.all, step(text, command...))
 	}
@@ -101,7 +103,7 @@ func (p *plan) whileWorking() {
 	retry := append([]string{"retry"}, exclusions(s, down)...)
 	p.add(len(down) > 0 && s.Fleet == nil, "continue without "+names(down)+", if permanently lost", retry...)
 	excludes := slices.Contains(retry, "--forget") // only such a retry can replace a run in progress
-	p.add(len(down) == 0 && waitsFor(s, reasons.QuorumAtRisk) && excludes, "accept an outage", retry...)
+	p.add(len(down) == 0 && waitsFor(s, reasons.QuorumAtRisk) && excludes, "continue", retry...)
 	p.add(RollbackCancels(s) && p.rollbackAdvisable(), "cancel and roll back to "+Target(s), RollbackCommand(s)...)
 	blocked := s.Waiting != nil && ReasonOf(s.Waiting.Reason).Wait == Manual
 	// A member that is out of resources may be unable to record a cancellation.
@@ -151,7 +153,11 @@ func (p *plan) afterFailure() {
 	if r.Then&NewRelease != 0 && Undoes(s) && !IsRollback(run) { // members still run the bad release
 		p.rollback()
 	}
-	p.add(r.Then&NewRelease != 0 || p.unusableArchive() != "", "install a fixed release", p.install()...)
+	another := "install a fixed release"
+	if IsRollback(run) && r.Then == NewRelease && reason != reasons.DataNotReadable {
+		another += ", or the old one repacked with a higher --counter"
+	}
+	p.add(r.Then&NewRelease != 0 || p.unusableArchive() != "", another, p.install()...)
 	p.add(r.Then&Restage != 0 && p.unusableArchive() == "", "upload the release again", p.install()...)
 	p.add(retries && r.Then&RetrySame != 0, "try the same binary again", slices.Concat(retry, options(s, nil))...)
 	p.add(retries && r.Then&(Retry|RetrySame) != 0 && len(down) > 0 && s.Fleet == nil,
@@ -223,58 +229,3 @@ func (p *plan) rollbackAdvisable() bool {
 }
 
 func (p *plan) install() []string { return startCommand(p.Status, File) }
-
-// startCommand returns a verb that checks or starts an upgrade, with the options that the cluster needs.
-func startCommand(s api.Status, verb string) []string {
-	words := append([]string{verb}, exclusions(s, nil)...)
-	if slices.ContainsFunc(s.Members, func(m api.StatusMember) bool {
-		return m.NotServing == reasons.ServerNotReady || m.NotServing == reasons.ReadyHookNotReady
-	}) {
-		words = append(words, "--skip-check", "server-ready")
-	}
-	return append(words, strings.Fields(rollout.Flags(Rollout(s)))...)
-}
-
-// options returns exclusions, and the checks that the last run has skipped: a new run inherits neither.
-func options(s api.Status, without []string) []string {
-	words := exclusions(s, without)
-	for _, check := range cmp.Or(s.Run, &api.StatusRun{}).Overrides {
-		if check != failedBefore {
-			words = append(words, "--skip-check", check)
-		}
-	}
-	return words
-}
-
-// exclusions returns the flags for a run without those members, and without the ones that are excluded already.
-// They allow an outage if the other members cannot spare one, or if the last run did and no member has returned.
-func exclusions(s api.Status, without []string) []string {
-	voters, left, named := 0, 0, slices.Sorted(slices.Values(without))
-	without = ids(s, func(m api.StatusMember) bool {
-		_, out := slices.BinarySearch(named, m.ID)
-		out = out || Excluded(s, m) && !m.Healthy
-		if s.Fleet == nil && (m.Role == "voter" || m.Role == "leader") {
-			if voters++; !out || m.Healthy {
-				left++
-			}
-		}
-		return out
-	})
-	inherited := s.Run != nil && s.Run.AllowOutage && (len(s.Run.Forgotten) == 0 || len(without) > 0)
-	tight := voters > 0 && !Single(s) && left-1 <= voters/2 || s.Fleet != nil && len(s.Members) == s.Fleet.MinAvailable
-	if inherited || tight {
-		return append(forget(s, without), "--allow-outage")
-	}
-	return forget(s, without)
-}
-
-// forget returns the flags that exclude members. For many members of a large cluster it shows only their form.
-func forget(s api.Status, members []string) (words []string) {
-	if Large(s) && len(members) > 1 && len(strings.Join(members, " --forget ")) > 36 {
-		members = []string{"ID"}
-	}
-	for _, id := range members {
-		words = append(words, "--forget", id)
-	}
-	return words
-}

@@ -66,7 +66,10 @@ func (m *moment) judgeTurn(member *api.StatusMember, add addTrouble) {
 	case member.Since == nil || m.now.Sub(*member.Since) < m.startTime:
 		return
 	case Restarting(*member):
-		t = add(Overdue, Critical, "is not responding after its restart into "+m.Run.To, member.Silent)
+		t = add(Overdue, Critical, "is not responding after its restart into "+m.Run.To, "")
+		if member.State == string(tracking.Rejoining) { // it is not asked before that
+			t.Detail = member.Silent
+		}
 	case !member.Healthy:
 		t = add(Unresponsive, Critical, "is not responding", member.Silent)
 	case member.State == string(tracking.Rejoining) && reason != "" && ReasonOf(reason).Wait != Routine:

@@ -167,7 +167,7 @@ func rescueLines(v term.View, s api.Status) (lines []string) {
 // watchSteps is the list of next steps in the live region, which would truncate a long command.
 func watchSteps(v term.View, s api.Status, sit situation.Situation) []string {
 	var manual []situation.Step
-	if s.Waiting != nil && len(sit.Next) > 0 && sit.Next[0].Command == nil {
+	if s.ObservedAt = v.Now; situation.NeedsPerson(s) && len(sit.Next) > 0 && sit.Next[0].Command == nil {
 		manual = sit.Next[:1]
 	}
 	narrow, steps := v, rescueSteps(s, sit)

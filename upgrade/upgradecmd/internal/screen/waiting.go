@@ -29,7 +29,9 @@ func waitingLines(v term.View, s api.Status) []string {
 	case situation.Routine:
 		text += ". No action is required"
 	case situation.Manual:
-		text += ". This needs manual intervention"
+		if s.ObservedAt = v.Now; situation.NeedsPerson(s) {
+			text += ". This needs manual intervention"
+		}
 	case 0: // a reason of a newer server
 		text += ". To do: " + ServerText(v, cmp.Or(w.Do, "check the logs"))
 	}
