@@ -41,7 +41,7 @@ func (f *fleet) comesLate(state string, leave, back func(*box)) {
 	leave(b)
 	held.release()
 	s := f.record.await(f.t, "the run fails", func(s upgrade.Status) bool { return s.Status == string(tracking.Failed) })
-	f.failedWith(s, "MemberTimeout", "was "+state+" when its timeout of "+memberTime+" expired; .* Next: look at the log of "+b.id)
+	f.failedWith(s, "MemberTimeout", "was "+state+" when its timeout of "+memberTime+" expired; .* Next: check the log of "+b.id)
 	if left := b.leftovers(); len(left) == 0 {
 		f.problem("%s was away, and has nothing to clean up", b.id)
 	}

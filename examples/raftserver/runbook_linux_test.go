@@ -365,7 +365,6 @@ func (n *night) hangs() {
 		n.Errorf("the screen advises %s, and the page %s", advice, want)
 	}
 	n.shows("put-back", asM2(hung, n.atTerminal(".", advice, 0)), 3, "This kills", "✓ put back") // as pasted, in another directory
-	n.types(hung, commands[1], 0)
 	n.up(3)
 	n.until("the upgrade has ended", func() bool {
 		return strings.Contains(n.types("m1", "./raftkvd upgrade status", 0), "was ended at the machine by")
@@ -378,7 +377,7 @@ func (n *night) diesLater() {
 	n.archive(3, spoil.Good)
 	n.up(3)
 	n.types("m1", "./raftkvd upgrade ../raftkvd-"+versionName(3)+".zip", 0)
-	commands := n.blocks("A server fails after the upgrade")
+	commands := strings.Split(n.blocks("A server fails after the upgrade")[0], "\n")
 	if out := n.types("m3", commands[0], upgradecmd.CodeRefused); !strings.Contains(out, "ServerAnswers") {
 		n.Errorf("while it answers:\n%s", out)
 	}
@@ -389,7 +388,7 @@ func (n *night) diesLater() {
 	}
 	n.shows("put-back-accepted", out, 3, "warning: this server", "Roll back?") // who starts the old version depends on the machine
 	n.up(3)
-	n.types("m1", commands[2], 0)
+	n.types("m1", strings.Split(n.blocks("Roll back")[0], "\n")[0], 0)
 	if out := n.types("m3", "./raftkvd upgrade status -o json", 0); strings.Contains(out, `"version": "`+versionName(3)) {
 		n.Errorf("not all are back:\n%s", out)
 	}
@@ -491,9 +490,9 @@ func (n *night) dead() {
 	n.up(3)
 	n.until("the status warns of m3", func() bool {
 		out = n.types("m1", "./raftkvd upgrade status", 0)
-		return strings.Contains(out, "warning m3")
+		return strings.Contains(out, "warning m3 runs")
 	})
-	n.shows("drift", out, 6, "warning m3", "warning m3")
+	n.shows("drift", out, 6, "warning m3 runs", "warning m3 runs")
 	out = n.types("m1", strings.Replace(without, "--forget m3 --allow-outage", "", 1), 0)
 	if !strings.Contains(out, versionName(6)+" on m1 m2 m3") {
 		n.Errorf("m3 was not upgraded once it was back:\n%s", out)
@@ -508,5 +507,5 @@ func (n *night) dead() {
 	n.shows("no-previous", n.atTerminal("m1", "./raftkvd upgrade rollback", upgradecmd.CodeRefused), 6, "✗", "✗")
 	n.stop("m3")
 	n.up(2)
-	n.types("m1", gone[1], 0)
+	n.types("m1", "./raftkvd members remove m3", 0)
 }

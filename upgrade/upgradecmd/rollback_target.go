@@ -104,8 +104,11 @@ func (s *session) foreseenRefusal(before api.Status) error {
 	cannot := screen.SetOf(way.Cannot)
 	for _, m := range before.Members {
 		if cannot[m.ID] && !slices.Contains(s.asked.Forget, m.ID) {
-			no.Member = m.ID
-			why = append(why, term.Clean(m.ID)+" runs "+screen.VersionOf(m)+", and cannot roll back to "+term.Clean(way.To))
+			cause := ", and does not keep "
+			if no.Member = m.ID; m.NoWayBack {
+				no.Reason, cause = reasons.DataNotReadable, ", which has migrated its data and cannot roll back to "
+			}
+			why = append(why, term.Clean(m.ID)+" runs "+screen.VersionOf(m)+cause+term.Clean(way.To))
 		}
 	}
 	if len(why) == 0 {
