@@ -266,7 +266,7 @@ func TestFailuresInWaves(t *testing.T) {
 				f.start(upgrade.StartOptions{Rollout: tracking.Rollout{Waves: "1,3", MaxFailures: 1}}, c.ill...)
 				if r := f.Ends(c.end); !strings.Contains(r.FinalState, c.final) {
 					t.Errorf("%s\nlacks %q", r.FinalState, c.final)
-				} else if c.end == tracking.Failed && !strings.Contains(r.FinalState, r.FailedMember+" put back 1.0.0") {
+				} else if c.end == tracking.Failed && !strings.Contains(r.FinalState, r.FailedMember+" rolled back to 1.0.0") {
 					t.Errorf("%s\ndoes not say what %s did", r.FinalState, r.FailedMember)
 				}
 				f.Rest(time.Hour)

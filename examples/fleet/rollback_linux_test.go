@@ -13,7 +13,7 @@ func TestReleaseWithoutDatabase(t *testing.T) {
 	settings.ConfirmTimeout = 10 * time.Second
 	f := startFleet(t, 2, settings)
 	canary, _, others := f.firstToSuffer(noDatabase, v1)
-	says(t, *others[0].ends("failed").FinalState, canary.ID+" put back "+v0)
+	says(t, *others[0].ends("failed").FinalState, canary.ID+" rolled back to "+v0)
 	f.settled(v0, f.members...)
 }
 

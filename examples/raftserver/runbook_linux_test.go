@@ -324,7 +324,7 @@ func (n *night) dies() {
 	}
 	n.until("the member that has failed tells its output", func() bool {
 		out = n.atTerminal("m1", "./raftkvd upgrade status", 0)
-		return strings.Contains(out, "  output  ") && strings.Contains(out, "  back  ")
+		return strings.Contains(out, "  output of") && strings.Contains(out, "Serving  3 of 3")
 	})
 	_, failed, _ := strings.Cut(out, "✗ failed: ")
 	failed, _, _ = strings.Cut(failed, " ")

@@ -29,7 +29,7 @@ func TestTokenAsSaved(t *testing.T) {
 			}
 		}
 	}
-	says := map[string]string{"a comment line": "a comment in line 1", "a Markdown code fence": "more than one line", "a word processor": "save it as plain text",
+	says := map[string]string{"a comment line": "a comment in line 1", "a fence of Markdown": "more than one line", "a word processor": "save it as plain text",
 		"a page from a browser": "a web page"}
 	for name, saved := range texttest.Marred(token) {
 		got, err := readToken(secretFile(t, saved))

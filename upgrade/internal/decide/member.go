@@ -121,9 +121,9 @@ func (v View) ownWord(t tracking.Turn) Step {
 	switch {
 	case t.State == tracking.TurnFailed:
 	case v.Local.PutBack != "" && !target:
-		s := v.FailTurn(t, reasons.PutBack,
-			fmt.Sprintf("put back %s (rollback complete): %s %s", v.Local.Version, v.TargetVersion(v.Self), v.Local.PutBack))
-		s.Run.Log[len(s.Run.Log)-1].Type = LinePutBack
+		what := fmt.Sprintf("%s: %s %s", v.Local.Version, v.TargetVersion(v.Self), v.Local.PutBack)
+		s := v.FailTurn(t, reasons.PutBack, "put back "+what) // commands expect a line to begin with its type
+		s.Run.Log[len(s.Run.Log)-1].Type, s.Run.Turn(t.Member).Text = LinePutBack, "rolled back to "+what
 		return s
 	case v.Local.Stuck != "" && target && t.State != tracking.Accepted:
 		return v.FailTurn(t, reasons.NoWayBack, fmt.Sprintf("runs %s, which %s", v.Local.Version, v.Local.Stuck))

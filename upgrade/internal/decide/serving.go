@@ -14,7 +14,7 @@ func (v View) notServing(m cluster.Member) string {
 	switch r, t := v.Reports[id], v.Run.Turn(id); {
 	case t != nil && (t.State == tracking.Restarting || t.State == tracking.Rejoining && !m.Healthy):
 		return reasons.NotBackYet
-	case !v.answers(m):
+	case !m.Healthy:
 		return reasons.MemberUnhealthy
 	case v.tooOld(v.runs(id)):
 		return reasons.Outdated

@@ -78,7 +78,7 @@ func TestChoice(t *testing.T) {
 		{"1.0.0", api.FeedPolicy{}, "1.1.0,arm", "NoPlatform"},
 		{"1.0.0", api.FeedPolicy{}, "1.2.0,tried 1.1.0", "TriedBefore"},
 		{"1.0.0", api.FeedPolicy{}, "1.3.0 1.2.0,required 1.1.0,required", "1.1.0"},
-		{"1.0.0", api.FeedPolicy{}, "1.3.0 1.1.0,required,tried", "TriedBefore"},
+		{"1.0.0", api.FeedPolicy{}, "1.3.0 1.1.0,required,tried", "RequiredFirst"},
 		{"1.0.0", api.FeedPolicy{}, "1.3.0 1.1.0,required,withdrawn", "1.3.0"},
 		{"1.0.0", api.FeedPolicy{Wariness: &first}, "1.1.0,phased", "1.1.0"},
 		{"1.0.0", api.FeedPolicy{Wariness: &last}, "1.1.0,phased", "NotInPhase"},

@@ -102,7 +102,7 @@ func Of(s api.Status, now time.Time) Situation { return OfMember(s, now, "") }
 // OfMember is Of without the troubles of members other than id. If id is empty, it is Of.
 func OfMember(s api.Status, now time.Time, id string) Situation {
 	m := at(s, now)
-	sit := Situation{Serving: CountServing(s), Left: TimeLeft(s), Start: m.startTime, Next: m.steps()}
+	sit := Situation{Serving: CountServing(s), Left: m.timeLeft(), Start: m.startTime, Next: m.steps()}
 	outage := m.unavailable(sit.Serving)
 	m.troubles = slices.DeleteFunc(m.troubles, func(t Trouble) bool { return id != "" && t.Member.ID != id })
 	if sit.State = m.state(); outage {
@@ -111,9 +111,6 @@ func OfMember(s api.Status, now time.Time, id string) Situation {
 	sit.Findings = append(sit.Findings, m.findings()...)
 	slices.SortStableFunc(sit.Findings, func(a, b Finding) int { return b.Severity.rank() - a.Severity.rank() })
 	sit.Severity, sit.Headline = sit.Findings[0].Severity, sit.Findings[0].Headline
-	if len(m.with(Overdue, Unready)) > 0 {
-		sit.Left = 0
-	}
 	return sit
 }
 
@@ -168,8 +165,11 @@ func NeedsPerson(s api.Status) bool {
 }
 
 // TimeLeft estimates the rest of the run; 0 if that is not possible.
-func TimeLeft(s api.Status) time.Duration {
-	if !Working(s) || HeldUp(s) || s.Paused != nil || Cancelling(s) {
+func TimeLeft(s api.Status) time.Duration { return at(s, s.ObservedAt).timeLeft() }
+
+func (m *moment) timeLeft() time.Duration {
+	s := m.Status
+	if !Working(s) || HeldUp(s) || s.Paused != nil || Cancelling(s) || len(m.with(Overdue, Unready)) > 0 {
 		return 0
 	}
 	return cmp.Or(cmp.Or(s.Waves, &api.Waves{}).Left, s.Left)

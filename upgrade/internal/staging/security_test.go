@@ -148,7 +148,7 @@ func TestRemovedKey(t *testing.T) {
 		}
 		var r tracking.Run
 		err := p.Until(p.Ctx, func(now tracking.Run) bool { r = now; return r.Status == tracking.Failed })
-		if err != nil || r.Reason != archive.UnknownKey || !strings.Contains(r.FinalState, stolen.ID()) || !strings.Contains(r.FinalState, "Next: stage a release that trusted keys have signed.") {
+		if err != nil || r.Reason != archive.UnknownKey || !strings.Contains(r.FinalState, stolen.ID()) || !strings.Contains(r.FinalState, "Next: sign the release with enough trusted keys") {
 			t.Errorf("%s: %s; %v", r.Reason, r.FinalState, err)
 		}
 		WantRefusal(t, upload(t, p, "1.1.0", 1, stolen), Untrusted, archive.UnknownKey)

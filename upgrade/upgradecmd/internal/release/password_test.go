@@ -23,24 +23,24 @@ func TestPasswordAsSaved(t *testing.T) {
 	const password = "# correct horse"
 	says := map[string]string{
 		"blank lines":                "begins with a blank line",
-		"spaces after":               "has a space at an end, which counts",
+		"spaces behind":              "has a space at an end, which counts",
 		"UTF-16 without a mark":      "is in UTF-16",
 		"the same, big end first":    "is in UTF-16",
 		"non-breaking spaces behind": "a non-breaking space in it",
 		"the same from Windows-1252": "a non-breaking space in it",
 		"a NUL byte behind":          "a NUL byte in it",
 		"a NUL byte for a line end":  "a NUL byte in it",
-		"a DOS end-of-file mark":     "a DOS end-of-file mark in it",
+		"the end mark of DOS":        "a DOS end-of-file mark in it",
 
-		"a comment line":         "begins with a comment",
-		"a spreadsheet":          "is in quotes, which count",
-		"non-breaking spaces":    "a non-breaking space in it",
-		"indented":               "has a space at an end, which counts",
-		"a zero-width character": "a zero-width character in it",
-		"a mark in the middle":   "a byte-order mark in it",
-		"a word processor":       "has more than one line, and all of them count",
-		"a Markdown code fence":  "has more than one line, and all of them count",
-		"a page from a browser":  "has more than one line, and all of them count",
+		"a comment line":        "begins with a comment",
+		"a spreadsheet":         "is in quotes, which count",
+		"non-breaking spaces":   "a non-breaking space in it",
+		"indented":              "has a space at an end, which counts",
+		"a sign without width":  "a zero-width character in it",
+		"a mark in the middle":  "a byte-order mark in it",
+		"a word processor":      "has more than one line, and all of them count",
+		"a fence of Markdown":   "has more than one line, and all of them count",
+		"a page from a browser": "has more than one line, and all of them count",
 	}
 	for _, forms := range []map[string]string{texttest.Saved(t, password), texttest.Marred(password)} {
 		for name, saved := range forms {
