@@ -181,6 +181,9 @@ func (h *Handler) plan(c *call) (reply, error) {
 		return reply{}, err
 	}
 	report.Problems = h.checksFor(c.r, report.Problems)
+	if len(report.Data) > 0 && !h.mayRun(c.r) { // they have the path of the data
+		report.Data = []string{askWhoRuns}
+	}
 	return confirmRollout(c, jsonReply(http.StatusOK, report)), nil
 }
 

@@ -86,11 +86,11 @@ func summary(member, reason string) string {
 }
 
 // finalFor returns the last line of a run that has ended for that reason.
-func finalFor(text, member, reason string) string {
+func finalFor(text, result, member, reason string) string {
 	if reason == "" || reason == reasons.Cancelled {
 		return situation.WithoutPaths(text)
 	}
-	return "failed: " + summary(member, reason)
+	return cmp.Or(result, tracking.EndFailed) + ": " + summary(member, reason)
 }
 
 func waitingFor(w *tracking.Waiting) *tracking.Waiting {
@@ -120,7 +120,7 @@ func statusFor(s api.Status) api.Status {
 	s.Transcript.Lines = edited(s.Transcript.Lines, lineFor)
 	if s.Run != nil && s.FinalState != nil {
 		run := *s.Run
-		final := finalFor(*s.FinalState, text(run.FailedMember), text(run.Reason))
+		final := finalFor(*s.FinalState, text(run.Result), text(run.FailedMember), text(run.Reason))
 		if s.Run, s.FinalState = &run, &final; run.Message != "" {
 			run.Message = summary(text(run.FailedMember), text(run.Reason))
 		}
@@ -160,7 +160,9 @@ func feedFor(f *api.StatusFeed) *api.StatusFeed {
 
 // runFor is statusFor for the parts of a run that its profile shows.
 func runFor(r tracking.Run) tracking.Run {
-	r.FinalState, r.Waiting, r.Log = finalFor(r.FinalState, r.FailedMember, r.Reason), waitingFor(r.Waiting), edited(r.Log, lineFor)
+	end, _ := r.Ending()
+	r.FinalState = finalFor(r.FinalState, end.Result, r.FailedMember, r.Reason)
+	r.Waiting, r.Log = waitingFor(r.Waiting), edited(r.Log, lineFor)
 	if r.LastState != "" && r.Status != tracking.Finished {
 		r.LastState = cmp.Or(summary("", r.Reason), string(r.Status))
 	}
@@ -170,5 +172,6 @@ func runFor(r tracking.Run) tracking.Run {
 
 // endingFor is statusFor for an entry of the history.
 func endingFor(e *tracking.Ending) {
-	e.Text, e.Data = finalFor(e.Text, e.FailedMember, e.Reason), tracking.DataOutcome{Member: e.Data.Member, Outcome: e.Data.Outcome}
+	e.Text = finalFor(e.Text, e.Result, e.FailedMember, e.Reason)
+	e.Data = tracking.DataOutcome{Run: e.Data.Run, Member: e.Data.Member, Outcome: e.Data.Outcome}
 }

@@ -139,3 +139,17 @@ func TestCheckProbes(t *testing.T) {
 		t.Errorf("somebody who is no member: %s, %q", resp.Status, f.seen())
 	}
 }
+
+func TestPlanHidesThePathOfTheData(t *testing.T) {
+	f := newShown(pageStates()["staged"])
+	f.would(upgrade.PlanReport{Data: []string{"/srv/pay roll/db is copied"}}, nil)
+	cfg := config(f.fake)
+	cfg.Upgrader, cfg.Authorize = f, func(_ *http.Request, right httpapi.Right) error {
+		return map[httpapi.Right]error{httpapi.RightRun: errors.New("read-only")}[right]
+	}
+	c := client(t, httpapi.ClientConfig{Servers: []string{serve(t, handler(t, cfg)).URL}, Retries: -1})
+	plan, err := c.Plan(t.Context(), upgrade.CheckOptions{})
+	if err != nil || len(plan.Data) != 1 || strings.Contains(plan.Data[0], "roll") {
+		t.Errorf("%q, %v", plan.Data, err)
+	}
+}
