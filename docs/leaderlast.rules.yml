@@ -11,6 +11,7 @@ groups:
     expr: |
       count by (job) (leaderlast_program_info) - sum by (job) (1 - leaderlast_serving)
         < max by (job) (leaderlast_min_available_members)
+      or 0 * max by (job) (last_over_time(leaderlast_min_available_members[1h])) unless on (job) leaderlast_program_info
     for: 1m
     labels: {severity: critical}
     annotations:

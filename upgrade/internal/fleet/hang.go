@@ -14,9 +14,9 @@ import (
 // other member could tell. The loop undoes that with its next report.
 func (m *Member) watchLoop(ctx context.Context) {
 	var outage time.Time // when the database last failed while the loop was overdue: it may have waited for that
-	for reported := false; wait.For(ctx, time.Second) == nil; {
+	for wait.For(ctx, time.Second) == nil {
 		if m.Life.Overdue() < time.Second {
-			reported = false
+			m.hung.Store(false)
 			continue
 		}
 		members, err := m.Members(ctx)
@@ -24,11 +24,11 @@ func (m *Member) watchLoop(ctx context.Context) {
 			outage = time.Now()
 		}
 		if min(m.Life.Overdue(), time.Since(outage)) < decide.Patience {
-			reported = false
+			m.hung.Store(false)
 			continue
 		}
-		if !reported && m.reportHung(ctx) == nil {
-			reported = true
+		if !m.hung.Load() && m.reportHung(ctx) == nil {
+			m.hung.Store(true)
 			m.log.Error("the upgrade engine hangs, this member is skipped; restart the server", "member", m.id)
 		}
 		m.giveUpLead(ctx, members)

@@ -58,6 +58,9 @@ func TestHungLeader(t *testing.T) {
 		leads(f, true)
 		f.Rest(4 * time.Second)
 		leads(f, false)
+		if seen, own := f.Status("b", "a").NotServing, f.At("a").Snapshot().NotServing; seen != "NotRunning" || own != seen {
+			t.Errorf("the status has %q, and the metric %q", seen, own)
+		}
 		says(t, f.Ends(tracking.Finished).FinalState, "skipped: a hangs")
 		f.Have("a 1.1.0, b 1.0.0, c 1.0.0")
 		says(t, f.Status("b", "a").Behind, "hangs")

@@ -78,7 +78,8 @@ type Member struct {
 	peer     api.PeerReport // as in presence
 	late     late
 
-	joiningUntil time.Time // see firstLook
+	joiningUntil time.Time   // see firstLook
+	hung         atomic.Bool // as watchLoop has reported
 }
 
 // New returns the Member id of backend, which has not joined yet. Set its Parts before it is used.

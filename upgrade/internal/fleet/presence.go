@@ -101,6 +101,8 @@ func (m *Member) NotServing() (reason string, needed int) {
 	defer m.mu.Unlock()
 	if m.view.Outdated() != "" {
 		reason = reasons.Outdated
+	} else if m.hung.Load() {
+		reason = reasons.NotRunning
 	} else if err != nil || m.presence.Unready {
 		reason = reasons.ServerNotReady
 	}

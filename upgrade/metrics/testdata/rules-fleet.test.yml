@@ -39,6 +39,17 @@ tests:
     exp_alerts:
     - exp_labels: {job: kvd, severity: critical}
       exp_annotations: {summary: "kvd: too few members are serving (1). Next: upgrade status"}
+- name: fires when every process is gone
+  interval: 1m
+  input_series:
+  - {series: 'leaderlast_program_info{job="kvd",instance="m1",product="kvd",version="1.1"}', values: '1 stale'}
+  - {series: 'leaderlast_min_available_members{job="kvd",instance="m1"}', values: '1 stale'}
+  alert_rule_test:
+  - eval_time: 10m
+    alertname: UpgradeFleetUnavailable
+    exp_alerts:
+    - exp_labels: {job: kvd, severity: critical}
+      exp_annotations: {summary: "kvd: too few members are serving (0). Next: upgrade status"}
 - name: silent during a rolling restart, in which each member is first down and then unready
   interval: 1m
   input_series:
