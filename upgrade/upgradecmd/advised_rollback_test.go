@@ -36,11 +36,13 @@ func noWayBackScenes() []adviceScene {
 		}
 	}
 	return []adviceScene{
-		{name: "NoWayBack during the run", code: CodeWaiting, advice: "manual; status --watch",
+		{name: "NoWayBack during the run", code: CodeWaiting, advice: "manual; status --watch; cancel",
 			enter: during, verify: noRollback, watched: CodeFailed},
 		{name: "NoWayBack during the run, standalone", on: standalone, code: CodeWaiting,
-			advice: "manual; status --watch",
+			advice: "manual; status --watch; cancel",
 			enter:  during, verify: noRollback, watched: CodeFailed},
+		{reason: reasons.DataNotReadable, name: "during the run", on: standalone, code: CodeWaiting, advice: "cancel",
+			enter: during, refused: "rollback --now"},
 		{reason: reasons.NoWayBack, code: CodeFailed,
 			advice: "manual; rollback; FILE --skip-check server-ready; unstage",
 			enter: func(d *drill) {

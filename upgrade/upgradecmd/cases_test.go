@@ -1,6 +1,7 @@
 package upgradecmd
 
 import (
+	"strings"
 	"time"
 
 	"github.com/leaderlast/leaderlast/upgrade"
@@ -143,14 +144,15 @@ func m3Down(s *script) { s.Begin.Members["m3"]["healthy"] = false }
 
 // putBack is how a server tells that m3 has put its program back.
 func putBack(s *script) {
-	why := "put back 4.11.2, which serves: 4.12.0 ended 3 times within 1m0s of its start"
+	why := "rolled back to 4.11.2: 4.12.0 exited 3 times within 1m0s of its start"
 	s.Begin.Status["final_state"] = "failed: m3 " + why + ". Now: m1 4.11.2, m2 4.12.0, m3 4.11.2. " +
 		"Next: stage a release without that fault, of which the log of m3 may say more; or retry without the check failed-before, to try the same one again on m3."
 	s.Begin.Run["reason"] = "PutBack"
 	s.Begin.Members["m3"]["reason"], s.Begin.Members["m3"]["message"] = "PutBack", "m3 "+why
 	s.Begin.Lines[len(s.Begin.Lines)-1]["text"] = s.Begin.Status["final_state"]
 	s.Begin.Lines = append(s.Begin.Lines, s.Begin.Lines[len(s.Begin.Lines)-1])
-	s.Begin.Lines[len(s.Begin.Lines)-2] = map[string]any{"member": "m3", "type": "member.put-back", "text": why}
+	s.Begin.Lines[len(s.Begin.Lines)-2] = map[string]any{"member": "m3", "type": "member.put-back",
+		"text": strings.Replace(why, "rolled back to", "put back", 1)}
 }
 
 // byHand is how a server tells that somebody has put another program in place on m3.
@@ -189,13 +191,14 @@ func olderRelease(s *script) {
 // putsBack is how a watch sees that. The member that is asked hears of m3 a moment
 // after the end.
 func putsBack(s *script) {
-	why := "put back 4.11.2, which serves: 4.12.0 ended 3 times within 1m0s of its start"
+	why := "rolled back to 4.11.2: 4.12.0 exited 3 times within 1m0s of its start"
 	end := &s.Run[len(s.Run)-1]
 	end.Status["final_state"] = "failed: m3 " + why + ". Now: m1 4.11.2, m2 4.12.0, m3 4.11.2. Next: stage a release without that fault."
 	end.Run["reason"] = "PutBack"
 	end.Members = map[string]map[string]any{"m3": {"healthy": false, "reason": "PutBack", "message": "m3 " + why}}
 	end.Lines[0]["text"] = end.Status["final_state"]
-	s.Run[len(s.Run)-2].Lines = []map[string]any{{"member": "m3", "type": "member.put-back", "text": why}}
+	s.Run[len(s.Run)-2].Lines = []map[string]any{{"member": "m3", "type": "member.put-back",
+		"text": strings.Replace(why, "rolled back to", "put back", 1)}}
 	s.Run = append(s.Run, change{After: "1s", Members: map[string]map[string]any{"m3": {"healthy": true}}})
 }
 
@@ -218,7 +221,7 @@ func twoVoters(result upgrade.Result) func(*script) {
 			Fix: upgrade.Fix{Text: "add a voter; or allow the outage (--allow-outage) if your clients can wait until each of them is back"},
 		}, upgrade.Check{
 			ID: "members-own", Severity: upgrade.Blocker, Result: upgrade.NotRun, Title: "m2 runs its checks when the upgrade starts, before any member is changed.",
-			Seen: "m2 runs an earlier version, which cannot be asked that"})
+			Seen: "m2 runs an older version of the library"})
 		delete(s.Begin.Members, "m3")
 		s.Begin.Members["m2"]["unhealthy_since"] = nil
 	}

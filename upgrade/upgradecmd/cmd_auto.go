@@ -51,7 +51,7 @@ func runAuto(ctx context.Context, s *session, args []string) error {
 	case err != nil:
 		return err
 	case len(args) > 1, len(args) == 0 && p != api.FeedPolicy{}:
-		return usagef("specify off, notify, download or install; put a window in quotes")
+		return usagef("specify one of off, notify, download or install, and quote values that contain spaces")
 	}
 	c, err := s.connect(ctx)
 	if err != nil {

@@ -18,7 +18,7 @@ func TestCommandsInAFleet(t *testing.T) {
 		f.Kill("m4")
 		enginetest.Stage(t, f.At("m1"), "1.1.0")
 		o.says(0, "plan", "4 servers, one at a time", "2 servers serve without it", "skipped unless it is back in time")
-		out := o.says(0, "start --yes --watch", "Skipped, to catch up later: m4.")
+		out := o.says(0, "start --yes --watch", "Skipped, will catch up automatically: m4.")
 		if strings.Contains(out, "start the server") || strings.Contains(out, "members back") {
 			t.Errorf("the operator is sent to a member that needs nobody: %s", out)
 		}

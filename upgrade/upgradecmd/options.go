@@ -122,7 +122,7 @@ func (t *tree) options(cmd *cobra.Command) (options, error) {
 		}
 	case modeTTY:
 		if !stderr.TTY {
-			return o, usagef("--progress=tty needs a terminal, and stderr is none; use --progress=plain")
+			return o, usagef("--progress=tty needs a terminal, and stderr is not one; use --progress=plain")
 		}
 	case modePlain, modeNone:
 	default:

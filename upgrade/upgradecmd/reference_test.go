@@ -21,8 +21,8 @@ The examples use a server binary named app. The application can change the prefi
 variables. All commands share the [common flags](#common-flags) and the exit codes listed under [upgrade](#upgrade);
 [upgrade status](#upgrade-status) has additional codes.
 
-If a single-valued flag is given different values, the command warns and uses the last one. If that would loosen a
-restriction, such as a maintenance window or a failure limit, the command exits 2 instead.
+If a single-valued flag is given different values, the command warns and uses the last one. Repeating --waves or
+--window exits 2 instead.
 
 `
 

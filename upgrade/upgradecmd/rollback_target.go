@@ -88,7 +88,7 @@ func (s *session) foreseenRefusal(before api.Status) error {
 	if way.To == "" {
 		no.Message = "there is no rollback target: no member keeps a version that ran on all members"
 		if len(way.Cannot) > 0 {
-			no.Reason, no.Message = reasons.DataNotReadable, "the data was migrated (NoWayBack), so the previous version cannot read it"
+			no.Reason, no.Message = reasons.DataNotReadable, "the data was migrated, so the previous version cannot read it"
 		}
 		return s.advise(no, before)
 	}

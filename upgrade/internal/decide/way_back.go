@@ -183,7 +183,7 @@ func (v View) KnownObstacle(id, to string, checked bool) *api.Refusal {
 		Message: fmt.Sprintf("%s runs %s, and does not keep %s", id, v.runs(id), to)}
 	if v.irreversible(id) && v.runs(id) != to {
 		no.Reason, no.Remedy = reasons.DataNotReadable, "install a fixed release"
-		no.Message = fmt.Sprintf("%s cannot roll back to %s: %s has migrated its data (NoWayBack)", id, to, v.runs(id))
+		no.Message = fmt.Sprintf("%s cannot roll back to %s: %s has migrated its data", id, to, v.runs(id))
 		return no
 	}
 	if v.runs(id) != "" && !slices.Contains(v.has(id), to) && !v.mayFetch(id, to) {

@@ -208,6 +208,9 @@ func (x *facts) pick(against func(feed.Release) *tracking.Waiting) (*feed.Releas
 // upToDate says that there is nothing newer. A channel that the feed lacks may be a typing error, or yet to come.
 func (x *facts) upToDate() *tracking.Waiting {
 	why := waiting(reasons.UpToDate, "", "the feed has nothing newer than %s", strings.Join(x.versions, " and "))
+	if r := x.withdrawn(); r != nil {
+		why.Message += " (" + r.Version + " was withdrawn)"
+	}
 	channel := cmp.Or(x.shared.policy.Channel, feed.Stable)
 	known := func(r feed.Release) bool { return slices.Contains(r.Channels, channel) }
 	if channel != feed.Stable && x.feed != nil && !slices.ContainsFunc(x.feed.Releases, known) {

@@ -34,10 +34,10 @@ func (s *survey) notices(product string, status api.StatusFeed) (all []api.Notic
 		add("feed.failing", "", p.Reason, p.Since.Format(time.DateOnly), p.Message)
 	}
 	w, failed := status.Waiting, s.shared.Download != nil && s.shared.Download.Failed != nil
-	if situation.FeedBlocked(status) != nil {
-		add("auto.stopped", status.Latest, w.Reason, w.Message, w.Message+". Next: "+w.Do)
-	} else if w != nil && acts(status.Policy) &&
-		(w == s.answers[s.view.Self].Feed.Obstacle || failed && w == s.shared.Download.Failed) {
+	if w != nil && w.Reason == reasons.RequiredFirst && len(s.newer()) > 0 { // also in place of release.available
+		add("auto.stopped", s.newer()[0].Version, w.Reason, "", w.Message+". Next: "+w.Do)
+	} else if w != nil && acts(status.Policy) && (situation.FeedBlocked(status) != nil ||
+		w == s.answers[s.view.Self].Feed.Obstacle || failed && w == s.shared.Download.Failed) {
 		add("auto.stopped", status.Latest, w.Reason, "", w.Message)
 	}
 	return all

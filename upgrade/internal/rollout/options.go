@@ -95,7 +95,7 @@ func (o *Options) Table() []Option {
 			Usage: "accept a write outage while a member restarts, as with two voters (recorded)"},
 		{Flag: "forget", List: &o.Forget, Commands: Stage | checked | Rollback, Echo: checked,
 			Param: "forget", Query: Stage | Check | Plan | runs, Key: "forget", Body: runs | Latest,
-			Usage: "exclude a permanently removed `MEMBER` (repeatable, recorded)"},
+			Usage: "exclude a `MEMBER` that is down or cannot roll back (repeatable, recorded)"},
 		{Flag: "pause-after", Count: &o.PauseAfter, Min: 1, Commands: upgrades, Echo: upgrades,
 			Key: "pause_after", Body: Start, Usage: "pause after `N` members are upgraded; continue with \"resume\""},
 		{Flag: "plan", Text: &o.Plan, Commands: Start, Param: "plan", Query: Start,

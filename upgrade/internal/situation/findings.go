@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -44,7 +46,11 @@ func (m *moment) findings() (all []Finding) {
 	}
 	trouble := cmp.Or(feed.Problem, cmp.Or(feed.Download, &api.FeedDownload{}).Failed)
 	if trouble = cmp.Or(trouble, FeedBlocked(*feed)); trouble != nil {
-		add(TopicFeed, Warning, "Updates from the feed are blocked: "+trouble.Message, trouble.Do)
+		severity := Warning
+		if trouble.Reason == reasons.FeedUnreachable && m.now.Sub(trouble.Since) < 6*time.Hour { // as in the alert
+			severity = Info
+		}
+		add(TopicFeed, severity, "Updates from the feed are blocked: "+trouble.Message, trouble.Do)
 	}
 	return all
 }

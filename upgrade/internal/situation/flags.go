@@ -16,7 +16,7 @@ func startCommand(s api.Status, verb string) []string {
 	if slices.ContainsFunc(s.Members, func(m api.StatusMember) bool {
 		return m.NotServing == reasons.ServerNotReady || m.NotServing == reasons.ReadyHookNotReady
 	}) {
-		words = append(words, "--skip-check", "server-ready")
+		words = append(words, "--skip-check", serverReady)
 	}
 	return append(words, strings.Fields(rollout.Flags(Rollout(s)))...)
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/leaderlast/leaderlast/internal/lazy"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -46,8 +47,10 @@ func ReasonOf(reason string) Reason {
 	if r, known := Table()[reason]; known {
 		return r
 	}
-	return Reason{Summary: reason, Fix: fixError, Then: Retry}
+	return Reason{Summary: strings.ToLower(wordStart().ReplaceAllString(reason, "$1 $2")), Fix: fixError, Then: Retry}
 }
+
+var wordStart = lazy.Regexp(`([a-z])([A-Z])`)
 
 const (
 	checkLog  = "check the log of the member"
@@ -82,7 +85,7 @@ var Table = sync.OnceValue(func() map[string]Reason {
 		reasons.ServerNotReady:     wait(Manual, "the readiness check fails", "make the readiness check of the member pass"),
 		reasons.JournalNotWritable: wait(Manual, "the journal cannot be written", "fix disk or permissions on the member"),
 		reasons.OutOfResources:     wait(Manual, "out of resources", "free disk space or file descriptors on the member"),
-		reasons.NotRunning:         wait(Manual, "the upgrade engine has stalled", "restart the member, or run put-back there"),
+		reasons.NotRunning:         wait(Manual, "the upgrade engine has stalled", "restart the member"),
 		reasons.UnknownState:       wait(Manual, "a newer release wrote the record", "ask a member with the newer release"),
 		reasons.CommitsLost:        wait(Manual, "the database has lost commits", "verify the run and the versions"),
 

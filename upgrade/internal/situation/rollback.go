@@ -61,6 +61,9 @@ func RollbackWarnings(s api.Status) (all []string) {
 	if why := Withdrawal(s, to); why != "" {
 		all = append(all, to+" was withdrawn by its maintainer: "+strings.TrimSuffix(why, ".")+".")
 	}
+	if leftUnready(s) {
+		all = append(all, to+" may not become ready: the upgrade from it skipped the check "+serverReady+".")
+	}
 	var keys []string
 	who := ids(s, func(m api.StatusMember) bool {
 		revoked := len(m.Revoked) > 0 && m.Previous != nil && cmp.Or(to, *m.Previous) == *m.Previous && !Excluded(s, m)
@@ -74,6 +77,16 @@ func RollbackWarnings(s api.Status) (all []string) {
 			names(who)+". If that key was stolen, roll back only if nothing else restores service.")
 	}
 	return all
+}
+
+// leftUnready reports whether the last upgrade was allowed to start while the rollback target was not ready.
+func leftUnready(s api.Status) bool {
+	return s.Run != nil && !IsRollback(s.Run) && s.Run.From == Target(s) && slices.Contains(s.Run.Overrides, serverReady)
+}
+
+// Irreversible reports whether NoWayBack rules out any rollback.
+func Irreversible(s api.Status) bool {
+	return s.Rollback != nil && Target(s) == "" && len(s.Rollback.Cannot) > 0
 }
 
 // RollbackCommand returns the rollback that the server would accept, with the options of the last run.
@@ -108,7 +121,9 @@ func AfterRefusal(s api.Status, verb string, no *api.Refusal) Step {
 		s.Rollback = &api.StatusRollback{To: way.To, Members: way.Members, Cannot: without, Further: true}
 		return step("roll back without "+names(without), RollbackCommand(s)...)
 	case reasons.DataNotReadable:
-		if hasCopy(s, no.Member, way.To) {
+		if Working(s) && Migration(s) == "" {
+			return step(cancelFirst, "cancel")
+		} else if hasCopy(s, no.Member, way.To) {
 			return step(restoreCopy, restoreCommand(s)...)
 		}
 		return step("stay on this version, or install a newer release", startCommand(s, File)...)

@@ -58,8 +58,6 @@ func (m *moment) outage(serving Serving) Finding {
 		f.Detail = Migration(m.Status) + " has started a schema migration (NoWayBack), and is not ready on any member"
 	case serving.Count > 0:
 		f.Headline = fmt.Sprintf("Only %s; at least %d must (MinAvailable)", serving, serving.Needed)
-	case m.Fleet == nil && Single(m.Status):
-		f.Headline = "The server is out of service"
 	}
 	return f
 }

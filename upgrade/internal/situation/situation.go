@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -105,8 +106,14 @@ func OfMember(s api.Status, now time.Time, id string) Situation {
 	sit := Situation{Serving: CountServing(s), Left: m.timeLeft(), Start: m.startTime, Next: m.steps()}
 	outage := m.unavailable(sit.Serving)
 	m.troubles = slices.DeleteFunc(m.troubles, func(t Trouble) bool { return id != "" && t.Member.ID != id })
-	if sit.State = m.state(); outage {
-		sit.State, sit.Findings = StateUnavailable, []Finding{m.outage(sit.Serving)}
+	part := *m
+	if i := slices.IndexFunc(s.Members, func(member api.StatusMember) bool { return member.ID == id }); i >= 0 && id != "" {
+		part.Members = s.Members[i : i+1]
+	}
+	if sit.State = part.state(); outage {
+		if sit.State = StateUnavailable; s.Fleet != nil || !Single(s) { // a standalone server has its own finding
+			sit.Findings = []Finding{m.outage(sit.Serving)}
+		}
 	}
 	sit.Findings = append(sit.Findings, m.findings()...)
 	slices.SortStableFunc(sit.Findings, func(a, b Finding) int { return b.Severity.rank() - a.Severity.rank() })
@@ -161,7 +168,8 @@ func HeldUp(s api.Status) bool {
 // cause such a wait for a moment, so it has to last.
 func NeedsPerson(s api.Status) bool {
 	w := s.Waiting
-	return w != nil && ReasonOf(w.Reason).Wait == Manual && (Halted(s) || s.ObservedAt.Sub(w.Since) >= MinStartTime)
+	return w != nil && ReasonOf(w.Reason).Wait == Manual &&
+		(Halted(s) || w.Reason == reasons.UnknownState || s.ObservedAt.Sub(w.Since) >= MinStartTime)
 }
 
 // TimeLeft estimates the rest of the run; 0 if that is not possible.

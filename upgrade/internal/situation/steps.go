@@ -24,7 +24,9 @@ const (
 	File = "FILE"
 
 	failedBefore = "failed-before" // the check that refuses a binary which was rolled back
+	serverReady  = "server-ready"
 	restoreCopy  = "roll back with the copy of the data; later writes are set aside"
+	cancelFirst  = "stop the run, so that a fixed release can be installed"
 	maxLocal     = 3 // steps for single machines
 )
 
@@ -97,6 +99,7 @@ func (p *plan) whileWorking() {
 	p.addLocal(stuck, "roll back immediately")
 	p.add(s.Paused != nil && !withdrawn, "continue", "resume")
 	p.add(s.Paused == nil, "watch the progress", "status", "--watch")
+	p.add(len(stuck) < len(late) && len(p.with(Overdue)) == 0 && !Cancelling(s), cancelFirst, "cancel")
 	if !Working(s) || Cancelling(s) || len(late) > 0 { // the steps below would wait for a late member
 		return
 	}
@@ -190,7 +193,8 @@ func (p *plan) atRest() {
 	case feed.Withdrawn != "":
 		p.add(true, "look for a fixed release", "available")
 	case len(unready)+len(p.with(Alarmed)) > 0:
-		p.add(true, "check the log of "+names(slices.Compact(append(unready, p.with(Alarmed)...))))
+		p.add(len(unready) > 0, `run the "check" command to see why the readiness check fails on `+names(unready))
+		p.add(len(unready) == 0, "check the log of "+names(p.with(Alarmed)))
 		p.add(!Allows(s, "rollback") || !p.rollbackAdvisable(), "replace the release, if at fault", p.install()...)
 	case len(Tolerated(s)) > 0 && !IsRollback(s.Run) && mixed:
 		p.add(true, "try the failed members again", append(p.install(), "--skip-check", failedBefore)...)
@@ -201,7 +205,7 @@ func (p *plan) atRest() {
 		unchanged := Finished(s) && IsRollback(s.Run) && s.Progress.Total > 0 && s.Progress.Skipped == s.Progress.Total
 		absent := s.Fleet == nil && len(p.notServing(reasons.MemberUnhealthy)) > 0 // even if it is excluded
 		p.unblockFeed(reasons.RequiredFirst, reasons.BelowFloor, reasons.NoPlatform)
-		p.add(sound && !absent && !unchanged && Allows(s, "commit"), "make this version final (no rollback)", "commit")
+		p.add(sound && !absent && !unchanged && Allows(s, "commit"), "make "+names(p.versions())+" final (no rollback)", "commit")
 	}
 	p.rollback()
 }
@@ -218,6 +222,8 @@ func (p *plan) rollback() {
 	text := "roll back to " + cmp.Or(Target(s), "the previous version")
 	if way := s.Rollback; way != nil && s.Fleet != nil && len(way.Cannot) > 0 { // no --forget names them
 		text += "; " + names(way.Cannot) + " may not keep it"
+	} else if leftUnready(s) {
+		text += ", which may not be ready"
 	}
 	p.add((Allows(s, "rollback") || resumesRollback(s)) && (s.Rollback == nil || p.rollbackAdvisable()) &&
 		!nothingToUndo(s), text, RollbackCommand(s)...)

@@ -82,6 +82,9 @@ func (m *moment) judgeTurn(member *api.StatusMember, add addTrouble) {
 		t.Then = "Unless it recovers, it rolls back to " + m.Run.From
 	} else if member.Until != nil {
 		t.Then, t.Deadline = "Unless it recovers, its "+Kind(m.Run)+" fails", *member.Until
+		if !IsRollback(m.Run) && !Reversible(m.Status, *member) {
+			t.Then = "NoWayBack rules out a rollback. " + t.Then
+		}
 	}
 }
 
@@ -123,8 +126,8 @@ func (m *moment) judgeFiles(member *api.StatusMember, add addTrouble) {
 	if member.AtPath == api.AtPathNone {
 		add(Replaced, Critical, "cannot restart: its binary was deleted", "Restore the file")
 	} else if member.AtPath != "" {
-		add(Replaced, Warning, "will restart into a different binary: the file was replaced",
-			"Restart the server, or restore the file")
+		add(Replaced, Warning, "had its binary replaced outside an upgrade",
+			"Its next restart runs that file; restore the original unless that is intended")
 	}
 	if Staged(m.Status) && (distrusts(*member) || !member.Holds && value(member.Message) != "") {
 		add(Refusing, Warning, "has not accepted the archive", cmp.Or(value(member.Message), value(member.Reason)))

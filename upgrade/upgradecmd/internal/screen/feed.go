@@ -101,7 +101,7 @@ const maxShown = 10
 func AvailableText(v term.View, f api.StatusFeed) []string {
 	lines := FeedLines(v, &f)
 	if f.Withdrawn != "" {
-		text := term.Clean(f.Withdrawn) + "; it is running here. For the next steps:  " + v.Hint("status")
+		text := term.Clean(f.Withdrawn) + "; it is running here. Roll back, or install a fixed release; see:  " + v.Hint("status")
 		lines = append(labelled(v, "ALERT", text), lines...)
 	}
 	if all := slices.Sorted(maps.Keys(f.WithdrawnReleases)); len(all) > 0 {
@@ -109,7 +109,9 @@ func AvailableText(v term.View, f api.StatusFeed) []string {
 	}
 	for _, r := range f.Releases[:min(len(f.Releases), maxShown)] {
 		head := term.Clean(r.Version) + "   published " + v.Clock(r.Published)
-		if r.Required {
+		if f.WithdrawnReleases[r.Version] != "" {
+			head += "   WITHDRAWN"
+		} else if r.Required {
 			head += "   required"
 		}
 		lines = append(lines, "", head)

@@ -22,7 +22,11 @@ type Keep struct {
 
 // KeptPhrase names the previous versions, and the members that keep them; "" if there are none.
 func KeptPhrase(s api.Status) string {
-	return KeptList(s, KeptOn(s), " is kept", ", ", "")
+	text := KeptList(s, KeptOn(s), " is kept", ", ", "")
+	if text != "" && situation.Irreversible(s) {
+		text += ", but NoWayBack rules out a rollback"
+	}
+	return text
 }
 
 // KeptList formats list. say follows the first version, and between separates the entries.

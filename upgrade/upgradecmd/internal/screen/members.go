@@ -119,7 +119,7 @@ func memberLines(v term.View, s api.Status, limit int) []string {
 	if wide {
 		t.Right[8] = true
 		t.Min = append(t.Min, 8)
-		head = append(head, "BOOT", "TRY", "REASON")
+		head = append(head, "PROCESS", "TRY", "REASON")
 	}
 	zones := hasZones(s) && (situation.Large(s) || situation.Rollout(s).ByZone)
 	if zones { // in place of the role, which is the same for nearly all

@@ -66,7 +66,7 @@ func finishedText(v term.View, s api.Status) string {
 	}
 	add(len(run.Forgotten) > 0, ", without "+NamesOf(s, Cleaned(run.Forgotten), " "))
 	add(len(situation.Tolerated(s)) > 0, fmt.Sprintf(", but %d failed", len(situation.Tolerated(s))))
-	add(len(skipped) > 0, ". Skipped, to catch up later: "+NamesOf(s, skipped, " "))
+	add(len(skipped) > 0, ". Skipped, will catch up automatically: "+NamesOf(s, skipped, " "))
 	if s.Leader != nil && !situation.Single(s) {
 		text += ". Leader: " + NamesOf(s, []string{term.Clean(s.Leader.Member)}, "")
 	}

@@ -81,7 +81,10 @@ func StepLines(v term.View, s api.Status, steps []situation.Step) (lines []strin
 			column = max(column, len(command))
 		}
 	}
-	for _, st := range steps {
+	for i, st := range steps {
+		if i > 0 && steps[i-1].Command == nil && st.Command != nil && !situation.Working(s) {
+			label = "Then:  "
+		}
 		switch command, text := stepText(v, s, st); {
 		case command == "":
 			lines = append(lines, term.Wrap(label, indent, text, v.Width)...)

@@ -19,7 +19,7 @@ const lastLines = 6
 // StatusText is what `status` prints. The findings come first, and the next steps last.
 func StatusText(v term.View, s api.Status, sit situation.Situation) []string {
 	if v.Plain {
-		return append(statusPlain(v, s, sit), feedPlain(v, s)...)
+		return statusPlain(v, s, sit)
 	}
 	head, body, tail := FindingLines(v, sit), []string(nil), waitingLines(v, s)
 	if len(head) > 0 && !v.Brief {
@@ -117,10 +117,10 @@ func originText(s api.Status) string {
 		parts = append(parts, "skipping the checks "+term.Clean(strings.Join(run.Overrides, ", ")))
 	}
 	if run.AllowOutage {
-		parts = append(parts, "with an outage while members restart")
+		parts = append(parts, "outage allowed")
 	}
 	if len(run.Forgotten) > 0 {
-		parts = append(parts, "without "+NamesOf(s, Cleaned(run.Forgotten), ", "))
+		parts = append(parts, "excluding "+NamesOf(s, Cleaned(run.Forgotten), ", "))
 	}
 	if failed := deref(run.RetryOf); failed != "" {
 		parts = append(parts, "retry of "+term.ShortRun(failed))
