@@ -37,10 +37,10 @@ func demoCommand() *cobra.Command {
 		Short: "Build two versions, run a fleet of the first, and let it upgrade itself to the second",
 		Long: "Builds two versions of this server from source, starts a PostgreSQL and a fleet of real processes on\n" +
 			"loopback, and upgrades the fleet while clients keep placing orders. Meanwhile one server is killed\n" +
-			"and one is added. The one that was killed comes back afterwards, and catches up by itself. Ends with\n" +
-			"0 only if everything went as promised. Needs Go, and the programs of PostgreSQL or --database.\n\n" +
+			"and one is added. The one that was killed comes back afterwards, and catches up automatically. Exits\n" +
+			"0 only if everything went as promised. Needs Go, and the PostgreSQL binaries or --database.\n\n" +
 			"With --waves or --break nobody is killed or added. With --break START the new version ends as soon as\n" +
-			"it serves, and 0 means that the canary has put its old program back and nobody else was touched.",
+			"it serves, and 0 means that the canary has rolled back and no other member was changed.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if d.size < 3 || d.size > 50 {

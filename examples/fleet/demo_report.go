@@ -119,7 +119,7 @@ func (d *demo) table() {
 		}
 		row("servers", "%d run %s, %d run %s", servers[demoNew], demoNew, servers[demoOld], demoOld)
 	} else {
-		story := map[string]string{s.Killed: ", killed and passed over; caught up when it came back", s.Added: ", added during the upgrade"}
+		story := map[string]string{s.Killed: ", killed and skipped; caught up when it came back", s.Added: ", added during the upgrade"}
 		for _, m := range s.Members {
 			row("server "+m.ID, "%s -> %s%s", m.VersionBefore, m.VersionAfter, story[m.ID])
 		}

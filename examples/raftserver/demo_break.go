@@ -34,20 +34,20 @@ type breakage struct {
 var breaks = map[string]breakage{
 	"ARCHIVE": {
 		does: "the archive is damaged on its way, and then one comes that nobody signed",
-		promise: "Both are refused, with the reason, before anything is kept. Nobody is touched: programs, processes\n" +
+		promise: "Both are refused, with the reason, before anything is kept. No member is changed: binaries, processes\n" +
 			"and record are as they were, and clients notice nothing.",
 		least: 1, judge: (*demo).judgeArchive,
 	},
 	"START": {
 		does: "the new version ends as soon as it serves", fails: "it ends as soon as it serves",
-		promise: "After three starts that did not last the member puts its old program back by itself, and serves again. The\n" +
+		promise: "After three starts that did not last the member rolls back automatically, and serves again. The\n" +
 			"run ends failed, and names the member and the reason. Nobody else is touched, the others go on serving,\n" +
 			"and no acknowledged write is lost.",
 		spoil: spoil.Start, least: 3, judge: (*demo).judgeFailed,
 	},
 	"REJOIN": {
 		does: "the new version serves, but is never ready", fails: "it serves, but says of itself that it is not ready",
-		promise: "When its time to become ready is up the member puts its old program back by itself, and serves again. The\n" +
+		promise: "When its time to become ready is up the member rolls back automatically, and serves again. The\n" +
 			"run ends failed, and names the member and the reason. Nobody else is touched, the others go on serving,\n" +
 			"and no acknowledged write is lost.",
 		spoil: spoil.NeverReady, least: 3, judge: (*demo).judgeFailed,
@@ -137,7 +137,7 @@ func (d *demo) judgeFailed() {
 	for _, m := range s.Members {
 		if m.ID == s.FailedMember {
 			s.find(m.VersionAfter == demoOld && m.DigestAfter == m.DigestBefore && m.NewBoot,
-				"it serves its old program again", "%s runs %s", m.ID, cmp.Or(m.VersionAfter, "nothing"))
+				"it serves its previous binary again", "%s runs %s", m.ID, cmp.Or(m.VersionAfter, "nothing"))
 		}
 	}
 	d.untouched(s.FailedMember)
@@ -197,7 +197,7 @@ func (d *demo) everybodyNew() {
 			old = append(old, fmt.Sprintf("%s runs %s, installed %s", m.ID, m.VersionAfter, short(m.DigestAfter)))
 		}
 	}
-	s.find(len(old) == 0, "every member runs the new program", "%d of %d do%s", d.size-len(old), d.size, strings.Join(append([]string{""}, old...), "; "))
+	s.find(len(old) == 0, "every member runs the new binary", "%d of %d do%s", d.size-len(old), d.size, strings.Join(append([]string{""}, old...), "; "))
 }
 
 // untouched is for members that nothing may happen to.

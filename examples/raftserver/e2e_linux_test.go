@@ -169,7 +169,7 @@ func TestDemo(t *testing.T) {
 	for name, c := range map[string]struct{ args, want string }{
 		"3":        {"--member-timeout 3m", "✓ the leader goes last"},
 		"5":        {"--member-timeout 3m --members 5", "✓ the leader goes last"},
-		"rollback": {"--member-timeout 14s --break START", "✓ it serves its old program again"},
+		"rollback": {"--member-timeout 14s --break START", "✓ it serves its previous binary again"},
 	} {
 		if !chosen(t, name) {
 			continue

@@ -65,7 +65,7 @@ its URL joins by itself when it is started first; this is for one that was remov
 	}
 	remove := &cobra.Command{
 		Use:   "remove ID",
-		Short: "Remove a member that is gone for good",
+		Short: "Remove a member that is permanently lost",
 		Long: `Remove a member that is gone for good: the others no longer wait for it, and it no
 longer counts for the quorum. One that still answers is removed only with --force.`,
 		Example: "  raftkvd members remove m3",

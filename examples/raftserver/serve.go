@@ -99,7 +99,7 @@ func serveCommand() *cobra.Command {
 	s := &server{}
 	cmd := &cobra.Command{
 		Use:   "serve",
-		Short: "Be a member: serve keys and values, and upgrades of this program",
+		Short: "Be a member: serve keys and values, and the upgrade API",
 		Long:  serveHelp,
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -127,7 +127,7 @@ func serveCommand() *cobra.Command {
 	f.DurationVar(&s.restartLease, "restart-lease", 0, "time for which the permission to restart holds (default 30s)")
 	f.IntVar(&s.startLimit, "start-limit", 0, "crashes allowed before the old version comes back (default 3)")
 	f.DurationVar(&s.startTime, "start-time", 0, "time that a start must last, else it counts as a crash (default 1m)")
-	f.DurationVar(&s.confirmTimeout, "confirm-timeout", 0, "time from a start of a new version until it must have been well, or the old one is put back (default ten times what this version took, at least two minutes, at most half of --member-timeout)")
+	f.DurationVar(&s.confirmTimeout, "confirm-timeout", 0, "time in which a new version must become healthy, or it is rolled back (default ten times what this version took, at least two minutes, at most half of --member-timeout)")
 	s.releases.Flags(f)
 	s.monitoring.Flags(f)
 	s.logging.Flags(f)

@@ -83,7 +83,7 @@ func (d *demo) installGood(ctx context.Context) error {
 	}
 	err = d.Command(ctx, "upgrade", "auto", "install", "--min-age", "0")
 	if err == nil {
-		err = d.await(ctx, demoNew+" was downloaded and installed by itself, and is in its bake time", func(s upgrade.Status) bool {
+		err = d.await(ctx, demoNew+" was downloaded and installed automatically, and is in its bake time", func(s upgrade.Status) bool {
 			return s.Status == "finished" && s.Members[0].Version == demoNew && s.Members[0].Bake != nil
 		})
 	}
@@ -108,7 +108,7 @@ func (d *demo) surviveBad(ctx context.Context) error {
 		return s.Members[0].Version == demoNew && s.Feed.Waiting != nil && strings.Contains(s.Feed.Waiting.Message, "not tried again")
 	}
 	var back upgrade.Status
-	err := d.await(ctx, demoBad+" was installed by itself and accepted, crashed three times, and "+demoNew+" is back",
+	err := d.await(ctx, demoBad+" was installed automatically and accepted, crashed three times, and "+demoNew+" is back",
 		func(s upgrade.Status) bool {
 			back = s
 			return refused(s) && s.Status == "finished" && s.Run.To == demoBad && s.Members[0].Bake != nil && s.Members[0].Bake.Crashes == 3

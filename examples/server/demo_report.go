@@ -50,7 +50,7 @@ func (d *demo) judge(ctx context.Context) error {
 	}
 	expect(d.sum.VersionBefore == demoOld, "it was version %s before, not %s", d.sum.VersionBefore, demoOld)
 	expect(d.sum.VersionAfter == demoNew, "it is version %s now, not %s", d.sum.VersionAfter, demoNew)
-	expect(d.sum.DigestAfter == want, "the installed program is %s, not the one in the archive, %s", d.sum.DigestAfter, want)
+	expect(d.sum.DigestAfter == want, "the installed binary is %s, not the one in the archive, %s", d.sum.DigestAfter, want)
 	expect(d.sum.PIDAfter == d.sum.PIDBefore, "the PID changed from %d to %d", d.sum.PIDBefore, d.sum.PIDAfter)
 	expect(d.sum.Companion == demoNew, "kvctl is version %s, not %s", d.sum.Companion, demoNew)
 	expect(d.sum.Failed == 0, "%d of %d requests failed, first: %s", d.sum.Failed, d.sum.Requests, d.sum.FirstFailure)

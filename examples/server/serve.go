@@ -61,7 +61,7 @@ func serveCommand() *cobra.Command {
 	s := &server{}
 	cmd := &cobra.Command{
 		Use:   "serve",
-		Short: "Serve keys and values, and upgrades of this program",
+		Short: "Serve keys and values, and the upgrade API",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return s.logging.Serve(cmd, "kvd", func(log hclog.Logger) error {
@@ -83,7 +83,7 @@ func serveCommand() *cobra.Command {
 	f.DurationVar(&s.memberTimeout, "member-timeout", 0, "time that an upgrade may take in all (default 1h)")
 	f.IntVar(&s.startLimit, "start-limit", 0, "crashes allowed before the old version comes back (default 3)")
 	f.DurationVar(&s.startTime, "start-time", 0, "time for which a start must last (default 1m)")
-	f.DurationVar(&s.confirmTimeout, "confirm-timeout", 0, "time from a start of a new version until it must have been well, or the old one is put back (default ten times what this version took, at least two minutes, at most half of --member-timeout)")
+	f.DurationVar(&s.confirmTimeout, "confirm-timeout", 0, "time in which a new version must become healthy, or it is rolled back (default ten times what this version took, at least two minutes, at most half of --member-timeout)")
 	f.StringArrayVar(&s.skipChecks, "skip-check", nil, "check that upgrades go on without, as of \"kvd upgrade check\" (repeatable)")
 	f.BoolVar(&s.noWayBack, "no-way-back", false, "keep no copy of the data for the old version, and do not put it back once their format has changed")
 	s.releases.Flags(f)
