@@ -79,7 +79,7 @@ func TestPageStates(t *testing.T) {
 		says                 []string
 	}{
 		{"none", "good", "Upload a release, Roll back, Commit",
-			[]string{"All members run 1.1.0", "started by admin (local user deploy): “ticket 4711”", "0.9.0 was put back there"}},
+			[]string{"All members run 1.1.0", "started by admin (local user deploy): “ticket 4711”", "m2 rolled back to 0.9.0"}},
 		{"left", "good", "Upload a release, Commit", []string{"left\n"}},
 		{"migrating", "bad", "Upload a release", []string{"No member is serving", "cancel --schema-unchanged 1.2.0"}},
 		{"offered", "bad", "Download release", []string{"A withdrawn release is running", "Next: install 1.1.0",

@@ -68,7 +68,7 @@ func pastRuns() []tracking.Ending {
 		{ID: "h2", Kind: "upgrade", By: "admin", From: "0.9.0", To: "1.0.0", Started: *ago(2*day + 44*time.Second), Ended: *ago(2 * day),
 			Result: "finished", Note: tracking.Note{Reason: "ticket 4711", LocalUser: "deploy"}},
 		{ID: "h1", Kind: "upgrade", By: "admin", From: "0.9.0", To: "0.9.1", Started: *ago(9*day + 6*time.Second), Ended: *ago(9 * day),
-			Result: "failed", Text: "failed: 0.9.1 ended 3 times on m2, and 0.9.0 was put back there. Next: look. Now: all 0.9.0."},
+			Result: "failed", Text: "failed: m2 rolled back to 0.9.0: 0.9.1 exited 3 times."},
 	}
 }
 

@@ -137,9 +137,9 @@ function slots() {
   if (s.status.startsWith('stag')) return [can('resume') || can('start'), can('unstage') && 'discard', can('rollback')]
   const next = canUpload() && (s.feed?.latest && may('start') ? 'latest' : 'stage'), dismiss = can('unstage') && 'dismiss'
   const buttons = { rollback: can('rollback'), retry: can('retry'), FILE: next, latest: next }
-  const urgent = sent().severity !== 'ok' && steps().map(step => buttons[step.command?.[0]]).find(Boolean)
+  const urgent = (s.status === 'failed' || s.feed?.withdrawn) && steps().map(step => buttons[step.command?.[0]]).find(Boolean)
   const first = can('resume') || urgent || next, rest = [can('rollback'), can('retry') || can('commit'), dismiss]
-  return [first, ...rest.map(verb => verb === first ? next : verb)]
+  return [first, ...rest.map(verb => verb === first ? next : verb).filter(verb => verb || s.status !== 'failed')]
 }
 
 function drawActions(at) {

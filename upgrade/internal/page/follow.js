@@ -128,7 +128,8 @@ async function follow() {
       tag = ''
       if (polling.signal.aborted) continue
       if (e.status === 401 && !server) {
-        wantsLogin = login ? sentence(e.message) : lapsed ? 'The server has restarted, or the page was closed for too long. Log in again.' : ''
+        wantsLogin = login ? sentence(e.message)
+          : lapsed ? 'The server has restarted, or the page was closed for too long. Log in again.' : ''
         lapsed = false
         forgetLogin()
         draw()

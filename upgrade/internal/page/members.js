@@ -11,7 +11,8 @@ function stateOf(m) {
   if (unready(m)) return ['on trial, and not healthy', 'waits']
   if (inTurn(m)) {
     const soaks = s.waiting?.reason === 'Soaking' && s.waiting.member === m.id && s.waiting.until
-    return [m.state !== 'rejoining' ? 'preparing' : soaks ? 'healthy, on trial for ' + until(s.waiting.until) + ' more' : 'on trial', 'calm']
+    return [m.state !== 'rejoining' ? 'preparing'
+      : soaks ? 'healthy, on trial for ' + until(s.waiting.until) + ' more' : 'on trial', 'calm']
   }
   if (m.not_serving && !excluded(m)) return ['✕ not serving (' + m.not_serving + ')', 'bad']
   if (m.on_trial) return ['still on trial', 'calm']

@@ -52,7 +52,8 @@ const present = f => ({ tone: tones[f.severity], head: f.headline,
 // situation is the top of the page: { tone, head, detail, advice }. leads is set if that is the first finding.
 function situation() {
   if (wantsLogin !== null) return { tone: 'calm', head: 'Log in to see the upgrades of this server' }
-  if (!status) return lostSince ? { tone: 'bad', head: noAnswer(), detail: sentence(whyLost) } : { tone: 'calm', head: 'Loading the status' }
+  if (!status && lostSince) return { tone: 'bad', head: noAnswer(), detail: sentence(whyLost) }
+  if (!status) return { tone: 'calm', head: 'Loading the status' }
   if (lostSince && !(self() && leaves(self()))) {
     if (secondsLost() >= 3 || !working()) return unreachable()
   }
@@ -74,7 +75,8 @@ function advice() {
   const first = sent().severity !== 'ok' && !working() && steps().find(s => s.command)
   return {
     output: failed && ['The last output of ' + named(status.run?.to) + (single() ? '' : ' on ' + failed.id), failed.output],
-    lines: steps().filter(s => !s.command || s === first && s.command[0] !== 'check').map(s => 'Next: ' + s.text + '.'),
+    lines: steps().filter(s => !s.command || s === first && !['check', 'commit'].includes(s.command[0]))
+      .map(s => 'Next: ' + s.text + '.'),
     commands: typed.map(s => [sentence((s.member ? 'On ' + s.member + ', to ' : '') + s.text + ':'),
       command(status.members.find(m => m.id === s.member) || self() || {}, ...s.command)]),
     button: retry && may('retry') && [sentence(retry.text).slice(0, -1), 'proceed', retry],
