@@ -35,7 +35,7 @@ func TestPageOfAFailedCanary(t *testing.T) {
 	}
 
 	start(v1)
-	b.Says("The upgrade to "+v1+" has failed on m", "All members run "+v0, "failed: 1", "0 of 10 on "+v1)
+	b.Says("The upgrade to "+v1+" has failed on m", "a canary", "All members run "+v0, "failed: 1", "0 of 10 on "+v1)
 	b.Says("The last output of "+v1+" on m", dies.file(v1))
 	if b.Keep("fleet-canary"); b.Tone() != "waits" || b.Buttons()[0] != "Upload a release" {
 		t.Errorf("the tone is %s, with the buttons %q", b.Tone(), b.Buttons())

@@ -82,7 +82,7 @@ func (c HandOverConfig) check() error {
 	case c.Until != UntilConfirmed && c.Until != UntilReady:
 		return fmt.Errorf("no such Until: %d: %w", c.Until, os.ErrInvalid)
 	case (c.Release == nil) != (c.Reacquire == nil):
-		return fmt.Errorf("Release and Reacquire must be set together: %w", os.ErrInvalid)
+		return fmt.Errorf("the hooks Release and Reacquire must be set together: %w", os.ErrInvalid)
 	}
 	return nil
 }

@@ -24,14 +24,14 @@ A rollback follows the rules of an upgrade: one member at a time or in waves,
 the leader last. The command returns immediately unless --watch is set.
 
 The rollback target is kept until "commit", or until another version has run on
-all members. A failed, cancelled or staged release does not count, and its
-archive is removed. After a rollback, --to is required to roll back further or
-to return to the rolled-back release. Members that cannot roll back are reported
-first; --forget excludes them.
+all members. A release that reached only some members is never the target, and
+its archive is removed. To roll back a second time, or to undo a rollback, name
+the destination with --to. Members that cannot roll back are reported first;
+--forget excludes them.
 
-A fleet returns to its previous target; members without that binary install its
-archive. --watch fails if a serving member is left behind, unless --forget or
---max-failures covers it.
+A fleet (replicas that share a database) returns to the release that it last
+ran, and reinstalls it on members that lack the binary. --watch fails if a
+serving member is left behind, unless --forget or --max-failures covers it.
 
 If the previous version cannot read the data, --restore-data restores the
 pre-upgrade copy. The current data is set aside until the next commit.

@@ -152,7 +152,9 @@ func (m *moment) runFinding() Finding {
 	default:
 		f.Severity, f.Headline, f.Detail = Critical, title+" has failed", Failure(s)
 		if id := value(run.FailedMember); id != "" && !Single(s) {
-			f.Headline += " on " + id
+			if f.Headline += " on " + id; Rollout(s).Waves != "" && s.Waves.Current == 1 {
+				f.Headline += ", a canary"
+			}
 		}
 		if ReasonOf(value(run.Reason)).Contained {
 			f.Severity = Warning

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/kballard/go-shellquote"
+
 	"github.com/leaderlast/leaderlast/internal/lazy"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -165,5 +167,8 @@ func Remedy(run *api.StatusRun) string {
 		}
 	}
 	parts := []string{r.FixOn(value(run.FailedMember)), strings.Join(ways, ", or ")}
+	if id := value(run.FailedMember); value(run.Reason) == reasons.MemberUnhealthy && r.Then == Retry && id != "" {
+		parts[1] += "; or, if it is permanently lost, retry --forget " + shellquote.Join(id)
+	}
 	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), "; then ")
 }

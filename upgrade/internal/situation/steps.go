@@ -220,6 +220,9 @@ func (p *plan) unblockFeed(among ...string) {
 func (p *plan) rollback() {
 	s := p.Status
 	text := "roll back to " + cmp.Or(Target(s), "the previous version")
+	if Finished(s) && !IsRollback(s.Run) {
+		text = "if needed, " + text
+	}
 	if way := s.Rollback; way != nil && s.Fleet != nil && len(way.Cannot) > 0 { // no --forget names them
 		text += "; " + names(way.Cannot) + " may not keep it"
 	} else if leftUnready(s) {
