@@ -96,7 +96,7 @@ func (c crowd) status(state string, done, busy int, fail bool) api.Status {
 			}
 		case turn < done && fail && (turn == 4 || turn == 7 || c.sick && turn < 200):
 			m.State, m.Reason = "failed", ptr("PutBack")
-			m.Message = ptr("put 4.11.2 back: listen udp :67: bind: permission denied")
+			m.Message = ptr("rolled back to 4.11.2: listen udp :67: bind: permission denied")
 			s.Waves.Failed, s.Progress.Skipped = append(s.Waves.Failed, m.ID), s.Progress.Skipped+1
 			if state == "finished" {
 				m.Expected = "4.12.0"
