@@ -42,6 +42,8 @@ type Ending struct {
 
 	Data DataOutcome `json:"data,omitzero"` // as in the Run; zero unless the library keeps copies of the data
 
+	Analysis *Analysis `json:"analysis,omitempty"` // RunAnalysis.Evidence at the end of the run
+
 	Note Note `json:"note,omitzero"` // of By
 
 	CancelledBy string `json:"cancelled_by,omitempty"`
@@ -74,7 +76,7 @@ func (r Run) Ending() (Ending, bool) {
 	e := Ending{
 		ID: r.ID, Product: r.Archive.Product, Kind: cmp.Or(r.Kind, KindUpgrade), By: shorten(oneLine(r.By)), From: r.From, To: r.Archive.Version,
 		Started: r.Started, Ended: r.Ended, Result: EndFailed, Reason: r.Reason, FailedMember: r.FailedMember,
-		Text: shorten(oneLine(r.FinalState)), Data: r.ownData(), Note: r.Note(),
+		Text: shorten(oneLine(r.FinalState)), Data: r.ownData(), Note: r.Note(), Analysis: r.Analyzed().Evidence,
 	}
 	switch {
 	case r.Reason == reasons.Cancelled, r.wasCancelled():

@@ -152,6 +152,8 @@ type Run struct {
 
 	Fleet FleetState `json:"fleet,omitzero"`
 
+	Analysis RunAnalysis `json:"analysis,omitzero"` // read it with Analyzed
+
 	Lines int    `json:"lines"` // transcript lines ever written for this run
 	Log   []Line `json:"log,omitempty"`
 
@@ -230,6 +232,9 @@ type Turn struct {
 	// Waiting takes the place of that of the Run while several turns are in flight.
 	Waiting *Waiting `json:"waiting,omitempty"`
 	Zone    string   `json:"zone,omitempty"` // of the member at its grant
+
+	// Canary is set for the first wave, or the first member, if others follow. Its trial lasts until there is evidence.
+	Canary bool `json:"canary,omitempty"`
 
 	// Leadership that stands in the way of the restart.
 	To        string `json:"to,omitempty"`        // member that it is being handed to
@@ -352,6 +357,10 @@ type Report struct {
 	ProgramPath string `json:"program_path,omitempty"`
 
 	Presence Presence `json:"presence,omitzero"` // in a fleet
+
+	// Analysis is that of the last upgrade of this member. It counts only if AnalysisOf is Boot.
+	Analysis   *Analysis `json:"analysis,omitempty"`
+	AnalysisOf string    `json:"analysis_of,omitempty"`
 
 	Extra Extra `json:"-"` // fields of newer releases, kept
 }

@@ -38,6 +38,9 @@ type Snapshot struct {
 	Rejected int                // programs that were put back on this machine and are remembered
 	Last     *tracking.LastWord // how the last turn of this member has ended; nil if it had none
 
+	// Analysis is the canary analysis of the last upgrade of this member; nil if there is none.
+	Analysis *tracking.Analysis
+
 	Bake *api.StatusBake // of this member; nil if there is nothing to say
 	Feed *api.StatusFeed // at most a few minutes old; nil if it follows none, or has just started
 }

@@ -71,6 +71,10 @@ type FeedPolicy struct {
 	// place is another for each release.
 	Wariness *float64 `json:"wariness,omitempty"`
 
+	// RetryRolledBack gives a release that was rolled back automatically two more automatic tries, a day apart. Without
+	// it, a release gets them only if the previous binary failed in the same way.
+	RetryRolledBack bool `json:"retry_rolled_back,omitempty"`
+
 	By string `json:"by,omitempty"` // who has set it
 }
 
@@ -131,6 +135,8 @@ type Notice struct {
 	Reason  string    `json:"reason,omitempty"`  // CamelCase
 	Text    string    `json:"text"`              // one line that says all of it, for people
 	At      time.Time `json:"at"`
+
+	Analysis *tracking.Analysis `json:"analysis,omitempty"` // the evidence of a canary.alarm
 }
 
 // RefuseFeed is the Refusal for a Problem, Waiting or Failed of a StatusFeed.

@@ -55,6 +55,23 @@ type Status struct {
 
 	// Waves is nil unless a run with a tracking.Rollout has begun.
 	Waves *Waves `json:"waves,omitempty"`
+
+	// Analysis is nil until a member of an upgrade has compared its new binary with the previous one.
+	Analysis *StatusAnalysis `json:"analysis,omitempty"`
+}
+
+// StatusAnalysis is the canary analysis of a run.
+type StatusAnalysis struct {
+	// Evidence is from the member that failed or is degraded, or else from one on trial, or else from the first one.
+	Evidence tracking.Analysis `json:"evidence"`
+
+	// Alarm is set while at least a quarter of the judged members are degraded. Held means that the run is paused for
+	// that reason, until the alarm clears or an operator resumes.
+	Alarm string `json:"alarm,omitempty"`
+	Held  bool   `json:"held,omitempty"`
+
+	Degraded []string `json:"degraded,omitempty"` // the first 200 members that are degraded now
+	Deferred []string `json:"deferred,omitempty"` // members that rolled back, and still get a second turn
 }
 
 // StatusFleet is what holds for a fleet beyond one run.

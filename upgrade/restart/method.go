@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/leaderlast/leaderlast/internal/traffic"
 )
 
 // ErrNotReacquired is wrapped by the error of a Restart after which this process cannot
@@ -79,6 +81,13 @@ type Method struct {
 	// Last returns what the restart that began this process did to its clients. It is the
 	// zero Report if there was none, or if the Method cannot know.
 	Last func() Report
+
+	// Traffic has the request counts of the servers that are attached to a Sockets, for canary analysis. Exec and
+	// HandOver set it; copy it from Exec into any other Method.
+	Traffic *traffic.Meter
+
+	// ConfirmTimeout is how long this process waits for Confirm of the next one; 0 if it does not wait.
+	ConfirmTimeout time.Duration
 }
 
 // A Report counts what a restart did to clients.
