@@ -1,0 +1,53 @@
+package rule
+
+import "fmt"
+
+// ResourceInterval is the number of seconds between two samples of Resources.
+const ResourceInterval = 5
+
+const (
+	minSamples     = 3     // of the previous binary, before resources are judged
+	peakDecay      = 0.999 // per sample: a peak is halved in about an hour
+	resourceFactor = 3
+)
+
+// Resources are what a process uses at one time.
+type Resources struct {
+	Heap        float32 `json:"heap_mib"`
+	Goroutines  float32 `json:"goroutines"`  // beyond those of connections
+	Descriptors float32 `json:"descriptors"` // likewise
+	CPU         float32 `json:"cpu"`         // cores
+	Rate        float32 `json:"rate"`        // requests per second, which explain the others
+}
+
+// peak returns the maximum of next and the decayed r.
+func (r Resources) peak(next Resources) Resources {
+	return Resources{
+		Heap: max(r.Heap*peakDecay, next.Heap), Goroutines: max(r.Goroutines*peakDecay, next.Goroutines),
+		Descriptors: max(r.Descriptors*peakDecay, next.Descriptors), CPU: max(r.CPU*peakDecay, next.CPU),
+		Rate: max(r.Rate*peakDecay, next.Rate),
+	}
+}
+
+// AddResources takes the next sample of the new binary. The next call of Add includes the result.
+func (j *Judge) AddResources(r Resources) {
+	if j.base.Samples < minSamples {
+		return
+	}
+	old := j.base.Peak
+	j.peakRate = max(j.peakRate, r.Rate)
+	factor := resourceFactor * max(1, j.peakRate/max(old.Rate, 1))
+	for i, g := range [...]struct {
+		now, old, floor float32
+		format          string
+	}{
+		{r.Heap, old.Heap, 32, "uses %.0f MiB of heap, up from at most %.0f MiB"},
+		{r.Goroutines, old.Goroutines, 200, "runs %.0f goroutines, up from at most %.0f"},
+		{r.Descriptors, old.Descriptors, 100, "holds %.0f file descriptors, up from at most %.0f"},
+		{r.CPU, old.CPU, 0.1, "uses %.2f CPU cores, up from at most %.2f"},
+	} {
+		if j.resources[i].add(g.now > factor*g.old+g.floor) {
+			j.resources[i].text = fmt.Sprintf(g.format, g.now, g.old)
+		}
+	}
+}
