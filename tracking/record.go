@@ -236,6 +236,9 @@ type Turn struct {
 	// Canary is set for the first wave, or the first member, if others follow. Its trial lasts until there is evidence.
 	Canary bool `json:"canary,omitempty"`
 
+	// Verdict is VerdictFailed if canary analysis has caused the rollback that failed this turn.
+	Verdict string `json:"verdict,omitempty"`
+
 	// Leadership that stands in the way of the restart.
 	To        string `json:"to,omitempty"`        // member that it is being handed to
 	Handovers int    `json:"handovers,omitempty"` // how often that was tried
@@ -413,6 +416,10 @@ type Rejoin struct {
 	// Soaking says that a member of a fleet has not been healthy for MinHealthy yet, by its own clock. Its
 	// death is noticed only some heartbeats later, so the clock of the coordinator is not enough.
 	Soaking bool `json:"soaking,omitempty"`
+
+	// AnalyzedUntil is set while canary analysis prolongs the trial, and is the latest end of that. Soaking is then
+	// set too, in any cluster.
+	AnalyzedUntil time.Time `json:"analyzed_until,omitzero"`
 
 	// PutBackAt is when that process puts the previous program back, unless it is healthy
 	// by then; zero if it does not.

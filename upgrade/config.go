@@ -218,6 +218,7 @@ type Config struct {
 	// at least two minutes more than MinHealthy.
 	ConfirmTimeout time.Duration
 	byStart        bool // that follows from the start of the running program
+	keepsTiming    bool // the application has set MinHealthy
 
 	// Watch says whether a process of the old program watches the new one until that is
 	// accepted. If the new one dies or hangs, that process puts the old one back and
@@ -235,6 +236,9 @@ type Config struct {
 	// SkipChecks are the IDs of checks that are skipped, as if the operator had said so:
 	// in every upgrade that begins at this member, and on this member in any other. Use
 	// it if a check is wrong about your machine, and for clients that cannot skip checks.
+	//
+	// With "canary-analysis", this server is neither measured nor judged: see docs/canary.md. Otherwise that
+	// analysis may prolong a trial beyond MinHealthy, unless MinHealthy is set and a person has started the run.
 	SkipChecks []string
 
 	Logger Logger // hclog's default, named upgrade, if nil
@@ -310,6 +314,7 @@ func (c Config) withDefaults() (Config, error) {
 		c.Logger = hclog.Default().Named("upgrade")
 	}
 	c.Logger = cutoff.Log(c.Logger)
+	c.keepsTiming = c.MinHealthy != 0
 	c.byStart = c.ConfirmTimeout == 0 && c.MemberTimeout == 0
 	for d, v := range map[*time.Duration]time.Duration{
 		&c.StageTimeout: 10 * time.Minute, &c.MemberTimeout: time.Hour, &c.MinHealthy: 10 * time.Second,

@@ -46,6 +46,7 @@ func (o *Orchestrator) Run(ctx context.Context) error {
 	}()
 	go o.health.MeasureStart(looping, o.started.At)
 	go o.events.Run(looping)
+	defer beside(looping, o.canary.Run)()
 	defer beside(looping, o.bake.Run)()
 	defer beside(looping, o.feed.Run)()
 	go o.notices.WatchLocal(looping, func() (tracking.Run, *tracking.Waiting) {

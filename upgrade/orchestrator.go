@@ -8,9 +8,11 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/startup"
+	"github.com/leaderlast/leaderlast/internal/traffic"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/bake"
 	"github.com/leaderlast/leaderlast/upgrade/internal/binaries"
+	"github.com/leaderlast/leaderlast/upgrade/internal/canary"
 	"github.com/leaderlast/leaderlast/upgrade/internal/events"
 	"github.com/leaderlast/leaderlast/upgrade/internal/fleet"
 	"github.com/leaderlast/leaderlast/upgrade/internal/follow"
@@ -48,6 +50,7 @@ type Orchestrator struct {
 	trust    staging.Trust
 	staging  *staging.Stager
 	output   output.Last
+	canary   *canary.Analyzer
 	checker  *turn.Checker
 	trial    *turn.Trial
 	shutdown *turn.Shutdown
@@ -128,11 +131,14 @@ func New(c Config) (*Orchestrator, error) {
 		Slots: c.UploadSlots, Timeout: c.StageTimeout, Prune: turn.Pruner(o.binaries, o.data, log),
 		Record: o.record, Tracking: store, Cluster: c.Cluster, Peers: client, Shared: shared, Life: o.life, Log: log,
 	})
+	o.canary = canary.New(c.measured(canary.Config{
+		Self: o.self, Started: started, Ready: func() bool { return o.health.StartTook() > 0 }, Wake: o.record.Wake, Log: log,
+	}))
 
 	parts := turn.Parts{
 		Self: o.self, Zone: c.Zone, Started: started, Cluster: c.Cluster, Log: log, Record: o.record, Peers: o.peers,
 		Health: o.health, Staging: o.staging, Release: o.staging.Verified, Trust: o.trust, Binaries: o.binaries, Data: o.data,
-		Output: &o.output, Life: o.life,
+		Output: &o.output, Life: o.life, Canary: o.canary,
 	}
 	app := turn.App{Restart: c.Restart, Drain: c.Drain, Stop: c.Stop, DrainTimeout: c.DrainTimeout, StopTimeout: c.StopTimeout}
 	o.checker = turn.NewChecker(parts, turn.CheckConfig{
@@ -191,10 +197,24 @@ func (c Config) machine(s *guard.Started, own bool) precheck.Machine {
 	}
 }
 
+// measured adds to a what canary analysis measures; nothing if the application has turned that off.
+func (c Config) measured(a canary.Config) canary.Config {
+	if slices.Contains(c.SkipChecks, precheck.CanaryAnalysis) {
+		if meter := c.Restart.Traffic; meter != nil {
+			meter.Disable()
+		}
+		return a
+	}
+	if a.Meter = c.Restart.Traffic; a.Started.Booted { // otherwise the server shares its process, as in a test
+		a.Usage = traffic.ReadUsage
+	}
+	return a
+}
+
 // limits are those of the trial of the next binary.
 func (c Config) limits() turn.Limits {
 	return turn.Limits{
 		StartLimit: c.StartLimit, StartTime: c.StartTime, MinHealthy: c.MinHealthy,
-		ConfirmTimeout: c.ConfirmTimeout, Adaptive: c.byStart, Companions: c.Companions,
+		ConfirmTimeout: c.ConfirmTimeout, Adaptive: c.byStart, KeepsTiming: c.keepsTiming, Companions: c.Companions,
 	}
 }

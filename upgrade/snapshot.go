@@ -49,7 +49,7 @@ type Snapshot struct {
 // called at any time. Do not change what the result points to: it is shared.
 func (o *Orchestrator) Snapshot() Snapshot {
 	s := *o.snapshot.Load()
-	s.Bake, s.Feed = o.bake.Status(), o.feed.Snapshot()
+	s.Bake, s.Feed, s.Analysis = o.bake.Status(), o.feed.Snapshot(), o.canary.Result()
 	if o.fleet != nil {
 		s.NotServing, s.MinAvailable = o.fleet.NotServing()
 	}

@@ -109,7 +109,7 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 	if s.Waves = v.StatusWaves(); s.Waves != nil {
 		s.Progress.Skipped += len(s.Waves.Failed)
 	}
-	s.Left = v.TimeLeft(s.Waves)
+	s.Left, s.Analysis = v.TimeLeft(s.Waves), v.StatusAnalysis()
 	commits := kept && !v.Committed() && r.Fleet.Halted == "" && v.Outdated() == ""
 	s.Actions = decide.Actions(r, commits, len(way.Members) > 0 && !v.ResumesRollback())
 	if x := r.Archive.Expires; !x.IsZero() && !v.Now.Before(x) { // both would be refused

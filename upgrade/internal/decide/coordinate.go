@@ -30,9 +30,9 @@ func (v View) Coordinate() Step {
 		case v.Run.Wish == tracking.Cancel:
 			return v.Tombstone(v.Run.CancelledBy) // the last thing that a cancellation wants
 		}
-		return Step{}
+		return v.followAnalysis()
 	default:
-		return Step{}
+		return v.followAnalysis()
 	}
 	if v.Run.Boot != v.Boot {
 		r := v.Draft()
@@ -45,6 +45,9 @@ func (v View) Coordinate() Step {
 	}
 	if v.Plan.Run == "" {
 		return Step{Do: ActFreeze}
+	}
+	if s := v.followAnalysis(); s.Do != ActNothing {
+		return s
 	}
 	v.census = &outage{}
 	if s := v.membership(); s.Do != ActNothing {
@@ -137,7 +140,9 @@ func (v View) look() time.Duration {
 	for _, t := range v.Run.Turns {
 		spent := v.Local.Spent[t.Member]
 		d = Soonest(d, max(min(t.Budget-spent, budgetRewrite-spent), time.Millisecond))
-		if t.State == tracking.Rejoining && (!v.Fleet || v.Local.Steady[t.Member] < v.Plan.Rules.MinHealthy) { // then its report decides
+		e := v.Reports[t.Member].Rejoin
+		reportDecides := (v.Fleet || e != nil && e.Soaking) && v.Local.Steady[t.Member] >= v.Plan.Rules.MinHealthy
+		if t.State == tracking.Rejoining && !reportDecides {
 			d = Soonest(d, max(v.Plan.Rules.MinHealthy-v.Local.Steady[t.Member], time.Millisecond))
 		}
 	}
@@ -244,6 +249,9 @@ func (v View) turnOf(t tracking.Turn) Step {
 		if e := v.Reports[t.Member].Rejoin; v.Run.Wish == tracking.Cancel && v.evidence(t) && e.Trouble != "" {
 			// Nothing is gained by waiting for what may never get well.
 			return v.dropTurn(t.Member, "member.abandoned", fmt.Sprintf("runs %s, and %s; no longer waited for", v.TargetVersion(t.Member), e.Trouble))
+		}
+		if v.Run.Wish == tracking.Cancel && !v.Run.GoesBack() && v.evidence(t) && !v.Reports[t.Member].Rejoin.AnalyzedUntil.IsZero() {
+			return v.dropTurn(t.Member, "member.abandoned", "runs "+v.TargetVersion(t.Member)+"; its canary analysis is no longer waited for")
 		}
 		if v.Run.GoesBack() && v.evidence(t) {
 			return v.dropTurn(t.Member, "member.abandoned", "runs "+v.TargetVersion(t.Member)+"; not waited for, because all members are rolling back")

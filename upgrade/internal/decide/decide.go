@@ -80,6 +80,7 @@ type Local struct {
 	OnTrial      bool                     // the program that runs is neither confirmed nor put back yet
 	Soak         time.Duration            // left until that evidence is no longer Soaking
 	Trial        *Trial                   // how it does, as just observed; nil unless it has lost its turn
+	Analysis     *tracking.Analysis       // the latest result of canary analysis; nil if there is none
 
 	// In a fleet.
 	Presence   tracking.Presence // as the report has to say it
@@ -161,7 +162,7 @@ func (v View) next() Step {
 		return v.endRestored()
 	}
 	unreported := v.Local.Irreversible && UnderWay(v.Run) && v.Reports[v.Self].NoWayBack != v.Boot
-	if member && (v.Reports[v.Self].OnTrial != v.TrialBoot() || unreported) {
+	if member && (v.Reports[v.Self].OnTrial != v.TrialBoot() || unreported || v.analysisUnreported()) {
 		return Step{Do: ActReport} // also once the run was removed: a commit goes by it
 	}
 	if v.Run.Status == tracking.None {
@@ -175,7 +176,7 @@ func (v View) next() Step {
 		case v.givesUp():
 			return Step{Do: ActForget}
 		}
-		return Step{} // silence
+		return v.followAnalysis()
 	}
 	if !member {
 		// Not a member yet, or no more: it has no say and no part.

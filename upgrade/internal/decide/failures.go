@@ -22,6 +22,8 @@ func (v View) turnFailed(t tracking.Turn, reason, text string) Step {
 	switch {
 	case v.failure(t.Member) != nil: // a leader of an earlier version has granted it again
 		return v.dropTurn(t.Member, "member.revoked", "turn revoked: it has failed before")
+	case v.mayDefer(t, 0):
+		return v.deferTurn(t)
 	case v.tolerates(t, reason):
 		s := v.tolerate(tracking.Failure{Member: t.Member, Reason: reason, Text: own})
 		v.endInWave(&s.Run)
@@ -113,9 +115,13 @@ func (v View) engaged() map[string]bool {
 
 // doomed reports whether a failure is going to end the run, once the turns in flight have ended.
 func (v View) doomed() bool {
-	failures := len(v.wave().Failed)
+	failures, deferred := len(v.wave().Failed), 0
 	for _, t := range v.Run.Turns {
 		if t.State != tracking.TurnFailed || v.failure(t.Member) != nil {
+			continue
+		}
+		if v.mayDefer(t, deferred) {
+			deferred++
 			continue
 		}
 		if failures++; failures > v.rollout().MaxFailures || !v.tolerates(t, t.Reason) {

@@ -126,6 +126,8 @@ func (v View) gateC(t tracking.Turn) Step {
 			Gate: "C", Reason: e.Reason, Member: t.Member, Message: t.Member + " " + e.Trouble,
 			Do: "look at the log of " + t.Member,
 		})
+	case !e.AnalyzedUntil.IsZero() && v.Local.Steady[t.Member] >= v.Plan.Rules.MinHealthy:
+		return v.waiting(prolonged(t, e))
 	case v.Local.Steady[t.Member] < v.Plan.Rules.MinHealthy, e.Soaking:
 		return v.waiting(&tracking.Waiting{
 			Gate: "C", Reason: reasons.Soaking, Member: t.Member,
@@ -134,7 +136,11 @@ func (v View) gateC(t tracking.Turn) Step {
 			Do: "nothing",
 		})
 	}
-	s := v.TurnStep(t.Member, tracking.Accepted, "accepted, was healthy for "+seconds(v.Plan.Rules.MinHealthy), nil)
+	text := "accepted, was healthy for " + seconds(v.Plan.Rules.MinHealthy)
+	if a := v.analysisOf(t.Member); a != nil && a.Verdict != tracking.VerdictPending {
+		text += "; " + a.Version + " " + a.Text
+	}
+	s := v.TurnStep(t.Member, tracking.Accepted, text, nil)
 	v.noteHealthy(&s.Run.Fleet)
 	v.endInWave(&s.Run)
 	return s

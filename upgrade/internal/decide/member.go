@@ -120,10 +120,13 @@ func (v View) ownWord(t tracking.Turn) Step {
 	target := t.Digest == v.Local.Program
 	switch {
 	case t.State == tracking.TurnFailed:
+	case v.Local.PutBack != "" && v.deferred(v.Self) && (t.State == tracking.Granted || t.State == tracking.Claimed):
+		// That was its first turn. Preparing the second one resets the journal.
 	case v.Local.PutBack != "" && !target:
 		what := fmt.Sprintf("%s: %s %s", v.Local.Version, v.TargetVersion(v.Self), v.Local.PutBack)
 		s := v.FailTurn(t, reasons.PutBack, "put back "+what) // commands expect a line to begin with its type
 		s.Run.Log[len(s.Run.Log)-1].Type, s.Run.Turn(t.Member).Text = LinePutBack, "rolled back to "+what
+		v.noteVerdict(&s.Run)
 		return s
 	case v.Local.Stuck != "" && target && t.State != tracking.Accepted:
 		return v.FailTurn(t, reasons.NoWayBack, fmt.Sprintf("runs %s, which %s", v.Local.Version, v.Local.Stuck))

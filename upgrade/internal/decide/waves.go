@@ -103,6 +103,9 @@ func (v View) RunsWithoutWaves() string {
 // grantAmong gives as many of due their turns as the wave and the gates allow, in one swap. They are in
 // the order of their turns; done of all have had theirs.
 func (v View) grantAmong(due []string, done, all int) Step {
+	if s := v.holdForAlarm(); s.Do != ActNothing {
+		return s
+	}
 	most, serial := rollout.MaxInFlight, ""
 	if n := v.Run.Rules.PauseAfter; n > 0 {
 		if most = n - v.upgraded(v.Participants()); most <= 0 {
@@ -114,7 +117,7 @@ func (v View) grantAmong(due []string, done, all int) Step {
 			most = 1
 		}
 	}
-	due = v.byZone(due)
+	due = v.byZone(v.deferredLast(due))
 	var refused *tracking.Waiting
 	granted, through, lines := false, 0, v.Run.Lines
 	for i, id := range due {
@@ -181,6 +184,7 @@ func (v View) grantTo(r *tracking.Run, next string, before, all int) {
 	r.Turns = append(r.Turns, tracking.Turn{
 		Member: next, Addr: v.Addr(next), Attempt: 1, State: tracking.Granted, Since: v.Now, Began: v.Now,
 		Budget: v.Plan.Rules.MemberTimeout, Digest: v.checked(next).Target, From: v.Reports[next].Version, Zone: v.Reports[next].Zone,
+		Canary: before+1 < all && v.Run.Kind != tracking.KindRollback && v.isCanary(*r),
 	})
 	text := fmt.Sprintf("has its turn (%d of %d)", before+1, all)
 	r.LastMember, r.LastAddr, r.LastState = next, v.Addr(next), text

@@ -27,6 +27,9 @@ func messagesOf(r tracking.Run, now time.Time) (all []message, due time.Duration
 	if e, ended := r.Ending(); ended && r.Status != tracking.None && r.Told != e.ID {
 		all = append(all, message{ID: e.ID, End: &e})
 	}
+	if a := r.Analyzed(); a.Alarm != "" {
+		all = append(all, alarm(r, a))
+	}
 	if r.Status != tracking.Working {
 		return all, 0
 	}
@@ -37,6 +40,9 @@ func messagesOf(r tracking.Run, now time.Time) (all []message, due time.Duration
 	}
 	all = append(all, notice(r, "upgrade.started", "", "", r.Started, started))
 	switch w := r.WaitsFor(); {
+	case r.Wish == tracking.Pause && r.PausedBy == decide.ByAnalysis:
+		all = append(all, notice(r, "upgrade.waiting", reasons.Paused, stamp(r.PausedAt), r.PausedAt,
+			title+" is held until the alarm of the canary analysis clears. Next: rollback --now, or resume to overrule it."))
 	case r.Wish == tracking.Pause:
 		all = append(all, notice(r, "upgrade.waiting", reasons.Paused, stamp(r.PausedAt), r.PausedAt,
 			title+" is paused"+decide.By(r.PausedBy)+". Next: resume, or cancel."))
@@ -47,6 +53,13 @@ func messagesOf(r tracking.Run, now time.Time) (all []message, due time.Duration
 		all = append(all, stuck(r, title, w))
 	}
 	return all, due
+}
+
+// alarm returns the message for the alarm of the canary analysis a.
+func alarm(r tracking.Run, a tracking.RunAnalysis) message {
+	m := notice(r, "canary.alarm", "", stamp(a.AlarmAt), a.AlarmAt, a.Alarm+". Next: check the status, and roll back if the release is at fault.")
+	m.Notice.Analysis = a.Evidence
+	return m
 }
 
 // stuck returns the message for a wait that needs a person.

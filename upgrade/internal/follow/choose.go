@@ -13,12 +13,12 @@ import (
 	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/feed"
 	"github.com/leaderlast/leaderlast/upgrade/internal/window"
 )
 
-// autoBy is who stages and starts by the policy. No login has such a name.
-const autoBy = "the automatic upgrade"
+const autoBy = decide.ByPolicy
 
 // autoGap is the least time between two automatic runs: only one way back is kept.
 const autoGap = 24 * time.Hour

@@ -35,14 +35,18 @@ func (s *Started) deadline(g journal.Guard) time.Time {
 }
 
 // deadline is when the time of a start is up that began at start, as far as is known now.
-// StillStarting begins that time anew, and outages of the record put it off.
+// StillStarting and Prolong begin that time anew, and outages of the record put it off.
 func (t *trial) deadline(g journal.Guard, start, now time.Time) time.Time {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	outages := t.outagesAtWorks
 	if t.works.After(start) {
 		start = t.works
 	}
-	return start.Add(g.Confirm + t.outages.total(now) - t.outagesAtWorks)
+	if t.prolonged.After(start) {
+		start, outages = t.prolonged, t.outagesAtProlonged
+	}
+	return start.Add(g.Confirm + t.outages.total(now) - outages)
 }
 
 // outageTotal is for how long the record could not be read since the start.

@@ -16,8 +16,9 @@ import (
 
 // A trial is the time of a new program from its start until it is confirmed.
 type trial struct {
-	Over chan struct{}
-	once sync.Once
+	Over     chan struct{}
+	once     sync.Once
+	rejected chan string // by canary analysis, with the reason
 
 	mu    sync.Mutex
 	host  *Server   // nil before New
@@ -27,8 +28,10 @@ type trial struct {
 	ill   string    // what is wrong with it, as the end of a sentence
 
 	outages outages
-	// The total of outages at the times well, works and noted.
-	outagesAtWell, outagesAtWorks, outagesAtNoted time.Duration
+	// The total of outages at the times well, works, noted and prolonged.
+	outagesAtWell, outagesAtWorks, outagesAtNoted, outagesAtProlonged time.Duration
+
+	prolonged time.Time // when canary analysis last kept a healthy binary on trial; zero if never
 
 	works   time.Time // when the host said last that it is at something long; zero if never
 	shut    time.Time // since when it is out of a cluster that it can reach; zero while it is not
@@ -43,7 +46,7 @@ type trial struct {
 	stuck  string // why it is no good, and left in place; the end of a sentence
 }
 
-func newTrial() *trial { return &trial{Over: make(chan struct{})} }
+func newTrial() *trial { return &trial{Over: make(chan struct{}), rejected: make(chan string, 1)} }
 
 // End ends the trial: nobody puts this program back any more.
 func (t *trial) End() { t.once.Do(func() { close(t.Over) }) }
@@ -126,8 +129,11 @@ func (t *trial) verdict(g journal.Guard, now time.Time) string {
 	if !t.works.IsZero() {
 		since = "it last reported that it was still starting"
 	}
+	if t.prolonged.After(t.works) {
+		since = "it was last healthy"
+	}
 	switch {
-	case t.atWork(g, now):
+	case t.atWork(g, now), !t.prolonged.IsZero() && now.Sub(t.prolonged) < g.Confirm:
 		return ""
 	case !t.ran && t.works.IsZero():
 		return fmt.Sprintf("did not become ready within %v", g.Confirm)
@@ -160,8 +166,15 @@ func (s *Started) watch(g journal.Guard) {
 			return
 		case <-s.Process.Gone:
 			return
+		case why := <-s.Trial.rejected:
+			if err := s.putBack(why); err != nil {
+				s.Trial.fail(err)
+			}
+			return
 		case <-lasts.C:
-			s.markSurvived("")
+			if !s.Trial.isProlonged() { // otherwise a binary that crashes every few minutes would stay on trial
+				s.markSurvived("")
+			}
 			lasts.Reset(g.Lasts)
 		case <-confirm.C:
 			if left := time.Until(s.deadline(g)); left > 0 {

@@ -80,6 +80,8 @@ type Journal struct {
 
 	Bake Bake `json:"bake,omitzero"` // of the binary that was accepted last
 
+	Analysis Analysis `json:"analysis,omitzero"` // of the last upgrade
+
 	Fleet Fleet `json:"fleet,omitzero"`
 
 	// Commit names the last commit that was carried out here. The next turn moves it to Ended.
@@ -192,7 +194,7 @@ func (j *Journal) Accept() {
 // Closed is the journal with nothing of a turn in it.
 func (j Journal) Closed() Journal {
 	n := Journal{Kept: j.Target(), Tell: j.Tell, Floor: j.Floor, Signed: j.Signed, Failed: j.Failed, Signers: j.Signers,
-		Ended: j.Ended, Commit: j.Commit, Bake: j.Bake, Fleet: j.Fleet, Broken: j.Broken}
+		Ended: j.Ended, Commit: j.Commit, Bake: j.Bake, Analysis: j.Analysis, Fleet: j.Fleet, Broken: j.Broken}
 	if g := cmp.Or(j.Guard, j.LastGuard); g != nil {
 		last := *g
 		last.Args = nil // they may hold a password
@@ -317,7 +319,8 @@ func (j Journal) encode() ([]byte, error) {
 	}
 	data = append(data, '\n')
 	if j.InFlight() {
-		data = append(data, bytes.Repeat([]byte{' '}, journalRoom-len(data)%journalRoom)...)
+		rest := len(data) - len(j.Analysis.Baseline) // which would use up the room
+		data = append(data, bytes.Repeat([]byte{' '}, journalRoom-rest%journalRoom)...)
 	}
 	return data, nil
 }

@@ -10,6 +10,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -19,6 +20,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/precheck"
 )
 
 // DefaultPath is where the routes for members are, below the address of one.
@@ -77,7 +79,9 @@ var errEarlier = errors.New("runs an earlier version, which does not support thi
 // Check has m judge its own machine by opt.
 func (p Client) Check(ctx context.Context, m cluster.Member, opt api.CheckOptions) (api.CheckReport, error) {
 	var r api.CheckReport
-	query := url.Values{"skip": opt.Skip}
+	// Canary analysis is no check of a machine, and released versions refuse an unknown ID.
+	skip := slices.DeleteFunc(slices.Clone(opt.Skip), func(id string) bool { return id == precheck.CanaryAnalysis })
+	query := url.Values{"skip": skip}
 	if opt.Probe {
 		query.Set("probe", "1")
 	}

@@ -38,6 +38,9 @@ const (
 	Container = "container"
 	InPackage = "binary-in-package"
 	Withdrawn = "archive-withdrawn"
+
+	// CanaryAnalysis is no prerequisite, but is skipped like one: see package canary.
+	CanaryAnalysis = "canary-analysis"
 )
 
 // A Machine judges whether an upgrade of the local member can succeed. Judging

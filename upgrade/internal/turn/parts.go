@@ -7,6 +7,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/upgrade/internal/binaries"
+	"github.com/leaderlast/leaderlast/upgrade/internal/canary"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/health"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
@@ -36,6 +37,7 @@ type Parts struct {
 	Binaries *binaries.Set
 	Data     *Data // may be nil
 	Output   *output.Last
+	Canary   *canary.Analyzer
 }
 
 // A Logger takes a message, and keys and values in turn.

@@ -42,6 +42,7 @@ func (t *Turn) Report(ctx context.Context, v decide.View) error {
 		}
 		r.Checked = cmp.Or(t.c.Checker.result(v.Run.ID), r.Checked)
 		v.Local.OnTrial = t.Started.OnTrial() // it may have been accepted just now
+		v.ReportAnalysis(r)
 		if r.OnTrial = v.TrialBoot(); v.Local.Irreversible {
 			r.NoWayBack = v.Boot
 		}

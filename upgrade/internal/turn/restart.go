@@ -39,7 +39,9 @@ func (t *Turn) Restart(ctx context.Context, v decide.View) error {
 	if s := t.replacedByHand(ctx, v); s.Do != decide.ActNothing {
 		return t.Apply(ctx, v, s)
 	}
+	analysis := t.nextAnalysis(v)
 	if err := t.editJournal(func(j *journal.Journal) {
+		j.Analysis = analysis
 		if j.Phase, j.NewFile = journal.PhaseReplacing, program.StampOf(next); t.c.App.Restart.Overlaps {
 			j.Waits = t.Started.BootID
 		}
@@ -93,6 +95,7 @@ func (t *Turn) restartWatched(ctx context.Context, v decide.View, next durable.I
 			}
 		}
 		t.announceCut(ctx, v)
+		t.updateBaseline(v)
 		var stopErr error
 		if stopped = t.c.App.Stop != nil && !overlaps; stopped {
 			stopErr = t.stop(ctx)

@@ -10,6 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/canary"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/health"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
@@ -85,14 +86,16 @@ func (t *Trial) diagnose(ctx context.Context, cause error) peer.Isolation {
 	return t.Peers.Diagnose(ctx, members, cause, t.Started.Trial.EverReached)
 }
 
-// Observe sets Rejoin and Trial of v.Local, if the running binary has to show that it is healthy.
+// Observe sets Analysis of v.Local, and Rejoin and Trial if the running binary has to show that it is healthy.
 // Only the loop calls it: it writes the journal, and calls the application. An error says that the
 // record cannot be read, or that ctx is done.
 func (t *Trial) Observe(ctx context.Context, v *decide.View) (err error) {
+	t.Canary.Observe(canary.Facts{Program: v.Local.Program, Run: v.Run, Leads: v.Leads() && !v.Alone()})
 	if v.Local.Rejoin, err = t.observeRejoin(ctx, *v); err == nil {
 		v.Local.Trial, err = t.observeAlone(ctx, *v)
 	}
-	if e := v.Local.Rejoin; e != nil && e.Soaking {
+	v.Local.Analysis = t.Canary.Result()
+	if e := v.Local.Rejoin; e != nil && e.Soaking && e.AnalyzedUntil.IsZero() {
 		v.Local.Soak = max(time.Millisecond, v.Run.Rules.MinHealthy-time.Since(t.healthyAt))
 	}
 	return err
@@ -130,7 +133,10 @@ func (t *Trial) observeRejoin(ctx context.Context, v decide.View) (*tracking.Rej
 	} else if t.healthyAt.IsZero() {
 		t.healthyAt = time.Now()
 	}
-	e.Soaking = v.Fleet && e.Trouble == "" && time.Since(t.healthyAt) < r.Rules.MinHealthy
+	if e.Trouble == "" {
+		e.AnalyzedUntil = t.prolong(v, own).UTC().Truncate(time.Second)
+		e.Soaking = v.Fleet && time.Since(t.healthyAt) < r.Rules.MinHealthy || !e.AnalyzedUntil.IsZero()
+	}
 	e.PutBackAt = t.reportedDeadline(v.Reports[t.Self].Rejoin)
 	return &e, ctx.Err()
 }

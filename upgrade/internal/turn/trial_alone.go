@@ -20,15 +20,15 @@ func (t *Trial) observeAlone(ctx context.Context, v decide.View) (*decide.Trial,
 		return nil, nil
 	}
 	_, member := v.MemberOf(t.Self)
-	state, err := t.judge(ctx, v.Run, member)
+	state, err := t.judge(ctx, v, member)
 	state.Checked = t.c.Checker.result(v.Run.ID)
 	return &state, err
 }
 
 // judge asks the application whether the binary is healthy, and the cluster too if this is a member
-// of it. r is the run on record, as far as that is known.
-func (t *Trial) judge(ctx context.Context, r tracking.Run, member bool) (decide.Trial, error) {
-	j := t.journal()
+// of it. v has the run on record, as far as that is known.
+func (t *Trial) judge(ctx context.Context, v decide.View, member bool) (decide.Trial, error) {
+	j, r := t.journal(), v.Run
 	if j.Phase == journal.PhaseReplacing { // no turn has noted that it runs
 		if err := t.editJournal(func(j *journal.Journal) { j.Phase = journal.PhaseRunning }); err != nil {
 			t.Log.Warn("cannot write the journal", "error", err)
@@ -48,13 +48,14 @@ func (t *Trial) judge(ctx context.Context, r tracking.Run, member bool) (decide.
 	}
 	state := decide.Trial{PutBackAt: t.deadline()}
 	state.Passed, state.Stays = t.Started.Standing(rules)
+	state.Passed = state.Passed && t.prolong(v, nil).IsZero()
 	return state, nil
 }
 
 // judgeRemoved is one round of the trial on a member that was removed, and cannot read the record.
 func (t *Trial) judgeRemoved(ctx context.Context, last tracking.Run) {
 	t.Started.Trial.Reached(time.Now()) // there is no outage to wait out
-	state, err := t.judge(ctx, last, false)
+	state, err := t.judge(ctx, decide.View{Run: last}, false)
 	if s := state.Verdict(); err == nil && s.Do != decide.ActNothing {
 		err = t.End(s.Do == decide.ActAccept)
 	}

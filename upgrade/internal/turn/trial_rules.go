@@ -14,6 +14,7 @@ type Limits struct {
 	MinHealthy     time.Duration
 	ConfirmTimeout time.Duration
 	Adaptive       bool     // ConfirmTimeout is only the upper limit
+	KeepsTiming    bool     // the application has set MinHealthy, so only automatic runs prolong a trial
 	Companions     []string // that are restored together with the binary
 }
 

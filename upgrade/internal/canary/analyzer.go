@@ -1,0 +1,163 @@
+package canary
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/traffic"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/canary/rule"
+	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
+)
+
+// A Config has what an Analyzer needs.
+type Config struct {
+	Self    string
+	Started *guard.Started
+
+	// The Analyzer does nothing if both are nil.
+	Meter *traffic.Meter
+	Usage func() traffic.Usage
+
+	Ready func() bool // reports whether this process has been healthy at least once
+	Wake  func()      // has the loop report a new result
+	Log   interface{ Warn(msg string, args ...any) }
+}
+
+// Facts are what the loop has last seen.
+type Facts struct {
+	Program string // digest of the running binary
+	Run     tracking.Run
+	Leads   bool // other members, which takes resources that the baseline may not include
+}
+
+// An Analyzer measures one process. It is safe for concurrent use.
+type Analyzer struct {
+	c Config
+
+	mu      sync.Mutex
+	facts   Facts
+	history rule.History
+	recent  timeline
+	usage   usageSampler
+	saved   rule.Baseline // the last one that was written for the next binary
+	current *comparison   // nil unless the journal gives this process a role
+}
+
+// New returns an Analyzer that has measured nothing yet.
+func New(c Config) *Analyzer {
+	a := &Analyzer{c: c}
+	base, found := baselineIn(c.Started.Ledger.Now().Analysis)
+	if found && c.Meter != nil {
+		c.Meter.Track(slices.Sorted(maps.Keys(base.Routes))) // a route that only fails would never be created
+	}
+	if found && c.Started.PutBackFrom != "" {
+		a.history = rule.Resume(base)
+	}
+	return a
+}
+
+func baselineIn(j journal.Analysis) (base rule.Baseline, found bool) {
+	found = json.Unmarshal(j.Baseline, &base) == nil
+	return base, found
+}
+
+func (a *Analyzer) off() bool { return a.c.Meter == nil && a.c.Usage == nil }
+
+// Run measures until ctx is done.
+func (a *Analyzer) Run(ctx context.Context) {
+	if a.off() {
+		return
+	}
+	ticker := time.NewTicker(time.Second)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		}
+		if act := a.tick(); act != nil {
+			act()
+			a.c.Wake()
+		}
+	}
+}
+
+// tick takes the next second. If the result has changed, it returns what remains to be done without the lock, which
+// may wait for the disk or the logger.
+func (a *Analyzer) tick() (act func()) {
+	var s traffic.Sample
+	if a.c.Meter != nil {
+		s = a.c.Meter.Take()
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	resources := a.usage.next(a.c.Usage, s)
+	if a.c.Ready() {
+		total, dropped := a.history.Add(s)
+		a.recent.add(total)
+		a.forget(dropped)
+		if resources != nil {
+			a.history.AddResources(*resources)
+		}
+	}
+	if a.facts.Leads {
+		resources = nil
+	}
+	return a.compare(s, resources)
+}
+
+// forget frees the places of routes in the meter, unless they are being judged.
+func (a *Analyzer) forget(routes []string) {
+	for _, name := range routes {
+		if c := a.current; a.c.Meter != nil && (c == nil || c.judge == nil || !slices.Contains(c.routes, name)) {
+			a.c.Meter.Forget(name)
+		}
+	}
+}
+
+// Observe takes the facts of the loop.
+func (a *Analyzer) Observe(f Facts) {
+	j := a.c.Started.Ledger.Now()
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.facts = f
+	a.assumeRole(j)
+}
+
+// Result returns the latest result; nil if there is none. The caller must not change it.
+func (a *Analyzer) Result() *tracking.Analysis {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.current == nil {
+		return nil
+	}
+	return a.current.result
+}
+
+// Baseline adds what this binary has measured to next, the analysis of its successor. It returns the zero value if the
+// Analyzer is off.
+func (a *Analyzer) Baseline(next journal.Analysis) journal.Analysis {
+	if a.off() {
+		return journal.Analysis{}
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.saved = a.history.Baseline()
+	next.Baseline, _ = json.Marshal(a.saved) // without it, the successor is not judged
+	next.Before = a.recent.summary(pointsBefore, false)
+	return next
+}
+
+// Failing reports whether requests have begun to fail since the last call of Baseline.
+func (a *Analyzer) Failing() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.history.Baseline().FailsSince(a.saved)
+}

@@ -1,0 +1,239 @@
+package canary
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/humanize"
+	"github.com/leaderlast/leaderlast/internal/traffic"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/canary/rule"
+	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
+)
+
+const (
+	// afterRun is how long the analysis continues once its run has ended, even without a bake time.
+	afterRun = 10 * time.Minute
+
+	// relapseTime is how long a binary stays degraded after a restart. A leak takes time to show again.
+	relapseTime = 10 * time.Minute
+
+	// How often the figures of an unchanged verdict are reported. After the trial, other verdicts are not refreshed.
+	refreshOnTrial, refreshDegraded = 5 * time.Second, time.Minute
+)
+
+// A comparison is the analysis of one upgrade in one process.
+type comparison struct {
+	journal.Analysis
+	restored bool // this is the previous binary
+
+	judge      *rule.Judge // nil once the analysis has ended
+	routes     []string    // of the baseline
+	hasTraffic bool        // in the baseline
+	began      time.Time   // when the binary was first healthy; zero before
+	lastBusy   time.Time   // when the run was last seen working
+	relapse    time.Time   // until when an earlier verdict of degraded stands
+
+	finding rule.Finding
+	after   timeline
+	holding bool // the trial is prolonged
+	result  *tracking.Analysis
+}
+
+// assumeRole begins or ends a comparison, as the journal requires.
+func (a *Analyzer) assumeRole(j journal.Journal) {
+	running := archive.Digest(a.facts.Program)
+	restored := running == j.Analysis.Old && j.PutBack != ""
+	switch c := a.current; {
+	case a.off() || j.Analysis.ID == "" || running != j.Analysis.New && !restored || !a.c.Started.IsServer():
+		a.current = nil
+		return
+	case c != nil && c.ID == j.Analysis.ID && c.restored == restored:
+		return
+	}
+	c := &comparison{Analysis: j.Analysis, restored: restored, lastBusy: time.Now(), result: j.Analysis.Result}
+	a.current = c
+	if restored && c.verdict() != tracking.VerdictFailed {
+		c.result = nil // it was rolled back for another reason
+	}
+	base, found := baselineIn(j.Analysis)
+	if !found {
+		return
+	}
+	c.judge, c.routes, c.hasTraffic = rule.New(base), slices.Collect(maps.Keys(base.Routes)), base.HasTraffic()
+	switch {
+	case restored:
+	case c.verdict() == tracking.VerdictDegraded:
+		c.relapse = time.Now().Add(relapseTime)
+	default:
+		a.publish()
+	}
+}
+
+func (c *comparison) verdict() string {
+	if c.result == nil {
+		return ""
+	}
+	return c.result.Verdict
+}
+
+// compare judges the next second, and returns what tick does. resources may be nil.
+func (a *Analyzer) compare(s traffic.Sample, resources *rule.Resources) (act func()) {
+	c, started := a.current, a.c.Started
+	if c == nil || c.judge == nil {
+		return nil
+	}
+	if c.verdict() == tracking.VerdictFailed && started.OnTrial() { // it is rolling back
+		return nil
+	}
+	if a.isOver() {
+		return a.end()
+	}
+	healthy := a.c.Ready()
+	if started.OnTrial() { // the guard deals with a binary that is not ready, and an outage of the record is no evidence
+		healthy = started.Trial.Healthy()
+	}
+	if !healthy {
+		if !c.began.IsZero() {
+			c.judge.Skip()
+		}
+		return nil
+	}
+	if c.began.IsZero() {
+		c.began = time.Now()
+	}
+	starting := started.Trial.Starting()
+	if resources != nil && !starting {
+		c.judge.AddResources(*resources)
+	}
+	var total traffic.Counts
+	c.finding, total = c.judge.Add(s, starting)
+	c.after.add(total)
+	if c.restored {
+		return a.excuse()
+	}
+	return a.conclude()
+}
+
+// conclude acts on the finding about the new binary.
+func (a *Analyzer) conclude() (act func()) {
+	c, started := a.current, a.c.Started
+	if c.finding.Verdict == rule.Failed && !started.MayReject() {
+		c.finding.Verdict = rule.Degraded
+	}
+	was, finding := c.verdict(), c.finding
+	if !a.publish() {
+		return nil
+	}
+	result := c.result
+	if finding.Verdict < rule.Degraded && was != tracking.VerdictDegraded || result.Verdict == was {
+		return func() {}
+	}
+	return func() {
+		if finding.Verdict >= rule.Degraded {
+			facts := []any{"version", c.Version, "verdict", result.Verdict, "text", finding.Text}
+			if finding.Route != "" {
+				facts = append(facts, "route", finding.Route)
+			}
+			a.c.Log.Warn("canary analysis found a regression", facts...)
+		}
+		a.store(c, func(j *journal.Journal) { j.Analysis.Result = result })
+		if finding.Verdict == rule.Failed {
+			started.Reject(finding.Text)
+		}
+	}
+}
+
+// excuse clears the release if the restored binary fails in the same way.
+func (a *Analyzer) excuse() (act func()) {
+	c := a.current
+	if c.finding.Verdict != rule.Failed || c.verdict() != tracking.VerdictFailed {
+		return nil
+	}
+	end := a.end()
+	return func() {
+		a.c.Log.Warn("the previous binary fails too, so the rolled-back release may not be at fault", "release", c.Version)
+		a.store(c, func(j *journal.Journal) { j.Excuse(c.Version) })
+		end()
+	}
+}
+
+// isOver reports whether the analysis has nothing more to watch.
+func (a *Analyzer) isOver() bool {
+	c, r, started := a.current, a.facts.Run, a.c.Started
+	ours := r.Chain() == c.Run
+	if ours && r.Status == tracking.Working && !c.restored || started.OnTrial() {
+		c.lastBusy = time.Now()
+	}
+	overruled := ours && r.Analyzed().Held && r.Wish == tracking.Go
+	switch {
+	case !r.Committed.IsZero() && ours:
+		return true
+	case c.verdict() == tracking.VerdictDegraded && !overruled:
+		return false
+	}
+	return time.Since(c.lastBusy) >= afterRun && !started.Baking()
+}
+
+// end stops the analysis, and removes the baseline from the journal. A degraded result is withdrawn, because nothing
+// would ever clear it.
+func (a *Analyzer) end() (act func()) {
+	c := a.current
+	if c.judge = nil; c.verdict() == tracking.VerdictDegraded {
+		c.result = nil
+	}
+	inUse, result := a.history.Baseline().Routes, c.result
+	a.forget(slices.DeleteFunc(c.routes, func(name string) bool { _, used := inUse[name]; return used }))
+	return func() {
+		a.store(c, func(j *journal.Journal) {
+			j.Analysis.Baseline, j.Analysis.Before, j.Analysis.Result = nil, tracking.Traffic{}, result
+		})
+	}
+}
+
+// store edits the journal, unless that belongs to a later upgrade by now.
+func (a *Analyzer) store(c *comparison, edit func(*journal.Journal)) {
+	err := a.c.Started.Ledger.Note(func(j *journal.Journal) {
+		if j.Analysis.ID == c.ID {
+			edit(j)
+		}
+	})
+	if err != nil {
+		a.c.Log.Warn("cannot record the canary analysis in the journal", "error", err)
+	}
+}
+
+// publish replaces the result if the verdict has changed or its figures are due, and reports whether it did.
+func (a *Analyzer) publish() bool {
+	c, onTrial := a.current, a.c.Started.OnTrial()
+	after := c.after.summary(pointsAfter, c.finding.Hangs)
+	verdict, text := tracking.VerdictPassed, "was judged by "+humanize.Count(int(after.Requests), "request", "requests")
+	switch {
+	case c.finding.Verdict == rule.Failed:
+		verdict, text = tracking.VerdictFailed, c.finding.Text
+	case c.finding.Verdict == rule.Degraded:
+		verdict, text, c.relapse = tracking.VerdictDegraded, c.finding.Text, time.Time{}
+	case time.Now().Before(c.relapse), c.verdict() == tracking.VerdictDegraded && c.finding.Verdict == rule.Doubt:
+		return false // an alarm clears only when no doubt is left, so that it does not flap
+	case onTrial && (c.holding || c.finding.Verdict == rule.Doubt):
+		verdict, text = tracking.VerdictPending, "is being compared with the previous binary"
+	case after.Requests > 0 && c.hasTraffic:
+	case c.verdict() == tracking.VerdictPassed: // the traffic has ended since
+		return false
+	default:
+		verdict, text = tracking.VerdictNotJudged, "was not judged: there was too little traffic"
+	}
+	if old := c.result; verdict == c.verdict() {
+		age, moved := time.Since(old.At), after.Requests != old.After.Requests
+		if !(onTrial && age >= refreshOnTrial && moved || verdict == tracking.VerdictDegraded && age >= refreshDegraded) {
+			return false
+		}
+	}
+	c.result = &tracking.Analysis{
+		Run: c.Run, Member: a.c.Self, Version: c.Version, Verdict: verdict, Text: text, At: time.Now().UTC(),
+		Before: c.Before, After: after,
+	}
+	return true
+}

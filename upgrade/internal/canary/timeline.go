@@ -1,0 +1,55 @@
+package canary
+
+import (
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/traffic"
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+const (
+	timelineSeconds = 600
+
+	// The most points of a series. They keep a report small.
+	pointsBefore, pointsAfter = 12, 24
+)
+
+// A timeline has the counts of the last seconds, the oldest first, for operators. It begins with the first request.
+type timeline []traffic.Counts
+
+func (t *timeline) add(c traffic.Counts) {
+	if len(*t) > 0 || c.Begun > 0 {
+		*t = append((*t)[max(0, len(*t)+1-timelineSeconds):], c)
+	}
+}
+
+// summary returns the sum of t, and a series of at most that many points. With hangs, a request that has no response
+// yet counts as failed.
+func (t timeline) summary(points int, hangs bool) tracking.Traffic {
+	all := t.sum(hangs)
+	s := tracking.Traffic{Seconds: len(t), Requests: all.Requests, Failed: all.Failed, Rejected: all.Rejected, Latency: all.Latency}
+	if all.Requests == 0 {
+		return s
+	}
+	step := (len(t) + points - 1) / points
+	for part := range slices.Chunk(t[len(t)%step:], step) { // a shorter part would look like a drop in traffic
+		s.Series = append(s.Series, part.sum(hangs))
+	}
+	return s
+}
+
+func (t timeline) sum(hangs bool) tracking.TrafficPoint {
+	var c traffic.Counts
+	for _, second := range t {
+		c.Add(second)
+	}
+	p := tracking.TrafficPoint{Requests: c.Ended(), Failed: c.Failed, Rejected: c.Rejected}
+	if waiting := c.Begun - c.Ended(); hangs && waiting > 0 {
+		p.Requests, p.Failed = c.Begun, p.Failed+waiting
+	}
+	if c.Good > 0 {
+		p.Latency = max(traffic.Exp(c.LogLatency/float64(c.Good)).Round(time.Microsecond), time.Microsecond)
+	}
+	return p
+}

@@ -1,0 +1,261 @@
+package decide
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+// Each member judges its own binary (package canary), and reports the result. This file has what a run does about it.
+
+const (
+	// ByAnalysis is who pauses a run for an alarm. The pause is an ordinary one, so every released leader obeys it.
+	ByAnalysis = "canary analysis"
+
+	// ByPolicy is who stages and starts by the update policy. No login has such a name.
+	ByPolicy = "the automatic upgrade"
+)
+
+// analysisIn returns the result that the present process of a member has reported; nil if there is none.
+func analysisIn(r tracking.Report) *tracking.Analysis {
+	if r.AnalysisOf != r.Boot {
+		return nil
+	}
+	return r.Analysis
+}
+
+// analysisUnreported reports whether the report of the local member lacks its latest result.
+func (v View) analysisUnreported() bool {
+	was, is := analysisIn(v.Reports[v.Self]), v.Local.Analysis
+	if is != nil && is.Run != v.Run.Chain() { // nobody reads it, and there may be no run at all
+		return false
+	}
+	return (was == nil) != (is == nil) || is != nil && (!was.At.Equal(is.At) || was.Verdict != is.Verdict)
+}
+
+// ReportAnalysis puts the latest result of the local member into its report r. Only a result that a status may show
+// keeps its series, because a leader reads the reports of all members.
+func (v View) ReportAnalysis(r *tracking.Report) {
+	own, shown := v.Local.Analysis, v.Run.Analyzed().Evidence
+	switch {
+	case own == nil || own.Run != v.Run.Chain():
+		r.Analysis, r.AnalysisOf = nil, ""
+	case v.Local.OnTrial || own.Verdict == tracking.VerdictDegraded || shown == nil || shown.Member == v.Self ||
+		own.Verdict == tracking.VerdictFailed:
+		r.Analysis, r.AnalysisOf = own, v.Boot
+	default:
+		r.Analysis, r.AnalysisOf = summary(own), v.Boot
+	}
+}
+
+// analysisOf returns the result of a member for this run; nil if it has none, or does not respond.
+func (v View) analysisOf(id string) *tracking.Analysis {
+	if a := analysisIn(v.Reports[id]); a != nil && a.Run == v.Run.Chain() && a.Member == id && v.Healthy(id) {
+		return a
+	}
+	return nil
+}
+
+// A tally counts the results of all members.
+type tally struct {
+	judged   int // passed or degraded
+	degraded []string
+	first    *tracking.Analysis // of a member that is degraded, or else of one that has had its turn
+}
+
+func (v View) tally() (t tally) {
+	for _, m := range v.Members {
+		id := string(m.ID)
+		a := v.analysisOf(id)
+		switch {
+		case a == nil, a.Verdict == tracking.VerdictFailed:
+			continue
+		case a.Verdict == tracking.VerdictDegraded:
+			if t.degraded = append(t.degraded, id); len(t.degraded) == 1 {
+				t.first = a
+			}
+			t.judged++
+		case a.Verdict == tracking.VerdictPassed:
+			t.judged++
+		}
+		if t.first == nil && v.LastWord(id) != nil {
+			t.first = a
+		}
+	}
+	return t
+}
+
+// alarms reports whether enough members are degraded. In a large fleet, some member nearly always is.
+func (t tally) alarms() bool { return len(t.degraded) > 0 && 4*len(t.degraded) >= t.judged }
+
+// summary returns a without its series, for the run.
+func summary(a *tracking.Analysis) *tracking.Analysis {
+	s := *a
+	s.Before.Series, s.After.Series = nil, nil
+	return &s
+}
+
+// followAnalysis returns the swap that brings the evidence and the alarm of the run up to date, also after its end.
+// The step is zero if nothing has changed.
+func (v View) followAnalysis() Step {
+	if v.Run.Kind == tracking.KindRollback || v.Run.Started.IsZero() || !v.Leads() {
+		return Step{}
+	}
+	was, t := v.Run.Analyzed(), v.tally()
+	var latest *tracking.Analysis // of the member that the evidence is from
+	if was.Evidence != nil {
+		latest = v.analysisOf(was.Evidence.Member)
+	}
+	// A hold is lifted only on evidence: the degraded member may have died of the release, or have been rolled back.
+	raises := was.Alarm == "" && t.alarms()
+	clears := was.Alarm != "" && !t.alarms() && (latest != nil || v.Run.Status != tracking.Working)
+	next := was
+	switch {
+	case raises, was.Evidence == nil && t.first != nil:
+		next.Evidence = summary(t.first)
+	case latest != nil && supersedes(latest.Verdict, was.Evidence.Verdict):
+		next.Evidence = summary(latest)
+	case !clears:
+		return Step{}
+	}
+	r := v.Draft()
+	r.Waiting = v.Run.Waiting
+	switch e := next.Evidence; {
+	case raises:
+		next.Alarm, next.AlarmAt = fmt.Sprintf("on %s, %s %s", e.Member, e.Version, e.Text), v.Now
+		if t.judged > 1 {
+			next.Alarm += fmt.Sprintf("; %d of %d judged members are degraded", len(t.degraded), t.judged)
+		}
+		r.Add(v.Now, e.Member, "canary.alarm", next.Alarm)
+	case clears:
+		next.Alarm, next.AlarmAt, next.Held = "", time.Time{}, was.Held && r.Wish != tracking.Pause
+		r.Add(v.Now, "", "canary.cleared", "the alarm of the canary analysis has ended")
+		if v.held() {
+			r.Wish, r.PausedBy, r.PausedAt = tracking.Go, "", time.Time{}
+			r.Add(v.Now, "", "run.resumed", "resumed"+By(ByAnalysis))
+		}
+	}
+	r.Analysis = next
+	return commit(r)
+}
+
+// supersedes reports whether a member's new verdict replaces its old one as evidence. After a restart it has no traffic
+// at first, which does not undo a pass.
+func supersedes(verdict, old string) bool {
+	return verdict != old && verdict != tracking.VerdictPending &&
+		(verdict != tracking.VerdictNotJudged || old != tracking.VerdictPassed)
+}
+
+// held reports whether the run is paused for an alarm, and by nobody else.
+func (v View) held() bool {
+	return v.Run.Status == tracking.Working && v.Run.Wish == tracking.Pause && v.Run.PausedBy == ByAnalysis
+}
+
+// holdForAlarm pauses the run in place of the next grant; the step is zero if that may go ahead. A fleet is not held
+// after NoWayBack, because the members that are due would stay out of service.
+func (v View) holdForAlarm() Step {
+	a := v.Run.Analyzed()
+	if a.Alarm == "" || a.Held || v.tooOld(v.Run.From) {
+		return Step{}
+	}
+	r := v.Draft()
+	a.Held = true
+	r.Analysis, r.Wish, r.PausedBy, r.PausedAt = a, tracking.Pause, ByAnalysis, v.Now
+	r.Add(v.Now, "", "run.paused", "paused"+By(ByAnalysis)+": "+a.Alarm)
+	return commit(r)
+}
+
+// isCanary reports whether a turn that is granted now belongs to the first wave of r, or is the first one.
+func (v View) isCanary(r tracking.Run) bool {
+	if v.InWaves() {
+		return r.Wave.Number == 1
+	}
+	return v.upgraded(v.Members) == 0
+}
+
+// noteVerdict adds to r that canary analysis has caused the rollback of the local member, if it has.
+func (v View) noteVerdict(r *tracking.Run) {
+	if own := v.Local.Analysis; own != nil && own.Verdict == tracking.VerdictFailed && own.Run == r.Chain() {
+		r.Analysis = r.Analyzed()
+		r.Analysis.Evidence, r.Turn(v.Self).Verdict = summary(own), own.Verdict
+	}
+}
+
+// deferred reports whether a member was rolled back by canary analysis, and was promised a second turn.
+func (v View) deferred(id string) bool { return slices.Contains(v.Run.Analyzed().Deferred, id) }
+
+// mayDefer reports whether the failed turn t falls within the allowance, if that many others are deferred before it. An
+// outage that happens to begin with a restart looks like a bad release, and in a large run that happens now and then.
+func (v View) mayDefer(t tracking.Turn, before int) bool {
+	allowance := min(1+len(v.Members)/100, maxListed)
+	return t.State == tracking.TurnFailed && t.Reason == reasons.PutBack && t.Verdict == tracking.VerdictFailed &&
+		len(v.Run.Analyzed().Deferred)+before < allowance && !v.deferred(t.Member) && !v.holdsQuorum(t.Member) &&
+		v.Run.Wish != tracking.Cancel && !v.isCanary(v.Run)
+}
+
+// deferTurn ends the failed turn t, and puts its member at the end of the run.
+func (v View) deferTurn(t tracking.Turn) Step {
+	s := v.dropTurn(t.Member, "member.deferred", "gets a second turn at the end of the run: "+t.Text)
+	s.Run.Analysis = s.Run.Analyzed()
+	s.Run.Analysis.Deferred = append(slices.Clip(s.Run.Analysis.Deferred), t.Member)
+	v.endInWave(&s.Run)
+	return s
+}
+
+// deferredLast returns due without the deferred members, unless only those are left.
+func (v View) deferredLast(due []string) []string {
+	if len(v.Run.Analyzed().Deferred) == 0 {
+		return due
+	}
+	if others := slices.DeleteFunc(slices.Clone(due), v.deferred); len(others) > 0 {
+		return others
+	}
+	return due
+}
+
+// prolonged is the wait for a trial that canary analysis keeps going.
+func prolonged(t tracking.Turn, e *tracking.Rejoin) *tracking.Waiting {
+	return &tracking.Waiting{
+		Gate: "C", Reason: reasons.Soaking, Member: t.Member,
+		Message: t.Member + " is healthy; canary analysis is comparing it with the previous binary",
+		Until:   e.AnalyzedUntil, Owner: "when it is accepted at the latest, if it stays healthy",
+		Do: "nothing",
+	}
+}
+
+// StatusAnalysis is the part of the status about canary analysis; nil if there is no result.
+func (v View) StatusAnalysis() *api.StatusAnalysis {
+	if v.Run.Kind == tracking.KindRollback || v.Run.Started.IsZero() {
+		return nil
+	}
+	a, t := v.Run.Analyzed(), v.tally()
+	evidence := a.Evidence
+	if evidence != nil { // the report has the series, and may be newer
+		if latest := v.analysisOf(evidence.Member); latest != nil && latest.Verdict == evidence.Verdict {
+			evidence = latest
+		}
+	}
+	if evidence == nil || evidence.Verdict != tracking.VerdictDegraded && t.first != nil && t.first.Verdict == tracking.VerdictDegraded &&
+		(evidence.Verdict != tracking.VerdictFailed || v.Run.Status != tracking.Failed) {
+		evidence = t.first
+	}
+	for _, turn := range v.Run.Turns {
+		if live := v.analysisOf(turn.Member); live != nil && turn.State == tracking.Rejoining && a.Alarm == "" {
+			evidence = live
+			break
+		}
+	}
+	if evidence == nil {
+		return nil
+	}
+	return &api.StatusAnalysis{
+		Evidence: *evidence, Alarm: a.Alarm, Held: v.held(), Degraded: t.degraded[:min(len(t.degraded), maxListed)],
+		Deferred: slices.DeleteFunc(slices.Clone(a.Deferred), func(id string) bool {
+			return v.Run.Status != tracking.Working || v.Finished(id) || v.failure(id) != nil
+		}),
+	}
+}

@@ -1,0 +1,54 @@
+package guard
+
+import (
+	"context"
+	"time"
+)
+
+// startingFor is how long a call of StillStarting counts. The application repeats it at least that often.
+const startingFor = time.Minute
+
+// Healthy reports whether the binary on trial was healthy when it was last checked, and can read the record.
+func (t *trial) Healthy() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return !t.well.IsZero() && !t.outages.failing && time.Since(t.heard) <= stalledAfter
+}
+
+// Starting reports whether the application has recently called StillStarting.
+func (t *trial) Starting() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return !t.works.IsZero() && time.Since(t.works) < startingFor
+}
+
+// Prolong notes that canary analysis keeps a healthy binary on trial. Once that has been healthy for minHealthy, it
+// would otherwise have been accepted, so its time to become healthy begins anew.
+func (t *trial) Prolong(minHealthy time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if now := time.Now(); !t.well.IsZero() && t.healthyFor(now) >= minHealthy {
+		t.prolonged, t.outagesAtProlonged = now, t.outages.total(now)
+	}
+}
+
+// isProlonged reports whether canary analysis has prolonged the trial of this process.
+func (t *trial) isProlonged() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return !t.prolonged.IsZero()
+}
+
+// MayReject reports whether Reject would roll back.
+func (s *Started) MayReject() bool {
+	j := s.Ledger.Now()
+	return s.OnTrial() && j.Guard != nil && !j.NoWayBack && (s.waitedFor(j) || s.Returnable(context.Background()) == nil)
+}
+
+// Reject has the guard roll back the binary on trial. why continues a sentence that begins with its version.
+func (s *Started) Reject(why string) {
+	select {
+	case s.Trial.rejected <- why:
+	default:
+	}
+}
