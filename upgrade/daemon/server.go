@@ -130,6 +130,10 @@ func (s *Server) Peers() http.Handler { return s.service.Peers() }
 // a restart or the end.
 func (s *Server) Health() http.Handler { return s.service.Health() }
 
+// Request reports a request or job to canary analysis: see [restart.Sockets.Request]. Call done with its error.
+// Before Boot, Request does nothing.
+func (s *Server) Request(name string) (done func(error)) { return s.service.Request(name) }
+
 // Snapshot returns what this process knows of upgrades, for package metrics: see
 // [upgrade.Orchestrator.Snapshot]. Before Run it has only product and version.
 func (s *Server) Snapshot() upgrade.Snapshot { return s.service.Snapshot(s.Product, s.Version) }

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/traffic"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -84,6 +85,7 @@ type reply struct {
 
 // ServeHTTP implements http.Handler.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	traffic.Ignore(r.Context()) // canary analysis judges only the application's requests
 	if h.forBrowser(w, r) {
 		return
 	}

@@ -47,6 +47,10 @@ func (s *Server) settings() *service.Config {
 // and PeerClient of Upgrade.
 func (s *Server) Peers() http.Handler { return s.service.Peers() }
 
+// Request reports a request or job to canary analysis: see [restart.Sockets.Request]. Call done with its error.
+// Before Boot, Request does nothing.
+func (s *Server) Request(name string) (done func(error)) { return s.service.Request(name) }
+
 // Snapshot returns what this process knows of upgrades, for package metrics: see
 // [upgrade.Orchestrator.Snapshot]. Before the server serves, it has only product and
 // version.

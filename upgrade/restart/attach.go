@@ -30,6 +30,10 @@ type trackKey struct{}
 // Attach lets a restart see the requests of srv. Call it once for each server, before
 // Serve: it wraps Handler and chains ConnState and ConnContext, so these must be set.
 //
+// The requests are also counted for canary analysis. Handlers therefore get a wrapper of the
+// ResponseWriter, which has the same methods and Unwrap. Apply middleware before Attach: a
+// request is not counted if its writer has been replaced by one with other methods.
+//
 // Never call Shutdown or SetKeepAlivesEnabled on srv before a drain is done, unless the
 // process is really to end: both lose requests.
 //
@@ -123,6 +127,9 @@ func (s *Sockets) connState(c net.Conn, st http.ConnState) {
 			t.proto.Store(p)
 		}
 	}
+	if st == http.StateClosed && t.failedHandshake(c) {
+		s.meter.HandshakeFailed()
+	}
 	t.setState(st)
 	if t.raw == nil && (st == http.StateClosed || st == http.StateHijacked) {
 		s.foreign.Delete(c)
@@ -130,15 +137,27 @@ func (s *Sockets) connState(c net.Conn, st http.ConnState) {
 	}
 }
 
+// failedHandshake reports whether the client of c, which is closed, sent bytes but completed no TLS handshake.
+func (t *track) failedHandshake(c net.Conn) bool {
+	switch c := c.(type) {
+	case interface{ ConnectionState() tls.ConnectionState }:
+		// On a listener of the application, the only evidence of bytes is a negotiated version.
+		state := c.ConnectionState()
+		return !state.HandshakeComplete && (t.dirty.Load() || state.Version != 0)
+	case interface{ tracked() *track }: // the server does not speak TLS
+		return t.proto.Load() == tlsProto
+	}
+	return false
+}
+
 type handler struct {
 	s    *Sockets
 	next http.Handler
 }
 
-// ServeHTTP lists the request and, in a lame duck, asks the client to leave. The
-// header is set before the handler runs, so no writer need be wrapped: an answer
-// that has begun keeps its connection, and the next one on it carries the
-// header.
+// ServeHTTP lists and counts the request and, in a lame duck, asks the client to leave. The
+// header is set before the handler runs: a response that has begun keeps its connection, and
+// the next one on it carries the header.
 //
 // HTTP/2 has no such header; net/http makes it a GOAWAY (golang/go#20977). Should
 // it cease to, the connection would be waited for like any other. What a client
@@ -174,7 +193,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			h.s.notify()
 		}
 	}
-	h.next.ServeHTTP(w, r)
+	h.s.meter.Serve(h.next, w, r)
 }
 
 // awaited is lameduck.Awaited for the request that is being served.

@@ -80,6 +80,7 @@ func (s *Sockets) track(raw net.Conn, g *gate) *track {
 	s.connMu.Lock()
 	s.conns[t] = struct{}{}
 	s.connMu.Unlock()
+	s.meter.AddConnections(1)
 	return t
 }
 
@@ -89,6 +90,7 @@ func (t *track) gone() {
 		t.s.connMu.Lock()
 		delete(t.s.conns, t)
 		t.s.connMu.Unlock()
+		t.s.meter.AddConnections(-1)
 		if t.raw != nil {
 			t.s.hijacked.Delete(t.raw.LocalAddr())
 		}

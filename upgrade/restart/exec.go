@@ -34,6 +34,7 @@ func (s *Sockets) Exec() Method {
 		Alone:   alone,
 		Policy:  seePolicy,
 		Last:    s.Last,
+		Traffic: s.meter,
 
 		KeepSockets: s.keepSockets,
 	}

@@ -21,7 +21,7 @@ type ExitConfig struct {
 
 	// Sockets of the server, if it has them, live on where a program that is put
 	// back by itself takes the place of this one (Method.Become): nobody sees the
-	// process end then. Restart does not pass them on.
+	// process end then. Restart does not pass them on. They also provide Method.Traffic.
 	Sockets *Sockets
 }
 
@@ -74,7 +74,7 @@ func Exit(c ExitConfig) Method {
 		Last: func() Report { return Report{} },
 	}
 	if s := c.Sockets; s != nil {
-		m.Become, m.KeepSockets = s.restartExec, s.keepSockets
+		m.Become, m.KeepSockets, m.Traffic = s.restartExec, s.keepSockets, s.meter
 		m.Warnings = func(ctx context.Context) []error { return s.drainWarnings(ctx, s.stops.attached()) }
 	}
 	return m

@@ -122,6 +122,10 @@ func (c HandOverConfig) check() error {
 // this is process 1 of a container, which would end with it; under systemd without
 // NOTIFY_SOCKET; and under others that cannot follow (see Trust).
 func (s *Sockets) HandOver(c HandOverConfig) Method {
+	var confirmTimeout time.Duration
+	if c.Until == UntilConfirmed {
+		confirmTimeout = c.withDefaults().ConfirmTimeout
+	}
 	return Method{
 		Name:  "hand-over",
 		Check: func(ctx context.Context, path string) error { return s.checkHandOver(ctx, c.withDefaults(), path) },
@@ -143,5 +147,8 @@ func (s *Sockets) HandOver(c HandOverConfig) Method {
 		Last:   s.Last,
 
 		KeepSockets: s.keepSockets, // for Become
+
+		Traffic:        s.meter,
+		ConfirmTimeout: confirmTimeout,
 	}
 }

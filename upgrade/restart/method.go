@@ -83,7 +83,7 @@ type Method struct {
 	Last func() Report
 
 	// Traffic has the request counts of the servers that are attached to a Sockets, for canary analysis. Exec and
-	// HandOver set it; copy it from Exec into any other Method.
+	// HandOver set it, as does Exit with ExitConfig.Sockets; copy it from Exec into any other Method.
 	Traffic *traffic.Meter
 
 	// ConfirmTimeout is how long this process waits for Confirm of the next one; 0 if it does not wait.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/startup"
+	"github.com/leaderlast/leaderlast/internal/traffic"
 )
 
 // Limits of a drain where Config gives none.
@@ -102,6 +103,7 @@ type Sockets struct {
 	c     Config
 	start startup.Start
 	epoch time.Time // zero of the instants kept in atomics
+	meter *traffic.Meter
 
 	activationLost bool // the application has taken the sockets of LISTEN_FDS before New
 
@@ -173,6 +175,7 @@ func New(c Config) (*Sockets, error) {
 	s := &Sockets{
 		c:         c,
 		epoch:     time.Now(),
+		meter:     traffic.New(),
 		draining:  make(chan struct{}),
 		lameBegun: make(chan struct{}),
 		conns:     make(map[*track]struct{}),
@@ -190,7 +193,7 @@ func New(c Config) (*Sockets, error) {
 // Ready says that this program serves. With Config.AcceptWhenReady accepting begins now.
 // Ready also
 //
-//   - closes inherited sockets that nobody has asked for;
+//   - closes inherited sockets that nobody has asked for, and reports a lost TCP or UDP port to canary analysis;
 //   - stops the clock of Report.Paused;
 //   - gives SIGHUP its default meaning back, if it is ignored only because of the
 //     restart. So if the host wants to ignore SIGHUP, it does that after Ready;
@@ -214,6 +217,9 @@ func (s *Sockets) Ready() error {
 	s.mu.Unlock()
 
 	for _, h := range unclaimed {
+		if h.network == "tcp" || h.network == "udp" {
+			s.meter.LostPort()
+		}
 		h.close()
 	}
 	restoreIgnored(ignored)
@@ -255,6 +261,15 @@ func (s *Sockets) Draining() <-chan struct{} {
 	defer s.mu.Unlock()
 	return s.draining
 }
+
+// Request reports a request or job to canary analysis, which sees only the HTTP requests of attached servers
+// otherwise. Call it when the work begins, and done when it ends: with nil if it succeeded or the client was at fault,
+// and with an error if the server failed. Only the first call of done counts. An HTTP handler can use it to report a
+// response that has status 200 but is wrong.
+//
+// name is the kind of request, such as "lookup". Keep client input out of it: at most 64 names and HTTP routes are
+// counted separately.
+func (s *Sockets) Request(name string) (done func(error)) { return s.meter.Request(name) }
 
 // now is the time since epoch, at least 1: 0 stands for "never" in atomics.
 func (s *Sockets) now() int64 { return int64(time.Since(s.epoch)) + 1 }

@@ -149,6 +149,8 @@ func (s *Service) complete(c *Config, url, dir string) (u upgrade.Config, err er
 	if u.Restart.Restart == nil {
 		u.Restart = c.Sockets.Exec()
 	}
+	u.Restart.Traffic = cmp.Or(u.Restart.Traffic, c.Sockets.Exec().Traffic)
+	s.meter.Store(u.Restart.Traffic) // the application may have set Sockets without Boot
 	if u.Drain == nil {
 		u.Drain = c.Sockets.Drain
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/lameduck"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/traffic"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
@@ -88,6 +89,7 @@ func (s *Service) warnBeforeDrain(c *Config, u *upgrade.Config) {
 func (s *Service) Health() http.Handler {
 	s.balanced.Store(true)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		traffic.HealthCheck(r.Context())
 		status, word := http.StatusServiceUnavailable, ""
 		switch o := s.engine.Load(); {
 		case o == nil:

@@ -15,6 +15,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/startup"
+	"github.com/leaderlast/leaderlast/internal/traffic"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/datacopy"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
@@ -27,6 +28,7 @@ import (
 type Service struct {
 	booted   *bootSettings                        // from Boot on
 	data     *datacopy.Data                       // likewise, if there are any
+	meter    atomic.Pointer[traffic.Meter]        // from Boot on
 	engine   atomic.Pointer[upgrade.Orchestrator] // once it serves
 	peers    atomic.Pointer[httpapi.Handler]      // likewise
 	accepted atomic.Bool                          // the trial of this binary is over
@@ -92,6 +94,7 @@ func (s *Service) Boot(c *Config) error {
 	if c.Sockets, err = restart.New(sockets); err != nil {
 		return c.errorf("%w", err)
 	}
+	s.meter.Store(c.Sockets.Exec().Traffic)
 	c.Started.LeavesBy(c.Sockets.Exec()) // the application may open its data now
 	booted := c.bootSettings()
 	s.booted = &booted
@@ -118,6 +121,7 @@ func (s *Service) prepareData(c *Config) error {
 // Peers answers the requests of other members, once this one serves.
 func (s *Service) Peers() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		traffic.Ignore(r.Context())
 		if peers := s.peers.Load(); peers != nil {
 			peers.ServeHTTP(w, r)
 			return
@@ -125,6 +129,9 @@ func (s *Service) Peers() http.Handler {
 		http.Error(w, "this member is just starting", http.StatusServiceUnavailable)
 	})
 }
+
+// Request is that of the Sockets. Before Boot it counts nothing.
+func (s *Service) Request(name string) (done func(error)) { return s.meter.Load().Request(name) }
 
 // Orchestrator returns the engine; nil until the server is about to serve.
 func (s *Service) Orchestrator() *upgrade.Orchestrator { return s.engine.Load() }

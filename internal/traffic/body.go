@@ -1,0 +1,71 @@
+package traffic
+
+import (
+	"io"
+	"net/http"
+	"runtime"
+	"strings"
+	"sync/atomic"
+)
+
+// A body watches an HTTP/1 request body for the limit of an http.MaxBytesReader.
+//
+// At its limit, that reader makes the server close the connection after the response. It does so through an unexported
+// method of the ResponseWriter, which no wrapper can have. So body recognizes the read that exceeds the limit: the
+// reader shortens the buffer to one byte more than it allows, that buffer is filled, and no read follows.
+type body struct {
+	io.ReadCloser
+	original *http.Request
+	request  http.Request // the handler's copy: net/http inspects the type of the original's Body
+
+	filledFor atomic.Uintptr // the caller of the last Read, if that filled a shortened buffer
+	ended     atomic.Bool    // that Read also reached the end of the body
+}
+
+// callWithBody returns a call, and the request for its handler, in one allocation.
+func callWithBody(r *http.Request) (*call, *http.Request) {
+	both := new(struct {
+		c call
+		b body
+	})
+	b := &both.b
+	b.ReadCloser, b.original, b.request = r.Body, r, *r
+	both.c.body, b.request.Body = b, b
+	return &both.c, &b.request
+}
+
+func (b *body) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	var caller [1]uintptr
+	if n > 0 && n == len(p) && n < cap(p) {
+		runtime.Callers(2, caller[:])
+		b.ended.Store(err != nil)
+	}
+	b.filledFor.Store(caller[0])
+	if err == io.EOF && b.request.Trailer == nil && b.original.Trailer != nil {
+		b.request.Trailer = b.original.Trailer // that the client had not announced
+	}
+	return n, err
+}
+
+// enforceLimit passes an exceeded limit on to the real writer. A handler that has read the whole body and reports no
+// error has shortened the buffer itself, as io.CopyN does.
+func (b *body) enforceLimit(real http.ResponseWriter, status int) {
+	if b == nil {
+		return
+	}
+	caller := b.filledFor.Load()
+	if caller == 0 || status < 400 && b.ended.Load() {
+		return
+	}
+	if runtime.FuncForPC(caller-1).Name() == "net/http.(*maxBytesReader).Read" {
+		b.filledFor.Store(0)
+		http.MaxBytesReader(real, io.NopCloser(strings.NewReader("x")), 0).Read(make([]byte, 1))
+	}
+}
+
+// finish copies back what is read after the handler: net/http removes the files of the form, and middleware logs the
+// pattern.
+func (b *body) finish() {
+	b.original.MultipartForm, b.original.Pattern = b.request.MultipartForm, b.request.Pattern
+}

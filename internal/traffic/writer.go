@@ -1,0 +1,125 @@
+package traffic
+
+import (
+	"bufio"
+	"io"
+	"net"
+	"net/http"
+	"reflect"
+	"strings"
+	"time"
+)
+
+// The method sets of the writers of net/http.
+type (
+	fullWriter interface {
+		http.ResponseWriter
+		http.Flusher
+		io.StringWriter
+		FlushError() error
+		CloseNotify() <-chan bool
+		SetReadDeadline(time.Time) error
+		SetWriteDeadline(time.Time) error
+		EnableFullDuplex() error
+	}
+	http1Writer interface {
+		fullWriter
+		http.Hijacker
+		io.ReaderFrom
+	}
+	http2Writer interface {
+		fullWriter
+		http.Pusher
+	}
+)
+
+// wrapperFor returns the constructor of the wrapper that has the methods of w, or nil if there is none.
+func wrapperFor(w http.ResponseWriter) func(*call) http.ResponseWriter {
+	switch w.(type) {
+	case http1Writer:
+		if hasOnly[http1Writer](w) {
+			return func(c *call) http.ResponseWriter { return http1Wrapper{fullWrapper{wrapper{c}}} }
+		}
+	case http2Writer:
+		if hasOnly[http2Writer](w) {
+			return func(c *call) http.ResponseWriter { return http2Wrapper{fullWrapper{wrapper{c}}} }
+		}
+	default:
+		if reflect.TypeOf(w).NumMethod() == reflect.TypeFor[http.ResponseWriter]().NumMethod() {
+			return func(c *call) http.ResponseWriter { return wrapper{c} }
+		}
+	}
+	return nil
+}
+
+// hasOnly reports whether w has no methods beyond those of I. Methods that a later net/http adds do not count, or they
+// would turn the Meter off; http.ResponseController reaches them through Unwrap.
+func hasOnly[I any](w http.ResponseWriter) bool {
+	t := reflect.TypeOf(w)
+	return t.NumMethod() == reflect.TypeFor[I]().NumMethod() ||
+		t.Kind() == reflect.Pointer && strings.HasPrefix(t.Elem().PkgPath(), "net/http")
+}
+
+// Each wrapper is one pointer, so that storing it in an interface allocates nothing.
+type (
+	wrapper      struct{ c *call }
+	fullWrapper  struct{ wrapper }
+	http1Wrapper struct{ fullWrapper }
+	http2Wrapper struct{ fullWrapper }
+)
+
+func (w wrapper) Unwrap() http.ResponseWriter { return w.c.real }
+func (w wrapper) Header() http.Header         { return w.c.real.Header() }
+
+func (w wrapper) WriteHeader(status int) {
+	w.c.respond(status)
+	w.c.real.WriteHeader(status)
+}
+
+func (w wrapper) Write(p []byte) (int, error) {
+	w.c.respond(http.StatusOK)
+	return w.c.real.Write(p)
+}
+
+func (w fullWrapper) real() fullWriter                   { return w.c.real.(fullWriter) }
+func (w fullWrapper) CloseNotify() <-chan bool           { return w.real().CloseNotify() }
+func (w fullWrapper) SetReadDeadline(t time.Time) error  { return w.real().SetReadDeadline(t) }
+func (w fullWrapper) SetWriteDeadline(t time.Time) error { return w.real().SetWriteDeadline(t) }
+func (w fullWrapper) EnableFullDuplex() error            { return w.real().EnableFullDuplex() }
+
+func (w fullWrapper) WriteString(s string) (int, error) {
+	w.c.respond(http.StatusOK)
+	return w.real().WriteString(s)
+}
+
+func (w fullWrapper) Flush() {
+	w.c.commit()
+	w.real().Flush()
+}
+
+func (w fullWrapper) FlushError() error {
+	w.c.commit()
+	return w.real().FlushError()
+}
+
+func (w http1Wrapper) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+	conn, buffered, err := w.c.real.(http.Hijacker).Hijack()
+	if err == nil {
+		w.c.commit()
+	}
+	return conn, buffered, err
+}
+
+func (w http1Wrapper) ReadFrom(src io.Reader) (int64, error) {
+	before := w.c.status
+	w.c.respond(http.StatusOK)
+	n, err := w.c.real.(io.ReaderFrom).ReadFrom(src)
+	if n == 0 {
+		w.c.status = before // no status was sent, and the handler may still report an error
+	}
+	return n, err
+}
+
+func (w http2Wrapper) Push(target string, options *http.PushOptions) error {
+	return w.c.real.(http.Pusher).Push(target, options)
+}
