@@ -238,7 +238,10 @@ func (j *Judge) addToWindow(second window) {
 		j.suspect = window{}
 	}
 	j.suspect.add(w)
-	if j.errors.add(float64(w.Failed) > 2*w.oldFailed+0.01*float64(w.Ended())) {
+	// A small window that misses the limit by a single failure is no evidence either way.
+	failed, limit := float64(w.Failed), 2*w.oldFailed+0.01*float64(w.Ended())
+	borderline := failed <= limit && failed > max(limit-1, w.oldFailed)
+	if !borderline && j.errors.add(failed > limit) {
 		percent := 100 / float64(j.suspect.Ended())
 		j.errors.text = fmt.Sprintf("fails %.1f%% of its requests, up from %.1f%%",
 			float64(j.suspect.Failed)*percent, j.suspect.oldFailed*percent)

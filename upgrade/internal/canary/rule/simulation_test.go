@@ -1,0 +1,120 @@
+package rule
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/leaderlast/leaderlast/internal/tiertest"
+)
+
+// These tests are seeded. The proof tier has the sample sizes of docs/canary.md, and -v prints the figures.
+
+func runs(t *testing.T, quick, proof int) int {
+	t.Parallel()
+	if tiertest.Runs(t, tiertest.Proof) {
+		return proof
+	}
+	return quick
+}
+
+func TestSimulatedBadReleases(t *testing.T) {
+	n := runs(t, 100, 2000)
+	for i, c := range []struct {
+		name            string
+		rate            float64
+		fault           incident
+		want            Verdict
+		within, percent int
+	}{
+		{"all fail", 1, incident{failures: 1, routeOnly: everyRoute}, Failed, 20, 95},
+		{"all fail", 10, incident{failures: 1, routeOnly: everyRoute}, Failed, 16, 98},
+		{"all fail", 1000, incident{failures: 1, routeOnly: everyRoute}, Failed, 16, 98},
+		{"a route with 10% fails", 10, incident{failures: 1, routeOnly: 3}, Failed, 25, 95},
+		{"5% fail", 100, incident{failures: 0.05, routeOnly: everyRoute}, Degraded, 60, 90},
+		{"5% fail", 10, incident{failures: 0.05, routeOnly: everyRoute}, Degraded, 200, 90},
+		{"10 times slower", 10, incident{slowdown: 10, routeOnly: everyRoute}, Degraded, 120, 95},
+	} {
+		r, stopped, times := rand.New(rand.NewPCG(1, uint64(i))), 0, []int{}
+		c.fault.to = 1e9
+		for range n {
+			v, seconds := newWorld(r, c.rate).restartAt(0, 600, c.fault).trial(manualCanary)
+			if times = append(times, seconds); v >= c.want && seconds <= c.within {
+				stopped++
+			}
+		}
+		slices.Sort(times)
+		t.Logf("%s at %v/s: %.1f%% of %d canaries stopped within %d s; median %d s",
+			c.name, c.rate, 100*float64(stopped)/float64(n), n, c.within, times[n/2])
+		if 100*stopped < c.percent*n {
+			t.Errorf("%s at %v/s: want %d%%", c.name, c.rate, c.percent)
+		}
+	}
+}
+
+func TestSimulatedGoodReleases(t *testing.T) {
+	n := runs(t, 1100, 40_000)
+	for i, c := range []struct {
+		rate float64
+		kind trialKind
+	}{{1, plainTrial}, {10, plainTrial}, {100, plainTrial}, {1000, plainTrial}, {1, automaticCanary}, {100, automaticCanary}} {
+		if c.kind == automaticCanary && n < 10_000 {
+			break
+		}
+		r, verdicts, times := rand.New(rand.NewPCG(2, uint64(i))), map[Verdict]int{}, []int{}
+		for range n {
+			v, seconds := newWorld(r, c.rate).restartAt(0, 120).trial(c.kind)
+			verdicts[v]++
+			times = append(times, seconds)
+		}
+		slices.Sort(times)
+		t.Logf("%v/s, kind %d: of %d trials %d rolled back, %d degraded; median %d s, 95%% within %d s",
+			c.rate, c.kind, n, verdicts[Failed], verdicts[Degraded], times[n/2], times[n*95/100])
+		if 1000*verdicts[Failed] >= n {
+			t.Errorf("%v/s, kind %d: want under 1 rollback in 1,000", c.rate, c.kind)
+		}
+	}
+}
+
+// fleetRun simulates a good release on 1,000 members in waves of 1 and then 50, with the allowance of package decide. It
+// reports whether the run fails, and how many members have rolled back.
+func fleetRun(w *world) (fails bool, rolledBack int) {
+	const members, allowance = 1000, 1 + 1000/100
+	now, secondTurns := 0.0, 0
+	wave := func(size int, kind trialKind) (failed int) {
+		longest := 0
+		for range size {
+			v, seconds := w.restartAt(now, 60).trial(kind)
+			if longest = max(longest, seconds); v == Failed {
+				failed++
+			}
+		}
+		now, rolledBack = now+float64(longest+4), rolledBack+failed
+		return failed
+	}
+	if wave(1, manualCanary) > 0 {
+		return true, rolledBack
+	}
+	for left := members - 1; left > 0; left -= 50 {
+		if secondTurns += wave(min(50, left), plainTrial); secondTurns > allowance {
+			return true, rolledBack
+		}
+	}
+	fails = wave(secondTurns, plainTrial) > 0
+	return fails, rolledBack
+}
+
+func TestSimulatedFleet(t *testing.T) {
+	n := runs(t, 5, 2000)
+	r, failed, withRollback := rand.New(rand.NewPCG(3, 0)), 0, 0
+	for range n {
+		fails, rolledBack := fleetRun(newWorld(r, 10))
+		if withRollback += min(rolledBack, 1); fails {
+			failed++
+		}
+	}
+	t.Logf("of %d runs %d failed; in %d a member rolled back", n, failed, withRollback)
+	if 100*failed >= n {
+		t.Error("want under 1 failed run in 100")
+	}
+}
