@@ -60,14 +60,14 @@ func (v View) analysisOf(id string) *tracking.Analysis {
 	return nil
 }
 
-// A tally counts the results of all members.
-type tally struct {
+// A verdictCount has the results of all members.
+type verdictCount struct {
 	judged   int // passed or degraded
 	degraded []string
 	first    *tracking.Analysis // of a member that is degraded, or else of one that has had its turn
 }
 
-func (v View) tally() (t tally) {
+func (v View) countVerdicts() (t verdictCount) {
 	for _, m := range v.Members {
 		id := string(m.ID)
 		a := v.analysisOf(id)
@@ -90,7 +90,7 @@ func (v View) tally() (t tally) {
 }
 
 // alarms reports whether enough members are degraded. In a large fleet, some member nearly always is.
-func (t tally) alarms() bool { return len(t.degraded) > 0 && 4*len(t.degraded) >= t.judged }
+func (t verdictCount) alarms() bool { return len(t.degraded) > 0 && 4*len(t.degraded) >= t.judged }
 
 // summary returns a without its series, for the run.
 func summary(a *tracking.Analysis) *tracking.Analysis {
@@ -105,7 +105,7 @@ func (v View) followAnalysis() Step {
 	if v.Run.Kind == tracking.KindRollback || v.Run.Started.IsZero() || !v.Leads() {
 		return Step{}
 	}
-	was, t := v.Run.Analyzed(), v.tally()
+	was, t := v.Run.Analyzed(), v.countVerdicts()
 	var latest *tracking.Analysis // of the member that the evidence is from
 	if was.Evidence != nil {
 		latest = v.analysisOf(was.Evidence.Member)
@@ -130,7 +130,7 @@ func (v View) followAnalysis() Step {
 		if t.judged > 1 {
 			next.Alarm += fmt.Sprintf("; %d of %d judged members are degraded", len(t.degraded), t.judged)
 		}
-		r.Add(v.Now, e.Member, "canary.alarm", next.Alarm)
+		r.Add(v.Now, "", "canary.alarm", next.Alarm)
 	case clears:
 		next.Alarm, next.AlarmAt, next.Held = "", time.Time{}, was.Held && r.Wish != tracking.Pause
 		r.Add(v.Now, "", "canary.cleared", "the alarm of the canary analysis has ended")
@@ -232,7 +232,7 @@ func (v View) StatusAnalysis() *api.StatusAnalysis {
 	if v.Run.Kind == tracking.KindRollback || v.Run.Started.IsZero() {
 		return nil
 	}
-	a, t := v.Run.Analyzed(), v.tally()
+	a, t := v.Run.Analyzed(), v.countVerdicts()
 	evidence := a.Evidence
 	if evidence != nil { // the report has the series, and may be newer
 		if latest := v.analysisOf(evidence.Member); latest != nil && latest.Verdict == evidence.Verdict {

@@ -3,6 +3,7 @@ package decide
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
@@ -136,11 +137,13 @@ func (v View) gateC(t tracking.Turn) Step {
 			Do: "nothing",
 		})
 	}
-	text := "accepted, was healthy for " + seconds(v.Plan.Rules.MinHealthy)
-	if a := v.analysisOf(t.Member); a != nil && a.Verdict != tracking.VerdictPending {
-		text += "; " + a.Version + " " + a.Text
+	healthy, result := v.Plan.Rules.MinHealthy, ""
+	if a := v.analysisOf(t.Member); a != nil {
+		if healthy = max(healthy, v.Local.Steady[t.Member].Truncate(time.Second)); a.Verdict != tracking.VerdictPending {
+			result = "; " + a.Version + " " + a.Text
+		}
 	}
-	s := v.TurnStep(t.Member, tracking.Accepted, text, nil)
+	s := v.TurnStep(t.Member, tracking.Accepted, "accepted, was healthy for "+seconds(healthy)+result, nil)
 	v.noteHealthy(&s.Run.Fleet)
 	v.endInWave(&s.Run)
 	return s
