@@ -89,6 +89,8 @@ type Journal struct {
 
 	Failed []FailedProgram `json:"failed,omitempty"` // that were put back here, the latest last
 
+	Setback Setback `json:"setback,omitzero"`
+
 	Signers []SignedProgram `json:"signers,omitempty"` // that were installed here, the latest last
 
 	Ended []string `json:"ended,omitempty"` // IDs of the runs whose end was seen here, the latest last
@@ -189,12 +191,16 @@ func (j *Journal) Accept() {
 	j.Signed = j.Signed || j.NewSigned
 	// One that was put back here, tried again and accepted is as good as any.
 	j.Failed = slices.DeleteFunc(slices.Clone(j.Failed), func(f FailedProgram) bool { return f.Program == j.New })
+	if j.Setback.Version == j.NewVersion {
+		j.Setback = Setback{}
+	}
 }
 
 // Closed is the journal with nothing of a turn in it.
 func (j Journal) Closed() Journal {
 	n := Journal{Kept: j.Target(), Tell: j.Tell, Floor: j.Floor, Signed: j.Signed, Failed: j.Failed, Signers: j.Signers,
-		Ended: j.Ended, Commit: j.Commit, Bake: j.Bake, Analysis: j.Analysis, Fleet: j.Fleet, Broken: j.Broken}
+		Ended: j.Ended, Commit: j.Commit, Bake: j.Bake, Analysis: j.Analysis, Fleet: j.Fleet, Setback: j.Setback,
+		Broken: j.Broken}
 	if g := cmp.Or(j.Guard, j.LastGuard); g != nil {
 		last := *g
 		last.Args = nil // they may hold a password
@@ -227,6 +233,7 @@ func (j Journal) Keeping(w *RollbackTarget) Journal {
 // Returned is the journal once Old is back in place of New. The way back is there
 // only if it led to New, and that is kept again; else what is kept is what runs.
 func (j Journal) Returned(kept bool) Journal {
+	j.NoteReturn()
 	n := j.Forgotten()
 	if w := j.Kept; kept && j.Back && w != nil && w.Old == j.New && w.New == j.Old {
 		n.Kept = w

@@ -55,7 +55,7 @@ func (c *Checker) skipped(skip []string) []string { return decide.Union(skip, c.
 // machine returns this machine as it is now.
 func (c *Checker) machine(skip []string) precheck.Machine {
 	m, j := c.c.Machine, c.journal()
-	m.Skip, m.Journal, m.Failed, m.Lock = c.skipped(skip), j.Broken, j.Failed, c.Binaries.HeldLock()
+	m.Skip, m.Journal, m.Failed, m.Lock = c.skipped(skip), j.Broken, j.Blamed(), c.Binaries.HeldLock()
 	if c.Data != nil {
 		m.Data = c.Data.files.Needs
 	}

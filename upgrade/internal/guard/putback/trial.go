@@ -52,7 +52,7 @@ func trialRefusal(j journal.Journal, f journal.Found) error {
 }
 
 // EndedBy is in the reason of a failure that an operator has ended, before the name. Released programs write the same.
-const EndedBy = "was ended at the machine by "
+const EndedBy = journal.EndedBy
 
 // errChanged is why a plan is not carried out.
 var errChanged = errors.New("the binary was accepted or replaced a moment ago, and nothing was changed; run the command again")

@@ -1,0 +1,94 @@
+package journal
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+)
+
+// EndedBy is in the reason of a rollback by the command put-back, before the operator's name. Released binaries
+// write the same.
+const EndedBy = "was ended at the machine by "
+
+// The symptoms for which the previous binary is monitored after a rollback.
+const (
+	Unready = "unready"
+	Crashes = "crashes"
+)
+
+// A Setback is the last automatic rollback on this machine. The previous binary is monitored afterwards, and the
+// release is excused if that binary fails in the same way. A binary that drops this field leaves the release barred.
+type Setback struct {
+	Version string    `json:"version"` // that was rolled back
+	Run     string    `json:"run"`
+	At      time.Time `json:"at"`
+	Why     string    `json:"why"`
+	Repeats int       `json:"repeats,omitempty"` // earlier setbacks of this version in a row
+	Excused bool      `json:"excused,omitempty"`
+
+	Symptom string        `json:"symptom,omitempty"` // "" if the previous binary is not monitored, or no longer
+	Within  time.Duration `json:"within,omitempty"`  // the limit for becoming ready, or the time in which crashes count
+	Took    time.Duration `json:"took,omitempty"`    // the last start of the previous binary, until it was ready
+
+	CrashesLeft int    `json:"crashes_left,omitempty"` // until the release is excused
+	Running     bool   `json:"running,omitempty"`      // as in Bake
+	Process     string `json:"process,omitempty"`      // as in Bake
+}
+
+// Excuse notes that the release of that version, which was rolled back here automatically, may not be at fault. It
+// does nothing unless that is the last automatic rollback, so a rollback by an operator is never excused.
+func (j *Journal) Excuse(version string) {
+	if b := &j.Setback; version != "" && b.Version == version {
+		b.Excused, b.Symptom = true, ""
+	}
+}
+
+// Blamed returns Failed without a binary that is excused.
+func (j Journal) Blamed() []FailedProgram {
+	return slices.DeleteFunc(slices.Clone(j.Failed), func(f FailedProgram) bool {
+		return j.Setback.Excused && f.Version == j.Setback.Version
+	})
+}
+
+// NoteSetback notes that version is being rolled back automatically, unless that is known. The symptom follows from
+// the wording of why, which is all that the failed binary or a watchdog leaves behind.
+func (j *Journal) NoteSetback(version, why string) {
+	last, g := j.Setback, cmp.Or(j.Guard, j.LastGuard, &Guard{})
+	if last.Version == version && last.Run == j.Run {
+		return
+	}
+	b := Setback{Version: version, Run: j.Run, At: time.Now().UTC(), Why: why, Within: g.Confirm, Took: g.Took}
+	if last.Version == version {
+		b.Repeats = last.Repeats + 1
+	}
+	says := func(words ...string) bool {
+		return slices.ContainsFunc(words, func(w string) bool { return strings.Contains(why, w) })
+	}
+	switch verb, _, _ := strings.Cut(why, " "); {
+	case verb == "crashed":
+		b.Symptom, b.CrashesLeft, b.Within = Crashes, j.Bake.Limit, j.Bake.Time
+	case verb == "exited":
+		b.Symptom, b.CrashesLeft, b.Within = Crashes, g.Limit, time.Duration(g.Limit)*g.Confirm
+	case verb == "died": // a watchdog rolls back at the first crash
+		b.Symptom, b.CrashesLeft = Crashes, 1
+	case g.Confirm > 0 && says("is not ready", "not become ready", "not stay healthy", "was unhealthy"):
+		b.Symptom = Unready
+	}
+	j.Setback = b
+}
+
+// NoteReturn brings Setback up to date with the rollback that the journal is in the middle of.
+func (j *Journal) NoteReturn() {
+	switch {
+	case strings.Contains(j.Why, EndedBy):
+		j.Setback = Setback{}
+	case !j.IsRollback() || j.Why == j.Bake.Failed: // a rollback that fails is no setback of a release
+		j.NoteSetback(j.NewVersion, j.Why)
+	}
+}
+
+// Monitors reports whether a binary of that version is monitored for symptom.
+func (b Setback) Monitors(version, symptom string) bool {
+	return b.Symptom == symptom && b.Version != version
+}
