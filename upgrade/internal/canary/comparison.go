@@ -193,14 +193,14 @@ func (a *Analyzer) end() (act func()) {
 	}
 }
 
-// store edits the journal, unless that belongs to a later upgrade by now.
+// store edits the journal, unless that belongs to a later upgrade by now. During a hand-over, even an unchanged write
+// would replace the journal of the next process.
 func (a *Analyzer) store(c *comparison, edit func(*journal.Journal)) {
-	err := a.c.Started.Ledger.Note(func(j *journal.Journal) {
-		if j.Analysis.ID == c.ID {
-			edit(j)
-		}
-	})
-	if err != nil {
+	ledger := a.c.Started.Ledger
+	if ledger.Now().Analysis.ID != c.ID {
+		return
+	}
+	if err := ledger.Note(edit); err != nil {
 		a.c.Log.Warn("cannot record the canary analysis in the journal", "error", err)
 	}
 }

@@ -217,3 +217,40 @@ func TestNoAllowanceForVotersOrOtherFailures(t *testing.T) {
 		}
 	})
 }
+
+func TestReleaseIsExcusedIfThePreviousBinaryFailsToo(t *testing.T) {
+	for name, c := range map[string]struct {
+		fails   func(*process) bool
+		excused bool
+	}{
+		"an outage":      {func(p *process) bool { return p.isNew() || p.start > 1 }, true},
+		"a bad release":  {(*process).isNew, false},
+		"a later outage": {func(p *process) bool { return p.isNew() || p.start > 1 && p.age() > 30*time.Second }, false},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			f := newClients(t, c.fails).cluster(nil, "m1")
+			f.UpgradesTo(newVersion)
+			rest(2 * time.Minute)
+			if j := f.At("m1").Journal(); len(j.Failed) != 1 || (len(j.Blamed()) == 0) != c.excused {
+				t.Errorf("failed %v, blamed %v", j.Failed, j.Blamed())
+			}
+		})
+	}
+}
+
+// A restart of a member during an outage of the cluster would make that worse.
+func TestNoRollbackWhileTheRecordIsUnreadable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newClients(t, func(p *process) bool { return p.isNew() && p.member == "b" && p.age() < time.Minute }).fleet("a", "b", "c")
+		f.Begin("a", newVersion)
+		f.Until(func(r tracking.Run) bool { return r.Turn("b") != nil && r.Turn("b").State == tracking.Rejoining })
+		rest(2 * time.Second)
+		for _, away := range []bool{true, false} {
+			for _, id := range []string{"a", "b", "c"} {
+				f.Link(id).SetAway(away)
+			}
+			rest(time.Minute)
+		}
+		f.Ends(tracking.Finished)
+	})
+}

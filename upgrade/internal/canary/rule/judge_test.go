@@ -1,6 +1,7 @@
 package rule
 
 import (
+	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
@@ -151,5 +152,19 @@ func TestHistoryDropsIdleRoutes(t *testing.T) {
 	}
 	if b := h.Baseline(); droppedAt["once"] != idleRareRoute-10 || droppedAt["often"] != idleRoute || b.HasTraffic() || len(b.Routes) > 0 {
 		t.Errorf("dropped at %v, baseline %+v", droppedAt, b)
+	}
+}
+
+// The next binary reads the baseline from the journal, so these keys must stay.
+func TestBaselineFormat(t *testing.T) {
+	const stored = `{"routes":{"GET /":{"seconds":1,"barren":2,"ended":3,"good":4,"failed":5,"log_latency":-6.5,"slowest":7,` +
+		`"dry":8,"idle":9}},"total":{"seconds":1},"tls":{"seconds":2},"port":{"seconds":3},"warm_up":4,` +
+		`"peak":{"heap_mib":1,"goroutines":2,"descriptors":3,"cpu":4,"rate":5},"samples":6}`
+	var b Baseline
+	if err := json.Unmarshal([]byte(stored), &b); err != nil {
+		t.Fatal(err)
+	}
+	if again, err := json.Marshal(b); err != nil || string(again) != stored {
+		t.Errorf("%s, %v", again, err)
 	}
 }
