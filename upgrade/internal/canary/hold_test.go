@@ -2,6 +2,7 @@ package canary_test
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -83,7 +84,7 @@ func TestProlongedTrial(t *testing.T) {
 			rest(90 * time.Second)
 			f.At("m2").Dies()
 		}
-		if r := f.Ends(); r.Reason != reasons.PutBack {
+		if r := f.Ends(); !strings.Contains(r.FinalState, "exited 3 times in its trial") {
 			t.Error(r.FinalState)
 		}
 	})

@@ -23,8 +23,8 @@
 //     than ten.
 //   - In such a cluster, members with nothing to do in the run read it rarely: every 600 ms times the number of
 //     members, and at least every ten minutes. Voters still poll who leads, since they may become the leader.
-//   - While nothing is staged no member writes by itself, except one whose trial has outlived its run. So a cluster
-//     may still have members without this library.
+//   - While nothing is staged no member writes by itself, unless a trial or a canary analysis has outlived its run. So
+//     a cluster may still have members without this library.
 //
 // # A member that waits
 //
@@ -115,6 +115,15 @@
 //   - The plan of a large fleet lists no members, nor does the run who came and went: who gets a turn never depends on that.
 //     Outside fleets an earlier version may come to lead, so the list is left out only above half of tracking.MaxValue.
 //
+// # Canary analysis
+//
+// Members judge their own binaries, and put the result into their reports.
+//
+//   - A member prolongs its trial by Rejoin.Soaking. A cancellation drops that turn.
+//   - The coordinator keeps evidence and alarm in the run, also after its end. While the alarm is raised, it pauses the run
+//     in place of the next grant, once: after an operator's resume, it does not pause again.
+//   - A turn that the analysis has rolled back may be deferred. The member gets a second turn before that of the leader.
+//
 // # A trial without a turn
 //
 // A run may end while a binary is on trial, or its member may be removed. The member then judges the binary itself,
@@ -168,6 +177,7 @@
 //	waves.go        how many get one together, and in which order
 //	limits.go       who may be out of service together
 //	failures.go     the budget of failures
+//	analysis.go     canary analysis: the alarm, the hold, deferred turns
 //	size.go         the limit on members; bounded lists and lines
 //	waiting.go      where a wait is written
 //	fleet*.go       passing members over; the target; rollback; NoWayBack and its retraction; catching up

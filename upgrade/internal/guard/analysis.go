@@ -3,6 +3,8 @@ package guard
 import (
 	"context"
 	"time"
+
+	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
 )
 
 // startingFor is how long a call of StillStarting counts. The application repeats it at least that often.
@@ -32,11 +34,16 @@ func (t *trial) Prolong(minHealthy time.Duration) {
 	}
 }
 
-// isProlonged reports whether canary analysis has prolonged the trial of this process.
-func (t *trial) isProlonged() bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return !t.prolonged.IsZero()
+// keepCount reports whether this start stays counted although it has lasted, which it does in a prolonged trial.
+// Otherwise a binary that crashes every few minutes would be neither accepted nor rolled back.
+func (s *Started) keepCount() bool {
+	s.Trial.mu.Lock()
+	prolonged := !s.Trial.prolonged.IsZero()
+	s.Trial.mu.Unlock()
+	if prolonged && !s.Ledger.Now().Analysis.Prolonged {
+		_ = s.Ledger.Edit(func(j *journal.Journal) { j.Analysis.Prolonged = true }) // it affects only a message
+	}
+	return prolonged
 }
 
 // MayReject reports whether Reject would roll back.

@@ -208,6 +208,9 @@ func why(j journal.Journal, unfit string) string {
 	if reason := cmp.Or(j.Why, unfit); reason != "" {
 		return reason
 	}
+	if j.Analysis.Prolonged {
+		return fmt.Sprintf("exited %d times in its trial", j.Starts)
+	}
 	return fmt.Sprintf("exited %d times within %v of its start", j.Starts, j.Guard.Lasts)
 }
 

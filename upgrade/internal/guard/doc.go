@@ -15,6 +15,7 @@
 //   - It ends before Boot, for example because it no longer knows a flag. Probe has already counted that start.
 //   - It neither ends nor reaches Boot. A timer that Probe has started rolls back.
 //   - It reports another version than it did to the probe, or lacks capabilities. It is rolled back at once.
+//   - Canary analysis rejects it. While that analysis prolongs the trial, the deadline moves, and every crash counts.
 //
 // ConfirmTimeout follows from the last start of the previous binary. A fixed limit would have to suit servers that
 // load for minutes, and every other server would be down for that long. Its default is also bounded by half of
@@ -93,6 +94,7 @@
 //	start_count.go   counting starts, with boot_late.go
 //	trial.go         the verdict on a binary that runs, with deadline.go and outage.go
 //	bake.go          counting crashes in the bake time, and going back then: see package bake
+//	analysis.go      what package canary asks of the guard
 //	stop.go          a stop that counts
 //	selfcheck.go     version and capabilities
 //	shutdown.go      Drain, Stop and exec for a rollback

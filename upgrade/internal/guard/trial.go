@@ -172,7 +172,7 @@ func (s *Started) watch(g journal.Guard) {
 			}
 			return
 		case <-lasts.C:
-			if !s.Trial.isProlonged() { // otherwise a binary that crashes every few minutes would stay on trial
+			if !s.keepCount() {
 				s.markSurvived("")
 			}
 			lasts.Reset(g.Lasts)

@@ -20,6 +20,7 @@ type Analysis struct {
 	// Limit is for how long after its start the trial of New may be prolonged; 0 for not at all.
 	Limit     time.Duration `json:"limit,omitempty"`
 	Automatic bool          `json:"automatic,omitempty"` // nobody waits for the run
+	Prolonged bool          `json:"prolonged,omitempty"` // Starts includes one that has lasted for StartTime
 
 	// Of Old. Both are removed when the analysis ends. Baseline contains request paths.
 	Baseline json.RawMessage  `json:"baseline,omitempty"`
