@@ -19,7 +19,7 @@ import (
 )
 
 // local serves h in this process.
-func local(t *testing.T, c Config, h http.HandlerFunc) (*Sockets, string) {
+func local(t testing.TB, c Config, h http.HandlerFunc) (*Sockets, string) {
 	t.Helper()
 	s, err := New(c)
 	if err != nil {

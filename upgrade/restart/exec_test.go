@@ -307,7 +307,7 @@ func skip(t *testing.T, why string) {
 	t.Skip(why)
 }
 
-func dial(t *testing.T, addr string) net.Conn {
+func dial(t testing.TB, addr string) net.Conn {
 	t.Helper()
 	c, err := net.Dial("tcp", addr)
 	if err != nil {
