@@ -62,7 +62,7 @@ func serve(self *daemon.Server, addr, dir string) error {
 	if crashes != "" {
 		panic("this release crashes at its start")
 	}
-	srv := &server{requests: requests, root: root}
+	srv := &server{requests: requests, root: root, report: self.Request}
 	self.Add(srv.serve, srv.stop)
 	self.Upgrade.Startable = func(context.Context) error { _, err := os.Stat(dir); return err }
 	return self.Run(context.Background())

@@ -29,10 +29,13 @@ const (
 	maxTransfers = 256 // at the same time; further requests wait in the kernel
 )
 
+var errUnreadable = errors.New("the file cannot be read")
+
 // A server answers read requests. It ignores their options, as RFC 2347 allows.
 type server struct {
 	requests net.PacketConn
 	root     *os.Root
+	report   func(name string) (done func(error)) // to canary analysis
 }
 
 // serve answers requests until stop is called, and returns when their transfers have ended.
@@ -70,8 +73,11 @@ func (s *server) answer(client *net.UDPAddr, request string) error {
 	if len(request) < 2 || request[0] != 0 || request[1] != opRead && request[1] != opWrite {
 		return nil // an answer to a stray error could go back and forth for ever
 	}
+	done := s.report("transfer")
+	defer done(nil) // only the first call counts; invalid requests and abandoned transfers are not the server's fault
 	conn, err := net.DialUDP("udp", &net.UDPAddr{IP: s.requests.LocalAddr().(*net.UDPAddr).IP}, client)
 	if err != nil {
+		done(err)
 		return err
 	}
 	defer conn.Close()
@@ -90,10 +96,14 @@ func (s *server) answer(client *net.UDPAddr, request string) error {
 		return refuse(conn, errDenied, "not a file that this server may read")
 	}
 	defer file.Close()
+	var content io.Reader = file
 	if strings.EqualFold(fields[1], "netascii") {
-		return send(conn, &netascii{text: file})
+		content = &netascii{text: file}
 	}
-	return send(conn, file)
+	if err = send(conn, content); errors.Is(err, errUnreadable) {
+		done(err)
+	}
+	return err
 }
 
 // open opens a regular file below the root. Opening a pipe would block.
@@ -123,7 +133,7 @@ func send(conn net.Conn, r io.Reader) error {
 	for number := uint16(1); ; number++ {
 		n, err := io.ReadFull(r, block)
 		if err != nil && err != io.EOF && err != io.ErrUnexpectedEOF {
-			return errors.Join(err, refuse(conn, errOther, "the file cannot be read"))
+			return errors.Join(errUnreadable, err, refuse(conn, errOther, errUnreadable.Error()))
 		}
 		if err := sendBlock(conn, number, block[:n]); err != nil || n < blockSize {
 			return err

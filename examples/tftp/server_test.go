@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -34,6 +35,7 @@ func serving(t *testing.T, files map[string]string) (s *server, addr *net.UDPAdd
 		t.Fatal(err)
 	}
 	s, returned := &server{requests: requests, root: root}, make(chan struct{})
+	s.report = func(string) func(error) { return func(error) {} }
 	go func() { s.serve(); close(returned) }()
 	t.Cleanup(func() { requests.Close(); <-returned; root.Close() })
 	return s, requests.LocalAddr().(*net.UDPAddr), returned
@@ -139,5 +141,28 @@ func TestStop(t *testing.T) {
 	deadline := s.requests.SetReadDeadline(time.Now().Add(patience))
 	if n, _, err := s.requests.ReadFrom(buf); errors.Join(deadline, err) != nil || string(buf[:n]) != "for the next program" {
 		t.Errorf("the socket has %q: %v", buf[:n], errors.Join(deadline, err))
+	}
+}
+
+// Canary analysis gets an error only for the server's own failures.
+func TestReports(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("needs /proc/self/mem, a regular file whose first byte cannot be read")
+	}
+	idle, addr, _ := serving(t, map[string]string{"file": ""})
+	root, err := os.OpenRoot("/proc/self")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer root.Close()
+	for name, want := range map[string]error{"absent": nil, "mem": errUnreadable} {
+		var results []error
+		s := &server{requests: idle.requests, root: root, report: func(string) func(error) {
+			return func(err error) { results = append(results, err) }
+		}}
+		s.answer(newPeer(t, addr).conn.LocalAddr().(*net.UDPAddr), "\x00\x01"+name+"\x00octet\x00")
+		if len(results) == 0 || !errors.Is(results[0], want) {
+			t.Errorf("%s: reported %v, want %v", name, results, want)
+		}
 	}
 }

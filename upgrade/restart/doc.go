@@ -69,9 +69,19 @@
 // HTTP/2, for clients that obey GOAWAY and can send their bodies twice (in Go:
 // Request.GetBody).
 //
-// Only documented behaviour of net/http is used, with one exception: a Connection: close
+// A restart uses only documented behaviour of net/http, with one exception: a Connection: close
 // header becomes GOAWAY in HTTP/2 (golang/go#20977). Without that the drain would wait for a
 // busy HTTP/2 connection, and be undone.
+//
+// # Counting requests
+//
+// For canary analysis, Sockets counts the requests of attached servers by route and result, and those that are
+// reported with [Sockets.Request]. [Method.Traffic] passes the counts to the engine. Health checks and the library's
+// own API are not counted.
+//
+// Handlers get a wrapper with the methods of the real ResponseWriter, and Unwrap. It costs one allocation per request.
+// sendfile, hijacking, streams, trailers, panics and http.MaxBytesReader work as without it. The log line of net/http
+// about a superfluous WriteHeader call names the wrapper instead of the handler.
 //
 // # What it costs
 //
@@ -129,4 +139,5 @@
 // and lend_unix.go (a watcher) carry them. inherit.go takes them over, and match.go finds
 // the one that is asked for. policy.go asks whether a supervisor starts the server again: systemd itself, others
 // through supervisor.go, openrc.go and supervisord.go. Package internal/supervisor recognizes their processes.
+// attach.go feeds the request counts, which package internal/traffic keeps.
 package restart

@@ -7,7 +7,7 @@ import (
 )
 
 // Package golang.org/x/net/http2/h2c hijacks each connection, and serves HTTP/2 on it past the
-// handler of Attach. So its requests are not listed, and its clients get no GOAWAY. But it goes
+// handler of Attach. So its requests are neither listed nor counted, and its clients get no GOAWAY. But it goes
 // on reporting to the server's ConnState whether a connection is active or idle. A drain waits
 // for the active ones until DrainBound, and then leaves them to be cut.
 

@@ -193,7 +193,8 @@ func New(c Config) (*Sockets, error) {
 // Ready says that this program serves. With Config.AcceptWhenReady accepting begins now.
 // Ready also
 //
-//   - closes inherited sockets that nobody has asked for, and reports a lost TCP or UDP port to canary analysis;
+//   - closes inherited sockets that nobody has asked for, and reports a lost TCP or UDP port to
+//     canary analysis;
 //   - stops the clock of Report.Paused;
 //   - gives SIGHUP its default meaning back, if it is ignored only because of the
 //     restart. So if the host wants to ignore SIGHUP, it does that after Ready;

@@ -42,7 +42,11 @@ func serveUDP(self *daemon.Server, addr string) {
 			if err != nil {
 				return err
 			}
-			answering.Go(func() { pc.WriteTo(answer(query[:n]), from) })
+			answering.Go(func() {
+				done := self.Request("query") // for canary analysis
+				_, err := pc.WriteTo(answer(query[:n]), from)
+				done(err)
+			})
 		}
 	}, func(context.Context) error { return pc.SetReadDeadline(time.Now()) }) // Close would keep the answers from going out
 }

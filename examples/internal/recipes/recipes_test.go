@@ -202,7 +202,7 @@ func TestManual(t *testing.T) {
 		t.Fatal(err1, err2)
 	}
 	words := func(s string) string { return strings.Join(strings.Fields(s), " ") }
-	for _, title := range []string{"UDP", "Plain TCP"} {
+	for _, title := range []string{"UDP", "Plain TCP", "Reporting UDP queries"} {
 		_, code, _ := strings.Cut(string(page), "\n### "+title+"\n")
 		_, code, _ = strings.Cut(code, "```go\n")
 		if code, _, _ = strings.Cut(code, "```"); code == "" || !strings.Contains(words(string(source)), words(code)) {
