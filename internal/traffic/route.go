@@ -21,32 +21,30 @@ func appendRoute(name []byte, method, path string) []byte {
 	if method == "" {
 		return append(name, path...)
 	}
-	if len(method) > maxMethod || isID(method) {
+	if len(method) > maxMethod || leadingName(method) != method {
 		method = "OTHER"
 	}
 	name = append(append(name, method...), " /"...)
 	rest := strings.TrimPrefix(path, "/")
 	for i := range maxSegments {
-		var segment string
-		if segment, rest, _ = strings.Cut(rest, "/"); isID(segment) {
+		segment := leadingName(rest)
+		if segment == "" {
 			break
 		}
 		if i > 0 {
 			name = append(name, '/')
 		}
-		name = append(name, segment...)
+		name, rest = append(name, segment...), strings.TrimPrefix(rest[len(segment):], "/")
 	}
 	return name
 }
 
-// isID reports whether a segment looks like data, such as a number, a token or an email address, and not like a name.
-func isID(segment string) bool {
-	if len(segment) > maxSegment {
-		return true
-	}
-	var letters, digits, word int
-	for i := range len(segment) {
-		switch c := segment[i]; {
+// leadingName returns the first segment of path, or "" if that looks like an ID, such as a number, a token or an email
+// address.
+func leadingName(path string) string {
+	var n, letters, digits, word int
+	for ; n < len(path) && path[n] != '/'; n++ {
+		switch c := path[n]; {
 		case 'a' <= c && c <= 'z', 'A' <= c && c <= 'Z':
 			letters, word = letters+1, word+1
 		case '0' <= c && c <= '9':
@@ -54,13 +52,16 @@ func isID(segment string) bool {
 		case c == '-', c == '_', c == '.', c == ':':
 			word = 0
 		default:
-			return true
+			return ""
 		}
-		if word > maxWord {
-			return true
+		if n >= maxSegment || word > maxWord || digits > maxDigits {
+			return ""
 		}
 	}
-	return letters == 0 || digits > maxDigits
+	if letters == 0 {
+		return ""
+	}
+	return path[:n]
 }
 
 // cleanName makes a name short and valid UTF-8, so that it still matches after it was stored as JSON.
@@ -75,7 +76,7 @@ func isHealthCheck(r *http.Request) bool {
 		return strings.HasPrefix(r.URL.Path, grpcHealth)
 	}
 	path := strings.TrimSuffix(r.URL.Path, "/")
-	switch strings.Trim(path[strings.LastIndexByte(path, '/')+1:], "_") {
+	switch strings.TrimPrefix(path[strings.LastIndexByte(path, '/')+1:], "_") {
 	case "health", "healthz", "healthy", "healthcheck", "health-check", "health_check", "ready", "readyz", "readiness",
 		"live", "livez", "liveness", "startupz", "ping", "metrics":
 		return true

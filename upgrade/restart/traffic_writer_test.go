@@ -353,7 +353,7 @@ func TestMaxBytesReader(t *testing.T) {
 	for name, h := range handlers {
 		for _, size := range []int{512, limit, limit + 1, 5 * limit, 1 << 20} {
 			if size == limit+1 && strings.HasPrefix(name, "the ") {
-				continue // the body was read to its end, and the response is a success: see traffic.body
+				continue // the body was read to its end, and the response is a success: see enforceLimit in package traffic
 			}
 			body, want := `"`+strings.Repeat("x", size-2)+`"`, "close=false next=<nil>"
 			if size > limit {
@@ -446,23 +446,27 @@ func BenchmarkMeterThroughput(b *testing.B) {
 		on            bool
 	}{{"control", get, false}, {"GET", get, true}, {"POST", post, true}} {
 		b.Run(c.name, func(b *testing.B) {
-			rounds := [2]func() time.Duration{loadRound(b, c.request, false), loadRound(b, c.request, c.on)}
-			var ratios []float64
+			rounds := [2]func(){loadRound(b, c.request, false), loadRound(b, c.request, c.on)}
+			var byWall, byCPU []float64
 			for b.Loop() {
-				var took [2]time.Duration
-				first := len(ratios) % 2
-				took[first] = rounds[first]()
-				took[1-first] = rounds[1-first]()
-				ratios = append(ratios, float64(took[0])/float64(took[1]))
+				var wall, cpu [2]float64
+				for _, i := range []int{len(byWall) % 2, 1 - len(byWall)%2} {
+					used, began := traffic.ReadUsage().CPU, time.Now()
+					rounds[i]()
+					wall[i], cpu[i] = time.Since(began).Seconds(), (traffic.ReadUsage().CPU - used).Seconds()
+				}
+				byWall, byCPU = append(byWall, wall[0]/wall[1]), append(byCPU, cpu[0]/cpu[1])
 			}
-			slices.Sort(ratios)
-			b.ReportMetric(ratios[len(ratios)/2], "on/off")
+			slices.Sort(byWall)
+			slices.Sort(byCPU)
+			b.ReportMetric(byWall[len(byWall)/2], "on/off")
+			b.ReportMetric(byCPU[len(byCPU)/2], "on/off-per-CPU-second")
 		})
 	}
 }
 
-// loadRound starts an attached server, and returns a function that times 8,000 requests on 16 connections.
-func loadRound(b *testing.B, request string, on bool) func() time.Duration {
+// loadRound starts an attached server, and returns a function that sends 8,000 requests on 16 connections.
+func loadRound(b *testing.B, request string, on bool) func() {
 	s, addr := local(b, Config{}, func(w http.ResponseWriter, r *http.Request) {
 		io.Copy(io.Discard, r.Body)
 		io.WriteString(w, "ok")
@@ -475,8 +479,8 @@ func loadRound(b *testing.B, request string, on bool) func() time.Duration {
 		conns[i] = dial(b, addr)
 		conns[i].SetDeadline(time.Time{})
 	}
-	return func() time.Duration {
-		began, ended := time.Now(), make(chan error)
+	return func() {
+		ended := make(chan error)
 		for _, c := range conns {
 			go func() {
 				var err error
@@ -495,6 +499,5 @@ func loadRound(b *testing.B, request string, on bool) func() time.Duration {
 			}
 		}
 		s.meter.Take()
-		return time.Since(began)
 	}
 }
