@@ -201,7 +201,8 @@ func FuzzNamesSurviveJSON(f *testing.F) {
 		next := New()
 		next.Track(stored)
 		got := run(next, errJob)
-		if !slices.Equal(got, stored) || slices.ContainsFunc(got, func(name string) bool { return len(name) > maxName }) {
+		tooLong := func(name string) bool { return len(name) > maxName }
+		if !slices.Equal(got, stored) || slices.ContainsFunc(got, tooLong) {
 			t.Errorf("%q, stored as %q, then %q", names, stored, got)
 		}
 	})

@@ -26,7 +26,8 @@ func TestMethodsCarryTheMeter(t *testing.T) {
 		}
 	}
 	for want, c := range map[time.Duration]HandOverConfig{
-		DefaultConfirmTimeout: {}, time.Minute: {ConfirmTimeout: time.Minute}, 0: {Until: UntilReady, ConfirmTimeout: 1},
+		DefaultConfirmTimeout: {}, time.Minute: {ConfirmTimeout: time.Minute},
+		0: {Until: UntilReady, ConfirmTimeout: 1},
 	} {
 		if got := s.HandOver(c).ConfirmTimeout; got != want {
 			t.Errorf("ConfirmTimeout is %v, want %v", got, want)
@@ -134,7 +135,8 @@ func TestPortLost(t *testing.T) {
 		}
 		before := s.meter.Take().PortLost
 		s.Ready()
-		if first, second := s.meter.Take().PortLost, s.meter.Take().PortLost; before || first != c.lost || second != c.lost {
+		first, second := s.meter.Take().PortLost, s.meter.Take().PortLost
+		if before || first != c.lost || second != c.lost {
 			t.Errorf("%+v: %v before Ready, then %v and %v", c, before, first, second)
 		}
 	}

@@ -353,7 +353,7 @@ func TestMaxBytesReader(t *testing.T) {
 	for name, h := range handlers {
 		for _, size := range []int{512, limit, limit + 1, 5 * limit, 1 << 20} {
 			if size == limit+1 && strings.HasPrefix(name, "the ") {
-				continue // the body was read to its end, and the response is a success: see enforceLimit in package traffic
+				continue // a success after the whole body was read: see enforceLimit in package traffic
 			}
 			body, want := `"`+strings.Repeat("x", size-2)+`"`, "close=false next=<nil>"
 			if size > limit {
