@@ -19,6 +19,7 @@ const (
 	TopicStale   = "stale"
 	TopicFeed    = "feed"
 	TopicData    = "data"
+	TopicCanary  = "canary"
 )
 
 // findings returns all but the outage. Of two with one severity, the more important comes first.
@@ -30,7 +31,7 @@ func (m *moment) findings() (all []Finding) {
 	if feed.Withdrawn != "" {
 		add(TopicRelease, Critical, "A withdrawn release is running", feed.Withdrawn)
 	}
-	all = append(append(all, m.runFinding()), m.memberFindings()...)
+	all = slices.Concat(all, []Finding{m.runFinding()}, m.memberFindings(), m.canaryFindings())
 	if w := m.Waiting; w != nil && !Working(m.Status) {
 		add(TopicRun, Warning, "Upgrades are blocked, and need manual intervention", w.Message)
 	}
@@ -51,6 +52,9 @@ func (m *moment) findings() (all []Finding) {
 			severity = Info
 		}
 		add(TopicFeed, severity, "Updates from the feed are blocked: "+trouble.Message, trouble.Do)
+	}
+	if w := feed.Waiting; w != nil && w.Reason == reasons.TriedBefore {
+		add(TopicFeed, Warning, "A release is held back: "+w.Message, w.Do)
 	}
 	return all
 }

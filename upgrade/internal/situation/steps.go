@@ -97,6 +97,10 @@ func (p *plan) whileWorking() {
 	p.add(s.Paused != nil && s.Fleet == nil && len(p.all) == 0 && len(p.with(Unresponsive)) > 0, bringBack)
 	p.add(len(stuck) < len(late), "check the log of "+names(late))
 	p.addLocal(stuck, "roll back immediately")
+	if Held(s) && len(late) == 0 && !Cancelling(s) {
+		p.whileHeld(withdrawn)
+		return
+	}
 	p.add(s.Paused != nil && !withdrawn, "continue", "resume")
 	p.add(s.Paused == nil, "watch the progress", "status", "--watch")
 	p.add(len(stuck) < len(late) && len(p.with(Overdue)) == 0 && !Cancelling(s), cancelFirst, "cancel")
@@ -163,6 +167,9 @@ func (p *plan) afterFailure() {
 	p.add(r.Then&NewRelease != 0 || p.unusableArchive() != "", another, p.install()...)
 	p.add(r.Then&Restage != 0 && p.unusableArchive() == "", "upload the release again", p.install()...)
 	p.add(retries && r.Then&RetrySame != 0, "try the same binary again", slices.Concat(retry, options(s, nil))...)
+	p.add(retries && r.Then&RetrySame != 0 && analysis(s).Evidence.Verdict == tracking.VerdictFailed,
+		"overrule the analysis, if the release is not at fault",
+		slices.Concat(retry, []string{"--skip-check", canaryAnalysis}, options(s, nil))...)
 	p.add(retries && r.Then&(Retry|RetrySame) != 0 && len(down) > 0 && s.Fleet == nil,
 		"continue without "+names(down)+", if permanently lost", slices.Concat(retry, options(s, down))...)
 	lost := reason == reasons.NoPrevious || reason == reasons.PreviousIsRunning || reason == reasons.PreviousChanged
@@ -186,15 +193,18 @@ func stuckOnRelease(s api.Status, id string) bool {
 // atRest adds the steps after a run that has finished or was cancelled, or without a run.
 func (p *plan) atRest() {
 	s, feed, mixed := p.Status, cmp.Or(p.Feed, &api.StatusFeed{}), len(p.versions()) > 1
-	unready := p.notServing(reasons.ServerNotReady)
+	unready, alarmed := p.notServing(reasons.ServerNotReady), p.with(Alarmed)
+	if len(alarmed) == 0 {
+		alarmed = analysis(s).Degraded
+	}
 	switch {
 	case feed.Withdrawn != "" && feed.Latest != "":
 		p.add(true, "install "+feed.Latest, startCommand(s, "latest")...)
 	case feed.Withdrawn != "":
 		p.add(true, "look for a fixed release", "available")
-	case len(unready)+len(p.with(Alarmed)) > 0:
+	case len(unready)+len(alarmed) > 0 || analysis(s).Alarm != "":
 		p.add(len(unready) > 0, `run the "check" command to see why the readiness check fails on `+names(unready))
-		p.add(len(unready) == 0, "check the log of "+names(p.with(Alarmed)))
+		p.add(len(unready) == 0 && len(alarmed) > 0, "check the log of "+names(alarmed))
 		p.add(!Allows(s, "rollback") || !p.rollbackAdvisable(), "replace the release, if at fault", p.install()...)
 	case len(Tolerated(s)) > 0 && !IsRollback(s.Run) && mixed:
 		p.add(true, "try the failed members again", append(p.install(), "--skip-check", failedBefore)...)
@@ -220,7 +230,7 @@ func (p *plan) unblockFeed(among ...string) {
 func (p *plan) rollback() {
 	s := p.Status
 	text := "roll back to " + cmp.Or(Target(s), "the previous version")
-	if Finished(s) && !IsRollback(s.Run) {
+	if Finished(s) && !IsRollback(s.Run) && analysis(s).Alarm == "" {
 		text = "if needed, " + text
 	}
 	if way := s.Rollback; way != nil && s.Fleet != nil && len(way.Cannot) > 0 { // no --forget names them

@@ -1,0 +1,98 @@
+package situation
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+const canaryAnalysis = "canary-analysis" // skipping this check turns the analysis off for a run
+
+func analysis(s api.Status) *api.StatusAnalysis { return cmp.Or(s.Analysis, &api.StatusAnalysis{}) }
+
+// Held reports whether canary analysis has paused the run.
+func Held(s api.Status) bool { return analysis(s).Held && Working(s) && s.Paused != nil }
+
+func (m *moment) canaryFindings() (all []Finding) {
+	a := analysis(m.Status)
+	add := func(severity Severity, members []string, headline, detail string) {
+		all = append(all, Finding{Topic: TopicCanary, Severity: severity, Headline: headline, Detail: detail,
+			Members: members[:min(len(members), 50)]})
+	}
+	switch version := a.Evidence.Version; {
+	case Held(m.Status):
+		add(Critical, a.Degraded, "Canary analysis has paused the upgrade", a.Alarm)
+	case a.Alarm != "":
+		add(Critical, a.Degraded, "Canary analysis raised an alarm", a.Alarm)
+	case len(a.Degraded) > 0:
+		add(Warning, a.Degraded, version+" is degraded on "+names(a.Degraded), "Too few members are affected for an alarm")
+	}
+	if len(a.Deferred) > 0 && Working(m.Status) {
+		add(Warning, a.Deferred, names(a.Deferred)+" failed canary analysis and rolled back",
+			"A second turn follows at the end of the run")
+	}
+	return all
+}
+
+// whileHeld adds the steps for a run that canary analysis has paused.
+func (p *plan) whileHeld(withdrawn bool) {
+	s, reversible := p.Status, RollbackCancels(p.Status) && p.rollbackAdvisable()
+	p.add(reversible, "cancel and roll back to "+Target(s), RollbackCommand(s)...)
+	p.add(!reversible, cancelFirst, "cancel")
+	p.add(!withdrawn, "overrule the alarm for this run", "resume")
+}
+
+// Figures are the numbers of a tracking.Traffic as text. A figure that does not exist is "-".
+type Figures struct{ Rate, Errors, Rejected, Latency string }
+
+// FiguresOf formats t. Rate is in requests per second.
+func FiguresOf(t tracking.Traffic) Figures {
+	f := Figures{"-", "-", "-", "-"}
+	if t.Seconds > 0 {
+		f.Rate = rounded(float64(t.Requests) / float64(t.Seconds))
+	}
+	if t.Requests > 0 {
+		percent := func(n int64) string { return rounded(100*float64(n)/float64(t.Requests)) + "%" }
+		f.Errors, f.Rejected = percent(t.Failed), percent(t.Rejected)
+	}
+	if t.Latency >= time.Second {
+		f.Latency = rounded(t.Latency.Seconds()) + "s"
+	} else if t.Latency > 0 {
+		f.Latency = rounded(t.Latency.Seconds()*1000) + "ms"
+	}
+	return f
+}
+
+// rounded keeps one decimal below 10, and never turns a positive number into 0.
+func rounded(x float64) string {
+	switch {
+	case x == 0 || x >= 9.95:
+		return strconv.FormatFloat(x, 'f', 0, 64)
+	case x < 0.05:
+		return "<0.1"
+	}
+	return strconv.FormatFloat(x, 'f', 1, 64)
+}
+
+// HasTraffic reports whether a has any requests to show.
+func HasTraffic(a tracking.Analysis) bool { return a.Before.Requests > 0 || a.After.Requests > 0 }
+
+// Comparison returns the figures before and after the restart on one line.
+func Comparison(a tracking.Analysis) string {
+	if !HasTraffic(a) {
+		return "no requests"
+	}
+	was, is := FiguresOf(a.Before), FiguresOf(a.After)
+	text := fmt.Sprintf("requests/s %s -> %s, errors %s -> %s", was.Rate, is.Rate, was.Errors, is.Errors)
+	if was.Rejected != is.Rejected && a.After.Rejected > 0 {
+		text += ", rejected " + was.Rejected + " -> " + is.Rejected
+	}
+	if a.Before.Latency > 0 && a.After.Latency > 0 {
+		text += ", latency " + was.Latency + " -> " + is.Latency
+	}
+	return text
+}
