@@ -39,6 +39,9 @@ func policyText(p api.FeedPolicy) string {
 		add("wariness", fmt.Sprint(*p.Wariness), true)
 	}
 	add("bake-time", SpanText(p.BakeTime), p.BakeTime != 0)
+	if p.RetryRolledBack {
+		text += " --retry-rolled-back"
+	}
 	return term.Clean(strings.TrimSpace(text + " " + rollout.Flags(p.Rollout)))
 }
 
@@ -86,6 +89,8 @@ func FeedLines(v term.View, f *api.StatusFeed) []string {
 		return lines
 	case situation.FeedBlocked(*f) != nil:
 		return append(lines, whyLines(v, "BLOCKED", w)...)
+	case w.Reason == reasons.TriedBefore:
+		return append(lines, whyLines(v, "HELD", w)...)
 	case w.Reason == reasons.Downloading && d != nil:
 		return append(lines, labelled(v, "Updates", term.Clean(w.Message)+", "+term.SizeOf(d.Received, d.Size))...)
 	case d != nil && d.Failed != nil && d.Version == f.Latest && d.Failed.Reason != w.Reason:

@@ -35,6 +35,8 @@ func (d *Digest) Line(v term.View, l tracking.Line) (tracking.Line, bool) {
 		return l, false
 	case strings.HasPrefix(l.Type, "run."), strings.HasPrefix(l.Type, "fleet."), strings.HasPrefix(l.Type, "leader."):
 		return l, true
+	case strings.HasPrefix(l.Type, "canary."):
+		return l, true
 	case l.Type == "member.cut":
 		if d.cuts++; d.cuts == maxTroubles+1 {
 			l = tracking.Line{At: l.At, Type: "watching", Text: "further cut requests are not shown; --all shows each"}

@@ -1,6 +1,7 @@
 package screen
 
 import (
+	"reflect"
 	"sync"
 	"time"
 
@@ -15,6 +16,7 @@ type JSONReporter struct {
 	mu      sync.Mutex
 	quarter int64
 	waiting *tracking.Waiting
+	canary  *api.StatusAnalysis
 }
 
 // Objects of the stream. Keys are added, never renamed or removed; readers skip
@@ -45,6 +47,11 @@ type (
 		Type    string            `json:"type"` // waiting
 		At      time.Time         `json:"at"`
 		Waiting *tracking.Waiting `json:"waiting"` // null once it is over
+	}
+	jsonAnalysis struct {
+		Type     string              `json:"type"` // analysis
+		At       time.Time           `json:"at"`
+		Analysis *api.StatusAnalysis `json:"analysis"`
 	}
 	jsonConnection struct {
 		Type    string    `json:"type"` // connection
@@ -82,8 +89,12 @@ func (r *JSONReporter) Sending(sent, total int64, _ string) {
 func (r *JSONReporter) Status(s api.Status, _ time.Time) {
 	r.mu.Lock()
 	was, is := r.waiting, s.Waiting
-	r.waiting = is
+	analyzed := s.Analysis != nil && !reflect.DeepEqual(r.canary, s.Analysis)
+	r.waiting, r.canary = is, s.Analysis
 	r.mu.Unlock()
+	if analyzed {
+		r.Emit(jsonAnalysis{"analysis", time.Now().UTC(), s.Analysis})
+	}
 	if sameWait(was, is) {
 		return
 	}

@@ -31,7 +31,8 @@ type plainReporter struct {
 	beat    time.Time // of the upload
 	waiting *tracking.Waiting
 	said    bool
-	started bool // by this command, which said so
+	started bool   // by this command, which said so
+	canary  string // the last canaryNews
 
 	view    func(server time.Duration) term.View
 	silence time.Time // start of the outage for which the put-back command was shown
@@ -165,6 +166,16 @@ func (r *plainReporter) Status(s api.Status, heard time.Time) {
 		r.say("waiting " + waitingPlain(v, is))
 	case is == nil && was != nil:
 		r.say("waited " + term.PlainSpan(time.Now().Add(r.ahead).Sub(was.Since)))
+	}
+	news := canaryNews(v, s)
+	if news != "" && news != r.canary {
+		r.say(canaryPlain(v, *s.Analysis))
+		if situation.Held(s) {
+			r.print(stepsPlain(v, s, situation.Of(s, v.Now).Next)...)
+		}
+	}
+	if r.canary = news; situation.Held(s) {
+		r.what = "paused by canary analysis"
 	}
 }
 

@@ -198,8 +198,8 @@ func WatchLines(v term.View, s api.Status) []string {
 		lines = append(lines[:1], term.Flow(headline(v, s), v.Width)...)
 	}
 	sit := situation.Of(s, v.Now)
-	tail := slices.Concat(FindingLines(v, sit), cancelLines(v, s), waitingLines(v, s), pausedLines(v, s),
-		watchSteps(v, s, sit))
+	tail := slices.Concat(FindingLines(v, sit), canaryLines(v, s), cancelLines(v, s), waitingLines(v, s),
+		pausedLines(v, s), watchSteps(v, s, sit))
 	useful := s.Paused != nil || len(rescueSteps(s, sit)) == 0 // neither pause nor cancel ends a hang
 	if stop := stopText(v, s); stop != "" && situation.PendingRollback(s) == nil && useful {
 		if leave := "Ctrl-C leaves the " + situation.Kind(s.Run) + " running."; !isCut(v, leave+"   "+stop) {
@@ -244,10 +244,10 @@ func (r *ttyReporter) keepWhole() {
 }
 
 // stopText names the least disruptive command that stops a run, or the one that resumes it; "" while
-// it is being cancelled.
+// it is being cancelled, or held by canary analysis.
 func stopText(v term.View, s api.Status) string {
 	switch {
-	case situation.Cancelling(s):
+	case situation.Cancelling(s), situation.Held(s):
 		return ""
 	case s.Paused != nil:
 		return "Resume: " + v.Hint("resume")
@@ -292,7 +292,7 @@ func transcriptLines(v term.View, l tracking.Line) []string {
 // bad reports whether a line describes a failure.
 func bad(l tracking.Line) bool {
 	switch l.Type {
-	case "member.failed", "member.exited", "member.put-back", "member.tolerated":
+	case "member.failed", "member.exited", "member.put-back", "member.tolerated", "member.deferred", "canary.alarm":
 		return true
 	}
 	return false

@@ -15,7 +15,8 @@ import (
 // EndingText ends a watch: how the run has ended, what is wrong, and what to do next.
 func EndingText(v term.View, s api.Status) []string {
 	sit := situation.Of(s, s.ObservedAt)
-	return slices.Concat(resultLines(v, s, sit), FindingLines(v, sit), dataLines(v, s), StepLines(v, s, sit.Next))
+	return slices.Concat(resultLines(v, s, sit), FindingLines(v, sit), canaryLines(v, s), dataLines(v, s),
+		StepLines(v, s, sit.Next))
 }
 
 // resultLines say how a run has ended. Success has a green sign only if nothing else is wrong.
@@ -114,7 +115,8 @@ func failedLines(v term.View, s api.Status) []string {
 	return slices.Concat(lines, outputLines(s), Row(v, "now", RunningText(s)))
 }
 
-// HistoryText has two lines for each run, the second for its result, and a third if its cancellation has a note.
+// HistoryText has two lines for each run, the second for its result. Canary analysis and the note of a cancellation
+// each add one.
 func HistoryText(runs []tracking.Ending) []string {
 	if len(runs) == 0 {
 		return []string{"No upgrade has ended yet."}
@@ -129,6 +131,9 @@ func HistoryText(runs []tracking.Ending) []string {
 			head += "  " + who
 		}
 		lines = append(lines, head, "  "+term.Clean(e.Text))
+		if a := e.Analysis; a != nil {
+			lines = append(lines, "  canary "+verdictText(*a)+": "+situation.Comparison(*a))
+		}
 		if e.CancelNote != (tracking.Note{}) {
 			lines = append(lines, "  cancelled "+notedText(e.CancelledBy, e.CancelNote))
 		}

@@ -107,7 +107,7 @@ func StepLines(v term.View, s api.Status, steps []situation.Step) (lines []strin
 // conditional reports whether a command is safe only on the machine, or under the condition, that its text names.
 func conditional(s api.Status, st situation.Step) bool {
 	return st.Member != "" || situation.Migration(s) != "" || slices.Contains(st.Command, "--restore-data") ||
-		situation.Working(s) && st.Command[0] == "retry"
+		situation.Working(s) && st.Command[0] == "retry" || situation.Held(s) && st.Command[0] == "resume"
 }
 
 // partial reports whether a command is a rollback that may leave members behind.
@@ -180,6 +180,8 @@ func watchSteps(v term.View, s api.Status, sit situation.Situation) []string {
 		steps = []situation.Step{{Text: "run status for the next steps"}}
 	} else if !v.Brief && slices.ContainsFunc(rescueLines(v, s), cut) { // keepWhole has printed them
 		steps = []situation.Step{{Text: "see the command above"}}
+	} else if situation.Held(s) {
+		manual, steps = nil, sit.Next
 	}
 	return StepLines(narrow, s, slices.Concat(manual, steps))
 }

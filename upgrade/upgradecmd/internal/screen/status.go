@@ -30,6 +30,7 @@ func StatusText(v term.View, s api.Status, sit situation.Situation) []string {
 		if body = idleTable(v, s); KeptPhrase(s) != "" && (situation.Allows(s, "rollback") || situation.Allows(s, "commit")) {
 			tail = append(tail, term.Wrap("Not committed: ", "  ", KeptPhrase(s)+".", v.Width)...)
 		}
+		tail = append(tail, canaryLines(v, s)...)
 	} else {
 		head, tail = append(head, runHead(v, s)...), slices.Concat(tail, pausedLines(v, s), cancelLines(v, s))
 		if !v.Brief {
@@ -38,6 +39,7 @@ func StatusText(v term.View, s api.Status, sit situation.Situation) []string {
 		if tail = append(tail, ""); situation.Ended(s) {
 			tail = append(tail, resultLines(v, s, sit)...)
 		}
+		tail = append(tail, canaryLines(v, s)...)
 	}
 	if !situation.Working(s) {
 		tail = slices.Concat(tail, dataLines(v, s), dataFileLines(v, s), bakeLines(v, s), FeedLines(v, s.Feed))

@@ -132,5 +132,5 @@ func statusPlain(v term.View, s api.Status, sit situation.Situation) []string {
 		lines = append(lines, linePlain(l))
 	}
 	lines = append(lines, outputPlain(s)...)
-	return slices.Concat(lines, dataPlain(v, s), feedPlain(v, s), stepsPlain(v, s, sit.Next))
+	return slices.Concat(lines, canaryLines(v, s), dataPlain(v, s), feedPlain(v, s), stepsPlain(v, s, sit.Next))
 }
