@@ -120,6 +120,19 @@ groups:
     labels: {severity: critical}
     annotations:
       summary: "{{ $labels.instance }}: {{ $labels.version }} failed during its bake time. Next: upgrade status"
+  - alert: UpgradeCanaryAlarm # a failed canary rolls back, and triggers UpgradeFailed instead
+    expr: max by (job, version) (leaderlast_canary_alarm) == 1
+    labels: {severity: critical}
+    annotations:
+      summary: "{{ $labels.job }}: {{ $labels.version }} performs worse than the previous version. Next: upgrade status"
+  - alert: UpgradeReleaseHeldBack
+    expr: max by (job) (leaderlast_feed_info{reason="TriedBefore"})
+    for: 1h
+    labels: {severity: warning}
+    annotations:
+      summary: >-
+        {{ $labels.job }}: a release is held back, because it failed, was rolled back or was cancelled.
+        Next: upgrade available
   - alert: UpgradeWithdrawnReleaseRuns
     expr: max by (job) (leaderlast_feed_withdrawn) == 1
     labels: {severity: critical}

@@ -81,6 +81,16 @@ func New(c Config) prometheus.Collector {
 		{&m.withdrawn, "feed_withdrawn", "1 if a withdrawn release is running; otherwise 0.", nil},
 		{&m.bake, "bake_end_timestamp_seconds", "When this member's bake time ends.", []string{"version"}},
 		{&m.alarm, "bake_alarm", "1 if the version failed during its bake time on this member.", []string{"version"}},
+		{&m.verdict, "canary_verdict_info", "The verdict of canary analysis on this member's last upgrade.",
+			[]string{"version", "verdict"}},
+		{&m.period, "canary_period_seconds", "Length of the period before or after the restart.", []string{"period"}},
+		{&m.requests, "canary_requests", "Number of requests in the period.", []string{"period"}},
+		{&m.errorRatio, "canary_error_ratio", "Share of the period's requests that failed.", []string{"period"}},
+		{&m.rejectedRatio, "canary_rejected_ratio", "Share of the period's requests that were rejected.", []string{"period"}},
+		{&m.latency, "canary_latency_seconds", "Geometric mean latency of the period's successful requests.",
+			[]string{"period"}},
+		{&m.canaryAlarm, "canary_alarm", "1 if canary analysis has raised an alarm for the run; otherwise 0.",
+			[]string{"version"}},
 		{&m.expiry, "certificate_expiry_timestamp_seconds", "Earliest expiry of this member's certificates.", nil},
 	} {
 		*d.to = prometheus.NewDesc("leaderlast_"+d.name, d.help, d.labels, nil)
@@ -97,6 +107,8 @@ type collector struct {
 	trial, rejected, took, away, previous, drift, failing, expiry *prometheus.Desc
 	feed, available, problem, feedExpiry, withdrawn, bake, alarm  *prometheus.Desc
 	wave, failures, putBack, serving, needed                      *prometheus.Desc
+	verdict, period, requests, errorRatio, rejectedRatio, latency *prometheus.Desc
+	canaryAlarm                                                   *prometheus.Desc
 }
 
 // Describe implements prometheus.Collector.
@@ -159,6 +171,12 @@ func (m *collector) Collect(to chan<- prometheus.Metric) {
 		moment(m.bake, b.Until, b.Version)
 		set(m.alarm, oneIf(b.Alarm != ""), b.Version)
 	}
+	if a := r.Analyzed(); a.Evidence != nil || a.Alarm != "" {
+		set(m.canaryAlarm, oneIf(a.Alarm != ""), r.Archive.Version)
+	}
+	if s.Analysis != nil {
+		m.collectAnalysis(*s.Analysis, set)
+	}
 	if f := s.Feed; f != nil {
 		set(m.feed, 1, f.Policy.Mode, cmp.Or(f.Waiting, &tracking.Waiting{}).Reason)
 		set(m.withdrawn, oneIf(f.Withdrawn != ""))
@@ -172,6 +190,22 @@ func (m *collector) Collect(to chan<- prometheus.Metric) {
 	}
 	if m.Certificates != nil {
 		moment(m.expiry, firstExpiry(m.Certificates()))
+	}
+}
+
+// collectAnalysis exports this member's own evidence. Ratios and latencies without requests are absent, not 0.
+func (m *collector) collectAnalysis(a tracking.Analysis, set func(*prometheus.Desc, float64, ...string)) {
+	set(m.verdict, 1, a.Version, a.Verdict)
+	for period, t := range map[string]tracking.Traffic{"before": a.Before, "after": a.After} {
+		set(m.period, float64(t.Seconds), period)
+		set(m.requests, float64(t.Requests), period)
+		if t.Requests > 0 {
+			set(m.errorRatio, float64(t.Failed)/float64(t.Requests), period)
+			set(m.rejectedRatio, float64(t.Rejected)/float64(t.Requests), period)
+		}
+		if t.Latency > 0 {
+			set(m.latency, t.Latency.Seconds(), period)
+		}
 	}
 }
 

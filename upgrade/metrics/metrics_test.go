@@ -33,12 +33,15 @@ var busy = Config{
 		Bake: &api.StatusBake{Version: "1.1.0", Until: at(11), Alarm: "crashed"},
 		Feed: &api.StatusFeed{Policy: api.FeedPolicy{Mode: "install"}, Latest: "1.3.0", Expires: at(12), Withdrawn: "1.1.0 was withdrawn",
 			Waiting: &tracking.Waiting{Reason: "TooYoung"}, Problem: &tracking.Waiting{Reason: "FeedExpired", Since: at(13)}},
+		Analysis: &tracking.Analysis{Version: "1.1.0", Verdict: tracking.VerdictDegraded,
+			Before: tracking.Traffic{Seconds: 600, Requests: 1000, Failed: 1, Rejected: 20, Latency: 12 * time.Millisecond},
+			After:  tracking.Traffic{Seconds: 16, Requests: 40, Failed: 30, Rejected: 10}},
 		MinAvailable: 2,
 		Last:         &tracking.LastWord{Took: 8200 * time.Millisecond, Away: 65 * time.Millisecond},
 		Run: tracking.Run{
 			ID: "A", Kind: tracking.KindUpgrade, Status: tracking.Working, From: "1.0.0", Archive: tracking.Archive{Version: "1.1.0"},
 			Started: at(1), Ended: at(2), Waiting: &tracking.Waiting{Reason: "Soaking", Since: at(3)},
-			Rules: tracking.Rules{MemberTimeout: time.Hour},
+			Rules: tracking.Rules{MemberTimeout: time.Hour}, Analysis: tracking.RunAnalysis{Of: "A", Alarm: "degraded"},
 			Turns: []tracking.Turn{{Member: "m3", State: tracking.Rejoining, Since: at(5), Began: at(4), Confirm: time.Minute}},
 		},
 	},
@@ -72,6 +75,17 @@ func samples(text string) string {
 func TestMetrics(t *testing.T) {
 	const all = `bake_alarm{version="1.1.0"} 1
 bake_end_timestamp_seconds{version="1.1.0"} 11
+canary_alarm{version="1.1.0"} 1
+canary_error_ratio{period="after"} 0.75
+canary_error_ratio{period="before"} 0.001
+canary_latency_seconds{period="before"} 0.012
+canary_period_seconds{period="after"} 16
+canary_period_seconds{period="before"} 600
+canary_rejected_ratio{period="after"} 0.25
+canary_rejected_ratio{period="before"} 0.02
+canary_requests{period="after"} 40
+canary_requests{period="before"} 1000
+canary_verdict_info{verdict="degraded",version="1.1.0"} 1
 certificate_expiry_timestamp_seconds 10
 feed_available_info{version="1.3.0"} 1
 feed_expiry_timestamp_seconds 12
@@ -117,6 +131,14 @@ run_status{status="none"} 1
 	s.Run.Wish, s.Run.PausedAt = tracking.Pause, at(6)
 	if got := samples(scrape(t, Config{Source: s})); !strings.Contains(got, `run_waiting_timestamp_seconds{reason="Paused"} 6`) || strings.Contains(got, "Soaking") {
 		t.Errorf("paused:\n%s", got)
+	}
+}
+
+func TestCanaryWithoutTraffic(t *testing.T) {
+	got := scrape(t, Config{Source: source{Analysis: &tracking.Analysis{Verdict: tracking.VerdictNotJudged},
+		Run: tracking.Run{ID: "B", Analysis: tracking.RunAnalysis{Of: "A", Alarm: "of an earlier run"}}}})
+	if !strings.Contains(got, `verdict="not-judged"`) || strings.Contains(got, "_ratio") || strings.Contains(got, "alarm") {
+		t.Errorf("want a verdict, but no ratio and no alarm:\n%s", got)
 	}
 }
 

@@ -12,7 +12,8 @@ import (
 
 const rules = "../../docs/leaderlast.rules.yml"
 
-var ruleTests = []string{"testdata/rules.test.yml", "testdata/rules-slow.test.yml", "testdata/rules-fleet.test.yml"}
+var ruleTests = []string{"testdata/rules.test.yml", "testdata/rules-slow.test.yml", "testdata/rules-fleet.test.yml",
+	"testdata/rules-canary.test.yml"}
 
 func read(t *testing.T, files ...string) (all string) {
 	t.Helper()

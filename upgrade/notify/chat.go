@@ -4,7 +4,9 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 )
 
 // chat has the keys of a body that Slack's incoming webhooks read. All but Text turn formatting and previews off.
@@ -36,5 +38,14 @@ func summary(e upgrade.Ending) string {
 	if text += " " + e.Text; e.CancelNote.Reason != "" {
 		text += " Cancelled because: " + e.CancelNote.Reason
 	}
-	return text
+	return withEvidence(text, e.Analysis)
+}
+
+// withEvidence appends the result of canary analysis, if there is one, to a sentence.
+func withEvidence(text string, a *tracking.Analysis) string {
+	if a == nil {
+		return text
+	}
+	return strings.TrimSuffix(text, ".") + ". Canary analysis on " + a.Member + " (" + a.Verdict + "): " +
+		situation.Comparison(*a) + "."
 }

@@ -6,11 +6,13 @@ import (
 	"html"
 	"net/http"
 	"net/http/httptest"
+	"reflect"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
@@ -58,6 +60,39 @@ func TestSlackShowsUsersTextAsText(t *testing.T) {
 		}
 		if got := <-shown; got != "kvd: "+typed+" more" {
 			t.Errorf("shown %q", got)
+		}
+	}
+}
+
+func TestEvidenceIsSent(t *testing.T) {
+	e := ending()
+	e.Analysis = &tracking.Analysis{Member: "m2", Verdict: tracking.VerdictFailed,
+		Before: tracking.Traffic{Seconds: 600, Requests: 6000, Failed: 6},
+		After:  tracking.Traffic{Seconds: 16, Requests: 160, Failed: 160}}
+	const text = ". Canary analysis on m2 (failed): requests/s 10 -&gt; 10, errors 0.1% -&gt; 100%."
+	type message struct {
+		Text string
+		Data struct{ Analysis *tracking.Analysis }
+	}
+	got := make(chan message, 2)
+	s, _ := hook(t, "/", func(_ http.ResponseWriter, r *http.Request) {
+		var m message
+		if err := json.NewDecoder(r.Body).Decode(&m); err != nil {
+			t.Error(err)
+		}
+		got <- m
+	})
+	for secret, want := range map[string]*tracking.Analysis{secret: e.Analysis, "none": nil} {
+		ended, err1 := Webhook(s.URL, secret)
+		notify, err2 := Notices(s.URL, secret)
+		notice := upgrade.Notice{Type: "canary.alarm", At: time.Now(), Analysis: e.Analysis}
+		if err := errors.Join(err1, err2, ended(t.Context(), e), notify(t.Context(), notice)); err != nil {
+			t.Fatal(err)
+		}
+		for range 2 {
+			if m := <-got; !strings.HasSuffix(m.Text, text) || !reflect.DeepEqual(m.Data.Analysis, want) {
+				t.Errorf("secret %s: %q with %+v", secret, m.Text, m.Data.Analysis)
+			}
 		}
 	}
 }

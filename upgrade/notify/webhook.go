@@ -79,7 +79,7 @@ func Notices(address, secret string) (func(context.Context, upgrade.Notice) erro
 		if time.Since(n.At) > lastRequest {
 			return fmt.Errorf("notify: %s is more than a day old: %w", n.Type, upgrade.ErrGivenUp)
 		}
-		return w.post(ctx, n.ID, body{n.Type, n.At, n, chatOf(n.Product, n.Text)})
+		return w.post(ctx, n.ID, body{n.Type, n.At, n, chatOf(n.Product, withEvidence(n.Text, n.Analysis))})
 	}, nil
 }
 
