@@ -105,7 +105,7 @@ func waitingFor(w *tracking.Waiting) *tracking.Waiting {
 // lineFor keeps the text only for those types of lines that never quote an error.
 func lineFor(l *tracking.Line) {
 	switch kind, event, _ := strings.Cut(l.Type, "."); {
-	case kind == "run" && event != "failed", kind == "wave", kind == "fleet", kind == "leader":
+	case kind == "run" && event != "failed", kind == "wave", kind == "fleet", kind == "leader", kind == "canary":
 	case slices.Contains([]string{"granted", "restarting", "rejoining", "accepted", "done", "joined", "left", "revoked",
 		"forgotten", "caught-up", "received", "verified"}, event):
 	default:

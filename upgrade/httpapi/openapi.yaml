@@ -731,6 +731,7 @@ components:
         note: { $ref: "#/components/schemas/Note" }
         cancelled_by: { type: string }
         cancel_note: { $ref: "#/components/schemas/Note" }
+        analysis: { $ref: "#/components/schemas/Analysis" }
         data:
           type: object
           description: What became of the data of a member that went back; of several, the one that needs most attention
@@ -741,6 +742,40 @@ components:
             outcome: { $ref: "#/components/schemas/DataOutcome" }
             text: { type: string }
             rest: { type: string, description: "Path of the copy that was not used, or of what was put aside" }
+    Analysis:
+      type: object
+      description: Canary analysis on one member; see docs/canary.md. It contains no request paths.
+      required: [run, member, version, verdict, at, text, before, after]
+      properties:
+        run: { type: string, description: ID of the upgrade; its retries keep it }
+        member: { type: string }
+        version: { type: string, description: Of the new binary }
+        verdict: { type: string, description: "pending, passed, not-judged, degraded or failed" }
+        at: { $ref: "#/components/schemas/Time" }
+        text: { type: string, description: Explains the verdict; continues a sentence that begins with the version }
+        before: { $ref: "#/components/schemas/Traffic" }
+        after: { $ref: "#/components/schemas/Traffic" }
+    Traffic:
+      type: object
+      description: The requests of one member over a period, without health checks and unknown paths
+      required: [seconds, requests, failed, rejected, latency_ns]
+      properties:
+        seconds: { type: integer, description: Length of the period }
+        requests: { type: integer }
+        failed: { type: integer, description: "With 5xx, a panic, an error or no response" }
+        rejected: { type: integer, description: "With 4xx, or a redirect of a GET" }
+        latency_ns: { type: integer, description: Geometric mean of the successful requests; 0 if there were none }
+        series:
+          type: array
+          description: Equal parts of the period, the oldest first; omitted from the history
+          items:
+            type: object
+            required: [requests]
+            properties:
+              requests: { type: integer }
+              failed: { type: integer }
+              rejected: { type: integer }
+              latency_ns: { type: integer }
     DataOutcome:
       type: string
       enum: [kept, unchecked, replaced]
@@ -1017,6 +1052,9 @@ components:
         bake_time_ns: { type: integer, description: Negative for none }
         rollout: { $ref: "#/components/schemas/Rollout" }
         wariness: { type: number, description: From 0 to 1 }
+        retry_rolled_back:
+          type: boolean
+          description: Give a release that was rolled back automatically two more automatic tries, a day apart
         by: { type: string, description: Set by the server }
     Download:
       type: object
@@ -1191,6 +1229,16 @@ components:
         max_archive: { type: integer, format: int64, description: "most bytes of an archive that the member asked takes" }
         feed: { $ref: "#/components/schemas/Feed" }
         waves: { $ref: "#/components/schemas/Waves" }
+        analysis:
+          type: object
+          description: Canary analysis of the run; absent until a member has compared the two binaries
+          required: [evidence]
+          properties:
+            evidence: { $ref: "#/components/schemas/Analysis" }
+            alarm: { type: string, description: Set while at least a quarter of the judged members are degraded }
+            held: { type: boolean, description: The run is paused for the alarm; resume overrules it }
+            degraded: { type: array, items: { type: string }, description: The first 200 members that are degraded }
+            deferred: { type: array, items: { type: string }, description: Rolled back members that get a second turn }
         fleet:
           type: object
           description: Only where members come and go

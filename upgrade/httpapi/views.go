@@ -70,6 +70,7 @@ func (h *Handler) document(r *http.Request) view {
 		} else if state := doc.Situation.State; state == situation.StateStalled || state == situation.StateUnavailable {
 			etag = fmt.Sprintf(`W/"status-%d-%s"`, s.Revision, state) // these too come without a new revision
 		}
+		etag = strings.TrimSuffix(etag, `"`) + analysisTag(&s) + `"`
 		return jsonReply(http.StatusOK, permitted{doc, verbs}), etag, nil
 	}
 }
@@ -80,6 +81,15 @@ func localWait(s *api.Status) string {
 		return ""
 	}
 	return map[string]string{reasons.OutOfResources: "short", reasons.NotRunning: "stalled"}[s.Waiting.Reason]
+}
+
+// analysisTag changes with the evidence of a run in progress, which needs no new revision of the record. It ignores
+// measurements that are less than five seconds apart, so that a watch cannot spin.
+func analysisTag(s *api.Status) string {
+	if s.Analysis == nil || !situation.Working(*s) {
+		return ""
+	}
+	return fmt.Sprint("-", s.Analysis.Evidence.At.Unix()/5)
 }
 
 // readProfiles returns the profile of the record as g sees it, in a list that is empty if

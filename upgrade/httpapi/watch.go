@@ -215,7 +215,7 @@ func (w *watch) lost(ctx context.Context, server string, err error) error {
 // answered is for an answer that came after took.
 func (w *watch) answered(ctx context.Context, server string, s *api.Status, took time.Duration) error {
 	newer := s != nil && (w.status == nil || s.Revision > w.status.Revision ||
-		localWait(s) != localWait(w.status))
+		localWait(s) != localWait(w.status) || analysisTag(s) != analysisTag(w.status))
 	if w.run == "" && s != nil && s.Run != nil {
 		w.run = s.Run.ID
 	}

@@ -71,7 +71,8 @@ function download(version) {
 
 const dataFiles = (kind, what) => status.members.flatMap(m => (m.data?.[kind] || []).map(f =>
   what + ' removed' + (single() ? '' : ' on ' + m.id) + ': ' + f.path + ', last written ' + clock(f.written_at) + '.'))
-const failedBefore = () => steps().some(step => step.command?.includes('failed-before'))
+const advisedSkips = () => ['failed-before', 'canary-analysis'].filter(id => steps().some(s => s.command?.includes(id)))
+const resume = () => request('resume', { method: 'POST' })
 const unstage = () => request('stage', { method: 'DELETE', headers: reasonHeader() })
 
 // cancel returns once the run is being cancelled. A member that has had no turn answers only when the turn of another has ended.
@@ -89,12 +90,15 @@ const deeds = {
   stop: { label: 'Stop the upload', run: () => upload.abort() },
   latest: { label: 'Download release', run: () => download(status.feed.latest) },
   start: { label: 'Start', run: start },
-  resume: { label: 'Resume', run: () => request('resume', { method: 'POST' }) },
+  resume: { label: 'Resume', run: () => !alarmHolds() ? resume() : question({ title: 'Overrule canary analysis?',
+    yes: 'Resume', send: resume,
+    lines: [sentence(status.analysis.alarm), 'The remaining members are upgraded, and no alarm pauses this run again.'] }) },
   pause: { label: 'Pause', run: () => request('pause', { method: 'POST' }) },
   retry: { label: 'Retry', run: () => question({ title: 'Retry the ' + called() + ' to ' + named(status.run.to) + '?', yes: 'Retry',
     lines: [single() ? 'The server restarts.' : 'It continues with the members that do not run that version yet.',
-      failedBefore() && 'This binary was rolled back. To try it again, skip the check failed-before.'],
-    reason: true, prepare: () => failedBefore() && offerSkip('failed-before'),
+      advisedSkips()[0] && 'This binary was rolled back. To try it again, skip the check failed-before.',
+      advisedSkips()[1] && 'If the release is not at fault, also skip canary-analysis.'],
+    reason: true, prepare: () => advisedSkips().forEach(id => offerSkip(id)),
     send: () => post('retry') }) },
   proceed: { run: ({ text, command }) => question({ title: sentence(text + '?'), yes: 'Continue', word: 'continue',
     lines: ['The run does not wait for an excluded member, and does not upgrade it.',
@@ -132,12 +136,14 @@ function slots() {
     can = verb => offered(verb) && may(verb) && (advised(verb) || !['start', 'retry', 'commit'].includes(verb)) && verb
   if (working()) {
     const back = s.phase !== 'cancelling' && r.kind === 'upgrade' && r.back_to && may('rollback-now')
+    if (alarmHolds() && back && advised('rollback')) return ['rollback-now', can('resume'), can('unstage')]
     return [can('resume') || !single() && can('pause'), back && 'rollback-now', can('unstage')]
   }
   if (s.status.startsWith('stag')) return [can('resume') || can('start'), can('unstage') && 'discard', can('rollback')]
   const next = canUpload() && (s.feed?.latest && may('start') ? 'latest' : 'stage'), dismiss = can('unstage') && 'dismiss'
   const buttons = { rollback: can('rollback'), retry: can('retry'), FILE: next, latest: next }
-  const urgent = (s.status === 'failed' || s.feed?.withdrawn) && steps().map(step => buttons[step.command?.[0]]).find(Boolean)
+  const urgent = (s.status === 'failed' || s.feed?.withdrawn || s.analysis?.alarm)
+    && steps().map(step => buttons[step.command?.[0]]).find(Boolean)
   const first = can('resume') || urgent || next, rest = [can('rollback'), can('retry') || can('commit'), dismiss]
   return [first, ...rest.map(verb => verb === first ? next : verb).filter(verb => verb || s.status !== 'failed')]
 }

@@ -6,6 +6,7 @@
 //	situation.js  presents what package situation has decided, and judges lost contact
 //	members.js    the timeline and the grid
 //	cards.js      the release, the history and the transcript
+//	canary.js     the evidence of canary analysis
 //	dialog.js     the question before a request, with the options that a refusal suggests
 //	actions.js    the buttons, and the upload
 //	login.js      logging in, and keeping the login over a reload

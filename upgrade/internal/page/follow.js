@@ -62,6 +62,7 @@ function draw() {
   drawTop(at)
   if (!status) return
   show($('notices'), all, () => all.map(notice))
+  drawCanary()
   drawMembers()
   set($('cards'), 'hidden', false)
   drawRelease()

@@ -17,8 +17,8 @@ var files embed.FS
 // logged in is not told where they are.
 func Document(origins []string) (html []byte, policy string) {
 	style := read("page.css")
-	script := "'use strict'\n" + read("dom.js", "situation.js", "members.js", "cards.js", "dialog.js", "actions.js",
-		"login.js", "follow.js")
+	script := "'use strict'\n" + read("dom.js", "situation.js", "members.js", "cards.js", "canary.js", "dialog.js",
+		"actions.js", "login.js", "follow.js")
 	fill := strings.NewReplacer("<style></style>", "<style>"+style+"</style>", "<script></script>", "<script>"+script+"</script>")
 	ask := []string{"'self'"}
 	for _, origin := range origins {

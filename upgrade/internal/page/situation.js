@@ -10,6 +10,7 @@ const may = verb => !status.may || status.may.includes(verb)
 const offered = verb => status.actions.includes(verb) && !(verb === 'rollback' && status.rollback?.forward)
 const working = () => status.status === 'working'
 const over = () => status.status === 'failed' || status.status === 'finished'
+const alarmHolds = () => working() && !!status.paused && !!status.analysis?.held
 const rollingBack = () => status.run?.kind === 'rollback'
 const called = () => rollingBack() ? 'rollback' : 'upgrade'
 const named = version => version || '?'
@@ -72,7 +73,7 @@ function situation() {
 function advice() {
   const failed = failures().find(m => m.output?.length), retry = working() && steps().find(s => s.command?.[0] === 'retry')
   const typed = steps().filter(s => s.member || s.command?.includes('--schema-unchanged') || s.command?.includes('--restore-data'))
-  const first = sent().severity !== 'ok' && !working() && steps().find(s => s.command)
+  const first = sent().severity !== 'ok' && (!working() || alarmHolds()) && steps().find(s => s.command)
   return {
     output: failed && ['The last output of ' + named(status.run?.to) + (single() ? '' : ' on ' + failed.id), failed.output],
     lines: steps().filter(s => !s.command || s === first && !['check', 'commit'].includes(s.command[0]))
@@ -121,7 +122,8 @@ const failures = () => status.members.filter(m => m.state === 'failed')
 
 // notices returns the findings that are not at the top, and what the status has about data and bake time.
 function notices(top) {
-  const all = sent().findings.slice(top.leads ? 1 : 0).filter(f => f.severity !== 'ok').map(present)
+  const all = sent().findings.slice(top.leads ? 1 : 0).filter(f => f.severity !== 'ok')
+    .filter(f => f.topic !== 'run' || !alarmHolds()).map(present)
     .map(f => ({ tone: f.tone, lines: [f.head, f.detail] }))
   const kept = status.members.find(m => m.data?.outcome === 'kept')
   const baking = status.members.map(m => m.bake).filter(b => b?.until).sort((a, b) => byName(a.until, b.until)).at(-1)
