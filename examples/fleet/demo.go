@@ -91,15 +91,19 @@ func (d *demo) build(ctx context.Context) error {
 	}
 	next := filepath.Join(d.Dir, "release", "bin", runtime.GOOS, runtime.GOARCH, "shop")
 	values := []string{"main.version=" + demoNew}
-	if d.broken == breakStart {
-		values = append(values, "main.spoilt="+string(spoil.Start))
+	way, fault := spoil.Start, "ends as soon as it serves"
+	if d.broken == breakErrors {
+		way, fault = spoil.Errors, "answers every order with 500"
+	}
+	if d.broken != "" {
+		values = append(values, "main.spoilt="+string(way))
 	}
 	if err := d.Build(ctx, next, ".", values...); err != nil {
 		return err
 	}
 	d.Say("✓", "built     shop %s and %s from source in %s", demoOld, demoNew, show.Took(begin))
-	if d.broken == breakStart {
-		d.Say("!", "spoilt    shop %s ends as soon as it serves: only the canary may be touched", demoNew)
+	if d.broken != "" {
+		d.Say("!", "spoilt    shop %s %s: only the canary may be touched", demoNew, fault)
 	}
 	return nil
 }
@@ -138,8 +142,13 @@ func (d *demo) start(ctx context.Context) error {
 		d.Say("✓", "serving   m1 to m%d  shop %s, in the zones %s", d.size, demoOld, strings.Join(demoZones, ", "))
 	}
 	d.Env = []string{"SHOP_DIR=" + d.servers[0].upgrades()} // any server would do
-	d.load = startLoad(4, 100*time.Millisecond, func() error { return d.balancer.order(ctx) })
-	d.Say("✓", "ordering  4 clients that never try again, through a balancer that asks /healthz every %v", checkEvery)
+	clients := 4
+	if d.broken == breakErrors { // the canary needs its share in a fleet of any size
+		clients = d.size
+	}
+	d.load = startLoad(clients, 100*time.Millisecond, func() error { return d.balancer.order(ctx) })
+	d.Say("✓", "ordering  %d clients that never try again, through a balancer that asks /healthz every %v", clients,
+		checkEvery)
 	_, err := d.awaitStatus(ctx, "not all servers have joined", func(s upgrade.Status) bool { return s.Versions[demoOld] == d.size })
 	return err
 }
@@ -151,6 +160,9 @@ func (d *demo) add(ctx context.Context) (s *server, err error) {
 		ID: id, Schema: d.database.schema, Unwatched: true,
 		Heartbeat: 500 * time.Millisecond, HealthDelay: 3 * checkEvery, MinHealthy: time.Second,
 	}}
+	if d.broken == breakErrors {
+		s.MinHealthy = 0 // the default trial lasts until there is evidence
+	}
 	if d.inOneGo() {
 		s.zone = demoZones[len(d.servers)%len(demoZones)]
 	}

@@ -40,14 +40,15 @@ func demoCommand() *cobra.Command {
 			"and one is added. The one that was killed comes back afterwards, and catches up automatically. Exits\n" +
 			"0 only if everything went as promised. Needs Go, and the PostgreSQL binaries or --database.\n\n" +
 			"With --waves or --break nobody is killed or added. With --break START the new version ends as soon as\n" +
-			"it serves, and 0 means that the canary has rolled back and no other member was changed.",
+			"it serves. With --break ERRORS it is ready, but answers every order with 500. In both cases, 0 means\n" +
+			"that the canary has rolled back and no other member was changed.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if d.size < 3 || d.size > 50 {
 				return fmt.Errorf("--members %d: a demo has 3 to 50", d.size)
 			}
-			if d.broken = strings.ToUpper(d.broken); d.broken != "" && d.broken != breakStart {
-				return fmt.Errorf("--break %s: there is only %s", d.broken, breakStart)
+			if d.broken = strings.ToUpper(d.broken); d.broken != "" && d.broken != breakStart && d.broken != breakErrors {
+				return fmt.Errorf("--break %s: use %s or %s", d.broken, breakErrors, breakStart)
 			}
 			if d.Out = cmd.OutOrStdout(); d.json {
 				d.Out = io.Discard
@@ -64,7 +65,7 @@ func demoCommand() *cobra.Command {
 	f := cmd.Flags()
 	f.IntVar(&d.size, "members", 5, "servers at the beginning: 3 to 50")
 	f.StringVar(&d.waves, "waves", "", "upgrade in waves of these `SIZES`, such as 1,10%,50%")
-	f.StringVar(&d.broken, "break", "", "what is to go wrong: "+breakStart)
+	f.StringVar(&d.broken, "break", "", "what is to go wrong: "+breakErrors+", "+breakStart)
 	f.BoolVar(&d.json, "json", false, "print the summary as one JSON object, and nothing else")
 	f.StringVar(&d.given, "database", "", "`URL` of a PostgreSQL to use, in which the demo makes a schema and drops it again")
 	return cmd

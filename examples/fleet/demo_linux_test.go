@@ -29,6 +29,7 @@ for arg; do
 done
 case $version in
 *" -X main.spoilt=start") from=spoilt ;;
+*" -X main.spoilt=errors") from=errors ;;
 *) from=$version/bin/linux/` + runtime.GOARCH + `/shop ;;
 esac
 test -f trouble.go && mkdir -p "${out%/*}" && cp '` + shared.dir + `'/"$from" "$out"
@@ -81,6 +82,17 @@ func TestDemoBreaksAtTheStart(t *testing.T) {
 	if !s.OK || s.Status != "failed" || !slices.Equal(s.Touched, []string{s.Canary}) || s.Failed != 0 || len(s.Members) != 4 {
 		t.Errorf("summary: %+v", s)
 	}
+	d.Gone()
+}
+
+func TestDemoStopsErrorsAtTheCanary(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
+	t.Parallel()
+	d := startDemo(t, "--members", "3", "--break", "ERRORS", "--database", sharedPostgres(t).URL())
+	if err := d.Wait(); err != nil {
+		t.Fatalf("the demo ends with %v", err)
+	}
+	says(t, d.Out.Text(), "0 run 1.1.0, 3 run 1.0.0", "failed by the upgrade 0", "canary=failed", "100.0% errors")
 	d.Gone()
 }
 

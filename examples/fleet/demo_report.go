@@ -8,6 +8,8 @@ import (
 	"io"
 	"slices"
 	"strings"
+
+	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 // summary is what the demo found; --json prints it.
@@ -29,6 +31,8 @@ type summary struct {
 	Status         string          `json:"status"`
 	FinalState     string          `json:"final_state"`
 	Dir            string          `json:"dir"`
+
+	Analysis *api.StatusAnalysis `json:"analysis,omitempty"`
 }
 
 type memberSummary struct {
@@ -135,10 +139,13 @@ func (d *demo) table() {
 		row("failed by the kill", "%d, sent to %s before the balancer had noticed", s.FailedAtKilled, s.Killed)
 	}
 	if d.broken != "" {
-		row("failed by the crashes", "%d, sent to %s in the moments in which it served", s.FailedAtCanary, s.Canary)
+		row("failed by the release", "%d, sent to %s in the moments in which it served", s.FailedAtCanary, s.Canary)
 	}
 	row("final state", "%s", s.FinalState)
 	if s.OK {
 		row("everything lay in", "%s, removed", s.Dir)
+	}
+	if d.broken == breakErrors {
+		d.Evidence(s.Analysis)
 	}
 }

@@ -13,8 +13,11 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// breakStart is the value of --break for a new version that ends as soon as it serves.
-const breakStart = "START"
+// The values of --break.
+const (
+	breakStart  = "START"  // the new version exits as soon as it serves
+	breakErrors = "ERRORS" // it is ready, but answers every request with 500
+)
 
 // inOneGo reports whether the demo shows waves or a bad release, in place of servers that come and go.
 func (d *demo) inOneGo() bool { return d.waves != "" || d.broken != "" }
@@ -44,6 +47,11 @@ func (d *demo) roll(ctx context.Context) error {
 	if d.waves != "" {
 		waves = []string{"--waves", d.waves}
 	}
+	if d.broken == breakErrors {
+		if err := d.Baseline(ctx); err != nil {
+			return err
+		}
+	}
 	if err := d.operate(ctx, []string{"stage", demoArchive}, append([]string{"plan"}, waves...)); err != nil {
 		return err
 	}
@@ -57,7 +65,7 @@ func (d *demo) roll(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if status.Waves != nil {
+	if d.sum.Analysis = status.Analysis; status.Waves != nil {
 		d.sum.Waves = status.Waves.Sizes
 	}
 	if id := status.Run.FailedMember; id != nil {
@@ -83,6 +91,9 @@ func (d *demo) judgeBroken() error {
 	}
 	if s.Status != "failed" || s.Canary == "" {
 		s.problem("the upgrade was to fail and to name the canary; it says: %s", s.FinalState)
+	}
+	if d.broken == breakErrors && (s.Analysis == nil || s.Analysis.Evidence.Verdict != "failed") {
+		s.problem("canary analysis was to stop the release; the upgrade says: %s", s.FinalState)
 	}
 	if len(s.Touched) != 1 || s.Touched[0] != s.Canary {
 		s.problem("only the canary %s was to start %s, and %v have", s.Canary, demoNew, s.Touched)

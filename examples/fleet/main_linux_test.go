@@ -72,10 +72,12 @@ func program(t testing.TB, version string) string {
 		if linked, shared.linkErr = linktest.Link(".", nil, "main.version", "main.spoilt"); shared.linkErr == nil {
 			_, shared.linkErr = linked.Releases(shared.dir, "shop", releases...)
 		}
-		if shared.linkErr == nil {
-			shared.linkErr = linked.Write(filepath.Join(shared.dir, "spoilt"), map[string]string{
-				"main.version": v1, "main.spoilt": string(spoil.Start),
-			})
+		for name, way := range map[string]spoil.Way{"spoilt": spoil.Start, "errors": spoil.Errors} {
+			if shared.linkErr == nil {
+				shared.linkErr = linked.Write(filepath.Join(shared.dir, name), map[string]string{
+					"main.version": v1, "main.spoilt": string(way),
+				})
+			}
 		}
 	})
 	check(t, shared.linkErr)

@@ -7,6 +7,7 @@ import (
 	"io"
 	"log"
 	"log/slog"
+	"net/http"
 	"os"
 	"time"
 
@@ -60,6 +61,10 @@ func invite(self *httpserver.Server) {
 	}
 	release, err := spoil.New(spoilt, slog.Warn)
 	must(err)
+	if routes := http.DefaultServeMux; release.Is(spoil.Errors) {
+		http.DefaultServeMux = http.NewServeMux()
+		http.Handle("/", release.Handler(routes))
+	}
 	self.Serving = func() error {
 		if !dies.befalls() {
 			return release.Serving()

@@ -27,11 +27,11 @@ type api struct {
 func (a *api) mount(mux *http.ServeMux) {
 	common := &web.API{Accounts: a.auth, Realm: product, Facts: a.facts}
 	common.Mount(mux)
-	mux.HandleFunc("GET /api/v3/kv", common.Known(a.list))
-	mux.HandleFunc("GET /api/v3/kv/{key}", common.Known(a.get))
-	mux.HandleFunc("PUT /api/v3/kv/{key}", common.Known(a.put))
-	mux.HandleFunc("POST /api/v3/kv/{key}", common.Known(a.put))
-	mux.HandleFunc("DELETE /api/v3/kv/{key}", common.Known(a.delete))
+	mux.Handle("GET /api/v3/kv", a.spoilt.Handler(common.Known(a.list)))
+	mux.Handle("GET /api/v3/kv/{key}", a.spoilt.Handler(common.Known(a.get)))
+	mux.Handle("PUT /api/v3/kv/{key}", a.spoilt.Handler(common.Known(a.put)))
+	mux.Handle("POST /api/v3/kv/{key}", a.spoilt.Handler(common.Known(a.put)))
+	mux.Handle("DELETE /api/v3/kv/{key}", a.spoilt.Handler(common.Known(a.delete)))
 	mux.HandleFunc("GET /api/v3/members", common.Known(a.cluster))
 	mux.HandleFunc("POST /api/v3/members/{id}", common.Known(a.forAdmin(a.admit)))
 	mux.HandleFunc("DELETE /api/v3/members/{id}", common.Known(a.forAdmin(a.dismiss)))

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -63,6 +64,12 @@ func demoCommand() *cobra.Command {
 			if err := d.valid(); err != nil {
 				return err
 			}
+			if d.broken == breakErrors { // the default trial lasts until there is evidence
+				d.memberTimeout = cmp.Or(d.memberTimeout, 2*time.Minute)
+				if !cmd.Flags().Changed("min-healthy") {
+					d.minHealthy = 0
+				}
+			}
 			if d.memberTimeout == 0 {
 				d.memberTimeout = 30 * time.Second
 				if breaks[d.broken].spoil != spoil.Good {
@@ -95,7 +102,8 @@ func demoCommand() *cobra.Command {
 	f.BoolVar(&d.keep, "keep", false, "leave the cluster running, and print commands to continue manually")
 	f.StringVar(&d.broken, "break", "", "what is to go wrong: "+strings.Join(breakNames(), ", "))
 	f.DurationVar(&d.minHealthy, "min-healthy", 1500*time.Millisecond, "time for which a new version must be well")
-	f.DurationVar(&d.memberTimeout, "member-timeout", 0, "time that one member may take (default 30s, or 10s where the new version is spoilt)")
+	f.DurationVar(&d.memberTimeout, "member-timeout", 0,
+		"time that one member may take (default 30s; 10s with --break START or REJOIN, 2m with ERRORS)")
 	return cmd
 }
 
@@ -233,6 +241,9 @@ func (d *demo) leaderLast(ctx context.Context) ([]*node, error) {
 
 func (d *demo) startLoad(ctx context.Context) error {
 	d.load = startLoad(ctx, "load", pace, d.nodes, d.client)
+	if d.broken == breakErrors {
+		return d.Baseline(ctx)
+	}
 	return nil
 }
 

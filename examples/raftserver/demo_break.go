@@ -30,6 +30,9 @@ type breakage struct {
 	judge   func(d *demo)
 }
 
+// breakErrors is the value of --break that only canary analysis can detect.
+const breakErrors = "ERRORS"
+
 // breaks are the values of --break.
 var breaks = map[string]breakage{
 	"ARCHIVE": {
@@ -51,6 +54,13 @@ var breaks = map[string]breakage{
 			"run ends failed, and names the member and the reason. Nobody else is touched, the others go on serving,\n" +
 			"and no acknowledged write is lost.",
 		spoil: spoil.NeverReady, least: 3, judge: (*demo).judgeFailed,
+	},
+	breakErrors: {
+		does:  "the new version is ready, but answers every read and write with 500",
+		fails: "it answers every read and write with 500",
+		promise: "Canary analysis rolls the first member back, and the run fails with the evidence. No other member is\n" +
+			"changed, clients that retry on another member succeed, and no acknowledged write is lost.",
+		spoil: spoil.Errors, least: 3, judge: (*demo).judgeErrors,
 	},
 	"LEADER": {
 		does: "half-way, the leader is killed by SIGKILL; its supervisor starts it again",
@@ -143,6 +153,13 @@ func (d *demo) judgeFailed() {
 	d.untouched(s.FailedMember)
 	s.find(s.Writes.Sent > 0 && s.Writes.Failed == 0, "the others go on serving", "%d writes sent, %d failed, longest gap %s", s.Writes.Sent, s.Writes.Failed, s.Gap)
 	d.nothingLost()
+}
+
+func (d *demo) judgeErrors() {
+	d.judgeFailed()
+	if a := d.sum.Analysis; a == nil || a.Evidence.Verdict != tracking.VerdictFailed {
+		d.sum.find(false, "canary analysis stops the release", "no member has the verdict failed")
+	}
 }
 
 func (d *demo) judgeKilled() {

@@ -72,6 +72,9 @@ func (d *demo) table() {
 		}
 		d.Wrap(mark+" ", f.Promise+": "+f.Detail)
 	}
+	if d.broken == breakErrors {
+		d.Evidence(s.Analysis)
+	}
 	if len(s.Story) > 0 {
 		d.tellStory()
 	} else {

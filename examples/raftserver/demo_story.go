@@ -45,7 +45,10 @@ func (d *demo) story() (steps []string) {
 
 	step("%s passed every check, but %s.", demoNew, b.fails)
 	step("%s went first; %s stayed on %s.", m.ID, strings.Join(others, ", "), demoOld)
-	if m.Restarts > 0 {
+	if b.spoil == spoil.Errors {
+		step("%s joined the cluster and reported ready, but its clients got errors.", demoNew)
+		step("Canary analysis compared it with %s, and rolled it back.", demoOld)
+	} else if m.Restarts > 0 {
 		step("%s exited %s, and the supervisor restarted it each time.", demoNew, times(m.Restarts))
 		step("On the next start, the guard in upgrade.Boot rolled back to %s.", demoOld)
 	} else {

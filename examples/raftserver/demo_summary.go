@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	upgradeapi "github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 // summary is what the demo found; --json prints it.
@@ -43,6 +45,8 @@ type summary struct {
 	FailedReason string   `json:"failed_reason,omitempty"`
 	Transcript   []string `json:"transcript"`
 	Story        []string `json:"story,omitempty"` // of a version that was put back
+
+	Analysis *upgradeapi.StatusAnalysis `json:"analysis,omitempty"`
 
 	Began time.Time `json:"began,omitzero"`
 	Dir   string    `json:"dir"`

@@ -70,7 +70,7 @@ func (d *demo) judgeMembers(ctx context.Context) error {
 	if err != nil {
 		return nil // nothing was staged
 	}
-	d.sum.Status = s.Status
+	d.sum.Status, d.sum.Analysis = s.Status, s.Analysis
 	if s.FinalState != nil {
 		d.sum.FinalState = *s.FinalState
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -170,6 +171,7 @@ func TestDemo(t *testing.T) {
 		"3":        {"--member-timeout 3m", "✓ the leader goes last"},
 		"5":        {"--member-timeout 3m --members 5", "✓ the leader goes last"},
 		"rollback": {"--member-timeout 14s --break START", "✓ it serves its previous binary again"},
+		"errors":   {"--break ERRORS", "Canary analysis on m"},
 	} {
 		if !chosen(t, name) {
 			continue
@@ -230,12 +232,14 @@ func TestDemoBroken(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
 	for _, name := range breakNames() {
 		t.Run(name, func(t *testing.T) {
-			s := summed(t, "--break", name, "--member-timeout", map[bool]string{true: "14s", false: "3m"}[breaks[name].spoil != spoil.Good])
-			want := map[string]string{"ARCHIVE": "none", "START": "failed", "REJOIN": "failed", "LEADER": "finished"}[name]
+			timeout := cmp.Or(map[string]string{"START": "14s", "REJOIN": "14s"}[name], "3m")
+			s := summed(t, "--break", name, "--member-timeout", timeout)
+			want := cmp.Or(map[string]string{"ARCHIVE": "none", "LEADER": "finished"}[name], "failed")
 			if s.Status != want || s.Lost != 0 || s.Break != name || s.Promised == "" {
 				t.Errorf("summary: %+v", s)
 			}
-			story := map[string]string{"START": demoNew + " exited 3 times", "REJOIN": "in the same process"}[name]
+			story := map[string]string{"START": demoNew + " exited 3 times", "REJOIN": "in the same process",
+				"ERRORS": "Canary analysis"}[name]
 			if told := strings.Join(s.Story, "\n"); story == "" && told != "" || !strings.Contains(told, story) || want == "failed" && len(s.Story) != 7 {
 				t.Errorf("it tells:\n%s", told)
 			}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -40,6 +41,7 @@ const (
 	NeverReady Way = "never-ready" // serves, but says that it is not ready
 	Flaps      Way = "flaps"       // is ready one time, and not the next
 	NoCatchUp  Way = "no-catch-up" // a member that does not apply what the others have agreed upon
+	Errors     Way = "errors"      // is ready, but answers its clients with 500
 	StopPanics Way = "stop-panics" // panics when it is to close its data for the next version
 
 	EndsAccepted Way = "ends-accepted" // ends with status 3 a moment after its trial, and before Boot at each later start
@@ -53,6 +55,7 @@ var ways = map[Way]string{
 	Start: "it ends as soon as it serves", EndsLate: "it ends after 2 s", NeverReady: "it is never ready",
 	Flaps: "it is ready one time and not the next", NoCatchUp: "it never catches up",
 	StopPanics: "it panics when it is to close its data", EndsAccepted: "it ends once it was accepted",
+	Errors: "it answers every request with 500",
 }
 
 // late is after how long a version that is EndsLate ends.
@@ -185,6 +188,16 @@ func (p *Program) Ready() error {
 		return p.err(nil)
 	}
 	return nil
+}
+
+// Handler returns h, or a handler that fails every request if the version is spoilt with Errors.
+func (p *Program) Handler(h http.Handler) http.Handler {
+	if p.way != Errors {
+		return h
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, p.err(nil).Error(), http.StatusInternalServerError)
+	})
 }
 
 // Apply is called before a member of a cluster applies what was agreed upon. It
