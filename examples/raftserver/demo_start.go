@@ -74,7 +74,11 @@ func (d *demo) start(ctx context.Context) error {
 
 // before notes what every member is before the upgrade.
 func (d *demo) before(ctx context.Context) error {
-	d.watch = startWatch(ctx, d.nodes)
+	polled := d.nodes
+	if d.broken == breakErrors {
+		polled = nil // polls for the leader would count as successful requests
+	}
+	d.watch = startWatch(ctx, polled)
 	for _, n := range d.nodes {
 		i, err := n.info(ctx, n.fresh)
 		if err != nil {

@@ -46,13 +46,13 @@ func canaryStates() map[string]upgrade.Status {
 	failed.Progress.Done, failed.Versions, failed.Actions = 0, map[string]int{"1.0.0": 3}, []string{"retry", "unstage"}
 
 	held := with("paused", "m2", "degraded", "fails 5.2% of its requests, up from 0.1%", traffic(72, 24, 0.054, 31*ms))
-	held.Analysis.Alarm, held.Analysis.Held = "1.1.0 is degraded on 1 of 1 upgraded members", true
+	held.Analysis.Alarm, held.Analysis.Held = "on m2, 1.1.0 "+held.Analysis.Evidence.Text, true
 	held.Analysis.Degraded, held.Paused.By, held.Members[2] = []string{"m2"}, "canary analysis", held.Members[0]
 	held.Members[2].ID, held.Members[2].Role, held.Members[2].Reason = "m3", "voter", nil
 
 	alarm := with("finished", "m2", "degraded", "rejects <b>most</b> requests", traffic(40, 1, 0, 9*ms))
 	alarm.Analysis.Evidence.After.Series, alarm.Analysis.Evidence.After.Rejected = nil, 3000
-	alarm.Analysis.Alarm, alarm.Analysis.Degraded = "1.1.0 is degraded on 1 of 3 upgraded members", []string{"m2"}
+	alarm.Analysis.Alarm, alarm.Analysis.Degraded = "on m2, 1.1.0 "+alarm.Analysis.Evidence.Text, []string{"m2"}
 
 	idle := with("finished", "m2", "not-judged", "was not judged: there was no traffic", tracking.Traffic{Seconds: 10})
 	idle.Analysis.Evidence.Before = tracking.Traffic{}

@@ -26,7 +26,7 @@ func analyzed(member, verdict string) *api.StatusAnalysis {
 		e.Text, e.Before, e.After = "was not judged: there was no traffic", tracking.Traffic{}, tracking.Traffic{Seconds: 10}
 	case tracking.VerdictDegraded:
 		e.Text, e.After.Failed, e.After.Latency = "fails 5.2% of its requests, up from 0.1%", 310, 1300*time.Millisecond
-		a.Alarm, a.Degraded = "4.12.0 is degraded on 1 of 1 upgraded members", []string{member}
+		a.Alarm, a.Degraded = "on "+member+", 4.12.0 "+e.Text, []string{member}
 	case tracking.VerdictFailed:
 		e.Text = "has not served a request successfully for 15s"
 		e.After = tracking.Traffic{Seconds: 16, Requests: 1630, Failed: 1630}
