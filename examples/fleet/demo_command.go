@@ -47,7 +47,8 @@ func demoCommand() *cobra.Command {
 			if d.size < 3 || d.size > 50 {
 				return fmt.Errorf("--members %d: a demo has 3 to 50", d.size)
 			}
-			if d.broken = strings.ToUpper(d.broken); d.broken != "" && d.broken != breakStart && d.broken != breakErrors {
+			d.broken = strings.ToUpper(d.broken)
+			if d.broken != "" && d.broken != breakStart && d.broken != breakErrors {
 				return fmt.Errorf("--break %s: use %s or %s", d.broken, breakErrors, breakStart)
 			}
 			if d.Out = cmd.OutOrStdout(); d.json {

@@ -58,8 +58,8 @@ var breaks = map[string]breakage{
 	breakErrors: {
 		does:  "the new version is ready, but answers every read and write with 500",
 		fails: "it answers every read and write with 500",
-		promise: "Canary analysis rolls the first member back, and the run fails with the evidence. No other member is\n" +
-			"changed, clients that retry on another member succeed, and no acknowledged write is lost.",
+		promise: "Canary analysis rolls the first member back, and the run fails with the evidence. No other\n" +
+			"member is changed, clients that retry elsewhere succeed, and no acknowledged write is lost.",
 		spoil: spoil.Errors, least: 3, judge: (*demo).judgeErrors,
 	},
 	"LEADER": {

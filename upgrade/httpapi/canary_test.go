@@ -72,17 +72,20 @@ func TestPageShowsCanaryAnalysis(t *testing.T) {
 	}{
 		{"failed", "waits", "Upload a release, Retry, Dismiss", 28,
 			[]string{"On m3, 1.1.0 has not served", "0.1% → 100%", "12 ms → none", "10 min before", "16 s after"}},
-		{"passed", "good", "Upload a release, Roll back, Commit, Dismiss", 32, []string{"was judged by", "12 ms → 11 ms"}},
+		{"passed", "good", "Upload a release, Roll back, Commit, Dismiss", 32,
+			[]string{"was judged by", "12 ms → 11 ms"}},
 		{"idle", "good", "Upload a release, Roll back, Commit, Dismiss", 0, []string{"there was no traffic"}},
 		{"alarm", "bad", "Roll back, Upload a release, Dismiss", 13,
 			[]string{"Canary analysis raised an alarm", "rejects <b>most</b> requests", "rejected (4xx)"}},
 		{"held", "bad", "Roll back now, Resume, Cancel", 36,
-			[]string{"has paused the upgrade", "0.1% → 5.2%", "done, but degraded", "Next: cancel and roll back to 1.0.0"}},
+			[]string{"has paused the upgrade", "0.1% → 5.2%", "done, but degraded",
+				"Next: cancel and roll back to 1.0.0"}},
 	} {
 		f.show(canaryStates()[c.state])
 		b.Says(c.says...)
 		if got := strings.Join(b.Buttons(), ", "); got != c.buttons || b.Tone() != c.tone {
-			t.Errorf("%s: the tone is %s with the buttons %s, want %s with %s", c.state, b.Tone(), got, c.tone, c.buttons)
+			t.Errorf("%s: the tone is %s with the buttons %s, want %s with %s", c.state, b.Tone(), got,
+				c.tone, c.buttons)
 		}
 		if n := browsertest.Eval[int](b, "document.querySelectorAll('.plot > div > div').length"); n != 3*c.bars {
 			t.Errorf("%s: the charts have %d bars, want 3 x %d", c.state, n, c.bars)

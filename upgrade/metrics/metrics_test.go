@@ -34,8 +34,9 @@ var busy = Config{
 		Feed: &api.StatusFeed{Policy: api.FeedPolicy{Mode: "install"}, Latest: "1.3.0", Expires: at(12), Withdrawn: "1.1.0 was withdrawn",
 			Waiting: &tracking.Waiting{Reason: "TooYoung"}, Problem: &tracking.Waiting{Reason: "FeedExpired", Since: at(13)}},
 		Analysis: &tracking.Analysis{Version: "1.1.0", Verdict: tracking.VerdictDegraded,
-			Before: tracking.Traffic{Seconds: 600, Requests: 1000, Failed: 1, Rejected: 20, Latency: 12 * time.Millisecond},
-			After:  tracking.Traffic{Seconds: 16, Requests: 40, Failed: 30, Rejected: 10}},
+			Before: tracking.Traffic{Seconds: 600, Requests: 1000, Failed: 1, Rejected: 20,
+				Latency: 12 * time.Millisecond},
+			After: tracking.Traffic{Seconds: 16, Requests: 40, Failed: 30, Rejected: 10}},
 		MinAvailable: 2,
 		Last:         &tracking.LastWord{Took: 8200 * time.Millisecond, Away: 65 * time.Millisecond},
 		Run: tracking.Run{
@@ -137,7 +138,8 @@ run_status{status="none"} 1
 func TestCanaryWithoutTraffic(t *testing.T) {
 	got := scrape(t, Config{Source: source{Analysis: &tracking.Analysis{Verdict: tracking.VerdictNotJudged},
 		Run: tracking.Run{ID: "B", Analysis: tracking.RunAnalysis{Of: "A", Alarm: "of an earlier run"}}}})
-	if !strings.Contains(got, `verdict="not-judged"`) || strings.Contains(got, "_ratio") || strings.Contains(got, "alarm") {
+	if !strings.Contains(got, `verdict="not-judged"`) || strings.Contains(got, "_ratio") ||
+		strings.Contains(got, "alarm") {
 		t.Errorf("want a verdict, but no ratio and no alarm:\n%s", got)
 	}
 }

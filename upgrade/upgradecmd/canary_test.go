@@ -15,15 +15,18 @@ import (
 // analyzed returns the analysis of a member for a verdict. A degraded member has raised the alarm.
 func analyzed(member, verdict string) *api.StatusAnalysis {
 	a := &api.StatusAnalysis{Evidence: tracking.Analysis{Member: member, Version: "4.12.0", Verdict: verdict, At: begun,
-		Before: tracking.Traffic{Seconds: 600, Requests: 61200, Failed: 58, Rejected: 300, Latency: 12 * time.Millisecond},
-		After:  tracking.Traffic{Seconds: 60, Requests: 5952, Failed: 4, Rejected: 31, Latency: 9400 * time.Microsecond}}}
+		Before: tracking.Traffic{Seconds: 600, Requests: 61200, Failed: 58, Rejected: 300,
+			Latency: 12 * time.Millisecond},
+		After: tracking.Traffic{Seconds: 60, Requests: 5952, Failed: 4, Rejected: 31,
+			Latency: 9400 * time.Microsecond}}}
 	switch e := &a.Evidence; verdict {
 	case tracking.VerdictPending:
 		e.Text = "is being compared with the previous binary"
 	case tracking.VerdictPassed:
 		e.Text = "was judged by 5952 requests"
 	case tracking.VerdictNotJudged:
-		e.Text, e.Before, e.After = "was not judged: there was no traffic", tracking.Traffic{}, tracking.Traffic{Seconds: 10}
+		e.Text = "was not judged: there was no traffic"
+		e.Before, e.After = tracking.Traffic{}, tracking.Traffic{Seconds: 10}
 	case tracking.VerdictDegraded:
 		e.Text, e.After.Failed, e.After.Latency = "fails 5.2% of its requests, up from 0.1%", 310, 1300*time.Millisecond
 		a.Alarm, a.Degraded = "on "+member+", 4.12.0 "+e.Text, []string{member}
@@ -128,7 +131,8 @@ func TestCanaryInTheHistory(t *testing.T) {
 
 func TestGoldenCanaryOfALargeFleet(t *testing.T) {
 	s := crowd{n: 1000, waves: "1,5%,25%"}.status("working", 1, 0, false)
-	s.Analysis, s.Paused = analyzed("m2", tracking.VerdictDegraded), &api.StatusPaused{By: "canary analysis", Since: begun}
+	s.Analysis = analyzed("m2", tracking.VerdictDegraded)
+	s.Paused = &api.StatusPaused{By: "canary analysis", Since: begun}
 	s.Analysis.Held = true
 	v := term.View{Width: 80, Height: 24, Brief: true, Now: begun, Loc: time.UTC,
 		Hint: func(words ...string) string { return "provd upgrade " + strings.Join(words, " ") }}

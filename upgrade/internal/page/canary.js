@@ -19,7 +19,8 @@ const measures = [
 function chart({ name, floor, format, parts }, periods) {
   const sum = stack => Object.values(stack || {}).reduce((a, b) => a + b, 0)
   const [was, is] = periods.map(t => parts(t, t.seconds)).map(stack => stack ? format(sum(stack)) : 'none')
-  const sides = periods.map(t => (t.series?.length ? t.series : [t]).map((p, _, all) => parts(p, t.seconds / all.length)))
+  const sides = periods.map(t => (t.series?.length ? t.series : [t])
+    .map((p, _, all) => parts(p, t.seconds / all.length)))
   const top = Math.max(floor, ...sides.flat().map(sum))
   const bar = stack => make('div', { title: stack ? format(sum(stack)) : '' },
     ...Object.entries(stack || {}).filter(([, value]) => value > 0).map(([className, value]) => {
@@ -29,7 +30,7 @@ function chart({ name, floor, format, parts }, periods) {
     }))
   return make('div', {}, text('h3', name, 'dim'), make('p', { className: 'figures' }, text('span', was, 'dim'),
     text('span', ' → ', 'dim'), text('strong', is)),
-    make('div', { className: 'plot', role: 'img', ariaLabel: name + ': ' + was + ' before the restart, ' + is + ' after it' },
+    make('div', { className: 'plot', role: 'img', ariaLabel: `${name}: ${was} before the restart, ${is} after it` },
       text('span', format(top)), ...sides.map(side => make('div', {}, ...side.map(bar)))),
     make('p', { className: 'axis' }, text('span', span(periods[0].seconds) + ' before'), text('strong', 'restart'),
       text('span', span(periods[1].seconds) + ' after')))

@@ -18,8 +18,9 @@ function stateOf(m) {
   if (m.on_trial) return ['still on trial', 'calm']
   if (s.status.startsWith('stag')) return m.holds ? ['✓ has the release', 'good'] : [m.message || 'fetching the release', 'dim']
   if (s.status === 'none') return [m.previous ? 'healthy, keeps ' + m.previous : 'healthy', 'dim']
+  if (m.state === 'done' && s.analysis?.degraded?.includes(m.id)) return ['! done, but degraded', 'waits']
   switch (m.state) {
-    case 'done': return status.analysis?.degraded?.includes(m.id) ? ['! done, but degraded', 'waits'] : ['✓ done' + (m.took_seconds ? ' in ' + span(Math.ceil(m.took_seconds)) : '')
+    case 'done': return ['✓ done' + (m.took_seconds ? ' in ' + span(Math.ceil(m.took_seconds)) : '')
       + (m.away_seconds ? ', down ' + (m.away_seconds < 10 ? +m.away_seconds.toFixed(2) + ' s' : span(m.away_seconds)) : ''), 'good']
     case 'failed': return [m.reason === 'PutBack' ? '✕ failed, rolled back to ' + named(m.version) : '✕ failed', 'bad']
     case 'skipped': return [m.message || (m.version === s.run?.to ? 'already up to date' : 'skipped'), 'dim']

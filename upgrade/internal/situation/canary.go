@@ -29,7 +29,8 @@ func (m *moment) canaryFindings() (all []Finding) {
 	case a.Alarm != "":
 		add(Critical, a.Degraded, "Canary analysis raised an alarm", a.Alarm)
 	case len(a.Degraded) > 0:
-		add(Warning, a.Degraded, version+" is degraded on "+names(a.Degraded), "Too few members are affected for an alarm")
+		add(Warning, a.Degraded, version+" is degraded on "+names(a.Degraded),
+			"Too few members are affected for an alarm")
 	}
 	if len(a.Deferred) > 0 && Working(m.Status) {
 		add(Warning, a.Deferred, names(a.Deferred)+" failed canary analysis and rolled back",

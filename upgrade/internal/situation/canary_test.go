@@ -20,11 +20,12 @@ func TestCanaryAnalysis(t *testing.T) {
 		edit func(*api.Status)
 		want string // state, severity and leading topic; then the steps
 	}{
-		"passed":             {func(*api.Status) {}, "ok ok run; commit; rollback"},
-		"alarm":              {alarm, "ok critical canary; check the log of m1; rollback"},
-		"alarm, no members":  {func(s *api.Status) { s.Analysis.Alarm = "degraded" }, "ok critical canary; rollback"},
-		"held":               {held, "paused critical canary; rollback --now; resume"},
-		"held, irreversible": {func(s *api.Status) { held(s); s.Rollback.To = "" }, "paused critical canary; cancel; resume"},
+		"passed":            {func(*api.Status) {}, "ok ok run; commit; rollback"},
+		"alarm":             {alarm, "ok critical canary; check the log of m1; rollback"},
+		"alarm, no members": {func(s *api.Status) { s.Analysis.Alarm = "degraded" }, "ok critical canary; rollback"},
+		"held":              {held, "paused critical canary; rollback --now; resume"},
+		"held, irreversible": {func(s *api.Status) { held(s); s.Rollback.To = "" },
+			"paused critical canary; cancel; resume"},
 		"overruled": {func(s *api.Status) { held(s); s.Paused = nil },
 			"working critical canary; status --watch; rollback --now"},
 		"few degraded": {func(s *api.Status) { s.Analysis.Degraded = []string{"m1"} },
@@ -33,11 +34,13 @@ func TestCanaryAnalysis(t *testing.T) {
 			"working warning canary; status --watch; rollback --now"},
 		"failed": {func(s *api.Status) {
 			reason := "PutBack"
-			s.Status, s.Run.Reason, s.Actions, s.Analysis.Evidence.Verdict = "failed", &reason, []string{"retry"}, "failed"
+			s.Status, s.Run.Reason, s.Actions = "failed", &reason, []string{"retry"}
+			s.Analysis.Evidence.Verdict = tracking.VerdictFailed
 		}, "failed warning run; FILE; retry --skip-check failed-before; " +
 			"retry --skip-check failed-before --skip-check canary-analysis; unstage"},
-		"held back": {func(s *api.Status) { s.Feed = &api.StatusFeed{Waiting: &tracking.Waiting{Reason: "TriedBefore"}} },
-			"ok warning feed; commit; rollback"},
+		"held back": {func(s *api.Status) {
+			s.Feed = &api.StatusFeed{Waiting: &tracking.Waiting{Reason: "TriedBefore"}}
+		}, "ok warning feed; commit; rollback"},
 	} {
 		s := upgraded(5)
 		s.Analysis = &api.StatusAnalysis{}

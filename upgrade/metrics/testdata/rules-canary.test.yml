@@ -26,4 +26,5 @@ tests:
     exp_alerts:
     - exp_labels: {job: kvd, severity: warning}
       exp_annotations:
-        summary: "kvd: a release is held back, because it failed, was rolled back or was cancelled. Next: upgrade available"
+        summary: >-
+          kvd: a release is held back, because it failed, was rolled back or was cancelled. Next: upgrade available
