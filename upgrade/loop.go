@@ -28,6 +28,7 @@ func (o *Orchestrator) Run(ctx context.Context) error {
 	o.announce()
 	defer o.binaries.Lock()()
 	o.started.Trial.Runs()
+	o.started.LeaveSignals()
 	defer o.started.Trial.End()
 	defer o.staging.Close()
 	defer o.life.Begin(ctx)()

@@ -217,6 +217,7 @@ func (s *Started) AskedToEnd() { s.complete().AskedToEnd() }
 // is not done by then, the server ends for another reason, and ctx has no effect any
 // more.
 func (s *Started) AskedToEndBy(ctx context.Context) (stop func()) {
+	s.complete().LeaveSignals()
 	return s.complete().AskedToEndBy(ctx)
 }
 

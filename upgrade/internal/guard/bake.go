@@ -21,25 +21,32 @@ func (s *Started) IsServer() bool { return !s.beside }
 // Ending reports whether this process was asked to end.
 func (s *Started) Ending() bool { return s.ending.Load() }
 
-// startBaking counts the crash before this start, if there was one, and rolls back if that was one too many. It
-// reports whether the start is one in a bake time.
-func (s *Started) startBaking() (bool, error) {
-	if j := s.Ledger.Now(); !j.Bake.Watches(s.Identity.Version) || !j.Bakes() {
-		return false, nil
+// startServing is the start of a binary that is not on trial. In a bake time it counts the crash before this start,
+// if there was one, and rolls back if that was one too many. It reports whether the start was counted.
+func (s *Started) startServing() (bool, error) {
+	j := s.Ledger.Now()
+	if !j.Bake.Watches(s.Identity.Version) || !j.Bakes() {
+		return s.countRelapse(), nil
 	}
 	if s.beside = s.Lock.Besides(); s.beside {
 		return false, nil
 	}
-	if !s.begun {
-		err := s.Ledger.Note(func(j *journal.Journal) {
-			if j.Bake.Running {
+	counted, err := s.heedStop(), error(nil)
+	if exec := s.continues(j.Bake.Process); !s.begun {
+		if exec {
+			stopWatchdog(j.Bake.Watcher)
+		}
+		err = s.Ledger.Note(func(j *journal.Journal) {
+			if j.Bake.Running && !exec {
 				j.Bake.Crashes++
 			}
-			j.Bake.Running = true
+			if j.Bake.Running, j.Bake.Process = true, s.ProcessID; !s.Life.Watched() {
+				j.Bake.Watcher = 0
+			}
 		})
-		if err != nil {
-			return false, fmt.Errorf("upgrade: count this start: %w", err)
-		}
+	}
+	if counted(); err != nil {
+		return false, fmt.Errorf("upgrade: count this start: %w", err)
 	}
 	why, err := s.FailBake(context.Background())
 	if why != "" {
@@ -115,7 +122,9 @@ func (s *Started) UndoBakeFailure(cause error) error {
 
 // stopBaking notes that this process ends on request. If that cannot be written, it counts as a crash.
 func (s *Started) stopBaking() {
-	if s.Baking() {
+	if b := s.Ledger.Now().Setback; s.Baking() {
 		_ = s.Ledger.Edit(func(j *journal.Journal) { j.Bake.Running = false })
+	} else if b.Monitors(s.Identity.Version, journal.Crashes) && b.Process == s.ProcessID {
+		_ = s.Ledger.Edit(func(j *journal.Journal) { j.Setback.Running = false })
 	}
 }

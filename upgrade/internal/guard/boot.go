@@ -33,6 +33,8 @@ type Started struct {
 	At       time.Time
 	Booted   bool // by Boot: Program is the executable of this process
 
+	ProcessID string // outlasts an exec; "" for a simulated process
+
 	UpgradedFrom            string
 	PutBackFrom, PutBackWhy string
 	Stuck                   string
@@ -49,6 +51,7 @@ type Started struct {
 
 	beside    bool        // another process of this binary is the server, in its bake time
 	ending    atomic.Bool // it was asked to end
+	unheed    func()      // ends heedStop; may be nil
 	noWayBack atomic.Bool // NoWayBack has succeeded
 
 	joining   atomic.Bool   // it is in a fleet, and has not used the record yet
@@ -81,7 +84,7 @@ func Boot(id Identity, back Back) (*Started, error) {
 	s.Back = back
 	p, err := program.Find()
 	if err == nil {
-		s.Rights, s.Booted = RightsOf(p), true
+		s.Rights, s.Booted, s.ProcessID = RightsOf(p), true, processID()
 		s.holdProgram(p)
 		host.AwaitStart(p)
 		untilBoot.end(p)
@@ -141,7 +144,7 @@ func (s *Started) BootAs(p program.Program) error {
 	}
 	switch f.Recovery() {
 	case journal.StartServes:
-		_, err = s.startBaking()
+		_, err = s.startServing()
 	case journal.StartOnTrial:
 		s.UpgradedFrom, s.unreached = j.OldVersion, j.Unreached
 		s.Program = p.WithDigest(j.New) // to read it takes the time of a core from the clients that have waited
@@ -163,8 +166,9 @@ func (s *Started) BootAs(p program.Program) error {
 		s.Stuck = why(j, unfit) + ", and " + f.NoWay()
 		_ = durable.SyncDir(p.Dir()) // this start is not counted, which makes the program stay where it is
 	case journal.StartReturned:
+		s.countRelapse()
 		// Written once Run is called: a start that dies before has told nobody.
-		s.Ledger.Settle(j.Returned(s.keepsTarget(j)))
+		s.Ledger.Settle(s.Ledger.Now().Returned(s.keepsTarget(j)))
 		s.PutBackFrom, s.PutBackWhy = j.NewVersion, j.Why
 	}
 	if t := j.Tell; t != nil && t.To == s.Identity.Version {

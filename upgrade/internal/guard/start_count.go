@@ -56,7 +56,7 @@ func Begin(id Identity, back Back) {
 		return
 	}
 	s := NewStarted(id)
-	s.Back = back
+	s.Back, s.ProcessID = back, processID()
 	s.Lock, _ = host.Hold(p)
 	host.AwaitStart(p)
 	s.BeginAs(p)
@@ -81,7 +81,8 @@ func guards(args []string) (p program.Program, j journal.Journal, guarded bool) 
 	if err == nil {
 		j, err = journal.Load(p)
 	}
-	return p, j, err == nil && (!j.Confirmed && j.Guard.OfServer(args) || j.Bake.OfServer(args))
+	relapse := j.Setback.Symptom == journal.Crashes && j.LastGuard.OfServer(args)
+	return p, j, err == nil && (!j.Confirmed && j.Guard.OfServer(args) || j.Bake.OfServer(args) || relapse)
 }
 
 // BeginAs is the part of begin that tests call with a program of their own.
@@ -105,7 +106,11 @@ func (s *Started) begins() bool {
 	}
 	switch f.Recovery() {
 	case journal.StartServes:
-		if counted, _ := s.startBaking(); !counted {
+		if counted, _ := s.startServing(); !counted {
+			return false
+		}
+	case journal.StartReturned:
+		if !s.countRelapse() {
 			return false
 		}
 	case journal.StartOnTrial:

@@ -51,6 +51,7 @@ const (
 // reportBoot tells the watcher, if there is one, that this program has come to Boot,
 // and whether it is on trial or in its bake time.
 func (s *Started) reportBoot() {
+	endProbeSignals()
 	if s.UpgradedFrom == "" && !s.Baking() {
 		s.Life.Over()
 		return

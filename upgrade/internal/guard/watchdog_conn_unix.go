@@ -120,9 +120,6 @@ func (k *Link) end() {
 func (l *WatchdogConn) inherit() {
 	fd, watcher, ok := inheritedLink()
 	startup.Unsetenv(LifeEnv)
-	if end := heeded.Load(); end != nil {
-		(*end)()
-	}
 	if ok {
 		unix.CloseOnExec(fd)
 		l.Set(NewLink(fd, watcher))

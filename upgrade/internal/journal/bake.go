@@ -26,6 +26,8 @@ type Bake struct {
 	Watcher int  `json:"watcher,omitempty"` // the process that the server has started to watch it
 	Crashes int  `json:"crashes,omitempty"`
 
+	Process string `json:"process,omitempty"` // that has set Running: its next start is an exec, and no crash
+
 	// Why the machine may not go back. A start cannot ask the application, so the running server keeps NoWay up to
 	// date. Barred is what a start has found itself, and stays.
 	NoWay  string `json:"no_way,omitempty"`

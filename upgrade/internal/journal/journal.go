@@ -191,9 +191,7 @@ func (j *Journal) Accept() {
 	j.Signed = j.Signed || j.NewSigned
 	// One that was put back here, tried again and accepted is as good as any.
 	j.Failed = slices.DeleteFunc(slices.Clone(j.Failed), func(f FailedProgram) bool { return f.Program == j.New })
-	if j.Setback.Version == j.NewVersion {
-		j.Setback = Setback{}
-	}
+	j.acceptAfterSetback()
 }
 
 // Closed is the journal with nothing of a turn in it.

@@ -17,6 +17,12 @@ const (
 	Crashes = "crashes"
 )
 
+// The first try of an excused release and its automatic retries are MaxTries in all, RetryGap apart.
+const (
+	MaxTries = 3
+	RetryGap = 24 * time.Hour
+)
+
 // A Setback is the last automatic rollback on this machine. The previous binary is monitored afterwards, and the
 // release is excused if that binary fails in the same way. A binary that drops this field leaves the release barred.
 type Setback struct {
@@ -88,7 +94,21 @@ func (j *Journal) NoteReturn() {
 	}
 }
 
+// acceptAfterSetback is the part of Accept that concerns Setback.
+func (j *Journal) acceptAfterSetback() {
+	if j.Setback.Version == j.NewVersion {
+		j.Setback = Setback{}
+	} else if !j.IsRollback() { // New is not the previous binary
+		j.Setback.Symptom = ""
+	}
+}
+
 // Monitors reports whether a binary of that version is monitored for symptom.
 func (b Setback) Monitors(version, symptom string) bool {
 	return b.Symptom == symptom && b.Version != version
+}
+
+// Retries reports whether this machine, on its own, gives version another try.
+func (b Setback) Retries(version string) bool {
+	return b.Version == version && b.Excused && b.Repeats+1 < MaxTries
 }

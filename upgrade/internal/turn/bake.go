@@ -24,7 +24,8 @@ func (t *Trial) newBake(ctx context.Context, own tracking.Turn, r tracking.Run) 
 		Run: r.Chain(), Version: t.Started.Identity.Version, Program: archive.Digest(own.Digest),
 		Time: length, Left: length, Lapses: time.Now().Add(length + bake.Grace).UTC(),
 		Limit: cmp.Or(max(t.c.Limits.StartLimit, 0), 3), ArgsSum: journal.SumArgs(t.Started.Start.Args),
-		WasReady: j.WasReady || !health.Waives(r), Running: true, NoWay: t.c.Checker.NoWayBack(ctx),
+		WasReady: j.WasReady || !health.Waives(r), Running: true, Process: t.Started.ProcessID,
+		NoWay: t.c.Checker.NoWayBack(ctx),
 	}
 }
 
