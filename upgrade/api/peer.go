@@ -49,6 +49,16 @@ type PeerReport struct {
 	Failed []string    `json:"failed,omitempty"` // versions that were put back on its machine
 	Bake   *StatusBake `json:"bake,omitempty"`
 	Feed   *PeerFeed   `json:"feed,omitempty"` // nil if it follows none
+
+	Setback PeerSetback `json:"setback,omitzero"`
+}
+
+// A PeerSetback is the last automatic rollback of a member.
+type PeerSetback struct {
+	Version string    `json:"version"` // that was rolled back
+	At      time.Time `json:"at"`
+	Excused bool      `json:"excused,omitempty"` // the previous binary has failed in the same way
+	Pending bool      `json:"pending,omitempty"` // that may be about to show
 }
 
 // A PeerFeed is what a member knows of the feed.

@@ -9,6 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
@@ -22,6 +24,7 @@ type scene struct {
 	*enginetest.Cluster
 	faults  sync.Map // "unready MEMBER", "unreadable MEMBER", "record"
 	notices chan string
+	log     logBuffer
 }
 
 var three = []string{"m1", "m2", "m3"}
@@ -38,7 +41,7 @@ func play(t *testing.T, ids []string, story func(*testing.T, *scene)) {
 		s := &scene{notices: make(chan string, 100)}
 		s.Cluster = enginetest.NewClusterWith(t, func(c *upgrade.Config) {
 			id := string(c.Cluster.Self())
-			c.BakeTime = time.Hour
+			c.BakeTime, c.Logger = time.Hour, hclog.New(&hclog.LoggerOptions{Output: &s.log})
 			c.Notify = func(_ context.Context, n upgrade.Notice) error {
 				if n.Run == "" {
 					s.notices <- n.Text
@@ -120,8 +123,9 @@ func TestPasses(t *testing.T) {
 			s.faults.Store("unready m1", true)
 			s.after(4 * time.Minute)
 			s.faults.Clear()
+			s.after(5 * time.Minute)
 		}
-		s.after(40 * time.Minute)
+		s.after(20 * time.Minute)
 		if b := s.At("m2").Snapshot().Bake; b != nil {
 			t.Errorf("it still bakes: %+v", b)
 		}

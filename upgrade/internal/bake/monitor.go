@@ -112,7 +112,14 @@ func (m *Monitor) edit(b journal.Bake, change func(*journal.Bake)) {
 
 // Run watches until ctx is done.
 func (m *Monitor) Run(ctx context.Context) {
+	var comparing sync.WaitGroup
+	defer comparing.Wait()
+	var compared time.Time
 	for ctx.Err() == nil {
+		if b := m.c.Started.Ledger.Now().Setback; !b.At.Equal(compared) {
+			compared = b.At
+			comparing.Go(func() { m.compare(ctx) })
+		}
 		if b := m.bake(); b.Active() && m.c.Started.IsServer() {
 			m.watch(ctx, b)
 			continue
@@ -135,7 +142,8 @@ type spell struct {
 func (m *Monitor) watch(ctx context.Context, first journal.Bake) {
 	tick, patience := min(max(first.Time/20, 50*time.Millisecond), maxTick), min(first.Time/2, maxUnhealthy)
 	var ill spell
-	last, faulty := time.Now(), false
+	recent := tally{window: 2 * patience}
+	last, faulty, flapped := time.Now(), false, false
 	for n := 0; ctx.Err() == nil; n++ {
 		j, passed := m.c.Started.Ledger.Now(), min(time.Since(last), 3*maxTick) // the process may have been frozen
 		last = time.Now()
@@ -150,12 +158,21 @@ func (m *Monitor) watch(ctx context.Context, first journal.Bake) {
 			m.count(b, passed)
 			m.probe(ctx, b, &ill, passed)
 			fault := m.fault(b, ill, patience)
-			if faulty != (fault != "") {
-				faulty, n = !faulty, 0
+			flapping := ""
+			// The margin of a tick lets an unbroken spell become a fault first.
+			if recent.add(ill.cause, passed) > patience+tick {
+				flapping = fmt.Sprintf("%s was not ready on %s for more than half of the last %v: %v",
+					b.Version, m.c.Self, recent.window, recent.cause)
+			}
+			if faulty != (fault != "") || flapped != (flapping != "") {
+				faulty, flapped, n = fault != "", flapping != "", 0
+			}
+			if b.Failed == "" {
+				m.noteUnready(ill, patience)
 			}
 			// At first a fault is judged at every tick: just after a start, the record or the members may not answer yet.
 			if n%slowTicks == 0 || faulty && n < slowTicks {
-				m.judge(ctx, fault, ill.all >= patience && ill.recorded < patience)
+				m.judge(ctx, fault, flapping, ill.all >= patience && ill.recorded < patience)
 			}
 			m.notify(ctx)
 			// A spell that has begun in time is followed to its end.
@@ -250,6 +267,8 @@ func (m *Monitor) finish(b journal.Bake) {
 	}
 	if b.Alarm == "" {
 		m.c.Log.Info("bake.passed", "run", b.Run, "version", b.Version, "crashes", b.Crashes)
+	} else if b.Failed == "" {
+		m.c.Log.Warn("the bake time has ended with an alarm", "run", b.Run, "version", b.Version, "alarm", b.Alarm)
 	}
 	m.edit(b, func(b *journal.Bake) {
 		if b.Over = true; b.Failed == "" {

@@ -20,8 +20,9 @@ import (
 const judgeTimeout = 2 * time.Minute
 
 // judge brings the alarm up to date, and asks for a rollback if the release has failed. fault is why it has here; ""
-// if it has not. With outage, the record was not readable for long enough to blame the release.
-func (m *Monitor) judge(ctx context.Context, fault string, outage bool) {
+// if it has not. flapping only raises the alarm. With outage, the record was not readable for long enough to blame
+// the release.
+func (m *Monitor) judge(ctx context.Context, fault, flapping string, outage bool) {
 	ctx, cancel := wait.Within(ctx, judgeTimeout)
 	defer cancel()
 	b := m.bake()
@@ -38,6 +39,8 @@ func (m *Monitor) judge(ctx context.Context, fault string, outage bool) {
 	}
 	outcome := ""
 	switch noWay := cmp.Or(b.NoWay, b.Barred); {
+	case fault == "" && flapping != "":
+		fault, outcome = flapping, "it is not rolled back, because it is ready in between"
 	case fault == "" || !b.Active():
 	case noWay != "" && b.Failed == "" && !m.needsArchive(b):
 		outcome = "it is not rolled back: " + noWay
