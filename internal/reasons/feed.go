@@ -60,8 +60,8 @@ const (
 	TooYoung = "TooYoung" // Wait, or install it with `latest`.
 	// The maintenance window is closed. [feed]
 	OutsideWindow = "OutsideWindow" // Wait, or run `start`.
-	// An automatic upgrade started less than a day ago, and is not committed. [feed]
-	DailyLimit = "DailyLimit" // Wait, or run `commit`.
+	// An uncommitted automatic upgrade started less than a day ago, or a rolled-back release awaits its retry. [feed]
+	DailyLimit = "DailyLimit" // Wait, or follow the advice in the message: `commit` or `latest`.
 	// The members run different versions, so automatic updates are suspended. [feed]
 	MixedVersions = "MixedVersions" // Use `retry`, `latest` or `rollback`.
 	// A member is downloading a release.

@@ -19,6 +19,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
+const retryFlag = "retry-rolled-back"
+
 func (t *tree) auto() *cobra.Command {
 	cmd := leaf("auto [off|notify|download|install]", "Show or set the automatic update policy",
 		`Show or replace the cluster's update policy. Omitted flags are reset to their
@@ -30,8 +32,10 @@ terminal, download and install also ask for confirmation.
   download  also stage the newest release that the flags allow
   install   also install it in the window, at most once a day, with a bake time
 
-Automatic updates never commit, downgrade, retry a rolled-back release, ignore a
-failed check, or replace a binary owned by a package manager or container image.
+Automatic updates never commit, downgrade, ignore a failed check, or replace a
+binary owned by a package manager or container image. After an automatic
+rollback, a release gets two more tries, a day apart, only if the previous
+binary failed in the same way, or with --retry-rolled-back.
 The default bake time is the server's, or 1h. "status" explains delays.`)
 	f := cmd.Flags()
 	f.String("window", "", "maintenance window, such as 'Sat,Sun 02:00 2h Europe/Berlin' (default: any time)")
@@ -39,6 +43,7 @@ The default bake time is the server's, or 1h. "status" explains delays.`)
 	f.String("only", "", "largest version change: patch, minor or major (default: minor; patch before 1.0)")
 	f.String("channel", "", "channel to follow in addition to stable, such as beta")
 	f.Float64("wariness", 0, "position in a phased rollout, from 0 (first) to 1 (last) (default: varies by release)")
+	f.Bool(retryFlag, false, "with install: retry a release twice, a day apart, after any automatic rollback")
 	_ = cmd.RegisterFlagCompletionFunc("only", cli.Fixed("patch", "minor", "major"))
 	cmd.ValidArgsFunction = cli.Fixed(api.AutoOff, api.AutoNotify, api.AutoDownload, api.AutoInstall)
 	cmd.RunE = t.verb(false, runAuto)
@@ -90,6 +95,7 @@ func policyFlags(cmd *cobra.Command, run rollout.Options) (p api.FeedPolicy, err
 			return p, usagef("--wariness is from 0 to 1")
 		}
 	}
+	p.RetryRolledBack, _ = cmd.Flags().GetBool(retryFlag)
 	p.BakeTime, p.Rollout = run.BakeTime, run.Rollout
 	p.MinAge, err = cli.FlagSpan(cmd, "min-age")
 	return p, err
@@ -121,6 +127,9 @@ func (s *session) confirmPolicy(ctx context.Context, c client, next api.FeedPoli
 	}
 	if !slices.Contains([]string{"", "stable", now.Feed.Policy.Channel}, next.Channel) {
 		changes = append(changes, "adds --channel "+term.Quote(next.Channel))
+	}
+	if next.RetryRolledBack && !now.Feed.Policy.RetryRolledBack {
+		changes = append(changes, "adds --"+retryFlag)
 	}
 	if len(changes) > 0 {
 		s.warn("the new policy " + strings.Join(changes, "; ") + ". Omitted flags are reset to their defaults.")

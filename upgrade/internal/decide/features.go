@@ -18,6 +18,7 @@ const (
 	FeatureBake          = "bake"           // it obeys Rules.BakeTime
 	FeatureWaves         = "waves"          // it obeys Rules.Rollout, and can have its turn beside others
 	FeatureFleetRollback = "fleet-rollback" // it rolls back by the fleet's archive, and obeys FleetState.Retracted
+	FeatureRetry         = "retry"          // it obeys FeedPolicy.RetryRolledBack
 )
 
 // WavesMark is in the file of every program that has FeatureWaves, for those who cannot ask it.
@@ -28,7 +29,10 @@ const FleetRollbackMark = `json:"from_archive,`
 
 // Features returns those of this program.
 func Features() []string {
-	return []string{FeaturePauseAfter, FeatureRollbackCheck, FeatureFeed, FeatureBake, FeatureWaves, FeatureFleetRollback}
+	return []string{
+		FeaturePauseAfter, FeatureRollbackCheck, FeatureFeed, FeatureBake, FeatureWaves, FeatureFleetRollback,
+		FeatureRetry,
+	}
 }
 
 // Supports reports whether the process that wrote the last report of member has the feature. A list

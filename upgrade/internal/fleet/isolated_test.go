@@ -76,7 +76,9 @@ func TestBinaryThatNeverReadsTheRecord(t *testing.T) {
 		f.Backend.SetAway(true)
 		f.Rest(time.Minute)
 		f.Backend.SetAway(false)
-		rolledBack(f, 0)
+		if rolledBack(f, 0); !f.At("b").Journal().Setback.Excused {
+			t.Error("automatic updates would not retry it")
+		}
 	})
 	scene(t, "gains no time by restarts", func(t *testing.T) {
 		f := canary(t, cutOff)

@@ -51,7 +51,7 @@ func (m *Member) Observe(v *decide.View) {
 // keepPresence brings the presence up to date until ctx is done. The loop writes it.
 func (m *Member) keepPresence(ctx context.Context) {
 	var asked time.Time
-	told := ""
+	told, due := "", false
 	for began := time.Now(); ctx.Err() == nil; {
 		v, pause := m.lastView(), presenceInterval
 		m.mu.Lock()
@@ -65,6 +65,10 @@ func (m *Member) keepPresence(ctx context.Context) {
 			pause = min(pause, max(time.Since(began)/4, health.MaxAge/5))
 		}
 		m.refresh(ctx)
+		if b := m.started.Ledger.Now().Setback; due != (b.Excused && time.Since(b.At) >= journal.RetryGap) {
+			due = !due
+			m.Record.Wake() // an idle loop would not notice that it may catch up again
+		}
 		if why := v.Outdated(); why != "" && why != told && m.Notices.Send(ctx, outdated(v)) {
 			told = why
 		}
@@ -126,6 +130,8 @@ func (m *Member) judgeSuspect(reached bool) {
 	_ = m.started.Ledger.Note(func(j *journal.Journal) { // the next change writes it too
 		if reached && j.New != j.Fleet.Suspect.Program { // or else a crash has prevented the rollback
 			j.Blame(j.Fleet.Suspect)
+		} else if !reached {
+			j.Excuse(j.Fleet.Suspect.Version)
 		}
 		j.Fleet.Suspect = journal.FailedProgram{}
 	})

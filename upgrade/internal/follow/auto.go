@@ -37,10 +37,10 @@ func (f *Follower) lead(ctx context.Context, s *survey) error {
 	case obstacle != nil && s.now.Before(obstacle.Until):
 		return nil
 	case step.start:
-		err = f.start(ctx, s.shared.policy.Rollout)
+		err = f.start(ctx, s.shared.policy.Rollout, s.skips(step.release.Version))
 	default:
 		if !s.staged() { // or else that was checked before, and its faults are no reason to leave its successor alone
-			_, err = f.cleared(ctx)
+			_, err = f.cleared(ctx, s.skips(step.release.Version))
 		}
 		if err == nil {
 			_, err = f.request(ctx, s, *step.release, job{FeedDownload: api.FeedDownload{By: autoBy}})
@@ -83,10 +83,15 @@ func (f *Follower) tidy(ctx context.Context, s *survey) (changed bool, err error
 			tried[version] = why
 		}
 	}
-	if s.run.Status == tracking.Working || s.unready != nil || maps.Equal(tried, s.shared.Tried) {
+	kept := maps.Clone(s.attempts)
+	maps.DeleteFunc(kept, func(version string, a attempts) bool { // a retry that runs may yet fail in its bake time
+		return tried[version] == "" && (a.Cause == 0 || !slices.Contains(s.versions, version))
+	})
+	same := maps.Equal(tried, s.shared.Tried) && maps.EqualFunc(kept, s.shared.Attempts, attempts.equal)
+	if s.run.Status == tracking.Working || s.unready != nil || same {
 		return false, nil
 	}
-	return true, f.edit(ctx, s, func(sh *shared) { sh.Tried = tried })
+	return true, f.edit(ctx, s, func(sh *shared) { sh.Tried, sh.Attempts = tried, kept })
 }
 
 // edit changes the shared value, unless somebody else has since s.
@@ -113,8 +118,8 @@ func (f *Follower) unstage(ctx context.Context, run string) error {
 }
 
 // cleared checks every member, and returns a refusal for anything that a person would have to decide.
-func (f *Follower) cleared(ctx context.Context) (api.CheckReport, error) {
-	report, err := f.c.Engine.Check(ctx, api.CheckOptions{Probe: true})
+func (f *Follower) cleared(ctx context.Context, skip []string) (api.CheckReport, error) {
+	report, err := f.c.Engine.Check(ctx, api.CheckOptions{Probe: true, Skip: skip})
 	if err != nil {
 		return report, err
 	}
@@ -134,12 +139,12 @@ func (f *Follower) cleared(ctx context.Context) (api.CheckReport, error) {
 }
 
 // start begins the run of what is staged, if it is still the step to take after all checks and a fresh poll.
-func (f *Follower) start(ctx context.Context, waves tracking.Rollout) error {
-	report, err := f.cleared(ctx)
+func (f *Follower) start(ctx context.Context, waves tracking.Rollout, skip []string) error {
+	report, err := f.cleared(ctx, skip)
 	if err != nil {
 		return err
 	}
-	plan, err := f.c.Engine.Plan(ctx, api.CheckOptions{Rollout: waves})
+	plan, err := f.c.Engine.Plan(ctx, api.CheckOptions{Rollout: waves, Skip: skip})
 	if err != nil {
 		return err
 	}
@@ -152,6 +157,8 @@ func (f *Follower) start(ctx context.Context, waves tracking.Rollout) error {
 	if !s.step().start || !s.view.Leads() || !same(report.Archive) || !same(plan.Archive) || s.shared.policy.Rollout != waves {
 		return errChanged
 	}
-	_, err = f.c.Engine.Start(ctx, api.StartOptions{By: autoBy, Plan: plan.ID, BakeTime: s.shared.policy.BakeTime, Rollout: waves})
+	_, err = f.c.Engine.Start(ctx, api.StartOptions{
+		By: autoBy, Plan: plan.ID, BakeTime: s.shared.policy.BakeTime, Rollout: waves, Skip: skip,
+	})
 	return err
 }

@@ -33,8 +33,9 @@ type facts struct {
 
 	run       tracking.Run
 	lastAuto  time.Time         // when the last automatic run began
-	tried     map[string]string // why a version is not tried again
-	versions  []string          // that run, each once
+	tried     map[string]string // what became of a version that was tried
+	attempts  map[string]attempts
+	versions  []string // that run, each once
 	platforms []string
 	floor     uint64
 	kept      bool              // a member keeps a binary to go back to
@@ -110,7 +111,7 @@ func (x *facts) forbidden(r feed.Release) *tracking.Waiting {
 	}
 	for _, step := range slices.Backward(x.newer()) {
 		if step.Required && step.Withdrawn == "" && step.Counter < r.Counter && step.Counter >= x.floor {
-			if why, tried := x.tried[step.Version]; tried {
+			if why := x.barred(step.Version); why != "" {
 				return waiting(reasons.RequiredFirst,
 					"have the maintainer withdraw "+step.Version+", or try it again: latest --version "+step.Version,
 					"%s is blocked by the required release %s, which %s", r.Version, step.Version, why)
@@ -128,7 +129,7 @@ func (x *facts) forbidden(r feed.Release) *tracking.Waiting {
 
 // unfit says why r is not what a person gets as the latest.
 func (x *facts) unfit(r feed.Release) *tracking.Waiting {
-	if why, tried := x.tried[r.Version]; tried && r.Withdrawn == "" && r.Counter >= x.floor {
+	if why := x.barred(r.Version); why != "" && r.Withdrawn == "" && r.Counter >= x.floor {
 		return waiting(reasons.TriedBefore, "wait for the next release, or name this one to try it again: latest --version "+r.Version,
 			"%s %s, and is not tried again", r.Version, why)
 	}
@@ -139,6 +140,9 @@ func (x *facts) unfit(r feed.Release) *tracking.Waiting {
 func (x *facts) held(r feed.Release) *tracking.Waiting {
 	if why := x.unfit(r); why != nil {
 		return why
+	}
+	if len(x.versions) > 1 && !slices.Contains(x.versions, r.Version) {
+		return x.mixed()
 	}
 	const byHand = "to install it now: latest"
 	p := x.shared.policy
@@ -161,7 +165,12 @@ func (x *facts) held(r feed.Release) *tracking.Waiting {
 	case old.After(x.now) && minAge(p) > 0:
 		return until(old, waiting(reasons.TooYoung, byHand, "%s was first seen less than the minimum age ago", r.Version))
 	}
-	return nil
+	return x.retryWait(r.Version)
+}
+
+func (x *facts) mixed() *tracking.Waiting {
+	return waiting(reasons.MixedVersions, "bring them to one version: retry, rollback or latest",
+		"the members run %s, so nothing is installed automatically", strings.Join(x.versions, " and "))
 }
 
 // within reports whether the step between two versions is at most only.
@@ -265,9 +274,8 @@ func (x *facts) step() step {
 	case p.Mode == api.AutoNotify, len(x.newer()) == 0, x.unusable() != nil:
 	case x.unready != nil:
 		why = x.unready
-	case len(x.versions) > 1:
-		why = waiting(reasons.MixedVersions, "bring them to one version: retry, rollback or latest",
-			"the members run %s, so nothing is installed automatically", strings.Join(x.versions, " and "))
+	case len(x.versions) > 1 && !x.resumes():
+		why = x.mixed()
 	default:
 		return x.automatic()
 	}

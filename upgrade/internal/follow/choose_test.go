@@ -169,7 +169,7 @@ func TestChecksThatStopAnAutomaticRun(t *testing.T) {
 	} {
 		words := strings.Fields(text)
 		f := New(Config{Engine: checked{check: api.Check{ID: words[0], Severity: api.Severity(words[1]), Result: api.Result(words[2])}}})
-		if _, err := f.cleared(t.Context()); (err != nil) != stops {
+		if _, err := f.cleared(t.Context(), nil); (err != nil) != stops {
 			t.Errorf("%s: %v", text, err)
 		}
 	}

@@ -33,9 +33,18 @@ func (s *survey) notices(product string, status api.StatusFeed) (all []api.Notic
 	if p := s.problem; p != nil && (p.Reason != reasons.FeedUnreachable || s.answers[s.view.Self].Feed.Failures >= maxFailures) {
 		add("feed.failing", "", p.Reason, p.Since.Format(time.DateOnly), p.Message)
 	}
+	for _, a := range s.answers {
+		if a.Setback.Pending { // the release may be about to be excused
+			return all
+		}
+	}
 	w, failed := status.Waiting, s.shared.Download != nil && s.shared.Download.Failed != nil
 	if w != nil && w.Reason == reasons.RequiredFirst && len(s.newer()) > 0 { // also in place of release.available
 		add("auto.stopped", s.newer()[0].Version, w.Reason, "", w.Message+". Next: "+w.Do)
+	} else if w != nil && w.Reason == reasons.TriedBefore {
+		if version := s.heldBack(); version != "" && acts(status.Policy) {
+			add("auto.stopped", version, w.Reason, "", w.Message+". Next: "+w.Do)
+		}
 	} else if w != nil && acts(status.Policy) && (situation.FeedBlocked(status) != nil ||
 		w == s.answers[s.view.Self].Feed.Obstacle || failed && w == s.shared.Download.Failed) {
 		add("auto.stopped", status.Latest, w.Reason, "", w.Message)

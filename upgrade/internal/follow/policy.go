@@ -40,6 +40,8 @@ func checkPolicy(p api.FeedPolicy) (err error) {
 		return errors.New("window and bake time apply to automatic runs, which require the mode install")
 	case p.Mode != api.AutoInstall && p.Rollout != tracking.Rollout{}:
 		return errors.New("waves, zones and their limits apply to automatic runs, which require the mode install")
+	case p.Mode != api.AutoInstall && p.RetryRolledBack:
+		return errors.New("retrying rolled-back releases applies to automatic runs, which require the mode install")
 	case !acts(p) && (p.Only != "" || p.MinAge != 0 || p.Wariness != nil):
 		return errors.New("largest step, minimum age and wariness apply only in the modes download and install")
 	case p.Channel != "":
@@ -73,12 +75,16 @@ func (f *Follower) SetPolicy(ctx context.Context, p api.FeedPolicy) (api.FeedPol
 	}
 	// To do less must be possible while a member is down. The record has this key by then.
 	if acts(p) || s.shared.rev == "" {
-		if err := f.c.Peers.RequireFeed(ctx, s.view); err != nil {
+		if err := f.c.Peers.RequireFeed(ctx, s.view, p); err != nil {
 			return p, err
 		}
 	}
 	err = f.update(ctx, func(sh *shared) (bool, error) {
-		sh.Policy, _ = json.Marshal(p)
+		stored := p
+		stored.RetryRolledBack, sh.RetryPolicy = false, nil
+		if sh.Policy, _ = json.Marshal(stored); p.RetryRolledBack {
+			sh.RetryPolicy = sh.Policy
+		}
 		sh.Cluster = cmp.Or(sh.Cluster, rand.Text())
 		if job := sh.Download; job.running() && (p.Mode == api.AutoOff || job.By == autoBy && !acts(p)) {
 			job.Failed = waiting(reasons.DownloadFailed, "request it again: latest", "the download was cancelled by the policy %s", p.Mode)

@@ -25,6 +25,12 @@ type shared struct {
 	Tried    map[string]string `json:"tried"` // as in facts: the history forgets
 	Download *job              `json:"download"`
 
+	Attempts map[string]attempts `json:"attempts"` // by version; earlier versions go by Tried alone
+
+	// RetryPolicy equals Policy if that has RetryRolledBack. Inside Policy, the option would turn automatic updates off
+	// after a rollback to an earlier version, which cannot read it. A policy that such a version sets cancels it.
+	RetryPolicy json.RawMessage `json:"retry_policy"`
+
 	policy     api.FeedPolicy    // off, if it cannot be read
 	unreadable *tracking.Waiting // why it cannot
 	fields     map[string]json.RawMessage
@@ -57,6 +63,7 @@ func decodeShared(data []byte) (s shared) {
 		d := json.NewDecoder(bytes.NewReader(s.Policy))
 		d.DisallowUnknownFields() // a rule of a later version must not be passed over
 		if err = d.Decode(&s.policy); err == nil {
+			s.policy.RetryRolledBack = s.policy.RetryRolledBack || bytes.Equal(s.Policy, s.RetryPolicy)
 			err = checkPolicy(s.policy)
 		}
 	}

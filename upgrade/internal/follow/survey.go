@@ -168,7 +168,16 @@ func (s *survey) countMembers() {
 func (s *survey) recallRuns(history []tracking.Ending) {
 	s.tried = map[string]string{}
 	maps.Copy(s.tried, s.shared.Tried)
+	s.attempts = map[string]attempts{}
+	maps.Copy(s.attempts, s.shared.Attempts)
+	// A try has to count even if the history cannot be written.
+	if e, ended := s.run.Ending(); ended && !(tracking.History{Runs: history}).Has(e.ID) {
+		history = append([]tracking.Ending{e}, history...)
+	}
 	for _, e := range slices.Backward(history) {
+		if !e.Started.IsZero() {
+			s.noteRun(e)
+		}
 		switch {
 		case e.Started.IsZero():
 		case e.Kind == tracking.KindRollback:
@@ -185,19 +194,25 @@ func (s *survey) recallRuns(history []tracking.Ending) {
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.answers)) {
+		s.noteMember(s.answers[id])
 		for _, version := range s.answers[id].Failed {
 			s.tried[version] = "was rolled back on " + id
 		}
 	}
 	for _, r := range s.run.Fleet.Retracted {
 		s.tried[r.Version] = "has failed its migration"
+		s.noteAttempt(r.Version, byOperator, time.Time{})
 	}
 	job, r := s.shared.Download, s.run
+	if r.Status == tracking.None && r.Reason != "" && r.CancelledBy == "" && r.Kind != tracking.KindRollback {
+		s.noteAttempt(r.Archive.Version, byOperator, time.Time{}) // an operator has unstaged the failed run
+	}
 	if job == nil || r.Status != tracking.None || !r.Started.IsZero() || r.Archive.Version != job.Version {
 		return
 	}
 	if job.Run == r.ID || job.Failed != nil && job.Failed.Reason != reasons.StoreFull { // the latter while the members fetched it
 		s.tried[job.Version] = "was unstaged by an operator"
+		s.noteAttempt(job.Version, byOperator, time.Time{})
 	}
 }
 

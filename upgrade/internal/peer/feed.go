@@ -46,18 +46,22 @@ func (o *Others) Feed(ctx context.Context, m cluster.Member, fresh bool) (f api.
 	return f, nil
 }
 
-// RequireFeed is RequireAnswer, and also refuses if a member would ignore the policy once it leads.
-func (o *Others) RequireFeed(ctx context.Context, v decide.View) error {
+// RequireFeed is RequireAnswer, and also refuses if a member would ignore the policy p once it leads.
+func (o *Others) RequireFeed(ctx context.Context, v decide.View, p api.FeedPolicy) error {
 	if err := o.RequireAnswer(ctx, v, 0); err != nil {
 		if no := new(api.Refusal); errors.As(err, &no) && no.Reason == reasons.MemberUnhealthy {
 			no.Remedy = "bring it back, or remove it from the cluster" // a policy cannot leave a member out
 		}
 		return err
 	}
+	feature, ignored := decide.FeatureFeed, "the policy"
+	if p.RetryRolledBack {
+		feature, ignored = decide.FeatureRetry, "--retry-rolled-back"
+	}
 	for _, a := range o.reports(ctx, v.Members) {
-		if id := string(a.member.ID); !slices.Contains(a.report.Features, decide.FeatureFeed) {
+		if id := string(a.member.ID); !slices.Contains(a.report.Features, feature) {
 			return &api.Refusal{Kind: api.Unsupported, Reason: reasons.EarlierVersion, Member: id,
-				Message: id + " has an earlier version of the library, which would ignore the policy as the leader",
+				Message: id + " has an earlier version of the library, which would ignore " + ignored + " as the leader",
 				Remedy:  "upgrade all members first, with latest or an archive"}
 		}
 	}
