@@ -42,6 +42,10 @@ type Identity struct {
 //     put back if it ends before Boot, for example because it does not know a flag any
 //     more. Only a start with the arguments of the server counts, not other commands of
 //     the same binary. See Boot.
+//
+// While crashes are counted, in a bake time or after a rollback for crashes, a stop during the
+// start is not one of them. For that, SIGTERM and SIGINT are caught from Probe until AskedToEndBy
+// or Run, and raised again. A handler that the application installs earlier receives them twice.
 func Probe(id Identity) { ProbeWith(id, nil) }
 
 // ProbeWith is Probe for a server with a Replacer of its own, which own returns. That

@@ -3,13 +3,12 @@ package bake_test
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/hashicorp/go-hclog"
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -41,7 +40,7 @@ func play(t *testing.T, ids []string, story func(*testing.T, *scene)) {
 		s := &scene{notices: make(chan string, 100)}
 		s.Cluster = enginetest.NewClusterWith(t, func(c *upgrade.Config) {
 			id := string(c.Cluster.Self())
-			c.BakeTime, c.Logger = time.Hour, hclog.New(&hclog.LoggerOptions{Output: &s.log})
+			c.BakeTime, c.Logger = time.Hour, slog.New(slog.NewTextHandler(&s.log, nil))
 			c.Notify = func(_ context.Context, n upgrade.Notice) error {
 				if n.Run == "" {
 					s.notices <- n.Text

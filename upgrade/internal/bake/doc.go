@@ -15,10 +15,18 @@
 //
 // # What only raises the alarm
 //
+// A binary that is not ready for more than half of a sliding window, but is ready in between.
+//
 // An outage of the record; a previous binary that cannot read the data, or whose key is revoked; a member that is down;
 // another upgrade that is under way; a rollback that has failed. A start cannot ask the application whether the data
 // are readable, so the running server notes the answer in the journal. If the previous binary finds at its start that it
 // would need the copy of the data, it makes way for the new one again.
+//
+// # After a rollback
+//
+// The journal notes each automatic rollback, also one in a trial (journal.Setback). The previous binary then excuses
+// the release if it fails in the same way: excuse.go compares readiness, and package guard counts crashes. Package
+// follow decides on retries.
 //
 // # Commit
 //

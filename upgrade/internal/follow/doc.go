@@ -15,11 +15,19 @@
 //   - Only the leader stages and starts by itself. It starts only what it has staged, by the ID of its plan, after the
 //     source has been asked once more.
 //
+// # Retries
+//
+// A release that was tried is barred, unless a member has excused it, or it was rolled back automatically and the
+// policy allows retries. Anything that an operator did against it overrides both, and so does a local rollback that its
+// member does not report as automatic. The leader stores the runs and the cause before it begins another try, because
+// the history forgets and members are replaced. A retry is the only automatic run that skips a check: failed-before.
+//
 // Nothing here can fail the server: every error becomes a part of the status.
 //
 // # Files
 //
 //	choose.go    which release comes next, and why nothing happens: no I/O; start here
+//	retry.go     which releases get another try, and when
 //	follower.go  the loop
 //	poll.go      the source, and the feeds of other members; memory.go has this machine's file
 //	survey.go    gathering the facts; the status

@@ -9,9 +9,11 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
-	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/precheck"
 )
+
+// maxTries is the first try of a release and its automatic retries.
+const maxTries = 3
 
 // A cause is why a release that was tried does not run. The highest one ever seen counts. The values are stored.
 type cause int
@@ -55,7 +57,7 @@ func (x *facts) noteRun(e tracking.Ending) {
 		return
 	}
 	a, c := x.attempts[e.To], cause(0)
-	if len(a.Runs) == 0 || e.By == autoBy && len(a.Runs) < journal.MaxTries && !slices.Contains(a.Runs, e.ID) {
+	if len(a.Runs) == 0 || e.By == autoBy && len(a.Runs) < maxTries && !slices.Contains(a.Runs, e.ID) {
 		a.Runs = append(slices.Clip(a.Runs), e.ID)
 		x.attempts[e.To] = a
 	}
@@ -86,7 +88,7 @@ func (x *facts) noteMember(r api.PeerReport) {
 func (x *facts) retries(version string) bool {
 	a := x.attempts[version]
 	allowed := a.Cause == excused || a.Cause == rolledBack && x.shared.policy.RetryRolledBack
-	return allowed && x.tried[version] != "" && len(a.Runs) < journal.MaxTries
+	return allowed && x.tried[version] != "" && len(a.Runs) < maxTries
 }
 
 // barred says why version is not tried again; "" if it may be tried.
@@ -100,7 +102,7 @@ func (x *facts) barred(version string) string {
 // retryWait says why the next try of version is not due; nil if it is, or if this would be the first.
 func (x *facts) retryWait(version string) *tracking.Waiting {
 	a := x.attempts[version]
-	due := a.Ended.Add(journal.RetryGap)
+	due := a.Ended.Add(autoGap)
 	if !x.retries(version) || !due.After(x.now) {
 		return nil
 	}
@@ -109,7 +111,7 @@ func (x *facts) retryWait(version string) *tracking.Waiting {
 		because, do = "the policy retries rolled-back releases", do+" --skip-check "+precheck.FailedBefore
 	}
 	return until(due, waiting(reasons.DailyLimit, do, "%s %s, and waits a day for try %d of %d, because %s",
-		version, x.tried[version], len(a.Runs)+1, journal.MaxTries, because))
+		version, x.tried[version], len(a.Runs)+1, maxTries, because))
 }
 
 // skips returns the checks that an automatic run of version skips.

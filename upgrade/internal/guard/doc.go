@@ -75,8 +75,8 @@
 // has called NoWayBack.
 //
 // The previous binary tells its application (PutBackFrom) at each start, until one of them has reached Run. The
-// journal keeps the digest of the failed binary, which the check failed-before refuses until it is accepted here after
-// all.
+// journal keeps the digest of the failed binary, which the check failed-before refuses until it is excused, or accepted
+// here after all.
 //
 // # Loss of contact
 //
@@ -95,6 +95,7 @@
 //	trial.go         the verdict on a binary that runs, with deadline.go and outage.go
 //	bake.go          counting crashes in the bake time, and going back then: see package bake
 //	analysis.go      what package canary asks of the guard
+//	crashes.go       telling an exec from a crash; counting crashes of the previous binary after a rollback
 //	stop.go          a stop that counts
 //	selfcheck.go     version and capabilities
 //	shutdown.go      Drain, Stop and exec for a rollback

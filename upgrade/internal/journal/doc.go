@@ -40,6 +40,7 @@
 // "returning" is written before anything is renamed. If the process dies during a rollback, the next start goes on
 // with it, or finds it done. Only this write is synced: a power cut may undo the rename, and the next start repeats
 // it. So an automatic rollback costs two starts of a process and two fsyncs, which BenchmarkPutBack measures.
+// After a rollback for crashes, the previous binary also counts its start durably: see [Setback].
 //
 // # Files are compared by digest, but rarely read
 //

@@ -17,9 +17,9 @@ const (
 	Crashes = "crashes"
 )
 
-// The first try of an excused release and its automatic retries are MaxTries in all, RetryGap apart.
+// A fleet member that catches up tries an excused release maxTries times in all, RetryGap apart.
 const (
-	MaxTries = 3
+	maxTries = 3
 	RetryGap = 24 * time.Hour
 )
 
@@ -110,5 +110,5 @@ func (b Setback) Monitors(version, symptom string) bool {
 
 // Retries reports whether this machine, on its own, gives version another try.
 func (b Setback) Retries(version string) bool {
-	return b.Version == version && b.Excused && b.Repeats+1 < MaxTries
+	return b.Version == version && b.Excused && b.Repeats+1 < maxTries
 }

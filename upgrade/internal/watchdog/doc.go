@@ -50,6 +50,9 @@
 // no deadline, and ends when the journal says that the bake time is over. If the server dies, it counts the crash and
 // becomes the server, or the previous binary if that was one crash too many.
 //
+// The application's own exec closes the link, and leaves the watchdog with the ports. The next start in that process
+// therefore kills it before anything listens, and starts another one from Run.
+//
 // # Sockets
 //
 // The watchdog keeps the standard files of the server, and copies of its listeners and packet connections. It reads
