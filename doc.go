@@ -58,6 +58,8 @@
 //	peer                          requests to other members: health, checks, versions, certificates, wake-ups, downloads
 //	staging                       which releases are accepted; receiving, serving and removing archives; free space
 //	turn                          the steps of this member's own turn, its report, and judging a binary on trial
+//	canary                        canary analysis on this member: baseline, verdict, prolonging a trial
+//	canary/rule                   the thresholds of that analysis, and their simulation
 //	binaries                      which old binaries are kept; binaries installed manually; calling the Replacer
 //	health                        calling the Ready hook
 //	events                        calling the hooks Ended and Notify, with retries
@@ -86,6 +88,7 @@
 // Shared helpers, below internal:
 //
 //	reasons                       every reason for a wait, a failure or a refusal
+//	traffic                       counting requests by route; health checks; resource usage
 //	durable                       atomic writes and fsync
 //	cutoff                        time limits on the application's hooks and logger
 //	sched                         leaving processor time to the application
