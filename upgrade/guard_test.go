@@ -169,7 +169,7 @@ func TestPutBackToldUntilRun(t *testing.T) {
 		if _, err := m.Start(); !errors.Is(err, ErrKilled) || m.Installed() != "1.0.0" {
 			t.Fatalf("installed %s: %v", m.Installed(), err)
 		}
-		for i := range 3 {
+		for i := range 2 { // a third crash of the previous binary would excuse the release
 			s, err := m.Start()
 			if err != nil || s.PutBackFrom != "1.1.0" || !strings.Contains(s.PutBackWhy, "exited 3 times") {
 				t.Fatalf("start %d: %+v, %v", i, s, err)

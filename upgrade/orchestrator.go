@@ -10,6 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/internal/traffic"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/bake"
 	"github.com/leaderlast/leaderlast/upgrade/internal/binaries"
 	"github.com/leaderlast/leaderlast/upgrade/internal/canary"
@@ -199,7 +200,7 @@ func (c Config) machine(s *guard.Started, own bool) precheck.Machine {
 
 // measured adds to a what canary analysis measures; nothing if the application has turned that off.
 func (c Config) measured(a canary.Config) canary.Config {
-	if slices.Contains(c.SkipChecks, precheck.CanaryAnalysis) {
+	if slices.Contains(c.SkipChecks, api.CheckCanary) {
 		if meter := c.Restart.Traffic; meter != nil {
 			meter.Disable()
 		}

@@ -139,7 +139,7 @@ var table = []row{
 
 	{Package: "upgrade/restart", Ours: []string{"internal/..."}, Others: []string{hclog, shellquote, xsys}},
 	{Package: "upgrade/metrics", Ours: []string{"tracking", "upgrade"}, Others: []string{prometheus}},
-	{Package: "upgrade/notify", Ours: []string{"upgrade"}},
+	{Package: "upgrade/notify", Ours: []string{"tracking", "upgrade", "upgrade/internal/situation"}},
 	{Package: "upgrade/internal/page"},
 	{Package: "upgrade/httpapi", Ours: []string{"upgrade/api", "upgrade/internal/rollout", "archive", "cluster", "tracking",
 		"internal/wait", "internal/certfile", "internal/lameduck", "internal/lazy", "internal/sched", "internal/subprocess",

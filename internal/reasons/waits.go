@@ -2,7 +2,7 @@ package reasons
 
 // Why a run or a member waits. [wait]
 const (
-	// The new binary is healthy, and must stay healthy for `MinHealthy` before it is accepted.
+	// The new binary is healthy, and is accepted after `MinHealthy`, or when canary analysis has enough evidence.
 	Soaking = "Soaking"
 	// The restarted member has not caught up with the cluster yet.
 	CatchingUp = "CatchingUp" // If this persists, check the member's log.

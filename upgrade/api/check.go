@@ -54,6 +54,9 @@ const (
 // the commands ask at a terminal before they go on.
 const CheckNextStart = "next-start"
 
+// CheckCanary is the ID by which canary analysis is skipped. It is not a prerequisite, and has no Check.
+const CheckCanary = "canary-analysis"
+
 // A Check is one prerequisite, judged on one member.
 type Check struct {
 	ID        string    `json:"id"` // kebab-case; never renamed

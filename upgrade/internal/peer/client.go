@@ -20,7 +20,6 @@ import (
 	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/precheck"
 )
 
 // DefaultPath is where the routes for members are, below the address of one.
@@ -80,7 +79,7 @@ var errEarlier = errors.New("runs an earlier version, which does not support thi
 func (p Client) Check(ctx context.Context, m cluster.Member, opt api.CheckOptions) (api.CheckReport, error) {
 	var r api.CheckReport
 	// Canary analysis is no check of a machine, and released versions refuse an unknown ID.
-	skip := slices.DeleteFunc(slices.Clone(opt.Skip), func(id string) bool { return id == precheck.CanaryAnalysis })
+	skip := slices.DeleteFunc(slices.Clone(opt.Skip), func(id string) bool { return id == api.CheckCanary })
 	query := url.Values{"skip": skip}
 	if opt.Probe {
 		query.Set("probe", "1")

@@ -38,9 +38,6 @@ const (
 	Container = "container"
 	InPackage = "binary-in-package"
 	Withdrawn = "archive-withdrawn"
-
-	// CanaryAnalysis is no prerequisite, but is skipped like one: see package canary.
-	CanaryAnalysis = "canary-analysis"
 )
 
 // A Machine judges whether an upgrade of the local member can succeed. Judging

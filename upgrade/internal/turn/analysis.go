@@ -6,10 +6,10 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
-	"github.com/leaderlast/leaderlast/upgrade/internal/precheck"
 )
 
 // beforeTimeout is the part of a timeout that a prolonged trial may use. The rest is for being accepted.
@@ -19,7 +19,7 @@ func beforeTimeout(timeout time.Duration) time.Duration { return timeout - timeo
 func (t *Turn) nextAnalysis(v decide.View) journal.Analysis {
 	r, limits := v.Run, t.c.Trial.c.Limits
 	catchesUp := t.c.permitted != nil
-	if r.Kind == tracking.KindRollback || catchesUp || slices.Contains(r.Overrides, precheck.CanaryAnalysis) {
+	if r.Kind == tracking.KindRollback || catchesUp || slices.Contains(r.Overrides, api.CheckCanary) {
 		return journal.Analysis{}
 	}
 	next := journal.Analysis{
