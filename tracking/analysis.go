@@ -58,7 +58,7 @@ type TrafficPoint struct {
 type RunAnalysis struct {
 	Of string `json:"of"`
 
-	// Evidence is the Analysis of the member that failed or is degraded, or else that of the first member.
+	// Evidence is the Analysis of the member that failed or is degraded, or else of the first that was judged.
 	Evidence *Analysis `json:"evidence,omitempty"`
 
 	// Alarm is set while at least a quarter of the judged members are degraded. AlarmAt is when that began.

@@ -133,7 +133,8 @@ func New(c Config) (*Orchestrator, error) {
 		Record: o.record, Tracking: store, Cluster: c.Cluster, Peers: client, Shared: shared, Life: o.life, Log: log,
 	})
 	o.canary = canary.New(c.measured(canary.Config{
-		Self: o.self, Started: started, Ready: func() bool { return o.health.StartTook() > 0 }, Wake: o.record.Wake, Log: log,
+		Self: o.self, Started: started, Wake: o.record.Wake, Log: log,
+		Ready: func() bool { return o.health.StartTook() > 0 },
 	}))
 
 	parts := turn.Parts{
@@ -205,6 +206,9 @@ func (c Config) measured(a canary.Config) canary.Config {
 			meter.Disable()
 		}
 		return a
+	}
+	if c.Fleet == nil {
+		a.Cluster = c.Cluster
 	}
 	if a.Meter = c.Restart.Traffic; a.Started.Booted { // otherwise the server shares its process, as in a test
 		a.Usage = traffic.ReadUsage

@@ -62,7 +62,8 @@ type Status struct {
 
 // StatusAnalysis is the canary analysis of a run.
 type StatusAnalysis struct {
-	// Evidence is from the member that failed or is degraded, or else from one on trial, or else from the first one.
+	// Evidence is from the member that failed or is degraded, or else from one on trial, or else from the first that
+	// was judged.
 	Evidence tracking.Analysis `json:"evidence"`
 
 	// Alarm is set while at least a quarter of the judged members are degraded. Held means that the run is paused for

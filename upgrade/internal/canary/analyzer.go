@@ -6,8 +6,10 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/traffic"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/canary/rule"
@@ -19,6 +21,7 @@ import (
 type Config struct {
 	Self    string
 	Started *guard.Started
+	Cluster cluster.Membership // nil in a fleet, where clients get the same service from the leader as from others
 
 	// The Analyzer does nothing if both are nil.
 	Meter *traffic.Meter
@@ -33,15 +36,17 @@ type Config struct {
 type Facts struct {
 	Program string // digest of the running binary
 	Run     tracking.Run
-	Leads   bool // other members, which takes resources that the baseline may not include
+	Leads   bool // other members
 }
 
 // An Analyzer measures one process. It is safe for concurrent use.
 type Analyzer struct {
-	c Config
+	c           Config
+	hadRequests atomic.Bool // since followLeader last looked
 
 	mu      sync.Mutex
 	facts   Facts
+	led     time.Time // when the member was last the primary
 	history rule.History
 	recent  timeline
 	usage   usageSampler
@@ -74,6 +79,9 @@ func (a *Analyzer) Run(ctx context.Context) {
 	if a.off() {
 		return
 	}
+	if a.c.Cluster != nil {
+		go a.followLeader(ctx)
+	}
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
 	for {
@@ -96,6 +104,9 @@ func (a *Analyzer) tick() (act func()) {
 	if a.c.Meter != nil {
 		s = a.c.Meter.Take()
 	}
+	if len(s.Routes) > 0 {
+		a.hadRequests.Store(true)
+	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	resources := a.usage.next(a.c.Usage, s)
@@ -106,9 +117,6 @@ func (a *Analyzer) tick() (act func()) {
 		if resources != nil {
 			a.history.AddResources(*resources)
 		}
-	}
-	if a.facts.Leads {
-		resources = nil
 	}
 	return a.compare(s, resources)
 }
@@ -127,6 +135,7 @@ func (a *Analyzer) Observe(f Facts) {
 	j := a.c.Started.Ledger.Now()
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	a.setLeads(f.Leads)
 	a.facts = f
 	a.assumeRole(j)
 }
@@ -150,7 +159,12 @@ func (a *Analyzer) Baseline(next journal.Analysis) journal.Analysis {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.saved = a.history.Baseline()
-	next.Baseline, _ = json.Marshal(a.saved) // without it, the successor is not judged
+	base := a.saved
+	if a.primary() { // it will come back as a follower
+		base = rule.Baseline{}
+	}
+	base.Led = a.primary() || time.Since(a.led) < justLed
+	next.Baseline, _ = json.Marshal(base) // without it, the successor is not judged
 	next.Before = a.recent.summary(pointsBefore, false)
 	return next
 }

@@ -32,6 +32,7 @@ type comparison struct {
 	judge      *rule.Judge // nil once the analysis has ended
 	routes     []string    // of the baseline
 	hasTraffic bool        // in the baseline
+	led        bool        // as in the baseline
 	began      time.Time   // when the binary was first healthy; zero before
 	lastBusy   time.Time   // when the run was last seen working
 	relapse    time.Time   // until when an earlier verdict of degraded stands
@@ -63,6 +64,7 @@ func (a *Analyzer) assumeRole(j journal.Journal) {
 		return
 	}
 	c.judge, c.routes, c.hasTraffic = rule.New(base), slices.Collect(maps.Keys(base.Routes)), base.HasTraffic()
+	c.led = base.Led
 	switch {
 	case restored:
 	case c.verdict() == tracking.VerdictDegraded:
@@ -105,6 +107,7 @@ func (a *Analyzer) compare(s traffic.Sample, resources *rule.Resources) (act fun
 		c.began = time.Now()
 	}
 	starting := started.Trial.Starting()
+	c.judge.Leads = a.facts.Leads
 	if resources != nil && !starting {
 		c.judge.AddResources(*resources)
 	}
@@ -222,6 +225,8 @@ func (a *Analyzer) publish() bool {
 	case after.Requests > 0 && c.hasTraffic:
 	case c.verdict() == tracking.VerdictPassed: // the traffic has ended since
 		return false
+	case c.led && !c.hasTraffic:
+		verdict, text = tracking.VerdictNotJudged, "was not judged: the previous binary led the cluster"
 	default:
 		verdict, text = tracking.VerdictNotJudged, "was not judged: there was too little traffic"
 	}

@@ -44,8 +44,8 @@ func (v View) ReportAnalysis(r *tracking.Report) {
 	switch {
 	case own == nil || own.Run != v.Run.Chain():
 		r.Analysis, r.AnalysisOf = nil, ""
-	case v.Local.OnTrial || own.Verdict == tracking.VerdictDegraded || shown == nil || shown.Member == v.Self ||
-		own.Verdict == tracking.VerdictFailed:
+	case v.Local.OnTrial, own.Verdict == tracking.VerdictDegraded, own.Verdict == tracking.VerdictFailed,
+		moreTelling(own, shown), shown.Member == v.Self:
 		r.Analysis, r.AnalysisOf = own, v.Boot
 	default:
 		r.Analysis, r.AnalysisOf = summary(own), v.Boot
@@ -82,11 +82,16 @@ func (v View) countVerdicts() (t verdictCount) {
 		case a.Verdict == tracking.VerdictPassed:
 			t.judged++
 		}
-		if t.first == nil && v.LastWord(id) != nil {
+		if moreTelling(a, t.first) && v.LastWord(id) != nil {
 			t.first = a
 		}
 	}
 	return t
+}
+
+// moreTelling reports whether a is better evidence than that of another member, which may be nil.
+func moreTelling(a, other *tracking.Analysis) bool {
+	return other == nil || other.Verdict == tracking.VerdictNotJudged && a.Verdict == tracking.VerdictPassed
 }
 
 // alarms reports whether enough members are degraded. In a large fleet, some member nearly always is.
@@ -115,7 +120,7 @@ func (v View) followAnalysis() Step {
 	clears := was.Alarm != "" && !t.alarms() && (latest != nil || v.Run.Status != tracking.Working)
 	next := was
 	switch {
-	case raises, was.Evidence == nil && t.first != nil:
+	case raises, t.first != nil && moreTelling(t.first, was.Evidence):
 		next.Evidence = summary(t.first)
 	case latest != nil && supersedes(latest.Verdict, was.Evidence.Verdict):
 		next.Evidence = summary(latest)
@@ -239,7 +244,7 @@ func (v View) StatusAnalysis() *api.StatusAnalysis {
 			evidence = latest
 		}
 	}
-	if evidence == nil || evidence.Verdict != tracking.VerdictDegraded && t.first != nil && t.first.Verdict == tracking.VerdictDegraded &&
+	if evidence == nil || len(t.degraded) > 0 && evidence.Verdict != tracking.VerdictDegraded &&
 		(evidence.Verdict != tracking.VerdictFailed || v.Run.Status != tracking.Failed) {
 		evidence = t.first
 	}

@@ -57,7 +57,8 @@ func messagesOf(r tracking.Run, now time.Time) (all []message, due time.Duration
 
 // alarm returns the message for the alarm of the canary analysis a.
 func alarm(r tracking.Run, a tracking.RunAnalysis) message {
-	m := notice(r, "canary.alarm", "", stamp(a.AlarmAt), a.AlarmAt, a.Alarm+". Next: check the status, and roll back if the release is at fault.")
+	m := notice(r, "canary.alarm", "", stamp(a.AlarmAt), a.AlarmAt,
+		a.Alarm+". Next: check the status, and roll back if the release is at fault.")
 	m.Notice.Analysis = a.Evidence
 	return m
 }

@@ -66,6 +66,8 @@ type Baseline struct {
 
 	WarmUp int `json:"warm_up,omitempty"` // seconds of failures between readiness and the first success
 
+	Led bool `json:"led,omitempty"` // the member has just led its cluster, and that time is left out
+
 	Peak    Resources `json:"peak"`
 	Samples int       `json:"samples,omitempty"` // of which Peak is the maximum
 }
@@ -93,7 +95,7 @@ type History struct {
 // Resume returns a History that continues b. A binary that was restored by a rollback starts with it, so that the next
 // attempt is judged even if it follows at once.
 func Resume(b Baseline) History {
-	b.Routes = maps.Clone(b.Routes)
+	b.Routes, b.Led = maps.Clone(b.Routes), false
 	return History{b: b, warmed: true}
 }
 

@@ -93,6 +93,10 @@ type route struct {
 
 // A Judge compares a new binary with the Baseline of the previous one.
 type Judge struct {
+	// Leads is set while the member leads others. It then does work that the baseline lacks, so its scores for latency
+	// and resources stay as they are.
+	Leads bool
+
 	base    Baseline
 	routes  []route // the usable ones
 	now     int     // seconds since the binary became ready
@@ -247,7 +251,7 @@ func (j *Judge) addToWindow(second window) {
 			float64(j.suspect.Failed)*percent, j.suspect.oldFailed*percent)
 	}
 	good := float64(w.Good)
-	if j.latency.add(w.LogLatency-w.oldLogLatency > good*math.Log(latencyFactor)) {
+	if !j.Leads && j.latency.add(w.LogLatency-w.oldLogLatency > good*math.Log(latencyFactor)) {
 		j.latency.text = fmt.Sprintf("takes %v for a request, up from %v",
 			traffic.Exp(w.LogLatency/good).Round(time.Millisecond), traffic.Exp(w.oldLogLatency/good).Round(time.Millisecond))
 	}

@@ -134,6 +134,19 @@ func TestResources(t *testing.T) {
 	}
 }
 
+func TestLeaderMayBeSlowerAndLarger(t *testing.T) {
+	base := baselineOf(steady(routes{"a": good(20, 0)}), 120)
+	base.Samples = minSamples
+	j := New(base)
+	j.Leads = true
+	for range 120 {
+		j.AddResources(Resources{Heap: 1000})
+		if f, _ := j.Add(steady(routes{"a": good(20, time.Second)})(0), false); f.Verdict != Fine {
+			t.Fatalf("%+v", f)
+		}
+	}
+}
+
 func TestHistoryDropsIdleRoutes(t *testing.T) {
 	var h History
 	ok, droppedAt := good(1, 0), map[string]int{}
@@ -158,7 +171,7 @@ func TestHistoryDropsIdleRoutes(t *testing.T) {
 // The next binary reads the baseline from the journal, so these keys must stay.
 func TestBaselineFormat(t *testing.T) {
 	const stored = `{"routes":{"GET /":{"seconds":1,"barren":2,"ended":3,"good":4,"failed":5,"log_latency":-6.5,"slowest":7,` +
-		`"dry":8,"idle":9}},"total":{"seconds":1},"tls":{"seconds":2},"port":{"seconds":3},"warm_up":4,` +
+		`"dry":8,"idle":9}},"total":{"seconds":1},"tls":{"seconds":2},"port":{"seconds":3},"warm_up":4,"led":true,` +
 		`"peak":{"heap_mib":1,"goroutines":2,"descriptors":3,"cpu":4,"rate":5},"samples":6}`
 	var b Baseline
 	if err := json.Unmarshal([]byte(stored), &b); err != nil {

@@ -31,7 +31,7 @@ func (r Resources) peak(next Resources) Resources {
 
 // AddResources takes the next sample of the new binary. The next call of Add includes the result.
 func (j *Judge) AddResources(r Resources) {
-	if j.base.Samples < minSamples {
+	if j.Leads || j.base.Samples < minSamples {
 		return
 	}
 	old := j.base.Peak

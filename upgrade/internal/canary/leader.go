@@ -1,0 +1,50 @@
+package canary
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/upgrade/internal/canary/rule"
+)
+
+const (
+	leaderInterval = 5 * time.Second
+
+	// justLed is for how long a change of leader is given as the reason for a short baseline.
+	justLed = time.Minute
+)
+
+// primary reports whether clients may get another service from this member than from the others, such as writes that
+// only a raft leader accepts. Such traffic is no baseline for a follower.
+func (a *Analyzer) primary() bool { return a.facts.Leads && a.c.Cluster != nil }
+
+// setLeads discards the history of a primary that becomes a follower.
+func (a *Analyzer) setLeads(leads bool) {
+	if a.primary() && !leads {
+		a.forget(slices.Collect(maps.Keys(a.history.Baseline().Routes)))
+		a.history, a.led = rule.History{}, time.Now()
+	}
+	a.facts.Leads = leads
+}
+
+// followLeader asks who leads while there is traffic, because an idle loop does not notice a change.
+func (a *Analyzer) followLeader(ctx context.Context) {
+	for wait.For(ctx, leaderInterval) == nil {
+		if !a.hadRequests.Swap(false) {
+			continue
+		}
+		asking, cancel := wait.Within(ctx, leaderInterval)
+		members, err := a.c.Cluster.Members(asking)
+		if cancel(); err != nil {
+			continue
+		}
+		leads := slices.ContainsFunc(members, func(m cluster.Member) bool { return m.Leader && string(m.ID) == a.c.Self })
+		a.mu.Lock()
+		a.setLeads(leads && len(members) > 1)
+		a.mu.Unlock()
+	}
+}
