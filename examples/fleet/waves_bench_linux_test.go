@@ -50,7 +50,7 @@ func measureWaves(b *testing.B, n int, haproxyOptions string) {
 	}
 	b.ReportMetric(time.Since(begin).Seconds(), "stage-s")
 	before, lostBefore := f.swaps()
-	operator.do("start", "--waves", "1,5%,25%")
+	operator.do("start", "--waves", "1,5%,25%", "--skip-check", "canary-analysis") // the canary's hold is no overhead
 	var s upgrade.Status
 	check(b, await(b.Context(), 30*time.Minute, func() (err error) {
 		time.Sleep(2 * time.Second) // a status of 100 members is work too

@@ -10,8 +10,6 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-const canaryAnalysis = "canary-analysis" // skipping this check turns the analysis off for a run
-
 func analysis(s api.Status) *api.StatusAnalysis { return cmp.Or(s.Analysis, &api.StatusAnalysis{}) }
 
 // Held reports whether canary analysis has paused the run.

@@ -169,7 +169,7 @@ func (p *plan) afterFailure() {
 	p.add(retries && r.Then&RetrySame != 0, "try the same binary again", slices.Concat(retry, options(s, nil))...)
 	p.add(retries && r.Then&RetrySame != 0 && analysis(s).Evidence.Verdict == tracking.VerdictFailed,
 		"overrule the analysis, if the release is not at fault",
-		slices.Concat(retry, []string{"--skip-check", canaryAnalysis}, options(s, nil))...)
+		slices.Concat(retry, []string{"--skip-check", api.CheckCanary}, options(s, nil))...)
 	p.add(retries && r.Then&(Retry|RetrySame) != 0 && len(down) > 0 && s.Fleet == nil,
 		"continue without "+names(down)+", if permanently lost", slices.Concat(retry, options(s, down))...)
 	lost := reason == reasons.NoPrevious || reason == reasons.PreviousIsRunning || reason == reasons.PreviousChanged

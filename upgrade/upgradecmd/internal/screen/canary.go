@@ -68,10 +68,13 @@ func canaryPlain(v term.View, s api.StatusAnalysis) string {
 // canaryNews identifies what a plain watch reports once: each verdict, or in a large run only each alarm.
 func canaryNews(v term.View, s api.Status) string {
 	a := s.Analysis
-	if a == nil || !situation.Working(s) || a.Alarm == "" && (v.Brief || a.Evidence.Verdict == tracking.VerdictPending) {
+	switch {
+	case a == nil || !situation.Working(s):
 		return ""
-	} else if a.Alarm != "" {
+	case a.Alarm != "":
 		return fmt.Sprint("alarm ", situation.Held(s))
+	case v.Brief, a.Evidence.Verdict == tracking.VerdictPending, a.Evidence.Verdict == tracking.VerdictNotJudged:
+		return "" // every trial begins without requests
 	}
 	return a.Evidence.Member + " " + a.Evidence.Verdict
 }
