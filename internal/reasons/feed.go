@@ -45,7 +45,7 @@ const (
 	// The release counter is below the highest one installed here, so this would be a downgrade.
 	BelowFloor = "BelowFloor" // After a rollback, the counter must be at least that of the rolled-back release.
 	// The release was already rolled back or removed here, or its run did not finish.
-	TriedBefore = "TriedBefore" // Wait for the next release, or retry this one with `latest --version`.
+	TriedBefore = "TriedBefore" // Wait for the next release, or retry this one with `latest --version V --skip-check failed-before`.
 	// An earlier, required release must be installed first.
 	RequiredFirst = "RequiredFirst"
 	// The running release must be finalized with `commit` before a later one is installed.

@@ -113,7 +113,7 @@ func (x *facts) forbidden(r feed.Release) *tracking.Waiting {
 		if step.Required && step.Withdrawn == "" && step.Counter < r.Counter && step.Counter >= x.floor {
 			if why := x.barred(step.Version); why != "" {
 				return waiting(reasons.RequiredFirst,
-					"have the maintainer withdraw "+step.Version+", or try it again: latest --version "+step.Version,
+					"have the maintainer withdraw "+step.Version+", or try it again: "+tryAgain(step.Version),
 					"%s is blocked by the required release %s, which %s", r.Version, step.Version, why)
 			}
 			return waiting(reasons.RequiredFirst, "install that release", "%s has to be installed before %s", step.Version, r.Version)
@@ -130,7 +130,7 @@ func (x *facts) forbidden(r feed.Release) *tracking.Waiting {
 // unfit says why r is not what a person gets as the latest.
 func (x *facts) unfit(r feed.Release) *tracking.Waiting {
 	if why := x.barred(r.Version); why != "" && r.Withdrawn == "" && r.Counter >= x.floor {
-		return waiting(reasons.TriedBefore, "wait for the next release, or name this one to try it again: latest --version "+r.Version,
+		return waiting(reasons.TriedBefore, "wait for the next release, or try this one again: "+tryAgain(r.Version),
 			"%s %s, and is not tried again", r.Version, why)
 	}
 	return x.forbidden(r)

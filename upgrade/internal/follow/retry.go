@@ -99,6 +99,11 @@ func (x *facts) barred(version string) string {
 	return x.tried[version]
 }
 
+// tryAgain returns the command that installs a version that is barred.
+func tryAgain(version string) string {
+	return "latest --version " + version + " --skip-check " + precheck.FailedBefore
+}
+
 // retryWait says why the next try of version is not due; nil if it is, or if this would be the first.
 func (x *facts) retryWait(version string) *tracking.Waiting {
 	a := x.attempts[version]

@@ -373,3 +373,13 @@ func TestRetryPolicyIsReadableByReleasedBinaries(t *testing.T) {
 		}
 	})
 }
+
+// A download by an operator stores the shared value without a policy.
+func TestDefaultPolicySurvivesBeingStored(t *testing.T) {
+	play(t, one, nil, func(t *testing.T, s *scene) {
+		_, err := s.Record.Swap(s.Ctx, "feed", "", []byte(`{"format":1,"policy":null,"retry_policy":null}`))
+		if s.Must(err); s.status("m1").Policy != (api.FeedPolicy{Mode: api.AutoNotify}) {
+			t.Errorf("policy: %+v", s.status("m1").Policy)
+		}
+	})
+}

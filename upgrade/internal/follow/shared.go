@@ -63,7 +63,7 @@ func decodeShared(data []byte) (s shared) {
 		d := json.NewDecoder(bytes.NewReader(s.Policy))
 		d.DisallowUnknownFields() // a rule of a later version must not be passed over
 		if err = d.Decode(&s.policy); err == nil {
-			s.policy.RetryRolledBack = s.policy.RetryRolledBack || bytes.Equal(s.Policy, s.RetryPolicy)
+			s.policy.RetryRolledBack = s.policy.Mode == api.AutoInstall && bytes.Equal(s.Policy, s.RetryPolicy)
 			err = checkPolicy(s.policy)
 		}
 	}
