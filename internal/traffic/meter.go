@@ -1,6 +1,8 @@
 package traffic
 
 import (
+	"errors"
+	"io/fs"
 	"maps"
 	"math"
 	"strings"
@@ -140,10 +142,13 @@ func (m *Meter) Request(route string) (done func(error)) {
 			return
 		}
 		p.meter.tickets.Put(ticket)
-		if err != nil {
-			p.end(failed)
-		} else {
+		switch {
+		case err == nil:
 			p.end(good)
+		case errors.Is(err, fs.ErrInvalid):
+			p.end(rejected)
+		default:
+			p.end(failed)
 		}
 	}
 }

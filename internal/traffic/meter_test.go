@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"math/rand/v2"
 	"net/http"
@@ -50,6 +51,13 @@ func TestOnlyGoodResultsCreateRoutes(t *testing.T) {
 	hanging(errJob)
 	expect(t, m, true, routes{"job": {Failed: 1}})
 	expect(t, m, false, nil)
+}
+
+func TestInvalidRequestIsRejected(t *testing.T) {
+	m := New()
+	m.Track([]string{"job"})
+	m.Request("job")(fmt.Errorf("no such key: %w", fs.ErrInvalid))
+	expect(t, m, true, routes{"job": {Begun: 1, Rejected: 1}})
 }
 
 func TestFirstRequestSpansSamples(t *testing.T) {

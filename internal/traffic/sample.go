@@ -17,7 +17,7 @@ type Counts struct {
 
 	// Of the requests that have ended, or have begun to stream.
 	Good     int64 // 2xx, 304, and redirects of methods other than GET and HEAD
-	Rejected int64 // other 3xx, and 4xx
+	Rejected int64 // other 3xx, 4xx, and fs.ErrInvalid
 	Failed   int64 // 5xx, a panic, an error, or the client left before the response began
 
 	// Of the good requests.

@@ -264,9 +264,9 @@ func (s *Sockets) Draining() <-chan struct{} {
 }
 
 // Request reports a request or job to canary analysis, which sees only the HTTP requests of attached servers
-// otherwise. Call it when the work begins, and done when it ends: with nil if it succeeded or the client was at fault,
-// and with an error if the server failed. Only the first call of done counts. An HTTP handler can use it to report a
-// response that has status 200 but is wrong.
+// otherwise. Call it when the work begins, and done when it ends: with nil if it succeeded, with an error that wraps
+// fs.ErrInvalid if the client was at fault, and with any other error if the server failed. Only the first call of done
+// counts. An HTTP handler can use it to report a response that has status 200 but is wrong.
 //
 // name is the kind of request, such as "lookup". Keep client input out of it: at most 64 names and HTTP routes are
 // counted separately.
