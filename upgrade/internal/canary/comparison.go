@@ -32,7 +32,7 @@ type comparison struct {
 	judge      *rule.Judge // nil once the analysis has ended
 	routes     []string    // of the baseline
 	hasTraffic bool        // in the baseline
-	led        bool        // as in the baseline
+	unjudged   string      // why the verdict may be not-judged
 	began      time.Time   // when the binary was first healthy; zero before
 	lastBusy   time.Time   // when the run was last seen working
 	relapse    time.Time   // until when an earlier verdict of degraded stands
@@ -64,7 +64,7 @@ func (a *Analyzer) assumeRole(j journal.Journal) {
 		return
 	}
 	c.judge, c.routes, c.hasTraffic = rule.New(base), slices.Collect(maps.Keys(base.Routes)), base.HasTraffic()
-	c.led = base.Led
+	c.unjudged = whyNotJudged(base)
 	switch {
 	case restored:
 	case c.verdict() == tracking.VerdictDegraded:
@@ -72,6 +72,17 @@ func (a *Analyzer) assumeRole(j journal.Journal) {
 	default:
 		a.publish()
 	}
+}
+
+func whyNotJudged(base rule.Baseline) string {
+	switch {
+	case base.HasTraffic():
+	case base.Led:
+		return "the previous binary led the cluster"
+	case base.Fails():
+		return "the previous binary served too few requests successfully"
+	}
+	return "there was too little traffic"
 }
 
 func (c *comparison) verdict() string {
@@ -225,10 +236,8 @@ func (a *Analyzer) publish() bool {
 	case after.Requests > 0 && c.hasTraffic:
 	case c.verdict() == tracking.VerdictPassed: // the traffic has ended since
 		return false
-	case c.led && !c.hasTraffic:
-		verdict, text = tracking.VerdictNotJudged, "was not judged: the previous binary led the cluster"
 	default:
-		verdict, text = tracking.VerdictNotJudged, "was not judged: there was too little traffic"
+		verdict, text = tracking.VerdictNotJudged, "was not judged: "+c.unjudged
 	}
 	if old := c.result; verdict == c.verdict() {
 		age, moved := time.Since(old.At), after.Requests != old.After.Requests

@@ -155,6 +155,9 @@ func TestCancelledCanaryFinishesItsTrial(t *testing.T) {
 			if wantVersions(t, f, c.want); f.At("m2").Guard.OnTrial() {
 				t.Error("m2 is still on trial")
 			}
+			if a := status(t, f.At("m1")).Analysis; name == "bad" && (a == nil || a.Evidence.Verdict != "failed") {
+				t.Errorf("analysis: %+v", a)
+			}
 		})
 	}
 }
@@ -252,5 +255,15 @@ func TestNoRollbackWhileTheRecordIsUnreadable(t *testing.T) {
 			rest(time.Minute)
 		}
 		f.Ends(tracking.Finished)
+	})
+}
+
+func TestFailingBinaryIsNoBaseline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newClients(t, func(*process) bool { return true }).cluster(nil, "m1")
+		f.Start("m1", upgrade.StartOptions{})
+		if e := f.Ends().Analyzed().Evidence; e == nil || !strings.Contains(e.Text, "previous binary served too few") {
+			t.Errorf("evidence: %+v", e)
+		}
 	})
 }

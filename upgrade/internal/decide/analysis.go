@@ -1,6 +1,7 @@
 package decide
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -65,6 +66,7 @@ type verdictCount struct {
 	judged   int // passed or degraded
 	degraded []string
 	first    *tracking.Analysis // of a member that is degraded, or else of one that has had its turn
+	failed   *tracking.Analysis // of a member that has rolled back
 }
 
 func (v View) countVerdicts() (t verdictCount) {
@@ -72,7 +74,10 @@ func (v View) countVerdicts() (t verdictCount) {
 		id := string(m.ID)
 		a := v.analysisOf(id)
 		switch {
-		case a == nil, a.Verdict == tracking.VerdictFailed:
+		case a == nil:
+			continue
+		case a.Verdict == tracking.VerdictFailed:
+			t.failed = a
 			continue
 		case a.Verdict == tracking.VerdictDegraded:
 			if t.degraded = append(t.degraded, id); len(t.degraded) == 1 {
@@ -254,7 +259,7 @@ func (v View) StatusAnalysis() *api.StatusAnalysis {
 			break
 		}
 	}
-	if evidence == nil {
+	if evidence = cmp.Or(evidence, t.failed); evidence == nil { // a trial may fail after its run was cancelled
 		return nil
 	}
 	return &api.StatusAnalysis{

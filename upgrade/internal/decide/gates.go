@@ -139,7 +139,10 @@ func (v View) gateC(t tracking.Turn) Step {
 	}
 	healthy, result := v.Plan.Rules.MinHealthy, ""
 	if a := v.analysisOf(t.Member); a != nil {
-		if healthy = max(healthy, v.Local.Steady[t.Member].Truncate(time.Second)); a.Verdict != tracking.VerdictPending {
+		healthy = max(healthy, v.Local.Steady[t.Member].Truncate(time.Second))
+		if a.Verdict == tracking.VerdictDegraded {
+			result = " by its health checks, but " + a.Version + " " + a.Text
+		} else if a.Verdict != tracking.VerdictPending {
 			result = "; " + a.Version + " " + a.Text
 		}
 	}

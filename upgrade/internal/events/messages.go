@@ -58,7 +58,7 @@ func messagesOf(r tracking.Run, now time.Time) (all []message, due time.Duration
 // alarm returns the message for the alarm of the canary analysis a.
 func alarm(r tracking.Run, a tracking.RunAnalysis) message {
 	m := notice(r, "canary.alarm", "", stamp(a.AlarmAt), a.AlarmAt,
-		a.Alarm+". Next: check the status, and roll back if the release is at fault.")
+		a.Alarm+". Next: run status for the evidence and the next steps.")
 	m.Notice.Analysis = a.Evidence
 	return m
 }

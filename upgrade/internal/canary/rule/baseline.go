@@ -75,6 +75,16 @@ type Baseline struct {
 // HasTraffic reports whether the binary served enough requests, recently, to judge the next one by them.
 func (b Baseline) HasTraffic() bool { return b.Total.established() && b.Total.Idle < idleRoute }
 
+// Fails reports whether some route has been without a success for a while.
+func (b Baseline) Fails() bool {
+	for _, p := range b.Routes {
+		if p.Dry >= minBarren {
+			return true
+		}
+	}
+	return false
+}
+
 // FailsSince reports whether a route that worked in the earlier baseline has begun to fail.
 func (b Baseline) FailsSince(earlier Baseline) bool {
 	for name, was := range earlier.Routes {
