@@ -14,8 +14,11 @@ import (
 // returns once it is on record. Pausing a paused run succeeds.
 func (o *Orchestrator) Pause(ctx context.Context, opt PauseOptions) error {
 	return o.setDesired(ctx, func(v decide.View, r *tracking.Run) bool {
-		if r.Wish == tracking.Pause && r.PausedBy != decide.ByAnalysis { // that pause would end with its alarm
-			return false
+		if r.Wish == tracking.Pause {
+			if r.PausedBy != decide.ByAnalysis {
+				return false
+			}
+			r.Analysis.Held = false // this pause outlasts the alarm, and its end overrules nothing
 		}
 		r.Wish, r.PausedBy, r.PausedAt = tracking.Pause, opt.By, v.Now
 		text := "paused" + decide.By(opt.By) + "; no further member is started"
@@ -29,8 +32,8 @@ func (o *Orchestrator) Pause(ctx context.Context, opt PauseOptions) error {
 	})
 }
 
-// Resume lets a paused run go on. Resuming a run that is not paused succeeds. If canary analysis has paused the run, that
-// is overruled for the rest of the run.
+// Resume lets a paused run go on. Resuming a run that is not paused succeeds. If canary analysis has paused the run,
+// that is overruled for the rest of the run.
 //
 // It also lets a fleet go on that is halted since its record has lost commits. A pause stays then.
 func (o *Orchestrator) Resume(ctx context.Context, opt PauseOptions) error {

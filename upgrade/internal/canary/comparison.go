@@ -231,7 +231,8 @@ func (a *Analyzer) publish() bool {
 		verdict, text, c.relapse = tracking.VerdictDegraded, c.finding.Text, time.Time{}
 	case time.Now().Before(c.relapse), c.verdict() == tracking.VerdictDegraded && c.finding.Verdict == rule.Doubt:
 		return false // an alarm clears only when no doubt is left, so that it does not flap
-	case onTrial && (c.holding || c.finding.Verdict == rule.Doubt):
+	case onTrial && (c.holding || c.finding.Verdict == rule.Doubt),
+		onTrial && c.hasTraffic && after.Failed > 0 && !c.judge.Scored():
 		verdict, text = tracking.VerdictPending, "is being compared with the previous binary"
 	case after.Requests > 0 && c.hasTraffic:
 	case c.verdict() == tracking.VerdictPassed: // the traffic has ended since

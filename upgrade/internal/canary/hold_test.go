@@ -91,10 +91,27 @@ func TestProlongedTrial(t *testing.T) {
 	inBubble(t, "shows its evidence", func(t *testing.T) {
 		f := newClients(t, never).cluster(nil, "m1", "m2", "m3")
 		f.Start("m1", upgrade.StartOptions{})
-		rest(30 * time.Second)
+		rest(4 * time.Second)
+		if w := status(t, f.At("m3")).Waiting; w == nil || !strings.Contains(w.Message, "canary analysis") {
+			t.Errorf("a watch shows only the first message of a wait: %+v", w)
+		}
+		rest(26 * time.Second)
 		s := status(t, f.At("m3"))
 		if e := s.Analysis.Evidence; e.Verdict != tracking.VerdictPending || e.After.Requests < 400 || s.Waiting.Reason != reasons.Soaking {
 			t.Errorf("evidence %+v, waiting %+v", e, s.Waiting)
+		}
+	})
+}
+
+func TestFirstErrorsAreNoPass(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newClients(t, oneInTen).cluster(nil, "m1")
+		f.Start("m1", upgrade.StartOptions{})
+		for range 10 {
+			rest(time.Second)
+			if a := f.At("m1").Snapshot().Analysis; a != nil && a.Verdict == tracking.VerdictPassed {
+				t.Fatalf("%+v", a)
+			}
 		}
 	})
 }
@@ -140,6 +157,14 @@ func TestDegradationHoldsTheRun(t *testing.T) {
 		wantAlarm(t, f.At("m1"), "", false)
 		wantVersions(t, f, onlyTheCanary)
 	})
+	inBubble(t, "and the end of that pause does not overrule it", func(t *testing.T) {
+		_, f := heldCluster(t)
+		f.Must(f.At("m1").Pause(t.Context(), upgrade.PauseOptions{By: "jane"}))
+		f.Must(f.At("m1").Resume(t.Context(), upgrade.PauseOptions{By: "john"}))
+		rest(time.Minute)
+		wantAlarm(t, f.At("m1"), "on m2", true)
+		wantVersions(t, f, onlyTheCanary)
+	})
 	inBubble(t, "also after a restart of the canary", func(t *testing.T) {
 		c, f := heldCluster(t)
 		c.set(func(p *process) bool { return p.age() > 5*time.Minute && oneInTen(p) }) // as a leak would
@@ -178,6 +203,9 @@ func TestAlarmNeedsAQuarterOfTheMembers(t *testing.T) {
 		c.set(func(p *process) bool { return (p.member == "c" || p.member == "d") && oneInTen(p) })
 		rest(2 * time.Minute)
 		wantAlarm(t, f.At("e"), "2 of 5 judged members", false)
+		c.set(func(p *process) bool { return p.member != "e" && oneInTen(p) })
+		rest(2 * time.Minute)
+		wantAlarm(t, f.At("e"), "4 of 5 judged members", false)
 	})
 }
 

@@ -102,6 +102,14 @@ func moreTelling(a, other *tracking.Analysis) bool {
 // alarms reports whether enough members are degraded. In a large fleet, some member nearly always is.
 func (t verdictCount) alarms() bool { return len(t.degraded) > 0 && 4*len(t.degraded) >= t.judged }
 
+func (t verdictCount) alarmText() string {
+	text := fmt.Sprintf("on %s, %s %s", t.first.Member, t.first.Version, t.first.Text)
+	if t.judged > 1 {
+		text += fmt.Sprintf("; %d of %d judged members are degraded", len(t.degraded), t.judged)
+	}
+	return text
+}
+
 // summary returns a without its series, for the run.
 func summary(a *tracking.Analysis) *tracking.Analysis {
 	s := *a
@@ -134,12 +142,9 @@ func (v View) followAnalysis() Step {
 	}
 	r := v.Draft()
 	r.Waiting = v.Run.Waiting
-	switch e := next.Evidence; {
+	switch {
 	case raises:
-		next.Alarm, next.AlarmAt = fmt.Sprintf("on %s, %s %s", e.Member, e.Version, e.Text), v.Now
-		if t.judged > 1 {
-			next.Alarm += fmt.Sprintf("; %d of %d judged members are degraded", len(t.degraded), t.judged)
-		}
+		next.Alarm, next.AlarmAt = t.alarmText(), v.Now
 		r.Add(v.Now, "", "canary.alarm", next.Alarm)
 	case clears:
 		next.Alarm, next.AlarmAt, next.Held = "", time.Time{}, was.Held && r.Wish != tracking.Pause
@@ -243,6 +248,9 @@ func (v View) StatusAnalysis() *api.StatusAnalysis {
 		return nil
 	}
 	a, t := v.Run.Analyzed(), v.countVerdicts()
+	if a.Alarm != "" && t.alarms() { // the run has the figures of its beginning
+		a.Alarm = t.alarmText()
+	}
 	evidence := a.Evidence
 	if evidence != nil { // the report has the series, and may be newer
 		if latest := v.analysisOf(evidence.Member); latest != nil && latest.Verdict == evidence.Verdict {

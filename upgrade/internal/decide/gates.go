@@ -127,7 +127,7 @@ func (v View) gateC(t tracking.Turn) Step {
 			Gate: "C", Reason: e.Reason, Member: t.Member, Message: t.Member + " " + e.Trouble,
 			Do: "look at the log of " + t.Member,
 		})
-	case !e.AnalyzedUntil.IsZero() && v.Local.Steady[t.Member] >= v.Plan.Rules.MinHealthy:
+	case !e.AnalyzedUntil.IsZero() && (t.Canary || v.Local.Steady[t.Member] >= v.Plan.Rules.MinHealthy):
 		return v.waiting(prolonged(t, e))
 	case v.Local.Steady[t.Member] < v.Plan.Rules.MinHealthy, e.Soaking:
 		return v.waiting(&tracking.Waiting{

@@ -257,5 +257,8 @@ func (j *Judge) addToWindow(second window) {
 	}
 }
 
+// Scored reports whether the error rate has been compared at least once.
+func (j *Judge) Scored() bool { return j.windows > 0 }
+
 // Enough reports whether a canary has been observed for long enough.
 func (j *Judge) Enough() bool { return j.now >= canarySeconds && j.windows >= canaryWindows }

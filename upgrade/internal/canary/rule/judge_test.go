@@ -77,6 +77,7 @@ func TestJudge(t *testing.T) {
 		{"a long poll waits", steady(routes{"a": good(1, time.Minute)}), steady(routes{"a": hanging}), Doubt, 0, ""},
 
 		{"failures begin later", three, from(30, three, steady(routes{"a": failing})), Degraded, 45, ""},
+		{"on one route", three, from(30, three, steady(routes{"a": ok, "b": ok, "c": failing})), Degraded, 45, "one route"},
 		{"they began before", from(115, three, steady(routes{"a": failing})), steady(routes{"a": failing}), Degraded, 15, "before the restart"},
 		{"a later outage hits an unused route", three, from(30, steady(routes{"a": ok}), steady(routes{"a": failing, "c": failing})),
 			Degraded, 45, ""},
