@@ -18,7 +18,6 @@ import (
 	"path/filepath"
 	"reflect"
 	"runtime"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -433,71 +432,4 @@ func TestUploadedFilesAreRemoved(t *testing.T) {
 		header := fmt.Sprintf("Content-Type: %s\r\nContent-Length: %d\r\n", form.FormDataContentType(), body.Len())
 		return fmt.Sprint(p.post(t, header, body.String()), " ", files())
 	})
-}
-
-// BenchmarkMeterThroughput reports the throughput over loopback with the Meter as a share of that without it: the
-// median over pairs of short rounds, whose order alternates. The control has a disabled Meter on both sides, and
-// shows the noise. The clients are minimal, so that most of the time is the server's.
-func BenchmarkMeterThroughput(b *testing.B) {
-	const get = "GET /api/users/42 HTTP/1.1\r\nHost: a\r\nUser-Agent: bench/1.0\r\nAccept: */*\r\n\r\n"
-	const post = "POST /api/users HTTP/1.1\r\nHost: a\r\nUser-Agent: bench/1.0\r\nContent-Length: 4\r\n\r\nbody"
-	for _, c := range []struct {
-		name, request string
-		on            bool
-	}{{"control", get, false}, {"GET", get, true}, {"POST", post, true}} {
-		b.Run(c.name, func(b *testing.B) {
-			rounds := [2]func(){loadRound(b, c.request, false), loadRound(b, c.request, c.on)}
-			var byWall, byCPU []float64
-			for b.Loop() {
-				var wall, cpu [2]float64
-				for _, i := range []int{len(byWall) % 2, 1 - len(byWall)%2} {
-					used, began := traffic.ReadUsage().CPU, time.Now()
-					rounds[i]()
-					wall[i], cpu[i] = time.Since(began).Seconds(), (traffic.ReadUsage().CPU - used).Seconds()
-				}
-				byWall, byCPU = append(byWall, wall[0]/wall[1]), append(byCPU, cpu[0]/cpu[1])
-			}
-			slices.Sort(byWall)
-			slices.Sort(byCPU)
-			b.ReportMetric(byWall[len(byWall)/2], "on/off")
-			b.ReportMetric(byCPU[len(byCPU)/2], "on/off-per-CPU-second")
-		})
-	}
-}
-
-// loadRound starts an attached server, and returns a function that sends 8,000 requests on 16 connections.
-func loadRound(b *testing.B, request string, on bool) func() {
-	s, addr := local(b, Config{}, func(w http.ResponseWriter, r *http.Request) {
-		io.Copy(io.Discard, r.Body)
-		io.WriteString(w, "ok")
-	})
-	if !on {
-		s.meter.Disable()
-	}
-	var conns [16]net.Conn
-	for i := range conns {
-		conns[i] = dial(b, addr)
-		conns[i].SetDeadline(time.Time{})
-	}
-	return func() {
-		ended := make(chan error)
-		for _, c := range conns {
-			go func() {
-				var err error
-				out, in := []byte(request), make([]byte, 512)
-				for i := 0; i < 500 && err == nil; i++ {
-					if _, err = c.Write(out); err == nil {
-						_, err = c.Read(in) // the response is one segment
-					}
-				}
-				ended <- err
-			}()
-		}
-		for range conns {
-			if err := <-ended; err != nil {
-				b.Fatal(err)
-			}
-		}
-		s.meter.Take()
-	}
 }
