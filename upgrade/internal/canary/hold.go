@@ -29,7 +29,8 @@ func (a *Analyzer) Hold(canary bool, limit time.Time) time.Time {
 		return until
 	}
 	lacksEvidence := canary && c.hasTraffic && (c.Automatic || !c.judge.Enough())
-	c.holding = now.Before(until) && c.verdict() != tracking.VerdictDegraded && (c.finding.Verdict == rule.Doubt || lacksEvidence)
+	undecided := c.verdict() != tracking.VerdictDegraded && (c.finding.Verdict == rule.Doubt || lacksEvidence)
+	c.holding = undecided && now.Before(until)
 	if a.publish(); !c.holding {
 		return time.Time{}
 	}

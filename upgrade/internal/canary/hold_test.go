@@ -22,12 +22,14 @@ func TestLengthOfTrials(t *testing.T) {
 		edit             func(*upgrade.Config)
 		first, later     time.Duration
 	}{
-		"by default":             {first: 60 * s, later: 10 * s},
-		"without traffic":        {noTraffic: true, first: 10 * s, later: 10 * s},
-		"without other members":  {alone: true, by: decide.ByPolicy, first: 10 * s},
-		"in an automatic run":    {by: decide.ByPolicy, first: 600 * s, later: 10 * s},
-		"with MinHealthy":        {edit: func(c *upgrade.Config) { c.MinHealthy = 3 * s }, first: 3 * s, later: 3 * s},
-		"with that, automatic":   {by: decide.ByPolicy, edit: func(c *upgrade.Config) { c.MinHealthy = 3 * s }, first: 600 * s, later: 3 * s},
+		"by default":            {first: 60 * s, later: 10 * s},
+		"without traffic":       {noTraffic: true, first: 10 * s, later: 10 * s},
+		"without other members": {alone: true, by: decide.ByPolicy, first: 10 * s},
+		"in an automatic run":   {by: decide.ByPolicy, first: 600 * s, later: 10 * s},
+		"with MinHealthy":       {edit: func(c *upgrade.Config) { c.MinHealthy = 3 * s }, first: 3 * s, later: 3 * s},
+		"with that, automatic": {
+			by: decide.ByPolicy, edit: func(c *upgrade.Config) { c.MinHealthy = 3 * s }, first: 600 * s, later: 3 * s,
+		},
 		"with ConfirmTimeout":    {edit: func(c *upgrade.Config) { c.ConfirmTimeout = 40 * s }, first: 32 * s, later: 10 * s},
 		"with a hand-over limit": {edit: func(c *upgrade.Config) { c.Restart.ConfirmTimeout = 30 * s }, first: 24 * s, later: 10 * s},
 		"with MemberTimeout": {

@@ -91,10 +91,12 @@ func TestFailuresThatCauseNoRollback(t *testing.T) {
 			fails: func(p *process) bool { return p.isNew() && p.age() > 15*time.Second },
 			edit:  func(c *upgrade.Config) { c.MinHealthy = time.Minute },
 		},
-		"the trial has ended":          {fails: (*process).isNew, edit: func(c *upgrade.Config) { c.MinHealthy = time.Second }},
-		"automatic rollback is off":    {fails: (*process).isNew, edit: func(c *upgrade.Config) { c.StartLimit = -1 }},
-		"the operator skips it":        {fails: (*process).isNew, skip: []string{"canary-analysis"}},
-		"the application turns it off": {fails: (*process).isNew, edit: func(c *upgrade.Config) { c.SkipChecks = []string{"canary-analysis"} }},
+		"the trial has ended":       {fails: (*process).isNew, edit: func(c *upgrade.Config) { c.MinHealthy = time.Second }},
+		"automatic rollback is off": {fails: (*process).isNew, edit: func(c *upgrade.Config) { c.StartLimit = -1 }},
+		"the operator skips it":     {fails: (*process).isNew, skip: []string{"canary-analysis"}},
+		"the application turns it off": {
+			fails: (*process).isNew, edit: func(c *upgrade.Config) { c.SkipChecks = []string{"canary-analysis"} },
+		},
 	} {
 		inBubble(t, name, func(t *testing.T) {
 			f := newClients(t, c.fails).cluster(c.edit, "m1")

@@ -28,7 +28,9 @@ func (t *timeline) add(c traffic.Counts) {
 // yet counts as failed.
 func (t timeline) summary(points int, hangs bool) tracking.Traffic {
 	all := t.sum(hangs)
-	s := tracking.Traffic{Seconds: len(t), Requests: all.Requests, Failed: all.Failed, Rejected: all.Rejected, Latency: all.Latency}
+	s := tracking.Traffic{
+		Seconds: len(t), Requests: all.Requests, Failed: all.Failed, Rejected: all.Rejected, Latency: all.Latency,
+	}
 	if all.Requests == 0 {
 		return s
 	}

@@ -184,7 +184,9 @@ func TestExcuseAfterTheRollbackOfTheBakeTime(t *testing.T) {
 func TestSlowStartIsNoExcuse(t *testing.T) {
 	for name, slow := range map[string]func(starts int) (time.Duration, string){
 		"always, with the same error": func(int) (time.Duration, string) { return 40 * time.Second, "not ready" },
-		"once, with another error":    func(starts int) (time.Duration, string) { return time.Duration(starts-1) * time.Minute, "warming up" },
+		"once, with another error": func(starts int) (time.Duration, string) {
+			return time.Duration(starts-1) * time.Minute, "warming up"
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var starts atomic.Int32

@@ -253,7 +253,8 @@ func (j *Judge) addToWindow(second window) {
 	good := float64(w.Good)
 	if !j.Leads && j.latency.add(w.LogLatency-w.oldLogLatency > good*math.Log(latencyFactor)) {
 		j.latency.text = fmt.Sprintf("takes %v for a request, up from %v",
-			traffic.Exp(w.LogLatency/good).Round(time.Millisecond), traffic.Exp(w.oldLogLatency/good).Round(time.Millisecond))
+			traffic.Exp(w.LogLatency/good).Round(time.Millisecond),
+			traffic.Exp(w.oldLogLatency/good).Round(time.Millisecond))
 	}
 }
 

@@ -78,12 +78,14 @@ func TestJudge(t *testing.T) {
 
 		{"failures begin later", three, from(30, three, steady(routes{"a": failing})), Degraded, 45, ""},
 		{"on one route", three, from(30, three, steady(routes{"a": ok, "b": ok, "c": failing})), Degraded, 45, "one route"},
-		{"they began before", from(115, three, steady(routes{"a": failing})), steady(routes{"a": failing}), Degraded, 15, "before the restart"},
+		{"they began before", from(115, three, steady(routes{"a": failing})), steady(routes{"a": failing}),
+			Degraded, 15, "before the restart"},
 		{"a later outage hits an unused route", three, from(30, steady(routes{"a": ok}), steady(routes{"a": failing, "c": failing})),
 			Degraded, 45, ""},
 		{"more errors", three, steady(routes{"a": ok, "b": {Begun: 10, Good: 9, Failed: 1, LogLatency: 9 * traffic.Log(0)}}),
 			Degraded, 40, "fails 5.0% of its requests, up from 0.0%"},
-		{"ten times slower", three, steady(routes{"a": good(20, 200*time.Millisecond)}), Degraded, 40, "takes 200ms for a request, up from 20ms"},
+		{"ten times slower", three, steady(routes{"a": good(20, 200*time.Millisecond)}),
+			Degraded, 40, "takes 200ms for a request, up from 20ms"},
 		{"another mix of routes", steady(routes{"a": good(100, 0), "b": good(1, time.Second)}), steady(routes{"b": good(20, time.Second)}),
 			Fine, 0, ""},
 
