@@ -22,16 +22,23 @@ func TestHalvesFindWhatHasChanged(t *testing.T) {
 			t.Fatal(err)
 		}
 		calls, when := 0, ""
-		in.open(t, &faultfs.FS{Under: quick{}, Before: func(o faultfs.Op) error {
-			if calls = o.N; o.N != n {
-				return nil
-			}
-			when = o.String()
+		change := func(before string) {
+			when = before
 			next, later := filepath.Join(in.dir, ".server.upgrade"), time.Now().Add(time.Second)
-			return errors.Join(os.WriteFile(next, []byte("xx"), 0o755), os.Chtimes(next, later, later))
+			if err := errors.Join(os.WriteFile(next, []byte("xx"), 0o755), os.Chtimes(next, later, later)); err != nil {
+				t.Error(err)
+			}
+		}
+		in.open(t, &faultfs.FS{Under: quick{}, Before: func(o faultfs.Op) error {
+			if calls = o.N; o.N == n && when == "" {
+				change(o.String())
+			}
+			return nil
 		}})
 		half, err := Advance(in.exe, t.Context())
-		last = max(last, calls)
+		if last = max(last, calls); when == "" { // the first half is shorter if the file had settled during Prepare
+			change("the second half")
+		}
 		if err == nil {
 			err = half.Replace(t.Context())
 		}
