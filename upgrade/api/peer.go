@@ -58,7 +58,7 @@ type PeerSetback struct {
 	Version string    `json:"version"` // that was rolled back
 	At      time.Time `json:"at"`
 	Excused bool      `json:"excused,omitempty"` // the previous binary has failed in the same way
-	Pending bool      `json:"pending,omitempty"` // that may be about to show
+	Pending bool      `json:"pending,omitempty"` // the previous binary is still being monitored for that failure
 }
 
 // A PeerFeed is what a member knows of the feed.

@@ -36,7 +36,7 @@ type Config struct {
 type Facts struct {
 	Program string // digest of the running binary
 	Run     tracking.Run
-	Leads   bool // other members
+	Leads   bool // this member is the leader, and not the only member
 }
 
 // An Analyzer measures one process. It is safe for concurrent use.

@@ -250,8 +250,8 @@ func (v View) turnOf(t tracking.Turn) Step {
 			// Nothing is gained by waiting for what may never get well.
 			return v.dropTurn(t.Member, "member.abandoned", fmt.Sprintf("runs %s, and %s; no longer waited for", v.TargetVersion(t.Member), e.Trouble))
 		}
-		prolonged := v.evidence(t) && !v.Reports[t.Member].Rejoin.AnalyzedUntil.IsZero()
-		if v.Run.Wish == tracking.Cancel && !v.Run.GoesBack() && prolonged {
+		analyzing := v.evidence(t) && !v.Reports[t.Member].Rejoin.AnalyzedUntil.IsZero()
+		if v.Run.Wish == tracking.Cancel && !v.Run.GoesBack() && analyzing {
 			return v.dropTurn(t.Member, "member.abandoned",
 				"runs "+v.TargetVersion(t.Member)+"; its canary analysis is no longer waited for")
 		}

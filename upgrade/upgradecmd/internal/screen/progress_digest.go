@@ -33,9 +33,8 @@ func (d *Digest) Line(v term.View, l tracking.Line) (tracking.Line, bool) {
 	switch {
 	case l.Type == "wave.started", l.Type == "member.done", l.Type == "member.joined", l.Type == "member.left", l.Type == "member.caught-up":
 		return l, false
-	case strings.HasPrefix(l.Type, "run."), strings.HasPrefix(l.Type, "fleet."), strings.HasPrefix(l.Type, "leader."):
-		return l, true
-	case strings.HasPrefix(l.Type, "canary."):
+	case strings.HasPrefix(l.Type, "run."), strings.HasPrefix(l.Type, "fleet."), strings.HasPrefix(l.Type, "leader."),
+		strings.HasPrefix(l.Type, "canary."):
 		return l, true
 	case l.Type == "member.cut":
 		if d.cuts++; d.cuts == maxTroubles+1 {
