@@ -21,6 +21,12 @@ const (
 	ByPolicy = "the automatic upgrade"
 )
 
+// A release that gets automatic retries, from the feed or in a catch-up, is tried MaxTries times in all, RetryGap apart.
+const (
+	MaxTries = 3
+	RetryGap = 24 * time.Hour
+)
+
 // analysisIn returns the result that the present process of a member has reported; nil if there is none.
 func analysisIn(r tracking.Report) *tracking.Analysis {
 	if r.AnalysisOf != r.Boot {

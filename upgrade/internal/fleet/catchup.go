@@ -114,15 +114,16 @@ func (m *Member) keeps(version string) bool {
 func (m *Member) wants(v decide.View) (ok bool, why string) {
 	j, state, kind := m.started.Ledger.Now(), v.Run.Fleet, v.Late()
 	to, b := state.Target.Version, j.Setback
+	retries := b.Version == to && b.Excused && b.Repeats+1 < decide.MaxTries
 	failed := slices.IndexFunc(j.Failed, func(f journal.FailedProgram) bool { return f.Version == to })
 	switch {
 	case kind == "" || v.Local.OnTrial || v.Run.Status == tracking.Working:
 		return false, ""
-	case failed >= 0 && !b.Retries(to):
+	case failed >= 0 && !retries:
 		return false, fmt.Sprintf("%s was rolled back here, and is not tried again: it %s", to, j.Failed[failed].Why)
-	case failed >= 0 && time.Since(b.At) < journal.RetryGap:
+	case failed >= 0 && time.Since(b.At) < decide.RetryGap:
 		return false, fmt.Sprintf("%s was rolled back here, but the previous binary failed too: it is retried at %s",
-			to, b.At.Add(journal.RetryGap).Format(time.RFC3339))
+			to, b.At.Add(decide.RetryGap).Format(time.RFC3339))
 	case j.Fleet.Pinned == state.SetBy:
 		return false, "its binary was installed manually or by a rollback, and is left in place"
 	case kind == tracking.KindUpgrade && state.Target.Digest == "":

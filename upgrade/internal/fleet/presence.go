@@ -65,7 +65,7 @@ func (m *Member) keepPresence(ctx context.Context) {
 			pause = min(pause, max(time.Since(began)/4, health.MaxAge/5))
 		}
 		m.refresh(ctx)
-		if b := m.started.Ledger.Now().Setback; due != (b.Excused && time.Since(b.At) >= journal.RetryGap) {
+		if b := m.started.Ledger.Now().Setback; due != (b.Excused && time.Since(b.At) >= decide.RetryGap) {
 			due = !due
 			m.Record.Wake() // an idle loop would not notice that it may catch up again
 		}

@@ -12,9 +12,6 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/precheck"
 )
 
-// maxTries is the first try of a release and its automatic retries.
-const maxTries = 3
-
 // A cause is why a release that was tried does not run. The highest one ever seen counts. The values are stored.
 type cause int
 
@@ -57,7 +54,7 @@ func (x *facts) noteRun(e tracking.Ending) {
 		return
 	}
 	a, c := x.attempts[e.To], cause(0)
-	if len(a.Runs) == 0 || e.By == autoBy && len(a.Runs) < maxTries && !slices.Contains(a.Runs, e.ID) {
+	if len(a.Runs) == 0 || e.By == autoBy && len(a.Runs) < decide.MaxTries && !slices.Contains(a.Runs, e.ID) {
 		a.Runs = append(slices.Clip(a.Runs), e.ID)
 		x.attempts[e.To] = a
 	}
@@ -88,7 +85,7 @@ func (x *facts) noteMember(r api.PeerReport) {
 func (x *facts) retries(version string) bool {
 	a := x.attempts[version]
 	allowed := a.Cause == excused || a.Cause == rolledBack && x.shared.policy.RetryRolledBack
-	return allowed && x.tried[version] != "" && len(a.Runs) < maxTries
+	return allowed && x.tried[version] != "" && len(a.Runs) < decide.MaxTries
 }
 
 // barred says why version is not tried again; "" if it may be tried.
@@ -107,7 +104,7 @@ func tryAgain(version string) string {
 // retryWait says why the next try of version is not due; nil if it is, or if this would be the first.
 func (x *facts) retryWait(version string) *tracking.Waiting {
 	a := x.attempts[version]
-	due := a.Ended.Add(autoGap)
+	due := a.Ended.Add(decide.RetryGap)
 	if !x.retries(version) || !due.After(x.now) {
 		return nil
 	}
@@ -116,7 +113,7 @@ func (x *facts) retryWait(version string) *tracking.Waiting {
 		because, do = "the policy retries rolled-back releases", do+" --skip-check "+precheck.FailedBefore
 	}
 	return until(due, waiting(reasons.DailyLimit, do, "%s %s, and waits a day for try %d of %d, because %s",
-		version, x.tried[version], len(a.Runs)+1, maxTries, because))
+		version, x.tried[version], len(a.Runs)+1, decide.MaxTries, because))
 }
 
 // skips returns the checks that an automatic run of version skips.

@@ -17,12 +17,6 @@ const (
 	Crashes = "crashes"
 )
 
-// A fleet member that catches up tries an excused release maxTries times in all, RetryGap apart.
-const (
-	maxTries = 3
-	RetryGap = 24 * time.Hour
-)
-
 // A Setback is the last automatic rollback on this machine. The previous binary is monitored afterwards, and the
 // release is excused if that binary fails in the same way. A binary that drops this field leaves the release barred.
 type Setback struct {
@@ -106,9 +100,4 @@ func (j *Journal) acceptAfterSetback() {
 // Monitors reports whether a binary of that version is monitored for symptom.
 func (b Setback) Monitors(version, symptom string) bool {
 	return b.Symptom == symptom && b.Version != version
-}
-
-// Retries reports whether this machine, on its own, gives version another try.
-func (b Setback) Retries(version string) bool {
-	return b.Version == version && b.Excused && b.Repeats+1 < maxTries
 }
