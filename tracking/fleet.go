@@ -11,6 +11,9 @@ type FleetState struct {
 	SetBy  string   `json:"set_by,omitempty"`
 	Skip   []string `json:"skip,omitempty"` // IDs of the checks that this run went without
 
+	// Terms are what else that run has set for members that catch up.
+	Terms Terms `json:"terms,omitzero"`
+
 	Before Archive  `json:"before,omitzero"`  // the target before, while a rollback can go there
 	Undone string   `json:"undone,omitempty"` // the version that a rollback has taken away
 	Past   []string `json:"past,omitempty"`   // versions that upgrades have replaced, the latest last
@@ -51,6 +54,16 @@ func (f *FleetState) UnmarshalJSON(data []byte) (err error) {
 	return err
 }
 
+// Terms are the rules of a finished run that also hold for members that install its release later.
+type Terms struct {
+	Of       string    `json:"of"`    // they count only while this is FleetState.SetBy: released binaries do not update them
+	Chain    string    `json:"chain"` // see Run.Chain
+	Rules    Rules     `json:"rules"`
+	BakeEnds time.Time `json:"bake_ends,omitzero"` // zero after a commit
+
+	Extra Extra `json:"-"`
+}
+
 // A Retraction is an operator's declaration that a release has called NoWayBack, and has left the schema unchanged.
 // It stays on record until that release is installed again.
 type Retraction struct {
@@ -67,6 +80,9 @@ type Presence struct {
 	Hung    bool   `json:"hung,omitempty"`    // its engine hangs; Unready is then set too
 	Behind  string `json:"behind,omitempty"`  // why it has not caught up
 	Peer    string `json:"peer,omitempty"`    // its report for other members, as JSON
+
+	// Confirm is the ConfirmTimeout of the binary that it installs, while it is catching up.
+	Confirm time.Duration `json:"confirm,omitempty"`
 
 	// Output has the last lines of the program that has failed on it in the run OutputOf. They may hold secrets.
 	Output   string `json:"output,omitempty"`

@@ -43,7 +43,7 @@ func (o *Orchestrator) observeBy(ctx context.Context, read func(context.Context)
 	o.timers.observe(&v)
 	o.peers.ObserveLeader(v)
 	o.health.Observe(v.Run)
-	v.Local.Waived = health.Waives(v.Run)
+	v.Local.Waived, v.Local.Withheld = health.Waives(v.Run), o.fleet != nil && o.fleet.Withheld()
 	return v, nil
 }
 

@@ -249,7 +249,7 @@ func (s *watchedServer) config(method restart.Method) Config {
 // confirm ends the trial, as the acceptance of the new program does.
 func (s *watchedServer) confirm() {
 	parts := turn.Parts{Started: s.guard, Log: hclog.NewNullLogger(), Staging: new(staging.Stager)}
-	s.must(turn.NewTrial(parts, turn.TrialConfig{}).End(true))
+	s.must(turn.NewTrial(parts, turn.TrialConfig{}).End(context.Background(), decide.View{}, true))
 }
 
 // leave is the old program in its turn.

@@ -73,6 +73,7 @@ type Local struct {
 	Stands       map[string]time.Duration // for which the turn of each member has been in its state
 	Waits        map[string]time.Duration // for which the run has waited: for the word of a member that is to say whether it is ready, by its ID; at a gate, under ""
 	Back         map[string]time.Duration // for which each member in its turn has been back with another program than that of the turn
+	Absent       map[string]time.Duration // for which each member with a slot to catch up has missed its heartbeats
 	Led          time.Duration            // for which this member has coordinated the run, since its last pause
 	Rejoin       *tracking.Rejoin         // own evidence, as just observed; nil outside rejoining
 	SawEnd       bool                     // the journal says that the run on record has ended
@@ -86,6 +87,8 @@ type Local struct {
 	Presence   tracking.Presence // as the report has to say it
 	Waived     bool              // the run goes on with members that are not ready
 	CanCatchUp bool              // this member has what it needs for that, and may try now
+	CatchingUp bool              // it is late, and has not failed to catch up yet
+	Withheld   bool              // it serves no clients while it is late
 	NoWayBack  bool              // the application has said so of the program that runs, and the fleet has yet to hear it
 	Fallback   string            // the version that this machine would go back to by itself; "" if none
 	Barred     string            // the previous version, if the journal says that it cannot read the data

@@ -174,7 +174,7 @@ func (v View) Goodbye() Step {
 	t, e := v.Run.Turn(v.Self), v.Reports[v.Self].Rejoin
 	switch {
 	case t == nil && slices.Contains(v.Run.Fleet.CatchingUp, v.Self):
-		return v.freeSlot()
+		return commit(v.withoutSlot(v.Self))
 	case t == nil || t.State == tracking.TurnFailed || v.Run.Status != tracking.Working:
 		return Step{}
 	case v.ownWord(*t).Do != ActNothing: // nobody else could tell that it has failed

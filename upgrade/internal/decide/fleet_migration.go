@@ -43,7 +43,7 @@ func (v View) NoteCommit(r *tracking.Run, version string) {
 		return
 	}
 	f, limits := &r.Fleet, v.limitHistory()
-	switch f.Before = (tracking.Archive{}); {
+	switch f.Before, f.Terms.BakeEnds = (tracking.Archive{}), (time.Time{}); {
 	case !v.tooOld(version):
 		f.Oldest, f.Limits = version, nil
 	case !v.precedes(version, limits[0]): // the NoWayBack of a newer release can still be retracted

@@ -32,10 +32,13 @@ func (v View) tooOld(version string) bool { return v.precedes(version, v.Run.Fle
 
 // Outdated says why the local member must not serve the shared data; "" if it may.
 func (v View) Outdated() string {
-	if !v.tooOld(v.Local.Version) {
-		return ""
+	switch f, own := v.Run.Fleet, v.Local.Version; {
+	case v.tooOld(own):
+		return fmt.Sprintf("%s runs %s, and the shared data need %s or later", v.Self, own, f.Oldest)
+	case v.Local.Withheld && v.Late() != "":
+		return fmt.Sprintf("%s runs %s, and stays out of service until it runs %s", v.Self, own, f.Target.Version)
 	}
-	return fmt.Sprintf("%s runs %s, and the shared data need %s or later", v.Self, v.Local.Version, v.Run.Fleet.Oldest)
+	return ""
 }
 
 // Unreadable refuses a rollback to a version that cannot use the shared data; it is nil for any other.
@@ -83,6 +86,9 @@ func withPast(past []string, version string) []string {
 func (v View) setTarget(r *tracking.Run) {
 	f, was := &r.Fleet, r.Fleet.Target
 	f.SetBy, f.Skip, f.Undone, f.Unfinished, r.Rejected = r.ID, r.Overrides, "", nil, v.Rejected()
+	if f.Terms = (tracking.Terms{Of: r.ID, Chain: r.Chain(), Rules: r.Rules}); r.Rules.BakeTime > 0 {
+		f.Terms.BakeEnds = v.Now.Add(r.Rules.BakeTime)
+	}
 	accept(r, r.Archive.Version)
 	switch to := r.Archive.Version; {
 	case r.Kind != tracking.KindRollback:

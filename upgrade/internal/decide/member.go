@@ -56,6 +56,7 @@ func (v View) member() Step {
 	case unchecked && v.Local.Trial != nil:
 		return v.withhold(*v.Local.Trial)
 	case unchecked && v.Fleet && v.unready(v.Self): // it may still be warming up, and its check would fail
+	case unchecked && v.Local.CatchingUp && v.catchesUpInRun(): // a check would allow a turn meanwhile
 	case unchecked:
 		return Step{Do: ActCheck}
 	case v.waitsForTrialOf(v.Self):

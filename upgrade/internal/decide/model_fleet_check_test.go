@@ -98,7 +98,7 @@ func (m *fleetModel) judgeSlot(w *fleetWorld, i int, does string) string {
 }
 
 func (m *fleetModel) judgeCatchUp(w *fleetWorld, i int) string {
-	if !slices.Contains(m.run(w).Fleet.CatchingUp, memberName(i)) {
+	if !slices.Contains(m.run(w).Fleet.CatchingUp, memberName(i)) && !m.tooOld(w, w.m[i].prog) {
 		return fmt.Sprintf("F5: %s catches up without a slot", memberName(i))
 	}
 	return m.judgeSlot(w, i, "catches up")
@@ -189,7 +189,8 @@ func (m *fleetModel) judgeRest(w *fleetWorld) string {
 		case !p.there():
 		case p.trial || p.drained || p.prepared:
 			return fmt.Sprintf("F9: %s stays in the middle of a turn or a trial", memberName(i))
-		case late && p.putBack == 0 && taken < MaxCatchingUp && w.count(i, server.there) >= m.min:
+		case late && p.putBack == 0 && m.tooOld(w, p.prog),
+			late && p.putBack == 0 && !p.unready && taken < MaxCatchingUp && w.count(i, server.there) >= m.min:
 			return fmt.Sprintf("F9: %s does not catch up", memberName(i))
 		}
 	}

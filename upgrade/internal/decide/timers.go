@@ -3,6 +3,7 @@ package decide
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/leaderlast/leaderlast/tracking"
@@ -14,7 +15,7 @@ import (
 //
 // The zero value is ready. Timers are not safe for concurrent use.
 type Timers struct {
-	spent, steady, questions, stands, waits, back stopwatches // see the fields of Local
+	spent, steady, questions, stands, waits, back, absent stopwatches // see the fields of Local
 
 	led stopwatches // has one entry
 
@@ -35,16 +36,26 @@ func (t *Timers) Observe(now time.Time, v *View) {
 		t.led.skip(outage)
 		if v.Fleet { // it passes members over by these
 			t.stands.skip(outage)
+			t.absent.skip(outage)
 		}
 		clear(t.steady) // nobody saw whether those members stayed healthy
 	}
 	t.lastRead, t.interrupted = now, false
 	t.observeTurns(now, v)
 	t.observeWaits(now, v)
+	t.observeSlots(now, v)
 	l := &v.Local
 	l.Spent, l.Steady, l.Back = t.spent.read(now), t.steady.read(now), t.back.read(now)
 	l.Questions, l.Stands, l.Waits = t.questions.read(now), t.stands.read(now), t.waits.read(now)
-	l.Led = t.led.read(now)[""]
+	l.Led, l.Absent = t.led.read(now)[""], t.absent.read(now)
+}
+
+func (t *Timers) observeSlots(now time.Time, v *View) {
+	absent := slices.DeleteFunc(v.slots(), v.Healthy)
+	for _, id := range absent {
+		t.absent.track(now, id, id)
+	}
+	maps.DeleteFunc(t.absent, func(id string, _ stopwatch) bool { return !slices.Contains(absent, id) })
 }
 
 func (t *Timers) observeTurns(now time.Time, v *View) {

@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,9 +29,30 @@ type late struct {
 	why      string // it has not caught up; "" if nothing is in the way
 	failures int
 
-	stop    func() // ends the fetch that is under way, and waits for it; nil if none was begun
-	ready   bool   // it has what it needs
-	release archive.Verified
+	stop  func() // ends the fetch that is under way, and waits for it; nil if none was begun
+	ready bool   // it has what it needs
+	step  step
+}
+
+// Withheld reports whether this member serves no clients while it is late.
+func (m *Member) Withheld() bool {
+	return m.started.Ledger.Now().Fleet.Via == m.started.Identity.Version
+}
+
+// observeLate sets the fields of v.Local that are about catching up. mu is held.
+func (m *Member) observeLate(v *decide.View) {
+	l, current := &v.Local, m.late.target == v.Run.Fleet.SetBy
+	l.CanCatchUp, l.CatchingUp = current && m.late.ready, current && m.late.stop != nil && m.late.failures == 0
+	l.Presence.Unready = l.Presence.Unready || l.Withheld && v.Outdated() != ""
+	if l.Presence.Behind = m.late.why; l.CanCatchUp && v.MayCatchUp() {
+		l.Presence.Behind = cmp.Or(v.HeldBack(), m.late.why)
+		if v.HeldBack() != "" && m.notReady != nil {
+			l.Presence.Behind += fmt.Sprintf(": %.300s", m.notReady)
+		}
+	}
+	if slices.Contains(v.Run.Fleet.CatchingUp, m.id) {
+		l.Presence.Confirm = m.Turn.ConfirmTimeout()
+	}
 }
 
 // Follow is called by the loop with each view. It brings the journal up to date, and gets the release
@@ -41,6 +63,9 @@ func (m *Member) Follow(ctx context.Context, v decide.View) {
 	}
 	m.judgeSuspect(true)
 	m.remember(v)
+	if via := m.started.Ledger.Now().Fleet.Via; via != "" && v.Local.Version == v.Run.Fleet.Target.Version && !v.Local.OnTrial {
+		_ = m.started.Ledger.Note(func(j *journal.Journal) { j.Fleet.Via = "" }) // the next change writes it too
+	}
 	wants, why := m.wants(v)
 	m.mu.Lock()
 	m.view, m.view.Reports = v, nil
@@ -117,7 +142,7 @@ func (m *Member) wants(v decide.View) (ok bool, why string) {
 	retries := b.Version == to && b.Excused && b.Repeats+1 < decide.MaxTries
 	failed := slices.IndexFunc(j.Failed, func(f journal.FailedProgram) bool { return f.Version == to })
 	switch {
-	case kind == "" || v.Local.OnTrial || v.Run.Status == tracking.Working:
+	case kind == "" || v.Local.OnTrial || v.Run.Status == tracking.Working && !v.MayCatchUp():
 		return false, ""
 	case failed >= 0 && !retries:
 		return false, fmt.Sprintf("%s was rolled back here, and is not tried again: it %s", to, j.Failed[failed].Why)
@@ -144,13 +169,12 @@ func (m *Member) beginFetch(ctx context.Context, v decide.View, pause time.Durat
 	go func() {
 		defer close(done)
 		for state := v.Run.Fleet; pause == 0 || wait.For(ctx, pause) == nil; {
-			var rel archive.Verified
+			next := step{archive: state.Target}
 			var err error
-			r := m.soloRun(v)
-			kept := r.Kind == tracking.KindRollback && m.keeps(r.Archive.Version)
-			if !kept || pause > 0 && r.Archive.Digest != "" { // after a failure the kept binary may be damaged
-				if rel, err = m.Staging.Obtain(ctx, r); kept && err != nil {
-					rel, err = archive.Verified{}, nil
+			kept := m.soloRun(v, state.Target).Kind == tracking.KindRollback && m.keeps(state.Target.Version)
+			if !kept || pause > 0 && state.Target.Digest != "" { // after a failure the kept binary may be damaged
+				if next, err = m.obtain(ctx, v); kept && err != nil {
+					next, err = step{archive: state.Target}, nil
 				}
 			}
 			if ctx.Err() != nil {
@@ -161,7 +185,7 @@ func (m *Member) beginFetch(ctx context.Context, v decide.View, pause time.Durat
 				continue
 			}
 			m.mu.Lock()
-			m.late.ready, m.late.release = true, rel
+			m.late.ready, m.late.step = true, next
 			m.mu.Unlock()
 			m.Record.Wake()
 			return
@@ -192,16 +216,16 @@ func (m *Member) failed(version string, err error) time.Duration {
 	return pause
 }
 
-// soloRun returns the run that brings this member to the target of v.
-func (m *Member) soloRun(v decide.View) tracking.Run {
+// soloRun returns the run that installs a on this member, on its way to the target of v.
+func (m *Member) soloRun(v decide.View, a tracking.Archive) tracking.Run {
 	state := v.Run.Fleet
 	r := tracking.Run{
 		ID: "late-" + guard.NewID(4), Kind: v.Late(), Status: tracking.Working, Started: v.Now, Rules: m.Rules,
-		Archive: state.Target, From: v.Local.Version, By: "the fleet",
+		Archive: a, From: v.Local.Version, By: "the fleet",
 		Overrides: slices.DeleteFunc(slices.Clone(state.Skip), func(id string) bool { return id == precheck.FailedBefore }),
 	}
-	if v.Outdated() != "" { // it may never get ready with these data
-		r.Overrides = decide.Union(r.Overrides, []string{precheck.ServerReady})
+	if v.Outdated() != "" { // it may never get ready with these data, and has nothing else to serve with
+		r.Overrides = decide.Union(r.Overrides, []string{precheck.ServerReady, precheck.Withdrawn})
 	}
 	if state.Target.Counter < m.started.Ledger.Now().Floor { // it has rolled back locally, to an even older binary
 		r.Kind = tracking.KindRollback
@@ -209,28 +233,51 @@ func (m *Member) soloRun(v decide.View) tracking.Run {
 	return r
 }
 
-// CatchUp installs the target of v and restarts. This member has a slot for that. Only a *turn.FatalError
+// permit returns why this member may not restart now, to catch up to the target that the run setBy has set.
+func (m *Member) permit(ctx context.Context, setBy string, exact bool) error {
+	observe := m.Parts.Observe // many members may be outdated at once, and none of them depends on the others
+	if exact {
+		observe = m.ObserveAll
+	}
+	now, err := observe(ctx)
+	if err != nil {
+		return err
+	}
+	if m.Observe(&now); now.Run.Fleet.SetBy != setBy {
+		return errors.New("the fleet has another target now")
+	}
+	return now.Permit()
+}
+
+// CatchUp installs the target of v, or a release on the way to it, and restarts. Only a *turn.FatalError
 // is returned: after any other failure it serves on, and tries again later.
 func (m *Member) CatchUp(ctx context.Context, v decide.View) error {
-	state, r := v.Run.Fleet, m.soloRun(v)
+	state := v.Run.Fleet
+	permit := func(ctx context.Context) error { return m.permit(ctx, state.SetBy, slices.Contains(state.CatchingUp, m.id)) }
+	held := permit(ctx)
 	m.mu.Lock()
-	rel := m.late.release
+	next := m.late.step
+	if held != nil {
+		m.late.why = fmt.Sprintf("%.400s", held)
+	}
 	m.mu.Unlock()
-	if !rel.IsZero() { // a rollback looks for its archive there
-		r.Archive.Sums = string(rel.Release().Sums)
+	if held != nil { // it keeps its slot, and so its place in the queue
+		wait.For(ctx, retryPause)
+		return nil
+	}
+	r := m.soloRun(v, next.archive)
+	if !next.release.IsZero() { // a rollback looks for its archive there
+		r.Archive.Sums = string(next.release.Release().Sums)
 		r.Fleet.Target = r.Archive
 	}
-	m.log.Info("catching up with the fleet", "from", v.Local.Version, "to", state.Target.Version)
-	err := m.Turn.Solo(ctx, v, turn.Solo{Run: r, Release: rel, Permitted: func(ctx context.Context) error {
-		now, err := m.ObserveAll(ctx)
-		if err != nil {
-			return err
-		}
-		if !now.MayCatchUp() || now.Run.Fleet.SetBy != state.SetBy || !slices.Contains(now.Run.Fleet.CatchingUp, m.id) {
-			return errors.New("the fleet has changed meanwhile")
-		}
-		return now.Spared()
-	}})
+	var err error
+	if r.Archive.Version != state.Target.Version {
+		err = m.started.Ledger.Edit(func(j *journal.Journal) { j.Fleet.Via = r.Archive.Version })
+	}
+	if err == nil {
+		m.log.Info("catching up with the fleet", "from", v.Local.Version, "to", r.Archive.Version, "target", state.Target.Version)
+		err = m.Turn.Solo(ctx, v, turn.Solo{Run: r, Release: next.release, Permitted: permit})
+	}
 	if err == nil || errors.As(err, new(*turn.FatalError)) {
 		return err
 	}

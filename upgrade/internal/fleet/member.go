@@ -53,6 +53,7 @@ type Parts struct {
 	Look       func() // makes the engine read the record again
 
 	FromFeed func(context.Context, archive.Digest) (io.ReadCloser, error)
+	Detours  func(ctx context.Context, from, to, platform string) []tracking.Archive // see follow.Follower.Detours
 }
 
 // A Member is this process in its fleet, and the cluster.Membership of its engine. It is safe for
@@ -77,6 +78,7 @@ type Member struct {
 	presence tracking.Presence
 	peer     api.PeerReport // as in presence
 	late     late
+	notReady error // the first error of the Ready hook since it last succeeded
 
 	joiningUntil time.Time   // see firstLook
 	hung         atomic.Bool // as watchLoop has reported

@@ -45,7 +45,7 @@ func (m *Member) Observe(v *decide.View) {
 	l.Presence = m.presence
 	run, lines := m.Output.Get()
 	l.Presence.OutputOf, l.Presence.Output = run, strings.Join(lines, "\n")
-	l.Presence.Behind, l.CanCatchUp = m.late.why, m.late.ready && m.late.target == v.Run.Fleet.SetBy
+	m.observeLate(v)
 }
 
 // keepPresence brings the presence up to date until ctx is done. The loop writes it.
@@ -58,8 +58,13 @@ func (m *Member) keepPresence(ctx context.Context) {
 		unready := m.presence.Unready
 		m.mu.Unlock()
 		if unready || time.Since(asked) >= readinessInterval(v) {
-			unready, asked = m.Health.Ready(ctx) != nil, time.Now()
-			m.setPresence(func(p *tracking.Presence) { p.Unready = unready })
+			err := m.Health.Ready(ctx)
+			unready, asked = err != nil, time.Now()
+			m.setPresence(func(p *tracking.Presence) {
+				if p.Unready = unready; err == nil || m.notReady == nil {
+					m.notReady = err
+				}
+			})
 		}
 		if unready { // a server that starts is ready soon
 			pause = min(pause, max(time.Since(began)/4, health.MaxAge/5))

@@ -20,6 +20,9 @@ type Fleet struct {
 	// Migrated is the version that last called NoWayBack here, unless that was retracted.
 	Migrated string `json:"migrated,omitempty"`
 
+	// Via is the version of a required release that was installed only because it can verify the target.
+	Via string `json:"via,omitempty"`
+
 	// Suspect was rolled back because it never used the record. It is blamed if the previous binary does so at once.
 	Suspect FailedProgram `json:"suspect,omitzero"`
 

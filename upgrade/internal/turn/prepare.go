@@ -50,7 +50,7 @@ func (t *Turn) Check(ctx context.Context, v decide.View) error {
 	switch {
 	case checker.result(v.Run.ID) != nil:
 	case v.Run.Kind == tracking.KindRollback:
-		if err := t.c.Trial.yieldTo(v.Run); err != nil {
+		if err := t.c.Trial.yieldTo(ctx, v); err != nil {
 			return err
 		}
 		result, no := checker.rollback(ctx, v, v.Run, v.Run.Overrides)

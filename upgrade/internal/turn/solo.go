@@ -61,6 +61,14 @@ func (t *Turn) Solo(ctx context.Context, shared decide.View, s Solo) error {
 	return err
 }
 
+// ConfirmTimeout returns that of the binary on trial, or else that of the next one.
+func (t *Turn) ConfirmTimeout() time.Duration {
+	if rules := t.journal().Guard; rules != nil && t.Started.OnTrial() {
+		return rules.Confirm
+	}
+	return t.c.Trial.c.Limits.confirmTimeout(t.Health.StartTook())
+}
+
 // Restarting reports whether this process is being replaced, so that its end is not that of the server.
 func (t *Turn) Restarting() bool {
 	t.mu.Lock()

@@ -60,7 +60,7 @@ func (t *Turn) Do(ctx context.Context, v decide.View, s decide.Step) error {
 	case decide.ActForget:
 		return t.Finalize(ctx, v)
 	case decide.ActAccept, decide.ActEndTrial:
-		return t.c.Trial.End(s.Do == decide.ActAccept)
+		return t.c.Trial.End(ctx, v, s.Do == decide.ActAccept)
 	}
 	return nil
 }

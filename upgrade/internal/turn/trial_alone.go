@@ -34,8 +34,9 @@ func (t *Trial) judge(ctx context.Context, v decide.View, member bool) (decide.T
 			t.Log.Warn("cannot write the journal", "error", err)
 		}
 	}
-	// As in its turn, the binary need not be ready if the previous one was not.
-	waived := !j.WasReady && (j.IsRollback() || j.Run == r.ID && health.Waives(r))
+	// As in its turn, the binary need not be ready if the previous one was not. An outdated one may never be.
+	skipped := j.Run == r.ID && health.Waives(r) || j.Run != r.ID && v.TargetWaivesReadiness()
+	waived := !j.WasReady && (j.IsRollback() || skipped) || v.Outdated() != ""
 	_, problem, err := t.problem(ctx, member, !waived)
 	if err != nil {
 		return decide.Trial{}, err
@@ -57,7 +58,7 @@ func (t *Trial) judgeRemoved(ctx context.Context, last tracking.Run) {
 	t.Started.Trial.Reached(time.Now()) // there is no outage to wait out
 	state, err := t.judge(ctx, decide.View{Run: last}, false)
 	if s := state.Verdict(); err == nil && s.Do != decide.ActNothing {
-		err = t.End(s.Do == decide.ActAccept)
+		err = t.End(ctx, decide.View{}, s.Do == decide.ActAccept)
 	}
 	if err != nil && ctx.Err() == nil {
 		t.Log.Warn("cannot end the trial", "error", err)
@@ -65,12 +66,17 @@ func (t *Trial) judgeRemoved(ctx context.Context, last tracking.Run) {
 }
 
 // End ends a trial without a turn: there is no automatic rollback after it. Floor and latch move
-// only if the binary is accepted.
-func (t *Trial) End(accepted bool) error {
+// only if the binary is accepted. v is zero if the record is not known.
+func (t *Trial) End(ctx context.Context, v decide.View, accepted bool) error {
+	var bake journal.Bake
+	if accepted {
+		bake = t.sharedBake(ctx, v)
+	}
 	err := t.editJournal(func(j *journal.Journal) {
 		j.Phase, j.Confirmed = journal.PhaseRunning, true
 		if accepted {
 			j.Accept()
+			j.Bake = bake
 		}
 	})
 	if err != nil {
@@ -81,7 +87,9 @@ func (t *Trial) End(accepted bool) error {
 	} else {
 		t.Log.Warn("trial ended without acceptance: a rollback takes over, or none is possible", "version", version)
 	}
-	t.ended(false)
+	t.Started.Life.Over()
+	t.WatchBake(ctx)
+	t.ended(true)
 	return nil
 }
 
@@ -93,10 +101,10 @@ func (p *Parts) trialBlocks(r tracking.Run) bool {
 	return s.OnTrial() && to != s.UpgradedFrom && to != s.Identity.Version && slices.Contains(p.Binaries.Kept(), to)
 }
 
-// yieldTo ends such a trial, once the rollback r is on record.
-func (t *Trial) yieldTo(r tracking.Run) error {
-	if !t.trialBlocks(r) {
+// yieldTo ends such a trial, once the rollback is on record.
+func (t *Trial) yieldTo(ctx context.Context, v decide.View) error {
+	if !t.trialBlocks(v.Run) {
 		return nil
 	}
-	return t.End(false)
+	return t.End(ctx, v, false)
 }

@@ -1,0 +1,36 @@
+package follow
+
+import (
+	"context"
+
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/feed"
+)
+
+// Detours returns the archives for platform that lead a member of a fleet from the version from to the version to: that
+// of to, and then those of the required releases in between, the newest first. The feed only says where to look: the
+// member verifies each archive itself.
+func (f *Follower) Detours(ctx context.Context, from, to, platform string) (archives []tracking.Archive) {
+	if f.source != nil && f.mayPollAgain() {
+		f.pollSoon(ctx)
+	}
+	known, _ := f.known()
+	target, x := known.Find(to), facts{feed: known, versions: []string{from}}
+	if target == nil {
+		return nil
+	}
+	add := func(r feed.Release, version string) {
+		if a, served := r.For([]string{platform}); served {
+			archives = append(archives, tracking.Archive{
+				Digest: string(a.Digest()), Size: a.Size, Product: f.c.Product, Version: version, Counter: r.Counter,
+			})
+		}
+	}
+	add(*target, to)
+	for _, r := range known.Releases {
+		if r.Required && r.Withdrawn == "" && r.Counter < target.Counter && x.forward(r) {
+			add(r, r.Version)
+		}
+	}
+	return archives
+}
