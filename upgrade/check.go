@@ -37,7 +37,12 @@ func (o *Orchestrator) checkMachine(ctx context.Context, opt CheckOptions) (Chec
 	if err != nil {
 		return CheckReport{}, record.Unavailable(err)
 	}
-	return o.checker.ForRequest(ctx, v, opt)
+	c, err := o.checker.ForRequest(ctx, v, opt)
+	if err == nil && o.fleet != nil && opt.Rollback == "" {
+		c.Checks = append(c.Checks, o.fleet.CheckGate()...)
+		precheck.Skip(c.Checks, o.checker.Skipped(v, opt))
+	}
+	return c, err
 }
 
 func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckReport, error) {

@@ -219,6 +219,7 @@ type Config struct {
 	ConfirmTimeout time.Duration
 	byStart        bool // that follows from the start of the running program
 	keepsTiming    bool // the application has set MinHealthy
+	beforeStart    bool // the engine runs without the application, whose start it cannot measure
 
 	// Watch says whether a process of the old program watches the new one until that is
 	// accepted. If the new one dies or hangs, that process puts the old one back and
@@ -315,7 +316,7 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	c.Logger = cutoff.Log(c.Logger)
 	c.keepsTiming = c.MinHealthy != 0
-	c.byStart = c.ConfirmTimeout == 0 && c.MemberTimeout == 0
+	c.byStart = c.ConfirmTimeout == 0 && c.MemberTimeout == 0 && !c.beforeStart
 	for d, v := range map[*time.Duration]time.Duration{
 		&c.StageTimeout: 10 * time.Minute, &c.MemberTimeout: time.Hour, &c.MinHealthy: 10 * time.Second,
 		&c.RestartLease: 30 * time.Second, &c.DrainTimeout: 30 * time.Second, &c.StopTimeout: 30 * time.Second,

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/events"
 	"github.com/leaderlast/leaderlast/upgrade/internal/fleet"
 	"github.com/leaderlast/leaderlast/upgrade/internal/record"
@@ -58,6 +59,7 @@ func (o *Orchestrator) fleetParts(notices *events.Notices) fleet.Parts {
 		Life: o.life, Rules: o.c.rules(), Check: o.Check, EndBake: o.bake.End, FromFeed: o.feed.Archive, Detours: o.feed.Detours,
 		Look:    func() { _ = o.PeerLook(context.Background()) },
 		Observe: o.observeOwn, ObserveAll: o.observe,
+		ObserveRun: func(ctx context.Context) (decide.View, error) { return o.observeBy(ctx, o.record.ReadRun) },
 		Report: func(ctx context.Context) PeerReport {
 			r, _ := o.machineReport(ctx) // the loop meets the same error
 			return r

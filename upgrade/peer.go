@@ -78,6 +78,7 @@ func (o *Orchestrator) localReport() PeerReport {
 // Use it for the health check of a load balancer: frequent calls share one call of the hook.
 func (o *Orchestrator) Healthy(ctx context.Context) error {
 	if o.fleet != nil {
+		o.started.Gate.Used.Store(true)
 		if err := o.fleet.InService(); err != nil {
 			return err
 		}

@@ -48,6 +48,7 @@ const (
 
 	CheckCertificate = "member-certificate" // of a member, whether it lasts
 	CheckPort        = "member-port-open"   // warns where the members' port lets anybody in
+	CheckGate        = "outdated-stops"     // in a fleet; warns where an outdated binary would go on working
 )
 
 // CheckNextStart is the ID of the check whether a server could start again. Where it warns,

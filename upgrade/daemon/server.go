@@ -76,6 +76,16 @@ func (s *Server) Boot() error {
 	return err
 }
 
+// CatchUp keeps an old binary off the data of its fleet. Call it once you have set Fleet and Upgrade, and before you
+// open those data. If the fleet runs a later version, CatchUp installs that and restarts into it. Exit after an
+// error. It calls Boot if you have not. See [upgrade.CatchUp] for its time limit.
+func (s *Server) CatchUp(ctx context.Context) error {
+	if err := s.bootImplicitly(); err != nil {
+		return err
+	}
+	return s.service.CatchUp(ctx, s.settings())
+}
+
 // bootImplicitly is Boot for the calls that need it. A framework has opened the data by then, and
 // may have migrated them, so that a copy would be worthless.
 func (s *Server) bootImplicitly() error {

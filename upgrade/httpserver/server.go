@@ -88,6 +88,16 @@ func (s *Server) Boot() error {
 	return err
 }
 
+// CatchUp keeps an old binary off the data of its fleet. Call it once you have set Fleet and Upgrade, and before you
+// open those data. If the fleet runs a later version, CatchUp installs that and restarts into it. Exit after an
+// error. It calls Boot if you have not. See [upgrade.CatchUp] for its time limit.
+func (s *Server) CatchUp(ctx context.Context) error {
+	if err := s.booted(); err != nil {
+		return err
+	}
+	return s.service.CatchUp(ctx, s.settings())
+}
+
 // ListenAndServe serves srv on srv.Addr. It returns nil when SIGTERM, SIGINT or an
 // upgrade has ended the server. It also does as soon as you call Shutdown or Close of srv,
 // unless that is a part of a restart. Its listening socket stays open when the program is

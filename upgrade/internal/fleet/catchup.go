@@ -35,15 +35,13 @@ type late struct {
 }
 
 // Withheld reports whether this member serves no clients while it is late.
-func (m *Member) Withheld() bool {
-	return m.started.Ledger.Now().Fleet.Via == m.started.Identity.Version
-}
+func (m *Member) Withheld() bool { return m.beforeStart.Load() || m.isDetour() }
 
 // observeLate sets the fields of v.Local that are about catching up. mu is held.
 func (m *Member) observeLate(v *decide.View) {
 	l, current := &v.Local, m.late.target == v.Run.Fleet.SetBy
 	l.CanCatchUp, l.CatchingUp = current && m.late.ready, current && m.late.stop != nil && m.late.failures == 0
-	l.Presence.Unready = l.Presence.Unready || l.Withheld && v.Outdated() != ""
+	l.Presence.Unready = l.Presence.Unready || m.beforeStart.Load() || l.Withheld && v.Outdated() != ""
 	if l.Presence.Behind = m.late.why; l.CanCatchUp && v.MayCatchUp() {
 		l.Presence.Behind = cmp.Or(v.HeldBack(), m.late.why)
 		if v.HeldBack() != "" && m.notReady != nil {

@@ -47,6 +47,7 @@ type Parts struct {
 
 	Observe    func(context.Context) (decide.View, error) // the run, the members and this machine
 	ObserveAll func(context.Context) (decide.View, error) // with the reports
+	ObserveRun func(context.Context) (decide.View, error) // without the members: it works before Join
 	Report     func(context.Context) api.PeerReport       // of this member, without its readiness
 	Check      func(context.Context, api.CheckOptions) (api.CheckReport, error)
 	EndBake    func() error
@@ -82,16 +83,20 @@ type Member struct {
 
 	joiningUntil time.Time   // see firstLook
 	hung         atomic.Bool // as watchLoop has reported
+	beforeStart  atomic.Bool // the engine runs without the application
 }
 
 // New returns the Member id of backend, which has not joined yet. Set its Parts before it is used.
 func New(backend Backend, id string, started *guard.Started, log record.Logger) *Member {
 	started.InFleet()
-	return &Member{
+	m := &Member{
 		backend: backend, id: id, started: started, log: log, attempted: make(chan struct{}), viewChanged: make(chan struct{}, 1),
 		nudges: nudges{added: make(chan struct{}, 1)}, presence: tracking.Presence{Unready: true},
 		joiningUntil: time.Now().Add(firstLook), poolErrors: make(chan error, 1),
 	}
+	closed := func() bool { return m.InService() != nil }
+	started.Gate.Closed.Store(&closed)
+	return m
 }
 
 // Join makes this a member until end, which the engine calls once its loop has returned. The member

@@ -102,6 +102,21 @@ func (m *Member) InService() error {
 	return nil
 }
 
+// CheckGate warns if nothing would stop this member from working once it is outdated.
+func (m *Member) CheckGate() []api.Check {
+	if m.started.Gate.Used.Load() || m.beforeStart.Load() {
+		return nil
+	}
+	return []api.Check{{
+		ID: api.CheckGate, Member: m.id, Severity: api.Warning, Skippable: true, Result: api.Fail, At: time.Now().UTC(),
+		Title: "This server would go on working if it became outdated.",
+		Seen:  "it has no Health route, and has not called Started.Outdated",
+		Why:   "after a commit or NoWayBack, an older binary may damage the shared data",
+		Fix: api.Fix{Text: "set Health for a load balancer, or call Started.Outdated before each job; " +
+			"and call CatchUp before the application opens the data"},
+	}}
+}
+
 // NotServing returns the reason why this member serves no clients, "" if it does, and how many members must serve.
 // It does not call the application.
 func (m *Member) NotServing() (reason string, needed int) {

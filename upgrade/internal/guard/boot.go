@@ -44,6 +44,7 @@ type Started struct {
 	Process Process
 	Files   FileLock // held while the files beside the program change
 	Rights  *Rights  // nil if they are not known
+	Gate    Gate
 
 	Start startup.Start // of the process
 	waits string        // what the program before said of itself, WaitsEnv
@@ -66,6 +67,12 @@ type Started struct {
 	Exit   func(code int) // os.Exit, and
 	Parent func() int     // os.Getppid, but for tests
 	Dial   func(ctx context.Context, address string) bool
+}
+
+// A Gate tells the application whether it may use the data of its fleet.
+type Gate struct {
+	Closed atomic.Pointer[func() bool] // nil while no engine is in a fleet
+	Used   atomic.Bool                 // the application asks, or a load balancer does
 }
 
 // Back puts the program from before in place of p, by the host's own Replacer; rollback

@@ -22,6 +22,8 @@ type Fleet struct {
 
 	// Via is the version of a required release that was installed only because it can verify the target.
 	Via string `json:"via,omitempty"`
+	// Waited is set while a start tries to catch up before the application runs. The next start does not try.
+	Waited bool `json:"waited,omitempty"`
 
 	// Suspect was rolled back because it never used the record. It is blamed if the previous binary does so at once.
 	Suspect FailedProgram `json:"suspect,omitzero"`

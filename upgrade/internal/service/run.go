@@ -82,6 +82,7 @@ func (r *running) prepare(ctx context.Context) error {
 	c.reread(&u, r.dir, r.app.Rereads)
 	if r.balanced.Load() {
 		r.warnBeforeDrain(c, &u)
+		c.Started.Outdated() // the route will ask, so the check need not warn until it does
 	}
 	r.restarts.track(&u)
 	confirm := u.Restart.Confirm
@@ -101,7 +102,7 @@ func (r *running) prepare(ctx context.Context) error {
 		r.commands.listen(ctx)
 	}
 	if u.Fleet == nil { // its members have no data of their own
-		c.catchUp(ctx, u.Cluster) // before members are answered: they would take this one for ready
+		c.sync(ctx, u.Cluster) // before members are answered: they would take this one for ready
 	}
 	r.engine.Store(r.o)
 	members := c.APIConfig(r.o)
@@ -117,9 +118,9 @@ func (r *running) prepare(ctx context.Context) error {
 	return r.app.Mount(r.o)
 }
 
-// catchUp waits until this member has what the others have. The port is open by then, and
+// sync waits until this member has what the others have. The port is open by then, and
 // clients wait in its queue: a member that joins by a request to this one is not refused.
-func (c *Config) catchUp(ctx context.Context, members cluster.Membership) {
+func (c *Config) sync(ctx context.Context, members cluster.Membership) {
 	most := cmp.Or(c.SyncTimeout, defaultTimeout)
 	if most < 0 {
 		return

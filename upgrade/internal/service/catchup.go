@@ -1,0 +1,63 @@
+package service
+
+import (
+	"context"
+	"net"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"syscall"
+
+	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/upgrade"
+)
+
+// CatchUp is upgrade.CatchUp with the defaults of Run. Boot has been called.
+func (s *Service) CatchUp(ctx context.Context, c *Config) error {
+	if c.Fleet() == nil {
+		return nil
+	}
+	c.Upgrade.Logger = cutoff.Log(c.Upgrade.Logger)
+	dir := Absolute(c.dir())
+	if err := c.makeDir(dir); err != nil {
+		return err
+	}
+	u, err := s.complete(c, "", dir)
+	if err != nil {
+		return err
+	}
+	if u.Restart.Overlaps { // no client depends on this process
+		u.Restart = c.Sockets.Exec()
+	}
+	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	return upgrade.CatchUp(ctx, u, func(ctx context.Context, o *upgrade.Orchestrator) {
+		if err := s.serveCommands(ctx, c, o, dir); err != nil {
+			c.Upgrade.Logger.Warn("no socket for the operator's commands while the server catches up", "error", err)
+		}
+	})
+}
+
+// serveCommands answers the operator's commands until ctx is done. The listeners of Sockets accept nobody before Run,
+// so it makes one of its own, unless the previous process has left one open.
+func (s *Service) serveCommands(ctx context.Context, c *Config, o *upgrade.Orchestrator, dir string) error {
+	if c.NoSocket {
+		return nil
+	}
+	path := filepath.Join(dir, socketName)
+	if conn, err := dialSocket(ctx, path); err == nil {
+		return conn.Close()
+	}
+	_ = os.Remove(path) // or else Listen fails, and says why
+	commands, err := s.commandSocket(c, o, dir)
+	if err != nil {
+		return err
+	}
+	l, err := viaShortPath(path, func(addr string) (net.Listener, error) { return net.Listen("unix", addr) })
+	if err != nil {
+		return err
+	}
+	go commands.Serve(l)
+	<-ctx.Done()
+	return commands.Close()
+}
