@@ -18,6 +18,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/precheck"
 	"github.com/leaderlast/leaderlast/upgrade/internal/record"
+	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
 )
 
 // Check says whether an upgrade would work: it checks every member, and the cluster as a
@@ -90,6 +91,8 @@ func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckRep
 	if v.Fleet {
 		c.Checks = append(c.Checks, v.MembersServing())
 	}
+	precheck.Skip(c.Checks, opt.Skip)
+	c.Checks = v.ExcuseMembers(c.Checks, rollout.Resolve(opt.Rollout, o.c.Rollout))
 	leftOut(c.Checks, api.CheckOwn, opt.Forget)
 	leftOut(c.Checks, api.CheckMembers, decide.Union(opt.Forget, excluded(v)))
 	c.Checks = append(c.Checks, checkIdle(v, opt, c.Archive))

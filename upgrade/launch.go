@@ -201,6 +201,11 @@ func (o *Orchestrator) runChecks(ctx context.Context, v decide.View, r tracking.
 		return o.checkRollback(ctx, v, r, l)
 	}
 	result, checks := o.checker.ForRun(ctx, v, r.ID, rel, l.Skip)
+	// The run finds the failure of an excused member again. A binary that does not start is refused now.
+	starts := !slices.ContainsFunc(checks, func(k Check) bool { return k.ID == precheck.Starts && k.Result == Fail })
+	if starts && precheck.Refuse(checks) != nil && precheck.Refuse(v.ExcuseMembers(slices.Clone(checks), r.Rules.Rollout)) == nil {
+		return tracking.Checked{Version: result.Version}, nil
+	}
 	members := v.Without(l.Forget).Members
 	checks = append(checks, o.peers.CheckReady(ctx, members, l.Skip)...)
 	certificates := o.peers.CheckCertificates(ctx, members, o.c.MemberTimeout*time.Duration(len(v.Members)))

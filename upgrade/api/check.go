@@ -40,6 +40,7 @@ const (
 
 	CheckMembers   = "members-healthy"
 	CheckServing   = "members-serving" // in a fleet; warns
+	CheckSkipped   = "member-skipped"  // in a fleet; warns, in place of a member's blocking checks
 	CheckLeader    = "leader-known"
 	CheckQuorum    = "quorum-without-one"
 	CheckTwoVoters = "two-voters"           // in place of CheckQuorum where there are two

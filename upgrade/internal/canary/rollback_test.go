@@ -12,6 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/fleettest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -220,6 +221,24 @@ func TestNoAllowanceForVotersOrOtherFailures(t *testing.T) {
 		if r := f.Ends(tracking.Failed); r.Reason != reasons.PutBack || f.Restarts() != "b c" {
 			t.Error(r.Log)
 		}
+	})
+}
+
+// The run has judged the release, and the binary of an old image is no baseline for it.
+func TestMemberThatCatchesUpIsNotJudged(t *testing.T) {
+	inBubble(t, "all its requests fail", func(t *testing.T) {
+		c := newClients(t, func(p *process) bool { return p.member == "late" && p.isNew() })
+		f := enginetest.NewServers(t, c.attach, "a", "b")
+		f.Upgrade("a", newVersion)
+		f.Edit = func(id string, config *upgrade.Config) { // the old binary serves for long enough to have a baseline
+			c.attach(id, config)
+			config.Fleet.(*fleettest.Handle).SetAway(config.Started.Identity.Version == oldVersion)
+		}
+		f.Add("late", oldVersion)
+		rest(time.Minute)
+		f.Link("late").SetAway(false)
+		rest(2 * time.Minute)
+		f.Have("a 1.1.0, b 1.1.0, late 1.1.0")
 	})
 }
 

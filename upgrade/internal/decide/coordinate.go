@@ -153,9 +153,12 @@ func (v View) look() time.Duration {
 func (v View) staging() Step {
 	for _, m := range v.Participants() {
 		r := v.Reports[string(m.ID)]
-		if l := r.Lacks; l != nil && l.Run == v.Run.ID && l.Refused {
+		if l := r.Lacks; l != nil && l.Run == v.Run.ID && l.Refused && !v.Fleet {
 			return v.FailRun(v.Draft(), string(m.ID), l.Reason, string(m.ID)+" "+l.Text)
 		}
+	}
+	if id := v.refusedByFleet(); id != "" {
+		return v.FailRun(v.Draft(), id, v.cannotHold(id).Reason, id+" "+v.cannotHold(id).Text)
 	}
 	holding := 0
 	for _, m := range v.Participants() {

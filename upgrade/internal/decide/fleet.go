@@ -40,6 +40,8 @@ func (v View) passedOver(m cluster.Member) string {
 		return "made no progress in its turn"
 	case v.astray(id, r) != "", v.lacksTarget(id):
 		return "does not keep " + v.Run.Archive.Version
+	case v.stuck(id):
+		return "is stranded on " + v.runs(id)
 	case v.unready(id) && c != nil, c != nil && c.Check == checkReady:
 		return "is not ready"
 	case c != nil || v.Local.Waits[id] < v.fleetPatience() || v.fetches(id):
@@ -70,13 +72,14 @@ func (v View) unready(id string) bool {
 func (v View) grantInFleet() Step {
 	var last *cluster.Member
 	done, all, engaged, awaited := 0, v.Participants(), v.engaged(), false
-	due := make([]string, 0, len(all))
+	due, skipped := make([]string, 0, len(all)), []string(nil)
 	for i, m := range all {
 		switch id, c := string(m.ID), v.checked(string(m.ID)); {
 		case engaged[id]:
 		case v.arrived(id):
 			done++
 		case v.passedOver(m) != "":
+			skipped = append(skipped, id)
 		case c == nil && nobodyMoved(v.Run) && v.Local.Led < v.fleetPatience() && !slices.Contains(v.Run.Joined, id):
 			return Step{Wait: v.fleetPatience() - max(v.Local.Waits[id], v.Local.Led)}
 		case c == nil:
@@ -88,6 +91,9 @@ func (v View) grantInFleet() Step {
 		default:
 			due = append(due, id)
 		}
+	}
+	if w := v.holdForSkipped(skipped); w != nil {
+		return v.beforeTurn(w)
 	}
 	// A leader that does not serve need not wait: it may be what keeps the others from their turns.
 	if last != nil && (len(due) == 0 && !awaited || len(due) > 0 && !v.serves(*last)) {
@@ -192,10 +198,10 @@ func (v View) stagedInFleet() bool {
 	return holding > 0 && (holding == answering || 2*holding >= answering && v.Local.Waits[""] >= Patience)
 }
 
-// spread counts the members that answer, and those of them that hold the release.
+// spread counts the members that answer and may get the release, and those of them that hold it.
 func (v View) spread() (answering, holding int) {
 	for _, id := range v.answering() {
-		if v.Reports[id].Presence.Hung {
+		if v.Reports[id].Presence.Hung || v.cannotHold(id) != nil {
 			continue
 		}
 		if answering++; v.Holds(v.Reports[id]) {

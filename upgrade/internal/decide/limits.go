@@ -172,11 +172,17 @@ func (v View) tooManyDown(gate, member string) *tracking.Waiting {
 	}
 }
 
-// WithinMaxDown refuses a run with r that could grant no turn, since too many members do not answer.
+// WithinMaxDown refuses a run with r that could grant no turn, since too many members do not answer,
+// and an automatic one that would skip too many.
 // by is the caller that requests the run.
 func (v View) WithinMaxDown(r tracking.Rollout, by string) error {
 	if v.unattended(by) || v.stranded() {
 		return nil
+	}
+	if v.Fleet && by == ByPolicy {
+		if err := v.skippable(r); err != nil {
+			return err
+		}
 	}
 	silent := those(v.Members, func(id string) bool { return !v.Healthy(id) })
 	if most := rollout.MaxDown(r, len(v.Members)); len(silent) >= most {

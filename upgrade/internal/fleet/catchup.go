@@ -66,7 +66,7 @@ func (m *Member) Follow(ctx context.Context, v decide.View) {
 	}
 	wants, why := m.wants(v)
 	m.mu.Lock()
-	m.view, m.view.Reports = v, nil
+	m.view, m.view.Reports, m.fitter = v, nil, v.FitterLeader()
 	other, begun := m.late.target != v.Run.Fleet.SetBy, m.late.stop != nil
 	m.mu.Unlock()
 	select {
@@ -140,13 +140,15 @@ func (m *Member) wants(v decide.View) (ok bool, why string) {
 	retries := b.Version == to && b.Excused && b.Repeats+1 < decide.MaxTries
 	failed := slices.IndexFunc(j.Failed, func(f journal.FailedProgram) bool { return f.Version == to })
 	switch {
-	case kind == "" || v.Local.OnTrial || v.Run.Status == tracking.Working && !v.MayCatchUp():
+	case kind == "" || v.Local.OnTrial:
 		return false, ""
 	case failed >= 0 && !retries:
 		return false, fmt.Sprintf("%s was rolled back here, and is not tried again: it %s", to, j.Failed[failed].Why)
 	case failed >= 0 && time.Since(b.At) < decide.RetryGap:
 		return false, fmt.Sprintf("%s was rolled back here, but the previous binary failed too: it is retried at %s",
 			to, b.At.Add(decide.RetryGap).Format(time.RFC3339))
+	case v.Run.Status == tracking.Working && !v.MayCatchUp():
+		return false, ""
 	case j.Fleet.Pinned == state.SetBy:
 		return false, "its binary was installed manually or by a rollback, and is left in place"
 	case kind == tracking.KindUpgrade && state.Target.Digest == "":
@@ -251,7 +253,9 @@ func (m *Member) permit(ctx context.Context, setBy string, exact bool) error {
 // is returned: after any other failure it serves on, and tries again later.
 func (m *Member) CatchUp(ctx context.Context, v decide.View) error {
 	state := v.Run.Fleet
-	permit := func(ctx context.Context) error { return m.permit(ctx, state.SetBy, slices.Contains(state.CatchingUp, m.id)) }
+	permit := func(ctx context.Context) error {
+		return m.permit(ctx, state.SetBy, slices.Contains(state.CatchingUp, m.id))
+	}
 	held := permit(ctx)
 	m.mu.Lock()
 	next := m.late.step

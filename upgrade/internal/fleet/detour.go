@@ -41,7 +41,9 @@ func (m *Member) obtain(ctx context.Context, v decide.View) (step, error) {
 }
 
 // isDetour reports whether the running binary was installed only because it can verify the target.
-func (m *Member) isDetour() bool { return m.started.Ledger.Now().Fleet.Via == m.started.Identity.Version }
+func (m *Member) isDetour() bool {
+	return m.started.Ledger.Now().Fleet.Via == m.started.Identity.Version
+}
 
 // untrusted reports whether err says that too few of this binary's keys have signed an archive.
 func untrusted(err error) bool {

@@ -59,3 +59,19 @@ func (m *Member) giveUpLead(ctx context.Context, members []cluster.Member) {
 		}
 	}
 }
+
+// yieldLead transfers leadership while this member is unfit for it, until ctx is done. It leaves a member that starts
+// the time to get ready and to catch up.
+func (m *Member) yieldLead(ctx context.Context) {
+	for unfit := false; wait.For(ctx, decide.Patience/2) == nil; {
+		m.mu.Lock()
+		to := m.fitter
+		m.mu.Unlock()
+		if to != "" && unfit && m.TransferLeadership(ctx, cluster.MemberID(to)) == nil {
+			m.log.Info("transferred leadership, because this member is not ready or has not caught up", "to", to)
+			m.nudges.add(lookKey(to))
+			m.Look()
+		}
+		unfit = to != ""
+	}
+}

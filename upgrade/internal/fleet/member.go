@@ -79,7 +79,8 @@ type Member struct {
 	presence tracking.Presence
 	peer     api.PeerReport // as in presence
 	late     late
-	notReady error // the first error of the Ready hook since it last succeeded
+	fitter   string // see decide.View.FitterLeader
+	notReady error  // the first error of the Ready hook since it last succeeded
 
 	joiningUntil time.Time   // see firstLook
 	hung         atomic.Bool // as watchLoop has reported
@@ -114,6 +115,7 @@ func (m *Member) Join(ctx context.Context) (end func()) {
 			all.Go(func() { m.attend(running) })
 			all.Go(func() { m.keepArchives(running) })
 			all.Go(func() { m.watchLoop(running) })
+			all.Go(func() { m.yieldLead(running) })
 			m.listen(running)
 		}
 	})

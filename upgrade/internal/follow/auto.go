@@ -40,7 +40,7 @@ func (f *Follower) lead(ctx context.Context, s *survey) error {
 		err = f.start(ctx, s.shared.policy.Rollout, s.skips(step.release.Version))
 	default:
 		if !s.staged() { // or else that was checked before, and its faults are no reason to leave its successor alone
-			_, err = f.cleared(ctx, s.skips(step.release.Version))
+			_, err = f.cleared(ctx, s.shared.policy.Rollout, s.skips(step.release.Version))
 		}
 		if err == nil {
 			_, err = f.request(ctx, s, *step.release, job{FeedDownload: api.FeedDownload{By: autoBy}})
@@ -118,12 +118,19 @@ func (f *Follower) unstage(ctx context.Context, run string) error {
 }
 
 // cleared checks every member, and returns a refusal for anything that a person would have to decide.
-func (f *Follower) cleared(ctx context.Context, skip []string) (api.CheckReport, error) {
-	report, err := f.c.Engine.Check(ctx, api.CheckOptions{Probe: true, Skip: skip})
+func (f *Follower) cleared(ctx context.Context, waves tracking.Rollout, skip []string) (api.CheckReport, error) {
+	report, err := f.c.Engine.Check(ctx, api.CheckOptions{Probe: true, Rollout: waves, Skip: skip})
 	if err != nil {
 		return report, err
 	}
-	checks := slices.Clone(report.Checks)
+	// A fleet skips members that are unfit or do not answer. The start limits how many.
+	skipped := map[string]bool{}
+	for _, k := range report.Checks {
+		skipped[k.Member] = skipped[k.Member] || k.ID == api.CheckSkipped
+	}
+	checks := slices.DeleteFunc(slices.Clone(report.Checks), func(k api.Check) bool {
+		return skipped[k.Member] && k.Severity != api.Blocker || k.ID == api.CheckOwn && f.c.Peers.Relayed()
+	})
 	for i, k := range checks {
 		asks := k.ID == api.CheckNextStart || k.ID == api.CheckOlder || k.ID == api.CheckSignature || k.ID == precheck.DataCopy
 		// Whoever owns the program would put their own version back. To skip that check is not enough for a machine.
@@ -140,7 +147,7 @@ func (f *Follower) cleared(ctx context.Context, skip []string) (api.CheckReport,
 
 // start begins the run of what is staged, if it is still the step to take after all checks and a fresh poll.
 func (f *Follower) start(ctx context.Context, waves tracking.Rollout, skip []string) error {
-	report, err := f.cleared(ctx, skip)
+	report, err := f.cleared(ctx, waves, skip)
 	if err != nil {
 		return err
 	}

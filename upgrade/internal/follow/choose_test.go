@@ -10,8 +10,10 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/internal/version"
+	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/feed"
+	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
 )
 
 // offering returns the facts of a cluster that runs a version. Each release is "VERSION[,MARK...]", the newest first, and
@@ -168,8 +170,9 @@ func TestChecksThatStopAnAutomaticRun(t *testing.T) {
 		"container blocker skipped": true, "members-own blocker not-run": true,
 	} {
 		words := strings.Fields(text)
-		f := New(Config{Engine: checked{check: api.Check{ID: words[0], Severity: api.Severity(words[1]), Result: api.Result(words[2])}}})
-		if _, err := f.cleared(t.Context(), nil); (err != nil) != stops {
+		k := api.Check{ID: words[0], Severity: api.Severity(words[1]), Result: api.Result(words[2])}
+		f := New(Config{Engine: checked{check: k}, Peers: new(peer.Others)})
+		if _, err := f.cleared(t.Context(), tracking.Rollout{}, nil); (err != nil) != stops {
 			t.Errorf("%s: %v", text, err)
 		}
 	}

@@ -38,6 +38,7 @@ const (
 	Container = "container"
 	InPackage = "binary-in-package"
 	Withdrawn = "archive-withdrawn"
+	Starts    = "new-program-starts"
 )
 
 // A Machine judges whether an upgrade of the local member can succeed. Judging
@@ -184,7 +185,7 @@ func (p Machine) list() []prereq {
 			why: "a new binary that crashes is rolled back at its next start", judge: p.restartPolicy},
 		{id: ServerReady, severity: api.Blocker, skippable: true, limit: -1, title: "The server is ready.",
 			why: "an existing problem would be mistaken for a failure of the new binary", judge: p.serverReady},
-		{id: "new-program-starts", severity: api.Blocker, limit: -1, title: "The new binary starts on this machine.",
+		{id: Starts, severity: api.Blocker, limit: -1, title: "The new binary starts on this machine.",
 			why: "a binary that does not start would leave the member down until it is rolled back", judge: p.newProgramStarts},
 	}
 }

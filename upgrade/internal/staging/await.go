@@ -26,6 +26,9 @@ func (s *Stager) AwaitStaged(ctx context.Context, run string) (full *api.Refusal
 	waiting, cancel := context.WithCancelCause(waiting)
 	defer cancel(nil)
 	go func() {
+		if s.c.Shared != nil { // a fleet goes on without such a member
+			return
+		}
 		if no := s.awaitFullMember(waiting, run); no != nil {
 			cancel(no)
 		}
