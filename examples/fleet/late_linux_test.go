@@ -116,3 +116,26 @@ func TestCommitOutdatesOlderMembers(t *testing.T) {
 	cure()
 	f.settled(v1, f.members...)
 }
+
+// After a failed migration every member may have restarted, and be waiting in CatchUp. They still take commands, and
+// start once the older binary may use the data again.
+func TestCommandsWorkBeforeTheApplicationStarts(t *testing.T) {
+	careful := quick
+	careful.CatchUp = true
+	f := startFleet(t, 2, careful)
+	for _, m := range f.members {
+		m.suffer(noWayBack, v1)
+	}
+	canary, pending := f.pause(v1)
+	canary.terminate()
+	old := pending[0]
+	old.terminate()
+	check(t, old.start())
+	old.awaitLog("before the application starts")
+	old.awaitStatus("it is outdated", func(s upgrade.Status) bool { r, _ := row(s, old.ID); return r.NotServing == "Outdated" })
+	if old.starts(v0) != 1 {
+		t.Errorf("%s has begun to serve with %s", old.ID, v0)
+	}
+	old.do("cancel", "--schema-unchanged", v1)
+	old.serves(v0)
+}

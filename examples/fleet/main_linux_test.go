@@ -38,6 +38,7 @@ var shared struct {
 	dir string // has the key, and VERSION.zip and a directory VERSION for each release, and v1 that is spoilt
 
 	link    sync.Once
+	linked  *linktest.Program
 	linkErr error
 
 	start    sync.Once
@@ -68,13 +69,12 @@ func program(t testing.TB, version string) string {
 		for i := range rolls() + 1 {
 			releases = append(releases, map[string]string{"main.version": nth(i)})
 		}
-		var linked *linktest.Program
-		if linked, shared.linkErr = linktest.Link(".", nil, "main.version", "main.spoilt"); shared.linkErr == nil {
-			_, shared.linkErr = linked.Releases(shared.dir, "shop", releases...)
+		if shared.linked, shared.linkErr = linktest.Link(".", nil, "main.version", "main.spoilt"); shared.linkErr == nil {
+			_, shared.linkErr = shared.linked.Releases(shared.dir, "shop", releases...)
 		}
 		for name, way := range map[string]spoil.Way{"spoilt": spoil.Start, "errors": spoil.Errors} {
 			if shared.linkErr == nil {
-				shared.linkErr = linked.Write(filepath.Join(shared.dir, name), map[string]string{
+				shared.linkErr = shared.linked.Write(filepath.Join(shared.dir, name), map[string]string{
 					"main.version": v1, "main.spoilt": string(way),
 				})
 			}

@@ -27,7 +27,9 @@ type rehearsal struct {
 	Fleet, Schema string
 	ID            string
 	MinAvailable  string
-	Token         string // turns the status page on, for whoever has it
+	Token         string              // turns the status page on, for whoever has it
+	Feed          string              // is polled at every heartbeat
+	Keys          map[string][]string // the key files of the versions that do not trust release.pub alone
 
 	Heartbeat, Evict, HealthDelay, MinHealthy, ConfirmTimeout time.Duration
 
@@ -35,6 +37,7 @@ type rehearsal struct {
 	NewID     bool // its host makes up another ID at every start
 	Traced    bool // it notes its swaps in traceFile
 	Daemon    bool // it serves by package daemon
+	CatchUp   bool // it catches up before it serves
 }
 
 // rehearse runs the demo and ends the process, if the command line asks for that. In a server that the demo or a test has
@@ -56,6 +59,9 @@ func rehearse(self *httpserver.Server, db *sql.DB) {
 	self.HealthDelay, self.Restart.LameDuck = r.HealthDelay, r.HealthDelay
 	u := &self.Upgrade
 	u.MemberID, u.MinAvailable, u.MinHealthy, u.ConfirmTimeout = cluster.MemberID(r.ID), r.MinAvailable, r.MinHealthy, r.ConfirmTimeout
+	if self.Feed, u.FeedOptions.Interval = r.Feed, r.Heartbeat; r.Keys[version] != nil {
+		self.Keys = r.Keys[version]
+	}
 	if r.NewID {
 		u.MemberID += cluster.MemberID("-" + rand.Text()[:6])
 	}
@@ -78,6 +84,9 @@ func rehearse(self *httpserver.Server, db *sql.DB) {
 	if r.Daemon {
 		must(serveAsDaemon(self.Config))
 		os.Exit(0)
+	}
+	if r.CatchUp {
+		must(self.CatchUp(context.Background()))
 	}
 	invite(self)
 }

@@ -80,7 +80,9 @@ func invite(self *httpserver.Server) {
 		self.Fleet = sqlcluster.New(db, sqlcluster.Config{})
 	}
 	self.Fleet = slowFleet{self.Fleet}
-	must(self.Boot())
+	if self.Started == nil {
+		must(self.Boot())
+	}
 	slowStart.pass(context.Background())
 	if noWayBack.befalls() {
 		must(self.Started.NoWayBack(context.Background()))

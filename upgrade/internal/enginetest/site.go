@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 
 	"github.com/leaderlast/leaderlast/archive"
@@ -41,9 +42,15 @@ func NewSite(t *testing.T) *Site {
 
 func (s *Site) change(begin bool, edit func(*publish.Folder) error) {
 	s.T.Helper()
-	f, err := publish.Open(s.T.Context(), publish.Config{
-		Dir: s.Dir, Product: "kvd", Keys: []archive.PrivateKey{s.Key}, New: begin, CounterBase: new(uint64),
-	})
+	s.changeAs(publish.Config{Keys: []archive.PrivateKey{s.Key}, New: begin}, edit)
+}
+
+func (s *Site) changeAs(c publish.Config, edit func(*publish.Folder) error) {
+	s.T.Helper()
+	syscall.ForkLock.RLock() // the child of a parallel test would hold the folder's lock until its exec
+	defer syscall.ForkLock.RUnlock()
+	c.Dir, c.Product, c.CounterBase = s.Dir, "kvd", new(uint64)
+	f, err := publish.Open(s.T.Context(), c)
 	if err == nil {
 		defer f.Close()
 		if err = edit(f); err == nil {

@@ -20,21 +20,10 @@ func (s *Site) PublishBy(signer archive.PrivateKey, version string, others ...st
 			Open: func() (io.ReadCloser, error) { return io.NopCloser(strings.NewReader(Script(version))), nil },
 		})
 	}
-	for _, key := range []archive.PrivateKey{signer, s.Key} {
-		f, err := publish.Open(s.T.Context(), publish.Config{
-			Dir: s.Dir, Product: "kvd", Keys: []archive.PrivateKey{key}, Trusted: []archive.PublicKey{s.Key.Public(), signer.Public()},
-		})
-		if err != nil {
-			s.T.Fatal(err)
-		}
-		if f.Feed.Find(version) == nil {
-			_, _, err = f.Add(s.T.Context(), d)
-		}
-		if err == nil {
-			err = f.Save()
-		}
-		if f.Close(); err != nil {
-			s.T.Fatal(err)
-		}
-	}
+	trusted := []archive.PublicKey{s.Key.Public(), signer.Public()}
+	s.changeAs(publish.Config{Keys: []archive.PrivateKey{signer}, Trusted: trusted}, func(f *publish.Folder) error {
+		_, _, err := f.Add(s.T.Context(), d)
+		return err
+	})
+	s.changeAs(publish.Config{Keys: []archive.PrivateKey{s.Key}, Trusted: trusted}, func(*publish.Folder) error { return nil })
 }
