@@ -10,6 +10,8 @@
 //     when it is read, so the serial is forgotten once its key is not trusted any more.
 //   - The record has the policy, the releases that are not tried again, and the last download. That key is first
 //     written for a person's request, and only once every member has answered. It never holds an address.
+//   - A fleet replaces its machines, so its record also has when each release was first seen and which notices were
+//     sent, under a key of their own. The machine's file does not count for either there.
 //   - The member that the download names finishes it, whoever leads, and also after a restart. The leader takes it over
 //     if that member stays away.
 //   - Only the leader stages and starts by itself. It starts only what it has staged, by the ID of its plan, after the
@@ -32,6 +34,7 @@
 //	poll.go      the source, and the feeds of other members; memory.go has this machine's file
 //	survey.go    gathering the facts; the status
 //	shared.go    the value on record; policy.go sets the policy
+//	fleet.go     what a fleet remembers in place of its machines
 //	fetch.go     asking for a download; worker.go makes it
 //	archive.go   a download for a member of a fleet, which each makes for itself
 //	auto.go      the steps of the leader

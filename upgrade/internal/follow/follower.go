@@ -13,6 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
@@ -72,6 +73,9 @@ type Follower struct {
 	fetching chan struct{}                  // held while a download of Archive exists
 	last     atomic.Pointer[api.StatusFeed] // as the loop saw it last
 	received atomic.Int64                   // of the download that this member makes
+
+	hostFailed atomic.Pointer[time.Time] // when downloadQuickly last failed; nil if it never has
+	behind     atomic.Bool               // another member of the fleet has a newer feed, so the loop is to poll
 
 	// Only the loop uses these.
 	worker      *worker
@@ -178,6 +182,14 @@ func (f *Follower) round(loop context.Context) (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
+	if f.behind.Swap(false) && s.shared.policy.Mode != api.AutoOff && f.mayPollAgain() {
+		limited, cancel := wait.Within(ctx, askTimeout)
+		f.poll(limited)
+		cancel()
+		if s, err = f.glance(ctx); err != nil {
+			return 0, err
+		}
+	}
 	f.tendWorker(loop, s.shared.Download)
 	polls := f.polls(s)
 	if polls && f.pollDue() {
@@ -186,6 +198,7 @@ func (f *Follower) round(loop context.Context) (time.Duration, error) {
 			return 0, err
 		}
 	}
+	f.noteSeen(ctx, s)
 	status := f.status(s)
 	f.last.Store(&status)
 	if s.view.Leads() {

@@ -11,7 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 )
 
-// maxNotified is how many notices a machine remembers having sent.
+// maxNotified is how many notices a machine or a fleet remembers having sent.
 const maxNotified = 64
 
 // notices returns what there is to tell now.
@@ -57,13 +57,24 @@ func (f *Follower) notify(ctx context.Context, s *survey, status api.StatusFeed)
 	for _, n := range s.notices(f.c.Product, status) {
 		f.mu.Lock()
 		told := slices.Contains(f.memory.Notified, n.ID)
-		f.mu.Unlock()
+		if f.mu.Unlock(); s.view.Fleet {
+			told = slices.Contains(s.fleet.Notified, n.ID)
+		}
 		if told || !f.c.Notices.Send(ctx, n) {
 			continue
 		}
 		f.mu.Lock()
-		f.memory.Notified = append(slices.Clone(f.memory.Notified[max(0, len(f.memory.Notified)-maxNotified+1):]), n.ID)
+		f.memory.Notified = withNotice(f.memory.Notified, n.ID)
 		_ = f.remember()
-		f.mu.Unlock()
+		if f.mu.Unlock(); s.view.Fleet {
+			f.editFleetMemory(ctx, func(m *fleetMemory) bool {
+				m.Notified = withNotice(m.Notified, n.ID)
+				return true
+			})
+		}
 	}
+}
+
+func withNotice(ids []string, id string) []string {
+	return append(slices.Clone(ids[max(0, len(ids)-maxNotified+1):]), id)
 }

@@ -22,6 +22,7 @@ type survey struct {
 	answers  map[string]api.PeerReport // of the members that were asked, and of this one
 	reaches  string                    // the member that gets through to the source; "" if none does
 	distrust *tracking.Waiting         // why the newer feed of another member is not taken
+	fleet    fleetMemory               // zero in any other cluster
 }
 
 func (s *survey) leaderID() string {
@@ -79,7 +80,12 @@ func (f *Follower) complete(ctx context.Context, v decide.View, answers map[stri
 	s.answers[f.c.Self] = f.c.Report()
 	f.adopt(ctx, s)
 	s.now, s.run = time.Now(), v.Run
-	s.feed, s.seen = f.known()
+	if s.feed, s.seen = f.known(); v.Fleet {
+		if s.fleet, err = f.loadFleetMemory(ctx); err != nil {
+			return nil, err
+		}
+		s.seen = s.fleet.Seen
+	}
 	s.findSource(f.c.Interval)
 	s.countMembers()
 	s.recallRuns(history)
@@ -97,8 +103,9 @@ func (f *Follower) adopt(ctx context.Context, s *survey) {
 	switch {
 	case newest == f.c.Self:
 	case f.c.Peers.Relayed(): // a feed is too large for the record
-		if f.mayPollAgain() {
-			f.pollSoon(ctx)
+		// The loop polls, so that no request waits for the source.
+		if s.shared.policy.Mode != api.AutoOff && f.mayPollAgain() && !f.behind.Swap(true) {
+			f.Wake()
 		}
 	default:
 		f.take(ctx, s, newest, false)
