@@ -84,6 +84,8 @@ type Presence struct {
 	// Confirm is the ConfirmTimeout of the binary that it installs, while it is catching up.
 	Confirm time.Duration `json:"confirm,omitempty"`
 
+	Duplicate bool `json:"duplicate,omitempty"` // another running server has the same ID
+
 	// Output has the last lines of the program that has failed on it in the run OutputOf. They may hold secrets.
 	Output   string `json:"output,omitempty"`
 	OutputOf string `json:"output_of,omitempty"`

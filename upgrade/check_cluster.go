@@ -13,6 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 )
 
 // checkCluster checks the cluster as a whole, as far as that can be seen from here. The checks name no
@@ -20,7 +21,7 @@ import (
 func (o *Orchestrator) checkCluster(ctx context.Context, v decide.View, quorum []Check, unseen []string,
 	unchecked map[string]string) []Check {
 	if v.Alone() {
-		return nil
+		return checkDistinct(v) // clones count as one member
 	}
 	checks := []Check{v.MembersHealthy(), v.LeaderKnown()}
 	checks = append(checks, quorum...)
@@ -40,7 +41,32 @@ func (o *Orchestrator) checkCluster(ctx context.Context, v decide.View, quorum [
 	for i := range checks {
 		checks[i].At = v.Now
 	}
-	return checks
+	return append(checks, checkDistinct(v)...)
+}
+
+// duplicates returns the IDs that several running servers of a fleet share.
+func duplicates(v decide.View) (ids []string) {
+	for _, m := range v.Members {
+		if m.Healthy && v.Reports[string(m.ID)].Presence.Duplicate {
+			ids = append(ids, string(m.ID))
+		}
+	}
+	return ids
+}
+
+func describeDuplicates(ids []string) string {
+	return "several servers have the same ID (" + strings.Join(ids, " ") + ")"
+}
+
+// checkDistinct warns of duplicate IDs. Without any there is no check.
+func checkDistinct(v decide.View) []Check {
+	ids := duplicates(v)
+	if len(ids) == 0 {
+		return nil
+	}
+	return []Check{{ID: api.CheckDistinct, Severity: Warning, Skippable: true, Result: Fail, At: v.Now,
+		Title: "In this fleet, " + describeDuplicates(ids) + ".", Fix: Fix{Text: situation.SeparateDuplicates},
+		Why: "they count as one member, so an upgrade reaches only one of them"}}
 }
 
 // ownChecks says whether every member has checked its own machine; unchecked says why one has not.

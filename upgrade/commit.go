@@ -4,9 +4,12 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/record"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 )
 
 // Commit gives up the way back after a run that has finished, and returns once that is on
@@ -27,6 +30,11 @@ func (o *Orchestrator) Commit(ctx context.Context, opt CommitOptions) error {
 		answers := o.askVersions(ctx, v)
 		if v.Committed() {
 			return nil, nil
+		}
+		if ids := duplicates(v); len(ids) > 0 {
+			return nil, &Refusal{Kind: api.Conflict, Reason: reasons.NotFinished, Member: ids[0],
+				Message: describeDuplicates(ids) + ", so one of them may still run another version",
+				Remedy:  situation.SeparateDuplicates + "; then commit"}
 		}
 		kept, err := v.Committable(o.binaries.PreviousVersion())
 		if err != nil {

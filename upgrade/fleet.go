@@ -14,6 +14,10 @@ import (
 //
 // Implementations must be safe for concurrent use. While the backend is away their calls fail, in
 // bounded time even if ctx has no deadline, and they work again once it is back.
+//
+// A Fleet may also have a method Name() string. A server whose disk was last used under another name then
+// forgets what it knew of that fleet. Without the method it notices only that it is on another machine.
+// A wrapper should forward it.
 type Fleet interface {
 	// Record returns the record of the fleet, which works with or without Join. No revision is
 	// issued twice, even after the backend has lost writes: the engine notices such a loss itself.

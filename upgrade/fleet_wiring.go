@@ -38,12 +38,11 @@ func (c *Config) enterFleet() (*fleet.Member, *record.Fleet) {
 	if c.Fleet == nil {
 		return nil, nil
 	}
-	started, id, backend := c.Started.complete(), string(c.MemberID), c.Fleet
-	if id == "" {
-		var err error
-		if id, err = fleet.ID(started); err != nil {
-			c.Logger.Warn("cannot save the ID of this member, it gets a new ID at its next start", "member", id, "error", err)
-		}
+	started, backend := c.Started.complete(), c.Fleet
+	id, err := fleet.Identify(started, backend, string(c.MemberID))
+	if err != nil {
+		c.Logger.Warn("cannot save the identity of this member, its next start counts as a new machine",
+			"member", id, "error", err)
 	}
 	member := fleet.New(backend, id, started, c.Logger)
 	c.Cluster, c.Tracking = member, backend.Record()

@@ -31,7 +31,7 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 	unready := o.probeUnhealthy(ctx, &v, peer.IsReady)
 	due := o.peers.DueCertificates(ctx, v.Members)
 	said := o.askVersions(ctx, v)
-	r := v.Run
+	r, duplicated := v.Run, duplicates(v)
 	s := Status{
 		Schema: StatusSchema, ObservedAt: v.Now, ObservedBy: o.self, Revision: r.Rev,
 		Product: o.started.Identity.Product, Status: string(r.Status),
@@ -62,6 +62,7 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 	}
 	for i, m := range v.Members {
 		sm := v.StatusMember(m)
+		sm.Duplicate = slices.Contains(duplicated, sm.ID)
 		switch {
 		case v.Fleet, r.Turn(sm.ID) != nil:
 		case slices.Contains(unready, sm.ID):
@@ -110,7 +111,7 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 		s.Progress.Skipped += len(s.Waves.Failed)
 	}
 	s.Left, s.Analysis = v.TimeLeft(s.Waves), v.StatusAnalysis()
-	commits := kept && !v.Committed() && r.Fleet.Halted == "" && v.Outdated() == ""
+	commits := kept && !v.Committed() && r.Fleet.Halted == "" && v.Outdated() == "" && len(duplicated) == 0
 	s.Actions = decide.Actions(r, commits, len(way.Members) > 0 && !v.ResumesRollback())
 	if x := r.Archive.Expires; !x.IsZero() && !v.Now.Before(x) { // both would be refused
 		s.Actions = slices.DeleteFunc(s.Actions, func(verb string) bool { return verb == "start" || verb == "retry" })

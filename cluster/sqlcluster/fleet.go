@@ -16,6 +16,7 @@ import (
 // Config says where a fleet keeps its rows, and at what pace. The zero Config is ready to use.
 type Config struct {
 	// Name tells apart the fleets that share the tables. It has at most 200 bytes. The default is "default".
+	// Give each environment its own, so that a disk image or a database dump of one cannot affect another.
 	Name string
 
 	// Schema holds the tables. It is taken as it is, upper case included, and has at most 63 bytes. The default is "leaderlast".
@@ -78,6 +79,9 @@ func New(db *sql.DB, c Config) *Fleet {
 	d := newDatabase(db, c)
 	return &Fleet{config: c, db: d, poller: newPoller(d, c)}
 }
+
+// Name returns Config.Name, or its default. By it a server notices that its disk comes from another fleet.
+func (f *Fleet) Name() string { return f.config.Name }
 
 // Record returns the record of the fleet. It works with or without Join.
 func (f *Fleet) Record() tracking.Store { return record{f} }

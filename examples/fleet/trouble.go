@@ -94,6 +94,14 @@ type slowFleet struct{ upgrade.Fleet }
 
 func (f slowFleet) Archives() archive.Store { return slowArchives{f.Fleet.Archives()} }
 
+// Name forwards the optional method, which a wrapper would otherwise hide.
+func (f slowFleet) Name() string {
+	if named, ok := f.Fleet.(interface{ Name() string }); ok {
+		return named.Name()
+	}
+	return ""
+}
+
 type slowArchives struct{ archive.Store }
 
 func (a slowArchives) Open(ctx context.Context, d archive.Digest) (io.ReadSeekCloser, int64, error) {

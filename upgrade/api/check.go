@@ -39,8 +39,9 @@ const (
 	CheckIdle = "run-in-progress"
 
 	CheckMembers   = "members-healthy"
-	CheckServing   = "members-serving" // in a fleet; warns
-	CheckSkipped   = "member-skipped"  // in a fleet; warns, in place of a member's blocking checks
+	CheckServing   = "members-serving"  // in a fleet; warns
+	CheckSkipped   = "member-skipped"   // in a fleet; warns, in place of a member's blocking checks
+	CheckDistinct  = "members-distinct" // in a fleet; warns
 	CheckLeader    = "leader-known"
 	CheckQuorum    = "quorum-without-one"
 	CheckTwoVoters = "two-voters"           // in place of CheckQuorum where there are two

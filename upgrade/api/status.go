@@ -215,6 +215,8 @@ type StatusMember struct {
 	Expected string `json:"expected_version,omitempty"`
 	// Behind says why a member of a fleet has not caught up by itself.
 	Behind string `json:"behind,omitempty"`
+	// Duplicate says that several running servers of a fleet have this ID. The other fields describe only one of them.
+	Duplicate bool `json:"duplicate,omitempty"`
 
 	// PutBackAt is when the program from before is put back, unless the new one is well by
 	// then. It is there while a member is on trial, or about to be.

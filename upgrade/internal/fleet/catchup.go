@@ -5,12 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"reflect"
 	"slices"
 	"time"
 
-	"github.com/leaderlast/leaderlast/archive"
-	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
@@ -82,49 +79,6 @@ func (m *Member) Follow(ctx context.Context, v decide.View) {
 	if wants && !begun {
 		m.beginFetch(ctx, v, 0)
 	}
-}
-
-// maxRan is of how many programs the journal knows that they were members: more than a kept one can be behind.
-const maxRan = 32
-
-// remember notes in the journal which program runs here, and how far the record has come.
-func (m *Member) remember(v decide.View) {
-	j, state := m.started.Ledger.Now(), v.Run.Fleet
-	next, running := j.Fleet, archive.Digest(v.Local.Program)
-	upgraded := j.New == running && !j.Back && j.Phase != journal.PhaseNone || m.started.PutBackFrom != ""
-	if next.Program != "" && next.Program != running && !upgraded {
-		next.Pinned = state.SetBy
-	}
-	if next.Program = running; !slices.Contains(next.Ran, running) {
-		next.Ran = append(slices.Clone(next.Ran[max(0, len(next.Ran)-maxRan+1):]), running)
-	}
-	if seen := fmt.Sprint(state.SetBy, " ", state.Oldest, " ", state.HaltedAt.Unix()); seen != next.Seen && !v.Rewound {
-		next.Rev, next.Seen = v.Run.Rev, seen
-	}
-	if own := v.Local.Version; j.Idle() { // the NoWayBack of a binary on trial may still be retracted
-		next.Oldest = raised(raised(next.Oldest, state.Oldest, own), next.Migrated, own)
-	}
-	if reflect.DeepEqual(next, j.Fleet) || j.Broken != nil || m.started.Program.Path == "" {
-		return
-	}
-	note := func(j *journal.Journal) {
-		next.Migrated, next.Suspect = j.Fleet.Migrated, j.Fleet.Suspect // other goroutines write these
-		j.Fleet = next
-	}
-	if err := m.started.Ledger.Note(note); err != nil && !errors.Is(err, journal.ErrReturning) {
-		m.log.Warn("cannot record the state of the fleet in the journal", "error", err)
-	}
-}
-
-// raised returns limit in place of noted, if it is higher and the running version meets it.
-func raised(noted, limit, running string) string {
-	if !version.AtMost(limit, running) {
-		return noted
-	}
-	if order, ok := version.Compare(noted, limit); noted == "" || ok && order < 0 || !ok && limit == running {
-		return limit
-	}
-	return noted
 }
 
 // keeps reports whether the previous binary has that version.

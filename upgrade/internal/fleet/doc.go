@@ -2,7 +2,7 @@
 // has the rules of a run there, and docs/fleet.md those for users.
 //
 //	member.go     joining and leaving; start here
-//	identity.go   the ID of the member, and how many must serve
+//	identity.go   the ID of the member, what its journal remembers, and how many must serve
 //	product.go    keeping two products out of one fleet
 //	presence.go   what it keeps up to date in its report; telling the application that it is outdated
 //	pool.go       the alarm for an exhausted connection pool

@@ -3,34 +3,103 @@ package fleet
 import (
 	"cmp"
 	"crypto/rand"
+	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
+	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/version"
+	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/program"
 )
 
-// ID returns the ID of this member: its host name and a random part, which the journal keeps. A copy of
-// the disk under another name gets an ID of its own. After an error the ID holds for this process only.
-func ID(started *guard.Started) (string, error) {
-	host, _ := os.Hostname()
+// Identify returns the ID of this member: configured, or else its host name and a random part, which the journal keeps.
+// If the journal is a copy of another member's, it first forgets what belongs to that member. After an error the result
+// holds for this process only.
+func Identify(started *guard.Started, backend Backend, configured string) (id string, err error) {
 	j := started.Ledger.Now()
-	if j.Fleet.Member != "" && (j.Fleet.Host == host || !j.Idle()) { // a turn has to find its member again
-		return j.Fleet.Member, nil
+	was, here := j.Fleet, journal.Fleet{Name: j.Fleet.Name, Place: placeOf(started.Program, configured)}
+	if named, ok := backend.(interface{ Name() string }); ok {
+		here.Name = cmp.Or(named.Name(), here.Name)
 	}
-	name, _, _ := strings.Cut(host, ".")
-	if cluster.MemberID(name).Check() != nil {
-		name = ""
+	if here.Host, _ = os.Hostname(); configured == "" {
+		name, _, _ := strings.Cut(here.Host, ".")
+		if cluster.MemberID(name).Check() != nil {
+			name = ""
+		}
+		here.Member = cmp.Or(name, "member") + "-" + strings.ToLower(rand.Text()[:5])
 	}
-	id := cmp.Or(name, "member") + "-" + strings.ToLower(rand.Text()[:5])
-	if started.Program.Path == "" {
-		return id, nil // it takes no turn
+	// An ordinary restart writes nothing, and neither does a server that cannot take a turn.
+	if j.Adopt(here); !reflect.DeepEqual(j.Fleet, was) && started.Program.Path != "" {
+		err = started.Ledger.Note(func(j *journal.Journal) { j.Adopt(here) })
 	}
-	return id, started.Ledger.Note(func(j *journal.Journal) { j.Fleet.Member, j.Fleet.Host = id, host })
+	return cmp.Or(configured, j.Fleet.Member), err
+}
+
+// placeOf returns journal.Fleet.Place. It is a digest because systemd asks to keep the machine ID private.
+func placeOf(p program.Program, configured string) string {
+	machine, _ := os.ReadFile("/etc/machine-id")
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q", machine, program.JournalPath(p), configured))
+	return fmt.Sprintf("%x", sum[:8])
+}
+
+// contested is the journal.Fleet.Place of a member that shares its ID with a running clone. It matches no machine, so
+// the next start takes a new ID.
+const contested = "contested"
+
+// maxRan is of how many programs the journal knows that they were members: more than a kept one can be behind.
+const maxRan = 32
+
+// remember notes in the journal which program runs here, and how far the record has come.
+func (m *Member) remember(v decide.View) {
+	j, state := m.started.Ledger.Now(), v.Run.Fleet
+	next, running := j.Fleet, archive.Digest(v.Local.Program)
+	upgraded := j.New == running && !j.Back && j.Phase != journal.PhaseNone || m.started.PutBackFrom != ""
+	if next.Program != "" && next.Program != running && !upgraded {
+		next.Pinned = state.SetBy
+	}
+	if next.Program = running; !slices.Contains(next.Ran, running) {
+		next.Ran = append(slices.Clone(next.Ran[max(0, len(next.Ran)-maxRan+1):]), running)
+	}
+	if seen := fmt.Sprint(state.SetBy, " ", state.Oldest, " ", state.HaltedAt.Unix()); seen != next.Seen && !v.Rewound {
+		next.Rev, next.Seen = v.Run.Rev, seen
+	}
+	if own := v.Local.Version; j.Idle() { // the NoWayBack of a binary on trial may still be retracted
+		next.Oldest = raised(raised(next.Oldest, state.Oldest, own), next.Migrated, own)
+	}
+	if next.Member == m.id && m.Record.Contested() {
+		next.Place = contested
+	}
+	if reflect.DeepEqual(next, j.Fleet) || j.Broken != nil || m.started.Program.Path == "" {
+		return
+	}
+	note := func(j *journal.Journal) {
+		next.Migrated, next.Suspect = j.Fleet.Migrated, j.Fleet.Suspect // other goroutines write these
+		j.Fleet = next
+	}
+	if err := m.started.Ledger.Note(note); err != nil && !errors.Is(err, journal.ErrReturning) {
+		m.log.Warn("cannot record the state of the fleet in the journal", "error", err)
+	}
+}
+
+// raised returns limit in place of noted, if it is higher and the running version meets it.
+func raised(noted, limit, running string) string {
+	if !version.AtMost(limit, running) {
+		return noted
+	}
+	if order, ok := version.Compare(noted, limit); noted == "" || ok && order < 0 || !ok && limit == running {
+		return limit
+	}
+	return noted
 }
 
 // MinAvailable returns how many others have to serve while one of so many members restarts, by setting:

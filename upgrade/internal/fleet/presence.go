@@ -70,6 +70,8 @@ func (m *Member) keepPresence(ctx context.Context) {
 			pause = min(pause, max(time.Since(began)/4, health.MaxAge/5))
 		}
 		m.refresh(ctx)
+		duplicate := m.Record.Contested()
+		m.setPresence(func(p *tracking.Presence) { p.Duplicate = duplicate })
 		if b := m.started.Ledger.Now().Setback; due != (b.Excused && time.Since(b.At) >= decide.RetryGap) {
 			due = !due
 			m.Record.Wake() // an idle loop would not notice that it may catch up again

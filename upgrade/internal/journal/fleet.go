@@ -1,11 +1,20 @@
 package journal
 
-import "github.com/leaderlast/leaderlast/archive"
+import (
+	"cmp"
+
+	"github.com/leaderlast/leaderlast/archive"
+)
 
 // A Fleet is what a member of a fleet remembers over its restarts. It is zero on any other machine.
 type Fleet struct {
 	Member string `json:"member,omitempty"` // its ID, unless the application names one
-	Host   string `json:"host,omitempty"`   // the name that the machine had when Member was made
+	Host   string `json:"host,omitempty"`   // the name of the machine that wrote this
+
+	// Name is that of the fleet. Place tells apart machines with one host name: it is a digest of the machine ID, the
+	// path of the journal and the configured member ID. Released binaries drop both.
+	Name  string `json:"name,omitempty"`
+	Place string `json:"place,omitempty"`
 
 	Program archive.Digest   `json:"program,omitempty"` // that ran when it last looked
 	Ran     []archive.Digest `json:"ran,omitempty"`     // the last programs that were members here
@@ -32,6 +41,37 @@ type Fleet struct {
 	// record has a lower one, commits were lost.
 	Rev  uint64 `json:"rev,omitempty"`
 	Seen string `json:"seen,omitempty"`
+}
+
+// Adopt makes j the journal of the machine with the Host, Name and Place of here. here.Member is an unused ID, or ""
+// if the application sets one. A value that j lacks counts as the same.
+//
+// A copy from another machine or fleet forgets the ID, the pin, and the binary and the revision that were last seen.
+// Everything about the binaries on the disk stays: a trial, failures, Ran, and the limits on downgrades. So does
+// Shared, or else the copy would announce a NoWayBack that it has only heard of.
+func (j *Journal) Adopt(here Fleet) {
+	f, was := &j.Fleet, j.Fleet
+	differs := func(noted, now string) bool { return noted != "" && noted != now }
+	otherFleet := differs(was.Name, here.Name)
+	f.Host, f.Name, f.Place = here.Host, here.Name, here.Place
+	if otherFleet || differs(was.Host, here.Host) || differs(was.Place, here.Place) {
+		f.Member, f.Program, f.Pinned, f.Rev, f.Seen = "", "", "", 0, ""
+		if j.Phase == PhaseNone && j.Planned != "" { // a run has noted the binary here, and has not replaced it
+			*j = j.Closed()
+		}
+		// The machine may get another host name at each start. A turn has to find its member again, so a later start
+		// renews the ID.
+		if !otherFleet && !j.Idle() && here.Member != "" && was.Member != "" {
+			f.Member, f.Host, f.Place = was.Member, was.Host, was.Place
+		}
+	}
+	if otherFleet { // its runs and its schema must not roll back or outdate this one
+		j.Bake, j.Analysis = Bake{}, Analysis{}
+		if target := j.Target(); target != nil && target.Shut {
+			f.Shared = target.New
+		}
+	}
+	f.Member = cmp.Or(f.Member, here.Member)
 }
 
 // Irreversible reports whether the binary running has called NoWayBack since the upgrade to it.

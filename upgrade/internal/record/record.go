@@ -49,8 +49,7 @@ type Record struct {
 	inHistory string // ID of the run that the history has, or cannot take
 	seen      mark   // the latest swap of the run that this process knows
 
-	rival       string // the other process whose report this one has overwritten last
-	overwroteAt time.Time
+	rivals map[string]rival // by boot ID
 
 	excludedAskedAt time.Time // when the excluded members were last asked for their health
 	excludedBack    bool      // they were all healthy then
@@ -58,7 +57,7 @@ type Record struct {
 
 // New returns a Record that has read nothing yet.
 func New(c Config) *Record {
-	r := &Record{c: c, wakeup: make(chan struct{}, 1), shared: make(chan *Reader, 1)}
+	r := &Record{c: c, wakeup: make(chan struct{}, 1), shared: make(chan *Reader, 1), rivals: map[string]rival{}}
 	if c.Fleet != nil {
 		r.seen.rev = c.Fleet.Seen
 		r.shared <- r.NewReader()

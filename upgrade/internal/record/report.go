@@ -3,6 +3,7 @@ package record
 import (
 	"context"
 	"fmt"
+	"maps"
 	"time"
 
 	"github.com/leaderlast/leaderlast/tracking"
@@ -21,7 +22,7 @@ func (r *Record) EditReport(ctx context.Context, edit func(*tracking.Report) err
 		if report, err = tracking.DecodeReport(data); err != nil {
 			return err
 		}
-		if rev = stored; r.hasRival(report.Boot) {
+		if rev = stored; r.hasRival(report.Boot, stored) {
 			return fmt.Errorf("upgrade: another process keeps writing the report of %s: two servers have that ID, so change it on one of them", r.c.Self)
 		}
 	}
@@ -50,20 +51,56 @@ func (r *Record) writtenReport() (tracking.Report, tracking.Revision) {
 	return r.report, r.reportRev
 }
 
-// rivalPause is how long a process leaves its report to another one that keeps overwriting it. Otherwise the two
-// would write in turn without a pause. Once is no rivalry: a successor that came to nothing does that.
-const rivalPause = time.Minute
+// A rival is another process whose report this one has overwritten.
+type rival struct {
+	rev         tracking.Revision // of its last report, which counts once even if the write over it fails
+	times       int               // that it has written
+	seen, yield time.Time         // when rev was first read; until when the report is left to it
+}
 
-// hasRival reports whether the process boot, which has written the report on record, does so again and again.
-func (r *Record) hasRival(boot string) bool {
+const (
+	// rivalTimes proves that a rival is alive. Once does not: a successor that has failed leaves its report behind.
+	rivalTimes = 2
+	// rivalPause is how long a process then leaves its report to the rival. Otherwise the two would write in turn
+	// without a pause.
+	rivalPause = time.Minute
+)
+
+// hasRival reports whether this process is to leave the report to the process boot, which has written it as rev.
+func (r *Record) hasRival(boot string, rev tracking.Revision) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if boot == "" || boot == r.c.Boot || r.report.Boot != r.c.Boot {
 		return false
 	}
-	if boot == r.rival && time.Since(r.overwroteAt) < rivalPause {
-		return true
+	r.forgetRivals()
+	other, now := r.rivals[boot], time.Now()
+	if rev != other.rev {
+		other.rev, other.times, other.seen = rev, other.times+1, now
 	}
-	r.rival, r.overwroteAt = boot, time.Now()
+	yields := now.Before(other.yield)
+	if !yields && other.times >= rivalTimes {
+		other.yield = now.Add(rivalPause)
+	}
+	r.rivals[boot] = other
+	return yields
+}
+
+// Contested reports whether another running process has the ID of this member. Both find that out before either pauses.
+// It stays true for up to two minutes after the other has exited.
+func (r *Record) Contested() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.forgetRivals()
+	for _, other := range r.rivals {
+		if other.times >= rivalTimes {
+			return true
+		}
+	}
 	return false
+}
+
+// forgetRivals drops those that have stopped writing. mu is held.
+func (r *Record) forgetRivals() {
+	maps.DeleteFunc(r.rivals, func(_ string, other rival) bool { return time.Since(other.seen) > 2*rivalPause })
 }

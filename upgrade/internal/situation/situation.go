@@ -125,7 +125,7 @@ func (m *moment) state() State {
 	switch s := m.Status; {
 	case Halted(s), Working(s) && s.Paused != nil:
 		return StatePaused
-	case (Idle(s) || Finished(s)) && len(m.with(Drifted)) > 0:
+	case (Idle(s) || Finished(s)) && len(m.with(Drifted, Duplicated)) > 0:
 		return StateDrift
 	case Ended(s):
 		return Result(s)

@@ -123,6 +123,7 @@ func (p *plan) recoverMembers() bool {
 	if count := CountServing(s); s.Fleet != nil { // a fleet skips the members that are down
 		p.add(count.Count <= s.Fleet.MinAvailable && len(Down(s)) > 0 || count.Total < count.Needed,
 			"bring the unavailable members back, or add members")
+		p.add(len(p.with(Duplicated)) > 0, SeparateDuplicates)
 		stuck := ids(s, func(m api.StatusMember) bool { return m.Healthy && m.Behind != "" })
 		text := "fix or replace the members that cannot catch up: " + names(stuck)
 		if IsRollback(s.Run) && Finished(s) { // the current image would have the version that was rolled back

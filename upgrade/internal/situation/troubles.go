@@ -19,6 +19,7 @@ const (
 	Unready      = "unready" // back, and not healthy
 	Alarmed      = "alarmed"
 	Replaced     = "replaced"
+	Duplicated   = "duplicated" // several servers have its ID
 	Refusing     = "refusing"
 	OutOfService = "not serving"
 	Drifted      = "drifted"
@@ -26,6 +27,10 @@ const (
 	Unresponsive = "not answering"
 	Noted        = "with a note"
 )
+
+// SeparateDuplicates is what to do about servers that have the same ID.
+const SeparateDuplicates = "restart the servers that share an ID, each with its own MemberID if you set one, " +
+	"and wait two minutes"
 
 // A Trouble is a finding about one member. Its headline lacks the subject, which is that member.
 type Trouble struct {
@@ -44,6 +49,9 @@ func (m *moment) findTroubles() {
 			m.troubles = append(m.troubles, Trouble{f, member})
 			return &m.troubles[len(m.troubles)-1]
 		}
+		if member.Duplicate {
+			add(Duplicated, Warning, "is several servers with the same ID", "An upgrade reaches only one of them")
+		}
 		if Working(m.Status) && InFlight(member.State) && m.Run != nil {
 			m.judgeTurn(member, add)
 		} else if !Excluded(m.Status, *member) {
@@ -51,8 +59,8 @@ func (m *moment) findTroubles() {
 			m.judgeFiles(member, add)
 		}
 	}
-	order := []string{Failed, Overdue, Unready, Alarmed, Replaced, Refusing, OutOfService, Drifted, OnTrial,
-		Unresponsive, Noted, TopicData}
+	order := []string{Failed, Overdue, Unready, Alarmed, Replaced, Duplicated, Refusing, OutOfService, Drifted,
+		OnTrial, Unresponsive, Noted, TopicData}
 	slices.SortStableFunc(m.troubles, func(a, b Trouble) int {
 		return slices.Index(order, a.Topic) - slices.Index(order, b.Topic)
 	})
