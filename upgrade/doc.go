@@ -115,6 +115,7 @@
 //	launch.go        what Start, Retry and Rollback share
 //	exclude.go       going on without a member while a run works
 //	feed.go          the settings of the feed
+//	catchup.go       keeping an outdated binary off the data of its fleet
 //	fleet*.go        the contract of a fleet, and how package fleet is put to work
 //	waves.go         the settings of waves, and their part of a plan
 //	peer.go          what this member answers to others

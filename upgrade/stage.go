@@ -29,6 +29,9 @@ import (
 //   - if the archive does not fit on the disk of a member. Other checks that may be
 //     skipped are made by Start.
 //
+// A fleet goes on without members that do not answer, refuse the archive or lack the space, unless most of its sound
+// members do. Start decides whether the upgrade can do without them.
+//
 // If a member is slow or gets lost, Stage gives up after Config.StageTimeout. The members
 // go on, and staging the same archive again waits for them.
 //

@@ -43,7 +43,7 @@ func outline(c *api.Check) {
 	c.Title, c.Fix.Command = situation.WithoutPaths(c.Title), ""
 	switch c.ID {
 	case api.CheckSignature, api.CheckCounter, api.CheckExpiry, api.CheckContents, api.CheckOlder, api.CheckServing,
-		"archive-platform":
+		api.CheckDistinct, api.CheckSkipped, api.CheckGate, "archive-platform":
 		c.Seen, c.Fix.Text = situation.WithoutPaths(c.Seen), situation.WithoutPaths(c.Fix.Text)
 	default:
 		if c.Seen = ""; c.Result == api.Fail || c.Fix.Text != "" {

@@ -28,7 +28,7 @@ With --exit-code:
   22  waiting      the run is waiting, and all members are healthy
   23  paused       the run is paused, or the fleet is halted
   24  stalled      the run is waiting for an unreachable member
-  25  drift        a member's version differs from the result of the last run
+  25  drift        a member is not on the expected version, or IDs are shared
   26  unavailable  no member serves, or fewer than MinAvailable in a fleet`)
 	cmd.Flags().Bool("watch", false, "wait until the run finishes or fails")
 	cmd.Flags().Bool("exit-code", false, "report the state in the exit code")

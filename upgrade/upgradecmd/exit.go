@@ -36,7 +36,7 @@ const (
 	CodeWaiting = 22 // working, and a gate holds it
 	CodePaused  = 23 // working, and somebody holds it; or a fleet is halted
 	CodeStalled = 24 // working, and a member does not answer that it waits for
-	CodeDrift   = 25 // none or finished, and a member runs another version than the last run left
+	CodeDrift   = 25 // none or finished, and a member runs another version than the last run left, or shares its ID
 
 	CodeUnavailable = 26 // no member serves, or fewer than the MinAvailable of a fleet
 

@@ -96,11 +96,14 @@
 //     for the shared data, and is neither on trial nor catching up.
 //   - A member that is silent or not ready is passed over, and gets its turn if it is back in time. So is one that
 //     takes longer than [Patience] to check itself, whose engine hangs, or that can neither keep nor get the target of
-//     a rollback. Any other failed check ends the run.
+//     a rollback, or that is stranded behind the fleet's target. Any other failed check counts toward MaxFailures.
 //   - A member that leaves gives up its turn ([View.Goodbye]). One that falls silent after its permission to restart
 //     keeps its turn, so no other takes its place. The run fails once it is evicted and the time of its trial is up.
 //   - A finished run sets the target. A late member catches up while no run works, by a slot in the run: every permission
-//     is in that one value. A run that begins meanwhile makes it give the slot back, unless it has restarted.
+//     is in that one value. A run that begins meanwhile makes it give the slot back, unless it has restarted. The slots
+//     are a queue: each holder checks the limits of the target's run against those before it.
+//   - An outdated member needs no slot, since its restart costs nothing. It also catches up during an upgrade, and
+//     withholds its check meanwhile, so that it gets no turn.
 //   - After lost commits ([View.Rewound]) turns without a permission to restart are taken back, and nothing is granted
 //     until an operator resumes.
 //
@@ -180,7 +183,7 @@
 //	analysis.go     canary analysis: the alarm, the hold, deferred turns
 //	size.go         the limit on members; bounded lists and lines
 //	waiting.go      where a wait is written
-//	fleet*.go       passing members over; the target; rollback; NoWayBack and its retraction; catching up
+//	fleet*.go       skipping members; the target; rollback; NoWayBack and its retraction; catching up
 //	gates.go        the three gates
 //	timers.go       how long things have lasted
 //	features.go     what a member's program can do, and how to declare a new feature

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -25,7 +26,11 @@ func (m *Member) obtain(ctx context.Context, v decide.View) (step, error) {
 		return step{target, rel}, err
 	}
 	cause, detour := err, "the feed has no other archive or required release for this member"
-	for _, a := range m.Detours(ctx, v.Local.Version, target.Version, m.started.Platform().String()) {
+	archives, err := m.Detours(ctx, v.Local.Version, target.Version, m.started.Platform().String())
+	if err != nil {
+		detour = "the feed cannot help: " + err.Error()
+	}
+	for _, a := range archives {
 		r, isTarget := m.soloRun(v, a), a.Version == target.Version
 		if a.Digest == target.Digest || !isTarget && (!untrusted(cause) || r.Kind == tracking.KindRollback) {
 			continue
@@ -37,7 +42,10 @@ func (m *Member) obtain(ctx context.Context, v decide.View) (step, error) {
 			cause = err
 		}
 	}
-	return step{}, fmt.Errorf("%w; %s", cause, detour)
+	if bad := new(archive.Error); errors.As(cause, &bad) { // its remedy is meant for an upload
+		cause = errors.New(strings.Split(bad.Detail, ";")[0])
+	}
+	return step{}, fmt.Errorf("cannot use the archive of %s: %v; %s", target.Version, cause, detour)
 }
 
 // isDetour reports whether the running binary was installed only because it can verify the target.

@@ -120,6 +120,17 @@ func TestDetours(t *testing.T) {
 		f.Rest(20 * time.Second)
 		drifts(f.Servers, "late", "1.3.0", "the feed has no other archive or required release")
 	})
+	scene(t, "and so is a policy that forbids the feed", func(t *testing.T) {
+		f := newPublished(t, nil, "a", "b")
+		f.rotate()
+		_, err := f.At("a").Feed().SetPolicy(f.Ctx, api.FeedPolicy{Mode: api.AutoOff})
+		must(t, err)
+		f.Add("late", "1.0.0")
+		f.Rest(20 * time.Second)
+		if drifts(f.Servers, "late", "1.3.0", "the update policy is off"); slices.Contains(f.site.Asked(""), "late") {
+			t.Error("it has contacted the host")
+		}
+	})
 	scene(t, "the build for its own platform", func(t *testing.T) {
 		f := newPublished(t, nil, "a")
 		f.install(f.site.Key, "1.1.0", "plan9/arm")

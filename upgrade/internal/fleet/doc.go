@@ -9,8 +9,9 @@
 //	nudge.go      making others read the record
 //	questions.go  asking others, and answering them
 //	archives.go   sharing archives, and removing them
-//	catchup.go    installing the target without a run
-//	hang.go       giving up the lead while the loop hangs
+//	catchup.go    installing the target without a run; detour.go, if its archive is of no use here
+//	before_*.go   catching up before the application starts
+//	hang.go       giving up the lead while the loop hangs, or the member is unfit
 //	noway.go      NoWayBack, before there is an engine
 //
 // # In place of requests
@@ -32,6 +33,6 @@
 //
 // # Catching up
 //
-// A late member gets the release in the background, and takes a slot only then. With the slot it does what a server does
-// that is alone, on a record in memory ([turn.Solo]). The next process finishes the trial by itself, and frees the slot.
+// A late member gets the release in the background, and takes a slot only then, if it serves. It then does what a
+// standalone server does, on a record in memory ([turn.Solo]). The next process finishes the trial, and frees the slot.
 package fleet

@@ -54,7 +54,7 @@ type Parts struct {
 	Look       func() // makes the engine read the record again
 
 	FromFeed func(context.Context, archive.Digest) (io.ReadCloser, error)
-	Detours  func(ctx context.Context, from, to, platform string) []tracking.Archive // see follow.Follower.Detours
+	Detours  func(ctx context.Context, from, to, platform string) ([]tracking.Archive, error) // of follow.Follower
 }
 
 // A Member is this process in its fleet, and the cluster.Membership of its engine. It is safe for

@@ -37,6 +37,7 @@
 //	fleet.go     what a fleet remembers in place of its machines
 //	fetch.go     asking for a download; worker.go makes it
 //	archive.go   a download for a member of a fleet, which each makes for itself
+//	late.go      the archives by which a late member can reach its fleet's target
 //	auto.go      the steps of the leader
 //	notices.go   telling the application
 package follow

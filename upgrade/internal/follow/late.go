@@ -2,22 +2,33 @@ package follow
 
 import (
 	"context"
+	"errors"
 
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/feed"
 )
 
 // Detours returns the archives for platform that lead a member of a fleet from the version from to the version to: that
 // of to, and then those of the required releases in between, the newest first. The feed only says where to look: the
-// member verifies each archive itself.
-func (f *Follower) Detours(ctx context.Context, from, to, platform string) (archives []tracking.Archive) {
-	if f.source != nil && f.mayPollAgain() {
+// member verifies each archive itself. The error says why the feed is of no use.
+func (f *Follower) Detours(ctx context.Context, from, to, platform string) (archives []tracking.Archive, err error) {
+	switch sh, err := f.load(ctx); {
+	case err != nil:
+		return nil, err
+	case !f.Follows():
+		return nil, errors.New("this server has no feed")
+	case sh.policy.Mode == api.AutoOff:
+		return nil, errors.New("the update policy is off")
+	case f.mayPollAgain():
 		f.pollSoon(ctx)
 	}
 	known, _ := f.known()
 	target, x := known.Find(to), facts{feed: known, versions: []string{from}}
-	if target == nil {
-		return nil
+	if problem := f.Report().Problem; target == nil && problem != nil {
+		return nil, errors.New(problem.Message)
+	} else if target == nil {
+		return nil, errors.New("it does not list " + to)
 	}
 	add := func(r feed.Release, version string) {
 		if a, served := r.For([]string{platform}); served {
@@ -32,5 +43,5 @@ func (f *Follower) Detours(ctx context.Context, from, to, platform string) (arch
 			add(r, r.Version)
 		}
 	}
-	return archives
+	return archives, nil
 }

@@ -55,7 +55,7 @@ func (j *Journal) Adopt(here Fleet) {
 	otherFleet := differs(was.Name, here.Name)
 	f.Host, f.Name, f.Place = here.Host, here.Name, here.Place
 	if otherFleet || differs(was.Host, here.Host) || differs(was.Place, here.Place) {
-		f.Member, f.Program, f.Pinned, f.Rev, f.Seen = "", "", "", 0, ""
+		f.Member, f.Program, f.Pinned, f.Rev, f.Seen, f.Waited = "", "", "", 0, "", false
 		if j.Phase == PhaseNone && j.Planned != "" { // a run has noted the binary here, and has not replaced it
 			*j = j.Closed()
 		}

@@ -124,7 +124,8 @@ func (p *plan) recoverMembers() bool {
 		p.add(count.Count <= s.Fleet.MinAvailable && len(Down(s)) > 0 || count.Total < count.Needed,
 			"bring the unavailable members back, or add members")
 		p.add(len(p.with(Duplicated)) > 0, SeparateDuplicates)
-		stuck := ids(s, func(m api.StatusMember) bool { return m.Healthy && m.Behind != "" })
+		queued := len(s.Fleet.CatchingUp) > 0 // late members then mostly wait for each other
+		stuck := ids(s, func(m api.StatusMember) bool { return m.Healthy && m.Behind != "" && (!queued || m.NotServing != "") })
 		text := "fix or replace the members that cannot catch up: " + names(stuck)
 		if IsRollback(s.Run) && Finished(s) { // the current image would have the version that was rolled back
 			text += " (from an image of " + s.Run.To + ")"
