@@ -58,8 +58,11 @@ func TestLateMemberSharesTheBakeTime(t *testing.T) {
 		f.Have("a 1.1.0, b 1.1.0, late 1.1.0")
 	})
 	for name, end := range map[string]func(*Servers){
-		"but not after its end":  func(f *Servers) { f.Rest(bakeTime) },
-		"but not after a commit": func(f *Servers) { must(f.T, f.At("a").Commit(f.Ctx, upgrade.CommitOptions{})) },
+		"but not after its end": func(f *Servers) { f.Rest(bakeTime) },
+		"but not after a commit": func(f *Servers) {
+			must(f.T, f.At("a").Commit(f.Ctx, upgrade.CommitOptions{}))
+			f.Stage("a", "1.2.0") // the record no longer shows the commit
+		},
 		"but not that of an earlier run": func(f *Servers) { // as if a released leader had finished a later one
 			forge(f, func(r *tracking.Run) { r.Fleet.SetBy = "LATER" })
 		},
