@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
 )
@@ -58,24 +59,26 @@ func (a archives) upload(ctx context.Context, id string, want archive.Digest, r 
 		SELECT true FROM here`); err != nil {
 		return "", err
 	}
-	hash, buffer, size := sha256.New(), make([]byte, chunkSize), int64(0)
-	for {
-		chunk, err := fill(ctx, r, buffer)
+	hash, buffer, size := sha256.New(), make([]byte, maxBatch*chunkSize), int64(0)
+	for batch, more := int64(1), true; more; {
+		data, err := fill(ctx, r, buffer[:batch*chunkSize])
 		if err != nil {
 			return "", err
 		}
-		if len(chunk) > 0 {
+		began := time.Now()
+		if len(data) > 0 {
 			if err := step(`,
 				upload AS (UPDATE @archives SET expires = `+uploadExpires+` WHERE id = $2 RETURNING id),
-				added AS (INSERT INTO @chunks (archive, n, data) SELECT id, $3::bigint, $4::bytea FROM upload ON CONFLICT DO NOTHING)
-				SELECT EXISTS (TABLE upload) FROM here`, size/chunkSize, chunk); err != nil {
+				added AS (INSERT INTO @chunks (archive, n, data)
+					SELECT id, $3::bigint + at / $5::integer, substring($4::bytea FROM at + 1 FOR $5)
+					FROM upload, generate_series(0, length($4::bytea) - 1, $5::integer) at ON CONFLICT DO NOTHING)
+				SELECT EXISTS (TABLE upload) FROM here`, size/chunkSize, data, int64(chunkSize)); err != nil {
 				return "", err
 			}
 		}
-		hash.Write(chunk)
-		if size += int64(len(chunk)); len(chunk) < chunkSize {
-			break
-		}
+		more, batch = int64(len(data)) == batch*chunkSize, nextBatch(batch, time.Since(began))
+		hash.Write(data)
+		size += int64(len(data))
 	}
 	got := archive.Digest(fmt.Sprintf("sha256:%x", hash.Sum(nil)))
 	if want != "" && want != got {

@@ -85,9 +85,11 @@
 //
 // # Archives
 //
-// An archive is written and read one chunk at a time, and is visible only when it is complete. A reader holds one of Config.Readers
-// slots, and loses it after 30 seconds without reading; it then waits for another. What was deleted goes with its last reader. An
-// upload that pauses for ten minutes is abandoned, and removed by the next Put or Delete, or by the leader.
+// An archive is written and read in batches of 1 to 16 chunks, sized so that a statement takes at most half a second:
+// the record shares the connection. It is visible only when it is complete. A reader holds one of Config.Readers slots,
+// and loses it after 25 to 30 seconds without a statement; it then waits for another. What was deleted goes with its
+// last reader. An upload that pauses for ten minutes is abandoned, and removed by the next Put or Delete, or by the
+// leader.
 //
 // # Files
 //
@@ -104,6 +106,7 @@
 //	roster.go      the statements that change the membership
 //	archives.go    storing, listing and removing archives
 //	reader.go      reading them, and the limit on readers
+//	batch.go       how many chunks one statement carries
 //
 // The tests that need a driver and a server are in pgtest, a module of its own.
 package sqlcluster

@@ -11,10 +11,14 @@ import (
 	"github.com/leaderlast/leaderlast/internal/wait"
 )
 
-// leaseExpires is SQL for when a reader loses its slot, unless it reads another chunk.
-const leaseExpires = `now() + interval '30 seconds'`
+const (
+	// leaseExpires is SQL for when a reader loses its slot, unless it renews its lease.
+	leaseExpires = `now() + interval '30 seconds'`
+	// leaseDue is SQL for whether a read renews the lease. Other reads write nothing, and so wait for no commit.
+	leaseDue = `expires < now() + interval '25 seconds'`
+)
 
-// A reader reads one stored copy of an archive, chunk by chunk, while it holds one of the fleet's slots.
+// A reader reads one stored copy of an archive, in batches of chunks, while it holds one of the fleet's slots.
 type reader struct {
 	archives
 	ctx      context.Context // of Open
@@ -23,8 +27,9 @@ type reader struct {
 	id       string // of the copy
 	size     int64
 	offset   int64
-	chunk    []byte // the one that was fetched last
-	chunkAt  int64  // its offset
+	data     []byte // the chunks that were fetched last
+	dataAt   int64  // their offset
+	batch    int64  // chunks to fetch next
 	verified io.Reader
 	closed   bool
 }
@@ -33,7 +38,7 @@ func (a archives) Open(ctx context.Context, d archive.Digest) (io.ReadSeekCloser
 	if !d.Valid() {
 		return nil, 0, fmt.Errorf("sqlcluster: open archive %.80q: %w", d, fs.ErrNotExist)
 	}
-	r := &reader{archives: a, ctx: ctx, holder: newTag(), digest: d}
+	r := &reader{archives: a, ctx: ctx, holder: newTag(), digest: d, batch: 1}
 	if err := r.acquire(); err != nil {
 		if ctx.Err() != nil {
 			go r.release() // the statement that was under way may have got a slot
@@ -80,7 +85,7 @@ func (r *reader) acquire() error {
 	}
 }
 
-// fetch gets the chunk that holds r.offset, and renews the lease.
+// fetch gets a batch that begins with the chunk that holds r.offset, and renews the lease if that is due.
 func (r *reader) fetch() error {
 	n := r.offset / chunkSize
 	for {
@@ -88,20 +93,28 @@ func (r *reader) fetch() error {
 			held bool
 			data []byte
 		)
+		began, batch := time.Now(), r.batch
 		err := r.db.run(r.ctx, r.db.work, &statement{
 			text: `,
-			lease AS (UPDATE @readers SET expires = ` + leaseExpires + ` WHERE fleet = $1 AND holder = $2 RETURNING archive)
-			SELECT EXISTS (TABLE lease), (SELECT data FROM @chunks WHERE archive = (TABLE lease LIMIT 1) AND n = $3::bigint) FROM here`,
-			args: []any{r.holder, n}, into: []any{&held, &data},
+			lease AS (SELECT archive FROM @readers WHERE fleet = $1 AND holder = $2),
+			renewed AS (UPDATE @readers SET expires = ` + leaseExpires + `
+				WHERE fleet = $1 AND holder = $2 AND ` + leaseDue + `)
+			SELECT EXISTS (TABLE lease), (SELECT string_agg(data, ''::bytea ORDER BY n) FROM @chunks
+				WHERE archive = (TABLE lease LIMIT 1) AND n >= $3::bigint AND n < $4::bigint) FROM here`,
+			args: []any{r.holder, n, n + batch}, into: []any{&held, &data},
 		})
+		if err != nil && batch > 1 { // the link may have become too slow for a batch
+			r.batch = 1
+			continue
+		}
 		if err != nil {
 			return err
 		}
-		if want := min(chunkSize, r.size-n*chunkSize); held && int64(len(data)) != want {
-			return fmt.Errorf("chunk %d has %d bytes, want %d: %w", n, len(data), want, archive.ErrDigest)
+		if want := min(batch*chunkSize, r.size-n*chunkSize); held && int64(len(data)) != want {
+			return fmt.Errorf("the chunks from %d on have %d bytes, want %d: %w", n, len(data), want, archive.ErrDigest)
 		}
 		if held {
-			r.chunk, r.chunkAt = data, n*chunkSize
+			r.data, r.dataAt, r.batch = data, n*chunkSize, nextBatch(batch, time.Since(began))
 			return nil
 		}
 		if err := r.acquire(); err != nil {
@@ -128,12 +141,12 @@ func (r *reader) read(p []byte) (int, error) {
 	if r.offset >= r.size {
 		return 0, io.EOF
 	}
-	if r.offset < r.chunkAt || r.offset >= r.chunkAt+int64(len(r.chunk)) {
+	if r.offset < r.dataAt || r.offset >= r.dataAt+int64(len(r.data)) {
 		if err := r.fetch(); err != nil {
 			return 0, fmt.Errorf("sqlcluster: read archive %s: %w", r.digest, err)
 		}
 	}
-	n := copy(p, r.chunk[r.offset-r.chunkAt:])
+	n := copy(p, r.data[r.offset-r.dataAt:])
 	r.offset += int64(n)
 	return n, nil
 }

@@ -1,0 +1,14 @@
+package sqlcluster
+
+import "time"
+
+const (
+	maxBatch  = 16                     // chunks in one statement: 4 MiB
+	batchTime = 500 * time.Millisecond // the record's statements wait about this long for one batch
+)
+
+// nextBatch returns how many chunks the next statement carries, after one with so many chunks has taken that long.
+// The batch at most doubles, and shrinks at once.
+func nextBatch(chunks int64, took time.Duration) int64 {
+	return max(1, min(2*chunks, maxBatch, chunks*int64(batchTime)/int64(max(took, 1))))
+}
