@@ -110,6 +110,7 @@ type Run struct {
 	Turns   []Turn   `json:"turns,omitempty"`
 	Waiting *Waiting `json:"waiting,omitempty"`
 	Wave    Wave     `json:"wave,omitzero"`
+	Fetch   Fetch    `json:"fetch,omitzero"`
 
 	FinalState   string   `json:"final_state,omitempty"`
 	Reason       string   `json:"reason,omitempty"`        // why it failed, CamelCase

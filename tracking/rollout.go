@@ -18,6 +18,10 @@ type Rollout struct {
 	// stands for the default of the server, and a negative number for none.
 	MaxFailures int `json:"max_failures,omitempty"`
 
+	// FetchByWave has the members of a fleet fetch and check the release in the order of their waves, while earlier
+	// waves run. It takes effect when the release is staged. Do not use it for a release that calls NoWayBack.
+	FetchByWave bool `json:"fetch_by_wave,omitempty"`
+
 	Extra Extra `json:"-"`
 }
 
@@ -34,6 +38,16 @@ type Wave struct {
 
 	// Next are the members of a large fleet whose turns come soon. They look for their grant more often.
 	Next []string `json:"next,omitempty"`
+
+	Extra Extra `json:"-"`
+}
+
+// Fetch says which members may fetch a release that was staged with Rollout.FetchByWave. It counts only for the
+// run Of, and members obey it only while Takeover is that of the run: a binary that does not know this field keeps it.
+type Fetch struct {
+	Of       string   `json:"of"`
+	Takeover uint64   `json:"takeover"`
+	Members  []string `json:"members,omitempty"`
 
 	Extra Extra `json:"-"`
 }

@@ -24,7 +24,8 @@ import (
 // Check says whether an upgrade would work: it checks every member, and the cluster as a
 // whole. It uses the archive of opt, or what is staged. Each member checks its own
 // machine. A member with an earlier version does that only when a run begins, before any
-// member is changed; the report says so. Callers that ask for the same at the same time
+// member is changed; the report says so. If the staged release is fetched by wave, only
+// this member and the cluster are checked. Callers that ask for the same at the same time
 // get the same answer.
 func (o *Orchestrator) Check(ctx context.Context, opt CheckOptions) (CheckReport, error) {
 	if opt.Here {
@@ -74,7 +75,10 @@ func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckRep
 	var unchecked map[string]string
 	var certificates []Check
 	var all sync.WaitGroup
-	all.Go(func() { others, unchecked = o.peers.Check(ctx, v, own, unseen) })
+	byWave := opt.Head == nil && v.FetchesByWave() // asking the others would make all of them fetch the release
+	if !byWave {
+		all.Go(func() { others, unchecked = o.peers.Check(ctx, v, own, unseen) })
+	}
 	all.Go(func() {
 		certificates = o.peers.CheckCertificates(ctx, v.Members, o.c.MemberTimeout*time.Duration(len(v.Members)))
 	})
@@ -93,6 +97,9 @@ func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckRep
 	}
 	precheck.Skip(c.Checks, opt.Skip)
 	c.Checks = v.ExcuseMembers(c.Checks, rollout.Resolve(opt.Rollout, o.c.Rollout))
+	if byWave {
+		checkedByWave(c.Checks)
+	}
 	leftOut(c.Checks, api.CheckOwn, opt.Forget)
 	leftOut(c.Checks, api.CheckMembers, decide.Union(opt.Forget, excluded(v)))
 	c.Checks = append(c.Checks, checkIdle(v, opt, c.Archive))

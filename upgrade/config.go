@@ -43,7 +43,7 @@ type Config struct {
 	MinAvailable string
 
 	// Rollout is how runs that begin here go through the members, where the operator does not say: see
-	// docs/waves.md. The zero value is one at a time.
+	// docs/waves.md. The zero value is one at a time. FetchByWave cannot be set here.
 	//
 	// Zone is the failure domain of this server, for Rollout.ByZone: at most 63 letters, digits and ._-/:
 	// characters. Servers without one count as one zone.

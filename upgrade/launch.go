@@ -108,6 +108,9 @@ func (o *Orchestrator) begin(ctx context.Context, v decide.View, l *decide.Launc
 	if r.RetryOf != "" {
 		defaults = v.Run.Rules.Rollout
 	}
+	if defaults.FetchByWave = v.FetchesByWave() && r.Kind != tracking.KindRollback; defaults.FetchByWave {
+		r.Fetch = tracking.Fetch{Of: r.ID, Takeover: v.Run.Fetch.Takeover}
+	}
 	plan := o.plan(v, rel.Release(), rollout.Resolve(l.Rollout, defaults))
 	if l.Plan != "" && l.Plan != plan.ID {
 		return r, &Refusal{Kind: NotReady, Reason: reasons.PlanChanged,

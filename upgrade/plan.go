@@ -33,6 +33,7 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 	if err != nil {
 		return PlanReport{}, record.Unavailable(err)
 	}
+	rules.Rollout.FetchByWave = rules.Rollout.FetchByWave || opt.Head == nil && v.FetchesByWave()
 	said := o.askVersions(ctx, v)
 	if c.Archive == nil && opt.Head == nil && (v.Run.Status == tracking.None || v.Run.Status == tracking.Finished || v.Run.Kind == tracking.KindRollback) {
 		return PlanReport{}, nothingStaged("stage an archive, or name one")

@@ -17,7 +17,8 @@ import (
 )
 
 // Stage takes an archive, verifies it here, and returns once every member has fetched and
-// verified it. It does not start an upgrade.
+// verified it. It does not start an upgrade. With StageOptions.FetchByWave it returns once the fleet's store has
+// the archive; staging the same archive again without that option then has every member fetch it.
 //
 // If the archive, the request or this machine is at fault, the error is a *Refusal, and
 // nothing of the archive is kept. Stage is refused
@@ -126,6 +127,12 @@ func (o *Orchestrator) stageable(ctx context.Context, v decide.View, upload *sta
 			Message: decide.Title(v.Run.Archive) + " is already staged",
 			Remedy:  "start it, or unstage it first"}
 	}
+	byWave := v.FetchesByWave() && (opt.FetchByWave || v.Run.Status == tracking.Working)
+	if v.FetchesByWave() && !byWave {
+		if err := o.stageFully(ctx, v.Run.ID); err != nil {
+			return nil, err
+		}
+	}
 	if err := o.awaitStaged(ctx, v.Run.ID); err != nil {
 		return nil, err
 	}
@@ -136,7 +143,7 @@ func (o *Orchestrator) stageable(ctx context.Context, v decide.View, upload *sta
 	if err != nil {
 		return nil, err
 	}
-	return &Staged{Run: v.Run.ID, Release: rel.Release(), Already: true}, nil
+	return &Staged{Run: v.Run.ID, Release: rel.Release(), Already: true, FetchByWave: byWave}, nil
 }
 
 // replaces reports whether what was staged as r makes room for an upload that is to replace
@@ -160,7 +167,7 @@ func (o *Orchestrator) publish(ctx context.Context, v decide.View, upload *stagi
 	if err := o.checker.ForUpload(ctx, got, opt.Skip); err != nil {
 		return Staged{}, err
 	}
-	run := runID()
+	run, byWave := runID(), false
 	err = o.update(ctx, func(now decide.View) (*tracking.Run, error) {
 		v = now
 		switch s := v.Run.Status; {
@@ -188,6 +195,9 @@ func (o *Orchestrator) publish(ctx context.Context, v decide.View, upload *stagi
 				Expires: rel.Manifest.Expires,
 			},
 		}
+		if byWave = opt.FetchByWave && v.CannotFetchByWave() == ""; byWave {
+			r.Fetch = tracking.Fetch{Of: run, Takeover: r.Takeover}
+		}
 		r.SetNote(tracking.RunNote{Of: run, By: opt.By, Note: opt.Note})
 		r.Add(v.Now, o.self, "archive.verified",
 			fmt.Sprintf("%s, %d bytes, received%s", decide.Title(r.Archive), rel.Size, decide.By(opt.By)))
@@ -204,7 +214,7 @@ func (o *Orchestrator) publish(ctx context.Context, v decide.View, upload *stagi
 	if err := o.awaitStaged(ctx, run); err != nil {
 		return Staged{}, err
 	}
-	return Staged{Run: run, Release: rel}, nil
+	return Staged{Run: run, Release: rel, FetchByWave: byWave}, nil
 }
 
 // awaitStaged waits until every member holds the archive of run. If one lacks the free space, it

@@ -21,6 +21,10 @@ func (c Config) checkRollout() error {
 	if no := new(Refusal); errors.As(rollout.Validate(c.Rollout), &no) {
 		wrong = append(wrong, fmt.Errorf("upgrade: Config.Rollout: %s", no.Message))
 	}
+	if c.Rollout.FetchByWave {
+		wrong = append(wrong, errors.New("upgrade: Config.Rollout: FetchByWave cannot be a default, "+
+			"because a release that calls NoWayBack must be staged without it; set it for each upgrade"))
+	}
 	if !regexp.MustCompile(`^[\w./:-]{0,63}$`).MatchString(c.Zone) {
 		wrong = append(wrong, fmt.Errorf("upgrade: Config.Zone is %.80q; it may have at most 63 letters, digits and ._-/: characters", c.Zone))
 	}
@@ -57,6 +61,9 @@ func (o *Orchestrator) planWaves(ctx context.Context, v decide.View, rules track
 	w := v.PlanWaves(rules, due, serial)
 	if w != nil && w.AtOnce > 1 && unknown {
 		w.Notes = append(w.Notes, "one member at a time if "+p.To+" does not support waves; this is known once it is staged")
+	}
+	if rules.Rollout.FetchByWave {
+		w.Notes = append(w.Notes, fetchNote(v, opt))
 	}
 	return w
 }

@@ -223,6 +223,13 @@ func TestTheHostSetsTheDefaultRollout(t *testing.T) {
 	})
 }
 
+func TestFetchByWaveIsNoDefault(t *testing.T) {
+	_, err := upgrade.New(upgrade.Config{Rollout: tracking.Rollout{FetchByWave: true}})
+	if !strings.Contains(fmt.Sprint(err), "FetchByWave cannot be a default") {
+		t.Error(err)
+	}
+}
+
 func TestBadRolloutsAreRefused(t *testing.T) {
 	inWaveFleet(t, 2, nil, func(t *testing.T, f *waveFleet) {
 		bad, p := tracking.Rollout{Waves: "1,half"}, f.At("m00")

@@ -34,6 +34,8 @@ type FetchOptions struct {
 	Skip    []string // as in StageOptions
 	Forget  []string // as in StageOptions
 
+	FetchByWave bool // as in StageOptions
+
 	// Wait returns only when the release is staged. Otherwise StatusFeed.Download shows how it goes on.
 	Wait bool
 

@@ -19,6 +19,10 @@ type StageOptions struct {
 	// run has begun meanwhile, or is another one, nothing is replaced. Digest is required then.
 	Replace string
 
+	// FetchByWave counts the release as staged once the fleet's store has it: see tracking.Rollout. It is ignored
+	// unless all members support it.
+	FetchByWave bool
+
 	Note tracking.Note // of By
 }
 
@@ -27,6 +31,8 @@ type Staged struct {
 	Run     string
 	Release archive.Release
 	Already bool // it was staged before; nothing was read into the store
+
+	FetchByWave bool `json:",omitempty"` // the members fetch it during the run
 }
 
 // StartOptions go with a start.

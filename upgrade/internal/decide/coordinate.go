@@ -36,7 +36,9 @@ func (v View) Coordinate() Step {
 	}
 	if v.Run.Boot != v.Boot {
 		r := v.Draft()
-		r.Takeover++
+		if r.Takeover++; v.FetchesByWave() {
+			r.Fetch.Takeover = r.Takeover
+		}
 		r.Leader, r.Boot = v.Self, v.Boot
 		return commit(r)
 	}
@@ -62,6 +64,9 @@ func (v View) Coordinate() Step {
 	}
 	if v.Run.Kind == tracking.KindRollback && v.tooOld(v.Run.Archive.Version) && len(v.Run.Turns) == 0 {
 		return v.FailRun(v.Draft(), "", reasons.DataNotReadable, v.Run.Archive.Version+" cannot read the shared data any more")
+	}
+	if s := v.admitFetches(); s.Do != ActNothing {
+		return s
 	}
 	if v.Run.Wish == tracking.Go && v.Run.Fleet.Halted == "" && (len(v.Run.Turns) == 0 || v.room() > 0) {
 		if s := v.grant(); s.Do != ActNothing || len(v.Run.Turns) == 0 {

@@ -342,7 +342,7 @@ func (v View) versionOf(id string) string {
 		return cmp.Or(v.Run.Turn(id).From, r.Previous, "?") // more than one may be kept
 	case !v.Healthy(id):
 		return r.Version + " (last known; it does not answer)"
-	case r.HoldsFor != v.Run.ID && v.LastWord(id) == nil && v.checked(id) == nil:
+	case r.HoldsFor != v.Run.ID && v.LastWord(id) == nil && v.checked(id) == nil && !v.FetchesByWave():
 		return r.Version + " (last known)"
 	}
 	return r.Version

@@ -118,6 +118,15 @@
 //   - The plan of a large fleet lists no members, nor does the run who came and went: who gets a turn never depends on that.
 //     Outside fleets an earlier version may come to lead, so the list is left out only above half of tracking.MaxValue.
 //
+// # Fetching by wave
+//
+// The upload decides it, and notes it in Run.Fetch: released binaries keep that field, but erase Rollout.FetchByWave.
+//
+//   - A member fetches and checks once the leader admits it. A member without the feature does so at once.
+//   - Under a leader without the feature, all members fetch at once, and that leader skips the slow ones.
+//   - A member that waits for its admission is not timed. An admitted one is passed over [Patience] after it has got
+//     the release or failed to, or once the downloads have made no progress for a quarter of MemberTimeout.
+//
 // # Canary analysis
 //
 // Members judge their own binaries, and put the result into their reports.
@@ -183,7 +192,7 @@
 //	analysis.go     canary analysis: the alarm, the hold, deferred turns
 //	size.go         the limit on members; bounded lists and lines
 //	waiting.go      where a wait is written
-//	fleet*.go       skipping members; the target; rollback; NoWayBack and its retraction; catching up
+//	fleet*.go       skipping members; the target; rollback; NoWayBack and its retraction; catching up; fetching
 //	gates.go        the three gates
 //	timers.go       how long things have lasted
 //	features.go     what a member's program can do, and how to declare a new feature

@@ -19,6 +19,7 @@ const (
 	FeatureWaves         = "waves"          // it obeys Rules.Rollout, and can have its turn beside others
 	FeatureFleetRollback = "fleet-rollback" // it rolls back by the fleet's archive, and obeys FleetState.Retracted
 	FeatureRetry         = "retry"          // it obeys FeedPolicy.RetryRolledBack
+	FeatureFetchByWave   = "fetch-by-wave"  // it obeys Run.Fetch
 )
 
 // WavesMark is in the file of every program that has FeatureWaves, for those who cannot ask it.
@@ -31,7 +32,7 @@ const FleetRollbackMark = `json:"from_archive,`
 func Features() []string {
 	return []string{
 		FeaturePauseAfter, FeatureRollbackCheck, FeatureFeed, FeatureBake, FeatureWaves, FeatureFleetRollback,
-		FeatureRetry,
+		FeatureRetry, FeatureFetchByWave,
 	}
 }
 

@@ -44,10 +44,12 @@ func (v View) passedOver(m cluster.Member) string {
 		return "is stranded on " + v.runs(id)
 	case v.unready(id) && c != nil, c != nil && c.Check == checkReady:
 		return "is not ready"
-	case c != nil || v.Local.Waits[id] < v.fleetPatience() || v.fetches(id):
+	case c != nil || v.Local.Waits[id] < v.fleetPatience() || v.fetches(id) || v.awaitsDownload(id):
 		return ""
 	case v.unready(id):
 		return "is not ready"
+	case v.FetchesByWave() && !v.Holds(r):
+		return "could not fetch the release"
 	}
 	return "did not finish its checks in time"
 }
@@ -80,6 +82,8 @@ func (v View) grantInFleet() Step {
 			done++
 		case v.passedOver(m) != "":
 			skipped = append(skipped, id)
+		case c == nil && v.FetchesByWave():
+			awaited = true
 		case c == nil && nobodyMoved(v.Run) && v.Local.Led < v.fleetPatience() && !slices.Contains(v.Run.Joined, id):
 			return Step{Wait: v.fleetPatience() - max(v.Local.Waits[id], v.Local.Led)}
 		case c == nil:
@@ -113,7 +117,7 @@ func (v View) grantInFleet() Step {
 	case len(due) == 0:
 		return v.finish(done)
 	}
-	return v.grantAmong(due, done, len(all))
+	return v.grantFetched(due, done, len(all))
 }
 
 // arrived reports whether a member is done with the run, and has the version that it is about.

@@ -33,7 +33,7 @@ func (v View) member() Step {
 	switch r.Status {
 	case tracking.Staging, tracking.Staged, tracking.Working:
 		switch {
-		case !v.needsRelease(t):
+		case !v.needsRelease(t), v.defersFetch():
 		case !v.Local.Pulling:
 			return Step{Do: ActHold}
 		case t == nil || v.Run.Wish != tracking.Cancel:
@@ -57,6 +57,7 @@ func (v View) member() Step {
 		return v.withhold(*v.Local.Trial)
 	case unchecked && v.Fleet && v.unready(v.Self): // it may still be warming up, and its check would fail
 	case unchecked && v.Local.CatchingUp && v.catchesUpInRun(): // a check would allow a turn meanwhile
+	case unchecked && v.defersFetch():
 	case unchecked:
 		return Step{Do: ActCheck}
 	case v.waitsForTrialOf(v.Self):

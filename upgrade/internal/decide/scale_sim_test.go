@@ -1,6 +1,7 @@
 package decide
 
 import (
+	"cmp"
 	"container/heap"
 	"fmt"
 	"math/rand/v2"
@@ -14,7 +15,8 @@ import (
 )
 
 // A discrete-event simulation of one run over thousands of members: the shipped Next and Timers, fake members, one
-// goroutine. It begins when all members have checked themselves. Only the leader and members in their turn take steps.
+// goroutine. It begins when all members have checked themselves, or with the upload if they fetch by wave. Only the
+// leader and members that fetch or have their turn take steps.
 // A step takes effect some milliseconds after its look at the record, and a swap is lost if another has come between.
 
 // The times of a simulated member. A turn takes startUp and MinHealthy, 12 s.
@@ -35,6 +37,7 @@ type crowdConfig struct {
 	rollout tracking.Rollout
 	done    int // members that have had their turn already
 	good    int // if not 0, the release is put back on all members after so many
+	slower  int // if not 0, the link is so many times slower than 1 Gbit/s
 }
 
 // A crowd is one simulation.
@@ -52,6 +55,9 @@ type crowd struct {
 	nodes   map[string]*node
 	leader  *node
 	rested  time.Time // when the leader may look again
+	link    link
+
+	firstRestart time.Duration // since the beginning
 
 	decided               func(View, Step) // sees each step of the leader
 	restarts, swaps, lost int
@@ -68,6 +74,8 @@ type node struct {
 	warned   time.Time // when it hears that it comes next; zero if it does not
 	busy     bool      // in a step, or restarting
 	bad      bool      // its new program never gets ready
+	stored   bool      // it has downloaded the archive
+	checked  time.Time // when it has reported its checks; zero if that was before the simulation
 }
 
 func newCrowd(tb testing.TB, config crowdConfig) *crowd {
@@ -82,6 +90,9 @@ func newCrowd(tb testing.TB, config crowdConfig) *crowd {
 			MaxUnavailable: 1, MemberTimeout: 10 * time.Minute, RestartLease: Patience, MinHealthy: 10 * time.Second, Rollout: c.rollout,
 		},
 	}
+	if c.rollout.FetchByWave {
+		c.now, c.run.Fetch.Of = c.now.Add(uploadTime), c.run.ID
+	}
 	for range c.members {
 		c.add()
 	}
@@ -92,7 +103,8 @@ func newCrowd(tb testing.TB, config crowdConfig) *crowd {
 // programDigest is as long as a real one.
 func programDigest(version string) string { return fmt.Sprintf("sha256:%064s", version) }
 
-// add has one more member join, which has checked itself. One in a hundred of a fleet is away.
+// add has one more member join, which has checked itself unless it fetches by wave. One in a hundred of a fleet
+// is away.
 func (c *crowd) add() {
 	i := len(c.nodes)
 	id := fmt.Sprintf("m%05d", i)
@@ -108,7 +120,9 @@ func (c *crowd) add() {
 		r.Last = &tracking.LastWord{Run: c.run.ID, State: tracking.Done, Program: n.local.Program}
 	}
 	away := !c.cluster && i%100 == 99
-	if !away {
+	if c.rollout.FetchByWave && i > 0 { // the first one has received the upload
+		n.local.Holds = ""
+	} else if !away {
 		r.Checked = &tracking.Checked{Run: c.run.ID, Target: programDigest("1.1.0"), Waves: true}
 	}
 	c.nodes[id], c.reports[id] = n, r
@@ -206,6 +220,9 @@ func (c *crowd) look(n *node) {
 		}
 		return
 	}
+	if s.Do == ActCheck || s.Do == ActHold && n.stored {
+		takes += checkTime
+	}
 	n.busy = true
 	c.after(takes, func() {
 		n.busy = false
@@ -225,6 +242,13 @@ func (c *crowd) do(n *node, v View, s Step) {
 	case ActReport:
 		c.report(n, v)
 		c.hears(c.leader, turnPoll)
+	case ActHold:
+		c.hold(n)
+	case ActCheck:
+		r := c.reports[n.id]
+		r.Checked, n.checked = &tracking.Checked{Run: c.run.ID, Target: programDigest("1.1.0"), Waves: true}, c.now
+		c.reports[n.id] = r
+		c.hears(c.leader, turnPoll)
 	case ActPrepare:
 		c.swap(v, v.TurnStep(n.id, tracking.Prepared, "prepared 1.0.0 -> 1.1.0", nil).Run)
 	case ActAsk:
@@ -240,6 +264,7 @@ func (c *crowd) do(n *node, v View, s Step) {
 		c.lead(s.To)
 	case ActLeave:
 		c.restarts++
+		c.firstRestart = cmp.Or(c.firstRestart, c.now.Sub(modelNow))
 		n.bad = c.good > 0 && c.restarts > c.good
 		c.restart(n, "1.1.0")
 	default:
@@ -272,7 +297,7 @@ func (c *crowd) report(n *node, v View) {
 	}
 	r.Member, r.Addr, r.Boot, r.Version, r.Program = n.id, n.local.Addr, n.boot, n.local.Version, n.local.Program
 	r.Features, r.FeaturesOf, r.Rejoin, r.OnTrial = Features(), n.boot, v.Local.Rejoin, ""
-	if n.local.OnTrial {
+	if r.Holds = n.local.Holds; n.local.OnTrial {
 		r.OnTrial = n.boot
 	}
 	c.reports[n.id] = r
@@ -298,11 +323,17 @@ func (c *crowd) write(r tracking.Run) {
 	c.run, c.widest = r, max(c.widest, len(r.Turns))
 	c.run.Rev++
 	c.hears(c.leader, turnPoll)
-	// Any other member hears of a change with its heartbeat, whose interval is that of package sqlcluster.
-	heartbeat := max(1250*time.Millisecond, time.Duration(len(c.list))*time.Second/240)
+	// Any other member hears of a change with its heartbeat, or sooner if it has just written its report.
 	warn := func(n *node) {
 		if n.warned.IsZero() {
-			n.warned = c.now.Add(c.within(heartbeat))
+			n.warned = c.now.Add(c.within(min(c.heartbeat(), c.now.Sub(n.checked)/4+time.Millisecond)))
+		}
+	}
+	if !slices.Equal(old.Fetch.Members, r.Fetch.Members) {
+		for _, id := range r.Fetch.Members {
+			if !slices.Contains(old.Fetch.Members, id) {
+				c.wake(c.nodes[id], c.within(c.heartbeat()))
+			}
 		}
 	}
 	for _, id := range r.Wave.Next {
@@ -318,6 +349,11 @@ func (c *crowd) write(r tracking.Run) {
 			c.wake(n, max(n.warned.Sub(c.now), c.within(nextPoll)))
 		}
 	}
+}
+
+// heartbeat is the interval of package sqlcluster.
+func (c *crowd) heartbeat() time.Duration {
+	return max(1250*time.Millisecond, time.Duration(len(c.list))*time.Second/240)
 }
 
 // measure fails the test if a value of the record takes more than half of what a store has to accept.

@@ -17,24 +17,27 @@ var growing = tracking.Rollout{Waves: "1,5%,25%"}
 func TestThousandMembersInTenMinutes(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
-	c := upgradeWithin(t, 1000, 10*time.Minute)
+	c := upgradeWithin(t, 1000, growing, 10*time.Minute)
 	t.Logf("%v, %d swaps, %d lost, largest value %d bytes", c.now.Sub(modelNow).Round(time.Second), c.swaps, c.lost, c.largest)
 }
 
 // It takes too long for a test.
 func BenchmarkTenThousandMembersInAnHour(b *testing.B) {
 	for b.Loop() {
-		c := upgradeWithin(b, 10_000, time.Hour)
-		b.ReportMetric(c.now.Sub(modelNow).Minutes(), "simulated-minutes")
-		b.ReportMetric(float64(c.swaps), "swaps")
-		b.ReportMetric(float64(c.lost), "lost-swaps")
-		b.ReportMetric(float64(c.largest), "largest-value-bytes")
+		upgradeWithin(b, 10_000, growing, time.Hour).reportTo(b)
 	}
 }
 
+func (c *crowd) reportTo(b *testing.B) {
+	b.ReportMetric(c.now.Sub(modelNow).Minutes(), "simulated-minutes")
+	b.ReportMetric(float64(c.swaps), "swaps")
+	b.ReportMetric(float64(c.lost), "lost-swaps")
+	b.ReportMetric(float64(c.largest), "largest-value-bytes")
+}
+
 // upgradeWithin upgrades a fleet, which may take limit of simulated time.
-func upgradeWithin(tb testing.TB, members int, limit time.Duration) *crowd {
-	c := newCrowd(tb, crowdConfig{members: members, rollout: growing})
+func upgradeWithin(tb testing.TB, members int, r tracking.Rollout, limit time.Duration) *crowd {
+	c := newCrowd(tb, crowdConfig{members: members, rollout: r})
 	c.play(never)
 	if c.run.Status != tracking.Finished || c.restarts != members-members/100 {
 		tb.Errorf("%d members have restarted: %s", c.restarts, c.run.FinalState)
@@ -42,7 +45,7 @@ func upgradeWithin(tb testing.TB, members int, limit time.Duration) *crowd {
 	if took := c.now.Sub(modelNow); took > limit {
 		tb.Errorf("the run takes %v, want at most %v", took, limit)
 	}
-	if c.widest != rollout.MaxInFlight {
+	if c.widest != rollout.MaxInFlight && !r.FetchByWave { // the link may be the limit
 		tb.Errorf("up to %d turns are in flight, want %d", c.widest, rollout.MaxInFlight)
 	}
 	if c.lost > c.swaps {

@@ -156,7 +156,7 @@ func (v View) grant() Step {
 	if len(due) == 0 {
 		return v.finish(done)
 	}
-	return v.grantAmong(due, done, len(all))
+	return v.grantAmong(due, 0, done, len(all))
 }
 
 // checkFailed is the step for a member whose check c has failed; done have had their turns.

@@ -19,6 +19,9 @@ type Timers struct {
 
 	led stopwatches // has one entry
 
+	fewest   int    // members that have lacked their checks at once, in a run that fetches by wave
+	fewestOf string // that run
+
 	lastRead    time.Time // of the record
 	interrupted bool      // a step has failed since
 }
@@ -103,6 +106,14 @@ func (t *Timers) observeWaits(now time.Time, v *View) {
 	} else {
 		delete(t.waits, "")
 	}
+	maps.DeleteFunc(t.waits, func(id string, _ stopwatch) bool {
+		_, member := v.MemberOf(id)
+		return !member && id != ""
+	})
+	if v.FetchesByWave() {
+		t.observeFetches(now, v)
+		return
+	}
 	for _, m := range v.Members {
 		if id := string(m.ID); v.Unsaid(id) {
 			t.waits.track(now, id, v.Run.ID)
@@ -110,7 +121,6 @@ func (t *Timers) observeWaits(now time.Time, v *View) {
 			delete(t.waits, id)
 		}
 	}
-	maps.DeleteFunc(t.waits, func(id string, _ stopwatch) bool { _, member := v.MemberOf(id); return !member && id != "" })
 }
 
 // stopwatches know, by member, since when a value has been the same.

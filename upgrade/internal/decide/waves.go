@@ -101,8 +101,8 @@ func (v View) RunsWithoutWaves() string {
 }
 
 // grantAmong gives as many of due their turns as the wave and the gates allow, in one swap. They are in
-// the order of their turns; done of all have had theirs.
-func (v View) grantAmong(due []string, done, all int) Step {
+// the order of their turns; later members follow them, and done of all have had theirs.
+func (v View) grantAmong(due []string, later, done, all int) Step {
 	if s := v.holdForAlarm(); s.Do != ActNothing {
 		return s
 	}
@@ -136,7 +136,7 @@ func (v View) grantAmong(due []string, done, all int) Step {
 		if !granted {
 			r.Ran = v.ran(v.allRun(v.everybody()))
 		}
-		v.beginWave(&r, id, len(due), all, serial)
+		v.beginWave(&r, id, len(due)+later, all, serial)
 		v.grantTo(&r, id, done+inFlight+len(v.wave().Failed), all)
 		v.Run, granted, through = r, true, i+1
 	}

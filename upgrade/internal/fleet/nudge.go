@@ -12,6 +12,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 )
 
 // The keys that stand in for requests.
@@ -96,6 +97,11 @@ func concerned(old, next tracking.Run) (keys []string) {
 			keys = append(keys, lookKey(id))
 		}
 	}
+	for _, id := range next.Fetch.Members {
+		if !slices.Contains(old.Fetch.Members, id) {
+			keys = append(keys, lookKey(id))
+		}
+	}
 	return keys
 }
 
@@ -154,7 +160,10 @@ func (m *Member) attend(ctx context.Context) {
 	for pause := attendInterval; wait.For(ctx, pause) == nil; {
 		v := m.lastView()
 		switch pause = attendInterval; {
-		case v.InWaves() && len(v.Run.Turns) > 0 && v.Leads():
+		case v.StagedInStore() != nil && (v.Uploader() == m.id || v.Leads()):
+			pause = leadInterval
+			m.noteStored(ctx, v.Run)
+		case v.Leads() && (v.InWaves() && len(v.Run.Turns) > 0 || awaitsFetches(v)):
 			pause = leadInterval
 			_, _, _ = m.backend.Record().Wait(ctx, "") // the backend finds out what has changed, and tells the loop
 		case v.ComesNext():
@@ -166,4 +175,28 @@ func (m *Member) attend(ctx context.Context) {
 			seen = nil
 		}
 	}
+}
+
+// awaitsFetches reports whether the leader may be waiting for the checks of members that it has admitted.
+func awaitsFetches(v decide.View) bool {
+	return v.FetchesByWave() && v.Run.Status == tracking.Working && v.Run.Wish == tracking.Go
+}
+
+// noteStored ends the staging of r, whose members fetch by wave, if the backend has the archive. After a failure
+// attend calls it again.
+func (m *Member) noteStored(ctx context.Context, r tracking.Run) {
+	stored := false
+	for info, err := range m.backend.Archives().List(ctx) {
+		stored = stored || err == nil && string(info.Digest) == r.Archive.Digest
+	}
+	if !stored {
+		return
+	}
+	defer m.Record.Wake()
+	_ = m.Record.Update(ctx, m.Parts.Observe, func(v decide.View) (*tracking.Run, error) {
+		if v.Run.ID != r.ID {
+			return nil, nil
+		}
+		return v.StagedInStore(), nil
+	})
 }

@@ -74,6 +74,7 @@ func Resolve(r, defaults tracking.Rollout) tracking.Rollout {
 		ByZone:      r.ByZone || defaults.ByZone,
 		MaxDown:     canonical(cmp.Or(r.MaxDown, defaults.MaxDown)),
 		MaxFailures: max(0, cmp.Or(r.MaxFailures, defaults.MaxFailures)),
+		FetchByWave: r.FetchByWave || defaults.FetchByWave,
 		Extra:       cmp.Or(r.Extra, defaults.Extra),
 	}
 }

@@ -2,10 +2,14 @@ package staging
 
 import (
 	"context"
+	"errors"
+	"io/fs"
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
 )
 
@@ -62,6 +66,27 @@ func (s *Stager) beginFetch(ctx context.Context, r tracking.Run) {
 			s.c.Log.Info("fetched the archive", "run", r.ID, "digest", r.Archive.Digest)
 		}
 	})
+}
+
+// fetchForRequest gets the archive of r with one try, if the members fetch it by wave and this one has not yet.
+// The error is a refusal.
+func (s *Stager) fetchForRequest(ctx context.Context, r tracking.Run) error {
+	if !(decide.View{Fleet: s.c.Shared != nil, Run: r}).FetchesByWave() {
+		return nil
+	}
+	d, digest := s.diskFor(r), archive.Digest(r.Archive.Digest)
+	if _, err := s.head(ctx, digest); !errors.Is(err, fs.ErrNotExist) || r.Archive.Size > s.c.Trust.maxArchive() {
+		return nil
+	}
+	err := d.fits(ctx, nil, r.Archive.Size, 1, digest)
+	if err == nil {
+		err = d.copyShared(ctx, r.Archive)
+	}
+	if err == nil || asNoSpace(err) != nil {
+		return err
+	}
+	return &api.Refusal{Kind: api.Unavailable, Reason: reasons.HoldersDoNotAnswer, Member: s.c.Self, Err: err,
+		Message: s.c.Self + " cannot fetch the archive", Remedy: "try again, or ask the member that received it"}
 }
 
 // fetch gets the archive of r from the other members, however long that takes. It returns an error

@@ -109,6 +109,9 @@ func (s *Stager) Release(ctx context.Context, r tracking.Run) (archive.Verified,
 	if rel := s.Verified(); isOf(r, rel) {
 		return rel, nil
 	}
+	if err := s.fetchForRequest(ctx, r); err != nil {
+		return archive.Verified{}, err
+	}
 	rel, err := s.diskFor(r).verifyForRequest(ctx, archive.Digest(r.Archive.Digest))
 	if err == nil {
 		s.setVerified(rel)

@@ -20,7 +20,9 @@ func TestReportsNameFeatures(t *testing.T) {
 			f.Must(err)
 			asked, err := f.At(id).PeerReport(t.Context())
 			f.Must(err)
-			want := []string{"pause-after", "rollback-check", "feed", "bake", "waves", "fleet-rollback", "retry"}
+			want := []string{
+				"pause-after", "rollback-check", "feed", "bake", "waves", "fleet-rollback", "retry", "fetch-by-wave",
+			}
 			if !slices.Equal(stored.Features, want) || stored.FeaturesOf != asked.Boot || !slices.Equal(asked.Features, want) {
 				t.Errorf("%s runs as %s with %q; on record: %q of %s", id, asked.Boot, asked.Features, stored.Features, stored.FeaturesOf)
 			}

@@ -1,0 +1,142 @@
+package decide
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/tiertest"
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// The downloads of a simulated fleet that fetches by wave, as package sqlcluster serves them: four readers share one
+// link batch by batch, and the others poll for a slot ever less often.
+const (
+	readers      = 4
+	batches      = 12                     // of 50 MB
+	downloadTime = 450 * time.Millisecond // 50 MB at 111 MB/s, which is 1 Gbit/s
+	roundTrip    = 2 * time.Millisecond
+	checkTime    = time.Second // to verify the archive, and again to run the checks
+
+	// From the upload to the start of an automatic run: the leader verifies and stores the archive, notices that
+	// within a second, and checks itself three times.
+	uploadTime = checkTime + downloadTime + time.Second + 3*checkTime
+)
+
+// A link is the way to the database.
+type link struct {
+	reading int
+	free    time.Time // when the last batch has passed
+	hangs   func(*node) bool
+}
+
+// download gets the archive for n, which has waited since began.
+func (c *crowd) download(n *node, began time.Time) {
+	if c.link.hangs != nil && c.link.hangs(n) {
+		return
+	}
+	if c.link.reading == readers {
+		pause := min(max(c.now.Sub(began)/4, 25*time.Millisecond), c.heartbeat())
+		c.after(pause+c.within(pause), func() { c.download(n, began) })
+		return
+	}
+	c.link.reading++
+	c.readBatches(n, batches)
+}
+
+func (c *crowd) readBatches(n *node, left int) {
+	if left == 0 {
+		c.link.reading--
+		n.local.Pulling, n.stored = false, true
+		c.wake(n, 0)
+		return
+	}
+	c.link.free = c.now.Add(max(c.link.free.Sub(c.now), 0) + downloadTime*time.Duration(max(1, c.slower))/batches)
+	c.after(c.link.free.Sub(c.now)+roundTrip, func() { c.readBatches(n, left-1) })
+}
+
+// hold does ActHold.
+func (c *crowd) hold(n *node) {
+	if n.stored {
+		n.local.Holds, n.local.Lost = "sums", false
+		return
+	}
+	n.local.Pulling, n.local.Lost = true, true
+	c.download(n, c.now)
+}
+
+var byWave = tracking.Rollout{Waves: growing.Waves, FetchByWave: true}
+
+func TestThousandMembersFetchByWaveInTenMinutes(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
+	t.Parallel()
+	c := upgradeWithin(t, 1000, byWave, 10*time.Minute)
+	t.Logf("%v, the canary restarts after %v, %d swaps, %d lost, largest value %d bytes",
+		c.now.Sub(modelNow).Round(time.Second), c.firstRestart.Round(time.Second), c.swaps, c.lost, c.largest)
+}
+
+// It takes too long for a test.
+func BenchmarkTenThousandMembersFetchByWave(b *testing.B) {
+	for b.Loop() {
+		c := upgradeWithin(b, 10_000, byWave, 80*time.Minute)
+		c.reportTo(b)
+		b.ReportMetric(c.firstRestart.Seconds(), "canary-restart-s")
+	}
+}
+
+func TestWhoCannotFetchByWave(t *testing.T) {
+	c := newCrowd(t, crowdConfig{members: 3, cluster: true})
+	if why := c.view(c.leader).CannotFetchByWave(); !strings.Contains(why, "only a fleet") {
+		t.Errorf("a cluster: %q", why)
+	}
+	c = newCrowd(t, crowdConfig{members: 3})
+	id := string(c.list[2].ID)
+	earlier := c.reports[id]
+	earlier.Features = []string{FeatureWaves}
+	c.reports[id] = earlier
+	if why := c.view(c.leader).CannotFetchByWave(); !strings.HasPrefix(why, id) {
+		t.Errorf("a fleet with an earlier binary: %q", why)
+	}
+}
+
+// Four downloads together take 4.5 minutes, so members are queued for longer than a quarter of MemberTimeout.
+func TestSlowDownloadsSkipNobody(t *testing.T) {
+	t.Parallel()
+	c := newCrowd(t, crowdConfig{members: 30, rollout: byWave, slower: 150})
+	c.run.Rules.MemberTimeout = 20 * time.Minute
+	if c.play(never); c.restarts != 30 {
+		t.Errorf("%d members have restarted: %s", c.restarts, c.run.FinalState)
+	}
+}
+
+// More downloads hang than are admitted at a time, and the first of them is that of the canary.
+func TestHangingDownloadsAreSkipped(t *testing.T) {
+	t.Parallel()
+	const members, hanging = 40, minFetchWindow + 2
+	c := newCrowd(t, crowdConfig{members: members, rollout: byWave})
+	c.link.hangs = func(n *node) bool { return n.id <= string(c.list[hanging].ID) }
+	c.play(never)
+	took, limit := c.now.Sub(modelNow), 2*c.run.Rules.MemberTimeout
+	if c.run.Status != tracking.Finished || c.restarts != members-hanging || took > limit {
+		t.Errorf("%d members have restarted in %v: %s", c.restarts, took, c.run.FinalState)
+	}
+}
+
+// Slow downloads must not let a later zone begin, although its members are admitted and may be quicker.
+func TestFetchByWaveFinishesEachZone(t *testing.T) {
+	t.Parallel()
+	c := newCrowd(t, crowdConfig{members: 60, slower: 20,
+		rollout: tracking.Rollout{Waves: growing.Waves, ByZone: true, FetchByWave: true}})
+	zone := ""
+	c.decided = func(v View, s Step) {
+		for _, turn := range s.Run.Turns {
+			if turn.Zone < zone && turn.Member != string(c.list[0].ID) { // the first leader goes last
+				t.Fatalf("%s of %s has its turn after %s has begun", turn.Member, turn.Zone, zone)
+			}
+			zone = max(zone, turn.Zone)
+		}
+	}
+	if c.play(never); c.restarts != 60 {
+		t.Errorf("%d members have restarted: %s", c.restarts, c.run.FinalState)
+	}
+}
