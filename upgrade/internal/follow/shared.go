@@ -30,6 +30,7 @@ type shared struct {
 	// RetryPolicy equals Policy if that has RetryRolledBack. Inside Policy, the option would turn automatic updates off
 	// after a rollback to an earlier version, which cannot read it. A policy that such a version sets cancels it.
 	RetryPolicy json.RawMessage `json:"retry_policy"`
+	FetchPolicy json.RawMessage `json:"fetch_policy"` // the same for Rollout.FetchByWave
 
 	policy     api.FeedPolicy    // off, if it cannot be read
 	unreadable *tracking.Waiting // why it cannot
@@ -46,6 +47,8 @@ type job struct {
 	Forget []string `json:"forget,omitempty"`
 
 	Note tracking.Note `json:"note,omitzero"` // of By
+
+	FetchByWave bool `json:"fetch_by_wave,omitempty"`
 }
 
 func (j *job) running() bool { return j != nil && j.Run == "" && j.Failed == nil }
@@ -64,6 +67,7 @@ func decodeShared(data []byte) (s shared) {
 		d.DisallowUnknownFields() // a rule of a later version must not be passed over
 		if err = d.Decode(&s.policy); err == nil {
 			s.policy.RetryRolledBack = s.policy.Mode == api.AutoInstall && bytes.Equal(s.Policy, s.RetryPolicy)
+			s.policy.Rollout.FetchByWave = s.policy.Mode == api.AutoInstall && bytes.Equal(s.Policy, s.FetchPolicy)
 			err = checkPolicy(s.policy)
 		}
 	}
