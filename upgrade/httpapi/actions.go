@@ -47,6 +47,10 @@ func (h *Handler) upload(c *call, done string, receive receive) (reply, error) {
 	if err != nil {
 		return reply{}, err
 	}
+	sent, err := h.runOptions(c, rollout.Stage)
+	if err != nil {
+		return reply{}, err
+	}
 	replace := c.r.URL.Query().Get("replace")
 	if replace != "" { // that removes what somebody has staged
 		if err := h.permit(c.r, endpoint{rights: []Right{RightAbort}}); err != nil {
@@ -70,7 +74,7 @@ func (h *Handler) upload(c *call, done string, receive receive) (reply, error) {
 	b := h.newBody(c, h.c.MaxUpload, h.archiveTooLarge(), h.c.UploadTotal)
 	defer b.close()
 	staged, err := receive(c.r.Context(), b, api.StageOptions{By: c.by, Note: c.note, Size: c.r.ContentLength, Digest: digest,
-		Skip: c.r.URL.Query()["skip"], Forget: c.r.URL.Query()["forget"], Replace: replace})
+		Skip: sent.Skip, Forget: sent.Forget, Replace: replace, FetchByWave: sent.Rollout.FetchByWave})
 	if err != nil {
 		if b.err != nil {
 			return reply{}, b.err // what the upgrader saw is only that reading failed

@@ -34,6 +34,9 @@ type UploadOptions struct {
 	// server of an earlier version refuses that.
 	Replace string
 
+	// FetchByWave is that of api.StageOptions. A server of an earlier version refuses or ignores it.
+	FetchByWave bool
+
 	// Progress is told how many bytes have been sent, each time some were; may be
 	// nil. It is not called after the upload has returned.
 	Progress func(sent int64)
@@ -197,7 +200,8 @@ func (c *Client) upload(ctx context.Context, path string, from io.Reader, size i
 		}
 		header["Content-Digest"] = "sha-256=:" + base64.StdEncoding.EncodeToString(raw) + ":"
 	}
-	query := url.Values{"skip": o.Skip, "forget": o.Forget}
+	query := queryOf(rollout.Stage,
+		rollout.Options{Skip: o.Skip, Forget: o.Forget, Rollout: tracking.Rollout{FetchByWave: o.FetchByWave}})
 	if o.Replace != "" {
 		query.Set("replace", o.Replace)
 	}

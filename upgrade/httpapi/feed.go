@@ -56,6 +56,10 @@ type latestBody struct {
 	Version string   `json:"version,omitempty"`
 	Skip    []string `json:"skip,omitempty"`
 	Forget  []string `json:"forget,omitempty"`
+
+	Rollout struct {
+		FetchByWave bool `json:"fetch_by_wave,omitempty"`
+	} `json:"rollout,omitzero"`
 }
 
 func (h *Handler) latest(c *call, s Subscriber) (reply, error) {
@@ -63,7 +67,8 @@ func (h *Handler) latest(c *call, s Subscriber) (reply, error) {
 	if err := h.options(c, &sent); err != nil {
 		return reply{}, err
 	}
-	o := api.FetchOptions{By: c.by, Note: c.note, Version: sent.Version, Skip: sent.Skip, Forget: sent.Forget}
+	o := api.FetchOptions{By: c.by, Note: c.note, Version: sent.Version, Skip: sent.Skip, Forget: sent.Forget,
+		FetchByWave: sent.Rollout.FetchByWave}
 	d, err := s.Feed().Fetch(c.r.Context(), o)
 	if err != nil {
 		return reply{}, err
@@ -108,7 +113,9 @@ func (c *Client) Available(ctx context.Context) (f api.StatusFeed, err error) {
 // how it goes on. The server ignores By, Note and Wait.
 func (c *Client) Fetch(ctx context.Context, o api.FetchOptions) (d api.FeedDownload, err error) {
 	q := question{method: http.MethodPost, path: "system/upgrade/latest", changes: true}
-	err = c.askFeed(ctx, q, latestBody{o.Version, o.Skip, o.Forget}, &d)
+	body := latestBody{Version: o.Version, Skip: o.Skip, Forget: o.Forget}
+	body.Rollout.FetchByWave = o.FetchByWave
+	err = c.askFeed(ctx, q, body, &d)
 	return d, err
 }
 

@@ -99,6 +99,7 @@ paths:
         - $ref: "#/components/parameters/Skip"
         - $ref: "#/components/parameters/Forget"
         - $ref: "#/components/parameters/Replace"
+        - $ref: "#/components/parameters/FetchByWave"
       requestBody: { $ref: "#/components/requestBodies/Archive" }
       responses:
         "201": { $ref: "#/components/responses/Staged" }
@@ -311,6 +312,11 @@ paths:
                 version: { type: string, description: The latest if it is left out }
                 skip: { $ref: "#/components/schemas/Texts" }
                 forget: { $ref: "#/components/schemas/Texts" }
+                rollout:
+                  type: object
+                  additionalProperties: false
+                  properties:
+                    fetch_by_wave: { type: boolean, description: As in Rollout }
       responses:
         "202":
           description: The download is on record
@@ -348,6 +354,7 @@ paths:
         - $ref: "#/components/parameters/ByZone"
         - $ref: "#/components/parameters/MaxDown"
         - $ref: "#/components/parameters/MaxFailures"
+        - $ref: "#/components/parameters/FetchByWave"
       responses:
         "200":
           description: What was found
@@ -370,6 +377,7 @@ paths:
         - $ref: "#/components/parameters/ByZone"
         - $ref: "#/components/parameters/MaxDown"
         - $ref: "#/components/parameters/MaxFailures"
+        - $ref: "#/components/parameters/FetchByWave"
       responses:
         "200":
           description: What was found
@@ -391,6 +399,7 @@ paths:
         - $ref: "#/components/parameters/ByZone"
         - $ref: "#/components/parameters/MaxDown"
         - $ref: "#/components/parameters/MaxFailures"
+        - $ref: "#/components/parameters/FetchByWave"
       responses:
         "200":
           description: The plan
@@ -412,6 +421,7 @@ paths:
         - $ref: "#/components/parameters/ByZone"
         - $ref: "#/components/parameters/MaxDown"
         - $ref: "#/components/parameters/MaxFailures"
+        - $ref: "#/components/parameters/FetchByWave"
       responses:
         "200":
           description: The plan
@@ -632,6 +642,7 @@ components:
     ByZone: { name: by-zone, in: query, description: As in Rollout, allowEmptyValue: true, schema: { $ref: "#/components/schemas/Flag" } }
     MaxDown: { name: max-down, in: query, description: As in Rollout, schema: { type: string } }
     MaxFailures: { name: max-failures, in: query, description: As in Rollout, schema: { type: integer } }
+    FetchByWave: { name: fetch-by-wave, in: query, description: As in Rollout, allowEmptyValue: true, schema: { $ref: "#/components/schemas/Flag" } }
     IfNoneMatch: { name: If-None-Match, in: header, schema: { type: string } }
     Prefer: { name: Prefer, in: header, description: wait=N, schema: { type: string } }
 
@@ -829,6 +840,7 @@ components:
         by_zone: { type: boolean, description: Never touch two zones at once }
         max_down: { type: string, description: "Members that may be out of service at a time, such as 3 or 10%" }
         max_failures: { type: integer, description: "Members that may fail before the run does; in a request, negative for none" }
+        fetch_by_wave: { type: boolean, description: "Members of a fleet fetch the release in the order of their waves; it takes effect at the upload" }
     Waves:
       type: object
       description: How a run with a rollout goes through its members
@@ -854,6 +866,7 @@ components:
             Run: { type: string }
             Release: { $ref: "#/components/schemas/Release" }
             Already: { type: boolean }
+            FetchByWave: { type: boolean, description: The members fetch it during the run }
     Head:
       type: object
       properties:

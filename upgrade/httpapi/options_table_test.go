@@ -62,7 +62,9 @@ func TestDialogMatchesOptionTable(t *testing.T) {
 		t.Fatal(err)
 	}
 	form := regexp.MustCompile(`(?s)<details id="rollout">.*?</details>`).FindString(string(html))
-	limits := slices.DeleteFunc(new(rollout.Options).Table(), func(o rollout.Option) bool { return !o.InRollout() })
+	limits := slices.DeleteFunc(new(rollout.Options).Table(), func(o rollout.Option) bool {
+		return !o.InRollout() || o.Query&rollout.Stage != 0 // the dialog comes after the upload
+	})
 	for _, o := range limits {
 		if key := leafKey(o); !strings.Contains(form, `name="`+key+`"`) || !strings.Contains(string(script), key+":") {
 			t.Errorf("the dialog does not offer or does not send %s", key)

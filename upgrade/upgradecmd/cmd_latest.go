@@ -59,7 +59,8 @@ func runLatest(ctx context.Context, s *session, args []string) error {
 	s.ifLeft("A download may continue; nothing is started.", "Check:  "+s.tree.hint(s.cmd, "status"))
 	s.reporter.Doing("reading the feed")
 	version := flagText(s.cmd, "version")
-	d, err := c.Fetch(ctx, api.FetchOptions{Version: version, Skip: s.asked.Skip, Forget: s.asked.Forget})
+	d, err := c.Fetch(ctx, api.FetchOptions{Version: version, Skip: s.asked.Skip, Forget: s.asked.Forget,
+		FetchByWave: s.asked.Rollout.FetchByWave})
 	if no := asRefusal(err); no != nil && no.Reason == reasons.UpToDate && version == "" {
 		s.done("current", term.Clean(no.Message), nil)
 		return nil

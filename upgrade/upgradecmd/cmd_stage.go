@@ -94,7 +94,8 @@ func (s *session) send(ctx context.Context, c client, file *archiveFile, before 
 	defer body.stop()
 	s.reporter.Sending(0, file.Size, to)
 	staged, err := c.Stage(ctx, body, file.Size, httpapi.UploadOptions{
-		Digest: file.Digest, Skip: s.asked.Skip, Forget: s.asked.Forget, Replace: file.replaces})
+		Digest: file.Digest, Skip: s.asked.Skip, Forget: s.asked.Forget, Replace: file.replaces,
+		FetchByWave: s.asked.Rollout.FetchByWave})
 	if err != nil {
 		if cause := context.Cause(ctx); isStall(cause) {
 			return staged, cause
@@ -116,6 +117,9 @@ func (s *session) send(ctx context.Context, c client, file *archiveFile, before 
 	}
 	if staged.Already && s.cmd.Name() == "stage" {
 		s.warnStaged(before)
+	}
+	if !staged.FetchByWave {
+		s.unused("every member has fetched the archive; plan shows why", "fetch-by-wave")
 	}
 	text := stagedText(before, staged, s.asked.Forget)
 	s.done("staged", text, map[string]any{"run": staged.Run, "digest": file.Digest, "already": staged.Already,
@@ -181,6 +185,8 @@ func stagedText(s api.Status, staged api.Staged, forgotten []string) string {
 	switch {
 	case isInstalled(s, staged):
 		return what + " is what run " + term.ShortRun(staged.Run) + " installs; nothing was staged again"
+	case staged.FetchByWave:
+		return what + " in the fleet's store, members fetch it by wave; " + signed
 	case staged.Already:
 		return what + " was staged before; " + signed
 	case situation.Single(s):

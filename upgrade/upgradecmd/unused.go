@@ -52,6 +52,9 @@ func (s *session) warnOfFlags() {
 	if flagText(s.cmd, "password-file") != "" {
 		s.unused("the password comes from --password-file", "password-env")
 	}
+	if s.cmd.Name() == "rollback" {
+		s.unused("a rollback stages nothing", "fetch-by-wave")
+	}
 	if flagBool(s.cmd, "undo") {
 		s.unused("--undo reverts that too", "commit")
 	}

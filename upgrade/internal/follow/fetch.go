@@ -30,7 +30,10 @@ func (f *Follower) Fetch(ctx context.Context, o api.FetchOptions) (api.FeedDownl
 	if why != nil {
 		return api.FeedDownload{}, api.RefuseFeed(why)
 	}
-	j, err := f.request(ctx, s, *r, job{FeedDownload: api.FeedDownload{By: o.By}, Skip: o.Skip, Forget: o.Forget, Note: o.Note})
+	j, err := f.request(ctx, s, *r, job{
+		FeedDownload: api.FeedDownload{By: o.By}, Skip: o.Skip, Forget: o.Forget, Note: o.Note,
+		FetchByWave: o.FetchByWave,
+	})
 	for err == nil && o.Wait && j.running() {
 		var now shared
 		if err = wait.For(ctx, min(f.c.Interval, time.Second)); err == nil {
@@ -84,7 +87,7 @@ func (x *facts) has(digest string) bool {
 	return x.run.Archive.Digest == digest && (x.run.Status == tracking.Staged || x.run.Status == tracking.Working)
 }
 
-// request puts the download of r on record, with By, Note, Skip and Forget of j.
+// request puts the download of r on record, with By, Note and the options of j.
 func (f *Follower) request(ctx context.Context, s *survey, r feed.Release, j job) (job, error) {
 	a, _ := r.For(s.platforms)
 	j.ID, j.Version, j.Digest, j.Size, j.Member = rand.Text(), r.Version, string(a.Digest()), a.Size, s.reaches

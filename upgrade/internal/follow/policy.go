@@ -82,8 +82,12 @@ func (f *Follower) SetPolicy(ctx context.Context, p api.FeedPolicy) (api.FeedPol
 	err = f.update(ctx, func(sh *shared) (bool, error) {
 		stored := p
 		stored.RetryRolledBack, sh.RetryPolicy = false, nil
+		stored.Rollout.FetchByWave, sh.FetchPolicy = false, nil
 		if sh.Policy, _ = json.Marshal(stored); p.RetryRolledBack {
 			sh.RetryPolicy = sh.Policy
+		}
+		if p.Rollout.FetchByWave {
+			sh.FetchPolicy = sh.Policy
 		}
 		sh.Cluster = cmp.Or(sh.Cluster, rand.Text())
 		if job := sh.Download; job.running() && (p.Mode == api.AutoOff || job.By == autoBy && !acts(p)) {

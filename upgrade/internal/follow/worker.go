@@ -199,6 +199,7 @@ func (f *Follower) stage(ctx context.Context, j job, path string) (run string, e
 		return "", mismatch("the feed offers %s with the counter %d, and its archive is %q with %d", r.Version, r.Counter, m.Version, m.Counter)
 	}
 	o := api.StageOptions{By: j.By, Note: j.Note, Size: a.Size, Digest: a.Digest(), Skip: j.Skip, Forget: j.Forget}
+	o.FetchByWave = j.FetchByWave || j.By == autoBy && s.shared.policy.Rollout.FetchByWave
 	if s.staged() && s.run.By == autoBy {
 		o.Replace = s.run.ID
 	}

@@ -83,6 +83,9 @@ func (o *Options) Table() []Option {
 		l.Commands, l.Echo, l.Query, l.Body = paced|Auto, paced, Check|Plan, Start|Rollback
 		return l
 	}
+	byWave := limit(Option{Flag: "fetch-by-wave", Bool: &o.Rollout.FetchByWave,
+		Usage: "in a fleet, download the release wave by wave instead of before the start"})
+	byWave.Commands, byWave.Query, byWave.Body = byWave.Commands|Stage, byWave.Query|Stage, byWave.Body|Latest
 	return []Option{
 		{Flag: "bake-time", Span: &o.BakeTime, Restricts: Floor, Commands: Plan | upgrades | Auto, Echo: Plan | upgrades,
 			Param: "bake-time", Query: Check | Plan, Key: "bake_time_ns", Body: Start,
@@ -110,6 +113,7 @@ func (o *Options) Table() []Option {
 			Usage: "maximum number of members unavailable at once, for any reason: N or N%"}),
 		limit(Option{Flag: "max-failures", Count: &o.Rollout.MaxFailures, Restricts: Ceiling,
 			Usage: "tolerate `N` failed members; a failed canary always aborts"}),
+		byWave,
 		{Flag: "to", Text: &o.To, Commands: Rollback, Param: "to", Query: Rollback,
 			Key: "to", Body: Rollback, Usage: "roll back only if the target is this `VERSION`"},
 		{Flag: "now", Bool: &o.Now, Commands: Rollback, Param: "now", Query: Rollback, Key: "now", Body: Rollback,

@@ -1,0 +1,63 @@
+package main
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/leaderlast/leaderlast/internal/committest"
+	"github.com/leaderlast/leaderlast/upgrade"
+)
+
+// machineWith makes a member with a binary of v0 installed, and does not start it.
+func (f *fleet) machineWith(binary string) *member {
+	f.t.Helper()
+	m := f.machine(v0)
+	check(f.t, os.Remove(m.program()))
+	check(f.t, copyFile(binary, m.program(), 0o755))
+	return m
+}
+
+func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }
+
+func TestFetchByWave(t *testing.T) {
+	f := startFleet(t, 3, quick)
+	first := f.members[0]
+	says(t, oneLine(first.do(release(v1), "--waves", "1,2", "--fetch-by-wave")), "members fetch it by wave")
+	f.settled(v1, f.members...)
+
+	first.do("stage", release(v2), "--fetch-by-wave")
+	says(t, oneLine(f.members[1].do("plan")), "in the order of their waves", "NoWayBack")
+	f.members[2].do("start", "--watch")
+	f.settled(v2, f.members...)
+}
+
+// A released binary joins a fleet that has staged a release by wave, and comes to lead it.
+func TestEarlierLeadsAFetchByWave(t *testing.T) {
+	t.Parallel()
+	committest.Since(t, committest.Third, func(t *testing.T, commit string) {
+		f := newFleet(t, sharedPostgres(t).URL(), quick).grow(3)
+		current := f.but()
+		current[0].do("stage", release(v1), "--fetch-by-wave")
+		released := f.machineWith(committest.Build(t, t.TempDir(), commit, "examples/fleet", "main.version="+v0)).boot()
+		f.settled(v0, f.members...)
+		says(t, oneLine(current[0].do("plan", release(v1), "--fetch-by-wave")),
+			released.ID+" runs "+v0+", which cannot fetch")
+		for _, m := range current {
+			m.terminate()
+		}
+		released.awaitStatus("it coordinates", func(s upgrade.Status) bool {
+			m, _ := row(s, released.ID)
+			return m.Role == "leader" || len(s.Members) == 1
+		})
+		for _, m := range current {
+			m.boot()
+		}
+		f.settled(v0, f.members...)
+		current[0].do("start", "--waves", "1,2")
+		if s := current[0].ends("finished"); strings.Contains(*s.FinalState, "skipped") {
+			t.Error(*s.FinalState)
+		}
+		f.settled(v1, f.members...)
+	})
+}
