@@ -46,15 +46,17 @@ func TestEarlierLeadsAFetchByWave(t *testing.T) {
 		for _, m := range current {
 			m.terminate()
 		}
-		released.awaitStatus("it coordinates", func(s upgrade.Status) bool {
-			m, _ := row(s, released.ID)
-			return m.Role == "leader" || len(s.Members) == 1
-		})
+		released.awaitStatus("it is alone", func(s upgrade.Status) bool { return len(s.Members) == 1 })
 		for _, m := range current {
 			m.boot()
 		}
 		f.settled(v0, f.members...)
-		current[0].do("start", "--waves", "1,2")
+		current[0].do("start", "--waves", "1,2", "--pause-after", "1")
+		s := current[0].awaitStatus("it pauses", func(s upgrade.Status) bool { return s.Paused != nil })
+		if s.Leader.Member != released.ID {
+			t.Fatalf("%s leads: the others have not fetched the release under %s", s.Leader.Member, released.ID)
+		}
+		current[0].do("resume")
 		if s := current[0].ends("finished"); strings.Contains(*s.FinalState, "skipped") {
 			t.Error(*s.FinalState)
 		}

@@ -35,6 +35,9 @@ func (s *subscriber) Available(_ context.Context, fresh bool) (api.StatusFeed, e
 }
 
 func (s *subscriber) Fetch(_ context.Context, o api.FetchOptions) (api.FeedDownload, error) {
+	if o.FetchByWave {
+		s.do("by wave")
+	}
 	return api.FeedDownload{Version: o.Version}, s.do("fetch")
 }
 
@@ -86,6 +89,15 @@ func TestNoRequestNamesAnAddress(t *testing.T) {
 		if body := text(t, r); r.StatusCode != http.StatusUnprocessableEntity || len(s.did) > 0 {
 			t.Errorf("%s: %s %s", route, r.Status, body)
 		}
+	}
+}
+
+func TestLatestFetchesByWave(t *testing.T) {
+	s, h := subscribed(t, "stage run")
+	c := client(t, httpapi.ClientConfig{Servers: []string{serve(t, h).URL}, Retries: -1})
+	_, err := c.Fetch(t.Context(), api.FetchOptions{FetchByWave: true})
+	if err != nil || !slices.Contains(s.did, "by wave") {
+		t.Errorf("%q, %v", s.did, err)
 	}
 }
 

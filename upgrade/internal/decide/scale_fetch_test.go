@@ -122,11 +122,18 @@ func TestHangingDownloadsAreSkipped(t *testing.T) {
 	}
 }
 
-// Slow downloads must not let a later zone begin, although its members are admitted and may be quicker.
+// One late download must not let a later zone begin, although its members have run their checks.
 func TestFetchByWaveFinishesEachZone(t *testing.T) {
 	t.Parallel()
-	c := newCrowd(t, crowdConfig{members: 60, slower: 20,
+	c := newCrowd(t, crowdConfig{members: 60,
 		rollout: tracking.Rollout{Waves: growing.Waves, ByZone: true, FetchByWave: true}})
+	c.link.hangs = func(n *node) bool {
+		late := n.id == string(c.list[30].ID) && c.now.Sub(modelNow) < 2*time.Minute
+		if late {
+			c.after(time.Second, func() { c.download(n, c.now) })
+		}
+		return late
+	}
 	zone := ""
 	c.decided = func(v View, s Step) {
 		for _, turn := range s.Run.Turns {
