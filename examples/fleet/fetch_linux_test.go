@@ -2,6 +2,7 @@ package main
 
 import (
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -52,10 +53,10 @@ func TestEarlierLeadsAFetchByWave(t *testing.T) {
 		}
 		f.settled(v0, f.members...)
 		current[0].do("start", "--waves", "1,2", "--pause-after", "1")
-		s := current[0].awaitStatus("it pauses", func(s upgrade.Status) bool { return s.Paused != nil })
-		if s.Leader.Member != released.ID {
-			t.Fatalf("%s leads: the others have not fetched the release under %s", s.Leader.Member, released.ID)
-		}
+		released.awaitStatus("all fetch the release while it leads", func(s upgrade.Status) bool {
+			lacks := slices.ContainsFunc(s.Members, func(m upgrade.StatusMember) bool { return !m.Holds })
+			return s.Paused != nil && s.Leader.Member == released.ID && !lacks
+		})
 		current[0].do("resume")
 		if s := current[0].ends("finished"); strings.Contains(*s.FinalState, "skipped") {
 			t.Error(*s.FinalState)

@@ -46,7 +46,8 @@ func TestBatchesAreStoredAsChunks(t *testing.T) {
 			for n := range chunks {
 				var data []byte
 				must(t, admin.QueryRowContext(t.Context(), `SELECT data FROM leaderlast.upgrade_chunks
-					JOIN leaderlast.upgrade_archives ON id = archive WHERE fleet = $1 AND n = $2`, c.Name, n).Scan(&data))
+					JOIN leaderlast.upgrade_archives ON id = archive WHERE fleet = $1 AND n = $2`,
+					c.Name, n).Scan(&data))
 				if !bytes.Equal(data, content[n*chunk:min((n+1)*chunk, size)]) {
 					t.Errorf("chunk %d of %d bytes is wrong", n, size)
 				}
