@@ -115,6 +115,8 @@ func (v View) StatusMember(m cluster.Member) api.StatusMember {
 		s.State = string(tracking.Skipped)
 	case rep.Lacks != nil && rep.Lacks.Run == r.ID:
 		s.Reason, s.Message = Some(rep.Lacks.Reason), Some(rep.Lacks.Text)
+	case v.FetchesByWave() && !s.Holds && (r.Status == tracking.Staging || r.Status == tracking.Staged):
+		s.Reason, s.Message = Some(v.pendingFor(m)), Some("fetches it during the upgrade")
 	case r.Status == tracking.Staged || r.Status == tracking.Working:
 		s.Reason = Some(v.pendingFor(m))
 	}

@@ -79,6 +79,21 @@ func TestOneBadMachine(t *testing.T) {
 		addLate(f, "x", "y", "z")
 		passes(f, "1.2.0", tracking.Rollout{}, "x will be skipped: it has not caught up with 1.1.0", "skipped: x is stranded on 1.0.0")
 	})
+	scene(t, "and so they do if it is fetched by wave, while an outdated machine joins", func(t *testing.T) {
+		f := NewSignedServers(t, distrusting(t, "a0", "a1"), "a", "b", "c", "d", "e", "f")
+		f.Upgrade("a", "1.1.0")
+		must(t, f.At("a").Commit(f.Ctx, upgrade.CommitOptions{}))
+		addLate(f, "a0", "a1")
+		_, err := f.At("a").Stage(f.Ctx, bytes.NewReader(f.Release("1.2.0")), upgrade.StageOptions{Size: -1, FetchByWave: true})
+		must(t, err)
+		if m := f.Status("a", "d"); m.Message == nil || *m.Message != "fetches it during the upgrade" {
+			t.Errorf("the status of a member that waits: %+v", m)
+		}
+		_, err = f.At("a").Start(f.Ctx, upgrade.StartOptions{Rollout: tracking.Rollout{Waves: "1,2"}})
+		must(t, err)
+		f.Add("a2", "1.0.0")
+		says(t, f.Ends(tracking.Finished).FinalState, "on a a2 b c d e f", "skipped: a0 is stranded on 1.0.0, a1 is")
+	})
 	scene(t, "a member that failed with the target is not the canary, and tries the release afterwards", func(t *testing.T) {
 		f := NewSignedServers(t, func(id string, c *upgrade.Config) {
 			if id == "aa" {
