@@ -16,7 +16,7 @@ import (
 //
 // If that fails, and the binary can still use the data, it restarts unchanged, and the next CatchUp returns nil.
 //
-// CatchUp waits until the deadline of ctx, or for a minute if there is none; an installation that has begun is completed.
+// CatchUp waits until the deadline of ctx, or for a minute if there is none; a restart that has begun is completed.
 // It returns an error if the binary is still outdated then, or if the database has not answered. Exit in that case. A
 // binary that is on trial or in its bake time starts without an answer, since an exit would count as a crash.
 func CatchUp(ctx context.Context, c Config, serve func(context.Context, *Orchestrator)) error {

@@ -53,6 +53,7 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 	p.WayBack = p.From + " is kept next to the binary"
 	p.Voters, p.Quorum = v.Voters()
 	fixed := errors.Is(o.canHandOver(ctx, v), errors.ErrUnsupported)
+	skipped := decide.Excused(c.Checks)
 	for _, m := range v.Order(rules.Rollout) {
 		s := v.StatusMember(m)
 		step := PlanStep{Member: s.ID, Addr: s.URL, Zone: s.Zone, From: s.Version, To: p.To, Now: s.Program,
@@ -64,15 +65,21 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 			step.Because = "already runs this version: nothing to do"
 		} else if v.Fleet && !m.Healthy {
 			step.Because = "does not answer: skipped unless it is back in time"
+		} else if skipped[s.ID] {
+			step.Because = "fails its checks: skipped"
 		}
 		p.Steps = append(p.Steps, step)
 	}
-	busy := slices.DeleteFunc(slices.Clone(p.Steps), func(s PlanStep) bool { return s.Now != "" && s.Now == s.Then })
+	busy := slices.DeleteFunc(slices.Clone(p.Steps), func(s PlanStep) bool {
+		return s.Now != "" && s.Now == s.Then || skipped[s.Member]
+	})
 	atOnce := 1
 	if p.Waves = o.planWaves(ctx, v, rules, opt, p, busy); p.Waves != nil {
 		atOnce = p.Waves.AtOnce
 	}
 	switch {
+	case len(busy) == 0 && len(skipped) > 0:
+		p.Cost, p.WayBack = []string{"none: every member already runs this version, or is skipped"}, "as it is now"
 	case len(busy) == 0:
 		p.Cost, p.WayBack = []string{"none: every member already runs this version"}, "as it is now"
 	case v.Alone():

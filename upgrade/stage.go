@@ -73,7 +73,7 @@ func (o *Orchestrator) Stage(ctx context.Context, body io.Reader, opt StageOptio
 		return Staged{}, err
 	}
 	if err := o.checker.ForUpload(ctx, archive.Verified{}, opt.Skip); err != nil {
-		return Staged{}, err
+		return Staged{}, orElsewhere(v, err)
 	}
 	d, err := upload.Store(ctx, v.Run)
 	if err != nil {
@@ -85,7 +85,16 @@ func (o *Orchestrator) Stage(ctx context.Context, body io.Reader, opt StageOptio
 			o.c.Logger.Warn("cannot delete a refused archive", "error", e)
 		}
 	}
-	return st, err
+	return st, orElsewhere(v, err)
+}
+
+// orElsewhere adds to a refusal that another member of the fleet may take the upload, if this one may be at fault.
+func orElsewhere(v decide.View, err error) error {
+	no := new(Refusal)
+	if v.Fleet && !v.Alone() && errors.As(err, &no) && (len(no.Checks) > 0 || v.BehindTarget(v.Self)) {
+		no.Remedy = "Give the command on a healthy member that runs the target version. Otherwise: " + no.Remedy
+	}
+	return err
 }
 
 // stageable says whether an upload makes sense in the state of v. It returns

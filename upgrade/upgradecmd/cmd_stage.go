@@ -121,7 +121,16 @@ func (s *session) send(ctx context.Context, c client, file *archiveFile, before 
 	if !staged.FetchByWave {
 		s.unused("every member has fetched the archive; plan shows why", "fetch-by-wave")
 	}
+	var lacking []api.StatusMember
+	if before.Fleet != nil && !staged.FetchByWave && !staged.Already { // a fleet does not wait for every member
+		if now, err := c.Status(ctx); err == nil && now.Status == string(tracking.Staged) {
+			before.Members, lacking = splitByHolding(now.Members)
+		}
+	}
 	text := stagedText(before, staged, s.asked.Forget)
+	if len(lacking) > 0 {
+		text += "; not on " + screen.MemberIDs(before, lacking)
+	}
 	s.done("staged", text, map[string]any{"run": staged.Run, "digest": file.Digest, "already": staged.Already,
 		"version": staged.Release.Manifest.Version})
 	return staged, nil
@@ -195,6 +204,17 @@ func stagedText(s api.Status, staged api.Staged, forgotten []string) string {
 		return "on " + screen.MemberIDs(s, there) + "; each checked the digest, NOT signed"
 	}
 	return "on " + screen.MemberIDs(s, there) + "; each checked signature and digest"
+}
+
+func splitByHolding(members []api.StatusMember) (holding, lacking []api.StatusMember) {
+	for _, m := range members {
+		if m.Holds {
+			holding = append(holding, m)
+		} else {
+			lacking = append(lacking, m)
+		}
+	}
+	return holding, lacking
 }
 
 // takePlace has file take the place of another archive that is staged and was not started. If

@@ -1,12 +1,14 @@
 package upgradecmd
 
 import (
+	"os"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -47,6 +49,26 @@ func TestCommandsInAFleet(t *testing.T) {
 		}
 		o.says(CodeRefused, "rollback --yes", "1.0.0 cannot read the shared data any more, according to 1.2.0")
 		o.says(CodeRefused, "rollback", "(DataNotReadable)") // before asking for confirmation
+	})
+}
+
+func TestCommandsNameSkippedMembers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(begun))
+		f := enginetest.NewServers(t, func(id string, c *upgrade.Config) {
+			if id == "m3" {
+				enginetest.UnreadyAs(c, "1.0.0", "no cache")
+			}
+		}, "m1", "m2", "m3", "m4", "m5", "m6")
+		o := &operator{Cluster: &enginetest.Cluster{T: t}, fleet: f}
+		t.Chdir(t.TempDir())
+		if err := os.WriteFile("kvd.zip", f.Release("1.1.0"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		o.says(0, "plan kvd.zip", "m3 1.0.0 1.1.0 fails its checks: skipped", "Cost m2 m4 m5 m6 m1,")
+		f.Kill("m6") // it still looks healthy when the command begins
+		o.says(0, "stage kvd.zip", "on m1 m2 m3 m4 m5; each checked", "; not on m6")
+		o.says(0, "kvd.zip --yes", "m3: member-skipped", "will catch up automatically: m6. Not upgraded: m3.")
 	})
 }
 

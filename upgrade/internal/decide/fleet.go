@@ -42,8 +42,8 @@ func (v View) passedOver(m cluster.Member) string {
 		return "does not keep " + v.Run.Archive.Version
 	case v.stuck(id):
 		return "is stranded on " + v.runs(id)
-	case v.unready(id) && c != nil, c != nil && c.Check == checkReady:
-		return "is not ready"
+	case v.unready(id) && (c != nil || !slices.Contains(v.Run.Joined, id)), c != nil && c.Check == checkReady:
+		return "is not ready" // only one that has just joined is waited for, since it may be warming up
 	case c != nil || v.Local.Waits[id] < v.fleetPatience() || v.fetches(id) || v.awaitsDownload(id):
 		return ""
 	case v.unready(id):

@@ -84,12 +84,23 @@ func (v View) ExcuseMembers(checks []api.Check, r tracking.Rollout) []api.Check 
 			named = append(named, api.Check{
 				ID: api.CheckSkipped, Member: k.Member, Severity: api.Warning, Result: api.Fail, At: v.Now,
 				Title: k.Member + " will be skipped: " + why[k.Member] + ".", Why: "one machine should not stop a fleet",
-				Fix: api.Fix{Text: "fix or replace it; it then catches up automatically", Where: k.Member},
+				Fix: api.Fix{Text: "fix or replace it; status shows whether it then catches up", Where: k.Member},
 			})
 			why[k.Member] = ""
 		}
 	}
 	return append(checks, named...)
+}
+
+// Excused returns the members that ExcuseMembers has named in checks.
+func Excused(checks []api.Check) map[string]bool {
+	ids := map[string]bool{}
+	for _, k := range checks {
+		if k.ID == api.CheckSkipped {
+			ids[k.Member] = true
+		}
+	}
+	return ids
 }
 
 // tooManySkipped says that an automatic upgrade with r may not skip those members; nil if it may. Nobody has looked at

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
@@ -66,7 +67,7 @@ func (m *Member) hear(ctx context.Context) (decide.View, error) {
 		limit, cancel = wait.Within(ctx, firstLook)
 	}
 	defer cancel()
-	for {
+	for first := true; ; first = false {
 		err := claim(limit, m.backend.Record(), m.started.Identity.Product)
 		if err == nil {
 			var v decide.View
@@ -74,10 +75,15 @@ func (m *Member) hear(ctx context.Context) (decide.View, error) {
 				return v, nil
 			}
 		}
-		m.Unreachable()
+		if m.Unreachable(); first {
+			m.log.Warn("the application waits for the fleet's database", "error", err)
+		}
 		switch {
 		case !errors.As(err, new(*api.Refusal)) && wait.For(limit, retryPause) == nil:
-		case judged && !errors.Is(ctx.Err(), context.Canceled):
+		case errors.Is(ctx.Err(), context.Canceled):
+			m.started.AskedToEnd()
+			return decide.View{}, ctx.Err()
+		case judged:
 			m.log.Warn("starting without an answer from the fleet", "error", err)
 			return decide.View{}, nil
 		default:
@@ -100,7 +106,7 @@ func (m *Member) awaitVerdict(ctx, running context.Context) error {
 		switch {
 		case asked:
 			m.started.AskedToEnd()
-			return context.Cause(ctx)
+			return ctx.Err()
 		case !j.Idle() && !v.Local.OnTrial: // it is being replaced
 		case ctx.Err() == nil && (v.Self == "" || outdated != "" || trying):
 		case outdated == "" && v.Self != "":
@@ -108,7 +114,7 @@ func (m *Member) awaitVerdict(ctx, running context.Context) error {
 			return nil
 		default:
 			m.started.AskedToEnd()
-			return fmt.Errorf("%s; it has not caught up in time: %s; restart the server, or replace its image",
+			return fmt.Errorf("%s; it has not caught up in time: %s",
 				cmp.Or(outdated, m.id+" could not join"), cmp.Or(why, pending(v)))
 		}
 	}
@@ -117,8 +123,11 @@ func (m *Member) awaitVerdict(ctx, running context.Context) error {
 
 // pending says what a member waits for, if it has not failed to catch up.
 func pending(v decide.View) string {
-	if v.MayCatchUp() || v.Local.OnTrial {
-		return "the download or installation is still under way"
+	switch r := v.Run; {
+	case v.MayCatchUp() || v.Local.OnTrial:
+		return "its download or installation is still under way; if that repeats, give CatchUp a later deadline"
+	case r.Status == tracking.Working:
+		return "run " + r.ID + " to " + r.Archive.Version + " has to finish first; resume it if it is paused"
 	}
-	return "the fleet has no target that it can install now"
+	return "the fleet has no version that it can install; look at the status of the fleet"
 }

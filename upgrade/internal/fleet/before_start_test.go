@@ -131,7 +131,18 @@ func TestCatchUpBeforeStart(t *testing.T) {
 		f.Rest(30 * time.Second)
 		drifts(f, "late", "1.1.0", "not trusted here")
 		start.Wait()
-		app.hasExited(t, "the shared data need 1.1.0", "not trusted here", "replace its image")
+		app.hasExited(t, "the shared data need 1.1.0", "not trusted here")
+		app.hasOpened(t)
+	})
+	scene(t, "nor one that a paused migration has left without a target", func(t *testing.T) {
+		app, f := upgraded(t, false, func(_ string, c *upgrade.Config) {
+			if c.Started.Identity.Version == "1.2.0" {
+				must(t, c.Started.NoWayBack(t.Context()))
+			}
+		})
+		pauseAtCanary(f, "1.2.0")
+		f.Add("late", "1.0.0")
+		app.hasExited(t, "to 1.2.0 has to finish first; resume it")
 		app.hasOpened(t)
 	})
 	scene(t, "nor one that hears nothing", func(t *testing.T) {

@@ -97,7 +97,8 @@ func (m *Member) wants(v decide.View) (ok bool, why string) {
 	case kind == "" || v.Local.OnTrial:
 		return false, ""
 	case failed >= 0 && !retries:
-		return false, fmt.Sprintf("%s was rolled back here, and is not tried again: it %s", to, j.Failed[failed].Why)
+		return false, fmt.Sprintf("%s was rolled back here, and is not tried again without an upgrade with --skip-check %s: it %s",
+			to, precheck.FailedBefore, j.Failed[failed].Why)
 	case failed >= 0 && time.Since(b.At) < decide.RetryGap:
 		return false, fmt.Sprintf("%s was rolled back here, but the previous binary failed too: it is retried at %s",
 			to, b.At.Add(decide.RetryGap).Format(time.RFC3339))

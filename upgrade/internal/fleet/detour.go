@@ -25,7 +25,7 @@ func (m *Member) obtain(ctx context.Context, v decide.View) (step, error) {
 	if !untrusted(err) && reasonOf(err) != archive.NoPlatform {
 		return step{target, rel}, err
 	}
-	cause, detour := err, "the feed has no other archive or required release for this member"
+	cause, detour := err, "the feed has no other archive or required release for this member, unless it is withdrawn"
 	archives, err := m.Detours(ctx, v.Local.Version, target.Version, m.started.Platform().String())
 	if err != nil {
 		detour = "the feed cannot help: " + err.Error()

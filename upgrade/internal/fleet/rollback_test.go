@@ -146,7 +146,7 @@ func TestRollbackByArchive(t *testing.T) {
 		})
 		f.Replace("1.0.0", "b")
 		says(t, rollBack(f, "a").FinalState, "skipped: b")
-		drifts(f, "b", "1.1.0", "key")
+		drifts(f, "b", "1.1.0", "not trusted here")
 	})
 	scene(t, "no member accepts the archive", func(t *testing.T) {
 		f := twiceUpgraded(t, nil)

@@ -18,6 +18,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -64,6 +65,9 @@ func TestOneBadMachine(t *testing.T) {
 			ill.Store(true)
 			f := NewSignedServers(t, unreadyWhile(id, &ill), "a", "b", "c", "d")
 			passes(f, "1.1.0", tracking.Rollout{}, id+" will be skipped: it is not ready", "skipped: "+id+" is not ready")
+			if r := f.Run(); r.Ended.Sub(r.Started) >= decide.Patience {
+				t.Errorf("the run has waited for it: %s", r.FinalState)
+			}
 		})
 	}
 	scene(t, "but not one that the fleet cannot do without", func(t *testing.T) {
@@ -77,6 +81,8 @@ func TestOneBadMachine(t *testing.T) {
 		f := NewSignedServers(t, distrusting(t, "x", "y", "z"), "a", "b")
 		f.Upgrade("a", "1.1.0")
 		addLate(f, "x", "y", "z")
+		_, err := f.At("x").Stage(f.Ctx, bytes.NewReader(f.Release("1.2.0")), upgrade.StageOptions{Size: -1})
+		says(t, RefusedFor(t, err, reasons.UnknownKey).Remedy, "Give the command on a healthy member")
 		passes(f, "1.2.0", tracking.Rollout{}, "x will be skipped: it has not caught up with 1.1.0", "skipped: x is stranded on 1.0.0")
 	})
 	scene(t, "and so they do if it is fetched by wave, while an outdated machine joins", func(t *testing.T) {

@@ -124,10 +124,7 @@ func (f *Follower) cleared(ctx context.Context, waves tracking.Rollout, skip []s
 		return report, err
 	}
 	// A fleet skips members that are unfit or do not answer. The start limits how many.
-	skipped := map[string]bool{}
-	for _, k := range report.Checks {
-		skipped[k.Member] = skipped[k.Member] || k.ID == api.CheckSkipped
-	}
+	skipped := decide.Excused(report.Checks)
 	checks := slices.DeleteFunc(slices.Clone(report.Checks), func(k api.Check) bool {
 		return skipped[k.Member] && k.Severity != api.Blocker || k.ID == api.CheckOwn && f.c.Peers.Relayed()
 	})

@@ -37,7 +37,7 @@ func resultLines(v term.View, s api.Status, sit situation.Situation) []string {
 
 func finishedText(v term.View, s api.Status) string {
 	run, text := cmp.Or(s.Run, &api.StatusRun{}), "finished: "
-	var done, skipped []string
+	var done, skipped, behind []string
 	for _, m := range s.Members {
 		switch {
 		case situation.Excluded(s, m), m.State == string(tracking.TurnFailed):
@@ -45,6 +45,8 @@ func finishedText(v term.View, s api.Status) string {
 			done = append(done, term.Clean(m.ID))
 		case !m.Healthy && s.Fleet != nil && m.Version != run.To:
 			skipped = append(skipped, term.Clean(m.ID))
+		case s.Fleet != nil && m.Version != run.To && !situation.IsRollback(run):
+			behind = append(behind, term.Clean(m.ID))
 		}
 	}
 	unchanged := s.Progress.Total > 0 && s.Progress.Skipped == s.Progress.Total && len(situation.Tolerated(s)) == 0
@@ -68,6 +70,7 @@ func finishedText(v term.View, s api.Status) string {
 	add(len(run.Forgotten) > 0, ", without "+NamesOf(s, Cleaned(run.Forgotten), " "))
 	add(len(situation.Tolerated(s)) > 0, fmt.Sprintf(", but %d failed", len(situation.Tolerated(s))))
 	add(len(skipped) > 0, ". Skipped, will catch up automatically: "+NamesOf(s, skipped, " "))
+	add(len(behind) > 0, ". Not upgraded: "+NamesOf(s, behind, " "))
 	if s.Leader != nil && !situation.Single(s) {
 		text += ". Leader: " + NamesOf(s, []string{term.Clean(s.Leader.Member)}, "")
 	}
