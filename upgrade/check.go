@@ -24,7 +24,7 @@ import (
 // Check says whether an upgrade would work: it checks every member, and the cluster as a
 // whole. It uses the archive of opt, or what is staged. Each member checks its own
 // machine. A member with an earlier version does that only when a run begins, before any
-// member is changed; the report says so. If the staged release is fetched by wave, only
+// member is changed; the report says so. If the release is to be fetched by wave, only
 // this member and the cluster are checked. Callers that ask for the same at the same time
 // get the same answer.
 func (o *Orchestrator) Check(ctx context.Context, opt CheckOptions) (CheckReport, error) {
@@ -75,7 +75,7 @@ func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckRep
 	var unchecked map[string]string
 	var certificates []Check
 	var all sync.WaitGroup
-	byWave := opt.Head == nil && v.FetchesByWave() // asking the others would make all of them fetch the release
+	byWave := fetchesByWave(v, opt) // the canary is not to wait for the checks of the others
 	if !byWave {
 		all.Go(func() { others, unchecked = o.peers.Check(ctx, v, own, unseen) })
 	}

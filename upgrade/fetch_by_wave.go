@@ -21,10 +21,18 @@ func (o *Orchestrator) stageFully(ctx context.Context, run string) error {
 	})
 }
 
+// fetchesByWave reports whether the members fetch and check the release of opt by wave, or would.
+func fetchesByWave(v decide.View, opt CheckOptions) bool {
+	if opt.Head == nil {
+		return v.FetchesByWave()
+	}
+	return opt.Rollout.FetchByWave && v.CannotFetchByWave() == ""
+}
+
 // fetchNote says in a plan what Rollout.FetchByWave would do for the release of opt.
 func fetchNote(v decide.View, opt CheckOptions) string {
 	switch why := v.CannotFetchByWave(); {
-	case opt.Head == nil && v.FetchesByWave(), opt.Head != nil && why == "":
+	case fetchesByWave(v, opt):
 		return "members fetch and check the release in the order of their waves; if it calls NoWayBack, " +
 			"first stage it without --fetch-by-wave, or members are out of service until their download ends"
 	case why != "":
