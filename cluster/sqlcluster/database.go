@@ -53,6 +53,9 @@ type statement struct {
 	args []any
 	into []any
 
+	// rows replaces into for a statement with several rows. It is called at the first row of each attempt.
+	rows func(*sql.Rows) error
+
 	repeated bool // set if a connection broke, so that an earlier attempt may have taken effect
 }
 
@@ -127,8 +130,7 @@ func (d *database) persist(ctx context.Context, s *statement) error {
 			err = d.prepare(running, conn)
 		}
 		if err == nil {
-			args := append([]any{d.fleet}, s.args...)
-			err = conn.QueryRowContext(running, d.expand(withHere+s.text), args...).Scan(s.into...)
+			err = d.query(running, conn, s)
 		}
 		code := sqlState(err)
 		unfit := errors.Is(err, errStandby) || code == readOnly
@@ -160,6 +162,23 @@ func (d *database) persist(ctx context.Context, s *statement) error {
 			return d.explain(err)
 		}
 	}
+}
+
+// query runs s once.
+func (d *database) query(ctx context.Context, conn *sql.Conn, s *statement) error {
+	text, args := d.expand(withHere+s.text), append([]any{d.fleet}, s.args...)
+	if s.rows == nil {
+		return conn.QueryRowContext(ctx, text, args...).Scan(s.into...)
+	}
+	rows, err := conn.QueryContext(ctx, text, args...)
+	if err != nil {
+		return err
+	}
+	defer rows.Close()
+	if !rows.Next() {
+		return cmp.Or(rows.Err(), sql.ErrNoRows)
+	}
+	return cmp.Or(s.rows(rows), rows.Err())
 }
 
 // expand puts the names of the tables into text.

@@ -2,9 +2,11 @@ package sqlcluster
 
 import (
 	"context"
+	"database/sql"
 	"fmt"
 	"io"
 	"io/fs"
+	"slices"
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
@@ -89,19 +91,26 @@ func (r *reader) acquire() error {
 func (r *reader) fetch() error {
 	n := r.offset / chunkSize
 	for {
-		var (
-			held bool
-			data []byte
-		)
-		began, batch := time.Now(), r.batch
+		began, batch, held, data := time.Now(), r.batch, false, r.data
+		r.data = nil // the statement reuses that buffer, and may outlive an error
+		// One row for each chunk: to concatenate them would cost the database more than to read and send them.
 		err := r.db.run(r.ctx, r.db.work, &statement{
 			text: `,
 			lease AS (SELECT archive FROM @readers WHERE fleet = $1 AND holder = $2),
 			renewed AS (UPDATE @readers SET expires = ` + leaseExpires + `
 				WHERE fleet = $1 AND holder = $2 AND ` + leaseDue + `)
-			SELECT EXISTS (TABLE lease), (SELECT string_agg(data, ''::bytea ORDER BY n) FROM @chunks
-				WHERE archive = (TABLE lease LIMIT 1) AND n >= $3::bigint AND n < $4::bigint) FROM here`,
-			args: []any{r.holder, n, n + batch}, into: []any{&held, &data},
+			SELECT EXISTS (TABLE lease), data FROM here LEFT JOIN @chunks
+				ON archive = (TABLE lease LIMIT 1) AND n >= $3::bigint AND n < $4::bigint ORDER BY n`,
+			args: []any{r.holder, n, n + batch},
+			rows: func(rows *sql.Rows) (err error) {
+				data = slices.Grow(data[:0], int(batch*chunkSize))
+				for more := true; more && err == nil; more = rows.Next() {
+					var chunk sql.RawBytes
+					err = rows.Scan(&held, &chunk)
+					data = append(data, chunk...)
+				}
+				return err
+			},
 		})
 		if err != nil && batch > 1 { // the link may have become too slow for a batch
 			r.batch = 1

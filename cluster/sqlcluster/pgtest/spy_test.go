@@ -113,42 +113,55 @@ func (c spyConn) ExecContext(ctx context.Context, text string, args []driver.Nam
 
 // QueryContext reads the answer ahead, so that the statement has committed when send returns.
 func (c spyConn) QueryContext(ctx context.Context, text string, args []driver.NamedValue) (driver.Rows, error) {
-	var row spyRow
+	var answer spyRows
 	err := c.spy.pass(text, func() error {
 		rows, err := c.Conn.(driver.QueryerContext).QueryContext(ctx, text, args)
 		if err != nil {
 			return err
 		}
-		row.columns = rows.Columns()
-		row.values = make([]driver.Value, len(row.columns))
-		row.err = rows.Next(row.values)
-		c.spy.mu.Lock()
-		for i, value := range row.values {
-			switch value := value.(type) {
-			case string:
-				c.spy.received += len(value)
-			case []byte:
-				c.spy.received += len(value)
-				row.values[i] = append([]byte{}, value...)
+		answer = spyRows{columns: rows.Columns()}
+		for {
+			row := make([]driver.Value, len(answer.columns))
+			if answer.err = rows.Next(row); answer.err != nil {
+				return rows.Close()
 			}
+			answer.rows = append(answer.rows, c.spy.receive(row))
 		}
-		c.spy.mu.Unlock()
-		return rows.Close()
 	})
-	return &row, err
+	return &answer, err
 }
 
-// A spyRow is an answer of at most one row, which is all that is ever read.
-type spyRow struct {
+// receive counts the bytes of row, and returns it without references to the driver's buffer.
+func (s *spy) receive(row []driver.Value) []driver.Value {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for i, value := range row {
+		switch value := value.(type) {
+		case string:
+			s.received += len(value)
+		case []byte:
+			s.received += len(value)
+			row[i] = append([]byte{}, value...)
+		}
+	}
+	return row
+}
+
+// spyRows are an answer that was read ahead. err follows its rows.
+type spyRows struct {
 	columns []string
-	values  []driver.Value
+	rows    [][]driver.Value
 	err     error
 }
 
-func (r *spyRow) Columns() []string { return r.columns }
-func (r *spyRow) Close() error      { return nil }
+func (r *spyRows) Columns() []string { return r.columns }
+func (r *spyRows) Close() error      { return nil }
 
-func (r *spyRow) Next(into []driver.Value) error {
-	copy(into, r.values)
-	return r.err
+func (r *spyRows) Next(into []driver.Value) error {
+	if len(r.rows) == 0 {
+		return r.err
+	}
+	copy(into, r.rows[0])
+	r.rows = r.rows[1:]
+	return nil
 }
