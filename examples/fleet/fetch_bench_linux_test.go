@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"syscall"
 	"testing"
 	"time"
 
@@ -79,6 +80,7 @@ func timeUpload(b *testing.B, n int, binary, archive string, flags ...string) up
 		check(b, f.machineWith(binary).start())
 	}
 	f.settled(v0, f.members...)
+	syscall.Sync() // or else the canary's first fsync waits for the gigabytes that the set-up has written
 	addr, operator := f.haproxy(tool, "inter 1s pool-max-conn 0"), f.members[0]
 	load := startLoad(4, 100*time.Millisecond, func() error { return order(context.Background(), addr) })
 
