@@ -54,9 +54,10 @@ func (f *FleetState) UnmarshalJSON(data []byte) (err error) {
 	return err
 }
 
-// Terms are the rules of a finished run that also hold for members that install its release later.
+// Terms are the rules of a finished run that also hold for members that install its release later. They count
+// only while Of is FleetState.SetBy, since released binaries do not update them.
 type Terms struct {
-	Of       string    `json:"of"`    // they count only while this is FleetState.SetBy: released binaries do not update them
+	Of       string    `json:"of"`    // the run
 	Chain    string    `json:"chain"` // see Run.Chain
 	Rules    Rules     `json:"rules"`
 	BakeEnds time.Time `json:"bake_ends,omitzero"` // zero after a commit

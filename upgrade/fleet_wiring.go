@@ -55,7 +55,8 @@ func (c *Config) enterFleet() (*fleet.Member, *record.Fleet) {
 func (o *Orchestrator) fleetParts(notices *events.Notices) fleet.Parts {
 	return fleet.Parts{
 		Record: o.record, Health: o.health, Staging: o.staging, Archives: o.c.Archives, Turn: o.turn, Notices: notices, Output: &o.output,
-		Life: o.life, Rules: o.c.rules(), Check: o.Check, EndBake: o.bake.End, FromFeed: o.feed.Archive, Detours: o.feed.Detours,
+		Life: o.life, Rules: o.c.rules(), Check: o.Check, EndBake: o.bake.End,
+		FromFeed: o.feed.Archive, Detours: o.feed.Detours,
 		Look:    func() { _ = o.PeerLook(context.Background()) },
 		Observe: o.observeOwn, ObserveAll: o.observe,
 		ObserveRun: func(ctx context.Context) (decide.View, error) { return o.observeBy(ctx, o.record.ReadRun) },

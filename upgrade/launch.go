@@ -206,7 +206,8 @@ func (o *Orchestrator) runChecks(ctx context.Context, v decide.View, r tracking.
 	result, checks := o.checker.ForRun(ctx, v, r.ID, rel, l.Skip)
 	// The run finds the failure of an excused member again. A binary that does not start is refused now.
 	starts := !slices.ContainsFunc(checks, func(k Check) bool { return k.ID == precheck.Starts && k.Result == Fail })
-	if starts && precheck.Refuse(checks) != nil && precheck.Refuse(v.ExcuseMembers(slices.Clone(checks), r.Rules.Rollout)) == nil {
+	excused := v.ExcuseMembers(slices.Clone(checks), r.Rules.Rollout)
+	if starts && precheck.Refuse(checks) != nil && precheck.Refuse(excused) == nil {
 		return tracking.Checked{Version: result.Version}, nil
 	}
 	members := v.Without(l.Forget).Members

@@ -124,7 +124,7 @@
 //
 //   - A member fetches and checks once the leader admits it. A member without the feature does so at once.
 //   - Under a leader without the feature, all members fetch at once, and that leader skips the slow ones.
-//   - A member that waits for its admission is not timed. An admitted one is passed over [Patience] after it has got
+//   - A member that waits for its admission is not timed. An admitted one is skipped [Patience] after it has got
 //     the release or failed to, or once the downloads have made no progress for a quarter of MemberTimeout.
 //
 // # Canary analysis

@@ -99,7 +99,8 @@ func (v View) Permit() error {
 		return nil
 	}
 	// Members that took their slots later wait for this one. An outage was allowed for the run alone.
-	v.Run.Fleet.CatchingUp, v.Run.Rules, v.Run.By, v.Plan = v.Run.Fleet.CatchingUp[:place], v.terms().Rules, "", tracking.Plan{}
+	v.Run.Fleet.CatchingUp = v.Run.Fleet.CatchingUp[:place]
+	v.Run.Rules, v.Run.By, v.Plan = v.terms().Rules, "", tracking.Plan{}
 	if w := v.limits("", v.Self); w != nil {
 		return errors.New(w.Message)
 	}

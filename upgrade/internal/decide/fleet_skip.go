@@ -26,9 +26,11 @@ func (v View) stuck(id string) bool {
 	if v.Run.Kind == tracking.KindRollback && v.Run.Status == tracking.Working || !v.BehindTarget(id) {
 		return false
 	}
-	c := v.checked(id)
-	return c != nil && c.Text != "" ||
-		v.Reports[id].Presence.Behind != "" && v.Run.Archive.Version != v.Run.Fleet.Target.Version && !v.BehindTarget(v.Self)
+	if c := v.checked(id); c != nil && c.Text != "" {
+		return true
+	}
+	repeats := v.Run.Archive.Version == v.Run.Fleet.Target.Version
+	return v.Reports[id].Presence.Behind != "" && !repeats && !v.BehindTarget(v.Self)
 }
 
 // cannotHold returns why a member will not get the staged release; nil if it has it, or still may.
@@ -115,8 +117,8 @@ func (v View) tooManySkipped(r tracking.Rollout, skipped []string) *tracking.Wai
 	}
 	return &tracking.Waiting{
 		Gate: "A", Reason: reasons.TooManyDown, Member: skipped[0], Because: skipped[:min(len(skipped), maxNamed)],
-		Message: fmt.Sprintf("an automatic upgrade skips at most %d of %d members, and these are unreachable, not ready or behind: %s",
-			most, len(v.Members), list(skipped, " ")),
+		Message: fmt.Sprintf("an automatic upgrade skips at most %d of %d members, "+
+			"and these are unreachable, not ready or behind: %s", most, len(v.Members), list(skipped, " ")),
 		Do: "fix or replace them; or upgrade manually, or set a larger --max-down in the policy",
 	}
 }

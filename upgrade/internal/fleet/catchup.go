@@ -58,7 +58,8 @@ func (m *Member) Follow(ctx context.Context, v decide.View) {
 	}
 	m.judgeSuspect(true)
 	m.remember(v)
-	if via := m.started.Ledger.Now().Fleet.Via; via != "" && v.Local.Version == v.Run.Fleet.Target.Version && !v.Local.OnTrial {
+	arrived := v.Local.Version == v.Run.Fleet.Target.Version && !v.Local.OnTrial
+	if arrived && m.started.Ledger.Now().Fleet.Via != "" {
 		_ = m.started.Ledger.Note(func(j *journal.Journal) { j.Fleet.Via = "" }) // the next change writes it too
 	}
 	wants, why := m.wants(v)
@@ -97,8 +98,8 @@ func (m *Member) wants(v decide.View) (ok bool, why string) {
 	case kind == "" || v.Local.OnTrial:
 		return false, ""
 	case failed >= 0 && !retries:
-		return false, fmt.Sprintf("%s was rolled back here, and is not tried again without an upgrade with --skip-check %s: it %s",
-			to, precheck.FailedBefore, j.Failed[failed].Why)
+		return false, fmt.Sprintf("%s was rolled back here, and is not tried again "+
+			"without an upgrade with --skip-check %s: it %s", to, precheck.FailedBefore, j.Failed[failed].Why)
 	case failed >= 0 && time.Since(b.At) < decide.RetryGap:
 		return false, fmt.Sprintf("%s was rolled back here, but the previous binary failed too: it is retried at %s",
 			to, b.At.Add(decide.RetryGap).Format(time.RFC3339))
@@ -232,7 +233,8 @@ func (m *Member) CatchUp(ctx context.Context, v decide.View) error {
 		err = m.started.Ledger.Edit(func(j *journal.Journal) { j.Fleet.Via = r.Archive.Version })
 	}
 	if err == nil {
-		m.log.Info("catching up with the fleet", "from", v.Local.Version, "to", r.Archive.Version, "target", state.Target.Version)
+		m.log.Info("catching up with the fleet", "from", v.Local.Version, "to", r.Archive.Version,
+			"target", state.Target.Version)
 		err = m.Turn.Solo(ctx, v, turn.Solo{Run: r, Release: next.release, Permitted: permit})
 	}
 	if err == nil || errors.As(err, new(*turn.FatalError)) {

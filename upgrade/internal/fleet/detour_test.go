@@ -88,8 +88,8 @@ func TestDetours(t *testing.T) {
 		f.Rest(20 * time.Second)
 		f.started("late", "1.0.0", "1.2.0")
 	})
-	for _, ready := range []bool{true, false} {
-		scene(t, map[bool]string{true: "a required release stays out of service", false: "and need not get ready"}[ready], func(t *testing.T) {
+	for name, ready := range map[string]bool{"a required release stays out of service": true, "and need not get ready": false} {
+		scene(t, name, func(t *testing.T) {
 			f := newPublished(t, func(id string, c *upgrade.Config) {
 				if id == "late" && !ready {
 					UnreadyAs(c, "1.2.0", "no such column")

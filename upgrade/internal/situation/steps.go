@@ -125,7 +125,9 @@ func (p *plan) recoverMembers() bool {
 			"bring the unavailable members back, or add members")
 		p.add(len(p.with(Duplicated)) > 0, SeparateDuplicates)
 		queued := len(s.Fleet.CatchingUp) > 0 // late members then mostly wait for each other
-		stuck := ids(s, func(m api.StatusMember) bool { return m.Healthy && m.Behind != "" && (!queued || m.NotServing != "") })
+		stuck := ids(s, func(m api.StatusMember) bool {
+			return m.Healthy && m.Behind != "" && (!queued || m.NotServing != "")
+		})
 		text := "fix or replace the members that cannot catch up: " + names(stuck)
 		if IsRollback(s.Run) && Finished(s) { // the current image would have the version that was rolled back
 			text += " (from an image of " + s.Run.To + ")"
