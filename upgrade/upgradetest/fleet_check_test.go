@@ -20,7 +20,7 @@ import (
 //	F2  a permission to restart leaves MinAvailable members that send heartbeats and are not on trial
 //	F3  nobody else gets a turn, and the run does not finish, while a member owes the trial of its turn
 //	F4  a run fails only by a member in its turn, because too few serve, or for what the backend has lost
-//	F5  at most MaxCatchingUp members have a slot, and only an outdated member catches up without one
+//	F5  at most MaxCatchingUp members have a slot, and no member that serves catches up without one
 //	F6  nobody gets a slot while a run works
 //	F7  nobody gets a turn, a permission or a slot while the fleet is halted, or from a member that knows of lost commits
 //	F8  a finished run sets the target, which is no bad release
@@ -167,8 +167,9 @@ func (f *fleetSim) checkRestart(s *server) {
 		f.note(s.id, "goes back by itself")
 	case slices.Contains(f.run.Fleet.CatchingUp, s.id):
 		f.note(s.id, "catches up")
-	case t == nil && s.proc.version < f.run.Fleet.Oldest && versionAt(s.path) == f.run.Fleet.Target.Version:
-		f.note(s.id, "catches up while it is outdated")
+	case t == nil && versionAt(s.path) == f.run.Fleet.Target.Version &&
+		(s.proc.version < f.run.Fleet.Oldest || s.proc.version == f.bad):
+		f.note(s.id, "catches up while it does not serve")
 	case !f.unsure():
 		f.violate("F1, F5: %s restarts without a permission or a slot", s.id)
 	}

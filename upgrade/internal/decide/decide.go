@@ -88,6 +88,7 @@ type Local struct {
 	Waived     bool              // the run goes on with members that are not ready
 	CanCatchUp bool              // this member has what it needs for that, and may try now
 	CatchingUp bool              // it is late, and has not failed to catch up yet
+	BelowFloor bool              // this machine has accepted a later release than the target, so that is a rollback
 	Withheld   bool              // it serves no clients while it is late
 	NoWayBack  bool              // the application has said so of the program that runs, and the fleet has yet to hear it
 	Fallback   string            // the version that this machine would go back to by itself; "" if none

@@ -77,8 +77,9 @@ func (v View) MayCatchUp() bool {
 func (v View) HeldBack() string {
 	slots := v.slots()
 	others := those(v.Members, func(id string) bool { return id != v.Self && v.Healthy(id) && !slices.Contains(slots, id) })
+	rollsBack := v.Late() == tracking.KindRollback || v.Local.BelowFloor
 	switch {
-	case v.Outdated() != "", v.Local.Presence.Unready && v.TargetWaivesReadiness():
+	case v.Outdated() != "", v.Local.Presence.Unready && (rollsBack || v.TargetWaivesReadiness()):
 	case v.Local.Presence.Unready:
 		return "it waits until it is ready"
 	case len(slots) >= MaxCatchingUp && !slices.Contains(slots, v.Self):

@@ -91,14 +91,14 @@ func (m *fleetModel) judgeSlot(w *fleetWorld, i int, does string) string {
 		return fmt.Sprintf("F7: %s %s while the fleet is halted", memberName(i), does)
 	case m.tooOld(w, programOf(r.Fleet.Target.Version)):
 		return fmt.Sprintf("F10: %s %s, and the target is too old", memberName(i), does)
-	case left < m.min && !m.tooOld(w, w.m[i].prog):
+	case left < m.min && !m.tooOld(w, w.m[i].prog) && !w.m[i].unready:
 		return fmt.Sprintf("F2: %s %s, and %d others are there", memberName(i), does, left)
 	}
 	return ""
 }
 
 func (m *fleetModel) judgeCatchUp(w *fleetWorld, i int) string {
-	if !slices.Contains(m.run(w).Fleet.CatchingUp, memberName(i)) && !m.tooOld(w, w.m[i].prog) {
+	if p := w.m[i]; !slices.Contains(m.run(w).Fleet.CatchingUp, memberName(i)) && !m.tooOld(w, p.prog) && !p.unready {
 		return fmt.Sprintf("F5: %s catches up without a slot", memberName(i))
 	}
 	return m.judgeSlot(w, i, "catches up")

@@ -22,7 +22,7 @@ import (
 //	F2  a permission to restart leaves MinAvailable members that serve, and a slot as many that are there
 //	F3  nobody else gets a turn, and the run does not finish, while a member owes the trial of its turn
 //	F4  a run fails only by a member in its turn, because too few serve, or because it is cancelled
-//	F5  at most MaxCatchingUp members have a slot, and only an outdated member catches up without one
+//	F5  at most MaxCatchingUp members have a slot, and no member that serves catches up without one
 //	F6  nobody gets a slot or catches up while a run works
 //	F7  nobody gets a turn, a permission or a slot while the fleet is halted
 //	F8  a finished run sets the target, and names each member that it has passed over

@@ -38,6 +38,7 @@ func (m *Member) Withheld() bool { return m.beforeStart.Load() || m.isDetour() }
 func (m *Member) observeLate(v *decide.View) {
 	l, current := &v.Local, m.late.target == v.Run.Fleet.SetBy
 	l.CanCatchUp, l.CatchingUp = current && m.late.ready, current && m.late.stop != nil && m.late.failures == 0
+	l.BelowFloor = m.belowFloor(*v)
 	l.Presence.Unready = l.Presence.Unready || m.beforeStart.Load() || l.Withheld && v.Outdated() != ""
 	if l.Presence.Behind = m.late.why; l.CanCatchUp && v.MayCatchUp() {
 		l.Presence.Behind = cmp.Or(v.HeldBack(), m.late.why)
@@ -183,10 +184,16 @@ func (m *Member) soloRun(v decide.View, a tracking.Archive) tracking.Run {
 	if v.Outdated() != "" { // it may never get ready with these data, and has nothing else to serve with
 		r.Overrides = decide.Union(r.Overrides, []string{precheck.ServerReady, precheck.Withdrawn})
 	}
-	if state.Target.Counter < m.started.Ledger.Now().Floor { // it has rolled back locally, to an even older binary
+	if m.belowFloor(v) {
 		r.Kind = tracking.KindRollback
 	}
 	return r
+}
+
+// belowFloor reports whether the target is a rollback for this machine, even if it runs an older binary: it may have
+// rolled back locally.
+func (m *Member) belowFloor(v decide.View) bool {
+	return v.Run.Fleet.Target.Counter < m.started.Ledger.Now().Floor
 }
 
 // permit returns why this member may not restart now, to catch up to the target that the run setBy has set.

@@ -13,6 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
+	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
 )
 
 // upgradeWith brings the fleet to version with the options o.
@@ -124,6 +125,25 @@ func TestLimitsHoldBackMembersThatServe(t *testing.T) {
 		if f.Rest(30 * time.Second); f.Machine("next").Installed() != "1.1.0" {
 			t.Errorf("the slots are %v", f.Run().Fleet.CatchingUp)
 		}
+	})
+}
+
+func TestMemberThatIsNotReadyFollowsARollback(t *testing.T) {
+	scene(t, "from the binary of its image", func(t *testing.T) {
+		var ill atomic.Bool
+		f := NewSignedServers(t, unreadyAs("1.0.0", &ill), "a", "b")
+		f.Upgrade("a", "1.1.0")
+		f.Upgrade("a", "1.2.0")
+		f.Add("late", "1.0.0")
+		f.Rest(10 * time.Second)
+		f.Terminate("late")
+		rollBack(f, "a")
+		f.Machine("late").Put("1.0.0")
+		must(t, f.At("late").Journalize(func(j *journal.Journal) { j.Fleet.Program = "" })) // not a manual installation
+		ill.Store(true)
+		f.Start("late")
+		f.Rest(time.Minute)
+		f.Have("a 1.1.0, b 1.1.0, late 1.1.0")
 	})
 }
 
