@@ -112,3 +112,22 @@ func (m *Member) share(ctx context.Context, d archive.Digest) error {
 	m.log.Info("shared the archive with the fleet", "digest", d, "bytes", size)
 	return nil
 }
+
+// noteStored ends the staging of r, whose members fetch by wave, if the backend has the archive. After a failure
+// attend calls it again.
+func (m *Member) noteStored(ctx context.Context, r tracking.Run) {
+	stored := false
+	for info, err := range m.backend.Archives().List(ctx) {
+		stored = stored || err == nil && string(info.Digest) == r.Archive.Digest
+	}
+	if !stored {
+		return
+	}
+	defer m.Record.Wake()
+	_ = m.Record.Update(ctx, m.Parts.Observe, func(v decide.View) (*tracking.Run, error) {
+		if v.Run.ID != r.ID {
+			return nil, nil
+		}
+		return v.StagedInStore(), nil
+	})
+}

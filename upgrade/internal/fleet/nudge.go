@@ -181,22 +181,3 @@ func (m *Member) attend(ctx context.Context) {
 func awaitsFetches(v decide.View) bool {
 	return v.FetchesByWave() && v.Run.Status == tracking.Working && v.Run.Wish == tracking.Go
 }
-
-// noteStored ends the staging of r, whose members fetch by wave, if the backend has the archive. After a failure
-// attend calls it again.
-func (m *Member) noteStored(ctx context.Context, r tracking.Run) {
-	stored := false
-	for info, err := range m.backend.Archives().List(ctx) {
-		stored = stored || err == nil && string(info.Digest) == r.Archive.Digest
-	}
-	if !stored {
-		return
-	}
-	defer m.Record.Wake()
-	_ = m.Record.Update(ctx, m.Parts.Observe, func(v decide.View) (*tracking.Run, error) {
-		if v.Run.ID != r.ID {
-			return nil, nil
-		}
-		return v.StagedInStore(), nil
-	})
-}
