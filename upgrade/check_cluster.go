@@ -44,23 +44,13 @@ func (o *Orchestrator) checkCluster(ctx context.Context, v decide.View, quorum [
 	return append(checks, checkDistinct(v)...)
 }
 
-// duplicates returns the IDs that several running servers of a fleet share.
-func duplicates(v decide.View) (ids []string) {
-	for _, m := range v.Members {
-		if m.Healthy && v.Reports[string(m.ID)].Presence.Duplicate {
-			ids = append(ids, string(m.ID))
-		}
-	}
-	return ids
-}
-
 func describeDuplicates(ids []string) string {
 	return "several servers have the same ID (" + strings.Join(ids, " ") + ")"
 }
 
 // checkDistinct warns of duplicate IDs. Without any there is no check.
 func checkDistinct(v decide.View) []Check {
-	ids := duplicates(v)
+	ids := v.Duplicates()
 	if len(ids) == 0 {
 		return nil
 	}

@@ -31,7 +31,7 @@ func (o *Orchestrator) Commit(ctx context.Context, opt CommitOptions) error {
 		if v.Committed() {
 			return nil, nil
 		}
-		if ids := duplicates(v); len(ids) > 0 {
+		if ids := v.Duplicates(); len(ids) > 0 {
 			return nil, &Refusal{Kind: api.Conflict, Reason: reasons.NotFinished, Member: ids[0],
 				Message: describeDuplicates(ids) + ", so one of them may still run another version",
 				Remedy:  situation.SeparateDuplicates + "; then commit"}

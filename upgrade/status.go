@@ -31,7 +31,7 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 	unready := o.probeUnhealthy(ctx, &v, peer.IsReady)
 	due := o.peers.DueCertificates(ctx, v.Members)
 	said := o.askVersions(ctx, v)
-	r, duplicated := v.Run, duplicates(v)
+	r, duplicated := v.Run, v.Duplicates()
 	s := Status{
 		Schema: StatusSchema, ObservedAt: v.Now, ObservedBy: o.self, Revision: r.Rev,
 		Product: o.started.Identity.Product, Status: string(r.Status),

@@ -240,3 +240,13 @@ func those(members []cluster.Member, ok func(id string) bool) (ids []string) {
 	}
 	return ids
 }
+
+// Duplicates returns the IDs that several running servers of a fleet share.
+func (v View) Duplicates() (ids []string) {
+	for _, m := range v.Members {
+		if m.Healthy && v.Reports[string(m.ID)].Presence.Duplicate {
+			ids = append(ids, string(m.ID))
+		}
+	}
+	return ids
+}
