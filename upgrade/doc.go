@@ -117,6 +117,7 @@
 //	feed.go          the settings of the feed
 //	catchup.go       keeping an outdated binary off the data of its fleet
 //	fleet*.go        the contract of a fleet, and how package fleet is put to work
+//	fetch_by_wave.go staging and checks when members fetch the release wave by wave
 //	waves.go         the settings of waves, and their part of a plan
 //	peer.go          what this member answers to others
 package upgrade

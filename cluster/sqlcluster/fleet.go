@@ -80,7 +80,7 @@ func New(db *sql.DB, c Config) *Fleet {
 	return &Fleet{config: c, db: d, poller: newPoller(d, c)}
 }
 
-// Name returns Config.Name, or its default. By it a server notices that its disk comes from another fleet.
+// Name returns Config.Name, or its default. A server uses it to detect a disk that comes from another fleet.
 func (f *Fleet) Name() string { return f.config.Name }
 
 // Record returns the record of the fleet. It works with or without Join.

@@ -61,8 +61,8 @@ func (v View) defersFetch() bool {
 		r.Turn(v.Self) == nil && v.Local.Holds != r.Archive.Sums && !v.Local.Lost
 }
 
-// fetchWindow is how many members are admitted at a time. Only the first wave is until it has restarted, unless
-// it is held up.
+// fetchWindow returns how many members may fetch at a time. It admits only the first wave until a member of that wave
+// has restarted or the run is held up.
 func (v View) fetchWindow() int {
 	window, turns := max(minFetchWindow, len(v.Members)/fetchShare), v.Run.Turns
 	rejoins := slices.ContainsFunc(turns, func(t tracking.Turn) bool { return t.State == tracking.Rejoining })

@@ -11,7 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
 )
 
-// What was wrong with a member of a fleet before a release is no evidence against that release. An upgrade skips such a
+// A fault that a member of a fleet had before a release is no evidence against that release. An upgrade skips such a
 // member, which catches up later if it can. All functions here need the reports.
 
 // BehindTarget reports whether a member of a fleet runs an older version than the target, or one that was rolled back.
@@ -20,8 +20,8 @@ func (v View) BehindTarget(id string) bool {
 	return runs != "" && runs != f.Target.Version && (runs == f.Undone || v.precedes(runs, f.Target.Version))
 }
 
-// stuck reports whether an upgrade skips a member because that cannot reach the target. One that passes its checks is
-// still upgraded if the leader is behind too, since nobody else may be left, or if the upgrade repeats the target.
+// stuck reports whether a member cannot reach the target, so that an upgrade skips it. A member that passes its checks
+// is still upgraded in two cases: the upgrade repeats the target, or the leader is behind too, as all members may be.
 func (v View) stuck(id string) bool {
 	if v.Run.Kind == tracking.KindRollback && v.Run.Status == tracking.Working || !v.BehindTarget(id) {
 		return false
@@ -123,8 +123,8 @@ func (v View) tooManySkipped(r tracking.Rollout, skipped []string) *tracking.Wai
 	}
 }
 
-// skippable refuses to begin an automatic upgrade with r that would skip too many members.
-func (v View) skippable(r tracking.Rollout) error {
+// checkSkipLimit refuses to begin an automatic upgrade with r that would skip too many members.
+func (v View) checkSkipLimit(r tracking.Rollout) error {
 	bad := func(id string) bool { return !v.Healthy(id) || v.unready(id) || v.stuck(id) }
 	if w := v.tooManySkipped(r, those(v.Members, bad)); w != nil {
 		return &api.Refusal{Kind: api.NotReady, Reason: w.Reason, Member: w.Member, Message: w.Message, Remedy: w.Do}

@@ -180,7 +180,7 @@ func (v View) WithinMaxDown(r tracking.Rollout, by string) error {
 		return nil
 	}
 	if v.Fleet && by == ByPolicy {
-		if err := v.skippable(r); err != nil {
+		if err := v.checkSkipLimit(r); err != nil {
 			return err
 		}
 	}

@@ -60,8 +60,8 @@ func (m *Member) giveUpLead(ctx context.Context, members []cluster.Member) {
 	}
 }
 
-// yieldLead transfers leadership while this member is unfit for it, until ctx is done. It leaves a member that starts
-// the time to get ready and to catch up.
+// yieldLead transfers leadership while this member is unfit for it, until ctx is done. It acts on the second
+// consecutive check, so that a member that has just started has time to get ready and to catch up.
 func (m *Member) yieldLead(ctx context.Context) {
 	for unfit := false; wait.For(ctx, decide.Patience/2) == nil; {
 		m.mu.Lock()

@@ -9,9 +9,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/feed"
 )
 
-// Detours returns the archives for platform that lead a member of a fleet from the version from to the version to: that
-// of to, and then those of the required releases in between, the newest first. The feed only says where to look: the
-// member verifies each archive itself. The error says why the feed is of no use.
+// Detours returns the archives for platform that a member of a fleet needs between two versions. The target's archive
+// comes first, then those of the required releases in between, newest first. The feed only says where to look: the
+// member verifies each archive itself. The error says why the feed cannot be used.
 func (f *Follower) Detours(ctx context.Context, from, to, platform string) (archives []tracking.Archive, err error) {
 	switch sh, err := f.load(ctx); {
 	case err != nil:
