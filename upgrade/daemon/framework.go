@@ -43,6 +43,10 @@ func (s *Server) Main(start func() error) error {
 	}()
 	select {
 	case <-f.returned:
+		if s.shuttingDown() && s.service.InHealthDelay(s.settings()) {
+			s.Upgrade.Logger.Warn("the framework returned before the Health route had answered 503 for HealthDelay; " +
+				"call AwaitDrain before the framework closes its port or database")
+		}
 	case err := <-f.result:
 		if err != nil {
 			return err
@@ -98,6 +102,50 @@ func (f *framework) asServer(ctx context.Context) func() error {
 		}
 		return nil
 	}
+}
+
+// AwaitDrain is for a framework that handles SIGTERM or SIGINT itself. Call it after the signal, before the framework
+// closes its port or database. It returns once the Health route has answered 503 for HealthDelay, and this member has
+// left its fleet. The stop functions may then run concurrently with the framework's shutdown.
+//
+// AwaitDrain never starts a shutdown. It returns immediately unless Run is running and has been asked to end, and it
+// never blocks a stop function or Upgrade.Stop. You may call it any number of times, from any goroutine.
+func (s *Server) AwaitDrain() {
+	if s.shuttingDown() {
+		select {
+		case <-s.shutdown.Load().over.Done():
+		case <-s.Sockets.Draining(): // closed before the first stop function runs
+		}
+	}
+}
+
+// A shutdown tracks the end of Run.
+type shutdown struct {
+	run     context.Context
+	signals chan os.Signal  // never read
+	over    context.Context // done once Run has returned or called Upgrade.Stop
+}
+
+// trackShutdown enables AwaitDrain until release is called. ctx is that of Run, and stop points to Upgrade.Stop.
+func (s *Server) trackShutdown(ctx context.Context, stop *func(context.Context) error) (release func()) {
+	over, end := context.WithCancel(context.Background())
+	if hook := *stop; hook != nil {
+		*stop = func(ctx context.Context) error { end(); return hook(ctx) }
+	}
+	d := &shutdown{run: ctx, signals: make(chan os.Signal, 1), over: over}
+	signal.Notify(d.signals, os.Interrupt, syscall.SIGTERM)
+	s.shutdown.Store(d)
+	return func() { end(); signal.Stop(d.signals) }
+}
+
+// shuttingDown reports whether Run has been asked to end, and has not returned. The application may receive a signal
+// before the context of Run is cancelled, so this looks for the signal itself.
+func (s *Server) shuttingDown() bool {
+	flush := make(chan os.Signal, 1)
+	signal.Notify(flush, syscall.SIGTERM)
+	signal.Stop(flush) // returns when all signals are delivered
+	d := s.shutdown.Load()
+	return d != nil && d.over.Err() == nil && (len(d.signals) > 0 || d.run.Err() != nil)
 }
 
 // Command returns the operator's commands, to be mounted in a cobra tree with AddCommand. They

@@ -116,6 +116,7 @@ func (s *Server) run(ctx context.Context, framework *framework) (err error) {
 		return err
 	}
 	c := s.settings()
+	defer s.trackShutdown(ctx, &c.Upgrade.Stop)()
 	if len(s.stops) == 0 {
 		app.Shutdown = func(context.Context) error { return nil }
 		return s.service.Run(ctx, c, app)

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/leaderlast/leaderlast/upgrade"
@@ -22,7 +23,8 @@ type Server struct {
 	Started *upgrade.Started // from Boot on
 	Sockets *restart.Sockets // from Boot on
 
-	service service.Service
+	service  service.Service
+	shutdown atomic.Pointer[shutdown] // from Run on
 
 	mu        sync.Mutex                    // for Boot and the fields below
 	servers   []func(context.Context) error // each gets the context of Run

@@ -117,6 +117,13 @@ func judge(unhealthy error) (status int, word string) {
 	return http.StatusServiceUnavailable, "not ready"
 }
 
+// InHealthDelay reports whether a server that was asked to end must still serve for its load balancer.
+func (s *Service) InHealthDelay(c *Config) bool {
+	until, end := s.warning.begin(c.healthDelay())
+	defer end()
+	return s.balanced.Load() && time.Now().Before(until)
+}
+
 // warnAtEnd makes the route fail as soon as the server is asked to end. await waits for the load balancer
 // then, unless a restart has drained the server already.
 func (r *running) warnAtEnd(asked context.Context) (await func()) {

@@ -1,0 +1,115 @@
+//go:build unix
+
+package daemon
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+)
+
+// warnings makes s log its warnings to the buffer. Read it after Run has returned.
+func warnings(s *Server) *bytes.Buffer {
+	log := new(bytes.Buffer)
+	s.Upgrade.Logger = hclog.New(&hclog.LoggerOptions{Output: log, Level: hclog.Warn})
+	return log
+}
+
+// underFramework runs s under a framework that calls then once s serves, and returns the result of Main.
+func underFramework(s *Server, then func() error) error {
+	serving := make(chan struct{})
+	s.Serving = func() error { close(serving); return nil }
+	return s.Main(func() error {
+		if err := s.Start(); err != nil {
+			return err
+		}
+		<-serving
+		return then()
+	})
+}
+
+// terminate sends SIGTERM to the test, and receives it as a framework does.
+func terminate() {
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, syscall.SIGTERM)
+	syscall.Kill(os.Getpid(), syscall.SIGTERM)
+	<-signals
+}
+
+// AwaitDrain waits for HealthDelay, but not for the stop functions, which may call it too.
+func TestAwaitDrain(t *testing.T) {
+	for _, stops := range []bool{false, true} {
+		s, returned := booted(t), make(chan struct{})
+		log, health := warnings(s), s.Health()
+		s.HealthDelay = 200 * time.Millisecond
+		if stops {
+			s.OnStop(func(context.Context) error { s.AwaitDrain(); <-returned; return nil })
+		}
+		err := underFramework(s, func() error {
+			defer close(returned)
+			began := time.Now()
+			terminate()
+			s.AwaitDrain()
+			s.AwaitDrain()
+			w := httptest.NewRecorder()
+			health.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/", nil))
+			if waited := time.Since(began); waited < s.HealthDelay || w.Code != http.StatusServiceUnavailable {
+				t.Errorf("returned after %v, and Health answers %d", waited, w.Code)
+			}
+			return nil
+		})
+		if err != nil || strings.Contains(log.String(), "AwaitDrain") {
+			t.Errorf("Main returned %v, and logged:\n%s", err, log)
+		}
+	}
+}
+
+// Without a signal, AwaitDrain neither waits nor ends Run.
+func TestAwaitDrainWithoutASignal(t *testing.T) {
+	new(Server).AwaitDrain()
+	s, broken := booted(t), errors.New("broken")
+	log := warnings(s)
+	s.Health()
+	s.HealthDelay = time.Hour
+	err := underFramework(s, func() error { s.AwaitDrain(); return broken })
+	if !errors.Is(err, broken) || strings.Contains(log.String(), "AwaitDrain") {
+		t.Errorf("Main returned %v, and logged:\n%s", err, log)
+	}
+	s.AwaitDrain()
+}
+
+// Run waits for Upgrade.Stop, so that hook must not wait for Run if a signal arrives during a restart.
+func TestAwaitDrainInARestart(t *testing.T) {
+	s := booted(t)
+	stop := func(context.Context) error { s.AwaitDrain(); return nil }
+	defer s.trackShutdown(t.Context(), &stop)()
+	terminate()
+	if !s.shuttingDown() {
+		t.Error("the signal was missed")
+	}
+	stop(t.Context())
+}
+
+func TestFrameworkReturnsBeforeHealthDelay(t *testing.T) {
+	for _, balanced := range []bool{false, true} {
+		s := booted(t)
+		log := warnings(s)
+		if s.HealthDelay = 500 * time.Millisecond; balanced {
+			s.Health()
+		}
+		err := underFramework(s, func() error { terminate(); return nil })
+		if err != nil || strings.Contains(log.String(), "call AwaitDrain") != balanced {
+			t.Errorf("with Health: %v; Main returned %v, and logged:\n%s", balanced, err, log)
+		}
+	}
+}
