@@ -21,18 +21,21 @@ import (
 // is called as one of OnStop is, unless serve never was. The next stop waits until serve has returned.
 //
 // If serve returns by itself, Run calls the stops and returns its error. In a restart it does not.
+// So serve must block: Run logs a warning if it returns nil within its first five seconds.
 //
 // Add panics if a function is nil, or Run has been called.
 func (s *Server) Add(serve func() error, stop func(context.Context) error) {
 	if serve == nil || stop == nil {
 		panic("daemon: Add needs a function that serves, and one that makes it return")
 	}
-	var begun atomic.Bool // serve was called, or is not to be any more
+	var begun atomic.Bool   // serve was called, or is not to be any more
+	var stopped atomic.Bool // stop was called
 	returned := make(chan struct{})
 	s.register(func(ctx context.Context) error {
 		if !begun.Swap(true) {
 			return nil
 		}
+		stopped.Store(true)
 		err := stop(ctx)
 		select {
 		case <-returned:
@@ -45,7 +48,12 @@ func (s *Server) Add(serve func() error, stop func(context.Context) error) {
 			return nil
 		}
 		defer close(returned)
-		return serve()
+		began, err := time.Now(), serve()
+		if err == nil && time.Since(began) < 5*time.Second && !stopped.Load() && !s.shuttingDown() {
+			s.Upgrade.Logger.Warn("shutting down: a serve function passed to Add returned right after its start; " +
+				"if it starts work in the background, make it block until its stop function has ended that work")
+		}
+		return err
 	})
 }
 

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -111,5 +112,39 @@ func TestFrameworkReturnsBeforeHealthDelay(t *testing.T) {
 		if err != nil || strings.Contains(log.String(), "call AwaitDrain") != balanced {
 			t.Errorf("with Health: %v; Main returned %v, and logged:\n%s", balanced, err, log)
 		}
+	}
+}
+
+func TestServeDoesNotBlock(t *testing.T) {
+	s := booted(t)
+	log := warnings(s)
+	s.Add(func() error { return nil }, func(context.Context) error { return nil })
+	if err := s.Run(t.Context()); err != nil || !strings.Contains(log.String(), "make it block") {
+		t.Errorf("Run returned %v, and logged:\n%s", err, log)
+	}
+}
+
+// A serve function that fails, is stopped or returns later needs no explanation.
+func TestServeReturnsForAReason(t *testing.T) {
+	for _, reason := range []string{"fails", "is stopped", "returns later"} {
+		synctest.Test(t, func(t *testing.T) {
+			s, result := new(Server), make(chan error)
+			log := warnings(s)
+			s.Add(func() error { return <-result }, func(context.Context) error { close(result); return nil })
+			go s.servers[0](t.Context())
+			synctest.Wait()
+			switch reason {
+			case "fails":
+				result <- errors.New("broken")
+			case "is stopped":
+				s.stops[0](t.Context())
+			case "returns later":
+				time.Sleep(time.Minute)
+				result <- nil
+			}
+			if synctest.Wait(); log.Len() > 0 {
+				t.Errorf("it %s: %s", reason, log)
+			}
+		})
 	}
 }
