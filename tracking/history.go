@@ -44,6 +44,9 @@ type Ending struct {
 
 	Analysis *Analysis `json:"analysis,omitempty"` // RunAnalysis.Evidence at the end of the run
 
+	// Cut is nil if no work was cut. In the history it may still grow after the end of the run.
+	Cut *CutWork `json:"cut,omitempty"`
+
 	Note Note `json:"note,omitzero"` // of By
 
 	CancelledBy string `json:"cancelled_by,omitempty"`
@@ -80,6 +83,7 @@ func (r Run) Ending() (Ending, bool) {
 		ID: r.ID, Product: r.Archive.Product, Kind: cmp.Or(r.Kind, KindUpgrade), By: shorten(oneLine(r.By)), From: r.From, To: r.Archive.Version,
 		Started: r.Started, Ended: r.Ended, Result: EndFailed, Reason: r.Reason, FailedMember: r.FailedMember,
 		Text: shorten(oneLine(r.FinalState)), Data: r.ownData(), Note: r.Note(), Analysis: r.Analyzed().Evidence,
+		Cut: r.CutWork(),
 	}
 	switch {
 	case r.Reason == reasons.Cancelled, r.wasCancelled():

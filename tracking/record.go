@@ -154,6 +154,7 @@ type Run struct {
 	Fleet FleetState `json:"fleet,omitzero"`
 
 	Analysis RunAnalysis `json:"analysis,omitzero"` // read it with Analyzed
+	Cut      *CutWork    `json:"cut,omitempty"`     // read it with CutWork
 
 	Lines int    `json:"lines"` // transcript lines ever written for this run
 	Log   []Line `json:"log,omitempty"`
@@ -222,7 +223,7 @@ type Turn struct {
 	Digest  string        `json:"digest"`           // the program the member must run
 	From    string        `json:"from"`             // version before
 
-	// Left and Back are when the old program stopped serving and the new one rejoined, for display. The new one writes both.
+	// Left and Back are when the old program stopped serving and the new one rejoined, for display.
 	Left time.Time `json:"left_at,omitzero"`
 	Back time.Time `json:"back_at,omitzero"`
 

@@ -21,6 +21,7 @@ const (
 // ends, marks that change the direction of writing, bytes that are not UTF-8)
 // is escaped, since text may come from a program that is being replaced and
 // ends on terminals. A text of more than 400 bytes is cut and ends in "…".
+// A line of the type member.cut is also added to r.Cut.
 //
 // Copies of a Run made before the call do not change.
 func (r *Run) Add(at time.Time, member, typ, text string) {
@@ -29,6 +30,9 @@ func (r *Run) Add(at time.Time, member, typ, text string) {
 	log := make([]Line, 0, len(keep)+1)
 	log = append(log, keep...)
 	r.Log = append(log, Line{Seq: r.Lines, At: at, Member: member, Type: typ, Text: shorten(oneLine(text))})
+	if typ == "member.cut" {
+		r.noteCut(r.Log[len(r.Log)-1])
+	}
 }
 
 // Turn returns the turn of member, nil if it has none in flight. The Turn is

@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -112,7 +113,8 @@ type Config struct {
 	// Stop closes stores and child processes, just before the program is replaced and the
 	// process restarts. Nothing is undone after it. It has StopTimeout. It must not
 	// remove the server from its cluster. A rollback goes on without a Stop that outlasts
-	// StopTimeout, or would use up RestartLease.
+	// StopTimeout, or would use up RestartLease. If Stop fails or is late, the result of
+	// the run reports that work was cut.
 	//
 	// It is the place for a server's own Shutdown. What it closes of the listeners and packet
 	// connections of restart.Sockets stays open for the next program.
@@ -190,7 +192,7 @@ type Config struct {
 	MinHealthy    time.Duration // that a member must be well before it is done; 10 s if zero
 	RestartLease  time.Duration // for which a granted restart is valid; 30 s if zero, at most MemberTimeout
 	DrainTimeout  time.Duration // for one Drain; 30 s if zero
-	StopTimeout   time.Duration // for Stop; 30 s if zero
+	StopTimeout   time.Duration // for Stop; 30 s if zero. More also raises the defaults of the limits above
 	ProbeTimeout  time.Duration // for the trial start of a new program; 10 s if zero
 	GraceTime     time.Duration // before a restart without Drain; 2 s if zero
 
@@ -268,6 +270,8 @@ type Logger interface {
 	Error(msg string, args ...any)
 }
 
+const defaultStopTimeout = 30 * time.Second
+
 func (c Config) withDefaults() (Config, error) {
 	var missing []error
 	need := func(ok bool, field string) {
@@ -320,9 +324,17 @@ func (c Config) withDefaults() (Config, error) {
 	c.Logger = cutoff.Log(c.Logger)
 	c.keepsTiming = c.MinHealthy != 0
 	c.byStart = c.ConfirmTimeout == 0 && c.MemberTimeout == 0 && !c.beforeStart
+	if c.StopTimeout > defaultStopTimeout { // no other default may overrule it
+		c.RestartLease = cmp.Or(c.RestartLease, c.StopTimeout+10*time.Second)
+		c.MemberTimeout = cmp.Or(c.MemberTimeout, max(time.Hour, 3*c.StopTimeout))
+		if limit := min(c.RestartLease, c.MemberTimeout); limit <= c.StopTimeout {
+			c.Logger.Warn("StopTimeout exceeds RestartLease or MemberTimeout, a Stop that outlasts those installs nothing",
+				"stop_timeout", c.StopTimeout, "limit", limit)
+		}
+	}
 	for d, v := range map[*time.Duration]time.Duration{
 		&c.StageTimeout: 10 * time.Minute, &c.MemberTimeout: time.Hour, &c.MinHealthy: 10 * time.Second,
-		&c.RestartLease: 30 * time.Second, &c.DrainTimeout: 30 * time.Second, &c.StopTimeout: 30 * time.Second,
+		&c.RestartLease: 30 * time.Second, &c.DrainTimeout: 30 * time.Second, &c.StopTimeout: defaultStopTimeout,
 		&c.ProbeTimeout: 10 * time.Second, &c.GraceTime: 2 * time.Second, &c.StartTime: time.Minute,
 	} {
 		if *d == 0 {

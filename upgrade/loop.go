@@ -158,6 +158,7 @@ func (o *Orchestrator) step(ctx context.Context, reader *record.Reader) (time.Du
 	}
 	o.updateSnapshot(v)
 	o.turn.CollectOutput(ctx, v)
+	o.turn.ReportCuts(ctx)
 	if o.fleet != nil {
 		o.fleet.Follow(ctx, v)
 		o.fleet.Observe(&v)

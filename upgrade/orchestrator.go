@@ -143,10 +143,11 @@ func New(c Config) (*Orchestrator, error) {
 		Ready: func() bool { return o.health.StartTook() > 0 },
 	}))
 
+	o.notices = &events.Notices{Product: started.Identity.Product, Hook: c.Notify, Log: log}
 	parts := turn.Parts{
 		Self: o.self, Zone: c.Zone, Started: started, Cluster: c.Cluster, Log: log, Record: o.record, Peers: o.peers,
 		Health: o.health, Staging: o.staging, Release: o.staging.Verified, Trust: o.trust, Binaries: o.binaries, Data: o.data,
-		Output: &o.output, Life: o.life, Canary: o.canary,
+		Output: &o.output, Life: o.life, Canary: o.canary, Notices: o.notices,
 		NextUpgrade: nextupgrade.New(nextupgrade.Config{
 			Started: started, Machine: machine, ProbeTimeout: c.ProbeTimeout, BeforeStart: c.beforeStart,
 			ArchiveKeys: c.Keys, FeedKeys: c.FeedOptions.Keys,
@@ -166,7 +167,6 @@ func New(c Config) (*Orchestrator, error) {
 		App: app, Committed: c.Committed, RestartLease: c.RestartLease, GraceTime: c.GraceTime,
 		Checker: o.checker, Trial: o.trial, Shutdown: o.shutdown,
 	})
-	o.notices = &events.Notices{Product: started.Identity.Product, Hook: c.Notify, Log: log}
 	o.bake = bake.New(bake.Config{
 		Self: o.self, Started: started, LastRun: func() tracking.Run { return o.snapshot.Load().Run }, Observe: o.observe,
 		NoWayBack: o.checker.NoWayBack, Rollback: o.Rollback, Disabled: c.StartLimit < 0,

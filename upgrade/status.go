@@ -46,6 +46,9 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 	if r.Status == tracking.None {
 		s.Status = "none"
 	}
+	if o.c.StopTimeout > defaultStopTimeout && o.c.Stop != nil && !o.c.Restart.Overlaps {
+		s.StopTimeout = o.c.StopTimeout
+	}
 	s.Waiting = cmp.Or(localWait(o.life, o.shortage.Load(), r), s.Waiting, v.Unknown())
 	s.Unsigned = o.c.AllowUnsigned && !o.started.Ledger.Now().Signed
 	if r.ID != "" {

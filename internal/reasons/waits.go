@@ -12,6 +12,8 @@ const (
 	JournalNotWritable = "JournalNotWritable"
 	// The new binary failed after the restart, and the member is rolling back.
 	PuttingBack = "PuttingBack" // The run then fails with `PutBack`.
+	// The member waits for the application to stop, for up to `StopTimeout`. The new binary has not started yet.
+	Stopping = "Stopping"
 	// The member being upgraded is not responding.
 	// If this persists, check the member's log. If the new binary hangs,
 	NotBackYet = "NotBackYet" // run [`put-back`](operating.md#the-new-version-hangs) on that machine.

@@ -41,6 +41,9 @@ type Status struct {
 	// MaxArchive is the most bytes that the member asked takes in an archive. It is 0 from a server with an earlier version.
 	MaxArchive int64 `json:"max_archive,omitempty"`
 
+	// StopTimeout is that of the member asked, if it was raised. The member may be unreachable while it stops.
+	StopTimeout time.Duration `json:"stop_timeout_ns,omitempty"`
+
 	// Left is an estimate of how long the run still works, without pauses and waits; 0 if none does.
 	Left time.Duration `json:"left_ns,omitempty"`
 
@@ -136,6 +139,8 @@ type StatusRun struct {
 	CommittedBy  string     `json:"committed_by"`
 
 	Note tracking.Note `json:"note,omitzero"` // of StartedBy
+
+	Cut *tracking.CutWork `json:"cut,omitempty"` // nil if no work was cut
 
 	Message     string `json:"message,omitempty"`      // why it has failed: Reason as a sentence
 	RestoreData bool   `json:"restore_data,omitempty"` // as in RollbackOptions

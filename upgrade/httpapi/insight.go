@@ -118,10 +118,13 @@ func statusFor(s api.Status) api.Status {
 	text := func(of *string) string { return *cmp.Or(of, new(string)) }
 	s.ProgramPath, s.Feed, s.Waiting = "", feedFor(s.Feed), waitingFor(s.Waiting)
 	s.Transcript.Lines = edited(s.Transcript.Lines, lineFor)
-	if s.Run != nil && s.FinalState != nil {
+	if s.Run != nil {
 		run := *s.Run
+		s.Run, run.Cut = &run, cutFor(run.Cut)
+	}
+	if run := s.Run; run != nil && s.FinalState != nil {
 		final := finalFor(*s.FinalState, text(run.Result), text(run.FailedMember), text(run.Reason))
-		if s.Run, s.FinalState = &run, &final; run.Message != "" {
+		if s.FinalState = &final; run.Message != "" {
 			run.Message = summary(text(run.FailedMember), text(run.Reason))
 		}
 	}
@@ -172,6 +175,13 @@ func runFor(r tracking.Run) tracking.Run {
 
 // endingFor is statusFor for an entry of the history.
 func endingFor(e *tracking.Ending) {
-	e.Text = finalFor(e.Text, e.Result, e.FailedMember, e.Reason)
+	e.Text, e.Cut = finalFor(e.Text, e.Result, e.FailedMember, e.Reason), cutFor(e.Cut)
 	e.Data = tracking.DataOutcome{Run: e.Data.Run, Member: e.Data.Member, Outcome: e.Data.Outcome}
+}
+
+func cutFor(c *tracking.CutWork) *tracking.CutWork {
+	if c == nil {
+		return nil
+	}
+	return &tracking.CutWork{Run: c.Run, Total: c.Total, Lines: edited(c.Lines, lineFor)}
 }

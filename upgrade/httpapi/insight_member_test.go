@@ -32,8 +32,9 @@ func TestReadOnlyCallersSeeNoErrorText(t *testing.T) {
 	for _, kind := range []string{"run.failed", "member.put-back", "member.note", "member.prepared", "member.unknown"} {
 		log = append(log, tracking.Line{Type: kind, Text: text})
 	}
+	cut := &tracking.CutWork{Lines: []tracking.Line{{Type: "member.cut", Text: text}}}
 	status := statusFor(api.Status{Status: "failed", FinalState: &text, Waiting: wait, ProgramPath: text,
-		Run: &api.StatusRun{Reason: &reason, Message: text}, Transcript: api.StatusTranscript{Lines: log},
+		Run: &api.StatusRun{Reason: &reason, Message: text, Cut: cut}, Transcript: api.StatusTranscript{Lines: log},
 		Feed: &api.StatusFeed{Source: text, Problem: wait, Waiting: wait, Download: &api.FeedDownload{Failed: wait}},
 		Members: []api.StatusMember{{ID: "m1", Message: &text, Behind: text, Silent: text, Bake: &api.StatusBake{Alarm: text},
 			Data: &api.StatusData{Path: text, Outcome: "replaced", Text: text, Rest: text, Copies: files, Aside: files}}}})
@@ -45,8 +46,8 @@ func TestReadOnlyCallersSeeNoErrorText(t *testing.T) {
 		"the new binary is not ready": situation.Document{Status: status, Situation: situation.Of(status, time.Now())},
 		"was rolled back":             failed,
 		"is not ready":                working,
-		"PutBack": edited([]tracking.Ending{{Reason: reason, Text: text, Data: tracking.DataOutcome{Text: text, Rest: text}}},
-			endingFor),
+		"PutBack": edited([]tracking.Ending{{Reason: reason, Text: text, Data: tracking.DataOutcome{Text: text, Rest: text},
+			Cut: cut}}, endingFor),
 		"its log":   refused(errors.New(text)),
 		"no record": refused(&api.Refusal{Kind: api.Unavailable, Message: "no record", Err: errors.New("user=SECRET")}),
 		"Not ready": refused(&api.Refusal{Kind: api.NotReady, Message: text, Remedy: text,

@@ -743,6 +743,7 @@ components:
         cancelled_by: { type: string }
         cancel_note: { $ref: "#/components/schemas/Note" }
         analysis: { $ref: "#/components/schemas/Analysis" }
+        cut: { $ref: "#/components/schemas/CutWork" }
         data:
           type: object
           description: What became of the data of a member that went back; of several, the one that needs most attention
@@ -1242,6 +1243,7 @@ components:
             cut: { type: integer }
             retired: { type: integer }
         program_path: { type: string }
+        stop_timeout_ns: { type: integer, format: int64, description: "StopTimeout of the member asked, if raised" }
         max_archive: { type: integer, format: int64, description: "most bytes of an archive that the member asked takes" }
         feed: { $ref: "#/components/schemas/Feed" }
         waves: { $ref: "#/components/schemas/Waves" }
@@ -1294,6 +1296,7 @@ components:
         failed_check: { type: string }
         message: { type: string, description: Why it has failed }
         restore_data: { type: boolean }
+        cut: { $ref: "#/components/schemas/CutWork" }
         committed_at: { $ref: "#/components/schemas/TimeOrNull" }
         committed_by: { type: string }
         goes_back:
@@ -1317,6 +1320,14 @@ components:
         until: { $ref: "#/components/schemas/Time" }
         until_owner: { type: string }
         do: { type: string }
+    CutWork:
+      type: object
+      description: The transcript lines about requests, connections and jobs that restarts have aborted
+      required: [run, total, lines]
+      properties:
+        run: { type: string }
+        total: { type: integer, description: Number of such lines }
+        lines: { type: array, description: The first eight, items: { $ref: "#/components/schemas/Line" } }
     Line:
       type: object
       required: [seq, at, type, text]

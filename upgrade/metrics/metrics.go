@@ -235,7 +235,8 @@ func unhealthy(r tracking.Run, t tracking.Turn) bool {
 	if r.Waiting != nil && r.Waiting.Member == t.Member {
 		w = r.Waiting
 	}
-	return (t.State == tracking.Restarting || t.State == tracking.Rejoining) && (w == nil || w.Reason != reasons.Soaking)
+	return (t.State == tracking.Restarting || t.State == tracking.Rejoining) &&
+		(w == nil || w.Reason != reasons.Soaking && w.Reason != reasons.Stopping)
 }
 
 // printable replaces what does not print as itself. Prometheus refuses a whole scrape for bytes that are not UTF-8, and

@@ -41,6 +41,9 @@ func summary(e upgrade.Ending) string {
 	if text += " " + e.Text; e.CancelNote.Reason != "" {
 		text += " Cancelled because: " + e.CancelNote.Reason
 	}
+	if e.Cut != nil {
+		text = strings.TrimSuffix(text, ".") + ". Work was cut on " + situation.CutText(e.Cut) + "."
+	}
 	return withEvidence(text, e.Analysis)
 }
 

@@ -124,3 +124,11 @@ func TestAnswerDoesNotGiveTheAddressAway(t *testing.T) {
 		}
 	}
 }
+
+func TestCutWorkIsInTheText(t *testing.T) {
+	e := ending()
+	e.Cut = &tracking.CutWork{Total: 3, Lines: []tracking.Line{{Member: "m2", Text: "the stop failed"}}}
+	if got := summary(e); !strings.HasSuffix(got, ". Work was cut on m2: the stop failed. And 2 more.") {
+		t.Error(got)
+	}
+}

@@ -57,6 +57,11 @@ func TestSilentLines(t *testing.T) {
 	if got := screen.SilentLines(v, works, time.Minute); !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
+	slow := works
+	slow.StopTimeout = 10 * time.Minute
+	if screen.SilentLines(v, slow, 10*time.Minute) != nil || screen.SilentLines(v, slow, 11*time.Minute) == nil {
+		t.Error("want put-back to be advised only after StopTimeout")
+	}
 	if got := screen.SilentLines(v, works, time.Second); got != nil {
 		t.Errorf("after a second: %q", got)
 	}

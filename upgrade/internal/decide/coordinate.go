@@ -111,7 +111,7 @@ func (v View) justBack(t tracking.Turn) time.Duration {
 // nil if it does, or has been away for a moment only, as while it restarts, or
 // if the grant can be taken back.
 func (v View) missing(t tracking.Turn) *tracking.Waiting {
-	if t.State == tracking.Granted || v.evidence(t) || v.asks(t) || !v.silent(t) {
+	if t.State == tracking.Granted || v.evidence(t) || v.asks(t) || v.stopping(t) || !v.silent(t) {
 		return nil
 	}
 	return &tracking.Waiting{

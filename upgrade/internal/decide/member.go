@@ -119,6 +119,10 @@ const LinePutBack = "member.put-back"
 // LineWarning is the type of a line that the result of a run repeats.
 const LineWarning = "member.warning"
 
+// LineCut is the type of a line about work that a restart has aborted. The result of the run, its status, its entry in
+// the history and the Ended hook repeat it: see tracking.CutWork.
+const LineCut = "member.cut"
+
 // ownWord is what the local member knows of the end of its turn t and nobody else
 // does: its program was put back, cannot be, or could not be restarted.
 func (v View) ownWord(t tracking.Turn) Step {
@@ -165,7 +169,7 @@ func (v View) turn(t tracking.Turn) Step {
 	case tracking.Claimed, tracking.Prepared, tracking.Restarting:
 		if target {
 			return v.TurnStep(v.Self, tracking.Rejoining, "rejoining, runs "+v.TargetVersion(v.Self), func(n *tracking.Turn) {
-				n.NewBoot, n.Asked, n.Answer, n.Left, n.Back = v.Boot, "", "", t.Since, v.Now
+				n.NewBoot, n.Asked, n.Answer, n.Left, n.Back = v.Boot, "", "", cmp.Or(t.Left, t.Since), v.Now
 			})
 		}
 	}
@@ -287,7 +291,7 @@ func (v View) Again(t tracking.Turn, why string) Step {
 		return v.FailTurn(t, reasons.RestartFailed, fmt.Sprintf("%s, %d times", why, t.Attempt))
 	}
 	return v.TurnStep(v.Self, tracking.Claimed, why+"; retrying", func(n *tracking.Turn) {
-		n.OldBoot, n.Asked, n.Answer = v.Boot, "", ""
+		n.OldBoot, n.Asked, n.Answer, n.Left = v.Boot, "", "", time.Time{}
 		n.Attempt++
 	})
 }

@@ -40,7 +40,7 @@ func (v View) StatusRun() *api.StatusRun {
 		Archive: r.Archive.Digest, ArchiveSize: r.Archive.Size, SignedBy: append([]string{}, r.Archive.SignedBy...),
 		Unsigned: r.Archive.Unsigned, Expires: someTime(r.Archive.Expires), Overrides: append([]string{}, r.Overrides...), StartedBy: r.By,
 		AllowOutage: r.Rules.AllowOutage, Forgotten: append([]string{}, r.Forgotten...), RetryOf: Some(r.RetryOf),
-		RollbackOf: Some(r.RollbackOf), Note: r.Note(), RestoreData: r.Rules.RestoreData,
+		RollbackOf: Some(r.RollbackOf), Note: r.Note(), RestoreData: r.Rules.RestoreData, Cut: r.CutWork(),
 		StartedAt: someTime(r.Started), FinishedAt: someTime(r.Ended),
 		Reason: Some(r.Reason), FailedMember: Some(r.FailedMember), BackTo: Some(v.PossibleRollback().To),
 	}
@@ -167,7 +167,8 @@ func putBackThen(from string) string {
 // the new one is well by then; zero if that is not known, or was put off.
 func (v View) putsBack(t tracking.Turn) time.Time {
 	leaves := t.State == tracking.Prepared && t.Asked != "" && v.Alone() // nobody sees it go
-	if !leaves && !restarts(t) || v.tooOld(t.From) || v.irreversible(t.Member) && v.runs(t.Member) != t.From {
+	if !leaves && !restarts(t) || v.stopping(t) || v.tooOld(t.From) ||
+		v.irreversible(t.Member) && v.runs(t.Member) != t.From {
 		return time.Time{}
 	}
 	if at := v.startEnds(t); at.After(v.Now) {

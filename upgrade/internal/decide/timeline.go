@@ -1,6 +1,7 @@
 package decide
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/leaderlast/leaderlast/tracking"
@@ -16,7 +17,7 @@ func (v View) statusTurn(id string) *api.StatusTurn {
 		s := &api.StatusTurn{Began: t.Began, Left: t.Left, Back: t.Back}
 		switch t.State {
 		case tracking.Restarting:
-			s.Left, s.Back = t.Since, time.Time{}
+			s.Left, s.Back = cmp.Or(t.Left, t.Since), time.Time{}
 		case tracking.TurnFailed:
 			if logged := v.loggedTurn(id); logged != nil {
 				return logged
@@ -52,7 +53,7 @@ func (v View) loggedTurn(id string) (s *api.StatusTurn) {
 			s.Back, s.Ended = l.At, l.At
 		case l.Type == "member.discarded":
 			s = nil
-		case l.Type != "member.data" && l.Type != "member.note" && l.Type != LineWarning:
+		case l.Type != "member.data" && l.Type != "member.note" && l.Type != LineWarning && l.Type != LineCut:
 			s.Ended = l.At
 		}
 	}

@@ -1,6 +1,11 @@
 package decide
 
-import "github.com/leaderlast/leaderlast/tracking"
+import (
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+)
 
 // waitOf returns what the run waits for because of member; nil if nothing.
 func (v View) waitOf(member string) *tracking.Waiting {
@@ -42,4 +47,13 @@ func (v View) waiting(w *tracking.Waiting) Step {
 		r.Waiting = w
 	}
 	return commit(r)
+}
+
+// StopRenewal is how often a member that waits for its own Stop repeats that in its turn. Each time it also sets
+// Turn.Since, so that leaders and commands of every version measure its restart from the end of Stop.
+const StopRenewal = 5 * time.Second
+
+// stopping reports whether the member of t has recently reported that it waits for its Stop.
+func (v View) stopping(t tracking.Turn) bool {
+	return t.Waiting != nil && t.Waiting.Reason == reasons.Stopping && v.Local.Stands[t.Member] < 3*StopRenewal
 }

@@ -76,6 +76,12 @@ func (s *Notices) Send(ctx context.Context, n api.Notice) bool {
 	return false
 }
 
+// Deliver repeats Send until n is done with, or ctx is done.
+func (s *Notices) Deliver(ctx context.Context, n api.Notice) {
+	for !s.Send(ctx, n) && wait.For(ctx, minBackoff) == nil {
+	}
+}
+
 // WatchLocal notifies of waits that this member cannot write to the record, until ctx is done.
 func (s *Notices) WatchLocal(ctx context.Context, current func() (tracking.Run, *tracking.Waiting)) {
 	for sent := (time.Time{}); s.Hook != nil && wait.For(ctx, stuckAfter/4) == nil; {

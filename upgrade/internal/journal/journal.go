@@ -97,6 +97,8 @@ type Journal struct {
 
 	Setback Setback `json:"setback,omitzero"`
 
+	Cuts []Cut `json:"cuts,omitempty"` // that the next process has to write to the record
+
 	Signers []SignedProgram `json:"signers,omitempty"` // that were installed here, the latest last
 
 	Ended []string `json:"ended,omitempty"` // IDs of the runs whose end was seen here, the latest last
@@ -108,6 +110,12 @@ type Journal struct {
 	// Broken is why the journal could not be read at the start. It is not written
 	// over then: what it knows of trust would be lost without a word.
 	Broken error `json:"-"`
+}
+
+// A Cut describes work that a restart has aborted.
+type Cut struct {
+	Run  string `json:"run"`
+	Text string `json:"text"`
 }
 
 // A FailedProgram is one that was no good on this machine.
@@ -204,7 +212,7 @@ func (j *Journal) Accept() {
 func (j Journal) Closed() Journal {
 	n := Journal{Kept: j.Target(), Tell: j.Tell, Floor: j.Floor, Signed: j.Signed, Failed: j.Failed, Signers: j.Signers,
 		Ended: j.Ended, Commit: j.Commit, Bake: j.Bake, Analysis: j.Analysis, Fleet: j.Fleet, Setback: j.Setback,
-		Companions: j.Companions, Broken: j.Broken}
+		Companions: j.Companions, Cuts: j.Cuts, Broken: j.Broken}
 	if g := cmp.Or(j.Guard, j.LastGuard); g != nil {
 		last := *g
 		last.Args = nil // they may hold a password

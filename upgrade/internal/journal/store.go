@@ -3,6 +3,7 @@ package journal
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/leaderlast/leaderlast/internal/durable"
@@ -49,6 +50,18 @@ func (s *Store) Seal(change func(*Journal)) error {
 	err := s.write(change)
 	s.sealed = s.sealed || err == nil
 	return err
+}
+
+// NoteCut is Note for work that a restart has cut, unless text is empty. It also works after Seal, since an automatic
+// rollback stops the application after that. The caller logs the cause, so a failure to write is ignored.
+func (s *Store) NoteCut(text string) {
+	if text == "" {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.j.Cuts = append(slices.Clip(s.j.Cuts), Cut{Run: s.j.Run, Text: text})
+	_ = s.save(s.j)
 }
 
 // Now returns the journal as this process knows it.

@@ -56,7 +56,9 @@ function drawHistory() {
       make('time', { dateTime: e.ended_at, textContent: clock(e.ended_at) }),
       text('p', sentence(e.result + took + (e.by ? ', started by ' + byWhom(e.by, e.note) : '')), 'dim'),
       e.cancelled_by ? text('p', 'Cancelled by ' + byWhom(e.cancelled_by, e.cancel_note) + '.')
-        : e.result !== 'finished' && text('p', sentence(e.text)))
+        : e.result !== 'finished' && text('p', sentence(e.text)),
+      e.cut && text('p', 'Work was cut on ' + [...new Set(e.cut.lines.map(l => l.member))].join(', ')
+        + (e.cut.total > e.cut.lines.length ? ' and others.' : '.')))
   }
   show($('history'), [runs, new Date().toDateString()], () => [runs?.length ? make('ol', { tabIndex: 0 }, ...runs.map(entry))
     : text('p', runs ? 'No run has ended yet.' : 'The history is not available.', 'dim')])

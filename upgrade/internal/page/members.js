@@ -6,6 +6,7 @@ let picked = '' // the member whose cell was clicked last
 function stateOf(m) {
   const s = status
   if (late(m)) return ['no response for ' + span(silentFor(m)), 'waits']
+  if (m.reason === 'Stopping') return ['waits for its stop', 'calm']
   if (away(m)) return ['restarting', 'calm']
   if (!answers(m) && !excluded(m) && !leaves(m)) return ['✕ no response' + (silentFor(m) ? ' for ' + span(silentFor(m)) : ''), 'bad']
   if (unready(m)) return ['on trial, and not healthy', 'waits']

@@ -117,7 +117,7 @@ func (r *Record) logChange(old, next tracking.Run) {
 		switch l.Type {
 		case "run.failed", "fleet.halted", "member.failed", "member.tolerated", decide.LinePutBack:
 			log = r.c.Log.Error
-		case decide.LineWarning:
+		case decide.LineWarning, decide.LineCut:
 			log = r.c.Log.Warn
 		}
 		log(l.Type, "run", next.ID, "seq", l.Seq, "member", l.Member, "text", l.Text)

@@ -21,6 +21,7 @@ const (
 	TopicFeed    = "feed"
 	TopicData    = "data"
 	TopicCanary  = "canary"
+	TopicCut     = "cut"
 )
 
 // maxCacheAge is how long a cache may hold the feed without a warning: the default time between two polls.
@@ -38,6 +39,13 @@ func (m *moment) findings() (all []Finding) {
 	all = slices.Concat(all, []Finding{m.runFinding()}, m.memberFindings(), m.canaryFindings())
 	if w := m.Waiting; w != nil && !Working(m.Status) {
 		add(TopicRun, Warning, "Upgrades are blocked, and need manual intervention", w.Message)
+	}
+	if m.Run != nil && m.Run.Cut != nil && m.Run.CommittedAt == nil {
+		c := *m.Run.Cut
+		if Large(m.Status) { // the history has more
+			c.Lines = c.Lines[:min(len(c.Lines), 1)]
+		}
+		add(TopicCut, Warning, "Work was cut", CutText(&c))
 	}
 	if why := m.unusableArchive(); why != "" && !Idle(m.Status) && !Finished(m.Status) && !Working(m.Status) {
 		add(TopicRelease, Warning, "The archive of "+m.Run.To+" can no longer be installed", why)
@@ -69,6 +77,18 @@ func (m *moment) findings() (all []Finding) {
 		add(TopicRelease, Warning, "Check the staged release before you start it", d.Warning)
 	}
 	return all
+}
+
+// CutText lists the work that was cut, in one line.
+func CutText(c *tracking.CutWork) string {
+	var parts []string
+	for _, l := range c.Lines {
+		parts = append(parts, l.Member+": "+l.Text)
+	}
+	if more := c.Total - len(c.Lines); more > 0 {
+		parts = append(parts, fmt.Sprintf("And %d more", more))
+	}
+	return strings.Join(parts, ". ")
 }
 
 // FeedBlocked returns the wait of a feed if it cannot end without a person; nil otherwise.

@@ -72,6 +72,7 @@ var Table = sync.OnceValue(func() map[string]Reason {
 		reasons.Soaking:        wait(Routine, "healthy, and has to stay healthy", ""),
 		reasons.LeaderGoesLast: wait(Routine, "the leader restarts last", ""),
 		reasons.OtherInFlight:  wait(Routine, "another member is being upgraded", ""),
+		reasons.Stopping:       wait(Routine, "waits for its stop", ""),
 		reasons.OtherZone:      wait(Routine, "another zone is being upgraded", ""),
 
 		reasons.NotBackYet:        wait(Bounded, "restarting", ""),

@@ -88,6 +88,17 @@ type moment struct {
 // MinStartTime is how long a member may take to restart before it is overdue, unless others were slow too.
 const MinStartTime = 15 * time.Second
 
+// StopTime returns how long the member asked may spend in its Stop, if contact is lost after s. A member that has
+// responded during its Stop is taken to do so until the end of it.
+func StopTime(s api.Status) time.Duration {
+	if slices.ContainsFunc(s.Members, func(m api.StatusMember) bool {
+		return m.ID == s.ObservedBy && (value(m.Reason) == reasons.Stopping || m.NewBoot)
+	}) {
+		return 0
+	}
+	return s.StopTimeout
+}
+
 func at(s api.Status, now time.Time) *moment {
 	m := &moment{Status: s, now: now, startTime: MinStartTime}
 	for _, member := range s.Members {
@@ -103,7 +114,7 @@ func Of(s api.Status, now time.Time) Situation { return OfMember(s, now, "") }
 // OfMember is Of without the troubles of members other than id. If id is empty, it is Of.
 func OfMember(s api.Status, now time.Time, id string) Situation {
 	m := at(s, now)
-	sit := Situation{Serving: CountServing(s), Left: m.timeLeft(), Start: m.startTime, Next: m.steps()}
+	sit := Situation{Serving: CountServing(s), Left: m.timeLeft(), Start: m.startTime + StopTime(s), Next: m.steps()}
 	outage := m.unavailable(sit.Serving)
 	m.troubles = slices.DeleteFunc(m.troubles, func(t Trouble) bool { return id != "" && t.Member.ID != id })
 	part := *m

@@ -11,11 +11,10 @@ import (
 	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
 )
 
 const (
-	lineCut = "member.cut" // the type of the transcript lines of this file
-
 	undoTimeout    = 5 * time.Second
 	installMargin  = 3 * time.Second // of the lease, for what follows the deadline of Stop
 	restartTimeout = 2 * time.Minute // longer than restart.Command waits
@@ -80,20 +79,37 @@ func (t *Turn) forceRestart() {
 // method passes counts on, and an earlier version does not report them.
 func (t *Turn) announceCut(ctx context.Context, v decide.View) {
 	if text := t.currentRequest().overdue; text != "" {
-		t.addLine(ctx, v, lineCut, text)
+		t.addLine(ctx, v, decide.LineCut, text)
 	}
 }
 
-// noteCut adds to r what the restart has cut, if r is the step with which this member returns from a rollback.
-func (t *Turn) noteCut(v decide.View, r *tracking.Run) {
-	was, is, last := v.Run.Turn(t.Self), r.Turn(t.Self), t.c.App.Restart.Last
-	if last == nil || was == nil || is == nil || was.State == is.State || was.OldBoot == "" || was.OldBoot == v.Boot {
-		return
+// stopCut describes the work that a Stop has cut, which began at began with limit and returned err; "" if none.
+func (a *App) stopCut(began time.Time, limit time.Duration, err error) string {
+	switch late := time.Since(began) >= limit; {
+	case late && limit < a.StopTimeout:
+		return fmt.Sprintf("the stop was cut off after %v: RestartLease limits it in a rollback", limit.Round(time.Second))
+	case late:
+		return fmt.Sprintf("the stop did not finish within StopTimeout (%v); unfinished work was cut", limit)
+	case err != nil:
+		return fmt.Sprintf("the stop failed, so work may have been cut: %.300s", err.Error())
 	}
-	rolledBack := is.State == tracking.Rejoining && r.Kind == tracking.KindRollback ||
-		is.State == tracking.TurnFailed && v.Local.PutBack != ""
-	if c := last(); rolledBack && c.Cut+c.Hijacked > 0 {
-		r.Add(v.Now, t.Self, lineCut, fmt.Sprintf("the restart closed %s: %d with an HTTP request in flight",
-			humanize.Count(c.Cut+c.Hijacked, "connection", "connections"), c.Cut))
+	return ""
+}
+
+// ReportCuts writes to the record what the restart that began this process has cut. The loop calls it before each
+// step, so the lines precede the end of the turn.
+func (t *Turn) ReportCuts(ctx context.Context) {
+	if last := t.c.App.Restart.Last; !t.cutsCounted && last != nil && t.journal().Run != "" {
+		if c := last(); c.Cut+c.Hijacked > 0 {
+			t.Started.Ledger.NoteCut(fmt.Sprintf("the restart closed %s: %d with an HTTP request in flight",
+				humanize.Count(c.Cut+c.Hijacked, "connection", "connections"), c.Cut))
+		}
+	}
+	t.cutsCounted = true
+	for _, c := range t.journal().Cuts {
+		if !t.addLine(ctx, decide.View{Run: tracking.Run{ID: c.Run}}, decide.LineCut, c.Text) {
+			return
+		}
+		t.abort(func(j *journal.Journal) { j.Cuts = j.Cuts[min(1, len(j.Cuts)):] })
 	}
 }

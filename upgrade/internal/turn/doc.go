@@ -37,6 +37,11 @@
 // or Stop that fails or hangs does not prevent the restart. A check of the data that hangs does. The gates and the
 // lease apply as in an upgrade.
 //
+// # Work that was cut
+//
+// Stop may close the record, so its failure is written to the journal, and the next process adds the decide.LineCut.
+// A released binary drops that entry. While Stop lasts, the member repeats the wait Stopping in its turn.
+//
 // # What clients wait for
 //
 // Clients wait from the last answer of the old program to the first one of the new. In between, a server that is alone

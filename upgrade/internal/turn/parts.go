@@ -8,9 +8,11 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/binaries"
 	"github.com/leaderlast/leaderlast/upgrade/internal/canary"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/events"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/health"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
@@ -42,6 +44,7 @@ type Parts struct {
 	Data     *Data // may be nil
 	Output   *output.Last
 	Canary   *canary.Analyzer
+	Notices  *events.Notices
 
 	NextUpgrade *nextupgrade.Check
 }
@@ -61,18 +64,23 @@ func (p *Parts) editJournal(edit func(*journal.Journal)) error { return p.Starte
 // lineTimeout is for a line of the transcript, while clients may wait.
 const lineTimeout = 2 * time.Second
 
-// addLine writes a line to the transcript outside a step. A failure is only logged.
-func (p *Parts) addLine(ctx context.Context, v decide.View, kind, text string) {
-	ctx, cancel := wait.Within(ctx, lineTimeout)
+// addLine writes a line to the transcript of v.Run outside a step, and reports whether it could. A failure is only
+// logged. The run may have ended: a decide.LineCut then reaches its entry in the history, even after later runs.
+// If the run is on no record, as that of a Solo, such a line goes to the Notify hook.
+func (p *Parts) addLine(ctx context.Context, v decide.View, kind, text string) bool {
+	limited, cancel := wait.Within(ctx, lineTimeout)
 	defer cancel()
-	reread := func(ctx context.Context) (decide.View, error) { return p.Record.Reread(ctx, v) }
-	if err := p.Record.Update(ctx, reread, func(v decide.View) (*tracking.Run, error) {
-		r := v.Draft()
-		r.Add(v.Now, p.Self, kind, text)
-		return &r, nil
-	}); err != nil {
+	found, err := p.Record.EditRun(limited, v.Run.ID, func(r *tracking.Run) bool {
+		r.Add(time.Now().UTC(), p.Self, kind, text)
+		return true
+	})
+	if err != nil {
 		p.Log.Warn("cannot write to the transcript", "text", text, "error", err)
+	} else if !found && kind == decide.LineCut {
+		go p.Notices.Deliver(ctx, api.Notice{ID: events.NoticeID(p.Self, v.Run.ID, text), Type: kind,
+			Version: p.Started.Identity.Version, Text: p.Self + ": " + text})
 	}
+	return err == nil
 }
 
 // An App is how the application is drained, stopped and restarted: see upgrade.Config.

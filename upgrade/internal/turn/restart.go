@@ -1,6 +1,7 @@
 package turn
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,8 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/durable"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
@@ -98,7 +101,7 @@ func (t *Turn) restartWatched(ctx context.Context, v decide.View, next durable.I
 		t.updateBaseline(v)
 		var stopErr error
 		if stopped = t.c.App.Stop != nil && !overlaps; stopped {
-			stopErr = t.stop(ctx)
+			stopErr = t.stop(ctx, v)
 		}
 		err = t.checkData(ctx, v, stopErr)
 	}
@@ -172,19 +175,43 @@ func (t *Turn) advance(ctx context.Context) (rest *swap.HalfCommit, err error) {
 	return rest, err
 }
 
-func (t *Turn) stop(ctx context.Context) (err error) {
-	app := &t.c.App
+func (t *Turn) stop(ctx context.Context, v decide.View) (err error) {
+	app, began, limit := &t.c.App, time.Now(), t.c.App.StopTimeout
 	ctx, cancel := context.WithTimeoutCause(ctx, app.StopTimeout, fmt.Errorf("not done within %v", app.StopTimeout))
 	defer cancel()
+	go t.announceStop(ctx, v)
 	if cutoff.InRollback(ctx) {
-		err = cutoff.Call(ctx, t.stopLimit(), app.stop)
+		limit = t.stopLimit()
+		err = cutoff.Call(ctx, limit, app.stop)
 	} else {
 		err = app.stop(ctx)
 	}
 	if err != nil {
 		t.Log.Warn(stopFailed, "error", err)
 	}
+	t.Started.Ledger.NoteCut(app.stopCut(began, limit, err)) // Stop may have closed the record
 	return err
+}
+
+// announceStop keeps in the turn that this member waits for its Stop, until ctx is done. A quick Stop writes nothing.
+// Failures are ignored: Stop may have closed the record.
+func (t *Turn) announceStop(ctx context.Context, v decide.View) {
+	now := time.Now().UTC()
+	w := &tracking.Waiting{Reason: reasons.Stopping, Member: t.Self, Message: t.Self + " waits for its stop",
+		Since: now, Until: now.Add(t.c.App.StopTimeout), Owner: "StopTimeout", Do: "nothing"}
+	if end := t.currentRequest().sentAt.Add(t.c.RestartLease).UTC(); end.Before(w.Until.Add(-time.Second)) {
+		w.Until, w.Owner = end, "RestartLease, which ends before StopTimeout"
+	}
+	for pause := 2 * time.Second; wait.For(ctx, pause) == nil; pause = decide.StopRenewal {
+		_, _ = t.Record.EditRun(ctx, v.Run.ID, func(r *tracking.Run) bool {
+			own := r.Turn(t.Self)
+			if own == nil || own.State != tracking.Restarting {
+				return false
+			}
+			own.Left, own.Since, own.Waiting, r.Waiting = cmp.Or(own.Left, own.Since), time.Now().UTC(), w, nil
+			return true
+		})
+	}
 }
 
 // undoInstall restores the running binary after the restart has failed with cause. It returns what

@@ -23,6 +23,8 @@ type Shutdown struct {
 	log  Logger
 	life *lifecycle.State
 
+	started *guard.Started // set by Register
+
 	request chan struct{} // closed by the guard
 	parked  chan struct{} // closed by the loop
 	fatal   chan error    // from the guard, if the previous binary cannot be started
@@ -39,6 +41,7 @@ func NewShutdown(app App, life *lifecycle.State, log Logger) *Shutdown {
 // Register makes the guard of started use s. back restores the previous binary with the
 // application's own Replacer; it is nil if there is none.
 func (s *Shutdown) Register(started *guard.Started, back guard.Back) {
+	s.started = started
 	become := s.app.Restart.Become
 	if s.app.Restart.InPlace {
 		become = s.app.Restart.Restart
@@ -100,6 +103,7 @@ func (s *Shutdown) drain(ctx context.Context) (undo func()) {
 	if overdue != "" {
 		s.log.Warn("cannot drain the clients before the restart", "error", overdue)
 	}
+	s.started.Ledger.NoteCut(overdue)
 	return undo
 }
 
@@ -108,7 +112,10 @@ func (s *Shutdown) stop(ctx context.Context) {
 	if s.app.Stop == nil {
 		return
 	}
-	if err := cutoff.Call(ctx, s.app.StopTimeout, s.app.stop); err != nil {
+	began := time.Now()
+	err := cutoff.Call(ctx, s.app.StopTimeout, s.app.stop)
+	if err != nil {
 		s.log.Warn(stopFailed, "error", err)
 	}
+	s.started.Ledger.NoteCut(s.app.stopCut(began, s.app.StopTimeout, err))
 }

@@ -34,6 +34,7 @@ type Turn struct {
 	c Config
 
 	traceRemoved bool // there is no file of package output; only the loop uses this
+	cutsCounted  bool // ReportCuts has read Restart.Last; likewise
 
 	mu         sync.Mutex
 	lastSeen   tracking.Run // by Observe
@@ -80,7 +81,6 @@ func (t *Turn) Observe(v *decide.View) {
 
 // Apply writes the step s, which was decided from v.
 func (t *Turn) Apply(ctx context.Context, v decide.View, s decide.Step) error {
-	t.noteCut(v, &s.Run)
 	t.Data.note(v, &s.Run)
 	return t.Record.Apply(ctx, v, s)
 }

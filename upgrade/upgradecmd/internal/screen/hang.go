@@ -48,7 +48,8 @@ func PutBackOn(v term.View, s api.Status, id string, flags ...string) string {
 // version. There are none unless an upgrade was in progress.
 // The caller must not truncate or wrap the command.
 func SilentLines(v term.View, last api.Status, silent time.Duration) []string {
-	if !situation.Working(last) || silent < situation.MinStartTime || !situation.Reversible(last, silentMemberOf(last)) {
+	if !situation.Working(last) || silent < situation.MinStartTime+situation.StopTime(last) ||
+		!situation.Reversible(last, silentMemberOf(last)) {
 		return nil
 	}
 	who, id := "the server", SilentID(last)
@@ -87,6 +88,8 @@ func absentLines(v term.View, last api.Status, silent time.Duration) []string {
 	text := "No response for " + term.SpanText(silent)
 	if m := silentMemberOf(last); silent < situation.MinStartTime {
 		text += ": the server is restarting"
+	} else if stop := situation.StopTime(last); silent < situation.MinStartTime+stop {
+		text += ": the server may wait for its stop for up to " + term.SpanText(stop)
 	} else if situation.Reversible(last, m) {
 		if text += ". Unless it recovers, the server rolls back to " + term.Clean(last.Run.From); m.PutBackAt != nil {
 			text += " at " + v.Clock(*m.PutBackAt)

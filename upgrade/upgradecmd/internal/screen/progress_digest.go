@@ -38,7 +38,7 @@ func (d *Digest) Line(v term.View, l tracking.Line) (tracking.Line, bool) {
 		return l, true
 	case l.Type == "member.cut":
 		if d.cuts++; d.cuts == maxTroubles+1 {
-			l = tracking.Line{At: l.At, Type: "watching", Text: "further cut requests are not shown; --all shows each"}
+			l = tracking.Line{At: l.At, Type: "watching", Text: "further cut work is not shown; --all shows each"}
 		}
 		return l, d.cuts <= maxTroubles+1
 	case !bad(l):

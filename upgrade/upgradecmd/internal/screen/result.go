@@ -141,8 +141,8 @@ func failedLines(v term.View, s api.Status) []string {
 	return slices.Concat(lines, outputLines(s), Row(v, "now", RunningText(s)))
 }
 
-// HistoryText has two lines for each run, the second for its result. Canary analysis and the note of a cancellation
-// each add one.
+// HistoryText has two lines for each run, the second for its result. Canary analysis, work that was cut and the
+// note of a cancellation each add one.
 func HistoryText(runs []tracking.Ending) []string {
 	if len(runs) == 0 {
 		return []string{"No upgrade has ended yet."}
@@ -159,6 +159,9 @@ func HistoryText(runs []tracking.Ending) []string {
 		lines = append(lines, head, "  "+term.Clean(e.Text))
 		if a := e.Analysis; a != nil {
 			lines = append(lines, "  canary "+verdictText(*a)+": "+situation.Comparison(*a))
+		}
+		if e.Cut != nil {
+			lines = append(lines, "  work was cut on "+term.Clean(situation.CutText(e.Cut)))
 		}
 		if e.CancelNote != (tracking.Note{}) {
 			lines = append(lines, "  cancelled "+notedText(e.CancelledBy, e.CancelNote))

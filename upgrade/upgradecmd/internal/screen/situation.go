@@ -24,7 +24,7 @@ func signed(v term.View, severity situation.Severity, text string) []string {
 func FindingLines(v term.View, sit situation.Situation) (lines []string) {
 	for _, f := range sit.Findings {
 		own := f.Topic == situation.TopicRun || f.Topic == situation.TopicFeed || f.Topic == situation.TopicData
-		if own || v.Brief && len(lines) > 0 {
+		if own || v.Brief && len(lines) > 0 && f.Topic != situation.TopicCut {
 			continue
 		}
 		text, detail := f.Headline+".", strings.TrimSuffix(f.Detail, ".")
