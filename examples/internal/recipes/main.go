@@ -40,6 +40,8 @@ func main() {
 		serveUDP(self, addr)
 	case "tcp":
 		serveTCP(self, addr)
+	case "worker":
+		work(self)
 	}
 	switch flaw {
 	case "crashes":

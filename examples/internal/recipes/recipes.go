@@ -75,6 +75,33 @@ func serveTCP(self *daemon.Server, addr string) {
 	}, func(context.Context) error { return l.Close() })
 }
 
+// A queue has the methods of River's client. It is always in the middle of a job.
+type queue struct{ stopping, stopped chan struct{} }
+
+func (q queue) Start(context.Context) error {
+	go func() {
+		defer close(q.stopped)
+		<-q.stopping
+		pause("finishes its job")
+	}()
+	return nil
+}
+
+func (q queue) Stop(context.Context) error { close(q.stopping); <-q.stopped; return nil }
+func (q queue) Stopped() <-chan struct{}   { return q.stopped }
+
+func work(self *daemon.Server) {
+	client := queue{make(chan struct{}), make(chan struct{})}
+	self.Upgrade.StopTimeout, self.ShutdownTimeout = 5*time.Minute, 5*time.Minute // above the longest job
+	self.Add(func() error {
+		if err := client.Start(context.Background()); err != nil { // cancelling this context would abort the jobs
+			return err
+		}
+		<-client.Stopped() // Start does not block
+		return nil
+	}, client.Stop)
+}
+
 // besideHTTPServer serves UDP beside an HTTP server of package httpserver. Its Stop closes the socket,
 // as the Shutdown of a DNS server does, and the listener of the HTTP server too.
 func besideHTTPServer(addr string) error {

@@ -163,6 +163,16 @@ func TestBusyClient(t *testing.T) {
 	upgraded(0)
 }
 
+// A worker runs until the restart, and finishes its job before its database closes.
+func TestWorker(t *testing.T) {
+	s := start(t, "worker")
+	finish := s.upgradeUntil(good, "1.0.0 finishes its job")
+	if log := s.ServerLog(); strings.Contains(log, "closes its database") || !strings.Contains(log, "restarting into") {
+		s.Fatalf("the worker stopped before the restart, or its database closed during the job")
+	}
+	finish(0)
+}
+
 // At SIGTERM the stops run, and the process ends well. On trial that is no failure: the watcher ends too.
 func TestSIGTERM(t *testing.T) {
 	for _, recipe := range []string{"udp", "framework"} {
@@ -198,7 +208,7 @@ func TestManual(t *testing.T) {
 		t.Fatal(err1, err2)
 	}
 	words := func(s string) string { return strings.Join(strings.Fields(s), " ") }
-	for _, title := range []string{"UDP", "Plain TCP", "Reporting UDP queries"} {
+	for _, title := range []string{"UDP", "Plain TCP", "Workers", "Reporting UDP queries"} {
 		_, code, _ := strings.Cut(string(page), "\n### "+title+"\n")
 		_, code, _ = strings.Cut(code, "```go\n")
 		if code, _, _ = strings.Cut(code, "```"); code == "" || !strings.Contains(words(string(source)), words(code)) {
