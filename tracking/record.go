@@ -238,6 +238,9 @@ type Turn struct {
 	// Canary is set for the first wave, or the first member, if others follow. Its trial lasts until there is evidence.
 	Canary bool `json:"canary,omitempty"`
 
+	// Yields is set by a leader that obeys Report.Busy, so a busy member may give this turn back.
+	Yields bool `json:"yields,omitempty"`
+
 	// Verdict is VerdictFailed if canary analysis has caused the rollback that failed this turn.
 	Verdict string `json:"verdict,omitempty"`
 
@@ -362,12 +365,24 @@ type Report struct {
 	ProgramPath string `json:"program_path,omitempty"`
 
 	Presence Presence `json:"presence,omitzero"` // in a fleet
+	Busy     Busy     `json:"busy,omitzero"`
 
 	// Analysis is that of the last upgrade of this member. It counts only if AnalysisOf is Boot.
 	Analysis   *Analysis `json:"analysis,omitempty"`
 	AnalysisOf string    `json:"analysis_of,omitempty"`
 
 	Extra Extra `json:"-"` // fields of newer releases, kept
+}
+
+// Busy says that the application puts off the restart of a member. It counts only if Boot is that of the Report.
+type Busy struct {
+	Run    string        `json:"run"` // that works, or that has set the target of a fleet
+	Boot   string        `json:"boot"`
+	Reason string        `json:"reason"` // in the words of the application
+	Limit  time.Duration `json:"limit"`  // BusyTimeout of the member
+	Until  time.Time     `json:"until"`  // when that expires, for display
+
+	Extra Extra `json:"-"`
 }
 
 // A Lack says why a member does not hold the release of a run.

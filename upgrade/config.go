@@ -134,6 +134,16 @@ type Config struct {
 	// five seconds, and is never called more than once at a time.
 	Ready func(ctx context.Context) error
 
+	// Busy puts off the upgrade of this member while it returns a reason, such as "a backup is
+	// running". Other members go first, and the status shows the first 200 characters. It is
+	// called when the turn begins, again right before Drain, and every five seconds while it
+	// returns a reason. Work that starts after the last call is left to Drain and Stop.
+	//
+	// The upgrade goes on BusyTimeout after the first reason, or if the operator resumes the
+	// waiting run or skips the check busy. Busy is not called for a rollback, or on a member that
+	// is outdated. It has two seconds; a timeout or a panic counts as not busy.
+	Busy func(ctx context.Context) (reason string)
+
 	// Startable reports whether the server could start again now: whether its settings
 	// would load, and the files that it reads at a start are still there. What stops the new
 	// program at its start stops the previous one too when that is put back. So an error
@@ -193,6 +203,7 @@ type Config struct {
 	RestartLease  time.Duration // for which a granted restart is valid; 30 s if zero, at most MemberTimeout
 	DrainTimeout  time.Duration // for one Drain; 30 s if zero
 	StopTimeout   time.Duration // for Stop; 30 s if zero. More also raises the defaults of the limits above
+	BusyTimeout   time.Duration // for which Busy may put off an upgrade; 1 h if zero
 	ProbeTimeout  time.Duration // for the trial start of a new program; 10 s if zero
 	GraceTime     time.Duration // before a restart without Drain; 2 s if zero
 
@@ -336,6 +347,7 @@ func (c Config) withDefaults() (Config, error) {
 		&c.StageTimeout: 10 * time.Minute, &c.MemberTimeout: time.Hour, &c.MinHealthy: 10 * time.Second,
 		&c.RestartLease: 30 * time.Second, &c.DrainTimeout: 30 * time.Second, &c.StopTimeout: defaultStopTimeout,
 		&c.ProbeTimeout: 10 * time.Second, &c.GraceTime: 2 * time.Second, &c.StartTime: time.Minute,
+		&c.BusyTimeout: time.Hour,
 	} {
 		if *d == 0 {
 			*d = v

@@ -194,16 +194,21 @@ func (o *Orchestrator) step(ctx context.Context, reader *record.Reader) (time.Du
 	return -1, err
 }
 
-// decide returns the next step. Two things are too costly to observe each time, so it asks for them
+// decide returns the next step. Some things are too costly to observe each time, so it asks for them
 // only if the step depends on them, and then decides again.
 func (o *Orchestrator) decide(ctx context.Context, v *decide.View) decide.Step {
+	o.turn.ObserveBusy(v)
 	s := decide.Next(*v)
+	changes := s.Do == decide.ActPrepare || s.Do == decide.ActAsk && !v.Local.Drained
 	// A server that is not ready gets no new binary.
-	if (s.Do == decide.ActPrepare || s.Do == decide.ActAsk && !v.Local.Drained) && !health.Waives(v.Run) && v.Outdated() == "" {
+	if changes && !health.Waives(v.Run) && v.Outdated() == "" {
 		if err := o.health.Ready(ctx); err != nil {
 			v.Local.Unwell = err.Error()
 			s = decide.Next(*v)
 		}
+	}
+	if (changes && v.Local.Unwell == "" || s.Do == decide.ActCatchUp) && o.turn.AskBusy(ctx, v) {
+		s = decide.Next(*v)
 	}
 	// The final result of a run calls no member down that serves.
 	ends := s.Run.Status == tracking.Failed || s.Run.Status == tracking.Finished

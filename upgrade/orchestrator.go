@@ -165,7 +165,7 @@ func New(c Config) (*Orchestrator, error) {
 	o.shutdown = turn.NewShutdown(app, o.life, log)
 	o.turn = turn.New(parts, turn.Config{
 		App: app, Committed: c.Committed, RestartLease: c.RestartLease, GraceTime: c.GraceTime,
-		Checker: o.checker, Trial: o.trial, Shutdown: o.shutdown,
+		Checker: o.checker, Trial: o.trial, Shutdown: o.shutdown, Busy: c.Busy, BusyTimeout: c.BusyTimeout,
 	})
 	o.bake = bake.New(bake.Config{
 		Self: o.self, Started: started, LastRun: func() tracking.Run { return o.snapshot.Load().Run }, Observe: o.observe,

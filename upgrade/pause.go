@@ -7,6 +7,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 )
 
@@ -21,6 +22,9 @@ func (o *Orchestrator) Pause(ctx context.Context, opt PauseOptions) error {
 			r.Analysis.Held = false // this pause outlasts the alarm, and its end overrules nothing
 		}
 		r.Wish, r.PausedBy, r.PausedAt = tracking.Pause, opt.By, v.Now
+		if r.Waiting != nil && r.Waiting.Reason == reasons.MemberBusy {
+			r.Waiting = nil // nobody would update it during the pause
+		}
 		text := "paused" + decide.By(opt.By) + "; no further member is started"
 		if n := len(r.Turns); n == 1 {
 			text += fmt.Sprintf(", %s is in flight and will be completed", r.Turns[0].Member)
@@ -33,7 +37,7 @@ func (o *Orchestrator) Pause(ctx context.Context, opt PauseOptions) error {
 }
 
 // Resume lets a paused run go on. Resuming a run that is not paused succeeds. If canary analysis has paused the run,
-// that is overruled for the rest of the run.
+// that is overruled for the rest of the run. So is Config.Busy, if the run is not paused and waits for a busy member.
 //
 // It also lets a fleet go on that is halted since its record has lost commits. A pause stays then.
 func (o *Orchestrator) Resume(ctx context.Context, opt PauseOptions) error {
@@ -41,7 +45,11 @@ func (o *Orchestrator) Resume(ctx context.Context, opt PauseOptions) error {
 		return err
 	}
 	return o.setDesired(ctx, func(v decide.View, r *tracking.Run) bool {
-		if r.Wish != tracking.Pause {
+		if w := r.WaitsFor(); r.Wish != tracking.Pause && w != nil && w.Reason == reasons.MemberBusy {
+			r.Overrides, r.Waiting = decide.Union(r.Overrides, []string{api.CheckBusy}), nil
+			r.Add(v.Now, "", "run.resumed", "resumed"+decide.By(opt.By)+"; busy members are no longer waited for")
+			return true
+		} else if r.Wish != tracking.Pause {
 			return false
 		}
 		r.Wish, r.PausedBy, r.PausedAt = tracking.Go, "", time.Time{}

@@ -60,6 +60,9 @@ const CheckNextStart = "next-start"
 // CheckCanary is the ID by which canary analysis is skipped. It is not a prerequisite, and has no Check.
 const CheckCanary = "canary-analysis"
 
+// CheckBusy is the ID by which the Busy hook is overruled. Like CheckCanary, it has no Check.
+const CheckBusy = "busy"
+
 // A Check is one prerequisite, judged on one member.
 type Check struct {
 	ID        string    `json:"id"` // kebab-case; never renamed

@@ -1,6 +1,7 @@
 package upgradecmd
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/program"
@@ -53,6 +55,18 @@ func waitScenes() []adviceScene {
 			enter: beginUpgrade},
 		{reason: reasons.OtherInFlight, code: CodeWorking, advice: "status --watch; rollback --now",
 			enter: beginUpgrade},
+		{reason: reasons.Stopping, code: CodeWaiting, advice: "status --watch; rollback --now", enter: beginUpgrade,
+			config: func(_ *drill, _ string, c *upgrade.Config) {
+				c.Stop = func(context.Context) error { time.Sleep(20 * time.Second); return nil }
+			}},
+		{reason: reasons.MemberBusy, on: standalone, code: CodeWaiting, advice: "status --watch; resume; cancel",
+			config: func(_ *drill, _ string, c *upgrade.Config) {
+				c.Busy, c.BusyTimeout = func(context.Context) string { return "a backup" }, time.Minute
+			},
+			enter: func(d *drill) {
+				d.begin("1.1.0")
+				d.until("the wait", func(s api.Status) bool { return s.Waiting != nil })
+			}},
 		{reason: reasons.NotBackYet, code: CodeStalled, advice: "put-back; status --watch",
 			enter: func(d *drill) {
 				d.cluster.StayAway(30 * time.Second)

@@ -23,7 +23,8 @@ The command returns once the pause is recorded. Pausing again has no effect.`)
 func (t *tree) resume() *cobra.Command {
 	cmd := leaf("resume", "Resume a paused upgrade",
 		`Resume a paused upgrade, or a fleet that halted because its database lost
-commits. Otherwise the command has no effect.`)
+commits. If the upgrade waits for a busy member instead, stop waiting for busy
+members. Otherwise the command has no effect.`)
 	cmd.RunE = t.verb(true, runResume)
 	return cmd
 }

@@ -81,6 +81,7 @@ type Local struct {
 	OnTrial      bool                     // the program that runs is neither confirmed nor put back yet
 	Soak         time.Duration            // left until that evidence is no longer Soaking
 	Trial        *Trial                   // how it does, as just observed; nil unless it has lost its turn
+	Busy         tracking.Busy            // as the report has to say it; set only for the loop
 	Analysis     *tracking.Analysis       // the latest result of canary analysis; nil if there is none
 
 	// In a fleet.
@@ -166,6 +167,7 @@ func (v View) next() Step {
 		return v.endRestored()
 	}
 	unreported := v.Local.Irreversible && UnderWay(v.Run) && v.Reports[v.Self].NoWayBack != v.Boot
+	unreported = unreported || v.Reports[v.Self].Busy != v.Local.Busy
 	if member && (v.Reports[v.Self].OnTrial != v.TrialBoot() || unreported || v.analysisUnreported()) {
 		return Step{Do: ActReport} // also once the run was removed: a commit goes by it
 	}

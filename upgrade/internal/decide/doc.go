@@ -36,6 +36,12 @@
 // answers. A member that has asked counts as reachable for RestartLease, because members may talk on the port that
 // Drain closes.
 //
+// # A busy member
+//
+// The application is asked only in its turn. A busy member reports that, gives its turn back, and gets no other until
+// its report changes, so the wait uses up no turn's time. The member's own clock limits it. A turn without Yields is
+// from a released leader: the member keeps it and extends its budget, and the others wait.
+//
 // # After a crash
 //
 // The next process on the machine finds its turn in the record:
@@ -191,6 +197,7 @@
 //	failures.go     the budget of failures
 //	analysis.go     canary analysis: the alarm, the hold, deferred turns
 //	size.go         the limit on members; bounded lists and lines
+//	busy.go         members that put off their turns
 //	waiting.go      where a wait is written
 //	fleet*.go       skipping members; the target; rollback; NoWayBack and its retraction; catching up; fetching
 //	gates.go        the three gates

@@ -112,6 +112,7 @@ func (v View) Permit() error {
 func (v View) catchUp() Step {
 	slots := v.slots()
 	holds, may := slices.Contains(slots, v.Self), v.Local.CanCatchUp && v.MayCatchUp() && v.HeldBack() == ""
+	may = may && v.Local.Busy.Reason == ""
 	switch {
 	case holds && !v.Local.OnTrial && (!may || v.outOfService()):
 		r := v.withoutSlot(v.Self)

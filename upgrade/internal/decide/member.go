@@ -173,6 +173,15 @@ func (v View) turn(t tracking.Turn) Step {
 			})
 		}
 	}
+	if (t.State == tracking.Claimed || t.State == tracking.Prepared) && t.OldBoot == v.Boot && !cancelled {
+		if v.Local.Busy.Reason != "" {
+			return v.putOff(t)
+		} else if v.keptWhileBusy() {
+			return v.TurnStep(v.Self, t.State, "continues its turn", func(n *tracking.Turn) {
+				n.Budget = min(n.Budget, v.Run.Rules.MemberTimeout)
+			})
+		}
+	}
 	switch t.State {
 	case tracking.Claimed:
 		switch {

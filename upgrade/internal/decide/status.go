@@ -120,6 +120,9 @@ func (v View) StatusMember(m cluster.Member) api.StatusMember {
 	case r.Status == tracking.Staged || r.Status == tracking.Working:
 		s.Reason = Some(v.pendingFor(m))
 	}
+	if busy := v.busyWait(id); busy != nil {
+		s.Reason, s.Message, s.Until = Some(busy.Reason), Some(rep.Busy.Reason), someTime(busy.Until)
+	}
 	if w != nil && w.Member == id && s.Reason == nil {
 		s.Reason, s.Message = Some(w.Reason), Some(w.Message)
 	}

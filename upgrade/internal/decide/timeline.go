@@ -51,7 +51,7 @@ func (v View) loggedTurn(id string) (s *api.StatusTurn) {
 				s.Left = s.Ended
 			}
 			s.Back, s.Ended = l.At, l.At
-		case l.Type == "member.discarded":
+		case l.Type == "member.discarded", l.Type == LineBusy:
 			s = nil
 		case l.Type != "member.data" && l.Type != "member.note" && l.Type != LineWarning && l.Type != LineCut:
 			s.Ended = l.At

@@ -117,7 +117,8 @@ func (v View) grantAmong(due []string, later, done, all int) Step {
 			most = 1
 		}
 	}
-	due = v.byZone(v.deferredLast(due))
+	free, busy := v.withoutBusy(due)
+	due, later = v.byZone(v.deferredLast(free)), later+len(due)-len(free)
 	var refused *tracking.Waiting
 	granted, through, lines := false, 0, v.Run.Lines
 	for i, id := range due {
@@ -146,6 +147,8 @@ func (v View) grantAmong(due []string, later, done, all int) Step {
 		return commit(v.Run)
 	case refused != nil:
 		return v.beforeTurn(refused)
+	case busy != nil && len(v.Run.Turns) == 0:
+		return v.waiting(busy)
 	}
 	return Step{}
 }
@@ -184,7 +187,7 @@ func (v View) grantTo(r *tracking.Run, next string, before, all int) {
 	r.Turns = append(r.Turns, tracking.Turn{
 		Member: next, Addr: v.Addr(next), Attempt: 1, State: tracking.Granted, Since: v.Now, Began: v.Now,
 		Budget: v.Plan.Rules.MemberTimeout, Digest: v.checked(next).Target, From: v.Reports[next].Version, Zone: v.Reports[next].Zone,
-		Canary: before+1 < all && v.Run.Kind != tracking.KindRollback && v.isCanary(*r),
+		Canary: before+1 < all && v.Run.Kind != tracking.KindRollback && v.isCanary(*r), Yields: true,
 	})
 	text := fmt.Sprintf("has its turn (%d of %d)", before+1, all)
 	r.LastMember, r.LastAddr, r.LastState = next, v.Addr(next), text

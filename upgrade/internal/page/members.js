@@ -27,8 +27,8 @@ function stateOf(m) {
     case 'skipped': return [m.message || (m.version === s.run?.to ? 'already up to date' : 'skipped'), 'dim']
   }
   if (!working()) return ['unchanged', 'dim']
-  return [{ LeaderGoesLast: 'the leader goes last', Paused: 'paused', CancelPending: 'cancelled' }[m.reason]
-    || 'pending', 'dim']
+  return [{ LeaderGoesLast: 'the leader goes last', Paused: 'paused', CancelPending: 'cancelled',
+    MemberBusy: 'busy' }[m.reason] || 'pending', 'dim']
 }
 
 // phasesOf returns the turn of a member as [phase, from, to], in ms. Its times are of several clocks, so they are put in order.

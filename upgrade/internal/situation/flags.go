@@ -25,7 +25,7 @@ func startCommand(s api.Status, verb string) []string {
 func options(s api.Status, without []string) []string {
 	words := exclusions(s, without)
 	for _, check := range cmp.Or(s.Run, &api.StatusRun{}).Overrides {
-		if check != failedBefore && check != nextUpgrade { // these are about one binary
+		if check != failedBefore && check != nextUpgrade && check != api.CheckBusy { // about one binary, or one moment
 			words = append(words, "--skip-check", check)
 		}
 	}

@@ -104,6 +104,7 @@ func (p *plan) whileWorking() {
 	}
 	p.add(s.Paused != nil && !withdrawn, "continue", "resume")
 	p.add(s.Paused == nil, "watch the progress", "status", "--watch")
+	p.add(waitsFor(s, reasons.MemberBusy) && s.Paused == nil && !Cancelling(s), "stop waiting; may cut work", "resume")
 	p.add(len(stuck) < len(late) && len(p.with(Overdue)) == 0 && !Cancelling(s), cancelFirst, "cancel")
 	if !Working(s) || Cancelling(s) || len(late) > 0 { // the steps below would wait for a late member
 		return
@@ -115,7 +116,7 @@ func (p *plan) whileWorking() {
 	p.add(RollbackCancels(s) && p.rollbackAdvisable(), "cancel and roll back to "+Target(s), RollbackCommand(s)...)
 	blocked := s.Waiting != nil && ReasonOf(s.Waiting.Reason).Wait == Manual
 	// A member that is out of resources may be unable to record a cancellation.
-	p.add((blocked || withdrawn) && !waitsFor(s, reasons.OutOfResources), "stop the "+Kind(s.Run), "cancel")
+	p.add((blocked || withdrawn || waitsFor(s, reasons.MemberBusy)) && !waitsFor(s, reasons.OutOfResources), "stop the "+Kind(s.Run), "cancel")
 }
 
 // recoverMembers adds what members need before a run can start. It returns false if all else has to wait for that.

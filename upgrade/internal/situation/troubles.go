@@ -116,10 +116,17 @@ func (m *moment) judgeService(member *api.StatusMember, add addTrouble) {
 	if member.Bake != nil && member.Bake.Alarm != "" {
 		add(Alarmed, Critical, "raised an alarm in the bake time", member.Bake.Alarm)
 	}
+	busy := value(member.Reason) == reasons.MemberBusy && member.Until != nil
+	if busy && !(waitsFor(s, reasons.MemberBusy) && s.Waiting.Member == member.ID) {
+		t := add(Noted, Info, "is busy", value(member.Message))
+		t.Then, t.Deadline = "Even if it stays busy, its upgrade goes on", *member.Until
+	}
 	if expected := Expected(s, *member); expected != "" {
 		t := add(Drifted, Warning, "runs "+member.Version+", but should run "+expected, "")
 		if s.Fleet != nil && slices.Contains(s.Fleet.CatchingUp, member.ID) {
 			t.Severity, t.Detail = Info, "It is catching up"
+		} else if busy {
+			t.Severity = Info
 		} else if member.Behind != "" {
 			t.Detail = "It has not caught up: " + strings.TrimSuffix(member.Behind, ".")
 		}

@@ -1,9 +1,10 @@
 // Package turn is this member's own part of a run. It writes this machine's journal, and calls the application's hooks
-// Drain, Stop, Readable and Committed. Package decide says when each step is due. There are four main types:
+// Busy, Drain, Stop, Readable and Committed. Package decide says when each step is due. There are four main types:
 //
 //	Checker   check*.go      runs the checks of package precheck here, and probes the new binary
 //	Turn      prepare.go     the journal, and the new binary beside the old one
 //	          drain.go       draining, the request for the restart, and its lease
+//	          busy.go        asking the application whether it puts off the restart
 //	          leadership.go  handing leadership over, and the pauses between the tries
 //	          restart.go     stop, install, restart, in the order that a crash depends on
 //	          cut.go         the limits of these steps in a rollback, and reporting what was cut

@@ -32,7 +32,7 @@ func (t *Turn) Report(ctx context.Context, v decide.View) error {
 		r.ProgramPath = t.Started.Program.Path
 		r.Formats, r.Writes = []int{tracking.Format}, tracking.Format
 		r.Features, r.FeaturesOf = decide.Features(), v.Boot
-		r.Rejoin, r.Lacks = v.Local.Rejoin, v.Local.Lacks
+		r.Rejoin, r.Lacks, r.Busy = v.Local.Rejoin, v.Local.Lacks, v.Local.Busy
 		r.Previous, r.Revoked = t.Binaries.PreviousVersion(), t.Trust.Revoked()
 		switch {
 		case v.Local.Holds != "":

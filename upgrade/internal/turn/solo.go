@@ -21,8 +21,8 @@ type Solo struct {
 }
 
 // Solo does all that a server does which is alone, up to the restart. The next process finds no turn,
-// and so finishes its trial by itself. Solo returns nil only if the server is ending; otherwise it returns
-// why this process still serves. Only the loop calls it, with the view that it has decided from.
+// and so finishes its trial by itself. Solo returns nil only if the server is ending or busy; otherwise it
+// returns why this process still serves. Only the loop calls it, with the view that it has decided from.
 func (t *Turn) Solo(ctx context.Context, shared decide.View, s Solo) error {
 	parts, c := t.Parts, t.c
 	parts.Record, parts.Release = t.Record.Private(), func() archive.Verified { return s.Release }
@@ -47,7 +47,9 @@ func (t *Turn) Solo(ctx context.Context, shared decide.View, s Solo) error {
 		}
 		v.Now, v.Local.Program, v.Local.Holds = time.Now().UTC(), shared.Local.Program, s.Run.Archive.Sums
 		solo.Observe(&v)
-		if step := decide.Next(v); step.Do != decide.ActNothing {
+		if step := decide.Next(v); step.Do == decide.ActAsk && !v.Local.Drained && t.AskBusy(ctx, &shared) {
+			return nil
+		} else if step.Do != decide.ActNothing {
 			err = solo.Do(ctx, v, step)
 		} else if v.Local.Grace > 0 {
 			_ = wait.For(ctx, v.Local.Grace)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
@@ -16,7 +17,9 @@ import (
 // A Config has the settings of a Turn: see upgrade.Config.
 type Config struct {
 	App          App
-	Committed    func(context.Context) error // may be nil
+	Committed    func(context.Context) error  // may be nil
+	Busy         func(context.Context) string // may be nil
+	BusyTimeout  time.Duration
 	RestartLease time.Duration
 	GraceTime    time.Duration
 
@@ -35,6 +38,9 @@ type Turn struct {
 
 	traceRemoved bool // there is no file of package output; only the loop uses this
 	cutsCounted  bool // ReportCuts has read Restart.Last; likewise
+
+	postponed postponement
+	busy      atomic.Pointer[tracking.Busy] // nil unless the application is busy now
 
 	mu         sync.Mutex
 	lastSeen   tracking.Run // by Observe
