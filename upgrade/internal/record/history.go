@@ -96,6 +96,9 @@ func (r *Record) EditRun(ctx context.Context, id string, edit func(*tracking.Run
 			return merge(h, tracking.Ending{ID: id, Cut: past.Cut})
 		})
 	}
+	if errors.Is(err, tracking.ErrDamaged) { // to try again would not help
+		return false, nil
+	}
 	return found, err
 }
 
