@@ -339,7 +339,7 @@ func (c Config) withDefaults() (Config, error) {
 		c.RestartLease = cmp.Or(c.RestartLease, c.StopTimeout+10*time.Second)
 		c.MemberTimeout = cmp.Or(c.MemberTimeout, max(time.Hour, 3*c.StopTimeout))
 		if limit := min(c.RestartLease, c.MemberTimeout); limit <= c.StopTimeout {
-			c.Logger.Warn("StopTimeout exceeds RestartLease or MemberTimeout, a Stop that outlasts those installs nothing",
+			c.Logger.Warn("StopTimeout exceeds RestartLease or MemberTimeout, so a long Stop installs nothing",
 				"stop_timeout", c.StopTimeout, "limit", limit)
 		}
 	}

@@ -18,9 +18,11 @@ func TestStaleBusyReport(t *testing.T) {
 		"hangs":           func(v *View, _ *tracking.Report) { v.Local.Waits[""] = 2 * time.Hour },
 	} {
 		v := View{Self: "b", Run: tracking.Run{ID: "r", Status: tracking.Working},
-			Members: []cluster.Member{{ID: "a", Healthy: true}}, Local: Local{Waits: map[string]time.Duration{"": time.Hour}}}
+			Members: []cluster.Member{{ID: "a", Healthy: true}},
+			Local:   Local{Waits: map[string]time.Duration{"": time.Hour}}}
 		v.Plan.Rules.MemberTimeout = time.Hour
-		r := tracking.Report{Boot: "boot", Busy: tracking.Busy{Run: "r", Boot: "boot", Reason: "a job", Limit: time.Hour}}
+		r := tracking.Report{Boot: "boot",
+			Busy: tracking.Busy{Run: "r", Boot: "boot", Reason: "a job", Limit: time.Hour}}
 		edit(&v, &r)
 		v.Reports = map[string]tracking.Report{"a": r}
 		if _, w := v.withoutBusy([]string{"a"}); (w != nil) != (name == "") {

@@ -114,9 +114,9 @@ func (p *plan) whileWorking() {
 	excludes := slices.Contains(retry, "--forget") // only such a retry can replace a run in progress
 	p.add(len(down) == 0 && waitsFor(s, reasons.QuorumAtRisk) && excludes, "continue", retry...)
 	p.add(RollbackCancels(s) && p.rollbackAdvisable(), "cancel and roll back to "+Target(s), RollbackCommand(s)...)
-	blocked := s.Waiting != nil && ReasonOf(s.Waiting.Reason).Wait == Manual
+	blocked := s.Waiting != nil && ReasonOf(s.Waiting.Reason).Wait == Manual || waitsFor(s, reasons.MemberBusy)
 	// A member that is out of resources may be unable to record a cancellation.
-	p.add((blocked || withdrawn || waitsFor(s, reasons.MemberBusy)) && !waitsFor(s, reasons.OutOfResources), "stop the "+Kind(s.Run), "cancel")
+	p.add((blocked || withdrawn) && !waitsFor(s, reasons.OutOfResources), "stop the "+Kind(s.Run), "cancel")
 }
 
 // recoverMembers adds what members need before a run can start. It returns false if all else has to wait for that.

@@ -54,7 +54,8 @@ func wantBusy(t *testing.T, p func(string) *Proc, at, id string) *tracking.Waiti
 // releasedLeader grants turns as a released binary does, which does not know Turn.Yields.
 type releasedLeader struct{ tracking.Store }
 
-func (s releasedLeader) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
+func (s releasedLeader) Swap(ctx context.Context, key string, old tracking.Revision,
+	value []byte) (tracking.Revision, error) {
 	return s.Store.Swap(ctx, key, old, []byte(strings.ReplaceAll(string(value), `"yields":true`, `"yields":false`)))
 }
 
@@ -148,7 +149,8 @@ func TestBusy(t *testing.T) {
 	})
 	InBubble(t, "released leader", func(t *testing.T) {
 		j := busyOn("m2")
-		f := NewClusterWith(t, func(c *Config) { j.inCluster(c); c.Tracking = releasedLeader{c.Tracking} }, "m1", "m2", "m3")
+		f := NewClusterWith(t, func(c *Config) { j.inCluster(c); c.Tracking = releasedLeader{c.Tracking} },
+			"m1", "m2", "m3")
 		f.Start("m1", StartOptions{})
 		f.Rest()
 		lines := f.Machines["m1"].Run().Lines
@@ -163,7 +165,9 @@ func TestBusy(t *testing.T) {
 		"did not answer": func(t *testing.T) { <-t.Context().Done() },
 	} {
 		InBubble(t, name, func(t *testing.T) {
-			f := NewClusterWith(t, func(c *Config) { c.Busy = func(context.Context) string { hook(t); return "x" } }, "m1")
+			f := NewClusterWith(t, func(c *Config) {
+				c.Busy = func(context.Context) string { hook(t); return "x" }
+			}, "m1")
 			f.Start("m1", StartOptions{})
 			finishes(f, "m1", 20*time.Second)
 			f.TranscriptHas(decide.LineWarning, name)
@@ -186,7 +190,8 @@ func TestBusyInAFleet(t *testing.T) {
 			wantBusy(t, f.At, "a", "b")
 			f.Have("a 1.0.0, b 1.0.0, c 1.1.0, d 1.0.0, e 1.1.0, f 1.1.0")
 			s, _ := f.At("c").Status(f.Ctx)
-			if found := fmt.Sprint(situation.Of(s, s.ObservedAt).Findings); !strings.Contains(found, "d is busy a backup") {
+			found := fmt.Sprint(situation.Of(s, s.ObservedAt).Findings)
+			if !strings.Contains(found, "d is busy a backup") {
 				t.Error(found)
 			}
 			j.Clear()

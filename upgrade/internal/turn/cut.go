@@ -87,7 +87,8 @@ func (t *Turn) announceCut(ctx context.Context, v decide.View) {
 func (a *App) stopCut(began time.Time, limit time.Duration, err error) string {
 	switch late := time.Since(began) >= limit; {
 	case late && limit < a.StopTimeout:
-		return fmt.Sprintf("the stop was cut off after %v: RestartLease limits it in a rollback", limit.Round(time.Second))
+		return fmt.Sprintf("the stop was cut off after %v: RestartLease limits it in a rollback",
+			limit.Round(time.Second))
 	case late:
 		return fmt.Sprintf("the stop did not finish within StopTimeout (%v); unfinished work was cut", limit)
 	case err != nil:
