@@ -19,7 +19,8 @@ type Meter struct {
 	other       *counters
 	unjudged    *counters // health checks, and requests whose status is not visible; only begun is used
 	connections *atomic.Int64
-	tickets     sync.Pool // of *atomic.Uint64, for Request
+	jobs        *atomic.Int64 // calls of Request that are not done
+	tickets     sync.Pool     // of *atomic.Uint64, for Request
 
 	disabled, failedHandshakes, portLost atomic.Bool
 }
@@ -27,6 +28,7 @@ type Meter struct {
 // New returns a Meter without routes.
 func New() *Meter {
 	m := &Meter{epoch: time.Now(), other: new(counters), unjudged: new(counters), connections: new(atomic.Int64)}
+	m.jobs = new(atomic.Int64)
 	m.routes.Store(&map[string]*counters{})
 	m.tickets.New = func() any { return new(atomic.Uint64) }
 	return m
@@ -124,6 +126,9 @@ func (m *Meter) LostPort() {
 	}
 }
 
+// OpenJobs returns how many calls of Request are not done. A disabled Meter has none.
+func (m *Meter) OpenJobs() int { return int(m.jobs.Load()) }
+
 // Request counts a request or job of a protocol other than HTTP. Call done with its error; only the first call counts.
 func (m *Meter) Request(route string) (done func(error)) {
 	if m.off() {
@@ -134,6 +139,7 @@ func (m *Meter) Request(route string) (done func(error)) {
 		return func(error) {}
 	}
 	p := m.begin("", cleanName(route))
+	m.jobs.Add(1)
 	// A flag for "done was called" would be a second allocation. The ticket is reused under its next number.
 	ticket := m.tickets.Get().(*atomic.Uint64)
 	number := ticket.Load()
@@ -142,6 +148,7 @@ func (m *Meter) Request(route string) (done func(error)) {
 			return
 		}
 		p.meter.tickets.Put(ticket)
+		p.meter.jobs.Add(-1)
 		switch {
 		case err == nil:
 			p.end(good)

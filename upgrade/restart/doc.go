@@ -19,7 +19,7 @@
 // There are several ways to restart, each a [Method]:
 //
 //	Sockets.Exec      the process becomes the new program
-//	Sockets.HandOver  the new program starts beside the old one, which then ends
+//	Sockets.HandOver  the new program starts beside the old one, which finishes its work
 //	Exit              the process ends, and its supervisor starts the server again
 //	Command           somebody else restarts the server
 //
@@ -139,5 +139,6 @@
 // and lend_unix.go (a watcher) carry them. inherit.go takes them over, and match.go finds
 // the one that is asked for. policy.go asks whether a supervisor starts the server again: systemd itself, others
 // through supervisor.go, openrc.go and supervisord.go. Package internal/supervisor recognizes their processes.
+// retire_unix.go is the time in which the old process of a hand-over finishes its work.
 // attach.go feeds the request counts, which package internal/traffic keeps.
 package restart

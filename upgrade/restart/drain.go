@@ -185,6 +185,16 @@ func (s *Sockets) await(ctx context.Context, bound time.Time, done func() (bool,
 	}
 }
 
+// poll reports whether done has become true before the end of ctx. Unlike await it is cheap enough to last for hours.
+func poll(ctx context.Context, done func() bool) bool {
+	for pause := lookAgain; !done(); pause = min(2*pause, 250*time.Millisecond) {
+		if pauseFor(ctx, pause) != nil {
+			return false
+		}
+	}
+	return true
+}
+
 func pauseFor(ctx context.Context, d time.Duration) error {
 	select {
 	case <-time.After(d):

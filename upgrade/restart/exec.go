@@ -3,6 +3,8 @@ package restart
 import (
 	"context"
 	"fmt"
+
+	"github.com/leaderlast/leaderlast/internal/cutoff"
 )
 
 // Exec is the Method that replaces the program in place. PID, arguments, working
@@ -61,6 +63,9 @@ func (s *Sockets) account() predecessor {
 func (s *Sockets) begin(ctx context.Context, method string) error {
 	if err := ctx.Err(); err != nil {
 		return fmt.Errorf("restart: %s: %w", method, context.Cause(ctx))
+	}
+	if cutoff.InRollback(ctx) {
+		s.releaseParent(ctx)
 	}
 	if err := s.overlapped(); err != nil {
 		return fmt.Errorf("restart: %s: %w", method, err)

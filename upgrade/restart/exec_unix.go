@@ -19,13 +19,14 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/leaderlast/leaderlast/internal/children"
+	"github.com/leaderlast/leaderlast/internal/cutoff"
 )
 
 func (s *Sockets) checkExec(ctx context.Context, path string) error {
 	if err := s.checkStart(path); err != nil {
 		return fmt.Errorf("restart: exec: %w", err)
 	}
-	if err := s.overlapped(); err != nil {
+	if err := s.overlapped(); err != nil && !cutoff.InRollback(ctx) {
 		return fmt.Errorf("restart: exec: %w", err)
 	}
 	return ctx.Err()

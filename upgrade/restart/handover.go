@@ -15,6 +15,8 @@ const (
 	DefaultLinger         = 2 * time.Minute
 )
 
+const defaultMaxOld = 5
+
 // Until says how far the successor must be before this process lets go.
 type Until int
 
@@ -42,12 +44,20 @@ type HandOverConfig struct {
 	// DefaultConfirmTimeout if 0.
 	ConfirmTimeout time.Duration
 
-	// Linger is how long this process goes on for the clients that it has, once there is
-	// no way back. Each of them is asked to leave with its next answer. New clients go to
-	// the successor, so nobody waits. Requests that are still in flight at the end are
-	// cut and counted. It should be longer than clients stay idle: Go's keep a connection
-	// for 90 s. DefaultLinger if 0.
+	// Linger is how long this process goes on for the sessions and jobs that it has, once there
+	// is no way back. It may be hours: new clients go to the successor, and further restarts
+	// do not wait. HTTP clients are asked to leave with their next answer. Connections that
+	// are open at the end are closed and counted. Stop functions then have
+	// upgrade.Config.StopTimeout more, and at least a minute. DefaultLinger if 0.
+	//
+	// After SIGTERM, in a rollback, and when the engine stops this process, connections have
+	// only Config.DrainBound, and stop functions five seconds more. A SIGTERM under systemd
+	// leaves connections only Config.Quiet, since a restart of the unit waits for this process.
 	Linger time.Duration
+
+	// MaxOld is how many old processes may finish their work at the same time; 5 if 0. Beyond
+	// that the oldest is stopped. It applies only to restarts by an upgrade.Orchestrator.
+	MaxOld int
 
 	// Release lets go of what two processes cannot have at the same time, such as a
 	// locked store. The server is drained before, and clients wait until the successor is
@@ -60,7 +70,7 @@ type HandOverConfig struct {
 	Reacquire func(ctx context.Context) error
 
 	// Stop closes stores and ends child processes, just before this process ends. It has
-	// a minute. Its error is lost with the process.
+	// upgrade.Config.StopTimeout, and at least a minute.
 	Stop func(ctx context.Context) error
 
 	// Trust: the operator vouches that whoever watches this process, other than
@@ -72,13 +82,14 @@ func (c HandOverConfig) withDefaults() HandOverConfig {
 	c.ReadyTimeout = cmp.Or(c.ReadyTimeout, DefaultReadyTimeout)
 	c.ConfirmTimeout = cmp.Or(c.ConfirmTimeout, DefaultConfirmTimeout)
 	c.Linger = cmp.Or(c.Linger, DefaultLinger)
+	c.MaxOld = cmp.Or(c.MaxOld, defaultMaxOld)
 	return c
 }
 
 func (c HandOverConfig) check() error {
 	switch {
-	case c.ReadyTimeout < 0 || c.ConfirmTimeout < 0 || c.Linger < 0:
-		return fmt.Errorf("negative ReadyTimeout, ConfirmTimeout or Linger: %w", os.ErrInvalid)
+	case c.ReadyTimeout < 0 || c.ConfirmTimeout < 0 || c.Linger < 0 || c.MaxOld < 0:
+		return fmt.Errorf("negative ReadyTimeout, ConfirmTimeout, Linger or MaxOld: %w", os.ErrInvalid)
 	case c.Until != UntilConfirmed && c.Until != UntilReady:
 		return fmt.Errorf("no such Until: %d: %w", c.Until, os.ErrInvalid)
 	case (c.Release == nil) != (c.Reacquire == nil):
@@ -111,7 +122,7 @@ func (c HandOverConfig) check() error {
 // example.
 //
 // The error is ErrDraining if another restart is under way, or if the previous program
-// has not ended yet. If this process is killed, the successor goes on alone, and serves
+// can still take over again. If this process is killed, the successor goes on alone, and serves
 // as soon as it is ready.
 //
 // Packet connections and files are open in both processes. What one of them reads from a
@@ -131,7 +142,7 @@ func (s *Sockets) HandOver(c HandOverConfig) Method {
 		Check: func(ctx context.Context, path string) error { return s.checkHandOver(ctx, c.withDefaults(), path) },
 		Warnings: func(ctx context.Context) []error {
 			if c.Release == nil { // there is no drain that could fail
-				return s.warnings(ctx)
+				return append(s.warnings(ctx), s.lockWarnings(ctx)...)
 			}
 			return append(s.warnings(ctx), s.drainWarnings(ctx, false)...)
 		},
@@ -143,6 +154,8 @@ func (s *Sockets) HandOver(c HandOverConfig) Method {
 			pid, _ := nextParent()
 			return pid
 		},
+		Lend:   s.lend, // for the watchdog of a bake time
+		Alone:  alone,
 		Policy: seePolicy,
 		Last:   s.Last,
 

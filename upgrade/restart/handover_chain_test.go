@@ -18,7 +18,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// No second restart begins while one is under way, or while its predecessor lives.
+// No second restart begins while one is under way, or while its predecessor can take over again. One that only
+// lingers is no obstacle.
 func TestHandOverOneAtATime(t *testing.T) {
 	t.Parallel()
 	p := run(t, quick(serverConfig{}), nil)
@@ -35,15 +36,13 @@ func TestHandOverOneAtATime(t *testing.T) {
 	}
 	refused("not confirmed")
 	p.tell("confirm")
-	refused("the first lingers")
-	if pid := answeredBy(t, kept); pid != p.first.PID {
-		t.Errorf("served by %d, want the first, %d", pid, p.first.PID)
-	}
-	kept.Close()
-	p.tell("elder")
+	p.tell("letgo")
 	third := p.handOver()
 	p.tell("confirm")
 	p.tell("elder")
+	if pid := answeredBy(t, kept); pid != p.first.PID {
+		t.Errorf("served by %d, want the first, %d", pid, p.first.PID)
+	}
 	if pid := servedBy(t, p.first.Addr); pid != third.PID || pid == second.PID {
 		t.Errorf("served by %d, want %d", pid, third.PID)
 	}

@@ -197,7 +197,7 @@ func TestWatchedBy(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if m := s.HandOver(HandOverConfig{}); m.Alone != nil || s.Exec().Alone == nil {
-		t.Error("a hand-over is alone, or an exec cannot be")
+	if m := s.HandOver(HandOverConfig{}); m.Alone == nil || s.Exec().Alone == nil {
+		t.Error("a method cannot tell whether a watchdog is needed")
 	}
 }

@@ -3,21 +3,22 @@
 package restart
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/internal/linger"
 	"github.com/leaderlast/leaderlast/internal/startup"
 )
 
 const (
-	// hookBound is what Reacquire and Stop are given: the restart is decided then,
+	// hookBound is what Reacquire is given, and the least for stop functions: the restart is decided then,
 	// whatever has become of its context.
 	hookBound = time.Minute
 	// farewell is ample for the successor to take the last word.
@@ -29,8 +30,8 @@ func (s *Sockets) checkHandOver(ctx context.Context, c HandOverConfig, path stri
 	if err == nil {
 		err = s.checkStart(path)
 	}
-	if err == nil {
-		err = s.overlapped()
+	if err == nil && !cutoff.InRollback(ctx) {
+		err = cmp.Or(c.checkData(ctx), s.overlapped())
 	}
 	if err == nil {
 		e := seeEvidence()
@@ -47,6 +48,18 @@ func (s *Sockets) checkHandOver(ctx context.Context, c HandOverConfig, path stri
 	return nil
 }
 
+// checkData returns an error if both processes would have data open that only one can use.
+func (c HandOverConfig) checkData(ctx context.Context) error {
+	data := linger.From(ctx).Data
+	if data == "" || c.Release != nil {
+		return nil
+	}
+	return fixable{
+		error: fmt.Errorf("the data in %s would be copied and opened while this process writes them: %w", data, errors.ErrUnsupported),
+		text:  "The application should restart by exec, or close its data in HandOverConfig.Release.",
+	}
+}
+
 // A handOver is one under way.
 type handOver struct {
 	s        *Sockets
@@ -57,6 +70,14 @@ type handOver struct {
 	child    *successor
 	released bool
 	unshare  func(restore bool) // ends shareFiles
+	drain    *drain             // until accepting has stopped; nil with Release
+
+	hooks      linger.Hooks
+	unwanted   context.Context // done when this process is to stop within a short bound
+	dismiss    context.CancelCauseFunc
+	urgent     context.Context // done when even that is too long
+	hurry      context.CancelFunc
+	retirement *retirement // nil until it has begun
 }
 
 func (s *Sockets) restartHandOver(ctx context.Context, c HandOverConfig, path string) error {
@@ -67,8 +88,11 @@ func (s *Sockets) restartHandOver(ctx context.Context, c HandOverConfig, path st
 	if err := s.checkHandOver(ctx, c, path); err != nil {
 		return err
 	}
+	if err := c.checkData(ctx); err != nil { // in a rollback, which goes on by exec
+		return fmt.Errorf("restart: hand-over: %w: %w", cutoff.ErrNotReleased, err)
+	}
 	told, _ := sdNotify(reloading())
-	h := &handOver{s: s, c: c, begun: time.Now(), unshare: func(bool) {}}
+	h := &handOver{s: s, c: c, begun: time.Now(), unshare: func(bool) {}, hooks: linger.From(ctx)}
 	err := h.advance(ctx, path)
 	if err == nil {
 		h.leave(ctx)
@@ -88,7 +112,6 @@ func (s *Sockets) restartHandOver(ctx context.Context, c HandOverConfig, path st
 func (h *handOver) advance(ctx context.Context, path string) (err error) {
 	s, c := h.s, h.c
 	var p predecessor
-	var d *drain
 	if c.Release != nil {
 		if h.undo, err = s.drainBefore(ctx, false); err != nil {
 			return err
@@ -101,11 +124,19 @@ func (h *handOver) advance(ctx context.Context, path string) (err error) {
 		p = s.account()
 		h.gates = s.gates()
 	} else {
-		if d, h.gates, err = s.beginDrain(s.stops.attached()); err != nil {
+		if h.drain, h.gates, err = s.beginDrain(s.stops.attached()); err != nil {
 			return err
 		}
 		h.undo = sync.OnceFunc(func() { s.undrain(h.gates) })
 	}
+	unwanted := context.Background()
+	if h.hooks.Begin != nil {
+		if unwanted, err = h.hooks.Begin(); err != nil {
+			return err
+		}
+	}
+	h.unwanted, h.dismiss = context.WithCancelCause(unwanted)
+	h.urgent, h.hurry = context.WithCancel(context.Background())
 	h.unshare = s.shareFiles()
 	if h.child, err = s.spawn(ctx, path, p); err != nil {
 		return err
@@ -113,18 +144,25 @@ func (h *handOver) advance(ctx context.Context, path string) (err error) {
 	if err := h.await(ctx, h.child.ready, false, c.ReadyTimeout, "before it was ready"); err != nil {
 		return err
 	}
-	if c.Release == nil {
-		h.begun = time.Now()
-		s.retired.Store(0)
-		s.lame.Store(true)
-		if err := s.stopAccepting(ctx, d, h.gates); err != nil {
-			return err
-		}
+	if err := h.stopAccepting(ctx); err != nil {
+		return err
 	}
 	if c.Until == UntilReady {
 		return nil
 	}
 	return h.await(ctx, h.child.confirmed, true, c.ConfirmTimeout, "before it was confirmed")
+}
+
+// stopAccepting leaves new clients to the successor, unless this process has stopped accepting before.
+func (h *handOver) stopAccepting(ctx context.Context) error {
+	d := h.drain
+	if d == nil {
+		return nil
+	}
+	h.drain, h.begun = nil, time.Now()
+	h.s.retired.Store(0)
+	h.s.lame.Store(true)
+	return h.s.stopAccepting(ctx, d, h.gates)
 }
 
 // release calls Release. A rollback does not depend on it: the engine restarts by exec after ErrNotReleased.
@@ -144,8 +182,16 @@ func (h *handOver) release(ctx context.Context) error {
 func (h *handOver) await(ctx context.Context, word <-chan struct{}, last bool, limit time.Duration, before string) error {
 	timer := time.NewTimer(limit)
 	defer timer.Stop()
-	c := h.child
+	c, unwanted := h.child, h.unwanted.Done()
+	if h.retirement != nil {
+		unwanted = nil
+	}
 	select {
+	case <-unwanted: // it must not serve any more, but stays to start the server again if the successor fails
+		_ = h.stopAccepting(ctx) // if it fails, accepting ends when the stops close the listeners
+		h.s.keepSockets()
+		h.retire(ctx)
+		return h.await(ctx, word, last, limit, before)
 	case <-word:
 		if last || !isClosed(c.ended) {
 			return nil
@@ -182,6 +228,11 @@ func (h *handOver) back(ctx context.Context, err error) error {
 			err = fmt.Errorf("%w; %w", err, e)
 		}
 	}
+	if h.retirement != nil {
+		h.awaitRetirement()
+		h.unshare(true)
+		return fmt.Errorf("%w; %w: this process has stopped, because %w", err, ErrNotReacquired, context.Cause(h.unwanted))
+	}
 	h.unshare(true)
 	if h.released {
 		if e := cutoff.Call(context.WithoutCancel(ctx), hookBound, h.c.Reacquire); e != nil {
@@ -194,9 +245,11 @@ func (h *handOver) back(ctx context.Context, err error) error {
 	return fmt.Errorf("%w; this process keeps serving", err)
 }
 
-// leave ends this process. The successor is on its own from here on.
+// leave ends this process once it has finished its work. The successor is on its own from here on.
 func (h *handOver) leave(ctx context.Context) {
-	ctx = context.WithoutCancel(ctx)
+	if cutoff.InRollback(ctx) {
+		h.dismiss(errors.New("its version was rolled back"))
+	}
 	h.unshare(false)
 	// One message: after it the next one would be of a process that is not the
 	// main one any more.
@@ -204,71 +257,33 @@ func (h *handOver) leave(ctx context.Context) {
 	if startup.Getenv(watchdogUsec) != "" {
 		word += "\n" + notifyWatchdog // the successor has a whole interval from here
 	}
+	asked := hearEnding()
 	told, _ := sdNotify(word)
+	go func() {
+		<-asked
+		h.dismiss(errors.New("it was asked to stop"))
+		if told { // the server may have crashed, and systemd starts it again only once nothing is left of it
+			h.hurry()
+		}
+	}()
 	startup.Unsetenv(notifySocket) // whatever this process says from now on is refused, and logged
 	for _, g := range h.gates {
 		g.acceptor.Close() // or clients would wait in vain if the successor ended now
 	}
-	if !h.released {
-		linger, cancel := context.WithCancel(ctx)
-		if told {
-			// The service manager starts the server again once nothing is left of it.
-			go func() { <-h.child.ended; cancel() }()
-		}
-		h.s.drainParent(linger, h.c.Linger)
-		cancel()
+	r := h.retire(ctx)
+	if h.hooks.LetGo != nil {
+		h.hooks.LetGo(linger.Terms{Until: r.until, Limit: h.c.MaxOld, Holds: h.holds})
 	}
-	if h.s.stops.attached() {
-		stop, cancel := context.WithTimeout(ctx, hookBound)
-		if err := h.s.runStops(stop); err != nil {
-			h.s.c.Logger.Warn("restart: cannot stop the server after its hand-over", "error", err)
-		}
-		cancel()
-	}
-	r := Report{Waited: time.Since(h.begun)}
-	idle, cut, hosts := h.s.countConns()
-	r.Retired, r.Cut, r.Hijacked = int(h.s.retired.Load())+idle, cut, hosts
-	if h.released {
-		h.s.mu.Lock()
-		r.Waited = h.s.drain.waited
-		h.s.mu.Unlock()
-	}
-	if h.c.Stop != nil {
-		stop, cancel := context.WithTimeout(ctx, hookBound)
-		defer cancel()
-		done := make(chan struct{})
-		go func() {
-			defer close(done)
-			h.c.Stop(stop)
-		}()
-		select {
-		case <-done:
-		case <-stop.Done():
-		}
-	}
-	if b, err := json.Marshal(r); err == nil {
-		h.child.link.SetWriteDeadline(time.Now().Add(farewell))
-		h.child.link.Write(b)
+	h.child.tell([]byte{saysLetGo})
+	h.awaitRetirement()
+	if b, err := json.Marshal(r.report); err == nil {
+		h.child.tell(b)
 	}
 	os.Exit(0)
 }
 
-// drainParent waits until this process, the parent, has no client left but those that its stops will end. Who is
-// idle at the end is frozen, so that no request begins that this process will not answer.
-func (s *Sockets) drainParent(ctx context.Context, linger time.Duration) {
-	s.watched.Store(true)
-	defer s.watched.Store(false)
-	lingers := func(t *track) bool {
-		end, closes := s.graceEnd(t, hosts)
-		return end == 0 || closes || end > s.now()
-	}
-	err := s.await(ctx, time.Now().Add(linger), func() (bool, int64) {
-		return !slices.ContainsFunc(s.connections(), lingers), s.now() + int64(s.c.Quiet)
-	})
-	if errors.Is(err, errBound) {
-		s.await(ctx, time.Now().Add(s.c.Quiet+lastWord), func() (bool, int64) {
-			_, unsettled, _, next := s.settle(false)
-			return unsettled == 0, next
-		})
-	}
+// tell fails only if the successor has ended, or has replaced its program.
+func (c *successor) tell(word []byte) {
+	c.link.SetWriteDeadline(time.Now().Add(farewell))
+	c.link.Write(word)
 }

@@ -224,6 +224,9 @@ func serve(config string) {
 // obey reads commands. Each is answered before the next may be sent: what a
 // reader has buffered dies with its program.
 func obey(s *Sockets, c serverConfig, st *store, answer func(any)) {
+	s.mu.Lock()
+	parent := s.parent
+	s.mu.Unlock()
 	var undo func()
 	self, _ := os.Executable()
 	if p := os.Getenv("RESTART_TEST_SELF"); p != "" {
@@ -271,8 +274,12 @@ func obey(s *Sockets, c serverConfig, st *store, answer func(any)) {
 			st.lost.Store(true)
 		case "confirm":
 			s.Confirm()
-		case "elder": // wait until it has gone
+		case "letgo": // wait until it cannot take over again
 			for s.overlapped() != nil {
+				time.Sleep(time.Millisecond)
+			}
+		case "elder": // wait until it has gone
+			for parent != nil && parent.link.SetWriteDeadline(time.Time{}) == nil { // until the link is closed
 				time.Sleep(time.Millisecond)
 			}
 		case "fds":

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -167,6 +168,20 @@ func (g *gate) resume() {
 	g.acceptor.SetDeadline(g.deadline) // fails only on a closed listener
 	g.opened = time.Now()
 	g.wakeLocked()
+}
+
+// AcceptMeanwhile lets a paused listener accept until end is called, which waits a moment for its connections. It is
+// for the socket of the operator's commands, which answers while the application stops.
+func (g *gate) AcceptMeanwhile() (end func()) {
+	g.resume()
+	return func() {
+		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		defer cancel()
+		_ = g.pause(ctx) // if it fails, the restart may cut a command
+		poll(ctx, func() bool {
+			return !slices.ContainsFunc(g.s.connections(), func(t *track) bool { return t.gate == g })
+		})
+	}
 }
 
 // open lets a gate accept that was shut until the host was ready.

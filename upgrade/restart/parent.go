@@ -1,10 +1,13 @@
 package restart
 
 import (
+	"bufio"
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
 	"os"
+	"time"
 )
 
 // What a successor says over its link, a byte each.
@@ -13,7 +16,11 @@ const (
 	saysConfirmed = 'C'
 )
 
-// A parentProcess is the program before, while it lives on beside this one.
+// saysLetGo is the parent's answer: it will not take over again. Its Report follows when it ends, as JSON, in
+// front of which earlier versions accept this byte as white space.
+const saysLetGo = '\n'
+
+// A parentProcess is the program before, while it can take over again.
 type parentProcess struct {
 	pid   int
 	child bool     // this process is its child
@@ -26,20 +33,34 @@ func (e *parentProcess) tell(word byte) { e.link.Write([]byte{word}) }
 // awaitParent waits until the parent has ended. Its last word, if it has one, is what
 // the hand-over did to clients.
 func (s *Sockets) awaitParent(e *parentProcess) {
-	word, _ := io.ReadAll(e.link) // an error is an end as well
-	e.link.Close()
+	defer e.link.Close()
+	link := bufio.NewReader(e.link)
+	if first, _ := link.Peek(1); len(first) == 1 && first[0] == saysLetGo {
+		s.forgetParent()
+	}
+	word, _ := io.ReadAll(link) // an error is an end as well
 	var r Report
 	said := json.Unmarshal(word, &r) == nil
 	if e.child {
 		introduce(e.pid)
 	}
 
+	defer s.forgetParent()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.parent = nil
 	if c := &s.last.Counts; said {
 		c.Waited, c.Retired, c.Cut, c.Hijacked = r.Waited, r.Retired, r.Cut, r.Hijacked
 	}
+}
+
+// forgetParent makes the sockets this process's alone.
+func (s *Sockets) forgetParent() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.parent == nil {
+		return
+	}
+	s.parent = nil
 	for _, h := range s.held {
 		h.keepFile(false)
 	}
@@ -56,7 +77,16 @@ func (s *Sockets) Confirm() {
 	}
 }
 
-// overlapped says why no restart can begin while the program before lives on.
+// releaseParent keeps a rollback from waiting for the previous process. One of an earlier version does not answer.
+func (s *Sockets) releaseParent(ctx context.Context) {
+	s.Confirm()
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	poll(ctx, func() bool { return s.overlapped() == nil })
+	s.forgetParent()
+}
+
+// overlapped says why no restart can begin while the program before can take over again.
 func (s *Sockets) overlapped() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

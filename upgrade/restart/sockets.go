@@ -65,8 +65,7 @@ type Config struct {
 	//     speaks unless there are stops of AttachStop. Silent and hijacked ones end with the
 	//     restart.
 	//
-	// In a hand-over without Release nobody waits, so connections get its Linger first,
-	// unless they are left to a stop.
+	// In a hand-over without Release nobody waits, so connections get its Linger instead.
 	CloseAfter time.Duration
 
 	// KeepChildren says that the children of this process are meant to outlive a restart, so
@@ -119,7 +118,7 @@ type Sockets struct {
 	lameBegun chan struct{} // closed from the lame duck of a drain until that is undone
 	ready     bool
 	last      predecessor
-	parent    *parentProcess // the program before while it lives on beside this one, nil if none
+	parent    *parentProcess // the program before while it can take over again, nil if none
 
 	restarting bool
 

@@ -18,6 +18,9 @@ type ownStops struct {
 	mu   sync.Mutex
 	list []func(context.Context) error
 
+	// linger is set in the old process of a hand-over. Its connections have time until that is done, idle ones too.
+	linger context.Context
+
 	once sync.Once
 	err  error
 }
@@ -49,8 +52,10 @@ func (o *ownStops) attached() bool { return len(o.all()) > 0 }
 // client has been silent for Quiet.
 //
 // A stop that has not returned a second after the end of the context is left behind, with an
-// error. The stops run once: later calls return the same result. A hand-over runs them when the
-// successor is confirmed. Until then both programs read datagrams, also after its Release.
+// error. The stops run once: later calls return the same result.
+//
+// A hand-over runs them when the successor is confirmed and the clients of attached HTTP servers have left. Until
+// then both programs read datagrams. Without Release, all connections then have until the end of Linger.
 func (s *Sockets) AttachStop(stops ...func(context.Context) error) (stop func(context.Context) error) {
 	s.stops.mu.Lock()
 	defer s.stops.mu.Unlock()
@@ -60,7 +65,7 @@ func (s *Sockets) AttachStop(stops ...func(context.Context) error) (stop func(co
 
 func (s *Sockets) runStops(ctx context.Context) error {
 	s.stops.once.Do(func() {
-		s.watched.Store(true)
+		s.watched.Store(s.stops.linger == nil)
 		defer s.watched.Store(false)
 		if !isClosed(s.Draining()) {
 			_ = s.pause(ctx, s.gates()) // if it fails, accepting ends when the stops close the listeners
@@ -73,7 +78,7 @@ func (s *Sockets) runStops(ctx context.Context) error {
 		if !s.awaitClients(ctx, begun, nil, (*track).opaque) {
 			s.closeAll((*track).opaque)
 		}
-		if n := s.long.closed.Load() - closed; n > 0 && s.c.CloseAfter == 0 {
+		if n := s.long.closed.Load() - closed; n > 0 && s.c.CloseAfter == 0 && s.stops.linger == nil {
 			s.c.Logger.Warn("restart: connections were still open after their server stopped, "+
 				"and were closed; set CloseAfter to limit how long clients wait for that", "connections", n)
 		}
@@ -109,13 +114,17 @@ func (s *Sockets) runStop(ctx context.Context, stop func(context.Context) error)
 // awaitClients waits until the connections for which awaited is true have ended, and returned
 // is closed unless it is nil. It reports whether that was within the grace time from begun on.
 func (s *Sockets) awaitClients(ctx context.Context, begun int64, returned <-chan struct{}, awaited func(*track) bool) bool {
+	hasReturned := func() bool { return returned == nil || isClosed(returned) }
+	if linger := s.stops.linger; linger != nil {
+		return poll(linger, func() bool { return hasReturned() && !slices.ContainsFunc(s.connections(), awaited) })
+	}
 	stays := func(t *track) bool {
 		idle := t.reading.Load() && s.now()-max(t.seen.Load(), s.long.notifiedAt.Load()) >= int64(s.c.Quiet)
 		return awaited(t) && !(idle && s.c.CloseAfter == 0)
 	}
 	end := s.epoch.Add(time.Duration(begun)).Add(s.stopBound(ctx))
 	err := s.await(ctx, end, func() (bool, int64) {
-		done := (returned == nil || isClosed(returned)) && !slices.ContainsFunc(s.connections(), stays)
+		done := hasReturned() && !slices.ContainsFunc(s.connections(), stays)
 		return done, s.now() + int64(ageAgain)
 	})
 	return err == nil

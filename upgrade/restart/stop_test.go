@@ -149,7 +149,7 @@ func TestStopThatHangs(t *testing.T) {
 	}
 }
 
-// A hand-over does not linger for the connections that the stop will end, and calls that.
+// After a hand-over a session outlasts the stop of its server, however long it is silent.
 func TestHandOverCallsTheStop(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
@@ -159,10 +159,11 @@ func TestHandOverCallsTheStop(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.handOver()
-	wantClosed(t, c)
-	if err := ping(dial(t, p.first.Addr)); err != nil {
+	time.Sleep(300 * time.Millisecond) // many times Quiet
+	if err := errors.Join(ping(c), ping(dial(t, p.first.Addr))); err != nil {
 		t.Error(err)
 	}
+	c.Close()
 	for end := time.Now().Add(time.Minute); !strings.Contains(p.stderr.String(), "stopped: <nil>"); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("the server has written: %s", p.stderr)

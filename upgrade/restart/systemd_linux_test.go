@@ -147,11 +147,13 @@ func TestSystemdHandOver(t *testing.T) {
 		was := u.property("WatchdogTimestampMonotonic")
 		u.until("the watchdog is fed", func() bool { return u.property("WatchdogTimestampMonotonic") != was })
 	}
+	third := u.handOver() // beside the first, which outlives its own successor
+	u.until("the second has exited", func() bool { _, err := u.m.Run("kill -0 " + second); return err != nil })
 	u.m.Must("kill -0 " + first) // still there, for the sake of one client
-	u.m.Must("kill -KILL " + second)
+	u.m.Must("kill -KILL " + third)
 	u.until("it is started again", func() bool {
 		main := u.property("MainPID")
-		return main != second && main != "0" && u.property("ActiveState") == "active"
+		return main != third && main != "0" && u.property("ActiveState") == "active"
 	})
 	if n := u.property("NRestarts"); n != "1" {
 		t.Errorf("%s restarts, want 1", n)

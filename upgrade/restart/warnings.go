@@ -4,11 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/humanize"
+	"github.com/leaderlast/leaderlast/internal/linger"
 	"github.com/leaderlast/leaderlast/internal/startup"
 )
 
@@ -40,6 +44,43 @@ func (s *Sockets) warnings(ctx context.Context) (list []error) {
 		})
 	}
 	return list
+}
+
+// lockWarnings names the files on which this process holds an exclusive lock that a successor would need. Only Linux
+// shows locks: see proc_pid_fdinfo(5). Those on a part of a file belong to a transaction, and do not count.
+func (s *Sockets) lockWarnings(ctx context.Context) (list []error) {
+	infos, _ := filepath.Glob("/proc/self/fdinfo/*")
+	exclusive := regexp.MustCompile(`(?m)^lock:.* WRITE .* 0 EOF$`)
+	for _, info := range infos {
+		link := filepath.Join("/proc/self/fd", filepath.Base(info))
+		file, err := os.Stat(link)
+		if err != nil || !file.Mode().IsRegular() || s.passes(file) {
+			continue
+		}
+		text, _ := os.ReadFile(info)
+		name, _ := os.Readlink(link)
+		if exclusive.Match(text) && filepath.Base(name) != linger.From(ctx).OwnLock && !strings.HasSuffix(name, " (deleted)") {
+			list = append(list, fixable{
+				error: fmt.Errorf("the server has locked %s, so the new process of a hand-over cannot", name),
+				text:  "The application should restart by exec, or release that lock in HandOverConfig.Release.",
+			})
+		}
+	}
+	return list
+}
+
+// passes reports whether the next program inherits file, and with it its lock.
+func (s *Sockets) passes(file os.FileInfo) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.ContainsFunc(s.held, func(h *held) bool {
+		f, ok := h.conn.(*os.File)
+		if !ok {
+			return false
+		}
+		info, err := f.Stat()
+		return err == nil && os.SameFile(info, file)
+	})
 }
 
 // lastingChildren names the children of the application that stay for childAge.

@@ -1,0 +1,149 @@
+//go:build unix
+
+package restart
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/humanize"
+	"github.com/leaderlast/leaderlast/internal/linger"
+)
+
+// A retirement is the time in which the old process of a hand-over finishes its work.
+type retirement struct {
+	until  time.Time     // the end of Linger
+	done   chan struct{} // closed when the work has ended, after
+	report Report
+	cut    string // describes the work that was not finished
+	inStop atomic.Bool
+}
+
+// retire begins the retirement, unless it has begun.
+func (h *handOver) retire(ctx context.Context) *retirement {
+	if h.retirement != nil {
+		return h.retirement
+	}
+	r := &retirement{until: time.Now(), done: make(chan struct{})}
+	if h.retirement = r; !h.released {
+		r.until = r.until.Add(h.c.Linger)
+	}
+	clients, endClients := h.limit(ctx, r.until, 0)
+	stops, endStops := h.limit(ctx, r.until.Add(h.stopTimeout()), hurriedStop)
+	go func() {
+		defer close(r.done)
+		defer endClients()
+		defer endStops()
+		h.finishWork(clients, stops)
+	}()
+	return r
+}
+
+func (h *handOver) awaitRetirement() {
+	if <-h.retirement.done; h.hooks.End != nil {
+		h.hooks.End(h.retirement.cut)
+	}
+}
+
+// hurriedStop is the time that stop functions get after the connections of an unwanted process were closed.
+const hurriedStop = 5 * time.Second
+
+func (h *handOver) stopTimeout() time.Duration { return max(hookBound, h.hooks.StopTimeout) }
+
+// limit returns a context with the values of ctx. It ends at the given time. Once this process is unwanted, it ends
+// extra after the connections' grace time.
+func (h *handOver) limit(ctx context.Context, at time.Time, extra time.Duration) (context.Context, func()) {
+	late := fmt.Errorf("its time was up (HandOverConfig.Linger is %v)", h.c.Linger)
+	ctx, release := context.WithDeadlineCause(context.WithoutCancel(ctx), at, late)
+	ctx, cancel := context.WithCancelCause(ctx)
+	for reason, grace := range map[context.Context]time.Duration{h.unwanted: h.s.c.DrainBound, h.urgent: h.s.c.Quiet} {
+		context.AfterFunc(reason, func() { time.AfterFunc(grace+extra, func() { cancel(context.Cause(h.unwanted)) }) })
+	}
+	return ctx, func() { cancel(nil); release() }
+}
+
+// finishWork lets connections finish until clients ends, and stop functions until stops does.
+func (h *handOver) finishWork(clients, stops context.Context) {
+	s, r := h.s, h.retirement
+	if !h.released {
+		if h.hooks.StopServers != nil {
+			// The Shutdown of an http.Server would drop the next request of a busy connection.
+			poll(clients, func() bool { return s.unasked(s.connections()) == 0 || time.Since(h.begun) >= s.c.Quiet })
+			h.hooks.StopServers(stops)
+		}
+		s.awaitLingering(clients, h.hooks.CloseIdle)
+		s.stops.linger = clients
+	}
+	r.inStop.Store(true)
+	var err error
+	if s.stops.attached() {
+		err = s.runStops(stops)
+	}
+	r.report.Waited = time.Since(h.begun)
+	idle, cut, hosts := s.countConns()
+	r.report.Retired, r.report.Cut, r.report.Hijacked = int(s.retired.Load())+idle, cut, hosts
+	if h.c.Stop != nil {
+		last, cancel := h.limit(stops, time.Now().Add(h.stopTimeout()), 0)
+		err = errors.Join(err, s.runStop(last, h.c.Stop))
+		cancel()
+	}
+	var lost []string
+	if h.released { // the successor has reported the connections
+		s.mu.Lock()
+		r.report.Waited = s.drain.waited
+		s.mu.Unlock()
+	} else if n := cut + hosts; n > 0 {
+		lost = append(lost, "closed "+humanize.Count(n, "connection", "connections"))
+	}
+	if n := s.meter.OpenJobs(); n > 0 {
+		lost = append(lost, "left "+humanize.Count(n, "job", "jobs")+" unfinished")
+	}
+	if err != nil {
+		lost = append(lost, fmt.Sprintf("did not stop cleanly (%v)", err))
+	}
+	if r.cut = strings.Join(lost, " and "); r.cut != "" {
+		if why := context.Cause(clients); why != nil && !h.released {
+			r.cut += ", because " + why.Error()
+		}
+		s.c.Logger.Warn("restart: the old process has cut work after its hand-over", "it", r.cut)
+	}
+}
+
+// holds is linger.Terms.Holds.
+func (h *handOver) holds() linger.Work {
+	return linger.Work{
+		Connections: len(h.s.connections()), Jobs: h.s.meter.OpenJobs(),
+		InStop: h.retirement.inStop.Load(), Hurried: h.unwanted.Err() != nil,
+	}
+}
+
+// awaitLingering waits until ctx ends, or no connection is left but those that only a stop function can end. With
+// closeIdle it closes idle HTTP connections. Connections that are idle at the end are
+// frozen, so that no request begins that this process will not answer.
+func (s *Sockets) awaitLingering(ctx context.Context, closeIdle bool) {
+	ownStop := s.stops.attached()
+	ended := poll(ctx, func() (none bool) {
+		none = true
+		for _, t := range s.connections() {
+			switch v, _, _ := t.judge(s.now()); {
+			case closeIdle && v == quiet && t.raw != nil && !unread(t.raw):
+				t.told.Store(true) // counted as retired
+				t.raw.Close()
+			case !ownStop || t.state.Load() != noState || v == recent && s.now()-t.accepted < int64(s.c.Quiet):
+				none = false // a stop would take a connection that has just arrived for an idle one
+			}
+		}
+		return none
+	})
+	if !ended {
+		s.await(context.WithoutCancel(ctx), time.Now().Add(s.c.Quiet+lastWord), func() (bool, int64) {
+			_, unsettled, _, next := s.settle(false)
+			return unsettled == 0, cmp.Or(next, s.now()+int64(ageAgain))
+		})
+	}
+}
