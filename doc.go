@@ -75,6 +75,7 @@
 //	guard/putback                 the manual rollback of one machine (put-back)
 //	output                        capturing the output of a failed binary
 //	watchdog                      the process that watches a server without a supervisor
+//	oldproc                       the old processes of hand-overs: one writer, when they stop, what they hold
 //	bake                          monitoring a binary after an upgrade, and requesting its rollback
 //	fleet                         joining and leaving a fleet, requests through the record, shared archives, catching up
 //	follow                        following the feed: polling, the policy, which release is next, one download
@@ -95,6 +96,7 @@
 //	traffic                       counting requests by route; health checks; resource usage
 //	durable                       atomic writes and fsync
 //	cutoff                        time limits on the application's hooks and logger
+//	linger                        the hooks between a hand-over and the engine
 //	steady                        the age of stored timestamps, despite steps of the clock
 //	sched                         leaving processor time to the application
 //	startup                       arguments, environment and directory of the next binary

@@ -9,6 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/events"
 	"github.com/leaderlast/leaderlast/upgrade/internal/fleet"
+	"github.com/leaderlast/leaderlast/upgrade/internal/oldproc"
 	"github.com/leaderlast/leaderlast/upgrade/internal/record"
 )
 
@@ -34,7 +35,7 @@ func (c Config) checkFleet() error {
 }
 
 // enterFleet gives c the record and the membership of its fleet. The results are nil if it has none.
-func (c *Config) enterFleet() (*fleet.Member, *record.Fleet) {
+func (c *Config) enterFleet(asOld *oldproc.Self) (*fleet.Member, *record.Fleet) {
 	if c.Fleet == nil {
 		return nil, nil
 	}
@@ -44,12 +45,20 @@ func (c *Config) enterFleet() (*fleet.Member, *record.Fleet) {
 		c.Logger.Warn("cannot save the identity of this member, its next start counts as a new machine",
 			"member", id, "error", err)
 	}
-	member := fleet.New(backend, id, started, c.Logger)
+	member := fleet.New(fencedFleet{backend, asOld}, id, started, c.Logger)
 	c.Cluster, c.Tracking = member, backend.Record()
 	c.Started.InFleet(func() Fleet { return backend })
 	least, _ := fleet.MinAvailable(c.MinAvailable) // checkFleet has seen it
 	return member, &record.Fleet{MinAvailable: least, Swapped: member.Swapped, Seen: started.Ledger.Now().Fleet.Rev}
 }
+
+// A fencedFleet keeps a member from writing the record once it has a successor.
+type fencedFleet struct {
+	Fleet
+	self *oldproc.Self
+}
+
+func (f fencedFleet) Record() tracking.Store { return f.self.Fence(f.Fleet.Record()) }
 
 // fleetParts are the parts that the member of a fleet uses, once all are there.
 func (o *Orchestrator) fleetParts(notices *events.Notices) fleet.Parts {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/durable"
@@ -33,24 +34,32 @@ func (o *Orchestrator) Run(ctx context.Context) error {
 	defer o.staging.Close()
 	defer o.life.Begin(ctx)()
 	o.binaries.RemoveLeftovers()
+	leaveFleet := func() {}
 	if o.fleet != nil {
-		defer o.fleet.Join(ctx)()
+		leaveFleet = sync.OnceFunc(o.fleet.Join(ctx))
 	}
+	defer leaveFleet()
 
 	looping, cancel := context.WithCancel(record.ForLoop(ctx))
+	background, retire := context.WithCancel(looping)
+	defer retire()
 	go func() {
 		select {
 		case <-o.shutdown.Requested():
 			cancel()
+		case <-o.asOld.Retired(): // its heartbeats would hide a crash of its successor
+			retire()
+			leaveFleet()
 		case <-looping.Done():
 		}
 	}()
-	go o.health.MeasureStart(looping, o.started.At)
-	go o.events.Run(looping)
-	defer beside(looping, o.canary.Run)()
-	defer beside(looping, o.bake.Run)()
-	defer beside(looping, o.feed.Run)()
-	go o.notices.WatchLocal(looping, func() (tracking.Run, *tracking.Waiting) {
+	go o.health.MeasureStart(background, o.started.At)
+	go o.events.Run(background)
+	defer beside(background, o.canary.Run)()
+	defer beside(background, o.bake.Run)()
+	defer beside(background, o.feed.Run)()
+	go o.old.Report(background, o.self, o.asOld, o.record, o.notices)
+	go o.notices.WatchLocal(background, func() (tracking.Run, *tracking.Waiting) {
 		r := o.snapshot.Load().Run
 		return r, localWait(o.life, o.shortage.Load(), r)
 	})
@@ -58,6 +67,9 @@ func (o *Orchestrator) Run(ctx context.Context) error {
 	err := o.loop(looping)
 	if err == nil {
 		err = o.shutdown.Park(ctx)
+	}
+	if !o.c.beforeStart { // after CatchUp the server goes on
+		o.old.Stop()
 	}
 	if err != nil {
 		return fmt.Errorf("upgrade: %w", err)

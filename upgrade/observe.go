@@ -40,6 +40,7 @@ func (o *Orchestrator) observeBy(ctx context.Context, read func(context.Context)
 	v.Now = time.Now().UTC()
 	o.staging.Observe(&v)
 	o.turn.Observe(&v)
+	v.Local.OldRuns = len(o.old.Running()) > 0
 	o.timers.observe(&v)
 	o.peers.ObserveLeader(v)
 	o.health.Observe(v.Run)

@@ -22,6 +22,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/health"
 	"github.com/leaderlast/leaderlast/upgrade/internal/lifecycle"
 	"github.com/leaderlast/leaderlast/upgrade/internal/nextupgrade"
+	"github.com/leaderlast/leaderlast/upgrade/internal/oldproc"
 	"github.com/leaderlast/leaderlast/upgrade/internal/output"
 	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/precheck"
@@ -53,6 +54,8 @@ type Orchestrator struct {
 	trust    staging.Trust
 	staging  *staging.Stager
 	output   output.Last
+	asOld    *oldproc.Self
+	old      *oldproc.Others
 	canary   *canary.Analyzer
 	checker  *turn.Checker
 	trial    *turn.Trial
@@ -98,7 +101,8 @@ func New(c Config) (*Orchestrator, error) {
 	if files := c.Started.data; files != nil {
 		c.excludeOwnFiles(files)
 	}
-	member, inFleet := c.enterFleet()
+	asOld := c.prepareHandOver(started)
+	member, inFleet := c.enterFleet(asOld)
 	var relay peer.Relay
 	var shared func(context.Context, archive.Digest) (io.ReadCloser, error)
 	if member != nil {
@@ -106,13 +110,14 @@ func New(c Config) (*Orchestrator, error) {
 	}
 	o := &Orchestrator{
 		c: c, fleet: member, self: string(c.Cluster.Self()), started: started, timers: new(timers),
+		asOld: asOld, old: oldproc.Find(started.Program),
 		starting: make(chan struct{}, 1), clusterChecks: newCheckQueue(), machineChecks: newCheckQueue(),
 	}
 	log, machine := c.Logger, c.machine(started, builtin(c.Replacer) == nil)
 	if c.Feed != "" {
 		machine.Withdrawn = func(version string) string { return o.feed.Withdrawn(version) }
 	}
-	store := record.WithLoopTimeout(c.Tracking, started.OnTrial)
+	store := record.WithLoopTimeout(asOld.Fence(c.Tracking), started.OnTrial)
 	client := peer.NewClient(c.PeerClient, c.PeerPath)
 	c.nameSender(store)
 
@@ -176,9 +181,24 @@ func New(c Config) (*Orchestrator, error) {
 	o.shutdown.Register(started, o.binaries.ForGuard())
 	o.snapshot.Store(o.localSnapshot())
 	if member != nil {
-		member.Parts = o.fleetParts(o.notices)
+		member.Parts, asOld.Fleet = o.fleetParts(o.notices), o.record
 	}
 	return o, nil
+}
+
+// prepareHandOver connects the restart method with the engine, if that is a hand-over.
+func (c *Config) prepareHandOver(started *guard.Started) *oldproc.Self {
+	self := oldproc.NewSelf(started)
+	if !c.Restart.Overlaps {
+		return self
+	}
+	self.StopTimeout = c.StopTimeout
+	self.File, _ = c.Tracking.(*tracking.File)
+	if files := c.Started.data; files != nil && !files.NoCopy {
+		self.Data = files.Path
+	}
+	c.Restart = self.Attach(c.Restart)
+	return self
 }
 
 // names are those that the program may have in an archive besides the name of its file.

@@ -65,7 +65,7 @@ func (o *Orchestrator) localReport() PeerReport {
 		Previous: o.binaries.PreviousVersion(), Revoked: o.trust.Revoked(),
 		Reads: []int{tracking.Format}, Writes: tracking.Format, Features: decide.Features(),
 		Floor: j.Floor, Bake: o.bake.Status(), Feed: o.feed.Report(), ProgramPath: s.Program.Path,
-		Setback: o.bake.Setback(),
+		Setback: o.bake.Setback(), Old: o.old.Running(),
 	}
 	for _, failed := range j.Failed {
 		r.Failed = append(r.Failed, failed.Version)

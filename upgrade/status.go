@@ -91,6 +91,9 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 		if sm.Bake = said[sm.ID].Bake; sm.ID == o.self && r.Status != tracking.Working {
 			sm.Bake = o.bake.Status()
 		}
+		if sm.Old = said[sm.ID].Old; sm.ID == o.self {
+			sm.Old = o.old.Running()
+		}
 		s.Members = append(s.Members, sm)
 		if sm.Version != "" {
 			s.Versions[sm.Version]++
@@ -114,7 +117,8 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 		s.Progress.Skipped += len(s.Waves.Failed)
 	}
 	s.Left, s.Analysis = v.TimeLeft(s.Waves), v.StatusAnalysis()
-	commits := kept && !v.Committed() && r.Fleet.Halted == "" && v.Outdated() == "" && len(duplicated) == 0
+	commits := kept && !v.Committed() && r.Fleet.Halted == "" && v.Outdated() == "" && len(duplicated) == 0 &&
+		!slices.ContainsFunc(s.Members, func(m StatusMember) bool { return len(m.Old) > 0 })
 	s.Actions = decide.Actions(r, commits, len(way.Members) > 0 && !v.ResumesRollback())
 	if x := r.Archive.Expires; !x.IsZero() && !v.Now.Before(x) { // both would be refused
 		s.Actions = slices.DeleteFunc(s.Actions, func(verb string) bool { return verb == "start" || verb == "retry" })

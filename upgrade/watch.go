@@ -27,7 +27,7 @@ import (
 //
 // There is no watcher if the restart is not made in place (restart.Method.InPlace), since
 // then another process is left that can act; nor if StartLimit is negative; nor on
-// Windows.
+// Windows. After a hand-over there is one only in the bake time.
 type Watch int
 
 const (
@@ -62,7 +62,7 @@ func (c Config) watchable() error {
 
 // watched returns a function that reports whether a watchdog is to watch the process after s.
 func (c Config) watched(s *guard.Started) func() bool {
-	possible := watchdog.CanWatch && c.Restart.InPlace && c.StartLimit >= 0
+	possible := watchdog.CanWatch && (c.Restart.InPlace || c.Restart.Overlaps) && c.StartLimit >= 0
 	when, alone := c.Watch, c.Restart.Alone
 	return func() bool {
 		return possible && s.Process.Start == nil && (when == WatchAlways || when == WatchAuto && alone != nil && alone())

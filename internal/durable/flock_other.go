@@ -9,3 +9,6 @@ import (
 
 // Flock fails: this operating system has no such locks.
 func Flock(*os.File) error { return errors.ErrUnsupported }
+
+// Flocked is always false.
+func Flocked(*os.File) bool { return false }

@@ -30,3 +30,8 @@ func Flock(f *os.File) error {
 	}
 	return errors.Join(cerr, err)
 }
+
+// Flocked reports whether somebody else holds the lock of Flock on f. If not, f has a shared lock until it is closed.
+func Flocked(f *os.File) bool {
+	return errors.Is(syscall.Flock(int(f.Fd()), syscall.LOCK_SH|syscall.LOCK_NB), syscall.EWOULDBLOCK)
+}

@@ -21,6 +21,8 @@ const (
 	Committed = "Committed" // Install a newer release.
 	// The run cannot be committed until every member has finished and accepted its new binary.
 	NotFinished = "NotFinished" // Finish the upgrade or roll back, then run `commit`.
+	// An old process still runs after a hand-over, which blocks `commit`; or it has ended with unfinished work.
+	OldProcess = "OldProcess" // Wait for it, or send it SIGTERM. To avoid cut work, raise `Linger` or `MaxOld`.
 	// No member has a previous binary, so there is nothing to commit.
 	NothingToCommit = "NothingToCommit" // No action is needed.
 	// `--schema-unchanged` does not apply: that migration is not the latest, is committed, or is in use by a member.

@@ -50,7 +50,8 @@ type PeerReport struct {
 	Bake   *StatusBake `json:"bake,omitempty"`
 	Feed   *PeerFeed   `json:"feed,omitempty"` // nil if it follows none
 
-	Setback PeerSetback `json:"setback,omitzero"`
+	Setback PeerSetback  `json:"setback,omitzero"`
+	Old     []OldProcess `json:"old_processes,omitempty"` // as in StatusMember
 }
 
 // A PeerSetback is the last automatic rollback of a member.

@@ -250,7 +250,31 @@ type StatusMember struct {
 
 	// Bake is there while the member is in a bake time, or has failed the last one; not while a run is under way.
 	Bake *StatusBake `json:"bake,omitempty"`
+
+	// Old are the processes that still run on its machine after a hand-over, the oldest first.
+	Old []OldProcess `json:"old_processes,omitempty"`
 }
+
+// An OldProcess has handed over to a new one, and still runs.
+type OldProcess struct {
+	PID     int       `json:"pid"`
+	Version string    `json:"version"`
+	State   string    `json:"state"`          // OldStandby, OldFinishing or OldStopping
+	Since   time.Time `json:"since"`          // the hand-over
+	Until   time.Time `json:"until,omitzero"` // when its connections are closed; only in OldFinishing
+
+	// What it has not finished; zero in OldStandby. The figures may be a few seconds old.
+	Connections int  `json:"connections"`
+	Jobs        int  `json:"jobs"`    // reported with restart.Sockets.Request
+	InStop      bool `json:"in_stop"` // it waits for the application's stop functions
+}
+
+// The states of an OldProcess.
+const (
+	OldStandby   = "standby"   // it takes over again if its successor fails its trial
+	OldFinishing = "finishing" // it takes no new work
+	OldStopping  = "stopping"  // it exits within seconds, and cuts what is unfinished
+)
 
 // StatusTurn has the times of a member's turn, as far as that has come. They are read from the clocks of several members.
 type StatusTurn struct {

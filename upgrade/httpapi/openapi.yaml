@@ -1032,6 +1032,7 @@ components:
         no_way_back: { type: boolean }
         failed: { $ref: "#/components/schemas/Texts" }
         bake: { $ref: "#/components/schemas/Bake" }
+        old_processes: { $ref: "#/components/schemas/OldProcesses" }
         feed:
           type: object
           properties:
@@ -1055,6 +1056,20 @@ components:
         until: { type: string, format: date-time, description: Left out once it is over }
         crashes: { type: integer }
         alarm: { type: string }
+    OldProcesses:
+      type: array
+      description: The processes that still run after a hand-over, the oldest first
+      items:
+        type: object
+        properties:
+          pid: { type: integer }
+          version: { type: string }
+          state: { type: string, description: "standby, finishing or stopping" }
+          since: { $ref: "#/components/schemas/Time" }
+          until: { type: string, format: date-time, description: When its connections are closed }
+          connections: { type: integer }
+          jobs: { type: integer }
+          in_stop: { type: boolean, description: It waits for the stop functions of the application }
     Policy:
       type: object
       required: [mode]
@@ -1388,4 +1403,5 @@ components:
           description: "the last lines of the program that has failed on it in this run, or its panic; only for who may run upgrades"
         previous_revoked: { $ref: "#/components/schemas/Texts" }
         bake: { $ref: "#/components/schemas/Bake" }
+        old_processes: { $ref: "#/components/schemas/OldProcesses" }
         data: { $ref: "#/components/schemas/Data" }

@@ -53,6 +53,7 @@ type Local struct {
 	Pulling      bool                     // it is on its way
 	StaleBlobs   bool                     // the archive store may hold what the record does not name
 	Forgot       bool                     // the way back that the record says is given up was given up here
+	OldRuns      bool                     // an old process still runs here after a hand-over
 	Trouble      string                   // why a restart of this run was given up here
 	PutBack      string                   // why the program of this run was put back here
 	ByHand       bool                     // what runs was put in place by hand while this run worked

@@ -102,6 +102,7 @@ func (v View) oneVersion() bool {
 func (v View) givesUp() bool {
 	ended := v.Run.Status == tracking.Finished || v.Run.Status == tracking.None
 	return ended && !v.Run.Committed.IsZero() && !v.Local.Forgot && !v.upgradedSinceCommit(v.Self) && !v.Local.OnTrial &&
+		!v.Local.OldRuns &&
 		(!v.Fleet || v.Local.Version == commonVersion(v.Run)) // a member may have started with any version
 }
 

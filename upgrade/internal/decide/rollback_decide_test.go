@@ -61,6 +61,7 @@ func TestDecideForget(t *testing.T) {
 	}{
 		"finished":          {func(v *View) {}, ActForget},
 		"not committed":     {func(v *View) { v.Run.Committed = time.Time{} }, ActNothing},
+		"an old process":    {func(v *View) { v.Local.OldRuns = true }, ActNothing},
 		"done":              {func(v *View) { v.Local.Forgot = true }, ActNothing},
 		"done, and said":    {func(v *View) { v.Local.Forgot = true; v.report("m1", func(r *tracking.Report) { r.Previous = "1" }) }, ActReport},
 		"not tidied":        {func(v *View) { v.Local.NeedsCleanup = true }, ActCleanUp},

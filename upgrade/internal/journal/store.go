@@ -17,6 +17,7 @@ type Store struct {
 	program program.Program
 	j       Journal
 	sealed  bool // the program is being put back: nothing else may be written
+	lent    bool // another process writes the journal
 	renamed bool // the program was put back, and that may not be durable yet
 }
 
@@ -95,12 +96,22 @@ func (s *Store) save(j Journal) error {
 	return nil
 }
 
+// errLent is why the journal is not changed between Lend and Reload.
+var errLent = errors.New("this process has handed over to a new one")
+
+// Lend leaves the journal to the successor of a hand-over, until Reload.
+func (s *Store) Lend() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.lent = true
+}
+
 // Reload reads what the program that had this one's place meanwhile has written.
 func (s *Store) Reload() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	j, err := Load(s.program)
-	if err == nil {
+	if s.lent = false; err == nil {
 		s.j = j
 	}
 	return err
@@ -113,10 +124,20 @@ func (s *Store) Edit(change func(*Journal)) error {
 	return s.write(change)
 }
 
+func (s *Store) writable() error {
+	switch {
+	case s.sealed:
+		return ErrReturning
+	case s.lent:
+		return errLent
+	}
+	return nil
+}
+
 // write is edit while mu is held.
 func (s *Store) write(change func(*Journal)) error {
-	if s.sealed {
-		return ErrReturning
+	if err := s.writable(); err != nil {
+		return err
 	}
 	j := s.j
 	change(&j)
@@ -131,8 +152,8 @@ func (s *Store) write(change func(*Journal)) error {
 func (s *Store) Note(change func(*Journal)) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.sealed {
-		return ErrReturning
+	if err := s.writable(); err != nil {
+		return err
 	}
 	change(&s.j)
 	return s.save(s.j)

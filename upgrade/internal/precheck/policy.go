@@ -46,10 +46,10 @@ func (p Machine) restartPolicy(ctx context.Context) finding {
 // withoutSupervisor says what stands between a new program that dies and the end of the service.
 func (p Machine) withoutSupervisor() string {
 	switch {
-	case p.Watched != nil && p.Watched():
-		return "No supervisor was detected; a watchdog runs until the new binary is accepted."
 	case p.Method.Overlaps:
 		return "No supervisor was detected; the old process keeps running until the hand-over is complete."
+	case p.Watched != nil && p.Watched():
+		return "No supervisor was detected; a watchdog runs until the new binary is accepted."
 	}
 	return "No supervisor was detected, and no watchdog will restart the server if the new binary crashes."
 }

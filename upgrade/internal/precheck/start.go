@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/internal/version"
@@ -115,6 +116,9 @@ func (p Machine) restartMethod(ctx context.Context) finding {
 
 // checkMethod calls the Check of the restart method until its result is acceptable, or has lasted.
 func (p Machine) checkMethod(ctx context.Context, acceptable func(error) bool) error {
+	if p.rollsBack() {
+		ctx = cutoff.Rollback(ctx)
+	}
 	for try := 1; ; try++ {
 		err := p.Method.Check(ctx, p.Program.Path)
 		if acceptable(err) {

@@ -113,6 +113,9 @@ func ProbePath(p Program) string       { return noted(p, "probe") }
 func OutputPath(p Program) string      { return noted(p, "output") }
 func StartLockPath(p Program) string   { return noted(p, "upgrade.lock") }
 
+// OldPath begins the names of the files in which the old processes of hand-overs describe themselves.
+func OldPath(p Program) string { return noted(p, "old.") }
+
 // DataPath begins the names of what tells of the data of p, and of their copies if those cannot lie
 // with them.
 func DataPath(p Program) string { return noted(p, "data") }

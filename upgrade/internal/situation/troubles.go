@@ -3,10 +3,12 @@ package situation
 import (
 	"cmp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -26,6 +28,7 @@ const (
 	OnTrial      = "on trial"
 	Unresponsive = "not answering"
 	Noted        = "with a note"
+	Lingering    = "with old processes"
 )
 
 // SeparateDuplicates is what to do about servers that have the same ID.
@@ -52,6 +55,9 @@ func (m *moment) findTroubles() {
 		if member.Duplicate {
 			add(Duplicated, Warning, "is several servers with the same ID", "An upgrade reaches only one of them")
 		}
+		if text := describeOld(member.Old); text != "" {
+			add(Lingering, Info, "still runs "+text, "An old process takes no new work, and blocks a commit")
+		}
 		if Working(m.Status) && InFlight(member.State) && m.Run != nil {
 			m.judgeTurn(member, add)
 		} else if !Excluded(m.Status, *member) {
@@ -60,7 +66,7 @@ func (m *moment) findTroubles() {
 		}
 	}
 	order := []string{Failed, Overdue, Unready, Alarmed, Replaced, Duplicated, Refusing, OutOfService, Drifted,
-		OnTrial, Unresponsive, Noted, TopicData}
+		OnTrial, Unresponsive, Noted, TopicData, Lingering}
 	slices.SortStableFunc(m.troubles, func(a, b Trouble) int {
 		return slices.Index(order, a.Topic) - slices.Index(order, b.Topic)
 	})
@@ -154,6 +160,28 @@ func (m *moment) judgeFiles(member *api.StatusMember, add addTrouble) {
 	if d := member.Data; d != nil && d.Outcome != "" && d.Outcome != tracking.DataKept {
 		add(TopicData, Warning, "has rolled back, and its data is "+d.Outcome, d.Text)
 	}
+}
+
+// describeOld names the old processes that finish their work, and what they hold; "" if there is none.
+func describeOld(all []api.OldProcess) string {
+	var texts []string
+	for _, p := range all {
+		facts := []string{"process " + strconv.Itoa(p.PID)}
+		add := func(applies bool, fact string) {
+			if applies {
+				facts = append(facts, fact)
+			}
+		}
+		add(p.Connections > 0, humanize.Count(p.Connections, "connection", "connections"))
+		add(p.Jobs > 0, humanize.Count(p.Jobs, "job", "jobs"))
+		add(p.InStop && p.Connections+p.Jobs == 0, "in its stop function")
+		add(p.State == api.OldStopping, "being stopped")
+		add(!p.Until.IsZero(), "until "+p.Until.UTC().Format("2006-01-02 15:04 UTC"))
+		if p.State != api.OldStandby {
+			texts = append(texts, p.Version+" ("+strings.Join(facts, ", ")+")")
+		}
+	}
+	return strings.Join(texts, " and ")
 }
 
 // distrusts reports whether a member rejects the staged archive for good, for example after its key was removed.

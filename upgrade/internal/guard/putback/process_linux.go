@@ -22,6 +22,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/host"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/oldproc"
 	"github.com/leaderlast/leaderlast/upgrade/internal/program"
 )
 
@@ -39,8 +40,8 @@ type process struct {
 
 // find returns a server that runs the program file, nil if there is none. path is where the program
 // of the server lies, and the processes in known are passed over.
-func find(_ string, file program.Stamp, g *journal.Guard, known ...*process) (*process, error) {
-	for _, pid := range serversOf(g, func(exe fs.FileInfo) bool { return file.File(durable.InfoOf(exe)) }) {
+func find(path string, file program.Stamp, g *journal.Guard, known ...*process) (*process, error) {
+	for _, pid := range serversOf(path, g, func(exe fs.FileInfo) bool { return file.File(durable.InfoOf(exe)) }) {
 		if slices.ContainsFunc(known, func(p *process) bool { return p.pid == pid }) {
 			continue
 		}
@@ -69,8 +70,8 @@ func open(pid int, g *journal.Guard) (*process, error) {
 
 // serversOf returns the processes of servers whose file is one that is meant: each holds
 // a lock on that, or has the arguments of the server, as one has that does not come to
-// Boot. Commands of the same program are none.
-func serversOf(g *journal.Guard, meant func(exe fs.FileInfo) bool) (pids []int) {
+// Boot. Commands of the same program are none, and neither are the old processes of hand-overs.
+func serversOf(path string, g *journal.Guard, meant func(exe fs.FileInfo) bool) (pids []int) {
 	all, _ := os.ReadDir("/proc")
 	for _, e := range all {
 		pid, err := strconv.Atoi(e.Name())
@@ -78,7 +79,7 @@ func serversOf(g *journal.Guard, meant func(exe fs.FileInfo) bool) (pids []int) 
 			continue
 		}
 		exe, err := os.Stat(proc(pid, "exe"))
-		if err != nil || !meant(exe) {
+		if err != nil || !meant(exe) || oldproc.Finishing(program.Program{Path: path}, pid) {
 			continue
 		}
 		if st := exe.Sys().(*syscall.Stat_t); host.HoldsLock(pid, st.Ino) || g.OfServer(words(pid, "cmdline")) {
@@ -95,7 +96,7 @@ func serves(path string, g *journal.Guard, by int) int {
 	if err != nil {
 		return 0
 	}
-	if pids := serversOf(g, func(exe fs.FileInfo) bool { return os.SameFile(now, exe) }); len(pids) > 0 {
+	if pids := serversOf(path, g, func(exe fs.FileInfo) bool { return os.SameFile(now, exe) }); len(pids) > 0 {
 		return pids[0]
 	}
 	if by != 0 {
@@ -109,7 +110,8 @@ func serves(path string, g *journal.Guard, by int) int {
 // starter says who starts the program from before once this process is dead.
 func (p *process) starter(j journal.Journal) (who Starter, name string, by int) {
 	parent := p.parent()
-	if waits, boot, _ := strings.Cut(p.variable(guard.WaitsEnv), ":"); j.Waits != "" && boot == j.Waits && waits == strconv.Itoa(parent) {
+	waits, boot, _ := strings.Cut(p.variable(guard.WaitsEnv), ":")
+	if j.Waits != "" && !j.Confirmed && boot == j.Waits && waits == strconv.Itoa(parent) {
 		if before := p.before(parent); before != 0 {
 			return Parent, "", before
 		}

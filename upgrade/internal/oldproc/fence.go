@@ -1,0 +1,82 @@
+package oldproc
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io/fs"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+// Fence returns store, with writes refused while there is a successor. A record file is closed then. Reads get its
+// last content, so that operators have a status while the successor starts.
+func (s *Self) Fence(store tracking.Store) tracking.Store { return fence{store, s} }
+
+type fence struct {
+	tracking.Store
+	self *Self
+}
+
+// A snapshot is the content of the record file when it was closed.
+type snapshot struct {
+	position  tracking.Revision
+	values    map[string][]byte
+	revisions map[string]tracking.Revision
+}
+
+// closeFile leaves the record file to the successor.
+func (s *Self) closeFile(ctx context.Context) error {
+	if s.File == nil {
+		return nil
+	}
+	// The record has a run, so this does not wait. It fails if the application's Release has closed the file.
+	if keys, position, err := s.File.Wait(ctx, "0"); err == nil {
+		last := &snapshot{position, map[string][]byte{}, map[string]tracking.Revision{}}
+		for _, key := range keys {
+			last.values[key], last.revisions[key], _ = s.File.Load(ctx, key) // from memory
+		}
+		s.last.Store(last)
+	}
+	return s.File.Close()
+}
+
+// standIn returns the snapshot that answers in place of the record file, which has returned err; nil if none does.
+func (f fence) standIn(err error) *snapshot {
+	if !errors.Is(err, fs.ErrClosed) {
+		return nil
+	}
+	return f.self.last.Load()
+}
+
+func (f fence) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
+	if f.self.lent.Load() {
+		return "", &api.Refusal{Kind: api.Unavailable, Reason: reasons.ServerEnds,
+			Message: "this process is handing over to a new one", Remedy: "try again once that serves, or has failed"}
+	}
+	return f.Store.Swap(ctx, key, old, value)
+}
+
+func (f fence) Load(ctx context.Context, key string) ([]byte, tracking.Revision, error) {
+	value, rev, err := f.Store.Load(ctx, key)
+	if last := f.standIn(err); last != nil {
+		return bytes.Clone(last.values[key]), last.revisions[key], nil
+	}
+	return value, rev, err
+}
+
+func (f fence) Wait(ctx context.Context, since tracking.Revision) ([]string, tracking.Revision, error) {
+	for {
+		keys, position, err := f.Store.Wait(ctx, since)
+		switch last := f.standIn(err); {
+		case last == nil:
+			return keys, position, err
+		case since != last.position:
+			return nil, last.position, nil
+		}
+		_ = wait.For(ctx, watchInterval) // the next call returns its error
+	}
+}

@@ -1,0 +1,138 @@
+package oldproc
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/events"
+	"github.com/leaderlast/leaderlast/upgrade/internal/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/record"
+)
+
+// Others are the old processes that were there when this one started. No others can appear while it serves.
+type Others struct {
+	program program.Program
+
+	mu   sync.Mutex
+	pids []int // of those whose end has not been reported
+}
+
+// Find returns the old processes of p.
+func Find(p program.Program) *Others {
+	o := &Others{program: p}
+	for _, e := range list(p) {
+		o.pids = append(o.pids, e.PID)
+	}
+	return o
+}
+
+func (o *Others) entries() (all []entry) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.pids = slices.DeleteFunc(o.pids, func(pid int) bool {
+		e, err := read(path(o.program, pid), pid)
+		if err == nil {
+			all = append(all, e)
+		}
+		return os.IsNotExist(err)
+	})
+	return all
+}
+
+// Running returns those that still run, the oldest first.
+func (o *Others) Running() (all []api.OldProcess) {
+	for _, e := range o.entries() {
+		if e.alive && e.PID != os.Getpid() {
+			all = append(all, e.OldProcess)
+		}
+	}
+	return all
+}
+
+// Report tells the transcript and the application what each old process has cut, once it has ended, and removes its
+// file. It returns when none is left, or ctx is done. self keeps it from doing so beside a successor.
+func (o *Others) Report(ctx context.Context, member string, self *Self, rec *record.Record, notices *events.Notices) {
+	recorded := map[int]bool{}
+	for len(o.entries()) > 0 && wait.For(ctx, watchInterval) == nil {
+		for _, e := range o.entries() {
+			if e.alive || self.lent.Load() {
+				continue
+			}
+			if text := e.loss(); text != "" {
+				recorded[e.PID] = recorded[e.PID] || addLine(ctx, rec, member, text) == nil
+				if !recorded[e.PID] || !notices.Send(ctx, api.Notice{
+					ID: events.NoticeID(member, text, e.Since.String()), Type: decide.LineCut, Version: e.Version,
+					Reason: reasons.OldProcess, Text: member + ": " + text,
+				}) {
+					continue
+				}
+			}
+			_ = os.Remove(path(o.program, e.PID)) // or else it is reported again
+			rec.Wake()                            // a commit may have waited
+		}
+	}
+}
+
+// addLine reports text in the run on record, if there is one.
+func addLine(ctx context.Context, rec *record.Record, member, text string) error {
+	run, err := rec.Run(ctx)
+	if err == nil && run.ID != "" {
+		_, err = rec.EditRun(ctx, run.ID, func(r *tracking.Run) bool {
+			r.Add(time.Now().UTC(), member, decide.LineCut, text)
+			return true
+		})
+	}
+	return err
+}
+
+// Stop asks the old processes to stop, because the server ends. It leaves them alone while one of them stands by:
+// that one is the server again as soon as this process has ended.
+func (o *Others) Stop() {
+	for _, old := range o.finishing() {
+		if p, err := os.FindProcess(old.PID); err == nil {
+			_ = p.Signal(syscall.SIGTERM) // it has ended meanwhile
+		}
+	}
+}
+
+// Await waits for the end of the processes that Stop has signalled, and returns those that outlast ctx.
+func (o *Others) Await(ctx context.Context) []api.OldProcess {
+	for len(o.finishing()) > 0 && wait.For(ctx, 20*time.Millisecond) == nil {
+	}
+	return o.finishing()
+}
+
+func (o *Others) finishing() []api.OldProcess {
+	all := o.Running()
+	if slices.ContainsFunc(all, func(p api.OldProcess) bool { return p.State == api.OldStandby }) {
+		return nil
+	}
+	return all
+}
+
+// RefuseCommit returns a refusal if an old process runs here, on the member self, or on one of those that answered.
+func (o *Others) RefuseCommit(self string, answers map[string]api.PeerReport) error {
+	member, running := self, o.Running()
+	for id, answer := range answers {
+		if len(answer.Old) > 0 && id != self && (len(running) == 0 || member != self && id < member) {
+			member, running = id, answer.Old
+		}
+	}
+	if len(running) == 0 {
+		return nil
+	}
+	p := running[0]
+	return &api.Refusal{Kind: api.Conflict, Reason: reasons.OldProcess, Member: member, Until: p.Until,
+		Message: fmt.Sprintf("%s still runs on %s as process %d, and may use the data in their old format", p.Version, member, p.PID),
+		Remedy:  fmt.Sprintf("wait until it has finished its work, or stop it on that machine: kill %d", p.PID)}
+}
