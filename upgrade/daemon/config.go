@@ -51,6 +51,11 @@ type Config struct {
 	// connections that never end.
 	Restart restart.Config
 
+	// HandOver, if set, starts each new binary beside the old one, which then finishes its sessions and jobs for up to
+	// HandOver.Linger. Two processes must be able to run at the same time: see docs/hand-over.md. The old process calls
+	// Upgrade.Stop last, unless HandOver has a Stop or Release of its own.
+	HandOver *restart.HandOverConfig
+
 	// SyncTimeout is how long clients may wait at a start until this member has what the
 	// other members of its cluster have; 10 s if zero. After that it serves what it has, and
 	// logs that. With a negative value it does not wait.

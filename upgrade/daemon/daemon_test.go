@@ -54,7 +54,7 @@ func briefly(t *testing.T, s *Server) context.Context {
 func TestEverySettingIsPassedOn(t *testing.T) {
 	s := &Server{Config: Config{
 		Product: "p", Version: "v", Variant: "x", Keys: []string{"k"}, Dir: "d", Feed: "f", SyncTimeout: 1, ShutdownTimeout: 1, HealthDelay: 1,
-		Serving: func() error { return nil },
+		Serving: func() error { return nil }, HandOver: new(restart.HandOverConfig),
 	}}
 	s.Data.Path, s.Upgrade.StartLimit, s.Restart.CloseAfter = "data", 1, 1
 	passed := reflect.ValueOf(*s.settings())

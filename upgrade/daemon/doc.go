@@ -31,4 +31,6 @@
 //     open. Connections that stay are closed after Restart.CloseAfter.
 //  3. The next program starts in this process, with the sockets and all that waits in them. If
 //     that fails, this program is started again, or Run returns an error.
+//
+// With Config.HandOver the next program starts beside this one instead, which then finishes its sessions and jobs.
 package daemon

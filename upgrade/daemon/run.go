@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/signal"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -20,6 +21,8 @@ import (
 // graceful stop, such as its Shutdown: it ends accepting or reading, and makes serve return. It
 // is called as one of OnStop is, unless serve never was. The next stop waits until serve has returned.
 //
+// In a hand-over the stops of Add are called together, as soon as the new process is accepted.
+//
 // If serve returns by itself, Run calls the stops and returns its error. In a restart it does not.
 // So serve must block: Run logs a warning if it returns nil within its first five seconds.
 //
@@ -31,17 +34,21 @@ func (s *Server) Add(serve func() error, stop func(context.Context) error) {
 	var begun atomic.Bool   // serve was called, or is not to be any more
 	var stopped atomic.Bool // stop was called
 	returned := make(chan struct{})
+	var once sync.Once // a hand-over begins the stop ahead of its turn
+	var err error
 	s.register(func(ctx context.Context) error {
-		if !begun.Swap(true) {
-			return nil
-		}
-		stopped.Store(true)
-		err := stop(ctx)
-		select {
-		case <-returned:
-		case <-ctx.Done():
-			err = errors.Join(err, fmt.Errorf("daemon: a server has not returned after its stop: %w", context.Cause(ctx)))
-		}
+		once.Do(func() {
+			if !begun.Swap(true) {
+				return
+			}
+			stopped.Store(true)
+			err = stop(ctx)
+			select {
+			case <-returned:
+			case <-ctx.Done():
+				err = errors.Join(err, fmt.Errorf("daemon: a server has not returned after its stop: %w", context.Cause(ctx)))
+			}
+		})
 		return err
 	}, func(ctx context.Context) error {
 		if ctx.Err() != nil || begun.Swap(true) {
@@ -80,7 +87,9 @@ func (s *Server) register(stop func(context.Context) error, servers ...func(cont
 		panic("daemon: call Add and OnStop before Run or Start")
 	}
 	s.stops = slices.Insert(s.stops, 0, stop)
-	s.servers = append(s.servers, servers...)
+	if s.servers = append(s.servers, servers...); len(servers) > 0 {
+		s.ownStops = append(s.ownStops, stop)
+	}
 }
 
 // Run starts the servers of Add, lets clients in, and does this member's part in upgrades. It
@@ -143,6 +152,11 @@ func (s *Server) run(ctx context.Context, framework *framework) (err error) {
 		return withoutTimeouts(err)
 	}
 	app.Abort = app.Shutdown
+	app.StopServers = func(ctx context.Context) {
+		for _, stop := range s.ownStops {
+			go stop(ctx) // the error is returned again in its turn
+		}
+	}
 	return s.service.Run(ctx, c, app)
 }
 

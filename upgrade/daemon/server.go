@@ -29,6 +29,7 @@ type Server struct {
 	mu        sync.Mutex                    // for Boot and the fields below
 	servers   []func(context.Context) error // each gets the context of Run
 	stops     []func(context.Context) error // in the order in which they are called
+	ownStops  []func(context.Context) error // those of the stops that belong to a server of Add
 	running   bool
 	framework *framework // nil unless Main was called
 
@@ -41,7 +42,7 @@ func (s *Server) settings() *service.Config {
 		Keys: s.Keys, Feed: s.Feed, Dir: s.Dir, Data: s.Data, Upgrade: s.Upgrade, Restart: s.Restart,
 		Serving: s.Serving, SyncTimeout: s.SyncTimeout, ShutdownTimeout: s.ShutdownTimeout,
 		Fleet: func() upgrade.Fleet { return cmp.Or(s.Fleet, s.Upgrade.Fleet) }, HealthDelay: s.HealthDelay,
-		Started: s.Started, Sockets: s.Sockets,
+		Started: s.Started, Sockets: s.Sockets, HandOver: s.HandOver,
 	}
 }
 

@@ -38,7 +38,7 @@ func (s *Server) settings() *service.Config {
 		Keys: s.Keys, Feed: s.Feed, Dir: s.Dir, NoSocket: s.NoSocket, API: s.API, Data: s.Data, Upgrade: s.Upgrade, Restart: s.Restart,
 		Serving: s.Serving, SyncTimeout: s.SyncTimeout, ShutdownTimeout: s.ShutdownTimeout,
 		Fleet: func() upgrade.Fleet { return cmp.Or(s.Fleet, s.Upgrade.Fleet) }, HealthDelay: s.HealthDelay,
-		Started: s.Started, Sockets: s.Sockets,
+		Started: s.Started, Sockets: s.Sockets, HandOver: s.HandOver,
 	}
 }
 

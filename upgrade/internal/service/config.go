@@ -2,11 +2,13 @@ package service
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
@@ -34,6 +36,7 @@ type Config struct {
 	Data     datacopy.Config
 	Upgrade  upgrade.Config
 	Restart  restart.Config
+	HandOver *restart.HandOverConfig
 	Serving  func() error
 
 	Fleet func() upgrade.Fleet // as it is set at that moment: applications open their database after Boot
@@ -146,7 +149,12 @@ func (s *Service) complete(c *Config, url, dir string) (u upgrade.Config, err er
 	if u.Cluster == nil && u.Fleet == nil {
 		u.Cluster = cluster.Single(cluster.MemberID(c.Product), url)
 	}
-	if u.Restart.Restart == nil {
+	if c.HandOver != nil {
+		if u.Restart.Restart != nil {
+			return u, c.errorf("Config.HandOver and Config.Upgrade.Restart are both set: remove one of them")
+		}
+		c.handOver(&u)
+	} else if u.Restart.Restart == nil {
 		u.Restart = c.Sockets.Exec()
 	}
 	u.Restart.Traffic = cmp.Or(u.Restart.Traffic, c.Sockets.Exec().Traffic)
@@ -158,4 +166,20 @@ func (s *Service) complete(c *Config, url, dir string) (u upgrade.Config, err er
 		s.data.Attach(&u)
 	}
 	return u, nil
+}
+
+// handOver makes u restart by hand-over. Unless the application has hooks for that, the old process calls Stop last.
+func (c *Config) handOver(u *upgrade.Config) {
+	h := *c.HandOver
+	if stop := u.Stop; stop != nil && h.Stop == nil && h.Release == nil {
+		var called atomic.Bool // an outdated process calls it, and then restarts if its successor fails
+		h.Stop = func(ctx context.Context) error {
+			if called.Swap(true) {
+				return nil
+			}
+			return stop(ctx)
+		}
+		u.Stop = h.Stop
+	}
+	u.Restart = c.Sockets.HandOver(h)
 }

@@ -33,12 +33,7 @@ func (c *Config) reread(u *upgrade.Config, dir string, more []func() error) {
 	regains := func() bool {
 		return !method.InPlace && !method.Overlaps && start.Rights != nil && start.Rights.UID != startup.CurrentRights().UID
 	}
-	locked := method.Overlaps && c.Upgrade.Tracking == nil && u.Fleet == nil
 	u.Restart.Check = func(ctx context.Context, path string) error {
-		if locked {
-			return errors.New("this process keeps its record of upgrades locked, so no successor could open it: " +
-				"restart by exec, or set Upgrade.Tracking and close that in HandOverConfig.Release")
-		}
 		for _, read := range reads {
 			if err := read(); err != nil && !(errors.Is(err, fs.ErrPermission) && regains()) {
 				return unstartable{fmt.Errorf("the next start would fail: %w", err)}

@@ -2,9 +2,14 @@ package service
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"sync"
+	"sync/atomic"
 
+	"github.com/leaderlast/leaderlast/internal/linger"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
 // restarts knows whether a restart is under way. The application may shut its servers
@@ -13,11 +18,14 @@ type restarts struct {
 	mu    sync.Mutex
 	steps int           // that have begun, and were not undone
 	over  chan struct{} // closed when the last of them is; nil while there is none
+
+	stopServers func(context.Context) // App.StopServers
+	serverEnded atomic.Bool           // a server of the application has returned
 }
 
 // track wraps the hooks of c that are steps of a restart.
 func (r *restarts) track(c *upgrade.Config) {
-	drain, stop, restart := c.Drain, c.Stop, c.Restart.Restart
+	drain, stop, start, overlaps := c.Drain, c.Stop, c.Restart.Restart, c.Restart.Overlaps
 	c.Drain = func(ctx context.Context) (func(), error) {
 		end := r.begin()
 		undo, err := drain(ctx)
@@ -40,8 +48,12 @@ func (r *restarts) track(c *upgrade.Config) {
 	}
 	c.Restart.Restart = func(ctx context.Context, path string) error {
 		end := r.begin()
-		err := restart(ctx, path)
-		if err != nil {
+		err := start(linger.With(ctx, func(h *linger.Hooks) { h.StopServers, h.CloseIdle = r.stopServers, true }), path)
+		switch {
+		case err == nil, errors.Is(err, restart.ErrNotReacquired): // after that error the engine starts a program
+		case overlaps && r.serverEnded.Load():
+			err = fmt.Errorf("%w; %w: the application has shut its server down", err, restart.ErrNotReacquired)
+		default:
 			end()
 		}
 		return err

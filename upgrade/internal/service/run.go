@@ -8,11 +8,15 @@ import (
 	"net/http"
 	"os"
 	"sync"
+	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
+	"github.com/leaderlast/leaderlast/upgrade/internal/oldproc"
+	"github.com/leaderlast/leaderlast/upgrade/internal/program"
+	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
 // errShutDown is why Run ends if the application has shut one of its servers down.
@@ -33,6 +37,9 @@ type App struct {
 	// Shutdown ends the servers when the process is to end. Abort is called in its place if Run
 	// fails before it has started them, and may be nil.
 	Shutdown, Abort func(context.Context) error
+
+	// StopServers is that of linger.Hooks. It may be nil.
+	StopServers func(context.Context)
 }
 
 // running is what a Service has while it serves.
@@ -84,6 +91,8 @@ func (r *running) prepare(ctx context.Context) error {
 		r.warnBeforeDrain(c, &u)
 		c.Started.Outdated() // the route will ask, so the check need not warn until it does
 	}
+	r.answerDuringStop(&u)
+	r.restarts.stopServers = r.app.StopServers
 	r.restarts.track(&u)
 	confirm := u.Restart.Confirm
 	u.Restart.Confirm = func() {
@@ -155,6 +164,7 @@ func (r *running) serve(asked context.Context) error {
 		cancel(err)
 	}
 	warned := r.warnAtEnd(asked)
+	defer r.awaitOldProcesses()
 	if err := r.o.Run(ctx); err != nil {
 		return err
 	}
@@ -172,6 +182,16 @@ func (r *running) serve(asked context.Context) error {
 		failed = append(failed, r.c.ShutdownHTTP(last, r.commands.Server))
 	}
 	return errors.Join(failed...)
+}
+
+// awaitOldProcesses waits for the old processes of hand-overs, which the engine has asked to stop.
+func (r *running) awaitOldProcesses() {
+	const stops = 20 * time.Second // ample for their stop functions
+	ctx, cancel := context.WithTimeout(context.Background(), cmp.Or(r.c.Restart.DrainBound, restart.DefaultDrainBound)+stops)
+	defer cancel()
+	for _, p := range oldproc.Find(program.Program{Path: r.c.Started.Program.Path}).Await(ctx) {
+		r.c.Upgrade.Logger.Warn("an old process has not stopped; kill it", "pid", p.PID, "version", p.Version)
+	}
 }
 
 // begin lets clients in, and says so.
@@ -194,6 +214,7 @@ func (r *running) begin() error {
 // afterServer returns why Run ends, now that a server has returned err. In a restart it returns
 // only when that is called off.
 func (r *running) afterServer(ctx context.Context, err error) error {
+	r.restarts.serverEnded.Store(true)
 	if calledOff := r.restarts.calledOff(); calledOff != nil {
 		select {
 		case <-calledOff:

@@ -129,12 +129,10 @@ func TestReread(t *testing.T) {
 	}
 }
 
-// No successor could open the built-in record, which this process keeps locked.
-func TestHandOverNeedsARecordOfItsOwn(t *testing.T) {
+func TestTwoRestartMethods(t *testing.T) {
 	c := config(t)
-	u := upgrade.Config{Restart: restart.Method{Overlaps: true}}
-	c.reread(&u, c.Dir, nil)
-	if err := u.Restart.Check(t.Context(), ""); err == nil || !strings.Contains(err.Error(), "Upgrade.Tracking") {
+	c.HandOver, c.Upgrade.Restart = new(restart.HandOverConfig), c.Sockets.Exec()
+	if _, err := new(Service).complete(c, "", t.TempDir()); err == nil || !strings.Contains(err.Error(), "both set") {
 		t.Error(err)
 	}
 }

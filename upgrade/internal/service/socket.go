@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"sync"
 	"syscall"
 	"time"
 
@@ -56,6 +57,33 @@ func (s *Service) commandSocket(config *Config, o *upgrade.Orchestrator, dir str
 	srv := &http.Server{Handler: api, ReadHeaderTimeout: 5 * time.Second}
 	c := &commandSocket{Server: srv, config: config, restarts: &s.restarts, dir: dir}
 	return c, config.Sockets.Attach(c.Server)
+}
+
+// slowStop is how long commands wait for the application's Stop, as other clients do.
+const slowStop = time.Second
+
+// answerDuringStop makes the socket accept commands again while the Stop of u is slow.
+func (r *running) answerDuringStop(u *upgrade.Config) {
+	stop := u.Stop
+	if stop == nil {
+		return
+	}
+	u.Stop = func(ctx context.Context) error {
+		quick, returned := context.WithCancel(context.Background())
+		var answering sync.WaitGroup
+		defer answering.Wait()
+		defer returned()
+		answering.Go(func() {
+			if wait.For(quick, slowStop) != nil || r.commands == nil {
+				return
+			}
+			if l, ok := r.commands.listener.(interface{ AcceptMeanwhile() (end func()) }); ok {
+				defer l.AcceptMeanwhile()()
+				<-quick.Done()
+			}
+		})
+		return stop(ctx)
+	}
 }
 
 // serve accepts commands until ctx is done. It makes the socket again whenever that is gone:
