@@ -64,6 +64,8 @@ type app struct {
 	script string   // that starts it, as "$@"
 	env    []string // of the server only, besides HABIT, ADDR and SECRET
 
+	handOver bool // it restarts by hand-over
+
 	scheme, network string // how its clients reach Addr
 }
 
@@ -94,6 +96,9 @@ func (s *app) start(habit string) {
 	cmd.Env = slices.Concat(cmd.Env, s.env, []string{"HABIT=" + habit, "ADDR=" + s.Addr, "SECRET=b\xfcro"})
 	if tiertest.Runs(s, tiertest.Proof) {
 		cmd.Env = append(cmd.Env, "CONFIRM=3s")
+	}
+	if s.handOver {
+		cmd.Env = append(cmd.Env, "HAND_OVER=yes")
 	}
 	s.Start(cmd)
 	s.awaitAnswer()

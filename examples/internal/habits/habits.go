@@ -82,6 +82,17 @@ var habits = map[string]func(h *host){
 		fmt.Fprintln(f, os.Getpid())
 		h.Upgrade.Stop = func(context.Context) error { return f.Close() }
 	},
+	"releases its lock": func(h *host) {
+		must(h.Boot())
+		f, err := os.Create("app.pid")
+		lock := func(how int) func(context.Context) error {
+			return func(context.Context) error { return syscall.Flock(int(f.Fd()), how|syscall.LOCK_NB) }
+		}
+		must(errors.Join(err, lock(syscall.LOCK_EX)(context.Background())))
+		if h.Upgrade.Stop = lock(syscall.LOCK_UN); h.HandOver != nil {
+			h.HandOver.Release, h.HandOver.Reacquire = lock(syscall.LOCK_UN), lock(syscall.LOCK_EX)
+		}
+	},
 	"drops root": func(h *host) {
 		must(h.Boot())
 		dropRoot()

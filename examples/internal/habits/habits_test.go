@@ -42,6 +42,8 @@ type life struct {
 	between func(s *app, first answer) // runs between the upgrade and the bad release
 	then    func(s *app, all []answer) // of the first program, the upgraded one, and the one put back
 	own     func(s *start)             // takes out what differs from start to start
+
+	alone string // two such servers cannot run at once: a hand-over fails harmlessly, and its output has this text
 }
 
 var lives = []life{
@@ -67,7 +69,8 @@ var lives = []life{
 	{name: "profiles itself"},
 	{name: "sets an alarm"},
 	{name: "logs to a file"},
-	{name: "locks a PID file"},
+	{name: "locks a PID file", alone: "warning (app: restart-effects)"},
+	{name: "releases its lock"},
 	{name: "drops root", root: true, warns: "next-start"},
 	{name: "leaves the home of root", root: true, warns: "next-start",
 		setup: func(s *app) { s.home = s.TempDir(); s.Must(os.Chmod(s.home, 0o700)) },
@@ -88,11 +91,11 @@ var lives = []life{
 		s.Await("the socket is back", func() bool { return exists(s.Path("app-upgrades/socket")) })
 	}},
 
-	{name: "widens its address", habit: "reads its address from a file",
+	{name: "widens its address", habit: "reads its address from a file", alone: "address already in use",
 		setup:  func(s *app) { ownPort(s, 0); s.write("setting", s.Addr) },
 		before: func(s *app) { s.write("setting", portOf(s)) },
 		then:   reachedElsewhere(true)},
-	{name: "narrows its address", habit: "reads its address from a file",
+	{name: "narrows its address", habit: "reads its address from a file", alone: "address already in use",
 		setup:  func(s *app) { ownPort(s, 1); s.write("setting", portOf(s)) },
 		before: func(s *app) { s.write("setting", s.Addr) },
 		then:   reachedElsewhere(false)},
@@ -143,7 +146,7 @@ var lives = []life{
 }
 
 // Whatever habit a server has, it serves after an upgrade and after a release that is no good,
-// and each of its programs starts as the first one did.
+// and each of its programs starts as the first one did. That holds for restarts by exec and by hand-over.
 func TestHabits(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
@@ -154,6 +157,12 @@ func TestHabits(t *testing.T) {
 		t.Run(l.name, func(t *testing.T) {
 			t.Parallel()
 			l.live(newApp(t))
+		})
+		t.Run(l.name+", by hand-over", func(t *testing.T) {
+			t.Parallel()
+			s := newApp(t)
+			s.handOver = true
+			l.live(s)
 		})
 	}
 }
@@ -171,13 +180,20 @@ func (l life) live(s *app) {
 	if l.before != nil {
 		l.before(s)
 	}
+	if s.handOver && l.alone != "" {
+		if out := s.upgrade(upgradecmd.CodeFailed, "1.1.0.zip", "--yes"); !strings.Contains(out, l.alone) {
+			s.Errorf("want %q:\n%s", l.alone, out)
+		}
+		serves(s, "1.0.0")
+		return
+	}
 	out := s.upgrade(0, "1.1.0.zip", "--yes")
 	_, warned, _ := strings.Cut(out, "warning (app: ")
 	warned, _, _ = strings.Cut(warned, ")")
 	if warned != l.warns && !(l.may && warned == "") || strings.Contains(out, "warnings") {
 		s.Errorf("want the warning %q:\n%s", l.warns, out)
 	}
-	if all = append(all, serves(s, "1.1.0")); all[1].PID != all[0].PID {
+	if all = append(all, serves(s, "1.1.0")); (all[1].PID != all[0].PID) != s.handOver {
 		s.Errorf("process %d has become %d", all[0].PID, all[1].PID)
 	}
 	if l.between != nil {

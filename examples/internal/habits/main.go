@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/leaderlast/leaderlast/upgrade/httpserver"
+	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
 var version, flaw string // the flaw of a release is "", "crashes" or "never ready"
@@ -85,6 +86,9 @@ func main() {
 	})
 	if limit, err := time.ParseDuration(os.Getenv("CONFIRM")); err == nil && version == "1.1.0" {
 		self.Upgrade.ConfirmTimeout = limit
+	}
+	if os.Getenv("HAND_OVER") != "" {
+		self.HandOver = &restart.HandOverConfig{}
 	}
 	if os.Getenv("LONG_TRIAL") != "" {
 		self.Upgrade.MinHealthy, self.Upgrade.ConfirmTimeout = 10*time.Minute, 0

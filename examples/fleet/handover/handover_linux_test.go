@@ -1,0 +1,275 @@
+package handover
+
+import (
+	"io"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
+)
+
+func contains(t *testing.T, text string, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if !strings.Contains(text, part) {
+			t.Errorf("want %q in:\n%s", part, text)
+		}
+	}
+}
+
+// Sessions outlast three upgrades and a release that crashes, and the commit waits for them.
+func TestSessionsSurvive(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []string{"daemon", "http", "fleet"} {
+		t.Run(kind, func(t *testing.T) {
+			s := begin(t, kind, "crash-"+v3)
+			traffic := s.StartTraffic(func() error {
+				c, err := s.dial()
+				if err == nil {
+					c.Close()
+				}
+				return err
+			})
+			first := s.open(v0)
+			s.install(0, v1)
+			second := s.open(v1)
+			s.install(0, v2)
+			third := s.open(v2)
+			contains(t, s.install(upgradecmd.CodeFailed, v3), "PutBack")
+			s.open(v2).Close()
+			s.install(0, v4)
+			if seen := traffic(); seen.Failed > 0 {
+				t.Errorf("%d of %d new clients have failed: %v", seen.Failed, seen.Sent, seen.FirstError)
+			}
+			s.awaitOld(v0+" finishing 1 0", v1+" finishing 1 0", v2+" finishing 1 0")
+			contains(t, s.run(0, "status"), "still runs "+v0, "1 connection")
+			contains(t, s.run(upgradecmd.CodeRefused, "commit", "--yes"), "OldProcess", v0+" still runs")
+			if status := s.status(); slices.Contains(status.Actions, "commit") || len(status.Members) != 1 {
+				t.Errorf("the actions are %q, with %d members", status.Actions, len(status.Members))
+			}
+			s.noEvent("closed database")
+			s.noEvent("stop hook")
+			for _, c := range []*session{second, first, third} { // the first outlives its successor
+				s.alive(c)
+				c.Close()
+				s.awaitExit(c)
+				s.awaitEvent(c.version + " stop hook")
+			}
+			s.noEvent("committed")
+			s.run(0, "commit", "--yes")
+			s.awaitEvent(v4 + " committed")
+			s.noEvent("member.cut")
+		})
+	}
+}
+
+// The worker stops fetching although a session keeps the stop of another server waiting.
+func TestJobFinishesInOldProcess(t *testing.T) {
+	s := begin(t, "a.job")
+	c := s.open(v0)
+	s.awaitEvent(v0 + " began a")
+	s.install(0, v1)
+	s.awaitEvent(v0 + " stopped fetching")
+	s.awaitOld(v0 + " finishing 1 1")
+	c.Close()
+	s.awaitOld(v0 + " finishing 0 1")
+	s.noEvent("closed database")
+	s.remove("a.running")
+	s.awaitExit(c)
+	contains(t, s.events(), v0+" finished a\n"+v0+" closed database\n"+v0+" stop hook\n")
+	s.noEvent("member.cut")
+}
+
+func TestIdleConnectionHoldsNoOldProcess(t *testing.T) {
+	s := begin(t, "http")
+	client := &http.Client{Transport: &http.Transport{}}
+	defer client.CloseIdleConnections()
+	res, err := client.Get("http://" + s.Addr)
+	s.Must(err)
+	io.Copy(io.Discard, res.Body)
+	s.install(0, v1)
+	s.awaitOld()
+	s.noEvent("member.cut")
+}
+
+// Whatever ends an old process early, the transcript and the webhook say what it has cut.
+func TestCutWorkIsReported(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		file, says string
+		then       func(s app, old *session)
+	}{
+		"time":   {"brief", "closed 1 connection, because its time was up", func(app, *session) {}},
+		"signal": {"a.job", "left 1 job unfinished", func(s app, old *session) { s.Must(syscall.Kill(old.pid, syscall.SIGTERM)) }},
+		"kill":   {"http", "was killed", func(s app, old *session) { s.Must(syscall.Kill(old.pid, syscall.SIGKILL)) }},
+		"limit": {"one-old", "MaxOld (1)", func(s app, _ *session) {
+			second := s.open(v1)
+			s.install(0, v2)
+			s.awaitOld(v1 + " finishing 1 0")
+			s.alive(second)
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := begin(t, c.file)
+			old := s.open(v0)
+			s.install(0, v1)
+			c.then(s, old)
+			s.awaitExit(old)
+			s.awaitEvent("notice member.cut", "("+v0+")", c.says)
+			contains(t, s.run(0, "status"), c.says)
+			s.Await("the history has it", func() bool { return strings.Contains(s.run(0, "history"), c.says) })
+			s.open(s.status().Run.To)
+		})
+	}
+}
+
+// A rollback stops the processes of the versions that it undoes, and no others.
+func TestRollback(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []string{"daemon", "fleet"} {
+		t.Run(kind, func(t *testing.T) {
+			s := begin(t, kind)
+			first := s.open(v0)
+			s.install(0, v1)
+			second := s.open(v1)
+			s.run(0, "rollback", "--yes", "--watch")
+			s.awaitExit(second)
+			s.awaitEvent("notice member.cut", "("+v1+")", "rolled back")
+			s.awaitOld(v0 + " finishing 1 0")
+			s.alive(first)
+			if again := s.open(v0); again.pid == first.pid {
+				t.Error("the old process has accepted a client")
+			}
+			s.install(0, v2) // beside an old process of the same binary
+			s.alive(first)
+		})
+	}
+}
+
+func TestRollbackDoesNotWaitForATrial(t *testing.T) {
+	s := begin(t, "unready-"+v1)
+	first := s.open(v0)
+	s.beginTrial(v1)
+	s.awaitServing(v1)
+	s.awaitOld(v0 + " standby 0 0")
+	s.run(0, "rollback", "--now", "--yes", "--watch")
+	s.awaitServing(v0)
+	s.alive(first)
+}
+
+func TestStoppingTheServerStopsOldProcesses(t *testing.T) {
+	s := begin(t)
+	first := s.open(v0)
+	s.install(0, v1)
+	second := s.open(v1)
+	s.Must(syscall.Kill(second.pid, syscall.SIGTERM))
+	s.awaitExit(second)
+	if left := s.Processes(); len(left) > 0 {
+		t.Errorf("%v still run; the old process was %d", left, first.pid)
+	}
+	contains(t, s.events(), v0+" closed database")
+}
+
+// The old process stops as soon as the migration begins, and stays to restart a successor that crashes.
+func TestMigrationStopsOldProcesses(t *testing.T) {
+	s := begin(t, "migrate-"+v2, "migrating", "crash-"+v2)
+	first := s.open(v0)
+	s.install(0, v1)
+	second := s.open(v1)
+	s.beginTrial(v2)
+	s.awaitExit(first)
+	s.awaitEvent(v1 + " stop hook")
+	if second.ask() == nil {
+		t.Error("the session with the outdated version goes on")
+	}
+	s.remove("migrating")
+	s.open(v2) // it has waited in the queue
+	s.awaitEvent("notice member.cut", "("+v0+")", "cannot use the data")
+	s.awaitEvent("notice member.cut", "("+v1+")", "cannot use the data")
+	if n := strings.Count(s.events(), v1+" stop hook"); n != 1 {
+		t.Errorf("Stop was called %d times", n)
+	}
+}
+
+// An old process sends no heartbeats for its member, and does not depend on its successor to learn that it is outdated.
+func TestOldProcessInAFleet(t *testing.T) {
+	s := begin(t, "fleet")
+	old := s.open(v0)
+	s.install(0, v1)
+	s.Must(syscall.Kill(s.open(v1).pid, syscall.SIGKILL))
+	other := start(t, v1, "fleet", "migrate-"+v2) // it catches up
+	other.Await("the killed member is down", func() bool {
+		return slices.ContainsFunc(other.status().Members, func(m api.StatusMember) bool { return !m.Healthy })
+	})
+	s.alive(old)
+	other.beginTrial(v2)
+	s.awaitExit(old)
+}
+
+// While a successor starts, the old process serves, but leaves record and journal alone.
+func TestOneWriter(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []string{"daemon", "fleet"} {
+		t.Run(kind, func(t *testing.T) {
+			s := begin(t, kind, "hang-"+v1)
+			s.beginTrial(v1)
+			s.awaitEvent(v1 + " hangs")
+			s.open(v0)
+			contains(t, s.run(0, "status"), "restarting")
+			if out, code := s.Begin(s.Upgrade("pause", "--timeout", "1s"))(); code == 0 || !strings.Contains(out, "handing over") {
+				t.Errorf("pause exits with %d:\n%s", code, out)
+			}
+			s.touch("crash-" + v1)
+			s.remove("hang-" + v1)
+			s.Await("the old process has recorded the failure", func() bool { return s.status().Status == "failed" })
+		})
+	}
+}
+
+func TestDataNeedsRelease(t *testing.T) {
+	s := begin(t, "data")
+	contains(t, s.run(upgradecmd.CodeRefused, "check"), "restart-method", "HandOverConfig.Release")
+	s.install(upgradecmd.CodeRefused, v1)
+}
+
+// Without a supervisor, a watchdog restarts a binary that crashes in its bake time. Old processes go on.
+func TestCrashInBakeTime(t *testing.T) {
+	s := begin(t, "bake")
+	first := s.open(v0)
+	s.install(0, v1)
+	s.AwaitLog("during its bake time")
+	crashed := s.open(v1)
+	s.Must(syscall.Kill(crashed.pid, syscall.SIGKILL))
+	s.awaitExit(crashed)
+	s.awaitServing(v1)
+	s.awaitOld(v0 + " finishing 1 0")
+	s.alive(first)
+}
+
+// put-back takes an old process of the previous binary neither for the server nor for one that stands by.
+func TestPutBack(t *testing.T) {
+	s := begin(t)
+	first := s.open(v0)
+	s.install(0, v1)
+	s.Must(syscall.Kill(s.open(v1).pid, syscall.SIGSTOP))
+	s.remove("app-upgrades/socket") // or else the command waits for an answer first
+	s.run(0, "put-back", "--yes", "--program", s.Path("app"))
+	s.awaitServing(v0)
+	s.alive(first)
+}
+
+// Without a hand-over, a long job holds up the restart. The member says so meanwhile.
+func TestStatusAnswersDuringStop(t *testing.T) {
+	s := begin(t, "exec", "a.job")
+	s.awaitEvent("began a")
+	s.beginTrial(v1)
+	s.awaitEvent("stopped fetching")
+	contains(t, s.run(0, "status"), v1)
+	s.Must(os.Remove(s.Path("a.running")))
+	s.awaitServing(v1)
+}
