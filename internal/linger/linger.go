@@ -4,8 +4,12 @@ package linger
 
 import (
 	"context"
+	"errors"
 	"time"
 )
+
+// ErrNotStarted is wrapped by the error of a hand-over that has failed through no fault of the new binary.
+var ErrNotStarted = errors.New("the new binary was not started")
 
 // Hooks are what the caller of a hand-over adds to it. Each field may be zero.
 type Hooks struct {

@@ -73,7 +73,7 @@ type handOver struct {
 	drain    *drain             // until accepting has stopped; nil with Release
 
 	hooks      linger.Hooks
-	unwanted   context.Context // done when this process is to stop within a short bound
+	unwanted   context.Context // done when this process is to stop within a short bound; nil before the successor
 	dismiss    context.CancelCauseFunc
 	urgent     context.Context // done when even that is too long
 	hurry      context.CancelFunc
@@ -86,7 +86,7 @@ func (s *Sockets) restartHandOver(ctx context.Context, c HandOverConfig, path st
 	}
 	defer s.over()
 	if err := s.checkHandOver(ctx, c, path); err != nil {
-		return err
+		return fmt.Errorf("%w: %w", linger.ErrNotStarted, err)
 	}
 	if err := c.checkData(ctx); err != nil { // in a rollback, which goes on by exec
 		return fmt.Errorf("restart: hand-over: %w: %w", cutoff.ErrNotReleased, err)
@@ -100,6 +100,9 @@ func (s *Sockets) restartHandOver(ctx context.Context, c HandOverConfig, path st
 	}
 	if errors.Is(err, cutoff.ErrNotReleased) {
 		return fmt.Errorf("restart: hand-over to %s: %w: %w", path, ErrNotReacquired, err)
+	}
+	if h.unwanted == nil {
+		err = fmt.Errorf("%w: %w", linger.ErrNotStarted, err)
 	}
 	err = h.back(ctx, err)
 	if told && !errors.Is(err, ErrNotReacquired) {
@@ -230,6 +233,7 @@ func (h *handOver) back(ctx context.Context, err error) error {
 	}
 	if h.retirement != nil {
 		h.awaitRetirement()
+		h.s.long.begin(false) // so that the next program does not report the closed connections again
 		h.unshare(true)
 		return fmt.Errorf("%w; %w: this process has stopped, because %w", err, ErrNotReacquired, context.Cause(h.unwanted))
 	}

@@ -3,7 +3,6 @@
 package restart
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -103,8 +102,10 @@ func (h *handOver) finishWork(clients, stops context.Context) {
 	if n := s.meter.OpenJobs(); n > 0 {
 		lost = append(lost, "left "+humanize.Count(n, "job", "jobs")+" unfinished")
 	}
-	if err != nil {
-		lost = append(lost, fmt.Sprintf("did not stop cleanly (%v)", err))
+	if err != nil && stops.Err() != nil {
+		lost = append(lost, "did not finish its stop functions")
+	} else if err != nil {
+		lost = append(lost, "did not stop cleanly ("+strings.ReplaceAll(err.Error(), "\n", "; ")+")")
 	}
 	if r.cut = strings.Join(lost, " and "); r.cut != "" {
 		if why := context.Cause(clients); why != nil && !h.released {
@@ -123,8 +124,8 @@ func (h *handOver) holds() linger.Work {
 }
 
 // awaitLingering waits until ctx ends, or no connection is left but those that only a stop function can end. With
-// closeIdle it closes idle HTTP connections. Connections that are idle at the end are
-// frozen, so that no request begins that this process will not answer.
+// closeIdle it closes idle HTTP connections. When ctx ends, busy connections are closed.
+// Idle ones are frozen, so that no request begins that this process will not answer.
 func (s *Sockets) awaitLingering(ctx context.Context, closeIdle bool) {
 	ownStop := s.stops.attached()
 	ended := poll(ctx, func() (none bool) {
@@ -141,9 +142,12 @@ func (s *Sockets) awaitLingering(ctx context.Context, closeIdle bool) {
 		return none
 	})
 	if !ended {
-		s.await(context.WithoutCancel(ctx), time.Now().Add(s.c.Quiet+lastWord), func() (bool, int64) {
-			_, unsettled, _, next := s.settle(false)
-			return unsettled == 0, cmp.Or(next, s.now()+int64(ageAgain))
+		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.c.Quiet+lastWord)
+		defer cancel()
+		poll(last, func() bool { _, unsettled, _, _ := s.settle(false); return unsettled == 0 })
+		s.closeAll(func(t *track) bool { // or else a server's Shutdown would wait for them
+			v, _, _ := t.judge(s.now())
+			return t.raw != nil && (v == serving || t.opaque())
 		})
 	}
 }

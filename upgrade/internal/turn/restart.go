@@ -10,6 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/durable"
+	"github.com/leaderlast/leaderlast/internal/linger"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -17,6 +18,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/program"
 	"github.com/leaderlast/leaderlast/upgrade/internal/swap"
+	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
 // A FatalError is one after which the server cannot go on: the application is stopped, and no
@@ -138,7 +140,7 @@ func (t *Turn) restartWatched(ctx context.Context, v decide.View, next durable.I
 	} else if err = t.startNext(ctx); err == nil {
 		<-ctx.Done() // somebody else ends this process
 		return nil
-	} else if overlaps {
+	} else if overlaps && (!errors.Is(err, linger.ErrNotStarted) || errors.Is(err, restart.ErrNotReacquired)) {
 		return t.resume(ctx, err)
 	} else if ctx.Err() != nil {
 		return nil
