@@ -41,7 +41,7 @@ func (o *Orchestrator) Commit(ctx context.Context, opt CommitOptions) error {
 		if err != nil {
 			return nil, err
 		}
-		if err := o.old.RefuseCommit(o.self, answers); err != nil {
+		if err := o.old.RefuseCommit(v, answers); err != nil {
 			return nil, err
 		}
 		switch ended, err := o.bake.EndAll(ctx, v, answers); {

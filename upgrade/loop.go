@@ -69,7 +69,7 @@ func (o *Orchestrator) Run(ctx context.Context) error {
 		err = o.shutdown.Park(ctx)
 	}
 	if !o.c.beforeStart { // after CatchUp the server goes on
-		o.old.Stop()
+		o.old.Stop(o.started.OnTrial())
 	}
 	if err != nil {
 		return fmt.Errorf("upgrade: %w", err)

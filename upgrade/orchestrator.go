@@ -103,6 +103,9 @@ func New(c Config) (*Orchestrator, error) {
 	}
 	asOld := c.prepareHandOver(started)
 	member, inFleet := c.enterFleet(asOld)
+	if c.Restart.Overlaps {
+		c.Tracking = asOld.Fence(c.Tracking)
+	}
 	var relay peer.Relay
 	var shared func(context.Context, archive.Digest) (io.ReadCloser, error)
 	if member != nil {
@@ -117,7 +120,7 @@ func New(c Config) (*Orchestrator, error) {
 	if c.Feed != "" {
 		machine.Withdrawn = func(version string) string { return o.feed.Withdrawn(version) }
 	}
-	store := record.WithLoopTimeout(asOld.Fence(c.Tracking), started.OnTrial)
+	store := record.WithLoopTimeout(c.Tracking, started.OnTrial)
 	client := peer.NewClient(c.PeerClient, c.PeerPath)
 	c.nameSender(store)
 

@@ -91,9 +91,7 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 		if sm.Bake = said[sm.ID].Bake; sm.ID == o.self && r.Status != tracking.Working {
 			sm.Bake = o.bake.Status()
 		}
-		if sm.Old = said[sm.ID].Old; sm.ID == o.self {
-			sm.Old = o.old.Running()
-		}
+		sm.Old = o.old.On(sm.ID, v, said)
 		s.Members = append(s.Members, sm)
 		if sm.Version != "" {
 			s.Versions[sm.Version]++

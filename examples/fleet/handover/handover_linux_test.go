@@ -207,6 +207,9 @@ func TestOldProcessInAFleet(t *testing.T) {
 		return slices.ContainsFunc(other.status().Members, func(m api.StatusMember) bool { return !m.Healthy })
 	})
 	s.alive(old)
+	other.Await("only the old process blocks the commit", func() bool {
+		return strings.Contains(other.run(upgradecmd.CodeRefused, "commit", "--yes"), "(OldProcess)")
+	})
 	other.beginTrial(v2)
 	s.awaitExit(old)
 }
@@ -229,6 +232,43 @@ func TestOneWriter(t *testing.T) {
 			s.Await("the old process has recorded the failure", func() bool { return s.status().Status == "failed" })
 		})
 	}
+}
+
+// An old process that hangs through the trial still shows, and ends with the server.
+func TestFrozenOldProcess(t *testing.T) {
+	s := begin(t, "unready-"+v1)
+	old := s.open(v0)
+	s.beginTrial(v1)
+	s.awaitServing(v1)
+	s.Must(syscall.Kill(old.pid, syscall.SIGSTOP))
+	s.remove("unready-" + v1)
+	s.Await("the run has finished", func() bool { return s.status().Status == "finished" })
+	contains(t, s.run(0, "status"), "still runs "+v0)
+	s.Must(syscall.Kill(s.open(v1).pid, syscall.SIGTERM))
+	s.awaitEvent(v1 + " closed database")
+	s.Must(syscall.Kill(old.pid, syscall.SIGCONT))
+	s.Await("all processes have exited", func() bool { return len(s.Processes()) == 0 })
+}
+
+// A response that never ends has Linger, although the Shutdown of its server would wait for longer.
+func TestLingerEndsAStream(t *testing.T) {
+	s := begin(t, "brief", "stream")
+	res, err := http.Get("http://" + s.Addr + "/stream")
+	s.Must(err)
+	defer res.Body.Close()
+	s.install(0, v1)
+	s.awaitEvent("notice member.cut", "closed 1 connection, because its time was up")
+}
+
+// A drain that fails before Release is no fault of the release, which can be tried again.
+func TestFailedDrainBlamesNoRelease(t *testing.T) {
+	s := begin(t, "release", "stream")
+	res, err := http.Get("http://" + s.Addr + "/stream")
+	s.Must(err)
+	contains(t, s.install(upgradecmd.CodeFailed, v1), "not started")
+	res.Body.Close()
+	s.run(0, "retry", "--yes", "--watch")
+	s.open(v1)
 }
 
 func TestDataNeedsRelease(t *testing.T) {
@@ -257,7 +297,6 @@ func TestPutBack(t *testing.T) {
 	first := s.open(v0)
 	s.install(0, v1)
 	s.Must(syscall.Kill(s.open(v1).pid, syscall.SIGSTOP))
-	s.remove("app-upgrades/socket") // or else the command waits for an answer first
 	s.run(0, "put-back", "--yes", "--program", s.Path("app"))
 	s.awaitServing(v0)
 	s.alive(first)

@@ -9,7 +9,9 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/program"
 )
@@ -57,18 +59,19 @@ func TestOnlyLockedFilesCount(t *testing.T) {
 		t.Fatal(err)
 	}
 	others := Find(p)
-	if got := others.Running(); len(got) != 1 || got[0] != live.OldProcess || others.RefuseCommit("m1", nil) == nil {
+	v := decide.View{Self: "m1", Members: []cluster.Member{{ID: "m1", Healthy: true}, {ID: "m2"}}}
+	if got := others.Running(); len(got) != 1 || got[0] != live.OldProcess || others.RefuseCommit(v, nil) == nil {
 		t.Errorf("running: %+v", got)
 	}
 	if info, _ := f.Stat(); info.Size() != fileSize {
 		t.Errorf("the file has %d bytes, so an update may need free space", info.Size())
 	}
 	f.Close()
-	if got := others.Running(); len(got) != 0 || others.RefuseCommit("m1", nil) != nil {
+	if got := others.Running(); len(got) != 0 || others.RefuseCommit(v, nil) != nil {
 		t.Errorf("running after the exit: %+v", got)
 	}
-	answers := map[string]api.PeerReport{"m3": {Old: []api.OldProcess{{}}}, "m2": {Old: []api.OldProcess{live.OldProcess}}}
-	if err := others.RefuseCommit("m1", answers); err == nil || !strings.Contains(err.Error(), "on m2 as process 4") {
-		t.Errorf("with old processes on other members: %v", err)
+	answers := map[string]api.PeerReport{"m2": {Old: []api.OldProcess{live.OldProcess}}}
+	if err := others.RefuseCommit(v, answers); err == nil || !strings.Contains(err.Error(), "on m2 as process 4") {
+		t.Errorf("with an old process on another member: %v", err)
 	}
 }

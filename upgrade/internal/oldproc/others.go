@@ -2,6 +2,7 @@ package oldproc
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"os"
 	"slices"
@@ -95,10 +96,9 @@ func addLine(ctx context.Context, rec *record.Record, member, text string) error
 	return err
 }
 
-// Stop asks the old processes to stop, because the server ends. It leaves them alone while one of them stands by:
-// that one is the server again as soon as this process has ended.
-func (o *Others) Stop() {
-	for _, old := range o.finishing() {
+// Stop asks the old processes to stop, because the server ends. onTrial says that its binary is not accepted yet.
+func (o *Others) Stop(onTrial bool) {
+	for _, old := range o.toStop(onTrial) {
 		if p, err := os.FindProcess(old.PID); err == nil {
 			_ = p.Signal(syscall.SIGTERM) // it has ended meanwhile
 		}
@@ -106,33 +106,47 @@ func (o *Others) Stop() {
 }
 
 // Await waits for the end of the processes that Stop has signalled, and returns those that outlast ctx.
-func (o *Others) Await(ctx context.Context) []api.OldProcess {
-	for len(o.finishing()) > 0 && wait.For(ctx, 20*time.Millisecond) == nil {
+func (o *Others) Await(ctx context.Context, onTrial bool) []api.OldProcess {
+	for len(o.toStop(onTrial)) > 0 && wait.For(ctx, 20*time.Millisecond) == nil {
 	}
-	return o.finishing()
+	return o.toStop(onTrial)
 }
 
-func (o *Others) finishing() []api.OldProcess {
+// toStop returns none while one stands by for a trial: that one is the server again once this process has ended.
+func (o *Others) toStop(onTrial bool) []api.OldProcess {
 	all := o.Running()
-	if slices.ContainsFunc(all, func(p api.OldProcess) bool { return p.State == api.OldStandby }) {
+	if onTrial && slices.ContainsFunc(all, func(p api.OldProcess) bool { return p.State == api.OldStandby }) {
 		return nil
 	}
 	return all
 }
 
-// RefuseCommit returns a refusal if an old process runs here, on the member self, or on one of those that answered.
-func (o *Others) RefuseCommit(self string, answers map[string]api.PeerReport) error {
-	member, running := self, o.Running()
-	for id, answer := range answers {
-		if len(answer.Old) > 0 && id != self && (len(running) == 0 || member != self && id < member) {
-			member, running = id, answer.Old
+// On returns the old processes of the member id. Those of a fleet member that does not answer may still run, so its
+// last report counts until it is evicted.
+func (o *Others) On(id string, v decide.View, answers map[string]api.PeerReport) []api.OldProcess {
+	if id == v.Self {
+		return o.Running()
+	}
+	answer, answered := answers[id]
+	if !answered {
+		_ = json.Unmarshal([]byte(v.Reports[id].Presence.Peer), &answer) // it is empty outside fleets
+	}
+	return answer.Old
+}
+
+// RefuseCommit returns a refusal if an old process runs on any member.
+func (o *Others) RefuseCommit(v decide.View, answers map[string]api.PeerReport) error {
+	for _, m := range v.Members {
+		if running := o.On(string(m.ID), v, answers); len(running) > 0 {
+			p := running[0]
+			no := &api.Refusal{Kind: api.Conflict, Reason: reasons.OldProcess, Member: string(m.ID), Until: p.Until,
+				Message: fmt.Sprintf("%s still runs on %s as process %d, and may use the data", p.Version, m.ID, p.PID),
+				Remedy:  fmt.Sprintf("wait until it has finished its work, or stop it on that machine: kill %d", p.PID)}
+			if !m.Healthy {
+				no.Remedy = "that member is down, so this is its last report; start it again, or wait for its eviction"
+			}
+			return no
 		}
 	}
-	if len(running) == 0 {
-		return nil
-	}
-	p := running[0]
-	return &api.Refusal{Kind: api.Conflict, Reason: reasons.OldProcess, Member: member, Until: p.Until,
-		Message: fmt.Sprintf("%s still runs on %s as process %d, and may use the data in their old format", p.Version, member, p.PID),
-		Remedy:  fmt.Sprintf("wait until it has finished its work, or stop it on that machine: kill %d", p.PID)}
+	return nil
 }

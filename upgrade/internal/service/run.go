@@ -189,7 +189,7 @@ func (r *running) awaitOldProcesses() {
 	const stops = 20 * time.Second // ample for their stop functions
 	ctx, cancel := context.WithTimeout(context.Background(), cmp.Or(r.c.Restart.DrainBound, restart.DefaultDrainBound)+stops)
 	defer cancel()
-	for _, p := range oldproc.Find(program.Program{Path: r.c.Started.Program.Path}).Await(ctx) {
+	for _, p := range oldproc.Find(program.Program{Path: r.c.Started.Program.Path}).Await(ctx, r.OnTrial(r.c)) {
 		r.c.Upgrade.Logger.Warn("an old process has not stopped; kill it", "pid", p.PID, "version", p.Version)
 	}
 }

@@ -55,7 +55,7 @@ func (m *moment) findTroubles() {
 		if member.Duplicate {
 			add(Duplicated, Warning, "is several servers with the same ID", "An upgrade reaches only one of them")
 		}
-		if text := describeOld(member.Old); text != "" {
+		if text := describeOld(*member); text != "" {
 			add(Lingering, Info, "still runs "+text, "An old process takes no new work, and blocks a commit")
 		}
 		if Working(m.Status) && InFlight(member.State) && m.Run != nil {
@@ -162,10 +162,10 @@ func (m *moment) judgeFiles(member *api.StatusMember, add addTrouble) {
 	}
 }
 
-// describeOld names the old processes that finish their work, and what they hold; "" if there is none.
-func describeOld(all []api.OldProcess) string {
+// describeOld names the old processes of m, and what they hold; "" if there is none but one that stands by for a trial.
+func describeOld(m api.StatusMember) string {
 	var texts []string
-	for _, p := range all {
+	for _, p := range m.Old {
 		facts := []string{"process " + strconv.Itoa(p.PID)}
 		add := func(applies bool, fact string) {
 			if applies {
@@ -177,7 +177,7 @@ func describeOld(all []api.OldProcess) string {
 		add(p.InStop && p.Connections+p.Jobs == 0, "in its stop function")
 		add(p.State == api.OldStopping, "being stopped")
 		add(!p.Until.IsZero(), "until "+p.Until.UTC().Format("2006-01-02 15:04 UTC"))
-		if p.State != api.OldStandby {
+		if p.State != api.OldStandby || !m.OnTrial && !InFlight(m.State) {
 			texts = append(texts, p.Version+" ("+strings.Join(facts, ", ")+")")
 		}
 	}

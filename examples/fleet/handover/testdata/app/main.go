@@ -34,6 +34,10 @@ func main() {
 	if exists("one-old") {
 		handOver.MaxOld = 1
 	}
+	if exists("release") {
+		handOver.Release = func(context.Context) error { return nil }
+		handOver.Reacquire = handOver.Release
+	}
 	if exists("exec") {
 		handOver = nil
 	}
@@ -67,14 +71,18 @@ func main() {
 func serveHTTP(self *httpserver.Server) {
 	must(self.Boot())
 	start(self.Started)
-	http.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
-		if r.Header.Get("Upgrade") == "" {
-			fmt.Fprint(w, version)
-		} else if c, rw, err := http.NewResponseController(w).Hijack(); err == nil {
-			session(c, rw.Reader)
-		}
-	})
-	must(self.ListenAndServe(&http.Server{Addr: os.Getenv("ADDR")}))
+	must(self.ListenAndServe(&http.Server{Addr: os.Getenv("ADDR"), Handler: http.HandlerFunc(handle)}))
+}
+
+func handle(w http.ResponseWriter, r *http.Request) {
+	if r.URL.Path == "/stream" {
+		http.NewResponseController(w).Flush()
+		<-r.Context().Done()
+	} else if r.Header.Get("Upgrade") == "" {
+		fmt.Fprint(w, version)
+	} else if c, rw, err := http.NewResponseController(w).Hijack(); err == nil {
+		session(c, rw.Reader)
+	}
 }
 
 func serveTCP(self *daemon.Server) {
@@ -95,6 +103,13 @@ func serveTCP(self *daemon.Server) {
 	addWorker(self)
 	l, err := self.Listen("tcp", os.Getenv("ADDR"))
 	must(err)
+	if exists("stream") {
+		srv := &http.Server{Handler: http.HandlerFunc(handle)}
+		must(self.Sockets.Attach(srv))
+		self.Add(func() error { return srv.Serve(l) }, srv.Shutdown)
+		must(self.Run(context.Background()))
+		return
+	}
 	self.Add(func() error {
 		for {
 			c, err := l.Accept()
