@@ -311,6 +311,9 @@ func (c Config) withDefaults() (Config, error) {
 	if err := precheck.ValidateSkip(c.SkipChecks); err != nil {
 		missing = append(missing, fmt.Errorf("upgrade: Config.SkipChecks: %w", err))
 	}
+	if c.BusyTimeout < 0 {
+		missing = append(missing, fmt.Errorf("upgrade: Config.BusyTimeout is %v; to never wait, leave Busy nil", c.BusyTimeout))
+	}
 	if c.Threshold < 0 || c.Threshold > len(c.Keys) && len(c.Keys) > 0 {
 		missing = append(missing, fmt.Errorf("upgrade: Config.Threshold is %d with %d keys", c.Threshold, len(c.Keys)))
 	}
@@ -335,6 +338,8 @@ func (c Config) withDefaults() (Config, error) {
 	c.Logger = cutoff.Log(c.Logger)
 	c.keepsTiming = c.MinHealthy != 0
 	c.byStart = c.ConfirmTimeout == 0 && c.MemberTimeout == 0 && !c.beforeStart
+	const forever = 10 * 365 * 24 * time.Hour // sums of these limits must not overflow
+	c.StopTimeout, c.BusyTimeout = min(c.StopTimeout, forever), min(c.BusyTimeout, forever)
 	if c.StopTimeout > defaultStopTimeout { // no other default may overrule it
 		c.RestartLease = cmp.Or(c.RestartLease, c.StopTimeout+10*time.Second)
 		c.MemberTimeout = cmp.Or(c.MemberTimeout, max(time.Hour, 3*c.StopTimeout))

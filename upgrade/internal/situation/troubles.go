@@ -123,7 +123,7 @@ func (m *moment) judgeService(member *api.StatusMember, add addTrouble) {
 		add(Alarmed, Critical, "raised an alarm in the bake time", member.Bake.Alarm)
 	}
 	busy := value(member.Reason) == reasons.MemberBusy && member.Until != nil
-	if busy && !(waitsFor(s, reasons.MemberBusy) && s.Waiting.Member == member.ID) {
+	if busy && s.Paused == nil && !(waitsFor(s, reasons.MemberBusy) && s.Waiting.Member == member.ID) {
 		t := add(Noted, Info, "is busy", value(member.Message))
 		t.Then, t.Deadline = "Even if it stays busy, its upgrade goes on", *member.Until
 	}

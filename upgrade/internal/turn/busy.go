@@ -97,7 +97,7 @@ func (t *Turn) callBusy(ctx context.Context) (string, error) {
 	select {
 	case reason := <-answer:
 		words := strings.FieldsFunc(strings.ToValidUTF8(reason, "\n"), func(c rune) bool { return !unicode.IsPrint(c) })
-		return fmt.Sprintf("%.200s", strings.Join(words, " ")), nil
+		return fmt.Sprintf("%.200s", strings.TrimSpace(strings.Join(words, " "))), nil
 	case err := <-failure:
 		return "", err
 	case <-ctx.Done():

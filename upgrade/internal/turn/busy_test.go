@@ -3,6 +3,7 @@ package turn_test
 import (
 	"context"
 	"fmt"
+	"math"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -104,6 +105,14 @@ func TestBusy(t *testing.T) {
 		}
 		j.Delete("m1")
 		finishes(f, "m2 m3 m1", time.Minute)
+	})
+	InBubble(t, "no limit", func(t *testing.T) {
+		j := busyOn("m1")
+		f := NewClusterWith(t, func(c *Config) { j.inCluster(c); c.BusyTimeout = math.MaxInt64 }, "m1")
+		f.Start("m1", StartOptions{})
+		wantBusy(t, f.At, "m1", "m1")
+		j.Store("m1", " \n") // is no reason
+		finishes(f, "m1", time.Minute)
 	})
 	InBubble(t, "skip-check", func(t *testing.T) {
 		f := NewClusterWith(t, busyOn("m1").inCluster, "m1")
