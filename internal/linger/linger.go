@@ -34,7 +34,6 @@ type Hooks struct {
 
 // Terms say how an old process finishes its work.
 type Terms struct {
-	Until time.Time   // when its connections are closed
 	Limit int         // on the number of old processes
 	Holds func() Work // what it has not finished yet
 }
@@ -42,8 +41,9 @@ type Terms struct {
 // Work is what an old process has not finished.
 type Work struct {
 	Connections, Jobs int
-	InStop            bool // a stop function has not returned
-	Hurried           bool // it is being stopped ahead of Until
+	Until             time.Time // when it is cut
+	InStop            bool      // a stop function has not returned
+	Hurried           bool      // it is being stopped ahead of Until
 }
 
 type key struct{}

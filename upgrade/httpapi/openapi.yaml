@@ -1066,7 +1066,7 @@ components:
           version: { type: string }
           state: { type: string, description: "standby, finishing or stopping" }
           since: { $ref: "#/components/schemas/Time" }
-          until: { type: string, format: date-time, description: When its connections are closed }
+          until: { type: string, format: date-time, description: "When its connections are closed, or else its stop is cut" }
           connections: { type: integer }
           jobs: { type: integer }
           in_stop: { type: boolean, description: It waits for the stop functions of the application }

@@ -276,7 +276,7 @@ func (h *handOver) leave(ctx context.Context) {
 	}
 	r := h.retire(ctx)
 	if h.hooks.LetGo != nil {
-		h.hooks.LetGo(linger.Terms{Until: r.until, Limit: h.c.MaxOld, Holds: h.holds})
+		h.hooks.LetGo(linger.Terms{Limit: h.c.MaxOld, Holds: h.holds})
 	}
 	h.child.tell([]byte{saysLetGo})
 	h.awaitRetirement()

@@ -117,10 +117,14 @@ func (h *handOver) finishWork(clients, stops context.Context) {
 
 // holds is linger.Terms.Holds.
 func (h *handOver) holds() linger.Work {
-	return linger.Work{
-		Connections: len(h.s.connections()), Jobs: h.s.meter.OpenJobs(),
+	w := linger.Work{
+		Connections: len(h.s.connections()), Jobs: h.s.meter.OpenJobs(), Until: h.retirement.until,
 		InStop: h.retirement.inStop.Load(), Hurried: h.unwanted.Err() != nil,
 	}
+	if w.Connections == 0 {
+		w.Until = w.Until.Add(h.stopTimeout())
+	}
+	return w
 }
 
 // awaitLingering waits until ctx ends, or no connection is left but those that only a stop function can end. With

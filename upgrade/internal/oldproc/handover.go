@@ -162,7 +162,7 @@ func (h *handOver) update(edit func()) {
 	if h.terms.Holds != nil {
 		work := h.terms.Holds()
 		e.Connections, e.Jobs, e.InStop = work.Connections, work.Jobs, work.InStop
-		if e.State, e.Until = api.OldFinishing, h.terms.Until.UTC(); work.Hurried {
+		if e.State, e.Until = api.OldFinishing, work.Until.UTC(); work.Hurried {
 			e.State, e.Until = api.OldStopping, time.Time{}
 		}
 	}
