@@ -234,7 +234,7 @@ func TestOneWriter(t *testing.T) {
 	}
 }
 
-// An old process that hangs through the trial still shows, and ends with the server.
+// An old process that hangs through the trial still shows, delays no rollback, and ends with the server.
 func TestFrozenOldProcess(t *testing.T) {
 	s := begin(t, "unready-"+v1)
 	old := s.open(v0)
@@ -244,8 +244,9 @@ func TestFrozenOldProcess(t *testing.T) {
 	s.remove("unready-" + v1)
 	s.Await("the run has finished", func() bool { return s.status().Status == "finished" })
 	contains(t, s.run(0, "status"), "still runs "+v0)
-	s.Must(syscall.Kill(s.open(v1).pid, syscall.SIGTERM))
-	s.awaitEvent(v1 + " closed database")
+	s.run(0, "rollback", "--yes", "--watch")
+	s.Must(syscall.Kill(s.open(v0).pid, syscall.SIGTERM))
+	s.awaitEvent(v0 + " closed database")
 	s.Must(syscall.Kill(old.pid, syscall.SIGCONT))
 	s.Await("all processes have exited", func() bool { return len(s.Processes()) == 0 })
 }
@@ -299,6 +300,7 @@ func TestPutBack(t *testing.T) {
 	s.Must(syscall.Kill(s.open(v1).pid, syscall.SIGSTOP))
 	s.run(0, "put-back", "--yes", "--program", s.Path("app"))
 	s.awaitServing(v0)
+	s.install(0, v2) // the old process, of the same file, is no second server
 	s.alive(first)
 }
 
