@@ -312,7 +312,7 @@ func (c Config) withDefaults() (Config, error) {
 		missing = append(missing, fmt.Errorf("upgrade: Config.SkipChecks: %w", err))
 	}
 	if c.BusyTimeout < 0 {
-		missing = append(missing, fmt.Errorf("upgrade: Config.BusyTimeout is %v; to never wait, leave Busy nil", c.BusyTimeout))
+		missing = append(missing, errors.New("upgrade: Config.BusyTimeout is negative; to never wait, leave Busy nil"))
 	}
 	if c.Threshold < 0 || c.Threshold > len(c.Keys) && len(c.Keys) > 0 {
 		missing = append(missing, fmt.Errorf("upgrade: Config.Threshold is %d with %d keys", c.Threshold, len(c.Keys)))

@@ -261,7 +261,7 @@ type OldProcess struct {
 	Version string    `json:"version"`
 	State   string    `json:"state"`          // OldStandby, OldFinishing or OldStopping
 	Since   time.Time `json:"since"`          // the hand-over
-	Until   time.Time `json:"until,omitzero"` // when its connections are closed, or else its stop is cut; only in OldFinishing
+	Until   time.Time `json:"until,omitzero"` // when its work is cut; only in OldFinishing
 
 	// What it has not finished; zero in OldStandby. The figures may be a few seconds old.
 	Connections int  `json:"connections"`

@@ -46,7 +46,8 @@ func (s *Server) Add(serve func() error, stop func(context.Context) error) {
 			select {
 			case <-returned:
 			case <-ctx.Done():
-				err = errors.Join(err, fmt.Errorf("daemon: a server has not returned after its stop: %w", context.Cause(ctx)))
+				late := fmt.Errorf("daemon: a server has not returned after its stop: %w", context.Cause(ctx))
+				err = errors.Join(err, late)
 			}
 		})
 		return err

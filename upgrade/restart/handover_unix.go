@@ -55,8 +55,9 @@ func (c HandOverConfig) checkData(ctx context.Context) error {
 		return nil
 	}
 	return fixable{
-		error: fmt.Errorf("the data in %s would be copied and opened while this process writes them: %w", data, errors.ErrUnsupported),
-		text:  "The application should restart by exec, or close its data in HandOverConfig.Release.",
+		error: fmt.Errorf("the data in %s would be copied and opened while this process writes them: %w",
+			data, errors.ErrUnsupported),
+		text: "The application should restart by exec, or close its data in HandOverConfig.Release.",
 	}
 }
 
@@ -235,7 +236,8 @@ func (h *handOver) back(ctx context.Context, err error) error {
 		h.awaitRetirement()
 		h.s.long.begin(false) // so that the next program does not report the closed connections again
 		h.unshare(true)
-		return fmt.Errorf("%w; %w: this process has stopped, because %w", err, ErrNotReacquired, context.Cause(h.unwanted))
+		why := context.Cause(h.unwanted)
+		return fmt.Errorf("%w; %w: this process has stopped, because %w", err, ErrNotReacquired, why)
 	}
 	h.unshare(true)
 	if h.released {

@@ -59,7 +59,8 @@ func (s *Sockets) lockWarnings(ctx context.Context) (list []error) {
 		}
 		text, _ := os.ReadFile(info)
 		name, _ := os.Readlink(link)
-		if exclusive.Match(text) && filepath.Base(name) != linger.From(ctx).OwnLock && !strings.HasSuffix(name, " (deleted)") {
+		harmless := filepath.Base(name) == linger.From(ctx).OwnLock || strings.HasSuffix(name, " (deleted)")
+		if exclusive.Match(text) && !harmless {
 			list = append(list, fixable{
 				error: fmt.Errorf("the server has locked %s, so the new process of a hand-over cannot", name),
 				text:  "The application should restart by exec, or release that lock in HandOverConfig.Release.",

@@ -93,7 +93,7 @@ func start(t *testing.T, version string, files ...string) app {
 		err := startPostgres()
 		hosttest.Needs(t, !errors.Is(err, exec.ErrNotFound), "the programs of a PostgreSQL server")
 		s.Must(err)
-		s.Env = append(s.Env, "DB="+postgres.URL(), fmt.Sprintf("FLEET=%s-%p", strings.ReplaceAll(t.Name(), "/", "-"), t))
+		s.Env = append(s.Env, "DB="+postgres.URL(), fmt.Sprintf("FLEET=%s-%p", filepath.Base(t.Name()), t))
 	}
 	s.Start(s.Command(s.Path("app")))
 	s.awaitServing(version)

@@ -100,13 +100,16 @@ func TestIdleConnectionHoldsNoOldProcess(t *testing.T) {
 // Whatever ends an old process early, the transcript and the webhook say what it has cut.
 func TestCutWorkIsReported(t *testing.T) {
 	t.Parallel()
+	send := func(signal syscall.Signal) func(app, *session) {
+		return func(s app, old *session) { s.Must(syscall.Kill(old.pid, signal)) }
+	}
 	for name, c := range map[string]struct {
 		file, says string
 		then       func(s app, old *session)
 	}{
 		"time":   {"brief", "closed 1 connection, because its time was up", func(app, *session) {}},
-		"signal": {"a.job", "left 1 job unfinished", func(s app, old *session) { s.Must(syscall.Kill(old.pid, syscall.SIGTERM)) }},
-		"kill":   {"http", "was killed", func(s app, old *session) { s.Must(syscall.Kill(old.pid, syscall.SIGKILL)) }},
+		"signal": {"a.job", "left 1 job unfinished", send(syscall.SIGTERM)},
+		"kill":   {"http", "was killed", send(syscall.SIGKILL)},
 		"limit": {"one-old", "MaxOld (1)", func(s app, _ *session) {
 			second := s.open(v1)
 			s.install(0, v2)
@@ -224,7 +227,8 @@ func TestOneWriter(t *testing.T) {
 			s.awaitEvent(v1 + " hangs")
 			s.open(v0)
 			contains(t, s.run(0, "status"), "restarting")
-			if out, code := s.Begin(s.Upgrade("pause", "--timeout", "1s"))(); code == 0 || !strings.Contains(out, "handing over") {
+			out, code := s.Begin(s.Upgrade("pause", "--timeout", "1s"))()
+			if code == 0 || !strings.Contains(out, "handing over") {
 				t.Errorf("pause exits with %d:\n%s", code, out)
 			}
 			s.touch("crash-" + v1)

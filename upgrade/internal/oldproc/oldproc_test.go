@@ -18,28 +18,30 @@ import (
 
 func TestObsolete(t *testing.T) {
 	const own, other archive.Digest = "own", "other"
-	accepted := func(version string, rollback bool) journal.Journal {
-		return journal.Journal{Phase: journal.PhaseRunning, Confirmed: true, New: other, NewVersion: version, Back: rollback}
+	type j = journal.Journal
+	const running, replacing = journal.PhaseRunning, journal.PhaseReplacing
+	accepted := func(version string, rollback bool) j {
+		return j{Phase: running, Confirmed: true, New: other, NewVersion: version, Back: rollback}
 	}
 	shutBy := func(d archive.Digest) *journal.RollbackTarget { return &journal.RollbackTarget{New: d, Shut: true} }
 	for name, c := range map[string]struct {
-		j       journal.Journal
-		version string
-		want    string
+		journal       j
+		version, want string
 	}{
-		"an upgrade":                      {accepted("1.3.0", false), "1.2.0", ""},
-		"a rollback to a later version":   {accepted("1.3.0", true), "1.2.0", ""},
-		"a rollback past it":              {accepted("1.1.0", true), "1.2.0", "rolled back"},
-		"a downgrade past it":             {accepted("1.1.0", false), "1.2.0", "rolled back"},
-		"an upgrade without an order":     {accepted("f00d", false), "beef", ""},
-		"a rollback without an order":     {accepted("f00d", true), "beef", "rolled back"},
-		"a rollback to it":                {journal.Journal{Phase: journal.PhaseRunning, Confirmed: true, New: own, Back: true}, "beef", ""},
-		"a rollback that may still fail":  {journal.Journal{Phase: journal.PhaseRunning, New: other, NewVersion: "1.1.0", Back: true}, "1.2.0", ""},
-		"a migration in a trial":          {journal.Journal{Phase: journal.PhaseReplacing, New: other, NoWayBack: true}, "1.2.0", "data"},
-		"a migration after the trial":     {journal.Journal{Kept: shutBy(other)}, "1.2.0", "data"},
-		"its own migration, made earlier": {journal.Journal{Phase: journal.PhaseReplacing, New: other, Kept: shutBy(own)}, "1.2.0", ""},
+		"an upgrade":                {accepted("1.3.0", false), "1.2.0", ""},
+		"a rollback to a later one": {accepted("1.3.0", true), "1.2.0", ""},
+		"a rollback past it":        {accepted("1.1.0", true), "1.2.0", "rolled back"},
+		"a downgrade past it":       {accepted("1.1.0", false), "1.2.0", "rolled back"},
+		"an unordered upgrade":      {accepted("f00d", false), "beef", ""},
+		"an unordered rollback":     {accepted("f00d", true), "beef", "rolled back"},
+		"a rollback to it":          {j{Phase: running, Confirmed: true, New: own, Back: true}, "beef", ""},
+		"a rollback on trial":       {j{Phase: running, New: other, NewVersion: "1.1.0", Back: true}, "1.2.0", ""},
+		"a migration in a trial":    {j{Phase: replacing, New: other, NoWayBack: true}, "1.2.0", "data"},
+		"a later migration":         {j{Kept: shutBy(other)}, "1.2.0", "data"},
+		"its own earlier migration": {j{Phase: replacing, New: other, Kept: shutBy(own)}, "1.2.0", ""},
 	} {
-		if err := obsolete(c.j, own, c.version); (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+		err := obsolete(c.journal, own, c.version)
+		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
@@ -48,12 +50,13 @@ func TestObsolete(t *testing.T) {
 // Only the lock says that a process lives. A file that a crash has left, in whatever state, stops nobody.
 func TestOnlyLockedFilesCount(t *testing.T) {
 	p := program.Program{Path: filepath.Join(t.TempDir(), "app")}
-	for pid, text := range map[int]string{1: "", 2: `{"pid": 2, "connections": 1`, 3: `{"state": "finishing", "jobs": 1}`} {
+	for pid, text := range map[int]string{1: "", 2: `{"connections": 1`, 3: `{"state": "finishing", "jobs": 1}`} {
 		if err := os.WriteFile(path(p, pid), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	live := entry{OldProcess: api.OldProcess{PID: 4, Version: "1.0.0", State: api.OldFinishing}, Cut: strings.Repeat("\x00", 9999)}
+	live := entry{OldProcess: api.OldProcess{PID: 4, Version: "1.0.0", State: api.OldFinishing}}
+	live.Cut = strings.Repeat("\x00", 9999)
 	f, err := create(p, live)
 	if err != nil {
 		t.Fatal(err)

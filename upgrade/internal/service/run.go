@@ -187,7 +187,8 @@ func (r *running) serve(asked context.Context) error {
 // awaitOldProcesses waits for the old processes of hand-overs, which the engine has asked to stop.
 func (r *running) awaitOldProcesses() {
 	const stops = 20 * time.Second // ample for their stop functions
-	ctx, cancel := context.WithTimeout(context.Background(), cmp.Or(r.c.Restart.DrainBound, restart.DefaultDrainBound)+stops)
+	limit := cmp.Or(r.c.Restart.DrainBound, restart.DefaultDrainBound) + stops
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	for _, p := range oldproc.Find(program.Program{Path: r.c.Started.Program.Path}).Await(ctx, r.OnTrial(r.c)) {
 		r.c.Upgrade.Logger.Warn("an old process has not stopped; kill it", "pid", p.PID, "version", p.Version)

@@ -56,7 +56,8 @@ func main() {
 	if exists("bake") {
 		engine.BakeTime = time.Hour
 	}
-	sockets, keys := restart.Config{DrainBound: 500 * time.Millisecond, Quiet: 100 * time.Millisecond}, []string{"release.pub"}
+	sockets := restart.Config{DrainBound: 500 * time.Millisecond, Quiet: 100 * time.Millisecond}
+	keys := []string{"release.pub"}
 	if exists("http") {
 		serveHTTP(httpserver.New(httpserver.Config{
 			Product: "app", Version: version, Keys: keys, Upgrade: engine, Restart: sockets, HandOver: handOver,
