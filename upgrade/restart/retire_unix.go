@@ -17,7 +17,7 @@ import (
 // A retirement is the time in which the old process of a hand-over finishes its work.
 type retirement struct {
 	until  time.Time     // the end of Linger
-	done   chan struct{} // closed when the work has ended, after
+	done   chan struct{} // closed when the work has ended, and report and cut are set
 	report Report
 	cut    string // describes the work that was not finished
 	inStop atomic.Bool
@@ -128,8 +128,8 @@ func (h *handOver) holds() linger.Work {
 }
 
 // awaitLingering waits until ctx ends, or no connection is left but those that only a stop function can end. With
-// closeIdle it closes idle HTTP connections. When ctx ends, busy connections are closed.
-// Idle ones are frozen, so that no request begins that this process will not answer.
+// closeIdle it closes idle HTTP connections. When ctx ends, busy connections are closed. Idle ones are frozen, so that
+// no request begins that this process will not answer.
 func (s *Sockets) awaitLingering(ctx context.Context, closeIdle bool) {
 	ownStop := s.stops.attached()
 	ended := poll(ctx, func() (none bool) {
