@@ -53,6 +53,7 @@ func TestRemovedBeforeItsTurn(t *testing.T) {
 func TestRemovedInItsTurn(t *testing.T) {
 	f := startFleet(t, 2, quick)
 	first, _, others := f.firstToSuffer(notReady, v1)
+	first.awaitLog("member.rejoining") // a process that has not joined yet cannot leave
 	first.terminate()
 	f.names(others[0].ends("finished"), first)
 	f.settled(v1, others...)

@@ -67,7 +67,8 @@ func TestPage(t *testing.T) {
 	b.Click("Resume")
 	b.Await("document.getElementById('log').textContent.includes('resumed by admin')")
 	held.release()
-	b.Says("has finished", "✓ done", "Connected to "+first.id)
+	// The headline may be "Work was cut": the page has sent requests to the member while that was held.
+	b.Says("Finished after", "✓ done", "Connected to "+first.id)
 	b.Keep("cluster-finished")
 	b.Click("Dismiss")
 	b.Click("Dismiss")
