@@ -40,7 +40,7 @@ func (m *moment) findings() (all []Finding) {
 	if w := m.Waiting; w != nil && !Working(m.Status) {
 		add(TopicRun, Warning, "Upgrades are blocked, and need manual intervention", w.Message)
 	}
-	if m.Run != nil && m.Run.Cut != nil && m.Run.CommittedAt == nil {
+	if m.Run != nil && m.Run.Cut != nil && m.Run.CommittedAt == nil && !Idle(m.Status) {
 		c := *m.Run.Cut
 		if Large(m.Status) { // the history has more
 			c.Lines = c.Lines[:min(len(c.Lines), 1)]
