@@ -116,6 +116,9 @@ func serve(config string) {
 		answer(hello{Err: err.Error()})
 		os.Exit(1)
 	}
+	s.mu.Lock()
+	parent := s.parent // before Ready, after which it may let go
+	s.mu.Unlock()
 	h := hello{PID: os.Getpid(), Args: os.Args, Env: env, Last: s.Last(), Activated: s.Activated()}
 	for _, v := range []string{Variable, listenPID, listenFDs, listenNames} {
 		if os.Getenv(v) != "" {
@@ -218,15 +221,12 @@ func serve(config string) {
 		h.Last = s.Last()
 	}
 	answer(h)
-	obey(s, c, st, answer)
+	obey(s, parent, c, st, answer)
 }
 
 // obey reads commands. Each is answered before the next may be sent: what a
 // reader has buffered dies with its program.
-func obey(s *Sockets, c serverConfig, st *store, answer func(any)) {
-	s.mu.Lock()
-	parent := s.parent
-	s.mu.Unlock()
+func obey(s *Sockets, parent *parentProcess, c serverConfig, st *store, answer func(any)) {
 	var undo func()
 	self, _ := os.Executable()
 	if p := os.Getenv("RESTART_TEST_SELF"); p != "" {
