@@ -297,8 +297,8 @@ func TestWarningsForetellTheDrain(t *testing.T) {
 }
 
 // Each method that drains warns, and none of the library's own long polls.
+// It is not parallel, because a hand-over also warns of the files that other tests have locked.
 func TestWhichMethodsWarn(t *testing.T) {
-	t.Parallel()
 	s, addr := local(t, Config{KeepChildren: true}, func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Accept") == "poll" {
 			lameduck.Awaited(r.Context())
