@@ -202,7 +202,7 @@ type Config struct {
 	MinHealthy    time.Duration // that a member must be well before it is done; 10 s if zero
 	RestartLease  time.Duration // for which a granted restart is valid; 30 s if zero, at most MemberTimeout
 	DrainTimeout  time.Duration // for one Drain; 30 s if zero
-	StopTimeout   time.Duration // for Stop; 30 s if zero. More also raises the defaults of the limits above
+	StopTimeout   time.Duration // for Stop; 30 s if zero. A higher value raises RestartLease and MemberTimeout
 	BusyTimeout   time.Duration // for which Busy may put off an upgrade; 1 h if zero
 	ProbeTimeout  time.Duration // for the trial start of a new program; 10 s if zero
 	GraceTime     time.Duration // before a restart without Drain; 2 s if zero

@@ -139,6 +139,6 @@
 // and lend_unix.go (a watcher) carry them. inherit.go takes them over, and match.go finds
 // the one that is asked for. policy.go asks whether a supervisor starts the server again: systemd itself, others
 // through supervisor.go, openrc.go and supervisord.go. Package internal/supervisor recognizes their processes.
-// retire_unix.go is the time in which the old process of a hand-over finishes its work.
+// retire_unix.go lets the old process of a hand-over finish its work.
 // attach.go feeds the request counts, which package internal/traffic keeps.
 package restart

@@ -44,8 +44,8 @@ type HandOverConfig struct {
 	// DefaultConfirmTimeout if 0.
 	ConfirmTimeout time.Duration
 
-	// Linger is how long this process goes on for the sessions and jobs that it has, once there
-	// is no way back. It may be hours: new clients go to the successor, and further restarts
+	// Linger is how long this process may finish its sessions and jobs after the successor is
+	// confirmed. It may be hours: new clients go to the successor, and further restarts
 	// do not wait. HTTP clients are asked to leave with their next answer. Connections that
 	// are open at the end are closed and counted. Stop functions then have
 	// upgrade.Config.StopTimeout more, and at least a minute. DefaultLinger if 0.

@@ -76,7 +76,7 @@ type handOver struct {
 	hooks      linger.Hooks
 	unwanted   context.Context // done when this process is to stop within a short bound; nil before the successor
 	dismiss    context.CancelCauseFunc
-	urgent     context.Context // done when even that is too long
+	urgent     context.Context // done after a SIGTERM under systemd, which shortens that bound
 	hurry      context.CancelFunc
 	retirement *retirement // nil until it has begun
 }

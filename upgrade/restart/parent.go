@@ -16,8 +16,8 @@ const (
 	saysConfirmed = 'C'
 )
 
-// saysLetGo is the parent's answer: it will not take over again. Its Report follows when it ends, as JSON, in
-// front of which earlier versions accept this byte as white space.
+// saysLetGo is the parent's answer: it will not take over again. Its Report follows as JSON when it exits.
+// Earlier versions parse both together, so the byte is white space.
 const saysLetGo = '\n'
 
 // A parentProcess is the program before, while it can take over again.

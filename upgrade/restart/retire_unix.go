@@ -66,7 +66,7 @@ func (h *handOver) limit(ctx context.Context, at time.Time, extra time.Duration)
 	return ctx, func() { cancel(nil); release() }
 }
 
-// finishWork lets connections finish until clients ends, and stop functions until stops does.
+// finishWork waits for connections and stop functions. The contexts clients and stops limit those waits.
 func (h *handOver) finishWork(clients, stops context.Context) {
 	s, r := h.s, h.retirement
 	if !h.released {

@@ -61,7 +61,7 @@ func (o *Others) Running() (all []api.OldProcess) {
 }
 
 // Report tells the transcript and the application what each old process has cut, once it has ended, and removes its
-// file. It returns when none is left, or ctx is done. self keeps it from doing so beside a successor.
+// file. It returns when none is left, or ctx is done. It pauses while self has a successor, which reports instead.
 func (o *Others) Report(ctx context.Context, member string, self *Self, rec *record.Record, notices *events.Notices) {
 	recorded := map[int]bool{}
 	for len(o.entries()) > 0 && wait.For(ctx, watchInterval) == nil {

@@ -83,7 +83,7 @@ func (t *Turn) announceCut(ctx context.Context, v decide.View) {
 	}
 }
 
-// stopCut describes the work that a Stop has cut, which began at began with limit and returned err; "" if none.
+// stopCut describes the work that a call of Stop has cut, given its start, time limit and error; "" if none.
 func (a *App) stopCut(began time.Time, limit time.Duration, err error) string {
 	switch late := time.Since(began) >= limit; {
 	case late && limit < a.StopTimeout:
