@@ -88,8 +88,9 @@ func (s *Server) register(stop func(context.Context) error, servers ...func(cont
 		panic("daemon: call Add and OnStop before Run or Start")
 	}
 	s.stops = slices.Insert(s.stops, 0, stop)
-	if s.servers = append(s.servers, servers...); len(servers) > 0 {
-		s.ownStops = append(s.ownStops, stop)
+	s.servers = append(s.servers, servers...)
+	if len(servers) > 0 {
+		s.addStops = append(s.addStops, stop)
 	}
 }
 
@@ -154,7 +155,7 @@ func (s *Server) run(ctx context.Context, framework *framework) (err error) {
 	}
 	app.Abort = app.Shutdown
 	app.StopServers = func(ctx context.Context) {
-		for _, stop := range s.ownStops {
+		for _, stop := range s.addStops {
 			go stop(ctx) // the error is returned again in its turn
 		}
 	}

@@ -29,7 +29,7 @@ type Server struct {
 	mu        sync.Mutex                    // for Boot and the fields below
 	servers   []func(context.Context) error // each gets the context of Run
 	stops     []func(context.Context) error // in the order in which they are called
-	ownStops  []func(context.Context) error // those of the stops that belong to a server of Add
+	addStops  []func(context.Context) error // those of the stops that belong to a server of Add
 	running   bool
 	framework *framework // nil unless Main was called
 
