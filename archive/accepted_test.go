@@ -120,11 +120,16 @@ func (p published) within(folder string) []archivertest.File {
 func TestAcceptedIsTheSame(t *testing.T) {
 	p := publish(t)
 	tools := slices.Sorted(maps.Keys(archivertest.Tools))
-	accepted, seeds := 0, uint64(150)
+	harmless, seeds := uint64(0), uint64(150)
 	if tiertest.Runs(t, tiertest.Proof) {
 		seeds = 1500
 	}
-	for seed := range seeds {
+	// Little damage is harmless, and which seeds cause it depends on the key and on the output of compress/flate.
+	// The test therefore continues until it has compared enough damaged archives.
+	for seed := uint64(0); seed < seeds || harmless < seeds/50; seed++ {
+		if seed == 30*seeds {
+			t.Fatalf("only %d damaged archives were accepted in %d seeds: most of this tested nothing", harmless, seed)
+		}
 		r := rand.New(rand.NewPCG(seed, 0))
 		files := p.files
 		if r.IntN(2) == 0 {
@@ -141,7 +146,9 @@ func TestAcceptedIsTheSame(t *testing.T) {
 		release, contents, err := p.check(t, b)
 		switch {
 		case err == nil:
-			accepted++
+			if changed {
+				harmless++
+			}
 			p.compare(t, release, contents)
 		case !changed:
 			t.Errorf("refused: %v", err)
@@ -149,9 +156,6 @@ func TestAcceptedIsTheSame(t *testing.T) {
 		if t.Failed() {
 			t.Fatalf("seed %d, %s", seed, tool)
 		}
-	}
-	if accepted < int(seeds/4) {
-		t.Errorf("only %d were accepted: most of this tested nothing", accepted)
 	}
 }
 

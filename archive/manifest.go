@@ -114,8 +114,8 @@ func checkSyntax(b []byte) error {
 	case plaintext.Quoted(b):
 		why = "there are quotes around every line, as a spreadsheet writes them"
 	default:
-		sign, _ := utf8.DecodeRune(b[max(0, syntax.Offset-1):])
-		switch what := plaintext.Strange(string(sign)); {
+		// The offset follows the first byte of the offending character up to Go 1.26, and its last byte since 1.27.
+		switch what := plaintext.Strange(string(runeAt(b, max(0, syntax.Offset-1)))); {
 		case what == "a typographic quote":
 			why = `there is a typographic character; use plain quotes: "`
 		case what != "":
@@ -125,6 +125,15 @@ func checkSyntax(b []byte) error {
 		}
 	}
 	return fmt.Errorf("line %d: %s", 1+bytes.Count(b[:syntax.Offset], []byte("\n")), why)
+}
+
+// runeAt returns the character that the byte b[i] is part of.
+func runeAt(b []byte, i int64) rune {
+	for i > 0 && !utf8.RuneStart(b[i]) {
+		i--
+	}
+	r, _ := utf8.DecodeRune(b[i:])
+	return r
 }
 
 // checkValue says how a value is written, where encoding/json would name types of Go.

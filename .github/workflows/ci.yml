@@ -27,3 +27,18 @@ jobs:
           go-version: "1.26"
           cache: false # it saves the runner's cache, and the tests run as root
       - run: sudo env "PATH=$PATH" CI=true .ci/run
+
+  newest-go:
+    # The quick tier with the version of Go that a new user installs.
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v7
+        with:
+          go-version: stable
+          check-latest: true
+          cache: false # Go's test cache misses changes in the binaries that tests build
+      - run: go test ./...

@@ -303,6 +303,15 @@ func panicOrigin(v any) { panic(v) }
 
 // post sends a body over HTTP/1.1, and reports the response and what has become of the connection.
 func (p *specimen) post(t *testing.T, header, body string) string {
+	return p.exchange(t, header, body, len(body) < 100<<10) // a larger one may still be on its way
+}
+
+// postLast is post without a next request, for a connection that the server closes.
+func (p *specimen) postLast(t *testing.T, header, body string) string {
+	return p.exchange(t, header, body, false)
+}
+
+func (p *specimen) exchange(t *testing.T, header, body string, sendNext bool) string {
 	c := dial(t, p.addr)
 	go io.WriteString(c, "POST / HTTP/1.1\r\nHost: a\r\n"+header+"\r\n"+body)
 	in := bufio.NewReader(c)
@@ -314,11 +323,21 @@ func (p *specimen) post(t *testing.T, header, body string) string {
 		return err.Error()
 	}
 	text, _ := io.ReadAll(resp.Body)
-	if len(body) < 100<<10 { // a larger one may still be on its way
+	if sendNext {
 		io.WriteString(c, "GET / HTTP/1.1\r\nHost: a\r\n\r\n")
 	}
 	_, err = in.ReadByte() // a reset would be another error than EOF
 	return fmt.Sprintf("%d %s close=%v next=%v", resp.StatusCode, text, resp.Close, err)
+}
+
+// earlyStatusCloses reports whether net/http closes the connection if a handler sets the status before it reads a body
+// that waits for 100 Continue. It does since Go 1.27.
+func earlyStatusCloses(t *testing.T) bool {
+	plain := newSpecimen(t, false, 1, func(w http.ResponseWriter, r *http.Request) {
+		w.WriteHeader(http.StatusAccepted)
+		io.Copy(io.Discard, r.Body)
+	})
+	return strings.Contains(plain.post(t, "Content-Length: 1\r\nExpect: 100-continue\r\n", "x"), "close=true")
 }
 
 func TestMaxBytesReader(t *testing.T) {
@@ -349,6 +368,7 @@ func TestMaxBytesReader(t *testing.T) {
 			io.Copy(io.Discard, http.MaxBytesReader(w, r.Body, limit))
 		},
 	}
+	closes := earlyStatusCloses(t)
 	for name, h := range handlers {
 		for _, size := range []int{512, limit, limit + 1, 5 * limit, 1 << 20} {
 			if size == limit+1 && strings.HasPrefix(name, "the ") {
@@ -364,7 +384,12 @@ func TestMaxBytesReader(t *testing.T) {
 				{fmt.Sprintf("Content-Length: %d\r\nExpect: 100-continue\r\n", size), body},
 			} {
 				t.Run(fmt.Sprint(name, "/", size, "/", i), func(t *testing.T) {
-					sameAsPlain(t, 1, h, want, func(p *specimen) string { return p.post(t, request[0], request[1]) })
+					want, post := want, (*specimen).post
+					if closes && name == "the status comes first" && strings.Contains(request[0], "Expect") {
+						// No limit is involved, so the server does not linger, and a next request could cause a reset.
+						want, post = "close=true next=EOF", (*specimen).postLast
+					}
+					sameAsPlain(t, 1, h, want, func(p *specimen) string { return post(p, t, request[0], request[1]) })
 				})
 			}
 		}
