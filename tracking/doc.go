@@ -42,7 +42,8 @@
 //
 // A released binary may be a member, or return after a rollback. It erases unknown fields in the
 // places below when it rewrites the value. Store a new field elsewhere, or make its absence the
-// safe case.
+// safe case. Other comments on what released binaries lack or erase refer to 7fdcf13 and older,
+// unless they name a commit.
 //
 //	Value          Objects                                           Erased by
 //	run            rules.rollout, back.rules.rollout, wave.failed[]  7fdcf13
@@ -52,7 +53,7 @@
 //	history        runs[].data, runs[].note, runs[].cancel_note      7fdcf13
 //	member/<id>    presence                                          7fdcf13
 //	member/<id>    lacks, checked, rejoin                            22fa19c, 4e0a1bc, 7fdcf13
-//	feed           download                                          7fdcf13 and this version
+//	feed           download                                          7fdcf13 and later
 //	journal        the whole file                                    every version
 //	[File]         everything outside the values                     every version
 //

@@ -38,8 +38,8 @@ func TestEarlier(t *testing.T) {
 	})
 }
 
-// A released binary coordinates a rollback in which the others install the archive. It cannot do so itself, which
-// plan and the exit code say.
+// A released binary coordinates a rollback in which the others install the archive. If it is too old to do so itself,
+// plan and the exit code report that.
 func TestEarlierLeadsARollback(t *testing.T) {
 	t.Parallel()
 	committest.Since(t, committest.Third, func(t *testing.T, commit string) {
@@ -55,8 +55,21 @@ func TestEarlierLeadsARollback(t *testing.T) {
 		late := f.machine(v0).boot()
 		f.settled(v2, late, leader)
 
-		says(t, strings.Join(strings.Fields(late.do("plan", release(nth(3)))), " "),
-			"earlier version of the library: "+leader.ID, "only to a binary that it keeps")
+		plan := oneLine(late.do("plan", release(nth(3))))
+		if !committest.Before(commit, committest.Fourth) {
+			if strings.Contains(plan, "earlier version of the library") {
+				t.Errorf("plan warns of a member that can install the archive: %s", plan)
+			}
+			late.do("rollback", "--watch")
+			f.settled(v1, late, leader)
+			// The status may name another leader by now, because this one has restarted.
+			if leader.logged("member.granted") == 0 {
+				t.Errorf("%s has not led", leader.ID)
+			}
+			f.settled(v1, f.machine(v2).boot())
+			return
+		}
+		says(t, plan, "earlier version of the library: "+leader.ID, "only to a binary that it keeps")
 		late.do("rollback")
 		s := leader.ends("finished")
 		f.settled(v1, late)

@@ -33,7 +33,8 @@ func TestFetchByWave(t *testing.T) {
 	f.settled(v2, f.members...)
 }
 
-// A released binary joins a fleet that has staged a release by wave, and comes to lead it.
+// A released binary joins a fleet that has staged a release by wave, and comes to lead it. If it is too old to fetch
+// by wave, plan reports that, and all members fetch the release at once.
 func TestEarlierLeadsAFetchByWave(t *testing.T) {
 	t.Parallel()
 	committest.Since(t, committest.Third, func(t *testing.T, commit string) {
@@ -42,8 +43,12 @@ func TestEarlierLeadsAFetchByWave(t *testing.T) {
 		current[0].do("stage", release(v1), "--fetch-by-wave")
 		released := f.machineWith(committest.Build(t, t.TempDir(), commit, "examples/fleet", "main.version="+v0)).boot()
 		f.settled(v0, f.members...)
-		says(t, oneLine(current[0].do("plan", release(v1), "--fetch-by-wave")),
-			released.ID+" runs "+v0+", which cannot fetch")
+		byWave := !committest.Before(commit, committest.Fourth)
+		plan := released.ID + " runs " + v0 + ", which cannot fetch"
+		if byWave {
+			plan = "in the order of their waves"
+		}
+		says(t, oneLine(current[0].do("plan", release(v1), "--fetch-by-wave")), plan)
 		for _, m := range current {
 			m.terminate()
 		}
@@ -53,9 +58,9 @@ func TestEarlierLeadsAFetchByWave(t *testing.T) {
 		}
 		f.settled(v0, f.members...)
 		current[0].do("start", "--waves", "1,2", "--pause-after", "1")
-		released.awaitStatus("all fetch the release while it leads", func(s upgrade.Status) bool {
+		released.awaitStatus("the run pauses while it leads", func(s upgrade.Status) bool {
 			lacks := slices.ContainsFunc(s.Members, func(m upgrade.StatusMember) bool { return !m.Holds })
-			return s.Paused != nil && s.Leader.Member == released.ID && !lacks
+			return s.Paused != nil && s.Leader.Member == released.ID && (byWave || !lacks)
 		})
 		current[0].do("resume")
 		if s := current[0].ends("finished"); strings.Contains(*s.FinalState, "skipped") {

@@ -74,7 +74,7 @@ mv "$cached.$$" "$cached"
 func TestMain(m *testing.M) {
 	proctest.Guard()
 	flag.Parse()
-	proctest.Overlap(3) // one cluster for each released commit
+	proctest.Overlap(3) // clusters at a time
 	var err error
 	if cachingGo, err = os.MkdirTemp("", "raftkvd-go-"); err == nil {
 		err = os.WriteFile(filepath.Join(cachingGo, "go"), []byte(cachingGoScript), 0o755)

@@ -53,7 +53,7 @@ func testEarlier(t *testing.T, commit string) {
 	must(d.healthy(ctx))
 	pause := pace
 	if !tiertest.Runs(t, tiertest.Proof) {
-		pause = 200 * time.Millisecond // three clusters share the processors
+		pause = 200 * time.Millisecond // several clusters share the processors
 	}
 	d.load = startLoad(ctx, "load", pause, d.nodes, d.client)
 	defer d.load.abort()
@@ -108,7 +108,11 @@ func testEarlier(t *testing.T, commit string) {
 	goes(now, "upgrade", demoOld, demoNew, "start", "--watch")
 	goes(old, "rollback", demoNew, demoOld, "rollback", "--yes", "--watch")
 	order(old, d.nodes[1], "unstage", "--yes") // until then another rollback is the same one
-	goes(now, "rollback", demoOld, demoNew, "rollback", "--yes", "--watch")
+	forward := []string{"rollback", "--yes", "--watch"}
+	if !committest.Before(commit, committest.Fourth) {
+		forward = append(forward, "--to", demoNew) // a version that was rolled back must be named
+	}
+	goes(now, "rollback", demoOld, demoNew, forward...)
 	order(old, d.nodes[2], "commit", "--yes")
 
 	d.lostNothing(t)

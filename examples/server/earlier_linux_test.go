@@ -67,7 +67,11 @@ func testEarlier(t *testing.T, commit string) {
 			e.goes(e.old, told{"finished", "rollback", "1.1.0", "1.0.0", "1.0.0", "1.1.0"}, "rollback", "--yes")
 			e.featuresAreOwn(!committest.Before(commit, committest.Third))
 			e.order(e.old, "unstage", "--yes") // until then another rollback is the same one
-			e.goes(e.now, told{"finished", "rollback", "1.0.0", "1.1.0", "1.1.0", "1.0.0"}, "rollback", "--yes")
+			forward := []string{"rollback", "--yes"}
+			if !committest.Before(commit, committest.Fourth) {
+				forward = append(forward, "--to", "1.1.0") // a version that was rolled back must be named
+			}
+			e.goes(e.now, told{"finished", "rollback", "1.0.0", "1.1.0", "1.1.0", "1.0.0"}, forward...)
 			e.order(e.old, "commit", "--yes")
 			e.until("the way back is given up", func() bool { return digestOf(t, e.beside(".kvd.previous")) == "" })
 		})
@@ -121,7 +125,11 @@ func testEarlierPutBackByHand(t *testing.T, commit string) {
 	}
 	copyFile(t, old, h.program)
 	h.serve()
-	if s := h.outcome(); s.Status != "failed" || !strings.Contains(*s.FinalState, "put in place by hand") {
+	why := "installed manually"
+	if committest.Before(commit, committest.Fourth) {
+		why = "put in place by hand"
+	}
+	if s := h.outcome(); s.Status != "failed" || !strings.Contains(*s.FinalState, why) {
 		t.Errorf("the run ended as %s: %s", s.Status, said(s))
 	}
 	if digestOf(t, h.program) != digestOf(t, old) {

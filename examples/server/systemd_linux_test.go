@@ -176,9 +176,13 @@ func testSystemdEarlier(t *testing.T, commit string) {
 			c.Files[0].Path = old("1.2.0", way)
 		}), "1.1.0")
 	}
-	u.rollsBack("1.0.0")
+	u.rollsBack("1.0.0", "")
 	u.ownsMain()
-	u.rollsBack("1.1.0")
+	query := ""
+	if !committest.Before(commit, committest.Fourth) {
+		query = "?to=1.1.0" // a version that was rolled back must be named
+	}
+	u.rollsBack("1.1.0", query)
 	u.ownsMain()
 	main := u.property("MainPID")
 	u.m.Must("kill -KILL " + main)
@@ -189,10 +193,10 @@ func testSystemdEarlier(t *testing.T, commit string) {
 }
 
 // rollsBack goes back to the version that ran before.
-func (u *installedUnit) rollsBack(version string) {
+func (u *installedUnit) rollsBack(version, query string) {
 	u.t.Helper()
 	u.do(http.MethodDelete, "system/upgrade/stage", nil) // else another rollback is the same one
-	u.do(http.MethodPost, "system/upgrade/rollback", nil).ok(u.t, http.StatusAccepted)
+	u.do(http.MethodPost, "system/upgrade/rollback"+query, nil).ok(u.t, http.StatusAccepted)
 	if end := u.ends(); end.status != string(tracking.Finished) {
 		u.t.Fatalf("the rollback to %s: %+v", version, end)
 	}

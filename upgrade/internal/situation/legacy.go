@@ -15,7 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// Each function here supplies a fact for which servers of the released commits have no field.
+// Each function here supplies a fact for which servers of 7fdcf13 or older may have no field.
 
 // Failure returns why the run has failed, without the versions and the advice that end its final state.
 func Failure(s api.Status) string {

@@ -1,0 +1,39 @@
+package committest
+
+import (
+	"slices"
+	"testing"
+)
+
+// A recorder notes the tier for which a test leaves work.
+type recorder struct {
+	testing.TB
+	deferred string
+}
+
+func (r *recorder) Attr(_, value string) { r.deferred = value }
+
+// A test that omits commits is marked, so that make proof runs it again.
+func TestSelected(t *testing.T) {
+	all := released()
+	n := len(all)
+	for _, c := range []struct {
+		tier, first string
+		want        []string
+		deferred    string
+	}{
+		{"", First, []string{First, all[n-1]}, "proof"},
+		{"ci", First, []string{First, all[n-1]}, "proof"},
+		{"ci", Second, []string{Second, all[n-1]}, "proof"},
+		{"ci", all[n-2], all[n-2:], ""},
+		{"ci", all[n-1], all[n-1:], ""},
+		{"proof", First, all, ""},
+		{"proof", Second, all[1:], ""},
+	} {
+		t.Setenv("LEADERLAST_TIER", c.tier)
+		r := &recorder{TB: t}
+		if got := selected(r, c.first); !slices.Equal(got, c.want) || r.deferred != c.deferred {
+			t.Errorf("%+v: got %v, deferred to %q", c, got, r.deferred)
+		}
+	}
+}
