@@ -84,7 +84,7 @@ func Join(c JoinConfig) (*Node, error) {
 	}
 	member, err := New(Config{
 		Raft: c.Raft, Local: c.Local, Applied: at.applied, passed: at.passed, exposure: port,
-		Call: p.call, URL: p.addresses.of, Logger: c.Logger,
+		Call: p.call, URL: p.addresses.of, Logger: c.Logger, Replica: fsm.replica,
 	})
 	if err != nil {
 		return nil, err

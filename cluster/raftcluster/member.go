@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/replica"
 )
 
 // A Call carries request to Member.Answer of another server, and brings back the reply.
@@ -57,6 +58,9 @@ type Config struct {
 	Probe func(ctx context.Context, m cluster.Member) (cluster.Member, error)
 
 	Logger Logger // nothing is logged if nil
+
+	// Replica is set by Join and by package raftnode, which see the calls of the state machine. Leave it nil.
+	Replica *replica.Observer
 
 	// passed reports whether the state machine has everything up to index, also where
 	// Applied names a lower one. Nil if nobody knows more than that.

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
+	"github.com/leaderlast/leaderlast/internal/replica"
 )
 
 // recordEntry marks the entries of the record among those of the host. It is in their
@@ -24,7 +25,7 @@ const recordEntry = "leaderlast record"
 // with the record. If nothing may be written before your snapshots (if they are database
 // files, for example), use WrapEntries.
 func Wrap(host raft.FSM) raft.FSM {
-	return layered(&wrapped{host: host, record: new(Machine), snapshots: true})
+	return layered(&wrapped{host: host, record: new(Machine), snapshots: true, replica: replica.New(host, true)})
 }
 
 // WrapEntries is Wrap for hosts that keep the record in their own snapshots, which pass
@@ -32,13 +33,14 @@ func Wrap(host raft.FSM) raft.FSM {
 // for example. Give it to record.Restore whenever you restore a snapshot, with no data if
 // the snapshot has none.
 func WrapEntries(host raft.FSM, record *Machine) raft.FSM {
-	return layered(&wrapped{host: host, record: record})
+	return layered(&wrapped{host: host, record: record, replica: replica.New(host, false)})
 }
 
 // A wrapped is the record and the host's state machine over one log.
 type wrapped struct {
 	host      raft.FSM
 	record    *Machine
+	replica   *replica.Observer
 	snapshots bool          // have the record in them
 	applied   atomic.Uint64 // index of the last command since the start, or since a snapshot was restored
 }
@@ -67,9 +69,12 @@ func isRecord(l *raft.Log) bool { return string(l.Extensions) == recordEntry }
 func (f *wrapped) Apply(l *raft.Log) any {
 	defer f.applied.Store(l.Index) // once it really is
 	if isRecord(l) {
+		f.replica.Marked(l.Data)
 		return f.record.Apply(l.Index, l.Data)
 	}
-	return f.host.Apply(l)
+	result := f.host.Apply(l)
+	f.replica.Applied(l.Index, result)
+	return result
 }
 
 type configured struct{ *wrapped }
@@ -86,18 +91,29 @@ func (f batching) ApplyBatch(logs []*raft.Log) []any {
 	results := make([]any, len(logs))
 	var own []*raft.Log
 	var at []int // where they are in logs
+	flush := func() {
+		if len(own) == 0 {
+			return
+		}
+		for i, result := range f.host.(raft.BatchingFSM).ApplyBatch(own) {
+			if results[at[i]] = result; own[i].Type == raft.LogCommand {
+				f.replica.Applied(own[i].Index, result)
+			}
+		}
+		own, at = nil, nil
+	}
 	for i, l := range logs {
-		if isRecord(l) {
-			results[i] = f.record.Apply(l.Index, l.Data)
+		if !isRecord(l) {
+			own, at = append(own, l), append(at, i)
 			continue
 		}
-		own, at = append(own, l), append(at, i)
-	}
-	if len(own) > 0 {
-		for i, result := range f.host.(raft.BatchingFSM).ApplyBatch(own) {
-			results[at[i]] = result
+		if f.replica.IsMarker(l.Data) { // each member has other batches
+			flush()
+			f.replica.Marked(l.Data)
 		}
+		results[i] = f.record.Apply(l.Index, l.Data)
 	}
+	flush()
 	f.applied.Store(logs[len(logs)-1].Index)
 	return results
 }
@@ -115,6 +131,9 @@ const recordHead = "leaderlast record before a snapshot 1\n"
 
 // Snapshot implements raft.FSM.
 func (f *wrapped) Snapshot() (raft.FSMSnapshot, error) {
+	if err := f.replica.Snapshotting(); err != nil {
+		return nil, err
+	}
 	if !f.snapshots {
 		return f.host.Snapshot()
 	}
@@ -147,6 +166,7 @@ func (s *withRecord) Persist(sink raft.SnapshotSink) error {
 // Restore implements raft.FSM.
 func (f *wrapped) Restore(r io.ReadCloser) error {
 	f.applied.Store(0)
+	f.replica.Restoring()
 	if !f.snapshots {
 		return f.host.Restore(r)
 	}

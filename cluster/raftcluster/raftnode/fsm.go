@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leaderlast/leaderlast/cluster/raftcluster"
+	"github.com/leaderlast/leaderlast/internal/replica"
 )
 
 // The first byte of an entry says whose it is. Old and new programs share the
@@ -31,6 +32,7 @@ var errForeign = errors.New("raftnode: entry of a kind that this binary does not
 type fsm struct {
 	host    raft.FSM // nil if there is none
 	machine *raftcluster.Machine
+	replica *replica.Observer
 	log     hclog.Logger
 
 	seen    *memory
@@ -39,7 +41,10 @@ type fsm struct {
 }
 
 func newFSM(host raft.FSM, log hclog.Logger) *fsm {
-	return &fsm{host: host, machine: &raftcluster.Machine{}, log: log, seen: &memory{}, foreign: map[byte]bool{}}
+	return &fsm{
+		host: host, machine: &raftcluster.Machine{}, replica: replica.New(host, true), log: log, seen: &memory{},
+		foreign: map[byte]bool{},
+	}
 }
 
 func wrapRecord(command []byte) []byte { return append([]byte{tagRecord}, command...) }
@@ -57,6 +62,7 @@ func (f *fsm) Apply(l *raft.Log) any {
 	defer f.applied.Store(l.Index) // once it really is
 	switch {
 	case len(l.Data) > 0 && l.Data[0] == tagRecord:
+		f.replica.Marked(l.Data)
 		return f.machine.Apply(l.Index, l.Data[1:])
 	case len(l.Data) >= hostHeader && l.Data[0] == tagHost:
 		return f.applyHost(l)
@@ -92,7 +98,9 @@ func (f *fsm) ask(l *raft.Log) outcome {
 	}
 	own := *l
 	own.Data = l.Data[hostHeader:]
-	switch r := f.host.Apply(&own).(type) {
+	result := f.host.Apply(&own)
+	f.replica.Applied(l.Index, result)
+	switch r := result.(type) {
 	case nil:
 		return outcome{outcomeReply, nil}
 	case []byte:
@@ -113,6 +121,9 @@ const snapshotMagic = "leaderlast raft snapshot 1\n"
 
 // Snapshot implements raft.FSM.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
+	if err := f.replica.Snapshotting(); err != nil {
+		return nil, err
+	}
 	record, err := f.machine.Snapshot()
 	if err != nil {
 		return nil, fmt.Errorf("raftnode: snapshot of the record: %w", err)
@@ -159,6 +170,7 @@ func (s *snapshot) Release() {
 // Restore implements raft.FSM.
 func (f *fsm) Restore(r io.ReadCloser) error {
 	defer r.Close()
+	f.replica.Restoring()
 	head := make([]byte, len(snapshotMagic)+8)
 	if _, err := io.ReadFull(r, head); err != nil {
 		return fmt.Errorf("raftnode: restore: %w", err)

@@ -172,6 +172,7 @@ func (n *Node) upgrades() error {
 		URL:     n.c.URL,
 		Probe:   n.c.Probe,
 		Logger:  n.log,
+		Replica: n.fsm.replica,
 	})
 	if err != nil {
 		return err

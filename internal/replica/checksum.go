@@ -1,0 +1,92 @@
+package replica
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+)
+
+// Replicas are compared at a marker: an ordinary write to the record, whose value is a random text. Every released
+// binary applies that like any other. A replica computes its checksum only for a marker that it was told to expect,
+// so replaying the log costs nothing.
+
+// A Checksummer is raftcluster.Checksummer.
+type Checksummer interface {
+	Checksum() (scheme string, sum []byte, err error)
+}
+
+// A Checksum is the state of a replica at a marker.
+type Checksum struct {
+	Scheme string `json:"scheme"`
+	Sum    []byte `json:"sum"`
+}
+
+// maxChecksum is the limit in bytes for a scheme name and its sum together.
+const maxChecksum = 1024
+
+type marker struct {
+	text []byte
+	done chan struct{} // closed once the rest is set
+	sum  Checksum
+	err  error
+}
+
+// Checksums reports whether the state machine offers a checksum.
+func (o *Observer) Checksums() bool { return o.machine != nil }
+
+// Expect has the checksum computed when the marker with that text is applied, in place of any earlier marker.
+func (o *Observer) Expect(text string) {
+	if o.Checksums() {
+		o.marker.Store(&marker{text: []byte(text), done: make(chan struct{})})
+	}
+}
+
+// IsMarker reports whether an entry of the record is the expected marker, and has not been applied before.
+func (o *Observer) IsMarker(entry []byte) bool { return o.expected(entry) != nil }
+
+func (o *Observer) expected(entry []byte) *marker {
+	m := o.marker.Load()
+	if m == nil || !bytes.HasSuffix(entry, m.text) { // the value is the end of an entry
+		return nil
+	}
+	select {
+	case <-m.done: // a write that was proposed again
+		return nil
+	default:
+		return m
+	}
+}
+
+// Marked computes the checksum if an entry of the record is the expected marker. All earlier entries must be applied.
+func (o *Observer) Marked(entry []byte) {
+	m := o.expected(entry)
+	if m == nil {
+		return
+	}
+	defer close(m.done)
+	defer func() {
+		if v := recover(); v != nil { // or all members would crash at the same entry
+			m.err = fmt.Errorf("its Checksum panicked: %v", v)
+		}
+	}()
+	scheme, sum, err := o.machine.Checksum()
+	if err == nil && len(scheme)+len(sum) > maxChecksum {
+		err = fmt.Errorf("its Checksum returned more than %d bytes", maxChecksum)
+	}
+	m.sum, m.err = Checksum{scheme, bytes.Clone(sum)}, err
+}
+
+// Checksum waits until the marker with that text is applied, and returns the checksum there.
+func (o *Observer) Checksum(ctx context.Context, text string) (Checksum, error) {
+	m := o.marker.Load()
+	if m == nil || string(m.text) != text {
+		return Checksum{}, errors.New("it did not expect this comparison")
+	}
+	select {
+	case <-m.done:
+		return m.sum, m.err
+	case <-ctx.Done():
+		return Checksum{}, fmt.Errorf("its checksum is not ready: %w", context.Cause(ctx))
+	}
+}

@@ -1,0 +1,130 @@
+// Package replica observes what a state machine does with a replicated log. The raft backends feed an [Observer], and
+// package integrity of the engine reads it.
+//
+// Only the goroutine that applies the log may call Applied, Marked, Snapshotting and Restoring.
+package replica
+
+import (
+	"errors"
+	"slices"
+	"sync/atomic"
+	"time"
+)
+
+// Provider is the optional method by which a cluster.Membership offers its Observer, which may be nil.
+type Provider interface {
+	Replica() *Observer
+}
+
+// kept is how many rejected entries an Observer remembers.
+const kept = 256
+
+// An Observer follows one state machine in one process. It is safe for concurrent use.
+type Observer struct {
+	machine Checksummer // nil if the state machine offers no checksum
+
+	succeeded, failed atomic.Uint64
+	since, last       atomic.Uint64 // rejected is complete for the indexes in (since, last]
+	rejected          [kept]atomic.Uint64
+
+	rebuilt   atomic.Bool
+	snapshots atomic.Uint64
+	postponed atomic.Pointer[time.Time] // until when; nil if snapshots are allowed
+
+	marker atomic.Pointer[marker]
+}
+
+// New returns the Observer of a state machine, which may be a Checksummer. rebuilt says that its state is rebuilt
+// from a snapshot and the log at every start.
+func New(machine any, rebuilt bool) *Observer {
+	o := new(Observer)
+	o.machine, _ = machine.(Checksummer)
+	o.rebuilt.Store(rebuilt)
+	return o
+}
+
+// Applied counts an entry of the application by the result of its Apply. It neither allocates nor locks.
+func (o *Observer) Applied(index uint64, result any) {
+	if o.last.Load() == 0 {
+		o.since.Store(index - 1)
+	}
+	if _, failed := result.(error); failed {
+		slot := &o.rejected[o.failed.Load()%kept]
+		o.since.Store(max(o.since.Load(), slot.Load())) // first, so that no reader misses the evicted index
+		slot.Store(index)
+		o.failed.Add(1)
+	} else {
+		o.succeeded.Add(1)
+	}
+	o.last.Store(index)
+}
+
+// Counts returns how many entries have succeeded and failed in this process.
+func (o *Observer) Counts() (succeeded, failed uint64) { return o.succeeded.Load(), o.failed.Load() }
+
+// Rejections are the results of a state machine for the entries with an index in (Since, Last].
+type Rejections struct {
+	Since   uint64   `json:"since"`
+	Last    uint64   `json:"last"`
+	Indexes []uint64 `json:"indexes,omitempty"` // of those that it rejected, in ascending order
+}
+
+// Rejections returns the results for the most recent entries.
+func (o *Observer) Rejections() Rejections {
+	r := Rejections{Last: o.last.Load()}
+	for i := range o.rejected {
+		r.Indexes = append(r.Indexes, o.rejected[i].Load())
+	}
+	r.Since = o.since.Load()
+	r.Indexes = slices.DeleteFunc(r.Indexes, func(index uint64) bool { return !r.covers(index) })
+	slices.Sort(r.Indexes)
+	return r
+}
+
+func (r Rejections) covers(index uint64) bool { return r.Since < index && index <= r.Last }
+
+// Compare looks up the entries that r has rejected in the results of other replicas. diverged is the first one that
+// another replica has applied and none has rejected; 0 if there is none. shared is the last one that another replica
+// has rejected too, or 0.
+func (r Rejections) Compare(others ...Rejections) (diverged, shared uint64) {
+	for _, index := range r.Indexes {
+		known, rejected := false, false
+		for _, other := range others {
+			_, found := slices.BinarySearch(other.Indexes, index)
+			known, rejected = known || other.covers(index), rejected || found
+		}
+		if rejected {
+			shared = index
+		} else if known && diverged == 0 {
+			diverged = index
+		}
+	}
+	return diverged, shared
+}
+
+// Restoring notes that the state is being replaced by a snapshot.
+func (o *Observer) Restoring() {
+	o.last.Store(0)
+	o.rebuilt.Store(true)
+}
+
+// Rebuilt reports whether this process has built its state from a snapshot and the log, rather than found it on disk.
+func (o *Observer) Rebuilt() bool { return o.rebuilt.Load() }
+
+// ErrPostponed is why no snapshot is taken.
+var ErrPostponed = errors.New("snapshots are postponed while an upgrade is on trial, for ten minutes at most")
+
+// Postpone refuses snapshots until that time. The zero time allows them again.
+func (o *Observer) Postpone(until time.Time) { o.postponed.Store(&until) }
+
+// Snapshotting returns ErrPostponed, or counts a snapshot that is about to be taken.
+func (o *Observer) Snapshotting() error {
+	if until := o.postponed.Load(); until != nil && time.Now().Before(*until) {
+		return ErrPostponed
+	}
+	o.snapshots.Add(1)
+	return nil
+}
+
+// Snapshots returns how many snapshots this process has begun.
+func (o *Observer) Snapshots() uint64 { return o.snapshots.Load() }
