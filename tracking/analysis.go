@@ -11,6 +11,9 @@ type Analysis struct {
 	Verdict string    `json:"verdict"` // one of the Verdict constants
 	At      time.Time `json:"at"`      // of the measurement
 
+	// Leader is set if the member was judged as the leader. Before is then the traffic of the old leader.
+	Leader bool `json:"leader,omitempty"`
+
 	// Text explains the verdict. It continues a sentence that begins with Version, such as "fails 5.2% of its requests".
 	Text string `json:"text"`
 

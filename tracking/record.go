@@ -244,6 +244,10 @@ type Turn struct {
 	// Verdict is VerdictFailed if canary analysis has caused the rollback that failed this turn.
 	Verdict string `json:"verdict,omitempty"`
 
+	// LeaderTrial keeps the last voter on its binary until a leader with the new one has passed its trial. It counts
+	// only while it equals Run.Takeover, so a leader that does not know it ends the wait.
+	LeaderTrial uint64 `json:"leader_trial,omitempty"`
+
 	// Leadership that stands in the way of the restart.
 	To        string `json:"to,omitempty"`        // member that it is being handed to
 	Handovers int    `json:"handovers,omitempty"` // how often that was tried
@@ -366,6 +370,7 @@ type Report struct {
 
 	Presence Presence `json:"presence,omitzero"` // in a fleet
 	Busy     Busy     `json:"busy,omitzero"`
+	Standing Standing `json:"standing,omitzero"`
 
 	// Analysis is that of the last upgrade of this member. It counts only if AnalysisOf is Boot.
 	Analysis   *Analysis `json:"analysis,omitempty"`
@@ -409,6 +414,9 @@ type Checked struct {
 	// Waves says that both the program that has checked and its target can have a turn beside others.
 	Waves bool `json:"waves,omitempty"`
 
+	// Traffic is set if the member has client traffic by which canary analysis can judge its new binary.
+	Traffic bool `json:"traffic,omitempty"`
+
 	// FromArchive is set if a member of a fleet does not keep the target of a rollback, and installs its archive.
 	FromArchive bool `json:"from_archive,omitempty"`
 
@@ -430,12 +438,12 @@ type Rejoin struct {
 	Reason  string `json:"reason,omitempty"`
 	Trouble string `json:"trouble,omitempty"` // "" while all is well
 
-	// Soaking says that a member of a fleet has not been healthy for MinHealthy yet, by its own clock. Its
-	// death is noticed only some heartbeats later, so the clock of the coordinator is not enough.
+	// Soaking says that a member has not been healthy for MinHealthy yet, by its own clock. The clock of the
+	// coordinator is not enough: a member that is stuck or dead cannot report that.
 	Soaking bool `json:"soaking,omitempty"`
 
 	// AnalyzedUntil is set while canary analysis prolongs the trial, and is the latest end of that. Soaking is then
-	// set too, in any cluster.
+	// set too.
 	AnalyzedUntil time.Time `json:"analyzed_until,omitzero"`
 
 	// PutBackAt is when that process puts the previous program back, unless it is healthy
@@ -445,7 +453,8 @@ type Rejoin struct {
 	Extra Extra `json:"-"`
 }
 
-// A LastWord is how a member says that its turn has ended.
+// A LastWord is how a member says that its turn has ended. If it loses the new binary later in the run, it changes
+// State to TurnFailed.
 type LastWord struct {
 	Run     string        `json:"run"`
 	Attempt int           `json:"attempt"`

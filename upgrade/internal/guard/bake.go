@@ -38,7 +38,7 @@ func (s *Started) startServing() (bool, error) {
 		}
 		err = s.Ledger.Note(func(j *journal.Journal) {
 			if j.Bake.Running && !exec {
-				j.Bake.Crashes++
+				j.Bake.CountCrash()
 			}
 			if j.Bake.Running, j.Bake.Process = true, s.ProcessID; !s.Life.Watched() {
 				j.Bake.Watcher = 0
@@ -58,17 +58,32 @@ func (s *Started) startServing() (bool, error) {
 // FailBake writes into the journal that the previous binary is being put back, if this one has crashed too often and
 // there is a way back. It returns why; "" if the binary stays. The caller puts the files back.
 func (s *Started) FailBake(ctx context.Context) (why string, err error) {
+	return s.failBake(ctx, s.Ledger.Now().Bake.Crashing())
+}
+
+// Abandon rolls back the accepted binary in its bake time or watch, for a process that hangs. It calls neither Drain
+// nor Stop: the next start finds the data as after a crash, and completes the rollback. It returns only if it failed.
+func (s *Started) Abandon(ctx context.Context, why string) error {
+	if why, err := s.failBake(ctx, why); why == "" {
+		return cmp.Or(err, errors.New("the previous binary may not be restored"))
+	}
+	return s.StartOver()
+}
+
+// failBake is FailBake for the reason why. It does nothing if that is "".
+func (s *Started) failBake(ctx context.Context, why string) (string, error) {
 	j := s.Ledger.Now()
 	b, way := j.Bake, j.Target()
-	if why = b.Crashing(); why == "" || cmp.Or(b.NoWay, b.Barred) != "" || way == nil || way.Shut {
+	if why == "" || cmp.Or(b.NoWay, b.Barred) != "" || way == nil || way.Shut {
 		return "", nil
 	}
 	if err := s.holds(ctx, b.Program, way.Old); err != nil {
 		return "", s.Ledger.Edit(func(j *journal.Journal) { j.Bake.Barred = err.Error() })
 	}
-	err = s.Ledger.Edit(func(j *journal.Journal) {
+	err := s.Ledger.Edit(func(j *journal.Journal) {
 		*j = j.Revoked(*way, why)
-		j.NewFile, j.Bake.Failed = program.StampOf(program.Info(s.Program)), why
+		j.NewFile = program.StampOf(program.Info(s.Program))
+		j.Bake.Fail(why)
 	})
 	if err != nil {
 		return "", err

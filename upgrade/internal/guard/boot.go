@@ -264,7 +264,11 @@ func (s *Started) back() Back {
 // the one on trial: nobody else may write the journal meanwhile. It is for who stands
 // outside.
 func (s *Started) PutFilesBack(ctx context.Context, why string) error {
-	if err := s.Ledger.Seal(func(j *journal.Journal) { j.Phase, j.Why = journal.PhaseReturning, cmp.Or(j.Why, why) }); err != nil {
+	err := s.Ledger.Seal(func(j *journal.Journal) {
+		j.Phase, j.Why = journal.PhaseReturning, cmp.Or(j.Why, why)
+		j.NoteReadable("") // only the command put-back gets here in spite of the hook
+	})
+	if err != nil {
 		return err
 	}
 	j := s.Ledger.Now()
@@ -311,7 +315,9 @@ func (s *Started) NoWayBack(ctx context.Context) error {
 	d, err := s.Program.Digest(ctx)
 	if err == nil && (d == j.New || j.Kept != nil && d == j.Kept.New) {
 		err = s.Ledger.Edit(func(j *journal.Journal) {
-			j.NoWayBack = j.NoWayBack || d == j.New
+			if d == j.New {
+				j.NoWayBack, j.Unreadable = true, ""
+			}
 			if j.Kept != nil && d == j.Kept.New {
 				shut := *j.Kept
 				shut.Shut = true

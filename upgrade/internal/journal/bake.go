@@ -8,7 +8,8 @@ import (
 )
 
 // A Bake is the time after an upgrade in which the accepted binary is still watched: see package bake. That binary
-// writes it when it is accepted, so the one before need not know of it. The zero Bake is none.
+// writes it when it is accepted, so the one before need not know of it. The zero Bake is none. One without a
+// Time is a watch: it only counts crashes, and lasts until its run has ended.
 type Bake struct {
 	Run     string         `json:"run"` // the first of those that went on with one another
 	Version string         `json:"version"`
@@ -27,6 +28,8 @@ type Bake struct {
 	Crashes int  `json:"crashes,omitempty"`
 
 	Process string `json:"process,omitempty"` // that has set Running: its next start is an exec, and no crash
+
+	Leader Leadership `json:"leader,omitzero"`
 
 	// Why the machine may not go back. A start cannot ask the application, so the running server keeps NoWay up to
 	// date. Barred is what a start has found itself, and stays.
@@ -50,10 +53,39 @@ func (b Bake) Watches(version string) bool {
 // Crashing says that the binary has crashed too often, as the end of a sentence that begins with its version; ""
 // if it has not.
 func (b Bake) Crashing() string {
-	if b.Crashes < b.Limit {
-		return ""
+	switch {
+	case b.Leader.Crashes >= MaxLeaderCrashes:
+		return fmt.Sprintf("crashed %d times as the leader", b.Leader.Crashes)
+	case b.Crashes >= b.Limit:
+		return fmt.Sprintf("crashed %d times %s", b.Crashes, b.Period())
 	}
-	return fmt.Sprintf("crashed %d times in its bake time", b.Crashes)
+	return ""
+}
+
+// IsWatch reports whether b lasts only until its run has ended.
+func (b Bake) IsWatch() bool { return b.Run != "" && b.Time == 0 }
+
+// Period says when b is, for the end of a sentence.
+func (b Bake) Period() string {
+	if b.IsWatch() {
+		return "after its trial"
+	}
+	return "in its bake time"
+}
+
+// CountCrash counts the end of the last process.
+func (b *Bake) CountCrash() {
+	if b.Crashes++; b.Leader.Leads {
+		b.Leader.Crashes++
+	}
+}
+
+// Fail notes that the machine rolls back. A watch lapses with that, or a released binary would take it for a bake
+// time, and roll all members back.
+func (b *Bake) Fail(why string) {
+	if b.Failed = why; b.IsWatch() {
+		b.Lapses = time.Time{}
+	}
 }
 
 // OfServer reports whether the bake time goes on, and args are those of the server.

@@ -77,7 +77,7 @@ func (j *Journal) Adopt(here Fleet) {
 // Irreversible reports whether the binary running has called NoWayBack since the upgrade to it.
 func (j Journal) Irreversible(running archive.Digest) bool {
 	target := j.Target()
-	return j.NoWayBack && j.New == running || target != nil && target.Shut && target.New == running
+	return j.Migrated() && j.New == running || target != nil && target.Shut && target.New == running
 }
 
 // Shut notes that the previous program cannot read the data any more.
@@ -92,7 +92,7 @@ func (j *Journal) Reopen() {
 func (j *Journal) setShut(shut bool) {
 	switch {
 	case j.Phase == PhaseRunning, j.Phase == PhaseReplacing:
-		j.NoWayBack = shut
+		j.NoWayBack, j.Unreadable = shut, ""
 	case j.Kept != nil:
 		kept := *j.Kept
 		kept.Shut = shut
@@ -104,7 +104,7 @@ func (j *Journal) setShut(shut bool) {
 func (j Journal) Barred() string {
 	switch {
 	case j.Phase == PhaseRunning, j.Phase == PhaseReplacing:
-		if j.NoWayBack {
+		if j.Migrated() {
 			return j.OldVersion
 		}
 	case j.Kept != nil && j.Kept.Shut:

@@ -62,6 +62,10 @@ type Journal struct {
 	Why       string `json:"why,omitempty"`         // Old is being put back
 	PutBack   string `json:"put_back,omitempty"`    // why Old was, in Run
 
+	// Unreadable is the error of the Readable hook in the trial of New, if that has set NoWayBack. Released watchdogs
+	// know only that field. Unlike a call of NoWayBack, it holds only while the hook fails and the trial lasts.
+	Unreadable string `json:"unreadable,omitempty"`
+
 	Predecessor Predecessor `json:"predecessor,omitzero"`
 
 	Excused      bool `json:"excused,omitempty"`       // Why is no fault of New
@@ -87,6 +91,8 @@ type Journal struct {
 	Bake Bake `json:"bake,omitzero"` // of the binary that was accepted last
 
 	Analysis Analysis `json:"analysis,omitzero"` // of the last upgrade
+
+	OldLeader LeaderBaseline `json:"old_leader,omitzero"`
 
 	Fleet Fleet `json:"fleet,omitzero"`
 
@@ -158,7 +164,20 @@ func (j Journal) Target() *RollbackTarget {
 	case j.Old == "" || j.Old == j.New:
 		return nil
 	}
-	return &RollbackTarget{Run: cmp.Or(j.Origin, j.Run), Old: j.Old, New: j.New, OldVersion: j.OldVersion, NewVersion: j.NewVersion, Shut: j.NoWayBack}
+	return &RollbackTarget{
+		Run: cmp.Or(j.Origin, j.Run), Old: j.Old, New: j.New, OldVersion: j.OldVersion, NewVersion: j.NewVersion,
+		Shut: j.Migrated(),
+	}
+}
+
+// Migrated reports whether New has ruled out a rollback for good.
+func (j Journal) Migrated() bool { return j.NoWayBack && j.Unreadable == "" }
+
+// NoteReadable notes the answer of the Readable hook in a trial. why is its error, or "" if Old can read the data.
+func (j *Journal) NoteReadable(why string) {
+	if !j.Migrated() {
+		j.NoWayBack, j.Unreadable = why != "", why
+	}
 }
 
 // ByHand is the Trouble of a turn that nothing is wrong with. A program of an earlier

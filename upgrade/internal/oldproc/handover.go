@@ -205,7 +205,7 @@ func (h *handOver) newer() (n int) {
 
 // obsolete says why an old process of the given binary and version must stop, by the journal of its successors.
 func obsolete(j journal.Journal, running archive.Digest, own string) error {
-	if t := j.Target(); j.NoWayBack && j.New != running || t != nil && t.Shut && t.New != running {
+	if t := j.Target(); j.Migrated() && j.New != running || t != nil && t.Shut && t.New != running {
 		return errors.New("its version cannot use the data any more")
 	}
 	if j.Phase != journal.PhaseRunning || !j.Confirmed || j.New == running {

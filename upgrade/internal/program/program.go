@@ -2,6 +2,7 @@ package program
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -188,3 +189,14 @@ func ListPath(p Program) string { return beside(p, "upgrade.list") }
 // RetiredPath has a list that is being written, or whose files are being
 // removed: one that permits nothing.
 func RetiredPath(p Program) string { return beside(p, "upgrade.list.new") }
+
+// DamagePath is the file that marks the replica of the server p as damaged: see package integrity.
+func DamagePath(p Program) string { return noted(p, "damaged") }
+
+// ClearDamage removes that file, and reports whether there was one.
+func ClearDamage(p Program) (found bool, err error) {
+	if err = os.Remove(DamagePath(p)); errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return true, err
+}

@@ -33,7 +33,7 @@ func (w *watcher) restart(fate unix.WaitStatus, signals <-chan os.Signal) int {
 	ctx := context.Background()
 	s, _, err := w.look()
 	if err != nil {
-		return w.complain(fmt.Errorf("it died in its bake time, and is not started again: %w; start it", err))
+		return w.complain(fmt.Errorf("it died after its trial, and is not started again: %w; start it", err))
 	}
 	j := s.Ledger.Now()
 	if !j.Bake.Active() {
@@ -41,7 +41,11 @@ func (w *watcher) restart(fate unix.WaitStatus, signals <-chan os.Signal) int {
 	}
 	why := ""
 	if j.Bakes() { // or else a turn or the command put-back has changed the files, and the next start sees to that
-		if err = s.Ledger.Note(func(j *journal.Journal) { j.Bake.Crashes, j.Bake.Running = j.Bake.Crashes+1, false }); err == nil {
+		err = s.Ledger.Note(func(j *journal.Journal) {
+			j.Bake.CountCrash()
+			j.Bake.Running = false
+		})
+		if err == nil {
 			why, err = s.FailBake(ctx)
 		}
 	}
@@ -49,7 +53,7 @@ func (w *watcher) restart(fate unix.WaitStatus, signals <-chan os.Signal) int {
 		w.say("it " + why + "; the watchdog rolls back to the previous binary and starts it")
 		err = s.PutFilesBack(ctx, why)
 	} else {
-		w.say(fmt.Sprintf("it died in its bake time (%s); the watchdog restarts the server", fateText(fate)))
+		w.say(fmt.Sprintf("it died %s (%s); the watchdog restarts the server", j.Bake.Period(), fateText(fate)))
 	}
 	if err != nil {
 		w.complain(err)

@@ -62,6 +62,9 @@ func Start(ctx context.Context, s *guard.Started, c Config) (*guard.Link, error)
 	if c.Bake {
 		until = "through its bake time"
 	}
+	if c.Bake && s.Ledger.Now().Bake.IsWatch() {
+		until = "until all members are upgraded"
+	}
 	start.Args = []string{start.Args[0], "(watches process " + pid + " " + until + ")"}
 	watcher, err := start.ForkExec(selfPath(s.Program), &syscall.ProcAttr{
 		Dir: dir,

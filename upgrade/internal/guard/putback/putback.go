@@ -174,6 +174,7 @@ func look(path string) (*guard.Started, journal.Found, error) {
 	spent, err := s.Ledger.Open(s.Program)
 	if err == nil {
 		spent.Guard, spent.Starts = &journal.Guard{Limit: 1}, 1
+		spent.NoteReadable("") // the operator overrules the hook, which may be what is broken
 		f, err = s.Look(spent, false)
 	}
 	if err != nil {
