@@ -63,6 +63,9 @@ func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, may func(dec
 			return nil, unsure
 		}
 		unseen := o.probeUnhealthy(ctx, &v, peer.IsNotReady)
+		if len(unseen) > 0 {
+			o.progress.CountStalled(ctx, &v, unseen)
+		}
 		if v.Run.Status == tracking.Staged && !back { // what was decided for the upload holds for the run
 			l.Forget = decide.Union(l.Forget, slices.DeleteFunc(slices.Clone(v.Run.Forgotten), v.Healthy))
 		}
@@ -84,7 +87,7 @@ func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, may func(dec
 		if err != nil {
 			return nil, err
 		}
-		if v.Run.Status == tracking.None {
+		if v.Run.Status == tracking.None || back && !v.Fleet { // a member that has stalled notices no change
 			nudge = v.Without(slices.DeleteFunc(slices.Clone(l.Forget), v.Healthy)).Members
 		}
 		begun = r.ID
@@ -221,14 +224,8 @@ func (o *Orchestrator) runChecks(ctx context.Context, v decide.View, r tracking.
 	return result, precheck.Refuse(checks)
 }
 
-// runID returns a name for a run that people can say: eight digits and letters
-// without those that look alike.
 func runID() string {
-	const letters = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"
-	b := make([]byte, 8)
-	rand.Read(b)
-	for i := range b {
-		b[i] = letters[int(b[i])%len(letters)]
-	}
-	return string(b)
+	var random [8]byte
+	rand.Read(random[:])
+	return decide.RunID(random)
 }

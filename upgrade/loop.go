@@ -56,6 +56,8 @@ func (o *Orchestrator) Run(ctx context.Context) error {
 	go o.health.MeasureStart(background, o.started.At)
 	go o.events.Run(background)
 	defer beside(background, o.canary.Run)()
+	defer beside(background, o.integrity.Run)()
+	defer beside(background, o.successor.Run)()
 	defer beside(background, o.bake.Run)()
 	defer beside(background, o.feed.Run)()
 	go o.old.Report(background, o.self, o.asOld, o.record, o.notices)
@@ -185,7 +187,11 @@ func (o *Orchestrator) step(ctx context.Context, reader *record.Reader) (time.Du
 	if err := o.trial.Observe(ctx, &v); err != nil {
 		return 0, o.readFailed(ctx, err)
 	}
-	if v.Local.Trial != nil { // its time counts only while the record can be read
+	o.successor.Observe(&v)
+	o.progress.Observe(ctx, v)
+	v.Local.Standing = o.standing()
+	// The time of a trial counts only while the record can be read, and a stalled replica reports no change.
+	if v.Local.Trial != nil || v.Local.Standing.Stalled {
 		reader.InvalidateRun()
 	}
 
@@ -220,6 +226,10 @@ func (o *Orchestrator) decide(ctx context.Context, v *decide.View) decide.Step {
 		}
 	}
 	if (changes && v.Local.Unwell == "" || s.Do == decide.ActCatchUp) && o.turn.AskBusy(ctx, v) {
+		s = decide.Next(*v)
+	}
+	if witnesses, transfer := v.Witnesses(s); len(witnesses) > 0 {
+		o.progress.Confirm(ctx, v, witnesses, o.successor.Question(*v, transfer))
 		s = decide.Next(*v)
 	}
 	// The final result of a run calls no member down that serves.

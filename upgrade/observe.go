@@ -40,12 +40,21 @@ func (o *Orchestrator) observeBy(ctx context.Context, read func(context.Context)
 	v.Now = time.Now().UTC()
 	o.staging.Observe(&v)
 	o.turn.Observe(&v)
-	v.Local.OldRuns = len(o.old.Running()) > 0
+	v.Local.OldRuns, v.Local.Standing = len(o.old.Running()) > 0, o.standing()
 	o.timers.observe(&v)
 	o.peers.ObserveLeader(v)
 	o.health.Observe(v.Run)
 	v.Local.Waived, v.Local.Withheld = health.Waives(v.Run), o.fleet != nil && o.fleet.Withheld()
 	return v, nil
+}
+
+// standing returns what this member reports about its replica and its leadership.
+func (o *Orchestrator) standing() tracking.Standing {
+	s := tracking.Standing{Stalled: o.progress.Stalled(), Damaged: o.integrity.Damaged()}
+	if o.successor.Report(&s); s != (tracking.Standing{}) {
+		s.Boot = o.started.BootID
+	}
+	return s
 }
 
 // update changes the run as edit says: see record.Record.Update.

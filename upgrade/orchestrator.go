@@ -14,20 +14,24 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/bake"
 	"github.com/leaderlast/leaderlast/upgrade/internal/binaries"
 	"github.com/leaderlast/leaderlast/upgrade/internal/canary"
+	"github.com/leaderlast/leaderlast/upgrade/internal/canary/rule"
 	"github.com/leaderlast/leaderlast/upgrade/internal/events"
 	"github.com/leaderlast/leaderlast/upgrade/internal/feed"
 	"github.com/leaderlast/leaderlast/upgrade/internal/fleet"
 	"github.com/leaderlast/leaderlast/upgrade/internal/follow"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/health"
+	"github.com/leaderlast/leaderlast/upgrade/internal/integrity"
 	"github.com/leaderlast/leaderlast/upgrade/internal/lifecycle"
 	"github.com/leaderlast/leaderlast/upgrade/internal/nextupgrade"
 	"github.com/leaderlast/leaderlast/upgrade/internal/oldproc"
 	"github.com/leaderlast/leaderlast/upgrade/internal/output"
 	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/precheck"
+	"github.com/leaderlast/leaderlast/upgrade/internal/progress"
 	"github.com/leaderlast/leaderlast/upgrade/internal/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/staging"
+	"github.com/leaderlast/leaderlast/upgrade/internal/successor"
 	"github.com/leaderlast/leaderlast/upgrade/internal/turn"
 )
 
@@ -43,24 +47,27 @@ type Orchestrator struct {
 	started *guard.Started // c.Started, and the guard of this process
 
 	// The parts, from the bottom up. Each owns its state, and uses only those before it.
-	life     *lifecycle.State
-	record   *record.Record
-	health   *health.Monitor
-	peers    *peer.Others
-	events   *events.Notifier
-	notices  *events.Notices
-	binaries *binaries.Set
-	data     *turn.Data
-	trust    staging.Trust
-	staging  *staging.Stager
-	output   output.Last
-	asOld    *oldproc.Self
-	old      *oldproc.Others
-	canary   *canary.Analyzer
-	checker  *turn.Checker
-	trial    *turn.Trial
-	shutdown *turn.Shutdown
-	turn     *turn.Turn
+	life      *lifecycle.State
+	record    *record.Record
+	health    *health.Monitor
+	peers     *peer.Others
+	events    *events.Notifier
+	notices   *events.Notices
+	binaries  *binaries.Set
+	data      *turn.Data
+	trust     staging.Trust
+	staging   *staging.Stager
+	output    output.Last
+	asOld     *oldproc.Self
+	old       *oldproc.Others
+	canary    *canary.Analyzer
+	integrity *integrity.Monitor
+	progress  *progress.Checker
+	checker   *turn.Checker
+	successor *successor.Monitor
+	trial     *turn.Trial
+	shutdown  *turn.Shutdown
+	turn      *turn.Turn
 
 	// These two use the verbs, as an operator does.
 	bake *bake.Monitor
@@ -148,14 +155,19 @@ func New(c Config) (*Orchestrator, error) {
 	})
 	o.canary = canary.New(c.measured(canary.Config{
 		Self: o.self, Started: started, Wake: o.record.Wake, Log: log,
-		Ready: func() bool { return o.health.StartTook() > 0 },
+		Ready:   func() bool { return o.health.StartTook() > 0 },
+		Sampled: func(s traffic.Sample, r *rule.Resources) { o.successor.Sample(s, r) },
 	}))
+	o.integrity = integrity.New(integrity.Config{
+		Started: started, Cluster: c.Cluster, Store: store, Peers: o.peers, Canary: o.canary, Wake: o.record.Wake, Log: log,
+	})
+	o.progress = progress.New(progress.Config{Cluster: c.Cluster, Record: o.record, Peers: o.peers, Log: log})
 
 	o.notices = &events.Notices{Product: started.Identity.Product, Hook: c.Notify, Log: log}
 	parts := turn.Parts{
 		Self: o.self, Zone: c.Zone, Started: started, Cluster: c.Cluster, Log: log, Record: o.record, Peers: o.peers,
 		Health: o.health, Staging: o.staging, Release: o.staging.Verified, Trust: o.trust, Binaries: o.binaries, Data: o.data,
-		Output: &o.output, Life: o.life, Canary: o.canary, Notices: o.notices,
+		Output: &o.output, Life: o.life, Canary: o.canary, Notices: o.notices, Integrity: o.integrity,
 		NextUpgrade: nextupgrade.New(nextupgrade.Config{
 			Started: started, Machine: machine, ProbeTimeout: c.ProbeTimeout, BeforeStart: c.beforeStart,
 			ArchiveKeys: c.Keys, FeedKeys: c.FeedOptions.Keys,
@@ -167,6 +179,11 @@ func New(c Config) (*Orchestrator, error) {
 	o.checker = turn.NewChecker(parts, turn.CheckConfig{
 		Machine: machine, ProbeTimeout: c.ProbeTimeout, Readable: c.Readable, InFleet: member != nil,
 	})
+	o.successor = successor.New(successor.Config{
+		Self: o.self, Started: started, Cluster: c.Cluster, Peers: o.peers, Canary: o.canary, Meter: c.Restart.Traffic,
+		Rejections: o.integrity.Rejections, NoWayBack: o.checker.NoWayBack, KeepsTiming: c.keepsTiming,
+		Wake: o.record.Wake, Log: log,
+	})
 	o.trial = turn.NewTrial(parts, turn.TrialConfig{
 		Limits: c.limits(), Checker: o.checker, Watched: machine.Watched, Confirm: c.Restart.Confirm, Lend: c.Restart.Lend,
 	})
@@ -177,7 +194,7 @@ func New(c Config) (*Orchestrator, error) {
 	})
 	o.bake = bake.New(bake.Config{
 		Self: o.self, Started: started, LastRun: func() tracking.Run { return o.snapshot.Load().Run }, Observe: o.observe,
-		NoWayBack: o.checker.NoWayBack, Rollback: o.Rollback, Disabled: c.StartLimit < 0,
+		NoWayBack: o.checker.NoWayBack, Unreadable: o.checker.Unreadable, Rollback: o.Rollback, Disabled: c.StartLimit < 0,
 		Cluster: c.Cluster, Record: o.record, Health: o.health, Peers: o.peers, Notices: o.notices, Log: log,
 	})
 	o.feed = o.newFollower(o.notices)

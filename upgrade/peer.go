@@ -2,6 +2,7 @@ package upgrade
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
@@ -65,7 +67,7 @@ func (o *Orchestrator) localReport() PeerReport {
 		Previous: o.binaries.PreviousVersion(), Revoked: o.trust.Revoked(),
 		Reads: []int{tracking.Format}, Writes: tracking.Format, Features: decide.Features(),
 		Floor: j.Floor, Bake: o.bake.Status(), Feed: o.feed.Report(), ProgramPath: s.Program.Path,
-		Setback: o.bake.Setback(), Old: o.old.Running(),
+		Setback: o.bake.Setback(), Old: o.old.Running(), Damaged: o.integrity.Damaged(),
 	}
 	for _, failed := range j.Failed {
 		r.Failed = append(r.Failed, failed.Version)
@@ -93,6 +95,29 @@ func (o *Orchestrator) PeerLook(context.Context) error {
 	o.record.Wake()
 	o.feed.Wake()
 	return nil
+}
+
+// PeerQuestion answers another member's question about the replica and the leadership of this one. Question and answer
+// are JSON objects that only members interpret. Without this method in the Upgrader of an httpapi.Handler, the other
+// members can neither check the progress of this one nor compare replicas with it.
+func (o *Orchestrator) PeerQuestion(ctx context.Context, question json.RawMessage) (json.RawMessage, error) {
+	var q peer.Question
+	if err := json.Unmarshal(question, &q); err != nil {
+		return nil, &Refusal{Kind: Invalid, Reason: reasons.BadRequest, Err: err,
+			Message: "the body is not a question of a member", Remedy: "leave this route to the members"}
+	}
+	o.successor.Answer(q)
+	if q.Progress {
+		if err := o.progress.Check(ctx); err != nil {
+			return nil, record.Unavailable(err)
+		}
+	}
+	r := peer.Reply{Boot: o.started.BootID, Version: o.started.Identity.Version, Standing: o.standing()}
+	if err := o.integrity.Answer(ctx, q, &r); err != nil {
+		return nil, &Refusal{Kind: Unavailable, Reason: reasons.PeerFailed, Err: err,
+			Message: "no checksum: " + err.Error(), Remedy: "look at the log of " + o.self}
+	}
+	return json.Marshal(r)
 }
 
 // PeerProbe returns a function that asks a member how it is, for the field Probe of

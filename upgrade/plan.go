@@ -12,6 +12,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/bake"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/record"
@@ -87,6 +88,13 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 	default:
 		p.Cost = v.Cost(busy, atOnce, o.c.Restart.Name, fixed)
 		p.WayBack += " on every member"
+		if !v.Fleet {
+			p.Cost = append(p.Cost, decide.LeaderPlan{
+				To: cmp.Or(p.To, "the release"), Fixed: fixed, NoRollback: o.c.StartLimit < 0,
+				Skipped: slices.Contains(o.checker.Skipped(v, opt), api.CheckCanary),
+				Earlier: opt.Head == nil && o.checker.StagedLacks(ctx, v.Run, decide.WatchMark),
+			}.Describe(v))
+		}
 	}
 	if v.Fleet {
 		earlier := ""

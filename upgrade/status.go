@@ -80,9 +80,9 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 		}
 		sm.Certificate, sm.Silent = due()[sm.ID], o.peers.WhySilent(m)
 		if !decide.UnderWay(r) {
-			sm.AtPath = said[sm.ID].AtPath
+			sm.AtPath, sm.Damaged = said[sm.ID].AtPath, said[sm.ID].Damaged
 			if sm.ID == o.self {
-				sm.AtPath = o.binaries.AtPath(ctx)
+				sm.AtPath, sm.Damaged = o.binaries.AtPath(ctx), v.Local.Standing.Damaged
 			}
 		}
 		if sm.Data = said[sm.ID].Data; sm.ID == o.self && r.Status != tracking.Working {

@@ -17,7 +17,9 @@ const (
 	DrainFailed = "DrainFailed" // or raise both `restart.Config.DrainBound` and `DrainTimeout`.
 	// The server could not be restarted, or its upgrade was interrupted too many times.
 	RestartFailed = "RestartFailed"
-	// The new binary was rolled back before it was accepted. The previous binary is serving again.
+	// The new version failed or crashed twice as the leader. All members then roll back, if they can.
+	LeaderFailed = "LeaderFailed"
+	// The new binary was rolled back, in its trial or later in the run. The previous binary is serving again.
 	// For the cause, see the member's log,
 	PutBack = "PutBack" // or the binary's [last output](server.md#output-of-a-failed-version) in `status`.
 	// The new binary cannot be rolled back, for example because it has migrated the data. [failure, refusal]

@@ -52,6 +52,7 @@ type PeerReport struct {
 
 	Setback PeerSetback  `json:"setback,omitzero"`
 	Old     []OldProcess `json:"old_processes,omitempty"` // as in StatusMember
+	Damaged string       `json:"damaged,omitempty"`       // as in StatusMember
 }
 
 // A PeerSetback is the last automatic rollback of a member.

@@ -205,6 +205,10 @@ type StatusMember struct {
 	NotServing string `json:"not_serving,omitempty"`
 	NoWayBack  bool   `json:"no_way_back,omitempty"` // its binary has ruled out a rollback
 
+	// Damaged says why its replica may differ from those of the other members; "" if there is no reason. No upgrade
+	// transfers leadership to it, until an operator has repaired it and run the command repaired there.
+	Damaged string `json:"damaged,omitempty"`
+
 	// Turn is nil before its turn in this run. With more than 1,000 members it is nil after that too.
 	Turn *StatusTurn `json:"turn,omitempty"`
 

@@ -489,6 +489,19 @@ paths:
       responses:
         "204": { $ref: "#/components/responses/Done" }
         default: { $ref: "#/components/responses/Refused" }
+  /system/upgrade/peer/question:
+    post:
+      summary: Ask a member about its replica and its leadership
+      description: For other members, which alone interpret both objects. Needs the right peer.
+      requestBody:
+        content:
+          application/json: { schema: { type: object } }
+      responses:
+        "200":
+          description: The answer
+          content:
+            application/json: { schema: { type: object } }
+        default: { $ref: "#/components/responses/Refused" }
   /system/upgrade/peer/look:
     post:
       summary: Have a member look at the record

@@ -1,6 +1,8 @@
 package httpapi
 
 import (
+	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -10,6 +12,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/sched"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -54,6 +57,31 @@ func (h *Handler) peerLook(c *call) (reply, error) {
 		return reply{}, err
 	}
 	return emptyReply(http.StatusNoContent), nil
+}
+
+// maxQuestion is ample for the traffic of a leader.
+const maxQuestion = 256 << 10
+
+// peerQuestion answers as a released binary does if the Upgrader lacks the method, which came later.
+func (h *Handler) peerQuestion(c *call) (reply, error) {
+	u, ok := h.c.Upgrader.(interface {
+		PeerQuestion(ctx context.Context, question json.RawMessage) (json.RawMessage, error)
+	})
+	if !ok {
+		return reply{}, &api.Refusal{Kind: api.NotFound, Reason: reasons.Unsupported,
+			Message: "this server answers no questions about its replica",
+			Remedy:  "Give the Upgrader of its httpapi.Config the method PeerQuestion."}
+	}
+	var question json.RawMessage
+	if err := h.decode(c, maxQuestion, &question, false); err != nil {
+		return reply{}, err
+	}
+	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Time{}) // a checksum may take long
+	answer, err := u.PeerQuestion(c.r.Context(), question)
+	if err != nil {
+		return reply{}, err
+	}
+	return jsonReply(http.StatusOK, answer), nil
 }
 
 func (h *Handler) peerBlob(c *call) (reply, error) {

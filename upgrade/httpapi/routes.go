@@ -71,6 +71,8 @@ func (h *Handler) table() map[string]resource {
 			http.MethodPost: {rights: []Right{RightPeer}, serve: h.peerCheck}}),
 		"system/upgrade/peer/look": at("system", "upgrade", map[string]endpoint{
 			http.MethodPost: {rights: []Right{RightPeer}, serve: h.peerLook}}),
+		"system/upgrade/peer/question": at("system", "upgrade", map[string]endpoint{
+			http.MethodPost: {rights: []Right{RightPeer}, serve: h.peerQuestion}}),
 		"system/upgrade/peer/feed": at("system", "upgrade", map[string]endpoint{
 			http.MethodGet: h.subscribed(peerFeed, RightPeer), http.MethodPost: h.subscribed(peerFeed, RightPeer)}),
 		"system/upgrade/peer/bake": at("system", "upgrade", map[string]endpoint{

@@ -102,10 +102,13 @@ const beginPatience = time.Minute
 
 // toRollback goes on with the rollback b, which takes the place of the run that was watched
 // and ended with s. Who has asked for it is told how it ended; who watched the upgrade is
-// told besides that this was cancelled.
+// told besides that this was cancelled, or has failed.
 func (w *watch) toRollback(ctx context.Context, b *api.StatusBack, s api.Status) error {
 	for limit := time.Now().Add(beginPatience); s.Run == nil || s.Run.ID != b.Run; {
 		if s.Run != nil && s.Run.ID != w.runID() || time.Now().After(limit) {
+			if w.failure != nil {
+				return &ExitError{Code: CodeFailed, Err: w.failure}
+			}
 			w.s.stay(func(v term.View) []string { return stamped(v, s, goneText(v, w.last, s, w.cancel)) })
 			return wasCancelled("the watched run was cancelled, and the rollback has not begun")
 		}
@@ -122,6 +125,9 @@ func (w *watch) toRollback(ctx context.Context, b *api.StatusBack, s api.Status)
 	err := (&watch{s: w.s, c: w.c, last: s}).toEnd(ctx)
 	if err != nil || w.back {
 		return err
+	}
+	if w.failure != nil {
+		return &ExitError{Code: CodeFailed, Err: w.failure}
 	}
 	return wasCancelled("the watched run was cancelled and rolled back")
 }

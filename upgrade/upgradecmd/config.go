@@ -87,7 +87,7 @@ func New(c Config) *cobra.Command {
 	addGroup(group, "Upgrade Commands:", t.status(), t.check(), t.plan(), t.stage(), t.start(), t.commit(), t.history(),
 		t.available(), t.latest(), t.auto())
 	addGroup(group, "Recovery Commands:", t.pause(), t.resume(), t.cancel(), t.retry(), t.rollback(),
-		t.putBack(), t.unstage())
+		t.putBack(), t.repaired(), t.unstage())
 	addGroup(group, "Release Commands:", release.Commands(release.Config{Product: c.Product, Run: t.releaseVerb})...)
 	for _, cmd := range append([]*cobra.Command{group}, group.Commands()...) {
 		t.addRunFlags(cmd)
@@ -181,7 +181,7 @@ func serverFlags(cmd *cobra.Command, there []string) (words []string) {
 // local reports whether a command needs no server.
 func local(words []string) bool {
 	switch words[0] {
-	case "pack", "keygen", "sign", "inspect", "put-back", "publish", "feed":
+	case "pack", "keygen", "sign", "inspect", "put-back", "repaired", "publish", "feed":
 		return true
 	}
 	return false

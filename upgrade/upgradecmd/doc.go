@@ -10,6 +10,7 @@
 //	available, latest, auto, cancel,
 //	pause, resume, retry, rollback, commit, unstage  speak to a server, through package httpapi
 //	put-back                                         works on the machine of a server that hangs or crashes
+//	repaired                                         works on the machine of a member whose replica was damaged
 //	keygen, pack, sign, inspect                      make and read releases, and need no server
 //	publish, feed                                    write and change the feed that servers follow
 //

@@ -33,6 +33,8 @@ type watch struct {
 	outage *screen.Outage
 	cancel *tracking.Line // that announced that the run is cancelled
 	back   bool           // the operator wants the run taken back
+
+	failure *api.Refusal // of the watched run, if a rollback follows it automatically
 }
 
 // patience is how long a watch goes on without an answer: what a member may take

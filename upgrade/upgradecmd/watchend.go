@@ -24,6 +24,10 @@ func (w *watch) toEnd(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if rollback, failure := w.failedLeader(ctx, status); failure != nil {
+		w.failure = failure
+		return w.toRollback(ctx, rollback, status)
+	}
 	for _, s := range []api.Status{status, w.last} {
 		if b := situation.PendingRollback(s); b != nil {
 			return w.toRollback(ctx, b, status)
@@ -64,6 +68,31 @@ func (w *watch) toEnd(ctx context.Context) error {
 		return &ExitError{Code: code, Err: endError(status)}
 	}
 	return nil
+}
+
+// failedLeader returns why the watched run has failed, and the rollback that follows, if a new leader is the cause.
+// That rollback replaces the run at once, so the watch may know of the failure only from the history.
+func (w *watch) failedLeader(ctx context.Context, s api.Status) (rollback *api.StatusBack, failure *api.Refusal) {
+	var text string
+	switch b := situation.PendingRollback(s); {
+	case s.Run == nil || situation.IsRollback(w.last.Run):
+		return nil, nil
+	case b != nil && deref(s.Run.Reason) == reasons.LeaderFailed:
+		rollback, text = b, deref(s.FinalState)
+	case situation.IsRollback(s.Run):
+		history, _ := w.c.History(ctx) // without it, the watch reports only the rollback
+		i := slices.IndexFunc(history, func(e tracking.Ending) bool { return e.ID == w.runID() })
+		if i < 0 || history[i].Reason != reasons.LeaderFailed {
+			return nil, nil
+		}
+		rollback, text = &api.StatusBack{Run: s.Run.ID, To: s.Run.To}, history[i].Text
+	default:
+		return nil, nil
+	}
+	w.s.stay(func(v term.View) []string {
+		return stamped(v, s, term.Wrap("", "  ", v.Sign(false, term.Clean(text)), v.Width))
+	})
+	return rollback, &api.Refusal{Kind: api.Conflict, Reason: reasons.LeaderFailed, Message: text, Remedy: seeStatus}
 }
 
 // backPatience is how long after the end of a run its members may take to hear of

@@ -34,11 +34,12 @@ type Config struct {
 	Self    string
 	Started *guard.Started
 
-	LastRun   func() tracking.Run // as the loop has seen it
-	Observe   func(context.Context) (decide.View, error)
-	NoWayBack func(context.Context) string
-	Rollback  func(context.Context, api.RollbackOptions) (string, error)
-	Disabled  bool // the application has turned automatic rollback off
+	LastRun func() tracking.Run // as the loop has seen it
+	Observe func(context.Context) (decide.View, error)
+	// Both are methods of turn.Checker.
+	NoWayBack, Unreadable func(context.Context) (why string, known bool)
+	Rollback              func(context.Context, api.RollbackOptions) (string, error)
+	Disabled              bool // the application has turned automatic rollback off
 
 	Cluster cluster.Membership
 	Record  *record.Record
@@ -50,22 +51,26 @@ type Config struct {
 
 // A Monitor is the bake time of one process. It is safe for concurrent use.
 type Monitor struct {
-	c      Config
-	wakeup chan struct{}
-	looks  int // calls of othersFault
+	c                  Config
+	wakeup, dataWakeup chan struct{}
+	looks              int // calls of othersFault
 
 	mu    sync.Mutex
 	spent time.Duration // of the time left in the journal
 }
 
 // New returns a Monitor that does nothing until Run.
-func New(c Config) *Monitor { return &Monitor{c: c, wakeup: make(chan struct{}, 1)} }
+func New(c Config) *Monitor {
+	return &Monitor{c: c, wakeup: make(chan struct{}, 1), dataWakeup: make(chan struct{}, 1)}
+}
 
 // Wake says that a bake time may have begun.
 func (m *Monitor) Wake() {
-	select {
-	case m.wakeup <- struct{}{}:
-	default:
+	for _, wakeup := range []chan struct{}{m.wakeup, m.dataWakeup} {
+		select {
+		case wakeup <- struct{}{}:
+		default:
+		}
 	}
 }
 
@@ -74,7 +79,7 @@ func (m *Monitor) bake() journal.Bake { return m.c.Started.Ledger.Now().Bake }
 // Status says how the bake time of this member stands; nil if there is nothing to say.
 func (m *Monitor) Status() *api.StatusBake {
 	b := m.bake()
-	if !b.Active() && b.Failed == "" {
+	if !b.Active() && b.Failed == "" || b.IsWatch() { // the run reports the end of a watch
 		return nil
 	}
 	s := &api.StatusBake{Version: b.Version, Crashes: b.Crashes, Alarm: b.Alarm}
@@ -112,13 +117,14 @@ func (m *Monitor) edit(b journal.Bake, change func(*journal.Bake)) {
 
 // Run watches until ctx is done.
 func (m *Monitor) Run(ctx context.Context) {
-	var comparing sync.WaitGroup
-	defer comparing.Wait()
+	var background sync.WaitGroup
+	defer background.Wait()
+	background.Go(func() { m.followData(ctx) })
 	var compared time.Time
 	for ctx.Err() == nil {
 		if b := m.c.Started.Ledger.Now().Setback; !b.At.Equal(compared) {
 			compared = b.At
-			comparing.Go(func() { m.compare(ctx) })
+			background.Go(func() { m.compare(ctx) })
 		}
 		if b := m.bake(); b.Active() && m.c.Started.IsServer() {
 			m.watch(ctx, b)
@@ -141,6 +147,9 @@ type spell struct {
 // watch returns when the bake time that began as first is over.
 func (m *Monitor) watch(ctx context.Context, first journal.Bake) {
 	tick, patience := min(max(first.Time/20, 50*time.Millisecond), maxTick), min(first.Time/2, maxUnhealthy)
+	if first.IsWatch() {
+		tick = time.Second
+	}
 	var ill spell
 	recent := tally{window: 2 * patience}
 	last, faulty, flapped := time.Now(), false, false
@@ -157,6 +166,8 @@ func (m *Monitor) watch(ctx context.Context, first journal.Bake) {
 		case b.Failed == "" && b.Version != m.c.Started.Identity.Version, // a person has replaced the binary
 			r.Chain() == b.Run && !r.Committed.IsZero(): // while this machine was suspended
 			m.edit(b, func(b *journal.Bake) { *b = journal.Bake{} })
+		case b.IsWatch():
+			m.extend(b)
 		default:
 			m.count(b, passed)
 			m.probe(ctx, b, &ill, passed)
@@ -185,6 +196,16 @@ func (m *Monitor) watch(ctx context.Context, first journal.Bake) {
 		}
 		wait.For(ctx, tick)
 	}
+}
+
+// extend keeps a watch from lapsing while the server runs. The loop ends it.
+func (m *Monitor) extend(b journal.Bake) {
+	lapses, ending := time.Now().Add(Grace).UTC(), m.c.Started.Ending()
+	m.edit(b, func(b *journal.Bake) {
+		if b.Running = b.Running || !ending; b.Failed == "" && lapses.Sub(b.Lapses) > Grace/6 {
+			b.Lapses = lapses
+		}
+	})
 }
 
 // followClock postpones the lapse of the bake time if the wall clock has stepped forward. before is its last result.

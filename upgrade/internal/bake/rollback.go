@@ -27,11 +27,13 @@ func (m *Monitor) judge(ctx context.Context, fault, flapping string, outage bool
 	defer cancel()
 	b := m.bake()
 	if b.Failed == "" {
-		noWay := m.c.NoWayBack(ctx)
+		noWay, known := m.c.NoWayBack(ctx)
 		if ctx.Err() != nil {
 			return
 		}
-		m.edit(b, func(b *journal.Bake) { b.NoWay = noWay })
+		if known || !decide.Continues(m.c.LastRun(), b.Run) { // see followData
+			m.edit(b, func(b *journal.Bake) { b.NoWay = noWay })
+		}
 		b = m.bake()
 	}
 	if fault == "" {

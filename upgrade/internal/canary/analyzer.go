@@ -27,6 +27,9 @@ type Config struct {
 	Meter *traffic.Meter
 	Usage func() traffic.Usage
 
+	// Sampled gets each second of traffic too. It may be nil, and so may resources.
+	Sampled func(s traffic.Sample, resources *rule.Resources)
+
 	Ready func() bool // reports whether this process has been healthy at least once
 	Wake  func()      // has the loop report a new result
 	Log   interface{ Warn(msg string, args ...any) }
@@ -42,14 +45,14 @@ type Facts struct {
 // An Analyzer measures one process. It is safe for concurrent use.
 type Analyzer struct {
 	c           Config
-	hadRequests atomic.Bool // since followLeader last looked
+	hadRequests atomic.Bool  // since followLeader last looked
+	usage       usageSampler // only Run uses it
 
 	mu      sync.Mutex
 	facts   Facts
 	led     time.Time // when the member was last the primary
 	history rule.History
-	recent  timeline
-	usage   usageSampler
+	recent  Timeline
 	saved   rule.Baseline // the last one that was written for the next binary
 	current *comparison   // nil unless the journal gives this process a role
 }
@@ -107,12 +110,15 @@ func (a *Analyzer) tick() (act func()) {
 	if len(s.Routes) > 0 {
 		a.hadRequests.Store(true)
 	}
+	resources := a.usage.next(a.c.Usage, s)
+	if a.c.Sampled != nil {
+		a.c.Sampled(s, resources)
+	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	resources := a.usage.next(a.c.Usage, s)
 	if a.c.Ready() {
 		total, dropped := a.history.Add(s)
-		a.recent.add(total)
+		a.recent.Add(total)
 		a.forget(dropped)
 		if resources != nil {
 			a.history.AddResources(*resources)
@@ -161,12 +167,19 @@ func (a *Analyzer) Baseline(next journal.Analysis) journal.Analysis {
 	a.saved = a.history.Baseline()
 	base := a.saved
 	if a.primary() { // it will come back as a follower
-		base = rule.Baseline{}
+		base = rule.Baseline{Entries: base.Entries}
 	}
 	base.Led = a.primary() || time.Since(a.led) < justLed
 	next.Baseline, _ = json.Marshal(base) // without it, the successor is not judged
-	next.Before = a.recent.summary(pointsBefore, false)
+	next.Before = a.recent.Summary(pointsBefore, false)
 	return next
+}
+
+// HasTraffic reports whether client requests could judge the next binary of this member.
+func (a *Analyzer) HasTraffic() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return !a.primary() && a.history.Baseline().HasTraffic()
 }
 
 // Failing reports whether requests have begun to fail since the last call of Baseline.

@@ -37,10 +37,11 @@ type comparison struct {
 	lastBusy   time.Time   // when the run was last seen working
 	relapse    time.Time   // until when an earlier verdict of degraded stands
 
-	finding rule.Finding
-	after   timeline
-	holding bool // the trial is prolonged
-	result  *tracking.Analysis
+	clients, replica rule.Finding
+	finding          rule.Finding // the worse of them
+	after            Timeline
+	holding          bool // the trial is prolonged
+	result           *tracking.Analysis
 }
 
 // assumeRole begins or ends a comparison, as the journal requires.
@@ -98,7 +99,7 @@ func (a *Analyzer) compare(s traffic.Sample, resources *rule.Resources) (act fun
 	if c == nil || c.judge == nil {
 		return nil
 	}
-	if c.verdict() == tracking.VerdictFailed && started.OnTrial() { // it is rolling back
+	if a.rollsBack() {
 		return nil
 	}
 	if a.isOver() {
@@ -123,17 +124,22 @@ func (a *Analyzer) compare(s traffic.Sample, resources *rule.Resources) (act fun
 		c.judge.AddResources(*resources)
 	}
 	var total traffic.Counts
-	c.finding, total = c.judge.Add(s, starting)
-	c.after.add(total)
+	c.clients, total = c.judge.Add(s, starting)
+	c.after.Add(total)
 	if c.restored {
 		return a.excuse()
 	}
 	return a.conclude()
 }
 
-// conclude acts on the finding about the new binary.
+func (a *Analyzer) rollsBack() bool {
+	return a.current.verdict() == tracking.VerdictFailed && a.c.Started.OnTrial()
+}
+
+// conclude acts on the findings about the new binary.
 func (a *Analyzer) conclude() (act func()) {
 	c, started := a.current, a.c.Started
+	c.finding = c.replica.Worse(c.clients)
 	if c.finding.Verdict == rule.Failed && !started.MayReject() {
 		c.finding.Verdict = rule.Degraded
 	}
@@ -163,7 +169,7 @@ func (a *Analyzer) conclude() (act func()) {
 // excuse clears the release if the restored binary fails in the same way.
 func (a *Analyzer) excuse() (act func()) {
 	c := a.current
-	if c.finding.Verdict != rule.Failed || c.verdict() != tracking.VerdictFailed {
+	if c.clients.Verdict != rule.Failed || c.verdict() != tracking.VerdictFailed {
 		return nil
 	}
 	end := a.end()
@@ -222,7 +228,7 @@ func (a *Analyzer) store(c *comparison, edit func(*journal.Journal)) {
 // publish replaces the result if the verdict has changed or its figures are due, and reports whether it did.
 func (a *Analyzer) publish() bool {
 	c, onTrial := a.current, a.c.Started.OnTrial()
-	after := c.after.summary(pointsAfter, c.finding.Hangs)
+	after := c.after.Summary(PointsAfter, c.clients.Hangs)
 	verdict, text := tracking.VerdictPassed, "was judged by "+humanize.Count(int(after.Requests), "request", "requests")
 	switch {
 	case c.finding.Verdict == rule.Failed:

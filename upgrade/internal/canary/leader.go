@@ -2,13 +2,14 @@ package canary
 
 import (
 	"context"
+	"encoding/json"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/wait"
-	"github.com/leaderlast/leaderlast/upgrade/internal/canary/rule"
+	"github.com/leaderlast/leaderlast/tracking"
 )
 
 const (
@@ -26,9 +27,21 @@ func (a *Analyzer) primary() bool { return a.facts.Leads && a.c.Cluster != nil }
 func (a *Analyzer) setLeads(leads bool) {
 	if a.primary() && !leads {
 		a.forget(slices.Collect(maps.Keys(a.history.Baseline().Routes)))
-		a.history, a.led = rule.History{}, time.Now()
+		a.history.ForgetClients()
+		a.led = time.Now()
 	}
 	a.facts.Leads = leads
+}
+
+// LeaderTraffic returns the baseline of this member for its successor as the leader; nil if it has no traffic.
+func (a *Analyzer) LeaderTraffic() (baseline json.RawMessage, before tracking.Traffic) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if base := a.history.Baseline(); base.HasTraffic() {
+		baseline, _ = json.Marshal(base) // without it, the successor is not judged
+		before = a.recent.Summary(pointsBefore, false)
+	}
+	return baseline, before
 }
 
 // followLeader asks who leads while there is traffic, because an idle loop does not notice a change.

@@ -12,21 +12,22 @@ const (
 	timelineSeconds = 600
 
 	// The most points of a series. They keep a report small.
-	pointsBefore, pointsAfter = 12, 24
+	pointsBefore, PointsAfter = 12, 24
 )
 
-// A timeline has the counts of the last seconds, the oldest first, for operators. It begins with the first request.
-type timeline []traffic.Counts
+// A Timeline has the counts of the last seconds, the oldest first, for operators. It begins with the first request.
+type Timeline []traffic.Counts
 
-func (t *timeline) add(c traffic.Counts) {
+// Add appends the next second.
+func (t *Timeline) Add(c traffic.Counts) {
 	if len(*t) > 0 || c.Begun > 0 {
 		*t = append((*t)[max(0, len(*t)+1-timelineSeconds):], c)
 	}
 }
 
-// summary returns the sum of t, and a series of at most that many points. With hangs, a request that has no response
+// Summary returns the sum of t, and a series of at most that many points. With hangs, a request that has no response
 // yet counts as failed.
-func (t timeline) summary(points int, hangs bool) tracking.Traffic {
+func (t Timeline) Summary(points int, hangs bool) tracking.Traffic {
 	all := t.sum(hangs)
 	s := tracking.Traffic{
 		Seconds: len(t), Requests: all.Requests, Failed: all.Failed, Rejected: all.Rejected, Latency: all.Latency,
@@ -41,7 +42,7 @@ func (t timeline) summary(points int, hangs bool) tracking.Traffic {
 	return s
 }
 
-func (t timeline) sum(hangs bool) tracking.TrafficPoint {
+func (t Timeline) sum(hangs bool) tracking.TrafficPoint {
 	var c traffic.Counts
 	for _, second := range t {
 		c.Add(second)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -71,6 +72,7 @@ func (v View) analysisOf(id string) *tracking.Analysis {
 type verdictCount struct {
 	judged   int // passed or degraded
 	degraded []string
+	leader   bool               // one of those is degraded as the leader
 	first    *tracking.Analysis // of a member that is degraded, or else of one that has had its turn
 	failed   *tracking.Analysis // of a member that has rolled back
 }
@@ -89,7 +91,7 @@ func (v View) countVerdicts() (t verdictCount) {
 			if t.degraded = append(t.degraded, id); len(t.degraded) == 1 {
 				t.first = a
 			}
-			t.judged++
+			t.judged, t.leader = t.judged+1, t.leader || a.Leader
 		case a.Verdict == tracking.VerdictPassed:
 			t.judged++
 		}
@@ -105,8 +107,10 @@ func moreTelling(a, other *tracking.Analysis) bool {
 	return other == nil || other.Verdict == tracking.VerdictNotJudged && a.Verdict == tracking.VerdictPassed
 }
 
-// alarms reports whether enough members are degraded. In a large fleet, some member nearly always is.
-func (t verdictCount) alarms() bool { return len(t.degraded) > 0 && 4*len(t.degraded) >= t.judged }
+// alarms reports whether the leader or enough members are degraded. In a large fleet, some member nearly always is.
+func (t verdictCount) alarms() bool {
+	return t.leader || len(t.degraded) > 0 && 4*len(t.degraded) >= t.judged
+}
 
 func (t verdictCount) alarmText() string {
 	text := fmt.Sprintf("on %s, %s %s", t.first.Member, t.first.Version, t.first.Text)
@@ -190,12 +194,42 @@ func (v View) holdForAlarm() Step {
 	return commit(r)
 }
 
-// isCanary reports whether a turn that is granted now belongs to the first wave of r, or is the first one.
+// isCanary reports whether a turn that is granted now belongs to the first wave of r. Without waves, every turn does
+// until a member was judged by its clients.
 func (v View) isCanary(r tracking.Run) bool {
 	if v.InWaves() {
 		return r.Wave.Number == 1
 	}
-	return v.upgraded(v.Members) == 0
+	return !v.judgedByClients()
+}
+
+// judgedByClients reports whether client requests have led to a verdict on a member that had its turn in this run.
+func (v View) judgedByClients() bool {
+	judged := func(a *tracking.Analysis) bool {
+		return a != nil && (a.Verdict == tracking.VerdictPassed ||
+			a.Verdict == tracking.VerdictDegraded && a.Before.Requests > 0 && a.After.Requests > 0)
+	}
+	if e := v.Run.Analyzed().Evidence; e == nil || judged(e) {
+		return e != nil
+	}
+	return slices.ContainsFunc(v.Members, func(m cluster.Member) bool {
+		return judged(v.analysisOf(string(m.ID))) && v.LastWord(string(m.ID)) != nil
+	})
+}
+
+// nextCanary returns due with a member that has client traffic first, if the first wave would otherwise end unjudged.
+// A release that reports no analysis at all cannot be judged, and does not extend the wave.
+func (v View) nextCanary(due []string) (ordered []string, extends bool) {
+	w := v.wave()
+	if !v.InWaves() || w.Number != 1 || w.Ended < w.Size || len(v.Run.Turns) > 0 || !Judges(v.Run) ||
+		v.Run.Analyzed().Evidence == nil || v.judgedByClients() {
+		return due, false
+	}
+	i := slices.IndexFunc(due, func(id string) bool { return v.checked(id).Traffic && !v.isLeader(id) })
+	if i < 0 {
+		return due, false
+	}
+	return slices.Concat(due[i:i+1], due[:i], due[i+1:]), true
 }
 
 // noteVerdict adds to r that canary analysis has caused the rollback of the local member, if it has.

@@ -40,6 +40,7 @@ func (v View) Coordinate() Step {
 			r.Fetch.Takeover = r.Takeover
 		}
 		r.Leader, r.Boot = v.Self, v.Boot
+		v.carryLeaderTrial(&r)
 		return commit(r)
 	}
 	if v.Run.Status == tracking.Staging {
@@ -53,6 +54,9 @@ func (v View) Coordinate() Step {
 	}
 	v.census = &outage{}
 	if s := v.membership(); s.Do != ActNothing {
+		return s
+	}
+	if s := v.noteLateFailure(); s.Do != ActNothing {
 		return s
 	}
 	if s := v.eachTurn(View.turnOf); s.Do != ActNothing {
@@ -121,9 +125,10 @@ func (v View) missing(t tracking.Turn) *tracking.Waiting {
 	}
 }
 
-// silent reports whether the member of t has not answered for more than a moment.
+// silent reports whether the member of t has not answered for more than a moment. One that has stalled may fail its
+// health probes, and still take its turn.
 func (v View) silent(t tracking.Turn) bool {
-	return !v.Healthy(t.Member) && v.Local.Stands[t.Member] > notBackAfter
+	return !v.Healthy(t.Member) && v.Local.Stands[t.Member] > notBackAfter && (!v.stalled(t.Member) || restarts(t))
 }
 
 // asks reports whether the member of t has asked for its restart a moment ago: it
@@ -240,6 +245,11 @@ func (v View) turnOf(t tracking.Turn) Step {
 	}
 	if w := v.missing(t); w != nil {
 		return v.waiting(w)
+	}
+	if v.AwaitsLeader(t) {
+		if s, ok := v.judgeLeader(t); ok {
+			return s
+		}
 	}
 	switch t.State {
 	case tracking.Granted:

@@ -85,6 +85,12 @@ type Local struct {
 	Busy         tracking.Busy            // as the report has to say it; set only for the loop
 	Analysis     *tracking.Analysis       // the latest result of canary analysis; nil if there is none
 
+	// In a cluster that is no fleet.
+	Standing    tracking.Standing  // as the report has to say it
+	Leading     *tracking.Analysis // the state of this member's trial as the leader; nil if it has none
+	Diverged    bool               // this member has rejected a log entry that an upgraded member has applied
+	Unconfirmed map[string]string  // why each of the Witnesses that was just asked has not confirmed its progress
+
 	// In a fleet.
 	Presence   tracking.Presence // as the report has to say it
 	Waived     bool              // the run goes on with members that are not ready
@@ -168,7 +174,7 @@ func (v View) next() Step {
 		return v.endRestored()
 	}
 	unreported := v.Local.Irreversible && UnderWay(v.Run) && v.Reports[v.Self].NoWayBack != v.Boot
-	unreported = unreported || v.Reports[v.Self].Busy != v.Local.Busy
+	unreported = unreported || v.Reports[v.Self].Busy != v.Local.Busy || v.standingUnreported() || v.LostBinary() != nil
 	if member && (v.Reports[v.Self].OnTrial != v.TrialBoot() || unreported || v.analysisUnreported()) {
 		return Step{Do: ActReport} // also once the run was removed: a commit goes by it
 	}
@@ -210,6 +216,7 @@ func (v View) pace() time.Duration {
 	r := v.Run
 	goesOn := r.Status == tracking.Staging || r.Status == tracking.Working ||
 		r.Status == tracking.Failed && (r.GoesBack() || r.Wish == tracking.Cancel) // the leader begins the rollback, or removes the run
+	goesOn = goesOn || r.Status == tracking.Staged && v.Local.Standing.Stalled // its store reports no change
 	if !goesOn || v.Alone() && v.Leads() && !v.Fleet {
 		return 0
 	}
@@ -320,7 +327,7 @@ func (v View) FailRun(r tracking.Run, member, reason, text string) Step {
 	if r.Wish == tracking.Cancel && reason != reasons.Cancelled { // its archive is removed at once
 		text, next = "cancelled"+By(r.CancelledBy)+"; "+text, ""
 	}
-	others := v.otherFailures(&r, member)
+	others := v.otherFailures(&r, member) + v.undoFailedLeader(&r)
 	r.Status, r.Phase, r.Reason, r.FailedMember, r.Ended = tracking.Failed, "", reason, member, v.Now
 	r.Turns, r.Waiting, r.Wave.Next = nil, nil, nil
 	r.FinalState = fmt.Sprintf("%s%s%s. Now: %s.", text, others, trials, v.versions())

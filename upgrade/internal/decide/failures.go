@@ -41,7 +41,9 @@ func (v View) tolerates(t tracking.Turn, reason string) bool {
 	switch {
 	case v.wave().Number <= 1, !v.withinBudget(), t.Budget == 0:
 		return false
-	case reason == reasons.NoWayBack: // it stays on the release
+	case reason == reasons.NoWayBack, reason == reasons.LeaderFailed: // it stays on the release
+		return false
+	case !v.Fleet && v.reverted(t.Member) != nil:
 		return false
 	case reason == reasons.MemberTimeout, reason == reasons.RemovedByTheCluster: // nobody knows what it may still do
 		return v.Fleet

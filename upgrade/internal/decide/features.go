@@ -20,6 +20,7 @@ const (
 	FeatureFleetRollback = "fleet-rollback" // it rolls back by the fleet's archive, and obeys FleetState.Retracted
 	FeatureRetry         = "retry"          // it obeys FeedPolicy.RetryRolledBack
 	FeatureFetchByWave   = "fetch-by-wave"  // it obeys Run.Fetch
+	FeatureWatch         = "watch"          // it reports its Standing, answers a peer.Question, and obeys Turn.LeaderTrial
 )
 
 // WavesMark is in the file of every program that has FeatureWaves, for those who cannot ask it.
@@ -28,11 +29,14 @@ const WavesMark = `json:"by_zone,`
 // FleetRollbackMark is the same for FeatureFleetRollback.
 const FleetRollbackMark = `json:"from_archive,`
 
+// WatchMark is the same for FeatureWatch.
+const WatchMark = `json:"leader_trial,`
+
 // Features returns those of this program.
 func Features() []string {
 	return []string{
 		FeaturePauseAfter, FeatureRollbackCheck, FeatureFeed, FeatureBake, FeatureWaves, FeatureFleetRollback,
-		FeatureRetry, FeatureFetchByWave,
+		FeatureRetry, FeatureFetchByWave, FeatureWatch,
 	}
 }
 

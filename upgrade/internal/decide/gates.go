@@ -15,9 +15,11 @@ func (v View) gateA(member string) *tracking.Waiting {
 	if v.Fleet {
 		return v.limits("A", member)
 	}
-	ill := slices.DeleteFunc(v.ill(member), func(id string) bool { return v.Run.Turn(id) != nil })
+	// A member that has stalled is up, whatever the membership says. It counts as down only for the quorum.
+	mayPass := v.Run.Kind == tracking.KindRollback || v.stalled(member)
+	ill := slices.DeleteFunc(v.ill(member), func(id string) bool { return v.Run.Turn(id) != nil || mayPass && v.stalled(id) })
 	who := few(ill)
-	if len(ill) == 0 && !v.Healthy(member) {
+	if len(ill) == 0 && !v.Healthy(member) && !v.stalled(member) {
 		ill, who = []string{member}, "it"
 	}
 	if len(ill) > 0 {
@@ -106,6 +108,9 @@ func (v View) mayLeadAway(t tracking.Turn) bool {
 	return t.Member == v.Self && (v.Local.Fixed || nobody) && v.othersDone(t.Member)
 }
 
+// reportOverdue is how long after MinHealthy a member may take to report that it is still healthy.
+const reportOverdue = 10 * time.Second
+
 // gateC accepts a member that came back, from the evidence of its new process,
 // once that has been good for MinHealthy without a break.
 func (v View) gateC(t tracking.Turn) Step {
@@ -129,6 +134,8 @@ func (v View) gateC(t tracking.Turn) Step {
 		})
 	case !e.AnalyzedUntil.IsZero() && (t.Canary || v.Local.Steady[t.Member] >= v.Plan.Rules.MinHealthy):
 		return v.waiting(prolonged(t, e))
+	case e.Soaking && !v.Fleet && v.Local.Steady[t.Member] >= v.Plan.Rules.MinHealthy+reportOverdue:
+		return v.waiting(unconfirmed(t.Member, "has not reported the end of its trial, and may be stuck"))
 	case v.Local.Steady[t.Member] < v.Plan.Rules.MinHealthy, e.Soaking:
 		return v.waiting(&tracking.Waiting{
 			Gate: "C", Reason: reasons.Soaking, Member: t.Member,
@@ -136,6 +143,8 @@ func (v View) gateC(t tracking.Turn) Step {
 			Until:   v.Now.Add(v.Plan.Rules.MinHealthy - v.Local.Steady[t.Member]), Owner: "when it is accepted, if it stays healthy",
 			Do: "nothing",
 		})
+	case v.Local.Unconfirmed[t.Member] != "":
+		return v.waiting(unconfirmed(t.Member, v.Local.Unconfirmed[t.Member]))
 	}
 	healthy, result := v.Plan.Rules.MinHealthy, ""
 	if a := v.analysisOf(t.Member); a != nil {

@@ -1,6 +1,7 @@
 package decide
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
@@ -21,13 +22,16 @@ func (v View) handOver(t tracking.Turn) Step {
 		// It came to lead in the middle of its turn.
 		return v.dropTurn(v.Self, "member.discarded", "released its turn: it is the leader, and goes last")
 	}
+	if v.doomed() || v.lateFailure() != nil {
+		return Step{} // the coordinator's part ends the run
+	}
 	to := v.successors(t.Member)
 	switch {
 	case len(to) == 0:
 		return v.waiting(&tracking.Waiting{
 			Reason: reasons.HandOverRefused, Member: v.Self,
 			Message: v.Self + " is the leader, and no other healthy voter can take over",
-			Do:      "bring another voter back; the upgrade then continues automatically",
+			Do:      "bring another voter back, or repair it; the upgrade then continues automatically",
 		})
 	case v.Local.Retry > 0 && v.Local.Refused != "":
 		s := v.waiting(&tracking.Waiting{
@@ -43,6 +47,16 @@ func (v View) handOver(t tracking.Turn) Step {
 		return Step{Wait: v.Local.Retry}
 	}
 	next := to[v.Local.Handovers%len(to)]
+	if v.AwaitsLeader(t) {
+		if v.noRollback() != "" {
+			return Step{} // the coordinator's part skips the trial
+		}
+		// The quorum must outlast a successor that crashes, and an earlier crash must be known.
+		if w := cmp.Or(v.withoutProgress("B", v.Self), v.quorumWithout("B", next)); w != nil {
+			w.Member = v.Self
+			return v.waiting(w)
+		}
+	}
 	if t.To == next {
 		return Step{Do: ActHandOver, To: next}
 	}
@@ -63,6 +77,7 @@ func (v View) successors(from string) []string {
 		id := string(m.ID)
 		switch {
 		case id == from || !m.Voter || !m.Healthy || v.Run.Turn(id) != nil || v.Reports[id].Presence.Hung:
+		case v.UnfitToLead(id):
 		case v.Finished(id):
 			done = append(done, id)
 		default:
@@ -73,7 +88,7 @@ func (v View) successors(from string) []string {
 		return append(done, others...)
 	}
 	for _, id := range v.Plan.Forgotten {
-		if m, _ := v.MemberOf(id); id != from && m.Voter && m.Healthy && !v.Reports[id].Presence.Hung {
+		if m, _ := v.MemberOf(id); id != from && m.Voter && m.Healthy && !v.Reports[id].Presence.Hung && !v.UnfitToLead(id) {
 			others = append(others, id)
 		}
 	}

@@ -89,7 +89,9 @@ func (v View) sparedAnyway(member string) bool {
 
 // limits says which limit keeps member from passing a gate; nil if none does.
 func (v View) limits(gate, member string) *tracking.Waiting {
-	for _, limit := range []func(gate, member string) *tracking.Waiting{v.quorumWithout, v.besideOthers, v.tooManyDown, v.otherZone} {
+	for _, limit := range []func(gate, member string) *tracking.Waiting{
+		v.quorumWithout, v.besideOthers, v.tooManyDown, v.otherZone, v.withoutProgress,
+	} {
 		if w := limit(gate, member); w != nil {
 			return w
 		}

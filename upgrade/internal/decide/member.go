@@ -140,12 +140,15 @@ func (v View) ownWord(t tracking.Turn) Step {
 	case v.Local.Stuck != "" && target && t.State != tracking.Accepted:
 		return v.FailTurn(t, reasons.NoWayBack, fmt.Sprintf("runs %s, which %s", v.Local.Version, v.Local.Stuck))
 	case v.Local.ByHand && !target:
-		return v.FailTurn(t, reasons.WrongDigest,
-			fmt.Sprintf("runs %s, which was installed manually during this run and is left in place", v.Local.Version))
+		return v.FailTurn(t, reasons.WrongDigest, v.installedByHand())
 	case v.Local.Trouble != "" && !target:
 		return v.FailTurn(t, reasons.RestartFailed, "could not be restarted: "+v.Local.Trouble)
 	}
 	return Step{}
+}
+
+func (v View) installedByHand() string {
+	return "runs " + v.Local.Version + ", which was installed manually during this run and is left in place"
 }
 
 // turn decides the next step of the local member's own turn.
@@ -248,6 +251,8 @@ func (v View) prepared(t tracking.Turn) Step {
 		return v.Again(t, "the process exited before the new binary was installed")
 	case v.Run.Wish == tracking.Cancel:
 		return v.dropTurn(v.Self, "member.discarded", "released its turn; nothing was replaced")
+	case v.AwaitsLeader(t) && v.Local.Diverged:
+		return v.skipLeaderTrial(t, v.Self+" rejects log entries that the upgraded members apply")
 	case v.MustHandOver(t) && v.Local.Drained:
 		return Step{Do: ActUndrain} // leadership came to it since; who takes it over may be long in coming
 	case v.MustHandOver(t):
@@ -258,6 +263,10 @@ func (v View) prepared(t tracking.Turn) Step {
 		// It let go, and nobody has taken over in the record yet. Should nobody do
 		// so, leadership falls back to it.
 		return Step{Wait: v.pace()}
+	case v.AwaitsLeader(t) && !v.Leads() && v.Local.Drained:
+		return Step{Do: ActUndrain}
+	case v.AwaitsLeader(t) && !v.Leads():
+		return Step{}
 	case v.Local.Grace > 0:
 		return Step{Wait: v.Local.Grace}
 	case v.refusedB(t), v.rival(v.Self) != "":

@@ -14,6 +14,8 @@ func (v View) notServing(m cluster.Member) string {
 	switch r, t := v.Reports[id], v.Run.Turn(id); {
 	case t != nil && (t.State == tracking.Restarting || t.State == tracking.Rejoining && !m.Healthy):
 		return reasons.NotBackYet
+	case v.stalled(id) && UnderWay(v.Run):
+		return reasons.NoProgress
 	case !m.Healthy:
 		return reasons.MemberUnhealthy
 	case v.tooOld(v.runs(id)):

@@ -74,6 +74,9 @@ func (v View) StatusMember(m cluster.Member) api.StatusMember {
 	if v.Fleet && s.Behind == "" && s.Expected != "" && v.lacksTarget(id) { // it has not tried to catch up yet
 		s.Behind = rep.Checked.Text
 	}
+	if UnderWay(r) { // at other times reports are not written
+		s.Damaged = v.standing(id).Damaged
+	}
 	if v.Fleet && s.Role == "voter" {
 		s.Role = "member"
 	}

@@ -64,7 +64,7 @@ func (t *Timers) observeSlots(now time.Time, v *View) {
 func (t *Timers) observeTurns(now time.Time, v *View) {
 	for _, turn := range v.Run.Turns {
 		id, report := turn.Member, v.Reports[turn.Member]
-		t.spent.track(now, id, fmt.Sprint(v.Run.ID, turn.Attempt, turn.Budget))
+		t.spent.track(now, id, fmt.Sprint(v.Run.ID, turn.Attempt, turn.Budget, turn.LeaderTrial != 0))
 		t.questions.track(now, id, turn.Asked)
 		t.stands.track(now, id, fmt.Sprint(v.Run.ID, turn.State, turn.Since.UnixNano()))
 		if v.CameBack(turn, report) {

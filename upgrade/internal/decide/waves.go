@@ -118,7 +118,8 @@ func (v View) grantAmong(due []string, later, done, all int) Step {
 		}
 	}
 	free, busy := v.withoutBusy(due)
-	due, later = v.byZone(v.deferredLast(free)), later+len(due)-len(free)
+	due, later = v.byFitness(v.byZone(v.deferredLast(free))), later+len(due)-len(free)
+	due, extends := v.nextCanary(due)
 	var refused *tracking.Waiting
 	granted, through, lines := false, 0, v.Run.Lines
 	for i, id := range due {
@@ -137,7 +138,12 @@ func (v View) grantAmong(due []string, later, done, all int) Step {
 		if !granted {
 			r.Ran = v.ran(v.allRun(v.everybody()))
 		}
-		v.beginWave(&r, id, len(due)+later, all, serial)
+		if extends && !granted {
+			r.Wave.Size++
+			r.Add(v.Now, "", "wave.extended", "wave 1 goes on, since no member with client traffic has been judged yet")
+		} else {
+			v.beginWave(&r, id, len(due)+later, all, serial)
+		}
 		v.grantTo(&r, id, done+inFlight+len(v.wave().Failed), all)
 		v.Run, granted, through = r, true, i+1
 	}
@@ -188,6 +194,7 @@ func (v View) grantTo(r *tracking.Run, next string, before, all int) {
 		Member: next, Addr: v.Addr(next), Attempt: 1, State: tracking.Granted, Since: v.Now, Began: v.Now,
 		Budget: v.Plan.Rules.MemberTimeout, Digest: v.checked(next).Target, From: v.Reports[next].Version, Zone: v.Reports[next].Zone,
 		Canary: before+1 < all && v.Run.Kind != tracking.KindRollback && v.isCanary(*r), Yields: true,
+		LeaderTrial: v.leaderTrialFor(next),
 	})
 	text := fmt.Sprintf("has its turn (%d of %d)", before+1, all)
 	r.LastMember, r.LastAddr, r.LastState = next, v.Addr(next), text

@@ -88,6 +88,13 @@ func (w clusterWire) RoundTrip(r *http.Request) (*http.Response, error) {
 			return nil, err
 		}
 		return reply(http.StatusNoContent, http.NoBody, nil)
+	case "question":
+		question, _ := io.ReadAll(r.Body)
+		answer, err := p.PeerQuestion(r.Context(), question)
+		if err != nil {
+			return refused(err)
+		}
+		return reply(http.StatusOK, io.NopCloser(bytes.NewReader(answer)), nil)
 	case "look":
 		if err := p.PeerLook(r.Context()); err != nil {
 			return refused(err)

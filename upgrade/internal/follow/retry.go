@@ -50,7 +50,9 @@ func (x *facts) noteAttempt(version string, c cause, ended time.Time) {
 
 // noteRun counts a run that has ended. Runs are noted the oldest first.
 func (x *facts) noteRun(e tracking.Ending) {
-	automatic := func(by string) bool { return strings.HasPrefix(by, decide.ByBakeTime) }
+	automatic := func(by string) bool {
+		return strings.HasPrefix(by, decide.ByBakeTime) || strings.HasPrefix(by, decide.ByAnalysis)
+	}
 	if e.Kind == tracking.KindRollback {
 		if x.noteAttempt(e.From, rolledBack, e.Ended); !automatic(e.By) || e.Result == tracking.EndCancelled {
 			x.noteAttempt(e.From, byOperator, e.Ended)

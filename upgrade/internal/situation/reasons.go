@@ -71,6 +71,7 @@ var Table = sync.OnceValue(func() map[string]Reason {
 	return map[string]Reason{
 		reasons.Soaking:        wait(Routine, "healthy, and has to stay healthy", ""),
 		reasons.LeaderGoesLast: wait(Routine, "the leader restarts last", ""),
+		reasons.LeaderOnTrial:  wait(Routine, "the new leader is on trial", ""),
 		reasons.OtherInFlight:  wait(Routine, "another member is being upgraded", ""),
 		reasons.Stopping:       wait(Routine, "waits for its stop", ""),
 		reasons.OtherZone:      wait(Routine, "another zone is being upgraded", ""),
@@ -83,6 +84,7 @@ var Table = sync.OnceValue(func() map[string]Reason {
 		reasons.OnTrial:           wait(Bounded, "still on trial from an earlier run", ""),
 
 		reasons.MemberUnhealthy:    wait(Manual, "not responding", bringBack),
+		reasons.NoProgress:         wait(Manual, "a member makes no progress", "check the log of the stalled member, and restart it"),
 		reasons.QuorumAtRisk:       wait(Manual, "too few members are available", bringBack+", or add one"),
 		reasons.TooManyDown:        wait(Manual, "more members are down than --max-down allows", bringBack),
 		reasons.HandOverRefused:    wait(Manual, "leadership cannot be transferred", "make sure another voter is healthy"),
@@ -108,6 +110,7 @@ var Table = sync.OnceValue(func() map[string]Reason {
 
 		reasons.RestartFailed:       fails("the restart failed", fixError, Retry),
 		reasons.NoWayBack:           fails("the new binary failed, and cannot be rolled back", checkLog, NewRelease),
+		reasons.LeaderFailed:        fails("the new version failed as the leader", checkLog, NewRelease),
 		reasons.WrongDigest:         fails("an unexpected binary runs", "find out who replaced the binary", Retry),
 		reasons.MemberTimeout:       fails("timed out", checkLog, Retry),
 		reasons.RemovedByTheCluster: fails("removed from the cluster", "", Retry),
@@ -138,7 +141,7 @@ func QuotesNoError(reason string) bool {
 		reasons.UpToDate, reasons.PolicyTells, reasons.Withdrawn, reasons.ReleasePaused, reasons.TriedBefore,
 		reasons.VersionUnknown, reasons.BeyondPolicy, reasons.NotInPhase, reasons.TooYoung, reasons.OutsideWindow,
 		reasons.DailyLimit, reasons.Downloading, reasons.Baking, reasons.FeedNotRead, reasons.RunInProgress,
-		reasons.AlreadyStaged, reasons.StillStaging}, reason)
+		reasons.AlreadyStaged, reasons.StillStaging, reasons.NoProgress}, reason)
 }
 
 // failureReason is ReasonOf for a run that has failed, refined by the check that it failed and by how far it got.

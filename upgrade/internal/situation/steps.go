@@ -82,7 +82,18 @@ func (m *moment) steps() []Step {
 		p.atRest()
 	}
 	p.addLocal(ids(s, CanRestoreCopy), "restore the copy of the data", "--restore-data")
+	p.repair(p.with(Damaged))
 	return p.all
+}
+
+// repair adds the steps for the first of the members whose replica is damaged. They are repaired one at a time, since
+// each is down meanwhile.
+func (p *plan) repair(damaged []string) {
+	if len(damaged) > 0 {
+		id := damaged[0]
+		p.add(true, "if the damage stays, stop "+id+", move its replicated data away, and let it rejoin the cluster")
+		p.all = append(p.all, Step{"declare it repaired", []string{"repaired"}, id})
+	}
 }
 
 // migrationFailed reports whether no member serves because of a release that the fleet has not adopted. If the fleet
@@ -220,7 +231,7 @@ func (p *plan) atRest() {
 	case mixed || len(p.with(Drifted)) > 0 || len(p.notServing(reasons.Outdated)) > 0:
 		p.add(true, "install the release that should run everywhere", p.install()...)
 	default:
-		sound := len(p.with(OutOfService, Replaced, OnTrial)) == 0 && len(p.all) == 0
+		sound := len(p.with(OutOfService, Replaced, OnTrial, Damaged)) == 0 && len(p.all) == 0
 		unchanged := Finished(s) && IsRollback(s.Run) && s.Progress.Total > 0 && s.Progress.Skipped == s.Progress.Total
 		absent := s.Fleet == nil && len(p.notServing(reasons.MemberUnhealthy)) > 0 // even if it is excluded
 		p.unblockFeed(reasons.RequiredFirst, reasons.BelowFloor, reasons.NoPlatform)

@@ -20,6 +20,7 @@ const (
 	Overdue      = "overdue" // not back from its restart
 	Unready      = "unready" // back, and not healthy
 	Alarmed      = "alarmed"
+	Damaged      = "damaged" // its replica
 	Replaced     = "replaced"
 	Duplicated   = "duplicated" // several servers have its ID
 	Refusing     = "refusing"
@@ -52,6 +53,9 @@ func (m *moment) findTroubles() {
 			m.troubles = append(m.troubles, Trouble{f, member})
 			return &m.troubles[len(m.troubles)-1]
 		}
+		if member.Damaged != "" {
+			add(Damaged, Critical, "has a damaged replica", member.Damaged)
+		}
 		if member.Duplicate {
 			add(Duplicated, Warning, "is several servers with the same ID", "An upgrade reaches only one of them")
 		}
@@ -65,7 +69,7 @@ func (m *moment) findTroubles() {
 			m.judgeFiles(member, add)
 		}
 	}
-	order := []string{Failed, Overdue, Unready, Alarmed, Replaced, Duplicated, Refusing, OutOfService, Drifted,
+	order := []string{Damaged, Failed, Overdue, Unready, Alarmed, Replaced, Duplicated, Refusing, OutOfService, Drifted,
 		OnTrial, Unresponsive, Noted, TopicData, Lingering}
 	slices.SortStableFunc(m.troubles, func(a, b Trouble) int {
 		return slices.Index(order, a.Topic) - slices.Index(order, b.Topic)

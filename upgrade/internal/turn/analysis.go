@@ -1,6 +1,7 @@
 package turn
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -48,16 +49,26 @@ func (t *Turn) updateBaseline(v decide.View) {
 }
 
 // prolong returns until when, at most, canary analysis keeps the healthy binary on trial; zero if it does not. own is
-// nil for a trial without a turn.
-func (t *Trial) prolong(v decide.View, own *tracking.Turn) time.Time {
+// nil for a trial without a turn. soaked says that the binary has been healthy for MinHealthy.
+func (t *Trial) prolong(ctx context.Context, v decide.View, own *tracking.Turn, soaked bool) time.Time {
 	var limit time.Time
 	switch {
-	case v.Fleet && t.journal().NoWayBack: // the other members are out of service until they are upgraded
+	case v.Fleet && t.journal().Migrated(): // the other members are out of service until they are upgraded
 		limit = t.Started.At
 	case own != nil:
 		limit = own.Began.Add(beforeTimeout(v.Run.Rules.MemberTimeout))
 	}
-	until := t.Canary.Hold(own != nil && own.Canary, limit)
+	canary := own != nil && own.Canary
+	until := t.Canary.Hold(canary, limit)
+	if until.IsZero() && soaked {
+		var warning string
+		if until, warning = t.Integrity.Verify(ctx, canary || own == nil); warning != "" {
+			t.addLine(ctx, v, decide.LineWarning, warning)
+		}
+		if until.IsZero() { // the replica may have failed it just now
+			until = t.Canary.Hold(canary, limit)
+		}
+	}
 	if !until.IsZero() {
 		t.Started.Trial.Prolong(t.c.Limits.MinHealthy)
 	}

@@ -118,7 +118,7 @@ func waiveIfOutdated(v decide.View, skip []string) []string {
 // checkRelease is ForRun with the checks of m.
 func (c *Checker) checkRelease(ctx context.Context, m precheck.Machine, run string,
 	rel archive.Verified) (tracking.Checked, []api.Check) {
-	result := tracking.Checked{Run: run}
+	result := tracking.Checked{Run: run, Traffic: c.Canary.HasTraffic()}
 	if !rel.IsZero() {
 		result.Target = string(c.Trust.ProgramIn(rel.Release()).Digest)
 	}

@@ -28,7 +28,12 @@ func (h *handOver) observe(l *decide.Local) {
 
 // HandOver asks the backend to make the member to the leader. It does not trust the answer: the
 // next observation shows who leads.
-func (t *Turn) HandOver(ctx context.Context, to string) error {
+func (t *Turn) HandOver(ctx context.Context, v decide.View, to string) error {
+	for _, m := range v.Members {
+		if id := string(m.ID); id != t.Self && v.UnfitToLead(id) { // a backend may fall back to any healthy voter
+			ctx = cluster.Ignore(ctx, m.ID)
+		}
+	}
 	limit, cancel := context.WithTimeoutCause(ctx, handOverTimeout, fmt.Errorf("not done within %v", handOverTimeout))
 	defer cancel()
 	begin := time.Now()

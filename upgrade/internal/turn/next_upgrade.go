@@ -11,7 +11,7 @@ func (t *Trial) verifyNext(ctx context.Context, healthy bool) string {
 	case s.MayReject():
 		t.rejected = failure
 		s.Reject(failure)
-	case t.c.Checker.c.InFleet && t.journal().NoWayBack: // the other members are out of service until they are upgraded
+	case t.c.Checker.c.InFleet && t.journal().Migrated(): // the other members are out of service until they are upgraded
 		warnings = append(warnings, failure)
 	default:
 		t.deadEnd = failure + "; it cannot be rolled back automatically"

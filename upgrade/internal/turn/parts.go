@@ -15,6 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/events"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/health"
+	"github.com/leaderlast/leaderlast/upgrade/internal/integrity"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/lifecycle"
 	"github.com/leaderlast/leaderlast/upgrade/internal/nextupgrade"
@@ -45,6 +46,8 @@ type Parts struct {
 	Output   *output.Last
 	Canary   *canary.Analyzer
 	Notices  *events.Notices
+
+	Integrity *integrity.Monitor
 
 	NextUpgrade *nextupgrade.Check
 }

@@ -17,7 +17,7 @@ func (t *Turn) Report(ctx context.Context, v decide.View) error {
 	return t.Record.EditReport(ctx, func(r *tracking.Report) error {
 		own := v.Run.Turn(t.Self)
 		if own != nil && own.State == tracking.Accepted {
-			if err := t.c.Trial.advance(ctx, *own, v.Run); err != nil {
+			if err := t.c.Trial.advance(ctx, *own, v); err != nil {
 				return err
 			}
 			r.Last = &tracking.LastWord{
@@ -26,13 +26,14 @@ func (t *Turn) Report(ctx context.Context, v decide.View) error {
 				Began: own.Began, Left: own.Left, Back: own.Back,
 			}
 		}
+		r.Last = cmp.Or(v.LostBinary(), r.Last)
 		t.noteChecked(v, *r)
 		r.Member, r.Addr, r.Boot, r.Version, r.At = t.Self, v.Local.Addr, v.Boot, v.Local.Version, v.Now
 		r.Program, r.Platform, r.Zone = v.Local.Program, t.Started.Platform().String(), t.Zone
 		r.ProgramPath = t.Started.Program.Path
 		r.Formats, r.Writes = []int{tracking.Format}, tracking.Format
 		r.Features, r.FeaturesOf = decide.Features(), v.Boot
-		r.Rejoin, r.Lacks, r.Busy = v.Local.Rejoin, v.Local.Lacks, v.Local.Busy
+		r.Rejoin, r.Lacks, r.Busy, r.Standing = v.Local.Rejoin, v.Local.Lacks, v.Local.Busy, v.Local.Standing
 		r.Previous, r.Revoked = t.Binaries.PreviousVersion(), t.Trust.Revoked()
 		switch {
 		case v.Local.Holds != "":

@@ -27,7 +27,7 @@ const filesLimit = 2 * time.Minute
 
 // Do does the step s, which was decided from v, if it is one of a turn or of the record.
 func (t *Turn) Do(ctx context.Context, v decide.View, s decide.Step) error {
-	if v.Run.Kind == tracking.KindRollback {
+	if v.Run.Kind == tracking.KindRollback || v.Local.Standing.Stalled { // the application may hang anywhere
 		ctx = cutoff.Rollback(ctx)
 	}
 	t.Life.Expect(t.stepLimit(s))
@@ -52,7 +52,7 @@ func (t *Turn) Do(ctx context.Context, v decide.View, s decide.Step) error {
 		}
 		t.Undrain()
 	case decide.ActHandOver:
-		return t.HandOver(ctx, s.To)
+		return t.HandOver(ctx, v, s.To)
 	case decide.ActLeave:
 		return t.Restart(ctx, v)
 	case decide.ActCleanUp:

@@ -97,10 +97,12 @@ func (t *Trial) diagnose(ctx context.Context, cause error) peer.Isolation {
 // record cannot be read, or that ctx is done.
 func (t *Trial) Observe(ctx context.Context, v *decide.View) (err error) {
 	t.Canary.Observe(canary.Facts{Program: v.Local.Program, Run: v.Run, Leads: v.Leads() && !v.Alone()})
+	t.Integrity.Observe(v)
 	if v.Local.Rejoin, err = t.observeRejoin(ctx, *v); err == nil {
 		v.Local.Trial, err = t.observeAlone(ctx, *v)
 	}
 	v.Local.Analysis = t.Canary.Result()
+	t.followWatch(ctx, *v)
 	if v.Local.OnTrial {
 		v.Local.Stuck = cmp.Or(v.Local.Stuck, t.deadEnd)
 	}
@@ -120,7 +122,7 @@ func (t *Trial) observeRejoin(ctx context.Context, v decide.View) (*tracking.Rej
 	e := tracking.Rejoin{Run: r.ID, Attempt: own.Attempt, Boot: boot, Program: v.Local.Program}
 	limit, cancel := wait.Within(ctx, 5*time.Second)
 	defer cancel()
-	switch err := t.advance(limit, *own, r); {
+	switch err := t.advance(limit, *own, v); {
 	case errors.Is(err, journal.ErrReturning):
 		e.Reason = reasons.PuttingBack
 		e.Trouble = fmt.Sprintf("is rolling back to the previous binary: %s %s", v.TargetVersion(t.Self), t.journal().Why)
@@ -147,8 +149,9 @@ func (t *Trial) observeRejoin(ctx context.Context, v decide.View) (*tracking.Rej
 		t.healthyAt = time.Now()
 	}
 	if e.Trouble == "" {
-		e.AnalyzedUntil = t.prolong(v, own).UTC().Truncate(time.Second)
-		e.Soaking = v.Fleet && time.Since(t.healthyAt) < r.Rules.MinHealthy || !e.AnalyzedUntil.IsZero()
+		soaked := time.Since(t.healthyAt) >= r.Rules.MinHealthy
+		e.AnalyzedUntil = t.prolong(ctx, v, own, soaked).UTC().Truncate(time.Second)
+		e.Soaking = !soaked && (v.Fleet || !v.Alone()) || !e.AnalyzedUntil.IsZero()
 	}
 	e.PutBackAt = t.reportedDeadline(v.Reports[t.Self].Rejoin)
 	return &e, ctx.Err()
@@ -197,10 +200,10 @@ func (t *Trial) reportedDeadline(last *tracking.Rejoin) time.Time {
 // deadline is the time of the automatic rollback, as it reads back from the record.
 func (t *Trial) deadline() time.Time { return t.Started.PutBackAt().UTC().Truncate(time.Second) }
 
-// advance notes in the journal how far the new binary is in the turn own of r: that it has joined the
+// advance notes in the journal how far the new binary is in the turn own of v: that it has joined the
 // cluster, or that it was accepted. That ends the trial, and only then do floor and latch move.
-func (t *Trial) advance(ctx context.Context, own tracking.Turn, r tracking.Run) error {
-	j, accepted := t.journal(), own.State == tracking.Accepted
+func (t *Trial) advance(ctx context.Context, own tracking.Turn, v decide.View) error {
+	j, r, accepted := t.journal(), v.Run, own.State == tracking.Accepted
 	if j.Phase == journal.PhaseReturning {
 		return journal.ErrReturning
 	}
@@ -215,12 +218,13 @@ func (t *Trial) advance(ctx context.Context, own tracking.Turn, r tracking.Run) 
 	}
 	var bake journal.Bake
 	if accepted {
-		bake = t.newBake(ctx, own, r)
+		bake = t.newBake(ctx, v)
 	}
 	err := t.editJournal(func(j *journal.Journal) {
 		j.Phase, j.Confirmed, j.Run, j.Origin, j.Attempt = journal.PhaseRunning, accepted, r.ID, r.Origin, own.Attempt
 		j.New, j.NewVersion = archive.Digest(own.Digest), t.Started.Identity.Version
 		if accepted {
+			j.NoteReadable("")
 			j.Accept()
 			j.Bake = bake
 		}

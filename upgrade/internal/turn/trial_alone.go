@@ -49,7 +49,7 @@ func (t *Trial) judge(ctx context.Context, v decide.View, member bool) (decide.T
 	}
 	state := decide.Trial{PutBackAt: t.deadline()}
 	state.Passed, state.Stays = t.Started.Standing(rules)
-	state.Passed = state.Passed && t.prolong(v, nil).IsZero()
+	state.Passed = state.Passed && t.prolong(ctx, v, nil, true).IsZero()
 	return state, nil
 }
 
@@ -74,6 +74,7 @@ func (t *Trial) End(ctx context.Context, v decide.View, accepted bool) error {
 	}
 	err := t.editJournal(func(j *journal.Journal) {
 		j.Phase, j.Confirmed = journal.PhaseRunning, true
+		j.NoteReadable("")
 		if accepted {
 			j.Accept()
 			j.Bake = bake

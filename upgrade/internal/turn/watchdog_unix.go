@@ -44,13 +44,13 @@ func (t *Trial) WatchBake(ctx context.Context) {
 		if err != nil {
 			t.watchFailed = time.Now()
 			time.AfterFunc(time.Minute, t.Record.Wake)
-			t.Log.Warn("cannot start the watchdog for the bake time, nothing restarts this server if it crashes", "error", err)
+			t.Log.Warn("cannot start the watchdog for the accepted binary, nothing restarts this server if it crashes", "error", err)
 			return
 		}
 		s.Life.Over()
 		s.Life.Set(w)
 		_ = t.editJournal(func(j *journal.Journal) { j.Bake.Watcher = w.Watcher }) // for the command put-back to name
-		t.Log.Info("a watchdog process monitors this binary during its bake time", "pid", w.Watcher)
+		t.Log.Info("a watchdog process monitors this binary "+t.journal().Bake.Period(), "pid", w.Watcher)
 	}
 	if k := s.Life.Get(); k != nil && k.Watcher != t.bakeWatcher {
 		t.bakeWatcher = k.Watcher

@@ -64,6 +64,8 @@ type Baseline struct {
 	TLS  Profile `json:"tls"`  // a failed handshake is a request
 	Port Profile `json:"port"` // every second is a request, and Slowest is the longest silence
 
+	Entries Profile `json:"entries,omitzero"` // of the replicated log; an error from Apply is a failure
+
 	WarmUp int `json:"warm_up,omitempty"` // seconds of failures between readiness and the first success
 
 	Led bool `json:"led,omitempty"` // the member has just led its cluster, and that time is left out

@@ -40,7 +40,8 @@ type Finding struct {
 	Hangs   bool   // requests get no response
 }
 
-func (f Finding) worse(other Finding) Finding {
+// Worse returns other if that has a worse verdict, and otherwise f.
+func (f Finding) Worse(other Finding) Finding {
 	if other.Verdict > f.Verdict {
 		return other
 	}
@@ -109,6 +110,8 @@ type Judge struct {
 	errors, latency  score
 	resources        [4]score
 	peakRate         float32
+
+	entries entryJudge
 }
 
 // New returns a Judge that has seen nothing yet.
@@ -143,9 +146,9 @@ func (j *Judge) Add(s traffic.Sample, starting bool) (Finding, traffic.Counts) {
 	if !starting {
 		j.addToWindow(second)
 	}
-	f := j.judgeRoutes().worse(j.judgePort(s)).worse(j.errors.finding()).worse(j.latency.finding())
+	f := j.judgeRoutes().Worse(j.judgePort(s)).Worse(j.errors.finding()).Worse(j.latency.finding())
 	for _, r := range j.resources {
-		f = f.worse(r.finding())
+		f = f.Worse(r.finding())
 	}
 	if starting && f.Verdict > Doubt {
 		f = Finding{Verdict: Doubt}
@@ -194,19 +197,19 @@ func (j *Judge) judgeRoutes() (f Finding) {
 		switch here := r.judge(j.now, r.old, "has not served a request successfully on one route"); {
 		case !r.refused():
 			here.Route = r.name
-			f = f.worse(here)
+			f = f.Worse(here)
 		case here.Verdict > Doubt:
 			refusingForLong++
 		}
 	}
 	if 2*refusingForLong > established {
-		f = f.worse(Finding{Verdict: Degraded, Text: "rejects all requests on most of its routes"})
+		f = f.Worse(Finding{Verdict: Degraded, Text: "rejects all requests on most of its routes"})
 	}
 	if !j.base.HasTraffic() {
 		return f
 	}
 	if !j.total.refused() || refusing >= min(2, len(j.routes)) { // one of several routes may have been removed
-		f = j.total.judge(j.now, j.base.Total, "has not served any request successfully").worse(f)
+		f = j.total.judge(j.now, j.base.Total, "has not served any request successfully").Worse(f)
 	}
 	if f.Verdict == Failed && j.total.barren > 0 && j.total.lastGood > onset && j.total.lastGood < j.now-onset {
 		f.Verdict = Degraded // a later outage has hit a route that had no requests before
@@ -225,7 +228,7 @@ func (j *Judge) judgePort(s traffic.Sample) (f Finding) {
 		f = j.tls.judge(j.now, j.base.TLS, "has failed every TLS handshake")
 	}
 	if j.base.Port.established() {
-		f = f.worse(j.port.judge(j.now, j.base.Port, "has closed a port of the previous binary, and has had no request"))
+		f = f.Worse(j.port.judge(j.now, j.base.Port, "has closed a port of the previous binary, and has had no request"))
 	}
 	return f
 }

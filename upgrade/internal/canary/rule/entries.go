@@ -1,0 +1,46 @@
+package rule
+
+import (
+	"fmt"
+
+	"github.com/leaderlast/leaderlast/internal/traffic"
+)
+
+// AddEntries takes the results of Apply in the next second.
+func (h *History) AddEntries(c traffic.Counts) { h.b.Entries.add(c) }
+
+// ForgetClients discards all but the log entries, which are the same in every role.
+func (h *History) ForgetClients() { *h = History{b: Baseline{Entries: h.b.Entries}} }
+
+// An entryJudge compares the results of Apply with those of the previous binary. Every second with an entry is a
+// window, because each rejected entry may be a lost write.
+type entryJudge struct {
+	now     int
+	drought drought
+	errors  score
+	suspect traffic.Counts // the sum since the score was last zero
+}
+
+// AddEntries takes the results of Apply in the next second, and returns the finding about them.
+func (j *Judge) AddEntries(c traffic.Counts) Finding {
+	e, old := &j.entries, j.base.Entries
+	if !old.usable() {
+		return Finding{}
+	}
+	e.now++
+	e.drought.add(e.now, c)
+	if e.errors.points == 0 {
+		e.suspect = traffic.Counts{}
+	}
+	e.suspect.Add(c)
+	oldRate := float64(old.Failed / old.Ended)
+	if c.Ended() > 0 && e.errors.add(float64(c.Failed) > (2*oldRate+0.01)*float64(c.Ended())) {
+		e.errors.text = fmt.Sprintf("rejects %.1f%% of the log entries, up from %.1f%%",
+			100*float64(e.suspect.Failed)/float64(e.suspect.Ended()), 100*oldRate)
+	}
+	total, partial := e.drought.judge(e.now, old, "has rejected every log entry"), e.errors.finding()
+	if total.Verdict == Doubt { // the score is quicker, and would end the trial before a rollback is due
+		return total
+	}
+	return total.Worse(partial)
+}

@@ -1,0 +1,205 @@
+package decide
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// The last voter with the old binary stays on it until a leader with the new one has passed a trial. That leader judges
+// itself (package successor). This file has what the run does meanwhile, and if the leader fails.
+
+// leaderCrashLimit is the number of crashes of upgraded leaders, taken together, at which a run fails.
+const leaderCrashLimit = 2
+
+// AwaitsLeader reports whether the member of t waits for the trial of a new leader.
+func (v View) AwaitsLeader(t tracking.Turn) bool {
+	unchanged := t.State == tracking.Granted || t.State == tracking.Claimed || t.State == tracking.Prepared
+	return unchanged && t.LeaderTrial != 0 && t.LeaderTrial == v.Run.Takeover
+}
+
+// leaderTrialFor returns Turn.LeaderTrial for a grant to member: the takeover count if that is the last voter to be
+// upgraded, and all voters can take part in a trial; otherwise 0.
+func (v View) leaderTrialFor(member string) uint64 {
+	if m, _ := v.MemberOf(member); v.Fleet || !Judges(v.Run) || !m.Voter {
+		return 0
+	}
+	voters := 0
+	for _, m := range v.Participants() {
+		switch id := string(m.ID); {
+		case !m.Voter || v.failure(id) != nil:
+		case !v.Supports(id, FeatureWatch), id != member && !v.Finished(id):
+			return 0
+		default:
+			voters++
+		}
+	}
+	if voters < 2 {
+		return 0
+	}
+	return v.Run.Takeover
+}
+
+// carryLeaderTrial keeps a trial valid in r, which is the takeover by a leader that knows such trials.
+func (v View) carryLeaderTrial(r *tracking.Run) {
+	for i, t := range r.Turns {
+		if v.AwaitsLeader(t) {
+			r.Turns[i].LeaderTrial, r.Turns[i].To = r.Takeover, ""
+		}
+	}
+}
+
+// judgeLeader is the coordinator's step for a turn that waits for its trial. ok is false if that has no effect on t now.
+func (v View) judgeLeader(t tracking.Turn) (s Step, ok bool) {
+	own, alarm := v.Local.Leading, v.Run.Analyzed()
+	switch barred := v.noRollback(); {
+	case v.Run.Wish == tracking.Cancel:
+		return Step{}, false
+	case barred != "":
+		return v.skipLeaderTrial(t, "a rollback is not possible on "+barred), true
+	case t.Member == v.Self, t.State != tracking.Prepared:
+		return Step{}, false
+	case !v.Finished(v.Self):
+		return v.skipLeaderTrial(t, v.Self+" is the leader, and was not upgraded"), true
+	case alarm.Alarm != "" && !alarm.Held: // the hold takes the place of its next grant, and has no timeout
+		return v.dropTurn(t.Member, "member.revoked", "turn revoked: canary analysis has raised the alarm"), true
+	case own == nil:
+	case own.Verdict == tracking.VerdictPassed, own.Verdict == tracking.VerdictNotJudged,
+		own.Verdict == tracking.VerdictDegraded && alarm.Held:
+		return v.endLeaderTrial(t, v.Self, "leader.accepted", "accepted as the leader; "+own.Version+" "+own.Text), true
+	}
+	return v.waiting(&tracking.Waiting{
+		Gate: "B", Reason: reasons.LeaderOnTrial, Member: t.Member,
+		Message: fmt.Sprintf("%s stays on %s while %s is on trial as the leader", t.Member, t.From, v.Self),
+		Do:      "nothing",
+	}), true
+}
+
+// endLeaderTrial lets the member of t go on, with a line about member. The trial has used none of its time.
+func (v View) endLeaderTrial(t tracking.Turn, member, typ, text string) Step {
+	r := v.Draft()
+	next := r.Turn(t.Member)
+	if next.LeaderTrial, next.Waiting = 0, nil; next.Budget > 0 {
+		next.Budget = r.Rules.MemberTimeout
+	}
+	r.Add(v.Now, member, typ, text)
+	return commit(r)
+}
+
+func (v View) skipLeaderTrial(t tracking.Turn, why string) Step {
+	return v.endLeaderTrial(t, t.Member, LineWarning, v.Brought()+" has no trial as the leader, because "+why)
+}
+
+// noRollback names a member whose new binary may not be rolled back, and the reason; "" if there is none.
+func (v View) noRollback() string {
+	for _, m := range v.Participants() {
+		if why := v.standing(string(m.ID)).NoRollback; why != "" {
+			return string(m.ID) + ": " + why
+		}
+	}
+	return ""
+}
+
+// leaderFailure returns the failure of the new binary as the leader; nil if it has not failed.
+func (v View) leaderFailure() *tracking.Failure {
+	if v.Fleet {
+		return nil
+	}
+	var crashed []string
+	crashes := 0
+	for _, m := range v.Participants() {
+		id := string(m.ID)
+		switch s := v.standing(id); {
+		case s.Run != v.Run.ID:
+		case s.LeaderFailure != "":
+			return &tracking.Failure{Member: id, Reason: reasons.LeaderFailed,
+				Text: fmt.Sprintf("failed as the leader: %s %s", v.Brought(), s.LeaderFailure)}
+		case s.LeaderCrashes > 0:
+			crashed, crashes = append(crashed, id), crashes+s.LeaderCrashes
+		}
+	}
+	if crashes < leaderCrashLimit {
+		return nil
+	}
+	return &tracking.Failure{Member: crashed[0], Reason: reasons.LeaderFailed,
+		Text: fmt.Sprintf("failed as the leader: %s crashed %d times, on %s", v.Brought(), crashes, list(crashed, " and "))}
+}
+
+// leaderHasFailed reports whether the run has a turn that has failed for that reason.
+func (v View) leaderHasFailed() bool { return v.failedLeader() != "" }
+
+func (v View) failedLeader() string {
+	i := slices.IndexFunc(v.Run.Turns, func(t tracking.Turn) bool { return t.Reason == reasons.LeaderFailed })
+	if i < 0 {
+		return ""
+	}
+	return v.Run.Turns[i].Member
+}
+
+// undoFailedLeader adds the evidence and the rollback to r, which is about to fail, if a leader is the cause. It
+// returns the end of a sentence about that; "" if there is nothing to say.
+func (v View) undoFailedLeader(r *tracking.Run) string {
+	leader := v.failedLeader()
+	if leader == "" || r.Wish == tracking.Cancel {
+		return ""
+	}
+	if a := v.analysisOf(leader); a != nil && a.Verdict == tracking.VerdictFailed {
+		r.Analysis = r.Analyzed()
+		r.Analysis.Evidence = summary(a)
+	}
+	to := v.leaves()
+	if barred := v.noRollback(); barred != "" || to == "" {
+		return "; it is not rolled back: " + cmp.Or(barred, "no earlier version ran on all members")
+	}
+	rules, sum := r.Rules, sha256.Sum256([]byte(r.ID))
+	rules.PauseAfter, rules.BakeTime = 0, 0
+	r.Back = tracking.Back{
+		Of: r.ID, Run: RunID([8]byte(sum[:])), To: to, Plan: r.Plan, Rules: rules, Forgotten: r.Forgotten,
+		Overrides: r.Overrides, By: fmt.Sprintf("%s (%s failed as the leader on %s)", ByAnalysis, v.Brought(), leader),
+	}
+	return "; all members roll back to " + to
+}
+
+// RunID returns a name for a run that people can say: eight digits and letters without those that look alike.
+func RunID(random [8]byte) string {
+	const letters = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"
+	for i, b := range random {
+		random[i] = letters[int(b)%len(letters)]
+	}
+	return string(random[:])
+}
+
+// A LeaderPlan is what decides, besides the members, whether an upgrade has a leader's trial.
+type LeaderPlan struct {
+	To         string // the new version
+	Fixed      bool   // leadership cannot be transferred
+	Skipped    bool   // canary analysis is
+	Earlier    bool   // the new binary lacks FeatureWatch
+	NoRollback bool   // StartLimit turns automatic rollback off
+}
+
+// Describe returns a sentence about the leader's trial in the cluster of v.
+func (p LeaderPlan) Describe(v View) string {
+	leader, why := v.leader(), ""
+	switch {
+	case p.Skipped:
+		why = "canary analysis is skipped"
+	case p.Fixed:
+		why = "leadership cannot be transferred"
+	case p.NoRollback:
+		why = "the server's start limit turns automatic rollback off"
+	case p.Earlier:
+		why = "it has an earlier version of the library"
+	case leader == "":
+		return "no leader is known, so it is not known whether " + p.To + " has a trial as the leader"
+	case leader != v.Self && !v.Supports(leader, FeatureWatch):
+		why = "the leader " + leader + " has an earlier version of the library"
+	default:
+		return "the last voter is upgraded only after " + p.To + " has passed a trial as the leader"
+	}
+	return p.To + " has no trial as the leader, because " + why
+}

@@ -1,0 +1,132 @@
+package decide
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// A membership may call a member healthy that has stopped applying the log, and a report may be older than the
+// process. So before a step that relies on other members, the loop asks those that [View.Witnesses] names, sets
+// Local.Unconfirmed, and decides again.
+
+// standing returns what the present process of a member has reported about itself.
+func (v View) standing(id string) tracking.Standing {
+	if id == v.Self {
+		return v.Local.Standing
+	}
+	return StandingIn(v.Reports[id])
+}
+
+// StandingIn returns the standing in r, unless an earlier process has left it there.
+func StandingIn(r tracking.Report) tracking.Standing {
+	if r.Standing.Boot != r.Boot {
+		return tracking.Standing{}
+	}
+	return r.Standing
+}
+
+// standingUnreported reports whether the report of the local member lacks its standing, and a leader may need that.
+func (v View) standingUnreported() bool {
+	return UnderWay(v.Run) && StandingIn(v.Reports[v.Self]) != v.Local.Standing
+}
+
+func (v View) stalled(id string) bool { return v.standing(id).Stalled }
+
+// Witnesses returns the other members that have to confirm their progress before the step s. transfer says that s
+// leads to a transfer of leadership.
+func (v View) Witnesses(s Step) (members []cluster.Member, transfer bool) {
+	if v.Fleet || v.Run.Status != tracking.Working || s.Do == ActSwap && s.Run.ID != v.Run.ID {
+		return nil, false
+	}
+	var accepted []string
+	transfer, restart := s.Do == ActHandOver, false
+	for _, t := range s.Run.Turns {
+		was := cmp.Or(v.Run.Turn(t.Member), &tracking.Turn{})
+		transfer = transfer || t.To != "" && t.To != was.To
+		switch {
+		case t.State == was.State, v.Run.Kind == tracking.KindRollback:
+		case t.State == tracking.Accepted:
+			accepted = append(accepted, t.Member)
+		case t.State == tracking.Granted, t.State == tracking.Restarting:
+			restart = restart || v.holdsQuorum(t.Member)
+		}
+	}
+	if !transfer && !restart && len(accepted) == 0 {
+		return nil, false
+	}
+	for _, m := range v.Members {
+		id := string(m.ID)
+		asked := slices.Contains(accepted, id) || (transfer || restart) && m.Voter && s.Run.Turn(id) == nil
+		if asked && id != v.Self && m.Healthy && v.Supports(id, FeatureWatch) {
+			members = append(members, m)
+		}
+	}
+	return members, transfer
+}
+
+// lags says why nobody may rely on a member that looks healthy, as the end of a sentence; "" if there is no reason.
+func (v View) lags(id string) string {
+	if v.stalled(id) {
+		return HasStalled
+	}
+	return v.Local.Unconfirmed[id]
+}
+
+// HasStalled says that a member does not apply the log.
+const HasStalled = "has stopped applying the log"
+
+// withoutProgress says which other voter keeps member from passing a gate of an upgrade; nil if none does. A member
+// that has stalled itself is of no use as it is, and may restart.
+func (v View) withoutProgress(gate, member string) *tracking.Waiting {
+	if v.Run.Kind == tracking.KindRollback || !v.holdsQuorum(member) || v.stalled(member) {
+		return nil
+	}
+	for _, m := range v.Members {
+		id := string(m.ID)
+		if !m.Voter || !m.Healthy || id == member || id == v.Self || v.lags(id) == "" {
+			continue
+		}
+		return &tracking.Waiting{
+			Gate: gate, Reason: reasons.NoProgress, Member: member, Because: []string{id},
+			Message: member + " is not upgraded while " + id + " " + v.lags(id), Do: restartOrRollBack(id),
+		}
+	}
+	return nil
+}
+
+// unconfirmed is the wait at the health gate for a member that cannot show that it still works.
+func unconfirmed(member, why string) *tracking.Waiting {
+	return &tracking.Waiting{
+		Gate: "C", Reason: reasons.NoProgress, Member: member, Message: member + " " + why,
+		Do: "look at the log of " + member,
+	}
+}
+
+func restartOrRollBack(id string) string {
+	return "look at the log of " + id + "; restart it, and the upgrade continues; or roll back"
+}
+
+// byFitness orders the members that are due. One that has stalled goes first, since the others wait for it. A damaged
+// one goes last, since it cannot be compared with them.
+func (v View) byFitness(due []string) []string {
+	rank := func(id string) int {
+		switch s := v.standing(id); {
+		case s.Stalled:
+			return -1
+		case s.Damaged != "" && v.holdsQuorum(id):
+			return 1
+		}
+		return 0
+	}
+	if v.Fleet || !slices.ContainsFunc(due, func(id string) bool { return rank(id) != 0 }) {
+		return due
+	}
+	return slices.SortedStableFunc(slices.Values(due), func(a, b string) int { return rank(a) - rank(b) })
+}
+
+// UnfitToLead reports whether leadership must not be transferred to a member.
+func (v View) UnfitToLead(id string) bool { return v.lags(id) != "" || v.standing(id).Damaged != "" }

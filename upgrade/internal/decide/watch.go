@@ -1,0 +1,107 @@
+package decide
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+// Acceptance does not end the watch over a member. This file has what a run does if such a member loses its binary.
+
+// Judges reports whether r is an upgrade that works, and has not skipped canary analysis.
+func Judges(r tracking.Run) bool {
+	return r.Status == tracking.Working && r.Kind != tracking.KindRollback && !slices.Contains(r.Overrides, api.CheckCanary)
+}
+
+// Continues reports whether r is the upgrade chain that still works, or the rollback that undoes it.
+func Continues(r tracking.Run, chain string) bool {
+	working := r.Status == tracking.Working
+	return r.Chain() == chain && (working || r.GoesBack()) || r.RollbackOf == chain && working
+}
+
+// LostBinary returns the last word of the local member if that was done with the run, and has been rolled back or had
+// its binary replaced since. It returns nil otherwise, and once the member has reported that.
+func (v View) LostBinary() *tracking.LastWord {
+	r, last, c := v.Run, v.LastWord(v.Self), v.checked(v.Self)
+	if r.Status != tracking.Working || r.Kind == tracking.KindRollback || r.Turn(v.Self) != nil || v.failure(v.Self) != nil {
+		return nil
+	}
+	var w tracking.LastWord
+	switch {
+	case last != nil:
+		w = *last
+	case c != nil && v.Local.PutBack != "" && !v.deferred(v.Self): // an earlier run has upgraded it
+		w = tracking.LastWord{Run: r.ID, Version: v.TargetVersion(v.Self), Program: c.Target}
+	default:
+		return nil
+	}
+	switch {
+	case w.State == tracking.TurnFailed, w.Program == v.Local.Program:
+		return nil
+	case v.Local.PutBack != "":
+		w.Reason, w.Text = reasons.PutBack, fmt.Sprintf("rolled back to %s: %s %s", v.Local.Version, w.Version, v.Local.PutBack)
+	case v.Local.ByHand:
+		w.Reason, w.Text = reasons.WrongDigest, v.installedByHand()
+	default: // a new machine under the same name, which gets a turn
+		return nil
+	}
+	w.State = tracking.TurnFailed
+	return &w
+}
+
+// reverted returns the failure of a member that has lost its new binary; nil if it has not.
+func (v View) reverted(id string) *tracking.Failure {
+	switch w := v.LastWord(id); {
+	case w == nil || v.Run.Kind == tracking.KindRollback:
+	case w.State == tracking.TurnFailed:
+		return &tracking.Failure{Member: id, Reason: w.Reason, Text: w.Text}
+	case !v.Finished(id) && !v.Fleet && !v.Supports(id, FeatureWatch): // it cannot say why
+		f := &tracking.Failure{Member: id, Reason: reasons.WrongDigest,
+			Text: fmt.Sprintf("runs %s, which replaced %s after its trial", v.runs(id), w.Version)}
+		if v.runs(id) == v.Run.From {
+			f.Reason, f.Text = reasons.PutBack, fmt.Sprintf("rolled back to %s after the trial of %s", v.runs(id), w.Version)
+		}
+		return f
+	}
+	return nil
+}
+
+// lateFailure returns a failure of an accepted member that the run does not have yet; nil if there is none.
+func (v View) lateFailure() *tracking.Failure {
+	if v.Run.Kind == tracking.KindRollback || v.Run.Wish == tracking.Cancel || v.leaderHasFailed() {
+		return nil
+	}
+	if f := v.leaderFailure(); f != nil {
+		return f
+	}
+	for _, m := range v.Participants() {
+		if f := v.reverted(string(m.ID)); f != nil && v.Run.Turn(f.Member) == nil && v.failure(f.Member) == nil {
+			return f
+		}
+	}
+	return nil
+}
+
+// noteLateFailure returns the swap that puts such a failure on record; the step is zero if there is none. It becomes
+// a failed turn, so that leaders of every release revoke the turns that have not restarted, and end the run.
+func (v View) noteLateFailure() Step {
+	f := v.lateFailure()
+	switch {
+	case f == nil:
+		return Step{}
+	case v.Fleet && v.wave().Number > 1 && v.withinBudget():
+		return v.tolerate(*f)
+	}
+	if v.Run.Turn(f.Member) == nil {
+		last := cmp.Or(v.LastWord(f.Member), &tracking.LastWord{})
+		v.Run.Turns = append(slices.Clip(v.Run.Turns), tracking.Turn{
+			Member: f.Member, Addr: v.Addr(f.Member), Attempt: max(last.Attempt, 1), Began: v.Now,
+			Budget: v.Plan.Rules.MemberTimeout, Digest: last.Program, From: v.Run.From,
+		})
+	}
+	return v.FailTurn(*v.Run.Turn(f.Member), f.Reason, f.Text)
+}

@@ -1,0 +1,108 @@
+package successor
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/humanize"
+	"github.com/leaderlast/leaderlast/internal/traffic"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/canary"
+	"github.com/leaderlast/leaderlast/upgrade/internal/canary/rule"
+	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
+)
+
+const (
+	lengthUnderTraffic = time.Minute
+	minSeconds         = 2 // of traffic, however short MinHealthy is
+)
+
+// A trial is the leadership of this member in one run. Its time passes only while the member leads.
+type trial struct {
+	run, chain    string
+	length, limit time.Duration
+	ended         time.Time // when the run was found to be over; zero before
+
+	judge  *rule.Judge // nil if the old leader had no traffic, or has sent none
+	routes []string
+	before tracking.Traffic
+	after  canary.Timeline
+
+	leads   bool
+	mixed   bool // the next sample began before the leadership
+	led     time.Duration
+	seconds int  // that were judged
+	applies bool // it has shown as the leader that it applies the log
+	finding rule.Finding
+
+	failure string // why it gives up leadership
+	stays   bool   // a failure only raises the alarm
+	result  *tracking.Analysis
+}
+
+// setBaseline takes what the old leader has sent.
+func (t *trial) setBaseline(b journal.LeaderBaseline) {
+	var base rule.Baseline
+	if t.length, t.before = b.Length, b.Before; json.Unmarshal(b.Baseline, &base) != nil || !base.HasTraffic() {
+		return
+	}
+	base.TLS, base.Port, base.WarmUp = rule.Profile{}, rule.Profile{}, 0 // they concern the start of a process
+	t.judge, t.routes = rule.New(base), slices.Sorted(maps.Keys(base.Routes))
+}
+
+// setLeads notes whether the member leads a quorum now, and has done so for the time passed.
+func (t *trial) setLeads(leads bool, passed time.Duration) {
+	switch {
+	case leads && t.leads:
+		t.led += passed
+	case leads:
+		t.mixed, t.applies = true, false
+	case t.leads && t.finding.Verdict < rule.Degraded && t.judge != nil:
+		t.judge.Skip() // a lost election is not its fault
+		t.finding = rule.Finding{}
+	}
+	t.leads = leads
+}
+
+// add judges the next second. resources may be nil.
+func (t *trial) add(s traffic.Sample, resources *rule.Resources) {
+	if !t.leads || t.judge == nil || t.failure != "" {
+		return
+	}
+	if t.mixed {
+		t.mixed = false
+		return
+	}
+	if resources != nil {
+		t.judge.AddResources(*resources)
+	}
+	var total traffic.Counts
+	t.finding, total = t.judge.Add(s, false)
+	t.after.Add(total)
+	t.seconds++
+}
+
+// verdict returns the state of the trial, and a text that continues a sentence that begins with the version.
+func (t *trial) verdict(after tracking.Traffic) (verdict, text string) {
+	var was string
+	if t.result != nil {
+		was = t.result.Verdict
+	}
+	doubt := t.finding.Verdict == rule.Doubt && t.led < t.limit || t.finding.Verdict == rule.Failed
+	short := t.led < t.length || !t.applies || t.judge != nil && t.seconds < minSeconds && t.led < t.limit
+	switch {
+	case t.failure != "":
+		return tracking.VerdictFailed, t.failure
+	case t.finding.Verdict == rule.Degraded, t.finding.Verdict == rule.Failed && t.stays:
+		return tracking.VerdictDegraded, t.finding.Text + ", as the leader"
+	case was == tracking.VerdictDegraded && t.finding.Verdict == rule.Doubt: // so that an alarm does not flap
+		return was, t.result.Text
+	case (doubt || short) && t.ended.IsZero():
+		return tracking.VerdictPending, "is on trial as the leader"
+	case after.Requests > 0:
+		return tracking.VerdictPassed, "was judged as the leader by " + humanize.Count(int(after.Requests), "request", "requests")
+	}
+	return tracking.VerdictNotJudged, "has led for " + t.led.Round(time.Second).String() + ", with too little traffic to be judged"
+}

@@ -1,0 +1,46 @@
+package upgradecmd
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leaderlast/leaderlast/upgrade/internal/program"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
+)
+
+func (t *tree) repaired() *cobra.Command {
+	cmd := leaf("repaired", "Declare a damaged member's replica repaired",
+		`Clear the mark that a bad release has damaged this member's replica. Until then,
+status reports the member, and no upgrade transfers leadership to it.
+
+This command repairs nothing. First stop the member, move its replicated data
+away, and let it rejoin the cluster, which sends it a fresh copy.
+
+Run this on the member's machine, as the server's user or root, from the
+server's binary. Any other copy requires --program.`)
+	cmd.Flags().String("program", "", "path of the server's binary, when running another copy")
+	cmd.RunE = t.verb(true, runRepaired)
+	return cmd
+}
+
+func runRepaired(_ context.Context, s *session, args []string) error {
+	if len(args) > 0 {
+		return usagef("repaired takes no arguments: run it on the machine of the damaged member")
+	}
+	path, err := s.serverProgram()
+	if err != nil {
+		return err
+	}
+	found, err := program.ClearDamage(program.Program{Path: path})
+	if err != nil {
+		return fmt.Errorf("the mark was not cleared: %w; run this command as the server's user or root", err)
+	}
+	text := "The replica of " + term.Clean(path) + " no longer counts as damaged."
+	if !found {
+		text = "Nothing changed: " + term.Clean(path) + " is not marked as damaged on this machine."
+	}
+	s.done("repaired", text, map[string]any{"program": path, "was_damaged": found})
+	return nil
+}
