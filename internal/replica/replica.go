@@ -28,7 +28,7 @@ type Observer struct {
 	rejected          [kept]atomic.Uint64
 
 	rebuilt   atomic.Bool
-	snapshots atomic.Uint64
+	snapshot  atomic.Uint64             // one more than failed was at the last snapshot; 0 before the first
 	postponed atomic.Pointer[time.Time] // until when; nil if snapshots are allowed
 
 	marker atomic.Pointer[marker]
@@ -117,14 +117,14 @@ var ErrPostponed = errors.New("snapshots are postponed while an upgrade is on tr
 // Postpone refuses snapshots until that time. The zero time allows them again.
 func (o *Observer) Postpone(until time.Time) { o.postponed.Store(&until) }
 
-// Snapshotting returns ErrPostponed, or counts a snapshot that is about to be taken.
+// Snapshotting returns ErrPostponed, or notes a snapshot that is about to be taken.
 func (o *Observer) Snapshotting() error {
 	if until := o.postponed.Load(); until != nil && time.Now().Before(*until) {
 		return ErrPostponed
 	}
-	o.snapshots.Add(1)
+	o.snapshot.Store(o.failed.Load() + 1)
 	return nil
 }
 
-// Snapshots returns how many snapshots this process has begun.
-func (o *Observer) Snapshots() uint64 { return o.snapshots.Load() }
+// Snapshotted reports whether this process has begun a snapshot after at least that many entries had failed.
+func (o *Observer) Snapshotted(failed uint64) bool { return o.snapshot.Load() > failed }

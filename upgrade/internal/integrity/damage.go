@@ -22,8 +22,8 @@ type damage struct {
 	Snapshotted bool `json:"snapshotted,omitempty"` // a snapshot may contain it
 	Lasting     bool `json:"lasting,omitempty"`     // another binary has found that it did not heal
 
-	snapshots uint64 // of this process, which predate it
-	unsaved   bool
+	from    uint64 // see noteDamage
+	unsaved bool
 }
 
 // loadDamage returns nil if there is no file. One that cannot be read still counts.
@@ -58,8 +58,9 @@ func (m *Monitor) causedDamage() bool {
 	return m.damage != nil && m.damage.Program == m.program && m.program != ""
 }
 
-// noteDamage records a fault of the running binary. clean is the number of snapshots that predate it.
-func (m *Monitor) noteDamage(text string, clean uint64) {
+// noteDamage records a fault of the running binary. It began with the failed entry number from of this process, or
+// with 0 at any time.
+func (m *Monitor) noteDamage(text string, from uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.damage != nil {
@@ -67,7 +68,7 @@ func (m *Monitor) noteDamage(text string, clean uint64) {
 	}
 	m.damage = &damage{
 		Program: m.program, Text: m.c.Started.Identity.Version + " " + text,
-		snapshots: clean, Snapshotted: m.observer.Snapshots() > clean,
+		from: from, Snapshotted: m.observer.Snapshotted(from),
 	}
 	m.c.Log.Warn("this replica differs from the others", "which", m.damage.Text)
 	m.save()
@@ -78,7 +79,7 @@ func (m *Monitor) noteDamage(text string, clean uint64) {
 func (m *Monitor) noteSnapshot() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if d := m.damage; m.causedDamage() && !d.Snapshotted && m.observer.Snapshots() > d.snapshots {
+	if d := m.damage; m.causedDamage() && !d.Snapshotted && m.observer.Snapshotted(d.from) {
 		d.Snapshotted = true
 		m.save()
 	}

@@ -44,7 +44,7 @@ type Monitor struct {
 	counted  results    // up to which the analysis has them
 	settled  uint64     // failures up to which the witnesses were asked
 	shared   uint64     // the last index that a witness has rejected too
-	clean    uint64     // snapshots that were taken while no rejected entry was unexplained
+	clean    uint64     // failures that are no sign of damage
 
 	mu        sync.Mutex
 	program   string // digest of the running binary; "" before the first Observe
@@ -123,8 +123,11 @@ func (m *Monitor) tick(ctx context.Context) {
 	counted := counts(now.succeeded-m.counted.succeeded, m.askWitnesses(ctx))
 	m.counted = now
 	past := m.c.Canary.AddEntries(all, counted)
-	if past.Verdict == rule.Failed {
-		m.noteDamage(past.Text, m.clean)
+	switch past.Verdict {
+	case rule.Fine:
+		m.clean = m.settled
+	case rule.Failed:
+		m.noteDamage(past.Text, m.clean+1)
 	}
 	m.report(past)
 	m.noteSnapshot()
@@ -146,10 +149,8 @@ func (m *Monitor) report(past rule.Finding) {
 // askWitnesses looks up the entries that were rejected since its last answer. It returns how many of them no witness
 // can speak for. m.checking is held.
 func (m *Monitor) askWitnesses(ctx context.Context) (unwitnessed uint64) {
-	snapshots := m.observer.Snapshots()
 	_, failed := m.observer.Counts()
 	if failed == m.settled {
-		m.clean = snapshots
 		return 0
 	}
 	m.mu.Lock()
@@ -169,9 +170,9 @@ func (m *Monitor) askWitnesses(ctx context.Context) (unwitnessed uint64) {
 	}
 	switch diverged, shared := own.Compare(witnesses...); {
 	case diverged > 0:
-		m.prove(rule.Failed, fmt.Sprintf("rejected log entry %d, which other members applied", diverged), m.clean)
+		m.prove(rule.Failed, fmt.Sprintf("rejected log entry %d, which other members applied", diverged), m.clean+1)
 	case shared > m.shared:
-		m.shared, m.clean = shared, snapshots
+		m.shared = shared
 	case len(witnesses) > 0 && !caughtUp:
 		return 0
 	default:
@@ -197,10 +198,10 @@ func (m *Monitor) witnesses(ctx context.Context, q peer.Question) (replies []pee
 	return replies
 }
 
-// prove notes a finding that rests on other members. clean is the number of snapshots that predate the fault.
-func (m *Monitor) prove(verdict rule.Verdict, text string, clean uint64) {
+// prove notes a finding that rests on other members. from is as for noteDamage.
+func (m *Monitor) prove(verdict rule.Verdict, text string, from uint64) {
 	if verdict == rule.Failed {
-		m.noteDamage(text, clean)
+		m.noteDamage(text, from)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
