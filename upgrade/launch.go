@@ -63,7 +63,7 @@ func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, may func(dec
 			return nil, unsure
 		}
 		unseen := o.probeUnhealthy(ctx, &v, peer.IsNotReady)
-		if len(unseen) > 0 {
+		if back && len(unseen) > 0 {
 			o.progress.CountStalled(ctx, &v, unseen)
 		}
 		if v.Run.Status == tracking.Staged && !back { // what was decided for the upload holds for the run

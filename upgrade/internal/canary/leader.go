@@ -10,13 +10,15 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/canary/rule"
 )
 
 const (
 	leaderInterval = 5 * time.Second
 
-	// justLed is for how long a change of leader is given as the reason for a short baseline.
-	justLed = time.Minute
+	// justLed is for how long a change of leader is given as the reason for a short baseline. It outlasts the
+	// trial of the next leader.
+	justLed = rule.MaxTrial + time.Minute
 )
 
 // primary reports whether clients may get another service from this member than from the others, such as writes that

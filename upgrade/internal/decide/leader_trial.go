@@ -44,6 +44,13 @@ func (v View) leaderTrialFor(member string) uint64 {
 	return v.Run.Takeover
 }
 
+// leaderTrialAhead reports whether the run is expected to include a leader's trial that has not ended.
+func (v View) leaderTrialAhead() bool {
+	leader := v.leader()
+	return slices.ContainsFunc(v.Run.Turns, v.AwaitsLeader) ||
+		Judges(v.Run) && !v.Fleet && !v.Unvoted() && v.Supports(leader, FeatureWatch) && !v.Finished(leader)
+}
+
 // carryLeaderTrial keeps a trial valid in r, which is the takeover by a leader that knows such trials.
 func (v View) carryLeaderTrial(r *tracking.Run) {
 	for i, t := range r.Turns {

@@ -75,6 +75,9 @@ func (v View) TimeLeft(waves *api.Waves) time.Duration {
 	} else {
 		left = turn * time.Duration(len(v.due()))
 	}
+	if v.leaderTrialAhead() { // it takes longer under traffic, as that of a canary does
+		left += v.Run.Rules.MinHealthy
+	}
 	for _, t := range v.Run.Turns {
 		if t.State != tracking.Accepted && t.State != tracking.TurnFailed {
 			spent = max(spent, min(turn, v.Now.Sub(t.Began)))

@@ -92,7 +92,8 @@ func (m *Monitor) poll(ctx context.Context, t *trial, p *poller) (next time.Dura
 		why = t.finding.Text
 	}
 	changed := m.publish()
-	if !running && time.Since(t.ended) >= afterRun && !(leads && t.result.Verdict == tracking.VerdictDegraded) {
+	alarmed := leads && t.result.Verdict == tracking.VerdictDegraded && !t.overruled
+	if !running && time.Since(t.ended) >= afterRun && !alarmed {
 		m.trial, changed = nil, true
 	}
 	m.mu.Unlock()

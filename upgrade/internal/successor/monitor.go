@@ -54,6 +54,8 @@ type Monitor struct {
 	coordinator string // as the run has it
 	trial       *trial // nil unless this member is an upgraded voter
 
+	// What the old leader has sent. It may arrive before the trial begins.
+	received     journal.LeaderBaseline
 	transferFrom string // the leader that has announced a transfer
 	transferAt   time.Time
 
@@ -84,6 +86,7 @@ func (m *Monitor) begin(run, chain string) {
 	} else {
 		m.note(func(j *journal.Journal) { j.Bake.Leader = journal.Leadership{Run: run} })
 	}
+	m.adopt()
 	select {
 	case m.wakeup <- struct{}{}:
 	default:
@@ -131,6 +134,7 @@ func (m *Monitor) Observe(v *decide.View) {
 		m.trial = nil
 		return
 	}
+	t.overruled = r.Analyzed().Held && r.Wish == tracking.Go
 	m.publish()
 	v.Local.Leading = t.result
 	if weight(t.result) > weight(v.Local.Analysis) {
@@ -218,17 +222,26 @@ func (m *Monitor) Question(v decide.View, transfer bool) (q peer.Question) {
 func (m *Monitor) Answer(q peer.Question) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	t := m.trial
-	if t == nil || !t.ended.IsZero() {
-		return
-	}
-	if b, stored := q.Traffic, m.c.Started.Ledger.Now().OldLeader; b != nil && b.Run == t.run && t.led == 0 &&
-		(stored.Run != b.Run || b.Baseline != nil && !bytes.Equal(b.Baseline, stored.Baseline)) {
-		t.setBaseline(*b)
-		m.note(func(j *journal.Journal) { j.OldLeader = *b })
+	if q.Traffic != nil {
+		m.received = *q.Traffic
 	}
 	if q.Transfer != "" {
 		m.transferFrom, m.transferAt = q.Transfer, time.Now()
+	}
+	if t := m.trial; t != nil && t.ended.IsZero() {
+		m.adopt()
+	}
+}
+
+// adopt brings trial and journal up to date with what the old leader has sent. m.mu is held.
+func (m *Monitor) adopt() {
+	t, b, stored := m.trial, m.received, m.c.Started.Ledger.Now().OldLeader
+	news := stored.Run != b.Run || b.Baseline != nil && !bytes.Equal(b.Baseline, stored.Baseline)
+	if b.Run == t.run && news && t.led == 0 {
+		t.setBaseline(b)
+		m.note(func(j *journal.Journal) { j.OldLeader = b })
+	}
+	if time.Since(m.transferAt) < askTimeout { // the poll decides from then on
 		m.setMayLead(true)
 	}
 }

@@ -24,6 +24,7 @@ type trial struct {
 	run, chain    string
 	length, limit time.Duration
 	ended         time.Time // when the run was found to be over; zero before
+	overruled     bool      // an operator has resumed the run in spite of the alarm
 
 	judge  *rule.Judge // nil if the old leader had no traffic, or has sent none
 	routes []string
