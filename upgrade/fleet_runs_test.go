@@ -29,8 +29,8 @@ func TestUpgradeCluster(t *testing.T) {
 		if got := f.Versions(); got != "m1 1.1.0, m2 1.1.0, m3 1.1.0" {
 			t.Error(got)
 		}
-		if took := time.Since(begin); took > 35*time.Second {
-			t.Errorf("took %v: three times MinHealthy and a second away, and nothing else takes time", took)
+		if took := time.Since(begin); took > 45*time.Second {
+			t.Errorf("took %v: four trials and three restarts, and nothing else takes time", took)
 		}
 	})
 }

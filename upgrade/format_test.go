@@ -116,6 +116,7 @@ func TestFormatJournalFile(t *testing.T) {
 	const program = "program"
 	line, _, _ := strings.Cut(formatFile(t, "journal.json"), "\n")
 	line = strings.ReplaceAll(line, `"new":"New"`, `"new":"`+string(archive.DigestOf([]byte(program)))+`"`)
+	line = strings.Replace(line, `"unreadable":"Unreadable",`, "", 1) // NoWayBack would clear it
 	for _, phase := range []string{"", "claimed", "replacing", "running", "returning"} {
 		t.Run(phase, func(t *testing.T) {
 			dir := t.TempDir()

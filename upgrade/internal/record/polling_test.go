@@ -24,7 +24,7 @@ func TestClusterOfMany(t *testing.T) {
 				}
 				ids[0] = "m1" // whose record the fleet reads
 				f := NewCluster(t, ids...)
-				limit := time.Duration(len(ids)) * 11150 * time.Millisecond
+				limit := time.Duration(len(ids))*11150*time.Millisecond + 11*time.Second // with the leader's trial
 				if dies {
 					f.Once(InState("m06", tracking.Claimed), func() { f.At(f.Leader()).Kill(ErrKilled) })
 					limit += time.Second
