@@ -1,0 +1,290 @@
+package successor_test
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
+)
+
+var errBroken = errors.New("broken")
+
+// play upgrades three members with that behaviour.
+func play(t *testing.T, name string, app App, story func(*testing.T, *Replicated)) {
+	playWith(t, name, app, upgrade.StartOptions{}, story)
+}
+
+func playWith(t *testing.T, name string, app App, opt upgrade.StartOptions, story func(*testing.T, *Replicated)) {
+	t.Run(name, func(t *testing.T) {
+		t.Parallel()
+		synctest.Test(t, func(t *testing.T) {
+			c := NewReplicated(t, app, "m1", "m2", "m3")
+			c.Start("m1", opt)
+			story(t, c)
+		})
+	})
+}
+
+// Clients talk only to the leader.
+func succeeds(r *Replica) (bool, error) { return r.Leads, nil }
+
+func failsIfNew(r *Replica) (bool, error) {
+	if r.New {
+		return r.Leads, errBroken
+	}
+	return r.Leads, nil
+}
+
+func minHealthy(d time.Duration) func(*upgrade.Config) {
+	return func(c *upgrade.Config) { c.MinHealthy = d }
+}
+
+func transferred(c *Replicated) time.Time { return c.AwaitLine("m1", "leader.hands-over").At }
+
+func TestGoodRelease(t *testing.T) {
+	for name, tc := range map[string]struct {
+		app     App
+		length  time.Duration
+		verdict string
+	}{
+		"under traffic":   {App{Request: succeeds}, time.Minute, tracking.VerdictPassed},
+		"without traffic": {App{}, 10 * time.Second, tracking.VerdictNotJudged},
+		"with MinHealthy": {App{Request: succeeds, Edit: minHealthy(5 * time.Second)}, 5 * time.Second, tracking.VerdictPassed},
+	} {
+		play(t, name, tc.app, func(t *testing.T, c *Replicated) {
+			began := transferred(c)
+			c.After(time.Second)
+			if w := c.Status().Waiting; w == nil || w.Reason != reasons.LeaderOnTrial {
+				t.Errorf("waiting: %+v", w)
+			}
+			if took := c.AwaitLine("m2", "leader.accepted").At.Sub(began); (took - tc.length).Abs() > time.Second {
+				t.Errorf("the trial took %v, want %v", took, tc.length)
+			}
+			e := c.WantEnd("", "", AllNew)
+			if c.Leaders() != "m1 m2" || e.Analysis.Verdict != tc.verdict {
+				t.Errorf("leaders: %s; evidence: %+v", c.Leaders(), e.Analysis)
+			}
+			if j := c.At("m2").Journal(); j.Bake.Run != "" || j.OldLeader.Baseline != nil {
+				t.Errorf("left in the journal: %+v, %+v", j.Bake, j.OldLeader)
+			}
+		})
+	}
+	for name, mishap := range map[string]func(*Replicated){
+		"one crash":                func(c *Replicated) { c.At("m2").Kill(ErrKilled) },
+		"a lost election":          func(c *Replicated) { c.Sim.Lead("m3") },
+		"the old leader returns":   func(c *Replicated) { c.Sim.Lead("m1") },
+		"the old leader crashes":   func(c *Replicated) { c.At("m1").Kill(ErrKilled) },
+		"a follower crashes twice": func(c *Replicated) { c.At("m3").Kill(ErrKilled); c.After(5 * time.Second); c.At("m3").Kill(ErrKilled) },
+	} {
+		play(t, name, App{Request: succeeds}, func(t *testing.T, c *Replicated) {
+			transferred(c)
+			c.After(5 * time.Second)
+			mishap(c)
+			c.After(30 * time.Second)
+			c.Want(ButM1)
+			if e := c.WantEnd("", "", AllNew); e.Analysis.Verdict != tracking.VerdictPassed {
+				t.Errorf("evidence: %+v", e.Analysis)
+			}
+		})
+	}
+}
+
+func TestBadLeaderIsRolledBack(t *testing.T) {
+	asLeader := func(f func(*Replica)) func(*Replica) {
+		return func(r *Replica) {
+			if r.New && r.Leads {
+				f(r)
+			}
+		}
+	}
+	const noSuccess, hangs = "has not served any request successfully", "has not applied the log"
+	for name, tc := range map[string]struct {
+		app  App
+		text string
+	}{
+		"fails every write":   {App{Request: failsIfNew}, noSuccess},
+		"a short MinHealthy":  {App{Request: failsIfNew, Edit: minHealthy(100 * time.Millisecond)}, noSuccess},
+		"with a bake time":    {App{Request: failsIfNew, Edit: func(c *upgrade.Config) { c.BakeTime = time.Hour }}, noSuccess},
+		"crashes":             {App{Tick: asLeader(func(r *Replica) { r.Crash = true })}, "crashed 2 times"},
+		"stops applying":      {App{Tick: asLeader(func(r *Replica) { r.Stalled = true })}, hangs},
+		"cannot even give up": {App{Tick: asLeader(func(r *Replica) { r.Stalled, r.Wedged = true, true })}, hangs},
+	} {
+		play(t, name, tc.app, func(t *testing.T, c *Replicated) {
+			began := transferred(c)
+			e := c.WantEnd(reasons.LeaderFailed, tc.text, AllOld)
+			if took := e.Ended.Sub(began); took > 30*time.Second {
+				t.Errorf("the run failed after %v", took)
+			}
+			if r := c.Run(); r.Kind != tracking.KindRollback || r.Status != tracking.Finished || c.Machines["m1"].Boots != 1 {
+				t.Errorf("%s; the old leader has started %d times", r.FinalState, c.Machines["m1"].Boots)
+			}
+		})
+	}
+}
+
+// A Readable hook that hangs may be a part of the fault, and does not end the trial.
+func TestHangingReadableKeepsTheOldLeader(t *testing.T) {
+	app := App{Request: failsIfNew, Edit: func(c *upgrade.Config) {
+		c.Readable = func(ctx context.Context, _ string) error {
+			<-ctx.Done()
+			return ctx.Err()
+		}
+	}}
+	play(t, "", app, func(t *testing.T, c *Replicated) {
+		if c.WantEnd(reasons.LeaderFailed, "", ButM1); c.Leader() != "m1" {
+			t.Errorf("the leader is %s", c.Leader())
+		}
+	})
+}
+
+func TestStepsDownWithoutTheRecord(t *testing.T) {
+	var down atomic.Bool
+	app := App{Request: failsIfNew, Edit: func(c *upgrade.Config) { c.Tracking = blocking{c.Tracking, &down} }}
+	play(t, "", app, func(t *testing.T, c *Replicated) {
+		transferred(c)
+		down.Store(true)
+		c.After(20 * time.Second)
+		if got := c.Leaders(); got != "m1 m2 m1" {
+			t.Errorf("leaders: %s", got)
+		}
+		down.Store(false)
+		if e := c.WantEnd(reasons.LeaderFailed, "", AllOld); !e.Analysis.Leader || e.Analysis.After.Failed == 0 {
+			t.Errorf("evidence: %+v", e.Analysis)
+		}
+		if got := c.Leaders(); got != "m1 m2 m1" {
+			t.Errorf("the release has led again: %s", got)
+		}
+	})
+}
+
+// blocking is a record whose reads wait while it is down.
+type blocking struct {
+	tracking.Store
+	down *atomic.Bool
+}
+
+func (b blocking) Load(ctx context.Context, key string) ([]byte, tracking.Revision, error) {
+	for b.down.Load() && ctx.Err() == nil {
+		time.Sleep(time.Second)
+	}
+	return b.Store.Load(ctx, key)
+}
+
+// The old leader loses an election before its turn, so no transfer announces the new one.
+func TestElectedLeaderIsOnTrialToo(t *testing.T) {
+	play(t, "", App{Request: failsIfNew}, func(t *testing.T, c *Replicated) {
+		c.AwaitLine("m3", "member.rejoining")
+		c.Sim.Lead("m2")
+		c.WantEnd(reasons.LeaderFailed, "m2 failed as the leader", AllOld)
+		if c.Machines["m1"].Boots != 1 {
+			t.Error("the last old voter was restarted")
+		}
+	})
+}
+
+func TestDegradedLeaderHoldsTheRun(t *testing.T) {
+	n := 0
+	oneInTen := func(r *Replica) (bool, error) {
+		if r.Leads {
+			n++
+		}
+		if r.New && n%10 == 0 {
+			return r.Leads, errBroken
+		}
+		return r.Leads, nil
+	}
+	play(t, "", App{Request: oneInTen}, func(t *testing.T, c *Replicated) {
+		c.After(70 * time.Minute) // longer than a turn may take
+		c.Want(ButM1)
+		if a := c.Status().Analysis; !a.Held || !strings.Contains(a.Alarm, "as the leader") || c.Leaders() != "m1 m2" {
+			t.Fatalf("analysis: %+v; leaders: %s", a, c.Leaders())
+		}
+		c.Must(c.At("m1").Resume(t.Context(), upgrade.PauseOptions{}))
+		c.WantEnd("", "", AllNew)
+	})
+}
+
+// Where the old binary is no way out, the old leader upgrades at once, and a failure only raises the alarm.
+func TestNoTrialWithoutRollback(t *testing.T) {
+	for name, app := range map[string]App{
+		"NoWayBack": {Edit: func(c *upgrade.Config) {
+			if c.Started.UpgradedFrom != "" {
+				_ = c.Started.NoWayBack(context.Background())
+			}
+		}},
+		"Readable": {Edit: func(c *upgrade.Config) {
+			c.Readable = func(context.Context, string) error { return errBroken }
+		}},
+		"the old leader rejects the new entries": {Apply: func(r *Replica, index uint64) (uint64, error) {
+			if !r.New && !r.Leads && r.Member == "m1" && time.Since(r.Born) > time.Minute {
+				return 0, errBroken
+			}
+			return index, nil
+		}},
+	} {
+		app.Request = failsIfNew
+		play(t, name, app, func(t *testing.T, c *Replicated) {
+			began := transferred(c)
+			if took := c.AwaitLine("m1", "member.restarting").At.Sub(began); took > 3*time.Second {
+				t.Errorf("the old leader waited for %v", took)
+			}
+			c.TranscriptHas("member.warning", "has no trial as the leader")
+			c.WantEnd("", "", AllNew)
+			c.After(time.Minute)
+			s := c.Status()
+			if !strings.Contains(s.Analysis.Alarm, "as the leader") || c.Leaders() != "m1 m2" {
+				t.Errorf("alarm: %q; leaders: %s", s.Analysis.Alarm, c.Leaders())
+			}
+			if wrong := c.Wrong("m1"); wrong != nil || s.Members[0].Damaged != "" {
+				t.Errorf("the old leader has taken a snapshot of a wrong state: %q", s.Members[0].Damaged)
+			}
+		})
+	}
+}
+
+func TestUrgentFixSkipsTheTrial(t *testing.T) {
+	app := App{Request: failsIfNew, Apply: func(r *Replica, index uint64) (uint64, error) {
+		if r.New {
+			return 0, errBroken
+		}
+		return index, nil
+	}}
+	playWith(t, "", app, upgrade.StartOptions{Skip: []string{api.CheckCanary}}, func(t *testing.T, c *Replicated) {
+		c.AwaitLine("m2", "member.done")
+		if b := c.At("m2").Journal().Bake; b.Run != "" {
+			t.Errorf("a watch has begun: %+v", b)
+		}
+		if e := c.WantEnd("", "", AllNew); e.Ended.Sub(e.Started) > 35*time.Second {
+			t.Errorf("took %v", e.Ended.Sub(e.Started))
+		}
+	})
+}
+
+func TestPlanSaysWhetherThereIsATrial(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := NewReplicated(t, App{}, "m1", "m2", "m3")
+		Stage(t, c.At("m1"), "1.1.0")
+		says := func(opt upgrade.CheckOptions, text string) {
+			t.Helper()
+			p, err := c.At("m1").Plan(t.Context(), opt)
+			c.Must(err)
+			if !slices.ContainsFunc(p.Cost, func(s string) bool { return strings.Contains(s, text) }) {
+				t.Errorf("%q lacks %q", p.Cost, text)
+			}
+		}
+		says(upgrade.CheckOptions{}, "no trial as the leader, because it has an earlier version") // it is a script
+		says(upgrade.CheckOptions{Skip: []string{api.CheckCanary}}, "because canary analysis is skipped")
+		c.Sim.RefuseTransfers(errors.ErrUnsupported)
+		says(upgrade.CheckOptions{}, "because leadership cannot be transferred")
+	})
+}
