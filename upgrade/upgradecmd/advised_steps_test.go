@@ -33,7 +33,7 @@ const manualStep = "manual"
 
 func adviceScenes(t *testing.T) []adviceScene {
 	return slices.Concat(waitScenes(), failureScenes(), trustScenes(t), noWayBackScenes(), rollbackScenes(),
-		refusalScenes(), dataScenes(), restScenes(), fleetScenes(), feedScenes())
+		refusalScenes(), dataScenes(), restScenes(), fleetScenes(), feedScenes(), leaderScenes())
 }
 
 func TestEveryReasonHasAnAdviceScene(t *testing.T) {

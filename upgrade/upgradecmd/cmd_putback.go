@@ -104,13 +104,13 @@ func (s *session) serverProgram() (string, error) {
 	if path == "" {
 		self, err := os.Executable()
 		if err != nil {
-			return "", usagef("cannot find the path of this binary: %v\nName the server's binary:  %s", err, s.putBackLine("PATH"))
+			return "", usagef("cannot find the path of this binary: %v\nName the server's binary with --program", err)
 		}
 		path = self
 	}
 	path, err := putback.Server(path)
 	if err != nil {
-		return "", usagef("there is no binary to restore: %v", err)
+		return "", usagef("cannot find the server's binary: %v", err)
 	}
 	return path, nil
 }

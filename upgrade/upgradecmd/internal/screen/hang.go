@@ -22,9 +22,14 @@ func startedVersion(s api.Status, m api.StatusMember) string {
 	return VersionOf(m)
 }
 
-// PutBackOn returns the put-back command for the machine of the member id. If its binary has the same name as this
-// one, the command starts with its path. Any other binary may lack the commands, and is passed with --program.
+// PutBackOn returns the put-back command for the machine of the member id.
 func PutBackOn(v term.View, s api.Status, id string, flags ...string) string {
+	return localCommand(v, s, id, "put-back", flags...)
+}
+
+// localCommand returns a command for the machine of the member id. If its binary has the same name as this one, the
+// command starts with its path. Any other binary may lack the commands, and is passed with --program.
+func localCommand(v term.View, s api.Status, id, name string, flags ...string) string {
 	file := ""
 	if id == s.ObservedBy || situation.Single(s) {
 		file = s.ProgramPath
@@ -34,14 +39,14 @@ func PutBackOn(v term.View, s api.Status, id string, flags ...string) string {
 			file = m.ProgramPath
 		}
 	}
-	line := v.Hint(append([]string{"put-back"}, flags...)...)
+	line := v.Hint(append([]string{name}, flags...)...)
 	switch program, rest, _ := strings.Cut(line, " "); {
 	case file == "":
 		return line
 	case path.Base(file) == path.Base(program):
 		return shellquote.Join(term.Clean(file)) + " " + rest
 	}
-	return v.Hint(append(PutBackWords(file), flags...)...)
+	return v.Hint(slices.Concat([]string{name}, PutBackWords(file)[1:], flags)...)
 }
 
 // SilentLines explain how to roll back a server that has not responded for a long time, and may hang on a new

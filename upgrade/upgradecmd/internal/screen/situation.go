@@ -66,7 +66,7 @@ func stepText(v term.View, s api.Status, st situation.Step) (command, text strin
 	case st.Member == "":
 		return v.Hint(slices.Clone(st.Command)...), text
 	}
-	return PutBackOn(v, s, st.Member, st.Command[1:]...), "on " + term.Clean(st.Member) + ": " + text
+	return localCommand(v, s, st.Member, st.Command[0], st.Command[1:]...), "on " + term.Clean(st.Member) + ": " + text
 }
 
 // StepLines list the next steps, with each purpose as a shell comment.
@@ -151,7 +151,7 @@ func stepsPlain(v term.View, s api.Status, steps []situation.Step) (lines []stri
 func rescueSteps(s api.Status, sit situation.Situation) (steps []situation.Step) {
 	late := slices.ContainsFunc(sit.Findings, func(f situation.Finding) bool { return f.Topic == situation.Overdue })
 	for _, st := range sit.Next {
-		if st.Member != "" || late && situation.Migration(s) != "" && st.Command != nil {
+		if slices.Contains(st.Command, "put-back") || late && situation.Migration(s) != "" && st.Command != nil {
 			steps = append(steps, st)
 		}
 	}
