@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
-	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/sched"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -68,7 +67,7 @@ func (h *Handler) peerQuestion(c *call) (reply, error) {
 		PeerQuestion(ctx context.Context, question json.RawMessage) (json.RawMessage, error)
 	})
 	if !ok {
-		return reply{}, &api.Refusal{Kind: api.NotFound, Reason: reasons.Unsupported,
+		return reply{}, &api.Refusal{Kind: api.NotFound, Reason: ReasonNoSuchPath,
 			Message: "this server answers no questions about its replica",
 			Remedy:  "Give the Upgrader of its httpapi.Config the method PeerQuestion."}
 	}
