@@ -63,6 +63,9 @@
 //	nextupgrade                   whether a new binary could be upgraded again
 //	canary                        canary analysis on this member: baseline, verdict, prolonging a trial
 //	canary/rule                   the thresholds of that analysis, and their simulation
+//	successor                     the trial of this member as the first leader with the new binary
+//	integrity                     judging this member's replica: errors of Apply, checksums, snapshots, damage
+//	progress                      confirming that members still apply the log
 //	binaries                      which old binaries are kept; binaries installed manually; calling the Replacer
 //	health                        calling the Ready hook
 //	events                        calling the hooks Ended and Notify, with retries
@@ -94,6 +97,7 @@
 //
 //	reasons                       every reason for a wait, a failure or a refusal
 //	traffic                       counting requests by route; health checks; resource usage
+//	replica                       what a state machine does with the log, as the raft backends observe it
 //	durable                       atomic writes and fsync
 //	cutoff                        time limits on the application's hooks and logger
 //	linger                        the hooks between a hand-over and the engine

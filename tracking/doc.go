@@ -15,6 +15,7 @@
 //	plan         fixed at the start: who takes part, under which rules
 //	history      how the last runs have ended
 //	feed         the policy for automatic upgrades, and who downloads a release
+//	checksum     a random value, written to mark a position in the replicated log
 //	member/<id>  what that member says of itself, written by it alone
 //
 // Every step of a turn is a Swap of run, whoever makes it. Nothing in a member's report

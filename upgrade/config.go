@@ -159,9 +159,12 @@ type Config struct {
 
 	// Readable reports whether the program of the given version, which ran before, can
 	// read the data of the server as they are now. A rollback asks this on each member
-	// before it changes any, and is refused with the error that Readable returns. In a bake
-	// time it is also asked every half minute. If it is nil, every version can read them,
-	// unless NoWayBack was called. It has ten seconds; a timeout refuses the rollback.
+	// before it changes any, and is refused with the error that Readable returns. If it is nil,
+	// every version can read them, unless NoWayBack was called. It has ten seconds; a timeout
+	// refuses the rollback.
+	//
+	// An error also forbids automatic rollback. For that, a new binary calls it every two seconds
+	// until the upgrade ends, and every half minute in the rest of a bake time.
 	Readable func(ctx context.Context, version string) error
 
 	// Committed is called after Orchestrator.Commit: no member runs the previous program
@@ -256,6 +259,7 @@ type Config struct {
 	//
 	// With "canary-analysis", this server is neither measured nor judged: see docs/canary.md. Otherwise that
 	// analysis may prolong a trial beyond MinHealthy, unless MinHealthy is set and a person has started the run.
+	// In a cluster, it also turns off the watch, the leader's trial and the judging of replicas.
 	SkipChecks []string
 
 	Logger Logger // hclog's default, named upgrade, if nil

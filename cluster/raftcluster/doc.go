@@ -35,6 +35,9 @@
 //   - Do clients read old values right after a restart? Not if you let them in only after
 //     Member.Sync, as httpserver does. Open your port before that, and accept after it:
 //     while a whole cluster starts, another member may need an answer from this one.
+//   - What if a release applies the log wrongly? An error from Apply counts against it, and
+//     so does another checksum if your state machine is a [Checksummer]. Snapshots are
+//     postponed during a trial, so that a rollback heals the state: see docs/cluster-trials.md.
 //   - Do I need Applied and Call? Not with Join. They are for [New], below.
 //
 // # By hand

@@ -62,7 +62,8 @@ var table = []row{
 	// The same contracts over raft. Nothing but these and their example knows raft.
 	{Package: "cluster/raftcluster", Ours: []string{"cluster", "tracking", "internal/wait", "internal/replica"},
 		Others: []string{raft}},
-	{Package: "cluster/raftcluster/raftnode", Ours: []string{"cluster", "cluster/raftcluster", "internal/certfile", "internal/replica"},
+	{Package: "cluster/raftcluster/raftnode",
+		Ours:   []string{"cluster", "cluster/raftcluster", "internal/certfile", "internal/replica"},
 		Others: []string{raft, raftBolt, bbolt, hclog}},
 	{Package: "cluster/raftcluster/raftnode/democerts", Ours: []string{"cluster/raftcluster/raftnode"}, Others: []string{raft}},
 

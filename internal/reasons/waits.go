@@ -4,7 +4,7 @@ package reasons
 const (
 	// The new binary is healthy, and is accepted after `MinHealthy`, or when canary analysis has enough evidence.
 	Soaking = "Soaking"
-	// The last voter keeps its binary until the new version has passed its [trial as the leader](canary.md#the-leaders-trial).
+	// The last voter keeps its binary during the [trial of the new leader](cluster-trials.md#the-leaders-trial).
 	LeaderOnTrial = "LeaderOnTrial"
 	// A member answers, but has stopped applying the log or cannot confirm that it does. [failure, wait]
 	NoProgress = "NoProgress" // If the release is the cause, roll back.

@@ -14,6 +14,12 @@
 //     members look out for those.
 //   - There is one rollback for a run, which the record and the history show. It has the options of that run, and no others.
 //
+// # The watch
+//
+// A member of a cluster or fleet without a bake time has one of no length (journal.Bake.IsWatch), which ends with the
+// run. Only its crashes count, and they roll back only that member. readable.go follows the Readable hook from the start
+// of a trial.
+//
 // # What only raises the alarm
 //
 // A binary that is not ready for more than half of a sliding window, but is ready in between.

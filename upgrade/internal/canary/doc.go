@@ -10,5 +10,7 @@
 //   - The previous binary, if it is restored, reports the result of the new one. It also judges itself by its own
 //     baseline. If it fails too, the release was not at fault, and is excused.
 //
+// Package integrity adds its findings about the replica, and package successor judges a leader by the same rule.
+//
 // A rollback, a member that catches up, and a run that skips the check canary-analysis get no baseline, and are not judged.
 package canary

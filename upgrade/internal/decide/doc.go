@@ -72,7 +72,8 @@
 //  2. It writes its successor into its turn: a healthy voter, if possible one that is done.
 //  3. It asks the backend to transfer leadership, and does not trust the answer. It waits until it sees that it no
 //     longer leads, and that another member has taken over in the record.
-//  4. It asks for its restart. Right before Stop it checks once more that it does not lead.
+//  4. It waits until its successor has passed the leader's trial (Turn.LeaderTrial), if there is one.
+//  5. It asks for its restart. Right before Stop it checks once more that it does not lead.
 //
 // A failed transfer is tried again with the next member, with growing pauses. A member that becomes leader in the
 // middle of its turn does the same. If the backend cannot transfer leadership (errors.ErrUnsupported), or nobody else
@@ -196,6 +197,9 @@
 //	limits.go       who may be out of service together
 //	failures.go     the budget of failures
 //	analysis.go     canary analysis: the alarm, the hold, deferred turns
+//	watch.go        members that lose their binary after their acceptance
+//	leader_trial.go the trial of the first new leader, and the rollback after its failure
+//	progress.go     which members have to confirm their progress; stalled and damaged members
 //	size.go         the limit on members; bounded lists and lines
 //	busy.go         members that put off their turns
 //	waiting.go      where a wait is written

@@ -43,7 +43,8 @@ func (v View) LostBinary() *tracking.LastWord {
 	case w.State == tracking.TurnFailed, w.Program == v.Local.Program:
 		return nil
 	case v.Local.PutBack != "":
-		w.Reason, w.Text = reasons.PutBack, fmt.Sprintf("rolled back to %s: %s %s", v.Local.Version, w.Version, v.Local.PutBack)
+		w.Reason = reasons.PutBack
+		w.Text = fmt.Sprintf("rolled back to %s: %s %s", v.Local.Version, w.Version, v.Local.PutBack)
 	case v.Local.ByHand:
 		w.Reason, w.Text = reasons.WrongDigest, v.installedByHand()
 	default: // a new machine under the same name, which gets a turn

@@ -1,5 +1,5 @@
 // Package integrity judges what this member's replica does with the log, and keeps a bad release from doing lasting
-// damage to it. It works where the membership offers a replica.Observer. docs/canary.md has the rules for users.
+// damage to it. It works where the membership offers a replica.Observer. docs/cluster-trials.md has the rules.
 //
 // # Evidence
 //

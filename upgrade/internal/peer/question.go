@@ -67,7 +67,8 @@ func (p Client) question(ctx context.Context, m cluster.Member, q Question) (r R
 	if err != nil {
 		return r, err
 	}
-	resp, err := p.ask(ctx, http.MethodPost, m, "question", bytes.NewReader(body), http.Header{"Content-Type": {"application/json"}})
+	header := http.Header{"Content-Type": {"application/json"}}
+	resp, err := p.ask(ctx, http.MethodPost, m, "question", bytes.NewReader(body), header)
 	if no := (*api.Refusal)(nil); errors.As(err, &no) && no.Kind == api.NotFound {
 		report, err := p.report(ctx, m)
 		return Reply{Boot: report.Boot, Version: report.Version, Unknown: true}, err

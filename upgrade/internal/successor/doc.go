@@ -1,5 +1,5 @@
 // Package successor is the trial of a new binary as the leader of a cluster that is no fleet. Package decide keeps the
-// last old voter on its binary meanwhile, and docs/canary.md has the rules for users.
+// last old voter on its binary meanwhile, and docs/cluster-trials.md has the rules for users.
 //
 //   - The old leader sends its traffic to the upgraded voters with each question about their progress. They keep it in
 //     their journals, since any of them may win an election, and the old leader may be gone by then.

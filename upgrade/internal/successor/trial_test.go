@@ -80,11 +80,15 @@ func TestGoodRelease(t *testing.T) {
 		})
 	}
 	for name, mishap := range map[string]func(*Replicated){
-		"one crash":                func(c *Replicated) { c.At("m2").Kill(ErrKilled) },
-		"a lost election":          func(c *Replicated) { c.Sim.Lead("m3") },
-		"the old leader returns":   func(c *Replicated) { c.Sim.Lead("m1") },
-		"the old leader crashes":   func(c *Replicated) { c.At("m1").Kill(ErrKilled) },
-		"a follower crashes twice": func(c *Replicated) { c.At("m3").Kill(ErrKilled); c.After(5 * time.Second); c.At("m3").Kill(ErrKilled) },
+		"one crash":              func(c *Replicated) { c.At("m2").Kill(ErrKilled) },
+		"a lost election":        func(c *Replicated) { c.Sim.Lead("m3") },
+		"the old leader returns": func(c *Replicated) { c.Sim.Lead("m1") },
+		"the old leader crashes": func(c *Replicated) { c.At("m1").Kill(ErrKilled) },
+		"a follower crashes twice": func(c *Replicated) {
+			c.At("m3").Kill(ErrKilled)
+			c.After(5 * time.Second)
+			c.At("m3").Kill(ErrKilled)
+		},
 	} {
 		play(t, name, App{Request: succeeds}, func(t *testing.T, c *Replicated) {
 			transferred(c)

@@ -24,7 +24,8 @@ func (t *Trial) newBake(ctx context.Context, v decide.View) journal.Bake {
 	if r.Kind == tracking.KindRollback || r.Rules.BakeTime <= 0 && !t.watches(v) {
 		return journal.Bake{}
 	}
-	b := journal.Bake{Run: r.Chain(), Program: archive.Digest(v.Local.Program), Time: r.Rules.BakeTime, Left: r.Rules.BakeTime}
+	b := journal.Bake{Run: r.Chain(), Program: archive.Digest(v.Local.Program)}
+	b.Time, b.Left = r.Rules.BakeTime, r.Rules.BakeTime
 	return t.beginBake(ctx, b, health.Waives(r))
 }
 
@@ -88,7 +89,7 @@ func (c *Checker) NoWayBack(ctx context.Context) (why string, known bool) {
 	case target.Shut:
 		why = target.OldVersion + " cannot read the data any more"
 	case len(revoked) > 0:
-		why = fmt.Sprintf("%s was signed by %s, which is not trusted any more", target.OldVersion, strings.Join(revoked, " and "))
+		why = target.OldVersion + " was signed by " + strings.Join(revoked, " and ") + ", which is not trusted any more"
 	case c.Data.Copies() && c.Data.previousIsEarlier():
 		why = target.OldVersion + " has an earlier version of the library, and might overwrite the data with the copy"
 	default:

@@ -44,7 +44,8 @@ func (t *Trial) WatchBake(ctx context.Context) {
 		if err != nil {
 			t.watchFailed = time.Now()
 			time.AfterFunc(time.Minute, t.Record.Wake)
-			t.Log.Warn("cannot start the watchdog for the accepted binary, nothing restarts this server if it crashes", "error", err)
+			t.Log.Warn("cannot start the watchdog for the accepted binary, nothing restarts this server if it crashes",
+				"error", err)
 			return
 		}
 		s.Life.Over()
