@@ -23,11 +23,26 @@ func Continues(r tracking.Run, chain string) bool {
 	return r.Chain() == chain && (working || r.GoesBack()) || r.RollbackOf == chain && working
 }
 
+// AcceptedTurn returns the turn of the local member if that is accepted, unless the member has been rolled back or had
+// its binary replaced since. It returns nil otherwise.
+func (v View) AcceptedTurn() *tracking.Turn {
+	t := v.Run.Turn(v.Self)
+	replaced := v.Local.PutBack != "" || v.Local.ByHand
+	if t == nil || t.State != tracking.Accepted || replaced && t.Digest != v.Local.Program {
+		return nil
+	}
+	return t
+}
+
 // LostBinary returns the last word of the local member if that was done with the run, and has been rolled back or had
 // its binary replaced since. It returns nil otherwise, and once the member has reported that.
 func (v View) LostBinary() *tracking.LastWord {
 	r, last, c := v.Run, v.LastWord(v.Self), v.checked(v.Self)
-	if r.Status != tracking.Working || r.Kind == tracking.KindRollback || r.Turn(v.Self) != nil || v.failure(v.Self) != nil {
+	if r.Status != tracking.Working || r.Kind == tracking.KindRollback || v.failure(v.Self) != nil {
+		return nil
+	}
+	// The coordinator may end an accepted turn at any moment once that has its last word.
+	if t := r.Turn(v.Self); t != nil && (t.State != tracking.Accepted || last == nil) {
 		return nil
 	}
 	var w tracking.LastWord

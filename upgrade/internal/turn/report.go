@@ -16,7 +16,7 @@ import (
 func (t *Turn) Report(ctx context.Context, v decide.View) error {
 	return t.Record.EditReport(ctx, func(r *tracking.Report) error {
 		own := v.Run.Turn(t.Self)
-		if own != nil && own.State == tracking.Accepted {
+		if v.AcceptedTurn() != nil {
 			if err := t.c.Trial.advance(ctx, *own, v); err != nil {
 				return err
 			}
