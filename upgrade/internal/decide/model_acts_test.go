@@ -50,6 +50,7 @@ func (m *model) report(w *world, i int, d pend) {
 	p := &w.m[i]
 	r := m.reports.all[p.report]
 	r.boot, r.prog, r.rejoin = 0, p.prog, rejoinState{}
+	r.released, r.standing = m.earlier && p.prog == oldProgram, d.standing
 	if p.holds {
 		r.holds = d.id + 1
 	}
@@ -67,7 +68,10 @@ func (m *model) report(w *world, i int, d pend) {
 		r.rejoin = rejoinState{d.id + 1, d.rejoin, 0, d.ill}
 	}
 	if d.last > 0 {
-		r.last = [2]int{d.id + 1, d.last}
+		r.last, r.ended, r.lost = [2]int{d.id + 1, d.last}, p.prog, ""
+	}
+	if d.lost != "" {
+		r.last[0], r.ended, r.lost = d.id+1, newProgram, d.lost
 	}
 	p.report = m.reports.id(r)
 }
@@ -140,7 +144,7 @@ func (m *model) handOver(w world, i int, d pend, e event, emit func(event, *worl
 	if int(w.leader) != i {
 		return
 	}
-	if to := memberIndex(d.to); w.healthy(to) && w.in(to) {
+	if to := memberIndex(d.to); w.healthy(to) && w.in(to) && w.m[to].stall == applies {
 		moved := w
 		moved.leader = int8(to)
 		e.to = "moves"

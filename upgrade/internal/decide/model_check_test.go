@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -73,10 +74,14 @@ func (m *model) judge(before uint32, w *world) string {
 		if p := old.Turn(t.Member); p != nil {
 			from = p.State
 		}
+		late := m.replaced(w, memberIndex(t.Member)) || t.Reason == reasons.LeaderFailed
+		if from == "" && t.State == tracking.TurnFailed && late {
+			continue // a failure after acceptance
+		}
 		if bad := m.duringTrial(w); from == "" && bad != "" && m.counts(bad) {
 			return bad
 		}
-		if i := memberIndex(t.Member); t.State == tracking.Accepted && !m.byHand(w, i) && w.m[i].prog != m.target(w) {
+		if i := memberIndex(t.Member); t.State == tracking.Accepted && !m.replaced(w, i) && w.m[i].prog != m.target(w) {
 			return "7: accepted, and does not run the target"
 		}
 		if from != t.State && !strings.Contains(arrows[from], string(t.State)) {
@@ -89,7 +94,7 @@ func (m *model) judge(before uint32, w *world) string {
 	if r.Status == tracking.Finished && old.Status != r.Status {
 		for i := range m.n {
 			named := w.frozen>>i&1 > 0 || slices.Contains(r.Joined, memberName(i)) // else it came since
-			if named && w.in(i) && !m.byHand(w, i) && (w.m[i].prog != m.target(w) || w.m[i].file != m.target(w)) {
+			if named && w.in(i) && !m.replaced(w, i) && (w.m[i].prog != m.target(w) || w.m[i].file != m.target(w)) {
 				return fmt.Sprintf("8: finished, and %s does not run the target", memberName(i))
 			}
 		}
@@ -126,7 +131,7 @@ func (m *model) tells(w *world, i int) bool {
 	for k := range m.n {
 		r := &m.reports.all[m.known(w, i, k)]
 		heard := r.holds == run || r.checked == run || r.last[0] == run
-		if k != i && w.in(k) && !m.byHand(w, k) && heard && !r.trial && r.prog != w.m[k].prog {
+		if k != i && w.in(k) && !m.replaced(w, k) && heard && !r.trial && r.prog != w.m[k].prog {
 			return false
 		}
 	}
@@ -151,7 +156,7 @@ func (m *model) breaks(w *world) string {
 	if down > m.plan.Rules.MaxUnavailable {
 		return fmt.Sprintf("1: %d members are down by our own hand", down)
 	}
-	return ""
+	return m.lastOldVoter(w)
 }
 
 // kind says what liveness asks of w.
@@ -176,11 +181,12 @@ func (m *model) kind(w *world) (k liveKind) {
 				k.mustFinish = false // a time is up, and only has to be written down
 			}
 		}
-		if p.trouble || p.ill || m.byHand(w, i) {
+		if p.trouble || p.ill || m.replaced(w, i) || p.stall != applies && r.Kind != tracking.KindRollback {
 			k.mustFinish = false
 		}
 		k.untidy = k.untidy || p.at == isUp && (p.untidy() || p.trial)
 	}
+	m.roleKind(w, &k)
 	return k
 }
 

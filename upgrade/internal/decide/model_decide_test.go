@@ -37,6 +37,8 @@ type memoKey struct {
 	trial    bool
 	checked  bool // on trial, for the run on record
 	reports  [modelMax]uint32
+	stalls   [modelMax]uint8
+	watches  [modelMax]watchState
 }
 
 // nextKey is what the run that an action leads to depends on.
@@ -71,6 +73,8 @@ type decision struct {
 	cancels bool  // says that the run is cancelled
 	fails   bool  // says that it has failed, or is cancelled
 	named   uint8 // members that are on trial then, by its final line
+	accepts int   // member that is accepted, plus one
+	ends    bool  // says that the run has finished
 	idle    bool  // writes the run as it is
 }
 
@@ -84,12 +88,18 @@ func (m *model) decide(w *world, i int, c choice) decision {
 		trial:    p.trial, checked: p.trial && int(p.checked) == runNumber(m.runs.all[w.run].ID)+1,
 	}
 	for j := range m.n {
-		k.reports[j] = m.known(w, i, j)
+		k.reports[j], k.stalls[j], k.watches[j] = m.known(w, i, j), w.m[j].stall, w.m[j].watch
 	}
 	d, ok := m.memo[k]
 	if !ok {
 		v := m.view(w, i, c)
-		d = m.interpret(w, i, v, m.wraps(v))
+		s := m.confirmed(w, v)
+		if s.Do == ActSwap && v.Changes(s.Run) && m.runs.id(canonRun(s.Run)) == w.run {
+			// It writes a wait that the model does not keep. That must not hide the step after it.
+			v.Run.Waiting = s.Run.Waiting
+			s = m.confirmed(w, v)
+		}
+		d = m.interpret(w, i, v, s)
 		m.memo[k] = d
 	}
 	return d
@@ -103,6 +113,9 @@ func (m *model) interpret(w *world, i int, v View, s Step) (d decision) {
 	case ActNothing:
 		return d
 	case ActSwap:
+		if s.Run.GoesBack() && !v.Run.GoesBack() && s.Run.ID == v.Run.ID { // the model knows a rollback by its name
+			s.Run.Back.Run = runName(max(runNumber(s.Run.ID)+1, firstBack))
+		}
 		pd.run = m.runs.id(canonRun(s.Run))
 		if pd.run == w.run {
 			d.idle = !v.Changes(s.Run)
@@ -110,6 +123,7 @@ func (m *model) interpret(w *world, i int, v View, s Step) (d decision) {
 		}
 		pd.own = t != nil && (m.runs.all[pd.run].Turn(v.Self) == nil || m.runs.all[pd.run].Turn(v.Self).State != t.State) && s.Run.Status == v.Run.Status
 		d.cancels = s.Run.Status == tracking.Failed && s.Run.Reason == "Cancelled"
+		d.ends = s.Run.Status == tracking.Finished && v.Run.Status == tracking.Working
 		if d.fails = s.Run.Status == tracking.Failed && v.Run.Status == tracking.Working; d.fails {
 			d.named = m.namedOnTrial(s.Run.FinalState)
 		}
@@ -119,7 +133,10 @@ func (m *model) interpret(w *world, i int, v View, s Step) (d decision) {
 				d.permits = memberIndex(next.Member) + 1
 				pd.own = m.variant == "two keys"
 			}
-			if old == nil {
+			if next.State == tracking.Accepted && old != nil && old.State != next.State {
+				d.accepts = memberIndex(next.Member) + 1
+			}
+			if old == nil && next.State != tracking.TurnFailed {
 				d.grants = memberIndex(next.Member) + 1
 			}
 		}
@@ -128,8 +145,13 @@ func (m *model) interpret(w *world, i int, v View, s Step) (d decision) {
 		pd.withholds = v.Local.OnTrial && v.Withholds(v.Run.ID) && m.variant != "checks on trial"
 		if s.Do == ActFreeze {
 			pd.members = (1<<m.n - 1) &^ w.out
+		} else {
+			pd.standing = w.m[i].standing()
+			if lost := v.LostBinary(); lost != nil {
+				pd.lost = lost.Reason
+			}
 		}
-		if t != nil && t.State == tracking.Accepted {
+		if v.AcceptedTurn() != nil {
 			pd.last = t.Attempt
 		}
 		if v.Local.Rejoin != nil {

@@ -49,7 +49,7 @@ func (m *model) leaves(w *world, i int, e event, emit func(event, *world)) {
 func (m *model) ends(w *world, i int, at uint8) {
 	p := &w.m[i]
 	*p = peer{at: at, prog: p.prog, file: p.file, phase: p.phase, back: p.back, hand: p.hand, trouble: p.trouble, report: p.report,
-		trial: p.trial, was: p.was, returned: p.returned}
+		trial: p.trial, was: p.was, returned: p.returned, watch: p.watch}
 	for k := range w.ops {
 		if int(w.ops[k].who) == i {
 			w.ops[k] = operator{who: -1}
@@ -94,7 +94,7 @@ func (m *model) replace(w world, i int, emit func(event, *world)) {
 func (m *model) crash(w world, i int, emit func(event, *world)) {
 	if w.budget.crash > 0 {
 		w.budget.crash--
-		m.ends(&w, i, isDead)
+		m.crashes(&w, i)
 		emit(event{kind: "crashes", who: i, by: byOthers}, &w)
 	}
 }
@@ -168,12 +168,13 @@ func (m *model) environment(w world, emit func(event, *world)) {
 		if !w.in(i) {
 			continue
 		}
+		m.misbehaves(w, i, emit)
 		next := w
 		next.leader = int8(i)
 		switch {
-		case m.fixed || int(w.leader) == i:
+		case m.fixed || int(w.leader) == i || w.m[i].stall != applies:
 		case w.leader < 0 && !m.lost(&w):
-			emit(event{kind: "is elected", who: i}, &next)
+			emit(event{kind: "is elected", who: i, by: m.electionOf(&w, i)}, &next)
 		case w.leader >= 0 && w.budget.move > 0:
 			next.budget.move--
 			emit(event{kind: "takes leadership", who: i, by: byOthers}, &next)

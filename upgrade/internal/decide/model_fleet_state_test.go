@@ -94,7 +94,6 @@ const (
 type fleetReport struct {
 	reportState
 	written, unready bool
-	released         bool // the program that has written it
 	serial           bool // the program that has checked, or its target, is a released one
 }
 

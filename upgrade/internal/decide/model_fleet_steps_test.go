@@ -216,7 +216,7 @@ func (m *fleetModel) writeReport(w *fleetWorld, i int, says *reportNews) {
 	}
 	if says != nil {
 		if r.rejoin = says.rejoin; says.last > 0 {
-			r.last, p.trial, p.was = [2]int{id, says.last}, false, 0
+			r.last, r.ended, p.trial, p.was = [2]int{id, says.last}, targetOf(id-1), false, 0
 		}
 		if says.withholds && r.checked == id {
 			r.checked = 0

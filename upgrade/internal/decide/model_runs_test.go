@@ -96,7 +96,8 @@ func (c modelConfig) String() string {
 	for _, more := range []struct {
 		name string
 		n    uint8
-	}{{"back", b.back}, {"fail", b.fail}, {"pause", b.pause}, {"join", b.join}, {"part", b.part}, {"hand", b.hand}, {"now", b.now}} {
+	}{{"back", b.back}, {"fail", b.fail}, {"pause", b.pause}, {"join", b.join}, {"part", b.part},
+		{"hand", b.hand}, {"now", b.now}, {"stall", b.stall}, {"put-back", b.putBack}} {
 		if more.n > 0 {
 			s += fmt.Sprintf(" %s=%d", more.name, more.n)
 		}
@@ -118,6 +119,15 @@ func (c modelConfig) String() string {
 	}
 	if c.outage {
 		s += ", outage allowed"
+	}
+	if c.release != "" {
+		s += ", " + string(c.release)
+	}
+	if c.late {
+		s += ", from the last turn"
+	}
+	if c.patient {
+		s += ", no timeouts"
 	}
 	if c.variant != "" {
 		s += ", " + c.variant
@@ -145,9 +155,10 @@ func (c modelConfig) run(t *testing.T, size int) {
 	t.Run(c.String(), func(t *testing.T) {
 		t.Parallel()
 		began := time.Now()
-		v := explore(newModel(c), 200_000_000, true)
+		// After a timeout the run has ended, and nothing protects the cluster from a release that cannot lead.
+		v := explore(newModel(c), 200_000_000, c.patient || !c.release.cannotLead())
 		t.Logf("model: %v: %d states, %d steps, %v", c, v.states, v.edges, time.Since(began).Round(time.Millisecond))
-		if v.broken != "" || v.stuck+v.unfinished+v.unquiet > 0 || v.full {
+		if v.broken != "" || len(v.ways) > 0 || v.full {
 			t.Error(v)
 		}
 	})

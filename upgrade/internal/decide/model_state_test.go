@@ -28,7 +28,7 @@ type world struct {
 const modelMax = 5 // members
 
 // budgets are how often the environment may still do something.
-type budgets struct{ crash, move, cancel, retry, fail, pause, join, part, back, hand, now uint8 }
+type budgets struct{ crash, move, cancel, retry, fail, pause, join, part, back, hand, now, stall, putBack uint8 }
 
 // An operator is one Retry or Rollback: it looked at the run, and is about to begin another.
 type operator struct {
@@ -60,6 +60,9 @@ type peer struct {
 	report   uint32
 	read     uint32 // reports of others that this process has read, in model.reads; 0: none
 	pend     uint32 // in model.pends: decided, not carried out
+
+	stall uint8 // applies, stalledUnnoticed, stalledNoticed
+	watch watchState
 }
 
 const (
@@ -103,6 +106,9 @@ type pend struct {
 	ill    bool   // ActReport: that evidence is of trouble
 
 	withholds bool // ActReport, ActCheck: a member on trial does not say that it has checked itself
+
+	standing standingState // ActReport, ActCheck
+	lost     string        // ActReport, ActCheck: the reason of View.LostBinary
 }
 
 // A table interns values.
@@ -150,6 +156,9 @@ func canonTime(t time.Time) time.Time {
 	return modelNow
 }
 
+// modelTakeover is Run.Takeover in every view: it only matters whether Turn.LeaderTrial equals it.
+const modelTakeover = 1
+
 // canonRun drops what decides nothing: transcript, texts, counters, times.
 // Of Waiting only gate B and the wait for a trial matter; the rest keeps the same wait from
 // being written twice.
@@ -161,6 +170,7 @@ func canonRun(r tracking.Run) tracking.Run {
 	} else {
 		r.Waiting = nil
 	}
+	takeover := max(r.Takeover, modelTakeover)
 	r.Rev, r.Takeover, r.Lines, r.Log, r.Overrides, r.By, r.From = 0, 0, 0, nil, nil, "", ""
 	r.FinalState, r.LastMember, r.LastAddr, r.LastState, r.CancelledBy = "", "", "", "", ""
 	r.Phase, r.FailedMember = "", ""
@@ -172,6 +182,11 @@ func canonRun(r tracking.Run) tracking.Run {
 	r.Turns = nil
 	for _, t := range turns {
 		t.Since, t.Began, t.Text, t.Addr, t.From, t.Handovers, t.Budget = modelNow, modelNow, "", "", "", 0, time.Hour
+		if t.LeaderTrial == takeover {
+			t.LeaderTrial = modelTakeover
+		} else {
+			t.LeaderTrial = 0
+		}
 		r.Turns = append(r.Turns, t)
 	}
 	if r.Status == tracking.Finished || r.Status == tracking.None {
@@ -249,6 +264,11 @@ type reportState struct {
 	trial   bool
 	rejoin  rejoinState
 	last    [2]int // number of the run plus one, attempt
+	ended   uint8  // the program that the last word names
+	lost    string // the reason, if the last word is that the binary was lost
+
+	released bool // the process has no features
+	standing standingState
 }
 
 // A rejoinState is evidence; id is the number of the run, plus one.
@@ -264,6 +284,9 @@ func (s reportState) report(i int) tracking.Report {
 	name := memberName(i)
 	r := tracking.Report{Member: name, Addr: "http://" + name, Boot: bootName(i, s.boot), Program: modelDigest[s.prog], Version: modelDigest[s.prog]}
 	r.Keeps = []string{"stray", "old"} // whatever it went through
+	if r.Standing = s.standing.of(r.Boot); !s.released {
+		r.Features, r.FeaturesOf = Features(), r.Boot
+	}
 	if s.trial {
 		r.OnTrial = r.Boot
 	}
@@ -277,7 +300,13 @@ func (s reportState) report(i int) tracking.Report {
 		r.Rejoin = evidence(runName(s.rejoin.id-1), s.rejoin.attempt, bootName(i, s.rejoin.boot), s.prog, s.rejoin.ill)
 	}
 	if s.last[0] > 0 {
-		r.Last = &tracking.LastWord{Run: runName(s.last[0] - 1), Attempt: s.last[1], State: tracking.Done, Version: "new", Program: modelDigest[targetOf(s.last[0]-1)]}
+		r.Last = &tracking.LastWord{
+			Run: runName(s.last[0] - 1), Attempt: s.last[1], State: tracking.Done,
+			Version: "new", Program: modelDigest[s.ended],
+		}
+	}
+	if s.lost != "" {
+		r.Last.State, r.Last.Reason = tracking.TurnFailed, s.lost
 	}
 	return r
 }
@@ -291,7 +320,7 @@ func evidence(run string, attempt int, boot string, prog uint8, ill bool) *track
 }
 
 // worldSize is how many bytes a world of n members is encoded in.
-func worldSize(n int) int { return 11 + 12*n }
+func worldSize(n int) int { return 12 + 14*n }
 
 func bit(b bool, n uint8) uint8 {
 	if b {
@@ -310,9 +339,11 @@ func (w *world) encode(b []byte, n int) {
 		b[6+k] = uint8(o.who+1)<<4 | o.id
 	}
 	b[8], b[9], b[10] = w.orders, w.frozen|w.m[strayMember].prog>>1<<7, w.out|w.budget.now<<6|w.budget.hand<<7
+	b[11] = w.budget.stall<<2 | w.budget.putBack
 	for i := range n {
-		p, c := &w.m[i], b[11+12*i:]
-		c[11] = p.was | bit(p.trial, 2) | bit(p.returned, 3)
+		p, c := &w.m[i], b[12+14*i:]
+		c[11] = p.was | bit(p.trial, 2) | bit(p.returned, 3) | p.stall<<4
+		c[12], c[13] = p.watch.encode()
 		c[0] = p.at | p.prog&1<<2 | p.file<<3 | p.phase<<5 | bit(p.ill, 7)
 		c[1] = bit(p.drained, 0) | bit(p.tidied, 1) | bit(p.holds, 2) | bit(p.fixed, 3) | bit(p.trouble, 4) | p.nonce<<5 | bit(p.late, 7)
 		c[2] = p.checked | p.hand<<4 | bit(p.back, 7)
@@ -326,13 +357,17 @@ func (w *world) decode(b []byte, n int) {
 	*w = world{}
 	w.run = uint32(b[0]) | uint32(b[1])<<8 | uint32(b[2])<<16
 	w.plan, w.leader = b[3]>>4, int8(b[3]&7)-1
-	w.budget = budgets{b[4] >> 6, b[4] >> 4 & 3, b[4] >> 2 & 3, b[4] & 3, b[5] >> 6, b[5] >> 4 & 3, b[5] >> 2 & 3, b[5] & 3, b[3] >> 3 & 1, b[10] >> 7, b[10] >> 6 & 1}
+	w.budget = budgets{
+		b[4] >> 6, b[4] >> 4 & 3, b[4] >> 2 & 3, b[4] & 3, b[5] >> 6, b[5] >> 4 & 3, b[5] >> 2 & 3, b[5] & 3,
+		b[3] >> 3 & 1, b[10] >> 7, b[10] >> 6 & 1, b[11] >> 2, b[11] & 3,
+	}
 	for k := range w.ops {
 		w.ops[k] = operator{int8(b[6+k]>>4) - 1, b[6+k] & 15}
 	}
 	w.orders, w.frozen, w.out = b[8], b[9]&127, b[10]&63
 	for i := range n {
-		p, c := &w.m[i], b[11+12*i:]
+		p, c := &w.m[i], b[12+14*i:]
+		p.stall, p.watch = c[11]>>4, decodeWatch(c[12], c[13])
 		p.was, p.trial, p.returned = c[11]&3, c[11]&4 > 0, c[11]&8 > 0
 		p.at, p.prog, p.file, p.phase = c[0]&3, c[0]>>2&1, c[0]>>3&3, c[0]>>5&3
 		p.ill = c[0]&128 > 0

@@ -5,7 +5,15 @@ import "github.com/leaderlast/leaderlast/tracking"
 // successors calls emit for everything that may happen next in w.
 func (m *model) successors(w world, emit func(event, *world)) {
 	m.environment(w, emit)
-	readable := w.leader >= 0 // the record can be read and written
+	badLeader := w.leader >= 0 && m.cannotLead(&w, int(w.leader))
+	readable := w.leader >= 0 && !(badLeader && m.release == hangsAsLeader) // the record can be read and written
+	step := emit
+	if badLeader { // the record may work under it, but nobody can rely on that
+		step = func(e event, next *world) {
+			e.by = byOthers
+			emit(e, next)
+		}
+	}
 	for i := range m.n {
 		switch p := w.m[i]; {
 		case p.at == isUp && p.pend == 0 && readable:
@@ -18,10 +26,10 @@ func (m *model) successors(w world, emit func(event, *world)) {
 					emit(event{kind: "reads all reports", who: i}, &next)
 				}
 			}
-			m.load(w, i, emit)
+			m.load(w, i, step)
 			w.m[i].read = p.read
 		case p.at == isUp && p.pend != 0:
-			m.act(w, i, m.pends.all[p.pend], readable, emit)
+			m.act(w, i, m.pends.all[p.pend], readable, step)
 		case p.at == isLeaving:
 			m.replace(w, i, emit)
 		case p.at == isGone || p.at == isDead:
@@ -64,11 +72,11 @@ func (m *model) load(w world, i int, emit func(event, *world)) {
 			// Time passes for all, as far as they notice.
 			later.m[k].late = later.m[k].nonce > 0 && !m.frozen
 		}
-		if d := m.decide(&later, i, budgetOver); d.pend != plain.pend {
+		if d := m.decide(&later, i, budgetOver); d.pend != plain.pend && !m.patient {
 			m.loaded(later, i, d, byTimeout, emit)
 		}
 		for _, t := range turns {
-			if t.State == tracking.Rejoining {
+			if t.State == tracking.Rejoining || t.LeaderTrial != 0 {
 				try(heldWell, byProtocol)
 			}
 			if !w.healthy(memberIndex(t.Member)) {
@@ -103,6 +111,9 @@ func (m *model) loaded(w world, i int, d decision, by class, emit func(event, *w
 	case d.grants > 0 && d.grants-1 == int(w.leader) && !m.othersThere(&w, d.grants-1):
 		e.bad = "6: the leader is granted its turn before all others are done"
 	}
+	if !m.counts(e.bad) {
+		e.bad = m.judgeRoles(&w, i, d)
+	}
 	if d.grants > 0 && m.variant == "signal first" {
 		w.orders |= 1 << (d.grants - 1)
 	}
@@ -123,7 +134,7 @@ func (m *model) spare(w *world, i int) bool {
 
 func (m *model) othersThere(w *world, i int) bool {
 	for k := range m.n {
-		if k != i && w.in(k) && !m.byHand(w, k) && w.m[k].prog != m.target(w) {
+		if k != i && w.in(k) && !m.replaced(w, k) && w.m[k].prog != m.target(w) {
 			return false
 		}
 	}

@@ -66,20 +66,25 @@ func TestModelVariants(t *testing.T) {
 		// start refuses.
 		{"two voters", modelConfig{members: 2}, "L2"},
 	} {
-		t.Run(c.name+" breaks "+c.want, func(t *testing.T) {
-			t.Parallel()
-			c.variant, c.only = c.name, c.want
-			v := explore(newModel(c.modelConfig), 2_000_000, true)
-			t.Logf("model: %v: %v", c.modelConfig, v)
-			got, _, _ := strings.Cut(v.broken, ":")
-			if c.want == "L2" && v.broken == "" && v.unfinished > 0 {
-				got = "L2"
-			}
-			if got != c.want {
-				t.Errorf("broken: %q, want %q", got, c.want)
-			}
-		})
+		c.breaks(t, c.name, c.want)
 	}
+}
+
+// breaks expects the search to find that the variant breaks the invariant or the liveness property want.
+func (c modelConfig) breaks(t *testing.T, variant, want string) {
+	t.Run(variant+" breaks "+want, func(t *testing.T) {
+		t.Parallel()
+		c.variant, c.only = variant, want
+		v := explore(newModel(c), 2_000_000, true)
+		t.Logf("model: %v: %v", c, v)
+		got, _, _ := strings.Cut(v.broken, ":")
+		if _, found := v.ways[want]; found {
+			got = want
+		}
+		if got != want {
+			t.Errorf("broken: %q, want %q", got, want)
+		}
+	})
 }
 
 // broken is decide with something wrong in it, by the name of the variant.
@@ -148,7 +153,7 @@ func (m *model) broken(v View) Step {
 			return v.member()
 		}
 	}
-	return Next(v)
+	return m.brokenInRoles(v)
 }
 
 // acknowledged takes a member for done once it was permitted to restart.

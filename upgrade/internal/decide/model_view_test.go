@@ -12,13 +12,16 @@ import (
 type modelConfig struct {
 	members int
 	budget  budgets
-	fixed   bool   // leadership is always m0's, and cannot be handed over
-	outage  bool   // allowed by the operator
-	frozen  bool   // members may be, past the lease of their question, and not notice
-	cached  bool   // the reports of others may be older than the run
-	stray   bool   // a member runs a release that came to no other one
-	earlier bool   // the old program does not know that a rollback can follow a cancellation
-	checked bool   // begin when all members have looked at their machines
+	fixed   bool // leadership is always m0's, and cannot be handed over
+	outage  bool // allowed by the operator
+	frozen  bool // members may be, past the lease of their question, and not notice
+	cached  bool // the reports of others may be older than the run
+	stray   bool // a member runs a release that came to no other one
+	earlier bool // the old program does not know that a rollback can follow a cancellation
+	checked bool // begin when all members have looked at their machines
+	release release
+	late    bool   // begin when all members but the leader are done
+	patient bool   // no member timeout expires
 	variant string // what is broken in it; "" for the shipped machine
 	only    string // the only invariant that is looked at; "" for all
 }
@@ -68,12 +71,17 @@ func (m *model) start() world {
 		ID: "R0", Kind: "upgrade", Status: tracking.Working, Leader: "m0", Boot: bootName(0, 0), Archive: tracking.Archive{Sums: "sums", Version: modelDigest[newProgram]}, Ran: []string{modelDigest[oldProgram]},
 		Started: modelNow, Rules: m.plan.Rules,
 	}))
-	report := reportState{holds: 1}
+	report := reportState{holds: 1, released: m.earlier}
 	if m.checked {
 		report.checked = 1
 	}
 	for i := range m.n {
 		w.m[i] = peer{tidied: true, holds: true, report: m.reports.id(report), checked: bit(m.checked || i == 0, 0)}
+	}
+	for i := 1; m.late && i < m.n; i++ {
+		done := reportState{prog: newProgram, holds: 1, checked: 1, last: [2]int{1, 1}, ended: newProgram}
+		p := &w.m[i]
+		p.prog, p.file, p.phase, p.checked, p.report = newProgram, newProgram, atRunning, 0, m.reports.id(done)
 	}
 	if m.stray {
 		p := &w.m[strayMember]
@@ -165,6 +173,7 @@ func (m *model) readAll(w *world, i int) uint32 {
 func (m *model) view(w *world, i int, c choice) View {
 	p, r := &w.m[i], m.runs.all[w.run]
 	v := View{Now: modelNow, Self: memberName(i), Boot: bootName(i, 0), Run: r, Reports: map[string]tracking.Report{}}
+	v.Run.Takeover = modelTakeover
 	if m.planned(w) {
 		v.Plan = m.plan
 		v.Plan.Run = r.ID
@@ -206,6 +215,7 @@ func (m *model) view(w *world, i int, c choice) View {
 		v.Local.Rejoin = evidence(r.ID, t.Attempt, v.Boot, p.prog, p.ill)
 	}
 	v.Local.OnTrial, v.Local.Trial = p.trial, m.trialView(w, i, c, v)
+	m.observeRoles(w, i, c, &v)
 	v.Local.Stands, v.Local.Waits = map[string]time.Duration{}, map[string]time.Duration{}
 	since := 10 * time.Second // long enough to be missed, and less than a lease
 	switch {

@@ -1,6 +1,7 @@
 package decide
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"testing"
@@ -36,9 +37,10 @@ func (l *loneMember) does(s Step) {
 		if report.Holds = l.Local.Holds; report.Holds != "" {
 			report.HoldsFor = l.Run.ID
 		}
-		if own != nil && own.State == tracking.Accepted {
+		if l.AcceptedTurn() != nil {
 			report.Last = &tracking.LastWord{Run: l.Run.ID, Attempt: own.Attempt, State: tracking.Done}
 		}
+		report.Last = cmp.Or(l.LostBinary(), report.Last)
 	case ActHold:
 		switch {
 		case own != nil:
