@@ -19,7 +19,7 @@ import (
 // put-back in a turn, a record that answers some members only, and members that seem
 // down and are not. Each of these is for the simulation.
 //
-// Numbers of invariants (1 to 19) and of liveness (L1, L2):
+// Numbers of invariants (1 to 24) and of liveness (L1 to L4):
 //
 //	1   members down by our own hand are at most MaxUnavailable
 //	2   a restart is permitted only if a quorum is healthy without the member
@@ -41,8 +41,18 @@ import (
 //	17  a program is confirmed only if it has passed its trial, or a rollback takes it away
 //	18  no turn is granted while a member is on trial
 //	19  the final line of a run that fails names who is on trial
+//	20  no restart is permitted, and no upgrade finishes, once a member has reported its local rollback
+//	21  the last old voter never installs a release that cannot lead
+//	22  in an upgrade no voter is permitted to restart, and none is accepted, on the word of a stalled member
+//	23  leadership is never transferred to a stalled member
+//	24  a release that can lead is not failed as the leader for a single crash
 //	L1  an end can always be reached, by the members alone
-//	L2  without a cancel, and if all are well, "finished" can, and no limit is needed
+//	L2  without a cancel, and if all are well, "finished" can, and no limit is needed; a stalled
+//	    member does not change that for a rollback
+//	L3  a quorum with a working leader can always be reached, by the members alone and without a limit
+//	L4  with a release that cannot lead, so can a finished rollback with all members on the old program
+//
+// model_roles_test.go has the releases that fail in one role, the watch and the leader's trial.
 //
 // The larger searches run with -upgrade.model=large. Fleets have a search of their own: see model_fleet_test.go.
 
@@ -135,6 +145,8 @@ type verdict struct {
 	trace         []string // the shortest way there
 	stuck         int      // L1: worlds from which no end of the run can be reached
 	unfinished    int      // L2: working ones that cannot finish without a timeout
+	leaderless    int      // L3: worlds from which no working leader can be reached
+	notUndone     int      // L4: worlds from which no complete rollback can be reached
 	unquiet       int      // ends at which something is left to undo, and nobody does
 	ways          map[string][]string
 	full          bool // gave up: more states than the limit
@@ -237,14 +249,17 @@ func (r *reached) canReach(goal []bool, last class) []bool {
 // run has cleaned up, and finished its trial.
 func (m *model) liveness(r *reached, v *verdict) {
 	ends, finished := make([]bool, r.len()), make([]bool, r.len())
+	led, undone := make([]bool, r.len()), make([]bool, r.len())
 	kind := make([]liveKind, r.len())
 	var w world
 	for i := range r.len() {
 		w.decode(r.at(i), m.n)
 		kind[i] = m.kind(&w)
 		ends[i], finished[i] = kind[i].ended, kind[i].finished
+		led[i], undone[i] = kind[i].led, kind[i].undone
 	}
 	canEnd, canFinish := r.canReach(ends, byTimeout), r.canReach(finished, byProtocol)
+	canLead, canUndo := r.canReach(led, byProtocol), r.canReach(undone, byProtocol)
 	note := func(name string, i int, count *int) {
 		if *count++; *count == 1 {
 			v.ways[name] = m.way(r, i)
@@ -257,6 +272,12 @@ func (m *model) liveness(r *reached, v *verdict) {
 		if k.mustFinish && !canFinish[i] {
 			note("L2", i, &v.unfinished)
 		}
+		if !canLead[i] {
+			note("L3", i, &v.leaderless)
+		}
+		if k.mustUndo && !canUndo[i] {
+			note("L4", i, &v.notUndone)
+		}
 		alone := true
 		for _, e := range r.edges[r.first[i]:r.first[i+1]] {
 			alone = alone && class(e>>edgeBits) == byOthers
@@ -268,7 +289,7 @@ func (m *model) liveness(r *reached, v *verdict) {
 }
 
 // liveKind is what a world is, as far as liveness goes.
-type liveKind struct{ ended, finished, mustFinish, paused, untidy bool }
+type liveKind struct{ ended, finished, mustFinish, paused, untidy, led, undone, mustUndo bool }
 
 func (v verdict) String() string {
 	s := fmt.Sprintf("%d states, %d steps", v.states, v.edges)
@@ -278,8 +299,9 @@ func (v verdict) String() string {
 	if v.broken != "" {
 		s += "\nbroken: " + v.broken + "\n  " + strings.Join(v.trace, "\n  ")
 	}
-	if v.stuck+v.unfinished+v.unquiet > 0 {
+	if v.stuck+v.unfinished+v.unquiet+v.leaderless+v.notUndone > 0 {
 		s += fmt.Sprintf("; stuck %d, cannot finish %d, not cleaned up %d", v.stuck, v.unfinished, v.unquiet)
+		s += fmt.Sprintf(", without a leader %d, not rolled back %d", v.leaderless, v.notUndone)
 		for name, way := range v.ways {
 			s += "\n" + name + ":\n  " + strings.Join(way, "\n  ")
 		}
