@@ -124,8 +124,7 @@ func (m *Monitor) Observe(v *decide.View) {
 		t.length = cmp.Or(t.length, r.Rules.MinHealthy)
 		t.limit = min(rule.MaxTrial, r.Rules.MemberTimeout-r.Rules.MemberTimeout/5)
 		t.length = max(min(t.length, t.limit), r.Rules.MinHealthy)
-	case decide.Continues(r, t.chain):
-		t.stays = true
+	case decide.Continues(r, t.chain): // it may still be elected before its rollback
 	case t.ended.IsZero():
 		t.ended, t.stays, t.failure = time.Now(), true, ""
 		m.note(func(j *journal.Journal) { j.Bake.Leader, j.OldLeader = journal.Leadership{}, journal.LeaderBaseline{} })

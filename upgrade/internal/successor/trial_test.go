@@ -171,6 +171,25 @@ func TestStepsDownWithoutTheRecord(t *testing.T) {
 	})
 }
 
+// The member that is rolled back last has not led so far, and wins an election meanwhile.
+func TestStepsDownInTheRollbackToo(t *testing.T) {
+	var down atomic.Bool
+	app := App{Request: failsIfNew, Edit: func(c *upgrade.Config) { c.Tracking = blocking{c.Tracking, &down} }}
+	play(t, "", app, func(t *testing.T, c *Replicated) {
+		c.Await("m2 is rolled back", func(r tracking.Run) bool {
+			turn := r.Turn("m2")
+			return r.Kind == tracking.KindRollback && turn != nil && turn.State == tracking.Rejoining
+		})
+		down.Store(true)
+		c.Sim.Lead("m3")
+		if c.After(20 * time.Second); c.Leader() == "m3" {
+			t.Errorf("leaders: %s", c.Leaders())
+		}
+		down.Store(false)
+		c.WantEnd(reasons.LeaderFailed, "", AllOld)
+	})
+}
+
 // blocking is a record whose reads wait while it is down.
 type blocking struct {
 	tracking.Store
