@@ -11,7 +11,7 @@ import (
 
 var errRejected = errors.New("rejected")
 
-// applied returns the results of a state machine that has applied the entries from..to, and rejected those that bad has.
+// applied returns the results of a state machine that has applied the entries from..to, and rejected those in bad.
 func applied(from, to uint64, bad func(uint64) bool) Rejections {
 	o := New(nil, true)
 	for i := from; i <= to; i++ {

@@ -32,7 +32,7 @@ func TestRollbackOfDeadlock(t *testing.T) {
 	t.Parallel()
 	const counted = "1 with an HTTP request in flight"
 	for fault, want := range map[string][]string{
-		"full log pipe": {"the rollback cuts 1 request", counted},
+		"full log pipe": {"the restart cuts 1 request", counted},
 		"Release fails": {counted},
 	} {
 		t.Run(fault, func(t *testing.T) {

@@ -17,8 +17,8 @@
 // # The watch
 //
 // A member of a cluster or fleet without a bake time has one of no length (journal.Bake.IsWatch), which ends with the
-// run. Only its crashes count, and they roll back only that member. readable.go follows the Readable hook from the start
-// of a trial.
+// run. Only its crashes count, and they roll back only that member. readable.go follows the Readable hook from the
+// start of a trial.
 //
 // # What only raises the alarm
 //

@@ -17,7 +17,9 @@ func (v View) gateA(member string) *tracking.Waiting {
 	}
 	// A member that has stalled is up, whatever the membership says. It counts as down only for the quorum.
 	mayPass := v.Run.Kind == tracking.KindRollback || v.stalled(member)
-	ill := slices.DeleteFunc(v.ill(member), func(id string) bool { return v.Run.Turn(id) != nil || mayPass && v.stalled(id) })
+	ill := slices.DeleteFunc(v.ill(member), func(id string) bool {
+		return v.Run.Turn(id) != nil || mayPass && v.stalled(id)
+	})
 	who := few(ill)
 	if len(ill) == 0 && !v.Healthy(member) && !v.stalled(member) {
 		ill, who = []string{member}, "it"

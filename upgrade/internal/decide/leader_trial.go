@@ -60,7 +60,7 @@ func (v View) carryLeaderTrial(r *tracking.Run) {
 	}
 }
 
-// judgeLeader is the coordinator's step for a turn that waits for its trial. ok is false if that has no effect on t now.
+// judgeLeader is the coordinator's step for a turn that waits for its trial. ok is false if that does not affect t.
 func (v View) judgeLeader(t tracking.Turn) (s Step, ok bool) {
 	own, alarm := v.Local.Leading, v.Run.Analyzed()
 	switch barred := v.noRollback(); {

@@ -14,7 +14,8 @@ import (
 
 // Judges reports whether r is an upgrade that works, and has not skipped canary analysis.
 func Judges(r tracking.Run) bool {
-	return r.Status == tracking.Working && r.Kind != tracking.KindRollback && !slices.Contains(r.Overrides, api.CheckCanary)
+	return r.Status == tracking.Working && r.Kind != tracking.KindRollback &&
+		!slices.Contains(r.Overrides, api.CheckCanary)
 }
 
 // Continues reports whether r is the upgrade chain that still works, or the rollback that undoes it.

@@ -249,7 +249,8 @@ type replicaStore struct {
 	r *Replica
 }
 
-func (s replicaStore) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
+func (s replicaStore) Swap(ctx context.Context, key string, old tracking.Revision,
+	value []byte) (tracking.Revision, error) {
 	rev, err := s.Store.Swap(ctx, key, old, value)
 	if err == nil && key == "checksum" {
 		s.c.mu.Lock()

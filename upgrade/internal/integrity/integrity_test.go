@@ -74,13 +74,16 @@ func TestWrongReplicaIsRolledBackAndHealed(t *testing.T) {
 		ids  []string
 		text string
 	}{
-		"rejects every entry":    {App{Apply: rejects(ifNew)}, three, byWitness},
-		"rejects one in thirty":  {App{Apply: rejects(func(r *Replica, i uint64) bool { return r.New && i%30 == 0 })}, three, byWitness},
-		"with few entries":       {App{Apply: rejects(ifNew), Entries: 5 * time.Second}, three, byWitness},
-		"in a short trial":       {App{Apply: rejects(ifNew), Edit: quick}, three, byWitness},
-		"without witnesses":      {App{Apply: rejects(ifNew), Entries: 2 * time.Second}, three[:1], "has rejected every log entry"},
-		"stores wrong values":    {App{Apply: miscounts, Scheme: oneScheme}, three, "another state than m1 and m3"},
-		"that, in a short trial": {App{Apply: miscounts, Scheme: oneScheme, Edit: quick}, three, "another state than m1 and m3"},
+		"rejects every entry": {App{Apply: rejects(ifNew)}, three, byWitness},
+		"rejects one in thirty": {App{Apply: rejects(func(r *Replica, i uint64) bool { return r.New && i%30 == 0 })},
+			three, byWitness},
+		"with few entries": {App{Apply: rejects(ifNew), Entries: 5 * time.Second}, three, byWitness},
+		"in a short trial": {App{Apply: rejects(ifNew), Edit: quick}, three, byWitness},
+		"without witnesses": {App{Apply: rejects(ifNew), Entries: 2 * time.Second}, three[:1],
+			"has rejected every log entry"},
+		"stores wrong values": {App{Apply: miscounts, Scheme: oneScheme}, three, "another state than m1 and m3"},
+		"that, in a short trial": {App{Apply: miscounts, Scheme: oneScheme, Edit: quick}, three,
+			"another state than m1 and m3"},
 	} {
 		play(t, name, tc.app, tc.ids, func(t *testing.T, c *Replicated) {
 			c.WantEnd(reasons.PutBack, tc.text, AllOld[:len(c.Versions())])

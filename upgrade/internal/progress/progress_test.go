@@ -133,7 +133,7 @@ func TestAcceptedOnlyOnALateReport(t *testing.T) {
 			t.Errorf("waiting: %+v\n%s", w, c.Machines["m1"].Transcript())
 		}
 	}
-	play(t, "it stops in its fourth second", stopsAfter(4*time.Second, new(atomic.Bool)), func(t *testing.T, c *Replicated) {
+	play(t, "it stops after 4 s", stopsAfter(4*time.Second, new(atomic.Bool)), func(t *testing.T, c *Replicated) {
 		c.Start("m1", upgrade.StartOptions{})
 		wantWait(t, c, "has not reported the end of its trial")
 	})

@@ -84,7 +84,7 @@ var Table = sync.OnceValue(func() map[string]Reason {
 		reasons.OnTrial:           wait(Bounded, "still on trial from an earlier run", ""),
 
 		reasons.MemberUnhealthy:    wait(Manual, "not responding", bringBack),
-		reasons.NoProgress:         wait(Manual, "a member makes no progress", "check the stalled member's log, and restart it"),
+		reasons.NoProgress:         wait(Manual, "a member makes no progress", "check its log, and restart the member"),
 		reasons.QuorumAtRisk:       wait(Manual, "too few members are available", bringBack+", or add one"),
 		reasons.TooManyDown:        wait(Manual, "more members are down than --max-down allows", bringBack),
 		reasons.HandOverRefused:    wait(Manual, "leadership cannot be transferred", "make sure another voter is healthy"),

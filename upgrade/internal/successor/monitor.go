@@ -149,7 +149,8 @@ func weight(a *tracking.Analysis) int {
 	return map[string]int{tracking.VerdictPassed: 1, tracking.VerdictDegraded: 2, tracking.VerdictFailed: 3}[a.Verdict]
 }
 
-// publish replaces the result if the verdict has changed or its figures are due, and reports whether it did. m.mu is held.
+// publish replaces the result if the verdict has changed or its figures are due, and reports whether it did.
+// m.mu is held.
 func (m *Monitor) publish() bool {
 	t := m.trial
 	after := t.after.Summary(canary.PointsAfter, t.finding.Hangs)

@@ -103,7 +103,9 @@ func (t *trial) verdict(after tracking.Traffic) (verdict, text string) {
 	case (doubt || short) && t.ended.IsZero():
 		return tracking.VerdictPending, "is on trial as the leader"
 	case after.Requests > 0:
-		return tracking.VerdictPassed, "was judged as the leader by " + humanize.Count(int(after.Requests), "request", "requests")
+		requests := humanize.Count(int(after.Requests), "request", "requests")
+		return tracking.VerdictPassed, "was judged as the leader by " + requests
 	}
-	return tracking.VerdictNotJudged, "has led for " + t.led.Round(time.Second).String() + ", with too little traffic to be judged"
+	led := t.led.Round(time.Second).String()
+	return tracking.VerdictNotJudged, "has led for " + led + ", with too little traffic to be judged"
 }

@@ -59,7 +59,8 @@ func TestGoodRelease(t *testing.T) {
 	}{
 		"under traffic":   {App{Request: succeeds}, time.Minute, tracking.VerdictPassed},
 		"without traffic": {App{}, 10 * time.Second, tracking.VerdictNotJudged},
-		"with MinHealthy": {App{Request: succeeds, Edit: minHealthy(5 * time.Second)}, 5 * time.Second, tracking.VerdictPassed},
+		"with MinHealthy": {App{Request: succeeds, Edit: minHealthy(5 * time.Second)}, 5 * time.Second,
+			tracking.VerdictPassed},
 	} {
 		play(t, name, tc.app, func(t *testing.T, c *Replicated) {
 			began := transferred(c)
@@ -116,9 +117,10 @@ func TestBadLeaderIsRolledBack(t *testing.T) {
 		app  App
 		text string
 	}{
-		"fails every write":   {App{Request: failsIfNew}, noSuccess},
-		"a short MinHealthy":  {App{Request: failsIfNew, Edit: minHealthy(100 * time.Millisecond)}, noSuccess},
-		"with a bake time":    {App{Request: failsIfNew, Edit: func(c *upgrade.Config) { c.BakeTime = time.Hour }}, noSuccess},
+		"fails every write":  {App{Request: failsIfNew}, noSuccess},
+		"a short MinHealthy": {App{Request: failsIfNew, Edit: minHealthy(100 * time.Millisecond)}, noSuccess},
+		"with a bake time": {App{Request: failsIfNew, Edit: func(c *upgrade.Config) { c.BakeTime = time.Hour }},
+			noSuccess},
 		"crashes":             {App{Tick: asLeader(func(r *Replica) { r.Crash = true })}, "crashed 2 times"},
 		"stops applying":      {App{Tick: asLeader(func(r *Replica) { r.Stalled = true })}, hangs},
 		"cannot even give up": {App{Tick: asLeader(func(r *Replica) { r.Stalled, r.Wedged = true, true })}, hangs},

@@ -20,8 +20,8 @@ const (
 	restartTimeout = 2 * time.Minute // longer than restart.Command waits
 )
 
-// forceDrain is the drain of a rollback, which cannot fail. overdue says what was not drained; "" if all was.
-// undo also undoes a Drain that succeeds after it was abandoned.
+// forceDrain is the drain of a rollback or a stalled member, which cannot fail. overdue says what was not drained; ""
+// if all was. undo also undoes a Drain that succeeds after it was abandoned.
 func (a *App) forceDrain(ctx context.Context, log Logger) (undo func(), overdue string) {
 	ctx, undos := cutoff.Rollback(ctx), make(chan func(), 1)
 	err := cutoff.Call(ctx, a.DrainTimeout, func(ctx context.Context) error {
@@ -33,9 +33,9 @@ func (a *App) forceDrain(ctx context.Context, log Logger) (undo func(), overdue 
 		return err
 	})
 	if n := int(cutoff.Unfinished(ctx).Load()); n > 0 {
-		overdue = "the rollback cuts " + humanize.Count(n, "request", "requests") + " that outlasted the drain"
+		overdue = "the restart cuts " + humanize.Count(n, "request", "requests") + " that outlasted the drain"
 	} else if err != nil {
-		overdue = "the rollback cuts any requests in flight, because Drain failed: " + err.Error()
+		overdue = "the restart cuts any requests in flight, because Drain failed: " + err.Error()
 	}
 	return func() {
 		if err := cutoff.Call(context.Background(), undoTimeout, func(context.Context) error {
@@ -87,8 +87,7 @@ func (t *Turn) announceCut(ctx context.Context, v decide.View) {
 func (a *App) stopCut(began time.Time, limit time.Duration, err error) string {
 	switch late := time.Since(began) >= limit; {
 	case late && limit < a.StopTimeout:
-		return fmt.Sprintf("the stop was cut off after %v: RestartLease limits it in a rollback",
-			limit.Round(time.Second))
+		return fmt.Sprintf("the stop was cut off after %v: RestartLease limits it", limit.Round(time.Second))
 	case late:
 		return fmt.Sprintf("the stop did not finish within StopTimeout (%v); unfinished work was cut", limit)
 	case err != nil:

@@ -15,8 +15,8 @@
 //	Shutdown  shutdown.go    ending this server for an automatic rollback, which package guard makes
 //
 // step.go calls the method for a step, and solo.go makes a whole turn without a record, for a member that catches up.
-// bake.go begins the bake time or the watch. data.go, analysis.go and next_upgrade.go have the moments of a turn at which
-// packages datafiles, canary and nextupgrade are called.
+// bake.go begins the bake time or the watch. data.go, analysis.go and next_upgrade.go have the moments of a turn at
+// which packages datafiles, canary and nextupgrade are called.
 //
 // The Checker keeps one result, for one run. The request that starts the run sets it on that member, and Turn.Check or
 // Turn.Hold on the others. Parts.Started is set by Boot, and its journal and trial have locks of their own.

@@ -47,8 +47,8 @@
 // # In the bake time
 //
 // The accepted binary starts a watchdog of its own, since that of the trial may be of an earlier version. This one has
-// no deadline, and ends when the journal says that the bake time, or the watch of a run, is over. If the server dies, it
-// counts the crash and becomes the server, or the previous binary if that was one crash too many.
+// no deadline, and ends when the journal says that the bake time, or the watch of a run, is over. If the server dies,
+// it counts the crash and becomes the server, or the previous binary if that was one crash too many.
 //
 // The application's own exec closes the link, and leaves the watchdog with the ports. The next start in that process
 // therefore kills it before anything listens, and starts another one from Run.
