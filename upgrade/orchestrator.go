@@ -182,7 +182,7 @@ func New(c Config) (*Orchestrator, error) {
 	o.successor = successor.New(successor.Config{
 		Self: o.self, Started: started, Cluster: c.Cluster, Peers: o.peers, Canary: o.canary, Meter: c.Restart.Traffic,
 		Rejections: o.integrity.Rejections, NoWayBack: o.checker.NoWayBack, KeepsTiming: c.keepsTiming,
-		Wake: o.record.Wake, Log: log,
+		InFleet: member != nil, Wake: o.record.Wake, Log: log,
 	})
 	o.trial = turn.NewTrial(parts, turn.TrialConfig{
 		Limits: c.limits(), Checker: o.checker, Watched: machine.Watched, Confirm: c.Restart.Confirm, Lend: c.Restart.Lend,

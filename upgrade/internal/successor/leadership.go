@@ -27,6 +27,7 @@ const (
 
 // Run follows who leads, and acts on the verdict, until ctx is done.
 func (m *Monitor) Run(ctx context.Context) {
+	m.guardOwnTrial(ctx)
 	var p poller
 	for ctx.Err() == nil {
 		m.mu.Lock()
@@ -87,7 +88,7 @@ func (m *Monitor) poll(ctx context.Context, t *trial, p *poller) (next time.Dura
 	switch {
 	case why != "" || t.stays:
 	case p.hangs:
-		why = "has not applied the log for " + hangTimeout.String()
+		why = whyHangs
 	case t.finding.Verdict == rule.Failed:
 		why = t.finding.Text
 	}
@@ -139,7 +140,10 @@ func (p *poller) sync(ctx context.Context, c cluster.Membership, leads bool) (ap
 	}
 }
 
-var errHangs = errors.New("the leader does not apply the log")
+var (
+	errHangs = errors.New("the leader does not apply the log")
+	whyHangs = "has not applied the log for " + hangTimeout.String()
+)
 
 // setMayLead notes in the journal whether the next crash counts as that of a leader. m.mu is held.
 func (m *Monitor) setMayLead(may bool) {

@@ -39,6 +39,7 @@ type Config struct {
 	Rejections func() *replica.Rejections                     // of this member; may return nil
 	NoWayBack  func(context.Context) (why string, known bool) // turn.Checker.NoWayBack
 
+	InFleet     bool
 	KeepsTiming bool   // the application has set MinHealthy
 	Wake        func() // has the loop observe again
 	Log         record.Logger
@@ -50,6 +51,7 @@ type Monitor struct {
 	wakeup chan struct{}
 
 	mu          sync.Mutex
+	prospect    prospect
 	upgraded    bool   // this member is done with an upgrade that works
 	coordinator string // as the run has it
 	trial       *trial // nil unless this member is an upgraded voter
@@ -113,6 +115,9 @@ func (m *Monitor) Observe(v *decide.View) {
 	defer m.mu.Unlock()
 	m.upgraded = decide.Judges(r) && !v.Fleet && !v.Alone() && v.Finished(v.Self) && !v.Local.OnTrial
 	m.coordinator = r.Leader
+	if v.Local.OnTrial {
+		m.noteProspect(v)
+	}
 	if m.upgraded && self.Voter && m.c.Started.Baking() && (m.trial == nil || m.trial.run != r.ID) {
 		m.begin(r.ID, r.Chain())
 	}
