@@ -113,6 +113,7 @@ func (o *Orchestrator) PeerQuestion(ctx context.Context, question json.RawMessag
 		}
 	}
 	r := peer.Reply{Boot: o.started.BootID, Version: o.started.Identity.Version, Standing: o.standing()}
+	r.Traffic = o.successor.Baseline(q.Baseline)
 	if err := o.integrity.Answer(ctx, q, &r); err != nil {
 		return nil, &Refusal{Kind: Unavailable, Reason: reasons.PeerFailed, Err: err,
 			Message: "no checksum: " + err.Error(), Remedy: "look at the log of " + o.self}

@@ -23,6 +23,7 @@ type Question struct {
 
 	Traffic  *journal.LeaderBaseline `json:"traffic,omitempty"`  // of the leader, which still has the old binary
 	Transfer string                  `json:"transfer,omitempty"` // this leader is about to transfer leadership
+	Baseline string                  `json:"baseline,omitempty"` // it is to return the Traffic that it has of this run
 
 	Expect   string `json:"expect,omitempty"`   // it is to compute its checksum at this marker
 	Checksum string `json:"checksum,omitempty"` // it is to wait for that checksum
@@ -37,6 +38,8 @@ type Reply struct {
 	Rejections *replica.Rejections `json:"rejections,omitempty"` // nil if its state machine is not observed
 	Checksums  bool                `json:"checksums,omitempty"`  // its state machine offers one
 	Checksum   replica.Checksum    `json:"checksum,omitzero"`
+
+	Traffic *journal.LeaderBaseline `json:"traffic,omitempty"` // see Question.Baseline
 
 	Member  cluster.Member `json:"-"`
 	Unknown bool           `json:"-"` // it does not know the question, so only Boot and Version are set

@@ -11,5 +11,5 @@
 //     journal says in advance whether a crash would be that of a leader.
 //
 // monitor.go connects the trial with the loop and the other members, trial.go has its verdict, and leadership.go follows
-// who leads and gives leadership up. early.go covers a member that is elected in its own turn.
+// who leads and gives leadership up. early.go and baseline.go cover a member that is elected in its own turn.
 package successor

@@ -65,6 +65,9 @@ func (m *Monitor) poll(ctx context.Context, t *trial, p *poller) (next time.Dura
 	}
 	// Without a quorum every leader fails.
 	leads := string(leader.ID) == m.c.Self && len(peer.Voters(members)) >= cluster.Needed(members)
+	if leads {
+		m.fetchBaseline(ctx, t, members)
+	}
 	applies := p.sync(ctx, m.c.Cluster, leads)
 	passed := min(time.Since(p.at), pollAfterRun) // the process may have been frozen
 	p.at = time.Now()

@@ -31,6 +31,8 @@ type trial struct {
 	before tracking.Traffic
 	after  canary.Timeline
 
+	fetched bool // all voters were asked for a baseline
+
 	leads   bool
 	mixed   bool // the next sample began before the leadership
 	led     time.Duration
