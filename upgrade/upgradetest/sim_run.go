@@ -72,7 +72,9 @@ func (w *world) checkSwap(p *process, old, now tracking.Run) {
 		w.checkEnded(p, now)
 	}
 	for _, t := range now.Turns {
-		if before := old.Turn(t.Member); before == nil {
+		if before := old.Turn(t.Member); before == nil && t.State == tracking.TurnFailed {
+			w.checkLateFailure(p, old, now, t)
+		} else if before == nil {
 			w.checkGrant(p, old, now, t)
 		} else if before.State != t.State || before.Attempt != t.Attempt {
 			w.checkTurn(p, old, now, *before, t)
@@ -129,7 +131,8 @@ func (w *world) checkEnded(p *process, now tracking.Run) {
 		}
 		w.checkNoted(p, now)
 		for _, m := range w.inRun(p) {
-			if v := w.machines[m].installed(); v != now.Archive.Version && !tolerated(now, m) {
+			v := w.machines[m].installed()
+			if v != now.Archive.Version && !tolerated(now, m) && !w.unheardOf(now, m) {
 				w.violate("8: %s has %s when the run to %s finishes", m, v, now.Archive.Version)
 			}
 		}
@@ -185,7 +188,8 @@ func (w *world) checkGrant(p *process, old, now tracking.Run, t tracking.Turn) {
 			continue
 		}
 		for _, other := range w.inRun(p) {
-			if v := w.machines[other].installed(); other != t.Member && v != now.Archive.Version && !tolerated(now, other) {
+			v := w.machines[other].installed()
+			if other != t.Member && v != now.Archive.Version && !tolerated(now, other) && !w.unheardOf(now, other) {
 				w.violate("6: %s leads and gets its turn, and %s still has %s", t.Member, other, v)
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -42,7 +43,8 @@ func (w *world) checkTurn(p *process, old, now tracking.Run, was, is tracking.Tu
 		w.checkAccepted(is)
 	}
 	if is.State == tracking.TurnFailed && was.State != tracking.TurnFailed {
-		ok = (own || coordinator && len(old.Turns) > 1) && is.Text != "" && is.Reason != ""
+		mayFail := len(old.Turns) > 1 || is.Reason == reasons.LeaderFailed
+		ok = (own || coordinator && mayFail) && is.Text != "" && is.Reason != ""
 	}
 	if !ok {
 		w.violate("11: %s moves the turn of %s from %q to %q (attempt %d to %d)", p.name, is.Member, was.State, is.State, was.Attempt, is.Attempt)

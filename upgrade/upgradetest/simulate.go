@@ -76,9 +76,12 @@ type Cluster struct {
 //   - the end of a run confirms no program: one that is still on trial stays only
 //     if it was ready for MinHealthy, and no turn is granted until it is confirmed
 //     or put back;
+//   - an accepted member fails a run only if it has lost the new program, or that
+//     has failed as the leader; kills count as crashes, so a good one may do both;
 //   - states follow their arrows and only who may moves them, final ones stay,
 //     the transcript only grows, the plan of a run stays;
-//   - finished means that every member runs the target;
+//   - finished means that every member runs the target, but for one that has rolled
+//     back by itself and could not report that yet;
 //   - a rollback goes to the last version that ran on all members before what runs;
 //     failed says who and why; a cancellation says truly which member runs what;
 //   - who joins or leaves in the middle of a run is named in its transcript before

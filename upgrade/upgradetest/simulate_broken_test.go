@@ -26,7 +26,7 @@ func TestSimulationFindsBugs(t *testing.T) {
 		sim  Sim    // its seed is one that has found it, and is tried first
 		want string // part of the violation
 	}{
-		{"a store that forgets to compare", Sim{Seed: 7, Members: 3, Configure: func(_ string, c *upgrade.Config) {
+		{"a store that forgets to compare", Sim{Seed: 15, Members: 3, Configure: func(_ string, c *upgrade.Config) {
 			c.Tracking = careless{c.Tracking}
 		}}, "has not seen what it overwrites"},
 		{"a membership with two leaders", Sim{Members: 3, Configure: func(_ string, c *upgrade.Config) {
@@ -44,7 +44,7 @@ func TestSimulationFindsBugs(t *testing.T) {
 		{"a Forget that removes nothing", Sim{Seed: 2, Members: 1, Configure: func(_ string, c *upgrade.Config) {
 			c.Replacer = mindful{c.Replacer}
 		}}, "19: the way back was given up"},
-		{"a way back to what runs", Sim{Seed: 7, Members: 3, Calm: true, Configure: func(_ string, c *upgrade.Config) {
+		{"a way back to what runs", Sim{Seed: 9, Members: 3, Calm: true, Configure: func(_ string, c *upgrade.Config) {
 			c.Replacer = still{c.Replacer}
 		}}, "L2"},
 		{"a Drain that restarts by itself", Sim{Members: 3, Configure: func(_ string, c *upgrade.Config) {

@@ -1,0 +1,37 @@
+package upgradetest
+
+import (
+	"slices"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// The invariants of the watch over accepted members. The simulation's kills count as crashes, so a good release may
+// lose a member, or fail as the leader.
+
+// checkLateFailure judges a turn that begins as failed: its member was accepted before.
+func (w *world) checkLateFailure(p *process, old, now tracking.Run, t tracking.Turn) {
+	w.seen["an accepted member fails: "+t.Reason]++
+	switch m := w.machines[t.Member]; {
+	case p.boot != old.Boot:
+		w.violate("10: %s fails the accepted member %s and does not coordinate", p.name, t.Member)
+	case now.Kind == tracking.KindRollback, t.Text == "", now.Lines == old.Lines:
+		w.violate("23: %s fails after its turn in a rollback, or without a line: %q", t.Member, t.Text)
+	case !slices.Contains(m.had, now.Archive.Version):
+		w.violate("23: %s fails after its turn, and never had %s: %s", t.Member, now.Archive.Version, t.Text)
+	case t.Reason != reasons.LeaderFailed && m.installed() == now.Archive.Version:
+		w.violate("23: %s fails after its turn, and still has %s: %s", t.Member, now.Archive.Version, t.Text)
+	}
+}
+
+// unheardOf reports whether member has rolled back by itself during the upgrade r, and the coordinator may not know.
+func (w *world) unheardOf(r tracking.Run, member string) bool {
+	m := w.machines[member]
+	late := m.justWentBack() || m.proc == nil || !w.smooth()
+	if r.Kind == tracking.KindRollback || !m.wentBack.After(r.Started) || !late {
+		return false
+	}
+	w.seen["a run goes on without news of a rollback"]++
+	return true
+}
