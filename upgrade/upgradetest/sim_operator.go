@@ -169,7 +169,7 @@ func (w *world) drive(now time.Time) (done bool) {
 	if w.busy > 0 {
 		return false
 	}
-	what := w.wanted(run)
+	what := w.wish(run)
 	if what == "" {
 		return false
 	}

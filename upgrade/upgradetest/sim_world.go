@@ -42,6 +42,8 @@ type world struct {
 	trace hash.Hash64 // of what was carried out, in order
 
 	onSwap func(p *process, now tracking.Run) // sees each swap of the run; may be nil
+	onStep func()                             // acts before each step; may be nil
+	wish   func(tracking.Run) string          // what the operator does next
 
 	climate
 	driver
@@ -66,7 +68,7 @@ func newWorld(t *testing.T, s Sim) *world {
 	if n == 0 {
 		n = []int{1, 2, 3, 3, 3, 3, 4, 5}[w.rng.IntN(8)]
 	}
-	w.climate = w.newClimate()
+	w.climate, w.wish = w.newClimate(), w.wanted
 	w.record = newRecord()
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -158,6 +160,9 @@ func (w *world) step() (wait time.Duration, done bool) {
 	}
 	if w.breathless++; w.breathless > maxBreath || w.steps > maxSteps {
 		w.violate("L1: %d steps within %v, and %d in all", w.breathless, now.Sub(w.breath), w.steps)
+	}
+	if w.onStep != nil {
+		w.onStep()
 	}
 	if i := w.dueEvent(now); i >= 0 {
 		e := w.events[i]

@@ -60,6 +60,7 @@ func TestSoak(t *testing.T) {
 	first := seed
 	for begin := time.Now(); time.Since(begin) < *soakFlag; seed++ {
 		simulate(t, Sim{Seed: seed}, seen)
+		simulateDefect(t, seed, seen)
 	}
 	t.Logf("%d seeds from %d", seed-first, first)
 	told(t, seen)

@@ -1,0 +1,156 @@
+package upgradetest
+
+import (
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// What must hold for a release with a defect in one role, besides the invariants of Simulate:
+//
+//	R1  Clients are served again without an operator: within defect.outage if nothing else goes wrong, and otherwise
+//	    within recovery of the last fault.
+//	R2  No upgrade finishes with a release that has a defect, within the limits that escapes names. One that fails as
+//	    the leader is followed by a rollback that nobody asks for, and in the end all members run the previous version.
+//	R3  No voter restarts in an upgrade while another one has stopped applying the log.
+//	R4  Once nothing else goes wrong, a good release finishes, and so does a rollback.
+
+const (
+	recovery   = 3 * time.Minute
+	startLimit = 3 // the default of upgrade.Config
+)
+
+type roleChecks struct {
+	servedAt  time.Time // when a request succeeded last
+	swappedAt time.Time // when the run changed last
+
+	crashes     map[*machine]int // by the defect, in this run
+	hadBaseline bool             // a journal has had the traffic of the old leader in this run
+}
+
+// checkServed holds R1.
+func (r *roleSim) checkServed(served bool) {
+	w, limit := r.w, r.outage
+	if r.electAt != "" { // the member's own trial comes first
+		limit += w.plan.Rules.MinHealthy
+	}
+	switch out := time.Since(r.servedAt); {
+	case served:
+		r.servedAt = time.Now()
+	case w.sim.Calm && out > limit, w.calm && min(out, time.Since(w.calmAt)) > recovery:
+		w.violate("R1: no request has succeeded for %v: run %s is %q: %s", out, w.run.ID, w.run.Status, waits(w.run))
+	}
+}
+
+// swapped holds R2 and R3 when the run changes.
+func (r *roleSim) swapped(p *process, now tracking.Run) {
+	w, old := r.w, r.w.run
+	defer func() { r.swappedAt = time.Now() }()
+	if old.ID != now.ID {
+		r.crashes, r.hadBaseline = map[*machine]int{}, false
+	}
+	if now.Kind == tracking.KindRollback {
+		return
+	}
+	for _, m := range w.belonging() {
+		r.hadBaseline = r.hadBaseline || m.journalHas(`"baseline":`) && m.journalHas(`"old_leader":{"run":"`+now.ID)
+	}
+	accepts := func(l tracking.Line) bool { return l.Seq > old.Lines && l.Type == "leader.accepted" }
+	if slices.ContainsFunc(now.Log, accepts) {
+		w.seen[noDefect.outcome]++
+	}
+	switch {
+	case old.Status == now.Status:
+	case now.Status == tracking.Finished && !w.sim.Calm && r.escapes():
+		w.seen["a defect escapes: "+r.name]++
+		r.defect = noDefect
+	case now.Status == tracking.Finished && r.defect != noDefect:
+		w.violate("R2: run %s finishes, and the release has the defect %q", now.ID, r.name)
+	case now.Reason == reasons.LeaderFailed && r.defect == noDefect && r.undisturbed(now):
+		w.violate("R4: nothing goes wrong, and run %s has failed: %s", now.ID, now.FinalState)
+	case now.Reason == reasons.LeaderFailed && !now.GoesBack():
+		w.violate("R2: no rollback follows run %s: %s", now.ID, now.FinalState)
+	}
+	for _, t := range now.Turns {
+		if was := old.Turn(t.Member); t.State != tracking.Restarting || was == nil || was.State == t.State {
+			continue
+		}
+		for _, m := range w.alive() {
+			// The coordinator has asked its witnesses since the last swap.
+			if m.name != t.Member && m.proc != p && r.hangs(m.proc) && r.hung[m.proc].Before(r.swappedAt) {
+				w.violate("R3: %s may restart, and %s has stopped applying the log", t.Member, m.name)
+			}
+		}
+	}
+}
+
+// undisturbed reports whether run has met no fault but the defect.
+func (r *roleSim) undisturbed(run tracking.Run) bool {
+	return r.w.sim.Calm || r.w.calm && run.Started.After(r.w.calmAt)
+}
+
+// escapes reports whether faults have kept the defect from being caught before the end of the run.
+func (r *roleSim) escapes() bool {
+	switch r.defect {
+	case crashingFollower: // a member that leads does not crash
+		return !slices.ContainsFunc(r.w.belonging(), func(m *machine) bool { return r.crashes[m] >= startLimit })
+	case failingLeader: // the baseline is lost with the process of the old leader, or with its leadership
+		return !r.hadBaseline
+	}
+	return false
+}
+
+// wanted is what the operator does next, in place of world.wanted. It holds R4, and the end of R2.
+func (r *roleSim) wanted(run tracking.Run) string {
+	w := r.w
+	back, undisturbed := run.Kind == tracking.KindRollback, r.undisturbed(run)
+	switch {
+	case time.Since(w.log.begin) < time.Minute: // the leader's traffic is the baseline
+		w.idle = 0
+		return ""
+	case time.Since(r.servedAt) > time.Second, run.GoesBack():
+		return ""
+	}
+	switch run.Status {
+	case tracking.None:
+		if w.finished {
+			w.wiped, w.deadline = time.Now(), time.Now().Add(10*time.Minute)
+			return ""
+		}
+		return "stage"
+	case tracking.Working:
+		if wait := run.Waiting; r.defect == hangingFollower && !back && wait != nil && wait.Gate == "A" &&
+			wait.Reason == reasons.NoProgress && time.Since(r.swappedAt) > 30*time.Second {
+			w.seen[heldByStall]++
+			return "rollback now"
+		}
+		return ""
+	case tracking.Failed:
+		switch {
+		case undisturbed && (back || r.defect == noDefect):
+			w.violate("R4: nothing goes wrong, and run %s has failed: %s", run.ID, run.FinalState)
+		case run.Reason == reasons.NoProgress && !w.sim.Calm && r.defect != noDefect:
+			return "rollback" // a fault has deposed a leader that hangs, or ended its run first
+		case undisturbed && r.asLeader && !w.allRun(versions[0]):
+			w.violate("R2: run %s has failed, and needs an operator: %s", run.ID, run.FinalState)
+		case !back && !r.asLeader && r.defect != noDefect && !w.allRun(versions[0]):
+			return "rollback"
+		}
+		return "retry"
+	case tracking.Finished:
+		want := versions[0]
+		if !back {
+			want = versions[1]
+		}
+		if w.finished = r.defect != noDefect || !back; !w.allRun(want) {
+			w.violate("R2: run %s has finished, and not all members run %s", run.ID, want)
+		}
+		if !w.calm { // the faults end first
+			return ""
+		}
+		return "unstage"
+	}
+	return w.wanted(run)
+}
