@@ -10,6 +10,6 @@
 //   - A binary may crash at the moment at which it wins an election, when nothing can be written any more. So the
 //     journal says in advance whether a crash would be that of a leader.
 //
-// monitor.go connects the trial with the loop and the other members, trial.go has its verdict, and leadership.go follows
-// who leads and gives leadership up. early.go and baseline.go cover a member that is elected in its own turn.
+// monitor.go connects the trial with the loop and the other members, trial.go has its verdict, and leadership.go
+// follows who leads and gives leadership up. early.go and baseline.go cover a member that is elected in its own turn.
 package successor
