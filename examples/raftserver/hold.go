@@ -7,6 +7,7 @@ import (
 	"os"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/cluster/raftcluster"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
@@ -24,7 +25,7 @@ func held(c upgrade.Config) upgrade.Config {
 	}
 	record := c.Tracking
 	c.Tracking = &heldStore{record, h}
-	c.Cluster = &heldCluster{c.Cluster, h}
+	c.Cluster = &heldCluster{c.Cluster.(*raftcluster.Member), h}
 	drain, stop, ready, restart := c.Drain, c.Stop, c.Ready, c.Restart.Restart
 	c.Drain = func(ctx context.Context) (func(), error) {
 		h.ask(ctx, "drain", h.member)
@@ -115,7 +116,7 @@ func (s *heldStore) moved(ctx context.Context, key string, before, after []byte)
 
 // A heldCluster asks before leadership goes to another member.
 type heldCluster struct {
-	cluster.Membership
+	*raftcluster.Member // not the interface, which would hide the replica from the upgrade
 	holder
 }
 
@@ -124,5 +125,5 @@ func (c *heldCluster) TransferLeadership(ctx context.Context, to cluster.MemberI
 	if string(to) != c.member {
 		c.ask(ctx, "transfer", string(to))
 	}
-	return c.Membership.TransferLeadership(ctx, to)
+	return c.Member.TransferLeadership(ctx, to)
 }

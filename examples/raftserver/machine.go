@@ -2,6 +2,8 @@ package main
 
 import (
 	"bufio"
+	"crypto/sha256"
+	"crypto/subtle"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -12,6 +14,8 @@ import (
 	"sync"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/leaderlast/leaderlast/cluster/raftcluster"
 )
 
 // A machine is the key-value store as a state machine: the same entries in the
@@ -19,30 +23,57 @@ import (
 type machine struct {
 	mu   sync.RWMutex
 	data map[string]string
+	sum  checksum // of data; it is not stored, since Restore computes it
 
-	before func() // each change
+	spoil func(value string) (string, error) // returns the value unchanged, except in tests and the demo
 }
 
-func newMachine(before func()) *machine {
-	return &machine{data: map[string]string{}, before: before}
+func newMachine(spoil func(value string) (string, error)) *machine {
+	return &machine{data: map[string]string{}, spoil: spoil}
 }
 
 // Apply implements raft.FSM.
 func (m *machine) Apply(l *raft.Log) any {
-	m.before()
 	c, err := parseChange(l.Data)
 	if err != nil {
 		return err // on every member alike
 	}
+	if c.value, err = m.spoil(c.value); err != nil {
+		return err
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if old, ok := m.data[c.key]; ok {
+		m.sum.toggle(c.key, old)
+	}
 	switch c.op {
 	case opPut:
 		m.data[c.key] = c.value
+		m.sum.toggle(c.key, c.value)
 	case opDelete:
 		delete(m.data, c.key)
 	}
 	return nil
+}
+
+var _ raftcluster.Checksummer = (*machine)(nil)
+
+// Checksum lets an upgrade compare the state of a new binary with that of the old members. No entry is applied
+// meanwhile, so it returns a running sum. A release that computes the sum differently must rename the scheme.
+func (m *machine) Checksum() (scheme string, sum []byte, err error) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return "xor-sha256/1", slices.Clone(m.sum[:]), nil
+}
+
+// A checksum is the XOR of the hashes of all pairs. It depends only on the state, not on the changes that led there,
+// so a replica that restored a snapshot has the same sum as one that applied every entry.
+type checksum [sha256.Size]byte
+
+// toggle adds a pair to the sum, or removes one that is in it.
+func (c *checksum) toggle(key, value string) {
+	pair := sha256.Sum256(append(appendText(nil, key), value...))
+	subtle.XORBytes(c[:], c[:], pair[:])
 }
 
 func (m *machine) get(key string) (string, bool) {
@@ -112,9 +143,13 @@ func (m *machine) Restore(from io.ReadCloser) error {
 	if err != nil {
 		return fmt.Errorf("read the snapshot: %w", err)
 	}
+	var sum checksum
+	for key, value := range data {
+		sum.toggle(key, value)
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.data = data
+	m.data, m.sum = data, sum
 	return nil
 }
 

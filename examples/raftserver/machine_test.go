@@ -18,6 +18,8 @@ func applied(m *machine, entries ...[]byte) (answers []any) {
 	return answers
 }
 
+func unspoilt(value string) (string, error) { return value, nil }
+
 func TestMachine(t *testing.T) {
 	entries := [][]byte{
 		change{op: opPut, key: "color", value: "blue"}.encode(),
@@ -27,7 +29,7 @@ func TestMachine(t *testing.T) {
 		change{op: opDelete, key: "gone"}.encode(),
 		change{op: opDelete, key: "never"}.encode(),
 	}
-	a, b := newMachine(func() {}), newMachine(func() {})
+	a, b := newMachine(unspoilt), newMachine(unspoilt)
 	for i, answer := range append(applied(a, entries...), applied(b, entries...)...) {
 		if answer != nil {
 			t.Errorf("entry %d: %v", i, answer)
@@ -44,7 +46,7 @@ func TestMachine(t *testing.T) {
 
 // What is no change is an error on every member, and changes nothing.
 func TestMachineStrangeEntries(t *testing.T) {
-	m := newMachine(func() {})
+	m := newMachine(unspoilt)
 	whole := change{op: opPut, key: "color", value: "blue"}.encode()
 	for _, e := range [][]byte{nil, {}, []byte("x"), {'p'}, whole[:4], append([]byte{'p'}, 0xff, 0xff, 0xff, 0xff, 0xff, 1)} {
 		if _, ok := applied(m, e)[0].(error); !ok {
@@ -74,7 +76,7 @@ func (s *sink) Close() error  { s.closed = true; return nil }
 func (s *sink) Cancel() error { s.cancelled = true; return nil }
 
 func TestMachineSnapshot(t *testing.T) {
-	m := newMachine(func() {})
+	m := newMachine(unspoilt)
 	for i := range 1000 {
 		applied(m, change{op: opPut, key: fmt.Sprint("key ", i), value: string(bytes.Repeat([]byte{0, '\n'}, i))}.encode())
 	}
@@ -94,7 +96,7 @@ func TestMachineSnapshot(t *testing.T) {
 		t.Error("the same state gives different snapshots")
 	}
 
-	n := newMachine(func() {})
+	n := newMachine(unspoilt)
 	applied(n, change{op: opPut, key: "before"}.encode()) // goes
 	if err := n.Restore(io.NopCloser(bytes.NewReader(out.Bytes()))); err != nil {
 		t.Fatal(err)
@@ -112,5 +114,41 @@ func TestMachineSnapshot(t *testing.T) {
 	full := sink{limit: 100}
 	if err := s.Persist(&full); !errors.Is(err, io.ErrShortWrite) || !full.cancelled || full.closed {
 		t.Errorf("a full disk: %v, %+v", err, full)
+	}
+}
+
+// The sum depends on the state alone, and its value is fixed for as long as the scheme keeps its name.
+func TestMachineChecksum(t *testing.T) {
+	put := func(key, value string) []byte { return change{op: opPut, key: key, value: value}.encode() }
+	remove := func(key string) []byte { return change{op: opDelete, key: key}.encode() }
+	with := func(entries ...[]byte) *machine {
+		m := newMachine(unspoilt)
+		applied(m, entries...)
+		return m
+	}
+	direct, restored := with(put("a", "1"), put("b", "2")), with(put("replaced", "0"))
+	var out sink
+	s, _ := direct.Snapshot()
+	if err := errors.Join(s.Persist(&out), restored.Restore(io.NopCloser(&out))); err != nil {
+		t.Fatal(err)
+	}
+	const want = "xor-sha256/1 8d0dfbb6d4b1635b674890a108ad14c92d9a1b566cf3994058f71d3a7f0716d6"
+	for name, c := range map[string]struct {
+		m     *machine
+		equal bool
+	}{
+		"direct":          {direct, true},
+		"restored":        {restored, true},
+		"another order":   {with(put("b", "2"), put("a", "1")), true},
+		"overwritten":     {with(put("a", "0"), put("a", "1"), put("a", "1"), put("b", "2")), true},
+		"deleted":         {with(put("a", "1"), put("c", "3"), remove("c"), remove("d"), put("b", "2")), true},
+		"swapped values":  {with(put("a", "2"), put("b", "1")), false},
+		"value in a key":  {with(put("a1", ""), put("b", "2")), false},
+		"one empty value": {with(put("a", "1"), put("b", "2"), put("c", "")), false},
+	} {
+		scheme, sum, err := c.m.Checksum()
+		if got := fmt.Sprintf("%s %x", scheme, sum); err != nil || (got == want) != c.equal {
+			t.Errorf("%s: %s, %v; want equal to %s: %v", name, got, err, want, c.equal)
+		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 	"github.com/spf13/cobra"
 
 	"github.com/leaderlast/leaderlast/archive"
@@ -171,6 +172,7 @@ func (s *server) serve(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.stop()) }()
+	s.spoilt.Joined(func() bool { return s.node.Raft().State() == raft.Leader })
 	(&api{server: s, boot: started.BootID, since: started.At}).mount(mux)
 	s.http = &http.Server{
 		Handler: mux, TLSConfig: &tls.Config{Certificates: s.tls.Certificates, MinVersion: tls.VersionTLS12},

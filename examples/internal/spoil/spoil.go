@@ -47,6 +47,14 @@ const (
 	EndsAccepted Way = "ends-accepted" // ends with status 3 a moment after its trial, and before Boot at each later start
 )
 
+// Faults that only a member of a cluster has. It starts, becomes ready and serves like a good version.
+const (
+	FailsLeading Way = "fails-leading" // answers every write with 500 while it leads
+	EndsLeading  Way = "ends-leading"  // exits with status 3 as soon as it leads
+	Rejects      Way = "rejects"       // its Apply returns an error for every entry
+	WrongValues  Way = "wrong-values"  // its Apply stores wrong values, and returns no error
+)
+
 // ways are all that there are.
 var ways = map[Way]string{
 	Good: "", EndsBeforeBoot: "it ends at once", EndsAtOnce: "it ends at once", EndsClean: "it ends at once, with status 0", Hangs: "it hangs before it listens",
@@ -56,6 +64,9 @@ var ways = map[Way]string{
 	Flaps: "it is ready one time and not the next", NoCatchUp: "it never catches up",
 	StopPanics: "it panics when it is to close its data", EndsAccepted: "it ends once it was accepted",
 	Errors: "it answers every request with 500",
+
+	FailsLeading: "it fails every write as the leader", EndsLeading: "it exits as soon as it leads",
+	Rejects: "it rejects every entry", WrongValues: "it stores wrong values",
 }
 
 // late is after how long a version that is EndsLate ends.
@@ -74,6 +85,7 @@ type Program struct {
 	calls atomic.Int64 // of Ready
 	say   func(msg string, args ...any)
 	exit  func(code int)
+	leads func() bool // nil before Joined
 }
 
 // New returns the program that is spoilt in this way, which is the value linked
@@ -190,22 +202,44 @@ func (p *Program) Ready() error {
 	return nil
 }
 
-// Handler returns h, or a handler that fails every request if the version is spoilt with Errors.
+// Joined is called before a member of a cluster serves. leads reports whether it is the leader.
+func (p *Program) Joined(leads func() bool) {
+	if p.leads = leads; p.way == EndsLeading {
+		go func() {
+			for !leads() {
+				time.Sleep(2 * time.Millisecond)
+			}
+			p.end()
+		}()
+	}
+}
+
+// Handler returns h, or a handler that fails requests if the version is spoilt with Errors or FailsLeading.
 func (p *Program) Handler(h http.Handler) http.Handler {
-	if p.way != Errors {
+	if p.way != Errors && p.way != FailsLeading {
 		return h
 	}
-	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if p.way == FailsLeading && (r.Method == http.MethodGet || p.leads == nil || !p.leads()) {
+			h.ServeHTTP(w, r)
+			return
+		}
 		http.Error(w, p.err(nil).Error(), http.StatusInternalServerError)
 	})
 }
 
-// Apply is called before a member of a cluster applies what was agreed upon. It
+// Apply is called with the value of each entry that a member of a cluster applies, and returns the value to store. It
 // does not return if the member is not to catch up.
-func (p *Program) Apply() {
-	if p.way == NoCatchUp {
+func (p *Program) Apply(value string) (string, error) {
+	switch p.way {
+	case NoCatchUp:
 		select {}
+	case Rejects:
+		return "", p.err(nil)
+	case WrongValues:
+		return value + "?", nil
 	}
+	return value, nil
 }
 
 // Stop is called before the data are closed for the next version.

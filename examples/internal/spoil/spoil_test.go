@@ -3,6 +3,8 @@ package spoil
 import (
 	"bytes"
 	"context"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
@@ -58,6 +60,12 @@ func start(t *testing.T, way Way) (wrong []string) {
 	at("serving", p.Serving())
 	at("ready", p.Ready())
 	at("ready again", p.Ready())
+	if way != NoCatchUp {
+		value, err := p.Apply("value")
+		if at("apply", err); err == nil && value != "value" {
+			wrong = append(wrong, "wrong value")
+		}
+	}
 	return wrong
 }
 
@@ -77,6 +85,8 @@ func TestWays(t *testing.T) {
 		NeverReady:     {"ready fails", "ready again fails"},
 		Flaps:          {"ready again fails"},
 		NoCatchUp:      nil, // Apply does not return
+		Rejects:        {"apply fails"},
+		WrongValues:    {"wrong value"},
 	}
 	for way := range ways {
 		if way == NoCapabilities {
@@ -88,5 +98,23 @@ func TestWays(t *testing.T) {
 	}
 	if _, err := New("no-such-way", nil); err == nil {
 		t.Error("a way that there is not is taken")
+	}
+}
+
+// Only writes fail, and only at the leader.
+func TestFailsLeading(t *testing.T) {
+	p, err := New(string(FailsLeading), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, leads := range []bool{false, true} {
+		p.Joined(func() bool { return leads })
+		for _, method := range []string{http.MethodGet, http.MethodPut} {
+			w := httptest.NewRecorder()
+			p.Handler(http.NotFoundHandler()).ServeHTTP(w, httptest.NewRequest(method, "/", nil))
+			if failed := w.Code == http.StatusInternalServerError; failed != (leads && method == http.MethodPut) {
+				t.Errorf("%s, leads %v: status %d", method, leads, w.Code)
+			}
+		}
 	}
 }
