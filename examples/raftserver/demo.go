@@ -36,6 +36,8 @@ type demo struct {
 	broken        string // what is to go wrong; "" for nothing
 	minHealthy    time.Duration
 	memberTimeout time.Duration
+	memberArgs    []string // more flags of each member, from tests
+	memberEnv     []string // likewise
 
 	nodes   []*node
 	archive string // file name
@@ -64,18 +66,10 @@ func demoCommand() *cobra.Command {
 			if err := d.valid(); err != nil {
 				return err
 			}
-			if d.broken == breakErrors { // the default trial lasts until there is evidence
-				d.memberTimeout = cmp.Or(d.memberTimeout, 2*time.Minute)
-				if !cmd.Flags().Changed("min-healthy") {
-					d.minHealthy = 0
-				}
+			if d.broken == breakErrors && !cmd.Flags().Changed("min-healthy") {
+				d.minHealthy = 0 // the default trial lasts until there is evidence
 			}
-			if d.memberTimeout == 0 {
-				d.memberTimeout = 30 * time.Second
-				if breaks[d.broken].spoil != spoil.Good {
-					d.memberTimeout = 10 * time.Second
-				}
-			}
+			d.memberTimeout = cmp.Or(d.memberTimeout, breaks[d.broken].timeout, 30*time.Second)
 			d.Out = cmd.OutOrStdout()
 			if d.json {
 				d.Out = io.Discard
@@ -103,7 +97,7 @@ func demoCommand() *cobra.Command {
 	f.StringVar(&d.broken, "break", "", "what is to go wrong: "+strings.Join(breakNames(), ", "))
 	f.DurationVar(&d.minHealthy, "min-healthy", 1500*time.Millisecond, "time for which a new version must be well")
 	f.DurationVar(&d.memberTimeout, "member-timeout", 0,
-		"time that one member may take (default 30s; 10s with --break START or REJOIN, 2m with ERRORS)")
+		"time that one member may take (default 30s; 10s with --break START or REJOIN, 2m with ERRORS, LEADING or APPLY)")
 	return cmd
 }
 
@@ -241,7 +235,10 @@ func (d *demo) leaderLast(ctx context.Context) ([]*node, error) {
 
 func (d *demo) startLoad(ctx context.Context) error {
 	d.load = startLoad(ctx, "load", pace, d.nodes, d.client)
-	if d.broken == breakErrors {
+	if d.broken == breakLeading {
+		d.load.writeAt(d.watch.leader)
+	}
+	if d.broken == breakErrors || d.broken == breakLeading {
 		return d.Baseline(ctx)
 	}
 	return nil

@@ -25,13 +25,18 @@ type breakage struct {
 	does    string // what the demo does
 	fails   string // what is wrong with the new version, in short
 	promise string
-	spoil   spoil.Way // how the new version is built
-	least   int       // members that it takes
+	spoil   spoil.Way     // how the new version is built
+	least   int           // members that it takes
+	timeout time.Duration // the default of --member-timeout, if it is not the usual one
 	judge   func(d *demo)
 }
 
-// breakErrors is the value of --break that only canary analysis can detect.
-const breakErrors = "ERRORS"
+// The values of --break that only canary analysis can detect.
+const (
+	breakErrors  = "ERRORS"
+	breakLeading = "LEADING"
+	breakApply   = "APPLY"
+)
 
 // breaks are the values of --break.
 var breaks = map[string]breakage{
@@ -46,21 +51,35 @@ var breaks = map[string]breakage{
 		promise: "After three starts that did not last the member rolls back automatically, and serves again. The\n" +
 			"run ends failed, and names the member and the reason. Nobody else is touched, the others go on serving,\n" +
 			"and no acknowledged write is lost.",
-		spoil: spoil.Start, least: 3, judge: (*demo).judgeFailed,
+		spoil: spoil.Start, least: 3, timeout: 10 * time.Second, judge: (*demo).judgeFailed,
 	},
 	"REJOIN": {
 		does: "the new version serves, but is never ready", fails: "it serves, but says of itself that it is not ready",
 		promise: "When its time to become ready is up the member rolls back automatically, and serves again. The\n" +
 			"run ends failed, and names the member and the reason. Nobody else is touched, the others go on serving,\n" +
 			"and no acknowledged write is lost.",
-		spoil: spoil.NeverReady, least: 3, judge: (*demo).judgeFailed,
+		spoil: spoil.NeverReady, least: 3, timeout: 10 * time.Second, judge: (*demo).judgeFailed,
 	},
 	breakErrors: {
 		does:  "the new version is ready, but answers every read and write with 500",
 		fails: "it answers every read and write with 500",
 		promise: "Canary analysis rolls the first member back, and the run fails with the evidence. No other\n" +
 			"member is changed, clients that retry elsewhere succeed, and no acknowledged write is lost.",
-		spoil: spoil.Errors, least: 3, judge: (*demo).judgeErrors,
+		spoil: spoil.Errors, least: 3, timeout: 2 * time.Minute, judge: (*demo).judgeErrors,
+	},
+	breakLeading: {
+		does: "the new version works as a follower, but fails every write once it leads",
+		promise: "The new leader gives up leadership, and the run fails with LeaderFailed. The old leader is never\n" +
+			"replaced, and the others roll back without an operator. Clients that write only at the leader succeed\n" +
+			"again within 25 s, and no acknowledged write is lost.",
+		spoil: spoil.FailsLeading, least: 3, timeout: 2 * time.Minute, judge: (*demo).judgeLeading,
+	},
+	breakApply: {
+		does:  "the new version stores wrong values, and its Apply returns no error",
+		fails: "its Apply stores wrong values",
+		promise: "The checksum of the first member differs from those of the others, so it rolls back. No other member\n" +
+			"is changed. Afterwards every replica has every acknowledged write, and none is reported damaged.",
+		spoil: spoil.WrongValues, least: 3, timeout: 2 * time.Minute, judge: (*demo).judgeApply,
 	},
 	"LEADER": {
 		does: "half-way, the leader is killed by SIGKILL; its supervisor starts it again",
@@ -160,6 +179,12 @@ func (d *demo) judgeErrors() {
 	if a := d.sum.Analysis; a == nil || a.Evidence.Verdict != tracking.VerdictFailed {
 		d.sum.find(false, "canary analysis stops the release", "no member has the verdict failed")
 	}
+}
+
+func (d *demo) judgeApply() {
+	d.judgeErrors()
+	damaged := d.sum.Damaged
+	d.sum.find(len(damaged) == 0, "no replica is reported damaged", "%s", cmp.Or(strings.Join(damaged, " "), "none is"))
 }
 
 func (d *demo) judgeKilled() {

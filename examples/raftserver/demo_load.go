@@ -28,6 +28,7 @@ type load struct {
 	done  sync.WaitGroup
 
 	mu      sync.Mutex
+	writer  func() string     // names the only member that gets writes; nil if all do
 	acked   map[string]string // what has to be there in the end
 	order   []string          // keys of acked
 	writes  tally
@@ -71,6 +72,25 @@ func startLoad(ctx context.Context, name string, pause time.Duration, nodes []*n
 		}
 	}
 	return l
+}
+
+// writeAt sends all further writes to the member that leader names, as if the others did not forward them.
+func (l *load) writeAt(leader func() string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.writer = leader
+}
+
+// target returns the member for a request, which is the i-th unless writeAt has named one.
+func (l *load) target(method string, i int) *node {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, n := range l.nodes {
+		if method == http.MethodPut && l.writer != nil && l.writer() == n.id {
+			return n
+		}
+	}
+	return l.nodes[i%len(l.nodes)]
 }
 
 // A hand is one client of the load.
@@ -121,7 +141,7 @@ func (l *load) read(ctx context.Context, h *hand) {
 func (h *hand) ask(ctx context.Context, t *tally, method, path, body string) error {
 	l, began := h.load, time.Now()
 	for try := 0; ; try++ {
-		n := l.nodes[(h.home+try)%len(l.nodes)]
+		n := l.target(method, h.home+try)
 		err := n.caller.Call(ctx, h.http, method, path, body, nil)
 		if ctx.Err() != nil {
 			return err // the demo was interrupted, not the server

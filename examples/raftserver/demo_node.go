@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"sync"
@@ -29,6 +30,7 @@ type node struct {
 	dir     string
 	program string
 	args    []string
+	env     []string // besides the present one
 	caller  *show.Caller
 	fresh   *http.Client       // a connection for each question
 	kept    *http.Client       // for those that are asked again and again
@@ -72,7 +74,7 @@ func (n *node) start() error {
 
 func (n *node) startLocked() error {
 	cmd := exec.Command(n.program, n.args...)
-	cmd.Dir = n.dir
+	cmd.Dir, cmd.Env = n.dir, append(os.Environ(), n.env...)
 	p, err := show.Start(cmd, filepath.Join(n.dir, product+".log"))
 	if err != nil {
 		return err

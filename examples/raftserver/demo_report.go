@@ -72,12 +72,12 @@ func (d *demo) table() {
 		}
 		d.Wrap(mark+" ", f.Promise+": "+f.Detail)
 	}
-	if d.broken == breakErrors {
+	if d.broken == breakErrors || d.broken == breakLeading {
 		d.Evidence(s.Analysis)
 	}
 	if len(s.Story) > 0 {
 		d.tellStory()
-	} else {
+	} else if d.broken != breakLeading || !s.OK {
 		d.measurements()
 	}
 	if s.Kept {

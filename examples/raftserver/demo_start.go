@@ -51,7 +51,7 @@ func (d *demo) start(ctx context.Context) error {
 		d.nodes = append(d.nodes, n)
 	}
 	for _, n := range d.nodes {
-		n.args = append(n.args, all...)
+		n.args, n.env = slices.Concat(n.args, all, d.memberArgs), d.memberEnv
 		n.ended = func(restarts int) { d.ended(n, restarts) }
 		if err := n.start(); err != nil {
 			return err

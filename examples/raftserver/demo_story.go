@@ -32,7 +32,7 @@ func (d *demo) ended(n *node, restarts int) {
 func (d *demo) story() (steps []string) {
 	s, b := &d.sum, breaks[d.broken]
 	m := s.member(s.FailedMember)
-	if m == nil || b.spoil == spoil.Good || slices.ContainsFunc(s.Findings, func(f finding) bool { return !f.Seen }) {
+	if m == nil || b.fails == "" || slices.ContainsFunc(s.Findings, func(f finding) bool { return !f.Seen }) {
 		return nil // what was not as promised is told as that
 	}
 	step := func(format string, args ...any) { steps = append(steps, fmt.Sprintf(format, args...)) }
@@ -48,6 +48,9 @@ func (d *demo) story() (steps []string) {
 	if b.spoil == spoil.Errors {
 		step("%s joined the cluster and reported ready, but its clients got errors.", demoNew)
 		step("Canary analysis compared it with %s, and rolled it back.", demoOld)
+	} else if b.spoil == spoil.WrongValues {
+		step("%s joined the cluster and served, but its checksum differed from the others.", demoNew)
+		step("It rolled back, and %s rebuilt the state from the log.", demoOld)
 	} else if m.Restarts > 0 {
 		step("%s exited %s, and the supervisor restarted it each time.", demoNew, times(m.Restarts))
 		step("On the next start, the guard in upgrade.Boot rolled back to %s.", demoOld)

@@ -43,6 +43,8 @@ type summary struct {
 	FinalState   string   `json:"final_state"`
 	FailedMember string   `json:"failed_member,omitempty"`
 	FailedReason string   `json:"failed_reason,omitempty"`
+	Rollback     string   `json:"rollback,omitempty"` // status of the run that has undone a failed one
+	Damaged      []string `json:"damaged,omitempty"`  // members that the status calls so in the end
 	Transcript   []string `json:"transcript"`
 	Story        []string `json:"story,omitempty"` // of a version that was put back
 

@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"encoding/json"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -110,6 +111,17 @@ func TestJudgeFailed(t *testing.T) {
 				t.Errorf("problems %q, want %q", problems, c.want)
 			}
 		})
+	}
+}
+
+func TestJudgeApply(t *testing.T) {
+	for _, damaged := range []string{"", "1.1.0 has computed another state"} {
+		d := good()
+		d.sum.Damaged = damagedIn(upgrade.Status{Members: []upgrade.StatusMember{{ID: "m1"}, {ID: "m2", Damaged: damaged}}})
+		d.judgeApply()
+		if found := slices.Contains(d.sum.Problems, "no replica is reported damaged: m2"); found != (damaged != "") {
+			t.Errorf("with the damage %q, the problems are %q", damaged, d.sum.Problems)
+		}
 	}
 }
 

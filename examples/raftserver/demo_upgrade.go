@@ -8,6 +8,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
 // upgrade does the main job, by commands alone, and watches.
@@ -28,7 +29,34 @@ func (d *demo) upgrade(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return d.follow(ctx, client, d.killLeader)
+	switch err = d.follow(ctx, client, d.killLeader); {
+	case d.broken == breakLeading:
+		return d.followRollback(ctx, client, err)
+	case d.broken == breakApply && err == nil:
+		return awaitStatus(ctx, client, func(s upgrade.Status) bool {
+			d.sum.Damaged = damagedIn(s)
+			return len(d.sum.Damaged) == 0
+		})
+	}
+	return err
+}
+
+// awaitStatus polls the status until done accepts it, or for ten seconds.
+func awaitStatus(ctx context.Context, client *httpapi.Client, done func(upgrade.Status) bool) error {
+	for limit := time.Now().Add(10 * time.Second); ; time.Sleep(lookEvery) {
+		if s, err := client.Status(ctx); err != nil || done(s) || time.Now().After(limit) {
+			return err
+		}
+	}
+}
+
+func damagedIn(s upgrade.Status) (ids []string) {
+	for _, m := range s.Members {
+		if m.Damaged != "" {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
 }
 
 // killLeader kills the leader half-way, if that is what is to be shown: some

@@ -27,6 +27,7 @@ type watcher struct {
 	leaders []leadership // in the order of their terms
 	latest  *upgrade.Status
 	lines   []tracking.Line
+	failed  tracking.Ending // of the upgrade, if a rollback has replaced it
 }
 
 // A leadership is that a member said it leads in a term.

@@ -172,6 +172,8 @@ func TestDemo(t *testing.T) {
 		"5":        {"--member-timeout 3m --members 5", "✓ the leader goes last"},
 		"rollback": {"--member-timeout 14s --break START", "✓ it serves its previous binary again"},
 		"errors":   {"--break ERRORS", "Canary analysis on m"},
+		"leading":  {"--break LEADING", "✓ the new leader gives up leadership"},
+		"apply":    {"--break APPLY", "✓ no replica is reported damaged"},
 	} {
 		if !chosen(t, name) {
 			continue
@@ -239,11 +241,12 @@ func TestDemoBroken(t *testing.T) {
 				t.Errorf("summary: %+v", s)
 			}
 			story := map[string]string{"START": demoNew + " exited 3 times", "REJOIN": "in the same process",
-				"ERRORS": "Canary analysis"}[name]
-			if told := strings.Join(s.Story, "\n"); story == "" && told != "" || !strings.Contains(told, story) || want == "failed" && len(s.Story) != 7 {
+				"ERRORS": "Canary analysis", "APPLY": "checksum"}[name]
+			told := strings.Join(s.Story, "\n")
+			if story == "" && told != "" || !strings.Contains(told, story) || story != "" && len(s.Story) != 7 {
 				t.Errorf("it tells:\n%s", told)
 			}
-			if want == "failed" && (s.FailedMember == "" || len(s.Order) != 0) {
+			if want == "failed" && (s.FailedMember == "" || len(s.Order) != 0 && name != breakLeading) {
 				t.Errorf("failed %q, done %q", s.FailedMember, s.Order)
 			}
 		})

@@ -83,7 +83,8 @@ func matrices() map[string][]*group {
 // tests belong to the ci tier.
 func chosen(t *testing.T, name string) bool {
 	switch t.Name() + "/" + name {
-	case "TestDemo/3", "TestDemo/errors", "TestDemoJSON/3", "TestDemoInterrupted/while it hands over":
+	case "TestDemo/3", "TestDemo/errors", "TestDemo/leading", "TestDemo/apply", "TestDemoJSON/3",
+		"TestDemoInterrupted/while it hands over":
 		return true
 	}
 	return tiertest.Runs(t, tiertest.Proof)
