@@ -76,10 +76,17 @@ func testCurrentFollowers(t *testing.T, c *testCluster) {
 		c.must(n.serves(t.Context()))
 	}
 	c.must(c.healthy(t.Context()))
-	c.stage(1, spoil.Good)
-	if now := c.leader(); now != leader {
-		t.Skipf("%s has won an election, so the leader is not a released member", now.id)
+	for try := 0; c.leader() != leader; try++ { // a follower has won an election meanwhile
+		if try == 20 {
+			t.Fatal("the released member wins no election")
+		}
+		n := c.leader()
+		n.stop()
+		c.must(n.start())
+		c.must(n.serves(t.Context()))
+		c.must(c.healthy(t.Context()))
 	}
+	c.stage(1, spoil.Good)
 	plan := strings.Join(strings.Fields(c.run(upgradecmd.CodeOK, c.followers(leader)[0], "plan")), " ")
 	if want := "has no trial as the leader, because the leader " + leader.id; !strings.Contains(plan, want) {
 		t.Errorf("the plan lacks %q", want)

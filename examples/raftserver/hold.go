@@ -2,9 +2,13 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
+	"time"
+
+	"github.com/hashicorp/raft"
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/cluster/raftcluster"
@@ -46,6 +50,17 @@ func held(c upgrade.Config) upgrade.Config {
 		return restart(ctx, path)
 	}
 	return c
+}
+
+// snapshotVariable is the interval at which a test wants snapshots. It is not set otherwise.
+const snapshotVariable = "RAFTKVD_SNAPSHOTS"
+
+// snapshotForTest asks r for snapshots until it shuts down, if a test wants that.
+func snapshotForTest(r *raft.Raft) {
+	every, err := time.ParseDuration(os.Getenv(snapshotVariable))
+	for err == nil && !errors.Is(r.Snapshot().Error(), raft.ErrRaftShutdown) {
+		time.Sleep(every)
+	}
 }
 
 // A holder asks a test whether this member may go on.

@@ -3,7 +3,6 @@ package main
 import (
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"time"
 	"unicode"
@@ -139,18 +138,12 @@ func (ms members) peer(id string) string {
 	return m.peer
 }
 
-// snapshotVariable is the interval at which a test wants raft to take snapshots. It is not set otherwise.
-const snapshotVariable = "RAFTKVD_SNAPSHOTS"
-
 // raft returns raft's configuration. A member alone has nobody to wait for before
 // it leads.
 func (ms members) raft() *raft.Config {
 	c := raft.DefaultConfig()
 	if len(ms) == 1 {
 		c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = 20*time.Millisecond, 20*time.Millisecond, 20*time.Millisecond
-	}
-	if every, err := time.ParseDuration(os.Getenv(snapshotVariable)); err == nil {
-		c.SnapshotInterval, c.SnapshotThreshold = every, 1
 	}
 	return c
 }

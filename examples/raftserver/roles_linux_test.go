@@ -15,7 +15,7 @@ import (
 )
 
 // A release whose Apply rejects every entry is rolled back at its canary. A snapshot of that state would lose
-// acknowledged writes for good, and raft asks for one every second.
+// acknowledged writes for good, and the members ask for one twice a second.
 func TestRejectedEntries(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
