@@ -124,7 +124,7 @@ func (v View) leaderFailure() *tracking.Failure {
 		case s.Run != v.Run.ID:
 		case s.LeaderFailure != "":
 			return &tracking.Failure{Member: id, Reason: reasons.LeaderFailed,
-				Text: fmt.Sprintf("failed as the leader: %s %s", v.Brought(), s.LeaderFailure)}
+				Text: fmt.Sprintf("did not work as the leader: %s %s", v.Brought(), s.LeaderFailure)}
 		case s.LeaderCrashes > 0:
 			crashed, crashes = append(crashed, id), crashes+s.LeaderCrashes
 		}
@@ -133,7 +133,8 @@ func (v View) leaderFailure() *tracking.Failure {
 		return nil
 	}
 	return &tracking.Failure{Member: crashed[0], Reason: reasons.LeaderFailed,
-		Text: fmt.Sprintf("failed as the leader: %s crashed %d times, on %s", v.Brought(), crashes, list(crashed, " and "))}
+		Text: fmt.Sprintf("did not work as the leader: %s crashed %d times, on %s",
+			v.Brought(), crashes, list(crashed, " and "))}
 }
 
 // leaderHasFailed reports whether the run has a turn that has failed for that reason.

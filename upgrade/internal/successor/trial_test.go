@@ -210,7 +210,7 @@ func TestElectedLeaderIsOnTrialToo(t *testing.T) {
 	play(t, "", App{Request: failsIfNew}, func(t *testing.T, c *Replicated) {
 		c.AwaitLine("m3", "member.rejoining")
 		c.Sim.Lead("m2")
-		c.WantEnd(reasons.LeaderFailed, "m2 failed as the leader", AllOld)
+		c.WantEnd(reasons.LeaderFailed, "m2 did not work as the leader", AllOld)
 		if c.Machines["m1"].Boots != 1 {
 			t.Error("the last old voter was restarted")
 		}
