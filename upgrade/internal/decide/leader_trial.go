@@ -163,13 +163,19 @@ func (v View) undoFailedLeader(r *tracking.Run) string {
 	if barred := v.noRollback(); barred != "" || to == "" {
 		return "; it is not rolled back: " + cmp.Or(barred, "no earlier version ran on all members")
 	}
-	rules, sum := r.Rules, sha256.Sum256([]byte(r.ID))
+	rules := r.Rules
 	rules.PauseAfter, rules.BakeTime = 0, 0
 	r.Back = tracking.Back{
-		Of: r.ID, Run: RunID([8]byte(sum[:])), To: to, Plan: r.Plan, Rules: rules, Forgotten: r.Forgotten,
+		Of: r.ID, Run: LeaderRollback(r.ID), To: to, Plan: r.Plan, Rules: rules, Forgotten: r.Forgotten,
 		Overrides: r.Overrides, By: fmt.Sprintf("%s (%s failed as the leader on %s)", ByAnalysis, v.Brought(), leader),
 	}
 	return "; all members roll back to " + to
+}
+
+// LeaderRollback returns the ID of the rollback that follows if a leader fails in the run with that ID.
+func LeaderRollback(run string) string {
+	sum := sha256.Sum256([]byte(run))
+	return RunID([8]byte(sum[:]))
 }
 
 // RunID returns a name for a run that people can say: eight digits and letters without those that look alike.

@@ -106,6 +106,19 @@ func (m *Monitor) note(edit func(*journal.Journal)) {
 	}
 }
 
+// blame has the check failed-before refuse the running binary from now on. m.mu is held.
+func (m *Monitor) blame() {
+	if m.trial.blamed {
+		return
+	}
+	m.trial.blamed = true
+	m.note(func(j *journal.Journal) {
+		if b := j.Bake; b.Program != "" {
+			j.Blame(journal.FailedProgram{Program: b.Program, Version: b.Version, Why: "did not work as the leader"})
+		}
+	})
+}
+
 // Observe takes the facts of the loop. It sets v.Local.Leading, and replaces v.Local.Analysis if the result as the
 // leader says more.
 func (m *Monitor) Observe(v *decide.View) {
@@ -130,7 +143,14 @@ func (m *Monitor) Observe(v *decide.View) {
 		t.limit = min(rule.MaxTrial, r.Rules.MemberTimeout-r.Rules.MemberTimeout/5)
 		t.length = max(min(t.length, t.limit), r.Rules.MinHealthy)
 	case decide.Continues(r, t.chain): // it may still be elected before its rollback
+		if r.ID == decide.LeaderRollback(t.run) {
+			m.blame()
+		}
 	case t.ended.IsZero():
+		if t.failure != "" { // the run has ended otherwise, so only the alarm can report it
+			t.finding = rule.Finding{Verdict: rule.Failed, Text: t.failure}
+			m.blame()
+		}
 		t.ended, t.stays, t.failure = time.Now(), true, ""
 		m.note(func(j *journal.Journal) { j.Bake.Leader, j.OldLeader = journal.Leadership{}, journal.LeaderBaseline{} })
 	}

@@ -42,6 +42,7 @@ type trial struct {
 
 	failure string // why it gives up leadership
 	stays   bool   // a failure only raises the alarm
+	blamed  bool   // the journal has the binary as one that has failed
 	result  *tracking.Analysis
 }
 
@@ -104,6 +105,8 @@ func (t *trial) verdict(after tracking.Traffic) (verdict, text string) {
 		return was, t.result.Text
 	case (doubt || short) && t.ended.IsZero():
 		return tracking.VerdictPending, "is on trial as the leader"
+	case (doubt || short) && was != tracking.VerdictPassed:
+		return tracking.VerdictNotJudged, "had not finished its trial as the leader when the run ended"
 	case after.Requests > 0:
 		requests := humanize.Count(int(after.Requests), "request", "requests")
 		return tracking.VerdictPassed, "was judged as the leader by " + requests

@@ -134,8 +134,47 @@ func TestBadLeaderIsRolledBack(t *testing.T) {
 			if r := c.Run(); r.Kind != tracking.KindRollback || r.Status != tracking.Finished || c.Machines["m1"].Boots != 1 {
 				t.Errorf("%s; the old leader has started %d times", r.FinalState, c.Machines["m1"].Boots)
 			}
+			if report, err := c.At("m2").PeerReport(t.Context()); err != nil || !slices.Contains(report.Failed, "1.1.0") {
+				t.Errorf("m2 would take the release again: %v, %v", report.Failed, err)
+			}
 		})
 	}
+}
+
+func TestCancelledTrialIsNoPass(t *testing.T) {
+	cancel := func(c *Replicated) {
+		c.Must(c.At("m1").Unstage(c.Ctx, upgrade.UnstageOptions{}))
+		c.After(5 * time.Second)
+	}
+	play(t, "before a verdict", App{Request: failsIfNew}, func(t *testing.T, c *Replicated) {
+		transferred(c)
+		c.After(4 * time.Second)
+		cancel(c)
+		if a := c.Status().Analysis; a != nil && a.Evidence.Verdict == tracking.VerdictPassed {
+			t.Errorf("evidence: %+v", a.Evidence)
+		}
+	})
+	var down atomic.Bool
+	app := App{Request: failsIfNew, Edit: func(c *upgrade.Config) {
+		if c.Cluster.Self() == "m2" {
+			c.Tracking = blocking{c.Tracking, &down}
+		}
+	}}
+	play(t, "before the failure is reported", app, func(t *testing.T, c *Replicated) {
+		transferred(c)
+		c.After(time.Second)
+		down.Store(true)
+		c.Must(c.At("m1").Pause(c.Ctx, upgrade.PauseOptions{}))
+		for c.Leader() == "m2" {
+			c.After(10 * time.Millisecond)
+		}
+		cancel(c)
+		down.Store(false)
+		c.After(10 * time.Second)
+		if a := c.Status().Analysis; a == nil || a.Alarm == "" || !a.Evidence.Leader {
+			t.Errorf("analysis: %+v", a)
+		}
+	})
 }
 
 // A Readable hook that hangs may be a part of the fault, and does not end the trial.
