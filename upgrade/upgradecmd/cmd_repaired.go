@@ -3,6 +3,7 @@ package upgradecmd
 import (
 	"context"
 	"fmt"
+	"os"
 
 	"github.com/spf13/cobra"
 
@@ -32,6 +33,9 @@ func runRepaired(_ context.Context, s *session, args []string) error {
 	path, err := s.serverProgram()
 	if err != nil {
 		return err
+	}
+	if info, err := os.Stat(path); err == nil && (!info.Mode().IsRegular() || info.Mode()&0o111 == 0) {
+		return usagef("%s is not an executable file: --program names the server's binary", term.Clean(path))
 	}
 	found, err := program.ClearDamage(program.Program{Path: path})
 	if err != nil {

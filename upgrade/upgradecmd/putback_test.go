@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
@@ -56,6 +57,11 @@ func TestSilentLines(t *testing.T) {
 	want := []string{"If the server hangs on 1.1, roll back to 1.0 on its machine:", "  " + path + " upgrade put-back"}
 	if got := screen.SilentLines(v, works, time.Minute); !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
+	}
+	tried := works
+	tried.Waiting = &tracking.Waiting{Reason: reasons.LeaderOnTrial, Member: "m1"}
+	if got := strings.Join(screen.SilentLines(v, tried, time.Minute), " "); !strings.Contains(got, "that m1 runs") {
+		t.Errorf("in the leader's trial: %q", got)
 	}
 	slow := works
 	slow.StopTimeout = 10 * time.Minute

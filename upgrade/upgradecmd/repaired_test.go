@@ -29,6 +29,7 @@ func TestRepaired(t *testing.T) {
 	}{
 		{[]string{"--program", path, "m2"}, CodeUsage, "repaired takes no arguments", true},
 		{[]string{"--program", path + "x"}, CodeUsage, "cannot find the server's binary", true},
+		{[]string{"--program", filepath.Dir(path)}, CodeUsage, "is not an executable file", true},
 		{[]string{"--program", path}, 0, "no longer counts as damaged", false},
 		{[]string{"--program", path}, 0, "Nothing changed", false},
 	} {

@@ -48,6 +48,8 @@ func TestWorstFactLeads(t *testing.T) {
 			"unavailable critical serving 0 0s FILE"},
 		"one of a fleet is down": {func(s *api.Status) { s.Fleet, s.Members[0].Healthy = &api.StatusFleet{}, false },
 			"ok warning not answering 2 0s commit rollback"},
+		"a damaged replica": {func(s *api.Status) { s.Members[1].Damaged = "1.0.9 rejected log entry 7" },
+			"ok critical damaged 3 0s manual repaired rollback"},
 		"a planned restart":  {restarts(time.Second), "working info run 2 1m0s status rollback"},
 		"an overdue restart": {restarts(time.Minute), "unavailable critical serving 2 0s put-back status"},
 		"a momentary wait":   {waits(time.Second), "waiting info run 3 0s manual status rollback cancel"},

@@ -87,12 +87,21 @@ func (m *moment) steps() []Step {
 }
 
 // repair adds the steps for the first of the members whose replica is damaged. They are repaired one at a time, since
-// each is down meanwhile.
+// each is down meanwhile. The steps go first, unless a rollback may still heal the member.
 func (p *plan) repair(damaged []string) {
-	if len(damaged) > 0 {
-		id := damaged[0]
-		p.add(true, "if the damage stays, stop "+id+", move its replicated data away, and let it rejoin the cluster")
-		p.all = append(p.all, Step{"declare it repaired", []string{"repaired"}, id})
+	if len(damaged) == 0 {
+		return
+	}
+	id := damaged[0]
+	steps := []Step{
+		{Text: "stop " + id + ", move its replicated data away, and let it rejoin the cluster"},
+		{"declare it repaired", []string{"repaired"}, id},
+	}
+	if Working(p.Status) || analysis(p.Status).Alarm != "" {
+		steps[0].Text = "if the damage stays, " + steps[0].Text
+		p.all = append(p.all, steps...)
+	} else {
+		p.all = append(steps, p.all...)
 	}
 }
 

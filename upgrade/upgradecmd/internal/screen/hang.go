@@ -8,6 +8,7 @@ import (
 
 	shellquote "github.com/kballard/go-shellquote"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
@@ -56,6 +57,9 @@ func SilentLines(v term.View, last api.Status, silent time.Duration) []string {
 	if !situation.Working(last) || silent < situation.MinStartTime+situation.StopTime(last) ||
 		!situation.Reversible(last, silentMemberOf(last)) {
 		return nil
+	}
+	if w := last.Waiting; w != nil && w.Reason == reasons.LeaderOnTrial { // the member with the turn has not restarted
+		return []string{"The new leader may hang. Make sure that " + term.Clean(w.Member) + " runs, and can lead."}
 	}
 	who, id := "the server", SilentID(last)
 	if id == "" && !situation.Single(last) {
