@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	upgradeapi "github.com/leaderlast/leaderlast/upgrade/api"
@@ -49,7 +48,8 @@ func (d *demo) judgeLeading() {
 	if e.Analysis != nil {
 		s.Analysis = &upgradeapi.StatusAnalysis{Evidence: *e.Analysis}
 	}
-	s.find(e.Reason == reasons.LeaderFailed, "the run fails with LeaderFailed", "%s", e.Text)
+	blamed := e.Analysis != nil && e.Analysis.Leader && e.Analysis.Verdict == tracking.VerdictFailed
+	s.find(blamed, "the run fails because of the leader", "%s", e.Text)
 	leaders := []string{s.LeaderBefore}
 	for _, l := range s.Handoffs {
 		leaders = append(leaders, l.Member)

@@ -16,7 +16,7 @@ func TestJudgeLeading(t *testing.T) {
 		want  string // the promise; "" if all are kept
 	}{
 		"all kept":            {func(*demo) {}, ""},
-		"another reason":      {func(d *demo) { d.watch.failed.Reason = reasons.PutBack }, "the run fails"},
+		"another reason":      {func(d *demo) { d.watch.failed.Analysis.Leader = false }, "the run fails"},
 		"it still leads":      {func(d *demo) { d.sum.Handoffs = d.sum.Handoffs[:1] }, "the new leader gives up"},
 		"old leader replaced": {func(d *demo) { d.sum.member("m1").NewBoot = true }, "the old leader"},
 		"the rollback failed": {func(d *demo) { d.sum.Status = "failed" }, "the rollback"},
@@ -32,7 +32,8 @@ func TestJudgeLeading(t *testing.T) {
 			m := &d.sum.Members[i]
 			m.VersionAfter, m.DigestAfter, m.NewBoot = demoOld, m.DigestBefore, m.ID != "m1"
 		}
-		d.watch.failed = tracking.Ending{Result: tracking.EndFailed, Reason: reasons.LeaderFailed, FailedMember: "m2"}
+		d.watch.failed = tracking.Ending{Result: tracking.EndFailed, Reason: reasons.LeaderFailed, FailedMember: "m2",
+			Analysis: &tracking.Analysis{Leader: true, Verdict: tracking.VerdictFailed}}
 		d.sum.Handoffs, d.sum.Writes.Errors = append(d.sum.Handoffs, leadership{Member: "m1"}), 5
 		c.spoil(d)
 		d.judgeLeading()

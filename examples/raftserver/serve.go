@@ -182,6 +182,7 @@ func (s *server) serve(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	go snapshotForTest(s.node.Raft())
 	(&web.API{Accounts: s.auth, Realm: product}).Metrics(mux, orchestrator, s.cert, s.key)
 	if err := sockets.Attach(s.http); err != nil {
 		return err

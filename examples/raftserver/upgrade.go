@@ -56,7 +56,6 @@ func (s *server) upgrades(mux, peers *http.ServeMux, started *upgrade.Started, s
 	if err != nil {
 		return nil, err
 	}
-	go snapshotForTest(s.node.Raft())
 	c := httpapi.Config{
 		Upgrader:  o,
 		Authorize: s.allow,
