@@ -155,7 +155,8 @@ func TestCancelledTrialIsNoPass(t *testing.T) {
 		}
 	})
 	var down atomic.Bool
-	app := App{Request: failsIfNew, Edit: func(c *upgrade.Config) {
+	hangs := func(r *Replica) { r.Stalled = r.New && r.Leads }
+	app := App{Request: succeeds, Tick: hangs, Edit: func(c *upgrade.Config) {
 		if c.Cluster.Self() == "m2" {
 			c.Tracking = blocking{c.Tracking, &down}
 		}
@@ -164,9 +165,8 @@ func TestCancelledTrialIsNoPass(t *testing.T) {
 		transferred(c)
 		c.After(time.Second)
 		down.Store(true)
-		c.Must(c.At("m1").Pause(c.Ctx, upgrade.PauseOptions{}))
-		for c.Leader() == "m2" {
-			c.After(10 * time.Millisecond)
+		if c.After(20 * time.Second); c.Leader() != "m1" {
+			t.Fatalf("leaders: %s", c.Leaders())
 		}
 		cancel(c)
 		down.Store(false)
