@@ -287,7 +287,7 @@ func TestCrashInBakeTime(t *testing.T) {
 	s := begin(t, "bake")
 	first := s.open(v0)
 	s.install(0, v1)
-	s.AwaitLog("monitors this binary in its bake time")
+	s.AwaitLog("during its bake time")
 	crashed := s.open(v1)
 	s.Must(syscall.Kill(crashed.pid, syscall.SIGKILL))
 	s.awaitExit(crashed)

@@ -51,7 +51,11 @@ func (t *Trial) WatchBake(ctx context.Context) {
 		s.Life.Over()
 		s.Life.Set(w)
 		_ = t.editJournal(func(j *journal.Journal) { j.Bake.Watcher = w.Watcher }) // for the command put-back to name
-		t.Log.Info("a watchdog process monitors this binary "+t.journal().Bake.Period(), "pid", w.Watcher)
+		period := "during its bake time"
+		if t.journal().Bake.IsWatch() {
+			period = "until all members are upgraded"
+		}
+		t.Log.Info("a watchdog process monitors this binary "+period, "pid", w.Watcher)
 	}
 	if k := s.Life.Get(); k != nil && k.Watcher != t.bakeWatcher {
 		t.bakeWatcher = k.Watcher
