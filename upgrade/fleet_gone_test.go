@@ -31,6 +31,8 @@ func TestClusterWaitsForTheDeadNoLongerThanATurn(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	synctest.Test(t, func(t *testing.T) {
 		f := waitsForTheDead(t)
+		f.StayAway(24 * time.Hour)
+		f.At("m5").Dies() // or it would report that it has stalled, and be restarted
 		w := f.Machines["m1"].Run().Waiting
 		if left := time.Until(w.Until); w.Reason != "MemberUnhealthy" || left > time.Hour || left < 59*time.Minute || !strings.Contains(w.Do, "retry --forget m5") {
 			t.Errorf("waits %+v, for %v", w, left)
