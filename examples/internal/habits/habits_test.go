@@ -321,10 +321,14 @@ func exists(path string) bool {
 func unixSocket(s *app) { s.network, s.Addr = "unix", s.Path("app.sock") }
 
 // ownPort gives the server a port that is free on all addresses: above the ports of other tests
-// and of the demos, and below those that the kernel assigns. Two servers differ in parity.
+// and of the demos, and below those that the kernel assigns. Two habits differ in parity, and each
+// has another port by hand-over, since all of them run at once.
 func ownPort(s *app, parity int) {
+	if s.handOver {
+		parity += 2
+	}
 	host, _, _ := net.SplitHostPort(s.Addr)
-	for port := 32000 + os.Getpid()%300*2 + parity; port < 32768; port += 2 {
+	for port := 32000 + os.Getpid()%150*4 + parity; port < 32768; port += 4 {
 		if l, err := net.Listen("tcp", fmt.Sprint(":", port)); err == nil {
 			s.Must(freeport.Release(l))
 			s.Addr = fmt.Sprint(host, ":", port)
