@@ -48,9 +48,9 @@ type Monitor struct {
 
 	mu        sync.Mutex
 	program   string // digest of the running binary; "" before the first Observe
-	working   bool   // an upgrade works that judges
+	working   bool   // an upgrade with canary analysis is in progress
 	awaits    bool   // this member waits for the leader's trial
-	explained uint64 // settled, for those that must not wait for checking
+	explained uint64 // a copy of settled that can be read without waiting for checking
 	postponed time.Time
 	proven    rule.Finding // by witnesses, or by checksums
 	damage    *damage      // nil if none is known

@@ -19,14 +19,14 @@ import (
 // A Question is what a member asks another about its replica and its leadership. The zero value only asks for a Reply.
 // Old and new binaries exchange both, so fields are only added.
 type Question struct {
-	Progress bool `json:"progress,omitempty"` // it is to catch up with the log, and read the record
+	Progress bool `json:"progress,omitempty"` // asks it to catch up with the log, and read the record
 
 	Traffic  *journal.LeaderBaseline `json:"traffic,omitempty"`  // of the leader, which still has the old binary
 	Transfer string                  `json:"transfer,omitempty"` // this leader is about to transfer leadership
-	Baseline string                  `json:"baseline,omitempty"` // it is to return the Traffic that it has of this run
+	Baseline string                  `json:"baseline,omitempty"` // asks for its Traffic of this run
 
-	Expect   string `json:"expect,omitempty"`   // it is to compute its checksum at this marker
-	Checksum string `json:"checksum,omitempty"` // it is to wait for that checksum
+	Expect   string `json:"expect,omitempty"`   // asks it to compute its checksum at this marker
+	Checksum string `json:"checksum,omitempty"` // asks for that checksum, once it is computed
 }
 
 // A Reply answers a Question.

@@ -121,7 +121,7 @@ func (p *Checker) Confirm(ctx context.Context, v *decide.View, witnesses []clust
 }
 
 // CountStalled makes those members healthy in v that the membership calls unhealthy only because they have stalled.
-// They can take part in a rollback, which may be their cure.
+// They can take part in a rollback, which may fix them.
 func (p *Checker) CountStalled(ctx context.Context, v *decide.View, unhealthy []string) {
 	var members []cluster.Member
 	for _, id := range unhealthy {
