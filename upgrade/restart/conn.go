@@ -35,7 +35,7 @@ type track struct {
 	seq      atomic.Uint64
 	state    atomic.Int32 // http.ConnState or noState
 	proto    atomic.Int32
-	seen     atomic.Int64 // when it last read a byte or fell idle
+	seen     atomic.Int64 // when the silence of its client began
 	dirty    atomic.Bool  // bytes were read since it was new or idle
 	reading  atomic.Bool  // the server is in Read
 	told     atomic.Bool  // an answer that asks the client to leave is on its way
@@ -102,6 +102,9 @@ func (t *track) gone() {
 }
 
 func (t *track) read(p []byte) (int, error) {
+	if http.ConnState(t.state.Load()) == http.StateNew {
+		t.resetSilence() // the client could not go on while the server did its part of a handshake
+	}
 	for {
 		t.reading.Store(true)
 		n, err := t.raw.Read(p)
@@ -118,6 +121,9 @@ func (t *track) read(p []byte) (int, error) {
 		t.mu.Unlock()
 		if h == nil {
 			return n, err
+		}
+		if unread(t.raw) {
+			t.resetSilence() // the server was late, and the client was not silent
 		}
 		if t.seq.Load() != h.seq {
 			t.letGo(h)
@@ -138,8 +144,13 @@ func (t *track) got(p []byte) {
 	if t.proto.Load() == unknownProto {
 		t.proto.Store(sniff(p))
 	}
-	t.seen.Store(t.s.now())
 	t.dirty.Store(true)
+	t.resetSilence()
+}
+
+// resetSilence counts the client's silence from now on.
+func (t *track) resetSilence() {
+	t.seen.Store(t.s.now())
 	t.seq.Add(1)
 }
 

@@ -106,6 +106,7 @@ func TestExecFails(t *testing.T) {
 		{"HTTP/2 TLS", serverConfig{TLS: true}, loadConfig{proto: 2, tls: true}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
+			tt.server.Quiet = loadQuiet
 			p := run(t, tt.server, nil)
 			p.tell("chdir /")
 			tt.load.addr = p.first.Addr

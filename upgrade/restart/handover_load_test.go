@@ -29,7 +29,7 @@ func TestHandOverUnderLoad(t *testing.T) {
 			c := tt.server
 			c.Linger = 5 * time.Second // idle connections in the pool of the client stay that long
 			if tt.released {
-				c.Store = filepath.Join(t.TempDir(), "store")
+				c.Store, c.Quiet = filepath.Join(t.TempDir(), "store"), loadQuiet
 			}
 			p := run(t, c, nil)
 			tt.load.addr = p.first.Addr
@@ -93,7 +93,7 @@ func TestHandOverToBadProgram(t *testing.T) {
 					c.ReadyTimeout = bad.ready
 				}
 				if released {
-					c.Store = filepath.Join(t.TempDir(), "store")
+					c.Store, c.Quiet = filepath.Join(t.TempDir(), "store"), loadQuiet
 				}
 				p := run(t, c, nil)
 				l := startLoad(loadConfig{addr: p.first.Addr, proto: 1, fresh: true, noResend: true})

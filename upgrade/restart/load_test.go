@@ -47,6 +47,10 @@ func (l *load) done(kind string, began time.Time, handler time.Duration, err err
 	}
 }
 
+// loadQuiet is the Quiet of a server under load. The clients share their processors with other tests, and one that is
+// not scheduled for DefaultQuiet would count as idle.
+const loadQuiet = 5 * time.Second
+
 type loadConfig struct {
 	addr     string
 	tls      bool
@@ -256,6 +260,7 @@ func TestRestartUnderLoad(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
+			tt.server.Quiet = loadQuiet
 			p := run(t, tt.server, nil)
 			tt.load.addr = p.first.Addr
 			l := startLoad(tt.load)
