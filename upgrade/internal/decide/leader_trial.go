@@ -22,26 +22,38 @@ func (v View) AwaitsLeader(t tracking.Turn) bool {
 	return unchanged && t.LeaderTrial != 0 && t.LeaderTrial == v.Run.Takeover
 }
 
-// leaderTrialFor returns Turn.LeaderTrial for a grant to member: the takeover count if that is the last voter to be
-// upgraded, and all voters can take part in a trial; otherwise 0.
-func (v View) leaderTrialFor(member string) uint64 {
-	if m, _ := v.MemberOf(member); v.Fleet || !Judges(v.Run) || !m.Voter {
-		return 0
+// beginLeaderTrial makes the turn that r has just granted to member wait for a leader's trial, if one is due.
+func (v View) beginLeaderTrial(r *tracking.Run, member string) {
+	switch {
+	case v.Fleet || !Judges(v.Run) || !v.isLastVoter(member):
+	case v.Supports(member, FeatureWatch):
+		r.Turn(member).LeaderTrial = v.Run.Takeover
+	default:
+		why := "the last voter " + member + " has an earlier version of the library"
+		r.Add(v.Now, member, LineWarning, noLeaderTrial(v.Brought(), why))
+	}
+}
+
+// isLastVoter reports whether member is a voter, and all others are upgraded and can be judged as the leader.
+func (v View) isLastVoter(member string) bool {
+	if m, _ := v.MemberOf(member); !m.Voter {
+		return false
 	}
 	voters := 0
 	for _, m := range v.Participants() {
 		switch id := string(m.ID); {
 		case !m.Voter || v.failure(id) != nil:
-		case !v.Supports(id, FeatureWatch), id != member && !v.Finished(id):
-			return 0
+		case id != member && !(v.Supports(id, FeatureWatch) && v.Finished(id)):
+			return false
 		default:
 			voters++
 		}
 	}
-	if voters < 2 {
-		return 0
-	}
-	return v.Run.Takeover
+	return voters >= 2
+}
+
+func noLeaderTrial(version, why string) string {
+	return version + " has no trial as the leader, because " + why
 }
 
 // leaderTrialAhead reports whether the run is expected to include a leader's trial that has not ended.
@@ -98,7 +110,7 @@ func (v View) endLeaderTrial(t tracking.Turn, member, typ, text string) Step {
 }
 
 func (v View) skipLeaderTrial(t tracking.Turn, why string) Step {
-	return v.endLeaderTrial(t, t.Member, LineWarning, v.Brought()+" has no trial as the leader, because "+why)
+	return v.endLeaderTrial(t, t.Member, LineWarning, noLeaderTrial(v.Brought(), why))
 }
 
 // noRollback names a member whose new binary may not be rolled back, and the reason; "" if there is none.
@@ -215,5 +227,5 @@ func (p LeaderPlan) Describe(v View) string {
 	default:
 		return "the last voter is upgraded only after " + p.To + " has passed a trial as the leader"
 	}
-	return p.To + " has no trial as the leader, because " + why
+	return noLeaderTrial(p.To, why)
 }

@@ -1,6 +1,7 @@
 package decide
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -114,6 +115,24 @@ func TestLeaderPlanDescribe(t *testing.T) {
 		}
 		if got := c.plan.Describe(v); !strings.HasPrefix(got, c.want) {
 			t.Errorf("%s: %q, want %q at its beginning", name, got, c.want)
+		}
+	}
+}
+
+// An election can leave a released member for last, which would not wait for a trial.
+func TestReleasedLastVoterIsReported(t *testing.T) {
+	for _, released := range []bool{false, true} {
+		v := watching("m1", "m2")
+		if released {
+			v.report("m3", func(r *tracking.Report) { r.Features = nil })
+		}
+		r := v.Draft()
+		v.grantTo(&r, "m3", 2, 3)
+		warned := slices.ContainsFunc(r.Log, func(l tracking.Line) bool {
+			return l.Type == LineWarning && l.Member == "m3"
+		})
+		if trial := r.Turn("m3").LeaderTrial != 0; trial == released || warned != released {
+			t.Errorf("released %v: trial %v, warning %v", released, trial, warned)
 		}
 	}
 }

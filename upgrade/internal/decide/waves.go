@@ -194,11 +194,11 @@ func (v View) grantTo(r *tracking.Run, next string, before, all int) {
 		Member: next, Addr: v.Addr(next), Attempt: 1, State: tracking.Granted, Since: v.Now, Began: v.Now,
 		Budget: v.Plan.Rules.MemberTimeout, Digest: v.checked(next).Target, From: v.Reports[next].Version, Zone: v.Reports[next].Zone,
 		Canary: before+1 < all && v.Run.Kind != tracking.KindRollback && v.isCanary(*r), Yields: true,
-		LeaderTrial: v.leaderTrialFor(next),
 	})
 	text := fmt.Sprintf("has its turn (%d of %d)", before+1, all)
 	r.LastMember, r.LastAddr, r.LastState = next, v.Addr(next), text
 	r.Add(v.Now, next, "member.granted", text)
+	v.beginLeaderTrial(r, next)
 }
 
 // byZone returns due in the order of their zones, if the run goes by zone. The zone that was begun comes first.
