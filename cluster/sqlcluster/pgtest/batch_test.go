@@ -9,6 +9,7 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster/sqlcluster"
@@ -56,22 +57,22 @@ func TestBatchesAreStoredAsChunks(t *testing.T) {
 	})
 }
 
-// An idle machine needs 8 statements for 64 chunks. A stalled one rightly uses smaller batches, and gets another try.
+// The size of a batch depends on how long the last one took. The clock of synctest stands still during network I/O, so
+// the speed of the machine does not matter.
 func TestStatementsCarryManyChunks(t *testing.T) {
 	begin(t)
-	s, content := newSpy(t), randomBytes(64*chunk)
-	f := sqlcluster.New(s.db, still())
-	until(t, func() error {
+	synctest.Test(t, func(t *testing.T) {
+		s, content := newSpy(t), randomBytes((1+2+4+8+16+16)*chunk)
+		f := sqlcluster.New(s.db, still())
 		r := openArchive(t, f, put(t, f, content))
 		wantContent(t, r, content)
 		must(t, r.Close())
 		statements, _ := s.take()
 		for _, part := range []string{writingChunks, readingChunks} {
-			if n := strings.Count(strings.Join(statements, ""), part); n < 4 || n > 32 {
-				return errors.New("want 4 to 32 statements with " + part)
+			if n := strings.Count(strings.Join(statements, ""), part); n != 6 {
+				t.Errorf("%d statements with %q, want 6", n, part)
 			}
 		}
-		return nil
 	})
 }
 
@@ -97,17 +98,15 @@ func TestLeaseIsRenewedOnlyWhenDue(t *testing.T) {
 
 func TestFailedBatchIsReadInSingleChunks(t *testing.T) {
 	begin(t)
-	s, content := newSpy(t), randomBytes(4*chunk)
-	f := sqlcluster.New(s.db, still())
-	d := put(t, f, content)
-	until(t, func() error { // on a stalled machine the second statement is no batch
-		r := openArchive(t, f, d)
+	synctest.Test(t, func(t *testing.T) { // so that the second statement is a batch on any machine
+		s, content := newSpy(t), randomBytes(4*chunk)
+		f := sqlcluster.New(s.db, still())
+		r := openArchive(t, f, put(t, f, content))
 		defer r.Close()
 		_, err := io.ReadFull(r, make([]byte, chunk))
 		must(t, err)
 		s.once(readingChunks, func(func() error) error { return errors.New("too slow") })
-		_, err = io.ReadAll(r) // it verifies the digest
-		return err
+		wantContent(t, r, content[chunk:])
 	})
 }
 
