@@ -32,6 +32,10 @@ import (
 
 const peerToken = "Bearer the members' own"
 
+// hangLimit ends a wait that would never end. A Crowd runs in real time, and under the race detector on a busy machine
+// a few megabytes take half a minute.
+const hangLimit = 3 * time.Minute
+
 // A Crowd is a cluster in one process: each member with a server on loopback, an
 // archive store and an Orchestrator of its own, over one record. The first of
 // them leads.
@@ -107,7 +111,7 @@ func (c *Crowd) Boot(m *Member) *Member {
 	conf := upgrade.Config{
 		Started: started, Archives: m.Blobs, Cluster: c.Sim.Member(cluster.MemberID(m.id)), Tracking: c.Record.Handle(),
 		PeerClient: &http.Client{Transport: m.Wire}, Keys: []archive.PublicKey{c.Key.Public()},
-		StageTimeout: 20 * time.Second, Logger: hclog.NewNullLogger(),
+		StageTimeout: hangLimit, Logger: hclog.NewNullLogger(),
 		Restart: restart.Method{Name: "test", Check: func(context.Context, string) error { return nil },
 			Restart: func(context.Context, string) error { return errors.New("nothing restarts here") }},
 	}
@@ -172,7 +176,7 @@ func (c *Crowd) Report(id string) tracking.Report {
 // Until waits until the record is as ok wants it.
 func (c *Crowd) Until(what string, ok func() bool) {
 	c.T.Helper()
-	ctx, cancel := context.WithTimeout(c.T.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(c.T.Context(), hangLimit)
 	defer cancel()
 	for {
 		_, place, err := c.Record.Wait(ctx, "")

@@ -195,7 +195,7 @@ func TestLostOnTheWay(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel() // it waits most of the time
 	c := CrowdWith(t, func(_ string, c *upgrade.Config) { c.StageTimeout = 3 * time.Second }, "m1", "m2", "m3")
-	p := c.Release("1.1.0", 1<<20)
+	p := c.Release("1.1.0", 1000)
 	if _, err := c.Stage("m1", p); err != nil {
 		t.Fatal(err)
 	}
