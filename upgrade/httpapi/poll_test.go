@@ -108,11 +108,13 @@ func TestWaitIsBounded(t *testing.T) {
 // held starts a poll of path and returns once it is held.
 func held(t testing.TB, f *fake, url, path string) <-chan *http.Response {
 	t.Helper()
+	const noTag = `"none"`
 	get := func(tag string) *http.Response {
 		r, err := http.NewRequest("GET", url+path, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
+		r.Close = tag == noTag // leave no idle connection, for which a drain would wait
 		r.Header.Set("If-None-Match", tag)
 		r.Header.Set("Prefer", "wait=60")
 		resp, err := http.DefaultClient.Do(r)
@@ -125,7 +127,7 @@ func held(t testing.TB, f *fake, url, path string) <-chan *http.Response {
 	f.mu.Lock()
 	f.waiting = make(chan struct{}, 16)
 	f.mu.Unlock()
-	first := get(`"none"`)
+	first := get(noTag)
 	first.Body.Close()
 	tag := first.Header.Get("ETag")
 	answer := make(chan *http.Response, 1)
