@@ -33,8 +33,7 @@ func (st *stall) wait(t *testing.T) {
 // serveStalling serves with the settings of configure, which decides where the server stalls.
 func serveStalling(t *testing.T, configure func(*http.Server, *stall)) (st *stall, addr string) {
 	t.Helper()
-	// Quiet is also the time in which the test's clients must respond.
-	s := newSockets(t, Config{LameDuck: -1, DrainBound: forever, Quiet: 5 * time.Second})
+	s := newSockets(t, Config{LameDuck: -1, DrainBound: forever, Quiet: loadQuiet})
 	l, err := s.Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
