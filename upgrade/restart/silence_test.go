@@ -78,6 +78,9 @@ func TestDrainWaitsForSlowHandshake(t *testing.T) {
 				resp, err := (&http.Client{Transport: tr, Timeout: 30 * time.Second}).Get("https://" + addr)
 				if err == nil {
 					resp.Body.Close()
+					if (resp.ProtoMajor == 2) != h2 {
+						t.Errorf("the response came over %s", resp.Proto)
+					}
 				}
 				done <- err
 			}()
