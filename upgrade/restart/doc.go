@@ -64,10 +64,12 @@
 //   - If a drain is undone or an exec fails, nothing is lost.
 //
 // So no request fails over HTTP/1.1, plain or TLS, on a fresh connection or one kept alive, GET
-// or POST. There is one condition: once accepting has paused, a client that has been silent for
-// Quiet stays so until one round trip after the exec. The time that the server takes for a TLS
-// handshake, or to read a request, is not silence. The same holds for HTTP/2, for clients that
-// obey GOAWAY and can send their bodies twice (in Go: Request.GetBody).
+// or POST. The same holds for HTTP/2, for clients that obey GOAWAY and can send their bodies
+// twice (in Go: Request.GetBody).
+//
+// There is one exception. After accepting has paused, the drain freezes each connection whose
+// client has been silent for Quiet. A request on a frozen connection is lost at the exec. The
+// drain does not count it as silence if the server is slow in a TLS handshake, or reads late.
 //
 // A restart uses only documented behaviour of net/http, with one exception: a Connection: close
 // header becomes GOAWAY in HTTP/2 (golang/go#20977). Without that the drain would wait for a

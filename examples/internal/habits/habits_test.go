@@ -321,8 +321,8 @@ func exists(path string) bool {
 func unixSocket(s *app) { s.network, s.Addr = "unix", s.Path("app.sock") }
 
 // ownPort gives the server a port that is free on all addresses: above the ports of other tests
-// and of the demos, and below those that the kernel assigns. Two habits differ in parity, and each
-// has another port by hand-over, since all of them run at once.
+// and of the demos, and below those that the kernel assigns. Two habits call it, each with exec
+// and with a hand-over. All four run at once, so their ports differ modulo 4.
 func ownPort(s *app, parity int) {
 	if s.handOver {
 		parity += 2

@@ -34,7 +34,8 @@ func (v View) beginLeaderTrial(r *tracking.Run, member string) {
 	}
 }
 
-// isLastVoter reports whether member is a voter, and all others are upgraded and can be judged as the leader.
+// isLastVoter reports whether member is the last of two or more voters. The others must be upgraded, and support the
+// leader's trial.
 func (v View) isLastVoter(member string) bool {
 	if m, _ := v.MemberOf(member); !m.Voter {
 		return false
