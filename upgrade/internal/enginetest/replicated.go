@@ -32,6 +32,9 @@ type App struct {
 	Entries time.Duration           // between two log entries; a quarter of a second if zero
 	Scheme  func(r *Replica) string // of the checksum; nil if there is none
 	OnDisk  bool                    // the state outlives the process, and is not rebuilt from the log
+
+	// Latency delays the result of each write to the record, so that other members act on every value written.
+	Latency func(r *Replica) time.Duration
 }
 
 // A Replica is one process of a Replicated cluster.
@@ -252,10 +255,16 @@ type replicaStore struct {
 func (s replicaStore) Swap(ctx context.Context, key string, old tracking.Revision,
 	value []byte) (tracking.Revision, error) {
 	rev, err := s.Store.Swap(ctx, key, old, value)
+	s.c.mu.Lock()
 	if err == nil && key == "checksum" {
-		s.c.mu.Lock()
-		defer s.c.mu.Unlock()
 		s.c.log = append(s.c.log, string(value))
+	}
+	var latency time.Duration
+	if s.c.app.Latency != nil {
+		latency = s.c.app.Latency(s.r)
+	}
+	if s.c.mu.Unlock(); latency > 0 {
+		_ = wait.For(ctx, latency)
 	}
 	return rev, err
 }

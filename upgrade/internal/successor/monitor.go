@@ -124,9 +124,11 @@ func (m *Monitor) blame() {
 func (m *Monitor) Observe(v *decide.View) {
 	r := v.Run
 	self, _ := v.MemberOf(v.Self)
+	// After a local rollback, the report is at first still that of the new binary.
+	finished := v.Finished(v.Self) && v.Reports[v.Self].Program == v.Local.Program
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.upgraded = decide.Judges(r) && !v.Fleet && !v.Alone() && v.Finished(v.Self) && !v.Local.OnTrial
+	m.upgraded = decide.Judges(r) && !v.Fleet && !v.Alone() && finished && !v.Local.OnTrial
 	m.coordinator = r.Leader
 	if v.Local.OnTrial {
 		m.noteProspect(v)
@@ -209,7 +211,7 @@ func (m *Monitor) Report(s *tracking.Standing) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	switch target := j.Target(); {
-	case !m.upgraded:
+	case !m.upgraded, j.Phase == journal.PhaseReturning: // it has no new binary to keep
 	case target == nil || !m.c.Started.Baking():
 		s.NoRollback = "no previous binary is kept"
 	case target.Shut:

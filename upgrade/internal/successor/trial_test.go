@@ -15,6 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
+	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
 )
 
 var errBroken = errors.New("broken")
@@ -137,6 +138,62 @@ func TestBadLeaderIsRolledBack(t *testing.T) {
 			if report, err := c.At("m2").PeerReport(t.Context()); err != nil || !slices.Contains(report.Failed, "1.1.0") {
 				t.Errorf("m2 would take the release again: %v, %v", report.Failed, err)
 			}
+		})
+	}
+}
+
+// A member that has left the release, or is leaving it, has no previous binary. That is no reason to keep the release.
+func TestLocalRollbackDoesNotStopTheOthers(t *testing.T) {
+	slow := func(r *Replica) time.Duration {
+		if !r.New && time.Since(r.Born) < time.Second { // the first report after a rollback
+			return 20 * time.Second
+		}
+		return 0
+	}
+	crash := func(c *Replicated, member string) {
+		c.At(member).Kill(ErrKilled)
+		c.After(4 * time.Second)
+	}
+	crashAsLeader := func(c *Replicated) {
+		c.Sim.Lead("m2")
+		c.After(time.Second)
+		crash(c, "m2")
+	}
+	stall := func(c *Replicated) {
+		c.With("m2", func(r *Replica) { r.Stalled = true })
+		c.After(5 * time.Second)
+	}
+	revoke := func(j *journal.Journal) { *j = j.Revoked(*j.Target(), "was rolled back") }
+	for name, story := range map[string]func(*Replicated){
+		"two crashes as the leader": func(c *Replicated) {
+			crashAsLeader(c)
+			crashAsLeader(c)
+		},
+		"the start limit": func(c *Replicated) {
+			crash(c, "m2")
+			c.After(10 * time.Second)
+			crash(c, "m2")
+			c.After(10 * time.Second)
+			crashAsLeader(c)
+		},
+		"an operator's put-back while the leader fails": func(c *Replicated) {
+			stall(c)
+			c.Machines["m3"].Rewrite(revoke)
+			crash(c, "m3")
+		},
+		"a rollback that has not restarted yet": func(c *Replicated) {
+			c.Must(c.At("m3").Journalize(revoke))
+			c.After(5 * time.Second)
+			c.Want(ButM1) // the leader's trial continues
+			stall(c)
+			crash(c, "m3")
+		},
+	} {
+		play(t, name, App{Request: succeeds, Latency: slow}, func(t *testing.T, c *Replicated) {
+			transferred(c)
+			c.After(5 * time.Second)
+			story(c)
+			c.WantEnd(reasons.LeaderFailed, "all members roll back", AllOld)
 		})
 	}
 }
