@@ -87,7 +87,7 @@ func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, may func(dec
 		if err != nil {
 			return nil, err
 		}
-		if v.Run.Status == tracking.None || back && !v.Fleet { // a member that has stalled notices no change
+		if v.Run.Status == tracking.None || !v.Fleet { // a member that has stalled notices no change
 			nudge = v.Without(slices.DeleteFunc(slices.Clone(l.Forget), v.Healthy)).Members
 		}
 		begun = r.ID

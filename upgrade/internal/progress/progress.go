@@ -89,8 +89,9 @@ func (p *Checker) Observe(ctx context.Context, v decide.View) {
 	own := v.Run.Turn(v.Self)
 	// A new binary shows its progress in its trial, and clients must not wait for this check.
 	busy := own != nil && (own.State == tracking.Restarting || v.Local.OnTrial) || v.Local.Drained
+	follows := decide.UnderWay(v.Run) || v.Run.GoesBack() // no nudge announces that rollback
 	p.mu.Lock()
-	if !decide.UnderWay(v.Run) || v.Fleet || v.Alone() || v.Leads() {
+	if !follows || v.Fleet || v.Alone() || v.Leads() {
 		p.stalled, p.checked = false, time.Time{}
 	} else if p.checked.IsZero() {
 		p.checked = time.Now()

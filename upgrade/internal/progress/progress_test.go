@@ -96,6 +96,56 @@ func TestStalledMemberRestarts(t *testing.T) {
 	})
 }
 
+// The store of a stalled member reports no change, and yet the next run needs its report.
+func TestStalledMemberLearnsOfTheNextRun(t *testing.T) {
+	play(t, "a start after staging", App{}, func(t *testing.T, c *Replicated) {
+		Stage(t, c.At("m1"), "1.1.0")
+		c.After(time.Second)
+		c.With("m3", stall)
+		c.After(5 * time.Second)
+		_, err := c.At("m1").Start(t.Context(), upgrade.StartOptions{})
+		c.Must(err)
+		c.WantEnd("", "", AllNew)
+	})
+	play(t, "a retry", App{}, func(t *testing.T, c *Replicated) {
+		c.Start("m1", upgrade.StartOptions{})
+		c.AwaitLine("m2", "member.rejoining")
+		for range 3 {
+			c.At("m2").Dies()
+			c.After(2 * time.Second)
+		}
+		c.WantEnd(reasons.PutBack, "", AllOld)
+		c.With("m3", stall)
+		c.After(5 * time.Second)
+		_, err := c.At("m1").Retry(t.Context(), upgrade.RetryOptions{Skip: []string{"failed-before"}})
+		c.Must(err)
+		c.WantEnd("", "", AllNew)
+	})
+	// The member reads the failed run before the rollback replaces it.
+	slowCoordinator := func(r *Replica) time.Duration {
+		if r.Member == "m1" {
+			return 2 * time.Second
+		}
+		return 0
+	}
+	hangsAsLeader := func(r *Replica) { r.Stalled = r.Stalled || r.New && r.Leads }
+	app := App{Latency: slowCoordinator, Tick: hangsAsLeader}
+	play(t, "the rollback after it hung as the leader", app, func(t *testing.T, c *Replicated) {
+		c.Start("m1", upgrade.StartOptions{})
+		c.WantEnd(reasons.LeaderFailed, "", AllOld)
+	})
+	play(t, "a rollback that cancels the run", App{Latency: slowCoordinator}, func(t *testing.T, c *Replicated) {
+		c.Start("m1", upgrade.StartOptions{PauseAfter: 1})
+		c.AwaitLine("", "run.paused")
+		c.With("m2", stall)
+		c.After(10 * time.Second)
+		_, err := c.At("m1").Rollback(t.Context(), upgrade.RollbackOptions{Now: true})
+		c.Must(err)
+		c.Settles()
+		c.Want(AllOld)
+	})
+}
+
 // A frozen is the record through a local replica that stops.
 type frozen struct {
 	tracking.Store
