@@ -156,7 +156,8 @@ func (m *Monitor) Observe(v *decide.View) {
 		t.ended, t.stays, t.failure = time.Now(), true, ""
 		m.note(func(j *journal.Journal) { j.Bake.Leader, j.OldLeader = journal.Leadership{}, journal.LeaderBaseline{} })
 	}
-	if !t.ended.IsZero() && (t.judge == nil || r.Chain() != t.chain || !r.Committed.IsZero()) {
+	idle := t.judge == nil && t.finding.Verdict != rule.Failed // it has nothing to compare or to report
+	if !t.ended.IsZero() && (idle || r.Chain() != t.chain || !r.Committed.IsZero()) {
 		m.trial = nil
 		return
 	}

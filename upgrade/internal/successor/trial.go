@@ -64,7 +64,10 @@ func (t *trial) setLeads(leads bool, passed time.Duration) {
 	case leads:
 		t.mixed, t.applies = true, false
 	case t.leads && t.finding.Verdict < rule.Degraded && t.judge != nil:
-		t.judge.Skip() // a lost election is not its fault
+		t.judge.Skip()                       // a lost election is not its fault
+		if t.finding.Verdict == rule.Doubt { // without the failures, the time would count as a pass
+			t.led, t.seconds = 0, 0
+		}
 		t.finding = rule.Finding{}
 	}
 	t.leads = leads

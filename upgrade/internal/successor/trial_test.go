@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
@@ -142,6 +143,22 @@ func TestBadLeaderIsRolledBack(t *testing.T) {
 	}
 }
 
+// The failures before an interruption are excused, so the time in which they occurred is no evidence either.
+func TestInterruptedTrialIsNoPass(t *testing.T) {
+	for name, interim := range map[string]cluster.MemberID{
+		"another upgraded member leads": "m3", "the old leader returns": "m1", "nobody leads": "",
+	} {
+		play(t, name, App{Request: failsIfNew, Edit: minHealthy(3 * time.Second)}, func(t *testing.T, c *Replicated) {
+			transferred(c)
+			c.After(8 * time.Second) // too short for a total failure
+			c.Sim.Lead(interim)
+			c.After(time.Second)
+			c.Sim.Lead("m2")
+			c.WantEnd(reasons.LeaderFailed, "m2 did not work as the leader", AllOld)
+		})
+	}
+}
+
 // A member that has left the release, or is leaving it, has no previous binary. That is no reason to keep the release.
 func TestLocalRollbackDoesNotStopTheOthers(t *testing.T) {
 	slow := func(r *Replica) time.Duration {
@@ -211,27 +228,29 @@ func TestCancelledTrialIsNoPass(t *testing.T) {
 			t.Errorf("evidence: %+v", a.Evidence)
 		}
 	})
-	var down atomic.Bool
 	hangs := func(r *Replica) { r.Stalled = r.New && r.Leads }
-	app := App{Request: succeeds, Tick: hangs, Edit: func(c *upgrade.Config) {
-		if c.Cluster.Self() == "m2" {
-			c.Tracking = blocking{c.Tracking, &down}
-		}
-	}}
-	play(t, "before the failure is reported", app, func(t *testing.T, c *Replicated) {
-		transferred(c)
-		c.After(time.Second)
-		down.Store(true)
-		if c.After(20 * time.Second); c.Leader() != "m1" {
-			t.Fatalf("leaders: %s", c.Leaders())
-		}
-		cancel(c)
-		down.Store(false)
-		c.After(10 * time.Second)
-		if a := c.Status().Analysis; a == nil || a.Alarm == "" || !a.Evidence.Leader {
-			t.Errorf("analysis: %+v", a)
-		}
-	})
+	for name, request := range map[string]func(*Replica) (bool, error){"with traffic": succeeds, "without": nil} {
+		var down atomic.Bool
+		app := App{Request: request, Tick: hangs, Edit: func(c *upgrade.Config) {
+			if c.Cluster.Self() == "m2" {
+				c.Tracking = blocking{c.Tracking, &down}
+			}
+		}}
+		play(t, "before the failure is reported, "+name, app, func(t *testing.T, c *Replicated) {
+			transferred(c)
+			c.After(time.Second)
+			down.Store(true)
+			if c.After(20 * time.Second); c.Leaders() != "m1 m2 m1" {
+				t.Fatalf("leaders: %s", c.Leaders())
+			}
+			cancel(c)
+			down.Store(false)
+			c.After(10 * time.Second)
+			if a := c.Status().Analysis; a == nil || a.Alarm == "" || !a.Evidence.Leader {
+				t.Errorf("analysis: %+v", a)
+			}
+		})
+	}
 }
 
 // A Readable hook that hangs may be a part of the fault, and does not end the trial.
