@@ -77,8 +77,8 @@ func (m *Monitor) poll(ctx context.Context, t *trial, p *poller) (next time.Dura
 		m.mu.Unlock()
 		return 0
 	}
-	if leads && !t.leads {
-		m.c.Meter.Track(t.routes) // a route that only fails would never be created
+	if leads { // a route that only fails would never be created, and canary analysis may remove one at any time
+		m.c.Meter.Track(t.routes)
 	}
 	t.setLeads(leads, passed)
 	t.applies = applies

@@ -234,8 +234,9 @@ func (m *Monitor) Question(v decide.View, transfer bool) (q peer.Question) {
 	baseline, before := m.c.Canary.LeaderTraffic()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	// If leadership comes back, the traffic since then is a poorer baseline.
-	if other := m.sent.Run != v.Run.ID; other || !m.final && (transfer || time.Since(m.sentAt) >= resendInterval) {
+	// If leadership comes back, the traffic since then is a poorer baseline, and at first there is none.
+	newer := baseline != nil && !m.final && (transfer || time.Since(m.sentAt) >= resendInterval)
+	if newer || m.sent.Run != v.Run.ID {
 		m.sent = journal.LeaderBaseline{Run: v.Run.ID, Length: v.Run.Rules.MinHealthy, Baseline: baseline, Before: before}
 		if m.sentAt, m.final = time.Now(), transfer; baseline != nil && !m.c.KeepsTiming {
 			m.sent.Length = lengthUnderTraffic

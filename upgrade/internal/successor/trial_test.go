@@ -159,6 +159,30 @@ func TestInterruptedTrialIsNoPass(t *testing.T) {
 	}
 }
 
+// A leader that becomes a follower discards its traffic history, and the routes in its meter.
+func TestBriefLossOfLeadershipKeepsTheEvidence(t *testing.T) {
+	interrupt := func(c *Replicated, leader string) {
+		c.Sim.Lead("")
+		c.At(leader).Wake()
+		c.After(0)
+		c.Sim.Lead(cluster.MemberID(leader))
+	}
+	app := App{Request: failsIfNew, Edit: minHealthy(time.Second)}
+	play(t, "of the old leader", app, func(t *testing.T, c *Replicated) {
+		c.StayAway(15 * time.Second) // so that newer figures are due
+		c.AwaitLine("m2", "member.rejoining")
+		c.StayAway(time.Second)
+		interrupt(c, "m1")
+		c.WantEnd(reasons.LeaderFailed, "", AllOld)
+	})
+	play(t, "of its successor", app, func(t *testing.T, c *Replicated) {
+		transferred(c)
+		c.After(3100 * time.Millisecond) // between two polls of the trial
+		interrupt(c, "m2")
+		c.WantEnd(reasons.LeaderFailed, "", AllOld)
+	})
+}
+
 // A member that has left the release, or is leaving it, has no previous binary. That is no reason to keep the release.
 func TestLocalRollbackDoesNotStopTheOthers(t *testing.T) {
 	slow := func(r *Replica) time.Duration {
