@@ -263,7 +263,8 @@ func (s replicaStore) Swap(ctx context.Context, key string, old tracking.Revisio
 	if s.c.app.Latency != nil {
 		latency = s.c.app.Latency(s.r)
 	}
-	if s.c.mu.Unlock(); latency > 0 {
+	s.c.mu.Unlock()
+	if latency > 0 {
 		_ = wait.For(ctx, latency)
 	}
 	return rev, err

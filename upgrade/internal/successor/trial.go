@@ -64,8 +64,9 @@ func (t *trial) setLeads(leads bool, passed time.Duration) {
 	case leads:
 		t.mixed, t.applies = true, false
 	case t.leads && t.finding.Verdict < rule.Degraded && t.judge != nil:
-		t.judge.Skip()                       // a lost election is not its fault
-		if t.finding.Verdict == rule.Doubt { // without the failures, the time would count as a pass
+		// A lost election is not its fault. The time of the excused failures must not count toward a pass.
+		t.judge.Skip()
+		if t.finding.Verdict == rule.Doubt {
 			t.led, t.seconds = 0, 0
 		}
 		t.finding = rule.Finding{}
