@@ -145,18 +145,44 @@ func TestBadLeaderIsRolledBack(t *testing.T) {
 
 // The failures before an interruption are excused, so the time in which they occurred is no evidence either.
 func TestInterruptedTrialIsNoPass(t *testing.T) {
-	for name, interim := range map[string]cluster.MemberID{
-		"another upgraded member leads": "m3", "the old leader returns": "m1", "nobody leads": "",
+	for name, tc := range map[string]struct {
+		interim cluster.MemberID
+		length  time.Duration
+	}{
+		"another upgraded member leads":   {"m3", 3 * time.Second},
+		"the old leader returns":          {"m1", 3 * time.Second},
+		"nobody leads":                    {"", 3 * time.Second},
+		"a trial shorter than one sample": {"", 100 * time.Millisecond},
 	} {
-		play(t, name, App{Request: failsIfNew, Edit: minHealthy(3 * time.Second)}, func(t *testing.T, c *Replicated) {
+		play(t, name, App{Request: failsIfNew, Edit: minHealthy(tc.length)}, func(t *testing.T, c *Replicated) {
 			transferred(c)
 			c.After(8 * time.Second) // too short for a total failure
-			c.Sim.Lead(interim)
+			c.Sim.Lead(tc.interim)
 			c.After(time.Second)
 			c.Sim.Lead("m2")
 			c.WantEnd(reasons.LeaderFailed, "m2 did not work as the leader", AllOld)
 		})
 	}
+	const length = 20 * time.Second
+	var recovered atomic.Bool
+	failsAtFirst := func(r *Replica) (bool, error) {
+		if recovered.Load() {
+			return succeeds(r)
+		}
+		return failsIfNew(r)
+	}
+	play(t, "it recovers", App{Request: failsAtFirst, Edit: minHealthy(length)}, func(t *testing.T, c *Replicated) {
+		transferred(c)
+		c.After(4 * time.Second)
+		c.Sim.Lead("")
+		c.After(time.Second)
+		recovered.Store(true)
+		c.Sim.Lead("m2")
+		elected := time.Now()
+		if took := c.AwaitLine("m2", "leader.accepted").At.Sub(elected); took < length {
+			t.Errorf("accepted after %v, want a whole trial of %v", took, length)
+		}
+	})
 }
 
 // A leader that becomes a follower discards its traffic history, and the routes in its meter.
