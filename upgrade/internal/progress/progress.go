@@ -89,9 +89,10 @@ func (p *Checker) Observe(ctx context.Context, v decide.View) {
 	own := v.Run.Turn(v.Self)
 	// A new binary shows its progress in its trial, and clients must not wait for this check.
 	busy := own != nil && (own.State == tracking.Restarting || v.Local.OnTrial) || v.Local.Drained
-	follows := decide.UnderWay(v.Run) || v.Run.GoesBack() // no nudge announces that rollback
+	// A stalled member keeps polling until a pending rollback has begun, since it may get no nudge for that.
+	active := decide.UnderWay(v.Run) || v.Run.GoesBack()
 	p.mu.Lock()
-	if !follows || v.Fleet || v.Alone() || v.Leads() {
+	if !active || v.Fleet || v.Alone() || v.Leads() {
 		p.stalled, p.checked = false, time.Time{}
 	} else if p.checked.IsZero() {
 		p.checked = time.Now()

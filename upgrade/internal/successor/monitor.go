@@ -234,7 +234,8 @@ func (m *Monitor) Question(v decide.View, transfer bool) (q peer.Question) {
 	baseline, before := m.c.Canary.LeaderTraffic()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	// If leadership comes back, the traffic since then is a poorer baseline, and at first there is none.
+	// A leader that lost leadership has discarded its traffic. Keep the baseline of the transfer, and never replace one
+	// with nil.
 	newer := baseline != nil && !m.final && (transfer || time.Since(m.sentAt) >= resendInterval)
 	if newer || m.sent.Run != v.Run.ID {
 		m.sent = journal.LeaderBaseline{Run: v.Run.ID, Length: v.Run.Rules.MinHealthy, Baseline: baseline, Before: before}
