@@ -176,7 +176,10 @@ func (v View) staging() Step {
 			holding++
 		}
 	}
+	onlyCopy := holding == 1 && v.Local.Unshared
 	switch from := v.Uploader(); {
+	case onlyCopy && v.Local.Waits[""] < sharePatience:
+		return Step{}
 	case holding == len(v.Participants()), v.Fleet && v.stagedInFleet():
 	case holding == 0 && v.lostAt(from) && (!v.Fleet || v.Local.Waits[""] >= Patience): // a fleet may have its copy
 		return v.FailRun(v.Draft(), from, reasons.ArchiveLost,
@@ -191,6 +194,9 @@ func (v View) staging() Step {
 		on = counted(those(v.Members, func(id string) bool { return v.Holds(v.Reports[id]) }))
 		if lacking := those(v.Members, func(id string) bool { return !v.Holds(v.Reports[id]) }); len(lacking) > 0 {
 			on += ", not yet on " + list(lacking, " ")
+		}
+		if onlyCopy {
+			on += ", not yet in the fleet's store"
 		}
 	}
 	r.Add(v.Now, "", "run.staged", fmt.Sprintf("staged %s on %s; %s", Title(r.Archive), on, signedBy(r.Archive)))

@@ -53,7 +53,7 @@ func (m *Member) keepArchives(ctx context.Context) {
 		if v.Members, err = m.Members(ctx); err != nil || v.Self == "" {
 			continue
 		}
-		uploads := v.Run.Status == tracking.Staging && v.Uploader() == m.id
+		uploads := m.uploads(v)
 		state := fmt.Sprint(v.Run.ID, v.Run.Status, decide.Needed(v.Run), v.Run.Fleet.Halted, v.Leads())
 		if !uploads && !v.Leads() || state == done && (retry.IsZero() || time.Now().Before(retry)) {
 			continue
@@ -63,10 +63,21 @@ func (m *Member) keepArchives(ctx context.Context) {
 		if err != nil && ctx.Err() == nil {
 			m.log.Warn("cannot bring the archives of the fleet up to date, retrying", "error", err)
 		}
+		if err == nil && uploads {
+			m.mu.Lock()
+			m.shared = v.Run.ID
+			m.mu.Unlock()
+			m.Record.Wake()
+		}
 		if done, retry = state, (time.Time{}); err != nil || uploads {
 			retry = time.Now().Add(archivesRetry)
 		}
 	}
+}
+
+// uploads reports whether this member has received the archive that is being staged.
+func (m *Member) uploads(v decide.View) bool {
+	return v.Run.Status == tracking.Staging && v.Uploader() == m.id
 }
 
 // tendArchives shares what is needed and missing, as far as this machine has it, and removes the rest.
