@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -11,6 +12,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -18,6 +20,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/hosttest"
 	"github.com/leaderlast/leaderlast/internal/tiertest"
+	"github.com/leaderlast/leaderlast/internal/wait"
 )
 
 // A tracer is strace at work on a server.
@@ -93,26 +96,41 @@ func (x *tracer) calls() string {
 	return string(b)
 }
 
-// hold begins a request that the server has to wait for, and returns what ends
-// it. The rest of its body is still to come.
+// hold keeps a request in flight that the server has to wait for, and returns what ends
+// it. The rest of its body is still to come. The server's ReadTimeout may be over before
+// the run reaches its drain, so further requests begin at intervals.
 func (h *hosted) hold() (release func()) {
+	const readTimeout = 8 * time.Second // as in serve
 	h.t.Helper()
-	r, w := io.Pipe()
-	req, err := http.NewRequestWithContext(h.t.Context(), http.MethodPut, h.url+"/api/v3/kv/held", r)
+	put, err := http.NewRequestWithContext(h.t.Context(), http.MethodPut, h.url+"/api/v3/kv/held", nil)
 	if err != nil {
 		h.t.Fatal(err)
 	}
-	req.SetBasicAuth(h.login())
-	answered := make(chan struct{})
-	go func() {
-		defer close(answered)
-		if g, err := send(h.http, req); err == nil && g.status != http.StatusOK {
-			h.t.Errorf("the held request: %d %s", g.status, g.body)
+	put.SetBasicAuth(h.login())
+	held, end := context.WithCancel(h.t.Context())
+	var requests sync.WaitGroup
+	begin := func() {
+		r, w := io.Pipe()
+		req, began := put.Clone(put.Context()), time.Now()
+		req.Body = r
+		requests.Go(func() {
+			defer r.Close()
+			g, err := send(h.http, req)
+			expired := g.status == http.StatusBadRequest && time.Since(began) >= readTimeout
+			if err == nil && g.status != http.StatusOK && !expired {
+				h.t.Errorf("the held request: %d %s", g.status, g.body)
+			}
+		})
+		io.WriteString(w, "half")
+		context.AfterFunc(held, func() { w.Close() })
+	}
+	begin()
+	requests.Go(func() {
+		for wait.For(held, readTimeout/4) == nil {
+			begin()
 		}
-		r.Close()
-	}()
-	io.WriteString(w, "half")
-	return func() { w.Close(); <-answered }
+	})
+	return func() { end(); requests.Wait() }
 }
 
 // TestKilled kills the server at each moment of an upgrade, and starts what lies
