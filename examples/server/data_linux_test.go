@@ -136,7 +136,8 @@ func TestNoWayBack(t *testing.T) {
 	for path, into := range map[string]any{"kv/color": &value, "system/upgrade/status?view=2": &end} {
 		h.until("it answers at "+path, func() bool {
 			g, err := h.try(t.Context(), http.MethodGet, path, nil)
-			return err == nil && g.status == http.StatusOK && json.Unmarshal(g.body, into) == nil
+			answered := err == nil && g.status == http.StatusOK && json.Unmarshal(g.body, into) == nil
+			return answered && end.Status != "working" // it serves before it records the failure
 		})
 	}
 	if value.Value != "blue" {
