@@ -184,7 +184,7 @@ func (k *kvd) end(ended chan struct{}) {
 	k.signal(syscall.SIGINT)
 	select {
 	case <-ended:
-	case <-time.After(15 * time.Second):
+	case <-time.After(patience):
 		k.t.Errorf("kvd, pid %d, does not end when asked", k.pid)
 		k.signal(syscall.SIGKILL)
 		<-ended

@@ -198,7 +198,7 @@ func (h *hosted) tidy() {
 	h.t.Helper()
 	h.do(http.MethodDelete, "system/upgrade/stage", nil)
 	var left []string
-	for limit := time.Now().Add(10 * time.Second); ; time.Sleep(5 * time.Millisecond) {
+	for limit := time.Now().Add(patience); ; time.Sleep(5 * time.Millisecond) {
 		left = filesIn(h.t, filepath.Join(h.data, "archives"))
 		for _, name := range namesIn(h.t, filepath.Dir(h.program)) {
 			if !slices.Contains([]string{"kvd", "kvctl", ".kvd.previous", ".kvctl.previous"}, name) {

@@ -75,8 +75,8 @@ func (w way) reason(method string) string {
 // arguments are those of a server that meets this way.
 func (w way) arguments() []string {
 	args := []string{"--start-limit", "2", "--start-time", "1m", "--confirm-timeout", "2s"}
-	if w.ends != nil {
-		args = append(args, "--confirm-timeout", "5m") // it dies before
+	if w.why != late {
+		args = append(args, "--confirm-timeout", "5m") // it dies or is rejected before, unless its flags set a limit
 	}
 	return append(args, w.flags...)
 }

@@ -110,7 +110,7 @@ func (s *supervisor) stop() {
 	s.signal(os.Interrupt)
 	select {
 	case <-s.h.ended:
-	case <-time.After(15 * time.Second):
+	case <-time.After(patience):
 		s.h.t.Error("kvd does not end when asked")
 		s.signal(os.Kill)
 		<-s.h.ended

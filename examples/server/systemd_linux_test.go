@@ -161,7 +161,7 @@ func testSystemdEarlier(t *testing.T, commit string) {
 		return committest.Build(t, builds.dir, commit, "examples/server", "main.version="+version, "main.spoilt="+string(way))
 	}
 	first := committest.Build(t, builds.dir, commit, "examples/server", "main.version=1.0.0")
-	u := startUnitOf(t, first, "kvd-handover.service", "--min-healthy 200ms --confirm-timeout 5s")
+	u := startUnitOf(t, first, "kvd-handover.service", "--min-healthy 200ms --confirm-timeout 1m")
 	for n, way := range ways {
 		u.putsBack(build{version: "1.1.0", spoilt: way}, uint64(2+n), "1.0.0")
 	}
