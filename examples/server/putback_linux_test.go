@@ -80,7 +80,9 @@ func (c putBackCase) run(t *testing.T) {
 	h.run()
 	h.await(log, "way=hangs")
 	if c.unwatched {
-		syscall.Kill(h.pidIn(h.await(log, "monitors the new binary")), syscall.SIGKILL)
+		watchdog := h.pidIn(h.await(log, "monitors the new binary"))
+		killed(t, watchdog)
+		h.until("the watchdog has exited", func() bool { return syscall.Kill(watchdog, 0) != nil })
 	}
 	by, words := h.beside(c.by), []string{"upgrade", "put-back", "--yes"}
 	if c.by == "copy" {
