@@ -123,7 +123,8 @@ func (m manager) runs(t *testing.T, args string) *supervised {
 		" && echo 'group: files' >/etc/nsswitch.conf && for a in auth account password session; do echo $a required pam_permit.so; done >/etc/pam.d/other")
 	box.Must(m.config + m.prepare)
 	box.Must(m.start)
-	k := &kvd{t: t, data: state, key: key, url: "http://127.0.0.1:8092", http: &http.Client{Transport: &http.Transport{DialContext: box.Dial}}}
+	k := &kvd{t: t, data: state, key: key, url: "http://127.0.0.1:8092",
+		http: &http.Client{Transport: &http.Transport{DialContext: box.Dial, ExpectContinueTimeout: patience}}}
 	s := &supervised{kvd: k, m: box, start: m.start, stop: m.stop}
 	box.Await("a server that listens", s.listens)
 	s.serving("1.0.0")

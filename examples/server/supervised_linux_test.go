@@ -128,7 +128,9 @@ func (s *supervised) stopsGracefully() {
 	body, rest := io.Pipe()
 	answered := make(chan error, 1)
 	go func() {
-		got, err := s.try(context.WithoutCancel(s.t.Context()), http.MethodPut, "kv/slow", body)
+		// With this header the first write returns only once the handler reads the body.
+		got, err := s.try(context.WithoutCancel(s.t.Context()), http.MethodPut, "kv/slow", body,
+			"Expect", "100-continue")
 		if err == nil && got.status != http.StatusOK {
 			err = fmt.Errorf("status %d: %s", got.status, got.body)
 		}

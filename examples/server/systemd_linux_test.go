@@ -66,7 +66,7 @@ func startUnitOf(t *testing.T, program, unit, args string) *installedUnit {
 		}
 	})
 	k := &kvd{t: t, data: state, key: key, url: "http://127.0.0.1:8092",
-		http: &http.Client{Transport: &http.Transport{DialContext: m.Dial}}}
+		http: &http.Client{Transport: &http.Transport{DialContext: m.Dial, ExpectContinueTimeout: patience}}}
 	k.pid = k.info().PID
 	return &installedUnit{supervised{kvd: k, m: m, start: "systemctl start " + unit,
 		stop:    "systemctl stop " + unit + " && test success = $(systemctl show --property=Result --value " + unit + ")",
