@@ -357,9 +357,10 @@ func TestEveryAnswerIsWhole(t *testing.T) {
 		go func() {
 			defer client.CloseIdleConnections()
 			var o outcome
-			for ctx.Err() == nil && o.err == nil {
-				g, err := caller.try(ctx, http.MethodGet, "info", nil)
-				if ctx.Err() != nil {
+			for last := false; !last && o.err == nil; {
+				last = ctx.Err() != nil // one request begins after the upgrade, however slow the client
+				g, err := caller.try(t.Context(), http.MethodGet, "info", nil)
+				if t.Context().Err() != nil {
 					break
 				}
 				var info serverInfo
