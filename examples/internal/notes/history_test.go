@@ -51,7 +51,7 @@ func TestHistories(t *testing.T) {
 				h.unstage, h.commit, h.restore, h.Kill}
 			for range 12 {
 				if _, err := os.Stat(h.Path("../backup")); err != nil && h.IntN(2) == 0 {
-					h.Must(exec.Command("cp", "-a", h.Path("notes-upgrades"), h.Path("../backup")).Run())
+					h.backUp()
 				}
 				h.mayRestore = false
 				steps[h.IntN(len(steps))]()
@@ -200,6 +200,19 @@ func (h *history) commit() {
 			delete(h.acknowledged, note)
 		}
 	}
+}
+
+// backUp copies the directory for upgrades. The server cleans up there after a run has ended, and cp
+// fails if a file vanishes.
+func (h *history) backUp() {
+	h.Await("the backup is complete", func() bool {
+		h.Must(os.RemoveAll(h.Path("../backup")))
+		out, err := exec.Command("cp", "-a", h.Path("notes-upgrades"), h.Path("../backup")).CombinedOutput()
+		if err != nil {
+			h.Logf("cp: %v: %s", err, out)
+		}
+		return err == nil
+	})
 }
 
 // restore puts a backup in the place of the directory for upgrades, which has the record.
