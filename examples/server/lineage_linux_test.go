@@ -85,7 +85,7 @@ func TestLineage(t *testing.T) {
 		rounds int
 	}
 	for _, c := range some(t, 1, []lineage{
-		{"exec, watched", []string{"--confirm-timeout", "1s"}, spoil.Hangs, `did not become ready within 1s`, 4},
+		{"exec, watched", []string{"--confirm-timeout", "10s"}, spoil.Hangs, `did not become ready within 10s`, 4},
 		{"hand-over", []string{"--confirm-timeout", "5m", "--restart", "hand-over"}, spoil.EndsAtOnce, `exited with status 3`, 6},
 	}) {
 		t.Run(c.name, func(t *testing.T) {
