@@ -25,7 +25,7 @@ import (
 func TestSecondStage(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
-	k := startKVD(t, kvdConfig{args: []string{"--min-healthy", "3s"}})
+	k := startKVD(t, kvdConfig{args: []string{"--min-healthy", "15s"}})
 	was := k.fresh()
 	good, other := packed(t, "1.1.0", 2, k.key, nil), mock(t, "1.2.0", 3, k.key, nil)
 	var first, again httpapi.BlobInfo

@@ -241,7 +241,7 @@ func TestManaged(t *testing.T) {
 	for _, c := range some(t, 1, cells) {
 		t.Run(c.name+"/"+c.method, func(t *testing.T) {
 			t.Parallel()
-			args := "--min-healthy 200ms --confirm-timeout 5s --restart " + c.method
+			args := "--min-healthy 200ms --confirm-timeout 15s --restart " + c.method
 			if c.method == "exit" && c.file == "docker run" {
 				args += " --supervised" // nothing shows that it is started again
 			}

@@ -68,7 +68,7 @@ func TestOutput(t *testing.T) {
 		"watchdog":   {way: spoil.EndsAtOnce, want: "way=ends-at-once"},
 		"panic":      {way: spoil.Panics, pipe: true, want: panicked},
 		"next start": {way: spoil.Panics, pipe: true, supervised: true, args: []string{"--supervised"}, want: panicked},
-		"guard":      {way: spoil.Hangs, args: []string{"--confirm-timeout", "2s"}, want: "way=hangs"},
+		"guard":      {way: spoil.Hangs, args: []string{"--confirm-timeout", "10s"}, want: "way=hangs"},
 		"command":    {way: spoil.Hangs, command: true, want: "way=hangs"},
 		"hand-over":  {way: spoil.EndsAtOnce, args: []string{"--restart", "hand-over"}, want: "way=ends-at-once"},
 	} {

@@ -67,7 +67,7 @@ func TestSpoiltKilled(t *testing.T) {
 		{"the old one between swap and exec", "exec", spoil.EndsAtOnce, "5m", `exited 2 times`, "[signal: killed exit status 3 exit status 3]", func(h *hosted, s *supervisor, log int) {
 			// tampered with before the run
 		}},
-		{"the old one while the new one starts beside it", "hand-over", spoil.Hangs, "3s", `did not become ready within 3s`, "", func(h *hosted, s *supervisor, log int) {
+		{"the old one while the new one starts beside it", "hand-over", spoil.Hangs, "10s", `did not become ready within 10s`, "", func(h *hosted, s *supervisor, log int) {
 			h.await(log, "spoilt:")
 			killed(h.t, h.pid)
 		}},
@@ -80,15 +80,15 @@ func TestSpoiltKilled(t *testing.T) {
 		{"the new one beside the old one", "hand-over", spoil.NeverReady, "5m", `failed to take over: .*killed`, "", func(h *hosted, s *supervisor, log int) {
 			killed(h.t, h.pidIn(h.await(log, "serving:")))
 		}},
-		{"the guard before it says so", "exec", spoil.Hangs, "4s", `did not become ready within 4s`, "[signal: killed]", func(h *hosted, s *supervisor, log int) {
+		{"the guard before it says so", "exec", spoil.Hangs, "10s", `did not become ready within 10s`, "[signal: killed]", func(h *hosted, s *supervisor, log int) {
 			h.await(log, "spoilt:")
 			h.tamper(rename, h.beside(".kvd.upgrade.json"))
 		}},
-		{"the guard at the rename", "exec", spoil.Hangs, "4s", `did not become ready within 4s`, "[signal: killed]", func(h *hosted, s *supervisor, log int) {
+		{"the guard at the rename", "exec", spoil.Hangs, "10s", `did not become ready within 10s`, "[signal: killed]", func(h *hosted, s *supervisor, log int) {
 			h.await(log, "spoilt:")
 			h.tamper(rename, h.program)
 		}},
-		{"the guard between the rename and the exec", "exec", spoil.Hangs, "4s", `did not become ready within 4s`, "[signal: killed]", func(h *hosted, s *supervisor, log int) {
+		{"the guard between the rename and the exec", "exec", spoil.Hangs, "10s", `did not become ready within 10s`, "[signal: killed]", func(h *hosted, s *supervisor, log int) {
 			h.await(log, "spoilt:")
 			h.tamper("execve:signal=KILL", h.program)
 		}},

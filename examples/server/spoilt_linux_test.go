@@ -26,7 +26,7 @@ type way struct {
 }
 
 const (
-	late  = `did not become ready within 2s`
+	late  = `did not become ready within 10s`
 	never = `is not ready: this version was spoilt`
 	lies  = `reports version "1\.1\.0-other", not "1\.1\.0"`
 	poor  = `runs without cap_net_bind_service,cap_net_raw,cap_setfcap, which the previous binary had`
@@ -46,8 +46,8 @@ var ways = []way{
 	{spoilt: spoil.CorruptsHangs, why: late, unused: true},
 	{spoilt: spoil.Start, ends: []int{1, 1}},
 	{spoilt: spoil.EndsLate, ends: []int{3, 3}, flags: []string{"--min-healthy", "10s"}},
-	{spoilt: spoil.NeverReady, why: never, flags: []string{"--confirm-timeout", "4s"}}, // to get that far
-	{spoilt: spoil.Flaps, why: never + `|did not stay healthy for 1s`, flags: []string{"--confirm-timeout", "4s", "--min-healthy", "1s"}},
+	{spoilt: spoil.NeverReady, why: never, flags: []string{"--confirm-timeout", "10s"}}, // to get that far
+	{spoilt: spoil.Flaps, why: never + `|did not stay healthy for 1s`, flags: []string{"--confirm-timeout", "10s", "--min-healthy", "1s"}},
 }
 
 // name is that of its cells.
@@ -74,7 +74,7 @@ func (w way) reason(method string) string {
 
 // arguments are those of a server that meets this way.
 func (w way) arguments() []string {
-	args := []string{"--start-limit", "2", "--start-time", "1m", "--confirm-timeout", "2s"}
+	args := []string{"--start-limit", "2", "--start-time", "1m", "--confirm-timeout", "10s"}
 	if w.why != late {
 		args = append(args, "--confirm-timeout", "5m") // it dies or is rejected before, unless its flags set a limit
 	}

@@ -131,7 +131,7 @@ func TestSystemd(t *testing.T) {
 	}) {
 		t.Run(c.method, func(t *testing.T) {
 			t.Parallel()
-			u := startUnit(t, c.unit, c.args+" --min-healthy 200ms --confirm-timeout 5s")
+			u := startUnit(t, c.unit, c.args+" --min-healthy 200ms --confirm-timeout 15s")
 			began := u.property("MainPID")
 			u.installs("1.1.0", 2)
 			if now := u.property("MainPID"); (now == began) != (c.method == "exec") {

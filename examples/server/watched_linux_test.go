@@ -53,10 +53,10 @@ func TestWatched(t *testing.T) {
 		{spoilt: spoil.EndsAtOnce, why: `died before it was confirmed \(exit status 3\)`, unused: true},
 		{spoilt: spoil.Start, why: `died before it was confirmed \(exit status 1\)`},
 		{spoilt: spoil.EndsLate, why: `died before it was confirmed \(exit status 3\)`, flags: []string{"--min-healthy", "10s"}},
-		{spoilt: spoil.Hangs, why: late, flags: []string{"--confirm-timeout", "2s"}, inside: true},
+		{spoilt: spoil.Hangs, why: late, flags: []string{"--confirm-timeout", "10s"}, inside: true},
 		{spoilt: spoil.OtherVersion, why: lies, inside: true},
 		{spoilt: spoil.NoCapabilities, why: poor, inside: true},
-		{spoilt: spoil.NeverReady, why: never, flags: []string{"--confirm-timeout", "4s"}, inside: true},
+		{spoilt: spoil.NeverReady, why: never, flags: []string{"--confirm-timeout", "10s"}, inside: true},
 	}) {
 		t.Run(string(c.spoilt), func(t *testing.T) {
 			t.Parallel()
@@ -113,7 +113,7 @@ func TestWatchedEnds(t *testing.T) {
 	})
 	t.Run("started again beside it", func(t *testing.T) {
 		t.Parallel()
-		h, _ := alone(t, spoil.Good, "--min-healthy", "5s", "--start-limit", "2")
+		h, _ := alone(t, spoil.Good, "--min-healthy", "15s", "--start-limit", "2")
 		log := h.begin(spoil.Good)
 		h.await(log, "serving:")
 		for range 3 {

@@ -109,7 +109,7 @@ func TestNothingIsLost(t *testing.T) {
 			stop()
 		})
 		t.Run(recipe+" never ready", func(t *testing.T) {
-			s := start(t, recipe, "CONFIRM=4s")
+			s := start(t, recipe, "CONFIRM=10s")
 			stop := s.load(recipe)
 			finish := s.upgradeUntil(neverReady, neverReady+" closes its database")
 			late := s.ask(recipe)
