@@ -86,7 +86,7 @@ func serveUnit() error {
 	usec, _ := strconv.Atoi(os.Getenv(watchdogUsec))
 	if pid := os.Getenv(watchdogPID); usec > 0 && (pid == "" || pid == strconv.Itoa(os.Getpid())) {
 		go func() {
-			for range time.Tick(time.Duration(usec) * time.Microsecond / 4) {
+			for range time.Tick(time.Second) {
 				sdNotify(notifyWatchdog)
 			}
 		}()

@@ -49,7 +49,9 @@ func startUnitOf(t *testing.T, path, user string) *unit {
 	}
 	text := systemdtest.Unit(t, "../../docs/systemd.md", "kvd-handover.service")
 	text = strings.Replace(text, "User=kvd", "User="+user, 1)
-	text = regexp.MustCompile(`(?m)^ExecStart=.*$`).ReplaceAllString(text, "ExecStart=/opt/kvd/kvd\nEnvironment="+unitVariable+"=yes\nWatchdogSec=5s")
+	// The watchdog must not expire: the programs of earlier versions do not feed it.
+	start := "ExecStart=/opt/kvd/kvd\nEnvironment=" + unitVariable + "=yes\nWatchdogSec=1h"
+	text = regexp.MustCompile(`(?m)^ExecStart=.*$`).ReplaceAllString(text, start)
 	for name, b := range map[string][]byte{"kvd": program, "app.service": []byte(text)} {
 		if err := os.WriteFile(filepath.Join(dir, name), b, 0o755); err != nil {
 			t.Fatal(err)
