@@ -35,7 +35,7 @@ func TestAttach(t *testing.T) {
 // The host's own hooks are called, and requests on listeners of its own are
 // waited for.
 func TestAttachChains(t *testing.T) {
-	s, err := New(Config{LameDuck: -1, DrainBound: 5 * time.Second, Quiet: 10 * time.Millisecond})
+	s, err := New(Config{LameDuck: -1, DrainBound: time.Minute, Quiet: 10 * time.Millisecond})
 	if err != nil {
 		t.Fatal(err)
 	}

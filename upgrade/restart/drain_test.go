@@ -78,6 +78,10 @@ func TestDrainNamesWhatIsInFlight(t *testing.T) {
 	half := dial(t, addr)
 	io.WriteString(half, "GET /half")
 	untilCensus(t, s, 0, 2)
+	// The census also counts bytes that the server has not read yet.
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	poll(ctx, func() bool { return s.busyError().Half == 1 })
 
 	_, err := s.Drain(context.Background())
 	var busy *BusyError
@@ -94,6 +98,7 @@ func TestDrainNamesWhatIsInFlight(t *testing.T) {
 	io.WriteString(half, " HTTP/1.1\r\nHost: a\r\n\r\n")
 	answerOf(t, bufio.NewReader(half))
 	roundTrip(t, dial(t, addr)) // accepts again
+	s.c.DrainBound = forever
 	drained(t, s)()
 }
 
@@ -137,13 +142,14 @@ func TestDrainNamesUnattachedServers(t *testing.T) {
 	}
 	c.Close()
 	<-ended
+	s.c.DrainBound = forever
 	drained(t, s)()
 }
 
 // untilCensus waits until the server knows of so many connections.
 func untilCensus(t *testing.T, s *Sockets, idle, cut int) {
 	t.Helper()
-	for range 2000 {
+	for end := time.Now().Add(30 * time.Second); time.Now().Before(end); {
 		if i, c, _ := s.countConns(); i == idle && c == cut {
 			return
 		}

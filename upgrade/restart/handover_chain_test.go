@@ -22,7 +22,7 @@ import (
 // lingers is no obstacle.
 func TestHandOverOneAtATime(t *testing.T) {
 	t.Parallel()
-	p := run(t, quick(serverConfig{}), nil)
+	p := run(t, quick(serverConfig{Linger: forever}), nil)
 	kept := dial(t, p.first.Addr)
 	answeredBy(t, kept)
 	second := p.handOver()

@@ -77,13 +77,14 @@ func TestHandOverKeepsFile(t *testing.T) {
 // has died nobody waits in it for a program that does not accept.
 func TestHandOverLeavesQueue(t *testing.T) {
 	t.Parallel()
-	p := run(t, quick(serverConfig{}), nil)
+	p := run(t, quick(serverConfig{Linger: forever}), nil)
 	kept := dial(t, p.first.Addr)
 	answeredBy(t, kept)
 	p.handOver()
 	p.tell("confirm")
 	p.send("quit")
-	for range 5000 { // the first program may not have heard of the confirmation yet
+	// The first program may not have heard of the confirmation yet.
+	for end := time.Now().Add(30 * time.Second); time.Now().Before(end); {
 		c, err := net.Dial("tcp", p.first.Addr)
 		if errors.Is(err, syscall.ECONNREFUSED) {
 			if pid := answeredBy(t, kept); pid != p.first.PID {

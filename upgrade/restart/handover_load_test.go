@@ -88,12 +88,12 @@ func TestHandOverToBadProgram(t *testing.T) {
 				if bad.program == "" {
 					program = badProgram(t)
 				}
-				c := quick(serverConfig{ReadyTimeout: 20 * time.Second})
+				c := quick(serverConfig{ReadyTimeout: 20 * time.Second, Quiet: loadQuiet})
 				if bad.ready > 0 {
 					c.ReadyTimeout = bad.ready
 				}
 				if released {
-					c.Store, c.Quiet = filepath.Join(t.TempDir(), "store"), loadQuiet
+					c.Store = filepath.Join(t.TempDir(), "store")
 				}
 				p := run(t, c, nil)
 				l := startLoad(loadConfig{addr: p.first.Addr, proto: 1, fresh: true, noResend: true})

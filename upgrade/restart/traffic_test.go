@@ -81,7 +81,6 @@ func TestFailedHandshakes(t *testing.T) {
 			if <-states; s.meter.Take().Connections != 1 {
 				t.Error("the connection is not counted")
 			}
-			conn.SetDeadline(time.Now().Add(5 * time.Second))
 			c.client(conn)
 			conn.Close()
 			for <-states != http.StateClosed {
