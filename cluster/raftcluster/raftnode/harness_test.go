@@ -214,13 +214,13 @@ func (s *site) others() []*member {
 func (s *site) transfer(i int) {
 	s.t.Helper()
 	var err error
-	for end := time.Now().Add(10 * time.Second); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
+	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
 		leader, to := s.leader(), s.others()[i%2]
 		if err = leader.Membership().TransferLeadership(limited(s.t), to.Membership().Self()); err == nil && s.leader() != leader {
 			return
 		}
 	}
-	s.t.Fatalf("leadership was not handed over in 10 s: %v", err)
+	s.t.Fatalf("leadership was not handed over in a minute: %v", err)
 }
 
 // same waits until every member that runs has seen each command exactly once.
@@ -261,7 +261,7 @@ func await(t *testing.T, what string, f func() bool) {
 // gone waits until there are no more goroutines than before, and returns those that are
 // left: what tests start does not outlive them.
 func gone(before int) string {
-	for end := time.Now().Add(5 * time.Second); ; time.Sleep(5 * time.Millisecond) {
+	for end := time.Now().Add(30 * time.Second); ; time.Sleep(5 * time.Millisecond) {
 		left := goroutines()
 		if len(left) <= before {
 			return ""

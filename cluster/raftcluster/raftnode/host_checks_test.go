@@ -58,7 +58,11 @@ func TestHostChecks(t *testing.T) {
 					t.Fatal(err)
 				}
 				well := other.id != "b"
-				if err := knock(a.listener.Addr(), certs, "leaderlast-call/1"); letIn(err) != well {
+				try := knock
+				if !well {
+					try = awaitRefusal
+				}
+				if err := try(a.listener.Addr(), certs, "leaderlast-call/1"); letIn(err) != well {
 					t.Errorf("%s knocks: %v", other.id, err)
 				}
 				resp, err := a.PeerClient().Get("https://" + other.listener.Addr().String())

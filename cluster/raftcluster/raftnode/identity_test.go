@@ -17,9 +17,19 @@ import (
 	"github.com/leaderlast/leaderlast/cluster/raftcluster/raftnode/democerts"
 )
 
-// knock dials addr as the holder of certs, and returns the error of the first
-// read: that is where a client learns that it was refused.
+// knock is knockFor with a short wait, for a client that is expected to be let in.
 func knock(addr net.Addr, certs *tls.Config, protocols ...string) error {
+	return knockFor(200*time.Millisecond, addr, certs, protocols...)
+}
+
+// awaitRefusal is knockFor with a long wait, so that a late refusal is not taken for admission.
+func awaitRefusal(addr net.Addr, certs *tls.Config, protocols ...string) error {
+	return knockFor(30*time.Second, addr, certs, protocols...)
+}
+
+// knockFor dials addr as the holder of certs, and returns the error of the first
+// read: that is where a client learns that it was refused.
+func knockFor(wait time.Duration, addr net.Addr, certs *tls.Config, protocols ...string) error {
 	certs = certs.Clone()
 	certs.InsecureSkipVerify = true
 	certs.NextProtos = protocols
@@ -28,7 +38,7 @@ func knock(addr net.Addr, certs *tls.Config, protocols ...string) error {
 		return err
 	}
 	defer c.Close()
-	c.SetDeadline(time.Now().Add(200 * time.Millisecond))
+	c.SetDeadline(time.Now().Add(wait))
 	_, err = c.Read(make([]byte, 1))
 	return err
 }
@@ -70,7 +80,11 @@ func TestCertificates(t *testing.T) {
 		{"peers where nothing is served to them", must(s.ca.TLS("b")), []string{"leaderlast-peer/1"}, "client requested unsupported application protocols"},
 		{"an older TLS", func() *tls.Config { c := must(s.ca.TLS("b")); c.MaxVersion = tls.VersionTLS12; return c }(), []string{"leaderlast-call/1"}, "unsupported versions"},
 	} {
-		err := knock(a.listener.Addr(), tc.certs, tc.proto...)
+		try := knock
+		if tc.log != "" {
+			try = awaitRefusal
+		}
+		err := try(a.listener.Addr(), tc.certs, tc.proto...)
 		if letIn(err) != (tc.log == "") {
 			t.Errorf("%s: %v", tc.name, err)
 		}

@@ -113,8 +113,7 @@ func TestHostErrors(t *testing.T) {
 // While leadership moves around under load every command is applied once.
 func TestTransferUnderLoad(t *testing.T) {
 	s := newSite(t, nil, "a", "b", "c")
-	long := limited(t)
-	ctx, cancel := context.WithCancel(long)
+	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	var mu sync.Mutex
 	var done []string
@@ -123,7 +122,7 @@ func TestTransferUnderLoad(t *testing.T) {
 			wg.Go(func() {
 				for n := 0; ctx.Err() == nil; n++ {
 					command := fmt.Sprintf("%d/%d/%d", i, w, n)
-					if _, err := m.Apply(long, []byte(command)); err != nil {
+					if _, err := m.Apply(limited(t), []byte(command)); err != nil {
 						t.Errorf("apply at %s: %v", m.id, err)
 						return
 					}
@@ -158,13 +157,12 @@ func TestLeaderGone(t *testing.T) {
 	var wg sync.WaitGroup
 	var mu sync.Mutex
 	var done []string
-	long := limited(t)
-	ctx, cancel := context.WithCancel(long)
+	ctx, cancel := context.WithCancel(t.Context())
 	for w := range 4 {
 		wg.Go(func() {
 			for n := 0; ctx.Err() == nil; n++ {
 				command := fmt.Sprintf("%d/%d", w, n)
-				if _, err := other.Apply(long, []byte(command)); err != nil {
+				if _, err := other.Apply(limited(t), []byte(command)); err != nil {
 					t.Errorf("apply: %v", err)
 					return
 				}

@@ -65,7 +65,7 @@ func TestPeers(t *testing.T) {
 		t.Errorf("a host that is no member's: %v", err)
 	}
 	certs, _ := s.ca.TLS("stranger")
-	if err := knock(s.members[0].listener.Addr(), certs, "leaderlast-peer/1"); letIn(err) {
+	if err := awaitRefusal(s.members[0].listener.Addr(), certs, "leaderlast-peer/1"); letIn(err) {
 		t.Error("a stranger was let in")
 	}
 	// A member that is restarted is reached again.
@@ -166,6 +166,12 @@ func TestFrozen(t *testing.T) {
 		m.start()
 	}
 	leader, others := s.leader(), s.others()
+	// A frozen relay still lets its member dial out. If that member won an election, no command would reach it.
+	passive := others[0].Raft().ReloadableConfig()
+	passive.HeartbeatTimeout, passive.ElectionTimeout = time.Hour, time.Hour
+	if err := others[0].Raft().ReloadConfig(passive); err != nil {
+		t.Fatal(err)
+	}
 	relays[others[0].id].freeze()
 	if _, err := leader.Apply(limited(t), []byte("x")); err != nil {
 		t.Errorf("with one of three frozen: %v", err)
