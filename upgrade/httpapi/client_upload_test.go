@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"log"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -103,12 +104,17 @@ func TestUploadLost(t *testing.T) {
 func TestUntrustedCertificate(t *testing.T) {
 	s := httptest.NewUnstartedServer(handler(t, config(staged())))
 	s.Config.ErrorLog = log.New(io.Discard, "", 0)
+	var attempts atomic.Int64
+	s.Config.ConnState = func(_ net.Conn, state http.ConnState) {
+		if state == http.StateNew {
+			attempts.Add(1)
+		}
+	}
 	s.StartTLS()
 	defer s.Close()
-	began := time.Now()
 	_, err := client(t, httpapi.ClientConfig{Servers: []string{s.URL}}).Status(t.Context())
 	var r *upgrade.Refusal
-	if !errors.As(err, &r) || r.Reason != httpapi.ReasonCertificate || time.Since(began) > 5*time.Second {
-		t.Errorf("%v after %v", err, time.Since(began))
+	if !errors.As(err, &r) || r.Reason != httpapi.ReasonCertificate || attempts.Load() != 1 {
+		t.Errorf("%v after %d attempts", err, attempts.Load())
 	}
 }
