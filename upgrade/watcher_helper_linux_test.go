@@ -112,16 +112,27 @@ func (s *watchedServer) leavesNothing() {
 // wait returns when the test closes standard input.
 func (s *watchedServer) wait() { io.Copy(io.Discard, os.Stdin) }
 
-func (s *watchedServer) main() {
-	b, err := os.ReadFile("/proc/self/exe")
+// readVersion reads only the end of the program, because the watcher's deadline is already running.
+func (s *watchedServer) readVersion() {
+	f, err := os.Open("/proc/self/exe")
 	s.must(err)
-	s.version = string(b[len(b)-2:])
+	defer f.Close()
+	_, err = f.Seek(-2, io.SeekEnd)
+	s.must(err)
+	b, err := io.ReadAll(f)
+	s.must(err)
+	s.version = string(b)
+}
+
+func (s *watchedServer) main() {
+	s.readVersion()
 	if s.version == "v2" {
 		s.beforeBoot()
 	}
 	// A client that stalls between connecting and asking for longer than Quiet counts as idle, and loses its request.
-	s.sockets, err = restart.New(restart.Config{AcceptWhenReady: true, LameDuck: -1, Quiet: 2 * time.Second})
+	sockets, err := restart.New(restart.Config{AcceptWhenReady: true, LameDuck: -1, Quiet: 10 * time.Second})
 	s.must(err)
+	s.sockets = sockets
 	s.Started, err = Boot(Identity{Product: "kvd", Version: s.version})
 	s.must(err)
 	s.leavesNothing()

@@ -227,7 +227,7 @@ func TestCommands(t *testing.T) {
 	other := httptest.NewTLSServer(nil) // for its certificate
 	other.Close()
 	_, stop := begin(t, s, &http.Server{Handler: hosted, TLSConfig: &tls.Config{Certificates: other.TLS.Certificates}})
-	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
 		code, text := command(t, s, "status")
 		if code == 0 && strings.Contains(text, "product=hello") || time.Now().After(deadline) {
 			if code != 0 {

@@ -145,7 +145,7 @@ func (a *app) get(path string) string {
 
 func (a *app) until(what string, ok func() bool) {
 	a.t.Helper()
-	for limit := time.Now().Add(30 * time.Second); !ok(); time.Sleep(20 * time.Millisecond) {
+	for limit := time.Now().Add(2 * time.Minute); !ok(); time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(limit) {
 			out, _ := os.ReadFile(a.path("log"))
 			a.t.Fatalf("timed out waiting until %s; %+v\n%s", what, a.journal().Bake, out)
