@@ -100,16 +100,19 @@ func TestIdleConnectionHoldsNoOldProcess(t *testing.T) {
 // Whatever ends an old process early, the transcript and the webhook say what it has cut.
 func TestCutWorkIsReported(t *testing.T) {
 	t.Parallel()
-	send := func(signal syscall.Signal) func(app, *session) {
-		return func(s app, old *session) { s.Must(syscall.Kill(old.pid, signal)) }
+	send := func(signal syscall.Signal, work string) func(app, *session) {
+		return func(s app, old *session) {
+			s.awaitOld(v0 + " finishing " + work) // the run may finish while the old process still stands by
+			s.Must(syscall.Kill(old.pid, signal))
+		}
 	}
 	for name, c := range map[string]struct {
 		file, says string
 		then       func(s app, old *session)
 	}{
 		"time":   {"brief", "closed 1 connection, because its time was up", func(app, *session) {}},
-		"signal": {"a.job", "left 1 job unfinished", send(syscall.SIGTERM)},
-		"kill":   {"http", "was killed", send(syscall.SIGKILL)},
+		"signal": {"a.job", "left 1 job unfinished", send(syscall.SIGTERM, "1 1")},
+		"kill":   {"http", "was killed", send(syscall.SIGKILL, "1 0")},
 		"limit": {"one-old", "MaxOld (1)", func(s app, _ *session) {
 			second := s.open(v1)
 			s.install(0, v2)
@@ -169,6 +172,7 @@ func TestStoppingTheServerStopsOldProcesses(t *testing.T) {
 	s := begin(t)
 	first := s.open(v0)
 	s.install(0, v1)
+	s.awaitOld(v0 + " finishing 1 0")
 	second := s.open(v1)
 	s.Must(syscall.Kill(second.pid, syscall.SIGTERM))
 	s.awaitExit(second)
@@ -227,10 +231,13 @@ func TestOneWriter(t *testing.T) {
 			s.awaitEvent(v1 + " hangs")
 			s.open(v0)
 			contains(t, s.run(0, "status"), "restarting")
-			out, code := s.Begin(s.Upgrade("pause", "--timeout", "1s"))()
-			if code == 0 || !strings.Contains(out, "handing over") {
-				t.Errorf("pause exits with %d:\n%s", code, out)
-			}
+			s.Await("pause is refused because of the hand-over", func() bool { // it may time out before any answer
+				out, code := s.Begin(s.Upgrade("pause", "--timeout", "1s"))()
+				if code == 0 {
+					t.Fatalf("pause succeeds:\n%s", out)
+				}
+				return strings.Contains(out, "handing over")
+			})
 			s.touch("crash-" + v1)
 			s.remove("hang-" + v1)
 			s.Await("the old process has recorded the failure", func() bool { return s.status().Status == "failed" })
@@ -301,6 +308,7 @@ func TestPutBack(t *testing.T) {
 	s := begin(t)
 	first := s.open(v0)
 	s.install(0, v1)
+	s.awaitOld(v0 + " finishing 1 0")
 	s.Must(syscall.Kill(s.open(v1).pid, syscall.SIGSTOP))
 	s.run(0, "put-back", "--yes", "--program", s.Path("app"))
 	s.awaitServing(v0)
