@@ -50,8 +50,10 @@ func TestEarlierLeadsARollback(t *testing.T) {
 		released := committest.Build(t, t.TempDir(), commit, "examples/fleet", "main.version="+v2)
 		check(t, os.Remove(leader.program()))
 		check(t, copyFile(released, leader.program(), 0o755))
+		leader.Heartbeat = leaderHeartbeat
 		f.settled(v2, first, leader.boot())
 		first.terminate()
+		leader.awaitAlone()
 		late := f.machine(v0).boot()
 		f.settled(v2, late, leader)
 

@@ -41,7 +41,9 @@ func TestEarlierLeadsAFetchByWave(t *testing.T) {
 		f := newFleet(t, sharedPostgres(t).URL(), quick).grow(3)
 		current := f.but()
 		current[0].do("stage", release(v1), "--fetch-by-wave")
-		released := f.machineWith(committest.Build(t, t.TempDir(), commit, "examples/fleet", "main.version="+v0)).boot()
+		released := f.machineWith(committest.Build(t, t.TempDir(), commit, "examples/fleet", "main.version="+v0))
+		released.Heartbeat = leaderHeartbeat
+		released.boot()
 		f.settled(v0, f.members...)
 		byWave := !committest.Before(commit, committest.Fourth)
 		plan := released.ID + " runs " + v0 + ", which cannot fetch"
@@ -52,7 +54,7 @@ func TestEarlierLeadsAFetchByWave(t *testing.T) {
 		for _, m := range current {
 			m.terminate()
 		}
-		released.awaitStatus("it is alone", func(s upgrade.Status) bool { return len(s.Members) == 1 })
+		released.awaitAlone()
 		for _, m := range current {
 			m.boot()
 		}

@@ -31,6 +31,9 @@ var quick = rehearsal{
 	HealthDelay: time.Millisecond, MinHealthy: 200 * time.Millisecond, ConfirmTimeout: 20 * time.Minute,
 }
 
+// leaderHeartbeat is for a member that must stay the leader. It is replaced only after a stall of at least 6 s.
+const leaderHeartbeat = 2 * time.Second
+
 // A fleet is servers as real processes, with a name of their own in a real PostgreSQL.
 type fleet struct {
 	t        testing.TB
@@ -116,6 +119,17 @@ func (m *member) awaitStatus(what string, is func(upgrade.Status) bool) (s upgra
 		return fmt.Errorf("want that %s; %s says %s", what, m.ID, text)
 	})
 	return s
+}
+
+// awaitAlone waits until no other member is healthy, which makes this one the leader. A member that could not leave in
+// time stays listed.
+func (m *member) awaitAlone() {
+	m.f.t.Helper()
+	m.awaitStatus("it is alone", func(s upgrade.Status) bool {
+		own, _ := row(s, m.ID)
+		isOther := func(r upgrade.StatusMember) bool { return r.Healthy && r.ID != m.ID }
+		return own.Healthy && !slices.ContainsFunc(s.Members, isOther)
+	})
 }
 
 // settled waits until these members serve a version, and the status shows that with nobody on trial or in a turn.
