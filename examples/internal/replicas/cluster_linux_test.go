@@ -29,6 +29,7 @@ const released = "released"
 type programs struct {
 	today    *linktest.Program
 	released []byte
+	flags    []string // of every member
 }
 
 // A cluster consists of real processes. The ID of a member begins with v if it has a vote; v1 begins the cluster.
@@ -73,8 +74,8 @@ func (s *cluster) join(id, version string) {
 	server.Dir = filepath.Join(s.Root, id)
 	s.install(server.Path("replicas"), version)
 	freeport.Release(toRaft)
-	server.Start(server.Command("./replicas", "-id", id, "-http", m.http, "-raft", m.raft,
-		fmt.Sprint("-first=", id == "v1")))
+	args := []string{"-id", id, "-http", m.http, "-raft", m.raft, fmt.Sprint("-first=", id == "v1")}
+	server.Start(server.Command("./replicas", append(args, s.flags...)...))
 	s.members[id], s.ids = m, append(s.ids, id)
 	s.await(id+" serves", func() bool { return s.runs(id) != "" })
 	if id[0] == 'v' {

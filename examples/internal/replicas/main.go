@@ -38,6 +38,7 @@ func main() {
 	addr := flag.String("http", "", "where the test finds it")
 	bind := flag.String("raft", "", "where members find it")
 	first := flag.Bool("first", false, "begin a cluster")
+	confirm := flag.Duration("confirm", 2*time.Minute, "how long a new binary may take to become healthy")
 	flag.Parse()
 	must(self.Boot())
 
@@ -64,7 +65,7 @@ func main() {
 	up := &self.Upgrade
 	up.Cluster, up.Tracking, up.PeerClient = node.Cluster, logged{node.Tracking}, node.PeerClient
 	up.AllowUnsigned, up.Watch = true, upgrade.WatchNever
-	up.MinHealthy, up.ConfirmTimeout, up.DrainTimeout = 300*time.Millisecond, 15*time.Second, 5*time.Minute
+	up.MinHealthy, up.ConfirmTimeout, up.DrainTimeout = 300*time.Millisecond, *confirm, 5*time.Minute
 	up.Stop = func(context.Context) error { return errors.Join(r.Shutdown().Error(), logs.Close()) }
 	up.Drain, up.Ready = drain, ready
 	self.SyncTimeout = -1

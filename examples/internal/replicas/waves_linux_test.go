@@ -113,6 +113,7 @@ func releasedInherits(t *testing.T, p programs) {
 
 // It ends the run at the first failure, whatever the budget. Those that are on trial then go back by themselves.
 func releasedInheritsBadRelease(t *testing.T, p programs) {
+	p.flags = []string{"-confirm=15s"} // the test waits until that has expired
 	s := inWave(t, p, "--max-failures 3")
 	s.put("ill", "1.1.0", "n2", "n3", "n4")
 	s.leads("v4")
