@@ -181,6 +181,7 @@ func TestEarlierBake(t *testing.T) {
 		first.stop()
 		must(d.Build(ctx, first.program, module, "main.version="+demoOld))
 		must(first.start())
+		must(first.serves(ctx))
 		must(d.healthy(ctx))
 		for _, line := range []string{"stage " + d.archive, "plan --bake-time 1h", "start --bake-time 1h --watch"} {
 			out, err := d.order(t, now, first, strings.Fields(line)...)

@@ -76,17 +76,9 @@ func testCurrentFollowers(t *testing.T, c *testCluster) {
 		c.must(n.serves(t.Context()))
 	}
 	c.must(c.healthy(t.Context()))
-	for try := 0; c.leader() != leader; try++ { // a follower has won an election meanwhile
-		if try == 20 {
-			t.Fatal("the released member wins no election")
-		}
-		n := c.leader()
-		n.stop()
-		c.must(n.start())
-		c.must(n.serves(t.Context()))
-		c.must(c.healthy(t.Context()))
-	}
+	c.elect(leader)
 	c.stage(1, spoil.Good)
+	c.elect(leader) // the load of staging may have caused an election
 	plan := strings.Join(strings.Fields(c.run(upgradecmd.CodeOK, c.followers(leader)[0], "plan")), " ")
 	if want := "has no trial as the leader, because the leader " + leader.id; !strings.Contains(plan, want) {
 		t.Errorf("the plan lacks %q", want)
@@ -110,6 +102,21 @@ func testCurrentFollowers(t *testing.T, c *testCluster) {
 	c.must(err)
 	c.restartedOnly(before, c.followers(leader)[0].id, c.followers(leader)[1].id)
 	c.finishesWithoutTrial(1, "resume")
+}
+
+// elect restarts any other member that leads, until leader wins an election.
+func (c *testCluster) elect(leader *node) {
+	c.t.Helper()
+	for try := 0; c.leader() != leader; try++ {
+		if try == 20 {
+			c.t.Fatalf("%s wins no election", leader.id)
+		}
+		n := c.leader()
+		n.stop()
+		c.must(n.start())
+		c.must(n.serves(c.t.Context()))
+		c.must(c.healthy(c.t.Context()))
+	}
 }
 
 // finishesWithoutTrial gives a command, and checks that the run installs a version without a leader's trial.

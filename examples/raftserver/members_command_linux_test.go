@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -54,8 +55,8 @@ func TestMembersCommand(t *testing.T) {
 		t.Errorf("removes nobody: %v\n%s", err, out)
 	}
 	m3.stop()
-	for {
-		if out, err := run(data, "members"); err == nil && strings.Contains(out, "no answer") {
+	for missed := regexp.MustCompile(`(?m)^m3 .*no answer`); ; {
+		if out, err := run(data, "members"); err == nil && missed.MatchString(out) {
 			break
 		}
 		if err := wait.For(t.Context(), 50e6); err != nil {

@@ -41,7 +41,7 @@ func TestPage(t *testing.T) {
 	users, err := os.ReadFile(filepath.Join(f.boxes[0].dir, "data", "users"))
 	f.must(err)
 	user, password, _ := strings.Cut(strings.TrimSpace(string(users)), ":")
-	b := browsertest.Start(t, browsertest.Config{Trust: f.pins()})
+	b := browsertest.Start(t, browsertest.Config{Trust: f.pins(), Patience: waitLimit})
 
 	first := f.boxes[slices.IndexFunc(f.boxes, func(b *box) bool { return b != f.leader() })]
 	b.Open(first.url + "/api/v3/system/upgrade/")

@@ -67,8 +67,9 @@ func TestCrashAsLeader(t *testing.T) {
 				n.stopping = !supervised // the demo does not start it again
 				n.mu.Unlock()
 			}
-			before, leader := c.infos(), c.leader()
+			before := c.infos()
 			c.stage(1, spoil.EndsLeading)
+			leader := c.leader() // the load of staging may have caused an election
 			c.run(upgradecmd.CodeFailed, leader, "start", "--watch")
 
 			if end := c.ending(tracking.KindUpgrade); end.Reason != reasons.LeaderFailed {

@@ -198,12 +198,16 @@ func (n *night) up(count int) {
 // signal is sent to the server of a member, whichever process that is by now.
 func (n *night) signal(id string, sig syscall.Signal) (pid int) {
 	n.Helper()
-	log, err := os.ReadFile(n.log(id))
-	if err != nil {
-		n.Fatal(err)
-	}
-	said := regexp.MustCompile(`serving.*?pid(?:=|":)(\d+)`).FindAllStringSubmatch(string(log), -1)
-	pid, _ = strconv.Atoi(said[len(said)-1][1])
+	n.until(id+" has logged its process", func() bool { // the others see a member before it does
+		log, err := os.ReadFile(n.log(id))
+		if err != nil {
+			n.Fatal(err)
+		}
+		for _, said := range regexp.MustCompile(`serving.*?pid(?:=|":)(\d+)`).FindAllStringSubmatch(string(log), -1) {
+			pid, _ = strconv.Atoi(said[1])
+		}
+		return n.runs(pid)
+	})
 	if err := syscall.Kill(pid, sig); err != nil {
 		n.Fatal(err)
 	}
@@ -214,10 +218,13 @@ func (n *night) signal(id string, sig syscall.Signal) (pid int) {
 func (n *night) stop(id string) {
 	n.Helper()
 	pid := n.signal(id, syscall.SIGTERM)
-	n.until(id+" has ended", func() bool {
-		exe, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", pid))
-		return err != nil || !strings.HasPrefix(exe, n.dir)
-	})
+	n.until(id+" has ended", func() bool { return !n.runs(pid) })
+}
+
+// runs reports whether pid is a live process of this cluster.
+func (n *night) runs(pid int) bool {
+	exe, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", pid))
+	return err == nil && strings.HasPrefix(exe, n.dir)
 }
 
 // archive makes the release of a version, signed.
