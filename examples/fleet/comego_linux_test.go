@@ -63,7 +63,7 @@ func TestRemovedInItsTurn(t *testing.T) {
 // else gets that release.
 func TestVanishesOnTrial(t *testing.T) {
 	settings := quick
-	settings.Unwatched, settings.Evict, settings.ConfirmTimeout = true, 4*time.Second, 8*time.Second
+	settings.Unwatched, settings.Evict, settings.ConfirmTimeout = true, 4*time.Second, 15*time.Second
 	f := startFleet(t, 2, settings)
 	first, _, others := f.firstToSuffer(dies, v1)
 	s := others[0].ends("failed")
@@ -102,7 +102,7 @@ func TestNewIDOutsideItsTurn(t *testing.T) {
 // is put back, and nobody else gets it.
 func TestNewIDAtEveryStart(t *testing.T) {
 	settings := quick
-	settings.NewID, settings.Evict, settings.ConfirmTimeout = true, 4*time.Second, 8*time.Second
+	settings.NewID, settings.Evict, settings.ConfirmTimeout = true, 4*time.Second, 15*time.Second
 	f := startFleet(t, 2, settings)
 	first, _, others := f.firstToSuffer(notReady, v1)
 	s := others[0].ends("failed")

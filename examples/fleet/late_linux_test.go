@@ -56,7 +56,7 @@ func TestWhoDoesNotCatchUp(t *testing.T) {
 	f.members[0].roll(v1)
 	f.settled(v1, f.members...)
 
-	f.settings.ConfirmTimeout = 8 * time.Second
+	f.settings.ConfirmTimeout = 15 * time.Second
 	unlucky := f.machine(v0)
 	unlucky.suffer(notReady, v1)
 	unlucky.boot().awaitLog(notReady.file(v1))

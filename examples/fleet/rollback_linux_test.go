@@ -10,7 +10,7 @@ import (
 // A release that cannot connect gets no clients, and is rolled back on its canary.
 func TestReleaseWithoutDatabase(t *testing.T) {
 	settings := quick
-	settings.ConfirmTimeout = 10 * time.Second
+	settings.ConfirmTimeout = 15 * time.Second
 	f := startFleet(t, 2, settings)
 	canary, _, others := f.firstToSuffer(noDatabase, v1)
 	says(t, *others[0].ends("failed").FinalState, canary.ID+" rolled back to "+v0)

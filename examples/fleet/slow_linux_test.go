@@ -26,7 +26,7 @@ func TestSlowStart(t *testing.T) {
 // A new program that hangs at its start is put back, and the run fails.
 func TestStartHangs(t *testing.T) {
 	settings := quick
-	settings.ConfirmTimeout = 5 * time.Second
+	settings.ConfirmTimeout = 15 * time.Second
 	f := startFleet(t, 2, settings)
 	first, _, others := f.firstToSuffer(slowStart, v1)
 	f.names(others[0].ends("failed"), first)

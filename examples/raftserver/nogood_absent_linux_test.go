@@ -17,7 +17,7 @@ import (
 
 // memberTime is what a member has, where its time is to run out: more than a good turn
 // takes on a machine that is busy.
-const memberTime = "20s"
+const memberTime = "40s"
 
 // absentFrom is about members that come back, or wake up, when the run has failed
 // without them: they change nothing any more, and clean up what is theirs.

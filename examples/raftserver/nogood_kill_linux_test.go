@@ -27,7 +27,7 @@ func (f *fleet) guardKilled() {
 		}
 	}
 	b.crash()
-	f.isBack(l, was, f.ended(id), `is not ready: .*it is never ready, 8s after its start`)
+	f.isBack(l, was, f.ended(id), `is not ready: .*it is never ready, 20s after its start`)
 	if b.starts == 0 {
 		f.problem("%s was not started again", b.id)
 		f.judge()

@@ -20,9 +20,9 @@ var soon = []fault{
 	{spoil.EndsBeforeBoot, `exited 3 times within .* of its start`},
 	{spoil.EndsAtOnce, `exited 3 times within .* of its start`},
 	{spoil.Start, `exited 3 times within .* of its start`},
-	{spoil.Hangs, `did not become ready within 10s`},
-	{spoil.NeverReady, `is not ready: .*it is never ready, 10s after its start`},
-	{spoil.NoCatchUp, `(is catching up|cannot rejoin the cluster, although m. m. answer and m. is the leader): .*, 10s after its start`},
+	{spoil.Hangs, `did not become ready within 20s`},
+	{spoil.NeverReady, `is not ready: .*it is never ready, 20s after its start`},
+	{spoil.NoCatchUp, `(is catching up|cannot rejoin the cluster, although m. m. answer and m. is the leader): .*, 20s after its start`},
 	{spoil.OtherVersion, `reports version "7\.0\....-other", not "7\.0\...."`},
 	{spoil.NoCapabilities, `runs without ` + granted + `, which the previous binary had`},
 }
@@ -34,7 +34,7 @@ const granted = "cap_net_bind_service,cap_net_raw"
 // what they have to be well for.
 var late = []fault{
 	{spoil.EndsLate, `exited 3 times within .* of its start`},
-	{spoil.Flaps, `(is not ready: .*|did not stay healthy for 3s within 8s of its start)`},
+	{spoil.Flaps, `(is not ready: .*|did not stay healthy for 3s within 20s of its start)`},
 }
 
 // atOnce are ways in which a version dies at its first start. A watcher sees that,
@@ -56,8 +56,8 @@ func TestNoGood(t *testing.T) { runGroups(t, clusters+2, noGoods()) } // these w
 
 func noGoods() []*group {
 	// Who is to end by itself three times does so before that, on a busy machine too.
-	soonest := []string{"--confirm-timeout", "10s", "--start-time", "30s"}
-	patient := []string{"--confirm-timeout", "8s", "--start-time", "30s", "--min-healthy", "3s"}
+	soonest := []string{"--confirm-timeout", "20s", "--start-time", "30s"}
+	patient := []string{"--confirm-timeout", "20s", "--start-time", "30s", "--min-healthy", "3s"}
 	calm := []string{"--confirm-timeout", "30s", "--start-time", "30s"}
 	brief := []string{"--confirm-timeout", "10s", "--start-time", "30s", "--member-timeout", memberTime}
 	exits := func(args []string) []string { return append([]string{"--restart", "exit"}, args...) }

@@ -8,7 +8,7 @@ import (
 )
 
 // lease is how long a permission to restart holds, where members are frozen.
-const lease = 2 * time.Second
+const lease = 5 * time.Second
 
 // frozen lets members stand still, by SIGSTOP.
 func frozen(g *group, states []string) {

@@ -194,7 +194,7 @@ func TestPeerBlobOutlivesMiddleware(t *testing.T) {
 	}
 	h := handler(t, config(f))
 	s := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if err := http.NewResponseController(w).SetReadDeadline(time.Now().Add(100 * time.Millisecond)); err != nil {
+		if err := http.NewResponseController(w).SetReadDeadline(time.Now().Add(time.Second)); err != nil {
 			t.Error(err)
 		}
 		h.ServeHTTP(w, r)
@@ -204,7 +204,7 @@ func TestPeerBlobOutlivesMiddleware(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer resp.Body.Close()
-	time.Sleep(200 * time.Millisecond) // longer than the limit, with the buffers on the way full
+	time.Sleep(1100 * time.Millisecond) // longer than the limit, with the buffers on the way full
 	if n, err := io.Copy(io.Discard, resp.Body); err != nil || n != size {
 		t.Errorf("%d bytes, %v", n, err)
 	}

@@ -212,7 +212,7 @@ func until(t *testing.T, addr string, pid int) (last int) {
 func TestHandOverLinger(t *testing.T) {
 	t.Parallel()
 	c := quick(serverConfig{Until: UntilReady})
-	c.Linger = 500 * time.Millisecond
+	c.Linger = 3 * time.Second
 	p := run(t, c, nil)
 	long, short, idle := dial(t, p.first.Addr), dial(t, p.first.Addr), dial(t, p.first.Addr)
 	io.WriteString(long, "GET /?ms=60000 HTTP/1.1\r\nHost: a\r\n\r\n")

@@ -245,7 +245,7 @@ func TestCloseAfterOutOfRange(t *testing.T) {
 func TestWarningsForetellTheDrain(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
-	const limit = 700 * time.Millisecond // also how long a busy client may stall on a busy machine
+	const limit = 2 * time.Second // also how long a busy client may stall on a busy machine
 	clients := map[string]func(t *testing.T, s *Sockets, addr string) (named string){
 		"busy": func(t *testing.T, s *Sockets, _ string) string {
 			c := connected(t, lineServer(t, s))

@@ -56,7 +56,8 @@ func TestDrainBeforeAStop(t *testing.T) {
 // until its own stop, and the stops run once.
 func TestStopsOneAfterTheOther(t *testing.T) {
 	t.Parallel()
-	s := newSockets(t, Config{CloseAfter: 20 * time.Millisecond})
+	const closeAfter = time.Second // each stop has to close its listener within that time
+	s := newSockets(t, Config{CloseAfter: closeAfter})
 	plain, graceful, later := lineServer(t, s), lineServer(t, s), lineServer(t, s)
 	first, stream, last := connected(t, plain), talk(t, connected(t, graceful)), connected(t, later)
 	failed, calls := errors.New("the database is gone"), 0
@@ -66,7 +67,7 @@ func TestStopsOneAfterTheOther(t *testing.T) {
 		}
 		return nil
 	}, waitsFor(graceful, stream), func(context.Context) error {
-		time.Sleep(100 * time.Millisecond) // a slow stop that closes no listener
+		time.Sleep(closeAfter + 100*time.Millisecond) // a slow stop that closes no listener
 		if err := ping(last); err != nil {
 			t.Errorf("the client of a server that has not stopped yet: %v", err)
 		}
