@@ -59,6 +59,7 @@ func main() {
 	sockets := restart.Config{DrainBound: 500 * time.Millisecond, Quiet: 100 * time.Millisecond}
 	keys := []string{"release.pub"}
 	if exists("http") {
+		sockets.Quiet = 10 * time.Second // a client that stalls for longer before its request counts as idle
 		serveHTTP(httpserver.New(httpserver.Config{
 			Product: "app", Version: version, Keys: keys, Upgrade: engine, Restart: sockets, HandOver: handOver,
 		}))
