@@ -67,10 +67,11 @@ func TestSpoiltKilled(t *testing.T) {
 		{"the old one between swap and exec", "exec", spoil.EndsAtOnce, "5m", `exited 2 times`, "[signal: killed exit status 3 exit status 3]", func(h *hosted, s *supervisor, log int) {
 			// tampered with before the run
 		}},
-		{"the old one while the new one starts beside it", "hand-over", spoil.Hangs, "10s", `did not become ready within 10s`, "", func(h *hosted, s *supervisor, log int) {
-			h.await(log, "spoilt:")
-			killed(h.t, h.pid)
-		}},
+		{"the old one while the new one starts beside it", "hand-over", spoil.Hangs, "10s", late, "",
+			func(h *hosted, s *supervisor, log int) {
+				h.await(log, "spoilt:")
+				killed(h.t, h.pid)
+			}},
 		{"the new one before it is confirmed", "exec", spoil.NeverReady, "5m", `exited 2 times`, "[signal: killed signal: killed]", func(h *hosted, s *supervisor, log int) {
 			for range 2 {
 				log = h.next(log, "serving:")
@@ -80,18 +81,21 @@ func TestSpoiltKilled(t *testing.T) {
 		{"the new one beside the old one", "hand-over", spoil.NeverReady, "5m", `failed to take over: .*killed`, "", func(h *hosted, s *supervisor, log int) {
 			killed(h.t, h.pidIn(h.await(log, "serving:")))
 		}},
-		{"the guard before it says so", "exec", spoil.Hangs, "10s", `did not become ready within 10s`, "[signal: killed]", func(h *hosted, s *supervisor, log int) {
-			h.await(log, "spoilt:")
-			h.tamper(rename, h.beside(".kvd.upgrade.json"))
-		}},
-		{"the guard at the rename", "exec", spoil.Hangs, "10s", `did not become ready within 10s`, "[signal: killed]", func(h *hosted, s *supervisor, log int) {
-			h.await(log, "spoilt:")
-			h.tamper(rename, h.program)
-		}},
-		{"the guard between the rename and the exec", "exec", spoil.Hangs, "10s", `did not become ready within 10s`, "[signal: killed]", func(h *hosted, s *supervisor, log int) {
-			h.await(log, "spoilt:")
-			h.tamper("execve:signal=KILL", h.program)
-		}},
+		{"the guard before it says so", "exec", spoil.Hangs, "10s", late, "[signal: killed]",
+			func(h *hosted, s *supervisor, log int) {
+				h.await(log, "spoilt:")
+				h.tamper(rename, h.beside(".kvd.upgrade.json"))
+			}},
+		{"the guard at the rename", "exec", spoil.Hangs, "10s", late, "[signal: killed]",
+			func(h *hosted, s *supervisor, log int) {
+				h.await(log, "spoilt:")
+				h.tamper(rename, h.program)
+			}},
+		{"the guard between the rename and the exec", "exec", spoil.Hangs, "10s", late, "[signal: killed]",
+			func(h *hosted, s *supervisor, log int) {
+				h.await(log, "spoilt:")
+				h.tamper("execve:signal=KILL", h.program)
+			}},
 	}) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
