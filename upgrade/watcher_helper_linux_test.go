@@ -112,7 +112,7 @@ func (s *watchedServer) leavesNothing() {
 // wait returns when the test closes standard input.
 func (s *watchedServer) wait() { io.Copy(io.Discard, os.Stdin) }
 
-// readVersion reads only the end of the program, because the watcher's deadline is already running.
+// readVersion reads only the end of the binary, because the watchdog's deadline is already running.
 func (s *watchedServer) readVersion() {
 	f, err := os.Open("/proc/self/exe")
 	s.must(err)
