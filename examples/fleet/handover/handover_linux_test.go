@@ -1,6 +1,7 @@
 package handover
 
 import (
+	"fmt"
 	"io"
 	"net/http"
 	"os"
@@ -100,9 +101,10 @@ func TestIdleConnectionHoldsNoOldProcess(t *testing.T) {
 // Whatever ends an old process early, the transcript and the webhook say what it has cut.
 func TestCutWorkIsReported(t *testing.T) {
 	t.Parallel()
-	send := func(signal syscall.Signal, work string) func(app, *session) {
+	send := func(signal syscall.Signal, jobs int) func(app, *session) {
 		return func(s app, old *session) {
-			s.awaitOld(v0 + " finishing " + work) // the run may finish while the old process still stands by
+			// The run may finish while the old process still stands by.
+			s.awaitOld(fmt.Sprintf("%s finishing 1 %d", v0, jobs))
 			s.Must(syscall.Kill(old.pid, signal))
 		}
 	}
@@ -111,8 +113,8 @@ func TestCutWorkIsReported(t *testing.T) {
 		then       func(s app, old *session)
 	}{
 		"time":   {"brief", "closed 1 connection, because its time was up", func(app, *session) {}},
-		"signal": {"a.job", "left 1 job unfinished", send(syscall.SIGTERM, "1 1")},
-		"kill":   {"http", "was killed", send(syscall.SIGKILL, "1 0")},
+		"signal": {"a.job", "left 1 job unfinished", send(syscall.SIGTERM, 1)},
+		"kill":   {"http", "was killed", send(syscall.SIGKILL, 0)},
 		"limit": {"one-old", "MaxOld (1)", func(s app, _ *session) {
 			second := s.open(v1)
 			s.install(0, v2)
