@@ -12,18 +12,20 @@ import (
 
 // A program that somebody puts in place while Commit is at work stays, until the very
 // rename, and its companions are those from before.
-func TestExecutableCommitFindsWhatIsPutThere(t *testing.T) {
+func TestExecutableCommitFindsWhatIsPutThere(t *testing.T) { eachAge(t, commitFindsWhatIsPutThere) }
+
+func commitFindsWhatIsPutThere(t *testing.T, disk quick) {
 	v1, v2 := swaptest.Release{"server": "v1", "tool": "v1"}, swaptest.Release{"server": "v2", "tool": "v2"}
 	prepared := func(fsys *faultfs.FS) *installation {
 		in := install(t, v1)
-		if _, err := in.exe.PrepareFiles(t.Context(), v2.Files(), v2.Open); err != nil {
+		if _, err := in.open(t, disk).PrepareFiles(t.Context(), v2.Files(), v2.Open); err != nil {
 			t.Fatal(err)
 		}
 		in.open(t, fsys)
 		return in
 	}
 	last := 0 // rename, of the server
-	count := &faultfs.FS{Under: quick{}, Before: func(o faultfs.Op) error {
+	count := &faultfs.FS{Under: disk, Before: func(o faultfs.Op) error {
 		if o.Name == "rename" {
 			last = o.N
 		}
@@ -35,7 +37,7 @@ func TestExecutableCommitFindsWhatIsPutThere(t *testing.T) {
 	for n := 1; n < last; n++ {
 		var in *installation
 		when := ""
-		in = prepared(&faultfs.FS{Under: quick{}, Before: func(o faultfs.Op) error {
+		in = prepared(&faultfs.FS{Under: disk, Before: func(o faultfs.Op) error {
 			if o.N != n {
 				return nil
 			}

@@ -13,12 +13,14 @@ import (
 
 // What changes after it was compared with what Prepare has left is not put in place,
 // whenever that happens before the second half of a Commit.
-func TestHalvesFindWhatHasChanged(t *testing.T) {
+func TestHalvesFindWhatHasChanged(t *testing.T) { eachAge(t, halvesFindWhatHasChanged) }
+
+func halvesFindWhatHasChanged(t *testing.T, disk quick) {
 	v1, v2 := swaptest.Release{"server": "v1"}, swaptest.Release{"server": "v2"}
 	last := 1 // operation of the first half
 	for n := 1; n <= last+1; n++ {
 		in := install(t, v1)
-		if _, err := in.exe.PrepareFiles(t.Context(), v2.Files(), v2.Open); err != nil {
+		if _, err := in.open(t, disk).PrepareFiles(t.Context(), v2.Files(), v2.Open); err != nil {
 			t.Fatal(err)
 		}
 		calls, when := 0, ""
@@ -29,14 +31,14 @@ func TestHalvesFindWhatHasChanged(t *testing.T) {
 				t.Error(err)
 			}
 		}
-		in.open(t, &faultfs.FS{Under: quick{}, Before: func(o faultfs.Op) error {
+		in.open(t, &faultfs.FS{Under: disk, Before: func(o faultfs.Op) error {
 			if calls = o.N; o.N == n && when == "" {
 				change(o.String())
 			}
 			return nil
 		}})
 		half, err := Advance(in.exe, t.Context())
-		if last = max(last, calls); when == "" { // the first half is shorter if the file had settled during Prepare
+		if last = max(last, calls); when == "" {
 			change("the second half")
 		}
 		if err == nil {

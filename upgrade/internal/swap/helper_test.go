@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/internal/hosttest"
@@ -119,10 +120,17 @@ func (in *installation) upgrade(t testing.TB, r swaptest.Release) Prepared {
 	return p
 }
 
-// quick is the file system without waiting for the disk.
-type quick struct{ durable.OS }
+// quick is the file system without waiting for the disk or for program.Settle. It shifts the times of change, so
+// that the sequence of operations does not depend on the speed of the machine.
+type quick struct {
+	durable.OS
+	settled bool // every change is old enough for a stamp; otherwise none is, and Commit reads the files again
+}
 
-type quickFile struct{ durable.File }
+type quickFile struct {
+	durable.File
+	fs quick
+}
 
 func (quick) SyncDir(string) error { return nil }
 func (quickFile) Sync() error      { return nil }
@@ -132,5 +140,25 @@ func (q quick) Create(path string) (durable.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return quickFile{f}, nil
+	return quickFile{f, q}, nil
+}
+
+func (q quick) Lstat(path string) (durable.Info, error) { return q.shifted(q.OS.Lstat(path)) }
+func (f quickFile) Stat() (durable.Info, error)         { return f.fs.shifted(f.File.Stat()) }
+
+func (q quick) shifted(info durable.Info, err error) (durable.Info, error) {
+	shift := time.Hour
+	if q.settled {
+		shift = -shift
+	}
+	if !info.Changed.IsZero() {
+		info.Changed = info.Changed.Add(shift)
+	}
+	return info, err
+}
+
+// eachAge runs a test with prepared files that Commit must read again, and with files whose stamps are enough.
+func eachAge(t *testing.T, test func(*testing.T, quick)) {
+	t.Run("recent", func(t *testing.T) { test(t, quick{}) })
+	t.Run("settled", func(t *testing.T) { test(t, quick{settled: true}) })
 }

@@ -13,7 +13,7 @@ import (
 
 // openCounter counts how often one file is opened.
 type openCounter struct {
-	quick
+	durable.OS
 	path  string
 	opens int
 }
@@ -22,7 +22,7 @@ func (c *openCounter) Open(path string) (durable.File, error) {
 	if path == c.path {
 		c.opens++
 	}
-	return c.quick.Open(path)
+	return c.OS.Open(path)
 }
 
 // However quick the disk is, Commit reads a large program again only if it was touched.
@@ -30,7 +30,7 @@ func TestLargeProgramIsHashedOnce(t *testing.T) {
 	large := swaptest.Release{"server": strings.Repeat("2", slowToRead)}
 	for _, touched := range []bool{false, true} {
 		in := install(t, swaptest.Release{"server": "v1"})
-		if _, err := in.open(t, quick{}).PrepareFiles(t.Context(), large.Files(), large.Open); err != nil {
+		if _, err := in.exe.PrepareFiles(t.Context(), large.Files(), large.Open); err != nil {
 			t.Fatal(err)
 		}
 		next := &openCounter{path: filepath.Join(in.dir, ".server.upgrade")}
