@@ -102,7 +102,7 @@ type Local struct {
 	Fallback   string            // the version that this machine would go back to by itself; "" if none
 	Barred     string            // the previous version, if the journal says that it cannot read the data
 	Fetch      bool              // it needs the archive of the rollback target
-	Unshared   bool              // it has received the upload, and has not put it into the fleet's store yet
+	Unshared   bool              // during staging: it has not yet seen the archive in the fleet's store
 
 	// Of the leadership that this member has to hand over before its restart.
 	Fixed     bool          // the backend says that it cannot be

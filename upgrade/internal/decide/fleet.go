@@ -14,8 +14,8 @@ import (
 // the archive, with its checks, or with a turn in which it has changed nothing.
 const Patience = 30 * time.Second
 
-// sharePatience is how long staging waits for the fleet's store if only the leader has the archive. Without that copy,
-// the loss of the leader leaves others unable to catch up. The limit keeps a broken store from blocking a fix.
+// sharePatience is how long staging waits for the fleet's store if only one member has the archive. Without that copy,
+// the loss of that member leaves others unable to catch up. The limit keeps a broken store from blocking a fix.
 const sharePatience = 2 * time.Minute
 
 // serves reports whether a member of a fleet can be relied on to serve clients. It needs the reports.

@@ -53,46 +53,42 @@ func (m *Member) keepArchives(ctx context.Context) {
 		if v.Members, err = m.Members(ctx); err != nil || v.Self == "" {
 			continue
 		}
-		uploads := m.uploads(v)
+		staging := v.Run.Status == tracking.Staging
+		uploads := staging && v.Uploader() == m.id
 		state := fmt.Sprint(v.Run.ID, v.Run.Status, decide.Needed(v.Run), v.Run.Fleet.Halted, v.Leads())
 		if !uploads && !v.Leads() || state == done && (retry.IsZero() || time.Now().Before(retry)) {
 			continue
 		}
 		// The leader holds the archive too by the time it is staged, and need not share it a second time.
-		err = m.tendArchives(ctx, uploads || v.Run.Status != tracking.Staging, v.Leads())
+		found, err := m.tendArchives(ctx, uploads || !staging, v.Leads())
 		if err != nil && ctx.Err() == nil {
 			m.log.Warn("cannot bring the archives of the fleet up to date, retrying", "error", err)
 		}
-		if err == nil && uploads {
+		if staging && (err == nil && uploads || slices.Contains(found, v.Run.Archive.Digest)) {
 			m.mu.Lock()
 			m.shared = v.Run.ID
 			m.mu.Unlock()
 			m.Record.Wake()
 		}
-		if done, retry = state, (time.Time{}); err != nil || uploads {
+		if done, retry = state, (time.Time{}); err != nil || staging {
 			retry = time.Now().Add(archivesRetry)
 		}
 	}
 }
 
-// uploads reports whether this member has received the archive that is being staged.
-func (m *Member) uploads(v decide.View) bool {
-	return v.Run.Status == tracking.Staging && v.Uploader() == m.id
-}
-
 // tendArchives shares what is needed and missing, as far as this machine has it, and removes the rest.
-func (m *Member) tendArchives(ctx context.Context, share, remove bool) error {
+// It returns the digests that were there before.
+func (m *Member) tendArchives(ctx context.Context, share, remove bool) (there []string, err error) {
 	shared := m.backend.Archives()
-	var there []string
 	for info, err := range shared.List(ctx) {
 		if err != nil {
-			return err
+			return nil, err
 		}
 		there = append(there, string(info.Digest))
 	}
 	r, err := m.Record.Run(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	needed := slices.Compact(decide.Needed(r))
 	for _, d := range needed {
@@ -105,7 +101,7 @@ func (m *Member) tendArchives(ctx context.Context, share, remove bool) error {
 			err = errors.Join(err, shared.Delete(ctx, archive.Digest(d)))
 		}
 	}
-	return err
+	return there, err
 }
 
 func (m *Member) share(ctx context.Context, d archive.Digest) error {

@@ -57,6 +57,29 @@ func TestReleaseOutlivesItsOnlyHolder(t *testing.T) {
 	}
 }
 
+// The leader decides when a release is staged, also if the other member of two has received it.
+func TestUploadToTheOtherMemberReachesTheStore(t *testing.T) {
+	for name, leaderFetches := range map[string]bool{"the leader fetches it": true, "the leader cannot": false} {
+		scene(t, name, func(t *testing.T) {
+			store := &downloads{put: func(ctx context.Context) error { return wait.For(ctx, time.Minute) }}
+			if !leaderFetches {
+				store.before = func(context.Context, string) error { return errors.New("connection reset") }
+			}
+			f := NewServers(t, store.edit, "a", "b")
+			f.Rest(time.Minute)
+			other := "b"
+			if f.Status("a", "b").Role == "leader" {
+				other = "a"
+			}
+			began := time.Now()
+			f.Stage(other, "1.1.0")
+			if took := time.Since(began); isEmpty(f.Link(other).Archives()) || took > 90*time.Second {
+				t.Errorf("staged after %v, want as soon as the fleet's store has it, after a minute", took)
+			}
+		})
+	}
+}
+
 func TestBrokenStoreStopsNoSingleMember(t *testing.T) {
 	for name, put := range map[string]func(context.Context) error{
 		"it fails": func(context.Context) error { return errors.New("the disk is full") },

@@ -80,7 +80,7 @@ type Member struct {
 	peer     api.PeerReport // as in presence
 	late     late
 	fitter   string // see decide.View.FitterLeader
-	shared   string // the latest run whose upload this process has put into the backend
+	shared   string // the latest run whose archive was seen in the backend during staging
 	notReady error  // the first error of the Ready hook since it last succeeded
 
 	joiningUntil time.Time   // see firstLook

@@ -42,7 +42,7 @@ func (m *Member) Observe(v *decide.View) {
 	l.NoWayBack, l.Barred = m.owesNoWayBack(*v), j.Barred()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	l.Presence, l.Unshared = m.presence, m.uploads(*v) && m.shared != v.Run.ID
+	l.Presence, l.Unshared = m.presence, m.shared != v.Run.ID
 	run, lines := m.Output.Get()
 	l.Presence.OutputOf, l.Presence.Output = run, strings.Join(lines, "\n")
 	m.observeLate(v)
