@@ -40,6 +40,10 @@ type Set struct {
 	// it is the one path for which a sudoers rule grants capabilities.
 	scratch chan struct{}
 
+	// oldProbe is done once the probe's path cannot hold the file of an earlier process. A check can
+	// use that path before RemoveLeftovers is called.
+	oldProbe sync.Once
+
 	mu        sync.Mutex
 	lock      *host.ProgramLock // nil if it is not held
 	running   program.Stamp     // the running file, as it was at the start or after our own links to it
@@ -119,7 +123,9 @@ func (s *Set) RemoveLeftovers() {
 	if shared, err := lock.Shared(); err != nil || shared {
 		return
 	}
-	if err := errors.Join(s.started.Ledger.Sweep(), program.RemoveOwn(program.ProbePath(s.started.Program))); err != nil {
+	err := s.started.Ledger.Sweep()
+	s.oldProbe.Do(func() { err = errors.Join(err, program.RemoveOwn(program.ProbePath(s.started.Program))) })
+	if err != nil {
 		s.log.Warn("cannot remove leftover files next to the binary", "error", err)
 	}
 }

@@ -72,3 +72,21 @@ func TestPlaceProbe(t *testing.T) {
 		})
 	}
 }
+
+// A request can start a check before Run has removed the leftovers of earlier processes.
+func TestProbeInUseIsNoLeftover(t *testing.T) {
+	s, err := NewMachine(t).Start()
+	if err != nil {
+		t.Fatal(err)
+	}
+	set := binaries.New(binaries.Config{Started: GuardOf(s)})
+	defer set.Lock()()
+	path, err := set.PlaceProbe(strings.NewReader(Script("1.1.0")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	set.RemoveLeftovers()
+	if _, err := os.Stat(path); err != nil {
+		t.Error(err)
+	}
+}
