@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/lameduck"
@@ -106,44 +107,20 @@ func TestDrainNamesWhatIsInFlight(t *testing.T) {
 // clients are silent. The error says what to do.
 func TestDrainNamesUnattachedServers(t *testing.T) {
 	t.Parallel()
-	s, err := New(Config{LameDuck: -1, DrainBound: 100 * time.Millisecond, Quiet: time.Second})
-	if err != nil {
-		t.Fatal(err)
-	}
-	l, err := s.Listen(t.Context(), "tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	speaks := make(chan struct{}, 1)
-	go func() {
-		c, err := l.Accept()
-		for b := make([]byte, 1); err == nil; _, err = c.Read(b) {
-			select {
-			case speaks <- struct{}{}:
-			default:
-			}
+	synctest.Test(t, func(t *testing.T) {
+		s := newSockets(t, Config{LameDuck: -1, DrainBound: 100 * time.Millisecond, Quiet: time.Second})
+		_, c, ended := busyClient(t, s)
+		_, err := s.Drain(t.Context())
+		var busy *BusyError
+		if !errors.As(err, &busy) || busy.Unattached != 1 || busy.Restless != 0 ||
+			!strings.Contains(err.Error(), "from "+c.LocalAddr().String()) {
+			t.Errorf("Drain returned %v", err)
 		}
-	}()
-	c := dial(t, l.Addr().String())
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		for err := error(nil); err == nil; time.Sleep(time.Millisecond) {
-			_, err = io.WriteString(c, "x")
-		}
-	}()
-	<-speaks
-	_, err = s.Drain(t.Context())
-	var busy *BusyError
-	if !errors.As(err, &busy) || busy.Unattached != 1 || busy.Restless != 0 ||
-		!strings.Contains(err.Error(), "from "+c.LocalAddr().String()) {
-		t.Errorf("Drain returned %v", err)
-	}
-	c.Close()
-	<-ended
-	s.c.DrainBound = forever
-	drained(t, s)()
+		c.Close()
+		<-ended
+		s.c.DrainBound = forever
+		drained(t, s)()
+	})
 }
 
 // untilCensus waits until the server knows of so many connections.

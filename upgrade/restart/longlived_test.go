@@ -13,6 +13,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/lameduck"
@@ -86,6 +87,33 @@ func talk(t *testing.T, c net.Conn) <-chan struct{} {
 	}()
 	t.Cleanup(func() { c.Close(); <-ended })
 	return ended
+}
+
+// busyClient connects c to a server that is not attached, and sends a byte every 10 ms until either side closes.
+// It is for a synctest bubble, whose clock stands still while a byte is in transit, so the client is never silent.
+func busyClient(t *testing.T, s *Sockets) (l net.Listener, c net.Conn, ended <-chan struct{}) {
+	t.Helper()
+	l, err := s.Listen(t.Context(), "tcp", ownAddr(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { l.Close() })
+	c = dial(t, l.Addr().String())
+	served, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	done := make(chan struct{})
+	go func() { // plays both sides, because a read that waits for the next byte would stop the clock
+		defer close(done)
+		for err := error(nil); err == nil; time.Sleep(10 * time.Millisecond) {
+			if _, err = io.WriteString(c, "x"); err == nil {
+				_, err = served.Read(make([]byte, 1))
+			}
+		}
+	}()
+	t.Cleanup(func() { c.Close(); <-done; served.Close() })
+	return l, c, done
 }
 
 // hijacks is a handler that takes the connection, as for a WebSocket, and then answers lines.
@@ -245,24 +273,27 @@ func TestCloseAfterOutOfRange(t *testing.T) {
 func TestWarningsForetellTheDrain(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
-	const limit = 2 * time.Second // also how long a busy client may stall on a busy machine
-	clients := map[string]func(t *testing.T, s *Sockets, addr string) (named string){
-		"busy": func(t *testing.T, s *Sockets, _ string) string {
-			c := connected(t, lineServer(t, s))
-			talk(t, c)
-			return c.LocalAddr().String()
+	const limit = 2 * time.Second
+	clients := map[string]func(t *testing.T, config Config) (s *Sockets, named string){
+		"busy": func(t *testing.T, config Config) (*Sockets, string) {
+			s := newSockets(t, config)
+			_, c, _ := busyClient(t, s)
+			return s, c.LocalAddr().String()
 		},
-		"silent": func(t *testing.T, s *Sockets, _ string) string {
-			return connected(t, lineServer(t, s)).LocalAddr().String()
+		"silent": func(t *testing.T, config Config) (*Sockets, string) {
+			s, _ := local(t, config, streams)
+			return s, connected(t, lineServer(t, s)).LocalAddr().String()
 		},
-		"stream": func(t *testing.T, _ *Sockets, addr string) string {
+		"stream": func(t *testing.T, config Config) (*Sockets, string) {
+			s, addr := local(t, config, streams)
 			begin(t, addr, "text/event-stream")
-			return "GET /events"
+			return s, "GET /events"
 		},
-		"download": func(t *testing.T, _ *Sockets, addr string) string {
+		"download": func(t *testing.T, config Config) (*Sockets, string) {
+			s, addr := local(t, config, streams)
 			begin(t, addr, "*/*")
 			time.Sleep(limit)
-			return "GET /events"
+			return s, "GET /events"
 		},
 	}
 	for _, c := range []struct {
@@ -276,20 +307,27 @@ func TestWarningsForetellTheDrain(t *testing.T) {
 		{time.Millisecond, false, ""},
 	} {
 		for name, connect := range clients {
-			t.Run(fmt.Sprint(c.closeAfter, ",", c.stop, ",", name), func(t *testing.T) {
-				t.Parallel()
+			test := func(t *testing.T) {
 				config := Config{LameDuck: -1, CloseAfter: c.closeAfter, DrainBound: limit, Quiet: limit, KeepChildren: true}
-				s, addr := local(t, config, streams)
+				s, named := connect(t, config)
 				if c.stop {
 					s.AttachStop(func(context.Context) error { return nil })
 				}
-				named, fails := connect(t, s, addr), strings.Contains(c.failing, name)
+				fails := strings.Contains(c.failing, name)
 				warned := errors.Join(s.Exec().Warnings(t.Context())...)
 				_, failed := s.Drain(t.Context())
 				for what, err := range map[string]error{"Warnings": warned, "Drain": failed} {
 					if (err != nil) != fails || fails && !strings.Contains(err.Error(), named) {
 						t.Errorf("%s: %v; want that it fails for %s: %v", what, err, named, fails)
 					}
+				}
+			}
+			t.Run(fmt.Sprint(c.closeAfter, ",", c.stop, ",", name), func(t *testing.T) {
+				t.Parallel()
+				if name == "busy" {
+					synctest.Test(t, test)
+				} else {
+					test(t)
 				}
 			})
 		}

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/tiertest"
@@ -90,16 +91,18 @@ func TestStopThatWaitsForAStream(t *testing.T) {
 	for _, closeAfter := range []time.Duration{0, Never, forever} {
 		t.Run(closeAfter.String(), func(t *testing.T) {
 			t.Parallel()
-			var log bytes.Buffer
-			s := newSockets(t, Config{CloseAfter: closeAfter, DrainBound: forever, Logger: slog.New(slog.NewTextHandler(&log, nil))})
-			l := lineServer(t, s)
-			stream := talk(t, connected(t, l))
-			ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second)
-			defer cancel()
-			err := s.AttachStop(waitsFor(l, stream), context.Cause)(ctx)
-			if err != nil || strings.Contains(log.String(), "set CloseAfter") != (closeAfter == 0) {
-				t.Errorf("%v, and the log has: %s", err, &log)
-			}
+			synctest.Test(t, func(t *testing.T) {
+				var log bytes.Buffer
+				logger := slog.New(slog.NewTextHandler(&log, nil))
+				s := newSockets(t, Config{CloseAfter: closeAfter, DrainBound: forever, Logger: logger})
+				l, _, stream := busyClient(t, s)
+				ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second)
+				defer cancel()
+				err := s.AttachStop(waitsFor(l, stream), context.Cause)(ctx)
+				if err != nil || strings.Contains(log.String(), "set CloseAfter") != (closeAfter == 0) {
+					t.Errorf("%v, and the log has: %s", err, &log)
+				}
+			})
 		})
 	}
 }
