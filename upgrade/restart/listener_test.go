@@ -276,11 +276,22 @@ func TestCrowdWaitsForWhoIsBeingServed(t *testing.T) {
 		return c
 	}
 	client, served := kept(net.Dial("tcp", g.Addr().String())), kept(g.Accept())
-	heard := make(chan struct{})
+	raw, err := served.(*tcpConn).SyscallConn()
+	if err != nil {
+		t.Fatal(err)
+	}
+	waits, heard := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(heard)
-		served.Read(make([]byte, 1))
+		// This waits as Read does, but makes no system call, during which the runtime would run Accept again.
+		raw.Read(func(uintptr) (woken bool) {
+			if woken = isClosed(waits); !woken {
+				close(waits)
+			}
+			return woken
+		})
 	}()
+	<-waits
 	for range crowd {
 		kept(net.Dial("tcp", g.Addr().String()))
 	}
