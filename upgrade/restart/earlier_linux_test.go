@@ -4,12 +4,33 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"strconv"
+	"sync/atomic"
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/committest"
 	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
+
+// portsTried keeps parallel callers of ownPort from getting the same port.
+var portsTried atomic.Int64
+
+// ownPort returns a port that is free on all addresses. It is below the ports of other tests and those that the
+// kernel assigns, so it stays free until a server has started.
+func ownPort(t *testing.T) string {
+	t.Helper()
+	const first, count = 9200, 800
+	for range count {
+		port := strconv.Itoa(first + (os.Getpid()+int(portsTried.Add(1)))%count)
+		if l, err := net.Listen("tcp", ":"+port); err == nil {
+			freeport.Release(l)
+			return port
+		}
+	}
+	t.Fatal("no port is free")
+	return ""
+}
 
 // A program of an earlier version that is put back can listen, whatever this one has made of
 // its address. It gets the very socket that it had, unless that had to make way.
@@ -30,12 +51,7 @@ func TestSocketGoesBackToEarlier(t *testing.T) {
 			{"", "127.0.0.1", "", false},
 			{"127.0.0.1", "", "127.0.0.1", false},
 		} {
-			free, err := net.Listen("tcp", ":0")
-			if err != nil {
-				t.Fatal(err)
-			}
-			_, port, _ := net.SplitHostPort(free.Addr().String())
-			freeport.Release(free)
+			port := ownPort(t)
 			p := run(t, serverConfig{Addr: c.now + ":" + port}, func(cmd *exec.Cmd) {
 				cmd.Path, cmd.Env = earlier, append(cmd.Env, "RESTART_TEST_BEFORE="+c.first+":"+port)
 			})
