@@ -85,8 +85,10 @@ func TestMembersNeedNotAgreeOnTheHeartbeat(t *testing.T) {
 	begin(t)
 	slow := still()
 	fast := sqlcluster.Config{Name: slow.Name, Heartbeat: 100 * time.Millisecond, Evict: 400 * time.Millisecond}
+	// The slow member ends before a joins. Otherwise it would take the leadership for good if a is late.
+	join(t, sqlcluster.New(admin, slow), "slow").end(t)
+	execute(t, `UPDATE leaderlast.upgrade_fleets SET leader = '' WHERE fleet = $1`, slow.Name)
 	a := join(t, sqlcluster.New(admin, fast), "a")
-	join(t, sqlcluster.New(admin, slow), "slow")
 	join(t, sqlcluster.New(admin, fast), "dead").end(t)
 	must(t, a.Sync(t.Context()))
 	until(t, func() error { return a.sees(t.Context(), "a* slow") })
