@@ -76,7 +76,14 @@ func TestTerminal(t *testing.T) {
 	var reading sync.WaitGroup
 	reading.Go(func() { _, _ = io.Copy(shown, &terminalOutput{master}) })
 
-	fake := newFakeServer(t, loadScript(t, "cluster-working"))
+	working := loadScript(t, "cluster-working")
+	// Times in the future keep the region constant. Otherwise a frame for the old width could arrive after a resize,
+	// and the turn of m3 would count as overdue within seconds.
+	working.Begin.Run["started_at"], working.Begin.Members["m3"]["since"] = "@30m", "@30m"
+	for _, m := range working.Begin.Members {
+		delete(m, "url") // the watch would dial it while the server is away
+	}
+	fake := newFakeServer(t, working)
 	t.Cleanup(fake.stop)
 	listener := proctest.Listen(t) // nobody else gets the address while the server is away
 	address := listener.Addr().String()

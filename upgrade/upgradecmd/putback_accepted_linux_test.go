@@ -1,13 +1,18 @@
 package upgradecmd
 
 import (
+	"context"
 	"fmt"
+	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
 // acceptedProgram installs 4.12.0 with 4.11.2 kept beside it, and returns its path. more is added to its journal.
@@ -21,6 +26,17 @@ func acceptedProgram(t *testing.T, more string) string {
 		}
 	}
 	return filepath.Join(dir, "provd")
+}
+
+// nobodyListens refuses every connection, so that the made-up endpoints are not dialled on the real network.
+func nobodyListens(c *Config) {
+	refuse := func(_ context.Context, network, _ string) (net.Conn, error) {
+		return nil, &net.OpError{Op: "dial", Net: network, Err: syscall.ECONNREFUSED}
+	}
+	c.Connect = func(_ context.Context, target Target) (httpapi.ClientConfig, error) {
+		client := &http.Client{Transport: &http.Transport{DialContext: refuse}}
+		return httpapi.ClientConfig{Servers: target.Endpoints, HTTP: client}, nil
+	}
 }
 
 func TestPutBackAcceptedSays(t *testing.T) {
@@ -49,6 +65,9 @@ func TestPutBackAcceptedSays(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			path := acceptedProgram(t, c.journal)
 			c.args = append([]string{"upgrade", "put-back", "--program", path}, c.args...)
+			if c.script == "" {
+				c.config = nobodyListens
+			}
 			r := run(t, c.setup)
 			text := strings.Join(strings.Fields(r.text()), " ")
 			lies, _ := os.ReadFile(path)
