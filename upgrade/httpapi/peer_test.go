@@ -156,6 +156,7 @@ func TestPeerBlobOutlivesLimits(t *testing.T) {
 	}
 	s := httptest.NewUnstartedServer(handler(t, config(f)))
 	s.Config.ReadTimeout, s.Config.WriteTimeout = time.Second, time.Second
+	s.Config.ReadHeaderTimeout = time.Minute // or ReadTimeout would also limit the wait for the request
 	s.Start()
 	t.Cleanup(s.Close)
 	resp, err := s.Client().Get(s.URL + peerAt + "blob/sha256:ab")

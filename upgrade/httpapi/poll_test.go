@@ -250,6 +250,7 @@ func TestWaitOutlastsTheServersTimeouts(t *testing.T) {
 	f := staged()
 	s := httptest.NewUnstartedServer(handler(t, config(f)))
 	s.Config.ReadTimeout, s.Config.WriteTimeout = time.Second, time.Second
+	s.Config.ReadHeaderTimeout = time.Minute // or ReadTimeout would also limit the wait for the request
 	s.Start()
 	defer s.Close()
 	answer := held(t, f, s.URL, profilePath)

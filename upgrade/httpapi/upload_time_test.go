@@ -13,9 +13,34 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
+
+// A pipeListener accepts the connections that are sent to it.
+type pipeListener chan net.Conn
+
+func (l pipeListener) Accept() (net.Conn, error) {
+	if conn, ok := <-l; ok {
+		return conn, nil
+	}
+	return nil, net.ErrClosed
+}
+
+func (l pipeListener) Close() error   { close(l); return nil }
+func (l pipeListener) Addr() net.Addr { return &net.TCPAddr{} }
+
+// dialInMemory starts s, and returns a connection to it whose deadlines follow the fake time of a bubble.
+func dialInMemory(t *testing.T, s *http.Server) net.Conn {
+	near, far := net.Pipe()
+	l := make(pipeListener)
+	go s.Serve(l)
+	l <- far
+	t.Cleanup(func() {
+		near.Close()
+		s.Shutdown(context.Background())
+	})
+	return near
+}
 
 func TestSlowUploads(t *testing.T) {
 	// A middleware that hides the deadlines of the connection.
@@ -24,71 +49,73 @@ func TestSlowUploads(t *testing.T) {
 			h.ServeHTTP(struct{ http.ResponseWriter }{w}, r)
 		})
 	}
-	for name, middleware := range map[string]func(http.Handler) http.Handler{
-		"deadlines": func(h http.Handler) http.Handler { return h },
-		"watchdog":  hiding,
+	for reason, limits := range map[string][2]time.Duration{
+		"UploadStalled": {50 * time.Millisecond, time.Hour},
+		"UploadTooSlow": {time.Hour, 50 * time.Millisecond},
 	} {
-		for reason, limits := range map[string][2]time.Duration{
-			"UploadStalled": {50 * time.Millisecond, time.Hour},
-			"UploadTooSlow": {time.Hour, 50 * time.Millisecond},
-		} {
-			t.Run(name+" "+reason, func(t *testing.T) {
-				c := config(&fake{})
-				c.UploadIdle, c.UploadTotal = limits[0], limits[1]
-				s := serve(t, middleware(handler(t, c)))
-				conn, err := net.Dial("tcp", s.Listener.Addr().String())
-				if err != nil {
-					t.Fatal(err)
-				}
-				defer conn.Close()
-				fmt.Fprintf(conn, "POST %s HTTP/1.1\r\nHost: x\r\nContent-Length: 100\r\n\r\n0123456789", stage)
-				resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
-				if err != nil {
-					t.Fatal(err)
-				}
-				if got := text(t, resp); resp.StatusCode != 408 || !strings.Contains(got, reason) || !strings.Contains(got, "10 bytes") {
-					t.Errorf("%s %s", resp.Status, got)
-				}
-			})
+		c := config(&fake{})
+		c.UploadIdle, c.UploadTotal = limits[0], limits[1]
+		stall := func(t *testing.T, conn net.Conn) {
+			fmt.Fprintf(conn, "POST %s HTTP/1.1\r\nHost: x\r\nContent-Length: 100\r\n\r\n0123456789", stage)
+			resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			got := text(t, resp)
+			if resp.StatusCode != 408 || !strings.Contains(got, reason) || !strings.Contains(got, "10 bytes") {
+				t.Errorf("%s %s", resp.Status, got)
+			}
 		}
+		t.Run("deadlines "+reason, func(t *testing.T) {
+			conn, err := net.Dial("tcp", serve(t, handler(t, c)).Listener.Addr().String())
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer conn.Close()
+			stall(t, conn)
+		})
+		// The watchdog also times the read of bytes that have already arrived, so this case needs fake time.
+		t.Run("watchdog "+reason, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				stall(t, dialInMemory(t, &http.Server{Handler: hiding(handler(t, c))}))
+			})
+		})
 	}
 }
 
 // The server may limit what a request takes from its head on: an upload that
 // moves, and work on it afterwards, may take longer.
 func TestUploadOutlastsTheServersTimeouts(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
-	t.Parallel()
-	f := &fake{stage: func(ctx context.Context, body io.Reader, _ upgrade.StageOptions) (upgrade.Staged, error) {
-		s, err := take(body)
-		select { // as long as the deadlines would need to do harm
-		case <-time.After(3200 * time.Millisecond):
-		case <-ctx.Done():
-			t.Error("the context ended while the upload was worked on")
+	synctest.Test(t, func(t *testing.T) {
+		f := &fake{stage: func(ctx context.Context, body io.Reader, _ upgrade.StageOptions) (upgrade.Staged, error) {
+			s, err := take(body)
+			select { // as long as the deadlines would need to do harm
+			case <-time.After(3200 * time.Millisecond):
+			case <-ctx.Done():
+				t.Error("the context ended while the upload was worked on")
+			}
+			return s, err
+		}}
+		c := config(f)
+		c.UploadIdle = 3 * time.Second
+		conn := dialInMemory(t, &http.Server{Handler: handler(t, c),
+			ReadTimeout: time.Second, WriteTimeout: time.Second})
+		go func() {
+			fmt.Fprintf(conn, "POST %s HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n", stage)
+			for range 6 {
+				time.Sleep(200 * time.Millisecond)
+				fmt.Fprint(conn, "5\r\npiece\r\n")
+			}
+			fmt.Fprint(conn, "0\r\n\r\n")
+		}()
+		resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
+		if err != nil {
+			t.Fatal(err)
 		}
-		return s, err
-	}}
-	c := config(f)
-	c.UploadIdle = 3 * time.Second // several pieces, on a machine with other things to do
-	s := httptest.NewUnstartedServer(handler(t, c))
-	s.Config.ReadTimeout, s.Config.WriteTimeout = time.Second, time.Second
-	s.Start()
-	defer s.Close()
-	pr, pw := io.Pipe()
-	go func() {
-		for range 6 {
-			time.Sleep(200 * time.Millisecond)
-			fmt.Fprint(pw, "piece")
+		if body := text(t, resp); resp.StatusCode != 201 {
+			t.Errorf("%s %s", resp.Status, body)
 		}
-		pw.Close()
-	}()
-	resp, err := http.Post(s.URL+stage, "", pr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if body := text(t, resp); resp.StatusCode != 201 {
-		t.Errorf("%s %s", resp.Status, body)
-	}
+	})
 }
 
 func TestOneUploadAtATime(t *testing.T) {
