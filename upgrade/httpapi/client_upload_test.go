@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/freeport"
+	"github.com/leaderlast/leaderlast/internal/proctest"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
@@ -54,10 +56,11 @@ func TestRefresh(t *testing.T) {
 
 // An upload goes to the next server as long as nothing of it was read.
 func TestUploadToTheServerThatAnswers(t *testing.T) {
-	dead := httptest.NewServer(nil)
-	dead.Close()
+	closed := proctest.Listen(t)
+	dead := "http://" + closed.Addr().String()
+	freeport.Release(closed)
 	f := &fake{}
-	c := client(t, httpapi.ClientConfig{Servers: []string{dead.URL, serve(t, handler(t, config(f))).URL}})
+	c := client(t, httpapi.ClientConfig{Servers: []string{dead, serve(t, handler(t, config(f))).URL}})
 	if put, err := c.Stage(t.Context(), strings.NewReader("abc"), 3, httpapi.UploadOptions{}); err != nil || put.Release.Size != 3 {
 		t.Errorf("%+v, %v", put, err)
 	}

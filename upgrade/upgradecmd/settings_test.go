@@ -2,7 +2,6 @@ package upgradecmd
 
 import (
 	"errors"
-	"net"
 	"strings"
 	"testing"
 	"time"
@@ -10,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leaderlast/leaderlast/internal/freeport"
+	"github.com/leaderlast/leaderlast/internal/proctest"
 	"github.com/leaderlast/leaderlast/internal/texttest"
 
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -92,10 +92,7 @@ func TestNoAnswerSaysWhy(t *testing.T) {
 	if code := codeOf(t.Context(), no); code != CodeUsage {
 		t.Errorf("exit code %d for the wrong scheme", code)
 	}
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	listener := proctest.Listen(t)
 	freeport.Release(listener)
 	for _, args := range [][]string{{"--timeout", "1s"}, {}} {
 		r := run(t, setup{args: append([]string{"upgrade", "status", "--endpoint", "http://" +
