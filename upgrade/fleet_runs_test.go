@@ -111,7 +111,6 @@ func TestClusterRefusesToStart(t *testing.T) {
 		if _, err := f.At("m1").Start(t.Context(), StartOptions{AllowOutage: true}); err != nil {
 			t.Fatal(err)
 		}
-		f.Out = nil
 		if r := f.Ends(); r.Status != tracking.Finished {
 			t.Fatalf("ended %s: %s", r.Status, r.FinalState)
 		}
