@@ -135,6 +135,9 @@ func (s *watchedServer) main() {
 	s.sockets = sockets
 	s.Started, err = Boot(Identity{Product: "kvd", Version: s.version})
 	s.must(err)
+	if s.version == "v2" && s.how == "never well" {
+		s.guard.Trial.Runs() // from here on, the guard waits for the first contact with the record
+	}
 	s.leavesNothing()
 	s.listen()
 	if s.version != "v2" {
@@ -205,11 +208,10 @@ func (s *watchedServer) next() {
 		s.say("stops") // and is judged by the watcher alone
 		syscall.Kill(os.Getpid(), syscall.SIGSTOP)
 	case "never well":
-		s.guard.Trial.Runs()
 		go func() {
 			for range time.Tick(10 * time.Millisecond) {
-				s.guard.Trial.Reached(time.Now())
 				s.guard.Trial.Judged(time.Now(), "has no licence")
+				s.guard.Trial.Reached(time.Now())
 			}
 		}()
 	case "confirmed":

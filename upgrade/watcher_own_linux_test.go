@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/program"
@@ -31,7 +32,7 @@ func TestWatcherOwnProgramOnly(t *testing.T) {
 	for path, want := range map[string]bool{self: true, other: false, link: false, other + ".gone": false} {
 		s := guard.NewStarted(guard.Identity{Product: "kvd", Version: "1.0.0"})
 		s.Program = program.Program{Path: path}
-		k, err := watchdog.Start(context.Background(), s, watchdog.Config{Confirm: 1, Stop: 1})
+		k, err := watchdog.Start(context.Background(), s, watchdog.Config{Confirm: time.Minute})
 		if (err == nil) != want || !want && !strings.Contains(err.Error(), "exited immediately (exit status 2)") {
 			t.Errorf("%s: %v", path, err)
 		}
