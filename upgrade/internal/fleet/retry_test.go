@@ -80,7 +80,7 @@ func TestExcusedReleaseIsRetried(t *testing.T) {
 func TestExcusedMemberCatchesUpAgain(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for trips, want := range map[int32]string{2: "a 1.1.0, late 1.1.0", 3: "a 1.1.0, late 1.0.0"} {
-		scene(t, want, func(t *testing.T) {
+		InBubble(t, want, func(t *testing.T) { // not in parallel: Skew steps the clocks of all bubbles
 			d := new(dependency)
 			d.trips.Store(trips)
 			f := NewSignedServers(t, func(id string, c *upgrade.Config) {
