@@ -28,6 +28,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/binaries"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/staging"
+	"github.com/leaderlast/leaderlast/upgrade/internal/swap"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
@@ -114,6 +115,7 @@ func (m *Machine) Beside() []string {
 // Boot starts the program at the path.
 func (m *Machine) Boot() *Proc {
 	m.T.Helper()
+	swap.AwaitForks() // the child of a parallel test has the last process's lock on the program until its exec
 	m.Boots++
 	p := &Proc{Ended: make(chan struct{})}
 	p.Ctx, p.Kill = context.WithCancelCause(m.T.Context())
