@@ -32,13 +32,14 @@ import (
 
 const peerToken = "Bearer the members' own"
 
-// hangLimit ends a wait that would never end. A Crowd runs in real time, and under the race detector on a busy machine
-// a few megabytes take half a minute.
+// hangLimit ends a wait that would never end. In real time, under the race detector on a busy machine, a few megabytes
+// take half a minute.
 const hangLimit = 3 * time.Minute
 
-// A Crowd is a cluster in one process: each member with a server on loopback, an
-// archive store and an Orchestrator of its own, over one record. The first of
-// them leads.
+// A Crowd is a cluster in one process: each member with an HTTP server, an archive store and an Orchestrator of its
+// own, over one record. The first of them leads.
+//
+// Members that ask each other need a bubble: they wait at most two seconds for an answer.
 type Crowd struct {
 	T       testing.TB
 	Sim     *clustertest.Sim
@@ -46,6 +47,9 @@ type Crowd struct {
 	Members map[string]*Member
 	Edit    func(id string, c *upgrade.Config) // of every member that is added
 	Key     archive.PrivateKey
+
+	pipes     *pipes // nil in a benchmark, which measures loopback
+	transport *http.Transport
 }
 
 type Member struct {
@@ -73,6 +77,12 @@ func CrowdWith(t testing.TB, edit func(id string, c *upgrade.Config), ids ...str
 		t.Fatal(err)
 	}
 	c := &Crowd{T: t, Sim: clustertest.NewSim(), Record: trackingtest.NewMemory(), Members: map[string]*Member{}, Edit: edit, Key: key}
+	c.transport = &http.Transport{}
+	if _, benchmark := t.(*testing.B); !benchmark {
+		c.pipes = &pipes{}
+		c.transport.DialContext = c.pipes.dial
+	}
+	t.Cleanup(c.transport.CloseIdleConnections)
 	for i, id := range ids {
 		c.Join(id, i == 0)
 	}
@@ -87,7 +97,8 @@ func (c *Crowd) Join(id string, leads bool) *Member {
 	c.T.Helper()
 	m := &Member{id: id, Path: filepath.Join(hosttest.FastDir(c.T), "kvd"), Blobs: &archivetest.Memory{}, Wire: &Wire{}}
 	WriteProgram(c.T, m.Path, "old")
-	m.Srv = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	m.Wire.next = c.transport
+	m.Srv = c.serve(id, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if h := m.Face.Load(); h != nil {
 			h.ServeHTTP(w, r)
 			return
@@ -98,6 +109,15 @@ func (c *Crowd) Join(id string, leads bool) *Member {
 	c.Members[id] = m
 	c.Sim.Add(cluster.Member{ID: cluster.MemberID(id), Addr: m.Srv.URL, Voter: true, Healthy: true, Leader: leads})
 	return m
+}
+
+func (c *Crowd) serve(id string, h http.Handler) *httptest.Server {
+	if c.pipes == nil {
+		return httptest.NewServer(h)
+	}
+	s := &httptest.Server{Listener: c.pipes.listen(id + ":80"), Config: &http.Server{Handler: h}}
+	s.Start()
+	return s
 }
 
 func (c *Crowd) Boot(m *Member) *Member {

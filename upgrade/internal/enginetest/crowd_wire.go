@@ -15,6 +15,8 @@ import (
 
 // A Wire makes requests as its owner, and does to them what a test wants.
 type Wire struct {
+	next http.RoundTripper
+
 	mu     sync.Mutex
 	before func(r *http.Request) error
 	after  func(r *http.Request, resp *http.Response)
@@ -46,7 +48,7 @@ func (w *Wire) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.URL.Query().Get("forget") == "" {
 		r.Header.Set("Authorization", peerToken)
 	}
-	resp, err := http.DefaultTransport.RoundTrip(r)
+	resp, err := w.next.RoundTrip(r)
 	if err != nil {
 		return nil, err
 	}

@@ -5,7 +5,7 @@
 //	Cluster     a cluster of Machines that are started again when they end; it needs a testing/synctest bubble
 //	Replicated  a Cluster whose members apply a common log and serve clients
 //	Servers     Machines in a fleet, which come and go, and share only a backend; it needs a bubble too
-//	Crowd       a cluster whose members talk over HTTP on loopback, and never restart
+//	Crowd       a cluster whose members talk over HTTP, and never restart; it works in a bubble
 //	Site        the static host of a feed that members can follow
 //
 // It imports package upgrade, so only external test packages can use it.

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
@@ -37,41 +38,44 @@ func headOf(t *testing.T, text []byte) *archive.Head {
 
 // What is wrong on one machine shows whichever member is asked, before anything begins.
 func TestCheckAsksEveryMember(t *testing.T) {
-	other, err := archive.GenerateKey()
-	if err != nil {
-		t.Fatal(err)
-	}
-	c := CrowdWith(t, func(id string, c *upgrade.Config) {
-		switch id {
-		case "m2":
-			c.Keys = []archive.PublicKey{other.Public()}
-		case "m3":
-			c.Restart.Check = func(context.Context, string) error { return errors.New("no way to restart here") }
-		}
-	}, "m1", "m2", "m3")
-	opt := upgrade.CheckOptions{Head: headOf(t, c.Release("1.1.0", 1000).Bytes)}
-	for id, m := range c.Members {
-		r, err := m.Check(t.Context(), opt)
+	synctest.Test(t, func(t *testing.T) {
+		other, err := archive.GenerateKey()
 		if err != nil {
 			t.Fatal(err)
 		}
-		if k := checkOn(r, "m3", "restart-method"); r.Ready || k.Result != upgrade.Fail || !strings.Contains(k.Seen, "no way to restart here") {
-			t.Errorf("%s says of m3: %+v, ready %v", id, k, r.Ready)
+		c := CrowdWith(t, func(id string, c *upgrade.Config) {
+			switch id {
+			case "m2":
+				c.Keys = []archive.PublicKey{other.Public()}
+			case "m3":
+				c.Restart.Check = func(context.Context, string) error { return errors.New("no way to restart here") }
+			}
+		}, "m1", "m2", "m3")
+		opt := upgrade.CheckOptions{Head: headOf(t, c.Release("1.1.0", 1000).Bytes)}
+		for id, m := range c.Members {
+			r, err := m.Check(t.Context(), opt)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if k := checkOn(r, "m3", "restart-method"); r.Ready || k.Result != upgrade.Fail ||
+				!strings.Contains(k.Seen, "no way to restart here") {
+				t.Errorf("%s says of m3: %+v, ready %v", id, k, r.Ready)
+			}
+			if k := checkOn(r, "m2", "archive-signature"); k.Result != upgrade.Fail || k.Fix.Where != "m2" {
+				t.Errorf("%s says of m2: %+v", id, k)
+			}
+			if k := checkOn(r, "m1", "binary-path"); k.Result != upgrade.Pass {
+				t.Errorf("%s says of m1: %+v", id, k)
+			}
+			if k := checkOn(r, "", "members-own"); k.Result != upgrade.Pass {
+				t.Errorf("%s: %+v", id, k)
+			}
 		}
-		if k := checkOn(r, "m2", "archive-signature"); k.Result != upgrade.Fail || k.Fix.Where != "m2" {
-			t.Errorf("%s says of m2: %+v", id, k)
+		r, err := c.Members["m1"].Check(t.Context(), upgrade.CheckOptions{Skip: []string{"restart-method"}})
+		if k := checkOn(r, "m3", "restart-method"); err != nil || k.Result != upgrade.Skipped || !r.Ready {
+			t.Errorf("without an archive, and that skipped: %+v, %v, %v", k, r.Ready, err)
 		}
-		if k := checkOn(r, "m1", "binary-path"); k.Result != upgrade.Pass {
-			t.Errorf("%s says of m1: %+v", id, k)
-		}
-		if k := checkOn(r, "", "members-own"); k.Result != upgrade.Pass {
-			t.Errorf("%s: %+v", id, k)
-		}
-	}
-	r, err := c.Members["m1"].Check(t.Context(), upgrade.CheckOptions{Skip: []string{"restart-method"}})
-	if k := checkOn(r, "m3", "restart-method"); err != nil || k.Result != upgrade.Skipped || !r.Ready {
-		t.Errorf("without an archive, and that skipped: %+v, %v, %v", k, r.Ready, err)
-	}
+	})
 }
 
 // earlier has the requests to the server at addr answered as by a version that does not
@@ -87,83 +91,93 @@ func earlier(addr string) func(*http.Request, *http.Response) {
 
 // A member of an earlier version is no reason to fail, and is named.
 func TestCheckAmongVersions(t *testing.T) {
-	c := CrowdWith(t, func(id string, c *upgrade.Config) {
-		if id == "m3" {
-			c.Ready = func(context.Context) error { return errors.New("no database") }
+	synctest.Test(t, func(t *testing.T) {
+		c := CrowdWith(t, func(id string, c *upgrade.Config) {
+			if id == "m3" {
+				c.Ready = func(context.Context) error { return errors.New("no database") }
+			}
+		}, "m1", "m2", "m3")
+		m1 := c.Members["m1"]
+		m1.Wire.Set(nil, earlier(c.Members["m3"].Srv.URL))
+		r, err := m1.Check(t.Context(), upgrade.CheckOptions{})
+		if err != nil {
+			t.Fatal(err)
 		}
-	}, "m1", "m2", "m3")
-	m1 := c.Members["m1"]
-	m1.Wire.Set(nil, earlier(c.Members["m3"].Srv.URL))
-	r, err := m1.Check(t.Context(), upgrade.CheckOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	k := checkOn(r, "", "members-own")
-	if k.Result != upgrade.NotRun || !strings.HasPrefix(k.Title, "m3 runs its checks") || k.Seen != "m3 runs an earlier version, which does not support this request" {
-		t.Errorf("%+v", k)
-	}
-	if checkOn(r, "m2", "binary-path").Result != upgrade.Pass || checkOn(r, "m3", "binary-path").ID != "" {
-		t.Error("not as asked")
-	}
-	if k := checkOn(r, "m3", "server-ready"); k.Result != upgrade.Fail || r.Ready {
-		t.Errorf("whether it is ready it says all the same: %+v", k)
-	}
+		k := checkOn(r, "", "members-own")
+		if k.Result != upgrade.NotRun || !strings.HasPrefix(k.Title, "m3 runs its checks") ||
+			k.Seen != "m3 runs an earlier version, which does not support this request" {
+			t.Errorf("%+v", k)
+		}
+		if checkOn(r, "m2", "binary-path").Result != upgrade.Pass || checkOn(r, "m3", "binary-path").ID != "" {
+			t.Error("not as asked")
+		}
+		if k := checkOn(r, "m3", "server-ready"); k.Result != upgrade.Fail || r.Ready {
+			t.Errorf("whether it is ready it says all the same: %+v", k)
+		}
+	})
 }
 
 // Members that are asked at the same moment do not wait for each other.
 func TestChecksOfAllAtOnce(t *testing.T) {
-	c := NewCrowd(t, "m1", "m2", "m3")
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
-	var all sync.WaitGroup
-	for id, m := range c.Members {
-		for _, outage := range []bool{false, true} {
-			all.Go(func() {
-				r, err := m.Check(ctx, upgrade.CheckOptions{AllowOutage: outage})
-				if err != nil || checkOn(r, "", "members-own").Result != upgrade.Pass {
-					t.Errorf("%s: %+v, %v", id, checkOn(r, "", "members-own"), err)
-				}
-			})
+	synctest.Test(t, func(t *testing.T) {
+		c := NewCrowd(t, "m1", "m2", "m3")
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		defer cancel()
+		var all sync.WaitGroup
+		for id, m := range c.Members {
+			for _, outage := range []bool{false, true} {
+				all.Go(func() {
+					r, err := m.Check(ctx, upgrade.CheckOptions{AllowOutage: outage})
+					if err != nil || checkOn(r, "", "members-own").Result != upgrade.Pass {
+						t.Errorf("%s: %+v, %v", id, checkOn(r, "", "members-own"), err)
+					}
+				})
+			}
 		}
-	}
-	all.Wait()
+		all.Wait()
+	})
 }
 
 // Why a member does not answer is said with it.
 func TestCheckSaysWhyOneIsSilent(t *testing.T) {
-	c := NewCrowd(t, "m1", "m2", "m3")
-	c.Members["m3"].Srv.Close()
-	c.Sim.SetHealthy("m3", false)
-	r, err := c.Members["m1"].Check(t.Context(), upgrade.CheckOptions{})
-	want := "m3: nothing listens at " + strings.TrimPrefix(c.Members["m3"].Srv.URL, "http://")
-	if k := checkOn(r, "", "members-healthy"); err != nil || k.Result != upgrade.Fail || k.Seen != want || !strings.HasSuffix(k.Fix.Text, " permanently removed, continue without it: --forget m3") {
-		t.Errorf("%+v, %v\nwant %s", k, err, want)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		c := NewCrowd(t, "m1", "m2", "m3")
+		c.Members["m3"].Srv.Close()
+		c.Sim.SetHealthy("m3", false)
+		r, err := c.Members["m1"].Check(t.Context(), upgrade.CheckOptions{})
+		want := "m3: nothing listens at " + strings.TrimPrefix(c.Members["m3"].Srv.URL, "http://")
+		if k := checkOn(r, "", "members-healthy"); err != nil || k.Result != upgrade.Fail || k.Seen != want ||
+			!strings.HasSuffix(k.Fix.Text, " permanently removed, continue without it: --forget m3") {
+			t.Errorf("%+v, %v\nwant %s", k, err, want)
+		}
+	})
 }
 
 // What a check calls ready a start does not refuse: it starts the new program once on every
 // member, if it is asked to.
 func TestCheckStartsTheNewProgram(t *testing.T) {
-	c := NewCrowd(t, "m1", "m2", "m3")
-	if _, err := c.Stage("m1", c.Release("1.1.0", 1000)); err != nil { // its program is no program
-		t.Fatal(err)
-	}
-	for _, probe := range []bool{false, true} {
-		r, err := c.Members["m2"].Check(t.Context(), upgrade.CheckOptions{Probe: probe})
-		if err != nil || r.Ready == probe {
-			t.Errorf("probe %v: ready %v, %v", probe, r.Ready, err)
+	synctest.Test(t, func(t *testing.T) {
+		c := NewCrowd(t, "m1", "m2", "m3")
+		if _, err := c.Stage("m1", c.Release("1.1.0", 1000)); err != nil { // its program is no program
+			t.Fatal(err)
 		}
-		want := upgrade.NotRun
-		if probe {
-			want = upgrade.Fail
-		}
-		for id := range c.Members {
-			if k := checkOn(r, id, "new-program-starts"); k.Result != want {
-				t.Errorf("probe %v, %s: %+v", probe, id, k)
+		for _, probe := range []bool{false, true} {
+			r, err := c.Members["m2"].Check(t.Context(), upgrade.CheckOptions{Probe: probe})
+			if err != nil || r.Ready == probe {
+				t.Errorf("probe %v: ready %v, %v", probe, r.Ready, err)
+			}
+			want := upgrade.NotRun
+			if probe {
+				want = upgrade.Fail
+			}
+			for id := range c.Members {
+				if k := checkOn(r, id, "new-program-starts"); k.Result != want {
+					t.Errorf("probe %v, %s: %+v", probe, id, k)
+				}
 			}
 		}
-	}
-	if _, err := c.Members["m2"].Start(t.Context(), upgrade.StartOptions{}); err == nil {
-		t.Error("a start finds nothing wrong")
-	}
+		if _, err := c.Members["m2"].Start(t.Context(), upgrade.StartOptions{}); err == nil {
+			t.Error("a start finds nothing wrong")
+		}
+	})
 }

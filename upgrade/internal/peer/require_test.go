@@ -42,7 +42,7 @@ func TestStageAsksEveryMember(t *testing.T) {
 			c.Members["m1"].Wire.Set(func(r *http.Request) error { r.URL.RawQuery = "forget=me"; return nil }, nil)
 		}, "PeerForbidden", "m2", "m2 m3 rejects the credentials"},
 	} {
-		t.Run(name, func(t *testing.T) {
+		InBubble(t, name, func(t *testing.T) {
 			c := NewCrowd(t, "m1", "m2", "m3")
 			x.spoil(c)
 			_, err := c.Members["m1"].Stage(t.Context(), Unread{T: t}, upgrade.StageOptions{Size: 100})

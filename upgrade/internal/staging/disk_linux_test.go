@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
@@ -200,18 +201,20 @@ func TestRoomIsLeftAlone(t *testing.T) {
 // A member without room is named before anything is written anywhere: for the archive
 // by its announced size, for what is in it by its head.
 func TestRoomOnEveryMember(t *testing.T) {
-	d := newDisk(t, "32m")
-	c := CrowdWith(t, on(map[string]*disk{"m3": d}), "m1", "m2", "m3")
-	_, err := c.Members["m1"].Stage(t.Context(), Unread{T: t}, upgrade.StageOptions{Size: 31 << 20})
-	fullRefusal(t, err, "m3")
-	_, err = c.Stage("m1", wide(c, "1.1.0", 31<<20))
-	fullRefusal(t, err, "m3")
-	if r := c.Run(); r.Status != tracking.None || r.Rev != 0 || d.puts.Load() > 0 || !c.Empty("m1") {
-		t.Errorf("run %s, revision %d; %d blobs were written on m3", r.Status, r.Rev, d.puts.Load())
-	}
-	if _, err := c.Stage("m1", c.Release("1.1.0", 5<<20)); err != nil {
-		t.Error(err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		d := newDisk(t, "32m")
+		c := CrowdWith(t, on(map[string]*disk{"m3": d}), "m1", "m2", "m3")
+		_, err := c.Members["m1"].Stage(t.Context(), Unread{T: t}, upgrade.StageOptions{Size: 31 << 20})
+		fullRefusal(t, err, "m3")
+		_, err = c.Stage("m1", wide(c, "1.1.0", 31<<20))
+		fullRefusal(t, err, "m3")
+		if r := c.Run(); r.Status != tracking.None || r.Rev != 0 || d.puts.Load() > 0 || !c.Empty("m1") {
+			t.Errorf("run %s, revision %d; %d blobs were written on m3", r.Status, r.Rev, d.puts.Load())
+		}
+		if _, err := c.Stage("m1", c.Release("1.1.0", 5<<20)); err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 // silent has m ask others as an older release does, which hears nothing of their disks.
@@ -238,7 +241,7 @@ var packs = map[string]func(*Crowd) archivetest.Packed{
 func TestRoomIsMissedLate(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for name, pack := range packs {
-		t.Run("for "+name, func(t *testing.T) {
+		InBubble(t, "for "+name, func(t *testing.T) {
 			d := newDisk(t, "32m")
 			c := CrowdWith(t, on(map[string]*disk{"m2": d}), "m1", "m2")
 			silent(c.Members["m1"])
@@ -274,52 +277,54 @@ func (l lastWord) Swap(ctx context.Context, key string, old tracking.Revision, v
 // writes nothing until there is some, and goes on then.
 func TestRoomIsWaitedFor(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	t.Parallel() // it waits most of the time
 	for name, pack := range packs {
 		t.Run("for "+name, func(t *testing.T) {
 			if name == "the archive" {
 				tiertest.Need(t, tiertest.CI)
 			}
 			t.Parallel()
-			d := newDisk(t, "96m")
-			ctx, gone := context.WithCancel(t.Context())
-			defer gone()
-			c := CrowdWith(t, func(id string, c *upgrade.Config) {
-				on(map[string]*disk{"m2": d})(id, c)
-				if id == "m1" {
-					c.Tracking = lastWord{c.Tracking, gone}
+			synctest.Test(t, func(t *testing.T) {
+				d := newDisk(t, "96m")
+				ctx, gone := context.WithCancel(t.Context())
+				defer gone()
+				c := CrowdWith(t, func(id string, c *upgrade.Config) {
+					on(map[string]*disk{"m2": d})(id, c)
+					if id == "m1" {
+						c.Tracking = lastWord{c.Tracking, gone}
+					}
+				}, "m1", "m2")
+				silent(c.Members["m1"])
+				empty := d.fill(20 << 20)
+				p := pack(c)
+				opt := upgrade.StageOptions{Size: int64(len(p.Bytes))}
+				if _, err := c.Members["m1"].Stage(ctx, bytes.NewReader(p.Bytes), opt); err == nil {
+					t.Fatal("staged without room")
 				}
-			}, "m1", "m2")
-			silent(c.Members["m1"])
-			empty := d.fill(20 << 20)
-			p := pack(c)
-			if _, err := c.Members["m1"].Stage(ctx, bytes.NewReader(p.Bytes), upgrade.StageOptions{Size: int64(len(p.Bytes))}); err == nil {
-				t.Fatal("staged without room")
-			}
-			c.Until("m2 says what it lacks", func() bool {
-				l := c.Report("m2").Lacks
-				return l != nil && strings.Contains(l.Text, "free") && strings.Contains(l.Text, "needed")
+				c.Until("m2 says what it lacks", func() bool {
+					l := c.Report("m2").Lacks
+					return l != nil && strings.Contains(l.Text, "free") && strings.Contains(l.Text, "needed")
+				})
+				wrote, read := d.puts.Load(), d.opens.Load()
+				for range 3 {
+					select {
+					case <-d.lacks:
+					case <-time.After(20 * time.Second):
+						t.Fatal("it does not look whether there is room")
+					}
+				}
+				if now := d.puts.Load(); now != wrote || wrote > 1 {
+					t.Errorf("%d blobs were written on a disk without room for them, %d more later", wrote, now-wrote)
+				}
+				if now := d.opens.Load(); now != read {
+					t.Errorf("it was tried again without room: %d more blobs were opened", now-read)
+				}
+				empty()
+				c.Until("staged", func() bool { return c.Run().Status == tracking.Staged })
+				if err := c.Holds("m2", p); err != nil {
+					t.Error(err)
+				}
+				d.spared()
 			})
-			wrote, read := d.puts.Load(), d.opens.Load()
-			for range 3 {
-				select {
-				case <-d.lacks:
-				case <-time.After(20 * time.Second):
-					t.Fatal("it does not look whether there is room")
-				}
-			}
-			if now := d.puts.Load(); now != wrote || wrote > 1 {
-				t.Errorf("%d blobs were written on a disk without room for them, %d more later", wrote, now-wrote)
-			}
-			if now := d.opens.Load(); now != read {
-				t.Errorf("it was tried again without room: %d more blobs were opened", now-read)
-			}
-			empty()
-			c.Until("staged", func() bool { return c.Run().Status == tracking.Staged })
-			if err := c.Holds("m2", p); err != nil {
-				t.Error(err)
-			}
-			d.spared()
 		})
 	}
 }
@@ -329,7 +334,7 @@ func TestRoomIsWaitedFor(t *testing.T) {
 func TestRoomOfWhatWasStaged(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for _, status := range []tracking.Status{tracking.Finished, tracking.Failed} {
-		t.Run(string(status), func(t *testing.T) {
+		InBubble(t, string(status), func(t *testing.T) {
 			disks := map[string]*disk{"m1": newDisk(t, "64m"), "m2": newDisk(t, "64m")}
 			c := CrowdWith(t, on(disks), "m1", "m2")
 			first, next := c.Release("1.1.0", 20<<20), c.Release("1.2.0", 21<<20)
@@ -337,6 +342,7 @@ func TestRoomOfWhatWasStaged(t *testing.T) {
 				t.Fatal(err)
 			}
 			end(c, status)
+			time.Sleep(time.Second) // or m2 would report its free space from before the first archive
 			_, err := c.Stage("m1", next)
 			if status == tracking.Failed {
 				fullRefusal(t, err, "m1")
@@ -381,29 +387,33 @@ func end(c *Crowd, status tracking.Status) {
 // What a record says of the size of an archive is held against the limit of the member
 // that is to fetch it, before it does.
 func TestTooLargeForAMember(t *testing.T) {
-	c := CrowdWith(t, func(id string, c *upgrade.Config) {
-		if id == "m2" {
-			c.MaxArchive = 1 << 20
+	synctest.Test(t, func(t *testing.T) {
+		c := CrowdWith(t, func(id string, c *upgrade.Config) {
+			if id == "m2" {
+				c.MaxArchive = 1 << 20
+			}
+		}, "m1", "m2")
+		_, err := c.Stage("m1", c.Release("1.1.0", 2<<20))
+		no := WantRefusal(t, err, upgrade.TooLarge, archive.TooLarge)
+		if no.Member != "m2" || !strings.Contains(no.Message, "Config.MaxArchive") {
+			t.Errorf("names %q: %s", no.Member, no.Message)
 		}
-	}, "m1", "m2")
-	_, err := c.Stage("m1", c.Release("1.1.0", 2<<20))
-	no := WantRefusal(t, err, upgrade.TooLarge, archive.TooLarge)
-	if no.Member != "m2" || !strings.Contains(no.Message, "Config.MaxArchive") {
-		t.Errorf("names %q: %s", no.Member, no.Message)
-	}
-	if asked := c.Members["m2"].Wire.Asked(); len(asked) > 0 {
-		t.Errorf("m2 asked for the archive: %q", asked)
-	}
+		if asked := c.Members["m2"].Wire.Asked(); len(asked) > 0 {
+			t.Errorf("m2 asked for the archive: %q", asked)
+		}
+	})
 }
 
 // The disk of an archive.Dir need not be named.
 func TestRoomOfADir(t *testing.T) {
-	store, err := archive.OpenDir(t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
-	c := CrowdWith(t, func(_ string, c *upgrade.Config) { c.Archives = store }, "m1")
-	if r, err := c.Members["m1"].PeerReport(t.Context()); err != nil || r.Room == nil {
-		t.Errorf("%+v, %v", r, err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		store, err := archive.OpenDir(t.TempDir())
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := CrowdWith(t, func(_ string, c *upgrade.Config) { c.Archives = store }, "m1")
+		if r, err := c.Members["m1"].PeerReport(t.Context()); err != nil || r.Room == nil {
+			t.Errorf("%+v, %v", r, err)
+		}
+	})
 }

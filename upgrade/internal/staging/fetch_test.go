@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/upgrade"
@@ -56,43 +57,45 @@ func (c *checked) Close() error { return nil }
 
 // Wrong bytes are noticed, said, and not kept; another holder is asked then.
 func TestWrongBytes(t *testing.T) {
-	bad := make(chan struct{})
-	c := CrowdWith(t, func(id string, c *upgrade.Config) {
-		if id == "m2" {
-			c.Archives = turning{c.Archives, bad}
+	synctest.Test(t, func(t *testing.T) {
+		bad := make(chan struct{})
+		c := CrowdWith(t, func(id string, c *upgrade.Config) {
+			if id == "m2" {
+				c.Archives = turning{c.Archives, bad}
+			}
+		}, "m1", "m2")
+		p := c.Release("1.1.0", 2<<20)
+		if _, err := c.Stage("m1", p); err != nil {
+			t.Fatal(err)
 		}
-	}, "m1", "m2")
-	p := c.Release("1.1.0", 2<<20)
-	if _, err := c.Stage("m1", p); err != nil {
-		t.Fatal(err)
-	}
-	close(bad)
-	m := c.Join("m3", false)
-	good := make(chan struct{})
-	m.Wire.Set(func(r *http.Request) error {
-		if "http://"+r.URL.Host != c.Members["m1"].Srv.URL {
-			return nil
+		close(bad)
+		m := c.Join("m3", false)
+		good := make(chan struct{})
+		m.Wire.Set(func(r *http.Request) error {
+			if "http://"+r.URL.Host != c.Members["m1"].Srv.URL {
+				return nil
+			}
+			select {
+			case <-good:
+				return nil
+			default:
+				return errors.New("m1 is away")
+			}
+		}, nil)
+		c.Boot(m)
+		c.Until("m3 says that it got wrong bytes", func() bool {
+			l := c.Report("m3").Lacks
+			return l != nil && l.Reason == "WrongBytes" && strings.Contains(l.Text, "m2") && !l.Refused
+		})
+		close(good)
+		c.Until("m3 holds the archive", func() bool { return c.Report("m3").Holds != "" })
+		if err := c.Holds("m3", p); err != nil {
+			t.Error(err)
 		}
-		select {
-		case <-good:
-			return nil
-		default:
-			return errors.New("m1 is away")
+		if l := c.Report("m3").Lacks; l != nil {
+			t.Errorf("still said: %+v", l)
 		}
-	}, nil)
-	c.Boot(m)
-	c.Until("m3 says that it got wrong bytes", func() bool {
-		l := c.Report("m3").Lacks
-		return l != nil && l.Reason == "WrongBytes" && strings.Contains(l.Text, "m2") && !l.Refused
 	})
-	close(good)
-	c.Until("m3 holds the archive", func() bool { return c.Report("m3").Holds != "" })
-	if err := c.Holds("m3", p); err != nil {
-		t.Error(err)
-	}
-	if l := c.Report("m3").Lacks; l != nil {
-		t.Errorf("still said: %+v", l)
-	}
 }
 
 // turning rots once bad is closed.
@@ -112,25 +115,30 @@ func (s turning) Open(ctx context.Context, d archive.Digest) (io.ReadSeekCloser,
 
 // An archive that rots in the store of a member is fetched anew.
 func TestRotsInTheStore(t *testing.T) {
-	c := NewCrowd(t, "m1", "m2")
-	p := c.Release("1.1.0", 1<<20)
-	if _, err := c.Stage("m1", p); err != nil {
-		t.Fatal(err)
-	}
-	m := c.Members["m2"]
-	m.Stop()
-	for info := range m.Blobs.List(t.Context()) {
-		if info.Digest != p.Digest {
-			m.Blobs.Delete(t.Context(), info.Digest)
+	synctest.Test(t, func(t *testing.T) {
+		c := NewCrowd(t, "m1", "m2")
+		p := c.Release("1.1.0", 1<<20)
+		if _, err := c.Stage("m1", p); err != nil {
+			t.Fatal(err)
 		}
-	}
-	m.Blobs = &healing{rotten{m.Blobs, true}, m.Blobs, p.Digest, sync.Mutex{}, false}
-	c.Edit = func(_ string, c *upgrade.Config) {}
-	c.Boot(m)
-	c.Until("m2 holds it again", func() bool { r := c.Report("m2"); return r.Boot == "m2/2" && r.Holds != "" && len(m.Wire.Asked()) == 2 })
-	if err := c.Holds("m2", p); err != nil {
-		t.Error(err)
-	}
+		m := c.Members["m2"]
+		m.Stop()
+		for info := range m.Blobs.List(t.Context()) {
+			if info.Digest != p.Digest {
+				m.Blobs.Delete(t.Context(), info.Digest)
+			}
+		}
+		m.Blobs = &healing{rotten{m.Blobs, true}, m.Blobs, p.Digest, sync.Mutex{}, false}
+		c.Edit = func(_ string, c *upgrade.Config) {}
+		c.Boot(m)
+		c.Until("m2 holds it again", func() bool {
+			r := c.Report("m2")
+			return r.Boot == "m2/2" && r.Holds != "" && len(m.Wire.Asked()) == 2
+		})
+		if err := c.Holds("m2", p); err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 // healing is rotten until the archive is deleted.

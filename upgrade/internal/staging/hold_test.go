@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
@@ -21,105 +22,111 @@ import (
 // Whoever takes the upload, every member has the archive and what is in it when
 // Stage returns, and has said so itself.
 func TestEveryMemberHolds(t *testing.T) {
-	c := NewCrowd(t, "m1", "m2", "m3", "m4", "m5")
-	p := c.Release("1.1.0", 3<<20)
-	st, err := c.Stage("m2", p)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if r := c.Run(); r.Status != tracking.Staged || r.ID != st.Run {
-		t.Errorf("run %s is %s", r.ID, r.Status)
-	}
-	for id := range c.Members {
-		if err := c.Holds(id, p); err != nil {
-			t.Errorf("%s: %v", id, err)
+	synctest.Test(t, func(t *testing.T) {
+		c := NewCrowd(t, "m1", "m2", "m3", "m4", "m5")
+		p := c.Release("1.1.0", 3<<20)
+		st, err := c.Stage("m2", p)
+		if err != nil {
+			t.Fatal(err)
 		}
-		if r := c.Report(id); r.Holds != c.Run().Archive.Sums || r.HoldsFor != st.Run || r.Lacks != nil {
-			t.Errorf("%s reports %+v", id, r)
+		if r := c.Run(); r.Status != tracking.Staged || r.ID != st.Run {
+			t.Errorf("run %s is %s", r.ID, r.Status)
 		}
-	}
-	// The record is written for what happens, not for bytes: two words of each
-	// member at most, and a few of the run.
-	_, place, err := c.Record.Wait(t.Context(), "")
-	if n := 0; err == nil {
-		fmt.Sscan(string(place), &n)
-		if n > 2*5+5 {
-			t.Errorf("%d writes to stage on five members", n)
+		for id := range c.Members {
+			if err := c.Holds(id, p); err != nil {
+				t.Errorf("%s: %v", id, err)
+			}
+			if r := c.Report(id); r.Holds != c.Run().Archive.Sums || r.HoldsFor != st.Run || r.Lacks != nil {
+				t.Errorf("%s reports %+v", id, r)
+			}
 		}
-	}
+		// The record is written for what happens, not for bytes: two words of each
+		// member at most, and a few of the run.
+		_, place, err := c.Record.Wait(t.Context(), "")
+		if n := 0; err == nil {
+			fmt.Sscan(string(place), &n)
+			if n > 2*5+5 {
+				t.Errorf("%d writes to stage on five members", n)
+			}
+		}
+	})
 }
 
 // A member that the connection breaks for goes on where it was, with another.
 func TestGoesOnElsewhere(t *testing.T) {
-	c := NewCrowd(t, "m1", "m2")
-	p := c.Release("1.1.0", 2<<20)
-	if _, err := c.Stage("m1", p); err != nil {
-		t.Fatal(err)
-	}
-	m := c.Join("m3", false)
-	const offset = 1<<20 + 4097 // inside the archive, and at the edge of no buffer
-	var mu sync.Mutex
-	first := ""
-	m.Wire.Set(func(r *http.Request) error {
-		mu.Lock()
-		defer mu.Unlock()
-		if IsBlob(r) && r.URL.Host == first {
-			return errors.New("nobody there any more")
+	synctest.Test(t, func(t *testing.T) {
+		c := NewCrowd(t, "m1", "m2")
+		p := c.Release("1.1.0", 2<<20)
+		if _, err := c.Stage("m1", p); err != nil {
+			t.Fatal(err)
 		}
-		return nil
-	}, func(r *http.Request, resp *http.Response) {
-		mu.Lock()
-		defer mu.Unlock()
-		if IsBlob(r) && first == "" {
-			first = r.URL.Host
-			resp.Body = &Cut{ReadCloser: resp.Body, Left: offset}
+		m := c.Join("m3", false)
+		const offset = 1<<20 + 4097 // inside the archive, and at the edge of no buffer
+		var mu sync.Mutex
+		first := ""
+		m.Wire.Set(func(r *http.Request) error {
+			mu.Lock()
+			defer mu.Unlock()
+			if IsBlob(r) && r.URL.Host == first {
+				return errors.New("nobody there any more")
+			}
+			return nil
+		}, func(r *http.Request, resp *http.Response) {
+			mu.Lock()
+			defer mu.Unlock()
+			if IsBlob(r) && first == "" {
+				first = r.URL.Host
+				resp.Body = &Cut{ReadCloser: resp.Body, Left: offset}
+			}
+		})
+		c.Boot(m)
+		c.Until("m3 holds the archive", func() bool { return c.Report("m3").Holds != "" })
+		if err := c.Holds("m3", p); err != nil {
+			t.Error(err)
+		}
+		asked := m.Wire.Asked()
+		want := fmt.Sprintf("bytes=%d- 206", offset)
+		if len(asked) != 2 || !strings.HasSuffix(asked[1], want) || strings.Contains(asked[1], first) {
+			t.Errorf("cut after %d bytes of %s, asked %q", offset, first, asked)
 		}
 	})
-	c.Boot(m)
-	c.Until("m3 holds the archive", func() bool { return c.Report("m3").Holds != "" })
-	if err := c.Holds("m3", p); err != nil {
-		t.Error(err)
-	}
-	asked := m.Wire.Asked()
-	want := fmt.Sprintf("bytes=%d- 206", offset)
-	if len(asked) != 2 || !strings.HasSuffix(asked[1], want) || strings.Contains(asked[1], first) {
-		t.Errorf("cut after %d bytes of %s, asked %q", offset, first, asked)
-	}
 }
 
 // A holder gives to as many as it has slots for; who finds none comes later.
 func TestSlots(t *testing.T) {
-	c := NewCrowd(t, "m1", "m2", "m3", "m4")
-	refused := make(chan struct{})
-	once := sync.OnceFunc(func() { close(refused) })
-	for _, m := range c.Members {
-		m.Wire.Set(nil, func(r *http.Request, resp *http.Response) {
-			switch {
-			case !IsBlob(r):
-			case resp.StatusCode == http.StatusTooManyRequests:
-				if resp.Header.Get("Retry-After") == "" {
-					t.Error("busy without Retry-After")
+	synctest.Test(t, func(t *testing.T) {
+		c := NewCrowd(t, "m1", "m2", "m3", "m4")
+		refused := make(chan struct{})
+		once := sync.OnceFunc(func() { close(refused) })
+		for _, m := range c.Members {
+			m.Wire.Set(nil, func(r *http.Request, resp *http.Response) {
+				switch {
+				case !IsBlob(r):
+				case resp.StatusCode == http.StatusTooManyRequests:
+					if resp.Header.Get("Retry-After") == "" {
+						t.Error("busy without Retry-After")
+					}
+					once()
+				default:
+					resp.Body = &gated{resp.Body, refused, r.Context()}
 				}
-				once()
-			default:
-				resp.Body = &gated{resp.Body, refused, r.Context()}
-			}
-		})
-	}
-	p := c.Release("1.1.0", 8<<20) // more than fits in the buffers on the way
-	if _, err := c.Stage("m1", p); err != nil {
-		t.Fatal(err)
-	}
-	select {
-	case <-refused:
-	default:
-		t.Error("three members were given the archive at once")
-	}
-	for id := range c.Members {
-		if err := c.Holds(id, p); err != nil {
-			t.Errorf("%s: %v", id, err)
+			})
 		}
-	}
+		p := c.Release("1.1.0", 8<<20) // more than fits in the buffers on the way
+		if _, err := c.Stage("m1", p); err != nil {
+			t.Fatal(err)
+		}
+		select {
+		case <-refused:
+		default:
+			t.Error("three members were given the archive at once")
+		}
+		for id := range c.Members {
+			if err := c.Holds(id, p); err != nil {
+				t.Errorf("%s: %v", id, err)
+			}
+		}
+	})
 }
 
 // gated is a body that comes when open is closed.
@@ -141,51 +148,55 @@ func (g *gated) Read(p []byte) (int, error) {
 // An archive that one member does not take ends the staging, by its name, and is
 // not tried for ever.
 func TestRefusedByOne(t *testing.T) {
-	other, err := archive.GenerateKey()
-	if err != nil {
-		t.Fatal(err)
-	}
-	c := CrowdWith(t, func(id string, c *upgrade.Config) {
-		if id == "m3" {
-			c.Keys = []archive.PublicKey{other.Public()}
+	synctest.Test(t, func(t *testing.T) {
+		other, err := archive.GenerateKey()
+		if err != nil {
+			t.Fatal(err)
 		}
-	}, "m1", "m2", "m3")
-	_, err = c.Stage("m2", c.Release("1.1.0", 1000))
-	no := WantRefusal(t, err, upgrade.Untrusted, archive.UnknownKey)
-	if no.Member != "m3" || !strings.Contains(no.Message, "m3") {
-		t.Errorf("refused for %q: %s", no.Member, no.Message)
-	}
-	r := c.Run()
-	if r.Status != tracking.Failed || r.FailedMember != "m3" || r.Reason != archive.UnknownKey {
-		t.Errorf("run %s %s %s: %s", r.Status, r.FailedMember, r.Reason, r.FinalState)
-	}
-	if err := c.Members["m1"].Unstage(t.Context(), upgrade.UnstageOptions{}); err != nil {
-		t.Fatal(err)
-	}
-	emptyEverywhere(c)
+		c := CrowdWith(t, func(id string, c *upgrade.Config) {
+			if id == "m3" {
+				c.Keys = []archive.PublicKey{other.Public()}
+			}
+		}, "m1", "m2", "m3")
+		_, err = c.Stage("m2", c.Release("1.1.0", 1000))
+		no := WantRefusal(t, err, upgrade.Untrusted, archive.UnknownKey)
+		if no.Member != "m3" || !strings.Contains(no.Message, "m3") {
+			t.Errorf("refused for %q: %s", no.Member, no.Message)
+		}
+		r := c.Run()
+		if r.Status != tracking.Failed || r.FailedMember != "m3" || r.Reason != archive.UnknownKey {
+			t.Errorf("run %s %s %s: %s", r.Status, r.FailedMember, r.Reason, r.FinalState)
+		}
+		if err := c.Members["m1"].Unstage(t.Context(), upgrade.UnstageOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		emptyEverywhere(c)
+	})
 }
 
 // A member that runs what is in the archive holds it, whatever keys it trusts.
 func TestRunsItSoHoldsIt(t *testing.T) {
-	other, err := archive.GenerateKey()
-	if err != nil {
-		t.Fatal(err)
-	}
-	c := CrowdWith(t, func(id string, c *upgrade.Config) {
-		if id == "m2" {
-			c.Keys = []archive.PublicKey{other.Public()}
+	synctest.Test(t, func(t *testing.T) {
+		other, err := archive.GenerateKey()
+		if err != nil {
+			t.Fatal(err)
 		}
-	}, "m1")
-	p := c.Release("1.1.0", 1000)
-	m := c.Join("m2", false)
-	WriteProgram(t, m.Path, "kvd 1.1.0")
-	c.Boot(m)
-	if _, err := c.Stage("m1", p); err != nil {
-		t.Fatal(err)
-	}
-	if r := c.Report("m2"); r.Holds != c.Run().Archive.Sums || r.Lacks != nil {
-		t.Errorf("m2 reports %+v", r)
-	}
+		c := CrowdWith(t, func(id string, c *upgrade.Config) {
+			if id == "m2" {
+				c.Keys = []archive.PublicKey{other.Public()}
+			}
+		}, "m1")
+		p := c.Release("1.1.0", 1000)
+		m := c.Join("m2", false)
+		WriteProgram(t, m.Path, "kvd 1.1.0")
+		c.Boot(m)
+		if _, err := c.Stage("m1", p); err != nil {
+			t.Fatal(err)
+		}
+		if r := c.Report("m2"); r.Holds != c.Run().Archive.Sums || r.Lacks != nil {
+			t.Errorf("m2 reports %+v", r)
+		}
+	})
 }
 
 // What was held for an earlier staging of the same archive does not count: it
@@ -193,50 +204,52 @@ func TestRunsItSoHoldsIt(t *testing.T) {
 // and the same archive again waits for them.
 func TestLostOnTheWay(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	t.Parallel() // it waits most of the time
-	c := CrowdWith(t, func(_ string, c *upgrade.Config) { c.StageTimeout = 3 * time.Second }, "m1", "m2", "m3")
-	p := c.Release("1.1.0", 1000)
-	if _, err := c.Stage("m1", p); err != nil {
-		t.Fatal(err)
-	}
-	if err := c.Members["m1"].Unstage(t.Context(), upgrade.UnstageOptions{}); err != nil {
-		t.Fatal(err)
-	}
-	emptyEverywhere(c)
-	back := make(chan struct{})
-	c.Members["m3"].Wire.Set(func(r *http.Request) error {
-		select {
-		case <-back:
-			return nil
-		default:
-			return errors.New("no route to host")
+	synctest.Test(t, func(t *testing.T) {
+		c := CrowdWith(t, func(_ string, c *upgrade.Config) { c.StageTimeout = 3 * time.Second }, "m1", "m2", "m3")
+		p := c.Release("1.1.0", 1000)
+		if _, err := c.Stage("m1", p); err != nil {
+			t.Fatal(err)
 		}
-	}, nil)
-	_, err := c.Stage("m1", p)
-	no := WantRefusal(t, err, upgrade.Unavailable, "ReplicationIncomplete")
-	// Whom m3 asked in vain may stand behind its name.
-	if no.Member != "m3" || !strings.Contains(no.Message, "not reached m3 ") &&
-		!strings.Contains(no.Message, "not reached m3,") {
-		t.Errorf("names %q: %s", no.Member, no.Message)
-	}
-	if r := c.Run(); r.Status != tracking.Staging {
-		t.Fatalf("run is %s: it does not go on", r.Status)
-	}
-	c.Until("m3 tells why it lacks the archive", func() bool {
-		l := c.Report("m3").Lacks
-		return l != nil && strings.Contains(l.Text, "no route to host")
+		if err := c.Members["m1"].Unstage(t.Context(), upgrade.UnstageOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		emptyEverywhere(c)
+		back := make(chan struct{})
+		c.Members["m3"].Wire.Set(func(r *http.Request) error {
+			select {
+			case <-back:
+				return nil
+			default:
+				return errors.New("no route to host")
+			}
+		}, nil)
+		_, err := c.Stage("m1", p)
+		no := WantRefusal(t, err, upgrade.Unavailable, "ReplicationIncomplete")
+		// Whom m3 asked in vain may stand behind its name.
+		if no.Member != "m3" || !strings.Contains(no.Message, "not reached m3 ") &&
+			!strings.Contains(no.Message, "not reached m3,") {
+			t.Errorf("names %q: %s", no.Member, no.Message)
+		}
+		if r := c.Run(); r.Status != tracking.Staging {
+			t.Fatalf("run is %s: it does not go on", r.Status)
+		}
+		c.Until("m3 tells why it lacks the archive", func() bool {
+			l := c.Report("m3").Lacks
+			return l != nil && strings.Contains(l.Text, "no route to host")
+		})
+		_, err = c.Stage("m2", p)
+		no = WantRefusal(t, err, upgrade.Unavailable, "ReplicationIncomplete")
+		if !strings.Contains(no.Message, "no route to host") {
+			t.Errorf("does not say why: %s", no.Message)
+		}
+		close(back)
+		c.Until("staged", func() bool { return c.Run().Status == tracking.Staged })
+		st, err := c.Stage("m2", p)
+		if err != nil || !st.Already {
+			t.Errorf("the same again: %+v, %v", st, err)
+		}
+		if err := c.Holds("m3", p); err != nil {
+			t.Error(err)
+		}
 	})
-	_, err = c.Stage("m2", p)
-	if no := WantRefusal(t, err, upgrade.Unavailable, "ReplicationIncomplete"); !strings.Contains(no.Message, "no route to host") {
-		t.Errorf("does not say why: %s", no.Message)
-	}
-	close(back)
-	c.Until("staged", func() bool { return c.Run().Status == tracking.Staged })
-	st, err := c.Stage("m2", p)
-	if err != nil || !st.Already {
-		t.Errorf("the same again: %+v, %v", st, err)
-	}
-	if err := c.Holds("m3", p); err != nil {
-		t.Error(err)
-	}
 }

@@ -2,6 +2,7 @@ package staging_test
 
 import (
 	"testing"
+	"testing/synctest"
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/upgrade"
@@ -10,14 +11,16 @@ import (
 
 // Each member keeps to its own limit, also for what it gets from another one.
 func TestLimitOfOne(t *testing.T) {
-	c := CrowdWith(t, func(id string, conf *upgrade.Config) {
-		if id == "m3" {
-			conf.MaxArchive = 1000
+	synctest.Test(t, func(t *testing.T) {
+		c := CrowdWith(t, func(id string, conf *upgrade.Config) {
+			if id == "m3" {
+				conf.MaxArchive = 1000
+			}
+		}, "m1", "m2", "m3")
+		_, err := c.Stage("m1", c.Release("1.1.0", 2000))
+		no := WantRefusal(t, err, upgrade.TooLarge, archive.TooLarge)
+		if no.Member != "m3" {
+			t.Errorf("%s refuses it, want m3", no.Member)
 		}
-	}, "m1", "m2", "m3")
-	_, err := c.Stage("m1", c.Release("1.1.0", 2000))
-	no := WantRefusal(t, err, upgrade.TooLarge, archive.TooLarge)
-	if no.Member != "m3" {
-		t.Errorf("%s refuses it, want m3", no.Member)
-	}
+	})
 }

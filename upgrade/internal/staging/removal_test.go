@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
@@ -17,50 +18,54 @@ import (
 
 // A removal while members fetch ends that, and leaves nothing anywhere.
 func TestRemovedMeanwhile(t *testing.T) {
-	c := NewCrowd(t, "m1", "m2", "m3")
-	arrived := make(chan struct{}, 8)
-	c.Members["m3"].Wire.Set(nil, func(r *http.Request, resp *http.Response) {
-		if IsBlob(r) {
-			resp.Body = &gated{resp.Body, nil, r.Context()}
-			arrived <- struct{}{}
+	synctest.Test(t, func(t *testing.T) {
+		c := NewCrowd(t, "m1", "m2", "m3")
+		arrived := make(chan struct{}, 8)
+		c.Members["m3"].Wire.Set(nil, func(r *http.Request, resp *http.Response) {
+			if IsBlob(r) {
+				resp.Body = &gated{resp.Body, nil, r.Context()}
+				arrived <- struct{}{}
+			}
+		})
+		staged := make(chan error, 1)
+		p := c.Release("1.1.0", 1<<20)
+		go func() { _, err := c.Stage("m1", p); staged <- err }()
+		<-arrived
+		if err := c.Members["m2"].Unstage(t.Context(), upgrade.UnstageOptions{}); err != nil {
+			t.Fatal(err)
 		}
+		WantRefusal(t, <-staged, upgrade.Conflict, "Unstaged")
+		emptyEverywhere(c)
 	})
-	staged := make(chan error, 1)
-	p := c.Release("1.1.0", 1<<20)
-	go func() { _, err := c.Stage("m1", p); staged <- err }()
-	<-arrived
-	if err := c.Members["m2"].Unstage(t.Context(), upgrade.UnstageOptions{}); err != nil {
-		t.Fatal(err)
-	}
-	WantRefusal(t, <-staged, upgrade.Conflict, "Unstaged")
-	emptyEverywhere(c)
 }
 
 // A member that was away when the archive was removed removes its copy when it
 // comes back.
 func TestAwayAtTheRemoval(t *testing.T) {
-	c := NewCrowd(t, "m1", "m2", "m3")
-	p := c.Release("1.1.0", 1<<20)
-	if _, err := c.Stage("m1", p); err != nil {
-		t.Fatal(err)
-	}
-	m := c.Members["m3"]
-	m.Stop()
-	if err := c.Members["m1"].Unstage(t.Context(), upgrade.UnstageOptions{}); err != nil {
-		t.Fatal(err)
-	}
-	if err := c.Holds("m3", p); err != nil {
-		t.Fatalf("it was not away: %v", err)
-	}
-	c.Boot(m)
-	emptyEverywhere(c)
+	synctest.Test(t, func(t *testing.T) {
+		c := NewCrowd(t, "m1", "m2", "m3")
+		p := c.Release("1.1.0", 1<<20)
+		if _, err := c.Stage("m1", p); err != nil {
+			t.Fatal(err)
+		}
+		m := c.Members["m3"]
+		m.Stop()
+		if err := c.Members["m1"].Unstage(t.Context(), upgrade.UnstageOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		if err := c.Holds("m3", p); err != nil {
+			t.Fatalf("it was not away: %v", err)
+		}
+		c.Boot(m)
+		emptyEverywhere(c)
+	})
 }
 
 // What comes into the store after it was swept is swept as well: the bytes of an
 // archive that was on its way, and what was unpacked from one, when it is removed.
 func TestRemovedWhileItIsWritten(t *testing.T) {
 	for _, what := range []string{"archive", "component"} {
-		t.Run(what, func(t *testing.T) {
+		InBubble(t, what, func(t *testing.T) {
 			arrived, written := make(chan struct{}), make(chan struct{})
 			slow := &tardy{
 				open:    make(chan struct{}),

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 
 	"github.com/leaderlast/leaderlast/archive/archivetest"
 	"github.com/leaderlast/leaderlast/upgrade"
@@ -32,30 +33,33 @@ func (l *lines) count(text string) int {
 // That unsigned archives are allowed stands in the log of every member from the start
 // on, and that it takes one, whoever it gets that from.
 func TestUnsignedIsLogged(t *testing.T) {
-	logs := map[string]*lines{"m1": {}, "m2": {}, "m3": {}}
-	c := CrowdWith(t, func(id string, conf *upgrade.Config) {
-		conf.AllowUnsigned = true
-		conf.Logger = slog.New(slog.NewTextHandler(logs[id], &slog.HandlerOptions{Level: slog.LevelWarn}))
-	}, "m1", "m2", "m3")
-	signed := c.Release("1.1.0", 10)
-	if _, err := c.Stage("m2", signed); err != nil {
-		t.Fatal(err)
-	}
-	for id, log := range logs {
-		if log.count("unsigned archives are allowed") != 1 || log.count("accepting an unsigned archive") != 0 {
-			t.Errorf("%s, before an unsigned one came:\n%s", id, log.b.String())
+	synctest.Test(t, func(t *testing.T) {
+		logs := map[string]*lines{"m1": {}, "m2": {}, "m3": {}}
+		c := CrowdWith(t, func(id string, conf *upgrade.Config) {
+			conf.AllowUnsigned = true
+			conf.Logger = slog.New(slog.NewTextHandler(logs[id], &slog.HandlerOptions{Level: slog.LevelWarn}))
+		}, "m1", "m2", "m3")
+		signed := c.Release("1.1.0", 10)
+		if _, err := c.Stage("m2", signed); err != nil {
+			t.Fatal(err)
 		}
-	}
-	if err := c.Members["m2"].Unstage(t.Context(), upgrade.UnstageOptions{}); err != nil {
-		t.Fatal(err)
-	}
-	unsigned := archivetest.Pack(t, archivetest.Spec{Product: "kvd", Program: "kvd", Version: "1.2.0", Unsigned: true})
-	if _, err := c.Stage("m2", unsigned); err != nil {
-		t.Fatal(err)
-	}
-	for id, log := range logs {
-		if log.count("accepting an unsigned archive") != 1 {
-			t.Errorf("%s does not say once that it takes an unsigned archive:\n%s", id, log.b.String())
+		for id, log := range logs {
+			if log.count("unsigned archives are allowed") != 1 || log.count("accepting an unsigned archive") != 0 {
+				t.Errorf("%s, before an unsigned one came:\n%s", id, log.b.String())
+			}
 		}
-	}
+		if err := c.Members["m2"].Unstage(t.Context(), upgrade.UnstageOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		unsigned := archivetest.Pack(t,
+			archivetest.Spec{Product: "kvd", Program: "kvd", Version: "1.2.0", Unsigned: true})
+		if _, err := c.Stage("m2", unsigned); err != nil {
+			t.Fatal(err)
+		}
+		for id, log := range logs {
+			if log.count("accepting an unsigned archive") != 1 {
+				t.Errorf("%s does not say once that it takes an unsigned archive:\n%s", id, log.b.String())
+			}
+		}
+	})
 }
