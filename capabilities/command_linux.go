@@ -59,7 +59,7 @@ func (f File) run(ctx context.Context, dst, src string, want set) error {
 	subprocess.OwnSession(cmd)
 	cmd.Cancel = func() error { return subprocess.KillGroup(cmd) }
 	cmd.WaitDelay = time.Second // sudo belongs to root: the signal may be refused
-	if err = cmd.Run(); err == nil {
+	if err = cmd.Run(); !subprocess.Failed(err) {
 		return nil
 	}
 	if ctx.Err() != nil {

@@ -2,6 +2,13 @@ package capabilities
 
 import "testing"
 
+// A command that has succeeded may leave a child that keeps its output open.
+func TestCommandLeavesAChild(t *testing.T) {
+	if err := (File{Command: `sh -c 'sleep 5 &'`}).run(t.Context(), "dst", "src", set{}); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestWantsPassword(t *testing.T) {
 	for said, want := range map[string]bool{
 		"sudo: a password is required": true,

@@ -4,11 +4,17 @@ package subprocess
 
 import (
 	"bytes"
+	"errors"
+	"os/exec"
 	"strings"
 )
 
 // LastWords stands between an error and the quoted output of the program that it is about.
 const LastWords = "; last words "
+
+// Failed reports whether err, a result of exec.Cmd.Wait, means that the command has failed. A command has not failed
+// if it exits with status 0 and its output stays open past WaitDelay, because of a child or a busy machine.
+func Failed(err error) bool { return err != nil && !errors.Is(err, exec.ErrWaitDelay) }
 
 // A Tail keeps the last bytes written to it.
 type Tail struct {

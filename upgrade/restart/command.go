@@ -72,7 +72,7 @@ func maySudo(ctx context.Context, args []string) error {
 	subprocess.OwnSession(cmd)
 	cmd.WaitDelay = time.Second
 	said, err := cmd.CombinedOutput()
-	if err == nil {
+	if !subprocess.Failed(err) {
 		return nil
 	}
 	t := subprocess.Tail{Max: 1 << 10}

@@ -153,7 +153,8 @@ func ask(ctx context.Context, path, dir string, env []string, limit time.Duratio
 	switch {
 	case ctx.Err() != nil:
 		return a, fmt.Errorf("upgrade: probe: the new binary hangs: %w%s", context.Cause(ctx), words)
-	case waitErr != nil && (len(data) == 0 || !errors.Is(waitErr, syscall.ECHILD)): // a server may reap every child
+	case subprocess.Failed(waitErr) && (len(data) == 0 || !errors.Is(waitErr, syscall.ECHILD)):
+		// ECHILD after an answer is no failure: a server may reap every child.
 		return a, fmt.Errorf("upgrade: probe: the new binary fails with %w%s", waitErr, words)
 	case readErr != nil:
 		return a, fmt.Errorf("upgrade: probe: %w", readErr)

@@ -38,6 +38,22 @@ func TestAskNoGood(t *testing.T) {
 	}
 }
 
+// A binary that has answered and exited is good, even if a child of it keeps the output open.
+func TestAskLeavesAChild(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "program")
+	script := `#!/bin/sh
+sleep 60 3>&- &
+printf '{"nonce": "%s", "version": "1.1.0"}' "${` + probeEnv + `#3:}" >&3
+`
+	if err := os.WriteFile(path, []byte(script), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if a, err := Ask(t.Context(), path, 30*time.Second); err != nil || a.Version != "1.1.0" {
+		t.Errorf("%+v, %v", a, err)
+	}
+}
+
 // The probe of a server has its environment, but cannot speak to its service manager. It is
 // started in the server's directory only if it fails elsewhere. That of pack has no secrets,
 // nor has a program that may not know what a probe is.
