@@ -14,32 +14,22 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
-
-// A pipeListener accepts the connections that are sent to it.
-type pipeListener chan net.Conn
-
-func (l pipeListener) Accept() (net.Conn, error) {
-	if conn, ok := <-l; ok {
-		return conn, nil
-	}
-	return nil, net.ErrClosed
-}
-
-func (l pipeListener) Close() error   { close(l); return nil }
-func (l pipeListener) Addr() net.Addr { return &net.TCPAddr{} }
 
 // dialInMemory starts s, and returns a connection to it whose deadlines follow the fake time of a bubble.
 func dialInMemory(t *testing.T, s *http.Server) net.Conn {
-	near, far := net.Pipe()
-	l := make(pipeListener)
-	go s.Serve(l)
-	l <- far
+	var network enginetest.Pipes
+	go s.Serve(network.Listen("server"))
+	conn, err := network.Dial(t.Context(), "pipe", "server")
+	if err != nil {
+		t.Fatal(err)
+	}
 	t.Cleanup(func() {
-		near.Close()
+		conn.Close()
 		s.Shutdown(context.Background())
 	})
-	return near
+	return conn
 }
 
 func TestSlowUploads(t *testing.T) {

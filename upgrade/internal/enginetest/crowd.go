@@ -48,7 +48,7 @@ type Crowd struct {
 	Edit    func(id string, c *upgrade.Config) // of every member that is added
 	Key     archive.PrivateKey
 
-	pipes     *pipes // nil in a benchmark, which measures loopback
+	pipes     *Pipes // nil in a benchmark, which measures loopback
 	transport *http.Transport
 }
 
@@ -79,8 +79,8 @@ func CrowdWith(t testing.TB, edit func(id string, c *upgrade.Config), ids ...str
 	c := &Crowd{T: t, Sim: clustertest.NewSim(), Record: trackingtest.NewMemory(), Members: map[string]*Member{}, Edit: edit, Key: key}
 	c.transport = &http.Transport{}
 	if _, benchmark := t.(*testing.B); !benchmark {
-		c.pipes = &pipes{}
-		c.transport.DialContext = c.pipes.dial
+		c.pipes = &Pipes{}
+		c.transport.DialContext = c.pipes.Dial
 	}
 	t.Cleanup(c.transport.CloseIdleConnections)
 	for i, id := range ids {
@@ -115,7 +115,7 @@ func (c *Crowd) serve(id string, h http.Handler) *httptest.Server {
 	if c.pipes == nil {
 		return httptest.NewServer(h)
 	}
-	s := &httptest.Server{Listener: c.pipes.listen(id + ":80"), Config: &http.Server{Handler: h}}
+	s := &httptest.Server{Listener: c.pipes.Listen(id + ":80"), Config: &http.Server{Handler: h}}
 	s.Start()
 	return s
 }

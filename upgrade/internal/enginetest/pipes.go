@@ -7,16 +7,16 @@ import (
 	"syscall"
 )
 
-// pipes is a network in memory. Unlike a socket, it lets the time of a bubble pass while somebody waits for it.
-type pipes struct{ listeners sync.Map } // by address
+// Pipes is a network in memory. Unlike a socket, it lets the time of a bubble pass while a goroutine waits for it.
+type Pipes struct{ listeners sync.Map } // by address
 
-func (p *pipes) listen(addr string) net.Listener {
+func (p *Pipes) Listen(addr string) net.Listener {
 	l := &pipeListener{addr: pipeAddr(addr), conns: make(chan net.Conn), closed: make(chan struct{})}
 	p.listeners.Store(addr, l)
 	return l
 }
 
-func (p *pipes) dial(ctx context.Context, network, addr string) (net.Conn, error) {
+func (p *Pipes) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	if found, ok := p.listeners.Load(addr); ok {
 		l := found.(*pipeListener)
 		client, server := net.Pipe()
