@@ -234,6 +234,9 @@ func (s *session) confirmPutBack(ctx context.Context, p *putback.Plan) error {
 // startedText says how it ended, and who has started what runs now.
 func startedText(p *putback.Plan, out putback.Outcome) string {
 	to := term.Clean(p.To)
+	if out.Server == 0 && out.Refused != "" {
+		return to + ", which has exited"
+	}
 	if out.Server == 0 {
 		text := to + ", but it is not running yet; start the server"
 		switch {

@@ -102,16 +102,17 @@ func (p *Plan) changeData() error {
 // judgeTime is how long the program that was put back gets to look at its data.
 const judgeTime = 15 * time.Second
 
-// dataAfter says what has become of the data; nil if the library keeps no copies of them. If To was
-// started, refused says why that has not opened them.
-func (p *Plan) dataAfter(ctx context.Context, started bool) (d *api.StatusData, refused string) {
+// dataAfter says what has become of the data; nil if the library keeps no copies of them. refused says why
+// To has not opened them. It waits for that only if a process of To was seen, but one that refuses can exit unseen.
+func (p *Plan) dataAfter(ctx context.Context, seen bool) (d *api.StatusData, refused string) {
 	if p.data == nil {
 		return nil, ""
 	}
 	ctx, cancel := context.WithTimeout(ctx, judgeTime)
 	defer cancel()
-	judges := started && datafiles.KnownTo(p.Program) // a program of an earlier version notes nothing
-	for judged := !judges; !judged && wait.For(ctx, 20*time.Millisecond) == nil; {
+	judges := seen && datafiles.KnownTo(p.Program) // a program of an earlier version notes nothing
+	judged, refused := p.data.Judged(p.To)
+	for judges && !judged && wait.For(ctx, 20*time.Millisecond) == nil {
 		judged, refused = p.data.Judged(p.To)
 	}
 	status := p.data.Status(p.To)

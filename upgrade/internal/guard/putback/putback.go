@@ -246,9 +246,17 @@ func (p *Plan) Do(ctx context.Context, by string) (Outcome, error) {
 	if err != nil {
 		return out, err
 	}
-	out.Starter, out.Server, err = p.start(ctx)
-	out.Data, out.Refused = p.dataAfter(ctx, out.Server != 0)
+	err = p.resume(ctx, &out)
 	return out, err
+}
+
+// resume has the restored binary started, and notes the result in out.
+func (p *Plan) resume(ctx context.Context, out *Outcome) (err error) {
+	out.Starter, out.Server, err = p.start(ctx)
+	if out.Data, out.Refused = p.dataAfter(ctx, out.Server != 0); out.Refused != "" {
+		return nil // the refusal explains an immediate exit
+	}
+	return err
 }
 
 // whileFrozen calls change while the server stands still and no other can start, and then kills it.
