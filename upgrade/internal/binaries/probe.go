@@ -15,7 +15,7 @@ import (
 // PlaceProbe makes the blob src an executable file at program.ProbePath, and returns that path. It reads src to its end, which
 // compares the digest. The caller removes the file; after an error there is none.
 func (s *Set) PlaceProbe(src io.Reader) (path string, err error) {
-	s.oldProbe.Do(func() {}) // it is replaced here
+	s.oldProbe.Do(func() {}) // RemoveLeftovers must leave the new probe alone
 	path = program.ProbePath(s.started.Program)
 	if err := program.RemoveOwn(path); err != nil {
 		return "", err

@@ -149,12 +149,13 @@ func ask(ctx context.Context, path, dir string, env []string, limit time.Duratio
 	data, readErr := io.ReadAll(io.LimitReader(r, 64<<10))
 	waitErr := cmd.Wait()
 	_ = subprocess.KillGroup(cmd) // what it has started
+	// A server may reap every child. The exit status is then lost, and the answer decides.
+	reaped := len(data) > 0 && errors.Is(waitErr, syscall.ECHILD)
 	var a Answer
 	switch {
 	case ctx.Err() != nil:
 		return a, fmt.Errorf("upgrade: probe: the new binary hangs: %w%s", context.Cause(ctx), words)
-	case subprocess.Failed(waitErr) && (len(data) == 0 || !errors.Is(waitErr, syscall.ECHILD)):
-		// ECHILD after an answer is no failure: a server may reap every child.
+	case subprocess.Failed(waitErr) && !reaped:
 		return a, fmt.Errorf("upgrade: probe: the new binary fails with %w%s", waitErr, words)
 	case readErr != nil:
 		return a, fmt.Errorf("upgrade: probe: %w", readErr)

@@ -102,8 +102,9 @@ func (p *Plan) changeData() error {
 // judgeTime is how long the program that was put back gets to look at its data.
 const judgeTime = 15 * time.Second
 
-// dataAfter says what has become of the data; nil if the library keeps no copies of them. refused says why
-// To has not opened them. It waits for that only if a process of To was seen, but one that refuses can exit unseen.
+// dataAfter returns the state of the data, or nil if the library keeps no copies of them. refused is the reason why To
+// did not open them. If a process of To was seen, dataAfter waits for its decision. Otherwise it checks once, because
+// a process that refuses the data can exit before it is seen.
 func (p *Plan) dataAfter(ctx context.Context, seen bool) (d *api.StatusData, refused string) {
 	if p.data == nil {
 		return nil, ""
