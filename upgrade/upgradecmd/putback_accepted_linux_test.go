@@ -13,6 +13,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
+	"github.com/leaderlast/leaderlast/upgrade/internal/guard/putback"
 )
 
 // acceptedProgram installs 4.12.0 with 4.11.2 kept beside it, and returns its path. more is added to its journal.
@@ -76,5 +77,18 @@ func TestPutBackAcceptedSays(t *testing.T) {
 				t.Errorf("exit code %d, want %d; %s is in place: %s\nwant %q", r.code, c.code, lies, text, c.want)
 			}
 		})
+	}
+}
+
+// The operator is not told to start a binary that has just refused its data.
+func TestPutBackSaysThatTheBinaryHasExited(t *testing.T) {
+	p := &putback.Plan{To: "4.11.2"}
+	for refused, want := range map[string]string{
+		"":                   "4.11.2, but it is not running yet; start the server",
+		"they have schema 2": "4.11.2, which has exited",
+	} {
+		if got := startedText(p, putback.Outcome{Refused: refused}); got != want {
+			t.Errorf("refused %q: %q, want %q", refused, got, want)
+		}
 	}
 }
