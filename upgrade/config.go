@@ -258,7 +258,8 @@ type Config struct {
 	// it if a check is wrong about your machine, and for clients that cannot skip checks.
 	//
 	// With "canary-analysis", this server is neither measured nor judged: see docs/canary.md. Otherwise that
-	// analysis may prolong a trial beyond MinHealthy, unless MinHealthy is set and a person has started the run.
+	// analysis may prolong a trial beyond MinHealthy. If MinHealthy is set and a person has started the run, it does
+	// so only while requests are missing or failing.
 	// In a cluster, it also turns off the watch, the leader's trial and the judging of replicas.
 	SkipChecks []string
 

@@ -37,6 +37,9 @@ func (o *Orchestrator) PeerReport(ctx context.Context) (PeerReport, error) {
 		r.Ready = true
 	}
 	r.OutputOf, r.Output = o.output.Get()
+	if o.fleet == nil {
+		r.Route = o.successor.Route()
+	}
 	r.Leader, r.Members = o.peers.Leader()
 	r.Room, r.At, r.OnTrial = o.staging.FreeSpace(ctx), time.Now().UTC(), o.started.OnTrial()
 	return r, nil

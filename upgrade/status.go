@@ -115,6 +115,9 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 		s.Progress.Skipped += len(s.Waves.Failed)
 	}
 	s.Left, s.Analysis = v.TimeLeft(s.Waves), v.StatusAnalysis()
+	if s.Analysis != nil {
+		s.Analysis.Route = o.peers.Route(ctx, v, s.Analysis.Evidence, said, o.successor.Route)
+	}
 	commits := kept && !v.Committed() && r.Fleet.Halted == "" && v.Outdated() == "" && len(duplicated) == 0 &&
 		!slices.ContainsFunc(s.Members, func(m StatusMember) bool { return len(m.Old) > 0 })
 	s.Actions = decide.Actions(r, commits, len(way.Members) > 0 && !v.ResumesRollback())

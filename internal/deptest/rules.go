@@ -134,7 +134,7 @@ var table = []row{
 		"upgrade/internal/record", "internal/..."}},
 	{Package: "upgrade/internal/progress", Ours: []string{"cluster", "tracking", "upgrade/internal/decide",
 		"upgrade/internal/peer", "upgrade/internal/record", "internal/wait"}},
-	{Package: "upgrade/internal/canary/rule", Ours: []string{"internal/traffic"}},
+	{Package: "upgrade/internal/canary/rule", Ours: []string{"internal/humanize", "internal/traffic"}},
 	{Package: "upgrade/internal/window", Ours: []string{"internal/humanize", "internal/lazy", "internal/plaintext"}},
 	{Package: "upgrade/internal/feed", Ours: []string{"archive", "upgrade/api", "internal/..."}, Others: []string{minisign}},
 	{Package: "upgrade/internal/download", Ours: []string{"archive", "upgrade/api", "upgrade/internal/feed", "internal/..."}},

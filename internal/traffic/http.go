@@ -1,6 +1,7 @@
 package traffic
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -11,12 +12,13 @@ import (
 // context and the ResponseWriter of the handler both point into it.
 type call struct {
 	pending
+	response
 	ctx     callContext
 	real    http.ResponseWriter
-	body    *body       // nil unless this is an HTTP/1 request with a body
-	settled atomic.Bool // the request has its result, or needs none
-	status  int16       // 0 until the response begins
-	left    bool        // the client had left by then
+	request *http.Request      // as the handler has it
+	body    *body              // nil unless this is an HTTP/1 request with a body
+	cohorts [1 + views]*cohort // of its routes, once it is a stream
+	settled atomic.Bool        // the request has its result, is a stream, or needs no result
 }
 
 // A callContext lets Ignore and HealthCheck find the call behind any middleware.
@@ -36,15 +38,16 @@ func (c *callContext) Value(key any) any {
 
 func (c *callContext) String() string { return fmt.Sprint(c.Context) }
 
-// Serve calls next and counts the request.
-func (m *Meter) Serve(next http.Handler, w http.ResponseWriter, r *http.Request) {
-	if m.off() {
+// Serve calls next and counts the request. If next leaves a hijacked connection behind, that is an open stream until
+// closed is called. Otherwise closed is nil.
+func (m *Meter) Serve(next http.Handler, w http.ResponseWriter, r *http.Request) (closed func()) {
+	// PRI is the preface of HTTP/2, for a handler that hijacks the connection and serves its requests out of sight.
+	if m.off() || r.Method == "PRI" {
 		next.ServeHTTP(w, r)
-		return
+		return nil
 	}
 	wrap := wrapperFor(w)
-	// PRI is the preface of HTTP/2, for a handler that hijacks the connection and serves its requests out of sight.
-	judged := wrap != nil && r.Method != "PRI" && !isHealthCheck(r)
+	judged := wrap != nil && !isHealthCheck(r)
 	var c *call
 	if judged && r.ProtoMajor == 1 && r.Body != nil && r.Body != http.NoBody {
 		c, r = callWithBody(r)
@@ -52,46 +55,85 @@ func (m *Meter) Serve(next http.Handler, w http.ResponseWriter, r *http.Request)
 	} else {
 		c = new(call)
 	}
-	c.real, c.ctx = w, callContext{r.Context(), c}
+	c.real, c.request, c.ctx = w, r, callContext{r.Context(), c}
 	*r = *r.WithContext(&c.ctx) // in place, as http.ServeMux sets Pattern: this allocates nothing
 	if !judged {
-		c.meter, c.counters = m, m.unjudged
-		c.counters.begun.Add(1)
+		c.meter, c.routes[0] = m, m.unjudged
+		m.Reach()
 		next.ServeHTTP(w, r)
-		return
+		return nil
 	}
-	c.pending = m.begin(r.Method, r.URL.Path)
-	defer c.settle(failed) // takes effect after a panic or runtime.Goexit
+	c.pending = m.begin(r.Method, cmp.Or(r.URL.RawPath, r.URL.Path))
+	defer c.finish() // also after a panic or runtime.Goexit
 	next.ServeHTTP(wrap(c), r)
 	c.body.enforceLimit(c.real, int(c.status))
-	c.commit()
-}
-
-// respond is called before anything that sends the status, unless an earlier one has been sent.
-func (c *call) respond(status int) {
-	if c.status == 0 && status >= 200 && status <= 999 {
-		c.status, c.left = int16(status), c.ctx.Err() != nil
-		c.body.enforceLimit(c.real, status)
-	}
-}
-
-// commit counts the request by its status: the handler has returned, or has begun to stream.
-func (c *call) commit() {
 	c.respond(http.StatusOK)
-	reads := c.method == http.MethodGet || c.method == http.MethodHead
-	switch {
-	case c.left, c.status >= 500:
-		c.settle(failed)
-	case c.status < 300, c.status == http.StatusNotModified, c.status < 400 && !reads:
-		c.settle(good)
-	default:
-		c.settle(rejected)
+	if c.returned = true; c.hijacked && c.streams() {
+		return c.handOff()
+	}
+	return nil
+}
+
+func (c *call) streams() bool { return c.cohorts[0] != nil }
+
+// settle reports whether the request still had to be counted.
+func (c *call) settle() bool {
+	if c.settled.Load() || c.settled.Swap(true) {
+		return false
+	}
+	via := Plain
+	if c.request.TLS != nil {
+		via = TLS
+	}
+	setBits(&c.meter.served, uint32(via))
+	return true
+}
+
+// beginStream counts the request by its status, because the response is on its way and may never end.
+func (c *call) beginStream() {
+	if c.respond(http.StatusOK); !c.settle() {
+		return
+	}
+	r, latency := c.byStatus(), c.age()
+	if !r.succeeded() {
+		c.end(r, r, c.request.Pattern, latency)
+		return
+	}
+	c.learn(r, c.request.Pattern)
+	for i, route := range c.routes {
+		if route != nil {
+			c.cohorts[i] = route.beginStream(latency)
+		}
 	}
 }
 
-func (c *call) settle(r result) {
-	if !c.settled.Load() && !c.settled.Swap(true) {
-		c.end(r)
+// finish counts the request when its handler has ended.
+func (c *call) finish() {
+	if c.streams() {
+		endStream(c.routes, c.cohorts, c.prefixes, c.result(c.age()))
+	} else if c.settle() {
+		byStatus, age := failed, c.age()
+		if c.returned {
+			byStatus = c.byStatus()
+		}
+		c.end(c.result(age), byStatus, c.request.Pattern, age)
+	}
+}
+
+// handOff returns a function that ends the stream in place of finish. It does not keep the request in memory.
+func (c *call) handOff() func() {
+	routes, cohorts, prefixes := c.routes, c.cohorts, c.prefixes
+	c.cohorts[0] = nil
+	return func() { endStream(routes, cohorts, prefixes, good) }
+}
+
+func endStream(routes [1 + views]*route, cohorts [1 + views]*cohort, prefixes [1 + views]bool, r result) {
+	for i, route := range routes {
+		if prefixes[i] {
+			route.endStream(cohorts[i], good)
+		} else if route != nil {
+			route.endStream(cohorts[i], r)
+		}
 	}
 }
 
@@ -101,7 +143,7 @@ func Ignore(ctx context.Context) { withdraw(ctx) }
 // HealthCheck marks the request of ctx as a health check, which sets only Sample.Reached.
 func HealthCheck(ctx context.Context) {
 	if m := withdraw(ctx); m != nil {
-		m.unjudged.begun.Add(1)
+		m.Reach()
 	}
 }
 
@@ -111,6 +153,6 @@ func withdraw(ctx context.Context) *Meter {
 	if !ok || c.settled.Swap(true) {
 		return nil
 	}
-	c.counters.begun.Add(-1)
+	c.withdraw()
 	return c.meter
 }

@@ -15,7 +15,8 @@ type stubWriter struct{ http1Writer }
 
 func (*stubWriter) WriteHeader(int)             {}
 func (*stubWriter) Write(p []byte) (int, error) { return len(p), nil }
-func (*stubWriter) Flush()                      {}
+func (*stubWriter) FlushError() error           { return nil }
+func (*stubWriter) Header() http.Header         { return http.Header{} }
 
 func request(method, path string) *http.Request {
 	return &http.Request{Method: method, URL: &url.URL{Path: path}, ProtoMajor: 1, Body: http.NoBody,
@@ -30,31 +31,6 @@ func status(codes ...int) http.HandlerFunc {
 	}
 }
 
-func TestRouteNames(t *testing.T) {
-	for line, want := range map[string]string{
-		"GET /":                                "GET /",
-		"GET /users/":                          "GET /users",
-		"GET /users/7/orders":                  "GET /users",
-		"PUT /api/v2/users/alice":              "PUT /api/v2/users",
-		"GET /apis/v2beta1/oauth2":             "GET /apis/v2beta1/oauth2",
-		"GET /orders/a1b2c3/items":             "GET /orders",
-		"GET /reset/AbCdEfGhIjKlMnOpQrStUv":    "GET /reset",
-		"GET /users/alice@example.com":         "GET /users",
-		"GET /wiki/Zürich":                     "GET /wiki",
-		"GET /a//b":                            "GET /a",
-		"GET /a/../b":                          "GET /a",
-		"GET /a/" + strings.Repeat("b-", 21):   "GET /a",
-		"POST /google.pubsub.v1.Publisher/Get": "POST /google.pubsub.v1.Publisher/Get",
-		"CONNECT ":                             "CONNECT /",
-		"ABCDEFGHIJKLMNOPQ /a":                 "OTHER /a",
-	} {
-		method, path, _ := strings.Cut(line, " ")
-		m := New()
-		m.Serve(status(200), &stubWriter{}, request(method, path))
-		expect(t, m, true, routes{want: {Begun: 1, Good: 1}})
-	}
-}
-
 func TestResults(t *testing.T) {
 	isGood, isRejected := Counts{Begun: 1, Good: 1}, Counts{Begun: 1, Rejected: 1}
 	isFailed := Counts{Begun: 1, Failed: 1}
@@ -66,6 +42,7 @@ func TestResults(t *testing.T) {
 		{"GET", nil, isGood}, {"GET", []int{204}, isGood}, {"GET", []int{304}, isGood}, {"POST", []int{303}, isGood},
 		{"GET", []int{302}, isRejected}, {"HEAD", []int{301}, isRejected}, {"POST", []int{400}, isRejected},
 		{"GET", []int{500}, isFailed}, {"GET", []int{103, 503}, isFailed}, {"GET", []int{200, 500}, isGood},
+		{"GET", []int{401}, Counts{Begun: 1, Rejected: 1, Unauthorized: 1}},
 	} {
 		m := New()
 		m.Track([]string{c.method + " /"})
@@ -171,14 +148,23 @@ func TestOneAllocation(t *testing.T) {
 	}
 	post := request("POST", long)
 	post.Body = io.NopCloser(strings.NewReader("body"))
+	watched := New()
+	for v := range View(views) {
+		watched.Watch(v, Routes{Names: []string{"GET /organizations/repositories/pull-requests"}, Prefixes: v == 0})
+	}
+	routed := request("GET", long)
+	routed.Pattern = "/organizations/{kind}/{rest...}"
 	var done func(error)
 	for name, run := range map[string]func(){
-		"a route":       serving(m, request("GET", long), 200),
-		"a body":        serving(m, post, 200),
-		"no route":      serving(m, request("PUT", long), 404),
-		"a full table":  serving(full, request("GET", long), 200),
-		"health check":  serving(m, request("GET", "/healthz"), 200),
-		"Meter.Request": func() { done = m.Request(long); done(nil) },
+		"a route":               serving(m, request("GET", long), 200),
+		"a pattern":             serving(New(), routed, 200),
+		"that, in a full table": serving(full, routed, 200),
+		"two views":             serving(watched, request("GET", long), 200),
+		"a body":                serving(m, post, 200),
+		"no route":              serving(m, request("PUT", long), 404),
+		"a full table":          serving(full, request("GET", long), 200),
+		"health check":          serving(m, request("GET", "/healthz"), 200),
+		"Meter.Request":         func() { done = m.Request(long); done(nil) },
 	} {
 		if n := testing.AllocsPerRun(1000, run); n > 1 {
 			t.Errorf("%s: %v allocations", name, n)
@@ -203,6 +189,18 @@ func BenchmarkRequest(b *testing.B) {
 	b.RunParallel(func(pb *testing.PB) {
 		for pb.Next() {
 			m.Request("lookup")(nil)
+		}
+	})
+}
+
+// BenchmarkServeWatched is BenchmarkServe during an analysis.
+func BenchmarkServeWatched(b *testing.B) {
+	m := New()
+	m.Watch(PreviousBinary, Routes{Names: []string{"GET /api/users/:id"}})
+	b.ReportAllocs()
+	b.RunParallel(func(pb *testing.PB) {
+		for serve := serving(m, request("GET", "/api/users/42"), 200); pb.Next(); {
+			serve()
 		}
 	})
 }

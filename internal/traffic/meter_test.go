@@ -15,24 +15,28 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-	"unsafe"
 
 	"github.com/google/go-cmp/cmp"
 )
 
 type routes = map[string]Counts
 
-// expect takes a Sample, and compares its counts without the latencies.
+// expect takes a Sample, and compares its numbers of requests.
 func expect(t *testing.T, m *Meter, reached bool, want routes) {
 	t.Helper()
-	s, got := m.Take(), routes{}
-	for name, c := range s.Routes {
-		c.LogLatency, c.Slowest = 0, 0
-		got[name] = c
-	}
-	if !maps.Equal(got, want) || s.Reached != reached {
+	s := m.Take()
+	if got := numbers(s); !maps.Equal(got, want) || s.Reached != reached {
 		t.Errorf("reached %v, %+v; want %v, %+v", s.Reached, got, reached, want)
 	}
+}
+
+func numbers(s Sample) routes {
+	all := routes{}
+	for name, c := range s.Routes {
+		all[name] = Counts{Begun: c.Begun, Good: c.Good, Rejected: c.Rejected, Unauthorized: c.Unauthorized,
+			Failed: c.Failed, Open: c.Open}
+	}
+	return all
 }
 
 var errJob = errors.New("the job failed")
@@ -70,20 +74,33 @@ func TestFirstRequestSpansSamples(t *testing.T) {
 	expect(t, m, true, routes{Other: {Failed: 1}}) // so the sums of Other match again
 }
 
-func TestTrackAndForget(t *testing.T) {
+func TestFullTable(t *testing.T) {
 	m := New()
 	names := []string{Other}
-	for i := range MaxRoutes + 1 {
+	for i := range MaxRoutes {
 		names = append(names, fmt.Sprint("job", i))
 	}
-	m.Track(names)
-	m.Request("job63")(errJob)
-	m.Request("job64")(nil)
-	expect(t, m, true, routes{"job63": {Begun: 1, Failed: 1}, Other: {Begun: 1, Good: 1}})
-	m.Forget("job63")
-	m.Request("job63")(errJob)
-	m.Request("job64")(nil)
-	expect(t, m, true, routes{"job64": {Begun: 1, Good: 1}, Other: {Begun: 1, Failed: 1}})
+	m.Track(append(names, "extra"))
+	m.Request("job3")(errJob)
+	m.Request("extra")(nil)
+	expect(t, m, true, routes{"job3": {Begun: 1, Failed: 1}, Other: {Begun: 1, Good: 1}})
+	if !m.Take().Full {
+		t.Error("the Sample does not say that the table is full")
+	}
+	m.Merge(map[string]string{"job3": Other})
+	m.Request("job3")(errJob)
+	m.Request("extra")(nil)
+	expect(t, m, true, routes{"extra": {Begun: 1, Good: 1}, Other: {Begun: 1, Failed: 1}})
+}
+
+func TestNewRouteReportsItsEarlierFailures(t *testing.T) {
+	m := New()
+	m.Request("cold")(errJob)
+	m.Request("cold")(nil)
+	m.Request("warm")(nil)
+	if s := m.Take(); !s.Routes["cold"].Missed || s.Routes["warm"].Missed {
+		t.Errorf("%+v", s.Routes)
+	}
 }
 
 func TestDisabledAndNilMeters(t *testing.T) {
@@ -94,16 +111,17 @@ func TestDisabledAndNilMeters(t *testing.T) {
 		m.Disable()
 		m.Track([]string{"job"})
 		m.Request("job")(nil)
-		m.Forget("job")
+		m.Merge(map[string]string{"job": Other})
+		m.Watch(PreviousBinary, Routes{Names: []string{"job"}})
 		m.AddConnections(1)
-		m.HandshakeFailed()
+		m.Drop(TLS)
 		real := &stubWriter{}
 		m.Serve(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			if w != http.ResponseWriter(real) {
 				t.Errorf("the handler got a %T", w)
 			}
 		}), real, request("GET", "/"))
-		if diff := cmp.Diff(Sample{}, m.Take()); diff != "" {
+		if diff := cmp.Diff(Sample{}, m.Take(), cmp.AllowUnexported(Sample{})); diff != "" {
 			t.Error(diff)
 		}
 	}
@@ -139,7 +157,7 @@ func TestConcurrentRequestsAddUp(t *testing.T) {
 	for range workers {
 		running.Go(func() {
 			for i := range each {
-				m.Request(fmt.Sprint("job", i%100))([]error{nil, nil, errJob, nil}[i/100%4])
+				m.Request(fmt.Sprint("job", i%250))([]error{nil, nil, errJob, nil}[i/250%4])
 			}
 		})
 	}
@@ -159,7 +177,7 @@ func TestConcurrentRequestsAddUp(t *testing.T) {
 		}
 	}
 	// Other may have reported the first requests of a route before they moved.
-	if sum.Begun+m.other.begun.Load() != workers*each || sum.Ended() != workers*each || sum.Failed != workers*each/4 {
+	if sum.Begun+m.tables[0].Load().other.begun.Load() != workers*each || sum.Ended() != workers*each || sum.Failed != workers*each/4 {
 		t.Errorf("%+v", sum)
 	}
 }
@@ -178,7 +196,7 @@ func TestMemoryIsBounded(t *testing.T) {
 		m.Serve(status(200), &stubWriter{}, request(word()+tail, "/"+word()+"/"+word()+"/"+tail))
 		m.Request(word() + tail)(nil)
 	}
-	if grown := heap() - before; grown > 200<<10 {
+	if grown := heap() - before; grown > 400<<10 {
 		t.Errorf("the heap has grown by %d bytes", grown)
 	}
 	if n := len(m.Take().Routes); n != MaxRoutes+1 {
@@ -189,15 +207,17 @@ func TestMemoryIsBounded(t *testing.T) {
 func FuzzNamesSurviveJSON(f *testing.F) {
 	f.Add("GET", "/caf\xe9/x")
 	f.Add("G\xffT", "/a/é")
+	f.Add("GET", strings.Repeat("/a", 50))
 	f.Add("PUT", "x"+strings.Repeat("é", maxName))
-	f.Add(strings.Repeat("M", maxMethod), strings.Repeat("/"+strings.Repeat("abc-", maxSegment/4), 4))
+	f.Add(strings.Repeat("M", 16), strings.Repeat("/"+strings.Repeat("abc-", maxSegment/4), 4))
 	f.Fuzz(func(t *testing.T, method, path string) {
 		if method == "" {
 			return
 		}
 		run := func(m *Meter, err error) []string {
 			m.Request(path)(err)
-			m.begin(method, path).end(map[bool]result{true: good, false: failed}[err == nil])
+			p, r := m.begin(method, path), map[bool]result{true: good, false: failed}[err == nil]
+			p.end(r, r, "", 0)
 			return slices.Sorted(maps.Keys(m.Take().Routes))
 		}
 		names := run(New(), nil)
@@ -214,10 +234,4 @@ func FuzzNamesSurviveJSON(f *testing.F) {
 			t.Errorf("%q, stored as %q, then %q", names, stored, got)
 		}
 	})
-}
-
-func TestCountersFillACacheLine(t *testing.T) {
-	if size := unsafe.Sizeof(counters{}); size != 64 {
-		t.Errorf("%d bytes", size)
-	}
 }

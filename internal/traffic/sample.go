@@ -6,34 +6,47 @@ import (
 )
 
 // MaxRoutes is how many routes a Meter counts separately.
-const MaxRoutes = 64
+const MaxRoutes = 128
 
 // Other is the name under which a Sample has the requests of all routes that are not counted separately.
 const Other = ""
 
 // Counts are the requests of one route in one interval. A request may begin in one interval and end in a later one.
+// docs/canary.md lists what counts as which result.
 type Counts struct {
 	Begun int64
 
-	// Of the requests that have ended, or have begun to stream.
-	Good     int64 // 2xx, 304, and redirects of methods other than GET and HEAD
-	Rejected int64 // other 3xx, 4xx, and fs.ErrInvalid
-	Failed   int64 // 5xx, a panic, an error, or the client left before the response began
+	// Of the requests that have ended, or have begun to stream. A stream that is aborted later counts a second time.
+	Good         int64
+	Rejected     int64
+	Unauthorized int64 // those of Rejected that got 401
+	Failed       int64
 
 	// Of the good requests.
-	LogLatency float64 // the sum of Log
-	Slowest    time.Duration
+	LogLatency     float64 // the sum of Log
+	Slowest        time.Duration
+	Content, Empty bool // some had a body; some that could have had one had none
+
+	Open int64 // streams at the end of the interval
+
+	// About the route; Add leaves them out.
+	Pattern bool // its name is a pattern of the router, and so has no text from a client
+	Missed  bool // it is new, and requests for it have gone wrong before
 }
 
 // Add adds other to c.
 func (c *Counts) Add(other Counts) {
-	c.Begun, c.Good = c.Begun+other.Begun, c.Good+other.Good
-	c.Rejected, c.Failed = c.Rejected+other.Rejected, c.Failed+other.Failed
+	c.Begun, c.Good, c.Open = c.Begun+other.Begun, c.Good+other.Good, c.Open+other.Open
+	c.Rejected, c.Unauthorized = c.Rejected+other.Rejected, c.Unauthorized+other.Unauthorized
+	c.Failed, c.Content, c.Empty = c.Failed+other.Failed, c.Content || other.Content, c.Empty || other.Empty
 	c.LogLatency, c.Slowest = c.LogLatency+other.LogLatency, max(c.Slowest, other.Slowest)
 }
 
 // Ended is the number of requests that have a result.
 func (c Counts) Ended() int64 { return c.Good + c.Rejected + c.Failed }
+
+// Works reports whether the route has served a client: with a successful response, or with an open stream.
+func (c Counts) Works() bool { return c.Good > 0 || c.Open > 0 }
 
 // latencyOffset keeps differences of a few milliseconds from counting as a large factor.
 const latencyOffset = 10 * time.Millisecond
@@ -46,14 +59,53 @@ func Exp(log float64) time.Duration {
 	return max(0, time.Duration(math.Exp(log)*float64(time.Second))-latencyOffset)
 }
 
+// A Protocol is a set of the ways in which clients connect. Baselines store it.
+type Protocol uint8
+
+// The members of a Protocol.
+const (
+	Plain Protocol = 1 << iota
+	TLS
+)
+
+// A View is a second way in which a Meter counts its requests: by the routes of another process.
+type View int
+
+// The views, by whose routes they have.
+const (
+	PreviousBinary View = iota
+	PreviousLeader
+
+	views = iota
+)
+
+// Routes are the routes of another process.
+type Routes struct {
+	Names []string
+
+	// Prefixes means that 9f6fcb3c has named them. Requests are then counted as that release does: by the beginning of
+	// their path, and by their status alone.
+	Prefixes bool
+}
+
 // A Sample is what a Meter has counted since the previous Sample.
 type Sample struct {
 	Routes map[string]Counts // by name, without idle routes
+	Full   bool              // the Meter has MaxRoutes
 
-	Reached          bool // a request of a client or a health check has reached the application
-	FailedHandshakes bool // a client has begun a TLS handshake that failed
-	PortLost         bool // this process has closed an inherited network socket, because nobody asked for it
-	Connections      int  // that are open now
+	Reached     bool     // a request of a client or a health check has reached the application
+	Served      Protocol // of all client requests so far
+	Dropped     Protocol // of the connections that have failed before their first request
+	PortLost    bool     // this process has closed an inherited network socket, because nobody asked for it
+	Connections int      // that are open now
+
+	views [views]map[string]Counts
+}
+
+// In returns s with the routes of a view.
+func (s Sample) In(v View) Sample {
+	s.Routes = s.views[v]
+	return s
 }
 
 // Usage is what the process consumes. A value that the platform does not report is 0.

@@ -2,6 +2,7 @@ package traffic
 
 import (
 	"bufio"
+	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -69,7 +70,14 @@ type (
 )
 
 func (w wrapper) Unwrap() http.ResponseWriter { return w.c.real }
-func (w wrapper) Header() http.Header         { return w.c.real.Header() }
+
+func (w wrapper) Header() http.Header {
+	header := w.c.real.Header()
+	if w.c.header == nil {
+		w.c.header = header
+	}
+	return header
+}
 
 func (w wrapper) WriteHeader(status int) {
 	w.c.respond(status)
@@ -78,34 +86,45 @@ func (w wrapper) WriteHeader(status int) {
 
 func (w wrapper) Write(p []byte) (int, error) {
 	w.c.respond(http.StatusOK)
-	return w.c.real.Write(p)
+	n, err := w.c.real.Write(p)
+	w.c.wrote(n, len(p), err)
+	return n, err
 }
 
-func (w fullWrapper) real() fullWriter                   { return w.c.real.(fullWriter) }
-func (w fullWrapper) CloseNotify() <-chan bool           { return w.real().CloseNotify() }
-func (w fullWrapper) SetReadDeadline(t time.Time) error  { return w.real().SetReadDeadline(t) }
-func (w fullWrapper) SetWriteDeadline(t time.Time) error { return w.real().SetWriteDeadline(t) }
-func (w fullWrapper) EnableFullDuplex() error            { return w.real().EnableFullDuplex() }
+func (w fullWrapper) real() fullWriter                  { return w.c.real.(fullWriter) }
+func (w fullWrapper) CloseNotify() <-chan bool          { return w.real().CloseNotify() }
+func (w fullWrapper) SetReadDeadline(t time.Time) error { return w.real().SetReadDeadline(t) }
+func (w fullWrapper) EnableFullDuplex() error           { return w.real().EnableFullDuplex() }
 
 func (w fullWrapper) WriteString(s string) (int, error) {
 	w.c.respond(http.StatusOK)
-	return w.real().WriteString(s)
+	n, err := w.real().WriteString(s)
+	w.c.wrote(n, len(s), err)
+	return n, err
 }
 
-func (w fullWrapper) Flush() {
-	w.c.commit()
-	w.real().Flush()
+func (w fullWrapper) SetWriteDeadline(t time.Time) error {
+	err := w.real().SetWriteDeadline(t)
+	if err == nil {
+		w.c.setDeadline(t)
+	}
+	return err
 }
+
+func (w fullWrapper) Flush() { _ = w.FlushError() }
 
 func (w fullWrapper) FlushError() error {
-	w.c.commit()
-	return w.real().FlushError()
+	w.c.beginStream()
+	err := w.real().FlushError()
+	w.c.flushed(err)
+	return err
 }
 
 func (w http1Wrapper) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	conn, buffered, err := w.c.real.(http.Hijacker).Hijack()
 	if err == nil {
-		w.c.commit()
+		w.c.hijacked = true
+		w.c.beginStream()
 	}
 	return conn, buffered, err
 }
@@ -114,8 +133,11 @@ func (w http1Wrapper) ReadFrom(src io.Reader) (int64, error) {
 	before := w.c.status
 	w.c.respond(http.StatusOK)
 	n, err := w.c.real.(io.ReaderFrom).ReadFrom(src)
-	if n == 0 {
+	if w.c.written += n; n == 0 {
 		w.c.status = before // no status was sent, and the handler may still report an error
+	}
+	if n > 0 && err != nil && errors.As(err, new(*net.OpError)) { // other errors are those of src
+		w.c.lost(err)
 	}
 	return n, err
 }

@@ -37,6 +37,8 @@ type PeerReport struct {
 	Output   []string `json:"output,omitempty"`    // as in StatusMember
 	OutputOf string   `json:"output_of,omitempty"` // ID of the run that Output is of
 
+	Route string `json:"route,omitempty"` // as in StatusAnalysis, of this member's result
+
 	// Members are the IDs of the cluster, if this member is Leader. A member that was removed
 	// may have no other way to learn of it.
 	Members []string `json:"members,omitempty"`

@@ -74,6 +74,10 @@ type StatusAnalysis struct {
 	Alarm string `json:"alarm,omitempty"`
 	Held  bool   `json:"held,omitempty"`
 
+	// Route is the worst route of Evidence, if its name was learned from request paths; Evidence.Text names a pattern of
+	// the router. It may contain secrets, so it is absent for read-only callers and in a fleet.
+	Route string `json:"route,omitempty"`
+
 	Degraded []string `json:"degraded,omitempty"` // the first 200 members that are degraded now
 	Deferred []string `json:"deferred,omitempty"` // members that rolled back, and still get a second turn
 }

@@ -118,6 +118,10 @@ func statusFor(s api.Status) api.Status {
 	text := func(of *string) string { return *cmp.Or(of, new(string)) }
 	s.ProgramPath, s.Feed, s.Waiting = "", feedFor(s.Feed), waitingFor(s.Waiting)
 	s.Transcript.Lines = edited(s.Transcript.Lines, lineFor)
+	if s.Analysis != nil {
+		a := *s.Analysis
+		s.Analysis, a.Route = &a, ""
+	}
 	if s.Run != nil {
 		run := *s.Run
 		s.Run, run.Cut = &run, cutFor(run.Cut)

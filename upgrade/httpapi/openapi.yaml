@@ -769,7 +769,7 @@ components:
             rest: { type: string, description: "Path of the copy that was not used, or of what was put aside" }
     Analysis:
       type: object
-      description: Canary analysis on one member; see docs/canary.md. It contains no request paths.
+      description: Canary analysis on one member; see docs/canary.md. It may name a router pattern, but no path.
       required: [run, member, version, verdict, at, text, before, after]
       properties:
         run: { type: string, description: ID of the upgrade; its retries keep it }
@@ -1033,6 +1033,7 @@ components:
         program_path: { type: string }
         output: { type: array, items: { type: string } }
         output_of: { type: string, description: "the run that output is of" }
+        route: { type: string, description: "as in the analysis of the status, for the result of this member" }
         members: { $ref: "#/components/schemas/Texts" }
         data: { $ref: "#/components/schemas/Data" }
         room:
@@ -1283,6 +1284,9 @@ components:
             evidence: { $ref: "#/components/schemas/Analysis" }
             alarm: { type: string, description: Set while at least a quarter of the judged members are degraded }
             held: { type: boolean, description: The run is paused for the alarm; resume overrules it }
+            route:
+              type: string
+              description: The worst route, if it was learned from request paths; not for read-only callers or in a fleet
             degraded: { type: array, items: { type: string }, description: The first 200 members that are degraded }
             deferred: { type: array, items: { type: string }, description: Rolled back members that get a second turn }
         fleet:

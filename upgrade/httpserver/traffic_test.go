@@ -31,7 +31,7 @@ func TestTraffic(t *testing.T) {
 		{statusPath, 200, false, ""},
 		{"/peers/health", 404, false, ""},
 		{"/for-the-balancer", 200, true, ""},
-		{"/notes/7", 200, true, "GET /notes"},
+		{"/notes/7", 200, true, "GET /notes/:id"},
 	} {
 		status, _ := get(t, "http://"+host+c.path)
 		got := s.Sockets.Exec().Traffic.Take()

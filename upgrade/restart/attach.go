@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/lameduck"
+	"github.com/leaderlast/leaderlast/internal/traffic"
 )
 
 // A request is being served. It is an element of a list of its connection.
@@ -127,27 +128,14 @@ func (s *Sockets) connState(c net.Conn, st http.ConnState) {
 			t.proto.Store(p)
 		}
 	}
-	if st == http.StateClosed && t.failedHandshake(c) {
-		s.meter.HandshakeFailed()
+	if st == http.StateClosed {
+		s.meter.Drop(t.dropped(c))
 	}
 	t.setState(st)
 	if t.raw == nil && (st == http.StateClosed || st == http.StateHijacked) {
 		s.foreign.Delete(c)
 		t.gone()
 	}
-}
-
-// failedHandshake reports whether the client of c, which is closed, sent bytes but completed no TLS handshake.
-func (t *track) failedHandshake(c net.Conn) bool {
-	switch c := c.(type) {
-	case interface{ ConnectionState() tls.ConnectionState }:
-		// On a listener of the application, the only evidence of bytes is a negotiated version.
-		state := c.ConnectionState()
-		return !state.HandshakeComplete && (t.dirty.Load() || state.Version != 0)
-	case interface{ tracked() *track }: // the server does not speak TLS
-		return t.proto.Load() == tlsProto
-	}
-	return false
 }
 
 type handler struct {
@@ -193,7 +181,12 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			h.s.notify()
 		}
 	}
-	h.s.meter.Serve(h.next, w, r)
+	if closed := h.s.meter.Serve(h.next, w, r); closed != nil {
+		t.afterClose(closed)
+	}
+	if r.Method == "PRI" && t != nil && !t.h2c.Load() { // the client speaks HTTP/2, and the server does not
+		h.s.meter.Drop(traffic.Plain)
+	}
 }
 
 // awaited is lameduck.Awaited for the request that is being served.

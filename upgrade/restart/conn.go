@@ -41,6 +41,7 @@ type track struct {
 	told     atomic.Bool  // an answer that asks the client to leave is on its way
 	asks     atomic.Bool  // like told, but also if the request itself said Connection: close
 	h2c      atomic.Bool  // it was hijacked to speak HTTP/2
+	hungUp   atomic.Bool  // a read has found that the client is gone
 
 	closed chan struct{}
 	once   sync.Once
@@ -49,6 +50,8 @@ type track struct {
 	want time.Time // the read deadline that the server wants
 	hold *hold
 	reqs *request // being served, newest first
+
+	onClose func() // may be nil
 }
 
 // A hold asks a connection to read nothing more. It succeeds (parked) only if
@@ -86,7 +89,13 @@ func (s *Sockets) track(raw net.Conn, g *gate) *track {
 
 func (t *track) gone() {
 	t.once.Do(func() {
+		t.mu.Lock()
 		close(t.closed)
+		onClose := t.onClose
+		t.mu.Unlock()
+		if onClose != nil {
+			onClose()
+		}
 		t.s.connMu.Lock()
 		delete(t.s.conns, t)
 		t.s.connMu.Unlock()
@@ -99,6 +108,19 @@ func (t *track) gone() {
 		}
 		t.s.notify()
 	})
+}
+
+// afterClose calls f when the connection is closed. It does so at once if t is nil, or closed already.
+func (t *track) afterClose(f func()) {
+	if t != nil {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		if !isClosed(t.closed) {
+			t.onClose = f
+			return
+		}
+	}
+	f()
 }
 
 func (t *track) read(p []byte) (int, error) {
@@ -114,6 +136,9 @@ func (t *track) read(p []byte) (int, error) {
 			return n, err
 		}
 		if err == nil || !errors.Is(err, os.ErrDeadlineExceeded) {
+			if err != nil && !errors.Is(err, net.ErrClosed) {
+				t.hungUp.Store(true)
+			}
 			return n, err
 		}
 		t.mu.Lock()

@@ -218,6 +218,7 @@ func (s *Sockets) stopAccepting(ctx context.Context, d *drain, gates []*gate) er
 // announce tells the application and its clients that accepting has paused.
 func (s *Sockets) announce() {
 	s.long.notifiedAt.Store(s.now())
+	s.meter.SetDraining(true)
 	s.paused.Store(true)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -241,6 +242,7 @@ func (s *Sockets) pause(ctx context.Context, gates []*gate) error {
 func (s *Sockets) undrain(gates []*gate) {
 	s.lame.Store(false)
 	s.paused.Store(false)
+	s.meter.SetDraining(false)
 	for _, t := range s.connections() {
 		t.thaw()
 	}

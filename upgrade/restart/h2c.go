@@ -53,4 +53,5 @@ func (t *track) detectH2C(next http.ConnState) {
 	t.proto.Store(http2Proto) // also after Upgrade: h2c
 	t.h2c.Store(true)
 	t.s.h2c.Store(true)
+	t.s.meter.Reach()
 }

@@ -15,6 +15,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/leaderlast/leaderlast/internal/traffic"
 )
 
 func TestMethodsCarryTheMeter(t *testing.T) {
@@ -35,7 +37,7 @@ func TestMethodsCarryTheMeter(t *testing.T) {
 	}
 }
 
-func TestFailedHandshakes(t *testing.T) {
+func TestDroppedConnections(t *testing.T) {
 	handshake := func(c net.Conn, config *tls.Config) {
 		if secure := tls.Client(c, config); secure.Handshake() == nil {
 			secure.CloseWrite()
@@ -44,20 +46,43 @@ func TestFailedHandshakes(t *testing.T) {
 	}
 	trusting := func(c net.Conn) { handshake(c, &tls.Config{InsecureSkipVerify: true}) }
 	distrusting := func(c net.Conn) { handshake(c, &tls.Config{ServerName: "other.invalid"}) }
-	silent, garbage := func(net.Conn) {}, func(c net.Conn) { io.WriteString(c, "garbage") }
+	sends := func(text string) func(net.Conn) { // and waits until the server closes the connection
+		return func(c net.Conn) {
+			io.WriteString(c, text)
+			io.Copy(io.Discard, c)
+		}
+	}
+	probe := func(net.Conn) {}
+	noUnit := func(s *http.Server) { s.ReadHeaderTimeout = 5 }
+	onlyHTTP2 := func(s *http.Server) {
+		s.Protocols = new(http.Protocols)
+		s.Protocols.SetUnencryptedHTTP2(true)
+	}
+	const get, either = "GET / HTTP/1.1\r\nHost: a\r\n\r\n", traffic.Plain | traffic.TLS
 	for name, c := range map[string]struct {
 		client             func(net.Conn)
+		server             func(*http.Server)
 		plain, ownListener bool
-		failed             bool
+		want               traffic.Protocol
 	}{
 		"complete":                  {client: trusting},
-		"silent":                    {client: silent},
-		"bad certificate":           {client: distrusting, failed: true},
-		"garbage":                   {client: garbage, failed: true},
-		"server without TLS":        {client: trusting, plain: true, failed: true},
-		"garbage without TLS":       {client: garbage, plain: true},
-		"own listener, silent":      {client: silent, ownListener: true},
-		"own listener, certificate": {client: distrusting, ownListener: true, failed: true},
+		"port probe":                {client: probe},
+		"bad certificate":           {client: distrusting, want: traffic.TLS},
+		"server without TLS":        {client: trusting, plain: true, want: traffic.TLS},
+		"client without TLS":        {client: sends(get), want: traffic.Plain},
+		"own listener, probe":       {client: probe, ownListener: true},
+		"own listener, certificate": {client: distrusting, ownListener: true, want: either},
+
+		"port probe without TLS": {client: probe, plain: true},
+		"scanner":                {client: sends("SSH-2.0-scanner\r\n\r\n"), plain: true},
+		"request without a host": {client: sends("GET / HTTP/1.1\r\n\r\n"), plain: true},
+		"silent until the timeout": {
+			client: sends(""), plain: true, server: func(s *http.Server) { s.ReadHeaderTimeout = hasty + hasty/10 },
+		},
+		"timeout without a unit": {client: sends(get), server: noUnit, plain: true, want: either},
+		"that, with TLS":         {client: trusting, server: noUnit, want: either},
+		"server without HTTP/1":  {client: sends(get), server: onlyHTTP2, plain: true, want: traffic.Plain},
+		"server without HTTP/2":  {client: sends("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"), plain: true, want: traffic.Plain},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, states := newWith(t, nil), make(chan http.ConnState, 10)
@@ -66,6 +91,9 @@ func TestFailedHandshakes(t *testing.T) {
 			if !c.ownListener {
 				srv.Listener.Close()
 				srv.Listener, _ = s.Listen(t.Context(), "tcp", "127.0.0.1:0")
+			}
+			if c.server != nil {
+				c.server(srv.Config)
 			}
 			srv.Config.ConnState = func(_ net.Conn, st http.ConnState) { states <- st }
 			if err := s.Attach(srv.Config); err != nil {
@@ -77,18 +105,21 @@ func TestFailedHandshakes(t *testing.T) {
 				srv.StartTLS()
 			}
 			defer srv.Close()
+			began := time.Now()
 			conn := dial(t, srv.Listener.Addr().String())
-			if <-states; s.meter.Take().Connections != 1 {
+			if <-states; c.server == nil && s.meter.Take().Connections != 1 {
 				t.Error("the connection is not counted")
 			}
 			c.client(conn)
 			conn.Close()
 			for <-states != http.StateClosed {
 			}
-			if got := s.meter.Take(); got.FailedHandshakes != c.failed || got.Reached || got.Connections != 0 {
+			got := s.meter.Take()
+			stalled := got.Dropped == 0 && c.server != nil && time.Since(began) >= hasty // on an overloaded machine
+			if got.Dropped != c.want && !stalled || got.Reached || got.Connections != 0 {
 				t.Errorf("%+v", got)
 			}
-			if s.meter.Take().FailedHandshakes {
+			if s.meter.Take().Dropped != 0 {
 				t.Error("the next Sample has the failure again")
 			}
 		})

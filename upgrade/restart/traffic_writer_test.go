@@ -41,12 +41,15 @@ type logLines chan string
 func (l logLines) Write(p []byte) (int, error) { l <- string(p); return len(p), nil }
 
 // newSpecimen serves h. Its client speaks the given major version of HTTP.
-func newSpecimen(t testing.TB, attached bool, major int, h http.HandlerFunc) *specimen {
+func newSpecimen(t testing.TB, attached bool, major int, h http.HandlerFunc, edits ...func(*http.Server)) *specimen {
 	t.Helper()
 	p := &specimen{logged: make(logLines, 100), ended: make(chan struct{}, 100)}
 	srv := &http.Server{Handler: h, ErrorLog: log.New(p.logged, "", 0), Protocols: new(http.Protocols)}
 	srv.Protocols.SetHTTP1(true)
 	srv.Protocols.SetUnencryptedHTTP2(true)
+	for _, edit := range edits {
+		edit(srv)
+	}
 	listen := new(net.ListenConfig).Listen
 	if attached {
 		s, err := New(Config{})
@@ -94,16 +97,24 @@ func (p *specimen) get() string {
 // counted compares the sum of all routes in the next Sample of an attached server.
 func (p *specimen) counted(t *testing.T, want traffic.Counts) {
 	t.Helper()
-	var got traffic.Counts
-	for _, c := range p.meter.Take().Routes {
-		got.Add(c)
-	}
-	if got.LogLatency, got.Slowest = 0, 0; p.meter != nil && got != want {
+	got := p.take()
+	if got.Content, got.Empty = false, false; p.meter != nil && got != want {
 		t.Errorf("counted %+v, want %+v", got, want)
 	}
 }
 
+// take returns the sum of all routes in the next Sample, without latencies.
+func (p *specimen) take() (sum traffic.Counts) {
+	for _, c := range p.meter.Take().Routes {
+		sum.Add(c)
+	}
+	sum.LogLatency, sum.Slowest = 0, 0
+	return sum
+}
+
 var oneGood, oneFailed = traffic.Counts{Begun: 1, Good: 1}, traffic.Counts{Begun: 1, Failed: 1}
+
+var oneStream = traffic.Counts{Begun: 1, Good: 1, Open: 1}
 
 // sameAsPlain runs observe with a plain and an attached server. Both results must be equal, and contain want.
 func sameAsPlain(t *testing.T, major int, h http.HandlerFunc, want string, observe func(*specimen) string) {
@@ -159,7 +170,7 @@ func TestResponsesAreUnchanged(t *testing.T) {
 		"an expired write deadline": {func(w http.ResponseWriter, r *http.Request) {
 			io.WriteString(w, "text")
 			http.NewResponseController(w).SetWriteDeadline(time.Unix(1, 0))
-		}, "aborted", oneGood},
+		}, "aborted", oneFailed},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for major := 1; major <= 2; major++ {
@@ -207,7 +218,7 @@ func TestSendfileIsUsed(t *testing.T) {
 	})
 }
 
-func TestHijackedRequestIsCountedOnce(t *testing.T) {
+func TestHijackedRequestIsAStream(t *testing.T) {
 	sameAsPlain(t, 1, func(w http.ResponseWriter, r *http.Request) {
 		c, buffered, _ := w.(http.Hijacker).Hijack()
 		defer c.Close()
@@ -220,11 +231,11 @@ func TestHijackedRequestIsCountedOnce(t *testing.T) {
 		io.WriteString(c, "GET / HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n")
 		in := bufio.NewReader(c)
 		status, _ := in.ReadString('\n')
-		p.counted(t, oneGood)
+		p.counted(t, oneStream)
 		io.WriteString(c, "echo\n")
 		rest, _ := io.ReadAll(in)
 		<-p.ended
-		p.counted(t, traffic.Counts{})
+		p.counted(t, traffic.Counts{Failed: 1})
 		return status + string(rest)
 	})
 }
@@ -247,7 +258,7 @@ func TestStreamIsCountedWhenItBegins(t *testing.T) {
 					t.Fatal(err)
 				}
 				line, _ := bufio.NewReader(resp.Body).ReadString('\n')
-				p.counted(t, oneGood)
+				p.counted(t, oneStream)
 				resp.Body.Close()
 				<-p.ended
 				p.counted(t, traffic.Counts{})

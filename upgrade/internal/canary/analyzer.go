@@ -3,8 +3,6 @@ package canary
 import (
 	"context"
 	"encoding/json"
-	"maps"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -60,19 +58,13 @@ type Analyzer struct {
 // New returns an Analyzer that has measured nothing yet.
 func New(c Config) *Analyzer {
 	a := &Analyzer{c: c}
-	base, found := baselineIn(c.Started.Ledger.Now().Analysis)
-	if found && c.Meter != nil {
-		c.Meter.Track(slices.Sorted(maps.Keys(base.Routes))) // a route that only fails would never be created
-	}
+	base, found := rule.Decode(c.Started.Ledger.Now().Analysis.Baseline)
+	c.Meter.Watch(traffic.PreviousBinary, base.Watched()) // from the first request on, which may be a stream
 	if found && c.Started.PutBackFrom != "" {
 		a.history = rule.Resume(base)
+		c.Meter.Track(base.Watched().Names)
 	}
 	return a
-}
-
-func baselineIn(j journal.Analysis) (base rule.Baseline, found bool) {
-	found = json.Unmarshal(j.Baseline, &base) == nil
-	return base, found
 }
 
 func (a *Analyzer) off() bool { return a.c.Meter == nil && a.c.Usage == nil }
@@ -97,16 +89,14 @@ func (a *Analyzer) Run(ctx context.Context) {
 			act()
 			a.c.Wake()
 		}
+		a.logRoute()
 	}
 }
 
 // tick takes the next second. If the result has changed, it returns what remains to be done without the lock, which
 // may wait for the disk or the logger.
 func (a *Analyzer) tick() (act func()) {
-	var s traffic.Sample
-	if a.c.Meter != nil {
-		s = a.c.Meter.Take()
-	}
+	s := a.c.Meter.Take()
 	if len(s.Routes) > 0 {
 		a.hadRequests.Store(true)
 	}
@@ -116,24 +106,15 @@ func (a *Analyzer) tick() (act func()) {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.c.Ready() {
-		total, dropped := a.history.Add(s)
+	ready := a.c.Ready()
+	total, merged := a.history.Add(s, ready)
+	if a.c.Meter.Merge(merged); ready {
 		a.recent.Add(total)
-		a.forget(dropped)
-		if resources != nil {
-			a.history.AddResources(*resources)
-		}
 	}
-	return a.compare(s, resources)
-}
-
-// forget frees the places of routes in the meter, unless they are being judged.
-func (a *Analyzer) forget(routes []string) {
-	for _, name := range routes {
-		if c := a.current; a.c.Meter != nil && (c == nil || c.judge == nil || !slices.Contains(c.routes, name)) {
-			a.c.Meter.Forget(name)
-		}
+	if ready && resources != nil {
+		a.history.AddResources(*resources)
 	}
+	return a.compare(s.In(traffic.PreviousBinary), resources)
 }
 
 // Observe takes the facts of the loop.
@@ -154,6 +135,17 @@ func (a *Analyzer) Result() *tracking.Analysis {
 		return nil
 	}
 	return a.current.result
+}
+
+// Route returns the worst route of a result that is degraded or failed, unless its text has that. The name may contain
+// secrets.
+func (a *Analyzer) Route() string {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if c := a.current; c != nil && c.isBad() {
+		return c.Route
+	}
+	return ""
 }
 
 // Baseline adds what this binary has measured to next, the analysis of its successor. It returns the zero value if the

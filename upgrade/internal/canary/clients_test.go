@@ -97,11 +97,13 @@ func (c *clients) attach(member string, config *upgrade.Config) {
 	}
 }
 
-func (c *clients) alarms() (found []upgrade.Notice) {
+func (c *clients) alarms() []upgrade.Notice { return c.noticesOf("canary.alarm") }
+
+func (c *clients) noticesOf(kind string) (found []upgrade.Notice) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, n := range c.notices {
-		if n.Type == "canary.alarm" {
+		if n.Type == kind {
 			found = append(found, n)
 		}
 	}

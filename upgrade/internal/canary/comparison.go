@@ -1,8 +1,7 @@
 package canary
 
 import (
-	"maps"
-	"slices"
+	"runtime"
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
@@ -30,7 +29,6 @@ type comparison struct {
 	restored bool // this is the previous binary
 
 	judge      *rule.Judge // nil once the analysis has ended
-	routes     []string    // of the baseline
 	hasTraffic bool        // in the baseline
 	unjudged   string      // why the verdict may be not-judged
 	began      time.Time   // when the binary was first healthy; zero before
@@ -40,7 +38,8 @@ type comparison struct {
 	clients, replica rule.Finding
 	finding          rule.Finding // the worse of them
 	after            Timeline
-	holding          bool // the trial is prolonged
+	holding          bool   // the trial is prolonged
+	logged           string // the last Route that the log has got
 	result           *tracking.Analysis
 }
 
@@ -50,7 +49,9 @@ func (a *Analyzer) assumeRole(j journal.Journal) {
 	restored := running == j.Analysis.Old && j.PutBack != ""
 	switch c := a.current; {
 	case a.off() || j.Analysis.ID == "" || running != j.Analysis.New && !restored || !a.c.Started.IsServer():
-		a.current = nil
+		if a.current = nil; c != nil {
+			a.c.Meter.Watch(traffic.PreviousBinary, traffic.Routes{})
+		}
 		return
 	case c != nil && c.ID == j.Analysis.ID && c.restored == restored:
 		return
@@ -60,12 +61,12 @@ func (a *Analyzer) assumeRole(j journal.Journal) {
 	if restored && c.verdict() != tracking.VerdictFailed {
 		c.result = nil // it was rolled back for another reason
 	}
-	base, found := baselineIn(j.Analysis)
+	base, found := rule.Decode(j.Analysis.Baseline)
 	if !found {
 		return
 	}
-	c.judge, c.routes, c.hasTraffic = rule.New(base), slices.Collect(maps.Keys(base.Routes)), base.HasTraffic()
-	c.unjudged = whyNotJudged(base)
+	a.c.Meter.Watch(traffic.PreviousBinary, base.Watched())
+	c.judge, c.hasTraffic, c.unjudged = rule.New(base), base.HasTraffic(), whyNotJudged(base)
 	switch {
 	case restored:
 	case c.verdict() == tracking.VerdictDegraded:
@@ -78,6 +79,7 @@ func (a *Analyzer) assumeRole(j journal.Journal) {
 func whyNotJudged(base rule.Baseline) string {
 	switch {
 	case base.HasTraffic():
+		return "it has served none of the requests that the previous binary had"
 	case base.Led:
 		return "the previous binary led the cluster"
 	case base.Fails():
@@ -91,6 +93,10 @@ func (c *comparison) verdict() string {
 		return ""
 	}
 	return c.result.Verdict
+}
+
+func (c *comparison) isBad() bool {
+	return c.verdict() == tracking.VerdictDegraded || c.verdict() == tracking.VerdictFailed
 }
 
 // compare judges the next second, and returns what tick does. resources may be nil.
@@ -120,8 +126,8 @@ func (a *Analyzer) compare(s traffic.Sample, resources *rule.Resources) (act fun
 	}
 	starting := started.Trial.Starting()
 	c.judge.Leads = a.facts.Leads
-	if resources != nil && !starting {
-		c.judge.AddResources(*resources)
+	if resources != nil && !starting && c.judge.AddResources(*resources) {
+		go runtime.GC()
 	}
 	var total traffic.Counts
 	c.clients, total = c.judge.Add(s, starting)
@@ -147,22 +153,39 @@ func (a *Analyzer) conclude() (act func()) {
 	if !a.publish() {
 		return nil
 	}
-	result := c.result
+	result, route := c.result, c.Route
 	if finding.Verdict < rule.Degraded && was != tracking.VerdictDegraded || result.Verdict == was {
 		return func() {}
 	}
 	return func() {
 		if finding.Verdict >= rule.Degraded {
-			facts := []any{"version", c.Version, "verdict", result.Verdict, "text", finding.Text}
-			if finding.Route != "" {
-				facts = append(facts, "route", finding.Route)
-			}
-			a.c.Log.Warn("canary analysis found a regression", facts...)
+			a.c.Log.Warn("canary analysis found a regression",
+				"version", c.Version, "verdict", result.Verdict, "text", finding.Text)
+			a.logRoute()
 		}
-		a.store(c, func(j *journal.Journal) { j.Analysis.Result = result })
+		a.store(c, func(j *journal.Journal) { j.Analysis.Result, j.Analysis.Route = result, route })
 		if finding.Verdict == rule.Failed {
 			started.Reject(finding.Text)
 		}
+	}
+}
+
+// logRoute logs a new Route. In a fleet it waits for the end of the trial, because the record gets the log of a trial
+// that fails. After a rollback, the restored binary logs it.
+func (a *Analyzer) logRoute() {
+	if a.c.Cluster == nil && a.c.Started.OnTrial() {
+		return
+	}
+	a.mu.Lock()
+	c := a.current
+	if c == nil || !c.isBad() || c.Route == c.logged {
+		a.mu.Unlock()
+		return
+	}
+	route := c.Route
+	c.logged = route
+	if a.mu.Unlock(); route != "" {
+		a.c.Log.Warn("worst route in canary analysis", "version", c.Version, "route", route)
 	}
 }
 
@@ -187,7 +210,7 @@ func (a *Analyzer) isOver() bool {
 	if ours && r.Status == tracking.Working && !c.restored || started.OnTrial() {
 		c.lastBusy = time.Now()
 	}
-	overruled := ours && r.Analyzed().Held && r.Wish == tracking.Go
+	overruled := ours && r.Analyzed().Held && r.PausedBy == ""
 	switch {
 	case !r.Committed.IsZero() && ours:
 		return true
@@ -204,8 +227,8 @@ func (a *Analyzer) end() (act func()) {
 	if c.judge = nil; c.verdict() == tracking.VerdictDegraded {
 		c.result = nil
 	}
-	inUse, result := a.history.Baseline().Routes, c.result
-	a.forget(slices.DeleteFunc(c.routes, func(name string) bool { _, used := inUse[name]; return used }))
+	a.c.Meter.Watch(traffic.PreviousBinary, traffic.Routes{})
+	result := c.result
 	return func() {
 		a.store(c, func(j *journal.Journal) {
 			j.Analysis.Baseline, j.Analysis.Before, j.Analysis.Result = nil, tracking.Traffic{}, result
@@ -237,10 +260,14 @@ func (a *Analyzer) publish() bool {
 		verdict, text, c.relapse = tracking.VerdictDegraded, c.finding.Text, time.Time{}
 	case time.Now().Before(c.relapse), c.verdict() == tracking.VerdictDegraded && c.finding.Verdict == rule.Doubt:
 		return false // an alarm clears only when no doubt is left, so that it does not flap
+	case !c.relapse.IsZero() && c.hasTraffic && !c.judge.Served():
+		return false // nothing has shown that the restart has helped
+	case onTrial && c.holding && c.judge.Silent() && after.Requests == 0:
+		verdict, text = tracking.VerdictPending, "is waiting for the requests that the previous binary had"
 	case onTrial && (c.holding || c.finding.Verdict == rule.Doubt),
 		onTrial && c.hasTraffic && after.Failed > 0 && !c.judge.Scored():
 		verdict, text = tracking.VerdictPending, "is being compared with the previous binary"
-	case after.Requests > 0 && c.hasTraffic:
+	case after.Requests > 0 && c.hasTraffic && c.judge.Served():
 	case c.verdict() == tracking.VerdictPassed: // the traffic has ended since
 		return false
 	default:
@@ -252,6 +279,7 @@ func (a *Analyzer) publish() bool {
 			return false
 		}
 	}
+	c.Route = c.finding.Route
 	c.result = &tracking.Analysis{
 		Run: c.Run, Member: a.c.Self, Version: c.Version, Verdict: verdict, Text: text, At: time.Now().UTC(),
 		Before: c.Before, After: after,

@@ -20,7 +20,7 @@ func (a *Analyzer) Hold(canary bool, limit time.Time) time.Time {
 		return time.Time{}
 	}
 	until := cmp.Or(c.began, now).Add(rule.MaxTrial)
-	for _, bound := range []time.Time{a.c.Started.At.Add(c.Limit), limit} {
+	for _, bound := range []time.Time{a.c.Started.At.Add(max(c.Limit, c.Wait)), limit} {
 		if !bound.IsZero() && bound.Before(until) {
 			until = bound
 		}
@@ -28,7 +28,7 @@ func (a *Analyzer) Hold(canary bool, limit time.Time) time.Time {
 	if c.verdict() == tracking.VerdictFailed { // the rollback has begun
 		return until
 	}
-	lacksEvidence := canary && c.hasTraffic && (c.Automatic || !c.judge.Enough())
+	lacksEvidence := c.judge.Silent() || canary && c.Limit > 0 && c.hasTraffic && (c.Automatic || !c.judge.Enough())
 	undecided := c.verdict() != tracking.VerdictDegraded && (c.finding.Verdict == rule.Doubt || lacksEvidence)
 	c.holding = undecided && now.Before(until)
 	if a.publish(); !c.holding {

@@ -3,11 +3,11 @@ package canary
 import (
 	"context"
 	"encoding/json"
-	"maps"
 	"slices"
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/traffic"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/canary/rule"
@@ -28,7 +28,11 @@ func (a *Analyzer) primary() bool { return a.facts.Leads && a.c.Cluster != nil }
 // setLeads discards the history of a primary that becomes a follower.
 func (a *Analyzer) setLeads(leads bool) {
 	if a.primary() && !leads {
-		a.forget(slices.Collect(maps.Keys(a.history.Baseline().Routes)))
+		gone := map[string]string{}
+		for name := range a.history.Baseline().Routes {
+			gone[name] = traffic.Other
+		}
+		a.c.Meter.Merge(gone)
 		a.history.ForgetClients()
 		a.led = time.Now()
 	}

@@ -2,7 +2,6 @@ package canary_test
 
 import (
 	"context"
-	"encoding/json"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -33,9 +32,6 @@ func TestTotalFailureStopsAtTheCanary(t *testing.T) {
 		}
 		if end, _ := r.Ending(); end.Analysis == nil || end.Analysis.After.Failed != e.After.Failed {
 			t.Errorf("evidence at the end of the run: %+v", end.Analysis)
-		}
-		if text, _ := json.Marshal([]any{s, f.BackUp()["run"], f.At("m2").Snapshot()}); strings.Contains(string(text), "secret") {
-			t.Errorf("a route is in the status: %s", text)
 		}
 	})
 }
@@ -92,7 +88,10 @@ func TestFailuresThatCauseNoRollback(t *testing.T) {
 			fails: func(p *process) bool { return p.isNew() && p.age() > 15*time.Second },
 			edit:  func(c *upgrade.Config) { c.MinHealthy = time.Minute },
 		},
-		"the trial has ended":       {fails: (*process).isNew, edit: func(c *upgrade.Config) { c.MinHealthy = time.Second }},
+		"the trial has ended": {
+			fails: func(p *process) bool { return p.isNew() && p.age() > 5*time.Second },
+			edit:  func(c *upgrade.Config) { c.MinHealthy = time.Second },
+		},
 		"automatic rollback is off": {fails: (*process).isNew, edit: func(c *upgrade.Config) { c.StartLimit = -1 }},
 		"the operator skips it":     {fails: (*process).isNew, skip: []string{"canary-analysis"}},
 		"the application turns it off": {

@@ -17,8 +17,10 @@ type Analysis struct {
 	New     archive.Digest `json:"new"`
 	Version string         `json:"version"` // of New
 
-	// Limit is for how long after its start the trial of New may be prolonged; 0 for not at all.
+	// Limit is for how long after its start the trial of New may be prolonged; 0 for not at all. Wait is the same for
+	// silence and doubt alone, which prolong a trial even if the application has set MinHealthy.
 	Limit     time.Duration `json:"limit,omitempty"`
+	Wait      time.Duration `json:"wait,omitempty"`
 	Automatic bool          `json:"automatic,omitempty"` // nobody waits for the run
 	Prolonged bool          `json:"prolonged,omitempty"` // Starts includes one that has lasted for StartTime
 
@@ -27,4 +29,5 @@ type Analysis struct {
 	Before   tracking.Traffic `json:"before,omitzero"`
 
 	Result *tracking.Analysis `json:"result,omitempty"` // the last one that has to survive a restart
+	Route  string             `json:"route,omitempty"`  // the worst one in Result, if it was learned from request paths
 }

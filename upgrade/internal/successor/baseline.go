@@ -40,7 +40,7 @@ func (m *Monitor) fetchBaseline(ctx context.Context, t *trial, members []cluster
 	for _, r := range replies {
 		t.fetched = t.fetched && r.Err == nil
 		if b := r.Traffic; b != nil && t.judge == nil && m.trial == t && t.ended.IsZero() {
-			t.setBaseline(*b)
+			t.setBaseline(*b, m.c.Meter)
 			m.note(func(j *journal.Journal) { j.OldLeader = *b })
 		}
 	}

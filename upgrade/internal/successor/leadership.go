@@ -77,9 +77,6 @@ func (m *Monitor) poll(ctx context.Context, t *trial, p *poller) (next time.Dura
 		m.mu.Unlock()
 		return 0
 	}
-	if leads { // a route that only fails would never be created, and canary analysis may remove one at any time
-		m.c.Meter.Track(t.routes)
-	}
 	t.setLeads(leads, passed)
 	t.applies = applies
 	running := t.ended.IsZero()
@@ -98,7 +95,8 @@ func (m *Monitor) poll(ctx context.Context, t *trial, p *poller) (next time.Dura
 	changed := m.publish()
 	alarmed := leads && t.result.Verdict == tracking.VerdictDegraded && !t.overruled
 	if !running && time.Since(t.ended) >= afterRun && !alarmed {
-		m.trial, changed = nil, true
+		m.end()
+		changed = true
 	}
 	m.mu.Unlock()
 

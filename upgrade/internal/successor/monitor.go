@@ -81,7 +81,7 @@ func (m *Monitor) begin(run, chain string) {
 	j := m.c.Started.Ledger.Now()
 	m.trial = &trial{run: run, chain: chain, limit: rule.MaxTrial}
 	if j.OldLeader.Run == run {
-		m.trial.setBaseline(j.OldLeader)
+		m.trial.setBaseline(j.OldLeader, m.c.Meter)
 	}
 	if j.Bake.Leader.Run == run {
 		m.trial.failure = j.Bake.Leader.Failure
@@ -93,6 +93,12 @@ func (m *Monitor) begin(run, chain string) {
 	case m.wakeup <- struct{}{}:
 	default:
 	}
+}
+
+// end forgets the trial. m.mu is held.
+func (m *Monitor) end() {
+	m.trial = nil
+	m.c.Meter.Watch(traffic.PreviousLeader, traffic.Routes{})
 }
 
 // note changes the journal, unless the next turn has begun here.
@@ -158,7 +164,7 @@ func (m *Monitor) Observe(v *decide.View) {
 	}
 	idle := t.judge == nil && t.finding.Verdict != rule.Failed // it has nothing to compare or to report
 	if !t.ended.IsZero() && (idle || r.Chain() != t.chain || !r.Committed.IsZero()) {
-		m.trial = nil
+		m.end()
 		return
 	}
 	t.overruled = r.Analyzed().Held && r.Wish == tracking.Go
@@ -201,6 +207,17 @@ func (m *Monitor) Sample(s traffic.Sample, resources *rule.Resources) {
 	if m.trial != nil {
 		m.trial.add(s, resources)
 	}
+}
+
+// Route is canary.Analyzer.Route for the result that Observe prefers.
+func (m *Monitor) Route() string {
+	route, result := m.c.Canary.Route(), m.c.Canary.Result()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if t := m.trial; t != nil && weight(t.result) > weight(result) {
+		return t.finding.Route
+	}
+	return route
 }
 
 // Report sets the fields of s that concern leadership and rollback.
@@ -268,7 +285,7 @@ func (m *Monitor) adopt() {
 	t, b, stored := m.trial, m.received, m.c.Started.Ledger.Now().OldLeader
 	news := stored.Run != b.Run || b.Baseline != nil && !bytes.Equal(b.Baseline, stored.Baseline)
 	if b.Run == t.run && news && t.led == 0 {
-		t.setBaseline(b)
+		t.setBaseline(b, m.c.Meter)
 		m.note(func(j *journal.Journal) { j.OldLeader = b })
 	}
 	if time.Since(m.transferAt) < askTimeout { // the poll decides from then on

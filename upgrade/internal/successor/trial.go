@@ -1,9 +1,7 @@
 package successor
 
 import (
-	"encoding/json"
-	"maps"
-	"slices"
+	"runtime"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/humanize"
@@ -27,7 +25,6 @@ type trial struct {
 	overruled     bool      // an operator has resumed the run in spite of the alarm
 
 	judge  *rule.Judge // nil if the old leader had no traffic, or has sent none
-	routes []string
 	before tracking.Traffic
 	after  canary.Timeline
 
@@ -46,14 +43,13 @@ type trial struct {
 	result  *tracking.Analysis
 }
 
-// setBaseline takes what the old leader has sent.
-func (t *trial) setBaseline(b journal.LeaderBaseline) {
-	var base rule.Baseline
-	if t.length, t.before = b.Length, b.Before; json.Unmarshal(b.Baseline, &base) != nil || !base.HasTraffic() {
-		return
+// setBaseline takes what the old leader has sent, and has the meter count by its routes.
+func (t *trial) setBaseline(b journal.LeaderBaseline, meter *traffic.Meter) {
+	t.length, t.before = b.Length, b.Before
+	if base, _ := rule.Decode(b.Baseline); base.HasTraffic() {
+		t.judge = rule.New(base.WithoutStart())
+		meter.Watch(traffic.PreviousLeader, base.Watched())
 	}
-	base.TLS, base.Port, base.WarmUp = rule.Profile{}, rule.Profile{}, 0 // they concern the start of a process
-	t.judge, t.routes = rule.New(base), slices.Sorted(maps.Keys(base.Routes))
 }
 
 // setLeads notes whether the member leads a quorum now, and has done so for the time passed.
@@ -83,11 +79,11 @@ func (t *trial) add(s traffic.Sample, resources *rule.Resources) {
 		t.mixed = false
 		return
 	}
-	if resources != nil {
-		t.judge.AddResources(*resources)
+	if resources != nil && t.judge.AddResources(*resources) {
+		go runtime.GC()
 	}
 	var total traffic.Counts
-	t.finding, total = t.judge.Add(s, false)
+	t.finding, total = t.judge.Add(s.In(traffic.PreviousLeader), false)
 	t.after.Add(total)
 	t.seconds++
 }
@@ -99,7 +95,8 @@ func (t *trial) verdict(after tracking.Traffic) (verdict, text string) {
 		was = t.result.Verdict
 	}
 	doubt := t.finding.Verdict == rule.Doubt && t.led < t.limit || t.finding.Verdict == rule.Failed
-	short := t.led < t.length || !t.applies || t.judge != nil && t.seconds < minSeconds && t.led < t.limit
+	waits := t.judge != nil && (t.seconds < minSeconds || t.judge.Silent())
+	short := t.led < t.length || !t.applies || waits && t.led < t.limit
 	switch {
 	case t.failure != "":
 		return tracking.VerdictFailed, t.failure
@@ -111,7 +108,7 @@ func (t *trial) verdict(after tracking.Traffic) (verdict, text string) {
 		return tracking.VerdictPending, "is on trial as the leader"
 	case (doubt || short) && was != tracking.VerdictPassed:
 		return tracking.VerdictNotJudged, "had not finished its trial as the leader when the run ended"
-	case after.Requests > 0:
+	case after.Requests > 0 && t.judge.Served():
 		requests := humanize.Count(int(after.Requests), "request", "requests")
 		return tracking.VerdictPassed, "was judged as the leader by " + requests
 	}

@@ -63,6 +63,9 @@ func TestGoodRelease(t *testing.T) {
 		"without traffic": {App{}, 10 * time.Second, tracking.VerdictNotJudged},
 		"with MinHealthy": {App{Request: succeeds, Edit: minHealthy(5 * time.Second)}, 5 * time.Second,
 			tracking.VerdictPassed},
+		"with that, if no client finds the new leader": {App{
+			Request: func(r *Replica) (bool, error) { return r.Leads && !r.New, nil }, Edit: minHealthy(5 * time.Second),
+		}, time.Minute, tracking.VerdictNotJudged},
 	} {
 		play(t, name, tc.app, func(t *testing.T, c *Replicated) {
 			began := transferred(c)

@@ -27,11 +27,12 @@ func (t *Turn) nextAnalysis(v decide.View) journal.Analysis {
 		ID: guard.NewID(4), Run: r.Chain(), Version: v.TargetVersion(t.Self), Automatic: r.By == decide.ByPolicy,
 		Old: archive.Digest(v.Local.Program), New: archive.Digest(r.Turn(t.Self).Digest),
 	}
+	next.Wait = beforeTimeout(min(limits.ConfirmTimeout, r.Rules.MemberTimeout))
+	if handOver := t.c.App.Restart.ConfirmTimeout; handOver > 0 {
+		next.Wait = min(next.Wait, beforeTimeout(handOver))
+	}
 	if next.Automatic || !limits.KeepsTiming {
-		next.Limit = beforeTimeout(min(limits.ConfirmTimeout, r.Rules.MemberTimeout))
-		if handOver := t.c.App.Restart.ConfirmTimeout; handOver > 0 {
-			next.Limit = min(next.Limit, beforeTimeout(handOver))
-		}
+		next.Limit = next.Wait
 	}
 	return t.Canary.Baseline(next)
 }

@@ -14,7 +14,7 @@ type Limits struct {
 	MinHealthy     time.Duration
 	ConfirmTimeout time.Duration
 	Adaptive       bool // ConfirmTimeout is only the upper limit
-	KeepsTiming    bool // the application has set MinHealthy, so only automatic runs prolong a trial
+	KeepsTiming    bool // the application has set MinHealthy, so only silence, doubt or an automatic run prolongs a trial
 }
 
 // confirmTimeout is the ConfirmTimeout of the next binary. took is how long the running one took

@@ -28,17 +28,17 @@ func (j *Judge) AddEntries(c traffic.Counts) Finding {
 		return Finding{}
 	}
 	e.now++
-	e.drought.add(e.now, c)
+	e.drought.add(e.now, c, droughtExpiry)
 	if e.errors.points == 0 {
 		e.suspect = traffic.Counts{}
 	}
 	e.suspect.Add(c)
 	oldRate := float64(old.Failed / old.Ended)
 	if c.Ended() > 0 && e.errors.add(float64(c.Failed) > (2*oldRate+0.01)*float64(c.Ended())) {
-		e.errors.text = fmt.Sprintf("rejects %.1f%% of the log entries, up from %.1f%%",
+		e.errors.cause.Text = fmt.Sprintf("rejects %.1f%% of the log entries, up from %.1f%%",
 			100*float64(e.suspect.Failed)/float64(e.suspect.Ended()), 100*oldRate)
 	}
-	total, partial := e.drought.judge(e.now, old, "has rejected every log entry"), e.errors.finding()
+	total, partial := e.drought.judge(e.now, onset, old, "has rejected every log entry"), e.errors.finding()
 	if total.Verdict == Doubt { // the score is quicker, and would end the trial before a rollback is due
 		return total
 	}

@@ -30,10 +30,14 @@ func (r Resources) peak(next Resources) Resources {
 }
 
 // AddResources takes the next sample of the new binary. The next call of Add includes the result.
-func (j *Judge) AddResources(r Resources) {
+//
+// The heap is what the last garbage collection has found, and a quiet process seldom collects. So collect asks for a
+// collection before the next sample: when the heap first looks too large, and again before that raises the alarm.
+func (j *Judge) AddResources(r Resources) (collect bool) {
 	if j.Leads || j.base.Samples < minSamples {
-		return
+		return false
 	}
+	heapBefore := j.resources[0].points
 	old := j.base.Peak
 	j.peakRate = max(j.peakRate, r.Rate)
 	factor := resourceFactor * max(1, j.peakRate/max(old.Rate, 1))
@@ -47,7 +51,9 @@ func (j *Judge) AddResources(r Resources) {
 		{r.CPU, old.CPU, 0.1, "uses %.2f CPU cores, up from at most %.2f"},
 	} {
 		if j.resources[i].add(g.now > factor*g.old+g.floor) {
-			j.resources[i].text = fmt.Sprintf(g.format, g.now, g.old)
+			j.resources[i].cause = Finding{Text: fmt.Sprintf(g.format, g.now, g.old)}
 		}
 	}
+	heap := j.resources[0].points
+	return heap > heapBefore && (heap == 1 || heap == alarmScore-1)
 }

@@ -14,7 +14,13 @@ import (
 var routeShares = [...]struct {
 	name  string
 	share float64
-}{{"a", 0.4}, {"b", 0.3}, {"c", 0.19}, {"d", 0.1}, {"e", 0.01}}
+}{{"a", 0.4}, {"b", 0.3}, {"GET /c/*", 0.19}, {"d", 0.1}, {"e", 0.01}}
+
+// Two more routes get requests only after a start: subscribers return, and an agent registers.
+const (
+	streamRoute = len(routeShares) + iota
+	registerRoute
+)
 
 const (
 	everyRoute = -1
@@ -27,7 +33,18 @@ type incident struct {
 	failures  float64
 	slowdown  float64
 	routeOnly int
+	kind      harm
 }
+
+// A harm is what an incident does to a request.
+type harm int
+
+const (
+	fails harm = iota
+	rejects
+	logsOut
+	empties
+)
 
 // A world is one application in the usual climate.
 type world struct {
@@ -35,6 +52,13 @@ type world struct {
 	rate, errorRate  float64
 	coldFor, failFor float64 // seconds after a start
 	outages          []incident
+
+	afterStart  []incident // of both binaries, counted from the start
+	rejectRate  float64
+	emptyRate   float64
+	subscribers int64
+	scanned     bool
+	returnAfter float64 // seconds until the load balancer sends requests again
 }
 
 func newWorld(r *rand.Rand, rate float64) *world {
@@ -43,6 +67,19 @@ func newWorld(r *rand.Rand, rate float64) *world {
 		w.failFor = 10 * r.Float64()
 	}
 	w.outages = w.incidents(-3000, 1, w.outageLength)
+	w.rejectRate, w.emptyRate, w.scanned = 0.2*math.Pow(r.Float64(), 3), 0.3*math.Pow(r.Float64(), 3), r.Float64() < 0.3
+	if r.Float64() < 0.3 {
+		w.subscribers = 1 + r.Int64N(20)
+	}
+	if r.Float64() < 0.1 { // the warm-up of one route
+		w.afterStart = append(w.afterStart, incident{to: 40 * r.Float64(), failures: 1, routeOnly: r.IntN(len(routeShares))})
+	}
+	if r.Float64() < 0.1 {
+		w.afterStart = append(w.afterStart, incident{to: 30 * r.Float64(), failures: 1, routeOnly: everyRoute, kind: logsOut})
+	}
+	if r.Float64() < 0.3 {
+		w.returnAfter = 30 * r.Float64()
+	}
 	return w
 }
 
@@ -54,7 +91,7 @@ func (w *world) incidents(from, perDay float64, length func() float64) (all []in
 	for at := from + w.ExpFloat64()*day/perDay; at < from+7500; at += w.ExpFloat64() * day / perDay {
 		all = append(all, incident{
 			from: at, to: at + length(), failures: min(1, 0.05+1.9*w.Float64()), slowdown: 1 + 4*w.Float64(),
-			routeOnly: max(everyRoute, w.IntN(10)-5),
+			routeOnly: max(everyRoute, w.IntN(14)-7),
 		})
 	}
 	return all
@@ -90,11 +127,15 @@ func (w *world) hits(n int64, p float64) (k int64) {
 // A server is one member of a world.
 type server struct {
 	*world
-	now              float64
+	now, trafficFrom float64
 	incidents        []incident
 	load, errorDrift float64 // logarithms of factors that wander
 	sample           traffic.Sample
 	judge            *Judge
+
+	// Of the running process.
+	subscribed, registered int64
+	missed, learned        [registerRoute + 1]bool
 }
 
 // restartAt returns a server that has run the previous binary for that many seconds until at, and then the new one.
@@ -103,36 +144,92 @@ func (w *world) restartAt(at float64, served int, faults ...incident) *server {
 	s.incidents = slices.Concat(w.outages, w.incidents(at-3000, 48, w.burstLength), w.incidents(at-3000, 1.0/7, w.outageLength))
 	s.incidents = slices.DeleteFunc(s.incidents, func(i incident) bool { return i.to < s.now || i.from > at+700 })
 	var h History
+	s.start()
 	for range served {
-		h.Add(s.second())
+		h.Add(s.second(), true)
 	}
 	s.judge = New(h.Baseline())
+	s.start()
 	s.incidents = append(s.incidents, faults...)
-	s.incidents = append(s.incidents, incident{at, at + w.coldFor, 0, 6, everyRoute}, incident{at, at + w.failFor, 1, 1, everyRoute})
+	s.incidents = append(s.incidents, incident{from: at, to: at + w.coldFor, slowdown: 6, routeOnly: everyRoute},
+		incident{from: at, to: at + w.failFor, failures: 1, routeOnly: everyRoute})
 	return s
+}
+
+// start begins a process. What follows every start lasts up to a third longer or shorter each time.
+func (s *server) start() {
+	s.subscribed, s.registered, s.trafficFrom = 0, 0, s.now+s.returnAfter
+	for _, i := range s.afterStart {
+		i.from, i.to = s.now, s.now+i.to*(2+2*s.Float64())/3
+		s.incidents = append(s.incidents, i)
+	}
 }
 
 func (s *server) second() traffic.Sample {
 	s.now++
 	s.load, s.errorDrift = 0.97*s.load+0.1*s.NormFloat64(), 0.97*s.errorDrift+0.12*s.NormFloat64()
-	rate, errorRate := s.rate*math.Exp(s.load), s.errorRate*math.Exp(s.errorDrift)
-	s.sample.Reached = false
-	for n, route := range routeShares {
-		failures, slowdown := 0.0, 1.0
-		for _, i := range s.incidents {
-			if i.from < s.now && s.now <= i.to && (i.routeOnly == everyRoute || i.routeOnly == n) {
-				failures, slowdown = max(failures, i.failures), max(slowdown, i.slowdown)
-			}
-		}
-		c := traffic.Counts{Begun: s.arrivals(rate * route.share)}
-		c.Failed = s.hits(c.Begun, min(1, errorRate+failures))
-		if c.Good = c.Begun - c.Failed; c.Good > 0 {
-			typical, good := time.Duration(slowdown*float64(20*time.Millisecond)), float64(c.Good)
-			c.LogLatency, c.Slowest = good*(traffic.Log(typical)+s.load/2)+0.7*math.Sqrt(good)*s.NormFloat64(), 5*typical
-		}
-		s.sample.Routes[route.name], s.sample.Reached = c, s.sample.Reached || c.Begun > 0
+	clear(s.sample.Routes)
+	if s.sample.Reached, s.sample.Dropped = false, 0; s.scanned && s.Float64() < 0.1 {
+		s.sample.Dropped = traffic.TLS
 	}
+	if s.now <= s.trafficFrom {
+		return s.sample
+	}
+	s.sample.Served = traffic.Plain
+	for n, route := range routeShares {
+		c := s.serve(n, s.arrivals(s.rate*math.Exp(s.load)*route.share))
+		if s.scanned && traffic.HasVariable(route.name) {
+			guesses := s.arrivals(0.1)
+			c.Begun, c.Rejected = c.Begun+guesses, c.Rejected+guesses
+		}
+		s.report(n, route.name, c)
+	}
+	streams, registration := s.serve(streamRoute, s.subscribers-s.subscribed), s.serve(registerRoute, 1-s.registered)
+	s.subscribed, s.registered = s.subscribed+streams.Good, s.registered+registration.Good
+	streams.Open = s.subscribed
+	s.report(streamRoute, "stream", streams)
+	s.report(registerRoute, "register", registration)
 	return s.sample
+}
+
+// serve returns the results of that many requests on a route.
+func (s *server) serve(route int, requests int64) traffic.Counts {
+	if requests == 0 {
+		return traffic.Counts{}
+	}
+	chance := [...]float64{fails: s.errorRate * math.Exp(s.errorDrift), rejects: s.rejectRate, empties: s.emptyRate}
+	slowdown := 1.0
+	for _, i := range s.incidents {
+		if i.from < s.now && s.now <= i.to && (i.routeOnly == everyRoute || i.routeOnly == route) {
+			chance[i.kind], slowdown = min(1, chance[i.kind]+i.failures), max(slowdown, i.slowdown)
+		}
+	}
+	c := traffic.Counts{Begun: requests, Failed: s.hits(requests, min(1, chance[fails]))}
+	c.Unauthorized = s.hits(requests-c.Failed, chance[logsOut])
+	c.Rejected = c.Unauthorized + s.hits(requests-c.Ended()-c.Unauthorized, chance[rejects])
+	if c.Good = requests - c.Ended(); c.Good > 0 {
+		typical, good := time.Duration(slowdown*float64(20*time.Millisecond)), float64(c.Good)
+		c.LogLatency, c.Slowest = good*(traffic.Log(typical)+s.load/2)+0.7*math.Sqrt(good)*s.NormFloat64(), 5*typical
+		empty := s.hits(c.Good, chance[empties])
+		c.Content, c.Empty = empty < c.Good, empty > 0
+	}
+	return c
+}
+
+// report adds c to the sample. As in a Meter, the previous binary has a route only from its first success on.
+func (s *server) report(n int, name string, c traffic.Counts) {
+	if c == (traffic.Counts{}) {
+		return
+	}
+	switch s.sample.Reached = true; {
+	case s.judge != nil, s.learned[n]:
+	case c.Good == 0:
+		s.missed[n] = true
+		return
+	default:
+		s.learned[n], c.Missed = true, s.missed[n]
+	}
+	s.sample.Routes[name] = c
 }
 
 // A trialKind says how long a trial lasts at least.
@@ -149,7 +246,7 @@ func (s *server) trial(kind trialKind) (v Verdict, seconds int) {
 	for seconds < int(MaxTrial/time.Second) {
 		seconds++
 		f, _ := s.judge.Add(s.second(), false)
-		enough := seconds >= 10 && (kind == plainTrial || kind == manualCanary && s.judge.Enough())
+		enough := seconds >= 10 && !s.judge.Silent() && (kind == plainTrial || kind == manualCanary && s.judge.Enough())
 		if v = f.Verdict; v >= Degraded || v == Fine && enough {
 			break
 		}

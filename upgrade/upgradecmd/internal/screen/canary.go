@@ -34,6 +34,9 @@ func canaryLines(v term.View, s api.Status) []string {
 		head = ""
 	}
 	lines := term.Wrap("Canary   ", indent, head+term.Clean(a.Version+" "+a.Text), v.Width)
+	if s.Analysis.Route != "" {
+		lines = append(lines, indent+"worst route: "+term.Clean(s.Analysis.Route))
+	}
 	if !situation.HasTraffic(a) {
 		return lines
 	} else if v.Brief {
@@ -61,6 +64,9 @@ func canaryPlain(v term.View, s api.StatusAnalysis) string {
 	line += fmt.Sprintf("  degraded=%d  deferred=%d  held=%t", len(s.Degraded), len(s.Deferred), s.Held)
 	if s.Alarm != "" {
 		line += "  alarm=" + term.Quote(ServerText(v, s.Alarm))
+	}
+	if s.Route != "" {
+		line += "  route=" + term.Quote(s.Route)
 	}
 	return line + "  text=" + term.Quote(a.Text)
 }

@@ -1,0 +1,173 @@
+package traffic
+
+import (
+	"net/http"
+	"strings"
+)
+
+// The name of an HTTP route is a method, a space and a path. Besides the wildcards of http.ServeMux, that path may have
+// these segments. Baselines store the names, so their meaning must not change.
+const (
+	// Variable matches any one segment.
+	Variable = "*"
+
+	idSegment   = ":id" // matches a segment for which isID is true
+	restSegment = "..." // matches all further segments
+)
+
+// Limits of the name of a route.
+const (
+	maxName     = 140
+	maxSegments = 8
+	maxSegment  = 40
+	maxWord     = 20 // letters and digits in a row
+	maxDigits   = 2  // in a segment, as in v2beta1
+)
+
+// IsHTTP reports whether name has the form of an HTTP route. Other routes are named by the application.
+func IsHTTP(name string) bool {
+	method, path, _ := strings.Cut(name, " ")
+	return method == knownMethod(method) && strings.HasPrefix(path, "/")
+}
+
+// HasVariable reports whether a route matches more than one path.
+func HasVariable(name string) bool {
+	for segment := range strings.SplitSeq(name, "/") {
+		if segment == idSegment || matchesAny(segment) || matchesRest(segment) {
+			return true
+		}
+	}
+	return false
+}
+
+func matchesAny(segment string) bool { return segment == Variable || strings.HasPrefix(segment, "{") }
+
+func matchesRest(segment string) bool {
+	return segment == restSegment || strings.HasSuffix(segment, "...}")
+}
+
+// knownMethod returns "OTHER" for a method that is not standard, so that no client can put text into a stored name.
+func knownMethod(method string) string {
+	switch method {
+	case http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete,
+		http.MethodConnect, http.MethodOptions, http.MethodTrace:
+		return method
+	}
+	return "OTHER"
+}
+
+// cutSegment splits a path into its first segment and the rest. The rest is empty or begins with a slash. A final
+// slash is ignored.
+func cutSegment(path string) (segment, rest string) {
+	segment = strings.TrimPrefix(path, "/")
+	if i := strings.IndexByte(segment, '/'); i >= 0 {
+		segment, rest = segment[:i], segment[i:]
+	}
+	if rest == "/" {
+		rest = ""
+	}
+	return segment, rest
+}
+
+// endpointOf returns the path of a router's pattern if that is one endpoint and matches path; otherwise "". A pattern
+// that ends with a slash may hide another router, and one that matches every path says nothing.
+func endpointOf(pattern, path string) string {
+	start := strings.IndexByte(pattern, '/')
+	if start < 0 || strings.HasSuffix(pattern, "/") || len(pattern)-start > maxName-len("OPTIONS ") {
+		return ""
+	}
+	endpoint := strings.TrimSuffix(pattern[start:], "{$}")
+	for rest := endpoint; rest != "" || path != ""; {
+		var want, got string
+		first := rest == endpoint
+		want, rest = cutSegment(rest)
+		got, path = cutSegment(path)
+		switch {
+		case matchesRest(want) && !first:
+			return endpoint
+		case matchesRest(want), want != got && (got == "" || !matchesAny(want)):
+			return ""
+		}
+	}
+	return endpoint
+}
+
+// appendShape appends the learned form of a path, which is printable ASCII. known is the node of the method, and may
+// be nil: a segment is a variable where the routes below it have one.
+func appendShape(name []byte, known *node, path string) []byte {
+	if path == "" || path == "/" {
+		return append(name, '/')
+	}
+	for i := 0; path != ""; i++ {
+		var segment string
+		segment, path = cutSegment(path)
+		switch {
+		case i == maxSegments || len(name)+min(len(segment), maxSegment) > maxName-len("/:id/..."):
+			return append(name, "/"+restSegment...)
+		case known.child(segment) == nil && known.child(Variable) != nil:
+			segment = Variable
+		case isID(segment, path == ""):
+			segment = idSegment
+		}
+		name, known = append(append(name, '/'), segment...), known.child(segment)
+	}
+	return name
+}
+
+// isID reports whether a segment is a value, such as a number, a token or an email address. So is a last segment that
+// may be a file with a hash in its name, because every release renames those.
+func isID(segment string, last bool) bool {
+	if !isWord(segment) {
+		return true
+	}
+	dot := strings.LastIndexByte(segment, '.')
+	return last && dot > 0 && dot+1 < len(segment) && 'a' <= segment[dot+1] && segment[dot+1] <= 'z' &&
+		strings.ContainsAny(segment[:dot], "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ")
+}
+
+// isWord reports whether a segment could have been chosen by a programmer.
+func isWord(segment string) bool {
+	var letters, digits, word int
+	for i := range len(segment) {
+		switch c := segment[i]; {
+		case 'a' <= c && c <= 'z', 'A' <= c && c <= 'Z':
+			letters, word = letters+1, word+1
+		case '0' <= c && c <= '9':
+			digits, word = digits+1, word+1
+		case c == '-', c == '_', c == '.', c == ':':
+			word = 0
+		default:
+			return false
+		}
+		if i >= maxSegment || word > maxWord || digits > maxDigits {
+			return false
+		}
+	}
+	return letters > 0
+}
+
+// appendPrefix appends the name that 9f6fcb3c gives to a request: its method, and up to three segments before the first
+// ID. It appends nothing for a path that begins with an ID, because that is no request for "/".
+func appendPrefix(name []byte, method, path string) []byte {
+	if first, _ := cutSegment(path); first != "" && !isWord(first) {
+		return name
+	}
+	if len(method) > 16 || !isWord(method) {
+		method = "OTHER"
+	}
+	name = append(append(name, method...), " /"...)
+	for i := range 3 {
+		var segment string
+		if segment, path = cutSegment(path); !isWord(segment) {
+			break
+		}
+		if i > 0 {
+			name = append(name, '/')
+		}
+		name = append(name, segment...)
+	}
+	return name
+}
+
+// cleanName makes a name short and valid UTF-8, so that it still matches after it was stored as JSON.
+func cleanName(name string) string { return strings.ToValidUTF8(name[:min(len(name), maxName)], "?") }

@@ -1,0 +1,155 @@
+package traffic
+
+import (
+	"errors"
+	"math"
+	"net"
+	"net/http"
+	"os"
+	"strconv"
+	"sync/atomic"
+	"time"
+)
+
+// sendTime is how long net/http may need to send a response after its handler has returned.
+const sendTime = time.Millisecond
+
+// A response is what is known about the response of a call.
+type response struct {
+	// header is nil until the handler asks for it. Asking earlier would make net/http copy it.
+	header http.Header
+
+	written  int64
+	declared int64        // by Content-Length, or -1
+	deadline atomic.Int64 // for writes, as an age of the call; 0 until it differs from the server's WriteTimeout
+	status   int16        // 0 until the response begins
+
+	leftBefore bool // the client had left by then
+	leftDuring bool // a write has failed because of the client
+	broken     bool // a write has failed because of the server
+	hijacked   bool
+	returned   bool // the handler has not panicked
+}
+
+// respond is called before anything that sends the status, unless an earlier one has been sent.
+func (c *call) respond(status int) {
+	if c.status != 0 || status < 200 || status > 999 {
+		return
+	}
+	c.status, c.leftBefore, c.declared = int16(status), c.ctx.Err() != nil, -1
+	if length := c.header["Content-Length"]; len(length) > 0 {
+		if n, err := strconv.ParseInt(length[0], 10, 64); err == nil {
+			c.declared = n
+		}
+	}
+	c.body.enforceLimit(c.real, status)
+}
+
+// wrote notes that a write has taken n of the bytes offered. net/http itself refuses those that the header excludes.
+func (c *call) wrote(n, offered int, err error) {
+	excess := c.declared >= 0 && c.written+int64(offered) > c.declared
+	if c.written += int64(n); err != nil && !excess && !errors.Is(err, http.ErrBodyNotAllowed) {
+		c.lost(err)
+	}
+}
+
+func (c *call) flushed(err error) {
+	if err != nil {
+		c.lost(err)
+	} else if c.request.ProtoMajor == 1 && c.late(c.age()) { // the deadline was moved on the connection itself
+		c.setDeadline(time.Time{})
+	}
+}
+
+// lost notes the first error of the connection or stream. HTTP/2 has the same error for its deadline as for a client
+// that has left.
+func (c *call) lost(err error) {
+	if !c.broken && !c.leftDuring && !c.hijacked {
+		c.broken = errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, net.ErrClosed) || c.late(c.age())
+		c.leftDuring = !c.broken
+	}
+}
+
+func (c *call) setDeadline(t time.Time) {
+	age := time.Duration(math.MaxInt64)
+	if !t.IsZero() {
+		age = max(1, t.Sub(c.meter.epoch.Add(c.began)))
+	}
+	c.deadline.Store(int64(age))
+}
+
+// late reports whether the write deadline leaves no time to send anything. A short response is sent only after its
+// handler has returned, so no error would show that.
+func (c *call) late(age time.Duration) bool {
+	deadline := time.Duration(c.deadline.Load())
+	if deadline == 0 {
+		if server, ok := c.ctx.Context.Value(http.ServerContextKey).(*http.Server); ok {
+			deadline = server.WriteTimeout
+		}
+	}
+	return deadline > 0 && age+sendTime > deadline
+}
+
+// byStatus is the result as far as the beginning of the response shows it.
+func (c *call) byStatus() result {
+	reads := c.method == http.MethodGet || c.method == http.MethodHead
+	switch {
+	case c.leftBefore, c.status == 0, c.status >= 500:
+		return failed
+	case c.status < 300, c.status == http.StatusNotModified, c.status < 400 && !reads:
+		return good
+	case c.status == http.StatusUnauthorized:
+		return unauthorized
+	}
+	return rejected
+}
+
+// result is the result of a call whose handler has ended.
+func (c *call) result(age time.Duration) result {
+	r, left := c.byStatus(), c.leftDuring || c.ctx.Err() != nil
+	hasBody := c.method != http.MethodHead && c.status != http.StatusNotModified
+	sent := c.streams() && c.written == c.declared
+	switch {
+	case r == failed, c.streams() && c.meter.draining.Load():
+		return r
+	case c.hijacked && c.returned:
+		return r
+	case c.hijacked, c.broken:
+		return failed
+	case !c.leftDuring && (!left || c.request.ProtoMajor > 1) && !sent && c.late(age): // HTTP/2 cancels the context
+		return failed
+	case left:
+		return r
+	case !c.returned, hasBody && c.status != http.StatusNoContent && c.declared >= 0 && c.written != c.declared:
+		return failed
+	case r == good && c.method == http.MethodPost:
+		r = grpcResult(c.header)
+	}
+	switch {
+	case r != good || !hasBody || c.status >= 300:
+		return r
+	case c.written == 0:
+		return empty
+	}
+	return withContent
+}
+
+// grpcResult returns the result of the gRPC status in a header or trailer, or good if there is none.
+func grpcResult(h http.Header) result {
+	status := h["Grpc-Status"]
+	if len(status) == 0 {
+		status = h[http.TrailerPrefix+"Grpc-Status"]
+	}
+	if len(status) == 0 {
+		return good
+	}
+	switch status[0] {
+	case "0":
+		return good
+	case "2", "4", "13", "14", "15": // UNKNOWN, DEADLINE_EXCEEDED, INTERNAL, UNAVAILABLE, DATA_LOSS
+		return failed
+	case "16": // UNAUTHENTICATED
+		return unauthorized
+	}
+	return rejected
+}

@@ -1,0 +1,134 @@
+package rule
+
+import (
+	"maps"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/traffic"
+)
+
+const maxWarmUp = 100 // seconds; later failures are not part of a start
+
+// A History collects the Baseline of the running binary. The zero value is empty.
+//
+// It keeps a route for as long as there is space, because clients send some requests only after a restart.
+type History struct {
+	b      Baseline
+	age    int  // seconds since the binary became ready
+	warmed bool // it has had a success since
+}
+
+// Resume returns a History that continues b. A binary that was restored by a rollback starts with it, so that the next
+// attempt is judged even if it follows at once.
+func Resume(b Baseline) History {
+	b.Routes, b.Led = maps.Clone(b.Routes), false
+	return History{b: b, warmed: true}
+}
+
+// Baseline returns a copy of what was collected.
+func (h *History) Baseline() Baseline {
+	b := h.b
+	b.Routes = maps.Clone(b.Routes)
+	return b
+}
+
+// Add takes the next second. Until the binary is ready, only routes that work count. It returns the sum of the usable
+// routes, and the routes that it has merged or removed, as traffic.Meter.Merge takes them.
+func (h *History) Add(s traffic.Sample, ready bool) (total traffic.Counts, merged map[string]string) {
+	b := &h.b
+	if b.Routes == nil {
+		b.Routes = map[string]Profile{}
+	}
+	if ready {
+		h.age++
+		h.addConnections(s)
+	}
+	grown := false
+	for name, c := range s.Routes {
+		if _, known := b.Routes[name]; !known && (ready || c.Works()) {
+			b.Routes[name], grown = Profile{}, true
+		}
+	}
+	var open int64
+	succeeded := false
+	for name, p := range b.Routes {
+		c, usable := s.Routes[name], p.usable()
+		if !ready && !c.Works() {
+			continue
+		}
+		h.noteWarmUp(&p, c)
+		if p.add(c); usable || p.usable() {
+			total.Add(ownRequests(c))
+			open += c.Open
+		}
+		b.Routes[name], succeeded = p, succeeded || c.Good > 0
+	}
+	if ready {
+		h.warmed = h.warmed || succeeded
+		h.addTotal(total, open)
+	}
+	if grown || s.Full {
+		merged = b.makeSpace(s.Full)
+	}
+	return total, merged
+}
+
+// ownRequests returns what a route adds to the sum of all routes. Its open streams say nothing about the others, and
+// its failures count only if it does not work.
+func ownRequests(c traffic.Counts) traffic.Counts {
+	if c.Open > 0 && c.Good == 0 {
+		return traffic.Counts{}
+	}
+	c.Open = 0
+	return c
+}
+
+func (h *History) addTotal(total traffic.Counts, openStreams int64) {
+	b := &h.b
+	if total.Begun == 0 && b.Total.Dry < dryAtEnd {
+		total.Open = openStreams // their clients return after a restart
+	}
+	idle := b.Total.Idle
+	if b.Total.add(total); b.Total.Idle == 0 && b.Total.Seconds > 1 {
+		b.Silence = max(b.Silence*decay, float32(idle))
+	}
+}
+
+// noteWarmUp takes the next second of a route, before p has it.
+func (h *History) noteWarmUp(p *Profile, c traffic.Counts) {
+	if h.age > maxWarmUp {
+		return
+	}
+	if !h.warmed && c.Failed > 0 && c.Good == 0 {
+		h.b.WarmUp = h.age
+	}
+	if c.Missed {
+		p.WarmUp = max(0, h.age-1)
+	}
+}
+
+func (h *History) addConnections(s traffic.Sample) {
+	b := &h.b
+	b.Served |= s.Served
+	b.Dropped.add(attempt(b.dropped(s), s.Reached))
+	if s.Reached || b.Port.Good > 0 {
+		c := attempt(true, s.Reached)
+		c.Slowest = time.Duration(b.Port.Dry) * time.Second
+		b.Port.add(c)
+	}
+}
+
+// attempt is one second of a pseudo-route.
+func attempt(tried, succeeded bool) (c traffic.Counts) {
+	if succeeded {
+		c.Begun, c.Good = 1, 1
+	} else if tried {
+		c.Begun = 1
+	}
+	return c
+}
+
+// AddResources takes the next sample of the process.
+func (h *History) AddResources(r Resources) {
+	h.b.Peak, h.b.Samples = h.b.Peak.peak(r), h.b.Samples+1
+}

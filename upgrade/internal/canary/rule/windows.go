@@ -1,0 +1,107 @@
+package rule
+
+import (
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/traffic"
+)
+
+const (
+	windowSeconds, windowRequests = 5, 60 // a window has at least both
+
+	alarmScore, maxScore = 8, 12
+	latencyFactor        = 3
+)
+
+// A score rises slowly with bad windows, and falls quickly with good ones.
+type score struct {
+	points int
+	cause  Finding // of the last bad window, without a verdict
+}
+
+// add returns bad.
+func (s *score) add(bad bool) bool {
+	if bad {
+		s.points = min(s.points+1, maxScore)
+	} else {
+		s.points = max(s.points-2, 0)
+	}
+	return bad
+}
+
+func (s score) finding() Finding {
+	switch {
+	case s.points >= alarmScore:
+		s.cause.Verdict = Degraded
+		return s.cause
+	case s.points > 0:
+		return Finding{Verdict: Doubt}
+	}
+	return Finding{}
+}
+
+// A window has the counts of some seconds, and what the previous binary would have had for the same mix of routes.
+type window struct {
+	traffic.Counts
+	seconds                  int
+	oldFailed, oldLogLatency float64
+}
+
+func (w *window) add(other window) {
+	w.Add(other.Counts)
+	w.oldFailed, w.oldLogLatency = w.oldFailed+other.oldFailed, w.oldLogLatency+other.oldLogLatency
+}
+
+// addToWindow takes the next second of a route.
+func (j *Judge) addToWindow(r *route, c traffic.Counts) {
+	w := window{
+		Counts:        c,
+		oldFailed:     float64(c.Ended()) * float64(r.old.Failed/r.old.Ended),
+		oldLogLatency: float64(c.Good) * float64(r.old.LogLatency/r.old.Good),
+	}
+	j.current.add(w)
+	r.extraFailures += float64(w.Failed) - w.oldFailed
+	r.extraLatency += w.LogLatency - w.oldLogLatency
+}
+
+// scoreWindow ends a second. It scores the error rate and the latency whenever the window is full.
+func (j *Judge) scoreWindow() {
+	if j.current.seconds++; j.current.seconds < windowSeconds || j.current.Ended() < windowRequests {
+		return
+	}
+	w := j.current
+	j.current, j.windows = window{}, j.windows+1
+	if j.errors.points == 0 {
+		j.suspect = window{}
+	}
+	j.suspect.add(w)
+	// A small window that misses the limit by a single failure is no evidence either way.
+	failed, limit := float64(w.Failed), 2*w.oldFailed+0.01*float64(w.Ended())
+	borderline := failed <= limit && failed > max(limit-1, w.oldFailed)
+	if !borderline && j.errors.add(failed > limit) {
+		percent := 100 / float64(j.suspect.Ended())
+		j.errors.cause = Finding{Text: fmt.Sprintf("fails %.1f%% of its requests, up from %.1f%%",
+			float64(j.suspect.Failed)*percent, j.suspect.oldFailed*percent),
+		}.naming(j.worst(func(r *route) float64 { return r.extraFailures }))
+	}
+	good := float64(w.Good)
+	if !j.Leads && j.latency.add(w.LogLatency-w.oldLogLatency > good*math.Log(latencyFactor)) {
+		j.latency.cause = Finding{Text: fmt.Sprintf("takes %v for a request, up from %v",
+			traffic.Exp(w.LogLatency/good).Round(time.Millisecond),
+			traffic.Exp(w.oldLogLatency/good).Round(time.Millisecond)),
+		}.naming(j.worst(func(r *route) float64 { return r.extraLatency }))
+	}
+	for _, r := range j.routes {
+		if j.errors.points == 0 {
+			r.extraFailures = 0
+		}
+		if j.latency.points == 0 {
+			r.extraLatency = 0
+		}
+	}
+}
+
+// Scored reports whether the error rate has been compared at least once.
+func (j *Judge) Scored() bool { return j.windows > 0 }

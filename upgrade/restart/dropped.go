@@ -1,0 +1,49 @@
+package restart
+
+import (
+	"crypto/tls"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/traffic"
+)
+
+// hasty is the age below which a server has no reason to close a connection for the silence of its client.
+const hasty = time.Second
+
+// dropped returns what the client of c may have spoken, if the server has failed that connection before its first
+// request; otherwise 0. It is called when c is closed, and before the state of t says so.
+//
+// A client that leaves without a word, stays silent until a timeout, or gets an error response from net/http has not
+// been failed.
+func (t *track) dropped(c net.Conn) traffic.Protocol {
+	if http.ConnState(t.state.Load()) != http.StateNew && t.proto.Load() != tlsProto {
+		return 0
+	}
+	spoken := traffic.Plain | traffic.TLS
+	switch t.proto.Load() {
+	case tlsProto:
+		spoken = traffic.TLS
+	case plainProto, http2Proto:
+		spoken = traffic.Plain
+	}
+	switch c := c.(type) {
+	case interface{ ConnectionState() tls.ConnectionState }:
+		// On a listener of the application, the only evidence of bytes is a negotiated version.
+		if state := c.ConnectionState(); state.HandshakeComplete {
+			return 0
+		} else if t.dirty.Load() || state.Version != 0 {
+			return spoken
+		}
+	case interface{ tracked() *track }: // the server does not speak TLS
+		if spoken == traffic.TLS {
+			return spoken
+		}
+	}
+	fresh := t.raw != nil && http.ConnState(t.state.Load()) == http.StateNew
+	if fresh && !t.hungUp.Load() && time.Duration(t.s.now()-t.accepted) < hasty {
+		return spoken
+	}
+	return 0
+}
