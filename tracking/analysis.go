@@ -3,7 +3,7 @@ package tracking
 import "time"
 
 // An Analysis is the result of canary analysis on one member: how the new binary serves its clients, compared with the
-// previous binary. It contains no request paths. See docs/canary.md.
+// previous binary. Its text may name a pattern of the router, but no request path. See docs/canary.md.
 type Analysis struct {
 	Run     string    `json:"run"` // Run.Chain of the upgrade
 	Member  string    `json:"member"`
@@ -27,7 +27,7 @@ type Analysis struct {
 const (
 	VerdictPending   = "pending"    // the trial continues until there is enough evidence
 	VerdictPassed    = "passed"     // requests were served as well as before
-	VerdictNotJudged = "not-judged" // there was no traffic to compare
+	VerdictNotJudged = "not-judged" // there was no successful request to compare
 	VerdictDegraded  = "degraded"   // the new binary does worse, and stays installed
 	VerdictFailed    = "failed"     // successful responses stopped with the restart, and the member rolls back
 )
@@ -68,8 +68,12 @@ type RunAnalysis struct {
 	Alarm   string    `json:"alarm,omitempty"`
 	AlarmAt time.Time `json:"alarm_at,omitzero"`
 
+	// Degraded are the first 200 members that have been degraded during the alarm. Each counts as degraded until it
+	// reports a better verdict, also if it is gone.
+	Degraded []string `json:"degraded,omitempty"`
+
 	// Held means that the coordinator has paused the run for the alarm. If an operator resumes the run, Held stays set,
-	// and the run is not paused again.
+	// and the run is not paused again. A resume after the end of the run sets it too.
 	Held bool `json:"held,omitempty"`
 
 	// Deferred are the members that rolled back with VerdictFailed, and get a second turn at the end of the run.

@@ -95,6 +95,7 @@ func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckRep
 	if v.Fleet {
 		c.Checks = append(c.Checks, v.MembersServing())
 	}
+	c.Checks = append(c.Checks, v.CheckAlarm()...)
 	precheck.Skip(c.Checks, opt.Skip)
 	c.Checks = v.ExcuseMembers(c.Checks, rollout.Resolve(opt.Rollout, o.c.Rollout))
 	if byWave {

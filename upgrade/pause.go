@@ -40,8 +40,18 @@ func (o *Orchestrator) Pause(ctx context.Context, opt PauseOptions) error {
 // that is overruled for the rest of the run. So is Config.Busy, if the run is not paused and waits for a busy member.
 //
 // It also lets a fleet go on that is halted since its record has lost commits. A pause stays then.
+//
+// After the end of a run it overrules an alarm of canary analysis, which then ends with the analysis.
 func (o *Orchestrator) Resume(ctx context.Context, opt PauseOptions) error {
 	if halted, err := o.resumeFleet(ctx, opt); halted || err != nil {
+		return err
+	}
+	overruled := false
+	if err := o.update(ctx, func(v decide.View) (*tracking.Run, error) {
+		r := v.OverruleAlarm(opt.By)
+		overruled = r != nil
+		return r, nil
+	}); overruled || err != nil {
 		return err
 	}
 	return o.setDesired(ctx, func(v decide.View, r *tracking.Run) bool {

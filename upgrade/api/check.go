@@ -36,7 +36,8 @@ const (
 	CheckContents  = "archive-contents"
 	CheckOlder     = "archive-older" // warns where a release is older than what runs
 
-	CheckIdle = "run-in-progress"
+	CheckIdle  = "run-in-progress"
+	CheckAlarm = "canary-alarm" // warns
 
 	CheckMembers   = "members-healthy"
 	CheckServing   = "members-serving"  // in a fleet; warns

@@ -2,6 +2,7 @@ package upgradecmd
 
 import (
 	"context"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -24,7 +25,8 @@ func (t *tree) resume() *cobra.Command {
 	cmd := leaf("resume", "Resume a paused upgrade",
 		`Resume a paused upgrade, or a fleet that halted because its database lost
 commits. If the upgrade waits for a busy member instead, stop waiting for busy
-members. Otherwise the command has no effect.`)
+members. An alarm of canary analysis is overruled, also after the upgrade.
+Otherwise the command has no effect.`)
 	cmd.RunE = t.verb(true, runResume)
 	return cmd
 }
@@ -66,13 +68,25 @@ func runResume(ctx context.Context, s *session, args []string) error {
 	if now, err := c.Status(ctx); err == nil && now.Run != nil {
 		fields["run"] = now.Run.ID
 		text = "run " + term.ShortRun(now.Run.ID) + " continues"
-		if now.Fleet != nil && (now.Status != string(tracking.Working) || now.Paused != nil) {
+		if lastResume(now) == "run.resumed" && !situation.Working(now) {
+			text = "the alarm is overruled, and ends as soon as no member reports a regression"
+		} else if now.Fleet != nil && (now.Status != string(tracking.Working) || now.Paused != nil) {
 			text = "the fleet is no longer halted"
 		}
 	}
 	s.done("resumed", text, fields)
 	s.stay(func(v term.View) []string { return []string{"Watch it:  " + v.Hint("status", "--watch")} })
 	return nil
+}
+
+// lastResume returns the type of the last line about a resume, or "".
+func lastResume(s api.Status) string {
+	for _, l := range slices.Backward(s.Transcript.Lines) {
+		if l.Type == "run.resumed" || l.Type == "fleet.resumed" {
+			return l.Type
+		}
+	}
+	return ""
 }
 
 func pausedText(s api.Status, busy []string) string {

@@ -29,7 +29,8 @@ With --exit-code:
   23  paused       the run is paused, or the fleet is halted
   24  stalled      the run is waiting for an unreachable member
   25  drift        a member is not on the expected version, or IDs are shared
-  26  unavailable  no member serves, or fewer than MinAvailable in a fleet`)
+  26  unavailable  no member serves, or fewer than MinAvailable in a fleet
+  27  alarm        the run is over, and the release has raised an alarm`)
 	cmd.Flags().Bool("watch", false, "wait until the run finishes or fails")
 	cmd.Flags().Bool("exit-code", false, "report the state in the exit code")
 	cmd.Flags().Bool("fresh", false, "exit 7 instead of showing a stale status if the cluster is unreachable")

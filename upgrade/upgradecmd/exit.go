@@ -39,6 +39,7 @@ const (
 	CodeDrift   = 25 // none or finished, and a member runs another version than the last run left, or shares its ID
 
 	CodeUnavailable = 26 // no member serves, or fewer than the MinAvailable of a fleet
+	CodeAlarm       = 27 // none or finished, and canary analysis or a bake time has raised an alarm
 
 	CodeInterrupt = 130 // Ctrl-C: stopped watching; a run goes on
 	CodeTerminate = 143 // SIGTERM, likewise
@@ -49,7 +50,7 @@ var exitNames = map[int]string{
 	CodeNeedsHands: "needs-hands", CodeDenied: "denied", CodeUnknown: "unknown", CodeTimeout: "timeout",
 	CodeCancelled: "cancelled", CodeStaged: "staged", CodeWorking: "working", CodeWaiting: "waiting",
 	CodePaused: "paused", CodeStalled: "stalled", CodeDrift: "drift", CodeInterrupt: "signal", CodeTerminate: "signal",
-	CodeUnavailable: "unavailable",
+	CodeUnavailable: "unavailable", CodeAlarm: "alarm",
 }
 
 // ExitName returns the name of an exit code, as -o json prints it.

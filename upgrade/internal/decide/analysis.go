@@ -2,7 +2,6 @@ package decide
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
@@ -107,91 +106,11 @@ func moreTelling(a, other *tracking.Analysis) bool {
 	return other == nil || other.Verdict == tracking.VerdictNotJudged && a.Verdict == tracking.VerdictPassed
 }
 
-// alarms reports whether the leader or enough members are degraded. In a large fleet, some member nearly always is.
-func (t verdictCount) alarms() bool {
-	return t.leader || len(t.degraded) > 0 && 4*len(t.degraded) >= t.judged
-}
-
-func (t verdictCount) alarmText() string {
-	text := fmt.Sprintf("on %s, %s %s", t.first.Member, t.first.Version, t.first.Text)
-	if t.judged > 1 {
-		text += fmt.Sprintf("; %d of %d judged members are degraded", len(t.degraded), t.judged)
-	}
-	return text
-}
-
 // summary returns a without its series, for the run.
 func summary(a *tracking.Analysis) *tracking.Analysis {
 	s := *a
 	s.Before.Series, s.After.Series = nil, nil
 	return &s
-}
-
-// followAnalysis returns the swap that brings the evidence and the alarm of the run up to date, also after its end.
-// The step is zero if nothing has changed.
-func (v View) followAnalysis() Step {
-	if v.Run.Kind == tracking.KindRollback || v.Run.Started.IsZero() || !v.Leads() {
-		return Step{}
-	}
-	was, t := v.Run.Analyzed(), v.countVerdicts()
-	var latest *tracking.Analysis // of the member that the evidence is from
-	if was.Evidence != nil {
-		latest = v.analysisOf(was.Evidence.Member)
-	}
-	// A hold is lifted only on evidence: the degraded member may have died of the release, or have been rolled back.
-	raises := was.Alarm == "" && t.alarms()
-	clears := was.Alarm != "" && !t.alarms() && (latest != nil || v.Run.Status != tracking.Working)
-	next := was
-	switch {
-	case raises, t.first != nil && moreTelling(t.first, was.Evidence):
-		next.Evidence = summary(t.first)
-	case latest != nil && supersedes(latest.Verdict, was.Evidence.Verdict):
-		next.Evidence = summary(latest)
-	case !clears:
-		return Step{}
-	}
-	r := v.Draft()
-	r.Waiting = v.Run.Waiting
-	switch {
-	case raises:
-		next.Alarm, next.AlarmAt = t.alarmText(), v.Now
-		r.Add(v.Now, "", "canary.alarm", next.Alarm)
-	case clears:
-		next.Alarm, next.AlarmAt, next.Held = "", time.Time{}, was.Held && r.Wish != tracking.Pause
-		r.Add(v.Now, "", "canary.cleared", "the alarm of the canary analysis has ended")
-		if v.held() {
-			r.Wish, r.PausedBy, r.PausedAt = tracking.Go, "", time.Time{}
-			r.Add(v.Now, "", "run.resumed", "resumed"+By(ByAnalysis))
-		}
-	}
-	r.Analysis = next
-	return commit(r)
-}
-
-// supersedes reports whether a member's new verdict replaces its old one as evidence. After a restart it has no traffic
-// at first, which does not undo a pass.
-func supersedes(verdict, old string) bool {
-	return verdict != old && verdict != tracking.VerdictPending &&
-		(verdict != tracking.VerdictNotJudged || old != tracking.VerdictPassed)
-}
-
-// held reports whether the run is paused for an alarm, and by nobody else.
-func (v View) held() bool {
-	return v.Run.Status == tracking.Working && v.Run.Wish == tracking.Pause && v.Run.PausedBy == ByAnalysis
-}
-
-// holdForAlarm pauses the run in place of the next grant; the step is zero if that may go ahead. A fleet is not held
-// after NoWayBack, because the members that are due would stay out of service.
-func (v View) holdForAlarm() Step {
-	a := v.Run.Analyzed()
-	if a.Alarm == "" || a.Held || v.tooOld(v.Run.From) {
-		return Step{}
-	}
-	r := v.Draft()
-	a.Held = true
-	r.Analysis, r.Wish, r.PausedBy, r.PausedAt = a, tracking.Pause, ByAnalysis, v.Now
-	r.Add(v.Now, "", "run.paused", "paused"+By(ByAnalysis)+": "+a.Alarm)
-	return commit(r)
 }
 
 // isCanary reports whether a turn that is granted now belongs to the first wave of r. Without waves, every turn does

@@ -231,6 +231,8 @@ func (v View) turnOf(t tracking.Turn) Step {
 		return v.turnFailed(t, t.Reason, t.Member+" "+t.Text)
 	case !restarts(t) && t.State != tracking.Accepted && v.doomed():
 		return v.dropTurn(t.Member, "member.revoked", "turn revoked: another member has failed")
+	case !restarts(t) && t.State != tracking.Accepted && v.alarmHolds(): // a turn has a timeout, and a hold has none
+		return v.dropTurn(t.Member, "member.revoked", "turn revoked: canary analysis has raised the alarm")
 	case t.Budget <= spent && v.mayStillLeave(t):
 		// Whoever is told that the run has failed must not restart after it.
 		return Step{Wait: v.Plan.Rules.RestartLease}

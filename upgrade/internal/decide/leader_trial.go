@@ -85,8 +85,6 @@ func (v View) judgeLeader(t tracking.Turn) (s Step, ok bool) {
 		return Step{}, false
 	case !v.Finished(v.Self):
 		return v.skipLeaderTrial(t, v.Self+" is the leader, and was not upgraded"), true
-	case alarm.Alarm != "" && !alarm.Held: // the hold takes the place of its next grant, and has no timeout
-		return v.dropTurn(t.Member, "member.revoked", "turn revoked: canary analysis has raised the alarm"), true
 	case own == nil:
 	case own.Verdict == tracking.VerdictPassed, own.Verdict == tracking.VerdictNotJudged,
 		own.Verdict == tracking.VerdictDegraded && alarm.Held:

@@ -27,6 +27,12 @@ func messagesOf(r tracking.Run, now time.Time) (all []message, due time.Duration
 	if e, ended := r.Ending(); ended && r.Status != tracking.None && r.Told != e.ID {
 		all = append(all, message{ID: e.ID, End: &e})
 	}
+	for _, l := range slices.Backward(r.Log) {
+		if l.Type == decide.LineAlarmEnded {
+			all = append(all, notice(r, l.Type, "", stamp(l.At), l.At, l.Text))
+			break
+		}
+	}
 	if a := r.Analyzed(); a.Alarm != "" {
 		all = append(all, alarm(r, a))
 	}

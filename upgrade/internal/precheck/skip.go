@@ -23,7 +23,7 @@ var elsewhere = []known{
 	{api.CheckMembers, false}, {api.CheckLeader, false}, {api.CheckQuorum, false}, {api.CheckTwoVoters, false},
 	{api.CheckHandOver, true}, {api.CheckOwn, false}, {api.CheckCertificate, true}, {api.CheckPort, true},
 	{api.CheckServing, true}, {api.CheckCanary, true}, {api.CheckGate, true}, {api.CheckSkipped, false},
-	{api.CheckDistinct, true}, {api.CheckBusy, true},
+	{api.CheckDistinct, true}, {api.CheckBusy, true}, {api.CheckAlarm, true},
 }
 
 // all returns every check that there is.

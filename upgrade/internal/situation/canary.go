@@ -24,6 +24,8 @@ func (m *moment) canaryFindings() (all []Finding) {
 	switch version := a.Evidence.Version; {
 	case Held(m.Status):
 		add(Critical, a.Degraded, "Canary analysis has paused the upgrade", a.Alarm)
+	case a.Alarm != "" && len(a.Degraded) == 0:
+		add(Critical, nil, "Canary analysis raised an alarm", a.Alarm+"; no member has shown a recovery")
 	case a.Alarm != "":
 		add(Critical, a.Degraded, "Canary analysis raised an alarm", a.Alarm)
 	case len(a.Degraded) > 0:

@@ -20,10 +20,13 @@ func TestCanaryAnalysis(t *testing.T) {
 		edit func(*api.Status)
 		want string // state, severity and leading topic; then the steps
 	}{
-		"passed":            {func(*api.Status) {}, "ok ok run; commit; rollback"},
-		"alarm":             {alarm, "ok critical canary; check the log of m1; rollback"},
-		"alarm, no members": {func(s *api.Status) { s.Analysis.Alarm = "degraded" }, "ok critical canary; rollback"},
-		"held":              {held, "paused critical canary; rollback --now; resume"},
+		"passed": {func(*api.Status) {}, "ok ok run; commit; rollback"},
+		"alarm":  {alarm, "alarm critical canary; check the log of m1; rollback"},
+		"alarm, no members": {func(s *api.Status) { s.Analysis.Alarm = "degraded" },
+			"alarm critical canary; rollback; resume"},
+		"alarm in the bake time": {func(s *api.Status) { s.Members[0].Bake = &api.StatusBake{Alarm: "is not ready"} },
+			"alarm critical alarmed; check the log of m1; rollback"},
+		"held": {held, "paused critical canary; rollback --now; resume"},
 		"held, irreversible": {func(s *api.Status) { held(s); s.Rollback.To = "" },
 			"paused critical canary; cancel; resume"},
 		"overruled": {func(s *api.Status) { held(s); s.Paused = nil },

@@ -27,6 +27,7 @@ const (
 	StatePaused      State = "paused"
 	StateStalled     State = "stalled"
 	StateDrift       State = "drift"
+	StateAlarm       State = "alarm"
 	StateCancelled   State = "cancelled"
 	StateFailed      State = "failed"
 	StateMemberDown  State = "needs-hands"
@@ -138,10 +139,12 @@ func (m *moment) state() State {
 		return StatePaused
 	case (Idle(s) || Finished(s)) && len(m.with(Drifted, Duplicated)) > 0:
 		return StateDrift
-	case Ended(s):
+	case Ended(s) && Result(s) != StateOK:
 		return Result(s)
 	case Staged(s):
 		return StateStaged
+	case !Working(s) && (analysis(s).Alarm != "" || len(m.with(Alarmed)) > 0):
+		return StateAlarm
 	case !Working(s):
 		return StateOK
 	case len(m.with(Overdue))+len(m.awaitedDown()) > 0:

@@ -247,6 +247,7 @@ func (p *plan) atRest() {
 		p.add(sound && !absent && !unchanged && Allows(s, "commit"), "make "+names(p.versions())+" final (no rollback)", "commit")
 	}
 	p.rollback()
+	p.add(analysis(s).Alarm != "" && len(analysis(s).Degraded) == 0, "end the alarm, if the release works", "resume")
 }
 
 // unblockFeed adds the manual step if the feed waits for one of those reasons.

@@ -1,0 +1,182 @@
+package decide
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+// This file has the alarm of canary analysis: when it is raised, what it holds, and when it ends.
+
+// LineAlarmEnded is the type of the line that says why an alarm has ended.
+const LineAlarmEnded = "canary.cleared"
+
+// alarms reports whether the leader or enough members are degraded. In a large fleet, some member nearly always is.
+func (t verdictCount) alarms() bool {
+	return t.leader || len(t.degraded) > 0 && 4*len(t.degraded) >= t.judged
+}
+
+func (t verdictCount) alarmText() string {
+	text := fmt.Sprintf("on %s, %s %s", t.first.Member, t.first.Version, t.first.Text)
+	if t.judged > 1 {
+		text += fmt.Sprintf("; %d of %d judged members are degraded", len(t.degraded), t.judged)
+	}
+	return text
+}
+
+// followAnalysis returns the swap that brings the evidence and the alarm of the run up to date, also after its end.
+// The step is zero if nothing has changed.
+func (v View) followAnalysis() Step {
+	if v.Run.Kind == tracking.KindRollback || v.Run.Started.IsZero() || !v.Leads() {
+		return Step{}
+	}
+	was, t := v.Run.Analyzed(), v.countVerdicts()
+	var latest *tracking.Analysis // of the member that the evidence is from
+	if was.Evidence != nil {
+		latest = v.analysisOf(was.Evidence.Member)
+	}
+	raises, ends := was.Alarm == "" && t.alarms(), v.whyAlarmEnds(t)
+	next := was
+	if raises { // the resume of a run does not overrule an alarm after its end
+		next.Degraded, next.Held = nil, was.Held && v.Run.Status == tracking.Working
+	}
+	for _, id := range t.degraded {
+		if t.alarms() && len(next.Degraded) < maxListed && !slices.Contains(next.Degraded, id) {
+			next.Degraded = append(slices.Clip(next.Degraded), id)
+		}
+	}
+	switch {
+	case raises, t.first != nil && moreTelling(t.first, was.Evidence):
+		next.Evidence = summary(t.first)
+	case latest != nil && supersedes(latest.Verdict, was.Evidence.Verdict):
+		next.Evidence = summary(latest)
+	case ends == "" && len(next.Degraded) == len(was.Degraded):
+		return Step{}
+	}
+	r := v.Draft()
+	r.Waiting = v.Run.Waiting
+	switch {
+	case raises:
+		next.Alarm, next.AlarmAt = t.alarmText(), v.Now
+		r.Add(v.Now, "", "canary.alarm", next.Alarm)
+	case ends != "":
+		next.Alarm, next.AlarmAt, next.Degraded, next.Held = "", time.Time{}, nil, was.Held && r.Wish != tracking.Pause
+		r.Add(v.Now, "", LineAlarmEnded, alarmEnded+ends)
+		if v.held() {
+			r.Wish, r.PausedBy, r.PausedAt = tracking.Go, "", time.Time{}
+			r.Add(v.Now, "", "run.resumed", "resumed"+By(ByAnalysis))
+		}
+	}
+	r.Analysis = next
+	return commit(r)
+}
+
+const alarmEnded = "the alarm of the canary analysis has ended: "
+
+// whyAlarmEnds returns "" unless the run has an alarm that ends now. A member that was degraded counts as such until
+// it reports a better verdict: it may have died of the release, and its replacement is not judged.
+func (v View) whyAlarmEnds(t verdictCount) string {
+	a, over := v.Run.Analyzed(), v.Run.Status != tracking.Working
+	if a.Alarm == "" || t.alarms() || a.Evidence == nil {
+		return ""
+	}
+	degraded := a.Degraded
+	if len(degraded) == 0 { // an earlier version has raised the alarm
+		degraded = []string{a.Evidence.Member}
+	}
+	for _, id := range degraded {
+		if now := v.analysisOf(id); now == nil || now.Verdict == tracking.VerdictFailed {
+			t.degraded, t.judged = append(t.degraded, id), t.judged+1
+			t.leader = t.leader || a.Evidence.Leader && a.Evidence.Member == id
+		}
+	}
+	version := a.Evidence.Version
+	switch {
+	case !v.Run.Committed.IsZero():
+		return version + " was committed"
+	case over && v.overruled():
+		return "an operator has overruled it"
+	case over && !v.inUse(version):
+		return "no member runs " + version + " any more"
+	case t.alarms():
+		return ""
+	}
+	return version + " has recovered"
+}
+
+// inUse reports whether a member runs version or may do so, or new members of a fleet would install it.
+func (v View) inUse(version string) bool {
+	return v.Fleet && v.Run.Fleet.Target.Version == version || slices.ContainsFunc(v.Members, func(m cluster.Member) bool {
+		return v.runs(string(m.ID)) == version
+	})
+}
+
+// EndAlarm adds a line to next if that replaces a run with an alarm.
+func (v View) EndAlarm(next *tracking.Run) {
+	if a := v.Run.Analyzed(); a.Alarm != "" && next.ID != v.Run.ID {
+		next.Add(v.Now, "", LineAlarmEnded, alarmEnded+"another run has replaced that of "+v.Run.Archive.Version)
+	}
+}
+
+// OverruleAlarm returns the run with its alarm overruled, if it is over and has one; otherwise nil.
+func (v View) OverruleAlarm(by string) *tracking.Run {
+	a := v.Run.Analyzed()
+	if a.Alarm == "" || v.Run.Status == tracking.Working || v.Run.Wish == tracking.Cancel {
+		return nil
+	}
+	r := v.Draft()
+	r.Analysis.Held, r.Wish, r.PausedBy, r.PausedAt = true, tracking.Go, "", time.Time{}
+	r.Add(v.Now, "", "run.resumed", "the alarm of the canary analysis was overruled"+By(by))
+	return &r
+}
+
+// supersedes reports whether a member's new verdict replaces its old one as evidence. After a restart it has no traffic
+// at first, which does not undo a pass.
+func supersedes(verdict, old string) bool {
+	return verdict != old && verdict != tracking.VerdictPending &&
+		(verdict != tracking.VerdictNotJudged || old != tracking.VerdictPassed)
+}
+
+// held reports whether the run is paused for an alarm, and by nobody else.
+func (v View) held() bool {
+	return v.Run.Status == tracking.Working && v.Run.Wish == tracking.Pause && v.Run.PausedBy == ByAnalysis
+}
+
+// alarmHolds reports whether no further member may restart. A fleet is not held after NoWayBack, because the members
+// that are due would stay out of service.
+func (v View) alarmHolds() bool {
+	return v.Run.Analyzed().Alarm != "" && !v.overruled() && !v.tooOld(v.Run.From)
+}
+
+// overruled reports whether an operator has resumed the run in spite of an alarm. Cancelling a held run does not count.
+func (v View) overruled() bool { return v.Run.Analyzed().Held && v.Run.PausedBy != ByAnalysis }
+
+// holdForAlarm pauses the run in place of the next grant; the step is zero if that may go ahead.
+func (v View) holdForAlarm() Step {
+	if !v.alarmHolds() {
+		return Step{}
+	}
+	r, a := v.Draft(), v.Run.Analyzed()
+	a.Held = true
+	r.Analysis, r.Wish, r.PausedBy, r.PausedAt = a, tracking.Pause, ByAnalysis, v.Now
+	r.Add(v.Now, "", "run.paused", "paused"+By(ByAnalysis)+": "+a.Alarm)
+	return commit(r)
+}
+
+// CheckAlarm returns a warning if the run has an alarm.
+func (v View) CheckAlarm() []api.Check {
+	a := v.Run.Analyzed()
+	if a.Alarm == "" {
+		return nil
+	}
+	return []api.Check{{
+		ID: api.CheckAlarm, Member: v.Self, Severity: api.Warning, Skippable: true, Result: api.Fail, At: v.Now,
+		Title: "Canary analysis has raised an alarm: " + a.Alarm + ".",
+		Why:   "a commit or the next upgrade removes the binary from before that release",
+		Fix:   api.Fix{Text: "run status for the evidence; then roll back, or install a release that fixes it"},
+	}}
+}
