@@ -1,6 +1,7 @@
 package traffic
 
 import (
+	"errors"
 	"io"
 	"net/http"
 	"runtime"
@@ -8,9 +9,9 @@ import (
 	"sync/atomic"
 )
 
-// A body watches an HTTP/1 request body for the limit of an http.MaxBytesReader.
+// A body watches a request body for a client that breaks it off, and for the limit of an http.MaxBytesReader.
 //
-// At its limit, that reader makes the server close the connection after the response. It does so through an unexported
+// At its limit, that reader makes an HTTP/1 server close the connection after the response. It does so through an unexported
 // method of the ResponseWriter, which no wrapper can have. So body recognizes the read that exceeds the limit: the
 // reader shortens the buffer to one byte more than it allows, that buffer is filled, and no read follows.
 type body struct {
@@ -20,6 +21,7 @@ type body struct {
 
 	filledFor atomic.Uintptr // the caller of the last Read, if that filled a shortened buffer
 	ended     atomic.Bool    // that Read also reached the end of the body
+	brokenOff atomic.Bool    // a Read has failed because of the client
 }
 
 // callWithBody returns a call, and the request for its handler, in one allocation.
@@ -42,6 +44,9 @@ func (b *body) Read(p []byte) (int, error) {
 		b.ended.Store(err != nil)
 	}
 	b.filledFor.Store(caller[0])
+	if err != nil && err != io.EOF && !errors.Is(err, http.ErrBodyReadAfterClose) && !causedByServer(err) {
+		b.brokenOff.Store(true)
+	}
 	if err == io.EOF && b.request.Trailer == nil && b.original.Trailer != nil {
 		b.request.Trailer = b.original.Trailer // that the client had not announced
 	}

@@ -16,7 +16,7 @@ type call struct {
 	ctx     callContext
 	real    http.ResponseWriter
 	request *http.Request      // as the handler has it
-	body    *body              // nil unless this is an HTTP/1 request with a body
+	body    *body              // nil unless the request has one
 	cohorts [1 + views]*cohort // of its routes, once it is a stream
 	settled atomic.Bool        // the request has its result, is a stream, or needs no result
 }
@@ -49,7 +49,7 @@ func (m *Meter) Serve(next http.Handler, w http.ResponseWriter, r *http.Request)
 	wrap := wrapperFor(w)
 	judged := wrap != nil && !isHealthCheck(r)
 	var c *call
-	if judged && r.ProtoMajor == 1 && r.Body != nil && r.Body != http.NoBody {
+	if judged && r.Body != nil && r.Body != http.NoBody && (r.ProtoMajor == 1 || r.ContentLength != 0) {
 		c, r = callWithBody(r)
 		defer c.body.finish()
 	} else {

@@ -57,7 +57,7 @@ func TestClientLeaves(t *testing.T) {
 		ctx, leave := context.WithCancel(t.Context())
 		m.Serve(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			if responded {
-				w.Write(nil)
+				w.Write(make([]byte, minUnbuffered))
 				want = routes{"GET /": {Begun: 1, Good: 1}}
 			}
 			leave()
@@ -153,7 +153,7 @@ func TestOneAllocation(t *testing.T) {
 		watched.Watch(v, Routes{Names: []string{"GET /organizations/repositories/pull-requests"}, Prefixes: v == 0})
 	}
 	routed := request("GET", long)
-	routed.Pattern = "/organizations/{kind}/{rest...}"
+	routed.Pattern = "GET /organizations/{kind}/{rest...}"
 	var done func(error)
 	for name, run := range map[string]func(){
 		"a route":               serving(m, request("GET", long), 200),

@@ -70,7 +70,8 @@ func cutSegment(path string) (segment, rest string) {
 }
 
 // endpointOf returns the path of a router's pattern if that is one endpoint and matches path; otherwise "". A pattern
-// that ends with a slash may hide another router, and one that matches every path says nothing.
+// that matches every path says nothing. One may hide another router if it ends with a slash, or takes the rest of the
+// path for every method.
 func endpointOf(pattern, path string) string {
 	start := strings.IndexByte(pattern, '/')
 	if start < 0 || strings.HasSuffix(pattern, "/") || len(pattern)-start > maxName-len("OPTIONS ") {
@@ -83,7 +84,7 @@ func endpointOf(pattern, path string) string {
 		want, rest = cutSegment(rest)
 		got, path = cutSegment(path)
 		switch {
-		case matchesRest(want) && !first:
+		case matchesRest(want) && !first && strings.Contains(pattern[:start], " "):
 			return endpoint
 		case matchesRest(want), want != got && (got == "" || !matchesAny(want)):
 			return ""
@@ -147,11 +148,8 @@ func isWord(segment string) bool {
 }
 
 // appendPrefix appends the name that 9f6fcb3c gives to a request: its method, and up to three segments before the first
-// ID. It appends nothing for a path that begins with an ID, because that is no request for "/".
+// ID.
 func appendPrefix(name []byte, method, path string) []byte {
-	if first, _ := cutSegment(path); first != "" && !isWord(first) {
-		return name
-	}
 	if len(method) > 16 || !isWord(method) {
 		method = "OTHER"
 	}

@@ -67,11 +67,12 @@ func TestPatterns(t *testing.T) {
 	ok, inner, mux := status(200), http.NewServeMux(), http.NewServeMux()
 	inner.Handle("/users/{name}", ok)
 	inner.Handle("/nested/{name}", ok)
-	for _, pattern := range []string{"/", "GET /{$}", "GET /users/{name}", "GET /users/me", "/files/{path...}",
+	for _, pattern := range []string{"/", "GET /{$}", "GET /users/{name}", "GET /users/me", "PUT /files/{path...}",
 		"GET /assets/", "GET /users/{name}/posts/{$}"} {
 		mux.Handle(pattern, ok)
 	}
 	mux.Handle("/api/", http.StripPrefix("/api", inner))
+	mux.Handle("/v2/{rest...}", http.StripPrefix("/v2", inner))
 	mux.Handle("/nested/", inner)
 	mux.HandleFunc("/foreign/", func(_ http.ResponseWriter, r *http.Request) { r.Pattern = "/foreign/:name" })
 	mux.HandleFunc("/rewritten/", func(w http.ResponseWriter, r *http.Request) {
@@ -93,6 +94,7 @@ func TestPatterns(t *testing.T) {
 		{"GET /about", "GET /about", false},
 		{"GET /assets/app.js", "GET /assets/app.js", false},
 		{"GET /api/users/7", "GET /api/users/:id", false},
+		{"GET /v2/users/7", "GET /v2/users/:id", false},
 		{"GET /foreign/alice", "GET /foreign/alice", false},
 		{"GET /rewritten/a", "GET /rewritten/a", false},
 	} {
@@ -138,7 +140,7 @@ func TestViewsKeepTheirRoutes(t *testing.T) {
 		"GET /users/export": {"GET /users/*", Other},
 		"GET /a/b/c/d":      {Other, "GET /a/b/c"},
 		"GET /":             {"GET /", "GET /"},
-		"GET /100001":       {Other, Other},
+		"GET /100001":       {Other, "GET /"},
 	} {
 		s := send(m, mux, line)
 		if got := [2]string{onlyRoute(t, s.In(PreviousBinary)), onlyRoute(t, s.In(PreviousLeader))}; got != want {

@@ -11,8 +11,13 @@ import (
 	"time"
 )
 
-// sendTime is how long net/http may need to send a response after its handler has returned.
-const sendTime = time.Millisecond
+const (
+	// sendTime is how long net/http may need to send a response after its handler has returned.
+	sendTime = time.Millisecond
+
+	// minUnbuffered is the least size of a body of which net/http sends a part without a flush. ReadFrom has that limit.
+	minUnbuffered = 512
+)
 
 // A response is what is known about the response of a call.
 type response struct {
@@ -65,9 +70,14 @@ func (c *call) flushed(err error) {
 // that has left.
 func (c *call) lost(err error) {
 	if !c.broken && !c.leftDuring && !c.hijacked {
-		c.broken = errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, net.ErrClosed) || c.late(c.age())
+		c.broken = causedByServer(err) || c.late(c.age())
 		c.leftDuring = !c.broken
 	}
+}
+
+// causedByServer reports whether an error of a connection is from the server's own deadline or Close.
+func causedByServer(err error) bool {
+	return errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, net.ErrClosed)
 }
 
 func (c *call) setDeadline(t time.Time) {
@@ -110,6 +120,8 @@ func (c *call) result(age time.Duration) result {
 	hasBody := c.method != http.MethodHead && c.status != http.StatusNotModified
 	sent := c.streams() && c.written == c.declared
 	switch {
+	case r == failed && c.body != nil && c.body.brokenOff.Load():
+		return rejected
 	case r == failed, c.streams() && c.meter.draining.Load():
 		return r
 	case c.hijacked && c.returned:
@@ -117,6 +129,8 @@ func (c *call) result(age time.Duration) result {
 	case c.hijacked, c.broken:
 		return failed
 	case !c.leftDuring && (!left || c.request.ProtoMajor > 1) && !sent && c.late(age): // HTTP/2 cancels the context
+		return failed
+	case left && !c.leftDuring && !c.streams() && c.written < minUnbuffered: // it has not even got the status
 		return failed
 	case left:
 		return r

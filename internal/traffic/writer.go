@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"reflect"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -136,7 +137,8 @@ func (w http1Wrapper) ReadFrom(src io.Reader) (int64, error) {
 	if w.c.written += n; n == 0 {
 		w.c.status = before // no status was sent, and the handler may still report an error
 	}
-	if n > 0 && err != nil && errors.As(err, new(*net.OpError)) { // other errors are those of src
+	// Other errors are taken for those of src, which have the same type.
+	if n > 0 && (errors.Is(err, syscall.EPIPE) || errors.Is(err, syscall.ECONNRESET) || causedByServer(err)) {
 		w.c.lost(err)
 	}
 	return n, err

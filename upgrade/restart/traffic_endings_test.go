@@ -3,6 +3,7 @@
 package restart
 
 import (
+	"context"
 	"io"
 	"net"
 	"net/http"
@@ -54,7 +55,8 @@ func TestCountsAgreeWithTheClient(t *testing.T) {
 		}, want: oneGood},
 		"a source that breaks off": {h: func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Length", "9000")
-			io.Copy(w, io.MultiReader(strings.NewReader(strings.Repeat("x", 8000)), iotest.ErrReader(io.ErrNoProgress)))
+			parts := io.MultiReader(io.LimitReader(endlessReader{}, 8000), iotest.ErrReader(io.ErrNoProgress))
+			io.Copy(w, struct{ io.Reader }{parts}) // in one call of ReadFrom
 		}, want: oneFailed},
 		"WriteTimeout without a unit": {h: func(w http.ResponseWriter, r *http.Request) {
 			if r.ProtoMajor == 2 {
@@ -125,6 +127,49 @@ func TestClientThatLeavesDuringAResponse(t *testing.T) {
 			if <-p.ended; p.take() != oneGood {
 				t.Errorf("%s over HTTP/%d is no success", name, major)
 			}
+		}
+	}
+}
+
+func TestStreamThatIsNeverFlushed(t *testing.T) {
+	for major := 1; major <= 2; major++ {
+		written := make(chan struct{})
+		p := newSpecimen(t, true, major, func(w http.ResponseWriter, r *http.Request) {
+			io.WriteString(w, "data: event\n\n")
+			close(written)
+			<-r.Context().Done()
+		})
+		ctx, leave := context.WithCancel(t.Context())
+		r, _ := http.NewRequestWithContext(ctx, "GET", "http://"+p.addr, nil)
+		go p.client.Do(r)
+		<-written
+		leave()
+		<-p.ended
+		p.counted(t, oneFailed)
+	}
+}
+
+func TestUploadThatBreaksOff(t *testing.T) {
+	for byClient, want := range map[bool]traffic.Counts{true: {Begun: 1, Rejected: 1}, false: oneFailed} {
+		for major := 1; major <= 2; major++ {
+			entered := make(chan struct{})
+			p := newSpecimen(t, true, major, func(w http.ResponseWriter, r *http.Request) {
+				if close(entered); !byClient {
+					http.NewResponseController(w).SetReadDeadline(time.Now())
+				}
+				if _, err := io.Copy(io.Discard, r.Body); err != nil {
+					w.WriteHeader(http.StatusInternalServerError)
+				}
+			})
+			body, upload := io.Pipe()
+			go p.client.Post("http://"+p.addr, "text/plain", body)
+			upload.Write(make([]byte, 1<<13))
+			if <-entered; byClient {
+				upload.CloseWithError(io.ErrNoProgress)
+			}
+			<-p.ended
+			upload.Close()
+			p.counted(t, want)
 		}
 	}
 }

@@ -170,21 +170,18 @@ func (a *Analyzer) conclude() (act func()) {
 	}
 }
 
-// logRoute logs a new Route. In a fleet it waits for the end of the trial, because the record gets the log of a trial
+// logRoute logs a new Route. In a fleet it waits until the binary is accepted, because the record gets the log of one
 // that fails. After a rollback, the restored binary logs it.
 func (a *Analyzer) logRoute() {
-	if a.c.Cluster == nil && a.c.Started.OnTrial() {
-		return
-	}
+	var route string
 	a.mu.Lock()
 	c := a.current
-	if c == nil || !c.isBad() || c.Route == c.logged {
-		a.mu.Unlock()
-		return
+	if c != nil && c.isBad() && c.Route != c.logged &&
+		(a.c.Cluster != nil || c.restored || a.c.Started.Ledger.Now().Confirmed) {
+		route, c.logged = c.Route, c.Route
 	}
-	route := c.Route
-	c.logged = route
-	if a.mu.Unlock(); route != "" {
+	a.mu.Unlock()
+	if route != "" {
 		a.c.Log.Warn("worst route in canary analysis", "version", c.Version, "route", route)
 	}
 }

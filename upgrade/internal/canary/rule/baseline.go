@@ -13,9 +13,9 @@ const maxIdle = 3600
 
 // A Baseline is what a binary passes to the next one. It is stored in the journal, so fields are only added.
 type Baseline struct {
-	// Routes has a key of its own, because 9f6fcb3c would take these names for its prefixes.
+	// These two have other keys than in 9f6fcb3c. That would take the names for its prefixes, and wait for their traffic.
 	Routes map[string]Profile `json:"endpoints,omitempty"`
-	Total  Profile            `json:"total"` // of all usable routes
+	Total  Profile            `json:"all"` // of all usable routes
 
 	// Two pseudo-routes notice clients that never reach a handler. Any request is a success on both.
 	Dropped Profile `json:"tls"`  // a connection that fails before its first request is a request
@@ -39,14 +39,16 @@ type Baseline struct {
 func Decode(data []byte) (_ Baseline, found bool) {
 	var stored struct {
 		Baseline
-		Prefixes map[string]Profile `json:"routes"`
+		Prefixes    map[string]Profile `json:"routes"`
+		PrefixTotal Profile            `json:"total"`
 	}
 	if json.Unmarshal(data, &stored) != nil {
 		return Baseline{}, false
 	}
 	b := stored.Baseline
 	if stored.Prefixes != nil {
-		b.Routes, b.prefixes, b.Silence = stored.Prefixes, true, float32(b.Port.Slowest.Seconds())
+		b.Routes, b.Total, b.prefixes = stored.Prefixes, stored.PrefixTotal, true
+		b.Silence = float32(b.Port.Slowest.Seconds())
 		for name, p := range b.Routes {
 			p.Recent = p.Good
 			b.Routes[name] = p

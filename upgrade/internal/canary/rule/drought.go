@@ -68,7 +68,7 @@ func (d *drought) judge(now, onsetEnd int, old Profile, what string) (f Finding)
 	}
 	withRestart := d.lastGood <= onsetEnd && old.Dry < dryAtEnd
 	d.conclusive = d.conclusive || d.barren >= minBarren && length >= wait &&
-		math.Pow(float64((old.Barren+1)/(old.Seconds+2)), float64(d.barren)) < maxChance
+		math.Pow(old.barrenChance(), float64(d.barren)) < maxChance
 	switch {
 	case d.conclusive:
 		f = Finding{Verdict: Degraded, Text: fmt.Sprintf("%s for %v", what, length), Hangs: d.hangs()}

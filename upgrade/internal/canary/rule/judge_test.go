@@ -99,6 +99,8 @@ func TestJudge(t *testing.T) {
 		{"one rejection, and then silence", three, from(1, steady(routes{"a": rejected}), silence), Fine, 0, ""},
 		{"most routes are removed", steady(routes{"a": good(500, 0), "b": ok, "c": ok}),
 			steady(routes{"a": ok, "b": rejected, "c": rejected}), Degraded, 15, "most of its routes"},
+		{"most routes were used once, and are removed", from(1, steady(routes{"b": good(1, 0), "c": good(1, 0)}), steady(routes{"a": ok})),
+			steady(routes{"a": ok, "b": rejected, "c": rejected}), Fine, 0, ""},
 		{"all sessions are lost", three, steady(routes{"a": locked, "b": locked, "c": locked}), Degraded, 15, "100%"},
 		{"that, and one route is removed", three, steady(routes{"a": locked, "b": rejected}), Degraded, 15, "67%"},
 		{"that, and one route fails", three, steady(routes{"a": locked, "b": locked, "c": failing}), Failed, 15, "one route"},
@@ -116,6 +118,14 @@ func TestJudge(t *testing.T) {
 			steady(routes{"a": ok, "c": rejected}), Degraded, 15, "rejects"},
 		{"many subscribers do not hide a route that rejects", steady(routes{"a": ok, "b": ok, "c": {Begun: 1, Good: 1, Open: 1000}}),
 			steady(routes{"a": ok, "b": rejected, "c": open}), Degraded, 15, "48%"},
+		{"they are refused once, and give up", from(1, busy(good(3, 0)), busy(open)),
+			from(1, busy(rejected), busy(traffic.Counts{})), Degraded, 31, "none of 3 streams"},
+		{"they fail once, and give up", from(1, busy(good(3, 0)), busy(open)),
+			from(1, busy(failing), busy(traffic.Counts{})), Degraded, 31, "none of 3 streams"},
+		{"they fail once, and return", from(1, busy(good(3, 0)), busy(open)),
+			from(1, busy(failing), from(20, busy(traffic.Counts{}), busy(open))), Doubt, 0, ""},
+		{"they return late, and one client has always failed", from(1, busy(good(3, 0)), busy(traffic.Counts{Begun: 1, Failed: 1, Open: 3})),
+			from(30, busy(traffic.Counts{Begun: 1, Failed: 1}), busy(open)), Doubt, 0, ""},
 		{"they return, and one client fails", from(1, steady(routes{"c": ok}), steady(routes{"c": open})),
 			steady(routes{"c": {Begun: 1, Failed: 1, Open: 3}}), Doubt, 0, ""},
 		{"an open stream does not excuse other routes", three, steady(routes{"a": rejected, "b": rejected, "c": open}),
@@ -316,8 +326,8 @@ func TestFindingNamesTheWorstRoute(t *testing.T) {
 // The next binary reads the baseline from the journal, so these keys must stay.
 func TestBaselineFormat(t *testing.T) {
 	const stored = `{"endpoints":{"GET /":{"seconds":1,"barren":2,"ended":3,"good":4,"failed":5,"log_latency":-6.5,` +
-		`"slowest":7,"dry":8,"idle":9,"recent":1,"open":5,"content":2,"empty":3,"warm_up":4,"pattern":true}},` +
-		`"total":{"seconds":1},"tls":{"seconds":2},"port":{"seconds":3},"served":3,"silence":7,"warm_up":4,"led":true,` +
+		`"slowest":7,"dry":8,"idle":9,"recent":1,"open":5,"streams":6,"content":2,"empty":3,"warm_up":4,"pattern":true}},` +
+		`"all":{"seconds":1},"tls":{"seconds":2},"port":{"seconds":3},"served":3,"silence":7,"warm_up":4,"led":true,` +
 		`"peak":{"heap_mib":1,"goroutines":2,"descriptors":3,"cpu":4,"rate":5},"samples":6}`
 	b, _ := Decode([]byte(stored))
 	if again, err := json.Marshal(b); err != nil || string(again) != stored || b.Watched().Prefixes {
@@ -329,7 +339,7 @@ func TestBaselineOf9f6fcb3c(t *testing.T) {
 	const route = `{"seconds":50,"ended":500,"good":500,"log_latency":-2300,"slowest":7}`
 	b, _ := Decode([]byte(`{"routes":{"GET /users":` + route + `,"POST /users":` + route + `},"total":` + route +
 		`,"tls":{"seconds":50,"good":50},"port":{"seconds":80,"good":50,"slowest":30000000000},"peak":{}}`))
-	if w := b.Watched(); !w.Prefixes || len(w.Names) != 2 || b.longestSilence() != 30 {
+	if w := b.Watched(); !w.Prefixes || len(w.Names) != 2 || !b.HasTraffic() || b.longestSilence() != 30 {
 		t.Errorf("%+v", b)
 	}
 	for want, broken := range map[Verdict]traffic.Counts{

@@ -30,6 +30,8 @@ type Profile struct {
 	Recent float32 `json:"recent,omitempty"`
 	Open   float32 `json:"open,omitempty"`
 
+	Streams int64 `json:"streams,omitempty"` // that are open now
+
 	// Seconds in which a successful response had a body, and seconds in which all were empty.
 	Content float32 `json:"content,omitempty"`
 	Empty   float32 `json:"empty,omitempty"`
@@ -39,7 +41,7 @@ type Profile struct {
 }
 
 func (p *Profile) add(c traffic.Counts) {
-	p.Recent, p.Open = p.Recent*decay+float32(c.Good), p.Open*decay+float32(c.Open)
+	p.Recent, p.Open, p.Streams = p.Recent*decay+float32(c.Good), p.Open*decay+float32(c.Open), c.Open
 	if c.Begun+c.Ended()+c.Open == 0 {
 		p.Idle++
 		return
@@ -72,7 +74,7 @@ func (p Profile) merged(q Profile, seconds float32) Profile {
 		Seconds: (p.Seconds + q.Seconds) * scale, Barren: (p.Barren + q.Barren) * scale,
 		Content: (p.Content + q.Content) * scale, Empty: (p.Empty + q.Empty) * scale,
 		Ended: p.Ended + q.Ended, Good: p.Good + q.Good, Failed: p.Failed + q.Failed,
-		Recent: p.Recent + q.Recent, Open: p.Open + q.Open,
+		Recent: p.Recent + q.Recent, Open: p.Open + q.Open, Streams: p.Streams + q.Streams,
 		LogLatency: p.LogLatency + q.LogLatency, Slowest: max(p.Slowest, q.Slowest),
 		Dry: min(p.Dry, q.Dry), Idle: min(p.Idle, q.Idle), WarmUp: max(p.WarmUp, q.WarmUp),
 	}
@@ -83,6 +85,16 @@ func (p Profile) usable() bool { return p.Good > 0 && p.Barren < p.Seconds/2 }
 
 // established reports whether the route has also succeeded more than a few times.
 func (p Profile) established() bool { return p.usable() && p.Seconds-p.Barren >= minGoodSeconds }
+
+// barrenChance estimates how likely a second with requests is barren. Open streams hide the failures of other clients,
+// which are all that remains after a restart until the subscribers return.
+func (p Profile) barrenChance() float64 {
+	chance := (p.Barren + 1) / (p.Seconds + 2)
+	if p.Streams > 0 {
+		chance = max(chance, 1-p.Good/p.Ended)
+	}
+	return float64(chance)
+}
 
 // bodies returns the profile of a pseudo-route on which only a response with a body is a success.
 func (p Profile) bodies() Profile {

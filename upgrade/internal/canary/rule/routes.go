@@ -2,6 +2,8 @@ package rule
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/internal/traffic"
@@ -10,6 +12,8 @@ import (
 // alarmShare is the part of the previous binary's successes whose routes may not only reject, or send only empty bodies.
 const alarmShare = 1.0 / 5
 
+const minSubscribers = 3 // of a route on which it counts that they give up
+
 // A route is a usable route of the baseline in the new binary.
 type route struct {
 	name  string
@@ -17,6 +21,7 @@ type route struct {
 	share float64 // of the previous binary's successes, or of its open streams if that is more
 
 	successes, bodies drought
+	lockedOut         bool // its subscribers have tried to return, and have given up
 
 	extraFailures, extraLatency float64 // beyond the baseline, since that score was last zero
 }
@@ -84,7 +89,7 @@ func (j *Judge) judgeRoutes() (f Finding) {
 	if end := j.onsetEnd(); j.total.barren > 0 && j.total.lastGood > end && j.total.lastGood < j.now-onset {
 		f = f.atMost(Degraded) // a later outage has hit a route that had no requests before
 	}
-	return f.Worse(j.judgeRejections()).Worse(j.judgeBodies())
+	return f.Worse(j.judgeRejections()).Worse(j.judgeBodies()).Worse(j.judgeSubscribers())
 }
 
 // judgeTotal finds a binary that serves no request at all. Rejections alone prove that only on two routes, because
@@ -96,7 +101,7 @@ func (j *Judge) judgeTotal() Finding {
 	refusing, fixed := 0, false
 	for _, r := range j.routes {
 		if d := &r.successes; d.barren > 0 && d.refused() && !d.unauthorized() {
-			refusing, fixed = refusing+1, fixed || r.name != traffic.Other && !traffic.HasVariable(r.name)
+			refusing, fixed = refusing+1, fixed || j.isFixed(r)
 		}
 	}
 	if j.total.refused() && (!fixed || refusing < min(2, len(j.routes))) {
@@ -106,10 +111,15 @@ func (j *Judge) judgeTotal() Finding {
 		naming(j.worst(func(r *route) float64 { return float64(r.successes.counts.Begun) }))
 }
 
+// isFixed reports whether r has no variable. The prefix "/" of 9f6fcb3c has all paths that begin with an ID.
+func (j *Judge) isFixed(r *route) bool {
+	return r.name != traffic.Other && !traffic.HasVariable(r.name) && !(j.base.prefixes && strings.HasSuffix(r.name, " /"))
+}
+
 // A loss sums up the routes that have one kind of drought.
 type loss struct {
-	routes         int     // on which it is conclusive
-	share, doubted float64 // of the previous binary's successes: on those, and on the routes where it is developing
+	routes         []*route // on which it is conclusive
+	share, doubted float64  // of the previous binary's successes: on those, and on the routes where it is developing
 	worst          *route
 }
 
@@ -122,7 +132,7 @@ func (j *Judge) lossOf(of func(*route) (*drought, Profile)) (l loss) {
 		}
 		switch v := j.judgeRoute(r, d, old, "").Verdict; {
 		case v > Doubt:
-			if l.routes, l.share = l.routes+1, min(1, l.share+r.share); l.worst == nil || r.share > l.worst.share {
+			if l.routes, l.share = append(l.routes, r), min(1, l.share+r.share); l.worst == nil || r.share > l.worst.share {
 				l.worst = r
 			}
 		case v == Doubt && d.barren > 1 && j.now-d.last < patience:
@@ -137,7 +147,7 @@ func (l loss) finding(what string) Finding {
 	switch {
 	case l.share >= alarmShare:
 		return Finding{Verdict: Degraded, Text: fmt.Sprintf("%s on %s that had %.0f%% of the successes",
-			what, humanize.Count(l.routes, "route", "routes"), 100*l.share)}.naming(l.worst)
+			what, humanize.Count(len(l.routes), "route", "routes"), 100*l.share)}.naming(l.worst)
 	case l.share+l.doubted >= alarmShare:
 		return Finding{Verdict: Doubt}
 	}
@@ -145,18 +155,22 @@ func (l loss) finding(what string) Finding {
 }
 
 func (j *Judge) judgeRejections() Finding {
-	inUse := 0
 	l := j.lossOf(func(r *route) (*drought, Profile) {
-		if r.old.established() && r.old.Idle < maxIdle && r.name != traffic.Other {
-			inUse++
-		}
 		if !r.successes.refused() || r.old.Dry >= dryAtEnd {
 			return nil, r.old
 		}
 		return &r.successes, r.old
 	})
+	inUse, refusing := 0, 0
+	for _, r := range j.routes {
+		if r.old.established() && r.old.Idle < maxIdle && r.name != traffic.Other {
+			if inUse++; slices.Contains(l.routes, r) {
+				refusing++
+			}
+		}
+	}
 	f := l.finding("rejects all requests")
-	if 2*l.routes > inUse && inUse > 1 {
+	if 2*refusing > inUse {
 		f = f.Worse(Finding{Verdict: Degraded, Text: "rejects all requests on most of its routes"}.naming(l.worst))
 	}
 	return f
@@ -169,4 +183,22 @@ func (j *Judge) judgeBodies() Finding {
 		}
 		return &r.bodies, r.old.bodies()
 	}).finding("sends only empty bodies")
+}
+
+// judgeSubscribers finds a route whose subscribers were turned away and do not try again, as EventSource does after
+// any error response. Their requests span too few seconds for a drought.
+func (j *Judge) judgeSubscribers() (f Finding) {
+	for _, r := range j.routes {
+		d := &r.successes
+		turnedAway := r.old.Streams >= minSubscribers && 2*d.counts.Ended() >= r.old.Streams && r.old.Dry < dryAtEnd
+		if d.lastGood > 0 || r.share < alarmShare || r.name == traffic.Other || !turnedAway && !r.lockedOut {
+			continue
+		}
+		found := Finding{Verdict: Doubt}
+		if r.lockedOut = r.lockedOut || j.now-d.last >= 2*patience; r.lockedOut {
+			found = Finding{Verdict: Degraded, Text: fmt.Sprintf("has let none of %d streams reconnect", r.old.Streams)}
+		}
+		f = f.Worse(found.naming(r))
+	}
+	return f
 }
