@@ -104,6 +104,13 @@ func TestPageShowsCanaryAnalysis(t *testing.T) {
 	b.Says("has failed on m3")
 	b.Click("Retry")
 	b.Says("also skip canary-analysis")
+	b.Click("Back")
+	replaced := canaryStates()["alarm"]
+	replaced.Analysis.Degraded, replaced.Actions = nil, append(replaced.Actions, "resume")
+	f.show(replaced)
+	b.Says("no member has shown a recovery")
+	b.Click("End the alarm")
+	b.Says("Overrule canary analysis?")
 	quiet(t, b)
 }
 

@@ -45,14 +45,15 @@ func (v View) followAnalysis() Step {
 		next.Degraded, next.Held = nil, was.Held && v.Run.Status == tracking.Working
 	}
 	for _, id := range t.degraded {
-		if t.alarms() && len(next.Degraded) < maxListed && !slices.Contains(next.Degraded, id) {
+		if (raises || was.Alarm != "") && len(next.Degraded) < maxListed && !slices.Contains(next.Degraded, id) {
 			next.Degraded = append(slices.Clip(next.Degraded), id)
 		}
 	}
 	switch {
 	case raises, t.first != nil && moreTelling(t.first, was.Evidence):
 		next.Evidence = summary(t.first)
-	case latest != nil && supersedes(latest.Verdict, was.Evidence.Verdict):
+	case latest != nil && supersedes(latest.Verdict, was.Evidence.Verdict) &&
+		(was.Alarm == "" || ends != "" || latest.Verdict == tracking.VerdictFailed):
 		next.Evidence = summary(latest)
 	case ends == "" && len(next.Degraded) == len(was.Degraded):
 		return Step{}
@@ -78,7 +79,8 @@ func (v View) followAnalysis() Step {
 const alarmEnded = "the alarm of the canary analysis has ended: "
 
 // whyAlarmEnds returns "" unless the run has an alarm that ends now. A member that was degraded counts as such until
-// it reports a better verdict: it may have died of the release, and its replacement is not judged.
+// it reports a better verdict: it may have died of the release, and its replacement is not judged. The alarm of a
+// leader ends only when a member has passed as the leader.
 func (v View) whyAlarmEnds(t verdictCount) string {
 	a, over := v.Run.Analyzed(), v.Run.Status != tracking.Working
 	if a.Alarm == "" || t.alarms() || a.Evidence == nil {
@@ -88,10 +90,12 @@ func (v View) whyAlarmEnds(t verdictCount) string {
 	if len(degraded) == 0 { // an earlier version has raised the alarm
 		degraded = []string{a.Evidence.Member}
 	}
+	leader := v.analysisOf(v.Self)
+	unknown := a.Evidence.Leader && (leader == nil || !leader.Leader || leader.Verdict != tracking.VerdictPassed)
 	for _, id := range degraded {
 		if now := v.analysisOf(id); now == nil || now.Verdict == tracking.VerdictFailed {
 			t.degraded, t.judged = append(t.degraded, id), t.judged+1
-			t.leader = t.leader || a.Evidence.Leader && a.Evidence.Member == id
+			unknown = unknown || len(degraded) == maxListed // more may be missing than are listed
 		}
 	}
 	version := a.Evidence.Version
@@ -102,7 +106,7 @@ func (v View) whyAlarmEnds(t verdictCount) string {
 		return "an operator has overruled it"
 	case over && !v.inUse(version):
 		return "no member runs " + version + " any more"
-	case t.alarms():
+	case t.alarms(), unknown:
 		return ""
 	}
 	return version + " has recovered"
@@ -115,9 +119,14 @@ func (v View) inUse(version string) bool {
 	})
 }
 
-// EndAlarm adds a line to next if that replaces a run with an alarm.
-func (v View) EndAlarm(next *tracking.Run) {
-	if a := v.Run.Analyzed(); a.Alarm != "" && next.ID != v.Run.ID {
+// PassAlarm edits next if that replaces a run with an alarm. A retry inherits the alarm, and any other run ends it.
+func (v View) PassAlarm(next *tracking.Run) {
+	switch a := v.Run.Analyzed(); {
+	case a.Alarm == "" || next.ID == v.Run.ID:
+	case next.RetryOf == v.Run.ID:
+		a.Of, a.Held, a.Deferred = next.ID, false, nil
+		next.Analysis = a
+	default:
 		next.Add(v.Now, "", LineAlarmEnded, alarmEnded+"another run has replaced that of "+v.Run.Archive.Version)
 	}
 }

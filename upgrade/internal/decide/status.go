@@ -261,7 +261,8 @@ func Actions(r tracking.Run, kept, moves bool) []string {
 			all = append(all, verbs...)
 		}
 	}
-	add(r.Fleet.Halted != "" && r.Wish != tracking.Pause, "resume")
+	alarmAtRest := r.Analyzed().Alarm != "" && r.Status != tracking.Working
+	add(r.Fleet.Halted != "" && r.Wish != tracking.Pause || alarmAtRest, "resume")
 	switch r.Status {
 	case tracking.None:
 		add(true, "stage")

@@ -90,6 +90,8 @@ const deeds = {
   stop: { label: 'Stop the upload', run: () => upload.abort() },
   latest: { label: 'Download release', run: () => download(status.feed.latest) },
   start: { label: 'Start', run: start },
+  overrule: { label: 'End the alarm', run: () => question({ title: 'Overrule canary analysis?', yes: 'End the alarm',
+    send: resume, lines: [sentence(status.analysis.alarm), 'No member has shown that the release works.'] }) },
   resume: { label: 'Resume', run: () => !alarmHolds() ? resume() : question({ title: 'Overrule canary analysis?',
     yes: 'Resume', send: resume, lines: [sentence(status.analysis.alarm),
       'The remaining members are upgraded, and no alarm pauses this run again.'] }) },
@@ -144,7 +146,10 @@ function slots() {
   const buttons = { rollback: can('rollback'), retry: can('retry'), FILE: next, latest: next }
   const urgent = (s.status === 'failed' || s.feed?.withdrawn || s.analysis?.alarm)
     && steps().map(step => buttons[step.command?.[0]]).find(Boolean)
-  const first = can('resume') || urgent || next, rest = [can('rollback'), can('retry') || can('commit'), dismiss]
+  const alarm = s.analysis?.alarm && s.waiting?.reason !== 'CommitsLost' // resume then overrules it
+  const overrule = alarm && can('resume') && advised('resume') && 'overrule'
+  const first = !alarm && can('resume') || urgent || next
+  const rest = [can('rollback'), can('retry') || can('commit') || overrule, dismiss]
   return [first, ...rest.map(verb => verb === first ? next : verb).filter(verb => verb || s.status !== 'failed')]
 }
 

@@ -65,7 +65,7 @@ func (r *Record) Swap(ctx context.Context, v decide.View, next tracking.Run) err
 	if r.c.Leaving != nil && (next.ID != old.ID || next.Status == tracking.None && old.Status != tracking.None) {
 		r.c.Leaving(ctx, old)
 	}
-	v.EndAlarm(&next)
+	v.PassAlarm(&next)
 	if next.Rev = old.Rev + 1; r.c.Fleet != nil {
 		extendTrail(v, &next)
 	}

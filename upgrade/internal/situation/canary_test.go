@@ -24,8 +24,12 @@ func TestCanaryAnalysis(t *testing.T) {
 		"alarm":  {alarm, "alarm critical canary; check the log of m1; rollback"},
 		"alarm, no members": {func(s *api.Status) { s.Analysis.Alarm = "degraded" },
 			"alarm critical canary; rollback; resume"},
-		"alarm in the bake time": {func(s *api.Status) { s.Members[0].Bake = &api.StatusBake{Alarm: "is not ready"} },
-			"alarm critical alarmed; check the log of m1; rollback"},
+		"alarm in the bake time": {func(s *api.Status) {
+			s.Members[0].Bake = &api.StatusBake{Version: s.Members[0].Version, Alarm: "is not ready"}
+		}, "alarm critical alarmed; check the log of m1; rollback"},
+		"that, after its rollback": {func(s *api.Status) {
+			s.Members[0].Bake = &api.StatusBake{Version: "9.0.0", Alarm: "was rolled back"}
+		}, "ok critical alarmed; check the log of m1; rollback"},
 		"held": {held, "paused critical canary; rollback --now; resume"},
 		"held, irreversible": {func(s *api.Status) { held(s); s.Rollback.To = "" },
 			"paused critical canary; cancel; resume"},

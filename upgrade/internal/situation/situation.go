@@ -143,7 +143,7 @@ func (m *moment) state() State {
 		return Result(s)
 	case Staged(s):
 		return StateStaged
-	case !Working(s) && (analysis(s).Alarm != "" || len(m.with(Alarmed)) > 0):
+	case !Working(s) && (analysis(s).Alarm != "" || slices.ContainsFunc(s.Members, runsAlarmed)):
 		return StateAlarm
 	case !Working(s):
 		return StateOK
@@ -153,6 +153,11 @@ func (m *moment) state() State {
 		return StateWaiting
 	}
 	return StateWorking
+}
+
+// runsAlarmed reports whether m still runs a version that has raised an alarm in its bake time.
+func runsAlarmed(m api.StatusMember) bool {
+	return m.Bake != nil && m.Bake.Alarm != "" && m.Bake.Version == m.Version
 }
 
 // Result returns how the run of s has ended.

@@ -49,6 +49,7 @@ type poller struct {
 	at      time.Time  // of the last poll
 	syncing chan error // the result of the Sync under way; nil if there is none
 	hangs   bool       // the last Sync as the leader has timed out
+	logged  string     // the last route that the log has got
 }
 
 // poll looks once, and returns the time until the next look.
@@ -93,13 +94,18 @@ func (m *Monitor) poll(ctx context.Context, t *trial, p *poller) (next time.Dura
 		why = t.finding.Text
 	}
 	changed := m.publish()
-	alarmed := leads && t.result.Verdict == tracking.VerdictDegraded && !t.overruled
+	degraded, route := t.result.Verdict == tracking.VerdictDegraded, t.finding.Route
+	alarmed := leads && degraded && !t.overruled
 	if !running && time.Since(t.ended) >= afterRun && !alarmed {
 		m.end()
 		changed = true
 	}
 	m.mu.Unlock()
 
+	if degraded && route != "" && route != p.logged {
+		m.c.Log.Warn("worst route as the leader", "route", route)
+		p.logged = route
+	}
 	if changed {
 		m.c.Wake()
 	}

@@ -167,10 +167,11 @@ func (m *Monitor) Observe(v *decide.View) {
 		m.end()
 		return
 	}
-	t.overruled = r.Analyzed().Held && r.Wish == tracking.Go
+	t.overruled = r.Analyzed().Held && r.PausedBy == ""
 	m.publish()
 	v.Local.Leading = t.result
-	if weight(t.result) > weight(v.Local.Analysis) {
+	// Only a pass as the leader ends the alarm of a leader.
+	if own := weight(v.Local.Analysis); weight(t.result) > own || weight(t.result) == own && r.Analyzed().Alarm != "" {
 		v.Local.Analysis = t.result
 	}
 }

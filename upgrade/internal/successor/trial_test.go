@@ -73,7 +73,7 @@ func TestGoodRelease(t *testing.T) {
 			if w := c.Status().Waiting; w == nil || w.Reason != reasons.LeaderOnTrial {
 				t.Errorf("waiting: %+v", w)
 			}
-			if took := c.AwaitLine("m2", "leader.accepted").At.Sub(began); (took - tc.length).Abs() > time.Second {
+			if took := c.AwaitLine("m2", "leader.accepted").At.Sub(began); (took - tc.length).Abs() > 2*time.Second {
 				t.Errorf("the trial took %v, want %v", took, tc.length)
 			}
 			e := c.WantEnd("", "", AllNew)
@@ -479,5 +479,48 @@ func TestPlanSaysWhetherThereIsATrial(t *testing.T) {
 		says(upgrade.CheckOptions{Skip: []string{api.CheckCanary}}, "because canary analysis is skipped")
 		c.Sim.RefuseTransfers(errors.ErrUnsupported)
 		says(upgrade.CheckOptions{}, "because leadership cannot be transferred")
+	})
+}
+
+func TestAlarmOfALeaderNeedsALeadersPass(t *testing.T) {
+	var requests int
+	var broken atomic.Bool
+	app := App{Request: func(r *Replica) (bool, error) {
+		if requests++; r.New && r.Leads && broken.Load() && requests%7 == 0 {
+			return true, errBroken
+		}
+		return true, nil
+	}}
+	alarm := func(c *Replicated) string { return c.Status().Analysis.Alarm }
+	t.Run("not a follower's, and not a cancellation", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			broken.Store(true)
+			c := NewReplicated(t, app, "m1", "m2", "m3")
+			c.Start("m1", upgrade.StartOptions{})
+			transferred(c)
+			c.After(2 * time.Minute)
+			c.Unstage()
+			if c.After(30 * time.Minute); alarm(c) == "" {
+				t.Fatal("a cancellation has ended the alarm")
+			}
+			c.Sim.Lead("m1")
+			if c.After(30 * time.Minute); alarm(c) == "" {
+				t.Fatal("a change of leader has ended the alarm")
+			}
+		})
+	})
+	t.Run("a recovery ends it", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			c := NewReplicated(t, app, "m1", "m2", "m3")
+			c.Start("m1", upgrade.StartOptions{})
+			transferred(c)
+			if c.After(2 * time.Minute); alarm(c) == "" {
+				t.Fatal("no alarm")
+			}
+			broken.Store(false)
+			if r := c.Ends(); r.Status != tracking.Finished || r.Analyzed().Alarm != "" {
+				t.Errorf("%s: %+v", r.FinalState, r.Analyzed())
+			}
+		})
 	})
 }

@@ -3,6 +3,7 @@ package rule
 import (
 	"cmp"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -15,7 +16,8 @@ const MaxTrial = 10 * time.Minute
 const (
 	canarySeconds, canaryWindows = 60, 2 // the evidence that a canary needs
 
-	minWait       = 60 // seconds for which any trial waits for a first success
+	minWait       = 60 // seconds for which any trial waits for requests
+	servedRoutes  = 3
 	silenceFactor = 3
 	warmUpFactor  = 3
 )
@@ -31,6 +33,7 @@ type Judge struct {
 
 	now                        int  // seconds since the binary became ready
 	firstRequest, firstSuccess int  // on one of routes; 0 before
+	servedAt                   int  // when Served became true
 	reached                    bool // by any request
 	verdict                    Verdict
 
@@ -60,7 +63,7 @@ func New(b Baseline) *Judge {
 			r.old.Dry = b.Total.Dry
 		}
 		// A stream that is seldom open has a small share, even if it is the only one.
-		r.share = float64(max(r.old.Recent/max(recent, 1), r.old.Open/max(open, b.Total.Seconds, 1)))
+		r.share = float64(max(r.old.Recent/max(recent, math.SmallestNonzeroFloat32), r.old.Open/max(open, b.Total.Seconds, 1)))
 	}
 	j.base.Port.Dry = 0 // the drain was a silence
 	return j
@@ -103,13 +106,16 @@ func (j *Judge) Add(s traffic.Sample, starting bool) (Finding, traffic.Counts) {
 // count adds s to the droughts and the window, and returns its sum over the usable routes.
 func (j *Judge) count(s traffic.Sample, starting bool) (sum traffic.Counts) {
 	var total traffic.Counts
+	served, servedShare := 0, 0.0
 	for _, c := range s.Routes {
 		total.Good += c.Good // on any route
 	}
 	for _, r := range j.routes {
 		c := s.Routes[r.name]
 		sum.Add(c)
-		if r.add(j.now, c); j.cold(r) {
+		if r.add(j.now, c); r.successes.lastGood > 0 {
+			served, servedShare = served+1, servedShare+r.share
+		} else if j.cold(r) {
 			continue
 		}
 		if r.old.Dry < dryAtEnd {
@@ -122,6 +128,9 @@ func (j *Judge) count(s traffic.Sample, starting bool) (sum traffic.Counts) {
 	j.total.add(j.now, total, droughtExpiry)
 	if sum.Works() {
 		j.firstSuccess = cmp.Or(j.firstSuccess, j.now)
+	}
+	if served >= servedRoutes || servedShare >= alarmShare {
+		j.servedAt = cmp.Or(j.servedAt, j.now)
 	}
 	if sum.Works() || sum.Begun > 0 {
 		j.firstRequest = cmp.Or(j.firstRequest, j.now)
@@ -151,8 +160,9 @@ func (j *Judge) judgePort(s traffic.Sample) (f Finding) {
 	return f
 }
 
-// Served reports whether the binary has served a client on a route of the baseline.
-func (j *Judge) Served() bool { return j.firstSuccess > 0 }
+// Served reports whether the binary has served clients on a few routes of the baseline, or on a busy one. One rare
+// route is no evidence, because the application's own check of readiness may be its client.
+func (j *Judge) Served() bool { return j.servedAt > 0 }
 
 // Silent reports whether a trial has to wait for the traffic that the previous binary had. If that returns later than
 // usual, the trial waits a little longer, so that it sees more than one route.
@@ -162,7 +172,7 @@ func (j *Judge) Silent() bool {
 	case !j.base.HasTraffic():
 		return false
 	case j.Served():
-		return j.firstSuccess > usual+windowSeconds && j.now < j.firstSuccess+windowSeconds
+		return j.servedAt > usual+windowSeconds && j.now < j.servedAt+windowSeconds
 	}
 	return j.now < max(minWait, silenceFactor*usual)
 }

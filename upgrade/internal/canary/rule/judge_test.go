@@ -278,6 +278,7 @@ func TestOnlyEvidenceEndsAnAlarm(t *testing.T) {
 
 func TestSilence(t *testing.T) {
 	ok, silence := steady(routes{"a": good(1, 0)}), steady(nil)
+	rare := func(second int) traffic.Sample { return steady(routes{fmt.Sprint(second % 30): good(1, 0)})(second) }
 	for name, c := range map[string]struct {
 		old, new func(int) traffic.Sample
 		want     int // seconds of waiting
@@ -286,6 +287,8 @@ func TestSilence(t *testing.T) {
 		"no traffic before":             {silence, silence, 0},
 		"no traffic after":              {ok, silence, 60},
 		"only unknown paths":            {ok, steady(routes{traffic.Other: good(1, 0)}), 60},
+		"only a rare route":             {steady(routes{"a": good(10, 0), "probe": good(1, 0)}), steady(routes{"probe": good(1, 0)}), 60},
+		"many rare routes":              {rare, rare, 3},
 		"only rejections":               {ok, steady(routes{"a": {Begun: 1, Rejected: 1}}), 60},
 		"it returns late":               {ok, from(30, silence, ok), 36},
 		"it had a pause of 50 s":        {from(60, ok, from(110, silence, ok)), silence, 147},
