@@ -43,7 +43,9 @@ func (b *body) Read(p []byte) (int, error) {
 		runtime.Callers(2, caller[:])
 		b.ended.Store(err != nil)
 	}
-	b.filledFor.Store(caller[0])
+	if caller[0] != b.filledFor.Load() {
+		b.filledFor.Store(caller[0])
+	}
 	if err != nil && err != io.EOF && !errors.Is(err, http.ErrBodyReadAfterClose) && !causedByServer(err) {
 		b.brokenOff.Store(true)
 	}

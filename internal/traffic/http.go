@@ -46,7 +46,7 @@ func (m *Meter) Serve(next http.Handler, w http.ResponseWriter, r *http.Request)
 		next.ServeHTTP(w, r)
 		return nil
 	}
-	wrap := wrapperFor(w)
+	wrap := m.wrapperFor(w)
 	judged := wrap != nil && !isHealthCheck(r)
 	var c *call
 	if judged && r.Body != nil && r.Body != http.NoBody && (r.ProtoMajor == 1 || r.ContentLength != 0) {
@@ -64,6 +64,9 @@ func (m *Meter) Serve(next http.Handler, w http.ResponseWriter, r *http.Request)
 		return nil
 	}
 	c.pending = m.begin(r.Method, cmp.Or(r.URL.RawPath, r.URL.Path))
+	if server, ok := c.ctx.Context.Value(http.ServerContextKey).(*http.Server); ok && server.WriteTimeout > 0 {
+		c.deadline.Store(int64(server.WriteTimeout))
+	}
 	defer c.finish() // also after a panic or runtime.Goexit
 	next.ServeHTTP(wrap(c), r)
 	c.body.enforceLimit(c.real, int(c.status))
@@ -110,7 +113,7 @@ func (c *call) beginStream() {
 // finish counts the request when its handler has ended.
 func (c *call) finish() {
 	if c.streams() {
-		endStream(c.routes, c.cohorts, c.prefixes, c.result(c.age()))
+		endStream(c.routes, c.cohorts, c.result(c.age()))
 	} else if c.settle() {
 		byStatus, age := failed, c.age()
 		if c.returned {
@@ -122,16 +125,14 @@ func (c *call) finish() {
 
 // handOff returns a function that ends the stream in place of finish. It does not keep the request in memory.
 func (c *call) handOff() func() {
-	routes, cohorts, prefixes := c.routes, c.cohorts, c.prefixes
+	routes, cohorts := c.routes, c.cohorts
 	c.cohorts[0] = nil
-	return func() { endStream(routes, cohorts, prefixes, good) }
+	return func() { endStream(routes, cohorts, good) }
 }
 
-func endStream(routes [1 + views]*route, cohorts [1 + views]*cohort, prefixes [1 + views]bool, r result) {
+func endStream(routes [1 + views]*route, cohorts [1 + views]*cohort, r result) {
 	for i, route := range routes {
-		if prefixes[i] {
-			route.endStream(cohorts[i], good)
-		} else if route != nil {
+		if route != nil {
 			route.endStream(cohorts[i], r)
 		}
 	}

@@ -18,6 +18,7 @@ type Meter struct {
 	tables      [1 + views]atomic.Pointer[table] // its own, then those of Watch, which may be nil
 	unjudged    *route                           // health checks, and requests whose status is not visible
 	misses      *misses
+	writer      atomic.Pointer[knownWriter]
 	connections *atomic.Int64
 	jobs        *atomic.Int64 // calls of Request that are not done
 	tickets     sync.Pool     // of *atomic.Uint64, for Request
@@ -130,13 +131,17 @@ func (m *Meter) Watch(v View, watched Routes) {
 		m.tables[1+v].Store(nil)
 		return
 	}
-	routes, old := map[string]*route{}, m.tables[1+v].Load()
+	routes, other, old := map[string]*route{}, newRoute(), m.tables[1+v].Load()
 	for _, name := range watched.Names {
-		if addRoute(routes, name); old != nil && old.routes[name] != nil {
+		addRoute(routes, name)
+	}
+	for name, r := range routes {
+		if r.byStatus = watched.Prefixes; old != nil && old.prefixes == watched.Prefixes && old.routes[name] != nil {
 			routes[name] = old.routes[name] // with its open streams
 		}
 	}
-	t := newTable(routes, newRoute())
+	other.byStatus = watched.Prefixes
+	t := newTable(routes, other)
 	t.prefixes = watched.Prefixes
 	m.tables[1+v].Store(t)
 }

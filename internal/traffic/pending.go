@@ -10,7 +10,6 @@ import (
 type pending struct {
 	meter        *Meter
 	routes       [1 + views]*route // nil for a view that is not watched
-	prefixes     [1 + views]bool   // of the tables
 	began        time.Duration     // since the epoch of meter
 	method, path string            // without a method, path is the name of the route
 }
@@ -19,7 +18,7 @@ func (m *Meter) begin(method, path string) pending {
 	p := pending{meter: m, began: time.Since(m.epoch), method: method, path: path}
 	for i := range m.tables {
 		if t := m.tables[i].Load(); t != nil {
-			p.routes[i], p.prefixes[i] = t.find(method, path), t.prefixes
+			p.routes[i] = t.find(method, path)
 			p.routes[i].begun.Add(1)
 		}
 	}
@@ -28,13 +27,15 @@ func (m *Meter) begin(method, path string) pending {
 
 func (p *pending) age() time.Duration { return time.Since(p.meter.epoch) - p.began }
 
-// end counts the result r. byStatus is the result for a table of prefixes. pattern is that of the router, or "".
+// end counts the result r. byStatus is the result for routes with that flag. pattern is that of the router, or "".
 func (p *pending) end(r, byStatus result, pattern string, latency time.Duration) {
 	p.learn(r, pattern)
-	for i, route := range p.routes {
-		if p.prefixes[i] {
+	for _, route := range p.routes {
+		switch {
+		case route == nil:
+		case route.byStatus:
 			route.end(byStatus, latency)
-		} else if route != nil {
+		default:
 			route.end(r, latency)
 		}
 	}
@@ -55,10 +56,18 @@ func (p *pending) learn(r result, pattern string) {
 	if known := from.pattern.Load(); known != nil && *known == pattern {
 		return
 	}
-	t, endpoint := m.tables[0].Load(), endpointOf(pattern, p.path)
-	if from != t.other && (endpoint == "" || !r.succeeded()) {
-		return
+	t, endpoint := m.tables[0].Load(), ""
+	if pattern != "" {
+		endpoint = endpointOf(pattern, p.path)
 	}
+	if from == t.other || endpoint != "" && r.succeeded() {
+		p.move(r, t, pattern, endpoint)
+	}
+}
+
+// move is the part of learn that few requests need.
+func (p *pending) move(r result, t *table, pattern, endpoint string) {
+	m, from := p.meter, p.routes[0]
 	var buf [maxName]byte
 	name := p.appendName(buf[:0], t, endpoint)
 	if !r.succeeded() {

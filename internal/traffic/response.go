@@ -2,7 +2,6 @@ package traffic
 
 import (
 	"errors"
-	"math"
 	"net"
 	"net/http"
 	"os"
@@ -26,7 +25,7 @@ type response struct {
 
 	written  int64
 	declared int64        // by Content-Length, or -1
-	deadline atomic.Int64 // for writes, as an age of the call; 0 until it differs from the server's WriteTimeout
+	deadline atomic.Int64 // for writes, as an age of the call; 0 if there is none
 	status   int16        // 0 until the response begins
 
 	leftBefore bool // the client had left by then
@@ -81,7 +80,7 @@ func causedByServer(err error) bool {
 }
 
 func (c *call) setDeadline(t time.Time) {
-	age := time.Duration(math.MaxInt64)
+	var age time.Duration
 	if !t.IsZero() {
 		age = max(1, t.Sub(c.meter.epoch.Add(c.began)))
 	}
@@ -92,11 +91,6 @@ func (c *call) setDeadline(t time.Time) {
 // handler has returned, so no error would show that.
 func (c *call) late(age time.Duration) bool {
 	deadline := time.Duration(c.deadline.Load())
-	if deadline == 0 {
-		if server, ok := c.ctx.Context.Value(http.ServerContextKey).(*http.Server); ok {
-			deadline = server.WriteTimeout
-		}
-	}
 	return deadline > 0 && age+sendTime > deadline
 }
 
@@ -136,7 +130,7 @@ func (c *call) result(age time.Duration) result {
 		return r
 	case !c.returned, hasBody && c.status != http.StatusNoContent && c.declared >= 0 && c.written != c.declared:
 		return failed
-	case r == good && c.method == http.MethodPost:
+	case r == good && c.header != nil && c.method == http.MethodPost:
 		r = grpcResult(c.header)
 	}
 	switch {

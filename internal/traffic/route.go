@@ -27,11 +27,13 @@ const lastingSeconds = 10
 
 // A route has the counters of one route. Requests change them without a lock.
 type route struct {
+	// These fill the first cache line. Most requests need no other.
 	begun, rejected, unauthorized, failed, slowest atomic.Int64
 
-	good    successes              // that were sent whole
-	seen    atomic.Uint32          // a bit for each kind of success
-	pattern atomic.Pointer[string] // of the router; nil if the route was learned
+	good     successes              // that were sent whole
+	pattern  atomic.Pointer[string] // of the router; nil if the route was learned
+	seen     atomic.Uint32          // a bit for each kind of success
+	byStatus bool                   // it is a prefix of 9f6fcb3c, and counts results as that release does
 
 	streams           successes // that have begun
 	finished, aborted atomic.Int64
@@ -43,6 +45,8 @@ type route struct {
 	distrust    int // seconds until the last abort is forgotten
 	withheld    int64
 	withheldLog float64 // their LogLatency
+
+	_ [40]byte // to a multiple of a cache line
 }
 
 // A cohort counts the open streams that began in one second.
@@ -114,7 +118,9 @@ func (r *route) beginStream(latency time.Duration) *cohort {
 }
 
 func (r *route) endStream(c *cohort, res result) {
-	c.open.Add(-1)
+	if c.open.Add(-1); r.byStatus {
+		res = good
+	}
 	if r.note(res); res.succeeded() {
 		r.finished.Add(1)
 	} else {

@@ -3,6 +3,7 @@ package traffic
 import (
 	"net/http"
 	"testing"
+	"unsafe"
 )
 
 const events = "GET /events"
@@ -79,4 +80,10 @@ func TestDrainMayAbortStreams(t *testing.T) {
 	m.SetDraining(true)
 	end(true)
 	expect(t, m, true, routes{events: {Begun: 1, Good: 1}})
+}
+
+func TestRouteFillsCacheLines(t *testing.T) {
+	if unsafe.Sizeof(uintptr(0)) == 8 && (unsafe.Sizeof(route{})%64 != 0 || unsafe.Offsetof(route{}.streams) != 64) {
+		t.Errorf("%d bytes, of which %d are shared", unsafe.Sizeof(route{}), unsafe.Offsetof(route{}.streams))
+	}
 }

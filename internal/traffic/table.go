@@ -1,7 +1,6 @@
 package traffic
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -18,8 +17,10 @@ type table struct {
 
 // A node is a position in the paths of the routes.
 type node struct {
-	children    map[string]*node // by segment; wildcards are under Variable
-	exact, rest *route
+	segment      string
+	words        []*node // a few comparisons cost less than a map
+	id, variable *node
+	exact, rest  *route
 }
 
 func newTable(routes map[string]*route, other *route) *table {
@@ -33,13 +34,19 @@ func newTable(routes map[string]*route, other *route) *table {
 }
 
 func (n *node) add(segment string) *node {
-	if n.children == nil {
-		n.children = map[string]*node{}
+	if child := n.child(segment); child != nil {
+		return child
 	}
-	if n.children[segment] == nil {
-		n.children[segment] = new(node)
+	child := &node{segment: segment}
+	switch segment {
+	case idSegment:
+		n.id = child
+	case Variable:
+		n.variable = child
+	default:
+		n.words = append(n.words, child)
 	}
-	return n.children[segment]
+	return child
 }
 
 func (n *node) insert(path string, r *route) {
@@ -59,10 +66,24 @@ func (n *node) insert(path string, r *route) {
 
 // child returns nil if there is none, also if n is nil.
 func (n *node) child(segment string) *node {
-	if n == nil {
+	switch {
+	case n == nil:
 		return nil
+	case segment == idSegment:
+		return n.id
+	case segment == Variable:
+		return n.variable
 	}
-	return n.children[segment]
+	return n.word(segment)
+}
+
+func (n *node) word(segment string) *node {
+	for _, child := range n.words {
+		if child.segment == segment {
+			return child
+		}
+	}
+	return nil
 }
 
 // match returns the most specific route for path, or nil.
@@ -71,19 +92,25 @@ func (n *node) match(path string) (r *route) {
 		return nil
 	}
 	if path == "" || path == "/" {
-		return cmp.Or(n.exact, n.rest)
+		if n.exact == nil {
+			return n.rest
+		}
+		return n.exact
 	}
 	segment, rest := cutSegment(path)
-	if r = n.children[segment].match(rest); r != nil {
-		return r
+	if len(n.words) > 0 {
+		r = n.word(segment).match(rest)
 	}
-	if id := n.children[idSegment]; id != nil && isID(segment, rest == "") {
-		r = id.match(rest)
+	if r == nil && n.id != nil && isID(segment, rest == "") {
+		r = n.id.match(rest)
+	}
+	if r == nil && n.variable != nil {
+		r = n.variable.match(rest)
 	}
 	if r == nil {
-		r = n.children[Variable].match(rest)
+		return n.rest
 	}
-	return cmp.Or(r, n.rest)
+	return r
 }
 
 // find returns the route of a request, or that of Other. Without a method, path is the name of the route.
@@ -92,12 +119,19 @@ func (t *table) find(method, path string) (r *route) {
 	case method == "":
 		r = t.routes[path]
 	case t.prefixes:
-		var buf [maxName]byte
-		r = t.routes[string(appendPrefix(buf[:0], method, path))]
+		r = t.byPrefix(method, path)
 	default:
-		r = t.methods.child(knownMethod(method)).match(path)
+		r = t.methods.word(knownMethod(method)).match(path)
 	}
-	return cmp.Or(r, t.other)
+	if r == nil {
+		return t.other
+	}
+	return r
+}
+
+func (t *table) byPrefix(method, path string) *route {
+	var buf [maxName]byte
+	return t.routes[string(appendPrefix(buf[:0], method, path))]
 }
 
 // take returns the counts of the routes that are not idle.

@@ -35,6 +35,23 @@ type (
 	}
 )
 
+// A knownWriter is a result of wrapperFor.
+type knownWriter struct {
+	typ  reflect.Type
+	wrap func(*call) http.ResponseWriter
+}
+
+// wrapperFor remembers the result for the first type of writer, which is the only one in most servers.
+func (m *Meter) wrapperFor(w http.ResponseWriter) func(*call) http.ResponseWriter {
+	known := m.writer.Load()
+	if known == nil {
+		m.writer.Store(&knownWriter{reflect.TypeOf(w), wrapperFor(w)})
+	} else if known.typ == reflect.TypeOf(w) {
+		return known.wrap
+	}
+	return wrapperFor(w)
+}
+
 // wrapperFor returns the constructor of the wrapper that has the methods of w, or nil if there is none.
 func wrapperFor(w http.ResponseWriter) func(*call) http.ResponseWriter {
 	switch w.(type) {
