@@ -11,9 +11,9 @@ import (
 
 // A body watches a request body for a client that breaks it off, and for the limit of an http.MaxBytesReader.
 //
-// At its limit, that reader makes an HTTP/1 server close the connection after the response. It does so through an unexported
-// method of the ResponseWriter, which no wrapper can have. So body recognizes the read that exceeds the limit: the
-// reader shortens the buffer to one byte more than it allows, that buffer is filled, and no read follows.
+// At its limit, that reader makes an HTTP/1 server close the connection after the response. It does so through an
+// unexported method of the ResponseWriter, which no wrapper can have. So body recognizes the read that exceeds the
+// limit: the reader shortens the buffer to one byte more than it allows, that buffer is filled, and no read follows.
 type body struct {
 	io.ReadCloser
 	original *http.Request

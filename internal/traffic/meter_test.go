@@ -177,7 +177,8 @@ func TestConcurrentRequestsAddUp(t *testing.T) {
 		}
 	}
 	// Other may have reported the first requests of a route before they moved.
-	if sum.Begun+m.tables[0].Load().other.begun.Load() != workers*each || sum.Ended() != workers*each || sum.Failed != workers*each/4 {
+	moved := m.tables[0].Load().other.begun.Load()
+	if sum.Begun+moved != workers*each || sum.Ended() != workers*each || sum.Failed != workers*each/4 {
 		t.Errorf("%+v", sum)
 	}
 }

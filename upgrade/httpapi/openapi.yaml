@@ -1286,7 +1286,7 @@ components:
             held: { type: boolean, description: The run is paused for the alarm; resume overrules it }
             route:
               type: string
-              description: The worst route, if it was learned from request paths; not for read-only callers or in a fleet
+              description: The worst route, if it was learned from paths; not for read-only callers or in a fleet
             degraded: { type: array, items: { type: string }, description: The first 200 members that are degraded }
             deferred: { type: array, items: { type: string }, description: Rolled back members that get a second turn }
         fleet:

@@ -66,7 +66,8 @@ func TestEndOfAnAlarm(t *testing.T) {
 		do   func(*testing.T, *clients, *enginetest.Servers)
 		want string // in the notice; "" if the alarm stands
 	}{
-		"the members recover": {func(_ *testing.T, c *clients, _ *enginetest.Servers) { c.set(never) }, "1.1.0 has recovered"},
+		"the members recover": {func(_ *testing.T, c *clients, _ *enginetest.Servers) { c.set(never) },
+			"1.1.0 has recovered"},
 		"the clients give up": {func(_ *testing.T, c *clients, _ *enginetest.Servers) { c.set(nil) }, ""},
 		"they give up, and the members restart": {func(_ *testing.T, c *clients, f *enginetest.Servers) {
 			c.set(nil)

@@ -29,7 +29,9 @@ func TestSilenceIsNotAPass(t *testing.T) {
 			edit: func(c *upgrade.Config) { c.ConfirmTimeout = 40 * s }, want: tracking.VerdictNotJudged, trial: 32 * s,
 		},
 		"they return, and are served": {edit: shortMinHealthy, returns: never, want: tracking.VerdictPassed, trial: 35 * s},
-		"they return, and fail":       {edit: shortMinHealthy, returns: (*process).isNew, want: tracking.VerdictFailed, trial: 45 * s},
+		"they return, and fail": {
+			edit: shortMinHealthy, returns: (*process).isNew, want: tracking.VerdictFailed, trial: 45 * s,
+		},
 	} {
 		inBubble(t, name, func(t *testing.T) {
 			clients := newClients(t, never)

@@ -62,8 +62,9 @@ func New(b Baseline) *Judge {
 		if (!r.old.established() || r.old.Open >= 1) && b.Total.Dry >= dryAtEnd {
 			r.old.Dry = b.Total.Dry
 		}
-		// A stream that is seldom open has a small share, even if it is the only one.
-		r.share = float64(max(r.old.Recent/max(recent, math.SmallestNonzeroFloat32), r.old.Open/max(open, b.Total.Seconds, 1)))
+		ofSuccesses := r.old.Recent / max(recent, math.SmallestNonzeroFloat32)
+		ofStreams := r.old.Open / max(open, b.Total.Seconds, 1) // small if it is seldom open, even as the only one
+		r.share = float64(max(ofSuccesses, ofStreams))
 	}
 	j.base.Port.Dry = 0 // the drain was a silence
 	return j

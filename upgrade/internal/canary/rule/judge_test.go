@@ -82,7 +82,8 @@ func TestJudge(t *testing.T) {
 
 		{"all fail at first, and one is not tried again", three, from(10, steady(routes{"a": failing, "c": failing}),
 			steady(routes{"a": ok})), Doubt, 0, ""},
-		{"an outage from before hits a rare route", from(1, three, from(110, steady(routes{"a": ok}), steady(routes{"a": failing}))),
+		{"an outage from before hits a rare route",
+			from(1, three, from(110, steady(routes{"a": ok}), steady(routes{"a": failing}))),
 			steady(routes{"c": failing}), Degraded, 15, "before the restart"},
 		{"two routes fail", three, steady(routes{"a": ok, "b": failing, "c": failing}), Failed, 15, "on 2 routes"},
 		{"traffic returns late, and soon hangs", three, from(40, silence, from(43, three, steady(routes{"a": hanging}))),
@@ -99,7 +100,8 @@ func TestJudge(t *testing.T) {
 		{"one rejection, and then silence", three, from(1, steady(routes{"a": rejected}), silence), Fine, 0, ""},
 		{"most routes are removed", steady(routes{"a": good(500, 0), "b": ok, "c": ok}),
 			steady(routes{"a": ok, "b": rejected, "c": rejected}), Degraded, 15, "most of its routes"},
-		{"most routes were used once, and are removed", from(1, steady(routes{"b": good(1, 0), "c": good(1, 0)}), steady(routes{"a": ok})),
+		{"most routes were used once, and are removed",
+			from(1, steady(routes{"b": good(1, 0), "c": good(1, 0)}), steady(routes{"a": ok})),
 			steady(routes{"a": ok, "b": rejected, "c": rejected}), Fine, 0, ""},
 		{"all sessions are lost", three, steady(routes{"a": locked, "b": locked, "c": locked}), Degraded, 15, "100%"},
 		{"that, and one route is removed", three, steady(routes{"a": locked, "b": rejected}), Degraded, 15, "67%"},
@@ -116,7 +118,8 @@ func TestJudge(t *testing.T) {
 		{"no subscriber can return", from(1, busy(good(3, 0)), busy(open)), busy(failing), Failed, 15, "one route"},
 		{"they are refused", from(1, steady(routes{"c": ok}), steady(routes{"a": ok, "c": open})),
 			steady(routes{"a": ok, "c": rejected}), Degraded, 15, "rejects"},
-		{"many subscribers do not hide a route that rejects", steady(routes{"a": ok, "b": ok, "c": {Begun: 1, Good: 1, Open: 1000}}),
+		{"many subscribers do not hide a route that rejects",
+			steady(routes{"a": ok, "b": ok, "c": {Begun: 1, Good: 1, Open: 1000}}),
 			steady(routes{"a": ok, "b": rejected, "c": open}), Degraded, 15, "48%"},
 		{"they are refused once, and give up", from(1, busy(good(3, 0)), busy(open)),
 			from(1, busy(rejected), busy(traffic.Counts{})), Degraded, 31, "none of 3 streams"},
@@ -124,7 +127,8 @@ func TestJudge(t *testing.T) {
 			from(1, busy(failing), busy(traffic.Counts{})), Degraded, 31, "none of 3 streams"},
 		{"they fail once, and return", from(1, busy(good(3, 0)), busy(open)),
 			from(1, busy(failing), from(20, busy(traffic.Counts{}), busy(open))), Doubt, 0, ""},
-		{"they return late, and one client has always failed", from(1, busy(good(3, 0)), busy(traffic.Counts{Begun: 1, Failed: 1, Open: 3})),
+		{"they return late, and one client has always failed",
+			from(1, busy(good(3, 0)), busy(traffic.Counts{Begun: 1, Failed: 1, Open: 3})),
 			from(30, busy(traffic.Counts{Begun: 1, Failed: 1}), busy(open)), Doubt, 0, ""},
 		{"they return, and one client fails", from(1, steady(routes{"c": ok}), steady(routes{"c": open})),
 			steady(routes{"c": {Begun: 1, Failed: 1, Open: 3}}), Doubt, 0, ""},
@@ -283,11 +287,13 @@ func TestSilence(t *testing.T) {
 		old, new func(int) traffic.Sample
 		want     int // seconds of waiting
 	}{
-		"steady traffic":                {ok, ok, 1},
-		"no traffic before":             {silence, silence, 0},
-		"no traffic after":              {ok, silence, 60},
-		"only unknown paths":            {ok, steady(routes{traffic.Other: good(1, 0)}), 60},
-		"only a rare route":             {steady(routes{"a": good(10, 0), "probe": good(1, 0)}), steady(routes{"probe": good(1, 0)}), 60},
+		"steady traffic":     {ok, ok, 1},
+		"no traffic before":  {silence, silence, 0},
+		"no traffic after":   {ok, silence, 60},
+		"only unknown paths": {ok, steady(routes{traffic.Other: good(1, 0)}), 60},
+		"only a rare route": {
+			steady(routes{"a": good(10, 0), "probe": good(1, 0)}), steady(routes{"probe": good(1, 0)}), 60,
+		},
 		"many rare routes":              {rare, rare, 3},
 		"only rejections":               {ok, steady(routes{"a": {Begun: 1, Rejected: 1}}), 60},
 		"it returns late":               {ok, from(30, silence, ok), 36},
@@ -346,7 +352,8 @@ func TestBaselineOf9f6fcb3c(t *testing.T) {
 		t.Errorf("%+v", b)
 	}
 	for want, broken := range map[Verdict]traffic.Counts{
-		Failed: {Begun: 5, Failed: 5}, Degraded: {Begun: 5, Rejected: 5}, Fine: {Begun: 5, Good: 5, Empty: true, LogLatency: -23},
+		Failed: {Begun: 5, Failed: 5}, Degraded: {Begun: 5, Rejected: 5},
+		Fine: {Begun: 5, Good: 5, Empty: true, LogLatency: -23},
 	} {
 		if f := last(New(b), steady(routes{"GET /users": good(5, 0), "POST /users": broken}), 20); f.Verdict != want {
 			t.Errorf("%+v: %+v", broken, f)

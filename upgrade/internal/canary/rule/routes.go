@@ -9,7 +9,8 @@ import (
 	"github.com/leaderlast/leaderlast/internal/traffic"
 )
 
-// alarmShare is the part of the previous binary's successes whose routes may not only reject, or send only empty bodies.
+// alarmShare is the share of the previous binary's successes from which routes may not lose them to rejections or
+// empty bodies.
 const alarmShare = 1.0 / 5
 
 const minSubscribers = 3 // of a route on which it counts that they give up

@@ -26,11 +26,12 @@ func newLearner() *learner { return &learner{meter: traffic.New(), Rand: rand.Ne
 
 // get serves a request, and succeeds unless the path begins with /missing.
 func (l *learner) get(format string, args ...any) {
+	request := httptest.NewRequest("GET", fmt.Sprintf(format, args...), nil)
 	l.meter.Serve(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasPrefix(r.URL.Path, "/missing") {
 			w.WriteHeader(http.StatusNotFound)
 		}
-	}), struct{ http.ResponseWriter }{httptest.NewRecorder()}, httptest.NewRequest("GET", fmt.Sprintf(format, args...), nil))
+	}), struct{ http.ResponseWriter }{httptest.NewRecorder()}, request)
 }
 
 func (l *learner) tick() {
