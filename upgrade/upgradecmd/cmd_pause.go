@@ -69,7 +69,7 @@ func runResume(ctx context.Context, s *session, args []string) error {
 		fields["run"] = now.Run.ID
 		text = "run " + term.ShortRun(now.Run.ID) + " continues"
 		if lastResume(now) == "run.resumed" && !situation.Working(now) {
-			text = "the alarm is overruled, and ends as soon as no member reports a regression"
+			text = "the alarm is overruled; it ends 10 minutes after the run, or with the bake time, or by commit"
 		} else if now.Fleet != nil && (now.Status != string(tracking.Working) || now.Paused != nil) {
 			text = "the fleet is no longer halted"
 		}

@@ -1,6 +1,7 @@
 package canary
 
 import (
+	"fmt"
 	"runtime"
 	"time"
 
@@ -79,7 +80,7 @@ func (a *Analyzer) assumeRole(j journal.Journal) {
 func whyNotJudged(base rule.Baseline) string {
 	switch {
 	case base.HasTraffic():
-		return "it has served none of the requests that the previous binary had"
+		return "it had too few successful requests on the routes of the previous binary"
 	case base.Led:
 		return "the previous binary led the cluster"
 	case base.Fails():
@@ -260,7 +261,9 @@ func (a *Analyzer) publish() bool {
 	case !c.relapse.IsZero() && c.hasTraffic && !c.judge.Served():
 		return false // nothing has shown that the restart has helped
 	case onTrial && c.holding && c.judge.Silent() && after.Requests == 0:
-		verdict, text = tracking.VerdictPending, "is waiting for the requests that the previous binary had"
+		wait := min(c.judge.MaxSilence(), rule.MaxTrial, max(c.Limit, c.Wait))
+		verdict = tracking.VerdictPending
+		text = fmt.Sprintf("is waiting for client requests, and is accepted without them after %v", wait)
 	case onTrial && (c.holding || c.finding.Verdict == rule.Doubt),
 		onTrial && c.hasTraffic && after.Failed > 0 && !c.judge.Scored():
 		verdict, text = tracking.VerdictPending, "is being compared with the previous binary"

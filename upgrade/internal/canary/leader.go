@@ -62,8 +62,13 @@ func (a *Analyzer) followLeader(ctx context.Context) {
 			continue
 		}
 		leads := slices.ContainsFunc(members, func(m cluster.Member) bool { return m.Leader && string(m.ID) == a.c.Self })
+		leads = leads && len(members) > 1
 		a.mu.Lock()
-		a.setLeads(leads && len(members) > 1)
+		elected := leads && !a.facts.Leads
+		a.setLeads(leads)
 		a.mu.Unlock()
+		if elected { // only a loop that knows that it leads follows the results of the others
+			a.c.Wake()
+		}
 	}
 }

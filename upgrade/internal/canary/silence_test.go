@@ -40,7 +40,7 @@ func TestSilenceIsNotAPass(t *testing.T) {
 			rest(c.quiet)
 			f.Start("m1", upgrade.StartOptions{})
 			rest(30 * s)
-			if e := status(t, f.At("m1")).Analysis.Evidence; !strings.Contains(e.Text, "is waiting for the requests") {
+			if e := status(t, f.At("m1")).Analysis.Evidence; !strings.Contains(e.Text, "is waiting for client requests") {
 				t.Errorf("while it waits: %+v", e)
 			}
 			clients.set(c.returns)

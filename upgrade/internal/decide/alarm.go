@@ -126,6 +126,8 @@ func (v View) PassAlarm(next *tracking.Run) {
 	case next.RetryOf == v.Run.ID:
 		a.Of, a.Held, a.Deferred = next.ID, false, nil
 		next.Analysis = a
+	case next.Kind == tracking.KindRollback:
+		next.Add(v.Now, "", LineAlarmEnded, alarmEnded+v.Run.Archive.Version+" is being rolled back")
 	default:
 		next.Add(v.Now, "", LineAlarmEnded, alarmEnded+"another run has replaced that of "+v.Run.Archive.Version)
 	}

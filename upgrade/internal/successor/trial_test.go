@@ -326,6 +326,7 @@ func TestStepsDownWithoutTheRecord(t *testing.T) {
 	app := App{Request: failsIfNew, Edit: func(c *upgrade.Config) { c.Tracking = blocking{c.Tracking, &down} }}
 	play(t, "", app, func(t *testing.T, c *Replicated) {
 		transferred(c)
+		c.After(0) // the line is written before the transfer, which still reads the record
 		down.Store(true)
 		c.After(20 * time.Second)
 		if got := c.Leaders(); got != "m1 m2 m1" {
@@ -485,11 +486,12 @@ func TestPlanSaysWhetherThereIsATrial(t *testing.T) {
 func TestAlarmOfALeaderNeedsALeadersPass(t *testing.T) {
 	var requests int
 	var broken atomic.Bool
+	followersServe := false
 	app := App{Request: func(r *Replica) (bool, error) {
 		if requests++; r.New && r.Leads && broken.Load() && requests%7 == 0 {
 			return true, errBroken
 		}
-		return true, nil
+		return r.Leads || followersServe, nil
 	}}
 	alarm := func(c *Replicated) string { return c.Status().Analysis.Alarm }
 	t.Run("not a follower's, and not a cancellation", func(t *testing.T) {
@@ -509,6 +511,7 @@ func TestAlarmOfALeaderNeedsALeadersPass(t *testing.T) {
 			}
 		})
 	})
+	followersServe = true // so the leader has also passed as a member
 	t.Run("a recovery ends it", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c := NewReplicated(t, app, "m1", "m2", "m3")

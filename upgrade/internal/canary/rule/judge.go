@@ -35,7 +35,7 @@ type Judge struct {
 	firstRequest, firstSuccess int  // on one of routes; 0 before
 	servedAt                   int  // when Served became true
 	reached                    bool // by any request
-	verdict                    Verdict
+	degradedAt                 int  // the last second with that verdict or a worse one; 0 if there was none
 
 	total, dropped, port drought
 
@@ -70,11 +70,14 @@ func New(b Baseline) *Judge {
 	return j
 }
 
-// Skip passes over a second in which failures prove nothing. It discards the droughts, unless the binary is degraded.
+// Skip passes over a second in which failures prove nothing. It discards the droughts, unless the binary was just
+// degraded.
 func (j *Judge) Skip() {
-	if j.now++; j.verdict >= Degraded {
+	if j.recovers() {
+		j.now, j.degradedAt = j.now+1, j.degradedAt+1
 		return
 	}
+	j.now++
 	for _, r := range j.routes {
 		r.successes.clear()
 		r.bodies.clear()
@@ -100,9 +103,16 @@ func (j *Judge) Add(s traffic.Sample, starting bool) (Finding, traffic.Counts) {
 	if starting {
 		f = f.atMost(Doubt)
 	}
-	j.verdict = f.Verdict
+	if f.Verdict >= Degraded {
+		j.degradedAt = j.now
+	} else if j.recovers() {
+		f.Verdict = Doubt
+	}
 	return f, sum
 }
+
+// recovers reports whether the binary was degraded so recently that a drought could return. One success is no recovery.
+func (j *Judge) recovers() bool { return j.degradedAt > 0 && j.now-j.degradedAt <= 2*patience }
 
 // count adds s to the droughts and the window, and returns its sum over the usable routes.
 func (j *Judge) count(s traffic.Sample, starting bool) (sum traffic.Counts) {
@@ -168,14 +178,18 @@ func (j *Judge) Served() bool { return j.servedAt > 0 }
 // Silent reports whether a trial has to wait for the traffic that the previous binary had. If that returns later than
 // usual, the trial waits a little longer, so that it sees more than one route.
 func (j *Judge) Silent() bool {
-	usual := j.base.longestSilence()
 	switch {
 	case !j.base.HasTraffic():
 		return false
 	case j.Served():
-		return j.servedAt > usual+windowSeconds && j.now < j.servedAt+windowSeconds
+		return j.servedAt > j.base.longestSilence()+windowSeconds && j.now < j.servedAt+windowSeconds
 	}
-	return j.now < max(minWait, silenceFactor*usual)
+	return time.Duration(j.now)*time.Second < j.MaxSilence()
+}
+
+// MaxSilence is how long a trial waits for the first requests, unless another limit ends it.
+func (j *Judge) MaxSilence() time.Duration {
+	return max(minWait, silenceFactor*time.Duration(j.base.longestSilence())) * time.Second
 }
 
 // Enough reports whether a canary has been observed for long enough.

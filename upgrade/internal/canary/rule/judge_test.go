@@ -97,7 +97,8 @@ func TestJudge(t *testing.T) {
 			busy(rejected), Fine, 0, ""},
 		{"it rejected before the restart", from(110, three, steady(routes{"a": ok, "c": rejected})),
 			steady(routes{"a": ok, "c": rejected}), Fine, 0, ""},
-		{"one rejection, and then silence", three, from(1, steady(routes{"a": rejected}), silence), Fine, 0, ""},
+		{"one rejection, and then silence", three, from(1, three, from(2, steady(routes{"a": rejected}), silence)),
+			Fine, 0, ""},
 		{"most routes are removed", steady(routes{"a": good(500, 0), "b": ok, "c": ok}),
 			steady(routes{"a": ok, "b": rejected, "c": rejected}), Degraded, 15, "most of its routes"},
 		{"most routes were used once, and are removed",
@@ -275,8 +276,11 @@ func TestOnlyEvidenceEndsAnAlarm(t *testing.T) {
 	if f := last(j, steady(routes{"a": good(5, 0)}), 2*droughtExpiry); f.Verdict != Degraded {
 		t.Errorf("after its clients have given up: %+v", f)
 	}
-	if f := last(j, both, 1); f.Verdict != Fine {
-		t.Errorf("after a success: %+v", f)
+	if f := last(j, both, 1); f.Verdict != Doubt {
+		t.Errorf("after one success: %+v", f)
+	}
+	if f := last(j, both, 2*patience); f.Verdict != Fine {
+		t.Errorf("after a recovery: %+v", f)
 	}
 }
 

@@ -136,7 +136,7 @@ func (j *Judge) lossOf(of func(*route) (*drought, Profile)) (l loss) {
 			if l.routes, l.share = append(l.routes, r), min(1, l.share+r.share); l.worst == nil || r.share > l.worst.share {
 				l.worst = r
 			}
-		case v == Doubt && d.barren > 1 && j.now-d.last < patience:
+		case v == Doubt && (d.barren > 1 || d.lastGood == 0) && j.now-d.last < patience:
 			l.doubted += r.share
 		}
 	}
