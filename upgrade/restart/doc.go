@@ -142,5 +142,5 @@
 // the one that is asked for. policy.go asks whether a supervisor starts the server again: systemd itself, others
 // through supervisor.go, openrc.go and supervisord.go. Package internal/supervisor recognizes their processes.
 // retire_unix.go lets the old process of a hand-over finish its work.
-// attach.go feeds the request counts, which package internal/traffic keeps.
+// attach.go and dropped.go feed the request counts, which package internal/traffic keeps.
 package restart

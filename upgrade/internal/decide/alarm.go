@@ -112,7 +112,7 @@ func (v View) whyAlarmEnds(t verdictCount) string {
 	return version + " has recovered"
 }
 
-// inUse reports whether a member runs version or may do so, or new members of a fleet would install it.
+// inUse reports whether a member runs version, or new members of a fleet would install it.
 func (v View) inUse(version string) bool {
 	return v.Fleet && v.Run.Fleet.Target.Version == version || slices.ContainsFunc(v.Members, func(m cluster.Member) bool {
 		return v.runs(string(m.ID)) == version

@@ -139,8 +139,9 @@
 // Members judge their own binaries, and put the result into their reports.
 //
 //   - A member prolongs its trial by Rejoin.Soaking. A cancellation drops that turn.
-//   - The coordinator keeps evidence and alarm in the run, also after its end. While the alarm is raised, it pauses the run
-//     in place of the next grant, once: after an operator's resume, it does not pause again.
+//   - The coordinator keeps evidence and alarm in the run, also after its end. While the alarm is raised, it revokes
+//     the turns that may not restart yet, and pauses the run in place of the next grant. After an operator's resume, it
+//     does neither again.
 //   - A turn that the analysis has rolled back may be deferred. The member gets a second turn before that of the leader.
 //
 // # A trial without a turn
@@ -196,7 +197,8 @@
 //	waves.go        how many get one together, and in which order
 //	limits.go       who may be out of service together
 //	failures.go     the budget of failures
-//	analysis.go     canary analysis: the alarm, the hold, deferred turns
+//	analysis.go     canary analysis: the verdicts of the members, canaries, deferred turns
+//	alarm.go        its alarm: the hold, and how it ends
 //	watch.go        members that lose their binary after their acceptance
 //	leader_trial.go the trial of the first new leader, and the rollback after its failure
 //	progress.go     which members have to confirm their progress; stalled and damaged members

@@ -11,6 +11,7 @@
 //	relay.go              asking through the record, in a fleet
 //	silent.go             plain words for why a member does not answer
 //	output.go             what a failed program wrote last on another member
+//	route.go              the worst route in the canary analysis of another member
 //	leader.go             who this member tells the others is the leader
 //
 // # Rules

@@ -8,4 +8,12 @@
 //
 // Only the absence of successful responses can fail a binary, because a client can add failures but can hardly remove
 // the successes of other clients.
+//
+//	history.go    collecting a baseline; shapes.go finds the variables in its routes
+//	baseline.go   what is stored, with the profile.go of each route
+//	judge.go      the comparison, and when a trial has its evidence
+//	routes.go     routes that only fail, reject or send empty bodies; drought.go is the test
+//	windows.go    error rate and latency
+//	resources.go  heap, goroutines, descriptors and CPU
+//	entries.go    results of applying the replicated log
 package rule

@@ -9,8 +9,8 @@ import (
 	"github.com/leaderlast/leaderlast/internal/traffic"
 )
 
-// alarmShare is the share of the previous binary's successes from which routes may not lose them to rejections or
-// empty bodies.
+// alarmShare is the share of the previous binary's successes that makes routes busy. If they only reject, or send only
+// empty bodies, the binary is degraded.
 const alarmShare = 1.0 / 5
 
 const minSubscribers = 3 // of a route on which it counts that they give up
