@@ -170,8 +170,9 @@ func (m *Monitor) Observe(v *decide.View) {
 	t.overruled = r.Analyzed().Held && r.PausedBy == ""
 	m.publish()
 	v.Local.Leading = t.result
-	// Only a pass as the leader ends the alarm of a leader.
-	if own := weight(v.Local.Analysis); weight(t.result) > own || weight(t.result) == own && r.Analyzed().Alarm != "" {
+	// During an alarm it also wins a tie, because only a pass as the leader ends the alarm of a leader.
+	asLeader, asMember := weight(t.result), weight(v.Local.Analysis)
+	if t.reported = asLeader > asMember || asLeader == asMember && r.Analyzed().Alarm != ""; t.reported {
 		v.Local.Analysis = t.result
 	}
 }
@@ -212,10 +213,10 @@ func (m *Monitor) Sample(s traffic.Sample, resources *rule.Resources) {
 
 // Route is canary.Analyzer.Route for the result that Observe prefers.
 func (m *Monitor) Route() string {
-	route, result := m.c.Canary.Route(), m.c.Canary.Result()
+	route := m.c.Canary.Route()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if t := m.trial; t != nil && weight(t.result) > weight(result) {
+	if t := m.trial; t != nil && t.reported {
 		return t.finding.Route
 	}
 	return route

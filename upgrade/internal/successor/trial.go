@@ -41,6 +41,8 @@ type trial struct {
 	stays   bool   // a failure only raises the alarm
 	blamed  bool   // the journal has the binary as one that has failed
 	result  *tracking.Analysis
+
+	reported bool // result has replaced the result as a member
 }
 
 // setBaseline takes what the old leader has sent, and has the meter count by its routes.
