@@ -153,7 +153,7 @@ func (m *Meter) Disable() {
 	}
 }
 
-// SetDraining reports whether the server is being drained. It may then abort its streams.
+// SetDraining sets whether the server is being drained. An aborted stream is then no failure.
 func (m *Meter) SetDraining(draining bool) {
 	if !m.off() {
 		m.draining.Store(draining)

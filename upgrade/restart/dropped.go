@@ -12,11 +12,11 @@ import (
 // hasty is the age below which a server has no reason to close a connection for the silence of its client.
 const hasty = time.Second
 
-// dropped returns what the client of c may have spoken, if the server has failed that connection before its first
-// request; otherwise 0. It is called when c is closed, and before the state of t says so.
+// dropped returns the possible protocols of c if the server has dropped it before its first request; otherwise 0. It is
+// called when c is closed, and before the state of t says so.
 //
-// A client that leaves without a word, stays silent until a timeout, or gets an error response from net/http has not
-// been failed.
+// A connection is not dropped if its client leaves without sending, is silent until a timeout, or gets an error
+// response from net/http.
 func (t *track) dropped(c net.Conn) traffic.Protocol {
 	if http.ConnState(t.state.Load()) != http.StateNew && t.proto.Load() != tlsProto {
 		return 0

@@ -13,7 +13,7 @@ const maxIdle = 3600
 
 // A Baseline is what a binary passes to the next one. It is stored in the journal, so fields are only added.
 type Baseline struct {
-	// These two have other keys than in 9f6fcb3c. That would take the names for its prefixes, and wait for their traffic.
+	// 9f6fcb3c must not find these two keys. It would read the names as its prefixes, and wait for their traffic.
 	Routes map[string]Profile `json:"endpoints,omitempty"`
 	Total  Profile            `json:"all"` // of all usable routes
 
