@@ -17,6 +17,7 @@ type call struct {
 	real    http.ResponseWriter
 	request *http.Request      // as the handler has it
 	body    *body              // nil unless the request has one
+	watch   Observer           // nil if there is none, and after the first flush
 	cohorts [1 + views]*cohort // of its routes, once it is a stream
 	settled atomic.Bool        // the request has its result, is a stream, or needs no result
 }
@@ -38,11 +39,19 @@ func (c *callContext) Value(key any) any {
 
 func (c *callContext) String() string { return fmt.Sprint(c.Context) }
 
+// An Observer is a handler that is told how its response begins, also if the Meter is disabled.
+type Observer interface {
+	// Observe is called before the status is sent, and before the first flush. header is nil if the handler has not
+	// asked for it.
+	Observe(status int, header http.Header, flushed bool)
+}
+
 // Serve calls next and counts the request. If next leaves a hijacked connection behind, that is an open stream until
 // closed is called. Otherwise closed is nil.
 func (m *Meter) Serve(next http.Handler, w http.ResponseWriter, r *http.Request) (closed func()) {
+	observer, _ := next.(Observer)
 	// PRI is the preface of HTTP/2, for a handler that hijacks the connection and serves its requests out of sight.
-	if m.off() || r.Method == "PRI" {
+	if m.off() && observer == nil || r.Method == "PRI" {
 		next.ServeHTTP(w, r)
 		return nil
 	}
@@ -63,7 +72,12 @@ func (m *Meter) Serve(next http.Handler, w http.ResponseWriter, r *http.Request)
 		next.ServeHTTP(w, r)
 		return nil
 	}
-	c.pending = m.begin(r.Method, cmp.Or(r.URL.RawPath, r.URL.Path))
+	if c.watch = observer; m.off() {
+		c.meter = m
+		c.settled.Store(true)
+	} else {
+		c.pending = m.begin(r.Method, cmp.Or(r.URL.RawPath, r.URL.Path))
+	}
 	if server, ok := c.ctx.Context.Value(http.ServerContextKey).(*http.Server); ok && server.WriteTimeout > 0 {
 		c.deadline.Store(int64(server.WriteTimeout))
 	}

@@ -47,6 +47,9 @@ func (c *call) respond(status int) {
 		}
 	}
 	c.body.enforceLimit(c.real, status)
+	if c.watch != nil {
+		c.watch.Observe(status, c.header, false)
+	}
 }
 
 // wrote notes that a write has taken n of the bytes offered. net/http itself refuses those that the header excludes.

@@ -132,7 +132,10 @@ func (w fullWrapper) SetWriteDeadline(t time.Time) error {
 func (w fullWrapper) Flush() { _ = w.FlushError() }
 
 func (w fullWrapper) FlushError() error {
-	w.c.beginStream()
+	if w.c.beginStream(); w.c.watch != nil {
+		w.c.watch.Observe(int(w.c.status), w.c.header, true)
+		w.c.watch = nil
+	}
 	err := w.real().FlushError()
 	w.c.flushed(err)
 	return err

@@ -21,9 +21,11 @@ type request struct {
 	method, path string
 	since        time.Time
 
-	stream bool                    // of server-sent events
-	cancel context.CancelCauseFunc // of a stream, if CloseAfter is set
-	poll   bool                    // a long poll of package httpapi, which ends when a drain begins
+	kind     responseKind
+	cancel   context.CancelCauseFunc // of a GET, if CloseAfter is set
+	poll     bool                    // a long poll of package httpapi, which ends when a drain begins
+	http1    bool
+	unframed bool // HTTP/1.0 has no chunks
 }
 
 type trackKey struct{}
@@ -154,19 +156,17 @@ type handler struct {
 // connection is the next program's.
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	t, _ := r.Context().Value(trackKey{}).(*track)
+	next := h.next
 	if t != nil {
-		q := request{method: r.Method, path: r.URL.Path, since: time.Now(), stream: isEventStream(r)}
-		if q.path == "" {
+		q := request{method: r.Method, path: r.URL.Path, since: time.Now()}
+		if q.http1, q.unframed = r.ProtoMajor < 2, !r.ProtoAtLeast(1, 1); q.path == "" {
 			q.path = r.URL.Host // CONNECT
 		}
-		if q.stream && h.s.c.CloseAfter > 0 {
-			var ctx context.Context
-			ctx, q.cancel = context.WithCancelCause(r.Context())
-			defer q.cancel(nil)
-			r = r.WithContext(ctx)
-			if r.ProtoMajor < 2 { // or its client would ask this program again
-				w.Header().Set("Connection", "close")
-			}
+		if asksForEvents(r) {
+			q.kind = eventStream
+		}
+		if h.s.c.CloseAfter > 0 {
+			next, r = t.classify(&q, next, w, r)
 		}
 		t.begin(&q, r.ProtoMajor)
 		defer t.end(&q)
@@ -181,7 +181,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			h.s.notify()
 		}
 	}
-	if closed := h.s.meter.Serve(h.next, w, r); closed != nil {
+	if closed := h.s.meter.Serve(next, w, r); closed != nil {
 		t.afterClose(closed)
 	}
 	if r.Method == "PRI" && t != nil && !t.h2c.Load() { // the client speaks HTTP/2, and the server does not

@@ -246,6 +246,12 @@ func (t *track) held() *hold {
 	return t.hold
 }
 
+// parked reports whether the connection is frozen.
+func (t *track) parked() bool {
+	h := t.held()
+	return h != nil && h.parked.Load()
+}
+
 // setState is told by an attached server.
 func (t *track) setState(st http.ConnState) {
 	if st == http.StateIdle {

@@ -70,7 +70,15 @@ const (
 	recent                  // nothing under way, but not silent for long
 	quiet                   // silent for long enough to be frozen
 	frozen
+
+	// Only assess returns these.
+	inGrace // it is closed, or left to a stop, at a known time
+	expired // it is to be closed now
+	exempt  // a drain neither waits for it nor closes it
 )
+
+// blocks reports whether a connection fails a drain if it keeps the verdict v.
+func (v verdict) blocks() bool { return v == serving || v == between || v == recent || v == quiet }
 
 // goneAway is how long an HTTP/2 connection that was told to go away must be
 // silent: its client opens no more streams, but must have heard.
@@ -127,6 +135,11 @@ func (t *track) busy() bool {
 	return t.reqs != nil
 }
 
+// onlyPolls reports whether all requests on t are long polls of package httpapi.
+func (t *track) onlyPolls() bool {
+	return t.requests(nil, func(q *request) bool { return !q.poll }) == nil
+}
+
 // oldest returns when the longest-running request began, zero if there is none.
 func (t *track) oldest() (since time.Time) {
 	t.mu.Lock()
@@ -166,33 +179,20 @@ func (s *Sockets) connections() []*track {
 func (s *Sockets) settle(overdue bool) (busy, unsettled, hostsOwn int, next int64) {
 	now := s.now()
 	for _, t := range s.connections() {
-		v, seq, at := t.judge(now)
-		if t.raw == nil && (v == quiet || v == recent) {
-			continue // not ours to hold, and nothing under way on it
-		}
 		if overdue && t.h2c.Load() {
 			continue
 		}
 		t.endStreams()
-		switch end, closes := s.graceEnd(t, v); {
-		case t.opaque() && s.c.CloseAfter < 0:
-			v = serving // it fails the drain, as a request does
-		case end > now:
-			v, at = recent, end // its grace time is not over
-		case closes:
+		switch v, seq, at := s.assess(t, now, s.long.leftToStop.Load()); v {
+		case frozen, exempt:
+		case expired:
 			s.closeOverdue(t)
-			continue
-		case end > 0:
-			continue // a stop will end it
-		}
-		switch v {
-		case frozen:
 		case hosts:
 			hostsOwn++
 		case quiet:
 			t.freeze(seq)
 			unsettled++
-		case recent:
+		case recent, inGrace:
 			unsettled++
 			if next == 0 || at < next {
 				next = at
@@ -219,7 +219,7 @@ func (s *Sockets) unasked(list []*track) (n int) {
 		if t.told.Load() || v == hosts || t.proto.Load() == http2Proto {
 			continue
 		}
-		if end, _ := s.graceEnd(t, v); end > 0 && t.opaque() {
+		if end, _ := s.graceEnd(t, v, s.long.leftToStop.Load()); end > 0 && t.opaque() {
 			continue
 		}
 		if since := t.oldest(); !since.IsZero() && time.Since(since) > s.c.Quiet {
@@ -250,14 +250,30 @@ func (s *Sockets) countConns() (idle, cut, hostsOwn int) {
 // whoever speaks later finds that out, and connects again.
 func (s *Sockets) dismiss() {
 	for _, t := range s.connections() {
-		h := t.held()
-		if h == nil || !h.parked.Load() || unread(t.raw) {
-			continue
+		if t.parked() && !unread(t.raw) {
+			t.told.Store(true) // counted as retired
+			t.raw.Close()
+			t.thaw()
+			t.gone()
 		}
-		t.told.Store(true) // counted as retired
-		t.raw.Close()
-		t.letGo(h)
 	}
+}
+
+// thawLate lets the frozen connections read again on which a request has arrived, and reports whether there was one. It
+// closes the other frozen ones then, or their requests could keep a drain going for ever.
+func (s *Sockets) thawLate() bool {
+	late := func(t *track) bool { return t.parked() && !t.sentGoAway() && unread(t.raw) }
+	if !slices.ContainsFunc(s.connections(), late) {
+		return false
+	}
+	s.dismiss()
+	for _, t := range s.connections() {
+		if late(t) {
+			t.resetSilence()
+			t.thaw()
+		}
+	}
+	return true
 }
 
 // busyError names what is in the way.
@@ -266,16 +282,16 @@ func (s *Sockets) busyError() *BusyError {
 	now := s.now()
 	var opaque []*track
 	for _, t := range s.connections() {
-		switch v, _, _ := t.judge(now); {
+		switch v, _, _ := s.assess(t, now, s.long.leftToStop.Load()); {
 		case t.opaque():
-			if end, _ := s.graceEnd(t, v); end == 0 && (v != hosts || s.c.CloseAfter < 0) {
+			if v.blocks() {
 				opaque = append(opaque, t)
 			}
-		case v == serving:
+		case v == serving, v == inGrace, v == expired:
 			e.Requests = t.requests(e.Requests, func(*request) bool { return true })
 		case v == between:
 			e.Half++
-		case (v == quiet || v == recent) && t.raw != nil && !t.h2c.Load():
+		case v.blocks() && !t.h2c.Load():
 			e.Restless++
 		}
 	}

@@ -42,7 +42,8 @@ type drain struct {
 //     and HTTP/2 connections are asked to leave too, by GOAWAY.
 //  3. Drain waits for the requests in flight, at most DrainBound. A connection that has
 //     been silent for Quiet is frozen: what its client may still send stays in the
-//     kernel.
+//     kernel. If a request has arrived there by the end, it is served, and the other frozen
+//     connections are closed.
 //
 // Hijacked connections belong to the host. They get Quiet to end, and are then left
 // alone. So are connections of a server that is not attached, once they are silent for as
@@ -135,6 +136,12 @@ func (s *Sockets) drainTo(ctx context.Context, d *drain, gates []*gate) error {
 		return hosts == 0 || !time.Now().Before(patience), int64(patience.Sub(s.epoch))
 	}
 	err = s.await(ctx, bound, settled)
+	if err == nil && s.thawLate() {
+		if least := time.Now().Add(min(s.c.Quiet, s.c.DrainBound)); least.After(bound) {
+			bound = least
+		}
+		err = s.await(ctx, bound, settled)
+	}
 	if overdue = errors.Is(err, errBound); overdue {
 		if busy, _, _, _ := s.settle(overdue); busy == 0 {
 			// Nothing is in flight: what fell idle just now gets its time.

@@ -23,7 +23,7 @@ type longLived struct {
 	leftToStop atomic.Bool  // the stops of AttachStop follow this drain, and end opaque connections
 
 	// What the restart has closed since the drain began.
-	closed atomic.Int64 // opaque connections and event streams
+	closed atomic.Int64 // opaque connections and streams
 	cut    atomic.Int64 // connections with other requests
 }
 
@@ -40,20 +40,34 @@ func (t *track) opaque() bool {
 	return t.raw != nil && !t.h2c.Load() && (state == noState || http.ConnState(state) == http.StateHijacked)
 }
 
-// isEventStream reports whether r asks for server-sent events and nothing else, as EventSource does.
-func isEventStream(r *http.Request) bool {
-	return r.Method == http.MethodGet && r.Header.Get("Accept") == "text/event-stream"
+// assess is judge with the policy for long-lived connections applied. A drain, its error and the warnings before it all
+// go by its verdict. leftToStop says that the stops of AttachStop follow the drain.
+func (s *Sockets) assess(t *track, now int64, leftToStop bool) (v verdict, seq uint64, at int64) {
+	v, seq, at = t.judge(now)
+	switch end, closes := s.graceEnd(t, v, leftToStop); {
+	case t.raw == nil && (v == quiet || v == recent): // not ours to hold, and nothing under way on it
+		return exempt, seq, 0
+	case t.opaque() && s.c.CloseAfter < 0:
+		return serving, seq, 0 // it fails the drain, as a request does
+	case end > now:
+		return inGrace, seq, end
+	case closes:
+		return expired, seq, 0
+	case end > 0: // a stop will end it
+		return exempt, seq, 0
+	}
+	return v, seq, at
 }
 
 // graceEnd returns until when a drain waits for t, whose verdict is v, and whether it closes t
 // then. end is 0 if neither CloseAfter nor AttachStop applies to t.
-func (s *Sockets) graceEnd(t *track, v verdict) (end int64, closes bool) {
+func (s *Sockets) graceEnd(t *track, v verdict, leftToStop bool) (end int64, closes bool) {
 	grace := s.c.CloseAfter
 	end = s.long.notifiedAt.Load() + int64(grace)
 	// Time for the first request, which a graceful stop would take for an idle connection.
 	first := t.accepted + int64(s.c.Quiet)
 	switch {
-	case t.opaque() && grace >= 0 && s.long.leftToStop.Load():
+	case t.opaque() && grace >= 0 && leftToStop:
 		return first, false
 	case grace <= 0 || t.raw == nil:
 		return 0, false
@@ -68,28 +82,16 @@ func (s *Sockets) graceEnd(t *track, v verdict) (end int64, closes bool) {
 	return end, true
 }
 
-// newestOrdinary returns when the last request began that is no event stream, zero if there is none.
+// newestOrdinary returns when the last request began that is no stream, zero if there is none.
 func (t *track) newestOrdinary() time.Time {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for q := t.reqs; q != nil; q = q.next {
-		if !q.stream {
+		if q.kind == ordinary {
 			return q.since
 		}
 	}
 	return time.Time{}
-}
-
-// endStreams cancels the contexts of the event streams on t, if CloseAfter is set. Other requests
-// keep theirs: an answer that a handler breaks off would look complete to its client.
-func (t *track) endStreams() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for q := t.reqs; q != nil; q = q.next {
-		if q.cancel != nil {
-			q.cancel(ErrDraining)
-		}
-	}
 }
 
 // closeOverdue closes a connection whose grace time is over.
@@ -100,6 +102,7 @@ func (s *Sockets) closeOverdue(t *track) {
 		s.long.cut.Add(1)
 	}
 	t.told.Store(false) // it has not left by itself
+	t.resetOnClose()
 	t.raw.Close()
 	t.gone()
 }
@@ -107,20 +110,18 @@ func (s *Sockets) closeOverdue(t *track) {
 // drainWarnings names the connections that would fail a drain now. stopFollows says that the stops
 // of AttachStop would follow it.
 func (s *Sockets) drainWarnings(ctx context.Context, stopFollows bool) (list []error) {
-	if s.c.CloseAfter > 0 || s.c.CutRequests {
+	if s.c.CutRequests {
 		return nil
 	}
 	const author = "The application can have a restart close them: restart.Config.CloseAfter."
-	if s.c.CloseAfter < 0 || !stopFollows {
-		if busy := s.lastingConnections(ctx); len(busy) > 0 {
-			list = append(list, fixable{
-				error: fmt.Errorf("%s in use (%s): if that continues, new clients wait %v, and then the upgrade fails",
-					humanize.Count(len(busy), "connection stays", "connections stay"), describePeers(busy), s.c.DrainBound),
-				text: "Disconnect these clients for the upgrade. " + author,
-			})
-		}
+	if busy := s.lastingConnections(ctx, stopFollows); len(busy) > 0 {
+		list = append(list, fixable{
+			error: fmt.Errorf("%s in use (%s): if that continues, new clients wait %v, and then the upgrade fails",
+				humanize.Count(len(busy), "connection stays", "connections stay"), describePeers(busy), s.c.DrainBound),
+			text: "Disconnect these clients for the upgrade. " + author,
+		})
 	}
-	if open := s.lastingRequests(); len(open) > 0 {
+	if open := s.lastingRequests(stopFollows); len(open) > 0 {
 		list = append(list, fixable{
 			error: fmt.Errorf("%s open (%s): unless the server ends such requests when it drains, "+
 				"new clients would wait %v, and then the upgrade fails",
@@ -133,10 +134,10 @@ func (s *Sockets) drainWarnings(ctx context.Context, stopFollows bool) (list []e
 
 // lastingConnections returns the opaque connections that keep a drain waiting now, and still do
 // after Quiet.
-func (s *Sockets) lastingConnections(ctx context.Context) []*track {
+func (s *Sockets) lastingConnections(ctx context.Context, stopFollows bool) []*track {
 	harmless := func(t *track) bool {
-		v, _, _ := t.judge(s.now())
-		return isClosed(t.closed) || !t.opaque() || v == hosts && s.c.CloseAfter == 0
+		v, _, _ := s.assess(t, s.now(), stopFollows)
+		return isClosed(t.closed) || !t.opaque() || !v.blocks()
 	}
 	list := slices.DeleteFunc(s.connections(), harmless)
 	if len(list) == 0 || pauseFor(ctx, s.c.Quiet) != nil {
@@ -145,12 +146,14 @@ func (s *Sockets) lastingConnections(ctx context.Context) []*track {
 	return slices.DeleteFunc(list, harmless)
 }
 
-// lastingRequests returns event streams and the requests that have lasted DrainBound, oldest first.
-func (s *Sockets) lastingRequests() (list []Request) {
+// lastingRequests returns those that a drain would wait for, if they are event streams or have lasted DrainBound.
+func (s *Sockets) lastingRequests(stopFollows bool) (list []Request) {
 	for _, t := range s.connections() {
-		list = t.requests(list, func(q *request) bool {
-			return !q.poll && (q.stream || time.Since(q.since) > s.c.DrainBound)
-		})
+		if v, _, _ := s.assess(t, s.now(), stopFollows); v.blocks() && !t.opaque() {
+			list = t.requests(list, func(q *request) bool {
+				return !q.poll && (q.kind != ordinary || time.Since(q.since) > s.c.DrainBound)
+			})
+		}
 	}
 	sortByAge(list)
 	return list

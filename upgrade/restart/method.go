@@ -53,8 +53,9 @@ type Method struct {
 	Become func(ctx context.Context, path string) error
 
 	// KeepSockets is called right before the application stops for a restart. From then on
-	// its listeners and packet connections are passed on even if it closes them. Nothing
-	// undoes that. Nil if the Method has no sockets to pass on.
+	// its listeners and packet connections are passed on even if it closes them, and the
+	// idle connections of a drain are closed. Nothing undoes that. Nil if the Method has no
+	// sockets to pass on.
 	KeepSockets func()
 
 	// NextParent is the process that will be the parent of the next program while this

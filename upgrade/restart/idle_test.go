@@ -1,0 +1,56 @@
+//go:build unix
+
+package restart
+
+import (
+	"bufio"
+	"io"
+	"net/http"
+	"slices"
+	"testing"
+	"time"
+)
+
+func TestIdleConnectionsAreClosedBeforeStop(t *testing.T) {
+	t.Parallel()
+	s, addr := local(t, Config{LameDuck: -1, Quiet: time.Millisecond}, func(http.ResponseWriter, *http.Request) {})
+	idle := dial(t, addr)
+	roundTrip(t, idle)
+	defer drained(t, s)()
+	s.Exec().KeepSockets()
+	wantClosed(t, idle)
+	if r := s.account().Counts; r.Retired != 1 || r.Cut != 0 {
+		t.Errorf("counted %+v", r)
+	}
+}
+
+// A slow request keeps the drain going while other connections are frozen.
+func TestRequestOnAFrozenConnectionIsServed(t *testing.T) {
+	t.Parallel()
+	entered, leave := make(chan struct{}), make(chan struct{})
+	c := Config{LameDuck: -1, Quiet: time.Millisecond, DrainBound: forever}
+	s, addr := local(t, c, func(_ http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/slow" {
+			close(entered)
+			<-leave
+		}
+	})
+	late, idle, slow := dial(t, addr), dial(t, addr), dial(t, addr)
+	roundTrip(t, late)
+	roundTrip(t, idle)
+	io.WriteString(slow, "GET /slow HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n")
+	<-entered
+	go func() {
+		defer close(leave)
+		poll(t.Context(), func() bool {
+			return len(slices.DeleteFunc(s.connections(), (*track).parked)) == 1
+		})
+		io.WriteString(late, "POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 0\r\n\r\n")
+	}()
+	defer drained(t, s)()
+	if r := s.account().Counts; r.Cut != 0 {
+		t.Fatalf("counted %+v", r)
+	}
+	answerOf(t, bufio.NewReader(late))
+	wantClosed(t, idle)
+}

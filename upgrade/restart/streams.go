@@ -1,0 +1,133 @@
+package restart
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+)
+
+// A responseKind says how a drain with CloseAfter ends a request.
+type responseKind int8
+
+const (
+	ordinary    responseKind = iota // it may last DrainBound, and is then cut
+	stream                          // it is cut after CloseAfter
+	eventStream                     // a stream whose context is cancelled first: its client reconnects after any end
+)
+
+const eventStreamType = "text/event-stream"
+
+// asksForEvents reports whether r asks for server-sent events and nothing else, as EventSource does.
+func asksForEvents(r *http.Request) bool {
+	return r.Method == http.MethodGet && r.Header.Get("Accept") == eventStreamType
+}
+
+func mediaType(h http.Header) string {
+	name, _, _ := strings.Cut(h.Get("Content-Type"), ";")
+	return strings.ToLower(strings.TrimSpace(name))
+}
+
+// isStreamingType leaves out gRPC, whose unary calls are flushed too.
+func isStreamingType(name string) bool {
+	return slices.Contains([]string{
+		eventStreamType, "application/x-ndjson", "application/ndjson", "application/jsonl", "application/json-seq",
+		"application/stream+json", "application/x-json-stream", "multipart/x-mixed-replace",
+	}, name)
+}
+
+// isDownload reports whether a response is known to have an end, which its client needs.
+func isDownload(h http.Header) bool {
+	return h.Get("Content-Length") != "" || strings.HasPrefix(strings.ToLower(h.Get("Content-Disposition")), "attachment")
+}
+
+// A classifier serves one request if CloseAfter is set, and keeps its kind up to date.
+type classifier struct {
+	next  http.Handler
+	t     *track
+	q     *request
+	asked bool // for events
+
+	status int
+	events bool // the response has begun as an event stream
+}
+
+// classify returns the handler and the request to serve in place of next and r.
+func (t *track) classify(q *request, next http.Handler, w http.ResponseWriter, r *http.Request) (http.Handler, *http.Request) {
+	c := &classifier{next: next, t: t, q: q, asked: q.kind == eventStream}
+	if c.asked {
+		q.askToReconnect(w.Header())
+	}
+	if r.Method == http.MethodGet {
+		var ctx context.Context
+		ctx, q.cancel = context.WithCancelCause(r.Context())
+		r = r.WithContext(ctx)
+	}
+	return c, r
+}
+
+// askToReconnect keeps the client of an event stream from sending its next request to this process.
+func (q *request) askToReconnect(h http.Header) {
+	if q.http1 {
+		h.Set("Connection", "close")
+	}
+}
+
+// ServeHTTP aborts a response that a drain has cancelled before it was known not to be an event stream. Otherwise its
+// client would take a part for the whole.
+func (c *classifier) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if c.q.cancel != nil {
+		defer c.q.cancel(nil)
+	}
+	c.next.ServeHTTP(w, r)
+	if context.Cause(r.Context()) == ErrDraining && c.status < 300 && !c.events && mediaType(w.Header()) != eventStreamType {
+		c.t.resetOnClose()
+		panic(http.ErrAbortHandler)
+	}
+}
+
+// Observe implements traffic.Observer.
+func (c *classifier) Observe(status int, h http.Header, flushed bool) {
+	kind, name := ordinary, mediaType(h)
+	if name == "" && c.asked && flushed {
+		name = eventStreamType
+	}
+	switch {
+	case isDownload(h):
+	case name == eventStreamType && c.q.method == http.MethodGet:
+		if !flushed {
+			c.q.askToReconnect(h)
+		}
+		if c.asked || flushed {
+			kind = eventStream
+		}
+	case flushed && (c.asked || isStreamingType(name)):
+		kind = stream
+	}
+	c.status, c.events = status, kind == eventStream
+	c.t.mu.Lock()
+	c.q.kind = kind
+	c.t.mu.Unlock()
+	c.t.s.notify()
+}
+
+// endStreams cancels the contexts of the event streams on t, if CloseAfter is set. Other requests
+// keep theirs: an answer that a handler breaks off would look complete to its client.
+func (t *track) endStreams() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for q := t.reqs; q != nil; q = q.next {
+		if q.kind == eventStream && q.cancel != nil {
+			q.cancel(ErrDraining)
+		}
+	}
+}
+
+// resetOnClose makes a client of HTTP/1.0 see that its response was cut. An orderly close is how such a response ends.
+func (t *track) resetOnClose() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if c, ok := t.raw.(interface{ SetLinger(int) error }); ok && t.reqs != nil && t.reqs.unframed {
+		_ = c.SetLinger(0) // it fails only on a closed connection
+	}
+}
