@@ -21,7 +21,11 @@ import (
 // errors.ErrUnsupported where the operating system has no locks. In none of
 // these cases is the file changed.
 func NewFile(path string) (*File, error) {
+	linked := durable.IsSymlink(path)
 	path, err := resolve(path)
+	if err == nil && linked { // a link that somebody has planted must not put a lock file next to its target
+		_, err = readDocument(path)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("tracking: open %s: %w", path, err)
 	}

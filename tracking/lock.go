@@ -13,7 +13,7 @@ import (
 // lockFile creates the file at path if need be and locks it until it is closed. It
 // fails where there are no locks: two processes would overwrite each other.
 func lockFile(path string) (*os.File, error) {
-	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
+	f, err := durable.OpenFile(path, os.O_RDWR|os.O_CREATE)
 	if err != nil {
 		return nil, err
 	}

@@ -6,11 +6,13 @@ import (
 	"os"
 
 	"golang.org/x/sys/windows"
+
+	"github.com/leaderlast/leaderlast/internal/durable"
 )
 
 // lockFile creates the file at path if need be and locks it until it is closed.
 func lockFile(path string) (*os.File, error) {
-	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
+	f, err := durable.OpenFile(path, os.O_RDWR|os.O_CREATE)
 	if err != nil {
 		return nil, err
 	}

@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"os"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 const (
@@ -43,4 +45,21 @@ func syncOpenDir(d *os.File) error {
 		return nil
 	}
 	return err
+}
+
+func hasOtherNames(i fs.FileInfo) bool {
+	st, ok := i.Sys().(*syscall.Stat_t)
+	return ok && st.Nlink > 1
+}
+
+// Writable returns an error if permissions or a read-only file system keep this process from creating files in dir.
+func Writable(dir string) error {
+	if unix.Access(dir, unix.W_OK|unix.X_OK) == nil {
+		return nil
+	}
+	f, err := os.CreateTemp(dir, ".check-*") // access(2) ignores the effective user and its capabilities
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Close(), os.Remove(f.Name()))
 }

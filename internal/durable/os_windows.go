@@ -19,3 +19,8 @@ func InfoOf(i fs.FileInfo) Info {
 func syncNames(string) error { return nil }
 
 func syncOpenDir(*os.File) error { return nil }
+
+func hasOtherNames(fs.FileInfo) bool { return false }
+
+// Writable returns nil: only an attempt shows that here.
+func Writable(string) error { return nil }

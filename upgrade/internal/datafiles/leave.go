@@ -142,7 +142,7 @@ func fill(path, from string) error {
 	if err != nil {
 		return err
 	}
-	out, err := os.OpenFile(path, os.O_WRONLY, 0)
+	out, err := durable.OpenFile(path, os.O_WRONLY)
 	if err != nil {
 		return err
 	}

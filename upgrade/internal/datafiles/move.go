@@ -129,7 +129,7 @@ func moveOut(to, from string, info fs.FileInfo) error {
 	if err := os.Remove(from); err == nil || !info.Mode().IsRegular() {
 		return err
 	}
-	f, err := os.OpenFile(from, os.O_WRONLY|os.O_TRUNC, 0)
+	f, err := durable.OpenFile(from, os.O_WRONLY|os.O_TRUNC)
 	if err != nil {
 		return err
 	}

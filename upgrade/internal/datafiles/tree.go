@@ -95,8 +95,11 @@ func copyEntry(to, from string, info fs.FileInfo, atWork func()) error {
 		return err
 	}
 	defer in.Close()
+	if durable.IsSymlink(to) {
+		_ = os.Remove(to) // if it stays, it is refused
+	}
 	over := exists(to)
-	out, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	out, err := durable.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_TRUNC)
 	if err != nil {
 		return err
 	}

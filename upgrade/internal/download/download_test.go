@@ -379,3 +379,17 @@ func TestArchiveIsNotHeldInMemory(t *testing.T) {
 		t.Errorf("a download of 32 MiB allocates %d bytes", n)
 	}
 }
+
+func TestPlantedLinkIsReplaced(t *testing.T) {
+	for name, link := range map[string]func(target, path string) error{"symbolic": os.Symlink, "hard": os.Link} {
+		h, a := newHost()
+		victim, path := filepath.Join(t.TempDir(), "victim"), filepath.Join(t.TempDir(), "part")
+		if err := errors.Join(os.WriteFile(victim, []byte("kept"), 0o600), link(victim, path)); err != nil {
+			t.Fatal(err)
+		}
+		err := h.open(t, "https://site/kvd", Options{}).Archive(t.Context(), a, path, func(int64) {})
+		if text, _ := os.ReadFile(victim); err != nil || string(text) != "kept" {
+			t.Errorf("%s: the target has %d bytes; %v", name, len(text), err)
+		}
+	}
+}

@@ -62,7 +62,10 @@ func (t transfer) over(w *web, u *url.URL) transfer {
 
 // into completes the file at path.
 func (t transfer) into(ctx context.Context, path string) error {
-	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_APPEND, 0o600)
+	if err := durable.RemoveLink(path); err != nil {
+		return unwritable(err)
+	}
+	f, err := durable.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_APPEND)
 	if err != nil {
 		return unwritable(err)
 	}
