@@ -53,6 +53,9 @@ func Probe(id Identity) { ProbeWith(id, nil) }
 // the host has read any configuration.
 func ProbeWith(id Identity, own func(Program) Replacer) {
 	startup.Record()
+	if startup.Getenv(guard.WaitsEnv) != "" && startup.Getenv(restart.Variable) != "" { // the successor of a hand-over
+		startup.CatchHangUp()
+	}
 	watchdog.Run(guard.Identity(id), backBy(own))
 	guard.AnswerProbe(guard.Identity(id), nil, decide.Features()...)
 	guard.Begin(guard.Identity(id), backBy(own))

@@ -19,8 +19,8 @@ type Hooks struct {
 	CloseIdle   bool          // idle HTTP connections do not linger, since they would bring new requests
 
 	// Begin is called right before the successor starts. Once unwanted is done, this process stops within a short
-	// bound, and reports the cause.
-	Begin func() (unwanted context.Context, err error)
+	// bound, and reports the cause. holds returns the work of this process while it stands by.
+	Begin func(holds func() Work) (unwanted context.Context, err error)
 
 	// LetGo is called when this process can no longer take over again.
 	LetGo func(Terms)

@@ -24,7 +24,8 @@ var process struct {
 	start   *Start // nil before Record
 	env     []string
 	clean   bool
-	foreign []int // PIDs of children that the application has not started
+	foreign []int          // PIDs of children that the application has not started
+	hangUps chan os.Signal // nil unless CatchHangUp is in effect
 }
 
 // Record notes how this process was started. Only the first call counts.

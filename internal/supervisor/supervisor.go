@@ -51,6 +51,13 @@ func Detached(pid int) (typed, orphan bool) {
 	return t.typed(pid), t.orphan(pid)
 }
 
+// Terminal reports whether the terminal of process pid may close when that exits, which sends SIGHUP to its process
+// group: it is the terminal's command, or was started by a script that is. leads is true in the first case.
+func Terminal(pid int) (closes, leads bool) {
+	p := lookUp(pid)
+	return p.terminal && p.group == p.session, p.terminal && p.session == pid
+}
+
 // A process is what the operating system tells about one.
 type process struct {
 	name                   string

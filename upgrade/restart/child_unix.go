@@ -31,6 +31,8 @@ type successor struct {
 	began   time.Time
 	link    *os.File
 
+	oomScore string // that it has inherited
+
 	ready, confirmed chan struct{} // closed when it has said so
 	mute             chan struct{} // closed when it can say nothing any more
 	ended            chan struct{} // closed when it has ended, after
@@ -51,6 +53,7 @@ func (s *Sockets) spawn(ctx context.Context, path string, p predecessor) (*succe
 		return nil, err
 	}
 	defer unix.Close(theirs)
+	p.OOMScore = oomScore(os.Getpid())
 	env, files, done, err := s.bequeath(path, p, theirs, nonce)
 	if err != nil {
 		ours.Close()
@@ -58,7 +61,7 @@ func (s *Sockets) spawn(ctx context.Context, path string, p predecessor) (*succe
 	}
 	defer done()
 	c := &successor{
-		link:  ours,
+		link: ours, oomScore: p.OOMScore,
 		ready: make(chan struct{}), confirmed: make(chan struct{}), mute: make(chan struct{}), ended: make(chan struct{}),
 	}
 	pid := 0
@@ -76,6 +79,7 @@ func (s *Sockets) spawn(ctx context.Context, path string, p predecessor) (*succe
 		ours.Close()
 		return nil, err
 	}
+	raiseOOMScore(pid)
 	c.process, _ = os.FindProcess(pid) // it cannot fail on Unix
 	go c.wait()
 	go c.listen()
@@ -102,7 +106,7 @@ func (s *Sockets) bequeath(path string, p predecessor, theirs int, nonce string)
 		}
 		give(fd)
 	}
-	l := inheritedState{Format: stateFormat, Started: processStart(), predecessor: p}
+	l := inheritedState{Format: stateFormat, Started: s.started, predecessor: p}
 	var other bool
 	if l.PID, other = nextParent(); other {
 		l.Elder = os.Getpid()
@@ -175,6 +179,10 @@ func (c *successor) end() error {
 		return nil
 	}
 	return fmt.Errorf("process %d did not exit within %v of SIGKILL", c.process.Pid, killBound)
+}
+
+func (c *successor) diedOfHangUp() bool {
+	return isClosed(c.ended) && c.known && c.status.Signaled() && c.status.Signal() == syscall.SIGHUP
 }
 
 // fate says how a successor has ended.

@@ -35,7 +35,7 @@
 //     client is accepted before. Set it in every host that calls Ready.
 //
 // To restart: Drain, then stop stores and workers, then Restart of a Method. If that returns
-// an error, call undo. If the stop closes sockets, call KeepSockets of the Method before it; then
+// an error, call undo. If the stop is slow or closes sockets, call KeepSockets of the Method before it; then
 // nothing can be undone. A Method that Overlaps is called without Drain, and stops what
 // has to be stopped itself.
 //
@@ -68,8 +68,9 @@
 // twice (in Go: Request.GetBody).
 //
 // There is one exception. After accepting has paused, the drain freezes each connection whose
-// client has been silent for Quiet. A request on a frozen connection is lost at the exec. The
-// drain does not count it as silence if the server is slow in a TLS handshake, or reads late.
+// client has been silent for Quiet. A request that arrives there after the drain is lost at the
+// exec, unless KeepSockets has closed the connection first. The drain does not count it as silence if the server
+// is slow in a TLS handshake, or reads late.
 //
 // A restart uses only documented behaviour of net/http, with one exception: a Connection: close
 // header becomes GOAWAY in HTTP/2 (golang/go#20977). Without that the drain would wait for a
@@ -93,8 +94,8 @@
 //   - Paused: clients wait while the last requests finish and the new program starts. That
 //     takes at most DrainBound, Quiet and the start. With AcceptWhenReady the start lasts
 //     until Ready.
-//   - Retired: idle connections are closed at the exec. If a client speaks in that very round
-//     trip, its request is lost. Quiet makes that rare. What an HTTP/2 client sends after
+//   - Retired: idle connections are closed by KeepSockets or the exec. If a client speaks in that
+//     round trip, its request is lost. Quiet makes that rare. What an HTTP/2 client sends after
 //     GOAWAY counts here too: GOAWAY has told it to send that again.
 //   - Cut: requests that were in flight at the exec, also if only a part of them had arrived.
 //     This happens only in a rollback, with CutRequests, if a client spoke between Drain and exec, or to
@@ -141,6 +142,7 @@
 // and lend_unix.go (a watcher) carry them. inherit.go takes them over, and match.go finds
 // the one that is asked for. policy.go asks whether a supervisor starts the server again: systemd itself, others
 // through supervisor.go, openrc.go and supervisord.go. Package internal/supervisor recognizes their processes.
-// retire_unix.go lets the old process of a hand-over finish its work.
+// retire_unix.go lets the old process of a hand-over finish its work, oom.go protects it, and exclusive_linux.go finds
+// what its successor would lack. streams.go tells streams from downloads.
 // attach.go and dropped.go feed the request counts, which package internal/traffic keeps.
 package restart

@@ -170,7 +170,7 @@ func (s *Sockets) execve(ctx context.Context, path, dir string, asked ending) er
 	if err := asked.err(ctx); err != nil {
 		return err
 	}
-	l := inheritedState{Format: stateFormat, PID: os.Getpid(), Started: processStart(), predecessor: p}
+	l := inheritedState{Format: stateFormat, PID: os.Getpid(), Started: s.started, predecessor: p}
 	var fds, copies []int
 	defer func() {
 		for _, fd := range fds {

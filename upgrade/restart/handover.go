@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 )
 
@@ -74,7 +75,8 @@ type HandOverConfig struct {
 	Stop func(ctx context.Context) error
 
 	// Trust: the operator vouches that whoever watches this process, other than
-	// systemd, follows to its successor, by a PID file for instance.
+	// systemd, follows to its successor, by a PID file for instance. It also permits a
+	// hand-over in the command of a terminal, whose successor then survives SIGHUP.
 	Trust bool
 }
 
@@ -131,7 +133,11 @@ func (c HandOverConfig) check() error {
 //
 // Whoever watches the process must be able to follow to the next one. So Check refuses if
 // this is process 1 of a container, which would end with it; under systemd without
-// NOTIFY_SOCKET; and under others that cannot follow (see Trust).
+// NOTIFY_SOCKET; under others that cannot follow; and if this process is the command of a
+// terminal, which would close with it (see Trust).
+//
+// SIGHUP does not stop the successor before its Ready. On Linux, the successor is the first
+// process to be killed if memory runs out, until it is confirmed.
 func (s *Sockets) HandOver(c HandOverConfig) Method {
 	var confirmTimeout time.Duration
 	if c.Until == UntilConfirmed {
@@ -141,10 +147,11 @@ func (s *Sockets) HandOver(c HandOverConfig) Method {
 		Name:  "hand-over",
 		Check: func(ctx context.Context, path string) error { return s.checkHandOver(ctx, c.withDefaults(), path) },
 		Warnings: func(ctx context.Context) []error {
+			list := slices.Concat(s.warnings(ctx), s.socketWarnings(), trackingWarnings(ctx, c.Trust))
 			if c.Release == nil { // there is no drain that could fail
-				return append(s.warnings(ctx), s.lockWarnings(ctx)...)
+				return append(list, s.lockWarnings(ctx)...)
 			}
-			return append(s.warnings(ctx), s.drainWarnings(ctx, false)...)
+			return append(list, s.drainWarnings(ctx, false)...)
 		},
 		Restart:  func(ctx context.Context, path string) error { return s.restartHandOver(ctx, c.withDefaults(), path) },
 		Overlaps: true,

@@ -31,13 +31,7 @@ func (s *Sockets) checkHandOver(ctx context.Context, c HandOverConfig, path stri
 		err = s.checkStart(path)
 	}
 	if err == nil && !cutoff.InRollback(ctx) {
-		err = cmp.Or(c.checkData(ctx), s.overlapped())
-	}
-	if err == nil {
-		e := seeEvidence()
-		if err = e.follows(os.Getpid(), c.Trust); err == nil && e.unit != "" && e.notify {
-			err = managerListens()
-		}
+		err = cmp.Or(s.overlapped(), c.checkOverlap(ctx))
 	}
 	if err == nil {
 		err = ctx.Err()
@@ -48,17 +42,20 @@ func (s *Sockets) checkHandOver(ctx context.Context, c HandOverConfig, path stri
 	return nil
 }
 
-// checkData returns an error if both processes would have data open that only one can use.
-func (c HandOverConfig) checkData(ctx context.Context) error {
-	data := linger.From(ctx).Data
-	if data == "" || c.Release != nil {
-		return nil
+// checkOverlap returns an error if a second process could not take over. A rollback then restarts by exec.
+func (c HandOverConfig) checkOverlap(ctx context.Context) error {
+	if data := linger.From(ctx).Data; data != "" && c.Release == nil {
+		return fixable{
+			error: fmt.Errorf("the data in %s would be copied and opened while this process writes them: %w",
+				data, errors.ErrUnsupported),
+			text: "The application should restart by exec, or close its data in HandOverConfig.Release.",
+		}
 	}
-	return fixable{
-		error: fmt.Errorf("the data in %s would be copied and opened while this process writes them: %w",
-			data, errors.ErrUnsupported),
-		text: "The application should restart by exec, or close its data in HandOverConfig.Release.",
+	e := seeEvidence()
+	if err := e.follows(os.Getpid(), c.Trust); err != nil || e.unit == "" || !e.notify {
+		return err
 	}
+	return managerListens()
 }
 
 // A handOver is one under way.
@@ -89,8 +86,10 @@ func (s *Sockets) restartHandOver(ctx context.Context, c HandOverConfig, path st
 	if err := s.checkHandOver(ctx, c, path); err != nil {
 		return fmt.Errorf("%w: %w", linger.ErrNotStarted, err)
 	}
-	if err := c.checkData(ctx); err != nil { // in a rollback, which goes on by exec
-		return fmt.Errorf("restart: hand-over: %w: %w", cutoff.ErrNotReleased, err)
+	if cutoff.InRollback(ctx) {
+		if err := c.checkOverlap(ctx); err != nil {
+			return fmt.Errorf("restart: hand-over: %w", err)
+		}
 	}
 	told, _ := sdNotify(reloading())
 	h := &handOver{s: s, c: c, begun: time.Now(), unshare: func(bool) {}, hooks: linger.From(ctx)}
@@ -120,11 +119,11 @@ func (h *handOver) advance(ctx context.Context, path string) (err error) {
 		if h.undo, err = s.drainBefore(ctx, false); err != nil {
 			return err
 		}
+		s.dismiss()
 		if err := h.release(ctx); err != nil {
 			return fmt.Errorf("release: %w", err)
 		}
 		h.released = true
-		s.dismiss()
 		p = s.account()
 		h.gates = s.gates()
 	} else {
@@ -135,17 +134,14 @@ func (h *handOver) advance(ctx context.Context, path string) (err error) {
 	}
 	unwanted := context.Background()
 	if h.hooks.Begin != nil {
-		if unwanted, err = h.hooks.Begin(); err != nil {
+		if unwanted, err = h.hooks.Begin(h.standbyWork); err != nil {
 			return err
 		}
 	}
 	h.unwanted, h.dismiss = context.WithCancelCause(unwanted)
 	h.urgent, h.hurry = context.WithCancel(context.Background())
 	h.unshare = s.shareFiles()
-	if h.child, err = s.spawn(ctx, path, p); err != nil {
-		return err
-	}
-	if err := h.await(ctx, h.child.ready, false, c.ReadyTimeout, "before it was ready"); err != nil {
+	if err := h.startSuccessor(ctx, path, p); err != nil {
 		return err
 	}
 	if err := h.stopAccepting(ctx); err != nil {
@@ -155,6 +151,22 @@ func (h *handOver) advance(ctx context.Context, path string) (err error) {
 		return nil
 	}
 	return h.await(ctx, h.child.confirmed, true, c.ConfirmTimeout, "before it was confirmed")
+}
+
+// startSuccessor returns when the successor is ready. It repeats a start that SIGHUP has killed, as log rotation may
+// before the successor has reached main.
+func (h *handOver) startSuccessor(ctx context.Context, path string, p predecessor) (err error) {
+	const maxStarts = 3
+	for start := 1; ; start++ {
+		if h.child, err = h.s.spawn(ctx, path, p); err != nil {
+			return err
+		}
+		err = h.await(ctx, h.child.ready, false, h.c.ReadyTimeout, "before it was ready")
+		if err == nil || start == maxStarts || !h.child.diedOfHangUp() {
+			return err
+		}
+		h.child.link.Close()
+	}
 }
 
 // stopAccepting leaves new clients to the successor, unless this process has stopped accepting before.
@@ -257,6 +269,7 @@ func (h *handOver) leave(ctx context.Context) {
 		h.dismiss(errors.New("its version was rolled back"))
 	}
 	h.unshare(false)
+	restoreOOMScore(h.child.process.Pid, h.child.oomScore)
 	// One message: after it the next one would be of a process that is not the
 	// main one any more.
 	word := fmt.Sprintf("MAINPID=%d\n%s", h.child.process.Pid, notifyReady)

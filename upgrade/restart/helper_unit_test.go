@@ -69,6 +69,7 @@ func serveUnit() error {
 			}
 		}
 	})
+	mux.HandleFunc("/warnings", func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, m.Warnings(r.Context())) })
 	mux.HandleFunc("/command", func(w http.ResponseWriter, r *http.Request) {
 		if command, err := Command("sh -c 'kill $PPID'"); err != nil || command.Restart(r.Context(), self) != nil {
 			http.Error(w, "no command", http.StatusConflict)

@@ -82,7 +82,8 @@ type predecessor struct {
 	Counts  Report `json:"report"`
 	Paused  mark   `json:"paused,omitzero"`
 
-	Children []int `json:"children,omitempty"` // PIDs that nobody waits for after the exec
+	Children []int  `json:"children,omitempty"`  // PIDs that nobody waits for after the exec
+	OOMScore string `json:"oom_score,omitempty"` // that the successor of a hand-over has after its trial
 
 	known bool
 }

@@ -2,7 +2,10 @@
 
 package restart
 
-import "syscall"
+import (
+	"context"
+	"syscall"
+)
 
 // What this process needs Linux for. A PID alone names the process here, the wall
 // clock measures the pause, and signals act as on any program that starts.
@@ -20,3 +23,7 @@ func ignoreSignals() ([]int, func()) { return nil, func() {} }
 func restoreIgnored([]int) {}
 
 func dropCount(syscall.Conn) (uint32, bool) { return 0, false }
+
+func (*Sockets) socketWarnings() []error { return nil }
+
+func (*Sockets) lockWarnings(context.Context) []error { return nil }

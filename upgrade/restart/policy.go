@@ -119,7 +119,7 @@ func unitProperties(ctx context.Context, e evidence) (map[string]string, error) 
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	args := []string{"show", "--property=MainPID,Restart,RestartForceExitStatus,RestartPreventExitStatus,SuccessExitStatus," +
-		"RestartUSec,StartLimitBurst,StartLimitIntervalUSec", "--", e.unit}
+		"RestartUSec,StartLimitBurst,StartLimitIntervalUSec,ExitType", "--", e.unit}
 	if e.user {
 		args = append([]string{"--user"}, args...)
 	}

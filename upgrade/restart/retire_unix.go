@@ -115,6 +115,17 @@ func (h *handOver) finishWork(clients, stops context.Context) {
 	}
 }
 
+// standbyWork is what this process would lose if it were killed during the trial. Idle connections do not count.
+func (h *handOver) standbyWork() linger.Work {
+	w := linger.Work{Jobs: h.s.meter.OpenJobs()}
+	for _, t := range h.s.connections() {
+		if v, _, _ := t.judge(h.s.now()); v == serving && !t.onlyPolls() || v == unlisted || t.opaque() {
+			w.Connections++
+		}
+	}
+	return w
+}
+
 // holds is linger.Terms.Holds.
 func (h *handOver) holds() linger.Work {
 	w := linger.Work{

@@ -13,6 +13,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/startup"
+	"github.com/leaderlast/leaderlast/internal/supervisor"
 	"github.com/leaderlast/leaderlast/internal/traffic"
 )
 
@@ -53,7 +54,8 @@ type Config struct {
 	CutRequests bool
 
 	// CloseAfter is the policy for connections that do not end by themselves: those of a
-	// protocol of your own, WebSockets, event streams.
+	// protocol of your own, WebSockets, streams. A stream is a GET with Accept: text/event-stream,
+	// or a flushed response of a streaming content type, such as application/x-ndjson.
 	//
 	//   - If it is positive, the server is told, and they are closed after that time:
 	//     Draining is closed, the context of each event stream ends, and the stops of
@@ -104,7 +106,10 @@ type Sockets struct {
 	epoch time.Time // zero of the instants kept in atomics
 	meter *traffic.Meter
 
-	activationLost bool // the application has taken the sockets of LISTEN_FDS before New
+	started string // processStart, which takes a descriptor: a rollback may have none
+
+	outlivesTerminal bool // the terminal may close when the previous process exits
+	activationLost   bool // the application has taken the sockets of LISTEN_FDS before New
 
 	mu        sync.Mutex
 	received  []*inheritedFile // all that the previous program has passed on, or lent to a watcher
@@ -180,10 +185,12 @@ func New(c Config) (*Sockets, error) {
 		conns:     make(map[*track]struct{}),
 		changed:   make(chan struct{}, 1),
 	}
-	s.start = startup.Get()
+	s.start, s.started = startup.Get(), processStart()
 	s.inherit()
 	s.checkWatchdog()
 	if s.parent != nil {
+		startup.CatchHangUp()
+		s.outlivesTerminal, _ = supervisor.Terminal(os.Getpid())
 		go s.awaitParent(s.parent)
 	}
 	return s, nil
@@ -222,7 +229,9 @@ func (s *Sockets) Ready() error {
 		}
 		h.close()
 	}
-	restoreIgnored(ignored)
+	if restoreIgnored(ignored); !s.outlivesTerminal {
+		startup.ReleaseHangUp()
+	}
 	for _, g := range gates {
 		g.open()
 	}

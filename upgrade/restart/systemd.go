@@ -23,6 +23,8 @@ type evidence struct {
 	parent     string // name of the process that waits for this one
 	waits      int    // its PID
 	first      bool   // a container may end with this process
+	leads      bool   // its terminal closes with this process
+	openRC     string // the service whose init script has started this process
 	hints      []string
 }
 
@@ -51,6 +53,10 @@ func evidenceOf(typed, orphan bool) evidence {
 		notify:     startup.Getenv("NOTIFY_SOCKET") != "",
 	}
 	e.parent, e.waits, e.first = supervisor.Of(os.Getpid())
+	_, e.leads = supervisor.Terminal(os.Getpid())
+	if !typed {
+		e.openRC = startup.Getenv("RC_SVCNAME")
+	}
 	if supervisor.Restarts(e.parent) || typed {
 		e.invocation, e.notify = false, false // of the unit that the supervisor or the terminal runs in
 	} else if b, err := os.ReadFile("/proc/self/cgroup"); err == nil {
@@ -84,6 +90,12 @@ func (e evidence) follows(pid int, trust bool) error {
 		return fmt.Errorf("%s was started by systemd as %s without NOTIFY_SOCKET, and systemd cannot be notified of the successor: set Type=notify in the unit: %w", e.self, e.unit, errors.ErrUnsupported)
 	case (isSupervisor(e.parent) || e.first) && !trust:
 		return inPlace(e.parent + ", which supervises this process, would treat its exit as the server's exit: restart by exec in place, or set Trust if it tracks the successor")
+	case e.leads && !trust:
+		return fixable{
+			error: fmt.Errorf("%s is the command of its terminal, which would close when it exits, and stop the successor: %w",
+				e.self, errors.ErrUnsupported),
+			text: "Start the server from a shell prompt or under systemd, or restart by exec in place.",
+		}
 	}
 	return nil
 }

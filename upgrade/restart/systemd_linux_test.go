@@ -215,6 +215,13 @@ func TestSystemdSandbox(t *testing.T) {
 		main := u.property("MainPID")
 		return main != before && main != "0" && u.property("ActiveState") == "active"
 	})
+	if _, said := u.ask(u.dial(), "/warnings"); said != "[]" {
+		t.Error(said)
+	}
+	u.m.Must("sed -i '/^Type=/a ExitType=cgroup' /run/systemd/system/app.service && systemctl daemon-reload")
+	if _, said := u.ask(u.dial(), "/warnings"); !strings.Contains(said, "app.service has ExitType=cgroup") {
+		t.Error(said)
+	}
 }
 
 // Programs of the released commits hand over to this one, and this one to them as to any

@@ -4,21 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/humanize"
-	"github.com/leaderlast/leaderlast/internal/linger"
 	"github.com/leaderlast/leaderlast/internal/startup"
 )
 
-// childAge is how long a child must stay so that it is worth a warning. Those of a check end
+// lasting is how long a child or a lock must stay so that it is worth a warning. Those of a check or a transaction end
 // sooner.
-const childAge = 200 * time.Millisecond
+const lasting = 200 * time.Millisecond
 
 // warnings is the part of Method.Warnings that an exec and a hand-over have in common.
 func (s *Sockets) warnings(ctx context.Context) (list []error) {
@@ -46,51 +42,33 @@ func (s *Sockets) warnings(ctx context.Context) (list []error) {
 	return list
 }
 
-// lockWarnings names the files on which this process holds an exclusive lock that a successor would need. Only Linux
-// shows locks: see proc_pid_fdinfo(5). Those on a part of a file belong to a transaction, and do not count.
-func (s *Sockets) lockWarnings(ctx context.Context) (list []error) {
-	infos, _ := filepath.Glob("/proc/self/fdinfo/*")
-	exclusive := regexp.MustCompile(`(?m)^lock:.* WRITE .* 0 EOF$`)
-	for _, info := range infos {
-		link := filepath.Join("/proc/self/fd", filepath.Base(info))
-		file, err := os.Stat(link)
-		if err != nil || !file.Mode().IsRegular() || s.passes(file) {
-			continue
+// trackingWarnings names the supervisors that may lose track of the server in a hand-over, although Check passes.
+func trackingWarnings(ctx context.Context, trust bool) []error {
+	switch e := seeEvidence(); {
+	case e.unit != "" && e.invocation:
+		if props, _ := unitProperties(ctx, e); props["ExitType"] == "cgroup" {
+			return []error{fixable{
+				error: fmt.Errorf("%s has ExitType=cgroup, so a crashed server is not restarted while an old process runs", e.unit),
+				text:  "Remove ExitType from the unit.",
+			}}
 		}
-		text, _ := os.ReadFile(info)
-		name, _ := os.Readlink(link)
-		harmless := filepath.Base(name) == linger.From(ctx).OwnLock || strings.HasSuffix(name, " (deleted)")
-		if exclusive.Match(text) && !harmless {
-			list = append(list, fixable{
-				error: fmt.Errorf("the server has locked %s, so the new process of a hand-over cannot", name),
-				text:  "The application should restart by exec, or release that lock in HandOverConfig.Release.",
-			})
-		}
+	case e.openRC != "" && !trust && !isSupervisor(e.parent):
+		return []error{fixable{
+			error: fmt.Errorf("OpenRC tracks the service %q by a PID file, and loses it unless each new process writes that file",
+				e.openRC),
+			text: "The application should restart by exec, or write its PID file and set HandOverConfig.Trust.",
+		}}
 	}
-	return list
+	return nil
 }
 
-// passes reports whether the next program inherits file, and with it its lock.
-func (s *Sockets) passes(file os.FileInfo) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return slices.ContainsFunc(s.held, func(h *held) bool {
-		f, ok := h.conn.(*os.File)
-		if !ok {
-			return false
-		}
-		info, err := f.Stat()
-		return err == nil && os.SameFile(info, file)
-	})
-}
-
-// lastingChildren names the children of the application that stay for childAge.
+// lastingChildren names the children of the application that last.
 func (s *Sockets) lastingChildren(ctx context.Context) (names []string) {
 	if s.c.KeepChildren {
 		return nil
 	}
 	first := startup.Children()
-	if len(first) == 0 || pauseFor(ctx, childAge) != nil {
+	if len(first) == 0 || pauseFor(ctx, lasting) != nil {
 		return nil
 	}
 	for _, c := range startup.Children() {

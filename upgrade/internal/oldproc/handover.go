@@ -85,6 +85,8 @@ type handOver struct {
 	unwanted context.Context // nil before begin
 	dismiss  context.CancelCauseFunc
 	watching sync.WaitGroup
+	standby  func() linger.Work // until letGo
+	resumed  chan struct{}
 
 	mu    sync.Mutex
 	file  *os.File // nil in a rollback that could not create it
@@ -92,7 +94,7 @@ type handOver struct {
 	terms linger.Terms // zero before letGo
 }
 
-func (h *handOver) begin() (unwanted context.Context, err error) {
+func (h *handOver) begin(holds func() linger.Work) (unwanted context.Context, err error) {
 	p := h.Started.Program
 	running, err := p.Digest(h.engine)
 	if err != nil {
@@ -110,6 +112,9 @@ func (h *handOver) begin() (unwanted context.Context, err error) {
 	h.unwanted, h.dismiss = context.WithCancelCause(context.Background())
 	h.lent.Store(true)
 	h.Started.Ledger.Lend()
+	h.standby, h.resumed = holds, make(chan struct{})
+	h.update(func() {})
+	h.watching.Go(h.count)
 	h.watching.Go(func() { h.watch(running) })
 	if h.Fleet != nil {
 		h.watching.Go(h.watchFleet)
@@ -123,6 +128,7 @@ func (h *handOver) resume() (err error) {
 		return nil
 	}
 	h.dismiss(nil)
+	close(h.resumed)
 	h.watching.Wait()
 	if h.file != nil {
 		if !h.entry.Ended { // or else this process restarts, and the next one reports what was cut
@@ -143,11 +149,18 @@ func (h *handOver) letGo(t linger.Terms) {
 	close(h.retired)
 	context.AfterFunc(h.engine, func() { h.dismiss(errors.New("it was asked to stop")) })
 	h.update(func() { h.terms = t })
-	go func() { // until the process exits
-		for range time.Tick(countInterval) {
+}
+
+// count keeps the work of this process in its file, so that a successor can report the loss if it is killed.
+func (h *handOver) count() {
+	for {
+		select {
+		case <-h.resumed:
+			return
+		case <-time.After(countInterval):
 			h.update(func() {})
 		}
-	}()
+	}
 }
 
 func (h *handOver) end(cut string) { h.update(func() { h.entry.Ended, h.entry.Cut = true, cut }) }
@@ -159,7 +172,10 @@ func (h *handOver) update(edit func()) {
 	was := h.entry
 	edit()
 	e := &h.entry
-	if h.terms.Holds != nil {
+	if h.terms.Holds == nil {
+		work := h.standby()
+		e.Connections, e.Jobs = work.Connections, work.Jobs
+	} else {
 		work := h.terms.Holds()
 		e.Connections, e.Jobs, e.InStop = work.Connections, work.Jobs, work.InStop
 		if e.State, e.Until = api.OldFinishing, work.Until.UTC(); work.Hurried {

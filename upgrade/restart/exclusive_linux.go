@@ -1,0 +1,106 @@
+package restart
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/leaderlast/leaderlast/internal/linger"
+)
+
+// socketWarnings names the sockets on which this process listens, and which a successor neither inherits nor can bind.
+func (s *Sockets) socketWarnings() []error {
+	var names []string
+	for _, fd := range s.unpassed(unix.S_IFSOCK) {
+		f := inheritedFile{handoffFile: handoffFile{FD: fd}}
+		f.describe()
+		_, unconnected := unix.Getpeername(fd)
+		bound := f.network != "" && f.addr != "" && f.addr != "@" && !strings.HasSuffix(f.addr, ":0")
+		if bound && (f.Kind == kindListener || f.Kind == kindPacket && unconnected != nil) {
+			names = append(names, f.network+" "+f.addr)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	slices.Sort(names)
+	return []error{fixable{
+		error: fmt.Errorf("the server has opened %s without the library, so the new process of a hand-over may lack it",
+			someOf(slices.Compact(names), func(name string) string { return name })),
+		text: "The application should open every listening socket with Sockets.Listen or ListenPacket, or restart by exec.",
+	}}
+}
+
+// lockWarnings names the files on which this process holds an exclusive lock that a successor would need. A lock on a
+// part of a file counts only if it lasts, since it may belong to a transaction.
+func (s *Sockets) lockWarnings(ctx context.Context) (list []error) {
+	exclusive := regexp.MustCompile(`(?m)^lock:.* WRITE .*$`) // proc_pid_fdinfo(5)
+	lockOf := func(fd int) string {
+		text, _ := os.ReadFile("/proc/self/fdinfo/" + strconv.Itoa(fd))
+		return string(exclusive.Find(text))
+	}
+	for _, fd := range s.unpassed(unix.S_IFREG) {
+		lock := lockOf(fd)
+		if lock == "" {
+			continue
+		}
+		name, _ := os.Readlink("/proc/self/fd/" + strconv.Itoa(fd))
+		if filepath.Base(name) == linger.From(ctx).OwnLock || strings.HasSuffix(name, " (deleted)") {
+			continue
+		}
+		if strings.HasSuffix(lock, " 0 EOF") || pauseFor(ctx, lasting) == nil && lockOf(fd) == lock {
+			list = append(list, fixable{
+				error: fmt.Errorf("the server has locked %s, so the new process of a hand-over cannot", name),
+				text:  "The application should restart by exec, or release that lock in HandOverConfig.Release.",
+			})
+		}
+	}
+	return list
+}
+
+// unpassed returns the descriptors of this process whose file has the given type, and is not passed on.
+func (s *Sockets) unpassed(fileType uint32) (fds []int) {
+	passed := s.passedFiles()
+	open, _ := os.ReadDir("/proc/self/fd")
+	for _, entry := range open {
+		fd, _ := strconv.Atoi(entry.Name())
+		if id, mode := statOf(fd); mode&unix.S_IFMT == fileType && !passed[id] {
+			fds = append(fds, fd)
+		}
+	}
+	return fds
+}
+
+func (s *Sockets) passedFiles() map[fileID]bool {
+	passed := map[fileID]bool{}
+	add := func(fd uintptr) {
+		id, _ := statOf(int(fd))
+		passed[id] = true
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, h := range slices.Concat(s.activated, s.inherited) {
+		add(uintptr(h.FD))
+	}
+	for _, h := range s.held {
+		if raw, err := h.conn.SyscallConn(); err == nil {
+			_ = raw.Control(add) // it fails if the application has closed it
+		}
+	}
+	return passed
+}
+
+// statOf returns zero values for a descriptor that is closed.
+func statOf(fd int) (id fileID, mode uint32) {
+	var st syscall.Stat_t
+	_ = syscall.Fstat(fd, &st)
+	return fileID{uint64(st.Dev), uint64(st.Ino)}, st.Mode
+}
