@@ -2,6 +2,7 @@
 // so a deadline on the context is not enough.
 //
 //	call.go      abandons a call that ignores its deadline
+//	hang.go      shortens Stop after requests have hung
 //	logger.go    the same for a logger
 //	rollback.go  marks the context of a rollback, which reaches package restart through the application's own hooks
 //

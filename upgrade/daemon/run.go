@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/internal/service"
 )
@@ -142,6 +143,9 @@ func (s *Server) run(ctx context.Context, framework *framework) (err error) {
 	}
 	stop := s.Sockets.AttachStop(s.stops...)
 	c.Upgrade.Stop = beforeRestart(stop, c.Upgrade.Stop)
+	if c.Upgrade.StopTimeout == 0 {
+		c.Upgrade.Stop = cutoff.ShortAfterHang(c.Upgrade.Stop)
+	}
 	fitIntoLease(&c.Upgrade)
 	app.Shutdown = func(last context.Context) error {
 		if ctx.Err() == nil && s.service.OnTrial(c) {

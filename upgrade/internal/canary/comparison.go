@@ -166,6 +166,9 @@ func (a *Analyzer) conclude() (act func()) {
 		}
 		a.store(c, func(j *journal.Journal) { j.Analysis.Result, j.Analysis.Route = result, route })
 		if finding.Verdict == rule.Failed {
+			if finding.Hangs {
+				started.Trial.RequestsHang()
+			}
 			started.Reject(finding.Text)
 		}
 	}

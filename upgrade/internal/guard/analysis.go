@@ -1,7 +1,6 @@
 package guard
 
 import (
-	"context"
 	"time"
 
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
@@ -49,8 +48,11 @@ func (s *Started) keepCount() bool {
 // MayReject reports whether Reject would roll back.
 func (s *Started) MayReject() bool {
 	j := s.Ledger.Now()
-	return s.OnTrial() && j.Guard != nil && !j.NoWayBack && (s.waitedFor(j) || s.Returnable(context.Background()) == nil)
+	return s.OnTrial() && j.Guard != nil && !j.NoWayBack && (s.waitedFor(j) || s.mayReturn() == nil)
 }
+
+// RequestsHang notes that the binary on trial leaves requests unanswered. Call it before Reject.
+func (t *trial) RequestsHang() { t.hangs.Store(true) }
 
 // Reject has the guard roll back the binary on trial. why continues a sentence that begins with its version.
 func (s *Started) Reject(why string) {

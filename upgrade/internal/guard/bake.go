@@ -70,11 +70,17 @@ func (s *Started) Abandon(ctx context.Context, why string) error {
 	return s.StartOver()
 }
 
+// mayFailBake reports whether the journal permits an automatic rollback in the bake time.
+func mayFailBake(j journal.Journal) bool {
+	way := j.Target()
+	return cmp.Or(j.Bake.NoWay, j.Bake.Barred) == "" && way != nil && !way.Shut
+}
+
 // failBake is FailBake for the reason why. It does nothing if that is "".
 func (s *Started) failBake(ctx context.Context, why string) (string, error) {
 	j := s.Ledger.Now()
 	b, way := j.Bake, j.Target()
-	if why == "" || cmp.Or(b.NoWay, b.Barred) != "" || way == nil || way.Shut {
+	if why == "" || !mayFailBake(j) {
 		return "", nil
 	}
 	if err := s.holds(ctx, b.Program, way.Old); err != nil {

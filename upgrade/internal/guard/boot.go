@@ -98,6 +98,7 @@ func Boot(id Identity, back Back) (*Started, error) {
 		host.AwaitStart(p)
 		untilBoot.end(p)
 		err = s.BootAs(p)
+		go s.watchDescriptors()
 	}
 	s.reportBoot()
 	return s, err
@@ -244,6 +245,9 @@ func (s *Started) putBack(why string) error {
 			err = swap.RestoreSoon(j.Executable(s.Program), context.Background(), j.Programs(), j.Back)
 		}
 		s.Files.Release()
+	}
+	if s.lacksDescriptors(err) {
+		return s.restartToRollBack(why)
 	}
 	if err != nil {
 		s.Life.Over()

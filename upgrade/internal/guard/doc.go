@@ -16,6 +16,7 @@
 //   - It neither ends nor reaches Boot. A timer that Probe has started rolls back.
 //   - It reports another version than it did to the probe, or lacks capabilities. It is rolled back at once.
 //   - It fails the check of package nextupgrade, and is rolled back at once.
+//   - It has no free file descriptor for ConfirmTimeout.
 //   - Canary analysis rejects it. While that analysis prolongs the trial, the deadline moves, and every crash counts.
 //
 // ConfirmTimeout follows from the last start of the previous binary. A fixed limit would have to suit servers that
@@ -100,6 +101,7 @@
 //	stop.go          a stop that counts
 //	selfcheck.go     version and capabilities
 //	shutdown.go      Drain, Stop and exec for a rollback
+//	descriptors.go   the rollback of a process that has no free descriptor
 //	probe.go         asking a new binary for its version, and answering
 //	watchdog*.go     the server's end of the link to its watchdog
 package guard

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
 )
 
@@ -115,7 +116,11 @@ func (s *Started) shutdownHost(why string) (undo func(), err error) {
 	if s.ends() {
 		return undo, errEnding // by a stop of its own
 	}
-	h.Stop(ctx)
+	if s.Trial.hangs.Load() {
+		h.Stop(cutoff.Hang(ctx))
+	} else {
+		h.Stop(ctx)
+	}
 	if s.ends() {
 		return undo, errEnding
 	}
@@ -169,7 +174,12 @@ func (s *Started) waitedFor(j journal.Journal) bool {
 // giveUp leaves it to the program before to put itself back, and ends this
 // process: that one reads why, and sees the end.
 func (s *Started) giveUp(why string) error {
-	if err := s.Ledger.Seal(func(j *journal.Journal) { j.Why = why }); err != nil {
+	fail := func(j *journal.Journal) { j.Why = why }
+	err := s.Ledger.Seal(fail)
+	if s.lacksDescriptors(err) { // the exit is enough, and the log has the reason
+		err = s.Ledger.SealInMemory(fail)
+	}
+	if err != nil {
 		return fmt.Errorf("upgrade: %s, and the previous process could not be notified: %w", s.sentence(why), err)
 	}
 	if _, err := s.shutdownHost(why); err != nil {

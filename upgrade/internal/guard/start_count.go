@@ -2,7 +2,6 @@ package guard
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -37,6 +36,7 @@ func begun() (lock int, ok bool) {
 // outside, or a process of it watches, that one sees it; begin counts nothing then.
 // Nor does it after an error: Boot says what is wrong.
 func Begin(id Identity, back Back) {
+	finishRollback(id, back)
 	at, j, guarded := guards(os.Args)
 	if !guarded {
 		return
@@ -141,8 +141,8 @@ func (s *Started) count() error {
 
 // startupTimeout puts a program back that has not come to Boot within limit.
 func (s *Started) startupTimeout(limit time.Duration) {
-	if _, ok := begun(); ok && s.Returnable(context.Background()) == nil {
-		_ = s.putBack(fmt.Sprintf("did not become ready within %v", limit) + MoreTime)
+	if _, ok := begun(); ok && s.mayReturn() == nil {
+		_ = s.rollBack(fmt.Sprintf("did not become ready within %v", limit) + MoreTime)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
@@ -19,6 +20,7 @@ type trial struct {
 	Over     chan struct{}
 	once     sync.Once
 	rejected chan string // by Reject, with the reason
+	hangs    atomic.Bool // by RequestsHang
 
 	mu    sync.Mutex
 	host  *Server   // nil before New
@@ -167,7 +169,7 @@ func (s *Started) watch(g journal.Guard) {
 		case <-s.Process.Gone:
 			return
 		case why := <-s.Trial.rejected:
-			if err := s.putBack(why); err != nil {
+			if err := s.rollBack(why); err != nil {
 				s.Trial.fail(err)
 			}
 			return
@@ -187,9 +189,12 @@ func (s *Started) watch(g journal.Guard) {
 			if s.Isolated() && s.Trial.hasRun() {
 				why, advice = whyIsolated, ""
 			}
+			if why != "" && s.lacksDescriptors(tryDescriptor()) {
+				why, advice = whyExhausted, ""
+			}
 			leaves := why != "" && !j.NoWayBack
 			if leaves && !s.waitedFor(j) { // else that one looks
-				if err := s.Returnable(context.Background()); err != nil {
+				if err := s.mayReturn(); err != nil {
 					leaves = false
 					s.Trial.stick(fmt.Sprintf("%s, and is left in place: %v", why, err))
 				}
@@ -202,7 +207,7 @@ func (s *Started) watch(g journal.Guard) {
 			if why == whyIsolated {
 				s.excuseIsolation()
 			}
-			if err := s.putBack(why + advice); err != nil {
+			if err := s.rollBack(why + advice); err != nil {
 				s.Trial.fail(err)
 			}
 			return

@@ -16,6 +16,10 @@ const (
 	WordReturns Message = 'r' // it puts the one before back by itself
 	WordOver    Message = 'o' // nothing is to be watched any more
 
+	// In the bake time, WordAnnounces says that WordBeat follows at every BeatInterval, until WordGoes.
+	WordAnnounces Message = 'a'
+	WordBeat      Message = 'h'
+
 	// WordLends comes with copies of the sockets, and is followed by the line
 	// of the environment that says what they are. The server that has started the watcher
 	// says it, right before the next program takes its place.
@@ -41,6 +45,9 @@ const LentFrom = 128
 // LookEvery is how often it is looked at which sockets a program has closed.
 const LookEvery = 100 * time.Millisecond
 
+// BeatInterval is the time between two heartbeats.
+const BeatInterval = time.Second
+
 const (
 	// watchEnd is ample for a watcher to end that was told to.
 	watchEnd = 5 * time.Second
@@ -58,4 +65,7 @@ func (s *Started) reportBoot() {
 	}
 	s.Life.Say(WordTells)
 	s.Life.Say(WordBooted)
+	if s.UpgradedFrom == "" {
+		s.Life.StartHeartbeats()
+	}
 }

@@ -6,11 +6,12 @@ package guard
 // none here.
 type WatchdogConn struct{}
 
-func (*WatchdogConn) inherit()      {}
-func (*WatchdogConn) Say(Message)   {}
-func (*WatchdogConn) Over()         {}
-func (*WatchdogConn) Watched() bool { return false }
-func (*WatchdogConn) Hand() func()  { return func() {} }
+func (*WatchdogConn) inherit()         {}
+func (*WatchdogConn) Say(Message)      {}
+func (*WatchdogConn) StartHeartbeats() {}
+func (*WatchdogConn) Over()            {}
+func (*WatchdogConn) Watched() bool    { return false }
+func (*WatchdogConn) Hand() func()     { return func() {} }
 
 func endProbeSignals()            {}
 func (*Started) heedStop() func() { return func() {} }

@@ -37,6 +37,8 @@ type Link struct {
 
 	lent atomic.Bool // by LendOnce
 
+	heartbeats sync.Once
+
 	Ready chan struct{}   // closed when the watcher says that it watches
 	Ended chan struct{}   // closed when it has ended and was waited for
 	Fate  unix.WaitStatus // of the watcher, once ended
@@ -167,6 +169,23 @@ func (l *WatchdogConn) Say(w Message) {
 func (k *Link) Say(w Message) {
 	k.File.SetWriteDeadline(time.Now().Add(time.Second))
 	_, _ = k.File.Write([]byte{byte(w)})
+}
+
+// StartHeartbeats shows the watchdog that this process is not frozen, until the watchdog exits. It may be called again.
+func (l *WatchdogConn) StartHeartbeats() {
+	if k := l.Get(); k != nil {
+		k.heartbeats.Do(func() { go k.beat() })
+	}
+}
+
+func (k *Link) beat() {
+	for k.Say(WordAnnounces); ; k.Say(WordBeat) {
+		select {
+		case <-k.Ended:
+			return
+		case <-time.After(BeatInterval):
+		}
+	}
 }
 
 // Over tells the watcher that its time is over, and returns when it has ended: it has

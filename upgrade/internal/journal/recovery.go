@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/leaderlast/leaderlast/capabilities"
@@ -37,6 +38,11 @@ type Guard struct {
 
 	// Others are the addresses, host and port, of the other voters of the cluster.
 	Others []string `json:"others,omitempty"`
+}
+
+// ConfirmTimeout is that of the current trial, or else of the last one; 0 if that had no automatic rollback.
+func (j Journal) ConfirmTimeout() time.Duration {
+	return cmp.Or(j.Guard, j.LastGuard, &Guard{}).Confirm
 }
 
 // Found is all that decides what becomes of a start.

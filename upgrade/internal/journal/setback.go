@@ -78,10 +78,13 @@ func (j *Journal) NoteSetback(version, why string) {
 	j.Setback = b
 }
 
+// EndedByOperator reports whether the command put-back has begun the rollback.
+func (j Journal) EndedByOperator() bool { return strings.Contains(j.Why, EndedBy) }
+
 // NoteReturn brings Setback up to date with the rollback that the journal is in the middle of.
 func (j *Journal) NoteReturn() {
 	switch {
-	case strings.Contains(j.Why, EndedBy):
+	case j.EndedByOperator():
 		j.Setback = Setback{}
 	case !j.IsRollback() || j.Why == j.Bake.Failed: // a rollback that fails is no setback of a release
 		j.NoteSetback(j.NewVersion, j.Why)

@@ -53,6 +53,18 @@ func (s *Store) Seal(change func(*Journal)) error {
 	return err
 }
 
+// SealInMemory is Seal for a process that cannot write the file. It may follow a Seal.
+func (s *Store) SealInMemory(change func(*Journal)) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.j.Confirmed && s.j.Phase == PhaseRunning {
+		return errConfirmed
+	}
+	change(&s.j)
+	s.sealed = true
+	return nil
+}
+
 // NoteCut is Note for work that a restart has cut, unless text is empty. It also works after Seal, since an automatic
 // rollback stops the application after that. The caller logs the cause, so a failure to write is ignored.
 func (s *Store) NoteCut(text string) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/bake"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
@@ -115,6 +116,9 @@ func (c *Checker) askReadable(ctx context.Context, version string) (why string, 
 		return "", true
 	}
 	err := c.readable(ctx, version)
+	if j := c.journal(); durable.NoDescriptor(err) { // a leak says nothing about the data, so the last answer stands
+		return cmp.Or(j.Unreadable, j.Bake.NoWay), false
+	}
 	if err != nil {
 		why = fmt.Sprintf("%s cannot read the data: %v", version, err)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
@@ -33,10 +34,8 @@ func (t *Turn) resume(ctx context.Context, cause error) error {
 	if ctx.Err() != nil {
 		return nil // the server shuts down: its next start finds the new binary on trial
 	}
-	if errors.Is(cause, cutoff.ErrNotReleased) { // no process was started, and the rollback target is installed
-		t.Log.Warn("cannot hand over, restarting by exec", "error", cause)
-		t.abort(func(j *journal.Journal) { j.Waits = "" })
-		return t.restartAnyway(ctx, cause)
+	if t.retriesByExec(ctx) {
+		return t.rollBackByExec(ctx, cause)
 	}
 	t.trace().End()
 	t.Log.Error("the new process failed", "error", cause)
@@ -78,6 +77,25 @@ func (t *Turn) resume(ctx context.Context, cause error) error {
 		return err
 	}
 	return fmt.Errorf("upgrade: the new binary has written the record: %w", tracking.ErrConflict)
+}
+
+// retriesByExec reports whether a hand-over that has failed was that of a rollback, and its target may work without
+// this process beside it. It does not if an operator has stopped it, or it has reported a fault of the machine.
+func (t *Turn) retriesByExec(ctx context.Context) bool {
+	j := t.journal() // oldproc has reloaded it
+	return cutoff.InRollback(ctx) && t.c.App.Restart.Become != nil && !j.Confirmed && !j.Excused && !j.EndedByOperator()
+}
+
+// rollBackByExec gives the rollback target, which is still installed, a new trial in place of this process.
+func (t *Turn) rollBackByExec(ctx context.Context, cause error) error {
+	t.Log.Warn("cannot hand over, restarting by exec", "error", cause)
+	t.abort(func(j *journal.Journal) { j.Waits, j.Why, j.Starts, j.Ill = "", "", 0, 0 })
+	t.addLine(ctx, decide.View{Run: tracking.Run{ID: t.journal().Run}}, decide.LineWarning,
+		fmt.Sprintf("restarts by exec, because the hand-over failed: %.300s", cause.Error()))
+	if _, err := t.startWatchdog(ctx); err != nil {
+		t.Log.Warn("nothing restarts this server if the rollback target crashes", "error", err)
+	}
+	return t.restartAnyway(ctx, cause)
 }
 
 // restartAnyway starts the binary at the path in place of this process, which cannot serve on.

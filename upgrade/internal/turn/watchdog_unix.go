@@ -3,6 +3,7 @@
 package turn
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -14,9 +15,8 @@ import (
 // startWatchdog starts a process that watches the next one, if there is to be one, and returns when
 // it is ready. stop ends it, and may be called repeatedly.
 func (t *Turn) startWatchdog(ctx context.Context) (stop func(), err error) {
-	t.Started.Life.Over() // there is one at most, and that of a bake time knows no trial
-	// In a hand-over, this process watches.
-	if t.c.App.Restart.Overlaps || !t.c.Trial.c.Watched() {
+	t.Started.Life.Over()                                  // there is one at most, and that of a bake time knows no trial
+	if t.journal().Waits != "" || !t.c.Trial.c.Watched() { // in a hand-over, this process watches
 		return func() {}, nil
 	}
 	s, app := t.Started, &t.c.App
@@ -40,7 +40,7 @@ func (t *Trial) WatchBake(ctx context.Context) {
 		return
 	}
 	if !s.Life.Watched() && t.c.Watched() && time.Since(t.watchFailed) >= time.Minute {
-		w, err := watchdog.Start(ctx, s, watchdog.Config{Bake: true})
+		w, err := watchdog.Start(ctx, s, watchdog.Config{Bake: true, Confirm: t.bakeTimeout()})
 		if err != nil {
 			t.watchFailed = time.Now()
 			time.AfterFunc(time.Minute, t.Record.Wake)
@@ -61,7 +61,13 @@ func (t *Trial) WatchBake(ctx context.Context) {
 		t.bakeWatcher = k.Watcher
 		go func() { <-k.Ended; t.Record.Wake() }() // an idle loop would not replace it
 	}
+	s.Life.StartHeartbeats()
 	if s.Life.LendOnce(t.c.Lend); s.Ending() {
 		s.Life.Over()
 	}
+}
+
+// bakeTimeout is how long the server may be frozen in its bake time.
+func (t *Trial) bakeTimeout() time.Duration {
+	return cmp.Or(t.journal().ConfirmTimeout(), t.c.Limits.ConfirmTimeout)
 }

@@ -5,8 +5,9 @@ package watchdog
 import (
 	"context"
 	"fmt"
-	"os"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
@@ -15,7 +16,10 @@ import (
 )
 
 // end ends a server whose time is up, unless there is nothing to put back.
-func (w *watcher) end(signals <-chan os.Signal) int {
+func (w *watcher) end() int {
+	if w.signals.stopAge(time.Now()) < shutdownTime {
+		return 0
+	}
 	_, f, err := w.look()
 	if err != nil {
 		return w.complain(fmt.Errorf("it timed out, and is left running: %w", err))
@@ -27,10 +31,21 @@ func (w *watcher) end(signals <-chan os.Signal) int {
 	if w.booted {
 		why, advice = fmt.Sprintf("was not confirmed within %v of its start, and hung", w.Confirm), ""
 	}
-	if !w.server.kill() {
-		return w.complain(fmt.Errorf("it %s, and could not be stopped within %v; stop it manually, and start the server again", why, killBound))
+	if err := w.kill(why); err != nil {
+		return w.complain(err)
 	}
-	return w.act(why+advice, signals, true)
+	return w.act(why+advice, true)
+}
+
+// kill returns when the server is dead. why continues a sentence about it.
+func (w *watcher) kill(why string) error {
+	if !w.server.kill() {
+		return fmt.Errorf("it %s, and could not be stopped within %v; stop it manually, and start the server again",
+			why, killBound)
+	}
+	w.noteDeath()
+	w.fate = unix.WaitStatus(unix.SIGKILL) // the kernel may no longer tell
+	return nil
 }
 
 // look finds out what becomes of a start for which none is left.
@@ -59,7 +74,8 @@ func (w *watcher) look() (*guard.Started, journal.Found, error) {
 // to put back; then this process becomes what lies at the path. A server that was
 // confirmed died of something else, and nobody is to start it again; unless its
 // end was this process's doing.
-func (w *watcher) act(why string, signals <-chan os.Signal, killed bool) int {
+func (w *watcher) act(why string, killed bool) int {
+	outliveTerminal()
 	s, f, err := w.look()
 	if err != nil {
 		return w.complain(fmt.Errorf("it %s, and the rollback failed: %w; start the server again", why, err))
@@ -69,10 +85,8 @@ func (w *watcher) act(why string, signals <-chan os.Signal, killed bool) int {
 	if r == journal.StartServes && !killed && !halfWay {
 		return 0
 	}
-	select {
-	case <-signals: // a terminal's, that came a moment later than the death
+	if w.stoppedOnRequest() { // a terminal's signal may come a moment later than the death
 		return 0
-	default:
 	}
 	what := "the watchdog starts the installed binary"
 	if r == journal.StartPutsBack {

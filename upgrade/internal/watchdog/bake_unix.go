@@ -5,13 +5,11 @@ package watchdog
 import (
 	"context"
 	"fmt"
-	"os"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/host"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/program"
 )
@@ -27,16 +25,30 @@ func (w *watcher) bakes() bool {
 	return err != nil || j.Bake.Active()
 }
 
+// frozenLimit is how long a server may send no heartbeat. It has to be several intervals, however short Confirm is.
+func (w *watcher) frozenLimit() time.Duration { return max(w.Confirm, 5*guard.BeatInterval) }
+
+// endFrozen kills a server whose heartbeats have stopped, and treats that as a crash.
+func (w *watcher) endFrozen() int {
+	host.AwaitStart(program.Program{Path: w.program}) // the command put-back freezes the server while it works
+	why := fmt.Sprintf("sent no heartbeat for %v", w.frozenLimit())
+	if err := w.kill(why); err != nil {
+		return w.complain(err)
+	}
+	return w.restart("it "+why+", and was killed", true)
+}
+
 // restart follows the death of a server in its bake time. This process counts the crash, rolls back if that was one
 // too many, and becomes the server. Before that it starts its own successor, so no start goes unwatched.
-func (w *watcher) restart(fate unix.WaitStatus, signals <-chan os.Signal) int {
+func (w *watcher) restart(how string, killed bool) int {
+	outliveTerminal()
 	ctx := context.Background()
 	s, _, err := w.look()
 	if err != nil {
 		return w.complain(fmt.Errorf("it died after its trial, and is not started again: %w; start it", err))
 	}
 	j := s.Ledger.Now()
-	if !j.Bake.Active() {
+	if !j.Bake.Active() && !killed || w.stoppedOnRequest() {
 		return 0
 	}
 	why := ""
@@ -53,16 +65,15 @@ func (w *watcher) restart(fate unix.WaitStatus, signals <-chan os.Signal) int {
 		w.say("it " + why + "; the watchdog rolls back to the previous binary and starts it")
 		err = s.PutFilesBack(ctx, why)
 	} else {
-		w.say(fmt.Sprintf("it died %s (%s); the watchdog restarts the server", j.Bake.Period(), fateText(fate)))
+		w.say(fmt.Sprintf("it died %s (%s); the watchdog restarts the server", j.Bake.Period(), how))
 	}
 	if err != nil {
 		w.complain(err)
 	}
 	if b := j.Bake; why == "" && b.Crashes >= b.Limit {
-		select {
-		case <-signals:
-			return 0
-		case <-time.After(min(time.Duration(1+b.Crashes-b.Limit)*time.Second, maxBakePause)):
+		until := time.Now().Add(min(time.Duration(1+b.Crashes-b.Limit)*time.Second, maxBakePause))
+		for time.Now().Before(until) && !w.stoppedOnRequest() {
+			time.Sleep(deliveryTime)
 		}
 	}
 	env := w.env
@@ -76,7 +87,7 @@ func (w *watcher) restart(fate unix.WaitStatus, signals <-chan os.Signal) int {
 			env = append(env, guard.LifeEnv+"="+startup.Getenv(guard.LifeEnv))
 		}
 	}
-	if len(signals) > 0 {
+	if w.stoppedOnRequest() {
 		s.Life.Over()
 		return 0
 	}

@@ -40,15 +40,17 @@
 //   - It adds a minute once the process says that it rolls back. If it dies in the middle, the watchdog goes on.
 //   - If the watchdog dies while it rolls back, the next start goes on.
 //
-// A death on request does not count. AskedToEnd says so on the socket. Ctrl-C and a closed terminal also reach the
-// watchdog, which stays in the process group. After SIGTERM, SIGINT or SIGHUP it starts nothing, as far as the kernel
-// tells: before Linux 6.15 nobody can see how a process ended once its parent has reaped it.
+// A death on request does not count. AskedToEnd says so on the socket, and the kernel says if SIGTERM, SIGINT or SIGHUP
+// has killed the server; before Linux 6.15, only until its parent has reaped it. Ctrl-C and a closed terminal also reach
+// the watchdog, which stays in the process group. Such a signal only explains an exit that follows it: see
+// docs/recovery.md.
 //
 // # In the bake time
 //
-// The accepted binary starts a watchdog of its own, since that of the trial may be of an earlier version. This one has
-// no deadline, and ends when the journal says that the bake time, or the watch of a run, is over. If the server dies,
-// it counts the crash and becomes the server, or the previous binary if that was one crash too many.
+// The accepted binary starts a watchdog of its own, since that of the trial may be of an earlier version. This one ends
+// when the journal says that the bake time, or the watch of a run, is over. If the server dies, it counts the crash and
+// becomes the server, or the previous binary if that was one crash too many. It kills a server that has announced
+// heartbeats, and then sends none for ConfirmTimeout.
 //
 // The application's own exec closes the link, and leaves the watchdog with the ports. The next start in that process
 // therefore kills it before anything listens, and starts another one from Run.
@@ -72,5 +74,6 @@
 // # Files
 //
 // Start reading at [Start], by which a server has itself watched, and at [Run], the main function of the watchdog.
-// act_unix.go has what it does, and sockets_unix.go the sockets. The server's end of the link is in package guard.
+// loop_unix.go has what it waits for, act_unix.go and bake_unix.go what it does, signals_unix.go whether the server was
+// asked to stop, and sockets_unix.go the sockets. The server's end of the link is in package guard.
 package watchdog

@@ -62,3 +62,7 @@ func (p *parent) kill() bool {
 // fate is how the dead server ended. Once its own parent has asked for that, kernels
 // before 6.15 do not tell any more.
 func (p *parent) fate() unix.WaitStatus { return pidfd.Fate(p.pid, p.fd) }
+
+func (p *parent) exiting() bool { return pidfd.Exiting(p.pid) }
+
+func (p *parent) debugged() (stopped, seen bool) { return pidfd.Debugged(p.pid) }

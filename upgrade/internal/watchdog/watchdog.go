@@ -10,7 +10,7 @@ const watchReady = 30 * time.Second
 
 // A Config is what a watcher has to know.
 type Config struct {
-	Confirm time.Duration // from a start to its confirmation
+	Confirm time.Duration // from a start to its confirmation; in the bake time, between two heartbeats
 	Stop    time.Duration // until the next program takes the place of this one
 	Bake    bool          // it watches this program through its bake time, and no trial
 }

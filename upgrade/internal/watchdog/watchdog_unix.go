@@ -8,8 +8,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/signal"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -129,6 +129,13 @@ type watcher struct {
 	booted bool // and has come to Boot
 	tells  bool // and tells which sockets it has closed
 	lent   *reserve
+
+	signals *signalLog
+	left    time.Duration // of this process's own running time, until the server is overdue
+	beats   bool          // the server has announced heartbeats
+
+	fate   unix.WaitStatus // of the dead server
+	diedAt time.Time
 }
 
 // A message is what the server says.
@@ -138,13 +145,7 @@ type message struct {
 }
 
 func watch(id guard.Identity, back guard.Back, ask string) int {
-	// From the first: whoever asks the server to end asks this process as well.
-	signals := make(chan os.Signal, 1)
-	for _, sig := range []os.Signal{unix.SIGINT, unix.SIGTERM, unix.SIGHUP} {
-		if !signal.Ignored(sig) { // as under nohup: the server that this may become ignores it too
-			signal.Notify(signals, sig)
-		}
-	}
+	signals := newSignalLog() // from the first: whoever asks the server to end asks this process as well
 	text, of, _ := strings.Cut(ask, ":")
 	fd, err := strconv.Atoi(text)
 	pid, err2 := strconv.Atoi(of)
@@ -154,7 +155,7 @@ func watch(id guard.Identity, back guard.Back, ask string) int {
 	unix.CloseOnExec(fd)
 	unix.SetNonblock(fd, true)
 	file := os.NewFile(uintptr(fd), "server")
-	w := &watcher{id: id, back: back, pid: pid, link: file}
+	w := &watcher{id: id, back: back, pid: pid, link: file, signals: signals}
 	r := &receiver{file: file}
 	words := bufio.NewReader(r)
 	file.SetReadDeadline(time.Now().Add(watchReady))
@@ -198,13 +199,13 @@ func watch(id guard.Identity, back guard.Back, ask string) int {
 			heard <- m
 		}
 	}()
-	return w.run(heard, signals)
+	return w.run(heard)
 }
 
-// runsFrom reports whether path is that of the program of this process, as it is of
-// one that was started to watch: the next program is not in place yet. What this
-// process may do more than the user who has started it, by the set-user-ID bit of
-// its file or by capabilities, no other program is to have.
+// runsFrom reports whether this process runs the binary at path, or the previous one: the next
+// binary is not in place yet, except after a failed hand-over. What this process may do more
+// than the user who has started it, by the set-user-ID bit of its file or by capabilities, no
+// other program is to have.
 func runsFrom(path string) bool {
 	self, err := os.Executable()
 	if err != nil {
@@ -214,121 +215,10 @@ func runsFrom(path string) bool {
 	if err != nil {
 		return false
 	}
-	that, err := os.Lstat(path)
-	return err == nil && os.SameFile(this, that)
-}
-
-// run returns the exit status of a watcher that did not have to act, or could not.
-func (w *watcher) run(heard <-chan message, signals <-chan os.Signal) int {
-	deadline := time.NewTimer(w.Stop + w.Confirm + w.margin())
-	defer deadline.Stop()
-	look := time.NewTicker(guard.LookEvery)
-	defer look.Stop()
-	if w.Bake {
-		look.Reset(bakePoll)
-	}
-	asked := false
-	for {
-		select {
-		case s, ok := <-heard:
-			if !ok {
-				heard = nil // dead, or another program has closed what it does not know
-				continue
-			}
-			if w.hears(s, deadline) {
-				return 0
-			}
-		case <-signals:
-			asked = true
-			if w.lent.release(); w.Bake { // a server that only reloads starts another watcher
-				return 0
-			}
-		case <-look.C:
-			if w.letGoOfClosed(); w.Bake && !w.bakes() {
-				return 0
-			}
-		case <-w.server.gone:
-			fate := w.server.fate()
-			if asked || fate.Signaled() && asksToEnd(fate.Signal()) || !w.lastWords(heard, deadline) {
-				return 0
-			}
-			select {
-			case <-signals:
-				return 0
-			default:
-			}
-			if w.Bake {
-				return w.restart(fate, signals)
-			}
-			return w.act(w.died(fate), signals, false)
-		case <-deadline.C:
-			if w.Bake {
-				continue
-			}
-			if asked {
-				return 0
-			}
-			return w.end(signals)
-		}
-	}
-}
-
-// hears reports whether the word is the last one.
-func (w *watcher) hears(m message, deadline *time.Timer) (over bool) {
-	switch m.Message {
-	case guard.WordLends:
-		w.lent.release()
-		w.lent = m.lent
-	case guard.WordGoes: // it may go on to Boot, which tells; it does not watch itself before that
-		w.went, w.booted, w.tells = true, false, false
-		deadline.Reset(w.Confirm)
-	case guard.WordTells:
-		w.tells = true
-	case guard.WordBooted:
-		w.booted = true
-		if w.tells {
-			w.lent.name(w.link)
-		}
-		deadline.Reset(w.Confirm + w.margin())
-	case guard.WordWaits:
-		deadline.Reset(w.Confirm + w.margin())
-	case guard.WordReturns:
-		deadline.Reset(guard.ReturnBound)
-	case guard.WordOver:
-		w.lent.release() // before the link: the server may wait for the end of that
-		return true
-	default:
-		if m.Message >= guard.WordClosed {
-			w.lent.close(int(m.Message - guard.WordClosed))
-		}
-	}
-	return false
-}
-
-// lastWords takes what the server has said before it died, and reports whether
-// there is still something to watch. A child of the server may hold its end of the
-// link; then it is enough to have waited a little.
-func (w *watcher) lastWords(heard <-chan message, deadline *time.Timer) bool {
-	t := time.NewTimer(time.Second)
-	defer t.Stop()
-	for heard != nil {
-		select {
-		case s, ok := <-heard:
-			if !ok {
-				return true
-			}
-			if w.hears(s, deadline) {
-				return false
-			}
-		case <-t.C:
-			return true
-		}
-	}
-	return true
-}
-
-func asksToEnd(s syscall.Signal) bool {
-	return s == unix.SIGINT || s == unix.SIGTERM || s == unix.SIGHUP
+	return slices.ContainsFunc([]string{path, program.Program{Path: path}.PreviousPath()}, func(name string) bool {
+		that, err := os.Lstat(name)
+		return err == nil && os.SameFile(this, that)
+	})
 }
 
 // died says how the server ended, as the end of a sentence that begins with the
