@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"os"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -14,10 +16,12 @@ import (
 	"github.com/leaderlast/leaderlast/capabilities"
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/internal/plaintext"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/events"
 	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/precheck"
+	"github.com/leaderlast/leaderlast/upgrade/internal/program"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
@@ -114,7 +118,8 @@ type Config struct {
 	// process restarts. Nothing is undone after it. It has StopTimeout. It must not
 	// remove the server from its cluster. A rollback goes on without a Stop that outlasts
 	// StopTimeout, or would use up RestartLease. If Stop fails or is late, the result of
-	// the run reports that work was cut.
+	// the run reports that work was cut. If StopTimeout is zero, Stop has five seconds in the
+	// automatic rollback of a binary whose requests hang.
 	//
 	// It is the place for a server's own Shutdown. What it closes of the listeners and packet
 	// connections of restart.Sockets stays open for the next program.
@@ -253,6 +258,14 @@ type Config struct {
 	// from New on.
 	CleanEnv bool
 
+	// Disabled, if set, is why this server cannot be upgraded, such as a missing key file. Upgrades are
+	// refused with it, the feed is not followed, and Keys may be empty. A binary on trial is rolled back.
+	//
+	// PRODUCT_NO_UPGRADE=1 in the environment also refuses upgrades and stops the feed, but trials and
+	// rollbacks go on.
+	Disabled error
+	refusal  error // Disabled, or else that variable
+
 	// SkipChecks are the IDs of checks that are skipped, as if the operator had said so:
 	// in every upgrade that begins at this member, and on this member in any other. Use
 	// it if a check is wrong about your machine, and for clients that cannot skip checks.
@@ -301,7 +314,7 @@ func (c Config) withDefaults() (Config, error) {
 	need(c.Tracking != nil || c.Fleet != nil, "Tracking")
 	missing = append(missing, c.checkFleet(), c.checkRollout())
 	need(c.Restart.Restart != nil, "Restart")
-	if len(c.Keys) == 0 && !c.AllowUnsigned {
+	if len(c.Keys) == 0 && !c.AllowUnsigned && c.Disabled == nil {
 		missing = append(missing, errors.New("upgrade: Config.Keys is empty: nothing could ever be installed; "+
 			"configure the public key of your releases, or set AllowUnsigned to accept unsigned archives"))
 	}
@@ -319,7 +332,7 @@ func (c Config) withDefaults() (Config, error) {
 	if c.BusyTimeout < 0 {
 		missing = append(missing, errors.New("upgrade: Config.BusyTimeout is negative; to never wait, leave Busy nil"))
 	}
-	if c.Threshold < 0 || c.Threshold > len(c.Keys) && len(c.Keys) > 0 {
+	if c.Threshold < 0 || c.Threshold > len(c.Keys) && len(c.Keys) > 0 && c.Disabled == nil {
 		missing = append(missing, fmt.Errorf("upgrade: Config.Threshold is %d with %d keys", c.Threshold, len(c.Keys)))
 	}
 	if err := errors.Join(missing...); err != nil {
@@ -341,6 +354,9 @@ func (c Config) withDefaults() (Config, error) {
 		c.Logger = hclog.Default().Named("upgrade")
 	}
 	c.Logger = cutoff.Log(c.Logger)
+	if c.StopTimeout == 0 && c.Stop != nil {
+		c.Stop = cutoff.ShortAfterHang(c.Stop)
+	}
 	c.keepsTiming = c.MinHealthy != 0
 	c.byStart = c.ConfirmTimeout == 0 && c.MemberTimeout == 0 && !c.beforeStart
 	const forever = 10 * 365 * 24 * time.Hour // sums of these limits must not overflow
@@ -373,5 +389,16 @@ func (c Config) withDefaults() (Config, error) {
 	if c.StartLimit == 0 {
 		c.StartLimit = 3
 	}
+	c.refusal = cmp.Or(c.Disabled, disabledByEnv(c.Started.Identity.Product))
 	return c.withFeed(), c.watchable()
+}
+
+// disabledByEnv returns an error if the environment turns upgrades off. A value that is mistyped does so too.
+func disabledByEnv(product string) error {
+	name := program.Variable(product, "NO_UPGRADE")
+	switch strings.ToLower(plaintext.Value(os.Getenv(name))) {
+	case "", "0", "false", "no", "off":
+		return nil
+	}
+	return errors.New(name + " is set in the environment of the server")
 }

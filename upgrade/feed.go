@@ -62,8 +62,9 @@ func (c Config) withFeed() Config {
 			*path = whole
 		}
 	}
-	c.feedDir, c.feedBuiltIn, c.feedFromEnv = o.Dir, c.Feed != "", os.Getenv(variable) != ""
-	if c.Feed = plaintext.Value(cmp.Or(os.Getenv(variable), c.Feed)); strings.EqualFold(c.Feed, "off") || c.Feed == "" {
+	c.feedDir, c.feedBuiltIn, c.feedFromEnv = o.Dir, c.Feed != "", os.Getenv(variable) != "" || c.refusal != nil
+	c.Feed = plaintext.Value(cmp.Or(os.Getenv(variable), c.Feed))
+	if strings.EqualFold(c.Feed, "off") || c.Feed == "" || c.refusal != nil {
 		c.Feed, c.FeedOptions = "", FeedOptions{}
 	}
 	return c
@@ -78,7 +79,7 @@ func (o *Orchestrator) newFollower(notices *events.Notices) *follow.Follower {
 		Keys: slices.Concat(c.Keys, c.FeedOptions.Keys), Interval: c.FeedOptions.Interval, BakeTime: c.BakeTime, Notices: notices,
 		Engine: o, Observe: o.observe, Report: o.localReport, Policy: o.trust.Policy,
 		Record: o.record, Tracking: c.Tracking, Cluster: c.Cluster, Peers: o.peers, Life: o.life, Log: c.Logger,
-		Clock: o.started.Clock,
+		Clock: o.started.Clock, Disabled: c.refusal,
 	})
 }
 

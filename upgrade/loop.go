@@ -34,6 +34,7 @@ func (o *Orchestrator) Run(ctx context.Context) error {
 	defer o.staging.Close()
 	defer o.life.Begin(ctx)()
 	o.binaries.RemoveLeftovers()
+	o.trial.RejectDisabled(o.c.Disabled)
 	leaveFleet := func() {}
 	if o.fleet != nil {
 		leaveFleet = sync.OnceFunc(o.fleet.Join(ctx))
@@ -107,6 +108,9 @@ func (o *Orchestrator) announce() {
 		log.Warn("the new binary failed, and was rolled back to this one", "in_place_of", s.PutBackFrom, "which", s.PutBackWhy)
 	} else if s.Stuck != "" {
 		log.Error("automatic rollback failed, this unhealthy binary keeps serving", "which", s.Stuck)
+	}
+	if o.c.refusal != nil {
+		log.Warn("upgrades are disabled until the server is restarted", "because", o.c.refusal)
 	}
 	if o.c.AllowUnsigned {
 		log.Warn("unsigned archives are allowed", "until", "a signed release was installed")

@@ -247,7 +247,7 @@ func (c Config) machine(s *guard.Started, own bool) precheck.Machine {
 		Member: string(c.Cluster.Self()), Program: s.Program, Names: c.names(), Platform: s.Platform(),
 		Companions: c.Companions, Own: own, Copier: c.Capabilities, Method: c.Restart, Store: c.StoreDir,
 		Skip: c.SkipChecks, StartLimit: c.StartLimit, Watched: c.watched(s), NoHook: c.Ready == nil,
-		Startable: c.Startable, Rights: s.Start.Rights,
+		Startable: c.Startable, Rights: s.Start.Rights, Disabled: c.refusal,
 	}
 }
 

@@ -19,8 +19,8 @@ import (
 // wait meanwhile and are not refused.
 //
 // It does nothing if the process was asked to end: by Started.AskedToEnd, or by SIGINT,
-// SIGTERM or SIGHUP. A terminal sends these signals to the watcher as well; otherwise it
-// sees that the process died of one, as far as the system tells.
+// SIGTERM or SIGHUP. A signal that the server survives does not count, nor does a terminal
+// that closes because the server has crashed: see docs/recovery.md.
 //
 // It lets go of each socket that the new program closes, and of all sockets before a
 // server ends that was asked to. So that server can be started again at once.

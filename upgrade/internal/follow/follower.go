@@ -46,6 +46,7 @@ type Config struct {
 
 	Location string // of the feed; "" if it follows none
 	Variable string // of the environment that names it
+	Disabled error  // why this member refuses upgrades, and so has no Location; nil if it does not
 	Download download.Options
 	Dir      string              // for this machine's file and the download; may be ""
 	Keys     []archive.PublicKey // that may sign the feed
@@ -114,6 +115,11 @@ func New(c Config) *Follower {
 func (f *Follower) Follows() bool { return f.c.Location != "" }
 
 func (f *Follower) usable() error {
+	if f.c.Disabled != nil {
+		return &api.Refusal{Kind: api.Unsupported, Reason: reasons.NoFeed, Member: f.c.Self,
+			Message: "this server follows no feed, because its upgrades are disabled: " + f.c.Disabled.Error(),
+			Remedy:  "remove that cause, and restart the server"}
+	}
 	if !f.Follows() {
 		return &api.Refusal{Kind: api.Unsupported, Reason: reasons.NoFeed, Member: f.c.Self,
 			Message: "this server follows no feed: none is configured, or " + f.c.Variable + " is off",

@@ -16,7 +16,7 @@ import (
 // It returns nil, or a *api.Refusal.
 func (p Machine) Restartable(ctx context.Context) error {
 	var checks []api.Check
-	for _, id := range []string{Restarts, api.CheckNextStart} {
+	for _, id := range []string{Enabled, Restarts, api.CheckNextStart} {
 		if !slices.Contains(p.Skip, id) {
 			checks = append(checks, p.RunOne(ctx, id))
 		}

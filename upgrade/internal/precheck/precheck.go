@@ -36,6 +36,7 @@ const (
 // IDs of checks that other packages ask about.
 const (
 	Container   = "container"
+	Enabled     = "upgrades-enabled"
 	NextUpgrade = "next-upgrade"
 	InPackage   = "binary-in-package"
 	Withdrawn   = "archive-withdrawn"
@@ -61,6 +62,7 @@ type Machine struct {
 	Skip       []string                // ids to go on without, accepted by ValidateSkip
 	Lock       *host.ProgramLock       // from host.Hold; nil if it could not be had
 	Journal    error                   // why the journal could not be read when the server was started
+	Disabled   error                   // why the server refuses upgrades; nil if it does not
 	Rollback   bool                    // set for a rollback; Back implies it
 	Failed     []journal.FailedProgram // that were put back on this machine
 	Back       archive.Digest          // of the kept program, if that is to be put in place and no release
@@ -146,6 +148,8 @@ func fails(title, seen, todo, command string) finding {
 // know better.
 func (p Machine) list() []prereq {
 	return []prereq{
+		{id: Enabled, severity: api.Blocker, title: "Upgrades are enabled.",
+			why: "a server may be configured to keep its version, or lack what an upgrade needs", judge: p.enabled},
 		{id: "binary-path", severity: api.Blocker, title: "The server can locate its own binary.",
 			why: "an upgrade replaces the file that is running", judge: p.binaryPath},
 		{id: Journal, severity: api.Blocker, title: "The journal next to the binary can be read.",
@@ -208,7 +212,8 @@ func (p Machine) list() []prereq {
 func (p Machine) Run(ctx context.Context) []api.Check {
 	var checks []api.Check
 	for _, q := range p.list() {
-		if q.id == DataCopy && p.Data == nil || q.id == Withdrawn && p.Withdrawn == nil {
+		if q.id == DataCopy && p.Data == nil || q.id == Withdrawn && p.Withdrawn == nil ||
+			q.id == Enabled && p.Disabled == nil {
 			continue
 		}
 		began := time.Now()

@@ -22,6 +22,13 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
+func (p Machine) enabled(context.Context) finding {
+	if p.Disabled == nil || p.rollsBack() {
+		return finding{Result: omitted}
+	}
+	return fails("Upgrades are disabled on this server.", p.Disabled.Error(), "Remove that cause, and restart the server.", "")
+}
+
 // archivePlatform: the release has this program for this machine.
 func (p Machine) archivePlatform(context.Context) finding {
 	if p.Release == nil {

@@ -19,9 +19,6 @@ func (s *Service) CatchUp(ctx context.Context, c *Config) error {
 	}
 	c.Upgrade.Logger = cutoff.Log(c.Upgrade.Logger)
 	dir := Absolute(c.dir())
-	if err := c.makeDir(dir); err != nil {
-		return err
-	}
 	u, err := s.complete(c, "", dir)
 	if err != nil {
 		return err

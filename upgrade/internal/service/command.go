@@ -89,6 +89,7 @@ func (c *Config) noServer(dir string, err error) error {
 	todo := "start the server; if it is running, set its directory, which it logs as upgrades=DIR:  export " + c.variable() + "=DIR"
 	if _, err := os.Stat(dir); err != nil {
 		lacks = "there is no such directory"
+		todo += " ; if it cannot create that directory, its log says that upgrades are disabled"
 	} else {
 		todo += " ; if this is that directory, its log says why it has no socket"
 	}

@@ -13,7 +13,6 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
-	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/datacopy"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
@@ -105,21 +104,24 @@ func (c *Config) makeDir(dir string) error {
 	return nil
 }
 
-// keys reads those that may sign.
+// keys reads those that may sign. If files are unavailable, it returns the other keys with the error.
 func (c *Config) keys() ([]archive.PublicKey, error) {
 	keys := c.Upgrade.Keys
+	var missing error
 	for _, text := range c.Keys {
-		key, err := archive.ReadPublicKey(text)
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil, c.errorf("the release signing key: %w; if there is none yet, create it: %s upgrade keygen --out release",
+		switch key, err := archive.ReadPublicKey(text); {
+		case err == nil:
+			keys = append(keys, key)
+		case errors.Is(err, fs.ErrNotExist):
+			missing = c.errorf("the release signing key: %w; if there is none yet, create it: %s upgrade keygen --out release",
 				err, filepath.Base(os.Args[0]))
-		}
-		if err != nil {
+		case unavailable(err):
+			missing = c.errorf("%w", err)
+		default:
 			return nil, c.errorf("%w", err)
 		}
-		keys = append(keys, key)
 	}
-	return keys, nil
+	return keys, missing
 }
 
 // complete gives the engine what a server alone needs, where nothing is set.
@@ -129,22 +131,8 @@ func (s *Service) complete(c *Config, url, dir string) (u upgrade.Config, err er
 		u.Fleet = c.Fleet()
 	}
 	u.FeedOptions.Dir = cmp.Or(u.FeedOptions.Dir, filepath.Join(dir, feedName))
-	if u.Keys, err = c.keys(); err != nil {
+	if err := c.openFiles(&u, dir); err != nil {
 		return u, err
-	}
-	if u.Archives == nil {
-		archives, err := archive.OpenDir(filepath.Join(dir, archivesName))
-		if err != nil {
-			return u, err
-		}
-		u.Archives, u.StoreDir = archives, dir
-	}
-	if u.Tracking == nil && u.Fleet == nil {
-		record, err := tracking.NewFile(filepath.Join(dir, recordName))
-		if err != nil {
-			return u, err
-		}
-		u.Tracking = record
 	}
 	if u.Cluster == nil && u.Fleet == nil {
 		u.Cluster = cluster.Single(cluster.MemberID(c.Product), url)

@@ -2,6 +2,7 @@
 // the operator's commands around one directory, and runs them with the application's servers.
 //
 //	config.go    the settings, and what a server that is alone gets where nothing is set
+//	files.go     opening keys, archives and record, or serving without them
 //	service.go   the first line of main, and Boot
 //	run.go       serving, and the end of it
 //	restarts.go  whether a restart is under way

@@ -63,5 +63,5 @@ func (e unstartable) Unwrap() error { return e.error }
 func (unstartable) Unstartable() {}
 
 func (unstartable) Fix() (text, command string) {
-	return "Fix this first: neither the new binary nor the old one would start. The server keeps running meanwhile.", ""
+	return "Fix this first: it would affect the new binary and the old one alike. The server keeps running meanwhile.", ""
 }

@@ -79,9 +79,6 @@ func (s *Service) OnTrial(c *Config) bool { return c.Started.UpgradedFrom != "" 
 // prepare does all that may fail before the first client is accepted.
 func (r *running) prepare(ctx context.Context) error {
 	c := r.c
-	if err := c.makeDir(r.dir); err != nil {
-		return err
-	}
 	u, err := r.complete(c, r.app.URL, r.dir)
 	if err != nil {
 		return err
@@ -108,6 +105,7 @@ func (r *running) prepare(ctx context.Context) error {
 		if r.commands, err = r.commandSocket(c, r.o, r.dir); err != nil {
 			return err
 		}
+		r.commands.quiet = u.Disabled != nil
 		r.commands.listen(ctx)
 	}
 	if u.Fleet == nil { // its members have no data of their own

@@ -36,6 +36,7 @@ type commandSocket struct {
 	config   *Config
 	restarts *restarts
 	dir      string
+	quiet    bool // upgrades are disabled, and the log already says why
 
 	listener net.Listener // nil while there is none
 	file     fs.FileInfo
@@ -133,7 +134,7 @@ func (c *commandSocket) listen(ctx context.Context) {
 	if c.listener, err = c.bind(ctx); err == nil {
 		c.file, _ = os.Stat(c.path())
 		c.failure = ""
-	} else if err.Error() != c.failure && ctx.Err() == nil {
+	} else if err.Error() != c.failure && ctx.Err() == nil && !c.quiet {
 		c.failure = err.Error()
 		c.config.Upgrade.Logger.Warn("no socket for the operator's commands: the server is serving, but they cannot reach it",
 			"socket", c.path(), "error", err)

@@ -6,20 +6,34 @@ import "context"
 // returns the failure while that rollback is under way; "" otherwise.
 func (t *Trial) verifyNext(ctx context.Context, healthy bool) string {
 	failure, warnings := t.NextUpgrade.Verify(ctx, healthy)
-	switch s := t.Started; {
+	switch {
 	case failure == "":
-	case s.MayReject():
-		t.rejected = failure
-		s.Reject(failure)
-	case t.c.Checker.c.InFleet && t.journal().Migrated(): // the other members are out of service until they are upgraded
-		warnings = append(warnings, failure)
+	case !t.Started.MayReject() && t.c.Checker.c.InFleet && t.journal().Migrated():
+		warnings = append(warnings, failure) // the other members are out of service until they are upgraded
 	default:
-		t.deadEnd = failure + "; it cannot be rolled back automatically"
-		t.Log.Error("this binary has failed, and is left in place", "which", t.deadEnd)
+		t.reject(failure)
 	}
 	for _, text := range warnings {
 		t.Log.Warn("the next upgrade may not work", "version", t.Started.Identity.Version, "which", text)
 		t.warnings = append(t.warnings, t.Started.Identity.Version+" "+text)
 	}
 	return t.rejected
+}
+
+// RejectDisabled fails the trial, if there is one, of a binary that cannot be upgraded because of cause. It is called
+// before the loop, which may be unable to write the record.
+func (t *Trial) RejectDisabled(cause error) {
+	if cause != nil && t.Started.OnTrial() {
+		t.reject("could not be upgraded again: " + cause.Error())
+	}
+}
+
+func (t *Trial) reject(failure string) {
+	if t.Started.MayReject() {
+		t.rejected = failure
+		t.Started.Reject(failure)
+		return
+	}
+	t.deadEnd = failure + "; it cannot be rolled back automatically"
+	t.Log.Error("this binary has failed, and is left in place", "which", t.deadEnd)
 }

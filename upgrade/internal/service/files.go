@@ -1,0 +1,97 @@
+package service
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"iter"
+	"path/filepath"
+	"syscall"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/durable"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade"
+)
+
+// openFiles makes the upgrade directory dir, and gives u its keys and the stores that it lacks. A standalone server goes
+// on without what is unavailable, and with upgrades disabled. Members fail, since the others would count on them.
+func (c *Config) openFiles(u *upgrade.Config, dir string) error {
+	standalone := u.Cluster == nil && u.Fleet == nil
+	var fatal error
+	succeeds := func(err error) bool {
+		if standalone && unavailable(err) {
+			u.Disabled = cmp.Or(u.Disabled, err)
+		} else {
+			fatal = cmp.Or(fatal, err)
+		}
+		return err == nil
+	}
+	hasDir := succeeds(c.makeDir(dir))
+	keys, err := c.keys()
+	u.Keys = keys
+	if succeeds(err); fatal != nil {
+		return fatal
+	}
+	if hasDir && standalone && (u.Archives == nil || u.Tracking == nil) {
+		succeeds(durable.Writable(dir))
+	}
+	if u.Archives == nil && hasDir {
+		if archives, err := archive.OpenDir(filepath.Join(dir, archivesName)); succeeds(err) {
+			u.Archives, u.StoreDir = archives, dir
+		}
+	}
+	if u.Tracking == nil && u.Fleet == nil && hasDir && fatal == nil {
+		if record, err := tracking.NewFile(filepath.Join(dir, recordName)); succeeds(err) {
+			u.Tracking = record
+		}
+	}
+	if u.Archives == nil {
+		u.Archives = noStore{u.Disabled}
+	}
+	if u.Tracking == nil && u.Fleet == nil {
+		u.Tracking = noStore{u.Disabled}
+	}
+	return fatal
+}
+
+// unavailable reports whether the operating system has refused a file as missing or not writable. The library's own
+// refusals, of unsafe permissions for example, have no errno.
+func unavailable(err error) bool {
+	var errno syscall.Errno
+	return errors.As(err, &errno) &&
+		(errno.Is(fs.ErrPermission) || errno.Is(fs.ErrNotExist) || errno == syscall.EROFS || durable.NoRoom(errno))
+}
+
+// noStore stands in for an archive store or a record that could not be opened. It is empty, and refuses writes.
+type noStore struct{ why error }
+
+func (noStore) Open(context.Context, archive.Digest) (io.ReadSeekCloser, int64, error) {
+	return nil, 0, fs.ErrNotExist
+}
+
+func (s noStore) Put(context.Context, archive.Digest, io.Reader) (archive.Digest, error) {
+	return "", s.why
+}
+
+func (noStore) Delete(context.Context, archive.Digest) error { return nil }
+
+func (noStore) List(context.Context) iter.Seq2[archive.Info, error] {
+	return func(func(archive.Info, error) bool) {}
+}
+
+func (noStore) Load(context.Context, string) ([]byte, tracking.Revision, error) { return nil, "", nil }
+
+func (s noStore) Swap(context.Context, string, tracking.Revision, []byte) (tracking.Revision, error) {
+	return "", s.why
+}
+
+func (noStore) Wait(ctx context.Context, since tracking.Revision) ([]string, tracking.Revision, error) {
+	if since == "" {
+		return nil, "0", nil
+	}
+	<-ctx.Done()
+	return nil, "", context.Cause(ctx)
+}
