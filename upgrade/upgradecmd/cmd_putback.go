@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"os/signal"
 	"os/user"
+	"syscall"
 
 	shellquote "github.com/kballard/go-shellquote"
 	"github.com/spf13/cobra"
@@ -24,6 +26,7 @@ func (t *tree) putBack() *cobra.Command {
 		`Stop a hung or crashing server and restore its previous binary. Run this on the
 server's machine, as the server's user or root. The supervisor, the watchdog or
 this command then restarts the server. If none was running, start it as usual.
+The command succeeds only once the server answers.
 
 A binary that passed its trial is kept as the new previous binary. It is not
 replaced while its server responds (use "rollback"), after NoWayBack, or after a
@@ -71,10 +74,14 @@ func (s *session) doPutBack(ctx context.Context, p *putback.Plan) error {
 	}
 	s.ifLeft("Whether "+term.Clean(p.To)+" was restored is not known.", "Repeat the command to finish.")
 	s.reporter.Doing("ending " + term.Clean(p.From))
+	hangUps := make(chan os.Signal, 1) // a lost terminal must not leave the server frozen
+	signal.Notify(hangUps, syscall.SIGHUP)
+	defer signal.Stop(hangUps)
 	out, err := p.Do(ctx, whoAmI())
 	if err != nil {
 		return s.notPutBack(path, err)
 	}
+	answers := out.Server != 0 && out.Refused == "" && s.awaitAnswer(ctx, p)
 	s.reporter.Doing("")
 	fields := map[string]any{"program": p.Program, "from": p.From, "to": p.To, "starts": string(out.Starter), "process": out.Server}
 	if out.Kept != "" {
@@ -87,13 +94,21 @@ func (s *session) doPutBack(ctx context.Context, p *putback.Plan) error {
 	if p.DataOnly {
 		word = "restarted"
 	}
-	s.done(word, startedText(p, out), fields)
+	text, silent := startedText(p, out), out.Server != 0 && out.Refused == "" && !answers
+	if fields["answers"] = answers; silent {
+		text = fmt.Sprintf("%s, but its process %d does not answer; check its log, and restart it if it hangs",
+			term.Clean(p.To), out.Server)
+	}
+	s.done(word, text, fields)
 	s.stay(func(v term.View) []string { return append(s.afterPutBack(v, p, out), s.dataAfterPutBack(v, p, out)...) })
 	if out.Refused != "" {
 		return &ExitError{Code: CodeNeedsHands, Err: errors.New(p.To + " does not start: " + out.Refused)}
 	}
 	if out.Server == 0 {
 		return &ExitError{Code: CodeNeedsHands, Err: errors.New("the server has not been started")}
+	}
+	if silent {
+		return &ExitError{Code: CodeNeedsHands, Err: errors.New("the server does not answer")}
 	}
 	return nil
 }

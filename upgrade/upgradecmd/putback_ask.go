@@ -89,6 +89,27 @@ func (s *session) mayReplaceAccepted(ctx context.Context, p *putback.Plan) error
 		Remedy:  "run this command where the other commands reach that server, or name it with --endpoint URL; if it hangs, " + stop}
 }
 
+// awaitAnswer reports whether the restored server answers in time. If no endpoint leads to it from here, its own entry
+// in the journal counts as its answer.
+func (s *session) awaitAnswer(ctx context.Context, p *putback.Plan) bool {
+	s.reporter.Doing("waiting until " + term.Clean(p.To) + " answers")
+	for end := time.Now().Add(p.StartLimit()); time.Now().Before(end); {
+		acknowledged := p.Acknowledged()
+		ask, cancel := context.WithTimeout(ctx, answerTime)
+		replies := s.askEndpoints(ask)
+		cancel()
+		switch {
+		case slices.ContainsFunc(replies, func(r endpointReply) bool { return r.answers(p.Program) }):
+			return true
+		case acknowledged && !slices.ContainsFunc(replies, func(r endpointReply) bool { return r.local && r.silent }):
+			return true
+		case wait.For(ctx, answerTime/50) != nil:
+			return false
+		}
+	}
+	return false
+}
+
 // askEndpoints asks all endpoints at once, and each for itself: another member must not answer in
 // place of the one that hangs.
 func (s *session) askEndpoints(ctx context.Context) []endpointReply {

@@ -7,6 +7,7 @@
 //
 //   - So it first stops the server with SIGSTOP. It kills it only when the previous binary is in place, because a
 //     supervisor starts the server again within milliseconds. If the files cannot be changed, the server goes on.
+//   - It continues a stopped watchdog or old process, which has to start the previous binary.
 //   - It does not ask the server to end: a watchdog and some supervisors would then start nothing.
 //   - It writes the phase "returning", which every earlier version knows.
 //   - As root it becomes the user of the server, so that the journal stays that user's.

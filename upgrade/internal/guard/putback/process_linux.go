@@ -304,6 +304,13 @@ func (p *process) listens() bool {
 
 func (p *process) goOn() { _ = unix.PidfdSendSignal(p.fd, unix.SIGCONT, nil, 0) }
 
+// thaw lets the watchdog or the old process pid go on, if a signal has stopped it. 0 is none.
+func thaw(pid int) {
+	if pid > 0 {
+		_ = unix.Kill(pid, unix.SIGCONT) // if it stays frozen, the server does not answer
+	}
+}
+
 // kill returns once the process is dead.
 func (p *process) kill() error {
 	if err := unix.PidfdSendSignal(p.fd, unix.SIGKILL, nil, 0); err != nil && !errors.Is(err, unix.ESRCH) {

@@ -34,3 +34,5 @@ func (p *process) startAgain(string, []string) (int, error) { return 0, errors.E
 func become(*process, string) error { return nil }
 
 func serves(string, *journal.Guard, int) int { return 0 }
+
+func thaw(int) {}

@@ -252,11 +252,25 @@ func (p *Plan) Do(ctx context.Context, by string) (Outcome, error) {
 
 // resume has the restored binary started, and notes the result in out.
 func (p *Plan) resume(ctx context.Context, out *Outcome) (err error) {
+	thaw(p.By)
 	out.Starter, out.Server, err = p.start(ctx)
 	if out.Data, out.Refused = p.dataAfter(ctx, out.Server != 0); out.Refused != "" {
 		return nil // the refusal explains an immediate exit
 	}
 	return err
+}
+
+// StartLimit is how long the restored binary may take to answer.
+func (p *Plan) StartLimit() time.Duration {
+	return startTime + 3*cmp.Or(p.guard, &journal.Guard{}).Took
+}
+
+// Acknowledged reports whether the engine of the restored binary has noted the rollback in the journal. Every version
+// does that once it accepts clients. It is false if only the data were restored.
+func (p *Plan) Acknowledged() bool {
+	j, err := journal.Load(program.Program{Path: p.Program})
+	noted := err == nil && j.Phase != journal.PhaseReturning && j.Waits == "" && j.Tell == nil
+	return noted && !p.DataOnly && serves(p.Program, p.guard, p.By) != 0
 }
 
 // whileFrozen calls change while the server stands still and no other can start, and then kills it.
