@@ -63,6 +63,12 @@ type app struct {
 }
 
 func start(t *testing.T, recipe string, env ...string) *app {
+	s := install(t, recipe, env...)
+	s.serve()
+	return s
+}
+
+func install(t *testing.T, recipe string, env ...string) *app {
 	if testing.Short() {
 		t.Skip("links a program, and upgrades it")
 	}
@@ -73,10 +79,13 @@ func start(t *testing.T, recipe string, env ...string) *app {
 	s.Tool, s.Timeout, s.Env = tool, patience, append(env, "RECIPE="+recipe, "ADDR="+s.Addr)
 	s.Must(program.Write(s.Path("app"), map[string]string{"main.version": "1.0.0"}))
 	s.Must(os.Symlink(filepath.Join(made, "release.pub"), s.Path("release.pub")))
+	return s
+}
+
+func (s *app) serve() {
 	s.cmd = s.Command(s.Path("app"), "serve")
 	s.Start(s.cmd)
 	s.AwaitLog("serving")
-	return s
 }
 
 // upgradeUntil begins an upgrade to a release, and returns when the server has logged line. It pauses

@@ -25,6 +25,10 @@ func main() {
 		must(besideHTTPServer(addr))
 		return
 	}
+	if os.Getenv("RECIPE") == "two listeners" {
+		twoListeners(os.Getenv("TLS_ADDR"), addr)
+		return
+	}
 	if os.Getenv("RECIPE") == "deadlock" {
 		must(deadlocking(addr, os.Getenv("FAULT")))
 		return

@@ -5,9 +5,12 @@ package main
 import (
 	"bufio"
 	"context"
+	"crypto/tls"
 	"errors"
+	"flag"
 	"fmt"
 	"log"
+	"log/slog"
 	"net"
 	"net/http"
 	"os"
@@ -20,6 +23,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/upgrade/daemon"
 	"github.com/leaderlast/leaderlast/upgrade/httpserver"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
 // answer takes a while, so that a restart finds queries that are read and not answered.
@@ -158,4 +162,35 @@ func underFramework(self *daemon.Server, addr string) error {
 		}
 		return nil
 	})
+}
+
+// twoListeners serves TLS on addr and plain HTTP on plainAddr. It has the flag package as its command line, and log/slog.
+func twoListeners(addr, plainAddr string) {
+	self := httpserver.New(httpserver.Config{Product: "app", Version: version, Keys: []string{"release.pub"}})
+	flag.Bool("debug", false, "a flag of the application")
+	flag.Parse()
+	if flag.Arg(0) == "upgrade" {
+		root := &cobra.Command{Use: "app", SilenceUsage: true}
+		root.AddCommand(self.Command())
+		root.SetArgs(flag.Args())
+		ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+		defer stop()
+		os.Exit(upgradecmd.Execute(ctx, root))
+	}
+	logFile := os.Stdout
+	self.Upgrade.Logger = slog.New(slog.NewJSONHandler(logFile, nil)).With("component", "upgrade")
+	configure(&self.Upgrade)
+	srv := &http.Server{Addr: addr, Handler: http.HandlerFunc(serveHTTP)}
+	if err := self.Boot(); err != nil {
+		log.Fatal(err)
+	}
+	plain, err := self.Sockets.Listen(context.Background(), "tcp", plainAddr)
+	if err != nil {
+		log.Fatal(err)
+	}
+	srv.TLSConfig = &tls.Config{NextProtos: []string{"h2", "http/1.1"}} // or else Serve may turn HTTP/2 off
+	self.Serving = func() error { go srv.Serve(plain); return nil }
+	if err := self.ListenAndServeTLS(srv, "cert.pem", "key.pem"); err != nil {
+		log.Fatal(err)
+	}
 }

@@ -4,15 +4,21 @@ package main
 
 import (
 	"bufio"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/freeport"
+	"github.com/leaderlast/leaderlast/internal/proctest"
 	"github.com/leaderlast/leaderlast/internal/servertest"
 	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
@@ -200,6 +206,42 @@ func TestExitCodesUnderAFramework(t *testing.T) {
 	}
 }
 
+// The recipes for two listeners, for another command line and for log/slog.
+func TestTwoListeners(t *testing.T) {
+	secure := httptest.NewUnstartedServer(nil) // for its certificate, and a client that trusts it
+	secure.EnableHTTP2 = true
+	secure.StartTLS()
+	secure.Close()
+	port := proctest.Listen(t)
+	s := install(t, "two listeners", "TLS_ADDR="+port.Addr().String())
+	s.Must(freeport.Release(port))
+	pair := secure.TLS.Certificates[0]
+	key, err := x509.MarshalPKCS8PrivateKey(pair.PrivateKey)
+	s.Must(err)
+	s.WriteFile("cert.pem", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: pair.Certificate[0]}), 0o600)
+	s.WriteFile("key.pem", pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}), 0o600)
+	s.serve()
+	client := secure.Client()
+	client.Transport.(*http.Transport).TLSClientConfig.ServerName = "example.com"
+	stopPlain, stopTLS := s.load("framework"), s.StartTraffic(func() error {
+		resp, err := client.Get("https://" + port.Addr().String() + "/query")
+		if err == nil && resp.Body.Close() == nil && resp.ProtoMajor != 2 {
+			return errors.New("not HTTP/2")
+		}
+		return err
+	})
+	s.Expect(s.Command(s.Tool, "--debug", "upgrade", made+"/"+good+".zip"))(0)
+	s.Expect(s.Command(s.Tool, "--debug", "upgrade", "status", "--nosuch"))(upgradecmd.CodeUsage)
+	s.ask("framework")(good)
+	stopPlain()
+	s.Must(stopTLS().FirstError)
+	for line := range strings.Lines(s.ServerLog()) {
+		if !strings.Contains(line, `"component":"upgrade"`) {
+			t.Errorf("not from the application's logger: %s", line)
+		}
+	}
+}
+
 // The recipes of the manual that need no other module are those that are tested here.
 func TestManual(t *testing.T) {
 	page, err1 := os.ReadFile("../../../docs/server.md")
@@ -208,7 +250,8 @@ func TestManual(t *testing.T) {
 		t.Fatal(err1, err2)
 	}
 	words := func(s string) string { return strings.Join(strings.Fields(s), " ") }
-	for _, title := range []string{"UDP", "Plain TCP", "Workers", "Reporting UDP queries"} {
+	for _, title := range []string{"UDP", "Plain TCP", "Workers", "Reporting UDP queries",
+		"One server on two listeners", "Other command lines", "Logging"} {
 		_, code, _ := strings.Cut(string(page), "\n### "+title+"\n")
 		_, code, _ = strings.Cut(code, "```go\n")
 		if code, _, _ = strings.Cut(code, "```"); code == "" || !strings.Contains(words(string(source)), words(code)) {

@@ -1,0 +1,116 @@
+package recovery
+
+import (
+	"os"
+	"os/exec"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
+)
+
+const disabled = "upgrades are disabled"
+
+// unprivileged returns the command of a server to which permissions apply.
+func (s app) unprivileged() *exec.Cmd {
+	if os.Geteuid() != 0 {
+		return s.Command(s.Path("app"))
+	}
+	s.Must(os.Chmod(s.Root, 0o755))
+	for _, name := range []string{".", "app"} {
+		s.Must(os.Chown(s.Path(name), 65534, 65534))
+	}
+	return s.Command("setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", s.Path("app"))
+}
+
+func (s app) chmod(name string, mode os.FileMode) {
+	s.Must(os.Chmod(s.Path(name), mode))
+	s.Cleanup(func() { os.Chmod(s.Path(name), 0o700) })
+}
+
+func TestServesWithoutUpgrades(t *testing.T) {
+	t.Parallel()
+	logsOnce := func(s app) {
+		s.Helper()
+		s.Must(s.Terminate())
+		if log := s.ServerLog(); strings.Count(log, "[WARN]") != 1 || !strings.Contains(log, disabled) {
+			s.Errorf("want one warning that %s", disabled)
+		}
+	}
+	t.Run("unwritable directory", func(t *testing.T) {
+		s := install(t)
+		cmd := s.unprivileged()
+		s.chmod(".", 0o555)
+		s.Start(cmd)
+		s.serves(previous)
+		s.prints("--yes RELEASE", upgradecmd.CodeUnknown, disabled)
+		logsOnce(s)
+	})
+	for name, c := range map[string][2]string{
+		"missing key": {"rm release.pub", "release.pub"},
+		"variable":    {"export APP_NO_UPGRADE=1", "APP_NO_UPGRADE is set"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := install(t, "APP_FEED=feed")
+			s.startAfter(c[0])
+			s.prints("check", upgradecmd.CodeRefused, "Upgrades are disabled", c[1])
+			s.prints("stage --yes RELEASE", upgradecmd.CodeRefused, "Upgrades are disabled", c[1])
+			s.prints("available", upgradecmd.CodeRefused, disabled, c[1])
+			logsOnce(s)
+		})
+	}
+}
+
+func TestStartFailsAsBefore(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string][2]string{
+		"member without a key": {"export MEMBER=" + previous, "the release signing key"},
+		"open directory":       {"mkdir -m 755 app-upgrades", "chmod 700"},
+		"open archive store":   {"mkdir -m 700 app-upgrades && mkdir -m 777 app-upgrades/archives", "world-writable"},
+		"locked record":        {"mkdir -m 700 app-upgrades && exec 9>app-upgrades/record.json.lock && flock 9", "in use"},
+		"damaged key":          {"echo text >release.pub", "release.pub"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := install(t)
+			if out := s.Expect(s.Command("sh", "-c", "rm release.pub && "+c[0]+" && exec ./app"))(1); !strings.Contains(out, c[1]) {
+				t.Error(out)
+			}
+		})
+	}
+}
+
+// No watchdog could do it: the binary rolls itself back.
+func TestDisabledOnTrialRollsBack(t *testing.T) {
+	t.Parallel()
+	for name, disable := range map[string]func(app){
+		"missing key":          func(s app) { s.Must(os.Remove(s.Path("release.pub"))) },
+		"unwritable directory": func(s app) { s.chmod("app-upgrades", 0o500) },
+		"closed directory":     func(s app) { s.chmod("app-upgrades", 0) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := install(t, "UNWATCHED="+both)
+			s.Start(s.unprivileged())
+			s.serves(previous)
+			reached, resume := s.pauseAt(release + " boots")
+			s.beginUpgrade()
+			reached(1)
+			disable(s)
+			resume()
+			s.AwaitLog("was rolled back to this one")
+			s.AwaitLog("could not be upgraded again")
+			s.serves(previous)
+		})
+	}
+}
+
+func TestVariableLeavesTrialsAndRollbacks(t *testing.T) {
+	s := start(t, "MIN_HEALTHY=10s")
+	s.signal(syscall.SIGTERM, s.onTrial())
+	s.staysStopped()
+	s.Env = append(s.Env, "APP_NO_UPGRADE=yes")
+	s.Start(s.Command(s.Path("app")))
+	s.awaitStatus(`"finished"`)
+	s.prints("rollback --yes --watch", 0)
+	s.serves(previous)
+}

@@ -1,0 +1,174 @@
+package recovery
+
+import (
+	"io"
+	"os"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/termtest"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
+)
+
+// The commands of a terminal.
+const (
+	direct   = "exec ./app"
+	script   = "./app; sleep 1"
+	pipeline = "./app | cat"
+)
+
+// startInTerminal runs command as tmux does, which closes the terminal when that exits. It returns the keyboard.
+func (s app) startInTerminal(command string) (terminal *os.File, closed <-chan struct{}) {
+	master, slave := termtest.Open(s, 80, 24)
+	// A blocking descriptor would stay open while it is read.
+	fd, err := syscall.Dup(int(master.Fd()))
+	s.Must(err)
+	syscall.CloseOnExec(fd)
+	s.Must(syscall.SetNonblock(fd, true))
+	master.Close()
+	terminal = os.NewFile(uintptr(fd), "terminal")
+	cmd := s.Command("sh", "-c", command)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = slave, slave, slave
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
+	s.Must(cmd.Start())
+	slave.Close()
+	done := make(chan struct{})
+	go io.Copy(io.Discard, terminal)
+	go func() { _ = cmd.Wait(); terminal.Close(); close(done) }()
+	s.serves(previous)
+	return terminal, done
+}
+
+func TestTerminalClosesWithTheServer(t *testing.T) {
+	t.Parallel()
+	for _, c := range [][2]string{{direct, "panic"}, {direct, "exit1"}, {direct, "exit0"}, {script, "exit1"}} {
+		t.Run(c[0]+","+c[1], func(t *testing.T) {
+			s := install(t, longTrial)
+			_, closed := s.startInTerminal(c[0])
+			s.onTrial()
+			s.fault(c[1])
+			<-closed
+			s.serves(previous)
+			s.awaitStatus(`"PutBack"`)
+		})
+	}
+	t.Run("bake time", func(t *testing.T) {
+		s := install(t)
+		s.startInTerminal(direct)
+		pid := s.baking()
+		s.fault("exit1")
+		s.servesInPlaceOf(release, pid)
+	})
+}
+
+func TestSignalledServerStaysStopped(t *testing.T) {
+	t.Parallel()
+	closeIt := func(_ app, terminal *os.File) { terminal.Close() }
+	hangUpAll := func(s app, _ *os.File) { s.signal(syscall.SIGHUP, s.Processes()...) }
+	for name, c := range map[string]struct {
+		command, handler string
+		stop             func(app, *os.File)
+	}{
+		"closed":                {direct, "", closeIt},
+		"closed, handled":       {direct, "0", closeIt},
+		"closed script":         {script, "1", closeIt},
+		"SIGHUP to all handled": {direct, "1", hangUpAll},
+		"Ctrl-C":                {direct, "", func(_ app, terminal *os.File) { terminal.WriteString("\x03") }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := install(t, longTrial, "ON_HUP="+c.handler)
+			terminal, _ := s.startInTerminal(c.command)
+			s.onTrial()
+			c.stop(s, terminal)
+			s.staysStopped()
+		})
+	}
+}
+
+func TestCtrlCReachesTheRecoveredServer(t *testing.T) {
+	s := install(t, longTrial)
+	terminal, _ := s.startInTerminal(pipeline)
+	s.onTrial()
+	s.fault("panic")
+	s.serves(previous)
+	terminal.WriteString("\x03")
+	s.Await("all processes have exited", func() bool { return len(s.Processes()) == 0 })
+}
+
+func TestHandOverInATerminal(t *testing.T) {
+	t.Parallel()
+	t.Run("its command", func(t *testing.T) {
+		s := install(t, "HAND_OVER="+both)
+		s.startInTerminal(direct)
+		s.prints("--yes RELEASE", upgradecmd.CodeRefused, "is the command of its terminal")
+	})
+	t.Run("a script", func(t *testing.T) {
+		s := install(t, "HAND_OVER="+both)
+		_, closed := s.startInTerminal(script)
+		s.prints("--yes RELEASE", 0)
+		<-closed
+		s.prints("status", 0, release)
+	})
+	t.Run("rollback", func(t *testing.T) {
+		s := install(t, "HAND_OVER="+release)
+		s.startInTerminal(direct)
+		s.prints("--yes --skip-check next-upgrade RELEASE", 0)
+		pid := s.serves(release)
+		if s.prints("rollback --yes --watch", 0); s.serves(previous) != pid {
+			t.Error("the rollback has not kept the process")
+		}
+	})
+}
+
+func TestLogRotation(t *testing.T) {
+	t.Parallel()
+	rotate := func(s app) {
+		s.signal(syscall.SIGHUP, s.Processes()...)
+		s.AwaitLog(release + " reloads")
+	}
+	t.Run("trial", func(t *testing.T) {
+		s := start(t, longTrial, "ON_HUP=reload")
+		s.onTrial()
+		rotate(s)
+		s.fault("panic")
+		s.serves(previous)
+	})
+	t.Run("bake time", func(t *testing.T) {
+		s := start(t, "ON_HUP=reload")
+		pid := s.baking()
+		rotate(s)
+		time.Sleep(5 * time.Second) // an exit right after the signal would be its effect
+		s.fault("exit1")
+		s.servesInPlaceOf(release, pid)
+	})
+	for _, stage := range []string{"initializes", "boots"} {
+		t.Run("successor "+stage, func(t *testing.T) {
+			s := start(t, "HAND_OVER="+both)
+			reached, resume := s.pauseAt(release + " " + stage)
+			s.beginUpgrade()
+			pid := reached(1)
+			if s.signal(syscall.SIGHUP, pid); stage == "initializes" {
+				pid = reached(2)
+			}
+			resume()
+			s.awaitStatus(`"finished"`)
+			if s.serves(release) != pid {
+				t.Error("the successor was started again")
+			}
+			s.signal(syscall.SIGHUP, pid) // it has no handler
+			s.staysStopped()
+		})
+	}
+	t.Run("put-back", func(t *testing.T) {
+		s := start(t, longTrial)
+		s.onTrial()
+		reached, resume := s.pauseAt(previous + " boots")
+		cmd := s.Upgrade("put-back", "--yes", "--program", "app")
+		wait := s.Expect(cmd)
+		reached(1)
+		s.signal(syscall.SIGHUP, cmd.Process.Pid)
+		resume()
+		wait(0)
+	})
+}

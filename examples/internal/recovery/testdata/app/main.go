@@ -1,0 +1,161 @@
+//go:build linux
+
+// Command app is a server whose faults the tests choose, by its environment and by requests.
+package main
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"log"
+	"net"
+	"net/http"
+	"os"
+	"os/signal"
+	"runtime"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/daemon"
+	"github.com/leaderlast/leaderlast/upgrade/restart"
+)
+
+var version string
+
+// has reports whether the variable name applies to this version.
+func has(name string) bool { return strings.Contains(os.Getenv(name), version) }
+
+// stage logs how far the start is. It waits while a file has that line as its name, and exits if that file has content.
+func stage(name string) {
+	line := version + " " + name
+	for logged := false; len(os.Args) == 1; logged = true {
+		text, err := os.ReadFile(line)
+		if err != nil {
+			return
+		}
+		if !logged {
+			log.Println(line, os.Getpid())
+		}
+		if len(text) > 0 {
+			os.Exit(1)
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+}
+
+var kept [][]byte
+
+func main() {
+	if os.Getenv("LEADERLAST_PROBE") == "" {
+		stage("initializes")
+	}
+	self := daemon.New(daemon.Config{Product: "app", Version: version, Keys: []string{"release.pub"}})
+	self.Upgrade.MinHealthy, _ = time.ParseDuration(os.Getenv("MIN_HEALTHY"))
+	self.Upgrade.ConfirmTimeout, _ = time.ParseDuration(os.Getenv("CONFIRM"))
+	self.Restart = restart.Config{LameDuck: -1, DrainBound: 2 * time.Second}
+	if has("HAND_OVER") {
+		self.HandOver = &restart.HandOverConfig{}
+	}
+	if has("UNWATCHED") {
+		self.Upgrade.Watch = upgrade.WatchNever
+	}
+	if has("MEMBER") {
+		self.Upgrade.Cluster = cluster.Single("m1", "http://"+os.Getenv("ADDR"))
+	}
+	must(self.Boot())
+	stage("boots")
+	handleHangUp(os.Getenv("ON_HUP"))
+	if has("SIDE_PORT") {
+		side, err := net.Listen("tcp", os.Getenv("SIDE"))
+		must(err)
+		go http.Serve(side, nil)
+	}
+	if has("LARGE") {
+		kept = append(kept, bytes.Repeat([]byte{1}, 150<<20))
+	}
+	self.Serving = func() error {
+		if has("LEAKS") {
+			go leak()
+		}
+		return nil
+	}
+	var hub sync.Mutex
+	self.OnStop(func(context.Context) error { hub.Lock(); defer hub.Unlock(); return nil })
+	srv := &http.Server{Handler: routes(&hub)}
+	l, err := self.Listen("tcp", os.Getenv("ADDR"))
+	must(err)
+	must(self.Sockets.Attach(srv))
+	self.Add(func() error { return srv.Serve(l) }, srv.Shutdown)
+	must(self.Run(context.Background()))
+}
+
+func routes(hub *sync.Mutex) http.Handler {
+	mux := http.NewServeMux()
+	mux.HandleFunc("/healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, version, " ", os.Getpid()) })
+	mux.HandleFunc("/publish", func(http.ResponseWriter, *http.Request) {
+		if hub.Lock(); !has("DEADLOCKS") {
+			hub.Unlock()
+		}
+	})
+	mux.HandleFunc("/session", func(w http.ResponseWriter, r *http.Request) {
+		w.(http.Flusher).Flush()
+		<-r.Context().Done()
+	})
+	for name, fault := range map[string]func(){
+		"panic": func() { panic("a bug") }, "exit0": func() { os.Exit(0) }, "exit1": func() { os.Exit(1) },
+		"leak": leak, "memory": useMemory, "threads": useThreads,
+	} {
+		mux.HandleFunc("/"+name, func(http.ResponseWriter, *http.Request) { go fault() })
+	}
+	return mux
+}
+
+// handleHangUp makes SIGHUP a reload, or a stop with an exit status that the library is not told of.
+func handleHangUp(action string) {
+	if action == "" {
+		return
+	}
+	c := make(chan os.Signal, 1)
+	signal.Notify(c, syscall.SIGHUP)
+	go func() {
+		for range c {
+			if status, err := strconv.Atoi(action); err == nil {
+				time.Sleep(200 * time.Millisecond)
+				os.Exit(status)
+			}
+			log.Println(version, "reloads")
+		}
+	}()
+}
+
+// leak takes every descriptor as soon as it is free.
+func leak() {
+	for {
+		if _, err := syscall.Open(os.DevNull, syscall.O_CLOEXEC, 0); err != nil {
+			time.Sleep(100 * time.Microsecond)
+		}
+	}
+}
+
+func useMemory() {
+	for range 1000 {
+		kept = append(kept, bytes.Repeat([]byte{1}, 1<<20))
+	}
+}
+
+func useThreads() {
+	for range 1000 {
+		go func() { runtime.LockOSThread(); select {} }()
+	}
+}
+
+func must(err error) {
+	if err != nil {
+		log.Fatal(version, ": ", err)
+	}
+}
