@@ -56,27 +56,29 @@ func (m *Meter) Serve(next http.Handler, w http.ResponseWriter, r *http.Request)
 		return nil
 	}
 	wrap := m.wrapperFor(w)
-	judged := wrap != nil && !isHealthCheck(r)
+	judged := wrap != nil && !m.off() && !isHealthCheck(r)
+	wraps := judged || wrap != nil && observer != nil
 	var c *call
-	if judged && r.Body != nil && r.Body != http.NoBody && (r.ProtoMajor == 1 || r.ContentLength != 0) {
+	if wraps && r.Body != nil && r.Body != http.NoBody && (r.ProtoMajor == 1 || r.ContentLength != 0) {
 		c, r = callWithBody(r)
 		defer c.body.finish()
 	} else {
 		c = new(call)
 	}
-	c.real, c.request, c.ctx = w, r, callContext{r.Context(), c}
+	c.real, c.request, c.ctx, c.watch = w, r, callContext{r.Context(), c}, observer
 	*r = *r.WithContext(&c.ctx) // in place, as http.ServeMux sets Pattern: this allocates nothing
-	if !judged {
+	switch {
+	case judged:
+		c.pending = m.begin(r.Method, cmp.Or(r.URL.RawPath, r.URL.Path))
+	case wraps: // only for the observer
+		c.meter = m
+		c.settled.Store(true)
+		m.Reach()
+	default:
 		c.meter, c.routes[0] = m, m.unjudged
 		m.Reach()
 		next.ServeHTTP(w, r)
 		return nil
-	}
-	if c.watch = observer; m.off() {
-		c.meter = m
-		c.settled.Store(true)
-	} else {
-		c.pending = m.begin(r.Method, cmp.Or(r.URL.RawPath, r.URL.Path))
 	}
 	if server, ok := c.ctx.Context.Value(http.ServerContextKey).(*http.Server); ok && server.WriteTimeout > 0 {
 		c.deadline.Store(int64(server.WriteTimeout))

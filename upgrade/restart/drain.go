@@ -21,6 +21,8 @@ const (
 	lookRest  = 5
 	// ageAgain is when to look again for what changes by time alone.
 	ageAgain = 20 * time.Millisecond
+	// lateAgain is when to look again for requests on frozen connections, which are no event.
+	lateAgain = 100 * time.Millisecond
 	// lastWord is ample for a silent connection to freeze.
 	lastWord = 250 * time.Millisecond
 )
@@ -42,8 +44,8 @@ type drain struct {
 //     and HTTP/2 connections are asked to leave too, by GOAWAY.
 //  3. Drain waits for the requests in flight, at most DrainBound. A connection that has
 //     been silent for Quiet is frozen: what its client may still send stays in the
-//     kernel. If a request has arrived there by the end, it is served, and the other frozen
-//     connections are closed.
+//     kernel. If a request arrives there during the drain, it is served, and the other
+//     frozen connections are closed.
 //
 // Hijacked connections belong to the host. They get Quiet to end, and are then left
 // alone. So are connections of a server that is not attached, once they are silent for as
@@ -127,21 +129,22 @@ func (s *Sockets) drainTo(ctx context.Context, d *drain, gates []*gate) error {
 	}
 	bound := time.Now().Add(s.c.DrainBound)
 	patience := time.Now().Add(s.c.Quiet) // with what is the host's
-	overdue := false
+	overdue, looked := false, s.now()
 	settled := func() (bool, int64) {
 		busy, unsettled, hosts, next := s.settle(overdue)
-		if busy+unsettled > 0 {
-			return false, next
+		done := busy+unsettled == 0 && (hosts == 0 || !time.Now().Before(patience))
+		if busy+unsettled == 0 {
+			next = int64(patience.Sub(s.epoch))
 		}
-		return hosts == 0 || !time.Now().Before(patience), int64(patience.Sub(s.epoch))
+		if done || s.now()-looked >= int64(lateAgain) {
+			done, looked = !s.thawLate() && done, s.now()
+		}
+		if due := looked + int64(lateAgain); next == 0 || due < next {
+			next = due
+		}
+		return done, next
 	}
 	err = s.await(ctx, bound, settled)
-	if err == nil && s.thawLate() {
-		if least := time.Now().Add(min(s.c.Quiet, s.c.DrainBound)); least.After(bound) {
-			bound = least
-		}
-		err = s.await(ctx, bound, settled)
-	}
 	if overdue = errors.Is(err, errBound); overdue {
 		if busy, _, _, _ := s.settle(overdue); busy == 0 {
 			// Nothing is in flight: what fell idle just now gets its time.

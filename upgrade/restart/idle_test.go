@@ -41,16 +41,18 @@ func TestRequestOnAFrozenConnectionIsServed(t *testing.T) {
 	io.WriteString(slow, "GET /slow HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n")
 	<-entered
 	go func() {
-		defer close(leave)
+		defer close(leave) // only after the late request, which must not wait for the slow one
 		poll(t.Context(), func() bool {
 			return len(slices.DeleteFunc(s.connections(), (*track).parked)) == 1
 		})
 		io.WriteString(late, "POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 0\r\n\r\n")
+		if _, err := http.ReadResponse(bufio.NewReader(late), nil); err != nil {
+			t.Error(err)
+		}
 	}()
 	defer drained(t, s)()
 	if r := s.account().Counts; r.Cut != 0 {
 		t.Fatalf("counted %+v", r)
 	}
-	answerOf(t, bufio.NewReader(late))
 	wantClosed(t, idle)
 }

@@ -77,7 +77,8 @@ func (s *Sockets) graceEnd(t *track, v verdict, leftToStop bool) (end int64, clo
 		return 0, false
 	}
 	if since := t.newestOrdinary(); !since.IsZero() {
-		end = max(end, int64(since.Sub(s.epoch)+s.c.DrainBound))
+		began := min(int64(since.Sub(s.epoch)), s.long.notifiedAt.Load()+int64(s.c.Quiet)) // a drain waits no longer
+		end = max(end, began+int64(s.c.DrainBound))
 	}
 	return end, true
 }

@@ -21,15 +21,16 @@ func TestHowStreamsEnd(t *testing.T) {
 		request, header string
 		kind            responseKind
 	}{
-		"events without Accept": {"GET / HTTP/1.1", events, eventStream},
-		"events by POST":        {"POST / HTTP/1.1", events, stream},
-		"JSON lines":            {"GET / HTTP/1.1", lines, stream},
-		"HTTP/1.0":              {"GET / HTTP/1.0", lines, stream},
-		"export":                {"GET / HTTP/1.1", lines + "\nContent-Disposition: attachment", ordinary},
-		"known length":          {"GET / HTTP/1.1", lines + "\nContent-Length: 100", ordinary},
-		"download":              {"GET / HTTP/1.1", "Content-Type: application/zip", ordinary},
-		"download by HTTP/1.0":  {"GET / HTTP/1.0", "Content-Type: application/zip", ordinary},
-		"download with Accept":  {"GET / HTTP/1.1\r\nAccept: text/event-stream", "Content-Type: application/zip", stream},
+		"events without Accept":  {"GET / HTTP/1.1", events, eventStream},
+		"events by POST":         {"POST / HTTP/1.1", events, stream},
+		"JSON lines":             {"GET / HTTP/1.1", lines, stream},
+		"path of a health check": {"GET /live HTTP/1.1", lines, stream},
+		"HTTP/1.0":               {"GET / HTTP/1.0", lines, stream},
+		"export":                 {"GET / HTTP/1.1", lines + "\nContent-Disposition: attachment", ordinary},
+		"known length":           {"GET / HTTP/1.1", lines + "\nContent-Length: 100", ordinary},
+		"download":               {"GET / HTTP/1.1", "Content-Type: application/zip", ordinary},
+		"download by HTTP/1.0":   {"GET / HTTP/1.0", "Content-Type: application/zip", ordinary},
+		"download with Accept":   {"GET / HTTP/1.1\r\nAccept: text/event-stream", "Content-Type: application/zip", stream},
 	} {
 		for _, measured := range []bool{true, false} {
 			t.Run(fmt.Sprint(name, ",", measured), func(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 func TestOwnMethodGetsTheMeter(t *testing.T) {
 	s, c := new(Service), config(t)
 	c.Upgrade.Restart = restart.Exit(restart.ExitConfig{})
-	u, err := s.complete(c, "", t.TempDir())
+	u, err := s.complete(c, "", t.TempDir()+"/upgrades")
 	if err != nil {
 		t.Fatal(err)
 	}
