@@ -27,13 +27,18 @@ func TestDescriptorLeak(t *testing.T) {
 			if s.awaitStatus(`"PutBack"`); s.serves(previous) != before {
 				t.Error("the server has another process")
 			}
+			if open, _ := os.ReadDir(fmt.Sprintf("/proc/%d/fd", before)); len(open) > 100 {
+				t.Errorf("the previous binary has %d descriptors", len(open))
+			}
 		})
 	}
-	t.Run("bake time", func(t *testing.T) {
+	t.Run("bake time, by a handler", func(t *testing.T) {
 		s := install(t, shortConfirm)
 		s.startAfter(limit)
 		s.baking()
-		s.fault("leak")
+		for range 200 {
+			s.fault("leak-one")
+		}
 		s.serves(previous)
 		s.awaitStatus("has had no free file descriptor")
 	})

@@ -23,12 +23,18 @@ const failedEnv = "LEADERLAST_FAILED"
 
 const whyExhausted = "has had no free file descriptor"
 
-func tryDescriptor() error {
-	f, err := os.Open(os.DevNull)
-	if err != nil {
-		return err
+// OutOfDescriptors reports whether this process has next to no free descriptor. A leak in a handler leaves one free,
+// since the connection takes that before the handler runs.
+func (s *Started) OutOfDescriptors() bool {
+	const few = 8
+	for range few {
+		f, err := os.Open(os.DevNull)
+		if err != nil {
+			return s.lacksDescriptors(err)
+		}
+		defer f.Close()
 	}
-	return f.Close()
+	return false
 }
 
 // lacksDescriptors reports whether err has to be left to such a start.
@@ -44,9 +50,9 @@ func (s *Started) mayReturn() error {
 	return nil
 }
 
-// rollBack is putBack, unless the files cannot be checked for lack of descriptors.
+// rollBack is putBack, unless the process is out of descriptors.
 func (s *Started) rollBack(why string) error {
-	if !s.waitedFor(s.Ledger.Now()) && s.lacksDescriptors(s.Returnable(context.Background())) {
+	if !s.waitedFor(s.Ledger.Now()) && s.OutOfDescriptors() {
 		return s.restartToRollBack(why)
 	}
 	return s.putBack(why)
@@ -63,8 +69,11 @@ func (s *Started) restartToRollBack(why string) error {
 		"run the command put-back", s.sentence(why), s.reexec(why))
 }
 
-// passOnFailure sets failedEnv, unless the next start is that of another binary.
+// passOnFailure prepares the exec. It sets failedEnv, unless the next start is that of another binary.
 func (s *Started) passOnFailure(why string) (undo func()) {
+	if s.Trial.become() != nil { // that passes the sockets on again
+		closeAllOnExec()
+	}
 	if installed, err := os.Lstat(s.Program.Path); err == nil && os.SameFile(installed, s.Program.Info) {
 		startup.Setenv(failedEnv, strconv.Itoa(os.Getpid())+":"+why)
 	}
@@ -104,7 +113,7 @@ func (s *Started) watchDescriptors() {
 	limit := s.Ledger.Now().ConfirmTimeout()
 	why := fmt.Sprintf("%s for %v", whyExhausted, limit)
 	for exhausted := time.Duration(0); limit > 0 && (s.OnTrial() || s.Baking()) && !s.Ending(); time.Sleep(time.Second) {
-		if exhausted += time.Second; !s.lacksDescriptors(tryDescriptor()) {
+		if exhausted += time.Second; !s.OutOfDescriptors() {
 			exhausted = 0
 		}
 		switch j := s.Ledger.Now(); {

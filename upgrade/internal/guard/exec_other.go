@@ -10,3 +10,5 @@ import (
 func (s *Started) ExecAgain([]string) error {
 	return fmt.Errorf("cannot exec %s on this platform: %w", s.Program.Path, errors.ErrUnsupported)
 }
+
+func closeAllOnExec() {}

@@ -16,3 +16,13 @@ func (s *Started) ExecAgain(env []string) error {
 	defer syscall.ForkLock.RUnlock()
 	return s.Start.Exec(s.Program.Path, dir, env)
 }
+
+// closeAllOnExec makes the next exec also close the descriptors that were opened without close-on-exec, as C code does.
+func closeAllOnExec() {
+	const maxDescriptors = 1 << 20 // the default of fs.nr_open on Linux
+	var limit syscall.Rlimit
+	_ = syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit)
+	for fd := syscall.Stderr + 1; fd <= int(min(limit.Cur, maxDescriptors)); fd++ {
+		syscall.CloseOnExec(fd)
+	}
+}

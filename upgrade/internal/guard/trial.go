@@ -189,7 +189,7 @@ func (s *Started) watch(g journal.Guard) {
 			if s.Isolated() && s.Trial.hasRun() {
 				why, advice = whyIsolated, ""
 			}
-			if why != "" && s.lacksDescriptors(tryDescriptor()) {
+			if why != "" && s.OutOfDescriptors() {
 				why, advice = whyExhausted, ""
 			}
 			leaves := why != "" && !j.NoWayBack

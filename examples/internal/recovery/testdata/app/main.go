@@ -6,6 +6,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"log"
 	"net"
@@ -30,7 +31,7 @@ var version string
 // has reports whether the variable name applies to this version.
 func has(name string) bool { return strings.Contains(os.Getenv(name), version) }
 
-// stage logs how far the start is. It waits while a file has that line as its name, and exits if that file has content.
+// stage logs how far the server is. It waits while a file has that line as its name, and exits if that file has content.
 func stage(name string) {
 	line := version + " " + name
 	for logged := false; len(os.Args) == 1; logged = true {
@@ -67,6 +68,12 @@ func main() {
 	if has("MEMBER") {
 		self.Upgrade.Cluster = cluster.Single("m1", "http://"+os.Getenv("ADDR"))
 	}
+	self.Upgrade.Readable = func(context.Context, string) error {
+		if _, err := os.ReadDir("."); err != nil {
+			return errors.New("unable to open database file")
+		}
+		return nil
+	}
 	must(self.Boot())
 	stage("boots")
 	handleHangUp(os.Getenv("ON_HUP"))
@@ -85,7 +92,7 @@ func main() {
 		return nil
 	}
 	var hub sync.Mutex
-	self.OnStop(func(context.Context) error { hub.Lock(); defer hub.Unlock(); return nil })
+	self.OnStop(func(context.Context) error { stage("stops"); hub.Lock(); defer hub.Unlock(); return nil })
 	srv := &http.Server{Handler: routes(&hub)}
 	l, err := self.Listen("tcp", os.Getenv("ADDR"))
 	must(err)
@@ -102,6 +109,7 @@ func routes(hub *sync.Mutex) http.Handler {
 			hub.Unlock()
 		}
 	})
+	mux.HandleFunc("/leak-one", func(http.ResponseWriter, *http.Request) { syscall.Open(os.DevNull, syscall.O_CLOEXEC, 0) })
 	mux.HandleFunc("/session", func(w http.ResponseWriter, r *http.Request) {
 		w.(http.Flusher).Flush()
 		<-r.Context().Done()
@@ -133,10 +141,10 @@ func handleHangUp(action string) {
 	}()
 }
 
-// leak takes every descriptor as soon as it is free.
+// leak takes every descriptor as soon as it is free. Like C code, it does not ask for close-on-exec.
 func leak() {
 	for {
-		if _, err := syscall.Open(os.DevNull, syscall.O_CLOEXEC, 0); err != nil {
+		if _, err := syscall.Open(os.DevNull, 0, 0); err != nil {
 			time.Sleep(100 * time.Microsecond)
 		}
 	}
