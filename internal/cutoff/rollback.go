@@ -6,9 +6,9 @@ import (
 	"sync/atomic"
 )
 
-// ErrNotReleased is wrapped by the error of a hand-over in a rollback whose Release has failed or hangs. The server
-// stays drained, and only an exec frees what it holds.
-var ErrNotReleased = errors.New("the application has not released its resources")
+// ErrNeedsExec is wrapped by the error of a hand-over in a rollback if no successor could take over, or if Release has
+// failed or hangs.
+var ErrNeedsExec = errors.New("only a restart by exec is possible")
 
 type rollbackKey struct{}
 

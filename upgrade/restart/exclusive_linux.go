@@ -3,6 +3,7 @@ package restart
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -23,8 +24,8 @@ func (s *Sockets) socketWarnings() []error {
 		f := inheritedFile{handoffFile: handoffFile{FD: fd}}
 		f.describe()
 		_, unconnected := unix.Getpeername(fd)
-		bound := f.network != "" && f.addr != "" && f.addr != "@" && !strings.HasSuffix(f.addr, ":0")
-		if bound && (f.Kind == kindListener || f.Kind == kindPacket && unconnected != nil) {
+		bound := f.network != "" && f.addr != "" && f.addr != "@"
+		if bound && (f.Kind == kindListener || f.Kind == kindPacket && unconnected != nil && !ofClient(f.addr)) {
 			names = append(names, f.network+" "+f.addr)
 		}
 	}
@@ -37,6 +38,15 @@ func (s *Sockets) socketWarnings() []error {
 			someOf(slices.Compact(names), func(name string) string { return name })),
 		text: "The application should open every listening socket with Sockets.Listen or ListenPacket, or restart by exec.",
 	}}
+}
+
+// ofClient reports whether the kernel seems to have chosen the address of a packet socket, as for a client of QUIC.
+func ofClient(addr string) bool {
+	text, _ := os.ReadFile("/proc/sys/net/ipv4/ip_local_port_range")
+	var low, high uint16
+	_, _ = fmt.Sscan(string(text), &low, &high)
+	a, err := netip.ParseAddrPort(addr)
+	return err == nil && a.Addr().IsUnspecified() && (a.Port() == 0 || low <= a.Port() && a.Port() <= high)
 }
 
 // lockWarnings names the files on which this process holds an exclusive lock that a successor would need. A lock on a

@@ -16,6 +16,7 @@ import (
 // It is not parallel, because the warnings are about the whole process.
 func TestHandOverNamesWhatIsNotPassedOn(t *testing.T) {
 	s, dir := newSockets(t, Config{KeepChildren: true}), t.TempDir()
+	addr := ownAddr(t)
 	must := func(c io.Closer, err error) io.Closer {
 		t.Helper()
 		if err != nil {
@@ -29,14 +30,14 @@ func TestHandOverNamesWhatIsNotPassedOn(t *testing.T) {
 		must(f, unix.FcntlFlock(f.Fd(), unix.F_SETLK, &l))
 		return f.Name()
 	}
-	passed := must(s.Listen(t.Context(), "tcp", ownAddr(t))).(net.Listener).Addr().String()
-	packets := must(s.ListenPacket(t.Context(), "udp", ownAddr(t))).(net.PacketConn).LocalAddr().String()
+	passed := must(s.Listen(t.Context(), "tcp", addr)).(net.Listener).Addr().String()
+	packets := must(s.ListenPacket(t.Context(), "udp", addr)).(net.PacketConn).LocalAddr().String()
 	named := map[string]bool{
 		"tcp " + passed:  false,
 		"udp " + packets: false,
 		"udp " + must(net.Dial("udp", packets)).(net.Conn).LocalAddr().String():                    false,
-		"tcp " + must(net.Listen("tcp", ownAddr(t))).(net.Listener).Addr().String():                true,
-		"udp " + must(net.ListenPacket("udp", ownAddr(t))).(net.PacketConn).LocalAddr().String():   true,
+		"tcp " + must(net.Listen("tcp", addr)).(net.Listener).Addr().String():                      true,
+		"udp " + must(net.ListenPacket("udp", addr)).(net.PacketConn).LocalAddr().String():         true,
 		"unix " + must(net.Listen("unix", filepath.Join(dir, "s"))).(net.Listener).Addr().String(): true,
 		lock("whole", unix.Flock_t{Type: unix.F_WRLCK}):                                            true,
 		lock("part", unix.Flock_t{Type: unix.F_WRLCK, Len: 1}):                                     true,
@@ -46,6 +47,16 @@ func TestHandOverNamesWhatIsNotPassedOn(t *testing.T) {
 	for name, want := range named {
 		if strings.Contains(warnings, name) != want {
 			t.Errorf("want %s named: %v; got %s", name, want, warnings)
+		}
+	}
+}
+
+func TestPacketSocketOfAClient(t *testing.T) {
+	text, _ := os.ReadFile("/proc/sys/net/ipv4/ip_local_port_range")
+	port := strings.Fields(string(text))[0]
+	for addr, want := range map[string]bool{"[::]:" + port: true, "0.0.0.0:0": true, "[::]:53": false, "127.0.0.1:" + port: false} {
+		if ofClient(addr) != want {
+			t.Errorf("%s: want %v", addr, want)
 		}
 	}
 }

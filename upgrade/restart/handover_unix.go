@@ -88,7 +88,7 @@ func (s *Sockets) restartHandOver(ctx context.Context, c HandOverConfig, path st
 	}
 	if cutoff.InRollback(ctx) {
 		if err := c.checkOverlap(ctx); err != nil {
-			return fmt.Errorf("restart: hand-over: %w", err)
+			return fmt.Errorf("restart: hand-over: %w: %w", cutoff.ErrNeedsExec, err)
 		}
 	}
 	told, _ := sdNotify(reloading())
@@ -98,7 +98,7 @@ func (s *Sockets) restartHandOver(ctx context.Context, c HandOverConfig, path st
 		h.leave(ctx)
 		return nil // never
 	}
-	if errors.Is(err, cutoff.ErrNotReleased) {
+	if errors.Is(err, cutoff.ErrNeedsExec) {
 		return fmt.Errorf("restart: hand-over to %s: %w: %w", path, ErrNotReacquired, err)
 	}
 	if h.unwanted == nil {
@@ -181,14 +181,14 @@ func (h *handOver) stopAccepting(ctx context.Context) error {
 	return h.s.stopAccepting(ctx, d, h.gates)
 }
 
-// release calls Release. A rollback does not depend on it: the engine restarts by exec after ErrNotReleased.
+// release calls Release. A rollback does not depend on it: the engine restarts by exec after ErrNeedsExec.
 func (h *handOver) release(ctx context.Context) error {
 	if !cutoff.InRollback(ctx) {
 		return h.c.Release(ctx)
 	}
 	err := cutoff.Call(ctx, hookBound, h.c.Release)
 	if err != nil && ctx.Err() == nil {
-		return fmt.Errorf("%w: %w", cutoff.ErrNotReleased, err)
+		return fmt.Errorf("%w: %w", cutoff.ErrNeedsExec, err)
 	}
 	return err
 }

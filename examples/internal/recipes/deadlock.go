@@ -38,7 +38,7 @@ func deadlocking(addr, fault string) error {
 		must(err)
 		self.Upgrade.Restart, self.Upgrade.Tracking = handOver, record
 	}
-	http.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
+	http.HandleFunc("/{$}", func(w http.ResponseWriter, _ *http.Request) {
 		if fault == "full log pipe" {
 			blockStderr()
 		}

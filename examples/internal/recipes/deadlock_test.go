@@ -73,9 +73,5 @@ func TestPutBackWithoutEngine(t *testing.T) {
 	_, rest, _ := strings.Cut(out, "put back 1.0.0, process ")
 	_, err = fmt.Sscanf(rest, "%d", &pid)
 	s.Must(err)
-	s.Await("the restored binary answers", func() bool { // put-back waits only for its process
-		_, code := s.Begin(s.Upgrade("status"))()
-		return code == upgradecmd.CodeOK
-	})
 	s.prints("status", upgradecmd.CodeOK, "1.0.0")
 }

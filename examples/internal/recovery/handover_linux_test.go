@@ -27,6 +27,15 @@ func TestRollbackByExec(t *testing.T) {
 		s.prints("rollback --yes --watch", 0, "restarts by exec, because the hand-over failed")
 		s.serves(previous)
 	})
+	t.Run("SIGTERM", func(t *testing.T) {
+		s := deadEnd(t)
+		reached, resume := s.pauseAt(release + " stops")
+		s.prints("rollback --yes", 0)
+		s.signal(syscall.SIGTERM, reached(1))
+		s.Await("the watchdog has exited", func() bool { return len(s.Processes()) == 1 })
+		resume()
+		s.staysStopped()
+	})
 	t.Run("the target crashes", func(t *testing.T) {
 		s := deadEnd(t)
 		s.WriteFile(previous+" boots", []byte("exits"), 0o644)

@@ -10,7 +10,6 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
-	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/bake"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
@@ -116,7 +115,7 @@ func (c *Checker) askReadable(ctx context.Context, version string) (why string, 
 		return "", true
 	}
 	err := c.readable(ctx, version)
-	if j := c.journal(); durable.NoDescriptor(err) { // a leak says nothing about the data, so the last answer stands
+	if j := c.journal(); err != nil && c.Started.OutOfDescriptors() { // the hook could not look, so its last answer stands
 		return cmp.Or(j.Unreadable, j.Bake.NoWay), false
 	}
 	if err != nil {

@@ -20,10 +20,10 @@ func (t *Trial) verifyNext(ctx context.Context, healthy bool) string {
 	return t.rejected
 }
 
-// RejectDisabled fails the trial, if there is one, of a binary that cannot be upgraded because of cause. It is called
-// before the loop, which may be unable to write the record.
+// RejectDisabled fails the trial, if there is one, of a binary that cannot be upgraded because of cause. A rollback
+// target stays. It is called before the loop, which may be unable to write the record.
 func (t *Trial) RejectDisabled(cause error) {
-	if cause != nil && t.Started.OnTrial() {
+	if cause != nil && t.Started.OnTrial() && !t.journal().IsRollback() {
 		t.reject("could not be upgraded again: " + cause.Error())
 	}
 }

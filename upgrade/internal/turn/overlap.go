@@ -34,7 +34,7 @@ func (t *Turn) resume(ctx context.Context, cause error) error {
 	if ctx.Err() != nil {
 		return nil // the server shuts down: its next start finds the new binary on trial
 	}
-	if t.retriesByExec(ctx) {
+	if errors.Is(cause, cutoff.ErrNeedsExec) || t.retriesByExec() {
 		return t.rollBackByExec(ctx, cause)
 	}
 	t.trace().End()
@@ -81,9 +81,9 @@ func (t *Turn) resume(ctx context.Context, cause error) error {
 
 // retriesByExec reports whether a hand-over that has failed was that of a rollback, and its target may work without
 // this process beside it. It does not if an operator has stopped it, or it has reported a fault of the machine.
-func (t *Turn) retriesByExec(ctx context.Context) bool {
+func (t *Turn) retriesByExec() bool {
 	j := t.journal() // oldproc has reloaded it
-	return cutoff.InRollback(ctx) && t.c.App.Restart.Become != nil && !j.Confirmed && !j.Excused && !j.EndedByOperator()
+	return j.IsRollback() && t.c.App.Restart.Become != nil && !j.Confirmed && !j.Excused && !j.EndedByOperator()
 }
 
 // rollBackByExec gives the rollback target, which is still installed, a new trial in place of this process.
@@ -103,7 +103,12 @@ func (t *Turn) restartAnyway(ctx context.Context, cause error) error {
 	if !errors.Is(cause, restart.ErrNotReacquired) { // or else the Method has drained already
 		t.c.Shutdown.drain(ctx)
 	}
-	t.c.Shutdown.stop(ctx)
+	if ctx.Err() == nil {
+		t.c.Shutdown.stop(ctx)
+	}
+	if ctx.Err() != nil {
+		return nil // the server shuts down, and its next start goes on
+	}
 	err := t.Started.StartOver()
 	return &FatalError{fmt.Errorf("the new binary failed, and this one can "+
 		"neither keep serving nor be restarted: %w", errors.Join(cause, err))}

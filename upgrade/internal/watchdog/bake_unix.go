@@ -28,9 +28,15 @@ func (w *watcher) bakes() bool {
 // frozenLimit is how long a server may send no heartbeat. It has to be several intervals, however short Confirm is.
 func (w *watcher) frozenLimit() time.Duration { return max(w.Confirm, 5*guard.BeatInterval) }
 
+// awaitPutBack waits for the command put-back, which freezes the server while it works, and reports whether it had to.
+func (w *watcher) awaitPutBack() bool {
+	began := time.Now()
+	host.AwaitStart(program.Program{Path: w.program})
+	return time.Since(began) > deliveryTime
+}
+
 // endFrozen kills a server whose heartbeats have stopped, and treats that as a crash.
 func (w *watcher) endFrozen() int {
-	host.AwaitStart(program.Program{Path: w.program}) // the command put-back freezes the server while it works
 	why := fmt.Sprintf("sent no heartbeat for %v", w.frozenLimit())
 	if err := w.kill(why); err != nil {
 		return w.complain(err)

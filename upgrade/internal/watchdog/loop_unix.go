@@ -37,6 +37,8 @@ func (w *watcher) run(heard <-chan message) int {
 			}
 			switch {
 			case !w.overdue(interval):
+			case w.awaitPutBack(): // the server is dead now, or goes on
+				w.left = w.frozenLimit()
 			case w.Bake:
 				return w.endFrozen()
 			default:
