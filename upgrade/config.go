@@ -259,10 +259,10 @@ type Config struct {
 	CleanEnv bool
 
 	// Disabled, if set, is why this server cannot be upgraded, such as a missing key file. Upgrades are
-	// refused with it, the feed is not followed, and Keys may be empty. A binary on trial is rolled back.
+	// refused with it, the feed is not followed, and Keys may be empty. A new binary on trial is rolled back.
 	//
-	// PRODUCT_NO_UPGRADE=1 in the environment also refuses upgrades and stops the feed, but trials and
-	// rollbacks go on.
+	// PRODUCT_NO_UPGRADE=1 in the environment also refuses upgrades and stops the feed, but a trial goes on.
+	// Neither prevents a rollback.
 	Disabled error
 	refusal  error // Disabled, or else that variable
 

@@ -158,8 +158,11 @@ func (o *Orchestrator) loop(ctx context.Context) error {
 		if errors.As(err, new(readError)) {
 			o.trial.RecordUnreadable(ctx, err, o.snapshot.Load().Run)
 		}
+		repeated := backoff > 0
 		backoff = min(max(2*backoff, 50*time.Millisecond), 5*time.Second)
-		o.c.Logger.Warn("upgrade step failed, retrying", "after", backoff, "error", err)
+		if !repeated || o.c.Disabled == nil { // that cause lasts until a restart
+			o.c.Logger.Warn("upgrade step failed, retrying", "after", backoff, "error", err)
+		}
 		wait.For(ctx, backoff)
 	}
 	return nil

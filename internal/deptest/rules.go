@@ -168,7 +168,7 @@ var table = []row{
 	{Package: "upgrade/internal/service", Ours: []string{"archive", "cluster", "tracking", "internal/startup", "internal/wait",
 		"internal/lameduck", "upgrade", "upgrade/internal/program", "upgrade/datacopy", "upgrade/restart", "upgrade/httpapi",
 		"internal/cutoff", "internal/traffic", "upgrade/upgradecmd", "upgrade/internal/guard", "upgrade/internal/decide",
-		"internal/linger", "upgrade/internal/oldproc", "internal/durable"},
+		"internal/linger", "upgrade/internal/oldproc", "internal/durable", "internal/scan", "upgrade/internal/precheck"},
 		Others: []string{hclog, cobra}},
 	{Package: "upgrade/httpserver", Ours: []string{"tracking", "internal/certfile",
 		"upgrade", "upgrade/internal/service", "upgrade/datacopy", "upgrade/restart", "upgrade/httpapi"}, Others: []string{hclog, cobra}},

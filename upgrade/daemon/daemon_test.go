@@ -147,7 +147,7 @@ func TestStopIsTooSlow(t *testing.T) {
 // A program that cannot serve, or is asked to end before it does, reads nothing: what waits is for the
 // next one. It calls the stops of OnStop alone.
 func TestEndBeforeServing(t *testing.T) {
-	for _, keys := range [][]string{nil, {"nosuch.pub"}} {
+	for _, keys := range [][]string{nil, {os.Args[0]}} {
 		s, closed := booted(t), false
 		ctx, cancel := context.WithCancel(t.Context())
 		if s.Keys = keys; keys == nil {
@@ -157,7 +157,7 @@ func TestEndBeforeServing(t *testing.T) {
 		s.Add(func() error { t.Error("it serves"); return nil }, func(context.Context) error { return errors.New("not started") })
 		err := s.Run(ctx)
 		cancel()
-		if !closed || (err != nil) != (keys != nil) || err != nil && !strings.HasPrefix(err.Error(), "daemon: the release signing key") {
+		if !closed || (err != nil) != (keys != nil) || err != nil && !strings.Contains(err.Error(), "public key") {
 			t.Errorf("keys %q: Run returned %v; the database is closed: %v", keys, err, closed)
 		}
 	}
@@ -167,7 +167,7 @@ func TestEndBeforeServing(t *testing.T) {
 func TestCloseAfterAFailure(t *testing.T) {
 	for _, from := range []string{"", "0.9.0"} {
 		s, addr := booted(t), proctest.Listen(t).Addr().String()
-		s.Started.UpgradedFrom, s.Keys = from, []string{"nosuch.pub"}
+		s.Started.UpgradedFrom, s.Keys = from, []string{os.Args[0]} // which is no key
 		pc, err := s.ListenPacket("udp", addr)
 		if err != nil {
 			t.Fatal(err)

@@ -262,7 +262,7 @@ func TestSettings(t *testing.T) {
 	}{
 		"key as text":     {func(s *Server) { s.Keys = []string{key.Public().String()} }, ""},
 		"key in a file":   {func(s *Server) { s.Keys = []string{file} }, ""},
-		"no such key":     {func(s *Server) { s.Keys = []string{"nosuch.pub"} }, "upgrade keygen --out release"},
+		"no such key":     {func(s *Server) { s.Keys = []string{"nosuch.pub"} }, ""},
 		"no key":          {func(s *Server) { s.Keys = []string{os.Args[0]} }, "public key"},
 		"no keys":         {func(s *Server) { s.Upgrade.AllowUnsigned = false }, "Keys is empty"},
 		"other users can": {func(s *Server) { s.Dir = open }, "chmod 700"},

@@ -48,7 +48,7 @@ func TestServesWithoutUpgrades(t *testing.T) {
 		logsOnce(s)
 	})
 	for name, c := range map[string][2]string{
-		"missing key": {"rm release.pub", "release.pub"},
+		"missing key": {"rm release.pub", "upgrade keygen --out release"},
 		"variable":    {"export APP_NO_UPGRADE=1", "APP_NO_UPGRADE is set"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -111,6 +111,14 @@ func TestVariableLeavesTrialsAndRollbacks(t *testing.T) {
 	s.Env = append(s.Env, "APP_NO_UPGRADE=yes")
 	s.Start(s.Command(s.Path("app")))
 	s.awaitStatus(`"finished"`)
+	s.prints("rollback --yes --watch", 0)
+	s.serves(previous)
+}
+
+func TestRollbackWithoutAKey(t *testing.T) {
+	s := start(t)
+	s.prints("--yes RELEASE", 0)
+	s.Must(os.Remove(s.Path("release.pub")))
 	s.prints("rollback --yes --watch", 0)
 	s.serves(previous)
 }

@@ -98,6 +98,8 @@ func (m *Member) wants(v decide.View) (ok bool, why string) {
 	switch {
 	case kind == "" || v.Local.OnTrial:
 		return false, ""
+	case kind == tracking.KindUpgrade && m.Disabled != nil:
+		return false, "its upgrades are disabled: " + m.Disabled.Error()
 	case failed >= 0 && !retries:
 		return false, fmt.Sprintf("%s was rolled back here, and is not tried again "+
 			"without an upgrade with --skip-check %s: it %s", to, precheck.FailedBefore, j.Failed[failed].Why)

@@ -111,6 +111,18 @@ func TestCatchUp(t *testing.T) {
 		f.Have("a 1.1.0, b 1.1.0, c 1.1.0")
 		f.Upgrade("a", "1.2.0")
 	})
+	scene(t, "not where upgrades are disabled", func(t *testing.T) {
+		f := NewServers(t, func(id string, c *upgrade.Config) {
+			if id == "c" {
+				c.Disabled = errors.New("the package manager owns it")
+			}
+		}, "a", "b")
+		f.Upgrade("a", "1.1.0")
+		f.Add("c", "1.0.0")
+		f.Rest(time.Minute)
+		f.Have("a 1.1.0, b 1.1.0, c 1.0.0")
+		drifts(f, "c", "1.1.0", "the package manager owns it")
+	})
 	scene(t, "what it has put back is not tried again", func(t *testing.T) {
 		f := NewServers(t, func(id string, c *upgrade.Config) {
 			if c.ConfirmTimeout = time.Minute; id == "c" {

@@ -55,6 +55,8 @@ type Parts struct {
 
 	FromFeed func(context.Context, archive.Digest) (io.ReadCloser, error)
 	Detours  func(ctx context.Context, from, to, platform string) ([]tracking.Archive, error) // of follow.Follower
+
+	Disabled error // why this member refuses upgrades; nil if it does not
 }
 
 // A Member is this process in its fleet, and the cluster.Membership of its engine. It is safe for

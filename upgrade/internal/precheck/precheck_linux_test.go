@@ -91,6 +91,11 @@ func failingPrereqs() map[string]failing {
 			p.Failed = []journal.FailedProgram{{Program: p.Release.For(p.Platform)[p.Program.Base()].Digest, Version: "9.9.9", Why: "ended 3 times"}}
 			return p
 		}},
+		Enabled: {seen: "no key", make: func(t *testing.T) Machine {
+			p := soundPrereqs(t)
+			p.Disabled = errors.New("no key")
+			return p
+		}},
 		"archive-withdrawn": {seen: "loses data", make: func(t *testing.T) Machine {
 			p := soundPrereqs(t)
 			p.Withdrawn = func(string) string { return "loses data" }

@@ -94,7 +94,7 @@ func TestPrereqsOfASoundMemberPass(t *testing.T) {
 	p := soundPrereqs(t)
 	before := prereqListing(t, p.Program.Dir())
 	checks := p.Run(t.Context())
-	if want := len(p.list()) - 2; len(checks) != want { // archive-files and next-upgrade have found nothing
+	if want := len(p.list()) - 3; len(checks) != want { // upgrades-enabled, archive-files and next-upgrade have found nothing
 		t.Errorf("%d checks, want %d", len(checks), want)
 	}
 	for _, c := range checks {

@@ -9,15 +9,19 @@ import (
 	"slices"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/internal/scan"
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/internal/precheck"
+	"github.com/leaderlast/leaderlast/upgrade/internal/program"
 )
 
 // reread makes the Check of the restart method repeat what this package has read at the start:
 // the keys and the directory. more has further reads, such as that of the certificate. If the
 // next program failed there, so would this one when it is put back.
 func (c *Config) reread(u *upgrade.Config, dir string, more []func() error) {
-	reads := slices.Clone(more)
+	var reads []func() error
 	for _, text := range c.Keys {
 		if _, err := archive.ParsePublicKey(text); err != nil {
 			file := Absolute(text)
@@ -33,9 +37,15 @@ func (c *Config) reread(u *upgrade.Config, dir string, more []func() error) {
 	regains := func() bool {
 		return !method.InPlace && !method.Overlaps && start.Rights != nil && start.Rights.UID != startup.CurrentRights().UID
 	}
+	// A rollback target serves without these files, unless it has an earlier version of the library.
+	dispensable := func(ctx context.Context, path string, err error) bool {
+		return cutoff.InRollback(ctx) && c.Upgrade.Cluster == nil && u.Fleet == nil && unavailable(err) &&
+			scan.File(program.Program{Path: path}.PreviousPath(), precheck.Enabled)
+	}
 	u.Restart.Check = func(ctx context.Context, path string) error {
-		for _, read := range reads {
-			if err := read(); err != nil && !(errors.Is(err, fs.ErrPermission) && regains()) {
+		for i, read := range slices.Concat(reads, more) {
+			err := read()
+			if err != nil && !(errors.Is(err, fs.ErrPermission) && regains()) && !(i < len(reads) && dispensable(ctx, path, err)) {
 				return unstartable{fmt.Errorf("the next start would fail: %w", err)}
 			}
 		}

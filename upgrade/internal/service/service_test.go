@@ -132,7 +132,7 @@ func TestReread(t *testing.T) {
 func TestTwoRestartMethods(t *testing.T) {
 	c := config(t)
 	c.HandOver, c.Upgrade.Restart = new(restart.HandOverConfig), c.Sockets.Exec()
-	if _, err := new(Service).complete(c, "", t.TempDir()); err == nil || !strings.Contains(err.Error(), "both set") {
+	if _, err := new(Service).complete(c, "", t.TempDir()+"/upgrades"); err == nil || !strings.Contains(err.Error(), "both set") {
 		t.Error(err)
 	}
 }
@@ -152,7 +152,7 @@ func TestData(t *testing.T) {
 	if b, err := os.ReadFile(c.Data.Path + ".copy.0.9.0"); err != nil || string(b) != "notes" {
 		t.Errorf("the copy is %q: %v", b, err)
 	}
-	u, err := service.complete(c, "http://127.0.0.1", t.TempDir())
+	u, err := service.complete(c, "http://127.0.0.1", t.TempDir()+"/upgrades")
 	if err != nil {
 		t.Fatal(err)
 	}
