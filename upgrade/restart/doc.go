@@ -69,8 +69,8 @@
 //
 // There is one exception. After accepting has paused, the drain freezes each connection whose
 // client has been silent for Quiet. A request that arrives there after the drain is lost at the
-// exec, unless KeepSockets has closed the connection first. The drain does not count it as silence if the server
-// is slow in a TLS handshake, or reads late.
+// exec, unless KeepSockets has closed the connection first. The drain does not count it as silence
+// if the server is slow in a TLS handshake, or reads late.
 //
 // A restart uses only documented behaviour of net/http, with one exception: a Connection: close
 // header becomes GOAWAY in HTTP/2 (golang/go#20977). Without that the drain would wait for a

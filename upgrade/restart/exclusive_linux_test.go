@@ -54,7 +54,9 @@ func TestHandOverNamesWhatIsNotPassedOn(t *testing.T) {
 func TestPacketSocketOfAClient(t *testing.T) {
 	text, _ := os.ReadFile("/proc/sys/net/ipv4/ip_local_port_range")
 	port := strings.Fields(string(text))[0]
-	for addr, want := range map[string]bool{"[::]:" + port: true, "0.0.0.0:0": true, "[::]:53": false, "127.0.0.1:" + port: false} {
+	for addr, want := range map[string]bool{
+		"[::]:" + port: true, "0.0.0.0:0": true, "[::]:53": false, "127.0.0.1:" + port: false,
+	} {
 		if ofClient(addr) != want {
 			t.Errorf("%s: want %v", addr, want)
 		}

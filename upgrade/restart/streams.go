@@ -53,7 +53,9 @@ type classifier struct {
 }
 
 // classify returns the handler and the request to serve in place of next and r.
-func (t *track) classify(q *request, next http.Handler, w http.ResponseWriter, r *http.Request) (http.Handler, *http.Request) {
+func (t *track) classify(
+	q *request, next http.Handler, w http.ResponseWriter, r *http.Request,
+) (http.Handler, *http.Request) {
 	c := &classifier{next: next, t: t, q: q, asked: q.kind == eventStream}
 	if c.asked {
 		q.askToReconnect(w.Header())
@@ -80,7 +82,8 @@ func (c *classifier) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		defer c.q.cancel(nil)
 	}
 	c.next.ServeHTTP(w, r)
-	if context.Cause(r.Context()) == ErrDraining && c.status < 300 && !c.events && mediaType(w.Header()) != eventStreamType {
+	cancelled := context.Cause(r.Context()) == ErrDraining
+	if cancelled && c.status < 300 && !c.events && mediaType(w.Header()) != eventStreamType {
 		c.t.resetOnClose()
 		panic(http.ErrAbortHandler)
 	}

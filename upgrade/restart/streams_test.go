@@ -91,7 +91,8 @@ func TestCancelledDownloadIsAborted(t *testing.T) {
 
 func TestHijackedConnectionBlocksNothing(t *testing.T) {
 	t.Parallel()
-	s, addr := local(t, Config{LameDuck: -1, DrainBound: time.Second, Quiet: time.Millisecond, KeepChildren: true}, hijacks)
+	config := Config{LameDuck: -1, DrainBound: time.Second, Quiet: time.Millisecond, KeepChildren: true}
+	s, addr := local(t, config, hijacks)
 	roundTrip(t, dial(t, addr))
 	time.Sleep(s.c.DrainBound) // its handler is as old as a request that is warned of
 	if err := errors.Join(s.Exec().Warnings(t.Context())...); err != nil {

@@ -54,8 +54,8 @@ func trackingWarnings(ctx context.Context, trust bool) []error {
 		}
 	case e.openRC != "" && !trust && !isSupervisor(e.parent):
 		return []error{fixable{
-			error: fmt.Errorf("OpenRC tracks the service %q by a PID file, and loses it unless each new process writes that file",
-				e.openRC),
+			error: fmt.Errorf("OpenRC tracks the service %q by a PID file, "+
+				"and loses it unless each new process writes that file", e.openRC),
 			text: "The application should restart by exec, or write its PID file and set HandOverConfig.Trust.",
 		}}
 	}

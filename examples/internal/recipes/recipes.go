@@ -164,7 +164,7 @@ func underFramework(self *daemon.Server, addr string) error {
 	})
 }
 
-// twoListeners serves TLS on addr and plain HTTP on plainAddr. It has the flag package as its command line, and log/slog.
+// twoListeners serves TLS on addr and plain HTTP on plainAddr. It uses the packages flag and log/slog.
 func twoListeners(addr, plainAddr string) {
 	self := httpserver.New(httpserver.Config{Product: "app", Version: version, Keys: []string{"release.pub"}})
 	flag.Bool("debug", false, "a flag of the application")

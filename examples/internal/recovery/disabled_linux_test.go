@@ -73,7 +73,8 @@ func TestStartFailsAsBefore(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := install(t)
-			if out := s.Expect(s.Command("sh", "-c", "rm release.pub && "+c[0]+" && exec ./app"))(1); !strings.Contains(out, c[1]) {
+			out := s.Expect(s.Command("sh", "-c", "rm release.pub && "+c[0]+" && exec ./app"))(1)
+			if !strings.Contains(out, c[1]) {
 				t.Error(out)
 			}
 		})

@@ -107,8 +107,8 @@ func finishRollback(id Identity, back Back) {
 	}
 }
 
-// watchDescriptors rolls back a binary that has no free descriptor for ConfirmTimeout, in its trial or bake time. It may
-// look healthy, but can write no record, so it would be neither accepted nor rolled back.
+// watchDescriptors rolls back a binary that has no free descriptor for ConfirmTimeout, in its trial or bake time. It
+// may look healthy, but can write no record, so it would be neither accepted nor rolled back.
 func (s *Started) watchDescriptors() {
 	limit := s.Ledger.Now().ConfirmTimeout()
 	why := fmt.Sprintf("%s for %v", whyExhausted, limit)

@@ -34,7 +34,7 @@ func path(p program.Program, pid int) string { return program.OldPath(p) + strco
 
 // create writes and locks the file of this process.
 func create(p program.Program, e entry) (*os.File, error) {
-	_ = os.Remove(path(p, e.PID)) // a link, or the file of an earlier process with this PID; if it stays, the next line fails
+	_ = os.Remove(path(p, e.PID)) // a link, or the file of an earlier process with this PID; if it stays, O_EXCL fails
 	f, err := os.OpenFile(path(p, e.PID), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return nil, err

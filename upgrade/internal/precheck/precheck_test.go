@@ -94,7 +94,8 @@ func TestPrereqsOfASoundMemberPass(t *testing.T) {
 	p := soundPrereqs(t)
 	before := prereqListing(t, p.Program.Dir())
 	checks := p.Run(t.Context())
-	if want := len(p.list()) - 3; len(checks) != want { // upgrades-enabled, archive-files and next-upgrade have found nothing
+	// upgrades-enabled, archive-files and next-upgrade have found nothing.
+	if want := len(p.list()) - 3; len(checks) != want {
 		t.Errorf("%d checks, want %d", len(checks), want)
 	}
 	for _, c := range checks {

@@ -26,7 +26,8 @@ func (p Machine) enabled(context.Context) finding {
 	if p.Disabled == nil || p.rollsBack() {
 		return finding{Result: omitted}
 	}
-	return fails("Upgrades are disabled on this server.", p.Disabled.Error(), "Remove that cause, and restart the server.", "")
+	return fails("Upgrades are disabled on this server.", p.Disabled.Error(),
+		"Remove that cause, and restart the server.", "")
 }
 
 // archivePlatform: the release has this program for this machine.

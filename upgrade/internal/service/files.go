@@ -16,8 +16,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// openFiles makes the upgrade directory dir, and gives u its keys and the stores that it lacks. A standalone server goes
-// on without what is unavailable, and with upgrades disabled. Members fail, since the others would count on them.
+// openFiles makes the upgrade directory dir, and gives u its keys and the stores that it lacks. A standalone server
+// goes on without what is unavailable, and with upgrades disabled. Members fail, since the others would count on them.
 func (c *Config) openFiles(u *upgrade.Config, dir string) error {
 	standalone := u.Cluster == nil && u.Fleet == nil
 	var fatal error

@@ -45,7 +45,8 @@ func (c *Config) reread(u *upgrade.Config, dir string, more []func() error) {
 	u.Restart.Check = func(ctx context.Context, path string) error {
 		for i, read := range slices.Concat(reads, more) {
 			err := read()
-			if err != nil && !(errors.Is(err, fs.ErrPermission) && regains()) && !(i < len(reads) && dispensable(ctx, path, err)) {
+			harmless := errors.Is(err, fs.ErrPermission) && regains() || i < len(reads) && dispensable(ctx, path, err)
+			if err != nil && !harmless {
 				return unstartable{fmt.Errorf("the next start would fail: %w", err)}
 			}
 		}

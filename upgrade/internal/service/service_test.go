@@ -132,7 +132,8 @@ func TestReread(t *testing.T) {
 func TestTwoRestartMethods(t *testing.T) {
 	c := config(t)
 	c.HandOver, c.Upgrade.Restart = new(restart.HandOverConfig), c.Sockets.Exec()
-	if _, err := new(Service).complete(c, "", t.TempDir()+"/upgrades"); err == nil || !strings.Contains(err.Error(), "both set") {
+	dir := t.TempDir() + "/upgrades"
+	if _, err := new(Service).complete(c, "", dir); err == nil || !strings.Contains(err.Error(), "both set") {
 		t.Error(err)
 	}
 }

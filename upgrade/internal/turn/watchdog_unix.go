@@ -15,8 +15,9 @@ import (
 // startWatchdog starts a process that watches the next one, if there is to be one, and returns when
 // it is ready. stop ends it, and may be called repeatedly.
 func (t *Turn) startWatchdog(ctx context.Context) (stop func(), err error) {
-	t.Started.Life.Over()                                  // there is one at most, and that of a bake time knows no trial
-	if t.journal().Waits != "" || !t.c.Trial.c.Watched() { // in a hand-over, this process watches
+	t.Started.Life.Over() // there is one at most, and that of a bake time knows no trial
+	// In a hand-over, this process watches.
+	if t.journal().Waits != "" || !t.c.Trial.c.Watched() {
 		return func() {}, nil
 	}
 	s, app := t.Started, &t.c.App

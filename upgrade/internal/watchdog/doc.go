@@ -41,8 +41,8 @@
 //   - If the watchdog dies while it rolls back, the next start goes on.
 //
 // A death on request does not count. AskedToEnd says so on the socket, and the kernel says if SIGTERM, SIGINT or SIGHUP
-// has killed the server; before Linux 6.15, only until its parent has reaped it. Ctrl-C and a closed terminal also reach
-// the watchdog, which stays in the process group. Such a signal only explains an exit that follows it: see
+// has killed the server; before Linux 6.15, only until its parent has reaped it. Ctrl-C and a closed terminal also
+// reach the watchdog, which stays in the process group. Such a signal only explains an exit that follows it: see
 // docs/recovery.md.
 //
 // # In the bake time

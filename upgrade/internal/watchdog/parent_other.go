@@ -51,7 +51,7 @@ func (p *parent) kill() bool {
 // fate is not to be seen here.
 func (p *parent) fate() unix.WaitStatus { return unknownFate }
 
-// Neither is this, so every SIGHUP may come from the exit of the server.
+// exiting cannot be seen here, so every SIGHUP may come from the exit of the server.
 func (p *parent) exiting() bool { return true }
 
 func (p *parent) debugged() (stopped, seen bool) { return false, false }

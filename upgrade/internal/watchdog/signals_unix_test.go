@@ -23,12 +23,14 @@ func TestWhichEndsWereRequested(t *testing.T) {
 	}{
 		"no signal": {unix.SIGCONT, 0, []unix.WaitStatus{1, 2, 15}, []unix.WaitStatus{exit(0), exit(1), killed, unknownFate}},
 		"SIGINT":    {unix.SIGINT, time.Second, []unix.WaitStatus{exit(0), exit(1), exit(2), killed, unknownFate}, nil},
-		"slow stop": {unix.SIGTERM, time.Minute, []unix.WaitStatus{exit(0), exit(1), killed}, []unix.WaitStatus{exit(2), segfault}},
+		"slow stop": {unix.SIGTERM, time.Minute, []unix.WaitStatus{exit(0), exit(1), killed},
+			[]unix.WaitStatus{exit(2), segfault}},
 		"survived":  {unix.SIGTERM, time.Hour, nil, []unix.WaitStatus{exit(0), exit(1), killed}},
 		"late stop": {unix.SIGTERM, -time.Minute, []unix.WaitStatus{exit(2), segfault}, nil},
 		"SIGHUP": {unix.SIGHUP, time.Second,
 			[]unix.WaitStatus{exit(0), exit(1), unknownFate}, []unix.WaitStatus{exit(2), killed, segfault}},
-		"reload":      {unix.SIGHUP, time.Minute, []unix.WaitStatus{exit(0), exit(129)}, []unix.WaitStatus{exit(1), unknownFate}},
+		"reload": {unix.SIGHUP, time.Minute, []unix.WaitStatus{exit(0), exit(129)},
+			[]unix.WaitStatus{exit(1), unknownFate}},
 		"late reload": {unix.SIGHUP, -time.Minute, nil, []unix.WaitStatus{exit(0), exit(1)}},
 	} {
 		died := time.Now()

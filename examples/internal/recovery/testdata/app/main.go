@@ -31,7 +31,7 @@ var version string
 // has reports whether the variable name applies to this version.
 func has(name string) bool { return strings.Contains(os.Getenv(name), version) }
 
-// stage logs how far the server is. It waits while a file has that line as its name, and exits if that file has content.
+// stage logs how far the server is. It waits while a file is named like that line, and exits if that file has content.
 func stage(name string) {
 	line := version + " " + name
 	for logged := false; len(os.Args) == 1; logged = true {
@@ -109,7 +109,9 @@ func routes(hub *sync.Mutex) http.Handler {
 			hub.Unlock()
 		}
 	})
-	mux.HandleFunc("/leak-one", func(http.ResponseWriter, *http.Request) { syscall.Open(os.DevNull, syscall.O_CLOEXEC, 0) })
+	mux.HandleFunc("/leak-one", func(http.ResponseWriter, *http.Request) {
+		syscall.Open(os.DevNull, syscall.O_CLOEXEC, 0)
+	})
 	mux.HandleFunc("/session", func(w http.ResponseWriter, r *http.Request) {
 		w.(http.Flusher).Flush()
 		<-r.Context().Done()
