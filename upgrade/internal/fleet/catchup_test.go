@@ -121,7 +121,7 @@ func TestCatchUp(t *testing.T) {
 		f.Add("c", "1.0.0")
 		f.Rest(time.Minute)
 		f.Have("a 1.1.0, b 1.1.0, c 1.0.0")
-		drifts(f, "c", "1.1.0", "the package manager owns it")
+		drifts(f, "c", "1.1.0", "its upgrades are disabled: the package manager owns it") // before any download
 	})
 	scene(t, "what it has put back is not tried again", func(t *testing.T) {
 		f := NewServers(t, func(id string, c *upgrade.Config) {
