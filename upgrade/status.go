@@ -124,6 +124,10 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 	if x := r.Archive.Expires; !x.IsZero() && !v.Now.Before(x) { // both would be refused
 		s.Actions = slices.DeleteFunc(s.Actions, func(verb string) bool { return verb == "start" || verb == "retry" })
 	}
+	if o.c.refusal != nil {
+		s.Disabled = o.c.refusal.Error()
+		s.Actions = slices.DeleteFunc(s.Actions, func(verb string) bool { return verb == "stage" })
+	}
 	if w := v.LastWord(o.self); o.c.Restart.Last != nil && w != nil && v.Reports[o.self].Boot == v.Boot {
 		if last := o.c.Restart.Last(); last != (restart.Report{}) {
 			s.Restart = &RestartReport{Waited: last.Waited, Away: last.Paused, Cut: last.Cut, Retired: last.Retired}

@@ -38,6 +38,9 @@ type Status struct {
 
 	ProgramPath string `json:"program_path,omitempty"` // of the member asked
 
+	// Disabled is why the member asked refuses upgrades; "" if it does not.
+	Disabled string `json:"upgrades_disabled,omitempty"`
+
 	// MaxArchive is the most bytes that the member asked takes in an archive. It is 0 from a server with an earlier version.
 	MaxArchive int64 `json:"max_archive,omitempty"`
 

@@ -1273,6 +1273,7 @@ components:
             retired: { type: integer }
         program_path: { type: string }
         stop_timeout_ns: { type: integer, format: int64, description: "StopTimeout of the member asked, if raised" }
+        upgrades_disabled: { type: string, description: "why the member asked refuses upgrades" }
         max_archive: { type: integer, format: int64, description: "most bytes of an archive that the member asked takes" }
         feed: { $ref: "#/components/schemas/Feed" }
         waves: { $ref: "#/components/schemas/Waves" }

@@ -54,7 +54,8 @@ func TestServesWithoutUpgrades(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := install(t, "APP_FEED=feed")
 			s.startAfter(c[0])
-			s.prints("check", upgradecmd.CodeRefused, "Upgrades are disabled", c[1])
+			s.prints("status", 0, "Upgrades are disabled", c[1])
+			s.prints("check", upgradecmd.CodeRefused, "Upgrades are disabled", c[1], "1 fail")
 			s.prints("stage --yes RELEASE", upgradecmd.CodeRefused, "Upgrades are disabled", c[1])
 			s.prints("available", upgradecmd.CodeRefused, disabled, c[1])
 			logsOnce(s)

@@ -134,6 +134,13 @@ func TestLogRotation(t *testing.T) {
 		s.fault("panic")
 		s.serves(previous)
 	})
+	t.Run("no handler", func(t *testing.T) {
+		s := start(t, longTrial)
+		s.onTrial()
+		s.signal(syscall.SIGHUP, s.Processes()...)
+		s.AwaitLog("it was stopped by SIGHUP")
+		s.staysStopped()
+	})
 	t.Run("bake time", func(t *testing.T) {
 		s := start(t, "ON_HUP=reload")
 		pid := s.baking()

@@ -192,7 +192,7 @@ func (p Machine) list() []prereq {
 		{id: Restarts, severity: api.Blocker, skippable: true, title: "The server can be restarted.",
 			why: "the new binary runs only after a restart", judge: p.restartMethod},
 		{id: "restart-effects", severity: api.Warning, skippable: true, title: "No side effect of the restart was detected.",
-			why: "a restart does not stop child processes, and cannot ask every client to disconnect", judge: p.restartEffects},
+			why: "a restart cannot stop or pass on every child process, connection, socket and lock", judge: p.restartEffects},
 		{id: api.CheckNextStart, severity: api.Blocker, skippable: true, title: "The server reports that it could restart.",
 			why: "whatever keeps the new binary from starting would also stop the old one after a rollback", judge: p.nextStart,
 			overdue: p.nextStartOverdue},

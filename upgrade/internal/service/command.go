@@ -86,13 +86,12 @@ func (c *Config) noServer(dir string, err error) error {
 			Remedy:  "run the command as one of them, with sudo for example"}
 	}
 	lacks := "there is no " + socketName + " in it"
-	todo := "start the server; if it is running, set its directory, which it logs as upgrades=DIR:  export " + c.variable() + "=DIR"
+	hint := "if this is its directory, its log says why it has no socket"
 	if _, err := os.Stat(dir); err != nil {
 		lacks = "there is no such directory"
-		todo += " ; if it cannot create that directory, its log says that upgrades are disabled"
-	} else {
-		todo += " ; if this is that directory, its log says why it has no socket"
+		hint = "if it cannot create this directory, its log says that upgrades are disabled"
 	}
+	todo := "start the server; " + hint + "; if it logs another one as upgrades=DIR:  export " + c.variable() + "=DIR"
 	if others := c.others(dir); len(others) > 0 {
 		todo = "set the directory of the server that runs here:  export " + c.variable() + "=" +
 			strings.Join(others, "  or  "+c.variable()+"=")

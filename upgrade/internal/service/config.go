@@ -113,8 +113,8 @@ func (c *Config) keys() ([]archive.PublicKey, error) {
 		case err == nil:
 			keys = append(keys, key)
 		case errors.Is(err, fs.ErrNotExist):
-			missing = c.errorf("the release signing key: %w; if there is none yet, create it: %s upgrade keygen --out release",
-				err, filepath.Base(os.Args[0]))
+			missing = c.errorf("the release signing key: %w; restore that file, or if there is no key yet, "+
+				"create one: %s upgrade keygen --out release", err, filepath.Base(os.Args[0]))
 		case unavailable(err):
 			missing = c.errorf("%w", err)
 		default:

@@ -37,9 +37,13 @@ func (c *Config) reread(u *upgrade.Config, dir string, more []func() error) {
 	regains := func() bool {
 		return !method.InPlace && !method.Overlaps && start.Rights != nil && start.Rights.UID != startup.CurrentRights().UID
 	}
-	// A rollback target serves without these files, unless it has an earlier version of the library.
+	// A rollback target serves without these files, unless it has an earlier version of the library. If upgrades are
+	// disabled, that check names the cause.
 	dispensable := func(ctx context.Context, path string, err error) bool {
-		return cutoff.InRollback(ctx) && c.Upgrade.Cluster == nil && u.Fleet == nil && unavailable(err) &&
+		if !cutoff.InRollback(ctx) {
+			return u.Disabled != nil
+		}
+		return c.Upgrade.Cluster == nil && u.Fleet == nil && unavailable(err) &&
 			scan.File(program.Program{Path: path}.PreviousPath(), precheck.Enabled)
 	}
 	u.Restart.Check = func(ctx context.Context, path string) error {

@@ -53,6 +53,9 @@ func (m *moment) findings() (all []Finding) {
 	if to := Target(m.Status); Withdrawal(m.Status, to) != "" {
 		add(TopicRelease, Info, "The rollback target, "+to+", was withdrawn", Withdrawal(m.Status, to))
 	}
+	if m.Disabled != "" {
+		add(TopicRelease, Info, "Upgrades are disabled on "+m.ObservedBy, m.Disabled)
+	}
 	if m.Stale {
 		add(TopicStale, Warning, "This status may be outdated",
 			"The cluster did not respond, so "+m.ObservedBy+" reports its own copy")

@@ -46,6 +46,7 @@ func (w *watcher) run(heard <-chan message) int {
 			}
 		case <-w.server.gone:
 			if w.noteDeath(); w.stoppedOnRequest() || !w.lastWords(heard) {
+				w.reportHangUp()
 				return 0
 			}
 			if w.Bake {

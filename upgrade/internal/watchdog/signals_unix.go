@@ -97,6 +97,13 @@ func (w *watcher) stoppedOnRequest() bool {
 	return w.signals.explains(w.fate, w.diedAt)
 }
 
+// reportHangUp logs a stop by SIGHUP, which its sender may not have intended, and the server cannot log.
+func (w *watcher) reportHangUp() {
+	if w.fate.Signal() == unix.SIGHUP || w.diedAt.Sub(w.signals.hangUp()) < reactionTime {
+		w.say("it was stopped by SIGHUP, and is not started again; if that was not intended, start it")
+	}
+}
+
 // outliveTerminal makes the server that this process becomes ignore SIGHUP, if a script that has waited for the dead
 // server may yet close the terminal. The process group stays the same, so that Ctrl-C reaches that server.
 func outliveTerminal() {
