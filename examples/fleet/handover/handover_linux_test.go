@@ -164,7 +164,7 @@ func TestRollbackDoesNotWaitForATrial(t *testing.T) {
 	first := s.open(v0)
 	s.beginTrial(v1)
 	s.awaitServing(v1)
-	s.awaitOld(v0 + " standby 0 0")
+	s.awaitOld(v0 + " standby 1 0")
 	s.run(0, "rollback", "--now", "--yes", "--watch")
 	s.awaitServing(v0)
 	s.alive(first)
