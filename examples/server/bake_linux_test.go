@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -80,12 +79,9 @@ func TestBakeWithoutASupervisor(t *testing.T) {
 	t.Parallel()
 	h := baking(t, build{version: "1.1.0"}, (*hosted).serve)
 	watcher := 0
-	for range 3 {
-		if _, watcher = h.watcher(watcher); signal.Ignored(syscall.SIGHUP) {
-			killed(t, watcher)
-		} else {
-			syscall.Kill(watcher, syscall.SIGHUP) // as killall does, for a reload
-		}
+	for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL, syscall.SIGTERM} {
+		_, watcher = h.watcher(watcher)
+		syscall.Kill(watcher, sig) // the server replaces it
 		var server int
 		server, watcher = h.watcher(watcher)
 		h.await(0, fmt.Sprintf("during its bake time: pid=%d", watcher)) // and is ready
