@@ -61,6 +61,11 @@ type app struct{ *servertest.Server }
 func install(t *testing.T, env ...string) app {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
+	return newApp(t, env...)
+}
+
+// newApp is install for a test that already runs in parallel.
+func newApp(t *testing.T, env ...string) app {
 	s := app{servertest.New(t)}
 	program, err := build()
 	s.Must(err)

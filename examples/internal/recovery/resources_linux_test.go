@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/hosttest"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
@@ -133,8 +134,10 @@ func TestFullDisk(t *testing.T) {
 	t.Parallel()
 	for name, env := range map[string]string{"watchdog": "WATCHED", "standby": "HAND_OVER", "put-back": "UNWATCHED"} {
 		t.Run(name, func(t *testing.T) {
-			s := install(t, longTrial, env+"="+both)
-			disk := hosttest.Mount(t, "tmpfs", "tmpfs", 0, "size=200m")
+			tiertest.Need(t, tiertest.CI)
+			t.Parallel()
+			disk := hosttest.Mount(t, "tmpfs", "tmpfs", 0, "size=200m") // first, so that it outlasts the server
+			s := newApp(t, longTrial, env+"="+both)
 			s.Expect(s.Command("cp", "app", "release.pub", disk))(0)
 			s.Dir = disk
 			s.startAfter("true")
