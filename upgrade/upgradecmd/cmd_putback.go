@@ -74,9 +74,11 @@ func (s *session) doPutBack(ctx context.Context, p *putback.Plan) error {
 	}
 	s.ifLeft("Whether "+term.Clean(p.To)+" was restored is not known.", "Repeat the command to finish.")
 	s.reporter.Doing("ending " + term.Clean(p.From))
-	hangUps := make(chan os.Signal, 1) // a lost terminal must not leave the server frozen
-	signal.Notify(hangUps, syscall.SIGHUP)
-	defer signal.Stop(hangUps)
+	if p.Server != 0 { // a lost terminal must not leave it frozen
+		hangUps := make(chan os.Signal, 1)
+		signal.Notify(hangUps, syscall.SIGHUP)
+		defer signal.Stop(hangUps)
+	}
 	out, err := p.Do(ctx, whoAmI())
 	if err != nil {
 		return s.notPutBack(path, err)
