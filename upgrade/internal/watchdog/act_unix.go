@@ -16,7 +16,7 @@ import (
 )
 
 // end ends a server whose time is up, unless there is nothing to put back.
-func (w *watcher) end() int {
+func (w *watchdog) end() int {
 	if w.signals.stopAge(time.Now()) < shutdownTime {
 		return 0
 	}
@@ -38,7 +38,7 @@ func (w *watcher) end() int {
 }
 
 // kill returns when the server is dead. why continues a sentence about it.
-func (w *watcher) kill(why string) error {
+func (w *watchdog) kill(why string) error {
 	if !w.server.kill() {
 		return fmt.Errorf("it %s, and could not be stopped within %v; stop it manually, and start the server again",
 			why, killBound)
@@ -49,7 +49,7 @@ func (w *watcher) kill(why string) error {
 }
 
 // look finds out what becomes of a start for which none is left.
-func (w *watcher) look() (*guard.Started, journal.Found, error) {
+func (w *watchdog) look() (*guard.Started, journal.Found, error) {
 	s := guard.NewStarted(w.id)
 	s.Back = w.back
 	s.Start = w.start
@@ -74,7 +74,7 @@ func (w *watcher) look() (*guard.Started, journal.Found, error) {
 // to put back; then this process becomes what lies at the path. A server that was
 // confirmed died of something else, and nobody is to start it again; unless its
 // end was this process's doing.
-func (w *watcher) act(why string, killed bool) int {
+func (w *watchdog) act(why string, killed bool) int {
 	outliveTerminal()
 	s, f, err := w.look()
 	if err != nil {

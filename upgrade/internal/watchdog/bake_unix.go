@@ -20,23 +20,23 @@ const (
 )
 
 // bakes reports whether the journal says that the bake time goes on, or cannot be read at this moment.
-func (w *watcher) bakes() bool {
+func (w *watchdog) bakes() bool {
 	j, err := journal.Load(program.Program{Path: w.program})
 	return err != nil || j.Bake.Active()
 }
 
 // frozenLimit is how long a server may send no heartbeat. It has to be several intervals, however short Confirm is.
-func (w *watcher) frozenLimit() time.Duration { return max(w.Confirm, 5*guard.BeatInterval) }
+func (w *watchdog) frozenLimit() time.Duration { return max(w.Confirm, 5*guard.BeatInterval) }
 
 // awaitPutBack waits for the command put-back, which freezes the server while it works, and reports whether it had to.
-func (w *watcher) awaitPutBack() bool {
+func (w *watchdog) awaitPutBack() bool {
 	began := time.Now()
 	host.AwaitStart(program.Program{Path: w.program})
 	return time.Since(began) > deliveryTime
 }
 
 // endFrozen kills a server whose heartbeats have stopped, and treats that as a crash.
-func (w *watcher) endFrozen() int {
+func (w *watchdog) endFrozen() int {
 	why := fmt.Sprintf("sent no heartbeat for %v", w.frozenLimit())
 	if err := w.kill(why); err != nil {
 		return w.complain(err)
@@ -46,7 +46,7 @@ func (w *watcher) endFrozen() int {
 
 // restart follows the death of a server in its bake time. This process counts the crash, rolls back if that was one
 // too many, and becomes the server. Before that it starts its own successor, so no start goes unwatched.
-func (w *watcher) restart(how string, killed bool) int {
+func (w *watchdog) restart(how string, killed bool) int {
 	outliveTerminal()
 	ctx := context.Background()
 	s, _, err := w.look()

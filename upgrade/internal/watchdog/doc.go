@@ -1,7 +1,7 @@
 // Package watchdog is the process that watches a server which nobody starts again, such as one started from a shell or
 // with nohup. The guard cannot help there: a new binary that crashed at its first start would stay down. So a process
 // of the old program stays until the new one is accepted. If that dies or hangs, the watchdog rolls back and becomes
-// the previous binary. Logs and docs call it the watcher.
+// the previous binary. Logs and docs call it the watchdog.
 //
 // It is started if no supervisor is seen and the restart is an exec. A supervisor whose policy cannot be read gets a
 // warning and no watchdog, since there could be two servers. If somebody kills the watchdog, the guard still works.

@@ -8,8 +8,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 )
 
-// run returns the exit status of a watcher that did not have to act, or could not.
-func (w *watcher) run(heard <-chan message) int {
+// run returns the exit status of a watchdog that did not have to act, or could not.
+func (w *watchdog) run(heard <-chan message) int {
 	interval := guard.LookEvery
 	if w.Bake {
 		interval = bakePoll
@@ -27,7 +27,7 @@ func (w *watcher) run(heard <-chan message) int {
 			}
 		case sig := <-w.signals.c:
 			if w.signals.add(sig, w.server); asksToEnd(sig) {
-				if w.lent.release(); w.Bake { // a server that survives it starts another watcher
+				if w.lent.release(); w.Bake { // a server that survives it starts another watchdog
 					return 0
 				}
 			}
@@ -58,7 +58,7 @@ func (w *watcher) run(heard <-chan message) int {
 }
 
 // allow gives a server on trial that much time from now on.
-func (w *watcher) allow(d time.Duration) {
+func (w *watchdog) allow(d time.Duration) {
 	if !w.Bake {
 		w.left = d
 	}
@@ -66,7 +66,7 @@ func (w *watcher) allow(d time.Duration) {
 
 // overdue counts one tick, and reports whether the time of the server is up. A ticker drops the ticks of a process that
 // is stopped, so Ctrl-Z and a suspended machine do not count. Nor does time in a debugger.
-func (w *watcher) overdue(tick time.Duration) bool {
+func (w *watchdog) overdue(tick time.Duration) bool {
 	debugged, seen := w.server.debugged()
 	if debugged || w.Bake && !(seen && w.beats) {
 		return false
@@ -76,7 +76,7 @@ func (w *watcher) overdue(tick time.Duration) bool {
 }
 
 // hears reports whether the word is the last one.
-func (w *watcher) hears(m message) (over bool) {
+func (w *watchdog) hears(m message) (over bool) {
 	switch m.Message {
 	case guard.WordLends:
 		w.lent.release()
@@ -114,7 +114,7 @@ func (w *watcher) hears(m message) (over bool) {
 // lastWords takes what the server has said before it died, and reports whether
 // there is still something to watch. A child of the server may hold its end of the
 // link; then it is enough to have waited a little.
-func (w *watcher) lastWords(heard <-chan message) bool {
+func (w *watchdog) lastWords(heard <-chan message) bool {
 	t := time.NewTimer(time.Second)
 	defer t.Stop()
 	for heard != nil {

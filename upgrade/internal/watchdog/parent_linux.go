@@ -13,7 +13,7 @@ import (
 // selfPath starts the program that runs, whatever has its name by now.
 func selfPath(program.Program) string { return "/proc/self/exe" }
 
-// A parent is the server as its watcher sees it.
+// A parent is the server as its watchdog sees it.
 type parent struct {
 	pid  int
 	fd   int           // that stands for the process, and for no other

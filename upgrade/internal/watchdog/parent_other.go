@@ -14,7 +14,7 @@ import (
 // selfPath starts the program at its path: nothing else has the name yet.
 func selfPath(p program.Program) string { return p.Path }
 
-// A parent is the server as its watcher sees it.
+// A parent is the server as its watchdog sees it.
 type parent struct {
 	pid  int
 	gone chan struct{} // closed when it is our parent no more

@@ -83,14 +83,14 @@ func (l *signalLog) explains(fate unix.WaitStatus, died time.Time) bool {
 func asksToEnd(sig os.Signal) bool { return sig == unix.SIGINT || sig == unix.SIGTERM }
 
 // noteDeath is called when the server is gone.
-func (w *watcher) noteDeath() {
+func (w *watchdog) noteDeath() {
 	if w.fate, w.diedAt = w.server.fate(), time.Now(); w.signals.terminalCloses {
 		time.Sleep(deliveryTime)
 	}
 }
 
 // stoppedOnRequest reports whether the dead server has to stay stopped. A later signal may change the answer.
-func (w *watcher) stoppedOnRequest() bool {
+func (w *watchdog) stoppedOnRequest() bool {
 	for len(w.signals.c) > 0 {
 		w.signals.add(<-w.signals.c, w.server)
 	}
@@ -98,7 +98,7 @@ func (w *watcher) stoppedOnRequest() bool {
 }
 
 // reportHangUp logs a stop by SIGHUP, which its sender may not have intended, and the server cannot log.
-func (w *watcher) reportHangUp() {
+func (w *watchdog) reportHangUp() {
 	if w.fate.Signal() == unix.SIGHUP || w.diedAt.Sub(w.signals.hangUp()) < reactionTime {
 		w.say("it was stopped by SIGHUP, and is not started again; if that was not intended, start it")
 	}

@@ -64,7 +64,7 @@ func TestOnlyAnnouncedHeartbeatsAreMissed(t *testing.T) {
 		t.Skip("needs /proc")
 	}
 	for words, want := range map[string]bool{"": false, "tb": false, "h": false, "a": true, "ahtb": true, "agh": false} {
-		w := watcher{Config: Config{Bake: true, Confirm: time.Minute}, server: server}
+		w := watchdog{Config: Config{Bake: true, Confirm: time.Minute}, server: server}
 		for _, word := range []byte(words) {
 			w.hears(message{Message: guard.Message(word)})
 		}

@@ -136,7 +136,7 @@ const maxUnseen = 10
 // letGoOfClosed lets go of the sockets that the next program has closed, if that does
 // not tell by itself: one of an earlier version. If it cannot be seen what that has
 // open, all are let go once it has come to Boot.
-func (w *watcher) letGoOfClosed() {
+func (w *watchdog) letGoOfClosed() {
 	s := w.lent
 	if s == nil || !w.went || w.tells {
 		return

@@ -8,14 +8,14 @@ import (
 // watchReady is ample for a process to start and to say that it watches.
 const watchReady = 30 * time.Second
 
-// A Config is what a watcher has to know.
+// A Config is what a watchdog has to know.
 type Config struct {
 	Confirm time.Duration // from a start to its confirmation; in the bake time, between two heartbeats
 	Stop    time.Duration // until the next program takes the place of this one
 	Bake    bool          // it watches this program through its bake time, and no trial
 }
 
-// A charge is the first line that a watcher reads. What comes from the operating system is in
+// A charge is the first line that a watchdog reads. What comes from the operating system is in
 // bytes, since JSON would replace those of a string that are not UTF-8.
 type charge struct {
 	Config

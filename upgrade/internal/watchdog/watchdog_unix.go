@@ -25,11 +25,11 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/program"
 )
 
-// WatchEnv makes a process of this program a watcher: "<descriptor>:<pid that is
+// WatchEnv makes a process of this program a watchdog: "<descriptor>:<pid that is
 // watched>".
 const WatchEnv = "LEADERLAST_WATCH"
 
-// CanWatch reports whether this operating system has what a watcher needs.
+// CanWatch reports whether this operating system has what a watchdog needs.
 const CanWatch = true
 
 const mainHint = "does main begin with httpserver.New, daemon.New or upgrade.Probe?"
@@ -68,7 +68,7 @@ func Start(ctx context.Context, s *guard.Started, c Config) (*guard.Link, error)
 		until = "until all members are upgraded"
 	}
 	start.Args = []string{start.Args[0], "(watches process " + pid + " " + until + ")"}
-	watcher, err := start.ForkExec(selfPath(s.Program), &syscall.ProcAttr{
+	watchdog, err := start.ForkExec(selfPath(s.Program), &syscall.ProcAttr{
 		Dir: dir,
 		Env: append(env, WatchEnv+"=3:"+pid),
 		// It becomes the server, should it come to that: what that writes goes where it went.
@@ -79,8 +79,8 @@ func Start(ctx context.Context, s *guard.Started, c Config) (*guard.Link, error)
 		unix.Close(ends[0])
 		return nil, err
 	}
-	startup.AddChild(watcher)
-	k := guard.NewLink(ends[0], watcher)
+	startup.AddChild(watchdog)
+	k := guard.NewLink(ends[0], watchdog)
 	k.File.SetWriteDeadline(time.Now().Add(watchReady))
 	_, err = k.File.Write(append(line, '\n'))
 	t := time.NewTimer(watchReady)
@@ -97,13 +97,13 @@ func Start(ctx context.Context, s *guard.Started, c Config) (*guard.Link, error)
 	case <-ctx.Done():
 		err = context.Cause(ctx)
 	}
-	_ = unix.Kill(watcher, unix.SIGKILL)
+	_ = unix.Kill(watchdog, unix.SIGKILL)
 	k.File.Close()
 	<-k.Ended
 	return nil, err
 }
 
-// Run makes this process a watcher, if it was started as one, and does not return then.
+// Run makes this process a watchdog, if it was started as one, and does not return then.
 func Run(id guard.Identity, back guard.Back) {
 	ask := startup.Getenv(WatchEnv)
 	if ask == "" {
@@ -114,9 +114,9 @@ func Run(id guard.Identity, back guard.Back) {
 	os.Exit(watch(id, back, ask))
 }
 
-// A watcher is what a process of the program from before does while the next one
+// A watchdog is what a process of the program from before does while the next one
 // is not confirmed.
-type watcher struct {
+type watchdog struct {
 	Config
 	program string        // its path
 	start   startup.Start // of the server
@@ -158,7 +158,7 @@ func watch(id guard.Identity, back guard.Back, ask string) int {
 	unix.CloseOnExec(fd)
 	unix.SetNonblock(fd, true)
 	file := os.NewFile(uintptr(fd), "server")
-	w := &watcher{id: id, back: back, pid: pid, link: file, signals: signals}
+	w := &watchdog{id: id, back: back, pid: pid, link: file, signals: signals}
 	r := &receiver{file: file}
 	words := bufio.NewReader(r)
 	file.SetReadDeadline(time.Now().Add(watchReady))
@@ -243,7 +243,7 @@ func runsFrom(path string) bool {
 
 // died says how the server ended, as the end of a sentence that begins with the
 // version that is put back.
-func (w *watcher) died(fate unix.WaitStatus) string {
+func (w *watchdog) died(fate unix.WaitStatus) string {
 	how := ""
 	if text := fateText(fate); text != "" {
 		how = " (" + text + ")"
@@ -271,13 +271,13 @@ func fateText(s unix.WaitStatus) string {
 // unknownFate is of no process: it has stopped, and has not.
 const unknownFate = ^unix.WaitStatus(0)
 
-func (w *watcher) complain(err error) int {
+func (w *watchdog) complain(err error) int {
 	w.say(err.Error())
 	return 1
 }
 
 // say writes to the log of the server, as far as that is what it has for stderr.
-func (w *watcher) say(text string) {
+func (w *watchdog) say(text string) {
 	line := fmt.Sprintf("upgrade: the process %d that watched %s (%d): %s\n", os.Getpid(), w.program, w.pid, text)
 	_ = cutoff.Call(context.Background(), time.Second, func(context.Context) error { // it may be a full pipe
 		_, err := os.Stderr.WriteString(line)
