@@ -63,7 +63,7 @@ func TestServesWithoutUpgrades(t *testing.T) {
 	}
 }
 
-func TestStartFailsAsBefore(t *testing.T) {
+func TestStartFailsWhereServingIsUnsafe(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string][2]string{
 		"member without a key": {"export MEMBER=" + previous, "the release signing key"},
@@ -82,7 +82,7 @@ func TestStartFailsAsBefore(t *testing.T) {
 	}
 }
 
-// No watchdog could do it: the binary rolls itself back.
+// The binary has no watchdog, so it must roll itself back.
 func TestDisabledOnTrialRollsBack(t *testing.T) {
 	t.Parallel()
 	for name, disable := range map[string]func(app){

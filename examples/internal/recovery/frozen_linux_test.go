@@ -25,7 +25,7 @@ func TestFrozenInBakeTime(t *testing.T) {
 	s.serves(previous)
 }
 
-// Each pause outlasts ConfirmTimeout and the watchdog's margin.
+// Each pause in the bake time outlasts ConfirmTimeout.
 func TestPausesDoNotCount(t *testing.T) {
 	t.Parallel()
 	const pause = confirm + 10*time.Second

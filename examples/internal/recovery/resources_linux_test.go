@@ -175,7 +175,7 @@ func TestNextStartAfterExhaustion(t *testing.T) {
 	}
 }
 
-// Neither can do anything in the process that has no descriptor.
+// The watchdog and put-back are other processes, so the leak does not affect them.
 func TestDescriptorLeakFromOutside(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"watchdog", "put-back"} {

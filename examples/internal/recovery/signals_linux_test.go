@@ -18,7 +18,7 @@ const (
 	pipeline = "./app | cat"
 )
 
-// startInTerminal runs command as tmux does, which closes the terminal when that exits. It returns the keyboard.
+// startInTerminal runs command in a terminal that closes when command exits, as in tmux. It returns the master side.
 func (s app) startInTerminal(command string) (terminal *os.File, closed <-chan struct{}) {
 	master, slave := termtest.Open(s, 80, 24)
 	// A blocking descriptor would stay open while it is read.
