@@ -55,6 +55,9 @@ func TestServesWithoutUpgrades(t *testing.T) {
 			s := install(t, "APP_FEED=feed")
 			s.startAfter(c[0])
 			s.prints("status", 0, "Upgrades are disabled", c[1])
+			if out := s.prints("status -o json", 0, `"upgrades_disabled"`); strings.Contains(out, `"stage"`) {
+				t.Errorf("the status offers to stage: %s", out)
+			}
 			s.prints("check", upgradecmd.CodeRefused, "Upgrades are disabled", c[1], "1 fail")
 			s.prints("stage --yes RELEASE", upgradecmd.CodeRefused, "Upgrades are disabled", c[1])
 			s.prints("available", upgradecmd.CodeRefused, disabled, c[1])
