@@ -65,20 +65,24 @@ func (a archives) upload(ctx context.Context, id string, want archive.Digest, r 
 		if err != nil {
 			return "", err
 		}
-		began := time.Now()
-		if len(data) > 0 {
-			if err := step(`,
+		hash.Write(data)
+		for more = int64(len(data)) == batch*chunkSize; len(data) > 0; {
+			part, began := data[:min(int64(len(data)), batch*chunkSize)], time.Now()
+			err := step(`,
 				upload AS (UPDATE @archives SET expires = `+uploadExpires+` WHERE id = $2 RETURNING id),
 				added AS (INSERT INTO @chunks (archive, n, data)
 					SELECT id, $3::bigint + at / $5::integer, substring($4::bytea FROM at + 1 FOR $5)
 					FROM upload, generate_series(0, length($4::bytea) - 1, $5::integer) at ON CONFLICT DO NOTHING)
-				SELECT EXISTS (TABLE upload) FROM here`, size/chunkSize, data, int64(chunkSize)); err != nil {
+				SELECT EXISTS (TABLE upload) FROM here`, size/chunkSize, part, int64(chunkSize))
+			switch {
+			case err == nil:
+				data, size, batch = data[len(part):], size+int64(len(part)), nextBatch(batch, time.Since(began))
+			case len(part) > chunkSize: // the link may have become too slow for a batch
+				batch = 1
+			default:
 				return "", err
 			}
 		}
-		more, batch = int64(len(data)) == batch*chunkSize, nextBatch(batch, time.Since(began))
-		hash.Write(data)
-		size += int64(len(data))
 	}
 	got := archive.Digest(fmt.Sprintf("sha256:%x", hash.Sum(nil)))
 	if want != "" && want != got {

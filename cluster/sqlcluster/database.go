@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"context"
 	"database/sql"
-	"database/sql/driver"
 	"errors"
 	"fmt"
 	"io/fs"
 	"math/rand/v2"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/wait"
@@ -21,6 +21,8 @@ type database struct {
 	fleet   string
 	schema  string
 	invalid error // what is wrong with the arguments of New
+
+	expected atomic.Bool // the fleet is known to have existed, so its tables and rows are not created again
 
 	beats lane // for what the poller asks, and changes of the membership
 	work  lane // for the record and the archives
@@ -34,7 +36,7 @@ type lane struct {
 
 func newDatabase(db *sql.DB, c Config) *database {
 	d := &database{
-		pool: &pool{db: db, kept: make(chan *sql.Conn, 1)}, fleet: c.Name, schema: c.Schema, invalid: c.check(),
+		pool: newPool(db), fleet: c.Name, schema: c.Schema, invalid: c.check(),
 		beats: lane{make(chan struct{}, 1), 5 * time.Second},
 		work:  lane{make(chan struct{}, 1), 15 * time.Second},
 	}
@@ -59,10 +61,12 @@ type statement struct {
 	repeated bool // set if a connection broke, so that an earlier attempt may have taken effect
 }
 
-// withHere begins every statement. The table here has the fleet's counters, or no row if the database is not fit for use.
+// withHere begins every statement. The table here has the fleet's counters, or no row if the database is not fit for
+// use.
 const withHere = `WITH here AS (
 	SELECT f.rev, f.tag, f.leader, f.leaves, h.rev AS record_rev, h.tag AS record_tag FROM @fleets f, @heads h
-	WHERE f.fleet = $1 AND h.fleet = $1 AND NOT pg_is_in_recovery() AND (SELECT max(needs) FROM @version) <= ` + schemaVersion + `)`
+	WHERE f.fleet = $1 AND h.fleet = $1 AND NOT pg_is_in_recovery()
+		AND (SELECT max(needs) FROM @version) <= ` + schemaVersion + ` AND ` + hasKeys + `)`
 
 // run runs s on a lane.
 //
@@ -134,9 +138,10 @@ func (d *database) persist(ctx context.Context, s *statement) error {
 		}
 		code := sqlState(err)
 		unfit := errors.Is(err, errStandby) || code == readOnly
-		if unfit {
-			// After a failover the pool may hold connections to the former primary. This has it dial anew.
-			_ = conn.Raw(func(any) error { return driver.ErrBadConn })
+		if unfit { // after a failover the pool may hold connections to the former primary
+			endSession(running, conn)
+		} else if err == nil {
+			d.expected.Store(true)
 		}
 		answered := err == nil || code != "" || errors.Is(err, sql.ErrNoRows)
 		d.pool.put(conn, answered && !unfit && !isBroken(err) && running.Err() == nil)

@@ -16,6 +16,15 @@
 // of one works too, though heartbeats then wait for whatever else uses it. lib/pq cannot abandon a connection whose
 // peer has vanished. Calls fail in time even so, but succeed again only once the system has closed that connection.
 //
+// # Failover
+//
+// A driver may need longer than a statement's deadline to get past a dead host of its URL. So up to two connection
+// attempts continue in the background, for at most five minutes each, and a later statement uses the result. From then
+// on a member also keeps one connection of an unlimited pool.
+//
+// A session that is read-only or leads to a standby is ended with pg_terminate_backend, so that no pool behind the
+// *sql.DB lends it again. It is never made writable: a read-only primary may have been fenced on purpose.
+//
 // # Sharing a pool with the application
 //
 // While MaxOpenConns is 4 or more, a member keeps one of its two connections between statements, from its first
@@ -35,8 +44,12 @@
 //
 // # Tables and grants
 //
-// Any call that finds the schema or the tables missing makes them, also if they were dropped under a running process. That takes
-// CREATE on the database, or a schema in which the role may create. If they exist, no DDL is run, and this is enough:
+// The first call creates the schema, the tables and the rows of the fleet if they are missing. After one successful
+// statement, or [Fleet.ExpectRecord], their absence is an outage instead, since the database may be in the middle of a
+// restore. Tables that lack their primary or foreign keys are an outage for every process.
+//
+// Creating the tables takes CREATE on the database, or a schema in which the role may create. If they exist, no DDL is
+// run, and this is enough:
 //
 //	GRANT USAGE ON SCHEMA leaderlast TO app;
 //	GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA leaderlast TO app;
@@ -86,16 +99,16 @@
 // # Archives
 //
 // An archive is written and read in batches of 1 to 16 chunks, sized so that a statement takes at most half a second:
-// the record shares the connection. It is visible only when it is complete. A reader holds one of Config.Readers slots,
-// and loses it after 25 to 30 seconds without a statement; it then waits for another. What was deleted goes with its
-// last reader. An upload that pauses for ten minutes is abandoned, and removed by the next Put or Delete, or by the
-// leader.
+// the record shares the connection. A batch that fails is repeated from a size of one chunk. An archive is visible only
+// when it is complete. A reader holds one of Config.Readers slots, and loses it after 25 to 30 seconds without a
+// statement; it then waits for another. A deleted archive is removed after its last reader. An upload that pauses for
+// ten minutes is abandoned, and removed by the next Put or Delete, or by the leader.
 //
 // # Files
 //
 //	fleet.go       Config and Fleet
 //	database.go    running a statement: the two connections, deadlines, repetitions
-//	pool.go        getting a connection, and keeping one
+//	pool.go        getting a connection, keeping one, and ending a read-only one
 //	errors.go      what the errors of the database mean, and what to do about them
 //	schema.go      making and checking the tables
 //	changes.go     the log of changes, in the database and in memory

@@ -83,6 +83,11 @@ func New(db *sql.DB, c Config) *Fleet {
 // Name returns Config.Name, or its default. A server uses it to detect a disk that comes from another fleet.
 func (f *Fleet) Name() string { return f.config.Name }
 
+// ExpectRecord declares that the fleet already exists. Missing tables or rows are then an outage, as during a restore,
+// and are not created. The first successful statement has the same effect. A server calls ExpectRecord itself if its
+// journal shows that it was a member before.
+func (f *Fleet) ExpectRecord() { f.db.expected.Store(true) }
+
 // Record returns the record of the fleet. It works with or without Join.
 func (f *Fleet) Record() tracking.Store { return record{f} }
 

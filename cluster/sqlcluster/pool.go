@@ -3,6 +3,7 @@ package sqlcluster
 import (
 	"context"
 	"database/sql"
+	"database/sql/driver"
 	"errors"
 	"sync"
 	"sync/atomic"
@@ -17,17 +18,28 @@ const (
 	dialTime      = time.Second      // how long a statement waits for a new connection before it takes the kept one
 	renewEvery    = 30 * time.Second // how often the kept connection is exchanged
 	maxOverrun    = 30 * time.Second // how long a statement may run past its deadline to save its connection
+
+	// A connection attempt may outlive its statement, since a driver tries the hosts of a URL one after the other.
+	// Linux gives up on a dead host after 127 seconds.
+	maxDialTime  = 5 * time.Minute
+	maxLateDials = 2
 )
 
 // A pool lends connections of the application's *sql.DB to statements, and keeps one between them.
 type pool struct {
 	db   *sql.DB
 	kept chan *sql.Conn // holds the kept connection while no statement uses it
-	busy atomic.Int32   // statements that use or dial a connection
+	busy atomic.Int32   // statements that use or dial a connection, and late attempts
+	late chan struct{}  // has an element for each attempt that has outlived its statement
 
 	mu      sync.Mutex // held while sending to kept
 	member  bool
+	slow    bool // a late attempt has succeeded, so a heartbeat may be unable to replace its connection
 	renewed time.Time
+}
+
+func newPool(db *sql.DB) *pool {
+	return &pool{db: db, kept: make(chan *sql.Conn, 1), late: make(chan struct{}, maxLateDials)}
 }
 
 // keepUntil keeps a connection from the next statement until shortly after ctx is done.
@@ -48,7 +60,10 @@ func (p *pool) setMember(member bool) {
 }
 
 // keeps reports whether a connection is to be kept. The caller holds p.mu.
-func (p *pool) keeps() bool { return p.member && p.db.Stats().MaxOpenConnections >= minPoolToKeep }
+func (p *pool) keeps() bool {
+	most := p.db.Stats().MaxOpenConnections
+	return p.member && (most >= minPoolToKeep || most == 0 && p.slow)
+}
 
 // full reports whether a request for a connection would have to wait.
 func (p *pool) full() bool {
@@ -123,7 +138,7 @@ func (p *pool) await(ctx context.Context, delay time.Duration) (*sql.Conn, error
 			}
 		}
 	})
-	conn, err := p.db.Conn(ctx)
+	conn, err := p.dial(ctx)
 	cancel()
 	if other.Wait(); kept == nil {
 		return conn, err
@@ -132,6 +147,59 @@ func (p *pool) await(ctx context.Context, delay time.Duration) (*sql.Conn, error
 		conn.Close()
 	}
 	return kept, nil
+}
+
+// dial is db.Conn, except that an attempt to open a connection continues after ctx is done. A later statement gets the
+// result. Each statement still makes its own attempt, which may succeed while an earlier one hangs.
+func (p *pool) dial(ctx context.Context) (*sql.Conn, error) {
+	if p.db.Stats().Idle > 0 || p.full() { // a driver that pings an idle connection to a dead host has to be stopped
+		return p.db.Conn(ctx)
+	}
+	var conn *sql.Conn
+	attempt, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxDialTime)
+	done := make(chan error, 1)
+	go func() {
+		defer cancel()
+		var err error
+		conn, err = p.db.Conn(attempt)
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return conn, err
+	case <-ctx.Done():
+	}
+	select {
+	case p.late <- struct{}{}:
+	default:
+		cancel()
+		err := <-done
+		return conn, err
+	}
+	p.busy.Add(1)
+	go func() {
+		defer func() { <-p.late }()
+		if <-done != nil {
+			p.busy.Add(-1)
+			return
+		}
+		p.mu.Lock()
+		p.slow = true
+		p.mu.Unlock()
+		p.put(conn, true)
+	}()
+	return nil, ctx.Err()
+}
+
+// endSession closes a read-only session. Closing conn is not enough: a pool behind the *sql.DB, such as pgxpool or
+// PgBouncer, would lend the same session again. The condition spares another session that a pooler may choose.
+func endSession(ctx context.Context, conn *sql.Conn) {
+	_, err := conn.ExecContext(ctx, `SELECT pg_catalog.pg_terminate_backend(pg_catalog.pg_backend_pid())
+		WHERE pg_catalog.current_setting('transaction_read_only') = 'on'`)
+	if sqlState(err) == noPrivilege {
+		_, _ = conn.ExecContext(ctx, "BEGIN") // both pools discard a session that is left in a transaction
+	}
+	_ = conn.Raw(func(any) error { return driver.ErrBadConn })
 }
 
 // put keeps conn if it is usable and none is kept yet. Otherwise it returns conn to the *sql.DB.

@@ -23,7 +23,9 @@ type fakeServer struct {
 	d       *database
 	end     context.CancelFunc // ends the member
 	dialled atomic.Int32
-	refuses atomic.Bool // new connections
+	refuses atomic.Bool  // new connections
+	delay   atomic.Int64 // of new connections
+	dialing atomic.Int32
 }
 
 type fakeConn struct {
@@ -37,9 +39,14 @@ func (emptyRow) Columns() []string         { return nil }
 func (emptyRow) Close() error              { return nil }
 func (emptyRow) Next([]driver.Value) error { return nil }
 
-func (s *fakeServer) Connect(context.Context) (driver.Conn, error) {
+func (s *fakeServer) Connect(ctx context.Context) (driver.Conn, error) {
 	if s.refuses.Load() {
 		return nil, errRefused
+	}
+	s.dialing.Add(1)
+	defer s.dialing.Add(-1)
+	if err := wait.For(ctx, time.Duration(s.delay.Load())); err != nil {
+		return nil, err
 	}
 	s.dialled.Add(1)
 	return &fakeConn{}, nil
@@ -68,7 +75,7 @@ func withPool(t *testing.T, size int, test func(s *fakeServer)) {
 		s.d.pool.keepUntil(ctx)
 		s.beat(0, "")
 		test(s)
-		time.Sleep(time.Minute) // statements may outlast their callers
+		time.Sleep(maxDialTime) // statements and connection attempts may outlast their callers
 	})
 }
 
@@ -193,5 +200,48 @@ func TestKeptConnectionStaysIfNoOtherCanBeOpened(t *testing.T) {
 		s.refuses.Store(true)
 		time.Sleep(time.Hour)
 		s.beat(0, "")
+	})
+}
+
+// failOver breaks the connection of the member. From then on, opening one takes delay.
+func (s *fakeServer) failOver(delay time.Duration) {
+	s.delay.Store(int64(delay))
+	s.beat(time.Hour, "PostgreSQL: no answer")
+	synctest.Wait()
+}
+
+func TestSlowConnectionOutlivesItsHeartbeat(t *testing.T) {
+	for _, c := range []struct{ size, idle int }{{0, 2}, {0, 0}, {1, 1}, {2, 2}, {4, 0}} {
+		for _, delay := range []time.Duration{11 * time.Second, 127 * time.Second} {
+			withPool(t, c.size, func(s *fakeServer) {
+				s.db.SetMaxIdleConns(c.idle)
+				s.failOver(delay)
+				for began := time.Now(); s.d.run(s.t.Context(), s.d.beats, &statement{args: []any{int64(0)}}) != nil; {
+					if time.Since(began) > delay+10*time.Second {
+						s.t.Fatalf("%+v: no heartbeat, although a connection takes %v", c, delay)
+					}
+				}
+				for range 30 { // beyond a renewal of the kept connection
+					time.Sleep(time.Second)
+					s.beat(0, "")
+				}
+			})
+		}
+	}
+}
+
+func TestHangingConnectionsDelayNoOther(t *testing.T) {
+	withPool(t, 0, func(s *fakeServer) {
+		s.failOver(time.Hour)
+		for range 10 {
+			s.beat(0, "PostgreSQL: no answer")
+		}
+		if synctest.Wait(); s.dialing.Load() != maxLateDials {
+			s.t.Errorf("%d attempts continue, want %d", s.dialing.Load(), maxLateDials)
+		}
+		s.delay.Store(0) // the name leads to another host now
+		s.beat(0, "")
+		time.Sleep(maxDialTime)
+		s.wantInUse(0)
 	})
 }

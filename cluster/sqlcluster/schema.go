@@ -38,7 +38,14 @@ func tables() []table {
 	}
 }
 
-// prepare makes what is missing of the tables and of the fleet's rows, or says why the database cannot be used.
+// hasKeys is SQL for whether the tables have their nine primary keys and their foreign key, in the schema of the row f.
+// pg_restore adds the keys after the rows. A write before that could duplicate a row, and so make the restore fail.
+const hasKeys = `(SELECT count(*) FROM pg_catalog.pg_constraint WHERE contype IN ('p', 'f') AND conrelid = ANY (ARRAY(
+	SELECT oid FROM pg_catalog.pg_class WHERE relname = ANY ('{upgrade_version,upgrade_fleets,upgrade_heads,
+		upgrade_changes,upgrade_members,upgrade_record,upgrade_archives,upgrade_chunks,upgrade_readers}')
+	AND relnamespace = (SELECT relnamespace FROM pg_catalog.pg_class WHERE oid = f.tableoid)))) >= 10`
+
+// prepare creates the tables and the rows of a new fleet, or reports why the database cannot be used.
 func (d *database) prepare(ctx context.Context, conn *sql.Conn) error {
 	var (
 		standby, hasSchema bool
@@ -61,9 +68,15 @@ func (d *database) prepare(ctx context.Context, conn *sql.Conn) error {
 		}
 	}
 	if missing := slices.DeleteFunc(tables(), has); len(missing) > 0 {
+		if d.expected.Load() {
+			return d.lost("the table " + tablePrefix + missing[0].name + " is")
+		}
 		if err := d.create(ctx, conn, hasSchema, missing); err != nil {
 			return err
 		}
+	}
+	if complete, err := d.checkContents(ctx, conn); complete || err != nil {
+		return err
 	}
 	// ON CONFLICT alone would wait for whoever is changing the row.
 	_, err = conn.ExecContext(ctx, d.expand(`WITH
@@ -78,6 +91,31 @@ func (d *database) prepare(ctx context.Context, conn *sql.Conn) error {
 		INSERT INTO @changes (fleet, topic, rev, tag, names) SELECT $1, topic, 0, $2, '{}' FROM made
 		ON CONFLICT (fleet, topic, rev) DO UPDATE SET tag = excluded.tag`), d.fleet, newTag())
 	return err
+}
+
+// checkContents reports whether the tables have the rows of the fleet. It fails if those must not be created.
+func (d *database) checkContents(ctx context.Context, conn *sql.Conn) (complete bool, err error) {
+	var keys bool
+	err = conn.QueryRowContext(ctx, d.expand(`SELECT `+hasKeys+`, EXISTS (SELECT FROM @version)
+			AND EXISTS (SELECT FROM @fleets WHERE fleet = $1) AND EXISTS (SELECT FROM @heads WHERE fleet = $1)
+		FROM (SELECT typrelid AS tableoid FROM pg_catalog.pg_type WHERE oid = pg_typeof(NULL::@fleets)) f`),
+		d.fleet).Scan(&keys, &complete)
+	switch {
+	case err != nil:
+	case !keys:
+		err = fmt.Errorf("the tables in schema %s lack primary or foreign keys: wait until the restore of the "+
+			"database has finished, or repeat it", quote(d.schema))
+	case !complete && d.expected.Load():
+		err = d.lost(fmt.Sprintf("the rows of the fleet %q are", d.fleet))
+	}
+	return complete, err
+}
+
+// lost returns the error for a part of an existing fleet that the database lacks. what ends with its verb.
+func (d *database) lost(what string) error {
+	return fmt.Errorf("%s missing from schema %s, although this member has used the fleet before: restore the "+
+		"database; or, if it is permanently lost, restart one member with <PRODUCT>_NEW_DATABASE=1 in its environment",
+		what, quote(d.schema))
 }
 
 func (d *database) checkVersion(ctx context.Context, conn *sql.Conn) error {

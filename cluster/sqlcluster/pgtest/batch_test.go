@@ -188,3 +188,30 @@ func copyDelayed(to, from net.Conn, delay time.Duration) {
 		packets <- packet{bytes.Clone(buffer[:n]), time.Now().Add(delay)}
 	}
 }
+
+func TestFailedBatchIsWrittenInSingleChunks(t *testing.T) {
+	begin(t)
+	for name, arrives := range map[string]bool{"the batch is lost": false, "its answer is lost": true} {
+		synctest.Test(t, func(t *testing.T) { // so that the batches grow on any machine
+			s, c, content, statements := newSpy(t), still(), randomBytes(7*chunk+1), 0
+			s.intercept = func(text string, send func() error) error {
+				if !strings.Contains(text, writingChunks) {
+					return send()
+				}
+				if statements++; statements != 3 { // that has four chunks
+					return send()
+				}
+				if arrives {
+					must(t, send())
+				}
+				return errors.New("too slow")
+			}
+			f := sqlcluster.New(s.db, c)
+			r := openArchive(t, f, put(t, f, content))
+			wantContent(t, r, content)
+			if must(t, r.Close()); statements != 7 {
+				t.Errorf("%s: %d statements, want those of 1, 2, 4, 1, 2, 1 and 1 chunks", name, statements)
+			}
+		})
+	}
+}

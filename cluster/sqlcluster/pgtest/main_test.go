@@ -86,7 +86,10 @@ func urlOf(user, addr string) string {
 
 // bouncer starts a PgBouncer in transaction mode before the shared server, and returns its address. It hands out its connections
 // to the server in turn, so that nobody keeps a session by luck.
-func bouncer(t *testing.T, connections int) string {
+func bouncer(t *testing.T, connections int) string { return bouncerAs(t, "postgres", connections) }
+
+// bouncerAs is bouncer with the role as which it logs in.
+func bouncerAs(t *testing.T, role string, connections int) string {
 	t.Helper()
 	program, err := exec.LookPath("pgbouncer")
 	if err != nil {
@@ -99,7 +102,7 @@ func bouncer(t *testing.T, connections int) string {
 	_, serverPort, _ := net.SplitHostPort(shared.Addr())
 	dir := t.TempDir()
 	hosttest.WriteFile(t, dir, "pgbouncer.ini", fmt.Sprintf(`[databases]
-postgres = host=127.0.0.1 port=%s user=postgres
+postgres = host=127.0.0.1 port=%s user=%s
 [pgbouncer]
 listen_addr = %s
 listen_port = %s
@@ -110,7 +113,7 @@ default_pool_size = %d
 max_client_conn = 300
 server_round_robin = 1
 ignore_startup_parameters = extra_float_digits
-`, serverPort, host, port, connections))
+`, serverPort, role, host, port, connections))
 	cmd := exec.Command(program, "--quiet", filepath.Join(dir, "pgbouncer.ini"))
 	if os.Geteuid() == 0 {
 		cmd.Args = append(cmd.Args, "--user=nobody")

@@ -96,22 +96,63 @@ func TestGrants(t *testing.T) {
 	})
 }
 
-func TestDroppedTablesAreMadeAgain(t *testing.T) {
+// alter runs a statement about the schema of c, which "@" stands for.
+func alter(t *testing.T, c sqlcluster.Config, statement string) {
+	t.Helper()
+	until(t, func() error { // it may be the victim of a deadlock with a heartbeat
+		_, err := admin.Exec(strings.ReplaceAll(statement, "@", c.Schema))
+		return err
+	})
+}
+
+func TestOnlyANewMemberCreatesWhatIsMissing(t *testing.T) {
 	eachDriver(t, func(t *testing.T, driver string) {
-		c := still()
+		db, c := open(t, driver, shared.URL()), still()
 		c.Schema = unique()
-		a := join(t, sqlcluster.New(open(t, driver, shared.URL()), c), "a")
-		drops := []string{"DROP SCHEMA @ CASCADE", "DROP TABLE @.upgrade_record", "TRUNCATE @.upgrade_record, @.upgrade_heads"}
-		for _, drop := range drops {
+		a := join(t, sqlcluster.New(db, c), "a")
+		for _, drop := range []string{
+			"DROP SCHEMA @ CASCADE", "DROP TABLE @.upgrade_record", "TRUNCATE @.upgrade_record, @.upgrade_heads",
+			"TRUNCATE @.upgrade_record, @.upgrade_fleets", "TRUNCATE @.upgrade_record, @.upgrade_version",
+		} {
 			write(t, a.Fleet, "k", "value")
-			since := place(t, a.Fleet)
-			until(t, func() error { // it may be the victim of a deadlock with a heartbeat
-				_, err := admin.Exec(strings.ReplaceAll(drop, "@", c.Schema))
-				return err
-			})
-			wantValue(t, a.Fleet, "k", "")
 			a.wantView(t, "a*")
-			wantChanged(t, a.Fleet, since, "any")
+			alter(t, c, drop)
+			restarted := sqlcluster.New(db, c)
+			restarted.ExpectRecord()
+			for _, f := range []*sqlcluster.Fleet{a.Fleet, restarted} {
+				_, err := f.Record().Swap(t.Context(), "k", "", nil)
+				wantError(t, err, "missing from schema", c.Schema, "restore the database", "_NEW_DATABASE=1")
+			}
+			wantError(t, a.Sync(t.Context()), "missing from schema")
+
+			wantValue(t, sqlcluster.New(db, c), "k", "")
+			wantValue(t, restarted, "k", "")
+			a.wantView(t, "a*")
+		}
+	})
+}
+
+// pg_restore adds the keys last, and fails if a row has been duplicated by then.
+func TestTablesWithoutKeysAreNotWritten(t *testing.T) {
+	eachDriver(t, func(t *testing.T, driver string) {
+		db, c := open(t, driver, shared.URL()), still()
+		c.Schema = unique()
+		running := sqlcluster.New(db, c)
+		for _, key := range []struct{ table, name, definition string }{
+			{"record", "upgrade_record_pkey", "PRIMARY KEY (fleet, key)"},
+			{"readers", "upgrade_readers_pkey", "PRIMARY KEY (fleet, slot)"},
+			{"chunks", "upgrade_chunks_archive_fkey", "FOREIGN KEY (archive) REFERENCES @.upgrade_archives"},
+		} {
+			write(t, running, "k", "value")
+			alter(t, c, "ALTER TABLE @.upgrade_"+key.table+" DROP CONSTRAINT "+key.name)
+			other := c
+			other.Name = unique()
+			for _, f := range []*sqlcluster.Fleet{running, sqlcluster.New(db, other)} {
+				_, err := f.Record().Swap(t.Context(), "k", "", nil)
+				wantError(t, err, c.Schema, "lack primary or foreign keys", "restore")
+			}
+			alter(t, c, "ALTER TABLE @.upgrade_"+key.table+" ADD "+key.definition)
+			wantValue(t, running, "k", "value")
 		}
 	})
 }
@@ -125,7 +166,7 @@ func TestTablesOfALaterVersion(t *testing.T) {
 	execute(t, `UPDATE `+c.Schema+`.upgrade_version SET version = 2; ALTER TABLE `+c.Schema+`.upgrade_members ADD zone text`)
 	wantValue(t, join(t, sqlcluster.New(admin, c), "a").Fleet, "k", "value")
 
-	execute(t, `UPDATE `+c.Schema+`.upgrade_version SET version = 3, needs = 2; ALTER TABLE `+c.Schema+`.upgrade_readers DROP slot`)
+	execute(t, `UPDATE `+c.Schema+`.upgrade_version SET version = 3, needs = 2; ALTER TABLE `+c.Schema+`.upgrade_readers RENAME slot TO place`)
 	_, err := running.Record().Swap(t.Context(), "k", rev, nil)
 	wantError(t, err, c.Schema, "version 3", "newer binary")
 	_, _, err = running.Archives().Open(t.Context(), archive.DigestOf(nil))
