@@ -39,6 +39,24 @@ type FleetState struct {
 	Halted   string    `json:"halted,omitempty"`
 	HaltedAt time.Time `json:"halted_at,omitzero"`
 
+	// Requested counts the requests of operators. A member notes the revision in its journal when this changes.
+	Requested uint64 `json:"requested,omitempty"`
+
+	// Outcomes has an entry for each of the last releases, the latest last. Every member keeps a copy in its journal,
+	// and restores entries that the record has lost.
+	Outcomes []Outcome `json:"outcomes,omitempty"`
+
+	Extra Extra `json:"-"`
+}
+
+// An Outcome is the last thing that a fleet has done with a release: it has installed the release, or rolled it back.
+// Of two outcomes of one version, the one with the later At counts.
+type Outcome struct {
+	Version   string    `json:"version"`
+	At        time.Time `json:"at"`
+	BackTo    string    `json:"back_to,omitempty"`   // the target of the rollback; "" after an installation
+	Automatic bool      `json:"automatic,omitempty"` // no operator has requested that rollback
+
 	Extra Extra `json:"-"`
 }
 

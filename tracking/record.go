@@ -140,6 +140,10 @@ type Run struct {
 	// cancelled for it.
 	Back Back `json:"back,omitzero"`
 
+	// Objections are the causes for which the update policy has paused a run, each after the ID of that run and a
+	// space. An operator who resumes the run overrules them.
+	Objections []string `json:"objections,omitempty"`
+
 	// Told is the ID of the run whose end the host was told of. A program that does not
 	// know this field keeps it, perhaps in another run.
 	Told string `json:"told,omitempty"`

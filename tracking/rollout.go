@@ -36,6 +36,9 @@ type Wave struct {
 	// Failed are the members that have failed within Rollout.MaxFailures, in all waves. They get no other turn.
 	Failed []Failure `json:"failed,omitempty"`
 
+	// Lost is the member of a fleet that stopped its heartbeats after its restart in this rollback.
+	Lost string `json:"lost,omitempty"`
+
 	// Next are the members of a large fleet whose turns come soon. They look for their grant more often.
 	Next []string `json:"next,omitempty"`
 

@@ -64,6 +64,9 @@ func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckRep
 	if err := precheck.ValidateSkip(opt.Skip); err != nil {
 		return CheckReport{}, err
 	}
+	if c, err := o.checker.ForSupply(v, opt); c.Ready || err != nil {
+		return c, err
+	}
 	opt.Skip = o.checker.Skipped(v, opt)
 	if err := v.Forgettable(opt.Forget); err != nil {
 		return CheckReport{}, err

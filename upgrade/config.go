@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -393,11 +394,16 @@ func (c Config) withDefaults() (Config, error) {
 	return c.withFeed(), c.watchable()
 }
 
-// disabledByEnv returns an error if the environment turns upgrades off. A value that is mistyped does so too.
+// setInEnv reports whether a switch in the environment is on. A mistyped value counts as on.
+func setInEnv(name string) bool {
+	value := strings.ToLower(plaintext.Value(os.Getenv(name)))
+	return !slices.Contains([]string{"", "0", "false", "no", "off"}, value)
+}
+
+// disabledByEnv returns an error if the environment turns upgrades off.
 func disabledByEnv(product string) error {
 	name := program.Variable(product, "NO_UPGRADE")
-	switch strings.ToLower(plaintext.Value(os.Getenv(name))) {
-	case "", "0", "false", "no", "off":
+	if !setInEnv(name) {
 		return nil
 	}
 	return errors.New(name + " is set in the environment of the server")

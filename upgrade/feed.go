@@ -73,13 +73,14 @@ func (c Config) withFeed() Config {
 // newFollower returns the part that follows the feed, once all others are there.
 func (o *Orchestrator) newFollower(notices *events.Notices) *follow.Follower {
 	c, product := o.c, o.started.Identity.Product
+	host, _ := os.Hostname()
 	return follow.New(follow.Config{
 		Self: o.self, Product: product, Location: c.Feed, Variable: program.Variable(product, "FEED"),
 		Download: download.Options{Client: c.FeedOptions.Client, TokenFile: c.FeedOptions.TokenFile}, Dir: c.FeedOptions.Dir,
 		Keys: slices.Concat(c.Keys, c.FeedOptions.Keys), Interval: c.FeedOptions.Interval, BakeTime: c.BakeTime, Notices: notices,
 		Engine: o, Observe: o.observe, Report: o.localReport, Policy: o.trust.Policy,
 		Record: o.record, Tracking: c.Tracking, Cluster: c.Cluster, Peers: o.peers, Life: o.life, Log: c.Logger,
-		Clock: o.started.Clock, Disabled: c.refusal,
+		Clock: o.started.Clock, Disabled: c.refusal, Machine: host + " " + program.Place(o.started.Program, ""),
 	})
 }
 

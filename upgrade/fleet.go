@@ -17,7 +17,11 @@ import (
 //
 // A Fleet may also have a method Name() string. A server whose disk was last used under another name then
 // forgets what it knew of that fleet. Without the method it notices only that it is on another machine.
-// A wrapper should forward it.
+//
+// A Fleet that creates its own storage may also have a method ExpectRecord(). A server that was a member before calls
+// it at startup. The Fleet should then treat missing storage as an outage, so that it does not spoil a restore.
+//
+// A wrapper should forward both methods.
 type Fleet interface {
 	// Record returns the record of the fleet, which works with or without Join. No revision is
 	// issued twice, even after the backend has lost writes: the engine notices such a loss itself.

@@ -10,6 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/events"
 	"github.com/leaderlast/leaderlast/upgrade/internal/fleet"
 	"github.com/leaderlast/leaderlast/upgrade/internal/oldproc"
+	"github.com/leaderlast/leaderlast/upgrade/internal/program"
 	"github.com/leaderlast/leaderlast/upgrade/internal/record"
 )
 
@@ -45,11 +46,20 @@ func (c *Config) enterFleet(asOld *oldproc.Self) (*fleet.Member, *record.Fleet) 
 		c.Logger.Warn("cannot save the identity of this member, its next start counts as a new machine",
 			"member", id, "error", err)
 	}
+	noted := started.Ledger.Now().Fleet
+	if b, ok := backend.(interface{ ExpectRecord() }); ok && noted.Seen != "" {
+		if name := program.Variable(started.Identity.Product, "NEW_DATABASE"); setInEnv(name) {
+			c.Logger.Warn("this start creates the fleet's tables if they are missing, which spoils a restore",
+				"because", name+" is set")
+		} else {
+			b.ExpectRecord()
+		}
+	}
 	member := fleet.New(fencedFleet{backend, asOld}, id, started, c.Logger)
 	c.Cluster, c.Tracking = member, backend.Record()
 	c.Started.InFleet(func() Fleet { return backend })
 	least, _ := fleet.MinAvailable(c.MinAvailable) // checkFleet has seen it
-	return member, &record.Fleet{MinAvailable: least, Swapped: member.Swapped, Seen: started.Ledger.Now().Fleet.Rev}
+	return member, &record.Fleet{MinAvailable: least, Swapped: member.Swapped, Seen: noted.Rev, SeenMark: noted.Mark}
 }
 
 // A fencedFleet keeps a member from writing the record once it has a successor.

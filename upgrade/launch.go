@@ -198,7 +198,9 @@ func (o *Orchestrator) newRun(ctx context.Context, v decide.View, l decide.Launc
 		if rel, err = o.staging.Release(ctx, v.Run); err == nil {
 			err = o.trust.Admit(old, rel)
 		}
-		r.From = v.UpgradeFrom(r.Archive.Version)
+		if r.From = v.UpgradeFrom(r.Archive.Version); !again {
+			r.Ran = v.RanAtStart()
+		}
 	}
 	return r, rel, err
 }

@@ -20,7 +20,7 @@ func (o *Orchestrator) Legacy(ctx context.Context, body io.Reader, opt StageOpti
 		return Staged{}, err
 	}
 	st, err := o.Stage(ctx, body, opt)
-	if err != nil {
+	if err != nil || st.Stored {
 		return st, err
 	}
 	if _, err := o.Start(ctx, StartOptions{By: opt.By, Note: opt.Note, Skip: opt.Skip}); err != nil {

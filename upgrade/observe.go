@@ -57,9 +57,9 @@ func (o *Orchestrator) standing() tracking.Standing {
 	return s
 }
 
-// update changes the run as edit says: see record.Record.Update.
+// update changes the run as edit says: see record.Record.Request.
 func (o *Orchestrator) update(ctx context.Context, edit func(decide.View) (*tracking.Run, error)) error {
-	return o.record.Update(ctx, o.observe, edit)
+	return o.record.Request(ctx, o.observe, edit)
 }
 
 // probeUnhealthy asks the members that the membership calls unhealthy: see peer.Others.ProbeUnhealthy.

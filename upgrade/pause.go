@@ -16,10 +16,12 @@ import (
 func (o *Orchestrator) Pause(ctx context.Context, opt PauseOptions) error {
 	return o.setDesired(ctx, func(v decide.View, r *tracking.Run) bool {
 		if r.Wish == tracking.Pause {
-			if r.PausedBy != decide.ByAnalysis {
+			if r.PausedBy != decide.ByAnalysis && r.PausedBy != decide.ByPolicy { // those pauses can end by themselves
 				return false
 			}
-			r.Analysis.Held = false // this pause outlasts the alarm, and its end overrules nothing
+			if r.PausedBy == decide.ByAnalysis {
+				r.Analysis.Held = false // this pause outlasts the alarm, and its end overrules nothing
+			}
 		}
 		r.Wish, r.PausedBy, r.PausedAt = tracking.Pause, opt.By, v.Now
 		if r.Waiting != nil && r.Waiting.Reason == reasons.MemberBusy {

@@ -23,8 +23,8 @@ import (
 // one member at a time or in waves, the leader last, and each program is on trial. An archive that is
 // still there is removed.
 //
-// A fleet goes to the target that held before the run that is undone, and a member that does not
-// keep that binary installs its archive. A release that was rolled back is a target only if To names it.
+// In a fleet, a member that does not keep that binary installs its archive. A release that was rolled back, or that
+// is newer than what runs (StatusRollback.Forward), is a target only if To names it.
 //
 // The error is a *Refusal, and nothing is changed, for the same reasons as with Start,
 // and if
@@ -34,7 +34,7 @@ import (
 //	PreviousChanged    the kept file was changed
 //	DataNotReadable    the kept program cannot read the data (Started.NoWayBack, Config.Readable)
 //	Committed          the way back was given up
-//	OtherTarget        the rollback would go to another version than To
+//	OtherTarget        the rollback would go to another version than To, or forward without To
 //	NoCopy             RestoreData is set, and there is no copy of the data for the kept program
 //	DataReplicated     RestoreData is set in a cluster over raft
 //
@@ -93,6 +93,10 @@ func (o *Orchestrator) Rollback(ctx context.Context, opt RollbackOptions) (strin
 				Remedy:  "to return to it anyway, name it: rollback --to " + shellquote.Join(way.ByName[0])}
 		case way.To == "":
 			return false, o.nothingKept(ctx, v, "no member keeps a version that ran on all of them before "+v.Local.Version)
+		case opt.To == "" && v.LeadsForward(way.To):
+			return false, &Refusal{Kind: Conflict, Reason: reasons.OtherTarget,
+				Message: way.To + " is not older than the running version, and may be a release that was rolled back",
+				Remedy:  "to install it anyway, name it: rollback --to " + shellquote.Join(way.To)}
 		}
 		return false, cmp.Or(otherTarget(opt.To, way.To), v.Unreadable(way.To))
 	})

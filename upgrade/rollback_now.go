@@ -36,7 +36,7 @@ func (o *Orchestrator) rollbackNow(ctx context.Context, opt RollbackOptions) (ru
 			return nil, nil
 		case r.Status == tracking.Working, r.Wish == tracking.Cancel:
 		case !r.Started.IsZero() && r.From != r.Archive.Version && !v.AnyRuns(r.Archive.Version) &&
-			(opt.To == "" || opt.To == v.Local.Version):
+			(opt.To == "" || opt.To == v.Local.Version) && !(v.Fleet && r.Status == tracking.Finished):
 			// The upgrade was cancelled or rolled back while this request was on its way. An
 			// ordinary rollback would now undo the upgrade before it.
 			run = r.ID

@@ -167,10 +167,12 @@ func TestClusterRollbackPausedAndCancelled(t *testing.T) {
 			t.Fatal(got)
 		}
 		// Two versions: nothing is given up. What was cancelled is undone by another
-		// rollback, which takes the one that went back forward again.
+		// rollback, which takes the one that went back forward again, if it names the version.
 		err = f.At("m1").Commit(t.Context(), CommitOptions{})
 		RefusedFor(t, err, "NotFinished")
-		if _, err := f.At("m2").Rollback(t.Context(), RollbackOptions{}); err != nil {
+		_, err = f.At("m2").Rollback(t.Context(), RollbackOptions{})
+		RefusedFor(t, err, "OtherTarget")
+		if _, err := f.At("m2").Rollback(t.Context(), RollbackOptions{To: "1.1.0"}); err != nil {
 			t.Fatal(err)
 		}
 		if r := f.Ends(); r.Status != tracking.Finished || f.Versions() != "m1 1.1.0, m2 1.1.0, m3 1.1.0" {

@@ -33,6 +33,9 @@ import (
 // A fleet goes on without members that do not answer, refuse the archive or lack the space, unless most of its sound
 // members do. Start decides whether the upgrade can do without them.
 //
+// A fleet also takes the signed archive of its target or rollback target if that is below the counter floor of a
+// member. Nothing is staged then: see Staged.Stored.
+//
 // If a member is slow or gets lost, Stage gives up after Config.StageTimeout. The members
 // go on, and staging the same archive again waits for them.
 //
@@ -79,10 +82,16 @@ func (o *Orchestrator) Stage(ctx context.Context, body io.Reader, opt StageOptio
 	if err != nil {
 		return Staged{}, err
 	}
-	st, err := o.publish(ctx, v, upload, d, opt)
-	if err != nil {
+	var st Staged
+	supply, err := upload.VerifySupply(ctx, v)
+	if supply != nil {
+		st, err = Staged{Release: *supply, Stored: true}, o.fleet.Supply(ctx, staging.Describe(d, *supply), opt.By)
+	} else if err == nil {
+		st, err = o.publish(ctx, v, upload, d, opt)
+	}
+	if err != nil || st.Stored {
 		if e := upload.Sweep(context.WithoutCancel(ctx)); e != nil { // a later sweep tries again
-			o.c.Logger.Warn("cannot delete a refused archive", "error", e)
+			o.c.Logger.Warn("cannot delete an archive that is not staged", "error", e)
 		}
 	}
 	return st, orElsewhere(v, err)
@@ -198,11 +207,7 @@ func (o *Orchestrator) publish(ctx context.Context, v decide.View, upload *stagi
 			Takeover: v.Run.Takeover, Leader: v.Run.Leader, Boot: v.Run.Boot, Ran: v.Run.Ran, Fleet: v.Run.Fleet,
 			ID: run, Kind: tracking.KindUpgrade, Status: tracking.Staging, From: o.started.Identity.Version,
 			By: opt.By, Overrides: opt.Skip, Forgotten: opt.Forget, Rejected: v.Rejected(),
-			Archive: tracking.Archive{
-				Digest: string(d), Sums: string(rel.Sums), Size: rel.Size, SignedBy: rel.SignedBy, Unsigned: rel.Unsigned,
-				Product: rel.Manifest.Product, Version: rel.Manifest.Version, Counter: rel.Manifest.Counter,
-				Expires: rel.Manifest.Expires,
-			},
+			Archive: staging.Describe(d, rel),
 		}
 		if byWave = opt.FetchByWave && v.CannotFetchByWave() == ""; byWave {
 			r.Fetch = tracking.Fetch{Of: run, Takeover: r.Takeover}

@@ -120,7 +120,8 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 	}
 	commits := kept && !v.Committed() && r.Fleet.Halted == "" && v.Outdated() == "" && len(duplicated) == 0 &&
 		!slices.ContainsFunc(s.Members, func(m StatusMember) bool { return len(m.Old) > 0 })
-	s.Actions = decide.Actions(r, commits, len(way.Members) > 0 && !v.ResumesRollback())
+	moves := len(way.Members) > 0 || way.To != "" && v.TargetRolledBack()
+	s.Actions = decide.Actions(r, commits, moves && !v.ResumesRollback())
 	if x := r.Archive.Expires; !x.IsZero() && !v.Now.Before(x) { // both would be refused
 		s.Actions = slices.DeleteFunc(s.Actions, func(verb string) bool { return verb == "start" || verb == "retry" })
 	}

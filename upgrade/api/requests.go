@@ -33,6 +33,9 @@ type Staged struct {
 	Already bool // it was staged before; nothing was read into the store
 
 	FetchByWave bool `json:",omitempty"` // the members fetch it during the run
+
+	// Stored means that a fleet has only stored the archive, for members that catch up or roll back. Run is then "".
+	Stored bool `json:",omitempty"`
 }
 
 // StartOptions go with a start.

@@ -109,7 +109,8 @@ type StatusRollback struct {
 	// name it in RollbackOptions.To: without that the request counts as a repetition.
 	Further bool `json:"further,omitempty"`
 
-	// Forward says that To is newer than what runs. A rollback goes there if it is asked for, but no screen advises it.
+	// Forward says that To is newer than what runs. A rollback goes there only if RollbackOptions.To names it, and
+	// no screen advises that.
 	Forward bool `json:"forward,omitempty"`
 
 	// ByName are other kept versions, such as one that was rolled back. A rollback goes to one of them only if

@@ -881,6 +881,7 @@ components:
             Release: { $ref: "#/components/schemas/Release" }
             Already: { type: boolean }
             FetchByWave: { type: boolean, description: The members fetch it during the run }
+            Stored: { type: boolean, description: A fleet has stored it for its members; nothing is staged }
     Head:
       type: object
       properties:
@@ -1226,7 +1227,7 @@ components:
             members: { $ref: "#/components/schemas/TextsOrNull" }
             cannot: { $ref: "#/components/schemas/TextsOrNull" }
             further: { type: boolean, description: "A rollback has finished; to go further back, name the version with to" }
-            forward: { type: boolean, description: "The kept version is newer than what runs" }
+            forward: { type: boolean, description: "The version is newer than what runs; a rollback must name it" }
             by_name: { type: array, items: { type: string }, description: Kept versions that a rollback goes to only with to }
         situation:
           type: object

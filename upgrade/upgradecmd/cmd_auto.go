@@ -14,6 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 	"github.com/leaderlast/leaderlast/upgrade/internal/window"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
@@ -85,8 +86,23 @@ func runAuto(ctx context.Context, s *session, args []string) error {
 		return &api.Refusal{Kind: api.Unsupported, Reason: reasons.NoFeed, Message: "this server has no feed configured",
 			Remedy: "start it with the URL or directory of a feed"}
 	}
+	if len(args) == 1 && p.Mode != api.AutoInstall {
+		s.warnOfUpgrade(now)
+	}
 	s.document(now.Feed, func() []string { return screen.FeedLines(s.outView(0), now.Feed) })
 	return nil
+}
+
+// warnOfUpgrade reports an upgrade that remains after automatic upgrades were turned off.
+func (s *session) warnOfUpgrade(now api.Status) {
+	if now.Run == nil || situation.IsRollback(now.Run) || !situation.Working(now) || situation.Cancelling(now) {
+		return
+	}
+	state := " continues"
+	if now.Paused != nil {
+		state = " is paused"
+	}
+	s.warn("the upgrade to " + screen.VersionText(now.Run.To) + state + "; check it:  " + s.tree.hint(s.cmd, "status"))
 }
 
 func policyFlags(cmd *cobra.Command, run rollout.Options) (p api.FeedPolicy, err error) {

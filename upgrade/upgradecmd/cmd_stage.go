@@ -25,7 +25,10 @@ func (t *tree) stage() *cobra.Command {
 has verified it; "start" installs it. Staging the same archive again has no
 effect. Another staged archive is replaced, after confirmation if another user
 staged it. Ctrl-C discards a partial upload; after a complete upload, staging
-continues.`)
+continues.
+
+A fleet only stores the archive of its target or rollback target, if that is
+too old to be installed by an upgrade.`)
 	cmd.ValidArgsFunction = cli.CompleteArchive
 	cmd.RunE = t.verb(true, runStage)
 	return cmd
@@ -49,6 +52,9 @@ func runStage(ctx context.Context, s *session, args []string) error {
 	}
 	s.reporter.Doing("")
 	s.stay(func(v term.View) []string {
+		if staged.Stored {
+			return nil
+		}
 		if isInstalled(before, staged) {
 			return []string{nextOfRun(v, before)}
 		}
@@ -118,6 +124,11 @@ func (s *session) send(ctx context.Context, c client, file *archiveFile, before 
 			term.SizeText(file.Size)+" to "+to+" in "+term.TookText(body.took(began))+
 				", sha256 "+term.ShortDigest(string(file.Digest), 6, 4),
 			map[string]any{"bytes": file.Size, "digest": file.Digest, "to": before.ObservedBy})
+	}
+	if version := staged.Release.Manifest.Version; staged.Stored {
+		s.done("stored", term.Clean(version)+", for members that catch up or roll back; no upgrade is started",
+			map[string]any{"digest": file.Digest, "version": version})
+		return staged, nil
 	}
 	if staged.Already && s.cmd.Name() == "stage" {
 		s.warnStaged(before)

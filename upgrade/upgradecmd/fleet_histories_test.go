@@ -167,6 +167,9 @@ func (h *fleetHistory) undo() {
 }
 
 func (h *fleetHistory) rollback() {
+	if !slices.ContainsFunc(h.ids, func(id string) bool { return h.runs(id) != unreleased }) {
+		h.replaceBy("m1", h.target) // or the rollback would undo the image, as in TestFleetHistoriesWithLosses
+	}
 	switch {
 	case h.rolledBack: // a repetition goes no further
 		h.expect("rollback --watch", h.rollbackCode(h.target))

@@ -122,7 +122,7 @@ func upgradeFile(ctx context.Context, s *session, args []string) error {
 		if err := s.checkFirst(ctx, c, file); err != nil {
 			return err
 		}
-		if _, err := s.send(ctx, c, file, before); err != nil {
+		if staged, err := s.send(ctx, c, file, before); err != nil || staged.Stored {
 			return err
 		}
 	}

@@ -49,6 +49,7 @@ func (s *session) nothingToAsk(before api.Status) bool {
 	}
 	// --now is about the last upgrade. If that is undone already, it does not go further back.
 	over := !situation.IsRollback(run) && run.StartedAt != nil && run.From != run.To && !situation.Undoes(before)
+	over = over && (before.Fleet == nil || !situation.Finished(before)) // a fleet's record may have lost a later upgrade
 	return before.Rollback != nil && s.asked.Now && over && (to == "" || before.Versions[to] > 0)
 }
 
@@ -68,8 +69,13 @@ func (s *session) checkTarget(before api.Status) error {
 	return no
 }
 
-// onlyByName refuses a rollback if all that the members keep is a release that was rolled back.
+// onlyByName refuses a rollback that names no version, if it could go only to a release that may have been rolled back.
 func (s *session) onlyByName(way *api.StatusRollback) error {
+	if way != nil && way.Forward && s.asked.To == "" {
+		no := &api.Refusal{Kind: api.Conflict, Reason: reasons.OtherTarget, Remedy: "to install it anyway, name it with --to",
+			Message: term.Clean(way.To) + " is not older than the running version, and may be a release that was rolled back"}
+		return &advised{no, "to install it anyway:  " + s.tree.hint(s.cmd, "rollback", "--to", way.To), true}
+	}
 	if way == nil || way.To != "" || len(way.ByName) == 0 || len(way.Cannot) > 0 {
 		return nil
 	}

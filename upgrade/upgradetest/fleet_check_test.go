@@ -18,7 +18,8 @@ import (
 //
 //	F1  nobody restarts for a turn while another member is in the trial of its own, or without a permission
 //	F2  a permission to restart leaves MinAvailable members that send heartbeats and are not on trial
-//	F3  nobody else gets a turn, and the run does not finish, while a member owes the trial of its turn
+//	F3  nobody else gets a turn, and the run does not finish, while a member owes the trial of its turn; a rollback
+//	    continues past a member that is lost
 //	F4  a run fails only by a member in its turn, because too few serve, or for what the backend has lost
 //	F5  at most MaxCatchingUp members have a slot, and no member that serves catches up without one
 //	F6  nobody gets a slot while a run works
@@ -63,6 +64,13 @@ func (f *fleetSim) swapped(p *fleetProcess, value []byte) {
 	}
 	if now.Fleet.Halted != "" && old.Fleet.Halted == "" {
 		f.seen["the fleet is halted"]++
+	}
+	if id := now.Wave.Lost; id != "" && old.Turn(id) != nil && now.Turn(id) == nil && inTrial(*old.Turn(id)) {
+		if now.Kind != tracking.KindRollback {
+			f.violate("F3: an upgrade continues past %s", id)
+		}
+		f.server(id).owes = ""
+		f.seen["a rollback continues past a lost member"]++
 	}
 	if f.waves != nil {
 		f.checkWaves(p, old, now)

@@ -13,11 +13,15 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 )
 
 // These are the goals of a rollback, a commit, and a call of NoWayBack by a member that runs the target. Any other
 // is the version to upgrade to.
 const goBack, commit, migrate = "back", "commit", "migrate"
+
+// supply is the verb that uploads the archive of a target which the fleet lacks.
+const supply = "supply"
 
 // A fleetOperator works through goals. It repeats a good release until that is installed, and gives a bad one up.
 type fleetOperator struct {
@@ -69,6 +73,9 @@ func (f *fleetSim) operate() {
 	if len(f.goals) > 0 {
 		goal = f.goals[0]
 	}
+	if verb == supply {
+		goal = f.run.Fleet.Target.Version
+	}
 	if verb == migrate && p.version != f.run.Fleet.Target.Version {
 		f.nextGoal()
 		return
@@ -103,6 +110,11 @@ func (f *fleetSim) wanted() string {
 			return "resume"
 		}
 		return ""
+	case len(f.goals) == 0 && !decide.UnderWay(r) && r.Fleet.Target.Digest == "" &&
+		f.archives[r.Fleet.Target.Version] != nil:
+		return supply
+	case len(f.goals) == 0 && r.Status == tracking.Staged: // no member's floor is above the supplied archive
+		return "start"
 	case len(f.goals) == 0, r.Status == tracking.Staging, r.Status == tracking.Working:
 		return ""
 	}
@@ -129,7 +141,7 @@ func (f *fleetSim) wanted() string {
 func (p *fleetProcess) request(ctx context.Context, verb string, archive []byte) (err error) {
 	again := []string{"failed-before"} // a good program that was frozen on trial was put back
 	switch verb {
-	case "stage":
+	case "stage", supply:
 		_, err = p.Stage(ctx, bytes.NewReader(archive), upgrade.StageOptions{By: "jane", Size: -1, Skip: again})
 	case "start":
 		_, err = p.Start(ctx, upgrade.StartOptions{By: "jane", Skip: again, PauseAfter: p.s.f.pauseAfter})

@@ -52,6 +52,9 @@ func (v View) Coordinate() Step {
 	if s := v.followAnalysis(); s.Do != ActNothing {
 		return s
 	}
+	if s := v.resumeMigrated(); s.Do != ActNothing {
+		return s
+	}
 	v.census = &outage{}
 	if s := v.membership(); s.Do != ActNothing {
 		return s

@@ -74,7 +74,7 @@ type Local struct {
 	Stands       map[string]time.Duration // for which the turn of each member has been in its state
 	Waits        map[string]time.Duration // for which the run has waited: for the word of a member that is to say whether it is ready, by its ID; at a gate, under ""
 	Back         map[string]time.Duration // for which each member in its turn has been back with another program than that of the turn
-	Absent       map[string]time.Duration // for which each member with a slot to catch up has missed its heartbeats
+	Absent       map[string]time.Duration // for which each member with a slot or a turn has missed its heartbeats
 	Led          time.Duration            // for which this member has coordinated the run, since its last pause
 	Rejoin       *tracking.Rejoin         // own evidence, as just observed; nil outside rejoining
 	SawEnd       bool                     // the journal says that the run on record has ended
@@ -103,6 +103,8 @@ type Local struct {
 	Barred     string            // the previous version, if the journal says that it cannot read the data
 	Fetch      bool              // it needs the archive of the rollback target
 	Unshared   bool              // during staging: it has not yet seen the archive in the fleet's store
+
+	Outcomes []tracking.Outcome // as the journal of a fleet's member has them
 
 	// Of the leadership that this member has to hand over before its restart.
 	Fixed     bool          // the backend says that it cannot be

@@ -168,7 +168,7 @@
 //   - The record may come from a backup, so the members' binaries count first: a version on record is a target only
 //     while a member runs or keeps it. If an earlier version has led and the record has no versions, the target is the
 //     one that most members run or keep.
-//   - A fleet goes to its previous target instead, if it had one: see fleet_rollback.go.
+//   - A fleet goes by its record, which names the version even if no member keeps it: see fleet_rollback.go.
 //   - A version that was rolled back is a target only by name: see rejected.go.
 //   - Members that run the target are passed over.
 //   - A member that cannot go back may be excluded. The quorum still goes by who answers. If only one voter goes back,
@@ -176,7 +176,7 @@
 //     rollback is refused.
 //   - A rollback that has finished is not repeated, since a reply may have been lost. If it undid a release that
 //     stopped half-way, the version before is still kept, and is reached by naming it.
-//   - A kept version that is newer than what runs is marked as leading forward, so that no screen advises it.
+//   - A kept version that is newer than what runs is marked as leading forward. It is a target only by name.
 //   - A rollback during an upgrade is a desired state in the run: see goback.go. It counts for that run only, so it
 //     ends if an earlier version stages something first.
 //   - A commit is refused while two versions run. It is about one version: a member that was upgraded since keeps its
@@ -214,5 +214,7 @@
 //	way_back.go     where a rollback goes, with history.go
 //	polling.go      how often a member reads the record
 //	restored.go     a record that comes from a backup
+//	outcomes.go     rollbacks that the record of a fleet has lost
+//	objection.go    automatic runs that are no longer permitted
 //	status.go       what the status shows, with plan.go, forecast.go, drift.go and remedy.go
 package decide

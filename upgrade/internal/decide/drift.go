@@ -13,7 +13,9 @@ func (v View) Drift(id string) (expected string) {
 	if r.Status == tracking.Working || runs == "" || !v.Healthy(id) {
 		return ""
 	}
-	expected = commonVersion(r)
+	if expected = commonVersion(r); v.remembered(expected) {
+		expected = v.goodTarget()
+	}
 	switch last := v.Reports[id].Last; {
 	case finished(r), !r.Committed.IsZero():
 	case last != nil && last.Run == r.ID && last.State == tracking.Done:
@@ -51,20 +53,20 @@ func commonVersion(r tracking.Run) string {
 }
 
 // Committed reports whether the way back is given up. A commit is about one version. If all
-// members were upgraded since, the record came from a backup, and its commit does not count.
+// members were upgraded since, or one of a fleet, the record came from a backup, and its commit does not count.
 func (v View) Committed() bool {
 	ids := v.saying()
-	upgraded := v.allRun(ids) != "" && slices.ContainsFunc(ids, v.upgradedSinceCommit)
-	return !v.Run.Committed.IsZero() && !upgraded
+	if v.Run.Committed.IsZero() || !slices.ContainsFunc(ids, v.upgradedSinceCommit) {
+		return !v.Run.Committed.IsZero()
+	}
+	ahead, _ := v.aheadOfTarget()
+	return v.allRun(ids) == "" && ahead == ""
 }
 
 // upgradedSinceCommit reports whether a member keeps a way back from another version than the
 // commit on record is about.
 func (v View) upgradedSinceCommit(id string) bool {
-	r, runs, previous := v.Run, v.runs(id), v.Reports[id].Previous
-	if id == v.Self {
-		previous = v.Local.Previous
-	}
+	r, runs, previous := v.Run, v.runs(id), v.previous(id)
 	committed := commonVersion(r)
 	// The oldest programs do not write Ran, so it may be outdated.
 	return previous != "" && committed != "" && runs != committed && !(finished(r) && runs == r.Archive.Version)

@@ -22,6 +22,10 @@ const sharePatience = 2 * time.Minute
 func (v View) serves(m cluster.Member) bool {
 	id := string(m.ID)
 	r := v.Reports[id]
+	if id == v.Run.Wave.Lost && v.Run.Wave.Of == v.Run.ID && v.Run.Status == tracking.Working &&
+		v.runs(id) != v.Run.Archive.Version {
+		return false // its heartbeats may return before the report of its new process
+	}
 	return v.answers(m) && r.Boot != "" && !r.Presence.Unready && !v.tooOld(v.runs(id)) &&
 		!v.OnTrial(id) && !slices.Contains(v.Run.Fleet.CatchingUp, id)
 }
@@ -128,7 +132,8 @@ func (v View) grantInFleet() Step {
 func (v View) arrived(id string) bool { return v.Finished(id) && v.astray(id, v.Reports[id]) == "" }
 
 // turnInFleet ends a turn that is not going to be completed; the step is zero for any other. A member
-// that has no permission to restart is passed over. One that vanishes after that has failed.
+// that has no permission to restart is passed over. One that vanishes after that has failed,
+// except as passLost says.
 func (v View) turnInFleet(t tracking.Turn) Step {
 	_, member := v.MemberOf(t.Member)
 	stands := v.Local.Stands[t.Member]
@@ -136,6 +141,9 @@ func (v View) turnInFleet(t tracking.Turn) Step {
 	case tracking.Restarting, tracking.Rejoining:
 		if v.Run.Wish == tracking.Cancel && v.Replaceable() {
 			return commit(v.Abandon(v.Run.CancelledBy, "no member is serving"))
+		}
+		if (v.Run.Kind == tracking.KindRollback || v.Run.GoesBack()) && v.isLost(t) {
+			return v.passLost(t)
 		}
 		if !member && stands >= t.Confirm { // it would have put the previous program back by now
 			return v.turnFailed(t, reasons.Vanished,

@@ -26,7 +26,7 @@ func (v View) Late() (kind string) {
 	case v.precedes(own, to):
 		return tracking.KindUpgrade
 	case v.unfinished(own) && v.Local.Previous != "" && v.retraction(own) == nil: // an operator has installed it again
-	case v.isRejected(own):
+	case v.rejectedOnRecord(own):
 		return tracking.KindRollback
 	}
 	return ""
@@ -165,10 +165,8 @@ func (v View) withoutSlot(member string) tracking.Run {
 
 // inFleet is the local member's part in a fleet, around next, its part in the run.
 func (v View) inFleet(next func() Step) Step {
-	if v.Rewound {
-		r := v.Draft()
-		v.Halt(&r)
-		return commit(r)
+	if s := v.repairRecord(); s.Do != ActNothing {
+		return s
 	}
 	if _, member := v.MemberOf(v.Self); !member {
 		return Step{Wait: slotPoll} // it joins again by itself

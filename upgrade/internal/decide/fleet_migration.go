@@ -121,6 +121,9 @@ func (v View) DeclareUnchanged(version, by string, note tracking.Note) (*trackin
 	f, others := &r.Fleet, withoutRetraction(r.Fleet.Retracted, version)
 	f.Oldest, f.Limits = limits[len(limits)-2], limits[:len(limits)-1]
 	f.Retracted = append(others[max(0, len(others)-maxPast+1):], tracking.Retraction{Version: version, By: by, At: v.Now})
+	if to := v.ranBefore(version); to != "" && to != version {
+		f.Outcomes = withOutcome(Outcomes(r), tracking.Outcome{Version: version, At: v.Now, BackTo: to})
+	}
 	text := fmt.Sprintf("schema declared unchanged%s: the NoWayBack of %s no longer holds", By(by), version)
 	if note.Reason != "" {
 		text += "; reason: " + note.Reason

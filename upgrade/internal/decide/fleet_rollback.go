@@ -1,14 +1,22 @@
 package decide
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
 // ByBakeTime begins Run.By of a rollback that the bake time has requested.
 const ByBakeTime = "the bake time ("
+
+// IsAutomatic reports whether by, which has requested a rollback or cancelled a run, is not a person.
+func IsAutomatic(by string) bool {
+	return strings.HasPrefix(by, ByBakeTime) || strings.HasPrefix(by, ByAnalysis) || by == ByMemory
+}
 
 // usable reports whether a target of the fleet is neither rejected nor older than a commit.
 func (v View) usable(version string) bool {
@@ -24,6 +32,9 @@ func (v View) unfinished(version string) bool {
 
 // goodTarget is the latest target of the fleet that is usable; "" if there is none.
 func (v View) goodTarget() string {
+	if to := v.lostRollback().BackTo; to != "" && v.usable(to) {
+		return to
+	}
 	for _, version := range []string{v.Run.Fleet.Target.Version, v.Run.Fleet.Before.Version} {
 		if v.usable(version) {
 			return version
@@ -32,11 +43,33 @@ func (v View) goodTarget() string {
 	return ""
 }
 
-// recordedTarget is where a fleet rolls back to while no run works: the target that held before the run that is
-// undone. It is "" if there was none.
+// ranBefore returns the version that a fleet ran before the upgrade to release began; "" if none is known and usable.
+// That is the target, unless all members ran another version, for example from new images.
+func (v View) ranBefore(release string) string {
+	last := Before(v.Run.Ran, release)
+	if v.Fleet && last != "" && release != v.Run.Fleet.Target.Version && v.usable(last) {
+		return last
+	}
+	return v.goodTarget()
+}
+
+// RanAtStart returns Run.Ran for an upgrade that begins now. Members of a fleet that have missed their heartbeats do
+// not count, since they may be replaced machines.
+func (v View) RanAtStart() []string {
+	if all := v.allRun(v.saying()); v.Fleet && (!v.unfinished(all) || v.allRun(v.everybody()) != "") {
+		return v.ran(all)
+	}
+	return v.Run.Ran
+}
+
+// recordedTarget is where a fleet rolls back to while no run works: the version that ran before the release that is
+// undone. It is "" if the record has none.
 func (v View) recordedTarget() string {
 	f := v.Run.Fleet
-	if good := v.goodTarget(); good != f.Target.Version || v.aheadOfTarget() != "" {
+	if release, before := v.aheadOfTarget(); release != "" {
+		return before
+	}
+	if good := v.goodTarget(); good != f.Target.Version || v.lostRollback().Version != "" {
 		return good
 	}
 	if !v.usable(f.Before.Version) {
@@ -45,24 +78,45 @@ func (v View) recordedTarget() string {
 	return f.Before.Version
 }
 
-// aheadOfTarget returns a version that an unfinished upgrade or rollback has left on a member; "" if there is none.
-// A version that came with the image of a machine does not count, unless it is rejected.
-func (v View) aheadOfTarget() string {
-	r, target := v.Run, v.Run.Fleet.Target.Version
-	if target == "" || finished(r) && r.Kind != tracking.KindRollback {
-		return ""
+// aheadOfTarget returns the release that a rollback undoes in place of the target, and the version that ran before it.
+// An unfinished run may have left that release on a member, or a run that the record has lost. A version that came
+// with the image of a machine counts only if it is rejected, or all members run it.
+func (v View) aheadOfTarget() (release, before string) {
+	r := v.Run
+	target := cmp.Or(v.lostRollback().BackTo, r.Fleet.Target.Version)
+	settled := finished(r) && r.Kind != tracking.KindRollback
+	if target == "" {
+		return "", ""
 	}
+	all := v.allRun(v.saying())
 	for _, m := range v.Members {
-		switch runs, last := v.runs(string(m.ID)), v.Reports[string(m.ID)].Last; {
-		case runs == "" || runs == target:
-		case v.unfinished(runs):
-			return runs // also on a member that has missed its heartbeats since
-		case !v.answers(m) || v.precedes(runs, target):
-		case v.isRejected(runs), last != nil && last.Version == runs:
-			return runs
+		runs, previous, last := v.runs(string(m.ID)), v.previous(string(m.ID)), v.Reports[string(m.ID)].Last
+		switch {
+		case runs == "" || runs == target || runs == release:
+		case !settled && v.unfinished(runs):
+			return runs, v.ranBefore(runs) // also on a member that has missed its heartbeats since
+		case !v.answers(m) || v.precedes(runs, target) || v.precedes(runs, release):
+		case !settled && (v.isRejected(runs) || last != nil && last.Version == runs):
+			release, before = runs, previous
+		case slices.Contains(r.Fleet.Past, runs) && settled: // an upgrade to an older version has skipped the member
+		case previous != "" && !v.precedes(previous, target), runs == all && v.precedes(target, runs):
+			release, before = runs, previous
 		}
 	}
-	return ""
+	lacks := func(id string) bool { return !slices.Contains(v.has(id), before) }
+	if before == "" || v.precedes(before, target) || !v.usable(before) ||
+		findOutcome(r.Fleet.Outcomes, before).Version == "" && slices.ContainsFunc(v.saying(), lacks) {
+		before = v.goodTarget()
+	}
+	return release, before
+}
+
+// previous is the version that a member keeps for a rollback; "" if it has reported none.
+func (v View) previous(id string) string {
+	if id == v.Self {
+		return v.Local.Previous
+	}
+	return v.Reports[id].Previous
 }
 
 // ArchiveOf returns the archive that the fleet of r keeps of version; zero if it keeps none.
@@ -102,14 +156,45 @@ func (v View) fetches(id string) bool {
 // unattended reports whether by is the bake time of a fleet. Nobody is there to relax the limits of its rollback.
 func (v View) unattended(by string) bool { return v.Fleet && strings.HasPrefix(by, ByBakeTime) }
 
-// awaitingEviction counts the members that have missed their heartbeats, and were not restarted by this run.
-func (v View) awaitingEviction() (n int) {
+// exemptFromMaxDown counts the members that have missed their heartbeats, and do not count toward Rollout.MaxDown: the
+// one that a rollback has lost and, if it is unattended, those that it has not restarted.
+func (v View) exemptFromMaxDown() (n int) {
+	unattended, lost := v.unattended(v.Run.By), v.wave().Lost
 	for _, id := range v.outage().order {
-		if !v.Healthy(id) && v.Run.Turn(id) == nil && v.LastWord(id) == nil && v.failure(id) == nil {
+		untouched := v.LastWord(id) == nil && v.failure(id) == nil
+		if !v.Healthy(id) && v.Run.Turn(id) == nil && (id == lost || unattended && untouched) {
 			n++
 		}
 	}
 	return n
+}
+
+// isLost reports whether the member of t, which may restart, has missed its heartbeats for as long as a start may take.
+// A member that was excluded during its turn is left to turnOf.
+func (v View) isLost(t tracking.Turn) bool {
+	if v.Healthy(t.Member) || t.Budget == 0 || v.mayStillLeave(t) {
+		return false
+	}
+	_, member := v.MemberOf(t.Member)
+	return v.Local.Spent[t.Member] >= t.Budget || !member && v.Local.Stands[t.Member] >= t.Confirm ||
+		v.Local.Absent[t.Member] >= max(t.Confirm, Patience)
+}
+
+// passLost ends the turn of a lost member that holds up a rollback. The rollback continues without one such member. A
+// second one has failed, unless the first serves again, because the rollback target may be what stops them.
+func (v View) passLost(t tracking.Turn) Step {
+	w := v.wave()
+	first, member := v.MemberOf(w.Lost)
+	if returned := member && v.serves(first); w.Lost != "" && w.Lost != t.Member && !returned {
+		return v.turnFailed(t, reasons.Vanished, fmt.Sprintf("%s stopped sending heartbeats after its restart into %s, "+
+			"as %s did before; that binary may have crashed them", t.Member, v.Brought(), w.Lost))
+	}
+	s := v.dropTurn(t.Member, "member.abandoned", "stopped sending heartbeats after its restart; no longer waited for")
+	if v.Run.Kind == tracking.KindRollback {
+		w.Lost = t.Member
+		s.Run.Wave = w
+	}
+	return s
 }
 
 // EarlierInFleet says what a fleet cannot do because of binaries without FeatureFleetRollback; "" if it has none.

@@ -93,7 +93,10 @@ func (v View) setTarget(r *tracking.Run) {
 	switch to := r.Archive.Version; {
 	case r.Kind != tracking.KindRollback:
 		f.Target, f.Past = r.Archive, withPast(f.Past, was.Version)
-		if was.Version != to && !v.isRejected(was.Version) {
+		if before := v.ranBefore(to); before != "" && before != to && before != was.Version {
+			f.Before = ArchiveOf(v.Run, before)
+			f.Before.Product, f.Before.Version = r.Archive.Product, before
+		} else if was.Version != to && !v.isRejected(was.Version) {
 			f.Before = was
 		} else if f.Before.Version == to {
 			f.Before = tracking.Archive{}
@@ -109,6 +112,42 @@ func (v View) setTarget(r *tracking.Run) {
 	}
 	v.noteHealthy(f)
 	f.Past = slices.DeleteFunc(slices.Clone(f.Past), func(past string) bool { return past == f.Target.Version })
+}
+
+// Stores reports whether an upload of version with that counter is only stored: the fleet may need the archive, and
+// it is below the floor of a member, so that no upgrade could install it. ownFloor is that of the local member.
+func (v View) Stores(version string, counter, ownFloor uint64) bool {
+	if !v.Fleet || UnderWay(v.Run) || v.Run.GoesBack() || v.WithStored(tracking.Archive{Version: version}) == nil {
+		return false
+	}
+	return counter < ownFloor || v.anyPeer(func(peer api.PeerReport) bool { return counter < peer.Floor })
+}
+
+// WithStored returns the run with a as the archive of the target, or of the version before it; nil if it is neither.
+func (v View) WithStored(a tracking.Archive) *tracking.Run {
+	r := v.Draft()
+	f := &r.Fleet
+	known := append([]string{Before(r.Ran, f.Target.Version)}, f.Past[:min(len(f.Past), 1)]...)
+	i := slices.IndexFunc(known, func(k string) bool { return version.Same(k, a.Version) })
+	switch r.Waiting = v.Run.Waiting; {
+	case a.Version == "":
+		return nil
+	case version.Same(a.Version, f.Target.Version):
+		a.Version = f.Target.Version // as its binary spells it
+		f.Target = a
+	case version.Same(a.Version, f.Before.Version):
+		a.Version = f.Before.Version
+		f.Before = a
+	case f.Before.Version == "" && i >= 0: // a released binary does not note the fleet's first version
+		a.Version = known[i]
+		f.Before = a
+	default:
+		return nil
+	}
+	if !v.usable(a.Version) {
+		return nil
+	}
+	return &r
 }
 
 // Needed returns the digests of the archives that a member of a fleet may still have to fetch.

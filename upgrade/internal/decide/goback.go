@@ -49,10 +49,10 @@ func (v View) WantBack(b tracking.Back) (tracking.Run, error) {
 // leaves is the version that the run on record takes the members away from, the last
 // that ran on all of them before it; "" if none is known.
 func (v View) leaves() string {
-	if good := v.goodTarget(); good != "" {
-		return good
-	}
 	to := v.Run.Archive.Version
+	if before := v.ranBefore(to); before != "" {
+		return before
+	}
 	if all := v.allRun(v.saying()); all != "" && all != to && !v.isRejected(all) {
 		return all // the history lacks a version that a cancelled run has brought to all
 	}

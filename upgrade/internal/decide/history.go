@@ -90,7 +90,11 @@ func (v View) ran(version string) []string {
 	if r := v.Run; v.Fleet && r.Kind == tracking.KindRollback && r.From == Before(r.Ran, version) {
 		return []string{r.From, version} // and not the image of some machine
 	}
-	if before := v.before(version); before != "" {
+	before := v.before(version)
+	if release, previous := v.aheadOfTarget(); release == version && previous != "" {
+		before = previous
+	}
+	if before != "" {
 		return []string{before, version}
 	}
 	return []string{version}
@@ -111,7 +115,7 @@ func (v View) before(now string) string {
 	versions = slices.DeleteFunc(versions, func(version string) bool {
 		later := f.Target.Version != "" && version != f.Target.Version && !slices.Contains(f.Past, version) &&
 			!v.precedes(version, f.Target.Version) // it came with an image, or with an upgrade that has not finished
-		return later || v.isRejected(version)
+		return later && findOutcome(f.Outcomes, version).Version == "" || v.isRejected(version)
 	})
 	if last := Before(slices.DeleteFunc(slices.Clone(v.Run.Ran), v.isRejected), now); slices.Contains(versions, last) {
 		return last

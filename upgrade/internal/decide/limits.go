@@ -163,7 +163,7 @@ func (v View) tooManyDown(gate, member string) *tracking.Waiting {
 	}
 	most := rollout.MaxDown(v.rollout(), len(v.Members))
 	down, named := v.downBeside(gate, member)
-	if down < most || v.unattended(v.Run.By) && down-v.awaitingEviction() < most {
+	if down < most || down-v.exemptFromMaxDown() < most {
 		return nil
 	}
 	return &tracking.Waiting{

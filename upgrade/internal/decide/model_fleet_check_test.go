@@ -36,7 +36,8 @@ func (m *fleetModel) setRun(w *fleetWorld, i int, s fleetStep) string {
 	w.run = s.run
 	for k := range m.n {
 		t := r.Turn(memberName(k))
-		if r.Status != tracking.Working || r.Wish == tracking.Cancel || t != nil && t.State == tracking.Accepted {
+		lost := r.Kind == tracking.KindRollback && t == nil && r.Wave.Lost == memberName(k) && !w.m[k].there()
+		if r.Status != tracking.Working || r.Wish == tracking.Cancel || t != nil && t.State == tracking.Accepted || lost {
 			w.m[k].owes = false
 		}
 	}

@@ -20,7 +20,8 @@ import (
 //
 //	F1  no two members are down for their turns at once
 //	F2  a permission to restart leaves MinAvailable members that serve, and a slot as many that are there
-//	F3  nobody else gets a turn, and the run does not finish, while a member owes the trial of its turn
+//	F3  nobody else gets a turn, and the run does not finish, while a member owes the trial of its turn; a rollback
+//	    continues past a member that is lost
 //	F4  a run fails only by a member in its turn, because too few serve, or because it is cancelled
 //	F5  at most MaxCatchingUp members have a slot, and no member that serves catches up without one
 //	F6  nobody gets a slot or catches up while a run works

@@ -13,6 +13,11 @@ import (
 
 // isRejected reports whether version is rejected. It needs no reports.
 func (v View) isRejected(version string) bool {
+	return v.rejectedOnRecord(version) || v.remembered(version)
+}
+
+// rejectedOnRecord is isRejected without the rollbacks that the record has lost. Only this may cause a rollback.
+func (v View) rejectedOnRecord(version string) bool {
 	r, f := &v.Run, &v.Run.Fleet
 	rollback := r.Kind == tracking.KindRollback
 	switch {
@@ -28,7 +33,7 @@ func (v View) isRejected(version string) bool {
 func (v View) Rejected() (all []string) {
 	r := v.Run
 	for _, version := range append(slices.Clone(r.Rejected), r.Fleet.Undone, r.From) {
-		if v.isRejected(version) {
+		if v.rejectedOnRecord(version) {
 			all = withPast(all, version)
 		}
 	}
@@ -51,28 +56,35 @@ func accept(r *tracking.Run, version string) {
 
 // rolledBackLocally reports whether a member of a fleet has rolled version back without a run.
 func (v View) rolledBackLocally(version string) bool {
+	return v.anyPeer(func(peer api.PeerReport) bool { return slices.Contains(peer.Failed, version) })
+}
+
+// anyPeer reports whether ok is true of what any member of a fleet reports to the others.
+func (v View) anyPeer(ok func(api.PeerReport) bool) bool {
 	for _, r := range v.Reports {
 		var peer api.PeerReport
-		if json.Unmarshal([]byte(r.Presence.Peer), &peer) == nil && slices.Contains(peer.Failed, version) {
+		if json.Unmarshal([]byte(r.Presence.Peer), &peer) == nil && ok(peer) {
 			return true
 		}
 	}
 	return false
 }
 
-// byName returns the kept versions that a rollback goes to only if a person names one: those that are rejected, and
-// one that new images have brought to a whole fleet without a run. usual is the target of a rollback that names none.
+// byName returns the kept versions that a rollback goes to only if a person names one: those that are rejected, one
+// that new images have brought to a whole fleet without a run, and any if a fleet cannot reach usual. usual is the
+// target of a rollback that names none.
 func (v View) byName(usual string) (all []string) {
 	if v.Run.Status == tracking.Working || v.Run.GoesBack() || v.Committed() {
 		return nil
 	}
+	unreachable := v.Fleet && usual != "" && !v.anyHas(usual)
 	for _, id := range v.saying() {
 		for _, version := range v.has(id) {
 			if version == v.runs(id) || version == usual || slices.Contains(all, version) || v.retraction(version) != nil {
 				continue
 			}
 			byImages := v.Fleet && version != v.Run.Fleet.Target.Version && slices.Contains(v.Run.Ran, version)
-			if v.isRejected(version) || byImages && v.precedes(usual, version) {
+			if v.isRejected(version) || unreachable || byImages && v.precedes(usual, version) {
 				all = append(all, version)
 			}
 		}

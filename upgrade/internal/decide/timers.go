@@ -46,15 +46,21 @@ func (t *Timers) Observe(now time.Time, v *View) {
 	t.lastRead, t.interrupted = now, false
 	t.observeTurns(now, v)
 	t.observeWaits(now, v)
-	t.observeSlots(now, v)
+	t.observeAbsent(now, v)
 	l := &v.Local
 	l.Spent, l.Steady, l.Back = t.spent.read(now), t.steady.read(now), t.back.read(now)
 	l.Questions, l.Stands, l.Waits = t.questions.read(now), t.stands.read(now), t.waits.read(now)
 	l.Led, l.Absent = t.led.read(now)[""], t.absent.read(now)
 }
 
-func (t *Timers) observeSlots(now time.Time, v *View) {
-	absent := slices.DeleteFunc(v.slots(), v.Healthy)
+func (t *Timers) observeAbsent(now time.Time, v *View) {
+	absent := v.slots()
+	for _, turn := range v.Run.Turns {
+		if v.Fleet && restarts(turn) {
+			absent = append(absent, turn.Member)
+		}
+	}
+	absent = slices.DeleteFunc(absent, v.Healthy)
 	for _, id := range absent {
 		t.absent.track(now, id, id)
 	}

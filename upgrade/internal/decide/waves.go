@@ -135,7 +135,7 @@ func (v View) grantAmong(due []string, later, done, all int) Step {
 			continue
 		}
 		r := v.Draft()
-		if !granted {
+		if !granted && (!v.Fleet || nobodyMoved(r) && r.RetryOf == "") { // later, new machines may run any version
 			r.Ran = v.ran(v.allRun(v.everybody()))
 		}
 		if extends && !granted {

@@ -1,6 +1,7 @@
 package decide
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -105,8 +106,9 @@ func (v View) rollbackTarget() string {
 			return to
 		}
 		return ""
-	case r.Status == tracking.Finished && back && v.anyHas(r.Archive.Version):
-		return r.Archive.Version // for the members that are not there yet
+	case r.Status == tracking.Finished && back && v.anyHas(r.Archive.Version) && !v.remembered(r.Archive.Version):
+		_, before := v.aheadOfTarget()
+		return cmp.Or(before, r.Archive.Version) // for the members that are not there yet
 	}
 	to := v.BackTo()
 	if to == "" && v.Local.Rebuilt {
@@ -157,9 +159,12 @@ func (v View) anyHas(version string) bool {
 
 // Undone is the version that a rollback to another one takes members away from.
 func (v View) Undone(to string) string {
-	switch f, ahead := v.Run.Fleet, v.aheadOfTarget(); {
+	ahead, _ := v.aheadOfTarget()
+	switch f, lost := v.Run.Fleet, v.lostRollback(); {
 	case ahead != "" && ahead != to:
 		return ahead
+	case lost.Version != "" && lost.BackTo == to:
+		return lost.Version
 	case f.Target.Version != "" && f.Target.Version != to: // whatever the members run
 		return f.Target.Version
 	case f.Undone != "" && f.Undone != to:

@@ -30,13 +30,17 @@ func NewSignedServers(t *testing.T, edit func(id string, c *upgrade.Config), ids
 }
 
 // Release returns an archive of version that the fleet accepts.
-func (f *Servers) Release(version string) []byte {
+func (f *Servers) Release(version string) []byte { return f.ExpiringRelease(version, time.Time{}) }
+
+// ExpiringRelease is Release with an expiry, in a fleet that accepts only signed releases.
+func (f *Servers) ExpiringRelease(version string, expires time.Time) []byte {
 	if f.key == nil {
 		return Packed(f.T, version)
 	}
 	return archivetest.Pack(f.T, archivetest.Spec{
 		Product: "kvd", Program: "kvd", Version: version, Counter: uint64(Minor(version) + 1), Key: *f.key,
-		Files: map[string][]byte{"bin/" + guard.Goos + "/" + guard.Goarch + "/kvd": []byte(Script(version))},
+		Expires: expires,
+		Files:   map[string][]byte{"bin/" + guard.Goos + "/" + guard.Goarch + "/kvd": []byte(Script(version))},
 	}).Bytes
 }
 

@@ -10,8 +10,11 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/record"
 )
 
 // Open returns the archive d: from the feed if that has it, or else from the backend.
@@ -117,6 +120,32 @@ func (m *Member) share(ctx context.Context, d archive.Digest) error {
 		return err
 	}
 	m.log.Info("shared the archive with the fleet", "digest", d, "bytes", size)
+	return nil
+}
+
+// Supply adds a, which is verified and in the store of this machine, to the archives of the fleet, as that of the
+// target or of the version before it. It starts no run. The error is a refusal.
+func (m *Member) Supply(ctx context.Context, a tracking.Archive, by string) error {
+	// Until the new archive is complete, the run keeps naming the one that it replaces.
+	if err := m.share(ctx, archive.Digest(a.Digest)); err != nil {
+		return record.Unavailable(err)
+	}
+	err := m.Record.Request(ctx, m.ObserveAll, func(v decide.View) (*tracking.Run, error) {
+		r := v.WithStored(a)
+		if r == nil || decide.UnderWay(v.Run) {
+			return nil, &api.Refusal{Kind: api.Conflict, Reason: reasons.RunInProgress, Remedy: "look at the status",
+				Message: "another run has begun during the upload, so the archive was not stored"}
+		}
+		r.Add(v.Now, m.id, "member.note", "has stored the archive of "+decide.Title(a)+", received"+decide.By(by))
+		return r, nil
+	})
+	if err != nil {
+		return err
+	}
+	m.NudgeAll()
+	if _, err := m.tendArchives(ctx, true, false); err != nil { // the leader may have removed it before the run named it
+		return record.Unavailable(err)
+	}
 	return nil
 }
 

@@ -22,7 +22,7 @@ const firstPause, maxPause = 2 * time.Second, 10 * time.Minute
 
 // late is how far this member is with catching up to one target.
 type late struct {
-	target   string // the run that has set it
+	target   string // see targetOf
 	why      string // it has not caught up; "" if nothing is in the way
 	failures int
 
@@ -31,12 +31,15 @@ type late struct {
 	step  step
 }
 
+// targetOf identifies the target of v, and its archive, which an operator may replace.
+func targetOf(v decide.View) string { return v.Run.Fleet.SetBy + v.Run.Fleet.Target.Digest }
+
 // Withheld reports whether this member serves no clients while it is late.
 func (m *Member) Withheld() bool { return m.beforeStart.Load() || m.isDetour() }
 
 // observeLate sets the fields of v.Local that are about catching up. mu is held.
 func (m *Member) observeLate(v *decide.View) {
-	l, current := &v.Local, m.late.target == v.Run.Fleet.SetBy
+	l, current := &v.Local, m.late.target == targetOf(*v)
 	l.CanCatchUp, l.CatchingUp = current && m.late.ready, current && m.late.stop != nil && m.late.failures == 0
 	l.BelowFloor = m.belowFloor(*v)
 	l.Presence.Unready = l.Presence.Unready || m.beforeStart.Load() || l.Withheld && v.Outdated() != ""
@@ -66,7 +69,7 @@ func (m *Member) Follow(ctx context.Context, v decide.View) {
 	wants, why := m.wants(v)
 	m.mu.Lock()
 	m.view, m.view.Reports, m.fitter = v, nil, v.FitterLeader()
-	other, begun := m.late.target != v.Run.Fleet.SetBy, m.late.stop != nil
+	other, begun := m.late.target != targetOf(v), m.late.stop != nil
 	m.mu.Unlock()
 	select {
 	case m.viewChanged <- struct{}{}:
@@ -75,7 +78,7 @@ func (m *Member) Follow(ctx context.Context, v decide.View) {
 	if other || !wants {
 		m.stopFetching()
 		m.mu.Lock()
-		m.late, begun = late{target: v.Run.Fleet.SetBy, why: why}, false
+		m.late, begun = late{target: targetOf(v), why: why}, false
 		m.mu.Unlock()
 	}
 	if wants && !begun {
@@ -96,6 +99,8 @@ func (m *Member) wants(v decide.View) (ok bool, why string) {
 	retries := b.Version == to && b.Excused && b.Repeats+1 < decide.MaxTries
 	failed := slices.IndexFunc(j.Failed, func(f journal.FailedProgram) bool { return f.Version == to })
 	switch {
+	case v.TargetRolledBack() && v.Drift(m.id) != "":
+		return false, "the database has lost the rollback of " + to + ": repeat it, or install a fixed release"
 	case kind == "" || v.Local.OnTrial:
 		return false, ""
 	case kind == tracking.KindUpgrade && m.Disabled != nil:
@@ -111,7 +116,7 @@ func (m *Member) wants(v decide.View) (ok bool, why string) {
 	case j.Fleet.Pinned == state.SetBy:
 		return false, "its binary was installed manually or by a rollback, and is left in place"
 	case kind == tracking.KindUpgrade && state.Target.Digest == "":
-		return false, "the fleet has no archive of " + to
+		return false, "the fleet has no archive of " + to + "; upload it"
 	case state.Target.Digest == "" && !m.keeps(to):
 		return false, "it does not keep " + to + ", and the fleet has no archive of it"
 	}

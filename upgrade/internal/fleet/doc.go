@@ -30,6 +30,7 @@
 //
 // An archive is shared only after the run names it, and the leader lists the archives before it reads the run. So it
 // removes none that is on its way. The member that took the upload shares it, and the leader does so again if it is missing.
+// [Member.Supply] is the exception: it shares first, and checks again once the run names the archive.
 //
 // # Catching up
 //

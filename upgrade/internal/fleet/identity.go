@@ -3,7 +3,6 @@ package fleet
 import (
 	"cmp"
 	"crypto/rand"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -20,6 +19,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/record"
 )
 
 // Identify returns the ID of this member: configured, or else its host name and a random part, which the journal keeps.
@@ -27,7 +27,7 @@ import (
 // holds for this process only.
 func Identify(started *guard.Started, backend Backend, configured string) (id string, err error) {
 	j := started.Ledger.Now()
-	was, here := j.Fleet, journal.Fleet{Name: j.Fleet.Name, Place: placeOf(started.Program, configured)}
+	was, here := j.Fleet, journal.Fleet{Name: j.Fleet.Name, Place: program.Place(started.Program, configured)}
 	if named, ok := backend.(interface{ Name() string }); ok {
 		here.Name = cmp.Or(named.Name(), here.Name)
 	}
@@ -45,13 +45,6 @@ func Identify(started *guard.Started, backend Backend, configured string) (id st
 	return cmp.Or(configured, j.Fleet.Member), err
 }
 
-// placeOf returns journal.Fleet.Place. It is a digest because systemd asks to keep the machine ID private.
-func placeOf(p program.Program, configured string) string {
-	machine, _ := os.ReadFile("/etc/machine-id")
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q", machine, program.JournalPath(p), configured))
-	return fmt.Sprintf("%x", sum[:8])
-}
-
 // contested is the journal.Fleet.Place of a member that shares its ID with a running clone. It matches no machine, so
 // the next start takes a new ID.
 const contested = "contested"
@@ -59,7 +52,7 @@ const contested = "contested"
 // maxRan is of how many programs the journal knows that they were members: more than a kept one can be behind.
 const maxRan = 32
 
-// remember notes in the journal which program runs here, and how far the record has come.
+// remember notes in the journal which binary runs here, how far the record has come, and what became of releases.
 func (m *Member) remember(v decide.View) {
 	j, state := m.started.Ledger.Now(), v.Run.Fleet
 	next, running := j.Fleet, archive.Digest(v.Local.Program)
@@ -70,9 +63,11 @@ func (m *Member) remember(v decide.View) {
 	if next.Program = running; !slices.Contains(next.Ran, running) {
 		next.Ran = append(slices.Clone(next.Ran[max(0, len(next.Ran)-maxRan+1):]), running)
 	}
-	if seen := fmt.Sprint(state.SetBy, " ", state.Oldest, " ", state.HaltedAt.Unix()); seen != next.Seen && !v.Rewound {
-		next.Rev, next.Seen = v.Run.Rev, seen
+	seen := fmt.Sprint(state.SetBy, " ", state.Oldest, " ", state.HaltedAt.Unix(), " ", state.Requested, " ", v.Run.ID)
+	if seen != next.Seen && !v.Rewound {
+		next.Rev, next.Seen, next.Mark = v.Run.Rev, seen, record.LastMark(v.Run)
 	}
+	next.Outcomes = decide.MergeOutcomes(next.Outcomes, decide.Outcomes(v.Run))
 	if own := v.Local.Version; j.Idle() { // the NoWayBack of a binary on trial may still be retracted
 		next.Oldest = raised(raised(next.Oldest, state.Oldest, own), next.Migrated, own)
 	}

@@ -39,7 +39,7 @@ func (m *Member) Observe(v *decide.View) {
 	case target != nil && !target.Shut && j.Idle():
 		l.Fallback = target.OldVersion
 	}
-	l.NoWayBack, l.Barred = m.owesNoWayBack(*v), j.Barred()
+	l.NoWayBack, l.Barred, l.Outcomes = m.owesNoWayBack(*v), j.Barred(), j.Fleet.Outcomes
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	l.Presence, l.Unshared = m.presence, m.shared != v.Run.ID

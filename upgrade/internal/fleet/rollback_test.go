@@ -65,7 +65,7 @@ func (s slowArchives) Open(ctx context.Context, d archive.Digest) (io.ReadSeekCl
 func TestRollbackByArchive(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	const back = "a 1.1.0, b 1.1.0, c 1.1.0"
-	for _, image := range []string{"1.0.0", "1.2.0", "1.3.0"} {
+	for _, image := range []string{"1.0.0", "1.2.0"} {
 		scene(t, "all machines are from the image "+image, func(t *testing.T) {
 			f := twiceUpgraded(t, nil)
 			f.Replace(image, "a", "b", "c")
@@ -150,8 +150,10 @@ func TestRollbackByArchive(t *testing.T) {
 	})
 	scene(t, "no member accepts the archive", func(t *testing.T) {
 		f := twiceUpgraded(t, nil)
+		before := f.Run().Fleet.Target
 		f.Replace("1.3.0", "a", "b", "c")
 		f.Upgrade("a", "1.4.0")
+		forge(f, func(r *tracking.Run) { r.Fleet.Before = before }) // as a released leader sets it
 		_, err := f.At("a").Rollback(f.Ctx, upgrade.RollbackOptions{})
 		says(t, RefusedFor(t, err, reasons.NoPrevious).Message, "older than the binaries on this machine")
 		_, err = f.At("a").Rollback(f.Ctx, upgrade.RollbackOptions{To: "1.3.0"})

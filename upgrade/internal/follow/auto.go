@@ -25,6 +25,9 @@ func (f *Follower) lead(ctx context.Context, s *survey) error {
 	if s.shared.rev == "" || s.shared.unreadable != nil {
 		return nil
 	}
+	if changed, err := f.stopRun(ctx, s.view, s.shared); changed || err != nil {
+		return err
+	}
 	if changed, err := f.tidy(ctx, s); changed || err != nil {
 		if err == nil {
 			f.wakeAll(ctx, s.view.Members)

@@ -32,6 +32,7 @@ type facts struct {
 	seen    map[string]time.Time // by seenKey
 	problem *tracking.Waiting    // with the source
 	shared  shared
+	machine string // of a standalone server, whose shared value may be a copy from an image
 
 	run       tracking.Run
 	lastAuto  time.Time         // when the last automatic run began whose release still runs, corrected
@@ -199,7 +200,7 @@ func (x *facts) turn(r feed.Release) time.Time {
 	if r.Rollout() == 0 || x.withdrawn() != nil {
 		return time.Time{}
 	}
-	sum := sha256.Sum256(fmt.Appendf(nil, "%s %d", x.shared.Cluster, r.Counter))
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s%s %d", x.shared.Cluster, x.machine, r.Counter))
 	share := float64(binary.BigEndian.Uint32(sum[:])) / (1 << 32)
 	if w := x.shared.policy.Wariness; w != nil {
 		share = *w
@@ -283,6 +284,8 @@ func (x *facts) step() step {
 	case latest != nil && p.Mode == api.AutoNotify:
 		why = waiting(reasons.PolicyTells, "to install it: latest", "%s is available; the policy is to notify", latest.Version)
 	case p.Mode == api.AutoNotify, len(x.newer()) == 0, x.unusable() != nil:
+	case x.run.Fleet.Halted != "": // the policy may be one that an operator has replaced
+		why = waiting(reasons.CommitsLost, "check the policy, and resume", "%s", x.run.Fleet.Halted)
 	case x.unready != nil:
 		why = x.unready
 	case len(x.versions) > 1 && !x.resumes():

@@ -47,5 +47,6 @@
 //	archive.go   a download for a member of a fleet, which each makes for itself
 //	late.go      the archives by which a late member can reach its fleet's target
 //	auto.go      the steps of the leader
+//	objection.go stopping an automatic run that the policy or the feed no longer permits
 //	notices.go   telling the application
 package follow

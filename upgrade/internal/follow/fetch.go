@@ -132,6 +132,9 @@ func (f *Follower) request(ctx context.Context, s *survey, r feed.Release, j job
 		sh.Download = &j
 		return true, nil
 	})
+	if err == nil && j.By != autoBy && s.view.Fleet {
+		err = f.noteRequest(ctx)
+	}
 	if err == nil {
 		f.wakeAll(ctx, s.view.Members)
 	}

@@ -43,6 +43,7 @@ type Engine interface {
 // A Config says which feed a member follows, and with which parts.
 type Config struct {
 	Self, Product string
+	Machine       string // differs between copies of a disk
 
 	Location string // of the feed; "" if it follows none
 	Variable string // of the environment that names it

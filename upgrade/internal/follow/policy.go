@@ -98,6 +98,9 @@ func (f *Follower) SetPolicy(ctx context.Context, p api.FeedPolicy) (api.FeedPol
 		}
 		return true, nil
 	})
+	if err == nil {
+		err = f.noteRequest(ctx)
+	}
 	if err != nil {
 		return p, err
 	}

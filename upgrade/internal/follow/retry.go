@@ -1,8 +1,8 @@
 package follow
 
 import (
+	"cmp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
@@ -50,11 +50,8 @@ func (x *facts) noteAttempt(version string, c cause, ended time.Time) {
 
 // noteRun counts a run that has ended. Runs are noted the oldest first.
 func (x *facts) noteRun(e tracking.Ending) {
-	automatic := func(by string) bool {
-		return strings.HasPrefix(by, decide.ByBakeTime) || strings.HasPrefix(by, decide.ByAnalysis)
-	}
 	if e.Kind == tracking.KindRollback {
-		if x.noteAttempt(e.From, rolledBack, e.Ended); !automatic(e.By) || e.Result == tracking.EndCancelled {
+		if x.noteAttempt(e.From, rolledBack, e.Ended); !decide.IsAutomatic(e.By) || e.Result == tracking.EndCancelled {
 			x.noteAttempt(e.From, byOperator, e.Ended)
 		}
 		return
@@ -64,12 +61,24 @@ func (x *facts) noteRun(e tracking.Ending) {
 		a.Runs = append(slices.Clip(a.Runs), e.ID)
 		x.attempts[e.To] = a
 	}
-	if e.Result == tracking.EndCancelled && !automatic(e.CancelledBy) {
+	if e.Result == tracking.EndCancelled && !decide.IsAutomatic(e.CancelledBy) {
 		c = byOperator
 	} else if e.Result != tracking.EndFinished {
 		c = runFailed
 	}
 	x.noteAttempt(e.To, c, e.Ended)
+}
+
+// recallOutcomes adds the rollbacks that the members of a fleet remember. The history may have lost them.
+func (x *facts) recallOutcomes() {
+	for _, o := range decide.Outcomes(x.run) {
+		if version := x.listed(o.Version); o.BackTo != "" {
+			x.tried[version] = cmp.Or(x.tried[version], "was rolled back")
+			if x.noteAttempt(version, rolledBack, o.At); !o.Automatic {
+				x.noteAttempt(version, byOperator, o.At)
+			}
+		}
+	}
 }
 
 // noteMember takes the local rollbacks of a member into account.

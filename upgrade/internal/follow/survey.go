@@ -86,6 +86,9 @@ func (f *Follower) complete(ctx context.Context, v decide.View, answers map[stri
 		}
 		s.seen = s.fleet.Seen
 	}
+	if !v.Fleet && v.Alone() {
+		s.machine = f.c.Machine
+	}
 	s.findSource(f.c.Interval)
 	s.countMembers()
 	s.recallRuns(history)
@@ -183,6 +186,9 @@ func (s *survey) recallRuns(history []tracking.Ending) {
 		history = append([]tracking.Ending{e}, history...)
 	}
 	for _, e := range slices.Backward(history) {
+		if e.CancelledBy == autoBy { // an objection has ended it before any member was changed
+			continue
+		}
 		if e.From, e.To = s.listed(e.From), s.listed(e.To); !e.Started.IsZero() {
 			s.noteRun(e)
 		}
@@ -211,11 +217,13 @@ func (s *survey) recallRuns(history []tracking.Ending) {
 		s.tried[s.listed(r.Version)] = "has failed its migration"
 		s.noteAttempt(r.Version, byOperator, time.Time{})
 	}
+	s.recallOutcomes()
 	job, r := s.shared.Download, s.run
 	if r.Status == tracking.None && r.Reason != "" && r.CancelledBy == "" && r.Kind != tracking.KindRollback {
 		s.noteAttempt(r.Archive.Version, byOperator, time.Time{}) // an operator has unstaged the failed run
 	}
-	if job == nil || r.Status != tracking.None || !r.Started.IsZero() || r.Archive.Version != job.Version {
+	if job == nil || r.Status != tracking.None || !r.Started.IsZero() || r.Archive.Version != job.Version ||
+		r.CancelledBy == decide.ByMemory {
 		return
 	}
 	if job.Run == r.ID || job.Failed != nil && job.Failed.Reason != reasons.StoreFull { // the latter while the members fetched it

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/tracking"
 )
 
 // A Fleet is what a member of a fleet remembers over its restarts. It is zero on any other machine.
@@ -41,12 +42,16 @@ type Fleet struct {
 	// record has a lower one, commits were lost.
 	Rev  uint64 `json:"rev,omitempty"`
 	Seen string `json:"seen,omitempty"`
+	Mark string `json:"mark,omitempty"` // of that revision: see tracking.FleetState.Trail
+
+	// Outcomes is this member's copy of tracking.FleetState.Outcomes.
+	Outcomes []tracking.Outcome `json:"outcomes,omitempty"`
 }
 
 // Adopt makes j the journal of the machine with the Host, Name and Place of here. here.Member is an unused ID, or ""
 // if the application sets one. A value that j lacks counts as the same.
 //
-// A copy from another machine or fleet forgets the ID, the pin, and the binary and the revision that were last seen.
+// A copy from another machine or fleet forgets the ID, the pin, the last seen binary, and its copy of the record.
 // Everything about the binaries on the disk stays: a trial, failures, Ran, and the limits on downgrades. So does
 // Shared, or else the copy would announce a NoWayBack that it has only heard of.
 func (j *Journal) Adopt(here Fleet) {
@@ -55,7 +60,8 @@ func (j *Journal) Adopt(here Fleet) {
 	otherFleet := differs(was.Name, here.Name)
 	f.Host, f.Name, f.Place = here.Host, here.Name, here.Place
 	if otherFleet || differs(was.Host, here.Host) || differs(was.Place, here.Place) {
-		f.Member, f.Program, f.Pinned, f.Rev, f.Seen, f.Waited = "", "", "", 0, "", false
+		f.Member, f.Program, f.Pinned, f.Waited = "", "", "", false
+		f.Rev, f.Seen, f.Mark, f.Outcomes = 0, "", "", nil
 		if j.Phase == PhaseNone && j.Planned != "" { // a run has noted the binary here, and has not replaced it
 			*j = j.Closed()
 		}

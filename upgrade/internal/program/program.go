@@ -2,6 +2,7 @@ package program
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -199,4 +200,12 @@ func ClearDamage(p Program) (found bool, err error) {
 		return false, nil
 	}
 	return true, err
+}
+
+// Place tells apart installations with one host name, by the machine ID, the directory of p and the member ID that the
+// application has configured. It is a digest because systemd asks to keep the machine ID private.
+func Place(p Program, member string) string {
+	machine, _ := os.ReadFile("/etc/machine-id")
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q", machine, JournalPath(p), member))
+	return fmt.Sprintf("%x", sum[:8])
 }

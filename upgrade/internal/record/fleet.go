@@ -16,6 +16,7 @@ type Fleet struct {
 	MinAvailable func(members int) int
 	Swapped      func(old, next tracking.Run) // is told of each swap of the run by this process
 	Seen         uint64                       // a revision of the run that an earlier process has read
+	SeenMark     string                       // the random mark of that revision; "" if it is not known
 }
 
 const (
@@ -31,12 +32,12 @@ type mark struct {
 	random string // "" if it is not known
 }
 
-func markOf(r tracking.Run) mark {
-	m := mark{rev: r.Rev}
+// LastMark returns the random mark of the swap that has written r; "" if it has none.
+func LastMark(r tracking.Run) string {
 	if trail := r.Fleet.Trail; len(trail) > 0 {
-		m.random = trail[len(trail)-1]
+		return trail[len(trail)-1]
 	}
-	return m
+	return ""
 }
 
 // leadsTo reports whether r has come from the swap m, as far as its trail tells.
@@ -61,7 +62,7 @@ func (r *Record) see(run tracking.Run) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if run.Rev > r.seen.rev {
-		r.seen = markOf(run)
+		r.seen = mark{run.Rev, LastMark(run)}
 	}
 }
 

@@ -59,7 +59,7 @@ type Record struct {
 func New(c Config) *Record {
 	r := &Record{c: c, wakeup: make(chan struct{}, 1), shared: make(chan *Reader, 1), rivals: map[string]rival{}}
 	if c.Fleet != nil {
-		r.seen.rev = c.Fleet.Seen
+		r.seen = mark{c.Fleet.Seen, c.Fleet.SeenMark}
 		r.shared <- r.NewReader()
 	}
 	return r

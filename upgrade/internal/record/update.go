@@ -45,6 +45,19 @@ func (r *Record) Update(ctx context.Context, observe func(context.Context) (deci
 	}
 }
 
+// Request is Update for the decision of an operator. In a fleet it sets FleetState.Requested, so that members notice
+// the loss of that decision even after their restart.
+func (r *Record) Request(ctx context.Context, observe func(context.Context) (decide.View, error),
+	edit func(decide.View) (*tracking.Run, error)) error {
+	return r.Update(ctx, observe, func(v decide.View) (*tracking.Run, error) {
+		next, err := edit(v)
+		if next != nil && v.Fleet {
+			next.Fleet.Requested = v.Run.Fleet.Requested + 1
+		}
+		return next, err
+	})
+}
+
 // Apply writes the run of the step s, which was decided from v. It refuses a step that changes
 // only texts and times: the loop would write it for ever.
 func (r *Record) Apply(ctx context.Context, v decide.View, s decide.Step) error {
@@ -67,6 +80,7 @@ func (r *Record) Swap(ctx context.Context, v decide.View, next tracking.Run) err
 	}
 	v.PassAlarm(&next)
 	if next.Rev = old.Rev + 1; r.c.Fleet != nil {
+		next.Fleet.Outcomes = decide.NextOutcomes(old, next)
 		extendTrail(v, &next)
 	}
 	if v.Codec == nil {

@@ -113,6 +113,9 @@ func AfterRefusal(s api.Status, verb string, no *api.Refusal) Step {
 	others := no.Member != "" && slices.ContainsFunc(way.Members, func(id string) bool { return id != no.Member })
 	switch no.Reason {
 	case reasons.NoPrevious, reasons.PreviousChanged, reasons.PreviousIsRunning, reasons.Committed:
+		if !others && s.Fleet != nil && way.To != "" && len(way.Members) == 0 && no.Reason == reasons.NoPrevious {
+			return step("upload the archive of "+way.To+", and roll back again", "stage", File)
+		}
 		if !others {
 			return step("to downgrade anyway, pack the old version with a higher --counter and install it",
 				startCommand(s, File)...)

@@ -265,6 +265,8 @@ func (p *plan) rollback() {
 	}
 	if way := s.Rollback; way != nil && s.Fleet != nil && len(way.Cannot) > 0 { // no --forget names them
 		text += "; " + names(way.Cannot) + " may not keep it"
+	} else if way != nil && s.Fleet != nil && len(way.Members) == 0 && !resumesRollback(s) {
+		text = "repeat the rollback to " + way.To + ", which the database has lost; no member restarts"
 	} else if leftUnready(s) {
 		text += ", which may not be ready"
 	}

@@ -21,6 +21,7 @@ type disk struct {
 	unchecked bool // the operator has skipped the check of the free space
 	anyTime   bool // the archive is staged: its expiry is checked when a run begins
 	older     bool // Trust.AdmitOlder replaces the floor
+	noFloor   bool // the archive is not installed
 
 	// clear deletes all but keep from the store, and reports whether that was anything. It is
 	// nil if nothing may be deleted.
@@ -75,7 +76,7 @@ func (s *Stager) checkSpace(rel *archive.Release, bytes, files int64) error {
 func (d disk) verify(ctx context.Context, digest archive.Digest) (archive.Verified, archive.Unpacking, error) {
 	var need archive.Unpacking
 	p := d.stager.c.Trust.Policy()
-	if p.AnyTime = d.anyTime; d.older {
+	if p.AnyTime = d.anyTime; d.older || d.noFloor {
 		p.Floor = 0
 	}
 	p.Room = func(ctx context.Context, u archive.Unpacking) error {

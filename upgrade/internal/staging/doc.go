@@ -5,7 +5,8 @@
 //	cosigners.go       signatures of an installed release that its installer could not verify
 //	hold.go, fetch.go  verifying the release of a run, and getting it from other members
 //	rollback.go        which archives below the floor a member of a fleet accepts
-//	shared.go          getting it in a fleet, also for a member that catches up
+//	supply.go          which archives below the floor a fleet stores for later
+//	shared.go          getting a release in a fleet, also for a member that catches up
 //	serve.go           giving it to other members, and how many may fetch at once
 //	await.go           waiting until all members hold it
 //	sweep.go           deleting the archives that the record no longer names

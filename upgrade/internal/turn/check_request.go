@@ -30,10 +30,7 @@ func (c *Checker) Skipped(v decide.View, opt api.CheckOptions) []string {
 // ForRequest checks this machine for an operator or another member, and keeps no result. The IDs to
 // skip are not validated: they may be those of another version.
 func (c *Checker) ForRequest(ctx context.Context, v decide.View, opt api.CheckOptions) (api.CheckReport, error) {
-	report := api.CheckReport{
-		Product: c.Started.Identity.Product, Version: v.Local.Version, Program: c.Started.Program.Base(),
-		Platform: c.Started.Platform(), Members: []api.MemberBrief{},
-	}
+	report := c.emptyReport(v)
 	if opt.Rollback != "" {
 		return c.answerRollback(ctx, v, report, opt), nil
 	}
@@ -57,6 +54,30 @@ func (c *Checker) ForRequest(ctx context.Context, v decide.View, opt api.CheckOp
 	report.Checks = slices.Concat(trust, c.run(ctx, m), portChecks(v))
 	report.Ready = precheck.Conclude(report.Checks, skip)
 	return report, nil
+}
+
+func (c *Checker) emptyReport(v decide.View) api.CheckReport {
+	return api.CheckReport{
+		Product: c.Started.Identity.Product, Version: v.Local.Version, Program: c.Started.Program.Base(),
+		Platform: c.Started.Platform(), Members: []api.MemberBrief{},
+	}
+}
+
+// ForSupply returns the whole result of a check whose archive the fleet would only store. For any other check the
+// result is not Ready.
+func (c *Checker) ForSupply(v decide.View, opt api.CheckOptions) (report api.CheckReport, err error) {
+	if report = c.emptyReport(v); opt.Head != nil {
+		report.Archive, err = c.Trust.Supplies(v, *opt.Head)
+	}
+	if report.Ready = report.Archive != nil; report.Ready {
+		report.Checks = []api.Check{{
+			ID: api.CheckCounter, Member: c.Self, Severity: api.Warning, Result: api.Fail, At: v.Now,
+			Title: report.Archive.Manifest.Version + " is below the counter floor, so its archive is only stored.",
+			Why:   "members need it to catch up or to roll back",
+			Fix:   api.Fix{Text: "nothing; the upload starts no upgrade"},
+		}}
+	}
+	return report, err
 }
 
 // candidate returns the release that opt is about, and a check whether this machine accepts it.

@@ -1,0 +1,101 @@
+package decide
+
+import (
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// An automatic upgrade may wait for an hour, and what permitted it can change meanwhile. Package follow finds such an
+// objection. The run is then cancelled or paused in the ordinary way, so that released leaders obey.
+
+// Automatic reports whether an upgrade works that the update policy has started.
+func (v View) Automatic() bool {
+	r := v.Run
+	return r.Status == tracking.Working && r.Kind != tracking.KindRollback && r.By == ByPolicy && r.Wish != tracking.Cancel
+}
+
+// Permits reports whether s grants a turn, or permits a restart.
+func (v View) Permits(s Step) bool {
+	return slices.ContainsFunc(s.Run.Turns, func(t tracking.Turn) bool {
+		was := v.Run.Turn(t.Member)
+		return was == nil || t.State == tracking.Restarting && was.State != t.State
+	})
+}
+
+// Overruled reports whether the run has been paused for the objection with that reason before.
+func (v View) Overruled(reason string) bool {
+	return slices.Contains(v.Run.Objections, v.Run.ID+" "+reason)
+}
+
+// WithoutObjection returns Run.Objections without that reason, which no longer applies.
+func (v View) WithoutObjection(reason string) []string {
+	return slices.DeleteFunc(slices.Clone(v.Run.Objections), func(o string) bool { return o == v.Run.ID+" "+reason })
+}
+
+// Object returns the run after the objection why; nil if it continues. It needs the reports.
+//
+// A run that has changed no member is cancelled. Any other is paused, and the turns that have no permission to restart
+// are revoked. A run continues if no restart is left, or if NoWayBack has made the release necessary.
+func (v View) Object(why tracking.Waiting) *tracking.Run {
+	if !v.Automatic() || v.Overruled(why.Reason) || v.migrated() ||
+		!slices.ContainsFunc(v.Participants(), v.awaitsRestart) {
+		return nil
+	}
+	r := v.Draft()
+	begun := slices.DeleteFunc(slices.Clone(r.Turns), beforeRestart)
+	if len(begun) == 0 && v.upgraded(v.Members) == 0 && len(v.wave().Failed)+len(r.Analyzed().Deferred) == 0 {
+		r.Wish, r.CancelledBy = tracking.Cancel, ByPolicy
+		r.SetNote(tracking.RunNote{Of: r.ID, By: ByPolicy, Cancel: true, Note: tracking.Note{Reason: why.Message}})
+		r.Add(v.Now, "", "run.cancelling", "cancelling"+By(ByPolicy)+", before any member is changed: "+why.Message)
+		return &r
+	}
+	for _, t := range r.Turns {
+		if beforeRestart(t) {
+			r.Add(v.Now, t.Member, "member.revoked", "turn revoked: the run is paused")
+		}
+	}
+	if v.held() { // this pause outlasts the alarm, and its end overrules nothing
+		r.Analysis.Held = false
+	}
+	if r.Wish != tracking.Pause || v.held() {
+		r.Wish, r.PausedBy, r.PausedAt = tracking.Pause, ByPolicy, v.Now
+	}
+	r.Turns, r.Objections = begun, append(slices.Clone(r.Objections), r.ID+" "+why.Reason)
+	r.Add(v.Now, "", "run.paused", "paused"+By(ByPolicy)+": "+why.Message)
+	return &r
+}
+
+// beforeRestart reports whether the member of t has no permission to restart yet.
+func beforeRestart(t tracking.Turn) bool {
+	return t.State == tracking.Granted || t.State == tracking.Claimed || t.State == tracking.Prepared
+}
+
+// awaitsRestart reports whether the run has yet to permit the restart of m.
+func (v View) awaitsRestart(m cluster.Member) bool {
+	if t := v.Run.Turn(string(m.ID)); t != nil {
+		return beforeRestart(*t)
+	}
+	return !v.Finished(string(m.ID)) && v.failure(string(m.ID)) == nil && (m.Healthy || !v.Fleet)
+}
+
+// migrated reports whether the release of the run has called NoWayBack. Outside a fleet it needs the reports.
+func (v View) migrated() bool {
+	release := v.Brought()
+	return v.tooOld(v.Run.From) || slices.ContainsFunc(v.Members, func(m cluster.Member) bool {
+		return v.irreversible(string(m.ID)) && v.runs(string(m.ID)) == release
+	})
+}
+
+// resumeMigrated ends the pause of an objection if the release has called NoWayBack since; the step is zero otherwise.
+func (v View) resumeMigrated() Step {
+	if v.Run.Wish != tracking.Pause || v.Run.PausedBy != ByPolicy || !v.migrated() {
+		return Step{}
+	}
+	r := v.Draft()
+	r.Wish, r.PausedBy, r.PausedAt = tracking.Go, "", time.Time{}
+	r.Add(v.Now, "", "run.resumed", "resumed"+By(ByPolicy)+": "+v.Brought()+" has called NoWayBack")
+	return commit(r)
+}

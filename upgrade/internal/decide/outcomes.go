@@ -1,0 +1,161 @@
+package decide
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// A failover or a restore can remove a rollback from the record. So every member of a fleet copies FleetState.Outcomes
+// to its journal, and writes back what the record lacks. A rollback that is known only from there keeps its release
+// from being installed, but moves no member. A later installation of the release replaces the entry.
+
+// maxOutcomes is for how many releases a fleet keeps the outcome.
+const maxOutcomes = 16
+
+// ByMemory is Run.CancelledBy of a restored run whose release was rolled back later. No login has such a name.
+const ByMemory = "the fleet's members"
+
+// MergeOutcomes returns the latest outcome of each version in a and b, the latest last.
+func MergeOutcomes(a, b []tracking.Outcome) (merged []tracking.Outcome) {
+	all := slices.Concat(a, b)
+	slices.SortStableFunc(all, func(x, y tracking.Outcome) int {
+		return cmp.Or(y.At.Compare(x.At), cmp.Compare(x.Version, y.Version))
+	})
+	for _, o := range all {
+		if len(merged) < maxOutcomes && findOutcome(merged, o.Version).Version == "" {
+			merged = append(merged, o)
+		}
+	}
+	slices.Reverse(merged)
+	return merged
+}
+
+// findOutcome returns the entry of version; zero if there is none.
+func findOutcome(all []tracking.Outcome, version string) tracking.Outcome {
+	for _, o := range all {
+		if o.Version == version {
+			return o
+		}
+	}
+	return tracking.Outcome{}
+}
+
+func sameOutcome(a, b tracking.Outcome) bool {
+	return a.Version == b.Version && a.At.Equal(b.At) && a.BackTo == b.BackTo && a.Automatic == b.Automatic
+}
+
+// ownOutcomes returns those that follow from r itself. A released binary does not add them to the list.
+func ownOutcomes(r tracking.Run) (all []tracking.Outcome) {
+	to := r.Archive.Version
+	if r.Kind == tracking.KindRollback && r.From != "" && r.From != to && (finished(r) || !nobodyMoved(r)) {
+		automatic := IsAutomatic(r.By) && r.CancelledBy == ""
+		all = append(all, tracking.Outcome{Version: r.From, At: r.Started, BackTo: to, Automatic: automatic})
+	}
+	if finished(r) && to != "" {
+		all = append(all, tracking.Outcome{Version: to, At: r.Ended})
+	}
+	if kept := commonVersion(r); !r.Committed.IsZero() && kept != "" {
+		all = append(all, tracking.Outcome{Version: kept, At: r.Committed})
+	}
+	return all
+}
+
+// Outcomes returns all outcomes that r knows.
+func Outcomes(r tracking.Run) []tracking.Outcome {
+	return MergeOutcomes(r.Fleet.Outcomes, ownOutcomes(r))
+}
+
+// NextOutcomes returns FleetState.Outcomes for next, which replaces old.
+func NextOutcomes(old, next tracking.Run) []tracking.Outcome {
+	all, known := MergeOutcomes(next.Fleet.Outcomes, Outcomes(old)), ownOutcomes(old)
+	for _, o := range ownOutcomes(next) {
+		if !slices.ContainsFunc(known, func(k tracking.Outcome) bool { return sameOutcome(k, o) }) {
+			all = withOutcome(all, o)
+		}
+	}
+	return all
+}
+
+// withOutcome adds o as the latest outcome, even if the clock of this member is behind that of others.
+func withOutcome(all []tracking.Outcome, o tracking.Outcome) []tracking.Outcome {
+	if n := len(all); n > 0 && !o.At.After(all[n-1].At) {
+		o.At = all[n-1].At.Add(time.Millisecond)
+	}
+	return MergeOutcomes(all, []tracking.Outcome{o})
+}
+
+// remembered reports whether version was rolled back, and only its outcome says so.
+func (v View) remembered(version string) bool {
+	return findOutcome(v.Run.Fleet.Outcomes, version).BackTo != "" && !v.rejectedOnRecord(version) &&
+		findOutcome(Outcomes(v.Run), version).BackTo != ""
+}
+
+// lostRollback returns the last change of the fleet, if that is a remembered rollback; zero otherwise. The next
+// rollback repeats it, rather than going one version further.
+func (v View) lostRollback() tracking.Outcome {
+	r, all := v.Run, v.Run.Fleet.Outcomes
+	for i, o := range slices.Backward(all) {
+		if o.BackTo == "" {
+			continue
+		}
+		later := slices.ContainsFunc(all[i+1:], func(k tracking.Outcome) bool { return k.Version != o.BackTo })
+		repeated := finished(r) && (r.Ended.After(o.At) || r.Kind == tracking.KindRollback && r.Archive.Version == o.BackTo)
+		if !later && !repeated && v.remembered(o.Version) {
+			return o
+		}
+		break
+	}
+	return tracking.Outcome{}
+}
+
+// TargetRolledBack reports whether the record has lost the rollback of the fleet's target. No member catches up until
+// an upgrade or a rollback has set another one.
+func (v View) TargetRolledBack() bool { return v.remembered(v.Run.Fleet.Target.Version) }
+
+// repairRecord returns the swap for lost commits that the local member has seen; zero if there are none.
+func (v View) repairRecord() Step {
+	known := Outcomes(v.Run)
+	all := MergeOutcomes(known, v.Local.Outcomes)
+	if !v.Rewound && slices.EqualFunc(all, known, sameOutcome) {
+		return Step{}
+	}
+	r := v.Draft()
+	if r.Fleet.Outcomes = all; v.Rewound {
+		v.Halt(&r)
+	} else {
+		r.Waiting = v.Run.Waiting
+	}
+	for _, o := range all {
+		if o.BackTo == "" || findOutcome(known, o.Version).At.Equal(o.At) {
+			continue
+		}
+		text := fmt.Sprintf("%s was rolled back to %s, and is not installed again unless it is named", o.Version, o.BackTo)
+		if r.Add(v.Now, v.Self, "member.note", text); wouldUndo(r, o) {
+			v.Run = r
+			r = v.removeRestored(text)
+		}
+	}
+	return commit(r)
+}
+
+// wouldUndo reports whether r, or a retry of it, would install the release of the rollback o without a person having
+// named it since.
+func wouldUndo(r tracking.Run, o tracking.Outcome) bool {
+	installs := r.Archive.Version == o.Version || r.GoesBack() && r.Back.To == o.Version
+	named := r.By != ByPolicy && !IsAutomatic(r.By) && len(r.Log) > 0 && cmp.Or(r.Staged, r.Log[0].At).After(o.At)
+	return installs && !named && r.Status != tracking.None && r.Status != tracking.Finished
+}
+
+// removeRestored ends the run without waiting for its turns, and removes it, so that nobody can start or retry it.
+func (v View) removeRestored(why string) tracking.Run {
+	if r := &v.Run; UnderWay(*r) {
+		r.Reason, r.Ended, r.FinalState = reasons.RecordRestored, v.Now, "failed: "+why
+	}
+	v.Run.CancelledBy = cmp.Or(v.Run.CancelledBy, ByMemory)
+	return v.Tombstone(ByMemory).Run
+}
