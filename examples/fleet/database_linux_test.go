@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/examples/internal/show"
-	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
@@ -76,12 +75,11 @@ func TestFailoverLosesCommits(t *testing.T) {
 	m1.do("stage", release(v2))
 	check(t, replica.TakeOver(t.Context(), pg))
 
-	halted := func(s upgrade.Status) bool { return s.Waiting != nil && s.Waiting.Reason == reasons.CommitsLost }
 	for _, m := range f.members {
-		m.awaitStatus("the fleet is halted", halted)
+		m.awaitStatus("the fleet is halted", isHalted)
 	}
 	late := f.machine(v0).boot()
-	late.awaitStatus("the newcomer knows of the halt", halted)
+	late.awaitStatus("the newcomer knows of the halt", isHalted)
 	says(t, late.do("status"), "upgrade resume")
 	time.Sleep(5 * quick.Heartbeat) // for the newcomer to do wrong
 	if late.serves(v0); late.starts(v1) > 0 {

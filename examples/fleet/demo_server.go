@@ -24,6 +24,7 @@ import (
 type server struct {
 	rehearsal
 	dir, addr, database, zone string
+	env                       []string // more variables
 
 	process *show.Process // the last one that was started
 }
@@ -56,6 +57,7 @@ func (s *server) start() error {
 	cmd.Dir = s.dir
 	cmd.Env = append(os.Environ(), s.mark(), "SHOP_DIR="+s.upgrades(), "DATABASE_URL="+s.database, "ZONE="+s.zone,
 		rehearsalVariable+"="+string(settings))
+	cmd.Env = append(cmd.Env, s.env...)
 	process, err := show.Start(cmd, s.log())
 	if err == nil {
 		s.process = process

@@ -102,6 +102,13 @@ func (f slowFleet) Name() string {
 	return ""
 }
 
+// ExpectRecord forwards the other optional method.
+func (f slowFleet) ExpectRecord() {
+	if expecting, ok := f.Fleet.(interface{ ExpectRecord() }); ok {
+		expecting.ExpectRecord()
+	}
+}
+
 type slowArchives struct{ archive.Store }
 
 func (a slowArchives) Open(ctx context.Context, d archive.Digest) (io.ReadSeekCloser, int64, error) {

@@ -105,8 +105,14 @@ func (s *Server) TakeOver(ctx context.Context, primary *Server) error {
 	if err := s.start(ctx, "primary_conninfo="); err != nil {
 		return err
 	}
-	return s.run(ctx, "pg_ctl", "promote", "--wait")
+	return s.Promote(ctx)
 }
+
+// Promote makes the replica s a primary, on its own port.
+func (s *Server) Promote(ctx context.Context) error { return s.run(ctx, "pg_ctl", "promote", "--wait") }
+
+// Tool returns the path of one of PostgreSQL's programs, such as pg_dump, in the version of the server.
+func (s *Server) Tool(name string) string { return filepath.Join(s.bin, name) }
 
 func (s *Server) start(ctx context.Context, settings ...string) error {
 	if s.ended != nil {
