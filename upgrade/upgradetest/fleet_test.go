@@ -55,6 +55,14 @@ func TestFleetSimulation(t *testing.T) {
 	}
 }
 
+// In this seed, a failover loses the upgrade to the version that a later rollback makes the target.
+func TestFleetGetsTheArchiveOfItsTarget(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
+	if out := simulateFleet(t, 331, nil); out.err != nil {
+		t.Errorf("%v\n%s", out.err, out.log)
+	}
+}
+
 // seedRange reads the value of a flag: one seed, or a range.
 func seedRange(t *testing.T, text string) (first, last uint64) {
 	n, err := fmt.Sscanf(text, "%d-%d", &first, &last)

@@ -131,9 +131,8 @@ func (v View) grantInFleet() Step {
 // arrived reports whether a member is done with the run, and has the version that it is about.
 func (v View) arrived(id string) bool { return v.Finished(id) && v.astray(id, v.Reports[id]) == "" }
 
-// turnInFleet ends a turn that is not going to be completed; the step is zero for any other. A member
-// that has no permission to restart is passed over. One that vanishes after that has failed,
-// except as passLost says.
+// turnInFleet ends a turn that is not going to be completed; the step is zero for any other. A member that has no
+// permission to restart is skipped. One that vanishes after that has failed, unless a rollback continues without it.
 func (v View) turnInFleet(t tracking.Turn) Step {
 	_, member := v.MemberOf(t.Member)
 	stands := v.Local.Stands[t.Member]

@@ -53,7 +53,7 @@ func sameOutcome(a, b tracking.Outcome) bool {
 func ownOutcomes(r tracking.Run) (all []tracking.Outcome) {
 	to := r.Archive.Version
 	if r.Kind == tracking.KindRollback && r.From != "" && r.From != to && (finished(r) || !nobodyMoved(r)) {
-		automatic := IsAutomatic(r.By) && r.CancelledBy == ""
+		automatic := IsAutomatic(r.By) && (r.CancelledBy == "" || IsAutomatic(r.CancelledBy))
 		all = append(all, tracking.Outcome{Version: r.From, At: r.Started, BackTo: to, Automatic: automatic})
 	}
 	if finished(r) && to != "" {
