@@ -60,20 +60,25 @@ func drawLossyHistory(t *testing.T, seed uint64) {
 	h.fleet = enginetest.NewServers(t, h.configure, h.ids...)
 	h.locked(func() { h.restores = []func(){h.fleet.Backend.Backup()} })
 	events := []func(){
-		h.upgrade, h.automatic, h.rolledBack, h.rolledBack, h.stoppedHalfWay, h.failedRelease, h.failedBake,
-		h.reinstall, h.newerImage, h.replace, func() { h.command("commit") },
+		h.upgrade, h.failedRelease, h.reinstall, h.newerImage, h.replace, func() { h.command("commit") },
 	}
+	rollbacks := []func(){h.automatic, h.rolledBack, h.rolledBack, h.stoppedHalfWay, h.failedBake}
 	for range 3 {
-		for range 1 + h.rng.IntN(3) {
-			events[h.rng.IntN(len(events))]()
+		round := []func(){rollbacks[h.rng.IntN(len(rollbacks))]}
+		for range h.rng.IntN(3) {
+			round = slices.Insert(round, h.rng.IntN(len(round)+1), events[h.rng.IntN(len(events))])
+		}
+		for _, event := range round {
+			event()
 			h.rest()
 		}
 		h.lose()
-		for range 3 {
+		for range h.rng.IntN(4) {
 			h.followAdvice()
 		}
 		h.command("resume")
-		h.replace()
+		h.replaceBy(h.ids[h.rng.IntN(len(h.ids))], 0)
+		h.followAdvice()
 	}
 	h.command("auto off")
 	h.command("cancel")
@@ -179,9 +184,8 @@ func (h *lossyHistory) automatic() {
 	h.command("auto install --min-age 0 --bake-time 0")
 	h.publish()
 	h.command("available")
-	if h.rest(); h.rng.IntN(2) == 0 {
-		h.command("rollback")
-	}
+	h.rest()
+	h.command("rollback")
 }
 
 func (h *lossyHistory) rolledBack() {
@@ -238,7 +242,7 @@ func (h *lossyHistory) lose() {
 	var all []func()
 	h.locked(func() { all = slices.Clone(h.restores) })
 	at, stopped := h.rng.IntN(len(all)), h.rng.IntN(2) == 0
-	if !stopped {
+	if !stopped || h.rng.IntN(2) == 0 {
 		at = len(all) - 1 - h.rng.IntN(min(len(all), 150))
 	}
 	h.T.Logf("the record returns to write %d of %d; members stopped: %v", at, len(all), stopped)
