@@ -102,7 +102,7 @@
 //	cutoff                        time limits on the application's hooks and logger
 //	linger                        the hooks between a hand-over and the engine
 //	steady                        the age of stored timestamps, despite steps of the clock
-//	sched                         leaving processor time to the application
+//	sched                         leaving processor time to the application; spare threads
 //	startup                       arguments, environment and directory of the next binary
 //	supervisor                    recognizing a supervisor by its process
 //	plaintext, certfile           reading files that people edit

@@ -97,7 +97,7 @@ var table = []row{
 		"upgrade/internal/program", "upgrade/internal/host", "upgrade/internal/swap", "upgrade/internal/journal",
 		"upgrade/internal/guard", "upgrade/internal/oldproc", "internal/..."}, Others: []string{xsys}},
 	{Package: "upgrade/internal/watchdog", Ours: []string{"internal/cutoff", "internal/pidfd", "internal/startup",
-		"internal/supervisor", "upgrade/internal/host",
+		"internal/sched", "internal/supervisor", "upgrade/internal/host",
 		"upgrade/internal/program", "upgrade/internal/swap", "upgrade/internal/journal", "upgrade/internal/guard"}, Others: []string{xsys}},
 	{Package: "upgrade/internal/peer", Ours: []string{"archive", "cluster", "tracking", "upgrade/api",
 		"upgrade/internal/decide", "upgrade/internal/health", "upgrade/internal/precheck", "upgrade/internal/datafiles",

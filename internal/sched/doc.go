@@ -7,4 +7,6 @@
 //
 // So every loop that reads an archive or a binary does so through [Yielding], which lets the application run after
 // each millisecond of work.
+//
+// [ReserveThreads] keeps a failing release from starving the process that is to recover from it.
 package sched

@@ -14,6 +14,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/linger"
+	"github.com/leaderlast/leaderlast/internal/sched"
 	"github.com/leaderlast/leaderlast/internal/startup"
 )
 
@@ -91,6 +92,7 @@ func (s *Sockets) restartHandOver(ctx context.Context, c HandOverConfig, path st
 			return fmt.Errorf("restart: hand-over: %w: %w", cutoff.ErrNeedsExec, err)
 		}
 	}
+	sched.ReserveThreads()
 	told, _ := sdNotify(reloading())
 	h := &handOver{s: s, c: c, begun: time.Now(), unshare: func(bool) {}, hooks: linger.From(ctx)}
 	err := h.advance(ctx, path)

@@ -54,7 +54,12 @@ var limits = map[string]limit{
 }
 
 // limited returns a shell command that moves its process into a new control group with l.
-func limited(s app, l limit) string {
+func limited(s app, l limit) string { return enter(newGroup(s, l)) }
+
+func enter(group string) string { return "echo $$ >" + group + "/cgroup.procs" }
+
+// newGroup returns the directory of a new control group with l.
+func newGroup(s app, l limit) string {
 	parent, file := filepath.Join("/sys/fs/cgroup", l.controller), l.v1
 	if _, err := os.Stat(parent); err != nil {
 		parent, file = "/sys/fs/cgroup", l.v2
@@ -69,7 +74,7 @@ func limited(s app, l limit) string {
 	for _, swap := range []string{"memory.swappiness", "memory.swap.max"} {
 		_ = os.WriteFile(filepath.Join(group, swap), []byte("0"), 0) // each version has one of them
 	}
-	return "echo $$ >" + group + "/cgroup.procs"
+	return group
 }
 
 // The release alone needs more than the limit. Under a hand-over it stays smaller than the process that stands by.
@@ -88,6 +93,34 @@ func TestMemoryAndThreadsRunOut(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// No thread can be created from the trial on, as if the release's child processes had used up the limit.
+func TestStandbyHasSpareThreads(t *testing.T) {
+	t.Parallel()
+	for _, moment := range []string{"in the trial", "after the rollback"} {
+		t.Run(moment, func(t *testing.T) {
+			s := install(t, longTrial, "HAND_OVER="+both, "BLOCKS="+previous, "GOMAXPROCS=2")
+			group := newGroup(s, limits["threads"])
+			s.startAfter(enter(group))
+			standby, successor := s.serves(previous), s.onTrial()
+			s.signal(syscall.SIGSTOP, successor) // or it might abort before the test kills it
+			s.Must(os.WriteFile(filepath.Join(group, "pids.max"), []byte("1"), 0))
+			block := func(now string) {
+				if now == moment {
+					s.signal(syscall.SIGUSR1, standby)
+					s.AwaitLog("has blocked threads")
+				}
+			}
+			block("in the trial")
+			s.signal(syscall.SIGKILL, successor)
+			s.serves(previous)
+			s.awaitStatus(`"PutBack"`)
+			if block("after the rollback"); s.serves(previous) != standby {
+				t.Error("the standby has died")
+			}
+		})
 	}
 }
 

@@ -9,17 +9,16 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/internal/sched"
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/program"
@@ -148,7 +147,7 @@ type message struct {
 
 func watch(id guard.Identity, back guard.Back, ask string) int {
 	signals := newSignalLog() // from the first: whoever asks the server to end asks this process as well
-	reserveThreads()
+	sched.ReserveThreads()
 	text, of, _ := strings.Cut(ask, ":")
 	fd, err := strconv.Atoi(text)
 	pid, err2 := strconv.Atoi(of)
@@ -203,23 +202,6 @@ func watch(id guard.Identity, back guard.Back, ask string) int {
 		}
 	}()
 	return w.run(heard)
-}
-
-// reserveThreads leaves idle threads with the Go runtime, which keeps them. The runtime aborts if it cannot create one,
-// and the release may use up the limit that it shares with this process.
-func reserveThreads() {
-	const threads = 12
-	var locked, done sync.WaitGroup
-	locked.Add(threads)
-	for range threads {
-		done.Go(func() {
-			runtime.LockOSThread()
-			defer runtime.UnlockOSThread()
-			locked.Done()
-			locked.Wait()
-		})
-	}
-	done.Wait()
 }
 
 // runsFrom reports whether this process runs the binary at path, or the previous one: the next

@@ -82,6 +82,9 @@ func main() {
 		must(err)
 		go http.Serve(side, nil)
 	}
+	if has("BLOCKS") {
+		blockThreadsOnSignal()
+	}
 	if has("LARGE") {
 		kept = append(kept, bytes.Repeat([]byte{1}, 150<<20))
 	}
@@ -162,6 +165,21 @@ func useThreads() {
 	for range 1000 {
 		go func() { runtime.LockOSThread(); select {} }()
 	}
+}
+
+// blockThreadsOnSignal occupies six threads at once after SIGUSR1, as requests do that wait for a disk.
+func blockThreadsOnSignal() {
+	c := make(chan os.Signal, 1)
+	signal.Notify(c, syscall.SIGUSR1)
+	go func() {
+		<-c
+		var calls sync.WaitGroup
+		for range 6 {
+			calls.Go(func() { syscall.Nanosleep(&syscall.Timespec{Sec: 1}, nil) })
+		}
+		calls.Wait()
+		log.Println(version, "has blocked threads")
+	}()
 }
 
 func must(err error) {
