@@ -22,7 +22,7 @@ func (o *Orchestrator) exclude(ctx context.Context, v decide.View, opt RetryOpti
 		}
 		return o.observe(ctx)
 	}
-	return o.record.Update(ctx, observe, func(v decide.View) (*tracking.Run, error) {
+	return o.record.Request(ctx, observe, func(v decide.View) (*tracking.Run, error) {
 		if v.Run.Status != tracking.Working {
 			return nil, &Refusal{Kind: Conflict, Reason: reasons.NotWorking,
 				Message: fmt.Sprintf("run %s is now %s", v.Run.ID, v.Run.Status), Remedy: "look at its status"}

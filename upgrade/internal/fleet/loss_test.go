@@ -124,14 +124,20 @@ func TestLostRollback(t *testing.T) {
 func TestLostRequestHaltsAfterARestart(t *testing.T) {
 	for name, request := range map[string]func(*Servers) error{
 		"cancel": func(f *Servers) error { return f.At("a").Unstage(f.Ctx, upgrade.UnstageOptions{}) },
+		"exclusion": func(f *Servers) error {
+			_, err := f.At("a").Retry(f.Ctx, upgrade.RetryOptions{Forget: []string{"dead"}})
+			return err
+		},
 		"resume and pause": func(f *Servers) error {
 			must(f.T, f.At("a").Resume(f.Ctx, upgrade.PauseOptions{}))
 			return f.At("a").Pause(f.Ctx, upgrade.PauseOptions{})
 		},
 	} {
 		scene(t, name, func(t *testing.T) {
-			f := NewSignedServers(t, nil, "a", "b", "c")
+			f := NewSignedServers(t, nil, "a", "b", "c", "dead")
 			pauseAtCanary(f, "1.1.0")
+			f.Kill("dead")
+			f.Rest(20 * time.Second)
 			restore := f.Backend.Backup()
 			must(t, request(f))
 			f.Rest(20 * time.Second)
