@@ -9,6 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -297,11 +298,14 @@ func TestRollbackPastALostMachine(t *testing.T) {
 		must(t, err)
 		return f
 	}
-	for name, rollout := range map[string]tracking.Rollout{
-		"one at a time": {}, "with max-down": {MaxDown: "1"}, "in waves": {Waves: "1,2"},
+	for name, options := range map[string]upgrade.RollbackOptions{
+		"one at a time":    {},
+		"with max-down":    {Rollout: tracking.Rollout{MaxDown: "1"}},
+		"in waves":         {Rollout: tracking.Rollout{Waves: "1,2"}},
+		"of the bake time": {By: decide.ByBakeTime + "b crashed)"},
 	} {
 		scene(t, name, func(t *testing.T) {
-			f := begin(t, "", upgrade.RollbackOptions{Rollout: rollout})
+			f := begin(t, "", options)
 			lost, began := loseInTurn(f, ""), time.Now()
 			says(t, f.Ends(tracking.Finished).FinalState, "no answer from "+lost)
 			if f.Have("a 1.0.0, b 1.0.0, c 1.0.0, d 1.0.0"); time.Since(began) >= evict {
@@ -309,6 +313,12 @@ func TestRollbackPastALostMachine(t *testing.T) {
 			}
 		})
 	}
+	scene(t, "the former leader", func(t *testing.T) {
+		f := begin(t, "", upgrade.RollbackOptions{})
+		f.Until(func(r tracking.Run) bool { return r.Turn("a") != nil && r.Turn("a").State == tracking.Rejoining })
+		f.Kill("a")
+		says(t, f.Ends(tracking.Finished).FinalState, "no answer from a")
+	})
 	scene(t, "a second one fails it", func(t *testing.T) {
 		f := begin(t, "1", upgrade.RollbackOptions{})
 		first, began := loseInTurn(f, ""), time.Now()
