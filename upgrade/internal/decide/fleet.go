@@ -141,7 +141,7 @@ func (v View) turnInFleet(t tracking.Turn) Step {
 		if v.Run.Wish == tracking.Cancel && v.Replaceable() {
 			return commit(v.Abandon(v.Run.CancelledBy, "no member is serving"))
 		}
-		if (v.Run.Kind == tracking.KindRollback || v.Run.GoesBack()) && v.isLost(t) {
+		if left, ok := v.lostIn(t); ok && left == 0 {
 			return v.passLost(t)
 		}
 		if !member && stands >= t.Confirm { // it would have put the previous program back by now

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -169,15 +170,22 @@ func (v View) exemptFromMaxDown() (n int) {
 	return n
 }
 
-// isLost reports whether the member of t, which may restart, has missed its heartbeats for as long as a start may take.
-// A member that was excluded during its turn is left to turnOf.
-func (v View) isLost(t tracking.Turn) bool {
-	if v.Healthy(t.Member) || t.Budget == 0 || v.mayStillLeave(t) {
-		return false
+// lostIn returns how much longer a rollback waits for the member of t, which has missed its heartbeats since its
+// restart: as long as a start may take. ok is false for any other turn, and for a member that an operator has excluded.
+func (v View) lostIn(t tracking.Turn) (left time.Duration, ok bool) {
+	back := v.Run.Kind == tracking.KindRollback || v.Run.GoesBack()
+	if !v.Fleet || !back || !restarts(t) || v.Healthy(t.Member) || t.Budget == 0 || v.mayStillLeave(t) {
+		return 0, false
 	}
-	_, member := v.MemberOf(t.Member)
-	return v.Local.Spent[t.Member] >= t.Budget || !member && v.Local.Stands[t.Member] >= t.Confirm ||
-		v.Local.Absent[t.Member] >= max(t.Confirm, Patience)
+	absent := v.Local.Absent[t.Member]
+	if w := v.waitOf(t.Member); w != nil && !v.Leads() { // an estimate for the status: only the leader watches it
+		absent = max(absent, v.Now.Sub(w.Since))
+	}
+	left = min(v.turnEnds(t).Sub(v.Now), max(t.Confirm, Patience)-absent)
+	if _, member := v.MemberOf(t.Member); !member {
+		left = min(left, t.Confirm-v.Local.Stands[t.Member])
+	}
+	return max(left, 0), true
 }
 
 // passLost ends the turn of a lost member that holds up a rollback. The rollback continues without one such member. A

@@ -154,11 +154,15 @@ func (v View) Waiting() *tracking.Waiting {
 	if t == nil {
 		return w
 	}
+	told := *w
+	if left, ok := v.lostIn(*t); ok {
+		told.Until, told.Owner = v.Now.Add(left), "when the rollback stops waiting for "+t.Member
+		return &told
+	}
 	back := v.putsBack(*t)
 	if back.IsZero() || !w.Until.IsZero() && !back.Before(w.Until) {
 		return w
 	}
-	told := *w
 	told.Until = back
 	told.Owner = putBackThen(t.From)
 	return &told
@@ -185,6 +189,9 @@ func (v View) putsBack(t tracking.Turn) time.Time {
 
 // until is when the time of a turn is up, or that of the start in it.
 func (v View) until(t tracking.Turn) time.Time {
+	if left, ok := v.lostIn(t); ok {
+		return v.Now.Add(left)
+	}
 	end := v.turnEnds(t)
 	if back := v.putsBack(t); !back.IsZero() && back.Before(end) {
 		return back

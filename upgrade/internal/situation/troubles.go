@@ -102,6 +102,8 @@ func (m *moment) judgeTurn(member *api.StatusMember, add addTrouble) {
 		t.Then, t.Deadline = "Unless it recovers, its "+Kind(m.Run)+" fails", *member.Until
 		if !IsRollback(m.Run) && !Reversible(m.Status, *member) {
 			t.Then = "NoWayBack rules out a rollback. " + t.Then
+		} else if m.Fleet != nil && !member.Healthy && (IsRollback(m.Run) || m.Run.GoesBack != nil) {
+			t.Then = "Unless it recovers, the rollback stops waiting for it"
 		}
 	}
 }
