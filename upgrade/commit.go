@@ -18,8 +18,8 @@ import (
 //
 // It also works if the record of that run was removed, as long as the members answer and
 // all run one version. Repeating it succeeds. The error is a *Refusal if members may
-// still run different programs (NotFinished), if an old process still runs after a hand-over
-// (OldProcess), or if nothing is kept (NothingToCommit).
+// still run different binaries or a lost rollback has to be repeated (NotFinished), if an old process
+// still runs after a hand-over (OldProcess), or if nothing is kept (NothingToCommit).
 //
 // A bake time is ended on every member first. If one does not confirm that, the commit is
 // refused (Baking).

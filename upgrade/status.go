@@ -118,9 +118,10 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 	if s.Analysis != nil {
 		s.Analysis.Route = o.peers.Route(ctx, v, s.Analysis.Evidence, said, o.successor.Route)
 	}
-	commits := kept && !v.Committed() && r.Fleet.Halted == "" && v.Outdated() == "" && len(duplicated) == 0 &&
+	repeats := v.DueRollback().Version != ""
+	commits := kept && !repeats && !v.Committed() && r.Fleet.Halted == "" && v.Outdated() == "" && len(duplicated) == 0 &&
 		!slices.ContainsFunc(s.Members, func(m StatusMember) bool { return len(m.Old) > 0 })
-	moves := len(way.Members) > 0 || way.To != "" && v.TargetRolledBack()
+	moves := len(way.Members) > 0 || repeats
 	s.Actions = decide.Actions(r, commits, moves && !v.ResumesRollback())
 	if x := r.Archive.Expires; !x.IsZero() && !v.Now.Before(x) { // both would be refused
 		s.Actions = slices.DeleteFunc(s.Actions, func(verb string) bool { return verb == "start" || verb == "retry" })

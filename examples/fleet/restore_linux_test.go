@@ -110,6 +110,13 @@ func TestRestoreAndStartAnew(t *testing.T) {
 	m1.awaitStatus("the fleet is halted", isHalted)
 	f.settled(v0, f.members...)
 	m1.do("resume")
+	says(t, m1.do("status"), "lost the rollback of "+v1)
+	m1.do("rollback", "--watch")
+	m1.do(release(v0))
+	m1.do("commit")
+	if s := f.settled(v0, f.members...); s.Fleet.Target != v0 || s.Fleet.Oldest != v0 {
+		t.Fatalf("the new database has %+v", s.Fleet)
+	}
 	m1.roll(v2)
 	f.settled(v2, f.members...)
 }

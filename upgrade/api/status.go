@@ -95,6 +95,9 @@ type StatusFleet struct {
 	// Migration is the version whose NoWayBack keeps older members out of service while no newer one serves.
 	// If its migration has failed, see UnstageOptions.SchemaUnchanged.
 	Migration string `json:"migration,omitempty"`
+
+	// LostRollback is a release whose rollback the database has lost. A commit is refused until it is repeated.
+	LostRollback string `json:"lost_rollback,omitempty"`
 }
 
 // StatusRollback says where a rollback would go, by what the members run and keep. A member in

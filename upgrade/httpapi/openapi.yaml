@@ -1299,6 +1299,7 @@ components:
             oldest: { type: string, description: Version that can still use the shared data; empty if any can }
             min_available: { type: integer, description: Members that must serve while another one restarts }
             migration: { type: string, description: Version whose NoWayBack has left no member in service }
+            lost_rollback: { type: string, description: Release whose rollback the database has lost; repeat it }
             catching_up: { $ref: "#/components/schemas/Texts" }
     Run:
       type: [object, "null"]

@@ -73,6 +73,8 @@ func runResume(ctx context.Context, s *session, args []string) error {
 		} else if now.Fleet != nil && (now.Status != string(tracking.Working) || now.Paused != nil) {
 			text = "the fleet is no longer halted"
 		}
+	} else if err == nil && now.Fleet != nil {
+		text = "the fleet is no longer halted"
 	}
 	s.done("resumed", text, fields)
 	s.stay(func(v term.View) []string { return []string{"Watch it:  " + v.Hint("status", "--watch")} })

@@ -266,6 +266,13 @@ func (h *lossyHistory) followAdvice() {
 	if err != nil {
 		h.T.Fatal(err)
 	}
+	h.locked(func() {
+		for _, m := range s.Members {
+			if h.rejected[m.Expected] {
+				h.T.Errorf("the status wants %s on %s, which was rolled back", m.ID, m.Expected)
+			}
+		}
+	})
 	lines := []string{"rollback", "resume", "retry", "start", "latest"}
 	if h.rng.IntN(3) > 0 {
 		lines = lines[:1]

@@ -13,7 +13,7 @@ func (v View) Drift(id string) (expected string) {
 	if r.Status == tracking.Working || runs == "" || !v.Healthy(id) {
 		return ""
 	}
-	if expected = commonVersion(r); v.remembered(expected) {
+	if expected = commonVersion(r); v.remembered(expected) || v.precedes(expected, v.lostRollback().BackTo) {
 		expected = v.goodTarget()
 	}
 	switch last := v.Reports[id].Last; {
@@ -24,6 +24,9 @@ func (v View) Drift(id string) (expected string) {
 		return "" // its turn was cut short, or was in the run that this one went on with
 	case last != nil && last.Version == runs && !v.older(runs, expected):
 		return "" // an earlier run stopped half-way
+	}
+	if v.Fleet && runs != expected && v.isRejected(expected) { // or an operator would be asked to install it
+		expected = v.goodTarget()
 	}
 	if runs == expected {
 		return ""
@@ -52,9 +55,13 @@ func commonVersion(r tracking.Run) string {
 	return ""
 }
 
-// Committed reports whether the way back is given up. A commit is about one version. If all
-// members were upgraded since, or one of a fleet, the record came from a backup, and its commit does not count.
+// Committed reports whether a commit has ruled out a rollback. A commit is about one version, and does not count if
+// the record is a backup from before a later upgrade. All members show that upgrade; in a fleet one member does, or a
+// remembered rollback to a newer version.
 func (v View) Committed() bool {
+	if v.precedes(commonVersion(v.Run), v.lostRollback().BackTo) {
+		return false
+	}
 	ids := v.saying()
 	if v.Run.Committed.IsZero() || !slices.ContainsFunc(ids, v.upgradedSinceCommit) {
 		return !v.Run.Committed.IsZero()

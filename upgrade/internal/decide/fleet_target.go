@@ -180,7 +180,7 @@ func (v View) StatusFleet() *api.StatusFleet {
 	}
 	f := v.Run.Fleet
 	s := &api.StatusFleet{Target: f.Target.Version, Oldest: f.Oldest, MinAvailable: v.MinAvailable,
-		CatchingUp: append([]string{}, v.slots()...)}
+		CatchingUp: append([]string{}, v.slots()...), LostRollback: v.DueRollback().Version}
 	if v.isRejected(s.Target) {
 		s.Target = ""
 	}

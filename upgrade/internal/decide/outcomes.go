@@ -117,6 +117,19 @@ func (v View) lostRollback() tracking.Outcome {
 // an upgrade or a rollback has set another one.
 func (v View) TargetRolledBack() bool { return v.remembered(v.Run.Fleet.Target.Version) }
 
+// DueRollback returns the lost rollback that an operator has to repeat, because the fleet's target is not the version
+// that it has restored; zero if there is none. It needs the reports.
+func (v View) DueRollback() tracking.Outcome {
+	r, lost := v.Run, v.lostRollback()
+	switch {
+	case lost.Version == "", lost.BackTo == r.Fleet.Target.Version, r.Status == tracking.Working, r.GoesBack():
+	case r.Kind == tracking.KindRollback && r.From == lost.Version: // it is on record, and has not finished
+	case !v.tooOld(lost.BackTo) && v.rollbackTarget() == lost.BackTo && v.Undone(lost.BackTo) == lost.Version:
+		return lost
+	}
+	return tracking.Outcome{}
+}
+
 // repairRecord returns the swap for lost commits that the local member has seen; zero if there are none.
 func (v View) repairRecord() Step {
 	known := Outcomes(v.Run)

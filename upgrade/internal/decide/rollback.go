@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kballard/go-shellquote"
+
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -38,9 +40,13 @@ func (v View) Committable(own string) (kept string, err error) {
 			Message: why + "; the rollback target is kept until all members run one version",
 			Remedy:  "finish the upgrade, or roll back; then commit"}
 	}
-	switch r := v.Run; {
+	switch r, due := v.Run, v.DueRollback(); {
 	case r.Fleet.Halted != "":
 		return "", &api.Refusal{Kind: api.Conflict, Reason: reasons.NotFinished, Message: r.Fleet.Halted, Remedy: "resume first"}
+	case due.Version != "":
+		return "", &api.Refusal{Kind: api.Conflict, Reason: reasons.NotFinished,
+			Message: "the database has lost the rollback of " + due.Version + ", so new machines could not catch up",
+			Remedy:  "repeat it, and then commit: rollback --to " + shellquote.Join(due.BackTo)}
 	case r.Status == tracking.Finished, r.Status == tracking.None:
 	case r.Status == tracking.Failed && v.oneVersion():
 		return "", &api.Refusal{Kind: api.Conflict, Reason: reasons.NotFinished,

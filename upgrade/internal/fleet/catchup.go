@@ -118,7 +118,7 @@ func (m *Member) wants(v decide.View) (ok bool, why string) {
 	case kind == tracking.KindUpgrade && state.Target.Digest == "":
 		return false, "the fleet has no archive of " + to + "; upload it"
 	case state.Target.Digest == "" && !m.keeps(to):
-		return false, "it does not keep " + to + ", and the fleet has no archive of it"
+		return false, "it does not keep " + to + ", and the fleet has no archive of it; upload one"
 	}
 	return true, ""
 }

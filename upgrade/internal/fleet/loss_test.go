@@ -315,9 +315,10 @@ func TestRollbackPastALostMachine(t *testing.T) {
 	}
 	scene(t, "the former leader", func(t *testing.T) {
 		f := begin(t, "", upgrade.RollbackOptions{})
-		f.Until(func(r tracking.Run) bool { return r.Turn("a") != nil && r.Turn("a").State == tracking.Rejoining })
-		f.Kill("a")
-		says(t, f.Ends(tracking.Finished).FinalState, "no answer from a")
+		id := f.Until(func(r tracking.Run) bool { return len(r.Turns) > 0 }).Leader
+		f.Until(func(r tracking.Run) bool { return r.Turn(id) != nil && r.Turn(id).State == tracking.Rejoining })
+		f.Kill(id)
+		says(t, f.Ends(tracking.Finished).FinalState, "no answer from "+id)
 	})
 	scene(t, "a second one fails it", func(t *testing.T) {
 		f := begin(t, "1", upgrade.RollbackOptions{})

@@ -36,6 +36,10 @@ func (m *moment) findings() (all []Finding) {
 	if feed.Withdrawn != "" {
 		add(TopicRelease, Critical, "A withdrawn release is running", feed.Withdrawn)
 	}
+	if version := lostRollback(m.Status); version != "" && !Halted(m.Status) {
+		add(TopicRelease, Warning, "The database has lost the rollback of "+version,
+			"No member catches up to "+Target(m.Status)+" until you repeat it")
+	}
 	all = slices.Concat(all, []Finding{m.runFinding()}, m.memberFindings(), m.canaryFindings())
 	if w := m.Waiting; w != nil && !Working(m.Status) {
 		add(TopicRun, Warning, "Upgrades are blocked, and need manual intervention", w.Message)

@@ -100,7 +100,7 @@ func LeadsForward(s api.Status) bool {
 		return true
 	}
 	to, back := Target(s), IsRollback(s.Run)
-	if to == "" || back && to == s.Run.To || !back && Undoes(s) && to == s.Run.From {
+	if to == "" || lostRollback(s) != "" || back && to == s.Run.To || !back && Undoes(s) && to == s.Run.From {
 		return false
 	}
 	forward := back

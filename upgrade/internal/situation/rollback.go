@@ -104,6 +104,14 @@ func RollbackCommand(s api.Status) []string {
 	return slices.Concat(words, options(s, without), strings.Fields(rollout.Flags(Rollout(s))))
 }
 
+// lostRollback returns the release whose rollback an operator has to repeat; "" if there is none.
+func lostRollback(s api.Status) string {
+	if s.Fleet == nil {
+		return ""
+	}
+	return s.Fleet.LostRollback
+}
+
 func restoreCommand(s api.Status) []string { return append(RollbackCommand(s), "--restore-data") }
 
 // AfterRefusal returns the step that leads on from the refusal of a verb; the zero Step if only its remedy does.

@@ -70,6 +70,9 @@ func (m *moment) steps() []Step {
 	case Working(s), Cancelling(s), PendingRollback(s) != nil, is(s, tracking.Staging):
 		p.whileWorking()
 	case !p.recoverMembers():
+	case lostRollback(s) != "" && !Staged(s):
+		p.rollback()
+		p.add(true, "install a fixed release", p.install()...)
 	case Staged(s):
 		usable := m.unusableArchive() == ""
 		p.add(usable, "run the checks", startCommand(s, "check")...)
@@ -154,7 +157,7 @@ func (p *plan) recoverMembers() bool {
 		if IsRollback(s.Run) && Finished(s) { // the current image would have the version that was rolled back
 			text += " (from an image of " + s.Run.To + ")"
 		}
-		p.add(len(stuck) > 0, text)
+		p.add(len(stuck) > 0 && lostRollback(s) == "", text)
 		return true
 	}
 	trials, unsynced := p.with(OnTrial), p.notServing(reasons.CatchingUp)
@@ -260,13 +263,13 @@ func (p *plan) unblockFeed(among ...string) {
 func (p *plan) rollback() {
 	s := p.Status
 	text := "roll back to " + cmp.Or(Target(s), "the previous version")
-	if Finished(s) && !IsRollback(s.Run) && analysis(s).Alarm == "" {
+	if lostRollback(s) != "" {
+		text = "repeat the rollback to " + Target(s)
+	} else if Finished(s) && !IsRollback(s.Run) && analysis(s).Alarm == "" {
 		text = "if needed, " + text
 	}
 	if way := s.Rollback; way != nil && s.Fleet != nil && len(way.Cannot) > 0 { // no --forget names them
 		text += "; " + names(way.Cannot) + " may not keep it"
-	} else if way != nil && s.Fleet != nil && len(way.Members) == 0 && !resumesRollback(s) {
-		text = "repeat the rollback to " + way.To + ", which the database has lost; no member restarts"
 	} else if leftUnready(s) {
 		text += ", which may not be ready"
 	}
