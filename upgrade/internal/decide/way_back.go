@@ -17,8 +17,10 @@ import (
 func (v View) LeadsForward(to string) bool {
 	r := v.Run
 	back := r.Kind == tracking.KindRollback
-	switch {
+	switch lost := v.lostRollback(); {
 	case to == "", r.GoesBack(), r.Status == tracking.Working, back && to == r.Archive.Version:
+		return false
+	case to == lost.BackTo && v.precedes(to, lost.Version) && v.AnyRuns(to): // also if old images have joined since
 		return false
 	case to == r.From && (back || !r.Started.IsZero() && v.AnyRuns(v.Brought())):
 		return back

@@ -48,6 +48,9 @@ func TestLostRollback(t *testing.T) {
 		f.Rest(20 * time.Second)
 		f.Have("a 1.0.0, b 1.0.0, c 1.0.0, old 0.9.0")
 		drifts(f, "old", "1.0.0", "lost the rollback of 1.1.0")
+		if status(f, "a").Rollback.Forward {
+			t.Error("one old image hides the advice to repeat the rollback")
+		}
 		f.Terminate("old")
 		goesBack(f, upgrade.RollbackOptions{}, "1.1.0", "1.0.0", "")
 	})
