@@ -107,7 +107,8 @@ func (f *fleetSim) checkWaves(p *fleetProcess, old, now tracking.Run) {
 func (f *fleetSim) checkTurns(p *fleetProcess, old, now tracking.Run) {
 	for _, t := range now.Turns {
 		before := old.Turn(t.Member)
-		granted, permitted := before == nil, t.State == tracking.Restarting && (before == nil || before.State != t.State)
+		granted := before == nil && t.State != tracking.TurnFailed // a late failure is recorded as a new turn
+		permitted := t.State == tracking.Restarting && (before == nil || before.State != t.State)
 		if (granted || permitted) && now.Fleet.Halted != "" {
 			f.violate("F7: %s is %s while the fleet is halted", t.Member, t.State)
 		}
