@@ -14,7 +14,7 @@ func TestEarlier(t *testing.T) {
 	t.Parallel()
 	committest.Since(t, committest.Third, func(t *testing.T, commit string) {
 		f := newFleet(t, ownPostgres(t).URL(), quick)
-		released := committest.Build(t, t.TempDir(), commit, "examples/fleet", "main.version="+v0)
+		released := committest.Build(t, shared.dir, commit, "examples/fleet", "main.version="+v0)
 		join := func() *member {
 			m := f.machine(v0)
 			check(t, os.Remove(m.program()))
@@ -47,7 +47,7 @@ func TestEarlierLeadsARollback(t *testing.T) {
 		first, leader := f.members[0], f.machine(v2)
 		first.roll(v1)
 		first.roll(v2)
-		released := committest.Build(t, t.TempDir(), commit, "examples/fleet", "main.version="+v2)
+		released := committest.Build(t, shared.dir, commit, "examples/fleet", "main.version="+v2)
 		check(t, os.Remove(leader.program()))
 		check(t, copyFile(released, leader.program(), 0o755))
 		leader.Heartbeat = leaderHeartbeat

@@ -41,7 +41,7 @@ func TestEarlierLeadsAFetchByWave(t *testing.T) {
 		f := newFleet(t, sharedPostgres(t).URL(), quick).grow(3)
 		current := f.but()
 		current[0].do("stage", release(v1), "--fetch-by-wave")
-		released := f.machineWith(committest.Build(t, t.TempDir(), commit, "examples/fleet", "main.version="+v0))
+		released := f.machineWith(committest.Build(t, shared.dir, commit, "examples/fleet", "main.version="+v0))
 		released.Heartbeat = leaderHeartbeat
 		released.boot()
 		f.settled(v0, f.members...)

@@ -64,7 +64,8 @@ func build(dir, commit, pkg, main string, values []string) (string, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return "", err
 	}
-	lock, err := os.Create(filepath.Join(dir, "lock"))
+	// All commits share the lock. With an empty build cache, concurrent builds would each compile every dependency.
+	lock, err := os.Create(filepath.Join(filepath.Dir(dir), "committest.lock"))
 	if err != nil {
 		return "", err
 	}
