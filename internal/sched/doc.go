@@ -8,5 +8,5 @@
 // So every loop that reads an archive or a binary does so through [Yielding], which lets the application run after
 // each millisecond of work.
 //
-// [ReserveThreads] keeps a failing release from starving the process that is to recover from it.
+// [ReserveThreads] lets the watchdog and the standby survive a release that uses up the limit on threads.
 package sched

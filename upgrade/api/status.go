@@ -96,7 +96,7 @@ type StatusFleet struct {
 	// If its migration has failed, see UnstageOptions.SchemaUnchanged.
 	Migration string `json:"migration,omitempty"`
 
-	// LostRollback is a release whose rollback the database has lost. A commit is refused until it is repeated.
+	// LostRollback is a release whose rollback the database has lost. Repeat that rollback before a commit.
 	LostRollback string `json:"lost_rollback,omitempty"`
 }
 

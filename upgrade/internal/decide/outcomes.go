@@ -117,8 +117,8 @@ func (v View) lostRollback() tracking.Outcome {
 // an upgrade or a rollback has set another one.
 func (v View) TargetRolledBack() bool { return v.remembered(v.Run.Fleet.Target.Version) }
 
-// DueRollback returns the lost rollback that an operator has to repeat, because the fleet's target is not the version
-// that it has restored; zero if there is none. It needs the reports.
+// DueRollback returns the lost rollback that an operator has to repeat to correct the fleet's target; zero if there is
+// none. It needs the reports.
 func (v View) DueRollback() tracking.Outcome {
 	r, lost := v.Run, v.lostRollback()
 	switch {
