@@ -81,6 +81,11 @@ func TestObjectionPausesAnyOtherRun(t *testing.T) {
 				if free(); s.Versions() != "m1 1.0.0, m2 1.1.0, m3 1.0.0" || s.run().Wish != tracking.Pause {
 					s.T.Fatalf("%s\n%v", s.Versions(), s.run().Log)
 				}
+				s.policy(atOnce)
+				if s.after(time.Minute); s.run().Wish != tracking.Pause {
+					s.T.Fatal("auto install has resumed the run")
+				}
+				object(s) // so that resume still has a cause to overrule
 				s.Must(s.At("m2").Resume(s.Ctx, upgrade.PauseOptions{By: "jane"}))
 				if r := s.Ends(); r.Status != tracking.Finished {
 					s.T.Fatal(r.FinalState)
