@@ -18,6 +18,9 @@ import (
 	"github.com/leaderlast/leaderlast/internal/proctest"
 )
 
+// DefaultTimeout allows for a slow machine, and for a trial that waits a minute or more for clients that have stopped.
+const DefaultTimeout = 4 * time.Minute
+
 // A Server is one installation without a supervisor. Its methods fail the embedded test on an error.
 // The test may change the exported fields before it calls Start.
 type Server struct {
@@ -43,7 +46,7 @@ func New(t testing.TB) *Server {
 	}
 	free := proctest.Listen(t)
 	freeport.Release(free)
-	s := &Server{TB: t, Addr: free.Addr().String(), Timeout: 90 * time.Second}
+	s := &Server{TB: t, Addr: free.Addr().String(), Timeout: DefaultTimeout}
 	s.marker = "LEADERLAST_TEST_SERVER=" + rand.Text()
 	root, err := os.MkdirTemp("", "server-") // t.TempDir can be too long for a Unix socket
 	s.Must(err)

@@ -7,7 +7,9 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -80,7 +82,7 @@ func begin(t *testing.T, files ...string) app {
 // fleet of the test.
 func start(t *testing.T, version string, files ...string) app {
 	s := app{servertest.New(t)}
-	s.Tool, s.Timeout = filepath.Join(made, "app"), 90*time.Second
+	s.Tool = filepath.Join(made, "app")
 	program, err := build()
 	s.Must(err)
 	key, err := os.ReadFile(filepath.Join(made, "release.pub"))
@@ -217,6 +219,25 @@ func (s app) awaitServing(version string) {
 		c, err := s.dial()
 		return err == nil && c.Close() == nil && c.version == version
 	})
+}
+
+// openStream requests a response that never ends.
+func (s app) openStream() io.Closer {
+	s.Helper()
+	res, err := http.Get("http://" + s.Addr + "/stream")
+	s.Must(err)
+	s.Cleanup(func() { res.Body.Close() })
+	return res.Body
+}
+
+// reconnectStream opens a stream to the version that is being installed, and waits until the run has finished. An
+// earlier stream counts as traffic after five seconds, and the trial would wait a minute for its client to return.
+func (s app) reconnectStream(version string) {
+	s.Helper()
+	s.AwaitLog("serving: version=" + version) // a connection that polled could hold up the drain
+	s.awaitServing(version)
+	s.openStream()
+	s.Await("the run has finished", func() bool { return s.status().Status == "finished" })
 }
 
 func (s app) alive(sessions ...*session) {

@@ -267,21 +267,20 @@ func TestFrozenOldProcess(t *testing.T) {
 // A response that never ends has Linger, although the Shutdown of its server would wait for longer.
 func TestLingerEndsAStream(t *testing.T) {
 	s := begin(t, "brief", "stream")
-	res, err := http.Get("http://" + s.Addr + "/stream")
-	s.Must(err)
-	defer res.Body.Close()
-	s.install(0, v1)
+	s.openStream()
+	s.beginTrial(v1)
+	s.reconnectStream(v1)
 	s.awaitEvent("notice member.cut", "closed 1 connection, because its time was up")
 }
 
 // A drain that fails before Release is no fault of the release, which can be tried again.
 func TestFailedDrainBlamesNoRelease(t *testing.T) {
 	s := begin(t, "release", "stream")
-	res, err := http.Get("http://" + s.Addr + "/stream")
-	s.Must(err)
+	stream := s.openStream()
 	contains(t, s.install(upgradecmd.CodeFailed, v1), "not started")
-	res.Body.Close()
-	s.run(0, "retry", "--yes", "--watch")
+	stream.Close()
+	s.run(0, "retry", "--yes")
+	s.reconnectStream(v1)
 	s.open(v1)
 }
 

@@ -14,7 +14,6 @@ import (
 	"slices"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/leaderlast/leaderlast/examples/internal/linktest"
 	"github.com/leaderlast/leaderlast/internal/proctest"
@@ -54,7 +53,7 @@ var build = sync.OnceValues(func() (*linktest.Program, error) {
 })
 
 // patience is how long anything may take before a test gives up.
-const patience = 90 * time.Second
+const patience = servertest.DefaultTimeout
 
 // An app is one installed server. A habit may change its fields before it is started.
 type app struct {
@@ -71,7 +70,7 @@ type app struct {
 
 func newApp(t *testing.T) *app {
 	s := &app{Server: servertest.New(t), name: "app", script: `exec "$@"`, scheme: "http", network: "tcp"}
-	s.Tool, s.Timeout = filepath.Join(made, "app"), patience
+	s.Tool = filepath.Join(made, "app")
 	return s
 }
 

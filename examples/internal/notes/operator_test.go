@@ -18,7 +18,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	shellquote "github.com/kballard/go-shellquote"
 
@@ -55,7 +54,7 @@ var today = sync.OnceValues(func() (string, error) {
 })
 
 // patience is how long anything may take before a test gives up.
-const patience = 90 * time.Second
+const patience = servertest.DefaultTimeout
 
 // An operator runs one installed server, without a supervisor.
 type operator struct {

@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/leaderlast/leaderlast/examples/internal/linktest"
 	"github.com/leaderlast/leaderlast/internal/proctest"
@@ -54,7 +53,7 @@ var build = sync.OnceValues(func() (*linktest.Program, error) {
 	return program, err
 })
 
-const patience = 90 * time.Second
+const patience = servertest.DefaultTimeout
 
 // An app is version 1.0.0 of one recipe, without a supervisor.
 type app struct {
@@ -76,7 +75,7 @@ func install(t *testing.T, recipe string, env ...string) *app {
 	s := &app{Server: servertest.New(t)}
 	program, err := build()
 	s.Must(err)
-	s.Tool, s.Timeout, s.Env = tool, patience, append(env, "RECIPE="+recipe, "ADDR="+s.Addr)
+	s.Tool, s.Env = tool, append(env, "RECIPE="+recipe, "ADDR="+s.Addr)
 	s.Must(program.Write(s.Path("app"), map[string]string{"main.version": "1.0.0"}))
 	s.Must(os.Symlink(filepath.Join(made, "release.pub"), s.Path("release.pub")))
 	return s

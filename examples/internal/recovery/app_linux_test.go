@@ -71,7 +71,7 @@ func newApp(t *testing.T, env ...string) app {
 	s.Must(err)
 	key, err := os.ReadFile(filepath.Join(made, "release.pub"))
 	s.Must(err)
-	s.Tool, s.Timeout, s.Env = tool, 2*time.Minute, append([]string{"MIN_HEALTHY=100ms", "ADDR=" + s.Addr}, env...)
+	s.Tool, s.Env = tool, append([]string{"MIN_HEALTHY=100ms", "ADDR=" + s.Addr}, env...)
 	s.Must(program.Write(s.Path("app"), map[string]string{"main.version": previous}))
 	s.WriteFile("release.pub", key, 0o644)
 	return s
