@@ -5,6 +5,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
@@ -48,12 +49,14 @@ func routine(typ string) bool {
 	return false
 }
 
-// sameWait reports whether a and b are the same wait, or both none.
+// sameWait reports whether a and b are the same wait, or both none. A prolonged trial keeps its reason, but is
+// reported again, because the length that was announced no longer holds.
 func sameWait(a, b *tracking.Waiting) bool {
 	if a == nil || b == nil {
 		return a == b
 	}
-	return a.Reason == b.Reason && a.Member == b.Member && a.Gate == b.Gate
+	prolonged := a.Reason == reasons.Soaking && a.Owner != b.Owner
+	return a.Reason == b.Reason && a.Member == b.Member && a.Gate == b.Gate && !prolonged
 }
 
 // Silent is the reporter of --progress=none.

@@ -5,7 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -29,6 +31,28 @@ func TestLinesStayInOrder(t *testing.T) {
 		if got := strings.Join(strings.Fields(strings.Join(shown, " ")), " "); got != want {
 			t.Errorf("%s\nwant %s", got, want)
 		}
+	}
+}
+
+// A log must not end with a deadline that has passed while canary analysis prolongs the trial.
+func TestProlongedTrialIsReportedOnce(t *testing.T) {
+	var lines []string
+	var objects int
+	plain := NewPlainReporter(Output{
+		Print:   func(l ...string) { lines = append(lines, l...) },
+		OutView: func(time.Duration) term.View { return term.View{} },
+	})
+	stream := &JSONReporter{Emit: func(any) { objects++ }}
+	now := time.Now()
+	for i, owner := range []string{"MinHealthy", "analysis", "analysis"} {
+		until := now.Add(time.Duration(i) * time.Minute) // a deadline that only moves is not reported
+		w := &tracking.Waiting{Gate: "C", Reason: reasons.Soaking, Member: "m1", Until: until, Owner: owner}
+		plain.Status(api.Status{ObservedAt: now, Waiting: w}, now)
+		stream.Status(api.Status{ObservedAt: now, Waiting: w}, now)
+	}
+	plain.Close()
+	if objects != 2 || len(lines) != 2 || !strings.Contains(lines[1], "until="+term.Stamp(now.Add(time.Minute))) {
+		t.Errorf("got %d JSON objects and the lines %q, want two of each", objects, lines)
 	}
 }
 
