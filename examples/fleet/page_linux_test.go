@@ -6,14 +6,14 @@ import (
 	"github.com/leaderlast/leaderlast/internal/browsertest"
 )
 
-// With only the page, an operator uploads a release to a fleet of 30 and sees its canary fail, with nobody else touched. The next
-// release goes through in waves.
+// With only the page, an operator uploads a release and sees its canary fail, with nobody else touched. The next
+// release goes through in waves. The fleet has 21 members, the fewest for which the page shows a summary.
 func TestPageOfAFailedCanary(t *testing.T) {
 	long(t)
 	settings := quick
 	settings.Token, settings.Heartbeat = "token-of-the-test", 0
 	f := newFleet(t, sharedPostgres(t).URL(), settings)
-	for i := range 30 {
+	for i := range 21 {
 		m := f.machine(v0)
 		m.zone = []string{"east", "north", "west"}[i%3]
 		m.suffer(dies, v1)
@@ -22,20 +22,20 @@ func TestPageOfAFailedCanary(t *testing.T) {
 	f.settled(v0, f.members...)
 	b := browsertest.Start(t, browsertest.Config{Patience: patience})
 	b.Size(1200, 640, false)
-	b.Open("http://" + f.members[29].addr + "/api/v3/system/upgrade/")
+	b.Open("http://" + f.members[20].addr + "/api/v3/system/upgrade/")
 	b.Type("#secret", settings.Token)
 	b.Click("Log in")
-	b.Says("30 of 30 members are serving", "All members run "+v0)
+	b.Says("21 of 21 members are serving", "All members run "+v0)
 	start := func(version string) {
 		b.Choose("Upload a release", release(version))
-		b.Type("[name=waves]", "1,10%,25%")
-		b.Says("30 members, in waves of 1, 3, ")
+		b.Type("[name=waves]", "1,3,25%")
+		b.Says("21 members, in waves of 1, 3, ")
 		b.Keep("fleet-plan")
 		b.Click("Start")
 	}
 
 	start(v1)
-	b.Says("The upgrade to "+v1+" has failed on m", "a canary", "All members run "+v0, "failed: 1", "0 of 10 on "+v1)
+	b.Says("The upgrade to "+v1+" has failed on m", "a canary", "All members run "+v0, "failed: 1", "0 of 7 on "+v1)
 	b.Says("The last output of "+v1+" on m", dies.file(v1))
 	if b.Keep("fleet-canary"); b.Tone() != "waits" || b.Buttons()[0] != "Upload a release" {
 		t.Errorf("the tone is %s, with the buttons %q", b.Tone(), b.Buttons())
@@ -49,7 +49,7 @@ func TestPageOfAFailedCanary(t *testing.T) {
 	}
 
 	start(nth(2))
-	b.Says("The upgrade to "+nth(2)+" has finished", "30 of 30 members done")
+	b.Says("The upgrade to "+nth(2)+" has finished", "21 of 21 members done")
 	if errors := b.Errors(); len(errors) > 0 {
 		t.Errorf("the console says %q", errors)
 	}

@@ -49,9 +49,9 @@ func built(t testing.TB) []byte {
 	return program
 }
 
-// cachingGo is a directory with a go command for the demos, which links each of their
-// programs only once.
-var cachingGo string
+// sharedDir has the builds of released commits, and a go command for the demos that links each
+// of their binaries only once.
+var sharedDir string
 
 const cachingGoScript = `#!/bin/sh
 set -e
@@ -76,15 +76,15 @@ func TestMain(m *testing.M) {
 	flag.Parse()
 	proctest.Overlap(3) // clusters at a time
 	var err error
-	if cachingGo, err = os.MkdirTemp("", "raftkvd-go-"); err == nil {
-		err = os.WriteFile(filepath.Join(cachingGo, "go"), []byte(cachingGoScript), 0o755)
+	if sharedDir, err = os.MkdirTemp("", "raftkvd-go-"); err == nil {
+		err = os.WriteFile(filepath.Join(sharedDir, "go"), []byte(cachingGoScript), 0o755)
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 	code := m.Run()
-	os.RemoveAll(cachingGo)
+	os.RemoveAll(sharedDir)
 	os.Exit(code)
 }
 
@@ -98,7 +98,7 @@ func startDemo(t *testing.T, args ...string) *showtest.Demo {
 	if err := os.WriteFile(program, release(built(t), 0, spoil.Good), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	path := "PATH=" + cachingGo + ":" + os.Getenv("PATH")
+	path := "PATH=" + sharedDir + ":" + os.Getenv("PATH")
 	return showtest.Start(t, program, []string{path}, append([]string{"demo"}, args...)...)
 }
 

@@ -44,7 +44,7 @@ func testEarlier(t *testing.T, commit string) {
 	}
 	d := newTestDemo(t)
 	dir := d.Dir
-	old := committest.Build(t, t.TempDir(), commit, "examples/raftserver", "main.version="+demoOld)
+	old := committest.Build(t, sharedDir, commit, "examples/raftserver", "main.version="+demoOld)
 	now := filepath.Join(dir, "release", "bin", runtime.GOOS, runtime.GOARCH, product)
 	must(copyFile(old, d.Program))
 	must(d.Build(ctx, now, module, "main.version="+demoNew))
@@ -172,7 +172,7 @@ func TestEarlierBake(t *testing.T) {
 			}
 		}
 		now := filepath.Join(d.Dir, "release", "bin", runtime.GOOS, runtime.GOARCH, product)
-		must(copyFile(committest.Build(t, t.TempDir(), commit, "examples/raftserver", "main.version="+demoOld), d.Program))
+		must(copyFile(committest.Build(t, sharedDir, commit, "examples/raftserver", "main.version="+demoOld), d.Program))
 		must(d.Build(ctx, now, module, "main.version="+demoNew))
 		must(d.sign(ctx))
 		must(d.start(ctx))

@@ -21,7 +21,7 @@ import (
 func TestEarlierLeader(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
-	released := committest.Build(t, t.TempDir(), committest.Fourth, "examples/raftserver", "main.version="+firstVersion)
+	released := committest.Build(t, sharedDir, committest.Fourth, "examples/raftserver", "main.version="+firstVersion)
 	for name, test := range map[string]func(*testing.T, *testCluster){
 		"released followers": testReleasedFollowers, "current followers": testCurrentFollowers,
 	} {

@@ -70,7 +70,7 @@ func TestEarlierOutput(t *testing.T) {
 	}))
 	var inUse sync.Mutex // the commits take turns on that member
 	committest.Each(t, func(t *testing.T, commit string) {
-		released := committest.Build(t, t.TempDir(), commit, "examples/raftserver", "main.version="+demoOld)
+		released := committest.Build(t, sharedDir, commit, "examples/raftserver", "main.version="+demoOld)
 		inUse.Lock()
 		defer inUse.Unlock()
 		other.stop()

@@ -57,7 +57,7 @@ func Link(pkg string, env []string, variables ...string) (*Program, error) {
 }
 
 func (p *Program) link(path string, values map[string]string) error {
-	flags := "-w"
+	flags := "-s -w"
 	for name, value := range values {
 		flags += " -X " + name + "=" + value
 	}
@@ -70,48 +70,46 @@ func (p *Program) link(path string, values map[string]string) error {
 	return nil
 }
 
-// find learns where the values lie, and their lengths.
+// find locates the values without a symbol table, which would make every archive a tenth larger.
 func (p *Program) find(values map[string]string) error {
 	f, err := elf.NewFile(bytes.NewReader(p.text))
 	if err != nil {
 		return err
-	}
-	symbols, err := f.Symbols()
-	if err != nil {
-		return err
-	}
-	offsets := map[string]int64{}
-	for _, s := range symbols {
-		if int(s.Section) < len(f.Sections) {
-			section := f.Sections[s.Section]
-			offsets[s.Name] = int64(s.Value - section.Addr + section.Offset)
-		}
 	}
 	p.order, p.word, p.at = f.ByteOrder, 8, map[string]places{}
 	if f.Class == elf.ELFCLASS32 {
 		p.word = 4
 	}
 	for name, value := range values {
-		at := places{offsets[name+".str"], offsets[name]}
-		if !bytes.HasPrefix(p.text[at.bytes:], []byte(value)) || p.length(p.text, at) != room {
-			return fmt.Errorf("%s was linked, and %s is not where it was looked for", p.pkg, name)
+		at, found := p.locate(f.Section(".rodata"), value)
+		if !found {
+			return fmt.Errorf("%s was linked, but has no string variable %s", p.pkg, name)
 		}
 		p.at[name] = at
 	}
 	return nil
 }
 
-func (p *Program) length(text []byte, at places) uint64 {
-	if b := text[at.header+p.word:]; p.word == 8 {
-		return p.order.Uint64(b)
-	} else {
-		return uint64(p.order.Uint32(b))
+// locate returns the copy of value that a string header points to. The build information has another one.
+func (p *Program) locate(constants *elf.Section, value string) (_ places, found bool) {
+	header := make([]byte, 2*p.word)
+	p.putWord(header[p.word:], room)
+	for offset := int(constants.Offset); ; offset++ {
+		i := bytes.Index(p.text[offset:], []byte(value))
+		if i < 0 {
+			return places{}, false
+		}
+		offset += i
+		p.putWord(header, constants.Addr+uint64(offset)-constants.Offset)
+		if at := bytes.Index(p.text, header); at >= 0 {
+			return places{int64(offset), int64(at)}, true
+		}
 	}
 }
 
-func (p *Program) setLength(text []byte, at places, n int) {
-	if b := text[at.header+p.word:]; p.word == 8 {
-		p.order.PutUint64(b, uint64(n))
+func (p *Program) putWord(b []byte, n uint64) {
+	if p.word == 8 {
+		p.order.PutUint64(b, n)
 	} else {
 		p.order.PutUint32(b, uint32(n))
 	}
@@ -130,7 +128,7 @@ func (p *Program) Write(path string, values map[string]string) error {
 			return fmt.Errorf("%s=%s is longer than %d bytes", name, value, room)
 		}
 		copy(text[at.bytes:], value)
-		p.setLength(text, at, len(value))
+		p.putWord(text[at.header+p.word:], uint64(len(value)))
 	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err

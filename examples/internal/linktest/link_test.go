@@ -25,6 +25,9 @@ func main() { os.Stdout.WriteString(a + "|" + b) }
 	if err != nil {
 		t.Fatal(err)
 	}
+	if _, err := Link(source, nil, "main.missing"); err == nil && p.text != nil {
+		t.Error("a variable that does not exist was found")
+	}
 	again := *p
 	again.text = nil // as where files have another format
 	long := "a text that has exactly 32 bytes"
