@@ -230,14 +230,13 @@ func (s app) openStream() io.Closer {
 	return res.Body
 }
 
-// reconnectStream opens a stream to the version that is being installed, and waits until the run has finished. An
-// earlier stream counts as traffic after five seconds, and the trial would wait a minute for its client to return.
+// reconnectStream opens a stream to the version that is being installed. An earlier stream counts as traffic after
+// five seconds, and the trial would wait a minute for its client to return.
 func (s app) reconnectStream(version string) {
 	s.Helper()
-	s.AwaitLog("serving: version=" + version) // a connection that polled could hold up the drain
+	s.AwaitLog("serving: version=" + version) // polling the old process could hold up the drain
 	s.awaitServing(version)
 	s.openStream()
-	s.Await("the run has finished", func() bool { return s.status().Status == "finished" })
 }
 
 func (s app) alive(sessions ...*session) {

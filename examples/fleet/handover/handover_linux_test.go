@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -268,8 +269,9 @@ func TestFrozenOldProcess(t *testing.T) {
 func TestLingerEndsAStream(t *testing.T) {
 	s := begin(t, "brief", "stream")
 	s.openStream()
-	s.beginTrial(v1)
+	exits := s.Expect(s.Upgrade("--yes", filepath.Join(made, v1+".zip")))
 	s.reconnectStream(v1)
+	exits(0)
 	s.awaitEvent("notice member.cut", "closed 1 connection, because its time was up")
 }
 
@@ -279,8 +281,9 @@ func TestFailedDrainBlamesNoRelease(t *testing.T) {
 	stream := s.openStream()
 	contains(t, s.install(upgradecmd.CodeFailed, v1), "not started")
 	stream.Close()
-	s.run(0, "retry", "--yes")
+	exits := s.Expect(s.Upgrade("retry", "--yes", "--watch"))
 	s.reconnectStream(v1)
+	exits(0)
 	s.open(v1)
 }
 
