@@ -70,7 +70,7 @@ func (p *Program) link(path string, values map[string]string) error {
 	return nil
 }
 
-// find locates the values without a symbol table, which would make every archive a tenth larger.
+// find locates the values without a symbol table, which would make every archive larger.
 func (p *Program) find(values map[string]string) error {
 	f, err := elf.NewFile(bytes.NewReader(p.text))
 	if err != nil {
