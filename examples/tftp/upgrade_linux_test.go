@@ -38,7 +38,7 @@ type tftpd struct {
 // install makes version 1.0.0 with its capability, a good release 1.1.0, and 1.2.0, which crashes.
 func install(t *testing.T, image []byte) *tftpd {
 	s := &tftpd{Server: servertest.New(t)}
-	s.Tool, s.Timeout = s.Path("tftpd"), showtest.Patience
+	s.Tool = s.Path("tftpd")
 	program, err := linktest.Link(".", nil, "main.version", "main.crashes")
 	s.Must(err)
 	s.Must(program.Write(s.Path("tftpd"), map[string]string{"main.version": "1.0.0"}))

@@ -52,9 +52,6 @@ var build = sync.OnceValues(func() (*linktest.Program, error) {
 	return program, err
 })
 
-// patience is how long anything may take before a test gives up.
-const patience = servertest.DefaultTimeout
-
 // An app is one installed server. A habit may change its fields before it is started.
 type app struct {
 	*servertest.Server
@@ -109,7 +106,7 @@ func (s *app) awaitAnswer() {
 }
 
 func (s *app) get(addr, path string) (a answer, err error) {
-	client := http.Client{Timeout: patience, Transport: &http.Transport{
+	client := http.Client{Timeout: s.Timeout, Transport: &http.Transport{
 		DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, s.network, addr)

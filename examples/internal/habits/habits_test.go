@@ -304,7 +304,7 @@ func notified(s *app) {
 	s.env = []string{"NOTIFY_SOCKET=" + path}
 	s.Cleanup(func() {
 		defer c.Close()
-		c.SetReadDeadline(time.Now().Add(patience))
+		c.SetReadDeadline(time.Now().Add(s.Timeout))
 		for ready, b := 0, make([]byte, 100); ready < 3 && !s.Failed(); {
 			n, _, err := c.ReadFrom(b)
 			s.Must(err)

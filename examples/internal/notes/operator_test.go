@@ -53,9 +53,6 @@ var today = sync.OnceValues(func() (string, error) {
 	return path, exec.Command(path, "upgrade", "keygen", "--no-password", "--out", filepath.Join(made, "release")).Run()
 })
 
-// patience is how long anything may take before a test gives up.
-const patience = servertest.DefaultTimeout
-
 // An operator runs one installed server, without a supervisor.
 type operator struct {
 	*servertest.Server
@@ -145,7 +142,7 @@ func (s *operator) answers() (yes bool) {
 
 // get returns the version that answers and its notes, which are nil if it cannot read them.
 func (s *operator) get(query string) (version string, notes []string, err error) {
-	client := http.Client{Timeout: patience, Transport: &http.Transport{DisableKeepAlives: true}}
+	client := http.Client{Timeout: s.Timeout, Transport: &http.Transport{DisableKeepAlives: true}}
 	res, err := client.Get("http://" + s.Addr + "/?" + query)
 	if err != nil {
 		return "", nil, err

@@ -53,8 +53,6 @@ var build = sync.OnceValues(func() (*linktest.Program, error) {
 	return program, err
 })
 
-const patience = servertest.DefaultTimeout
-
 // An app is version 1.0.0 of one recipe, without a supervisor.
 type app struct {
 	*servertest.Server

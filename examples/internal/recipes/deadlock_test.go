@@ -60,7 +60,7 @@ func TestPutBackWithoutEngine(t *testing.T) {
 	endpoint := "http://" + s.Addr
 	client, err := httpapi.NewClient(httpapi.ClientConfig{Servers: []string{endpoint}})
 	s.Must(err)
-	for range patience / time.Second {
+	for range s.Timeout / time.Second {
 		status, err := client.Status(t.Context())
 		if s.Must(err); status.Waiting != nil {
 			break

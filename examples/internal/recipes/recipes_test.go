@@ -37,7 +37,7 @@ var (
 func (p protocol) send(addr string) (receive func() (string, error)) {
 	c, err := net.Dial(p.network, addr)
 	if err == nil {
-		c.SetDeadline(time.Now().Add(patience))
+		c.SetDeadline(time.Now().Add(servertest.DefaultTimeout))
 		_, err = io.WriteString(c, p.query)
 	}
 	return func() (string, error) {
@@ -162,7 +162,7 @@ func TestBusyClient(t *testing.T) {
 	s.Must(err)
 	defer c.Close()
 	upgraded := s.upgrade(good)
-	for c.SetDeadline(time.Now().Add(patience)); err == nil; _, err = versionIn(c) {
+	for c.SetDeadline(time.Now().Add(s.Timeout)); err == nil; _, err = versionIn(c) {
 		fmt.Fprintln(c, "query")
 	}
 	s.ask("tcp")(good)

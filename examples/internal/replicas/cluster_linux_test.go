@@ -15,7 +15,6 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/examples/internal/linktest"
-	"github.com/leaderlast/leaderlast/examples/internal/showtest"
 	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/internal/proctest"
 	"github.com/leaderlast/leaderlast/internal/servertest"
@@ -46,7 +45,7 @@ type member struct{ http, raft string }
 // newCluster starts members, each given as ID=version.
 func newCluster(t *testing.T, p programs, members ...string) *cluster {
 	s := &cluster{programs: p, Server: servertest.New(t), members: map[string]*member{}}
-	s.Dir, s.Tool, s.Timeout = filepath.Join(s.Root, "v1"), filepath.Join(s.Root, "tool"), showtest.Patience
+	s.Dir, s.Tool = filepath.Join(s.Root, "v1"), filepath.Join(s.Root, "tool")
 	s.install(s.Tool, "0.0.0")
 	for _, m := range members {
 		id, version, _ := strings.Cut(m, "=")
