@@ -1,9 +1,11 @@
 package clustertest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -321,5 +323,258 @@ func TestBrokenClusters(t *testing.T) {
 		if !caught[c.name] {
 			t.Errorf("no broken cluster for clause %q", c.name)
 		}
+	}
+}
+
+// A faulty is a Sim of a, b and c with a log, and with all hooks.
+type faulty struct {
+	*Sim
+	state atomic.Pointer[faultState]
+}
+
+type faultState struct {
+	hook   string // "" once the fault has ended
+	victim cluster.MemberID
+	led    bool
+	behind bool // the victim has missed an entry
+}
+
+// A situation is the fault as one handle finds it.
+type situation struct {
+	faultState
+	local bool // this handle is the victim's
+}
+
+func (s situation) is(hook string) bool { return s.local && s.hook == hook }
+func (s situation) peerDown() bool      { return !s.local && (s.hook == "Stop" || s.hook == "CutOff") }
+func (s situation) ended() bool         { return s.hook == "" && s.victim != "" }
+
+// A defect changes the handles of a faulty whenever its condition holds.
+type defect struct {
+	rule, does string // no rule: the contract allows it
+	noLog      bool
+	when       func(situation) bool
+	member     func(situation, *cluster.Member) // an empty ID removes the member
+	members    func(context.Context) error      // precedes the return of Members
+	sync       func(context.Context) error      // replaces Sync
+}
+
+func (f *faulty) hook(name string) func(cluster.MemberID) func() {
+	return func(id cluster.MemberID) func() {
+		f.state.Store(&faultState{hook: name, victim: id, led: f.Elect() == id})
+		f.SetHealthy(id, name == "Stall")
+		f.Elect()
+		return func() {
+			f.state.Store(&faultState{victim: id})
+			f.SetHealthy(id, true)
+		}
+	}
+}
+
+func (f *faulty) write(ctx context.Context, via cluster.MemberID) error {
+	if via != f.Elect() {
+		return errors.New("not the leader")
+	}
+	time.Sleep(time.Millisecond)
+	old := f.state.Load()
+	s := *old
+	s.behind = s.hook != ""
+	f.state.CompareAndSwap(old, &s)
+	if via == s.victim {
+		return blocks(ctx)
+	}
+	return nil
+}
+
+func (f *faulty) handle(id cluster.MemberID, d defect) cluster.Membership {
+	now := func() situation { s := *f.state.Load(); return situation{s, s.victim == id} }
+	b := &broken{Membership: f.Member(id)}
+	b.members = func(ctx context.Context) ([]cluster.Member, error) {
+		s := now()
+		all, err := b.Membership.Members(ctx)
+		for i := range all {
+			m := &all[i]
+			m.Replicated = m.ID == id
+			if s.is("CutOff") {
+				m.Healthy, m.Leader = m.ID == id, false
+			}
+			if d.member != nil && d.when(s) {
+				d.member(s, m)
+			}
+		}
+		if d.members != nil && d.when(s) {
+			err = d.members(ctx)
+		}
+		return slices.DeleteFunc(all, func(m cluster.Member) bool { return m.ID == "" }), err
+	}
+	b.sync = func(ctx context.Context) error {
+		switch s := now(); {
+		case d.sync != nil && d.when(s):
+			return d.sync(ctx)
+		case s.local && s.behind:
+			return blocks(ctx)
+		}
+		return b.Membership.Sync(ctx)
+	}
+	return b
+}
+
+func newFaulty(d defect) Cluster {
+	f := &faulty{Sim: NewSim("a", "b", "c")}
+	f.state.Store(&faultState{})
+	c := Cluster{CutOff: f.hook("CutOff")}
+	if !d.noLog {
+		c.Stall, c.Write = f.hook("Stall"), f.write
+	}
+	c.Stop = func(id cluster.MemberID) func() cluster.Membership {
+		undo := f.hook("Stop")(id)
+		return func() cluster.Membership { undo(); return f.handle(id, d) }
+	}
+	for _, h := range f.Handles() {
+		c.Members = append(c.Members, f.handle(h.Self(), d))
+	}
+	return c
+}
+
+func blocks(ctx context.Context) error { <-ctx.Done(); return context.Cause(ctx) }
+
+func defects() []defect {
+	var (
+		always     = func(situation) bool { return true }
+		cutOff     = func(s situation) bool { return s.is("CutOff") }
+		cutLeader  = func(s situation) bool { return s.is("CutOff") && s.led }
+		stalled    = func(s situation) bool { return s.is("Stall") }
+		peerDown   = situation.peerDown
+		allHealthy = func(_ situation, m *cluster.Member) { m.Healthy = true }
+		victimDown = func(s situation, m *cluster.Member) { m.Healthy = m.ID != s.victim }
+		oldLeader  = func(s situation, m *cluster.Member) { m.Leader = m.ID == s.victim }
+		fails      = func(context.Context) error { return errors.New("unavailable") }
+		hangs      = func(ctx context.Context) error { time.Sleep(time.Hour); return context.Cause(ctx) }
+		nothing    = context.Cause
+	)
+	return []defect{
+		{does: "nothing wrong"},
+		{does: "fails while cut off", when: cutOff, members: fails, sync: fails},
+		{does: "still leads while cut off, but alone", when: cutLeader, member: oldLeader},
+		{does: "calls a stalled member unhealthy", member: victimDown,
+			when: func(s situation) bool { return s.hook == "Stall" }},
+		{does: "has no log to sync", noLog: true, when: always, sync: nothing},
+		{does: "waits a second for a probe", when: peerDown,
+			members: func(context.Context) error { time.Sleep(time.Second); return nil }},
+
+		{rule: "unreachable", does: "calls everybody healthy", when: peerDown, member: allHealthy},
+		{rule: "unreachable", does: "notices only refused connections", member: allHealthy,
+			when: func(s situation) bool { return s.peerDown() && s.hook == "CutOff" }},
+		{rule: "unreachable", does: "calls everybody unhealthy", when: peerDown,
+			member: func(_ situation, m *cluster.Member) { m.Healthy = false }},
+		{rule: "unreachable", does: "takes the vote away", when: peerDown,
+			member: func(_ situation, m *cluster.Member) { m.Voter = m.Healthy }},
+		{rule: "unreachable", does: "omits the member", when: peerDown, member: func(_ situation, m *cluster.Member) {
+			if !m.Healthy {
+				m.ID = ""
+			}
+		}},
+		{rule: "unreachable", does: "returns the probe's error", noLog: true, when: peerDown, members: fails},
+		{rule: "unreachable", does: "hangs", noLog: true, when: peerDown, members: hangs},
+		{rule: "unreachable", does: "probes for as long as ctx allows", noLog: true, when: peerDown,
+			members: func(ctx context.Context) error { <-ctx.Done(); return nil }},
+		{rule: "failover", does: "keeps the lost leader", member: oldLeader,
+			when: func(s situation) bool { return s.peerDown() && s.led }},
+		{rule: "majority sync", does: "waits for all members", when: peerDown, sync: blocks},
+		{rule: "isolated view", does: "claims a healthy quorum as the leader", when: cutLeader,
+			member: func(s situation, m *cluster.Member) { allHealthy(s, m); oldLeader(s, m) }},
+		{rule: "isolated view", does: "keeps its last view", when: cutOff, member: allHealthy},
+		{rule: "isolated view", does: "waits for a quorum", when: cutOff, members: blocks},
+		{rule: "isolated sync", does: "trusts its own commit index", when: cutOff, sync: nothing},
+		{rule: "isolated sync", does: "trusts that it still leads", when: cutLeader, sync: nothing},
+		{rule: "isolated sync", does: "ignores ctx", when: cutOff, sync: hangs},
+		{rule: "stalled view", does: "lists through the state machine", when: stalled, members: blocks},
+		{rule: "stalled view", does: "omits Replicated", when: always,
+			member: func(_ situation, m *cluster.Member) { m.Replicated = false }},
+		{rule: "stalled sync", does: "waits only for the log as a follower", sync: nothing,
+			when: func(s situation) bool { return stalled(s) && !s.led }},
+		{rule: "stalled sync", does: "only verifies that it leads", sync: nothing,
+			when: func(s situation) bool { return stalled(s) && s.led }},
+		{rule: "stalled sync", does: "fails without waiting", when: stalled, sync: fails},
+		{rule: "stalled sync", does: "ignores ctx", when: stalled, sync: hangs},
+		{rule: "recovery", does: "never reports it", when: situation.ended, member: victimDown},
+		{rule: "recovery", does: "never syncs again", when: situation.ended, sync: fails},
+		{rule: "recovery", does: "believes that it leads", member: oldLeader,
+			when: func(s situation) bool { return s.ended() && s.local }},
+	}
+}
+
+func TestBrokenUnderFaults(t *testing.T) {
+	caught := map[string]bool{}
+	for _, d := range defects() {
+		caught[d.rule] = true
+		t.Run(cmp.Or(d.rule, "allowed")+": "+d.does, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				for _, c := range clauses() {
+					if err := c.check(t.Context(), newGroup(newFaulty(d).Members)); err != nil {
+						t.Errorf("clause %q: %v", c.name, err)
+					}
+				}
+				failed := false
+				for i := range 2 * len(Cluster{}.faults()) {
+					c := newFaulty(d)
+					f := c.faults()[i/2]
+					if f.inject == nil {
+						continue
+					}
+					found, err := c.try(t.Context(), newGroup(c.Members), f, i%2 == 1)
+					if err != nil {
+						t.Errorf("%s: %v", f.hook, err)
+					}
+					for _, v := range found {
+						if failed = true; v.name != d.rule {
+							t.Errorf("%s: rule %q: %v", f.hook, v.name, v.err)
+						}
+					}
+				}
+				if !failed && d.rule != "" {
+					t.Error("no rule failed")
+				}
+				time.Sleep(2 * time.Hour) // for calls that were given up
+			})
+		})
+	}
+	for _, f := range (Cluster{}).faults() {
+		for _, r := range append(f.rules, recovery()) {
+			if !caught[r.name] {
+				t.Errorf("no defect for rule %q", r.name)
+			}
+		}
+	}
+}
+
+func TestUnusableHooks(t *testing.T) {
+	for want, ruin := range map[string]func(*Cluster){
+		"needs Cluster.Write": func(c *Cluster) { c.Write = nil },
+		"three or more":       func(c *Cluster) { c.Members = NewSim("a", "b").Handles() },
+		"before the fault":    func(c *Cluster) { c.CutOff("c") },
+		"Cluster.Write fails": func(c *Cluster) {
+			c.Write = func(ctx context.Context, _ cluster.MemberID) error { return blocks(ctx) }
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newFaulty(defect{})
+			ruin(&c)
+			_, err := c.try(t.Context(), newGroup(c.Members), c.faults()[0], false)
+			if err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("got %v, want %q", err, want)
+			}
+		})
+	}
+}
+
+func TestUntested(t *testing.T) {
+	if got := newFaulty(defect{}).untested(); got != nil {
+		t.Errorf("with all hooks: %q", got)
+	}
+	want := "Stop/failover, Stop/majority sync, CutOff/failover, CutOff/majority sync, CutOff/isolated sync, " +
+		"Stall/stalled view, Stall/stalled sync, Stall/recovery"
+	if got := strings.Join(newFaulty(defect{noLog: true}).untested(), ", "); got != want {
+		t.Errorf("without a log: %q, want %q", got, want)
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -16,13 +18,94 @@ import (
 // newCluster cleans up with t.Cleanup.
 //
 // A cluster is given 30 seconds to find a leader and to become healthy.
+//
+// TestMembership causes no faults, so it passes an implementation that calls every member healthy. It logs the rules
+// that it leaves untested. For more than one member, use TestCluster.
 func TestMembership(t *testing.T, newCluster func(t *testing.T) []cluster.Membership) {
+	testClauses(t, newCluster)
+	Cluster{}.logUntested(t)
+}
+
+// A Cluster is a running cluster, with optional hooks that cause faults in it. The hooks need three or more members,
+// all of them voters. One member has a fault at a time. A hook returns once the fault is in effect, and the suite
+// calls the returned function exactly once to end it.
+type Cluster struct {
+	// Members has the Membership of every member, in any order.
+	Members []cluster.Membership
+
+	// Stop shuts a member down without removing it from the cluster. The function restart starts it again with its
+	// data, and returns its new Membership.
+	Stop func(id cluster.MemberID) (restart func() cluster.Membership)
+
+	// CutOff blocks all traffic between a running member and the others, in both directions, including health probes.
+	// Drop the traffic if you can: a refused connection does not reveal a missing timeout.
+	CutOff func(id cluster.MemberID) (reconnect func())
+
+	// Stall blocks a member's state machine before it applies the next entry of Write. The member still answers, and
+	// stores the log. Stall requires Write.
+	Stall func(id cluster.MemberID) (resume func())
+
+	// Write commits a new entry for the state machine through the member via. It may fail if via does not lead, and
+	// block if via is stalled: the suite retries on other members, from other goroutines. Set Write if the members
+	// replicate a log and elect their leader.
+	Write func(ctx context.Context, via cluster.MemberID) error
+}
+
+// TestCluster is TestMembership with faults. It calls newCluster once more, applies each hook to a follower and then to
+// the leader of that cluster, and tests these rules:
+//
+//   - Stop and CutOff: the others list the member as an unhealthy voter, and each other as healthy. With Write, they
+//     also agree on a leader among themselves, and can Sync.
+//   - CutOff: on the member itself, Members fails or shows no healthy peer. With Write, its Sync fails.
+//   - Stall: on the member itself, Members works and sets Replicated, and Sync waits until its context is done. The
+//     member may count as healthy or not.
+//   - Afterwards all members are healthy, agree on a leader, and can Sync.
+//
+// The cluster has 30 seconds to reach each state, and a call of Members has two. Rules that need a missing hook are
+// logged as "not tested"; see them with go test -v.
+func TestCluster(t *testing.T, newCluster func(t *testing.T) Cluster) {
+	testClauses(t, func(t *testing.T) []cluster.Membership { return newCluster(t).Members })
+	t.Run("faults", func(t *testing.T) {
+		c := newCluster(t)
+		c.Members = slices.Clone(c.Members) // a restart replaces one
+		c.logUntested(t)
+		for _, f := range c.faults() {
+			for _, role := range []string{"follower", "leader"} {
+				if f.inject == nil || t.Failed() { // after a failure, the state of the cluster is unknown
+					continue
+				}
+				t.Run(f.hook+" "+role, func(t *testing.T) {
+					found, err := c.try(t.Context(), newGroup(c.Members), f, role == "leader")
+					if err != nil {
+						t.Error(err)
+					}
+					for _, v := range found {
+						t.Errorf("%s: %v\nThe contract: %s", v.name, v.err, v.says)
+					}
+				})
+			}
+		}
+	})
+}
+
+// logUntested does not skip: some hooks make no sense for a backend, and a CI may reject skipped tests.
+func (c Cluster) logUntested(t *testing.T) {
+	if names := c.untested(); len(names) > 0 {
+		t.Logf("not tested, for lack of hooks (see clustertest.TestCluster): %s", strings.Join(names, ", "))
+	}
+}
+
+func newGroup(handles []cluster.Membership) group {
+	return group{handles: handles, patience: 30 * time.Second, quiet: 300 * time.Millisecond}
+}
+
+func testClauses(t *testing.T, newCluster func(t *testing.T) []cluster.Membership) {
 	for _, c := range clauses() {
 		t.Run(c.name, func(t *testing.T) {
 			handles := newCluster(t)
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 			defer cancel()
-			if err := c.check(ctx, group{handles: handles, patience: 30 * time.Second, quiet: 300 * time.Millisecond}); err != nil {
+			if err := c.check(ctx, newGroup(handles)); err != nil {
 				t.Errorf("%v\nThe contract: %s", err, c.says)
 			}
 		})
@@ -76,27 +159,41 @@ func (g group) views(ctx context.Context) ([]view, error) {
 // reports its last word. Membership has nothing to wait on, and members may
 // need time to hear of a change.
 func (g group) until(ctx context.Context, ok func([]view) error) error {
+	return g.retry(ctx, func(ctx context.Context) error {
+		all, err := g.views(ctx)
+		if err != nil {
+			return err
+		}
+		return ok(all)
+	})
+}
+
+// retry calls f until it returns nil, for at most g.patience.
+func (g group) retry(ctx context.Context, f func(context.Context) error) (last error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, g.patience, errPatience)
 	defer cancel()
 	tick := time.NewTicker(g.patience / 1000)
 	defer tick.Stop()
 	for {
-		all, err := g.views(ctx)
-		if err == nil {
-			err = ok(all)
-		}
+		err := f(ctx)
 		if err == nil {
 			return nil
+		}
+		if last == nil || ctx.Err() == nil { // an interrupted attempt explains nothing
+			last = err
 		}
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			return fmt.Errorf("after %v still: %w", g.patience, err)
+			return fmt.Errorf("after %v still: %w", g.patience, last)
 		}
 	}
 }
 
-var errPatience = errors.New("it takes too long")
+var (
+	errPatience = errors.New("it takes too long")
+	errHangs    = errors.New("the call does not return")
+)
 
 // agreed returns the ID of the leader once every handle sees the same one, and
 // its handle.
@@ -130,6 +227,6 @@ func (g group) bounded(f func() error) error {
 	case err := <-done:
 		return err
 	case <-time.After(g.patience):
-		return errors.New("the call does not return")
+		return fmt.Errorf("%w within %v", errHangs, g.patience)
 	}
 }

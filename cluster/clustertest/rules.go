@@ -1,0 +1,85 @@
+package clustertest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/leaderlast/leaderlast/cluster"
+)
+
+func (in incident) isVictim(m cluster.Member) bool { return m.ID == in.victim.Self() }
+
+func (in incident) unreachable(ctx context.Context) error {
+	wrong := func(m cluster.Member) bool { return !m.Voter || m.Healthy == in.isVictim(m) }
+	return in.rest.until(ctx, func(all []view) error {
+		for _, v := range all {
+			if len(v.members) != len(all)+1 || slices.ContainsFunc(v.members, wrong) {
+				return fmt.Errorf("%s is unreachable, and %s sees %+v", in.victim.Self(), v.of.Self(), v.members)
+			}
+		}
+		return nil
+	})
+}
+
+func (in incident) failover(ctx context.Context) error {
+	_, err := in.rest.agreed(ctx)
+	return err
+}
+
+func (in incident) majoritySyncs(ctx context.Context) error {
+	return in.rest.retry(ctx, func(ctx context.Context) error { return syncs(ctx, in.rest) })
+}
+
+func (in incident) isolatedView(ctx context.Context) error {
+	return in.rest.retry(ctx, func(ctx context.Context) error {
+		members, err := in.victim.Members(ctx)
+		if errors.Is(err, errHangs) || err != nil && ctx.Err() != nil {
+			return fmt.Errorf("Members of %s: %w", in.victim.Self(), err)
+		}
+		if slices.ContainsFunc(members, func(m cluster.Member) bool { return m.Healthy && !in.isVictim(m) }) {
+			return fmt.Errorf("%s is cut off, and sees %+v", in.victim.Self(), members)
+		}
+		return nil
+	})
+}
+
+// sync calls Sync on the victim, with a context that soon ends with errCause.
+func (in incident) sync(ctx context.Context) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, in.rest.quiet, errCause)
+	defer cancel()
+	return in.rest.bounded(func() error { return in.victim.Sync(ctx) })
+}
+
+func (in incident) isolatedSync(ctx context.Context) error {
+	if err := in.sync(ctx); err == nil || errors.Is(err, errHangs) {
+		return fmt.Errorf("Sync of %s = %v, want an error by the time ctx is done", in.victim.Self(), err)
+	}
+	return nil
+}
+
+func (in incident) stalledView(ctx context.Context) error {
+	return in.rest.retry(ctx, func(ctx context.Context) error {
+		members, err := in.victim.Members(ctx)
+		if i := slices.IndexFunc(members, in.isVictim); i < 0 || !members[i].Replicated {
+			return fmt.Errorf("Members of %s = %+v, %v", in.victim.Self(), members, err)
+		}
+		return nil
+	})
+}
+
+// stalledSync retries on a leader, whose entry may not be committed yet, and after errors such as those of an election.
+func (in incident) stalledSync(ctx context.Context) error {
+	var early error
+	err := in.rest.retry(ctx, func(ctx context.Context) error {
+		switch err := in.sync(ctx); {
+		case err == nil && !in.led:
+			early = fmt.Errorf("Sync of %s = nil, although it has not applied the last entry", in.victim.Self())
+		case !errors.Is(err, errCause):
+			return fmt.Errorf("Sync of %s = %v, want an error that wraps context.Cause(ctx)", in.victim.Self(), err)
+		}
+		return nil
+	})
+	return errors.Join(early, err)
+}
