@@ -1,15 +1,15 @@
 package raftcluster
 
 import (
-	"cmp"
 	"crypto/tls"
 	"fmt"
-	"io/fs"
 	"net"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/leaderlast/leaderlast/internal/mtls"
 )
 
 // ListenTLS is ListenTCP with mutual TLS: it lets in only those who have a certificate of
@@ -17,23 +17,18 @@ import (
 //
 // c.RootCAs is that authority, for clients too unless there are ClientCAs. c.Certificates is
 // the certificate of this member. It must be valid for servers and for clients, and name
-// the host of this member's address in raft, or c.ServerName. c.ClientAuth is ignored. The
-// error wraps fs.ErrInvalid if the authority or the certificate is missing.
+// the host of this member's address in raft, or c.ServerName. c.ClientAuth is ignored, also in
+// the result of c.GetConfigForClient. The error wraps fs.ErrInvalid if the authority or the certificate is missing.
 //
 // Members with and without TLS do not understand each other.
 func ListenTLS(bind string, advertise net.Addr, c *tls.Config) (toRaft, toMembers raft.StreamLayer, err error) {
-	switch {
-	case c == nil || c.RootCAs == nil: // the authorities of the system sign for anybody
-		return nil, nil, fmt.Errorf("raftcluster: listen on %s: set RootCAs to the CA of the members: %w", bind, fs.ErrInvalid)
-	case len(c.Certificates) == 0 && (c.GetCertificate == nil || c.GetClientCertificate == nil):
-		return nil, nil, fmt.Errorf("raftcluster: listen on %s: set Certificates to this member's certificate: %w", bind, fs.ErrInvalid)
+	if c, err = mtls.Config(c); err != nil {
+		return nil, nil, fmt.Errorf("raftcluster: listen on %s: %w", bind, err)
 	}
 	t, err := listen(bind, advertise)
 	if err != nil {
 		return nil, nil, err
 	}
-	c = c.Clone()
-	c.ClientAuth, c.ClientCAs = tls.RequireAndVerifyClientCert, cmp.Or(c.ClientCAs, c.RootCAs)
 	t.Listener = tls.NewListener(t.Listener, c)
 	toRaft, toMembers = Share(secure{t, c})
 	return toRaft, toMembers, nil

@@ -60,7 +60,8 @@ var table = []row{
 	{Package: "capabilities", Ours: []string{"internal/durable", "internal/subprocess"}, Others: []string{gocap, shellquote, xsys}},
 
 	// The same contracts over raft. Nothing but these and their example knows raft.
-	{Package: "cluster/raftcluster", Ours: []string{"cluster", "tracking", "internal/wait", "internal/replica"},
+	{Package: "cluster/raftcluster",
+		Ours:   []string{"cluster", "tracking", "internal/wait", "internal/replica", "internal/mtls"},
 		Others: []string{raft}},
 	{Package: "cluster/raftcluster/raftnode",
 		Ours:   []string{"cluster", "cluster/raftcluster", "internal/certfile", "internal/replica"},
@@ -168,7 +169,8 @@ var table = []row{
 	{Package: "upgrade/internal/service", Ours: []string{"archive", "cluster", "tracking", "internal/startup", "internal/wait",
 		"internal/lameduck", "upgrade", "upgrade/internal/program", "upgrade/datacopy", "upgrade/restart", "upgrade/httpapi",
 		"internal/cutoff", "internal/traffic", "upgrade/upgradecmd", "upgrade/internal/guard", "upgrade/internal/decide",
-		"internal/linger", "upgrade/internal/oldproc", "internal/durable", "internal/scan", "upgrade/internal/precheck"},
+		"internal/linger", "upgrade/internal/oldproc", "internal/durable", "internal/scan", "upgrade/internal/precheck",
+		"internal/mtls"},
 		Others: []string{hclog, cobra}},
 	{Package: "upgrade/httpserver", Ours: []string{"tracking", "internal/certfile",
 		"upgrade", "upgrade/internal/service", "upgrade/datacopy", "upgrade/restart", "upgrade/httpapi"}, Others: []string{hclog, cobra}},

@@ -157,6 +157,10 @@ func endStream(routes [1 + views]*route, cohorts [1 + views]*cohort, r result) {
 // Ignore withdraws the request of ctx from all counts. The library's own handlers call it first.
 func Ignore(ctx context.Context) { withdraw(ctx) }
 
+// Internal marks the Handler of an http.Server that has no clients of the application. Connections that fail on that
+// server do not count as dropped.
+type Internal struct{ http.Handler }
+
 // HealthCheck marks the request of ctx as a health check, which sets only Sample.Reached.
 func HealthCheck(ctx context.Context) {
 	if m := withdraw(ctx); m != nil {

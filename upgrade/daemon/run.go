@@ -118,6 +118,7 @@ func (s *Server) begin() (*framework, error) {
 		return nil, errors.New("daemon: Run or Start was called before")
 	}
 	s.running = true
+	s.service.Starting()
 	return s.framework, nil
 }
 

@@ -44,8 +44,23 @@ func (s *Server) settings() *service.Config {
 
 // Peers answers what the other members of a cluster ask of this one for upgrades, and
 // nothing else. Serve it on a port that only members reach. Also set Cluster, Tracking
-// and PeerClient of Upgrade.
+// and PeerClient of Upgrade. ServePeers provides the port and PeerClient.
 func (s *Server) Peers() http.Handler { return s.service.Peers() }
+
+// ServePeers serves Peers on the TCP address addr with mutual TLS, and sets Upgrade.PeerClient. Call it once, before
+// ListenAndServe. It does not block, and calls Boot if you have not. The port accepts before the server is ready,
+// and stays open during a restart. Each cluster.Member.Addr must be the https URL of that member's port.
+//
+// config.RootCAs is the members' CA, for clients too unless ClientCAs is set. It must sign for nobody else. This
+// member's certificate is in Certificates, or comes from both GetCertificate and GetClientCertificate. It must be valid
+// for servers and clients, and name the host of its URL, or ServerName. ClientAuth and NextProtos are ignored. The
+// error wraps fs.ErrInvalid if the CA or the certificate is missing, or InsecureSkipVerify is set.
+func (s *Server) ServePeers(addr string, config *tls.Config) error {
+	if err := s.booted(); err != nil {
+		return err
+	}
+	return s.service.ServePeers(s.settings(), &s.Upgrade, addr, config)
+}
 
 // Request reports a request or job to canary analysis: see [restart.Sockets.Request]. Call done with its error.
 // Before Boot, Request does nothing.

@@ -59,6 +59,7 @@ func (s *Sockets) Attach(srv *http.Server) error {
 	if next == nil {
 		next = http.DefaultServeMux
 	}
+	_, internal := next.(traffic.Internal)
 	srv.Handler = &handler{s: s, next: next}
 	if packageOf(next) == h2cPackage {
 		s.h2c.Store(true)
@@ -66,7 +67,7 @@ func (s *Sockets) Attach(srv *http.Server) error {
 
 	state := srv.ConnState
 	srv.ConnState = func(c net.Conn, st http.ConnState) {
-		s.connState(c, st)
+		s.connState(c, st, internal)
 		if state != nil {
 			state(c, st)
 		}
@@ -107,7 +108,7 @@ func find(c net.Conn) *track {
 	return nil
 }
 
-func (s *Sockets) connState(c net.Conn, st http.ConnState) {
+func (s *Sockets) connState(c net.Conn, st http.ConnState, internal bool) {
 	t := find(c)
 	if t == nil && reflect.TypeOf(c).Comparable() {
 		if v, ok := s.foreign.Load(c); ok {
@@ -130,7 +131,7 @@ func (s *Sockets) connState(c net.Conn, st http.ConnState) {
 			t.proto.Store(p)
 		}
 	}
-	if st == http.StateClosed {
+	if st == http.StateClosed && !internal {
 		s.meter.Drop(t.dropped(c))
 	}
 	t.setState(st)

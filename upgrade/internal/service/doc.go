@@ -6,6 +6,7 @@
 //	service.go   the first line of main, and Boot
 //	run.go       serving, and the end of it
 //	restarts.go  whether a restart is under way
+//	peers.go     the peer port, and the client for those of other members
 //	health.go    the route for a load balancer
 //	reread.go    the check that the next start would read what this one has
 //	socket.go    the socket of the operator's commands

@@ -55,6 +55,10 @@ type running struct {
 // Run serves until ctx is done, which counts as a request to end, or until a server of app has
 // returned. Boot has been called.
 func (s *Service) Run(ctx context.Context, c *Config, app App) error {
+	s.Starting()
+	if s.peerServer != nil {
+		defer s.peerServer.Close() // members repeat their requests, and resume downloads elsewhere
+	}
 	c.Upgrade.Logger = cutoff.Log(c.Upgrade.Logger)
 	defer c.Started.AskedToEndBy(ctx)()
 	if s.booted != nil && *s.booted != c.bootSettings() {

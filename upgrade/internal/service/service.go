@@ -7,6 +7,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -37,6 +38,10 @@ type Service struct {
 	balanced atomic.Bool                          // the application has a route for a load balancer
 	restarts restarts
 	warning  warning
+
+	mu         sync.Mutex
+	starting   bool
+	peerServer *http.Server // nil without ServePeers; does not change once starting is set
 }
 
 // bootSettings are those that only Boot reads, as far as they can be compared.

@@ -1,0 +1,110 @@
+package service
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/internal/mtls"
+	"github.com/leaderlast/leaderlast/internal/traffic"
+	"github.com/leaderlast/leaderlast/upgrade"
+)
+
+const (
+	peerTimeout = 10 * time.Second // to connect, for the handshake, and for the header of a request
+	peerIdle    = time.Minute      // the server waits twice as long, so that the client closes first
+)
+
+// ServePeers serves Peers on addr until Run returns, and sets u.PeerClient. Boot has been called.
+func (s *Service) ServePeers(c *Config, u *upgrade.Config, addr string, config *tls.Config) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	config, err := mtls.Config(config)
+	switch {
+	case err != nil:
+	case config.InsecureSkipVerify:
+		err = fmt.Errorf("InsecureSkipVerify lets anybody pose as a member: remove it, "+
+			"and set ServerName if the certificates share a name: %w", fs.ErrInvalid)
+	case addr == "":
+		err = fmt.Errorf("no address: pass the host and port at which members reach this one: %w", fs.ErrInvalid)
+	case s.starting:
+		err = errors.New("the server has already started: call ServePeers before that")
+	case s.peerServer != nil || u.PeerClient != nil:
+		err = errors.New("call it only once, and leave Upgrade.PeerClient nil")
+	case c.Fleet != nil && c.Fleet() != nil:
+		err = errors.New("members of a Fleet communicate through their database: remove this call")
+	default:
+		config.NextProtos = nil // the application may have set those of another protocol
+		err = s.listenPeers(c, addr, config)
+	}
+	if err != nil {
+		return c.errorf("ServePeers on %q: %w", addr, err)
+	}
+	u.PeerClient = peerClient(config)
+	return nil
+}
+
+func (s *Service) listenPeers(c *Config, addr string, config *tls.Config) error {
+	l, err := c.Sockets.ListenPeers(context.Background(), "tcp", addr)
+	if err != nil {
+		return err
+	}
+	log := cutoff.Log(c.Upgrade.Logger)
+	srv := &http.Server{
+		Handler: traffic.Internal{Handler: s.Peers()}, ReadHeaderTimeout: peerTimeout, IdleTimeout: 2 * peerIdle,
+		// Every certificate check ends in a failed handshake. A member that is rejected reports that itself.
+		ErrorLog: hclog.New(&hclog.LoggerOptions{Output: debugLog{log}, DisableTime: true}).StandardLogger(nil),
+	}
+	if err := c.Sockets.Attach(srv); err != nil {
+		return errors.Join(err, l.Close())
+	}
+	s.peerServer = srv
+	go func() {
+		if err := srv.Serve(tls.NewListener(l, config)); !shutDown(err) && !errors.Is(err, net.ErrClosed) {
+			log.Error("other members can no longer reach this one; restart it", "address", addr, "error", err)
+		}
+	}()
+	return nil
+}
+
+// debugLog logs each write at the debug level.
+type debugLog struct{ cutoff.Logger }
+
+func (l debugLog) Write(line []byte) (int, error) {
+	l.Debug("peer port", "message", strings.TrimSpace(string(line)))
+	return len(line), nil
+}
+
+// Starting makes later calls of ServePeers fail. Run calls it too.
+func (s *Service) Starting() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.starting = true
+}
+
+// peerClient returns a client that connects directly, only with TLS, and follows no redirect.
+func peerClient(config *tls.Config) *http.Client {
+	return &http.Client{
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		Transport: &http.Transport{
+			Proxy: func(r *http.Request) (*url.URL, error) {
+				if r.URL.Scheme != "https" {
+					return nil, fmt.Errorf("members use TLS: begin Member.Addr with https://: %w", fs.ErrInvalid)
+				}
+				return nil, nil
+			},
+			DialContext:     (&net.Dialer{Timeout: peerTimeout}).DialContext,
+			TLSClientConfig: config.Clone(), TLSHandshakeTimeout: peerTimeout, IdleConnTimeout: peerIdle,
+		},
+	}
+}
