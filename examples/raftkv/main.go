@@ -37,6 +37,7 @@ func main() {
 	dir := flag.String("dir", "data", "where it keeps its data")
 	members := flag.String("members", "m1=127.0.0.1:7081", "all members, and where they find each other")
 	certs := flag.String("certs", "", "directory with ca.pem, member.pem and member.key; without it no TLS")
+	flag.DurationVar(&self.Upgrade.MinHealthy, "min-healthy", 0, "length of a trial; 0 is the library's default")
 	flag.Parse()
 	self.Dir = filepath.Join(*dir, "upgrades")
 	if err := self.Boot(); err != nil {
