@@ -2,6 +2,7 @@ package main
 
 import (
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -46,6 +47,22 @@ func added(before, after []string) (lines []string) {
 		}
 	}
 	return lines
+}
+
+// The page on testing shows the whole rehearsal, which stays short.
+func TestRehearsalDocs(t *testing.T) {
+	page, err := os.ReadFile("../../docs/testing.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	source, err := os.ReadFile("upgrade_test.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	code := regexp.MustCompile(`(?s)func rehearseCluster.*?\n}\n`).FindString(string(source))
+	if n := strings.Count(code, "\n"); n == 0 || n > 25 || !strings.Contains(string(page), code) {
+		t.Errorf("the rehearsal must have 1 to 25 lines, and be in docs/testing.md:\n%s", code)
+	}
 }
 
 // The page on clusters shows all that this server has and plain has not, as it is

@@ -3,9 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"os"
@@ -64,20 +62,7 @@ func (m *member) run(t *testing.T, args ...string) string {
 func (m *member) ask(ctx context.Context, method, key, value string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
-	r, err := http.NewRequestWithContext(ctx, method, "http://"+m.addr+key, strings.NewReader(value))
-	if err != nil {
-		return "", err
-	}
-	res, err := http.DefaultClient.Do(r)
-	if err != nil {
-		return "", err
-	}
-	defer res.Body.Close()
-	text, err := io.ReadAll(res.Body)
-	if err == nil && res.StatusCode != http.StatusOK {
-		err = errors.New(res.Status + ": " + strings.TrimSpace(string(text)))
-	}
-	return strings.TrimSpace(string(text)), err
+	return send(ctx, method, m.addr, key, value)
 }
 
 // write sets a key, by whoever leads.

@@ -66,7 +66,8 @@ var table = []row{
 	{Package: "cluster/raftcluster/raftnode",
 		Ours:   []string{"cluster", "cluster/raftcluster", "internal/certfile", "internal/replica"},
 		Others: []string{raft, raftBolt, bbolt, hclog}},
-	{Package: "cluster/raftcluster/raftnode/democerts", Ours: []string{"cluster/raftcluster/raftnode"}, Others: []string{raft}},
+	{Package: "cluster/raftcluster/raftnode/democerts", Ours: []string{"cluster/raftcluster/raftnode", "internal/localca"},
+		Others: []string{raft}},
 
 	// And over PostgreSQL, without a driver.
 	{Package: "cluster/sqlcluster", Ours: []string{"archive", "cluster", "tracking", "internal/wait"}},

@@ -2,7 +2,6 @@ package upgradetest
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -47,18 +46,41 @@ type Rehearsal struct {
 
 	// SkipRollback omits the rollback and the second upgrade, for a release with an irreversible migration.
 	SkipRollback bool
+
+	// Members is the size of a cluster or fleet, from 3 to 9, or 1 for a cluster of one. Each member has its own address
+	// and directory, and more placeholders:
+	//
+	//	{member}, {number}  its name and its number: m1 and 1, m2 and 2, and so on
+	//	{peers:TEXT}        TEXT for every member, including itself, separated by commas: {peers:{member}={host}:7000}
+	//	{join:TEXT}         TEXT for the first member, or nothing on that member; the members then start in order
+	//	{certs}             a directory with ca.pem, member.pem and member.key, for mutual TLS
+	//
+	// Request goes to each member in turn, and fails the test only if no member serves it within 30 s. Check is called
+	// for every member, and repeated after an error for up to 30 s, since a replica may lag behind. It must therefore
+	// verify before it writes.
+	Members int
 }
 
 // A Step is a completed step of a rehearsal.
 type Step struct {
-	Name string // "start", "upgrade", "restart", "rollback" or "second upgrade"
-	Addr string // of the server
-	Dir  string // its working directory
+	// Name is "start", "upgrade", "restart", "rollback" or "second upgrade". Before "upgrade", a cluster also has
+	// "old leader" and "new leader", in which the versions are mixed.
+	Name string
+
+	Addr   string // of the server or member to check
+	Dir    string // its working directory
+	Leader string // the address of the leader; Addr for a standalone server
 }
 
 const (
+	maxMembers = 9
+
 	commandTimeout = 3 * time.Minute  // above the default ConfirmTimeout, so that the server reports a hung release
 	callTimeout    = 30 * time.Second // of a start, and of one call of Request or Check
+	settleTimeout  = time.Minute      // until all members of a cluster are healthy
+	attemptTimeout = 10 * time.Second // of one call of Request, if other members can be tried
+	mixedTraffic   = 2 * time.Second  // of requests to a new leader while all members are up
+	pollInterval   = 250 * time.Millisecond
 )
 
 // Rehearse tests a release of a server that uses package httpserver or daemon. It starts the old version in a
@@ -66,31 +88,43 @@ const (
 // Finally the new version must install a next release. Rehearse logs the failed requests and the longest gap of each
 // step, and ends the test at the first step that fails.
 //
+// In a cluster or fleet, it pauses the first upgrade before the last member, and restarts the leader until each version
+// has led.
+//
 // The server's feed is turned off. No process is left behind, even if the test panics or times out.
 // On systems other than Linux, the test is skipped.
 func Rehearse(t testing.TB, r Rehearsal) {
 	t.Helper()
-	if r.Request == nil || r.Check == nil {
-		t.Fatal("upgradetest: set Rehearsal.Request and Rehearsal.Check")
+	if err := r.validate(); err != nil {
+		t.Fatalf("upgradetest: %v", err)
 	}
-	if built := r.Revision != ""; built == (r.Old != "") || built == (r.New != "") {
-		t.Fatal("upgradetest: set either Rehearsal.Revision, or both Rehearsal.Old and Rehearsal.New")
+	h := &rehearser{Rehearsal: r, keys: keyring{}}
+	for i := range max(1, r.Members) {
+		h.members = append(h.members, &member{Server: servertest.New(t), name: fmt.Sprint("m", i+1)})
+		h.members[i].Timeout = commandTimeout + callTimeout
 	}
-	h := &rehearser{Rehearsal: r, server: servertest.New(t), keys: keyring{}}
-	h.server.Timeout = commandTimeout + callTimeout
+	h.server, h.deployment = h.members[0], standalone{h}
+	if r.Members > 1 {
+		h.deployment = &clustered{rehearser: h}
+	}
 	if err := h.install(); err != nil {
 		t.Fatalf("upgradetest: %v", err)
 	}
-	h.step("start", h.start, "Make sure that Args, Env or Files give the old version its address, {addr}, and its key.")
-	h.step("upgrade", h.upgrade,
-		"The new version must start, serve the data that the old version wrote, and be able to take the next release.")
-	h.step("restart", func() error { h.server.Stop(); return h.start() },
-		"The new version must start from its files alone, without inherited sockets.")
+	d := h.deployment
+	h.step("start", "Make sure that Args, Env or Files give the old version its address, {addr}, and its key.",
+		d.start, d.verify)
+	if c, ok := d.(*clustered); ok {
+		c.mix()
+	}
+	h.step("upgrade", "The new version must start, serve the data that the old version wrote, and be able to take the "+
+		"next release.", d.upgrade, d.verify)
+	h.step("restart", "The new version must start from its files alone, without inherited sockets.", h.restart, d.verify)
 	if !r.SkipRollback {
-		h.step("rollback", func() error { return h.underTraffic("rollback", "--yes", "--watch") },
-			"The new version must be able to reinstall the old one, which must then serve the data. If the cause above "+
-				"is a new data format, keep it backward compatible, or call Started.NoWayBack and set Rehearsal.SkipRollback.")
-		h.step("second upgrade", h.upgrade, "The new version must serve data that the old one changed after a rollback.")
+		h.step("rollback", "The new version must be able to reinstall the old one, which must then serve the data. If the "+
+			"cause above is a new data format, keep it backward compatible, or call Started.NoWayBack and set "+
+			"Rehearsal.SkipRollback.", d.rollBack, d.verify)
+		h.step("second upgrade", "The new version must serve data that the old one changed after a rollback.",
+			d.upgrade, d.verify)
 	}
 	if err := h.nextRelease(); err != nil {
 		t.Fatalf("upgradetest: step \"next release\" failed: the new version could not be replaced, so do not publish it. "+
@@ -99,86 +133,86 @@ func Rehearse(t testing.TB, r Rehearsal) {
 	t.Log("next release: accepted")
 }
 
+func (r Rehearsal) validate() error {
+	switch built := r.Revision != ""; {
+	case r.Request == nil || r.Check == nil:
+		return errors.New("set Rehearsal.Request and Rehearsal.Check")
+	case built == (r.Old != "") || built == (r.New != ""):
+		return errors.New("set either Rehearsal.Revision, or both Rehearsal.Old and Rehearsal.New")
+	case r.Members < 0 || r.Members == 2 || r.Members > maxMembers:
+		return fmt.Errorf("Rehearsal.Members is %d; use 3 to %d, so that a majority remains while one member restarts, "+
+			"or 0 for a standalone server", r.Members, maxMembers)
+	}
+	return nil
+}
+
+// A deployment performs the steps in which a standalone server and a cluster differ.
+type deployment interface {
+	start() error
+	upgrade() error
+	rollBack() error
+	verify(step string) error                // calls Check
+	explain(err error, advice string) string // returns the advice for a failed step, given the step's default
+}
+
 // A rehearser holds the state of one call of Rehearse.
 type rehearser struct {
 	Rehearsal
-	server    *servertest.Server
-	keys      keyring
-	release   string     // the archive of the new version
-	identity  api.Answer // of the new version; zero if its archive is the author's
-	signers   []string   // IDs of the keys with which the old version has verified that archive
-	summary   string     // of the traffic in the current step
-	tempFiles int        // created so far
+	deployment deployment
+	members    []*member
+	server     *member // the first member, which takes the commands and holds the builds
+	joining    bool    // the other members join the first one, instead of knowing their peers
+	keys       keyring
+	release    string     // the archive of the new version
+	identity   api.Answer // of the new version; zero if its archive is the author's
+	signers    []string   // IDs of the keys with which the old version has verified that archive
+	summary    string     // of the traffic in the current step
+	tempFiles  int        // created so far
 }
 
-func (h *rehearser) step(name string, run func() error, advice string) {
+func (h *rehearser) step(name, advice string, run func() error, verify func(step string) error) {
 	s := h.server
 	s.Helper()
 	begun := time.Now()
 	h.summary = ""
 	err := run()
 	if err == nil {
-		ctx, cancel := context.WithTimeout(s.Context(), callTimeout)
-		defer cancel()
-		if err = h.Check(ctx, Step{Name: name, Addr: s.Addr, Dir: s.Dir}); err != nil {
-			err = fmt.Errorf("Rehearsal.Check: %w", err)
-		}
+		err = verify(name)
 	}
 	s.Logf("%s: %.1f s%s", name, time.Since(begun).Seconds(), h.summary)
 	if err != nil {
-		s.Fatalf("upgradetest: step %q failed: %v\n%s", name, err, advice)
+		s.Fatalf("upgradetest: step %q failed: %v\n%s", name, err, h.deployment.explain(err, advice))
 	}
 }
 
-func (h *rehearser) request() error {
-	request := func(ctx context.Context) error { return h.Request(ctx, h.server.Addr) }
-	if err := cutoff.Call(h.server.Context(), callTimeout, request); err != nil {
+var errCheck = errors.New("Rehearsal.Check")
+
+func (h *rehearser) check(step string, m, leader *member) error {
+	ctx, cancel := context.WithTimeout(m.Context(), callTimeout)
+	defer cancel()
+	if err := h.Check(ctx, Step{Name: step, Addr: m.Addr, Dir: m.Dir, Leader: leader.Addr}); err != nil {
+		return fmt.Errorf("%w: %w", errCheck, err)
+	}
+	return nil
+}
+
+func (h *rehearser) request(ctx context.Context, m *member, timeout time.Duration) error {
+	request := func(ctx context.Context) error { return h.Request(ctx, m.Addr) }
+	if err := cutoff.Call(ctx, timeout, request); err != nil {
 		return fmt.Errorf("Rehearsal.Request: %w", err)
 	}
 	return nil
 }
 
-// start starts the installed binary, and waits until it answers both upgrade commands and requests.
-func (h *rehearser) start() (err error) {
-	s := h.server
-	s.Start(s.Command(s.Tool, h.Args...))
-	servertest.Poll(callTimeout, func() bool {
-		var status api.Status
-		status, err = h.status()
-		if path := status.ProgramPath; path != "" && path != s.Tool { // an earlier library reports none
-			err = fmt.Errorf("the upgrade commands reach another server, %s; use an upgrade directory in {dir}", path)
-			return true
-		}
-		if len(s.Processes()) == 0 {
-			err = errors.New("the server has exited; its last output follows")
-			return true
-		}
-		if err == nil {
-			err = h.request()
-		}
-		return err == nil
-	})
-	return err
+func (h *rehearser) restart() error {
+	for _, m := range h.members {
+		m.stop()
+	}
+	return h.deployment.start()
 }
 
-func (h *rehearser) status() (status api.Status, err error) {
-	out, err := h.command("status", "-o", "json", "--timeout", "10s")
-	if err != nil {
-		return status, err
-	}
-	// It begins at the first brace, because the application may log before New.
-	if err := json.NewDecoder(strings.NewReader(out[max(0, strings.Index(out, "{\n")):])).Decode(&status); err != nil {
-		return status, fmt.Errorf("read the output of \"upgrade status\": %w:\n%s", err, out)
-	}
-	return status, nil
-}
-
-// upgrade installs the new version. With the feed turned off, the server only warns of a lost feed address.
-func (h *rehearser) upgrade() error {
-	if err := h.underTraffic("--yes", h.release); err != nil {
-		return err
-	}
-	status, err := h.status()
+// noteUpgrade reads the status after an upgrade. With the feed turned off, the server only warns of a lost feed address.
+func (h *rehearser) noteUpgrade(status api.Status) error {
 	if status.Run != nil {
 		h.signers = status.Run.SignedBy
 	}
@@ -187,26 +221,14 @@ func (h *rehearser) upgrade() error {
 			return fmt.Errorf("%s; if that is intended, add next-upgrade to its SkipChecks", line.Text)
 		}
 	}
-	return err
+	return nil
 }
 
-// command runs an upgrade command of the installed binary. The error quotes the complete output.
-func (h *rehearser) command(args ...string) (string, error) {
-	out, code := h.server.Begin(h.server.Upgrade(args...))()
-	if code != 0 {
-		return "", fmt.Errorf("\"upgrade %s\" exited with code %d:\n%s", strings.Join(args, " "), code, out)
-	}
-	return out, nil
-}
-
-func (h *rehearser) underTraffic(args ...string) error {
-	stop := h.server.StartTraffic(h.request)
-	_, err := h.command(append(args, "--timeout", commandTimeout.String())...)
+func (h *rehearser) underTraffic(request, action func() error) error {
+	stop := h.server.StartTraffic(request)
+	err := action()
 	seen := stop()
-	if err != nil && strings.Contains(err.Error(), "still trying") {
-		err = fmt.Errorf("%w\nThe command has lost the server. Both versions must use the same upgrade directory", err)
-	}
-	h.summary = fmt.Sprintf(", %d of %d requests failed, longest gap %v",
+	h.summary += fmt.Sprintf(", %d of %d requests failed, longest gap %v",
 		seen.Failed, seen.Sent, seen.LongestGap.Round(time.Millisecond))
 	if seen.Failed > 0 {
 		err = errors.Join(err, fmt.Errorf("%d requests failed, the first in %w", seen.Failed, seen.FirstError))

@@ -1,137 +1,139 @@
 package upgradetest
 
 import (
+	"bytes"
 	"cmp"
+	"crypto/rand"
 	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 )
 
-// An overlay maps paths in the working tree to the files that go build reads instead; "" hides a file.
-// Building both versions in place keeps workspaces, relative replace directives and the build cache working.
-type overlay map[string]string
-
-// sourceFormat makes go list print the source files of the packages that are not downloaded modules.
+// sourceFormat makes go list print a kind and a value for each input of the packages that are not downloaded modules.
 const sourceFormat = `{{$dir := .Dir}}{{with .Module}}{{if not (or .Replace .).Version}}` +
-	`{{range $.GoFiles}}{{$dir}}/{{println .}}{{end}}{{range $.CgoFiles}}{{$dir}}/{{println .}}{{end}}` +
-	`{{range $.EmbedFiles}}{{$dir}}/{{println .}}{{end}}{{end}}{{end}}`
+	`{{range $.GoFiles}}file {{$dir}}/{{println .}}{{end}}{{range $.CgoFiles}}cgo {{$dir}}/{{println .}}{{end}}` +
+	`{{range $.EmbedFiles}}file {{$dir}}/{{println .}}{{end}}{{if $.CgoFiles}}` +
+	`flags {{println $.CgoCPPFLAGS $.CgoCFLAGS $.CgoCXXFLAGS $.CgoLDFLAGS}}{{end}}{{end}}{{end}}`
+
+// pathInFlags matches an absolute path in compiler flags, such as -I/usr/include or -modfile=/src/go.mod.
+const pathInFlags = `(?:^|[\s\[=,'"])(?:-[A-Za-z]+)?(/[^\s\],'"]*)`
 
 // buildBoth builds Old and New. Keys that only the new version has are not replaced, so a wrong key stays wrong.
 func (h *rehearser) buildBoth() error {
-	old, err := h.revisionOverlay()
+	old, err := h.exportRevision()
 	if err != nil {
 		return fmt.Errorf("read revision %q: %w\nRehearsal.Revision must exist in this repository; "+
 			"a shallow clone needs: git fetch --unshallow --tags", h.Revision, err)
 	}
-	if h.Old, err = h.build("1.0.0", old, true); err != nil {
-		return fmt.Errorf("build revision %s: %w\nIf go build alone cannot build it, set Rehearsal.Old and "+
-			"Rehearsal.New to finished binaries", h.Revision, err)
+	if h.Old, err = h.build("1.0.0", old); err != nil {
+		return fmt.Errorf("build revision %s: %w\nIf go build cannot build it from committed files alone, set "+
+			"Rehearsal.Old and Rehearsal.New to finished binaries", h.Revision, err)
 	}
-	if h.New, err = h.build("1.1.0", overlay{}, false); err != nil {
+	if h.New, err = h.build("1.1.0", export{}); err != nil {
 		return fmt.Errorf("build the working tree: %w", err)
 	}
 	return nil
 }
 
-// revisionOverlay returns the overlay that turns the working tree into Revision. Ignored files stay visible.
-func (h *rehearser) revisionOverlay() (overlay, error) {
-	top, err := h.tool("git", "rev-parse", "--show-toplevel")
-	if err != nil {
-		return nil, err
-	}
-	top = strings.TrimSuffix(top, "\n")
-	changed, err := h.tool("git", "-C", top, "diff-index", "-z", "--name-status", "--ignore-submodules",
-		h.Revision, "--")
-	if err != nil {
-		return nil, err
-	}
-	untracked, err := h.tool("git", "-C", top, "ls-files", "-z", "--others", "--exclude-standard",
-		"--exclude=go.work", "--exclude=go.work.sum")
-	if err != nil {
-		return nil, err
-	}
-	files := overlay{}
-	for name := range strings.SplitSeq(untracked, "\x00") {
-		if name != "" && !strings.HasSuffix(name, "/") { // a directory is a nested repository
-			files[filepath.Join(top, name)] = ""
-		}
-	}
-	for rest := strings.Split(changed, "\x00"); len(rest) >= 2; rest = rest[2:] {
-		status, name := rest[0], rest[1]
-		if files[filepath.Join(top, name)] = ""; status != "A" {
-			text, err := h.tool("git", "-C", top, "cat-file", "--filters", h.Revision+":"+name)
-			if err != nil {
-				return nil, err
-			}
-			files[filepath.Join(top, name)] = h.tempFile(text)
-		}
-	}
-	return files, nil
-}
-
-// build builds one version with throw-away keys. If addKeys is set, the keys in its source join the keyring first.
-func (h *rehearser) build(version string, files overlay, addKeys bool) (binary string, err error) {
-	sources, err := h.goTool("list", version, files, "-deps", "-f", sourceFormat)
+// build builds one version with throw-away keys, from the working tree if the export is zero.
+// The keys in the source of an export join the keyring first.
+func (h *rehearser) build(version string, from export) (binary string, err error) {
+	listed, err := h.goTool(from.dir, "list", version, "-deps", "-f", sourceFormat)
 	if err != nil {
 		return "", err
 	}
-	for path := range strings.FieldsFuncSeq(sources, func(r rune) bool { return r == '\n' }) {
-		content, err := os.ReadFile(cmp.Or(files[path], path))
+	inputs := map[string][]string{}
+	for line := range strings.SplitSeq(listed, "\n") {
+		kind, value, _ := strings.Cut(line, " ")
+		inputs[kind] = append(inputs[kind], value)
+	}
+	files, isOld := slices.Concat(inputs["file"], inputs["cgo"]), from != export{}
+	if isOld {
+		if err := from.verify(slices.Concat(files, h.pathsInFlags(inputs["flags"]))); err != nil {
+			return "", err
+		}
+	}
+	overlay := map[string]string{}
+	for _, path := range files {
+		content, err := os.ReadFile(path)
 		if err != nil {
 			return "", err
 		}
-		text := string(content)
-		if addKeys {
-			h.server.Must(h.keys.add(publicKeyPattern, text))
+		if isOld {
+			h.server.Must(h.keys.add(findKeys(string(content))...))
 		}
-		if replaced := h.keys.replace(text); replaced != text {
-			files[path] = h.tempFile(replaced)
+		text := h.keys.replace(string(content))
+		if slices.Contains(inputs["cgo"], path) { // the build cache misses changes of headers in other directories
+			text += "\n// " + rand.Text() + "\n"
+		}
+		if text != string(content) {
+			overlay[path] = h.tempFile(text)
 		}
 	}
+	config, err := json.Marshal(struct{ Replace map[string]string }{overlay})
+	h.server.Must(err)
 	binary = filepath.Join(h.server.Root, version)
-	_, err = h.goTool("build", version, files, "-o", binary)
-	return binary, err
-}
-
-func (h *rehearser) goTool(verb, version string, files overlay, flags ...string) (string, error) {
-	config, err := json.Marshal(map[string]overlay{"Replace": files})
-	if err != nil {
+	if _, err = h.goTool(from.dir, "build", version, "-overlay", h.tempFile(string(config)), "-o", binary); err != nil {
 		return "", err
 	}
-	args := slices.Concat([]string{verb, "-buildvcs=false", "-ldflags=-w -X main.version={version}"}, h.BuildFlags,
-		[]string{"-overlay", h.tempFile(string(config))}, flags, []string{cmp.Or(h.Package, ".")})
-	for path := range files {
-		if strings.HasSuffix(path, "/vendor/modules.txt") { // go ignores an overlay for it, so use the module cache
-			args = slices.Insert(args, 1, "-mod=readonly")
+	return binary, h.verifyKeys(binary)
+}
+
+// pathsInFlags returns the absolute paths in the flags of cgo directives, of the environment and of BuildFlags.
+func (h *rehearser) pathsInFlags(directives []string) (paths []string) {
+	env, err := h.tool("", "go", "env", "GOFLAGS", "CGO_CPPFLAGS", "CGO_CFLAGS", "CGO_CXXFLAGS", "CGO_LDFLAGS")
+	h.server.Must(err)
+	flags := strings.Join(slices.Concat(directives, h.BuildFlags, []string{env}), " ")
+	for _, match := range regexp.MustCompile(pathInFlags).FindAllStringSubmatch(flags, -1) {
+		paths = append(paths, match[1])
+	}
+	return paths
+}
+
+// verifyKeys returns an error if go build has ignored the replacement of a key.
+func (h *rehearser) verifyKeys(binary string) error {
+	content, err := os.ReadFile(binary)
+	for public, key := range h.keys {
+		if public != keyPlaceholder && bytes.Contains(content, []byte(public)) &&
+			!bytes.Contains(content, []byte(key.Public().String())) {
+			return fmt.Errorf("the binary still has the key %s instead of a throw-away key. "+
+				"Remove -cover from Rehearsal.BuildFlags and GOFLAGS, because it prevents the replacement", public)
 		}
 	}
+	return err
+}
+
+func (h *rehearser) goTool(dir, verb, version string, flags ...string) (string, error) {
+	args := slices.Concat([]string{verb, "-buildvcs=false", "-ldflags=-w -X main.version={version}"}, h.BuildFlags,
+		flags, []string{cmp.Or(h.Package, ".")})
 	for i := range args {
 		args[i] = strings.ReplaceAll(args[i], "{version}", version)
 	}
-	return h.tool("go", args...)
+	return h.tool(dir, "go", args...)
 }
 
-// tool runs git or go in the test's directory and environment, and returns the standard output.
-func (h *rehearser) tool(name string, args ...string) (string, error) {
+// tool runs git or go in the test's environment, and returns the standard output. An empty dir is the test's.
+func (h *rehearser) tool(dir, name string, args ...string) (string, error) {
 	var stderr strings.Builder
 	cmd := h.server.Command(name, args...)
-	// An empty PWD makes go resolve symbolic links, as git does. Otherwise the overlay's paths would not match.
+	// An empty PWD makes go resolve symbolic links, as git does.
 	cmd.Env = slices.Concat(os.Environ(), cmd.Env, []string{"PWD=", "GOTMPDIR=" + h.server.Root})
-	cmd.Dir, cmd.Stderr = "", &stderr
+	cmd.Dir, cmd.Stderr = dir, &stderr
 	out, err := cmd.Output()
 	if err != nil {
-		return "", fmt.Errorf("%s: %w\n%s", name, err, strings.TrimSpace(stderr.String()))
+		return "", fmt.Errorf("%w\n%s", err, strings.TrimSpace(stderr.String()))
 	}
 	return string(out), nil
 }
 
 func (h *rehearser) tempFile(text string) string {
 	h.tempFiles++
-	path := filepath.Join(h.server.Root, "overlay", strconv.Itoa(h.tempFiles))
+	path := filepath.Join(h.server.Root, "files", strconv.Itoa(h.tempFiles))
 	h.server.WriteFile(path, []byte(text), 0o600)
 	return path
 }

@@ -52,8 +52,6 @@ func newProject(t *testing.T, testsPath string) *project {
 	must(t, os.CopyFS(p.dir, os.DirFS("testdata/ledger")))
 	library, err := filepath.Abs("../..")
 	must(t, err)
-	library, err = filepath.Rel(p.dir, library)
-	must(t, err)
 	p.write("go.mod", strings.Replace(readFile(t, "../../go.mod"), deptest.Module, "example.com/ledger", 1)+
 		fmt.Sprintf("require %[1]s v0.0.0\nreplace %[1]s => %[2]q\n", deptest.Module, library))
 	p.write("go.sum", readFile(t, "../../go.sum"))

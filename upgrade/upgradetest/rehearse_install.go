@@ -5,11 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/servertest"
@@ -29,28 +27,27 @@ func (h *rehearser) install() error {
 		h.release, h.keys = filepath.Join(s.Root, "release"), nil // it needs the real keys
 		s.WriteFile(h.release, content, 0o644)
 	}
-	h.Args, h.Env, h.BuildFlags = h.expand(h.Args...), h.expand(h.Env...), h.expand(h.BuildFlags...)
+	if err := h.configure(); err != nil {
+		return err
+	}
 	if h.Revision != "" {
 		if err := h.buildBoth(); err != nil {
 			return err
 		}
 	}
-	for name, text := range h.Files {
-		if !filepath.IsLocal(name) {
-			return fmt.Errorf("Rehearsal.Files: %q is outside the working directory; use a relative name", name)
-		}
-		s.WriteFile(name, []byte(h.expand(text)[0]), 0o600)
-	}
 	old, binary, err := h.probe(h.Old)
 	if err != nil {
 		return fmt.Errorf("the old version: %w", err)
 	}
-	s.Tool = s.Path(filepath.Base(h.Old))
+	name := filepath.Base(h.Old)
 	if h.Revision != "" {
-		s.Tool = s.Path(old.Product)
+		name = old.Product
 	}
-	s.WriteFile(s.Tool, binary, 0o755)
-	s.Env = slices.Concat([]string{"HOME=" + s.Dir}, h.Env, []string{program.Variable(old.Product, "FEED") + "=off"})
+	for _, m := range h.members {
+		m.Tool = m.Path(name)
+		m.WriteFile(m.Tool, binary, 0o755)
+		m.Env = slices.Concat([]string{"HOME=" + m.Dir}, m.env, []string{program.Variable(old.Product, "FEED") + "=off"})
+	}
 	if h.release != "" {
 		return nil
 	}
@@ -97,15 +94,4 @@ func (h *rehearser) probe(path string) (identity api.Answer, binary []byte, err 
 	h.server.WriteFile(executable, binary, 0o755)
 	identity, err = guard.Ask(h.server.Context(), executable, callTimeout)
 	return identity, binary, err
-}
-
-// expand replaces the placeholders and the public keys in the author's settings.
-func (h *rehearser) expand(texts ...string) (expanded []string) {
-	host, port, _ := net.SplitHostPort(h.server.Addr)
-	values := strings.NewReplacer("{addr}", h.server.Addr, "{host}", host, "{port}", port, "{dir}", h.server.Dir)
-	for _, text := range texts {
-		h.server.Must(h.keys.add(`\{key\}|`+publicKeyPattern, text))
-		expanded = append(expanded, values.Replace(h.keys.replace(text)))
-	}
-	return expanded
 }

@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/servertest"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 // nextRelease has the running version install another release, up to the start of its trial. An author's archive can
@@ -19,7 +21,7 @@ func (h *rehearser) nextRelease() error {
 		next = h.packNext()
 	}
 	for _, args := range [][]string{{"unstage", "--yes"}, {"stage", "--yes", next}, {"check"}} {
-		if _, err := h.command(args...); err != nil && installs {
+		if _, err := h.server.command(args...); err != nil && installs {
 			return fmt.Errorf("%w\nThe keys %v are throw-away keys in place of those that the old version trusts",
 				err, h.signers)
 		} else if err != nil {
@@ -29,22 +31,24 @@ func (h *rehearser) nextRelease() error {
 	if !installs {
 		return nil
 	}
-	before, err := h.status()
+	before, err := h.server.status()
 	if err == nil {
-		_, err = h.command("start", "--yes")
+		_, err = h.server.command("start", "--yes")
 	}
 	if err != nil {
 		return err
 	}
+	replaced := func(m api.StatusMember) bool { return m.Program != "" && m.Program != before.Members[0].Program }
 	servertest.Poll(commandTimeout, func() bool {
-		status, unanswered := h.status()
+		time.Sleep(pollInterval)
+		status, unanswered := h.server.status()
 		switch {
 		case unanswered != nil:
 			err = unanswered
-			return len(h.server.Processes()) == 0
+			return h.server.exited()
 		case status.Status == string(tracking.Failed):
 			err = errors.New(*status.FinalState)
-		case status.Members[0].Program == before.Members[0].Program:
+		case !slices.ContainsFunc(status.Members, replaced):
 			err = fmt.Errorf("the server has not restarted within %v", commandTimeout)
 			return false
 		default:

@@ -5,28 +5,18 @@
 package democerts
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
 	"fmt"
-	"math/big"
 	"net"
-	"net/url"
 	"os"
 	"path/filepath"
-	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/leaderlast/leaderlast/cluster/raftcluster/raftnode"
+	"github.com/leaderlast/leaderlast/internal/localca"
 )
-
-// lifetime is more than any demo's.
-const lifetime = 30 * 24 * time.Hour
 
 // An Authority signs the certificates of one demo's members.
 type Authority struct {
@@ -34,68 +24,28 @@ type Authority struct {
 	// and ::1. They are named by the certificates that are made from now on.
 	Addresses []net.IP
 
-	key  *ecdsa.PrivateKey
-	cert *x509.Certificate
+	ca *localca.Authority
 }
 
 // New makes an authority.
 func New() (*Authority, error) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	ca, err := localca.New()
 	if err != nil {
 		return nil, fmt.Errorf("democerts: %w", err)
 	}
-	t := template("leaderlast demo authority")
-	t.IsCA, t.BasicConstraintsValid = true, true
-	t.KeyUsage = x509.KeyUsageCertSign
-	der, err := x509.CreateCertificate(rand.Reader, t, t, key.Public(), key)
-	if err != nil {
-		return nil, fmt.Errorf("democerts: %w", err)
-	}
-	cert, err := x509.ParseCertificate(der)
-	if err != nil {
-		return nil, fmt.Errorf("democerts: %w", err)
-	}
-	return &Authority{key: key, cert: cert}, nil
-}
-
-func template(name string) *x509.Certificate {
-	serial, _ := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127)) // never fails
-	return &x509.Certificate{
-		SerialNumber: serial,
-		Subject:      pkix.Name{CommonName: name},
-		NotBefore:    time.Now().Add(-time.Hour),
-		NotAfter:     time.Now().Add(lifetime),
-	}
+	return &Authority{ca: ca}, nil
 }
 
 // Member makes a certificate that names the member id, and its key, as PEM.
 func (a *Authority) Member(id raft.ServerID) (cert, key []byte, err error) {
-	t := template(string(id))
-	t.URIs = []*url.URL{raftnode.MemberURI(id)}
-	// Clients that reach the member's own API on this machine look for these.
-	t.DNSNames, t.IPAddresses = []string{"localhost"}, append([]net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback}, a.Addresses...)
-	t.KeyUsage = x509.KeyUsageDigitalSignature
-	t.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
-	k, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
+	if cert, key, err = a.ca.Issue(string(id), raftnode.MemberURI(id), a.Addresses...); err != nil {
 		return nil, nil, fmt.Errorf("democerts: member %s: %w", id, err)
 	}
-	der, err := x509.CreateCertificate(rand.Reader, t, a.cert, k.Public(), a.key)
-	if err != nil {
-		return nil, nil, fmt.Errorf("democerts: member %s: %w", id, err)
-	}
-	private, err := x509.MarshalPKCS8PrivateKey(k)
-	if err != nil {
-		return nil, nil, fmt.Errorf("democerts: member %s: %w", id, err)
-	}
-	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}),
-		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}), nil
+	return cert, key, nil
 }
 
 // PEM returns the authority's own certificate.
-func (a *Authority) PEM() []byte {
-	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: a.cert.Raw})
-}
+func (a *Authority) PEM() []byte { return a.ca.PEM() }
 
 // TLS makes a certificate for the member id and returns it as raftnode.Config.TLS
 // takes it.
@@ -109,7 +59,7 @@ func (a *Authority) TLS(id raft.ServerID) (*tls.Config, error) {
 		return nil, fmt.Errorf("democerts: member %s: %w", id, err)
 	}
 	pool := x509.NewCertPool()
-	pool.AddCert(a.cert)
+	pool.AppendCertsFromPEM(a.PEM())
 	return &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: pool}, nil
 }
 

@@ -1,0 +1,215 @@
+package upgradetest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/servertest"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+// A clustered is the deployment of a cluster or fleet. It uses only what an operator has: commands and signals.
+type clustered struct {
+	*rehearser
+	status     api.Status // the latest one that was not stale
+	oldDigest  string     // of the old binary
+	allServe   bool       // in the old version, followers serve Request too
+	mixed      bool       // the first upgrade has begun, and has not been resumed
+	rolledBack bool       // the rehearsal has asked for a rollback
+}
+
+// A memberError is a failure that only one member has shown.
+type memberError struct {
+	member *member
+	error
+}
+
+func (e memberError) Error() string {
+	return fmt.Sprintf("member %s at %s: %v", e.member.name, e.member.Addr, e.error)
+}
+
+// start starts the members that are stopped, and waits until all are healthy and one serves a request.
+func (c *clustered) start() error {
+	if err := c.startStopped(); err != nil {
+		return err
+	}
+	_, err := c.failOver(c.server.Context(), 0)
+	if err == nil && c.oldDigest == "" {
+		c.oldDigest = c.row(c.server).Program
+		c.allServe = !slices.ContainsFunc(c.members, func(m *member) bool { return c.send(m) != nil })
+	}
+	return err
+}
+
+func (c *clustered) send(m *member) error { return c.request(m.Context(), m, attemptTimeout) }
+
+func (c *clustered) startStopped() error {
+	var started []*member
+	for _, m := range c.members {
+		if m.running {
+			continue
+		}
+		m.start()
+		started = append(started, m)
+		if c.joining && c.oldDigest == "" { // the next member needs a leader that admits it
+			if err := c.await(settleTimeout, c.complete(len(started))); err != nil {
+				return err
+			}
+		}
+	}
+	for _, m := range started {
+		if err := m.awaitStart(settleTimeout, func() error { return nil }); err != nil {
+			return cmp.Or(c.failure(), error(memberError{m, err}))
+		}
+	}
+	return c.settle()
+}
+
+func (c *clustered) upgrade() error {
+	commands := [][]string{{"stage", "--yes", c.release}, {"start", "--yes"}}
+	if c.mixed {
+		c.mixed, commands = false, [][]string{{"resume"}}
+	}
+	if err := c.serving(func() error { return c.run(c.finished, commands...) }); err != nil {
+		return err
+	}
+	return cmp.Or(c.oldMembers(0), c.noteUpgrade(c.status))
+}
+
+func (c *clustered) rollBack() error {
+	c.rolledBack = true
+	if err := c.serving(func() error { return c.run(c.finished, []string{"rollback", "--yes"}) }); err != nil {
+		return err
+	}
+	return c.oldMembers(c.Members)
+}
+
+// run gives commands, and waits until the run is done and the members are healthy.
+func (c *clustered) run(done func() bool, commands ...[]string) error {
+	for _, args := range commands {
+		if _, err := c.server.command(append(args, "--timeout", commandTimeout.String())...); err != nil {
+			return err
+		}
+	}
+	err := c.await(commandTimeout, func() error {
+		if !done() {
+			return errors.New("the run makes no progress")
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return c.settle()
+}
+
+func (c *clustered) finished() bool { return c.status.Status == string(tracking.Finished) }
+
+// oldMembers returns an error unless that many members run the old version. A run can finish without some members.
+func (c *clustered) oldMembers(want int) error {
+	if got := len(slices.DeleteFunc(slices.Clone(c.members), c.isNew)); got != want {
+		return fmt.Errorf("%d members run the old version instead of %d", got, want)
+	}
+	return nil
+}
+
+// serving runs an action under the traffic of a client that sends each request to another member.
+func (c *clustered) serving(action func() error) error {
+	ctx, cancel := context.WithCancel(c.server.Context())
+	defer cancel()
+	sent, retries := 0, 0
+	err := c.underTraffic(func() error {
+		sent++
+		failed, err := c.failOver(ctx, sent)
+		if retries += failed; ctx.Err() != nil {
+			return nil
+		} else if err != nil {
+			cancel() // the step has failed, and each further request would take as long
+		}
+		return err
+	}, func() error {
+		err := action()
+		if err != nil {
+			cancel()
+		}
+		return err
+	})
+	c.summary += fmt.Sprintf(", %d retries", retries)
+	return err
+}
+
+// failOver sends one request, to one member after another until it succeeds.
+func (c *clustered) failOver(ctx context.Context, first int) (failed int, err error) {
+	last := make([]error, len(c.members))
+	served := servertest.Poll(callTimeout, func() bool {
+		i := (first + failed) % len(c.members)
+		if ctx.Err() != nil {
+			return true
+		}
+		err := c.request(ctx, c.members[i], attemptTimeout)
+		if err != nil {
+			failed, last[i] = failed+1, fmt.Errorf("%s: %w", c.members[i].name, err)
+		}
+		return err == nil
+	})
+	if !served {
+		return failed, fmt.Errorf("%v of attempts on all members:\n%w", callTimeout, errors.Join(last...))
+	}
+	return failed, ctx.Err()
+}
+
+// verify calls Check on every member. The leader's version goes first, so that the other version then has to read what
+// the first has both written and read.
+func (c *clustered) verify(step string) error {
+	leaderIsNew := c.isNew(c.leader())
+	for _, isNew := range []bool{leaderIsNew, !leaderIsNew} {
+		for _, m := range c.members {
+			if c.isNew(m) != isNew || c.outdated(m) {
+				continue
+			}
+			if err := c.verifyMember(step, m); err != nil {
+				return err
+			}
+		}
+	}
+	return c.settle()
+}
+
+// verifyMember repeats Check until it passes, because the member may lag behind, or an election may intervene.
+func (c *clustered) verifyMember(step string, m *member) error {
+	attempt := func() error {
+		if c.allServe { // failOver would hide a member that no longer does
+			if err := c.send(m); err != nil {
+				return err
+			}
+		}
+		return c.check(step, m, c.leader())
+	}
+	end := time.Now().Add(callTimeout)
+	first := attempt()
+	for err, delay := first, pollInterval; err != nil; delay = min(2*delay, callTimeout/6) {
+		if err.Error() != first.Error() {
+			err = fmt.Errorf("%w\nThe last attempt: %w", first, err)
+		}
+		if time.Now().After(end) {
+			return memberError{m, err}
+		}
+		time.Sleep(delay)
+		if cause := c.settle(); cause != nil {
+			return errors.Join(cause, err)
+		}
+		err = attempt()
+	}
+	return nil
+}
+
+// outdated reports whether a member of a fleet has left service, as intended, because of an irreversible migration.
+func (c *clustered) outdated(m *member) bool {
+	return c.mixed && c.SkipRollback && c.row(m).NotServing == reasons.Outdated
+}

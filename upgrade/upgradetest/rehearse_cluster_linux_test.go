@@ -1,0 +1,193 @@
+package upgradetest
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/leaderlast/leaderlast/internal/tiertest"
+)
+
+// An authorsTest collects what Rehearse tells its caller.
+type authorsTest struct {
+	testing.TB
+	output strings.Builder
+}
+
+func (a *authorsTest) Logf(format string, args ...any) { fmt.Fprintf(&a.output, format+"\n", args...) }
+func (a *authorsTest) Log(args ...any)                 { fmt.Fprintln(&a.output, args...) }
+
+func (a *authorsTest) Fatalf(format string, args ...any) {
+	a.Logf(format, args...)
+	runtime.Goexit()
+}
+
+// expectOutput runs a rehearsal, whose output must contain each of want.
+func expectOutput(t *testing.T, r Rehearsal, want ...string) {
+	t.Helper()
+	author := &authorsTest{TB: t}
+	t.Cleanup(func() { t.Log(&author.output) }) // after the servers have added their logs
+	var rehearsal sync.WaitGroup
+	rehearsal.Go(func() { Rehearse(author, r) })
+	rehearsal.Wait()
+	for _, text := range want {
+		if !strings.Contains(author.output.String(), text) {
+			t.Errorf("the output lacks %q", text)
+		}
+	}
+}
+
+// addTag adds a word unless it is empty, and returns the member's words.
+func addTag(ctx context.Context, addr, word string) ([]string, error) {
+	c, err := net.Dial("tcp", addr)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	defer context.AfterFunc(ctx, func() { c.Close() })()
+	fmt.Fprintln(c, word)
+	answer, err := io.ReadAll(c)
+	words, ok := strings.CutPrefix(string(answer), "ok ")
+	if !ok {
+		return nil, fmt.Errorf("answer %q (error: %v)", answer, err)
+	}
+	return strings.Fields(words), nil
+}
+
+// tagsRehearsal rehearses the binaries of testdata/tags in bin.
+func tagsRehearsal(bin, flaw string) Rehearsal {
+	var written []string
+	return Rehearsal{
+		Old: filepath.Join(bin, "1.0.0/tags"), New: filepath.Join(bin, "1.1.0/tags"), Members: 3,
+		Args:    []string{"-id=m{number}", "-listen={addr}", "-raft={host}:7000", "-certs={certs}", "-join={join:{addr}}"},
+		Env:     []string{"FLAW=" + flaw},
+		Files:   map[string]string{"release.pub": "{key}"},
+		Request: func(ctx context.Context, addr string) error { _, err := addTag(ctx, addr, "load"); return err },
+		Check: func(ctx context.Context, step Step) error {
+			got, err := addTag(ctx, step.Addr, "")
+			if err != nil || slices.ContainsFunc(written, func(w string) bool { return !slices.Contains(got, w) }) {
+				return fmt.Errorf("it has %q, want %q (error: %v)", got, written, err)
+			}
+			word := fmt.Sprint("w", len(written))
+			if _, err = addTag(ctx, step.Leader, word); err == nil {
+				written = append(written, word)
+			}
+			return err
+		},
+	}
+}
+
+// installedVersion returns the version of the binary that is installed in a member's directory.
+func installedVersion(t *testing.T, dir string) string {
+	out, err := exec.Command("go", "version", "-m", filepath.Join(dir, "tags")).Output()
+	_, version, _ := strings.Cut(string(out), "main.version=")
+	if err != nil || len(version) < 5 {
+		t.Fatalf("no version in %s: %v", out, err)
+	}
+	return version[:5]
+}
+
+func TestRehearseCluster(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
+	if testing.Short() {
+		t.Skip("builds servers, and upgrades them")
+	}
+	t.Parallel()
+	bin := t.TempDir()
+	for _, version := range []string{"1.0.0", "1.1.0"} {
+		out, err := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s -w -X main.version="+version,
+			"-o", filepath.Join(bin, version, "tags"), "./testdata/tags").CombinedOutput()
+		if err != nil {
+			t.Fatalf("%v\n%s", err, out)
+		}
+	}
+	t.Run("each version leads, and every member is checked", func(t *testing.T) {
+		t.Parallel()
+		r, dirs, last := tagsRehearsal(bin, ""), map[string]string{}, map[string]map[string]string{}
+		check := r.Check
+		r.SkipRollback, r.Check = true, func(ctx context.Context, step Step) error {
+			if dirs[step.Addr] = step.Dir; step.Name != "start" {
+				if last[step.Name] == nil {
+					last[step.Name] = map[string]string{}
+				}
+				last[step.Name][step.Addr] = installedVersion(t, step.Dir) + " under " + installedVersion(t, dirs[step.Leader])
+			}
+			return check(ctx, step)
+		}
+		expectOutput(t, r, "next release: accepted")
+		got := map[string]int{}
+		for step, members := range last {
+			for _, versions := range members {
+				got[step+": "+versions]++
+			}
+		}
+		if diff := cmp.Diff(map[string]int{
+			"old leader: 1.0.0 under 1.0.0": 1, "old leader: 1.1.0 under 1.0.0": 2,
+			"new leader: 1.0.0 under 1.1.0": 1, "new leader: 1.1.0 under 1.1.0": 2,
+			"upgrade: 1.1.0 under 1.1.0": 3, "restart: 1.1.0 under 1.1.0": 3,
+		}, got); diff != "" {
+			t.Errorf("checked members (-want +got):\n%s", diff)
+		}
+	})
+	for flaw, c := range map[string]struct {
+		tier tiertest.Tier
+		want []string
+	}{
+		"leader refuses":      {tiertest.CI, []string{failsAsLeader, "refused"}},
+		"leader crashes":      {tiertest.Proof, []string{failsAsLeader}},
+		"leader loses writes": {tiertest.Proof, []string{failsAsLeader, "Rehearsal.Check: it has"}},
+		"wrong values":        {tiertest.CI, []string{appliesWrongly, `step "old leader" failed: member m`, `"W0"`}},
+		"rejects entries":     {tiertest.Proof, []string{`step "old leader" failed`, "rejected log entry"}},
+		"follower refuses":    {tiertest.Proof, []string{failsAsFollower, "Rehearsal.Request", "refused"}},
+		"new entries":         {tiertest.CI, []string{unreadable, "Rehearsal.Check: it has"}},
+		"fatal entries":       {tiertest.Proof, []string{unreadable, "has exited"}},
+	} {
+		t.Run(flaw, func(t *testing.T) {
+			tiertest.Need(t, c.tier)
+			t.Parallel()
+			expectOutput(t, tagsRehearsal(bin, flaw), c.want...)
+		})
+	}
+	for name, c := range map[string]struct {
+		members       int
+		lastArg, want string
+	}{
+		"five members":      {5, "-join={join:{addr}}", "next release: accepted"},
+		"fixed leader":      {3, "-fixed={peers:{member}={host}}", "NOT TESTED: the same member leads"},
+		"separate clusters": {3, "-join=", "the number of members is 1 instead of 3"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			tiertest.Need(t, tiertest.Proof)
+			t.Parallel()
+			r := tagsRehearsal(bin, "")
+			r.Members, r.Args[len(r.Args)-1] = c.members, c.lastArg
+			expectOutput(t, r, c.want)
+		})
+	}
+}
+
+func TestRehearseRefusesSettings(t *testing.T) {
+	for want, change := range map[string]func(r *Rehearsal){
+		"Members is 2;":          func(r *Rehearsal) { r.Members = 2 },
+		"Members is -1;":         func(r *Rehearsal) { r.Members = -1 },
+		"Members is 10;":         func(r *Rehearsal) { r.Members = 10 },
+		"differ between members": func(r *Rehearsal) { r.BuildFlags = []string{"-ldflags=-X main.id={member}"} },
+		`"{peers}" has an incom`: func(r *Rehearsal) { r.Args = []string{"{peers}"} },
+		`"J={join:m1" has an in`: func(r *Rehearsal) { r.Env = []string{"J={join:{member}"} },
+	} {
+		r := tagsRehearsal("", "")
+		r.Old, r.New, r.Revision = "", "", "v1.0.0"
+		change(&r)
+		expectOutput(t, r, want)
+	}
+}

@@ -1,0 +1,118 @@
+package upgradetest
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+)
+
+// The findings of the steps with mixed versions.
+const (
+	failsAsFollower = "The new version fails as a follower. It must start, and apply and serve what the old version writes."
+	appliesWrongly  = "The new version applies wrongly what the old version writes: its data differ from the old leader's."
+	failsAsLeader   = "The new version fails as the leader."
+	unreadable      = "The old version cannot read what the new version writes. Change the format in two releases: " +
+		"the first reads the new format, and the second writes it."
+)
+
+var errFixedLeader = errors.New("the same member leads after its restart, so the versions cannot change roles")
+
+// mix pauses the upgrade before the last member, and checks the cluster with a leader of each version.
+// The leader goes last, so a single restart normally passes leadership from the old version to the new one.
+func (c *clustered) mix() {
+	c.server.Helper()
+	c.mixed = true
+	c.step("old leader", failsAsFollower, func() error {
+		paused := func() bool { return c.status.Paused != nil && c.oldMembers(1) == nil && !c.anyInTurn() }
+		return c.serving(func() error {
+			return c.run(paused, []string{"stage", "--yes", c.release},
+				[]string{"start", "--yes", "--pause-after", strconv.Itoa(c.Members - 1)})
+		})
+	}, func(step string) error { return c.verifyUnder(step, false) })
+	c.step("new leader", failsAsLeader, c.settle, func(step string) error { return c.verifyUnder(step, true) })
+}
+
+// anyInTurn reports whether a member may still roll back its new binary.
+func (c *clustered) anyInTurn() bool {
+	return slices.ContainsFunc(c.members, func(m *member) bool { return c.row(m).PutBackAt != nil })
+}
+
+// verifyUnder restarts the leader until the wanted version has led throughout the checks of all members.
+func (c *clustered) verifyUnder(step string, wantNew bool) error {
+	if slices.ContainsFunc(c.members, c.outdated) {
+		c.summary += ", NOT TESTED: the migration has taken the old version out of service"
+		return c.verify(step)
+	}
+	attempts, unchanged := 10*c.Members, 0
+	for range attempts {
+		leader := c.leader()
+		if c.isNew(leader) == wantNew {
+			if err := c.verify(step); err != nil || c.isNew(c.leader()) == wantNew {
+				return err
+			}
+			continue
+		}
+		err := c.serving(func() error { return c.restartLeader(leader) })
+		if unchanged++; c.leader() != leader {
+			unchanged = 0
+		}
+		if err == errFixedLeader || err == nil && unchanged == 3 { // not errors.Is: requests may have failed too
+			c.summary += ", NOT TESTED: " + errFixedLeader.Error()
+			return c.verify(step)
+		} else if err != nil {
+			return err
+		}
+	}
+	return fmt.Errorf("that version has not gained and kept leadership in %d attempts", attempts)
+}
+
+// restartLeader keeps the leader stopped until another member has taken over.
+func (c *clustered) restartLeader(leader *member) error {
+	leader.stop()
+	err := c.await(callTimeout, func() error {
+		switch c.leader() {
+		case nil:
+			return errors.New("no other member has become the leader")
+		case leader:
+			return errFixedLeader
+		}
+		return nil
+	})
+	fixed := errors.Is(err, errFixedLeader)
+	if err != nil && !fixed {
+		return err
+	}
+	if err := c.startStopped(); err != nil {
+		return err
+	}
+	if fixed && c.leader() == leader {
+		return errFixedLeader
+	}
+	time.Sleep(mixedTraffic)
+	return c.settle()
+}
+
+// explain names the fault of the release, by the version and the role in which it has shown, and adds the status.
+func (c *clustered) explain(err error, advice string) string {
+	var failed memberError
+	switch errors.As(err, &failed); {
+	case c.leaderFailed():
+		advice = failsAsLeader
+	case failed.member == nil || !c.mixed:
+	case advice == failsAsFollower && c.row(failed.member).Damaged != "":
+		advice = appliesWrongly
+	case !c.isNew(failed.member) && c.row(failed.member).Turn == nil:
+		advice = unreadable
+	case advice == failsAsFollower && errors.Is(failed.error, errCheck):
+		advice = appliesWrongly
+	}
+	for _, m := range c.members {
+		if len(m.Processes()) > 0 {
+			status, _ := m.command("status", "--timeout", "10s") // a failure leaves the advice alone
+			return advice + "\n\n" + status
+		}
+	}
+	return advice
+}

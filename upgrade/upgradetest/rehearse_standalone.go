@@ -1,0 +1,44 @@
+package upgradetest
+
+import (
+	"fmt"
+	"strings"
+)
+
+// A standalone is the deployment of one server.
+type standalone struct{ *rehearser }
+
+func (s standalone) start() error {
+	s.server.start()
+	return s.server.awaitStart(callTimeout, s.send)
+}
+
+func (s standalone) send() error { return s.request(s.server.Context(), s.server, callTimeout) }
+
+func (s standalone) upgrade() error {
+	if err := s.watch("--yes", s.release); err != nil {
+		return err
+	}
+	status, err := s.server.status()
+	if err != nil {
+		return err
+	}
+	return s.noteUpgrade(status)
+}
+
+func (s standalone) rollBack() error { return s.watch("rollback", "--yes", "--watch") }
+
+// watch runs a command that waits for the end of its run.
+func (s standalone) watch(args ...string) error {
+	return s.underTraffic(s.send, func() error {
+		_, err := s.server.command(append(args, "--timeout", commandTimeout.String())...)
+		if err != nil && strings.Contains(err.Error(), "still trying") {
+			err = fmt.Errorf("%w\nThe command has lost the server. Both versions must use the same upgrade directory", err)
+		}
+		return err
+	})
+}
+
+func (s standalone) verify(step string) error { return s.check(step, s.server, s.server) }
+
+func (standalone) explain(_ error, advice string) string { return advice }

@@ -1,0 +1,126 @@
+package upgradetest
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+// await polls the status until pending returns nil, or the cluster has failed. The timeout begins anew whenever a
+// member changes its version.
+func (c *clustered) await(timeout time.Duration, pending func() error) error {
+	for end, asked := time.Now().Add(timeout), 0; ; time.Sleep(pollInterval) {
+		for !c.members[asked%c.Members].running {
+			asked++
+		}
+		status, err := c.members[asked%c.Members].status()
+		if err == nil && status.Stale {
+			err = errors.New("the cluster does not answer")
+		}
+		if err != nil {
+			asked++
+		} else {
+			if !maps.Equal(status.Versions, c.status.Versions) {
+				end = time.Now().Add(timeout)
+			}
+			c.status = status
+			err = pending()
+		}
+		if failure := c.failure(); failure != nil || err == nil {
+			return failure
+		}
+		if time.Now().After(end) {
+			return fmt.Errorf("after %v, %w", timeout, err)
+		}
+	}
+}
+
+// failure returns an error that waiting cannot resolve.
+func (c *clustered) failure() error {
+	for _, m := range c.members {
+		if m.exited() {
+			return memberError{m, errExited}
+		}
+		if why := c.row(m).Damaged; why != "" {
+			return memberError{m, fmt.Errorf("its replica is damaged: %s", why)}
+		}
+	}
+	switch run := c.status.Run; {
+	case c.status.Status == string(tracking.Failed):
+		return fmt.Errorf("the run has failed: %s", *c.status.FinalState)
+	case run != nil && run.RollbackOf != nil && !c.rolledBack:
+		return errors.New("the cluster has begun to roll back by itself")
+	}
+	return nil
+}
+
+// leaderFailed reports whether the library has rejected the release as the leader.
+func (c *clustered) leaderFailed() bool {
+	run := c.status.Run
+	return run != nil && (run.Reason != nil && *run.Reason == reasons.LeaderFailed ||
+		run.RollbackOf != nil && !c.rolledBack && c.status.Fleet == nil)
+}
+
+// settle waits until all members are healthy, and one of them leads.
+func (c *clustered) settle() error {
+	return c.await(settleTimeout, func() error {
+		if err := c.complete(c.Members)(); err != nil {
+			return err
+		}
+		for _, m := range c.members {
+			if row := c.row(m); !row.Healthy || row.Program == "" || row.NotServing != "" && !c.outdated(m) {
+				return memberError{m, errors.New("it is not healthy")}
+			}
+		}
+		if analysis := c.status.Analysis; c.mixed && analysis != nil && analysis.Alarm != "" { // resume would overrule it
+			return fmt.Errorf("canary analysis has an alarm: %s", analysis.Alarm)
+		}
+		if c.leader() == nil {
+			return errors.New("the leader is no member of this rehearsal")
+		}
+		return nil
+	})
+}
+
+// complete returns the condition that the cluster has n members and a leader.
+func (c *clustered) complete(n int) func() error {
+	return func() error {
+		if got := len(c.status.Members); got != n {
+			return fmt.Errorf("the number of members is %d instead of %d. Give each member its own ID, {member}, and either "+
+				"its peers, such as {peers:{member}={host}:7000}, or a database that no other server uses", got, n)
+		}
+		if !slices.ContainsFunc(c.status.Members, leads) {
+			return errors.New("no member leads")
+		}
+		return nil
+	}
+}
+
+func leads(row api.StatusMember) bool { return row.Role == "leader" || row.Role == "single" }
+
+// row returns what the status says about m, which is zero if m is missing.
+func (c *clustered) row(m *member) api.StatusMember {
+	if i := slices.IndexFunc(c.status.Members, func(row api.StatusMember) bool { return row.ID == m.id }); i >= 0 {
+		return c.status.Members[i]
+	}
+	return api.StatusMember{}
+}
+
+func (c *clustered) isNew(m *member) bool {
+	digest := c.row(m).Program
+	return digest != "" && digest != c.oldDigest
+}
+
+// leader returns nil if no member leads, which cannot be the case after settle.
+func (c *clustered) leader() *member {
+	if i := slices.IndexFunc(c.members, func(m *member) bool { return leads(c.row(m)) }); i >= 0 {
+		return c.members[i]
+	}
+	return nil
+}
