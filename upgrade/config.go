@@ -173,6 +173,18 @@ type Config struct {
 	// until the upgrade ends, and every half minute in the rest of a bake time.
 	Readable func(ctx context.Context, version string) error
 
+	// Checksum returns a checksum of this member's own replica as it was at a write to Tracking, which must share a
+	// log with the application's data. at is the revision that Load returns for that write on this member. The member
+	// has applied the write, and may have applied later ones, which must not affect the sum.
+	//
+	// Before a canary is accepted, its sum is compared with those of the old voters: see docs/cluster-trials.md. Only
+	// equal schemes are compared, so change that name whenever a release changes the sum of an unchanged state.
+	//
+	// It has half a minute, and is never called more than once at a time. An error, a panic, an empty sum, or a result
+	// above 1 KiB counts as no answer, and the run is held if too few members answer. It cannot be used with Fleet.
+	// With hashicorp/raft, implement raftcluster.Checksummer instead, which this field would override.
+	Checksum func(ctx context.Context, at tracking.Revision) (scheme string, sum []byte, err error)
+
 	// Committed is called after Orchestrator.Commit: no member runs the previous program
 	// or keeps it any more, so the format of your data may change.
 	//

@@ -26,6 +26,9 @@ func (c Config) checkFleet() error {
 	if c.Cluster != nil || c.Tracking != nil || c.PeerClient != nil {
 		wrong = append(wrong, errors.New("upgrade: Config.Fleet replaces Cluster, Tracking and PeerClient: leave those nil"))
 	}
+	if c.Checksum != nil {
+		wrong = append(wrong, errors.New("upgrade: members of a Config.Fleet have no replicas: leave Config.Checksum nil"))
+	}
 	if err := c.MemberID.Check(); err != nil && c.MemberID != "" {
 		wrong = append(wrong, fmt.Errorf("upgrade: Config.MemberID: %w", err))
 	}

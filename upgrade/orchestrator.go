@@ -160,6 +160,7 @@ func New(c Config) (*Orchestrator, error) {
 	}))
 	o.integrity = integrity.New(integrity.Config{
 		Started: started, Cluster: c.Cluster, Store: store, Peers: o.peers, Canary: o.canary, Wake: o.record.Wake, Log: log,
+		Checksum: c.Checksum,
 	})
 	o.progress = progress.New(progress.Config{Cluster: c.Cluster, Record: o.record, Peers: o.peers, Log: log})
 

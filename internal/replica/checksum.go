@@ -65,16 +65,21 @@ func (o *Observer) Marked(entry []byte) {
 		return
 	}
 	defer close(m.done)
+	m.sum, m.err = Compute(o.machine.Checksum)
+}
+
+// Compute calls the application's checksum function. A panic or an oversized result is an error.
+func Compute(checksum func() (scheme string, sum []byte, err error)) (_ Checksum, err error) {
 	defer func() {
 		if v := recover(); v != nil { // or all members would crash at the same entry
-			m.err = fmt.Errorf("its Checksum panicked: %v", v)
+			err = fmt.Errorf("its Checksum panicked: %v", v)
 		}
 	}()
-	scheme, sum, err := o.machine.Checksum()
+	scheme, sum, err := checksum()
 	if err == nil && len(scheme)+len(sum) > maxChecksum {
 		err = fmt.Errorf("its Checksum returned more than %d bytes", maxChecksum)
 	}
-	m.sum, m.err = Checksum{scheme, bytes.Clone(sum)}, err
+	return Checksum{scheme, bytes.Clone(sum)}, err
 }
 
 // Checksum waits until the marker with that text is applied, and returns the checksum there.

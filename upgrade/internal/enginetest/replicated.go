@@ -33,9 +33,16 @@ type App struct {
 	Scheme  func(r *Replica) string // of the checksum; nil if there is none
 	OnDisk  bool                    // the state outlives the process, and is not rebuilt from the log
 
+	// Hook makes the cluster one of another consensus library, whose membership offers no observer. It returns
+	// Config.Checksum for a process, given a correct one. Such a cluster takes no snapshots.
+	Hook func(r *Replica, correct ChecksumFunc) ChecksumFunc
+
 	// Latency delays the result of each write to the record, so that other members act on every value written.
 	Latency func(r *Replica) time.Duration
 }
+
+// A ChecksumFunc is upgrade.Config.Checksum.
+type ChecksumFunc = func(context.Context, tracking.Revision) (string, []byte, error)
 
 // A Replica is one process of a Replicated cluster.
 type Replica struct {
@@ -50,6 +57,7 @@ type Replica struct {
 
 	observer *replica.Observer
 	meter    *traffic.Meter
+	marked   map[string]uint64 // the state at each marker
 	state
 }
 
@@ -62,6 +70,7 @@ type Replicated struct {
 
 	mu        sync.Mutex
 	log       []string // "" for an entry of the application, or else a marker
+	markers   map[tracking.Revision]string
 	replicas  map[string]*Replica
 	snapshots map[string]state
 	leaders   []string
@@ -70,6 +79,7 @@ type Replicated struct {
 // NewReplicated starts voters of version 1.0.0 that have run for a minute; m1 leads. It needs a bubble.
 func NewReplicated(t *testing.T, app App, ids ...string) *Replicated {
 	c := &Replicated{app: app, replicas: map[string]*Replica{}, snapshots: map[string]state{}, leaders: ids[:1:1]}
+	c.markers = map[tracking.Revision]string{}
 	c.Cluster = NewClusterWith(t, c.boot, ids...)
 	c.wg.Go(c.serve)
 	c.After(time.Minute)
@@ -117,7 +127,7 @@ func (c *Replicated) Wrong(ids ...string) (wrong []string) {
 func (c *Replicated) boot(config *upgrade.Config) {
 	r := &Replica{
 		Member: string(config.Cluster.Self()), New: config.Started.Identity.Version != "1.0.0", Born: time.Now(),
-		meter: traffic.New(),
+		meter: traffic.New(), marked: map[string]uint64{},
 	}
 	var machine any
 	if c.app.Scheme != nil {
@@ -126,6 +136,18 @@ func (c *Replicated) boot(config *upgrade.Config) {
 	r.observer = replica.New(machine, !c.app.OnDisk)
 	config.Restart.Traffic, config.MemberTimeout = r.meter, 0
 	config.Cluster, config.Tracking = replicaMember{config.Cluster, c, r}, replicaStore{config.Tracking, c, r}
+	if c.app.Hook != nil {
+		config.Cluster = struct{ cluster.Membership }{config.Cluster}
+		config.Checksum = c.app.Hook(r, func(_ context.Context, at tracking.Revision) (string, []byte, error) {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			sum, ok := r.marked[c.markers[at]]
+			if !ok {
+				return "", nil, fmt.Errorf("revision %s is not applied", at)
+			}
+			return "sum", fmt.Append(nil, sum), nil
+		})
+	}
 	if c.app.Edit != nil {
 		c.app.Edit(config)
 	}
@@ -144,6 +166,7 @@ func (c *Replicated) catchUp(r *Replica) {
 		index := r.applied + 1
 		if marker := c.log[r.applied]; marker != "" {
 			r.observer.Marked([]byte(marker))
+			r.marked[marker] = r.sum
 			continue
 		}
 		n, err := index, error(nil)
@@ -185,7 +208,7 @@ func (c *Replicated) step(r *Replica, p *Proc, snapshot bool) {
 		p.Kill(ErrKilled)
 		return
 	}
-	if c.catchUp(r); snapshot && !r.Stalled && r.observer.Snapshotting() == nil {
+	if c.catchUp(r); snapshot && !r.Stalled && c.app.Hook == nil && r.observer.Snapshotting() == nil {
 		c.snapshots[r.Member] = r.state
 	}
 	for i := 0; i < 5 && c.app.Request != nil; i++ {
@@ -232,6 +255,11 @@ func (m replicaMember) Sync(ctx context.Context) error {
 	if err := m.c.awaitProgress(ctx, m.r); err != nil {
 		return err
 	}
+	if m.c.app.Hook != nil {
+		m.c.mu.Lock()
+		m.c.catchUp(m.r)
+		m.c.mu.Unlock()
+	}
 	return m.Membership.Sync(ctx)
 }
 
@@ -258,6 +286,7 @@ func (s replicaStore) Swap(ctx context.Context, key string, old tracking.Revisio
 	s.c.mu.Lock()
 	if err == nil && key == "checksum" {
 		s.c.log = append(s.c.log, string(value))
+		s.c.markers[rev] = string(value)
 	}
 	var latency time.Duration
 	if s.c.app.Latency != nil {

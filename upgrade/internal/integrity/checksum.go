@@ -80,7 +80,7 @@ func (m *Monitor) verify(ctx context.Context, v *verification, checksums bool) {
 	m.checking.Lock()
 	m.askWitnesses(ctx)
 	m.checking.Unlock()
-	if checksums && m.observer.Checksums() && m.Damaged() == "" {
+	if checksums && m.sums.Checksums() && m.Damaged() == "" {
 		v.warning = m.judgeState(ctx)
 	}
 	m.report(rule.Finding{})
@@ -132,7 +132,7 @@ func (m *Monitor) compare(ctx context.Context, counts func(peer.Reply) bool) (c 
 	if len(asked) == 0 {
 		return c, err
 	}
-	m.observer.Expect(marker)
+	m.sums.Expect(marker)
 	_, rev, failure := m.c.Store.Load(ctx, markerKey)
 	if failure == nil {
 		_, failure = m.c.Store.Swap(ctx, markerKey, rev, []byte(marker))
@@ -140,7 +140,7 @@ func (m *Monitor) compare(ctx context.Context, counts func(peer.Reply) bool) (c 
 	if failure != nil {
 		return c, fmt.Errorf("mark a log position: %w", failure)
 	}
-	own, failure := m.observer.Checksum(ctx, marker)
+	own, failure := m.sums.Checksum(ctx, marker)
 	if failure != nil {
 		return c, fmt.Errorf("this member: %w", failure)
 	}

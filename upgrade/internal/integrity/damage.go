@@ -119,7 +119,7 @@ func (m *Monitor) heal(ctx context.Context) {
 	for m.c.Cluster.Sync(ctx) != nil && wait.For(ctx, time.Second) == nil {
 	}
 	var c comparison
-	if m.observer.Checksums() {
+	if m.sums.Checksums() {
 		c, _ = m.compareRepeatedly(ctx, func(peer.Reply) bool { return true }) // without it, the snapshots decide
 	}
 	m.mu.Lock()

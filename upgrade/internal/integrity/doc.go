@@ -1,5 +1,6 @@
 // Package integrity judges what this member's replica does with the log, and keeps a bad release from doing lasting
-// damage to it. It works where the membership offers a replica.Observer. docs/cluster-trials.md has the rules.
+// damage to it. It works where the membership offers a replica.Observer, or the application a checksum hook.
+// docs/cluster-trials.md has the rules.
 //
 // # Evidence
 //
@@ -17,5 +18,6 @@
 // the journal. Snapshots are postponed, so the next binary rebuilds the state from a good snapshot and the log. That
 // binary verifies the result, and removes the file. Otherwise the file stays until an operator removes it.
 //
-// monitor.go has the checks of each second, checksum.go the comparison, and damage.go the file.
+// monitor.go has the checks of each second, checksum.go the comparison, hook.go the call of the hook, and damage.go
+// the file.
 package integrity

@@ -167,6 +167,7 @@ func TestLastingDamage(t *testing.T) {
 	for name, app := range map[string]App{
 		"the state is on disk":            {Apply: rejects(ifNew), OnDisk: true},
 		"and has a checksum":              {Apply: miscounts, OnDisk: true, Scheme: oneScheme},
+		"and has a checksum hook":         {Apply: miscounts, OnDisk: true, Hook: correctHook},
 		"a snapshot was due after 10 min": lateInAnEndlessTrial,
 	} {
 		play(t, name, app, three, func(t *testing.T, c *Replicated) {

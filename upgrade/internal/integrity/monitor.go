@@ -1,6 +1,7 @@
 package integrity
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -33,12 +34,15 @@ type Config struct {
 	Canary  *canary.Analyzer
 	Wake    func() // has the loop observe again
 	Log     record.Logger
+
+	Checksum func(context.Context, tracking.Revision) (string, []byte, error) // of upgrade.Config; may be nil
 }
 
 // A Monitor watches the replica of one process. It is safe for concurrent use.
 type Monitor struct {
 	c        Config
-	observer *replica.Observer // nil if the membership offers none
+	observer *replica.Observer // nil if the membership offers none, and there is no Config.Checksum
+	sums     source            // set if observer is
 
 	checking sync.Mutex // held while the results of Apply are judged
 	counted  results    // up to which the analysis has them
@@ -64,6 +68,10 @@ func New(c Config) *Monitor {
 	m := &Monitor{c: c}
 	if p, ok := c.Cluster.(replica.Provider); ok {
 		m.observer = p.Replica()
+	}
+	if m.sums = m.observer; c.Checksum != nil {
+		m.sums = hook{c, make(chan struct{}, 1)}
+		m.observer = cmp.Or(m.observer, replica.New(nil, false)) // sees no entries, and assumes a state on disk
 	}
 	m.damage = loadDamage(c.Started.Program)
 	m.postpone()
@@ -222,11 +230,11 @@ func (m *Monitor) Answer(ctx context.Context, q peer.Question, r *peer.Reply) (e
 	if r.Rejections = m.Rejections(); m.observer == nil {
 		return nil
 	}
-	if r.Checksums = m.observer.Checksums(); q.Expect != "" {
-		m.observer.Expect(q.Expect)
+	if r.Checksums = m.sums.Checksums(); q.Expect != "" {
+		m.sums.Expect(q.Expect)
 	}
 	if q.Checksum != "" {
-		r.Checksum, err = m.observer.Checksum(ctx, q.Checksum)
+		r.Checksum, err = m.sums.Checksum(ctx, q.Checksum)
 	}
 	return err
 }

@@ -1,0 +1,64 @@
+package integrity
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/leaderlast/leaderlast/internal/replica"
+	"github.com/leaderlast/leaderlast/internal/wait"
+)
+
+// A source has the checksum of this member at a marker: a replica.Observer, or a hook.
+type source interface {
+	Checksums() bool
+	Expect(marker string)
+	Checksum(ctx context.Context, marker string) (replica.Checksum, error)
+}
+
+// A hook gets checksums from Config.Checksum, after the marker was applied.
+type hook struct {
+	c       Config
+	calling chan struct{} // holds a value during a call, so that calls that hang do not pile up
+}
+
+func (hook) Checksums() bool { return true }
+func (hook) Expect(string)   {}
+
+// Checksum looks the marker up in this member's store, since only that can interpret its revisions.
+func (h hook) Checksum(ctx context.Context, marker string) (none replica.Checksum, err error) {
+	ctx, cancel := wait.Within(ctx, compareTimeout/2) // the witnesses begin when the member that asks is done
+	defer cancel()
+	value, at, err := h.c.Store.Load(ctx, markerKey)
+	if err != nil {
+		return none, fmt.Errorf("read the marked log position: %w", err)
+	}
+	if string(value) != marker {
+		return none, errors.New("another comparison has marked a later log position")
+	}
+	if err := h.c.Cluster.Sync(ctx); err != nil { // the leader may have answered Load
+		return none, fmt.Errorf("catch up with the marked log position: %w", err)
+	}
+	select {
+	case h.calling <- struct{}{}:
+	case <-ctx.Done():
+		return none, fmt.Errorf("an earlier call of its Checksum has not returned: %w", context.Cause(ctx))
+	}
+	var sum replica.Checksum
+	done := make(chan error, 1)
+	go func() {
+		defer func() { <-h.calling }()
+		var err error
+		sum, err = replica.Compute(func() (string, []byte, error) { return h.c.Checksum(ctx, at) })
+		if err == nil && len(sum.Sum) == 0 {
+			err = errors.New("its Checksum returned an empty sum")
+		}
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return sum, err
+	case <-ctx.Done():
+		return none, fmt.Errorf("its checksum is not ready: %w", context.Cause(ctx))
+	}
+}
