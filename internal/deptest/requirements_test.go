@@ -108,6 +108,12 @@ func TestFleetModule(t *testing.T) {
 	checkNested(t, fleetModule)
 }
 
+func TestEtcdModule(t *testing.T) {
+	_, err := os.Stat("../../" + etcdModule)
+	hosttest.Needs(t, err == nil, "a checkout: the module cache has no nested modules")
+	checkNested(t, etcdModule)
+}
+
 func checkNested(t *testing.T, dir string) {
 	t.Helper()
 	files, err := Load(os.DirFS("../../" + dir))

@@ -16,6 +16,9 @@ const toolsModule = "internal/testtools"
 // fleetModule is the directory of the example that is a module of its own, because it needs a database driver.
 const fleetModule = "examples/fleet"
 
+// etcdModule is the directory of the example that embeds etcd.
+const etcdModule = "examples/etcd"
+
 // Modules of others that parts of this one are built on.
 const (
 	afero       = "github.com/spf13/afero"
@@ -221,6 +224,9 @@ var table = []row{
 		"examples/internal/show", "examples/internal/spoil", "internal/freeport", "internal/localpg"},
 		Others: []string{cobra, pgx}},
 	{Package: fleetModule + "/handover"},
+	{Package: etcdModule, Ours: []string{"cluster", "tracking", "upgrade/api", "upgrade/httpserver",
+		"examples/internal/show", "internal/freeport"}, // these two only in the demo, which its TestWiring checks
+		Others: []string{"go.etcd.io/etcd", "go.etcd.io/raft"}},
 	{Package: "examples/raftkv/...", Ours: []string{"cluster/raftcluster", "upgrade/httpserver"}, Others: []string{raft, raftBolt}},
 	{Package: "examples/internal/notes", Ours: []string{"upgrade/..."}, Others: []string{shellquote}},
 	{Package: "examples/internal/replicas", Ours: []string{"cluster/raftcluster", "tracking", "upgrade", "upgrade/httpserver"},

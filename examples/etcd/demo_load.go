@@ -1,0 +1,56 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/leaderlast/leaderlast/examples/internal/show"
+)
+
+// A load is one client for each member, which writes new keys and never retries. Read its results after stop.
+type load struct {
+	stop func()
+
+	mu      sync.Mutex
+	written map[string]string // acknowledged
+	failed  int
+	lastErr error
+	slowest time.Duration
+}
+
+func startLoad(ctx context.Context, nodes []*node) *load {
+	var clients sync.WaitGroup
+	running, cancel := context.WithCancel(ctx)
+	l := &load{written: map[string]string{}, stop: func() { cancel(); clients.Wait() }}
+	client := show.Client(true, nil)
+	for _, n := range nodes {
+		clients.Go(func() {
+			for i := 0; running.Err() == nil; i++ {
+				key, value, begin := fmt.Sprint(n.id, "-", i), fmt.Sprint("value ", i), time.Now()
+				err := n.api.Call(ctx, client, http.MethodPut, "/"+key, value, nil)
+				l.mu.Lock()
+				if err != nil {
+					l.failed, l.lastErr = l.failed+1, err
+				} else {
+					l.written[key], l.slowest = value, max(l.slowest, time.Since(begin))
+				}
+				l.mu.Unlock()
+				time.Sleep(100 * time.Millisecond)
+			}
+		})
+	}
+	return l
+}
+
+// wrong counts the acknowledged writes that are missing or different in values.
+func (l *load) wrong(values map[string]string) (n int) {
+	for key, value := range l.written {
+		if values[key] != value {
+			n++
+		}
+	}
+	return n
+}

@@ -1,0 +1,77 @@
+package main
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strconv"
+
+	etcdversion "go.etcd.io/etcd/api/v3/version"
+	"go.etcd.io/etcd/server/v3/etcdserver"
+
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+const pageSize = 100 // keys that a checksum reads at a time
+
+// A replica has the hooks that look at this member's own data.
+type replica struct {
+	etcd *etcdserver.EtcdServer
+	dir  string
+}
+
+// checksum is upgrade.Config.Checksum. etcd's HashKV would not do: it changes with every compaction.
+func (r replica) checksum(ctx context.Context, at tracking.Revision) (scheme string, sum []byte, err error) {
+	page, hash := withPrefix(dataPrefix), sha256.New()
+	page.Limit, page.Serializable = pageSize, true
+	if page.Revision, err = strconv.ParseInt(string(at), 10, 64); err != nil {
+		return "", nil, err
+	}
+	for {
+		got, err := read(ctx, r.etcd, page)
+		if err != nil {
+			return "", nil, err
+		}
+		for _, kv := range got.Kvs {
+			fmt.Fprintf(hash, "%d %d %s%s", len(kv.Key), len(kv.Value), kv.Key, kv.Value)
+			page.Key = []byte(string(kv.Key) + "\x00")
+		}
+		if !got.More {
+			return "sha256-v1", hash.Sum(nil), nil
+		}
+	}
+}
+
+// versionFile holds the version of etcd in a release that has run here.
+func (r replica) versionFile(release string) string {
+	return filepath.Join(r.dir, "etcd-of-"+url.PathEscape(release))
+}
+
+// register records the version of etcd in the running release, for its successors.
+func (r replica) register(release string) error {
+	if known, _ := os.ReadFile(r.versionFile(release)); string(known) == etcdversion.Version {
+		return nil
+	}
+	return os.WriteFile(r.versionFile(release), []byte(etcdversion.Version), 0o600)
+}
+
+// readable is upgrade.Config.Readable. Once all members run a new minor version, etcd raises its cluster version and
+// then its storage version, and the previous minor version no longer starts.
+func (r replica) readable(_ context.Context, release string) error {
+	var major, minor int64
+	text, err := os.ReadFile(r.versionFile(release))
+	if err == nil {
+		_, err = fmt.Sscanf(string(text), "%d.%d", &major, &minor)
+	}
+	if err != nil {
+		return fmt.Errorf("the etcd version of %s is unknown; write it to %s: %w", release, r.versionFile(release), err)
+	}
+	if v := r.etcd.ClusterVersion(); v != nil && (v.Major > major || v.Major == major && v.Minor > minor) {
+		return fmt.Errorf("%s has etcd %d.%d, but the cluster version is %v: run etcdctl downgrade enable first",
+			release, major, minor, v)
+	}
+	return nil
+}

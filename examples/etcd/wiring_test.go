@@ -1,0 +1,50 @@
+package main
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/leaderlast/leaderlast/examples/internal/showtest"
+	"github.com/leaderlast/leaderlast/internal/deptest"
+)
+
+const page = "../../docs/backends.md"
+
+// The server imports only public packages, and beside the adapters only main.go knows the library.
+func TestWiring(t *testing.T) {
+	files, err := deptest.Load(os.DirFS("."))
+	check(t, err)
+	for _, f := range files {
+		wired := slices.Contains([]string{"main.go", "store.go", "membership.go", "replica.go"}, f.Name)
+		for _, path := range f.Imports {
+			allowed := f.Test || strings.HasPrefix(f.Name, "demo") || wired && !strings.Contains(path, "/internal")
+			if strings.HasPrefix(path, deptest.Module) && !allowed {
+				t.Errorf("%s imports %s", f.Name, path)
+			}
+		}
+	}
+	source, err := os.ReadFile("main.go")
+	if check(t, err); strings.Count(string(source), "\nfunc ") != 2 {
+		t.Error("main.go has a function that is not counted")
+	}
+	if !showtest.Wiring(t, "main.go", 30, page, "main", "must") {
+		t.Errorf("%s does not show the wiring", page)
+	}
+	if !showtest.Wiring(t, "replica.go", 30, page, "checksum") {
+		t.Errorf("%s does not show the checksum", page)
+	}
+}
+
+func TestBadFlags(t *testing.T) {
+	for args, want := range map[string]string{
+		"serve":       `unknown command "serve"`,
+		"-members m1": `write "m1" as ID=IP:PORT`,
+		"-id m4":      `-members lacks "m4"`,
+	} {
+		if _, err := parseFlags(strings.Fields(args)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %s", args, err, want)
+		}
+	}
+}
