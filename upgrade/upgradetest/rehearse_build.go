@@ -72,13 +72,14 @@ func (h *rehearser) build(version string, from export) (binary string, err error
 			text += "\n// " + rand.Text() + "\n"
 		}
 		if text != string(content) {
-			overlay[path] = h.tempFile(text)
+			overlay[path] = h.tempFile(filepath.Base(path), text) // cgo needs the extension
 		}
 	}
 	config, err := json.Marshal(struct{ Replace map[string]string }{overlay})
 	h.server.Must(err)
 	binary = filepath.Join(h.server.Root, version)
-	if _, err = h.goTool(from.dir, "build", version, "-overlay", h.tempFile(string(config)), "-o", binary); err != nil {
+	_, err = h.goTool(from.dir, "build", version, "-overlay", h.tempFile("overlay.json", string(config)), "-o", binary)
+	if err != nil {
 		return "", err
 	}
 	return binary, h.verifyKeys(binary)
@@ -131,9 +132,9 @@ func (h *rehearser) tool(dir, name string, args ...string) (string, error) {
 	return string(out), nil
 }
 
-func (h *rehearser) tempFile(text string) string {
+func (h *rehearser) tempFile(name, text string) string {
 	h.tempFiles++
-	path := filepath.Join(h.server.Root, "files", strconv.Itoa(h.tempFiles))
+	path := filepath.Join(h.server.Root, "files", strconv.Itoa(h.tempFiles), name)
 	h.server.WriteFile(path, []byte(text), 0o600)
 	return path
 }

@@ -54,7 +54,7 @@ func (h *rehearser) exportRevision() (e export, err error) {
 // checkOut writes the files of a commit to dir, including those of its submodules that are initialized.
 // Unlike git archive, it ignores the attribute export-ignore.
 func (h *rehearser) checkOut(repository, commit, dir string) (err error) {
-	git := []string{"GIT_INDEX_FILE=" + h.tempFile("") + ".index", "git", "-c", "core.splitIndex=false",
+	git := []string{"GIT_INDEX_FILE=" + h.tempFile("git", "") + ".index", "git", "-c", "core.splitIndex=false",
 		"-c", "core.sparseCheckout=false", "-c", "submodule.recurse=false"}
 	var files string
 	for _, args := range [][]string{

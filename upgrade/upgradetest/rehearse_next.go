@@ -70,5 +70,5 @@ func (h *rehearser) packNext() string {
 			keys = append(keys, key)
 		}
 	}
-	return h.sign(h.tempFile(string(binary)+"\n"), 2, keys)
+	return h.sign(h.tempFile("next", string(binary)+"\n"), 2, keys)
 }

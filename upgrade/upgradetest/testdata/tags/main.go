@@ -43,7 +43,7 @@ func main() {
 	flag.Parse()
 	must(self.Boot())
 	ctx, s := context.Background(), &set{words: map[string]bool{}}
-	config := raftnode.Config{ID: raft.ServerID(*id), Dir: "raft", FSM: s, Peers: self.Peers(), Trust: []raft.ServerID{"m1"}}
+	config := raftnode.Config{ID: *id, Dir: "raft", FSM: s, Peers: self.Peers(), Trust: []raft.ServerID{"m1"}}
 	var err error
 	config.TLS, err = raftnode.LoadTLS(*certs+"/ca.pem", *certs+"/member.pem", *certs+"/member.key")
 	must(err)
@@ -61,7 +61,7 @@ func main() {
 		}
 	}
 	if *join == "" && *fixed == "" {
-		config.Bootstrap = []raft.Server{{ID: config.ID, Address: raft.ServerAddress(*bind)}}
+		config.Bootstrap = []raft.Server{{ID: raft.ServerID(*id), Address: raft.ServerAddress(*bind)}}
 	}
 	_, isNew := os.Stat("raft")
 	s.node, err = raftnode.Open(ctx, config)
