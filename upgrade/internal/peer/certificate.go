@@ -6,6 +6,8 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"net"
+	"net/http"
 	"net/url"
 	"sync"
 	"time"
@@ -49,7 +51,7 @@ func (p Client) Certificate(ctx context.Context, m cluster.Member, age time.Dura
 		return last.Certificate, last.err
 	}
 	now := shown{at: time.Now()}
-	if now.Certificate, now.err = look(ctx, u); now.err != nil {
+	if now.Certificate, now.err = p.look(ctx, u); now.err != nil {
 		now.err = fmt.Errorf("upgrade: inspect the certificate of %s: %w", at(m), now.err)
 	}
 	if ctx.Err() == nil {
@@ -60,13 +62,22 @@ func (p Client) Certificate(ctx context.Context, m cluster.Member, age time.Dura
 	return now.Certificate, now.err
 }
 
-func look(ctx context.Context, u *url.URL) (c Certificate, err error) {
+func (p Client) look(ctx context.Context, u *url.URL) (c Certificate, err error) {
 	port := u.Port()
 	if port == "" {
 		port = "443"
 	}
+	name := u.Hostname() // the server may choose its certificate by it
+	if p.HTTP != nil {
+		if t, ok := p.HTTP.Transport.(*http.Transport); ok {
+			// Clone, because the transport sets this field at its first request.
+			if config := t.Clone().TLSClientConfig; config != nil && config.ServerName != "" {
+				name = config.ServerName
+			}
+		}
+	}
 	d := tls.Dialer{Config: &tls.Config{
-		ServerName: u.Hostname(), MinVersion: tls.VersionTLS12,
+		ServerName: name, MinVersion: tls.VersionTLS12,
 		InsecureSkipVerify: true, // it is only looked at, also where it has expired
 		// A server that wants to see ours ends the handshake after this.
 		VerifyPeerCertificate: func(chain [][]byte, _ [][]*x509.Certificate) error {
@@ -82,7 +93,7 @@ func look(ctx context.Context, u *url.URL) (c Certificate, err error) {
 			return nil
 		},
 	}}
-	conn, err := d.DialContext(ctx, "tcp", u.Hostname()+":"+port)
+	conn, err := d.DialContext(ctx, "tcp", net.JoinHostPort(u.Hostname(), port))
 	if err == nil {
 		_ = conn.Close()
 	}

@@ -82,3 +82,12 @@ func TestCertificateOfAMember(t *testing.T) {
 		t.Errorf("without TLS %+v, %v", c, err)
 	}
 }
+
+// The mapped form of 127.0.0.1 needs no IPv6 on the machine.
+func TestCertificateAtAnIPv6Address(t *testing.T) {
+	srv, client := certified(t, time.Now(), time.Now().Add(time.Hour))
+	m := cluster.Member{ID: "m3", Addr: strings.Replace(srv.URL, "127.0.0.1", "[::ffff:7f00:1]", 1)}
+	if got, err := NewClient(client, "").Certificate(t.Context(), m, 0); err != nil || got.Until.IsZero() {
+		t.Errorf("%+v, %v", got, err)
+	}
+}

@@ -202,6 +202,21 @@ func TestPeerPortIsNotTraffic(t *testing.T) {
 	}
 }
 
+func TestCertificateCheckSendsServerName(t *testing.T) {
+	own, c := certified(t), config(t)
+	cert := &own.Certificates[0]
+	own.Certificates = nil
+	own.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return cert, nil }
+	own.GetCertificate = func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+		return map[string]*tls.Certificate{own.ServerName: cert}[hello.ServerName], nil
+	}
+	_, m := servePeers(t, c, own)
+	got, err := peer.NewClient(c.Upgrade.PeerClient, "").Certificate(t.Context(), m, 0)
+	if err != nil || !got.Until.Equal(cert.Leaf.NotAfter) {
+		t.Errorf("%v, %v", got, err)
+	}
+}
+
 func TestPeerPortClosesWithRun(t *testing.T) {
 	c, shut := config(t), make(chan struct{})
 	s, m := servePeers(t, c, certified(t))
