@@ -43,7 +43,9 @@ func TestPackTriesPrograms(t *testing.T) {
 			want: "pack it as bin/linux/s390x/provd=FILE"},
 		"another name": {files: map[string]string{elsewhere + "server": "x"},
 			want: "servers look for provd, and use server only if"},
-		"without Probe": {files: map[string]string{provd: "#!/bin/sh\ntouch \"$0.started\"\n"},
+		"unreadable": {files: map[string]string{provd: "#!/bin/sh\ntouch \"$0.started\"\n"},
+			want: "note provd was not probed: it is compressed"},
+		"without Probe": {files: map[string]string{provd: "#!/bin/sh\ntouch \"$0.started\"\nbuild\t-compiler=gc\n"},
 			want: "warning: provd was not probed: its main does not seem to call httpserver.New"},
 		"dies": {files: map[string]string{provd: "#!/bin/sh\n# LEADERLAST_PROBE\necho no release.pub >&2\nexit 1\n"},
 			want: "warning: provd failed the version probe: " +

@@ -1,7 +1,9 @@
 package upgradecmd
 
 import (
+	"fmt"
 	"os"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -10,10 +12,22 @@ import (
 )
 
 // lay writes a directory for pack, named after the version. Its files are below bin/linux and contain the public keys
-// of those names.
+// of those names. The name "packed" makes them unreadable, and "asset" adds base64 text that resembles a key.
+// "padding" adds other base64 text.
 func (m *maintainer) lay(version, keys string, files ...string) {
 	text := answers("provd", version) + "# ROUTER"
 	for name := range strings.FieldsSeq(keys) {
+		switch name {
+		case "packed":
+			text = "#!/bin/sh\n# "
+			continue
+		case "asset":
+			text += strings.Repeat("QUJD", 100) + "\r\nRWQ" + strings.Repeat("x", 61) + "\r\n#"
+			continue
+		case "padding":
+			text += strings.Repeat("QUJD", 200)
+			continue
+		}
 		if _, err := os.Stat(name + ".pub"); err != nil {
 			m.says(0, "", "keygen --no-password --out "+name)
 		}
@@ -88,6 +102,75 @@ func TestPublishComparesKeys(t *testing.T) {
 			m.says(0, "", "sign --key offline.key a.tar.gz")
 			m.warns(c[3], "publish a.tar.gz K "+c[2])
 		}
+	})
+}
+
+func TestPublishReportsOnlyWhatItKnows(t *testing.T) {
+	const lost, lacks, both = "although 1.0.0 has", "which signs this release", "--key next.key"
+	type release struct{ embeds, flags, warning string } // a slash separates the contents of two platforms
+	first := release{"release", "--new", ""}
+	for name, releases := range map[string][]release{
+		"packed":                     {first, {"packed", "", ""}, {"release", "", ""}},
+		"packed from the start":      {{"packed", "--new", ""}, {"other", "", lacks}},
+		"obfuscated, with some key":  {first, {"packed other", "", ""}},
+		"lost after a packed one":    {first, {"packed", "", ""}, {"", "", lost}},
+		"one platform is packed":     {first, {"packed/release", "", ""}},
+		"lost beside a packed one":   {first, {"packed/", "", lost}},
+		"lost on one platform":       {first, {"release/", "", lost}},
+		"new key":                    {first, {"release", both, lacks}, {"release", both, ""}},
+		"new key on one platform":    {first, {"release next/release", both, lacks}},
+		"new key after a packed one": {first, {"packed", both, ""}, {"release", both, lacks}},
+		"new key beside another":     {{"other", "--new", lacks}, {"other", both, lacks}},
+		"new key in a file":          {{"", "--new", ""}, {"", both, ""}},
+		"assets and keys in a file":  {{"asset", "--new", ""}, {"asset", both, ""}},
+		"a key next to an asset":     {first, {"padding release", "", ""}, {"padding release", both, lacks}},
+		"the old key still signs":    {first, {"release next", both, ""}, {"next", both, ""}, {"next", both, ""}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newMaintainer(t)
+			m.says(0, "", "keygen --no-password --out next")
+			for i, r := range releases {
+				version, builds := fmt.Sprintf("1.%d.0", i), strings.Split(r.embeds, "/")
+				m.lay(version, builds[0], "mips/provd")
+				m.lay(version, builds[len(builds)-1], "s390x/provd")
+				out := m.ship(r.warning, version, r.flags)
+				if strings.Contains(out, "mips/provd was not examined") != strings.Contains(r.embeds, "packed") {
+					t.Error(out)
+				}
+			}
+		})
+	}
+	t.Run("new key that signed the feed first, and promotion", func(t *testing.T) {
+		m := newMaintainer(t)
+		m.says(0, "", "keygen --no-password --out next")
+		m.lay("1.0.0", "release", "s390x/provd")
+		m.ship("", "1.0.0", "--new")
+		m.warns("", "feed renew K "+both)
+		m.lay("1.1.0-rc.1", "release", "s390x/provd")
+		m.ship(lacks, "1.1.0-rc.1", both)
+		m.warns(lacks, "feed promote 1.1.0-rc.1 K "+both)
+	})
+	t.Run("signed offline", func(t *testing.T) {
+		m := newMaintainer(t)
+		m.says(0, "", "keygen --no-password --out next")
+		for i, r := range []release{{"release", "--new", lacks}, {"packed", "", ""}, {"release", "", ""}} {
+			version, counter := fmt.Sprintf("1.%d.0", i), fmt.Sprint(" --counter ", i+1)
+			m.lay(version, r.embeds, "s390x/provd")
+			m.says(0, "", "pack "+version+" --version "+version+" --out a.zip"+counter)
+			m.says(0, "", "sign --key next.key a.zip")
+			m.warns(r.warning, "publish a.zip K "+r.flags+counter)
+		}
+	})
+	t.Run("this platform", func(t *testing.T) {
+		m, own := newMaintainer(t), "/bin/"+runtime.GOOS+"/"+runtime.GOARCH+"/provd"
+		save(t, "1.0.0"+own, "#!/bin/sh\n# compressed\n")
+		m.ship("", "1.0.0", "--new")
+	})
+	t.Run("one platform lacks the library", func(t *testing.T) {
+		m := newMaintainer(t)
+		m.lay("1.0.0", "release", "mips/provd")
+		save(t, "1.0.0/bin/linux/s390x/provd", "#!/bin/sh\nbuild\t-compiler=gc\n")
+		m.ship("s390x/provd was built without this library", "1.0.0", "--new")
 	})
 }
 

@@ -12,12 +12,11 @@ import (
 // It only warns, since each finding can be intended. It needs only the feed, not the older archives. d is its draft, or
 // zero if r is only promoted.
 func (f *Folder) Compare(r feed.Release, d Draft) {
-	before := f.predecessors(r)
 	named := platforms(r)
 	for _, name := range d.Unused { // older publishers listed a directory of assets as a variant
 		named = append(named, strings.TrimPrefix(path.Dir(name), "bin/"))
 	}
-	for _, old := range before {
+	for _, old := range predecessors(f.Feed.Releases, r) {
 		lost := slices.DeleteFunc(platforms(old), func(p string) bool { return slices.Contains(named, p) })
 		if named = append(named, lost...); len(lost) > 0 {
 			f.warn("%s has no build for %s, which %s has: those servers stay behind, or get the plain build in place "+
@@ -25,23 +24,45 @@ func (f *Folder) Compare(r feed.Release, d Draft) {
 				r.Version, strings.Join(lost, ", "), old.Version)
 		}
 	}
-	for _, old := range before {
-		lost := func(ids []string) bool { return overlap(old.Keys, ids) && !overlap(r.Keys, ids) }
-		if r.Keys != nil && len(old.Keys) > 0 &&
-			(len(r.Keys) == 0 || lost(d.Signers) || d.Embedded != nil && lost(f.keyIDs())) {
-			f.warn("the binary of %s does not have the key that signs it, although %s has the key %s built in: unless "+
-				"servers now get the key from elsewhere, they will refuse every later release and withdrawal. If that is "+
-				"not intended, do not upload this feed", r.Version, old.Version, strings.Join(old.Keys, ", "))
-			break
-		}
+	if r.Keys != nil {
+		f.compareKeys(r, d)
 	}
 	f.compareNewer(r)
 }
 
+// compareKeys reports a key that the binary of r has lost, or else the new signing keys that it lacks. It compares with
+// the last releases whose binaries were examined.
+func (f *Folder) compareKeys(r feed.Release, d Draft) {
+	examined := slices.DeleteFunc(slices.Clone(f.Feed.Releases), func(old feed.Release) bool { return old.Keys == nil })
+	var known []string // the signing keys of the oldest predecessor
+	for _, old := range predecessors(examined, r) {
+		lost := func(ids []string) bool { return overlap(old.Keys, ids) && !overlap(r.Keys, ids) }
+		if len(old.Keys) > 0 && (len(r.Keys) == 0 || lost(d.Signers) || d.Embedded != nil && lost(f.keyIDs())) {
+			f.warn("the binary of %s does not have the key that signs it, although %s has the key %s built in: unless "+
+				"servers now get the key from elsewhere, they will refuse every later release and withdrawal. If that is "+
+				"not intended, do not upload this feed", r.Version, old.Version, strings.Join(old.Keys, ", "))
+			return
+		}
+		if known = old.SigningKeys; known == nil { // an older publisher wrote the feed
+			known = slices.Concat(old.Keys, f.signers)
+		}
+	}
+	for _, id := range r.SigningKeys {
+		switch {
+		case slices.Contains(r.Keys, id), slices.Contains(known, id):
+		case len(r.Keys) > 0, d.HasKey:
+			f.warn("the binary does not have the key %s, which signs this release: servers trust that key only if "+
+				"they get it from elsewhere. If that is not intended, do not upload this feed", id)
+		case d.Embedded != nil:
+			f.note("the binary has no public key built in: servers must get the key %s from their configuration", id)
+		}
+	}
+}
+
 // predecessors returns the releases that servers run when they are offered r: the last one that is still offered in its
 // channel, and any withdrawn or paused ones since.
-func (f *Folder) predecessors(r feed.Release) (all []feed.Release) {
-	for _, old := range f.Feed.Releases {
+func predecessors(releases []feed.Release, r feed.Release) (all []feed.Release) {
+	for _, old := range releases {
 		if old.Counter < r.Counter && old.In(widest(r)) {
 			if all = append(all, old); offered(old) {
 				break
@@ -76,26 +97,14 @@ func (f *Folder) compareNewer(r feed.Release) {
 	}
 }
 
-// recordKeys stores in r which of the signing keys its binary embeds. If that is none and there is no earlier release
-// to compare with, it reports so once.
+// recordKeys stores in r the signing keys, and which of them its binary embeds, if that was examined.
 func (f *Folder) recordKeys(r *feed.Release, d Draft) {
-	embedded, signers := d.Embedded, slices.Concat(d.Signers, f.keyIDs())
-	if embedded == nil {
-		return
+	if d.Embedded != nil {
+		r.SigningKeys = slices.Compact(slices.Sorted(slices.Values(slices.Concat(d.Signers, f.keyIDs()))))
+		r.Keys = slices.DeleteFunc(slices.Clone(d.Embedded), func(id string) bool {
+			return !slices.Contains(r.SigningKeys, id)
+		})
 	}
-	r.Keys = slices.DeleteFunc(slices.Clone(embedded), func(id string) bool { return !slices.Contains(signers, id) })
-	before := f.predecessors(*r)
-	if len(r.Keys) > 0 || slices.ContainsFunc(before, func(old feed.Release) bool {
-		return len(old.Keys) > 0 || old.Keys != nil && overlap(f.signers, signers)
-	}) {
-		return
-	}
-	if len(embedded) == 0 {
-		f.note("the binary has no public key built in: servers must get the key %s from their configuration", signers[0])
-		return
-	}
-	f.warn("the binary does not have the key %s, which signs this release: servers accept it only if "+
-		"they get that key from elsewhere. If it is the wrong key, do not upload this feed", signers[0])
 }
 
 // widest returns the channel of r that most servers follow.

@@ -37,7 +37,8 @@ type Draft struct {
 
 	Servers  []string // the usual names of the server binary
 	Unused   []string // the files that no server installs
-	Embedded []string // IDs of the public keys in the server binary; nil if it was not examined
+	Embedded []string // IDs of the possible keys that all examined server binaries have; nil if none was examined
+	HasKey   bool     // a server binary has a public key that is not part of a base64 asset
 
 	Channel    string // stable, or beta for a pre-release, if ""
 	Notes      string

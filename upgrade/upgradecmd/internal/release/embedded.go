@@ -2,7 +2,6 @@ package release
 
 import (
 	"bufio"
-	"errors"
 	"io"
 	"slices"
 
@@ -10,6 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/lazy"
 	"github.com/leaderlast/leaderlast/internal/scan"
 	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/publish"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
@@ -17,57 +17,89 @@ import (
 // keyTail matches a minisign public key after its first letter, R.
 var keyTail = lazy.Regexp(`^W[Q-T][A-Za-z0-9+/]{53}`)
 
-// embeddedKeys returns the IDs of the public keys that all server binaries among files contain, ignoring binaries
-// without any, such as compressed ones. Other base64 text can look like a key. The result is not nil.
-func embeddedKeys(files []archive.PackFile, servers []string) ([]string, error) {
-	common, first := []string{}, true
+// maxKeyRun is the length of base64 text above which it is taken for an asset. Go stores strings without separators,
+// so a key can adjoin other keys and words.
+const maxKeyRun = 400
+
+// examine sets the keys of d from the server binaries among files, and reports in r those that it cannot search.
+func examine(d *publish.Draft, r *feedResult, files []archive.PackFile, servers []string) error {
 	for _, f := range files {
 		if !slices.Contains(servers, f.Name) {
 			continue
 		}
-		switch ids, err := read(f, keysIn); {
+		switch hasLibrary, err := read(f, guard.CanAnswer); {
 		case err != nil:
-			return nil, err
-		case len(ids) == 0:
-		case first:
-			common, first = ids, false
-		default:
-			common = slices.DeleteFunc(common, func(id string) bool { return !slices.Contains(ids, id) })
+			return err
+		case !hasLibrary && isPlainGo(f):
+			r.Warnings = append(r.Warnings, f.Name+" was built without this library: servers reject it, "+
+				"unless it starts a binary that has the library")
+			continue
+		case !hasLibrary:
+			r.Notes = append(r.Notes, f.Name+" was not examined for this library and the signing keys: "+opaque)
+			continue
 		}
+		keys, err := read(f, keysIn)
+		if err != nil {
+			return err
+		}
+		if d.Embedded == nil {
+			d.Embedded = append([]string{}, slices.Compact(slices.Sorted(slices.Values(keys.ids)))...)
+		}
+		d.Embedded = slices.DeleteFunc(d.Embedded, func(id string) bool { return !slices.Contains(keys.ids, id) })
+		d.HasKey = d.HasKey || keys.outsideAssets
 	}
-	slices.Sort(common)
-	return slices.Compact(common), nil
+	return requireLibrary(files, servers)
 }
 
-func keysIn(file io.Reader) (ids []string, err error) {
+// foundKeys is the text in a binary that has the form of a public key. In a base64 asset, one position in 65,536 has.
+type foundKeys struct {
+	ids           []string
+	outsideAssets bool // at least one is not part of such an asset
+}
+
+func keysIn(file io.Reader) (keys foundKeys, err error) {
 	r := bufio.NewReaderSize(file, 64<<10)
+	run, found := 0, false // the length of the current base64 text, and whether it has a key
 	for {
-		switch _, err := r.ReadSlice('R'); {
-		case err == io.EOF:
-			return ids, nil
-		case err == nil:
-			next, _ := r.Peek(55)
-			if !keyTail().Match(next) {
-				continue
+		c, err := r.ReadByte()
+		switch run++; {
+		case c == 'R':
+			if next, _ := r.Peek(55); keyTail().Match(next) {
+				if key, err := archive.ParsePublicKey("R" + string(next)); err == nil {
+					keys.ids, found = append(keys.ids, key.ID()), true
+				}
 			}
-			if key, err := archive.ParsePublicKey("R" + string(next)); err == nil {
-				ids = append(ids, key.ID())
-			}
-		case !errors.Is(err, bufio.ErrBufferFull):
-			return nil, err
+		case 'A' <= c && c <= 'Z', 'a' <= c && c <= 'z', '0' <= c && c <= '9':
+		case c == '+', c == '/', c == '-', c == '_', c == '\r', c == '\n', c == '\\': // also wrapped or escaped
+		default:
+			keys.outsideAssets = keys.outsideAssets || found && run <= maxKeyRun
+			run, found = 0, false
+		}
+		if err == io.EOF {
+			return keys, nil
+		} else if err != nil {
+			return keys, err
 		}
 	}
+}
+
+// opaque explains a file that shows neither this library nor Go's build settings.
+const opaque = "it is compressed, obfuscated or not a Go binary"
+
+// isPlainGo reports whether f has readable Go build settings.
+func isPlainGo(f archive.PackFile) bool {
+	plain, _ := read(f, func(r io.Reader) (bool, error) { return scan.Contains(r, "\nbuild\t-compiler=") })
+	return plain
 }
 
 // requireLibrary refuses a release that certainly lacks this library. Only a Go binary with readable build settings is
 // certain, since compression and obfuscation hide the library too.
 func requireLibrary(files []archive.PackFile, servers []string) (refusal error) {
-	isPlainGo := func(r io.Reader) (bool, error) { return scan.Contains(r, "\nbuild\t-compiler=") }
 	for _, f := range files {
 		if has, err := read(f, guard.CanAnswer); has || err != nil {
 			return err
 		}
-		if plain, _ := read(f, isPlainGo); plain && slices.Contains(servers, f.Name) {
+		if slices.Contains(servers, f.Name) && isPlainGo(f) {
 			refusal = cli.Usagef("%s was built without this library, so servers would reject it\n"+
 				"Call httpserver.New, daemon.New or upgrade.Probe in its main, and build it again.", term.Clean(f.Name))
 		}

@@ -163,6 +163,10 @@ func (t *probe) ask(ctx context.Context, f archive.PackFile) error {
 	switch err = cmp.Or(err, copied.Chmod(0o700), copied.Close()); {
 	case err != nil:
 		return t.untried(name, err)
+	case !answers && !isPlainGo(f):
+		t.note("%s was not probed: %s. Servers reject the archive unless its main calls httpserver.New, daemon.New "+
+			"or upgrade.Probe", name, opaque)
+		return nil
 	case !answers:
 		t.warn("%s was not probed: its main does not seem to call httpserver.New, daemon.New or upgrade.Probe. "+
 			"Servers reject the archive without that call", name)

@@ -26,7 +26,8 @@ func (t Config) publish() *cobra.Command {
 feed PRODUCT.feed to FOLDER, which any static host can serve. DIR is as for
 "pack". A signed ARCHIVE is published unchanged. Publishing again has no effect.
 Read the warnings before you upload: they name a key, platform or variant that
-the previous release had and this one lacks.
+the previous release had and this one lacks, or a new signing key that the
+binary lacks. A compressed binary cannot be examined, and gets only a note.
 
 --new creates the feed, with counters derived from versions unless --counter is
 set. If servers have installed manually numbered archives, set --highest-counter

@@ -73,7 +73,7 @@ func draftPacked(ctx context.Context, s *Session, d *publish.Draft, r *feedResul
 	r.Notes = unusedNotes(l)
 	policy := archive.Policy{Product: m.Product, AllowUnsigned: true, MaxSize: file.Size}
 	policy.Program, policy.Platforms = file.program("", d.Servers)
-	err = file.check(ctx, policy, func(v archive.Verified) (err error) {
+	err = file.check(ctx, policy, func(v archive.Verified) error {
 		var files []archive.PackFile
 		for _, name := range l.Servers {
 			files = append(files, archive.PackFile{Name: name, Open: func() (io.ReadCloser, error) {
@@ -81,8 +81,7 @@ func draftPacked(ctx context.Context, s *Session, d *publish.Draft, r *feedResul
 				return r, err
 			}})
 		}
-		d.Embedded, err = embeddedKeys(files, l.Servers)
-		return cmp.Or(err, requireLibrary(files, l.Servers))
+		return examine(d, r, files, l.Servers)
 	})
 	if bad := new(archive.Error); errors.As(err, &bad) { // the servers' own policy decides
 		r.Warnings = append(r.Warnings, "servers may reject the archive, and its keys were not compared: "+err.Error())
@@ -117,12 +116,9 @@ func draftFiles(ctx context.Context, s *Session, d *publish.Draft, r *feedResult
 	}
 	l := layOut(s, d, r, namesOf(p.files))
 	t, err := probeBinaries(ctx, s, m, p.files)
-	if err == nil {
-		d.Embedded, err = embeddedKeys(p.files, l.Servers)
-	}
-	if err == nil {
-		err = requireLibrary(p.files, l.Servers)
+	if err != nil {
+		return err
 	}
 	d.Files, d.Notes, r.LeftOut, r.Notes, r.Warnings = p.files, p.dist.Notes, p.left, t.notes, t.warnings
-	return err
+	return examine(d, r, p.files, l.Servers)
 }
