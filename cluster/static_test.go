@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -52,7 +53,6 @@ func TestStatic(t *testing.T) {
 	for name, handles := range map[string][]cluster.Membership{
 		"no probe":    statics("m2 m3 m1", nil),
 		"marked":      statics("m2 m3* m1", nil),
-		"with probe":  statics("m2 m3* m1", answers),
 		"non-voters":  statics("m0? m2 m1", answers),
 		"single only": statics("m1", answers),
 	} {
@@ -61,6 +61,35 @@ func TestStatic(t *testing.T) {
 			clustertest.TestMembership(t, func(*testing.T) []cluster.Membership { return handles })
 		})
 	}
+}
+
+// A fixed list has no log, and so neither Stall nor Write.
+func TestStaticWithFaults(t *testing.T) {
+	t.Parallel()
+	clustertest.TestCluster(t, func(*testing.T) clustertest.Cluster {
+		c := clustertest.Cluster{Members: statics("m2 m3* m1", nil)}
+		handles := map[cluster.MemberID]cluster.Membership{}
+		var down atomic.Pointer[cluster.MemberID]
+		for _, h := range c.Members {
+			handles[h.Self()] = h
+			h.(*cluster.Static).Probe = func(_ context.Context, m cluster.Member) (cluster.Member, error) {
+				if id := down.Load(); id != nil && (*id == m.ID) != (*id == h.Self()) {
+					return m, errors.New("unreachable")
+				}
+				m.Healthy = true
+				return m, nil
+			}
+		}
+		c.CutOff = func(id cluster.MemberID) func() {
+			down.Store(&id)
+			return func() { down.Store(nil) }
+		}
+		c.Stop = func(id cluster.MemberID) func() cluster.Membership {
+			reconnect := c.CutOff(id)
+			return func() cluster.Membership { reconnect(); return handles[id] }
+		}
+		return c
+	})
 }
 
 // see returns what the first handle sees, as members writes it, * for a leader.

@@ -16,7 +16,21 @@ func TestSim(t *testing.T) {
 	for name, ids := range map[string][]cluster.MemberID{"three": {"m2", "m3", "m1"}, "five": {"e", "d", "c", "b", "a"}, "one": {"m1"}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel() // it is waiting, for the most part
-			clustertest.TestMembership(t, func(t *testing.T) []cluster.Membership { return clustertest.NewSim(ids...).Handles() })
+			clustertest.TestCluster(t, func(t *testing.T) clustertest.Cluster {
+				s := clustertest.NewSim(ids...)
+				c := clustertest.Cluster{Members: s.Handles()}
+				if len(ids) == 1 {
+					return c
+				}
+				// All members of a Sim share one view and have no log, so none can be cut off or stalled.
+				c.Stop = func(id cluster.MemberID) func() cluster.Membership {
+					s.SetHealthy(id, false)
+					s.Elect()
+					return func() cluster.Membership { s.SetHealthy(id, true); return s.Member(id) }
+				}
+				c.Write = func(context.Context, cluster.MemberID) error { return nil }
+				return c
+			})
 		})
 	}
 }

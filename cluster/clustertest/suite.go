@@ -90,6 +90,7 @@ func TestCluster(t *testing.T, newCluster func(t *testing.T) Cluster) {
 
 // logUntested does not skip: some hooks make no sense for a backend, and a CI may reject skipped tests.
 func (c Cluster) logUntested(t *testing.T) {
+	t.Helper()
 	if names := c.untested(); len(names) > 0 {
 		t.Logf("not tested, for lack of hooks (see clustertest.TestCluster): %s", strings.Join(names, ", "))
 	}

@@ -21,6 +21,8 @@ type host struct {
 	entries atomic.Uint64
 	gate    chan struct{} // Apply waits until it is closed
 	open    sync.Once
+
+	applying sync.Mutex // a test holds it to stall Apply
 }
 
 const ours = 'u' // the kind of entry that is the record's
@@ -29,6 +31,8 @@ func wrap(command []byte) []byte { return append([]byte{ours}, command...) }
 
 func (h *host) Apply(l *raft.Log) any {
 	<-h.gate
+	h.applying.Lock()
+	defer h.applying.Unlock()
 	defer h.applied.Store(l.Index)
 	h.entries.Add(1)
 	if command, found := bytes.CutPrefix(l.Data, []byte{ours}); found {

@@ -21,18 +21,16 @@ import (
 
 func TestJoinMembership(t *testing.T) {
 	t.Parallel()
-	for _, members := range []int{1, 3} {
-		t.Run(fmt.Sprint(members), func(t *testing.T) {
-			t.Parallel()
-			clustertest.TestMembership(t, func(t *testing.T) []cluster.Membership {
-				var all []cluster.Membership
-				for _, s := range newJoined(t, members).servers {
-					all = append(all, s.node.Cluster)
-				}
-				return all
-			})
+	t.Run("1", func(t *testing.T) {
+		t.Parallel()
+		clustertest.TestMembership(t, func(t *testing.T) []cluster.Membership {
+			return []cluster.Membership{newJoined(t, 1).servers[0].node.Cluster}
 		})
-	}
+	})
+	t.Run("3", func(t *testing.T) {
+		t.Parallel()
+		clustertest.TestCluster(t, hookedJoined)
+	})
 }
 
 // It moves large values, and has the processors for itself.

@@ -14,18 +14,16 @@ import (
 
 func TestMembership(t *testing.T) {
 	t.Parallel()
-	for name, voters := range map[string]int{"one": 1, "three": 3} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel() // it is waiting, for the most part
-			clustertest.TestMembership(t, func(t *testing.T) []cluster.Membership {
-				var all []cluster.Membership
-				for _, s := range newFleet(t, voters).servers {
-					all = append(all, s.member)
-				}
-				return all
-			})
+	t.Run("one", func(t *testing.T) {
+		t.Parallel()
+		clustertest.TestMembership(t, func(t *testing.T) []cluster.Membership {
+			return []cluster.Membership{newFleet(t, 1).servers[0].member}
 		})
-	}
+	})
+	t.Run("three", func(t *testing.T) {
+		t.Parallel()
+		clustertest.TestCluster(t, hookedFleet)
+	})
 }
 
 func TestStore(t *testing.T) {

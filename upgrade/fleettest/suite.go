@@ -36,6 +36,7 @@ func TestFleet(t *testing.T, newFleet func(t *testing.T) (handle func() upgrade.
 		})
 		t.Run("Join", func(t *testing.T) {
 			t.Parallel()
+			t.Log("a fleet needs no hooks: TestFleet and TestOutage have their own rules for faults")
 			clustertest.TestMembership(t, func(t *testing.T) (all []cluster.Membership) {
 				for _, p := range mustForm(t, backend{handle: newFleet(t)}, "b", "c", "a") {
 					all = append(all, p.view)
