@@ -32,7 +32,7 @@ type Member struct {
 	//
 	// If it is set, an operator cannot restore an older copy of the data, since the member would forget entries that it
 	// has acknowledged. The automatic restore after a failed trial is refused only if the data contain a file named
-	// like a raft store ("raft...", "snapshots"), so keep any other log out of the data that the library copies.
+	// like a raft store ("raft...", "snapshots") or like etcd's log, so keep any other log out of the copied data.
 	Replicated bool
 }
 

@@ -35,5 +35,5 @@
 //   - No run restarts a binary into itself. So if only the data are to go back, put-back does it.
 //   - If the membership says that the data are replicated (cluster.Member.Replicated), the operator may restore
 //     nothing. After a trial a member's own data are still restored, unless a file among them is named like a store of
-//     raft (raft..., snapshots).
+//     raft (raft..., snapshots, or a segment of etcd's log).
 package datafiles

@@ -214,6 +214,8 @@ func (l layout) looksLikeRaft() (yes bool) {
 	_ = l.walk(l.path, func(rest string, _ fs.FileInfo) error {
 		words := strings.FieldsFunc(strings.ToLower(filepath.Base(l.path+rest)), func(r rune) bool { return r < 'a' || r > 'z' })
 		yes = yes || slices.ContainsFunc(words, func(w string) bool { return strings.HasPrefix(w, "raft") || w == "snapshots" })
+		isEtcdLog, _ := filepath.Match("????????????????-????????????????.wal", filepath.Base(l.path+rest))
+		yes = yes || isEtcdLog
 		return nil
 	})
 	return yes

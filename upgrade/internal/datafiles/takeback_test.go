@@ -100,7 +100,11 @@ func TestOldCopyIsNotRestoredUnasked(t *testing.T) {
 
 // Raft's data are never restored. What else a member has is, after a trial.
 func TestReplicated(t *testing.T) {
-	for name, want := range map[string]string{"raft.db": "bad; copy.1: good", "drafts.db": "good; aside.: bad"} {
+	const kept = "bad; copy.1: good"
+	for name, want := range map[string]string{
+		"raft.db": kept, "0000000000000000-00000000000003e8.wal": kept,
+		"drafts.db": "good; aside.: bad", "notes.db.wal": "good; aside.: bad",
+	} {
 		s := newSite(t, file)
 		s.program = s.Path + "d"
 		s.Path = strings.TrimSuffix(s.Path, "kv") + name
@@ -113,7 +117,7 @@ func TestReplicated(t *testing.T) {
 		if err := outside.PlanRestore("2", "1"); !errors.Is(err, ErrReplicated) {
 			t.Errorf("%s: the operator's restore: %v", name, err)
 		}
-		if _, err := s.try("1", Start{PutBackFrom: "2"}); (err != nil) != (name == "raft.db") {
+		if _, err := s.try("1", Start{PutBackFrom: "2"}); (err != nil) != (want == kept) {
 			t.Errorf("%s: %v", name, err)
 		}
 		s.has(want)
