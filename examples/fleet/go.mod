@@ -3,6 +3,7 @@ module github.com/leaderlast/leaderlast/examples/fleet
 go 1.25.0
 
 require (
+	github.com/google/go-cmp v0.7.0
 	github.com/jackc/pgx/v5 v5.13.0
 	github.com/leaderlast/leaderlast v0.0.0
 	github.com/spf13/cobra v1.10.2

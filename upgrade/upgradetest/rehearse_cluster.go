@@ -17,11 +17,11 @@ import (
 // A clustered is the deployment of a cluster or fleet. It uses only what an operator has: commands and signals.
 type clustered struct {
 	*rehearser
-	status     api.Status // the latest one that was not stale
-	oldDigest  string     // of the old binary
-	allServe   bool       // in the old version, followers serve Request too
-	mixed      bool       // the first upgrade has begun, and has not been resumed
-	rolledBack bool       // the rehearsal has asked for a rollback
+	status    api.Status // the latest one that was not stale
+	oldDigest string     // of the old binary
+	allServe  bool       // in the old version, followers serve Request too
+	mixed     bool       // the first upgrade has begun, and has not been resumed
+	undone    string     // the run that the rehearsal itself rolls back
 }
 
 // A memberError is a failure that only one member has shown.
@@ -83,7 +83,7 @@ func (c *clustered) upgrade() error {
 }
 
 func (c *clustered) rollBack() error {
-	c.rolledBack = true
+	c.undone = c.status.Run.ID
 	if err := c.serving(func() error { return c.run(c.finished, []string{"rollback", "--yes"}) }); err != nil {
 		return err
 	}

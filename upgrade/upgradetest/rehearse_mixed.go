@@ -11,7 +11,7 @@ import (
 // The findings of the steps with mixed versions.
 const (
 	failsAsFollower = "The new version fails as a follower. It must start, and apply and serve what the old version writes."
-	appliesWrongly  = "The new version applies wrongly what the old version writes: its data differ from the old leader's."
+	appliesWrongly  = "The new version applies wrongly what the old version writes: its data differs from the old leader's."
 	failsAsLeader   = "The new version fails as the leader."
 	unreadable      = "The old version cannot read what the new version writes. Change the format in two releases: " +
 		"the first reads the new format, and the second writes it."
@@ -49,7 +49,10 @@ func (c *clustered) verifyUnder(step string, wantNew bool) error {
 	for range attempts {
 		leader := c.leader()
 		if c.isNew(leader) == wantNew {
-			if err := c.verify(step); err != nil || c.isNew(c.leader()) == wantNew {
+			err := c.verify(step)
+			now := c.leader()
+			// An election spoils a pass. It also spoils a failure, unless the new version may have caused the election.
+			if now == nil || c.isNew(now) == wantNew || err != nil && (wantNew || c.failure() != nil) {
 				return err
 			}
 			continue
@@ -109,8 +112,10 @@ func (c *clustered) explain(err error, advice string) string {
 		advice = appliesWrongly
 	}
 	for _, m := range c.members {
-		if len(m.Processes()) > 0 {
-			status, _ := m.command("status", "--timeout", "10s") // a failure leaves the advice alone
+		if len(m.Processes()) == 0 {
+			continue
+		}
+		if status, err := m.command("status", "--timeout", "10s"); err == nil {
 			return advice + "\n\n" + status
 		}
 	}

@@ -54,8 +54,8 @@ func (c *clustered) failure() error {
 	switch run := c.status.Run; {
 	case c.status.Status == string(tracking.Failed):
 		return fmt.Errorf("the run has failed: %s", *c.status.FinalState)
-	case run != nil && run.RollbackOf != nil && !c.rolledBack:
-		return errors.New("the cluster has begun to roll back by itself")
+	case run != nil && run.RollbackOf != nil && *run.RollbackOf != c.undone:
+		return fmt.Errorf("a rollback was started by %s", run.StartedBy)
 	}
 	return nil
 }
@@ -64,7 +64,7 @@ func (c *clustered) failure() error {
 func (c *clustered) leaderFailed() bool {
 	run := c.status.Run
 	return run != nil && (run.Reason != nil && *run.Reason == reasons.LeaderFailed ||
-		run.RollbackOf != nil && !c.rolledBack && c.status.Fleet == nil)
+		run.RollbackOf != nil && *run.RollbackOf != c.undone && c.status.Fleet == nil)
 }
 
 // settle waits until all members are healthy, and one of them leads.

@@ -26,6 +26,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/daemon"
 )
 
+const timeout = 2 * time.Second
+
 var (
 	version = "dev"
 	id      = flag.String("id", "", "this member")
@@ -44,6 +46,8 @@ func main() {
 	must(self.Boot())
 	ctx, s := context.Background(), &set{words: map[string]bool{}}
 	config := raftnode.Config{ID: *id, Dir: "raft", FSM: s, Peers: self.Peers(), Trust: []raft.ServerID{"m1"}}
+	config.Raft = raft.DefaultConfig() // with longer timeouts, so that a busy machine causes no election
+	config.Raft.HeartbeatTimeout, config.Raft.ElectionTimeout, config.Raft.LeaderLeaseTimeout = timeout, timeout, timeout
 	var err error
 	config.TLS, err = raftnode.LoadTLS(*certs+"/ca.pem", *certs+"/member.pem", *certs+"/member.key")
 	must(err)
