@@ -20,10 +20,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-const (
-	peerTimeout = 10 * time.Second // to connect, for the handshake, and for the header of a request
-	peerIdle    = time.Minute      // the server waits twice as long, so that the client closes first
-)
+// peerTimeout limits connecting, the handshake, and the wait for a request.
+const peerTimeout = 10 * time.Second
 
 // ServePeers serves Peers on addr until Run returns, and sets u.PeerClient. Boot has been called.
 func (s *Service) ServePeers(c *Config, u *upgrade.Config, addr string, config *tls.Config) error {
@@ -61,7 +59,7 @@ func (s *Service) listenPeers(c *Config, addr string, config *tls.Config) error 
 	}
 	log := cutoff.Log(c.Upgrade.Logger)
 	srv := &http.Server{
-		Handler: traffic.Internal{Handler: s.Peers()}, ReadHeaderTimeout: peerTimeout, IdleTimeout: 2 * peerIdle,
+		Handler: traffic.Internal{Handler: s.Peers()}, ReadHeaderTimeout: peerTimeout, IdleTimeout: peerTimeout,
 		// Every certificate check ends in a failed handshake. A member that is rejected reports that itself.
 		ErrorLog: hclog.New(&hclog.LoggerOptions{Output: debugLog{log}, DisableTime: true}).StandardLogger(nil),
 	}
@@ -104,7 +102,10 @@ func peerClient(config *tls.Config) *http.Client {
 				return nil, nil
 			},
 			DialContext:     (&net.Dialer{Timeout: peerTimeout}).DialContext,
-			TLSClientConfig: config.Clone(), TLSHandshakeTimeout: peerTimeout, IdleConnTimeout: peerIdle,
+			TLSClientConfig: config.Clone(), TLSHandshakeTimeout: peerTimeout,
+			// Members are queried while they drain. A new connection then waits for the next binary, whereas a request
+			// on an idle one would be cut, and reported as lost work.
+			DisableKeepAlives: true,
 		},
 	}
 }

@@ -52,9 +52,7 @@ func servePeers(t *testing.T, c *Config, certs *tls.Config) (*Service, cluster.M
 	return s, cluster.Member{ID: "m1", Addr: "https://" + addr, Voter: true}
 }
 
-// status requests url on a new connection.
 func status(client *http.Client, url string) (int, error) {
-	defer client.CloseIdleConnections()
 	res, err := client.Get(url)
 	if err != nil {
 		return 0, err
@@ -231,5 +229,18 @@ func TestPeerPortClosesWithRun(t *testing.T) {
 	var closed *net.OpError
 	if _, err := probe(t.Context(), m); !errors.As(err, &closed) {
 		t.Errorf("after Run: %v", err)
+	}
+}
+
+// A request on a connection that a drain has frozen would be reported as work that the restart has cut.
+func TestPeerClientKeepsNoConnection(t *testing.T) {
+	c := config(t)
+	_, m := servePeers(t, c, certified(t))
+	res, err := c.Upgrade.PeerClient.Get(m.Addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if res.Body.Close(); !res.Close {
+		t.Error("the connection stays open")
 	}
 }
