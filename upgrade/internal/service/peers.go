@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -66,13 +67,48 @@ func (s *Service) listenPeers(c *Config, addr string, config *tls.Config) error 
 	if err := c.Sockets.Attach(srv); err != nil {
 		return errors.Join(err, l.Close())
 	}
-	s.peerServer = srv
+	s.peerServer, s.peerListener = srv, l
 	go func() {
 		if err := srv.Serve(tls.NewListener(l, config)); !shutDown(err) && !errors.Is(err, net.ErrClosed) {
 			log.Error("other members can no longer reach this one; restart it", "address", addr, "error", err)
 		}
 	}()
 	return nil
+}
+
+// answerWhileDrained keeps the peer port accepting from the end of a drain until the stop or the restart. Members are
+// probed several times in between, and clients would have to wait until each probe of this one has timed out.
+func (s *Service) answerWhileDrained(u *upgrade.Config) {
+	l, ok := s.peerListener.(pausable)
+	if !ok {
+		return
+	}
+	var end atomic.Pointer[func()]
+	pause := func() {
+		if f := end.Swap(nil); f != nil {
+			(*f)()
+		}
+	}
+	drain, stop, start := u.Drain, u.Stop, u.Restart.Restart
+	u.Drain = func(ctx context.Context) (func(), error) {
+		undo, err := drain(ctx)
+		if err != nil {
+			return undo, err
+		}
+		f := l.AcceptMeanwhile()
+		end.Store(&f)
+		return func() {
+			end.Store(nil)
+			l.AcceptMeanwhile() // after a failed restart; the application's own undo does not know this port
+			if undo != nil {
+				undo()
+			}
+		}, nil
+	}
+	if stop != nil {
+		u.Stop = func(ctx context.Context) error { pause(); return stop(ctx) }
+	}
+	u.Restart.Restart = func(ctx context.Context, path string) error { pause(); return start(ctx, path) }
 }
 
 // debugLog logs each write at the debug level.

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"io/fs"
@@ -10,6 +11,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -242,5 +244,42 @@ func TestPeerClientKeepsNoConnection(t *testing.T) {
 	}
 	if res.Body.Close(); !res.Close {
 		t.Error("the connection stays open")
+	}
+}
+
+// A drained member answers probes until its stop or restart begins, and again if the restart is called off.
+func TestPeerPortAnswersWhileDrained(t *testing.T) {
+	for _, step := range []string{"stop", "restart", "restart after the application's own drain"} {
+		c := config(t)
+		s, m := servePeers(t, c, certified(t))
+		probe := func(timeout time.Duration) error {
+			_, err := status(&http.Client{Transport: c.Upgrade.PeerClient.Transport, Timeout: timeout}, m.Addr)
+			return err
+		}
+		u := upgrade.Config{Drain: c.Sockets.Drain, Stop: func(context.Context) error { return probe(time.Second / 5) }}
+		u.Restart.Restart = func(context.Context, string) error { return probe(time.Second / 5) }
+		if strings.HasSuffix(step, "own drain") {
+			u.Drain = func(context.Context) (func(), error) { return nil, nil }
+		}
+		s.answerWhileDrained(&u)
+		undo, err := u.Drain(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := probe(time.Minute); err != nil {
+			t.Fatalf("before the %s: %v", step, err)
+		}
+		if step == "stop" {
+			err = u.Stop(t.Context())
+		} else {
+			err = u.Restart.Restart(t.Context(), "")
+		}
+		if !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("in the %s: %v, want a probe that waits for the next binary", step, err)
+		}
+		undo()
+		if err := probe(time.Minute); err != nil {
+			t.Errorf("after the %s was called off: %v", step, err)
+		}
 	}
 }

@@ -93,6 +93,7 @@ func (r *running) prepare(ctx context.Context) error {
 		c.Started.Outdated() // the route will ask, so the check need not warn until it does
 	}
 	r.answerDuringStop(&u)
+	r.answerWhileDrained(&u)
 	r.restarts.stopServers = r.app.StopServers
 	r.restarts.track(&u)
 	confirm := u.Restart.Confirm

@@ -2,6 +2,7 @@ package service
 
 import (
 	"context"
+	"net"
 	"net/http"
 	"os"
 	"os/signal"
@@ -39,9 +40,10 @@ type Service struct {
 	restarts restarts
 	warning  warning
 
-	mu         sync.Mutex
-	starting   bool
-	peerServer *http.Server // nil without ServePeers; does not change once starting is set
+	mu           sync.Mutex
+	starting     bool
+	peerServer   *http.Server // nil without ServePeers; does not change once starting is set
+	peerListener net.Listener // of peerServer
 }
 
 // bootSettings are those that only Boot reads, as far as they can be compared.

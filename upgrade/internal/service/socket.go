@@ -60,6 +60,9 @@ func (s *Service) commandSocket(config *Config, o *upgrade.Orchestrator, dir str
 	return c, config.Sockets.Attach(c.Server)
 }
 
+// A pausable is a listener of restart.Sockets.
+type pausable interface{ AcceptMeanwhile() (end func()) }
+
 // slowStop is how long commands wait for the application's Stop, as other clients do.
 const slowStop = time.Second
 
@@ -78,7 +81,7 @@ func (r *running) answerDuringStop(u *upgrade.Config) {
 			if wait.For(quick, slowStop) != nil || r.commands == nil {
 				return
 			}
-			if l, ok := r.commands.listener.(interface{ AcceptMeanwhile() (end func()) }); ok {
+			if l, ok := r.commands.listener.(pausable); ok {
 				defer l.AcceptMeanwhile()()
 				<-quick.Done()
 			}
