@@ -7,7 +7,7 @@
 //	upgrade/daemon      any other server: UDP, plain TCP, gRPC, a framework
 //	upgrade             the engine, for manual wiring
 //
-// upgradetest.Rehearse tests a release of your own server: upgrade, restart and rollback under traffic.
+// upgradetest.Rehearse tests a release of your own server or cluster: upgrade, restart and rollback under traffic.
 //
 // To see an upgrade from start to finish:
 //
@@ -107,7 +107,8 @@
 //	supervisor                    recognizing a supervisor by its process
 //	plaintext, certfile           reading files that people edit
 //	version                       comparing versions, and deriving release counters from them
-//	localpg                       a temporary PostgreSQL for demos and tests
+//	mtls                          mutual TLS between members
+//	localpg, localca              a temporary PostgreSQL and certificate authority for demos and tests
 //
 // The remaining internal packages are small or support tests: deptest enforces the import rules, surface lists the
 // public names, and tiertest assigns tests to tiers.
