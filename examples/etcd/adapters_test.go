@@ -69,7 +69,9 @@ func TestMembership(t *testing.T) {
 		}
 		return clustertest.Cluster{
 			Members: []cluster.Membership{all[0].membership, all[1].membership, all[2].membership},
-			Write:   func(ctx context.Context, via cluster.MemberID) error { return put(ctx, find(via).etcd, "k", "v") },
+			Write: func(ctx context.Context, via cluster.MemberID) error {
+				return put(ctx, find(via).etcd, "key", "value")
+			},
 			Stop: func(id cluster.MemberID) func() cluster.Membership {
 				find(id).close()
 				return func() cluster.Membership {

@@ -89,7 +89,8 @@ func (d *demo) build(ctx context.Context) error {
 	if err := d.link(ctx, next, demoNew, d.fault); err != nil {
 		return err
 	}
-	d.Say("✓", "built     etcdkv %s and %s with etcd %s in %s", demoOld, demoNew, etcdversion.Version, show.Took(begin))
+	d.Say("✓", "built     etcdkv %s and %s with etcd %s in %s",
+		demoOld, demoNew, etcdversion.Version, show.Took(begin))
 	for _, args := range [][]string{
 		{"upgrade", "keygen", "--no-password", "--out", "release"},
 		{"upgrade", "pack", "--stored", "--version", demoNew, "--counter", "2", "--out", demoArchive, "release"},
@@ -123,7 +124,11 @@ func (d *demo) start(ctx context.Context) error {
 		d.Say("✓", "serving   %s at %s", n.id, n.api.URL)
 	}
 	d.Env = []string{"ETCDKV_DIR=" + filepath.Join(d.nodes[0].dir, "upgrades")}
-	d.load = startLoad(ctx, d.nodes)
+	pause := 250 * time.Millisecond
+	if d.fault != "" {
+		pause = 100 * time.Millisecond // canary analysis needs more evidence for a rollback
+	}
+	d.load = startLoad(ctx, d.nodes, pause)
 	d.Say("✓", "writing   one client for each member, without retries")
 	return d.awaitAll(ctx, demoOld)
 }

@@ -49,7 +49,8 @@ func planNodes(dir string, free func() string) (nodes []*node, err error) {
 		home, clients := filepath.Join(dir, id), addr()
 		nodes = append(nodes, &node{id: id, dir: home, api: show.Caller{URL: "http://" + clients}, args: []string{
 			"-id", id, "-dir", home, "-members", strings.Join(members, ","), "-http", clients, "-upgrade-addr", addr(),
-			"-admin-addr", addr(), "-ca", cert, "-cert", cert, "-key", key, "-release-key", filepath.Join(dir, "release.pub"),
+			"-admin-addr", addr(), "-ca", cert, "-cert", cert, "-key", key,
+			"-release-key", filepath.Join(dir, "release.pub"),
 			"-min-healthy", "2s", "-election-timeout", "3s", // the members share one machine, which may be busy
 			"-log-level", "panic", // etcd logs errors at every clean stop
 		}})

@@ -58,8 +58,9 @@ func runDemo(t *testing.T, fault string, texts ...string) *demo {
 }
 
 func TestUpgrade(t *testing.T) {
-	if d := runDemo(t, ""); d.status.Status != "finished" {
-		t.Errorf("the run is %s", d.status.Status)
+	// On a busy machine, a leadership transfer can time out, and with it one write of each client.
+	if d := runDemo(t, ""); d.status.Status != "finished" || d.load.failed > len(d.nodes) {
+		t.Errorf("the run is %s, and %d writes failed", d.status.Status, d.load.failed)
 	}
 }
 

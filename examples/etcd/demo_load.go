@@ -21,7 +21,7 @@ type load struct {
 	slowest time.Duration
 }
 
-func startLoad(ctx context.Context, nodes []*node) *load {
+func startLoad(ctx context.Context, nodes []*node, pause time.Duration) *load {
 	var clients sync.WaitGroup
 	running, cancel := context.WithCancel(ctx)
 	l := &load{written: map[string]string{}, stop: func() { cancel(); clients.Wait() }}
@@ -38,7 +38,7 @@ func startLoad(ctx context.Context, nodes []*node) *load {
 					l.written[key], l.slowest = value, max(l.slowest, time.Since(begin))
 				}
 				l.mu.Unlock()
-				time.Sleep(100 * time.Millisecond)
+				time.Sleep(pause)
 			}
 		})
 	}
