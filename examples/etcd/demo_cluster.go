@@ -2,24 +2,19 @@ package main
 
 import (
 	"context"
-	"crypto/ed25519"
-	"crypto/rand"
-	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
 	"errors"
 	"fmt"
-	mathrand "math/rand/v2"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/leaderlast/leaderlast/examples/internal/show"
 	"github.com/leaderlast/leaderlast/internal/freeport"
+	"github.com/leaderlast/leaderlast/internal/localca"
 )
 
 // A node is a member on loopback, with a directory that stands for its machine.
@@ -32,7 +27,7 @@ type node struct {
 
 // planNodes writes a certificate into dir, and returns the command lines of three members.
 func planNodes(dir string, free func() string) (nodes []*node, err error) {
-	hosts := []net.IP{net.IPv4(127, 0, 0, 1)} // etcd also checks the address that a peer connects from
+	var hosts []net.IP // localca adds 127.0.0.1, which etcd checks as the address that a peer connects from
 	addr := func() string {
 		a := free()
 		host, _, _ := net.SplitHostPort(a)
@@ -44,18 +39,18 @@ func planNodes(dir string, free func() string) (nodes []*node, err error) {
 	for _, id := range ids {
 		members = append(members, id+"="+addr())
 	}
-	cert, key := filepath.Join(dir, "member.pem"), filepath.Join(dir, "member.key")
+	ca, cert, key := filepath.Join(dir, "ca.pem"), filepath.Join(dir, "member.pem"), filepath.Join(dir, "member.key")
 	for _, id := range ids {
 		home, clients := filepath.Join(dir, id), addr()
 		nodes = append(nodes, &node{id: id, dir: home, api: show.Caller{URL: "http://" + clients}, args: []string{
 			"-id", id, "-dir", home, "-members", strings.Join(members, ","), "-http", clients, "-upgrade-addr", addr(),
-			"-admin-addr", addr(), "-ca", cert, "-cert", cert, "-key", key,
+			"-admin-addr", addr(), "-ca", ca, "-cert", cert, "-key", key,
 			"-release-key", filepath.Join(dir, "release.pub"),
 			"-min-healthy", "2s", "-election-timeout", "3s", // the members share one machine, which may be busy
 			"-log-level", "panic", // etcd logs errors at every clean stop
 		}})
 	}
-	return nodes, writeCertificate(cert, key, hosts)
+	return nodes, writeCertificate(ca, cert, key, hosts)
 }
 
 func (n *node) binary() string { return filepath.Join(n.dir, "etcdkv") }
@@ -71,27 +66,21 @@ func (n *node) values(ctx context.Context) (all map[string]string, err error) {
 	return all, err
 }
 
-// writeCertificate writes one self-signed certificate for all members, which is also their CA.
-func writeCertificate(certFile, keyFile string, hosts []net.IP) error {
-	public, private, err := ed25519.GenerateKey(nil)
+// writeCertificate writes one certificate for all members.
+func writeCertificate(caFile, certFile, keyFile string, hosts []net.IP) error {
+	ca, err := localca.New()
 	if err != nil {
 		return err
 	}
-	template := &x509.Certificate{
-		Subject: pkix.Name{CommonName: "etcdkv demo"}, IPAddresses: hosts,
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(1, 0, 0),
-	}
-	cert, certErr := x509.CreateCertificate(rand.Reader, template, template, public, private)
-	key, keyErr := x509.MarshalPKCS8PrivateKey(private)
-	return errors.Join(certErr, keyErr,
-		os.WriteFile(certFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert}), 0o600),
-		os.WriteFile(keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}), 0o600))
+	cert, key, err := ca.Issue("etcdkv demo", nil, hosts)
+	return errors.Join(err,
+		os.WriteFile(caFile, ca.PEM(), 0o600), os.WriteFile(certFile, cert, 0o600), os.WriteFile(keyFile, key, 0o600))
 }
 
 // freeAddresses returns a source of unused addresses. Their ports are below those of outgoing connections, one of
 // which could take etcd's port during a restart. If none is free, the member reports that when it starts.
 func freeAddresses() func() string {
-	port := 10_000 + mathrand.IntN(9_000)
+	port := 10_000 + rand.IntN(9_000)
 	return func() (addr string) {
 		for range 100 {
 			port++

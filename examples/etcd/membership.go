@@ -18,23 +18,24 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 )
 
-const probeInterval, probeTimeout = 250 * time.Millisecond, time.Second
+const probeInterval, probeTimeout, recheckTimeout = 250 * time.Millisecond, time.Second, 100 * time.Millisecond
 
 // A membership is a cluster.Membership. etcd does not export which peers it can reach, so this probes their raft ports.
 type membership struct {
 	etcd     *etcdserver.EtcdServer
+	client   *http.Client
 	answered sync.Map // by etcd's member ID: whether the last probe succeeded
 }
 
 // newMembership probes the other members with client until etcd stops.
 func newMembership(etcd *etcdserver.EtcdServer, client *http.Client) *membership {
-	m := &membership{etcd: etcd}
+	m := &membership{etcd: etcd, client: client}
 	go func() {
 		for {
 			var probes sync.WaitGroup
 			for _, peer := range etcd.Cluster().Members() {
 				if peer.ID != etcd.MemberID() {
-					probes.Go(func() { m.answered.Store(peer.ID, probe(client, peer.PeerURLs[0])) })
+					probes.Go(func() { m.answered.Store(peer.ID, m.probe(peer.PeerURLs[0], probeTimeout)) })
 				}
 			}
 			probes.Wait()
@@ -48,8 +49,8 @@ func newMembership(etcd *etcdserver.EtcdServer, client *http.Client) *membership
 	return m
 }
 
-func probe(client *http.Client, url string) bool {
-	res, err := (&http.Client{Transport: client.Transport, Timeout: probeTimeout}).Get(url + rafthttp.ProbingPrefix)
+func (m *membership) probe(url string, timeout time.Duration) bool {
+	res, err := (&http.Client{Transport: m.client.Transport, Timeout: timeout}).Get(url + rafthttp.ProbingPrefix)
 	if err != nil {
 		return false
 	}
@@ -70,6 +71,9 @@ func (m *membership) Members(ctx context.Context) (all []cluster.Member, err err
 		}
 		if peer.ID == m.etcd.MemberID() {
 			member.ID, member.Healthy = m.Self(), true
+		}
+		if !member.Healthy { // it may have restarted since the last probe
+			member.Healthy = m.probe(peer.PeerURLs[0], recheckTimeout)
 		}
 		if len(peer.ClientURLs) > 0 {
 			member.Addr = peer.ClientURLs[0]

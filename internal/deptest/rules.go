@@ -225,7 +225,7 @@ var table = []row{
 		Others: []string{cobra, pgx}},
 	{Package: fleetModule + "/handover"},
 	{Package: etcdModule, Ours: []string{"cluster", "tracking", "upgrade/api", "upgrade/httpserver",
-		"examples/internal/show", "internal/freeport"}, // these two only in the demo, which its TestWiring checks
+		"examples/internal/show", "internal/freeport", "internal/localca"}, // only in the demo, as its TestWiring checks
 		Others: []string{"go.etcd.io/etcd", "go.etcd.io/raft"}},
 	{Package: "examples/raftkv/...", Ours: []string{"cluster/raftcluster", "upgrade/httpserver"}, Others: []string{raft, raftBolt}},
 	{Package: "examples/internal/notes", Ours: []string{"upgrade/..."}, Others: []string{shellquote}},

@@ -53,9 +53,9 @@ func template(name string) *x509.Certificate {
 }
 
 // Issue returns a certificate and its key as PEM, for a server and client on localhost and on the given addresses.
-func (a *Authority) Issue(name string, uri *url.URL, addresses ...net.IP) (cert, key []byte, err error) {
+func (a *Authority) Issue(name string, uris []*url.URL, addresses []net.IP) (cert, key []byte, err error) {
 	t := template(name)
-	t.URIs, t.DNSNames = []*url.URL{uri}, []string{"localhost"}
+	t.URIs, t.DNSNames = uris, []string{"localhost"}
 	t.IPAddresses = append([]net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback}, addresses...)
 	t.KeyUsage = x509.KeyUsageDigitalSignature
 	t.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}

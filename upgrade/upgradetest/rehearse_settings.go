@@ -42,7 +42,7 @@ func (h *rehearser) configure() error {
 			return fmt.Errorf("%q has an incomplete placeholder; write it like {peers:{member}={host}:7000}", settings[i])
 		}
 		identity := &url.URL{Scheme: "leaderlast", Opaque: "member:" + m.name} // raftnode.MemberURI, without linking raft
-		cert, key, err := ca.Issue(m.name, identity, net.ParseIP(h.values(m).Replace("{host}")))
+		cert, key, err := ca.Issue(m.name, []*url.URL{identity}, []net.IP{net.ParseIP(h.values(m).Replace("{host}"))})
 		if err != nil {
 			return err
 		}

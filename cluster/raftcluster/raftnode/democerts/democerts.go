@@ -9,6 +9,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"net"
+	"net/url"
 	"os"
 	"path/filepath"
 
@@ -38,7 +39,7 @@ func New() (*Authority, error) {
 
 // Member makes a certificate that names the member id, and its key, as PEM.
 func (a *Authority) Member(id raft.ServerID) (cert, key []byte, err error) {
-	if cert, key, err = a.ca.Issue(string(id), raftnode.MemberURI(id), a.Addresses...); err != nil {
+	if cert, key, err = a.ca.Issue(string(id), []*url.URL{raftnode.MemberURI(id)}, a.Addresses); err != nil {
 		return nil, nil, fmt.Errorf("democerts: member %s: %w", id, err)
 	}
 	return cert, key, nil
