@@ -3,12 +3,14 @@ package service
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -34,6 +36,10 @@ func (s *Service) ServePeers(c *Config, u *upgrade.Config, addr string, config *
 	case config.InsecureSkipVerify:
 		err = fmt.Errorf("InsecureSkipVerify lets anybody pose as a member: remove it, "+
 			"and set ServerName if the certificates share a name: %w", fs.ErrInvalid)
+	case config.RootCAs.Equal(x509.NewCertPool()):
+		err = fmt.Errorf("RootCAs is empty: check the result of AppendCertsFromPEM: %w", fs.ErrInvalid)
+	case slices.ContainsFunc(config.Certificates, func(c tls.Certificate) bool { return c.PrivateKey == nil }):
+		err = fmt.Errorf("a certificate has no private key: check the error of LoadX509KeyPair: %w", fs.ErrInvalid)
 	case addr == "":
 		err = fmt.Errorf("no address: pass the host and port at which members reach this one: %w", fs.ErrInvalid)
 	case s.starting:

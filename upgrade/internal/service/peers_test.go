@@ -3,6 +3,7 @@ package service
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"io/fs"
 	"net"
@@ -116,6 +117,8 @@ func TestServePeersRefusals(t *testing.T) {
 	for want, certs := range map[string]*tls.Config{
 		"set RootCAs":          nil,
 		"RootCAs":              {Certificates: own.Certificates, ClientCAs: own.RootCAs},
+		"is empty":             {RootCAs: x509.NewCertPool(), Certificates: own.Certificates},
+		"no private key":       {RootCAs: own.RootCAs, Certificates: []tls.Certificate{{}}},
 		"Certificates":         {RootCAs: own.RootCAs},
 		"GetClientCertificate": {RootCAs: own.RootCAs, GetCertificate: get},
 		"InsecureSkipVerify":   {RootCAs: own.RootCAs, Certificates: own.Certificates, InsecureSkipVerify: true},
