@@ -33,6 +33,16 @@ func (s *Server) Start(cmd *exec.Cmd) {
 	go func() { p.exited <- cmd.Wait() }()
 }
 
+// Crashed reports whether the started process has exited with an error. A watchdog may have replaced it since.
+func (s *Server) Crashed() bool {
+	if s.process == nil || len(s.process.exited) == 0 {
+		return false
+	}
+	err := <-s.process.exited
+	s.process.exited <- err
+	return err != nil
+}
+
 // Terminate sends SIGTERM to the started process only. It waits until that process and all of Processes have exited,
 // and returns the result of the started process.
 func (s *Server) Terminate() error {

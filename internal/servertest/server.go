@@ -25,6 +25,7 @@ const DefaultTimeout = 4 * time.Minute
 // The test may change the exported fields before it calls Start.
 type Server struct {
 	testing.TB
+	Label   string        // names the server above its output
 	Root    string        // temporary directory, removed after the test
 	Dir     string        // working directory, which contains the binary; Root/app by default
 	Addr    string        // unused address on a loopback IP of its own
@@ -46,7 +47,7 @@ func New(t testing.TB) *Server {
 	}
 	free := proctest.Listen(t)
 	freeport.Release(free)
-	s := &Server{TB: t, Addr: free.Addr().String(), Timeout: DefaultTimeout}
+	s := &Server{TB: t, Label: "the server", Addr: free.Addr().String(), Timeout: DefaultTimeout}
 	s.marker = "LEADERLAST_TEST_SERVER=" + rand.Text()
 	root, err := os.MkdirTemp("", "server-") // t.TempDir can be too long for a Unix socket
 	s.Must(err)
@@ -62,7 +63,7 @@ func New(t testing.TB) *Server {
 		if s.Kill(); t.Failed() && s.ServerLog() != "" {
 			lines := strings.SplitAfter(s.ServerLog(), "\n")
 			tail := max(0, len(lines)-40)
-			t.Logf("last output of the server at %s:\n%s", s.Addr, strings.Join(lines[tail:], ""))
+			t.Logf("last output of %s at %s:\n%s", s.Label, s.Addr, strings.Join(lines[tail:], ""))
 			if i := slices.IndexFunc(lines[:tail], func(l string) bool { return strings.HasPrefix(l, "panic: ") }); i >= 0 {
 				t.Logf("its first panic:\n%s", strings.Join(lines[i:i+12], ""))
 			}

@@ -55,7 +55,7 @@ type Rehearsal struct {
 	//	{join:TEXT}         TEXT for the first member, or nothing on that member; the members then start in order
 	//	{certs}             a directory with ca.pem, member.pem and member.key, for mutual TLS
 	//
-	// Request goes to each member in turn, and fails the test only if no member serves it within 30 s. Check is called
+	// Request goes to each member in turn, and after an error it is retried on the next, for up to 30 s. Check is called
 	// for every member, and repeated after an error for up to 30 s, since a replica may lag behind. It must therefore
 	// verify before it writes.
 	Members int
@@ -73,7 +73,8 @@ type Step struct {
 }
 
 const (
-	maxMembers = 9
+	maxMembers   = 9
+	seriesLength = 50 // requests in a row that each member must serve while the versions are mixed
 
 	commandTimeout = 3 * time.Minute  // above the default ConfirmTimeout, so that the server reports a hung release
 	callTimeout    = 30 * time.Second // of a start, and of one call of Request or Check
@@ -111,14 +112,14 @@ func Rehearse(t testing.TB, r Rehearsal) {
 		t.Fatalf("upgradetest: %v", err)
 	}
 	d := h.deployment
-	h.step("start", "Make sure that Args, Env or Files give the old version its address, {addr}, and its key.",
-		d.start, d.verify)
+	h.step("start", h.startAdvice(), d.start, d.verify)
 	if c, ok := d.(*clustered); ok {
 		c.mix()
 	}
 	h.step("upgrade", "The new version must start, serve the data that the old version wrote, and be able to take the "+
 		"next release.", d.upgrade, d.verify)
-	h.step("restart", "The new version must start from its files alone, without inherited sockets.", h.restart, d.verify)
+	h.step("restart", "The new version must start without inherited sockets, and recover all data from its files.",
+		h.restart, d.verify)
 	if !r.SkipRollback {
 		h.step("rollback", "The new version must be able to reinstall the old one, which must then serve the data. If the "+
 			"cause above is a new data format, keep it backward compatible, or call Started.NoWayBack and set "+
@@ -128,7 +129,8 @@ func Rehearse(t testing.TB, r Rehearsal) {
 	}
 	if err := h.nextRelease(); err != nil {
 		t.Fatalf("upgradetest: step \"next release\" failed: the new version could not be replaced, so do not publish it. "+
-			"It must trust a key that the old version trusts, pass \"upgrade check\", and drain and stop its server.\n%v", err)
+			"It must trust a key that the old version trusts, pass \"upgrade check\", and drain and stop its server.\n%v\n%s",
+			err, d.explain(err, ""))
 	}
 	t.Log("next release: accepted")
 }
@@ -160,8 +162,9 @@ type rehearser struct {
 	Rehearsal
 	deployment deployment
 	members    []*member
-	server     *member // the first member, which takes the commands and holds the builds
-	joining    bool    // the other members join the first one, instead of knowing their peers
+	server     *member  // the first member, which takes the commands and holds the builds
+	unknown    []string // what looks like a placeholder in the settings, but is none
+	joining    bool     // the other members join the first one, instead of knowing their peers
 	keys       keyring
 	release    string     // the archive of the new version
 	identity   api.Answer // of the new version; zero if its archive is the author's
@@ -178,6 +181,10 @@ func (h *rehearser) step(name, advice string, run func() error, verify func(step
 	err := run()
 	if err == nil {
 		err = verify(name)
+	}
+	if name == "start" && errors.Is(err, errCheck) {
+		advice = "Nothing has been upgraded yet, so the fault is in Check or in the old version. In a cluster, Check must " +
+			"verify before it writes, because a follower may lag behind."
 	}
 	s.Logf("%s: %.1f s%s", name, time.Since(begun).Seconds(), h.summary)
 	if err != nil {

@@ -17,11 +17,11 @@ import (
 // A clustered is the deployment of a cluster or fleet. It uses only what an operator has: commands and signals.
 type clustered struct {
 	*rehearser
-	status    api.Status // the latest one that was not stale
-	oldDigest string     // of the old binary
-	allServe  bool       // in the old version, followers serve Request too
-	mixed     bool       // the first upgrade has begun, and has not been resumed
-	undone    string     // the run that the rehearsal itself rolls back
+	status     api.Status    // the latest one that was not stale
+	oldDigest  string        // of the old binary
+	unreliable map[bool]bool // whether the old version fails requests, as the leader (true) and as a follower
+	mixed      bool          // the first upgrade has begun, and has not been resumed
+	undone     string        // the run that the rehearsal itself rolls back
 }
 
 // A memberError is a failure that only one member has shown.
@@ -34,6 +34,8 @@ func (e memberError) Error() string {
 	return fmt.Sprintf("member %s at %s: %v", e.member.name, e.member.Addr, e.error)
 }
 
+func (e memberError) Unwrap() error { return e.error }
+
 // start starts the members that are stopped, and waits until all are healthy and one serves a request.
 func (c *clustered) start() error {
 	if err := c.startStopped(); err != nil {
@@ -42,12 +44,25 @@ func (c *clustered) start() error {
 	_, err := c.failOver(c.server.Context(), 0)
 	if err == nil && c.oldDigest == "" {
 		c.oldDigest = c.row(c.server).Program
-		c.allServe = !slices.ContainsFunc(c.members, func(m *member) bool { return c.send(m) != nil })
+		c.unreliable = map[bool]bool{}
+		for _, m := range c.members {
+			if c.sendSeries(m) != nil {
+				c.unreliable[m == c.leader()] = true
+			}
+		}
 	}
 	return err
 }
 
-func (c *clustered) send(m *member) error { return c.request(m.Context(), m, attemptTimeout) }
+// sendSeries sends requests to one member without retries, and returns the first error.
+func (c *clustered) sendSeries(m *member) error {
+	for i, begun := 0, time.Now(); i < seriesLength && time.Since(begun) < attemptTimeout; i++ {
+		if err := c.request(m.Context(), m, attemptTimeout); err != nil {
+			return err
+		}
+	}
+	return nil
+}
 
 func (c *clustered) startStopped() error {
 	var started []*member
@@ -94,7 +109,7 @@ func (c *clustered) rollBack() error {
 func (c *clustered) run(done func() bool, commands ...[]string) error {
 	for _, args := range commands {
 		if _, err := c.server.command(append(args, "--timeout", commandTimeout.String())...); err != nil {
-			return err
+			return errors.Join(c.failure(), err)
 		}
 	}
 	err := c.await(commandTimeout, func() error {
@@ -184,8 +199,8 @@ func (c *clustered) verify(step string) error {
 // verifyMember repeats Check until it passes, because the member may lag behind, or an election may intervene.
 func (c *clustered) verifyMember(step string, m *member) error {
 	attempt := func() error {
-		if c.allServe { // failOver would hide a member that no longer does
-			if err := c.send(m); err != nil {
+		if c.mixed && !c.unreliable[m == c.leader()] { // failOver hides a member that fails only some requests
+			if err := c.sendSeries(m); err != nil {
 				return err
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/leaderlast/leaderlast/internal/servertest"
 	"github.com/leaderlast/leaderlast/internal/tiertest"
 )
 
@@ -143,14 +145,15 @@ func TestRehearseCluster(t *testing.T) {
 		tier tiertest.Tier
 		want []string
 	}{
-		"leader refuses":      {tiertest.CI, []string{failsAsLeader, "refused"}},
-		"leader crashes":      {tiertest.Proof, []string{failsAsLeader}},
-		"leader loses writes": {tiertest.Proof, []string{failsAsLeader, "Rehearsal.Check: it has"}},
-		"wrong values":        {tiertest.CI, []string{appliesWrongly, `step "old leader" failed: member m`, `"W0"`}},
-		"rejects entries":     {tiertest.Proof, []string{`step "old leader" failed`, "rejected log entry"}},
-		"follower refuses":    {tiertest.Proof, []string{failsAsFollower, "Rehearsal.Request", "refused"}},
-		"new entries":         {tiertest.CI, []string{unreadable, "Rehearsal.Check: it has"}},
-		"fatal entries":       {tiertest.Proof, []string{unreadable, "has exited"}},
+		"leader refuses":       {tiertest.Proof, []string{failsAsLeader, "refused"}},
+		"leader is unreliable": {tiertest.Proof, []string{failsAsLeader, "refused"}},
+		"leader crashes":       {tiertest.Proof, []string{failsAsLeader}},
+		"leader loses writes":  {tiertest.CI, []string{failsAsLeader, "Rehearsal.Check: it has"}},
+		"wrong values":         {tiertest.CI, []string{appliesWrongly, `step "old leader" failed: member m`, `"W0"`}},
+		"rejects entries":      {tiertest.Proof, []string{`step "old leader" failed`, "rejected log entry"}},
+		"follower refuses":     {tiertest.Proof, []string{failsAsFollower, "Rehearsal.Request", "refused"}},
+		"new entries":          {tiertest.CI, []string{unreadable, "Rehearsal.Check: it has"}},
+		"fatal entries":        {tiertest.Proof, []string{unreadable, "has exited"}},
 	} {
 		t.Run(flaw, func(t *testing.T) {
 			tiertest.Need(t, c.tier)
@@ -158,6 +161,18 @@ func TestRehearseCluster(t *testing.T) {
 			expectOutput(t, tagsRehearsal(bin, flaw), c.want...)
 		})
 	}
+	t.Run("the watchdog hides no crash", func(t *testing.T) {
+		tiertest.Need(t, tiertest.Proof)
+		t.Parallel()
+		r := tagsRehearsal(bin, "follower crashes once")
+		r.Check = func(_ context.Context, step Step) error {
+			if step.Name != "new leader" {
+				return nil
+			}
+			return os.WriteFile(filepath.Join(step.Dir, "crash"), nil, 0o600)
+		}
+		expectOutput(t, r, errCrashed.Error(), "that member's output")
+	})
 	for name, c := range map[string]struct {
 		members       int
 		lastArg, want string
@@ -189,5 +204,25 @@ func TestRehearseRefusesSettings(t *testing.T) {
 		r.Old, r.New, r.Revision = "", "", "v1.0.0"
 		change(&r)
 		expectOutput(t, r, want)
+	}
+}
+
+func TestRehearsePlaceholders(t *testing.T) {
+	h := &rehearser{keys: keyring{}}
+	for _, name := range []string{"m1", "m2", "m3"} {
+		h.members = append(h.members, &member{Server: servertest.New(t), name: name})
+	}
+	h.Args = []string{`{"id":{number},"all":[{peers:{"id":"{member}"}}],"join":"{join:{member}}","x":"{name}"}`}
+	for members, unknown := range map[int]string{0: `["{number}" "{peers:"`, 3: `["{name}"]`} {
+		h.Members = members
+		if err := h.configure(); err != nil || !strings.Contains(h.startAdvice(), unknown) {
+			t.Errorf("%d members: error %v, advice %q", members, err, h.startAdvice())
+		}
+		for i, join := range []string{"", "m1", "m1"}[:members] {
+			want := fmt.Sprintf(`{"id":%d,"all":[{"id":"m1"},{"id":"m2"},{"id":"m3"}],"join":%q,"x":"{name}"}`, i+1, join)
+			if got := h.members[i].args[0]; got != want {
+				t.Errorf("got %s, want %s", got, want)
+			}
+		}
 	}
 }

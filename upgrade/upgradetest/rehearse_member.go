@@ -20,7 +20,10 @@ type member struct {
 	running   bool     // it was started, and not stopped
 }
 
-var errExited = errors.New("the server has exited; its last output follows")
+var (
+	errExited  = errors.New("the server has exited; its last output follows")
+	errCrashed = errors.New("the server has crashed, although its watchdog may restart it")
+)
 
 func (m *member) start() {
 	m.Start(m.Command(m.Tool, m.args...))

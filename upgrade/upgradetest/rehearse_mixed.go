@@ -103,6 +103,12 @@ func (c *clustered) explain(err error, advice string) string {
 	switch errors.As(err, &failed); {
 	case c.leaderFailed():
 		advice = failsAsLeader
+	case failed.error == errCrashed && advice == failsAsLeader:
+		advice += " Its output below shows whether the crash has another cause."
+	case failed.error == errCrashed, failed.error == errExited && !c.mixed && c.oldDigest != "":
+		advice = "Find the cause in that member's output below."
+	case c.oldDigest == "":
+		advice += " The members need distinct IDs and each other's addresses to elect a leader."
 	case failed.member == nil || !c.mixed:
 	case advice == failsAsFollower && c.row(failed.member).Damaged != "":
 		advice = appliesWrongly

@@ -20,7 +20,8 @@ func (h *rehearser) nextRelease() error {
 	if installs {
 		next = h.packNext()
 	}
-	for _, args := range [][]string{{"unstage", "--yes"}, {"stage", "--yes", next}, {"check"}} {
+	stage := []string{"stage", "--yes", next, "--timeout", commandTimeout.String()}
+	for _, args := range [][]string{{"unstage", "--yes"}, stage, {"check"}} {
 		if _, err := h.server.command(args...); err != nil && installs {
 			return fmt.Errorf("%w\nThe keys %v are throw-away keys in place of those that the old version trusts",
 				err, h.signers)

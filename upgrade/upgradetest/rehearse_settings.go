@@ -12,9 +12,6 @@ import (
 	"github.com/leaderlast/leaderlast/internal/localca"
 )
 
-// listPattern matches {peers:TEXT} and {join:TEXT}, where TEXT may contain simple placeholders.
-const listPattern = `\{(peers|join):((?:[^{}]|\{[a-z]+\})*)\}`
-
 // configure gives each member its arguments, environment and files, and expands BuildFlags.
 func (h *rehearser) configure() error {
 	ca, err := localca.New()
@@ -33,14 +30,18 @@ func (h *rehearser) configure() error {
 			if !filepath.IsLocal(name) {
 				return fmt.Errorf("Rehearsal.Files: %q is outside the working directory; use a relative name", name)
 			}
-			m.WriteFile(name, []byte(h.expand(m, text)[0]), 0o600)
+			text = h.expand(m, text)[0]
+			settings = append(settings, text)
+			m.WriteFile(name, []byte(text), 0o600)
 		}
+		h.unknown = regexp.MustCompile(`\{[a-z]+[:}]`).FindAllString(strings.Join(settings, " "), 10)
 		if h.Members == 0 {
 			continue
 		}
-		if i := slices.IndexFunc(settings, regexp.MustCompile(`\{(peers|join)\b`).MatchString); i >= 0 {
+		if i := slices.IndexFunc(settings, regexp.MustCompile(`\{(peers|join)[:}]`).MatchString); i >= 0 {
 			return fmt.Errorf("%q has an incomplete placeholder; write it like {peers:{member}={host}:7000}", settings[i])
 		}
+		m.Label = "member " + m.name
 		identity := &url.URL{Scheme: "leaderlast", Opaque: "member:" + m.name} // raftnode.MemberURI, without linking raft
 		cert, key, err := ca.Issue(m.name, []*url.URL{identity}, []net.IP{net.ParseIP(h.values(m).Replace("{host}"))})
 		if err != nil {
@@ -54,6 +55,16 @@ func (h *rehearser) configure() error {
 	return nil
 }
 
+// startAdvice names what may be wrong with the settings. Unknown placeholders are not refused, because the server's own
+// configuration may use braces.
+func (h *rehearser) startAdvice() string {
+	advice := "Make sure that Args, Env or Files give the old version its address, {addr}, and its key."
+	if len(h.unknown) > 0 {
+		advice += fmt.Sprintf(" These were not replaced: %q. Check their spelling, and Rehearsal.Members.", h.unknown)
+	}
+	return advice
+}
+
 // expand replaces the placeholders and the public keys in the author's settings for m.
 func (h *rehearser) expand(m *member, texts ...string) (expanded []string) {
 	for _, text := range texts {
@@ -64,16 +75,34 @@ func (h *rehearser) expand(m *member, texts ...string) (expanded []string) {
 			text = strings.ReplaceAll(text, keyPlaceholder, h.keys[keyPlaceholder].Public().String())
 		}
 		if h.Members > 0 {
-			text = regexp.MustCompile(listPattern).ReplaceAllStringFunc(text, func(s string) string { return h.list(m, s) })
+			text = h.expandLists(m, text)
 		}
 		expanded = append(expanded, h.values(m).Replace(text))
 	}
 	return expanded
 }
 
-// list expands a match of listPattern for m.
-func (h *rehearser) list(m *member, placeholder string) string {
-	kind, text, _ := strings.Cut(placeholder[1:len(placeholder)-1], ":")
+// expandLists replaces {peers:TEXT} and {join:TEXT}. TEXT may contain pairs of braces, as JSON does.
+func (h *rehearser) expandLists(m *member, text string) string {
+	at := regexp.MustCompile(`\{(peers|join):`).FindStringSubmatchIndex(text)
+	if at == nil {
+		return text
+	}
+	for i, depth := at[1], 1; i < len(text); i++ {
+		switch text[i] {
+		case '{':
+			depth++
+		case '}':
+			depth--
+		}
+		if depth == 0 {
+			return text[:at[0]] + h.list(m, text[at[2]:at[3]], text[at[1]:i]) + h.expandLists(m, text[i+1:])
+		}
+	}
+	return text
+}
+
+func (h *rehearser) list(m *member, kind, text string) string {
 	listed := h.members
 	if kind == "join" {
 		h.joining, listed = true, h.members[:min(1, slices.Index(h.members, m))]

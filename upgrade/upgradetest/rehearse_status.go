@@ -44,8 +44,10 @@ func (c *clustered) await(timeout time.Duration, pending func() error) error {
 // failure returns an error that waiting cannot resolve.
 func (c *clustered) failure() error {
 	for _, m := range c.members {
-		if m.exited() {
+		if crashed := m.Crashed(); m.exited() {
 			return memberError{m, errExited}
+		} else if crashed {
+			return memberError{m, errCrashed}
 		}
 		if why := c.row(m).Damaged; why != "" {
 			return memberError{m, fmt.Errorf("its replica is damaged: %s", why)}

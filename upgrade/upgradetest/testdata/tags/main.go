@@ -16,6 +16,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -92,9 +93,10 @@ func main() {
 }
 
 type set struct {
-	node  *raftnode.Node
-	mu    sync.Mutex
-	words map[string]bool
+	node   *raftnode.Node
+	writes atomic.Int64
+	mu     sync.Mutex
+	words  map[string]bool
 }
 
 func (s *set) serve(l net.Listener) error {
@@ -126,10 +128,13 @@ func (s *set) handle(request []string) error {
 		return nil
 	case request[0] == "join":
 		return s.node.Join(ctx, raft.ServerID(request[1]), raft.ServerAddress(request[2]), true)
-	case leads && has("leader refuses"), !leads && has("follower refuses"):
+	case leads && has("leader refuses"), leads && has("leader is unreliable") && s.writes.Add(1)%10 == 0,
+		!leads && has("follower refuses"):
 		return errors.New("refused")
 	case leads && has("leader crashes"):
 		panic("in the leader's job")
+	case !leads && has("follower crashes once") && os.Remove("crash") == nil:
+		panic("once")
 	case leads && has("leader loses writes"):
 		return nil
 	case leads && has("new entries"):
