@@ -51,7 +51,9 @@ func rehearseFleet(t *testing.T, migrates bool) (checked map[string]int, leaders
 	seen := map[string]bool{}
 	upgradetest.Rehearse(t, upgradetest.Rehearsal{
 		Old: program(t, v0), New: program(t, v1), Members: 3, Files: files, SkipRollback: migrates,
-		Env:     []string{"SHOP_ADDR={addr}", "DATABASE_URL=" + sharedPostgres(t).URL(), rehearsalVariable + "=" + string(text)},
+		Env: []string{
+			"SHOP_ADDR={addr}", "DATABASE_URL=" + sharedPostgres(t).URL(), rehearsalVariable + "=" + string(text),
+		},
 		Request: func(ctx context.Context, addr string) error { _, err := orderAt(ctx, addr); return err },
 		Check: func(ctx context.Context, step upgradetest.Step) error {
 			version, err := orderAt(ctx, step.Addr)

@@ -57,7 +57,8 @@ func main() {
 	static := &cluster.Static{}
 	for entry := range strings.SplitSeq(*fixed, ",") {
 		if name, host, ok := strings.Cut(entry, "="); ok {
-			config.Bootstrap = append(config.Bootstrap, raft.Server{ID: raft.ServerID(name), Address: raft.ServerAddress(host + ":7000")})
+			config.Bootstrap = append(config.Bootstrap,
+				raft.Server{ID: raft.ServerID(name), Address: raft.ServerAddress(host + ":7000")})
 			if m := (cluster.Member{ID: cluster.MemberID(name), Addr: "https://" + host + ":7001", Voter: true}); name == *id {
 				static.Local = m
 			} else {
