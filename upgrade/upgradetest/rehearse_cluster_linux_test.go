@@ -147,7 +147,7 @@ func TestRehearseCluster(t *testing.T) {
 	}{
 		"leader refuses":       {tiertest.Proof, []string{failsAsLeader, "refused"}},
 		"leader is unreliable": {tiertest.Proof, []string{failsAsLeader, "refused"}},
-		"leader crashes":       {tiertest.Proof, []string{failsAsLeader}},
+		"leader crashes":       {tiertest.Proof, []string{"fails as the leader"}},
 		"leader loses writes":  {tiertest.CI, []string{failsAsLeader, "Rehearsal.Check: it has"}},
 		"wrong values":         {tiertest.CI, []string{appliesWrongly, `step "old leader" failed: member m`, `"W0"`}},
 		"rejects entries":      {tiertest.Proof, []string{`step "old leader" failed`, "rejected log entry"}},

@@ -104,7 +104,7 @@ func (c *clustered) explain(err error, advice string) string {
 	case c.leaderFailed():
 		advice = failsAsLeader
 	case failed.error == errCrashed && advice == failsAsLeader:
-		advice += " Its output below shows whether the crash has another cause."
+		advice = "The new version probably fails as the leader, since it has crashed only now. See its output below."
 	case failed.error == errCrashed, failed.error == errExited && !c.mixed && c.oldDigest != "":
 		advice = "Find the cause in that member's output below."
 	case c.oldDigest == "":
