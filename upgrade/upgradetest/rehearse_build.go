@@ -90,6 +90,7 @@ func (h *rehearser) pathsInFlags(directives []string) (paths []string) {
 	env, err := h.tool("", "go", "env", "GOFLAGS", "CGO_CPPFLAGS", "CGO_CFLAGS", "CGO_CXXFLAGS", "CGO_LDFLAGS")
 	h.server.Must(err)
 	flags := strings.Join(slices.Concat(directives, h.BuildFlags, []string{env}), " ")
+	flags = regexp.MustCompile(`-X[ =]\S+`).ReplaceAllString(flags, "") // the build reads no value of a variable
 	for _, match := range regexp.MustCompile(pathInFlags).FindAllStringSubmatch(flags, -1) {
 		paths = append(paths, match[1])
 	}

@@ -36,6 +36,7 @@ func TestRehearseBuildsTheRevision(t *testing.T) {
 	const leak = "from the working tree"
 	for name, c := range map[string]struct{ script, flag, includes, refusal string }{
 		"coverage":      {script: `value v.go old; release; value v.go new`, flag: "-cover"},
+		"path variable": {script: `value v.go old; release; value v.go new`, flag: "-ldflags=-X=main.home=$PWD"},
 		"symbolic link": {script: `value x/v.txt old; ln -s x/v.txt v.go; release; value x/v.txt new`},
 		"export-ignore": {script: `value v.go old; echo 'v.go export-ignore' >.gitattributes; release; value v.go new`},
 		"assumed unchanged": {
@@ -53,6 +54,7 @@ func TestRehearseBuildsTheRevision(t *testing.T) {
 		"absolute replace": {script: `module dep old; replace $PWD/dep; release; module dep new`, refusal: leak},
 		"absolute link":    {script: `value x/v.txt old; ln -s $PWD/x/v.txt v.go; release`, refusal: leak},
 		"absolute include": {script: `cgo v.h; header old; release`, includes: "include", refusal: leak},
+		"absolute modfile": {script: `value v.go old; release`, flag: "-modfile=$PWD/go.mod", refusal: leak},
 		"key and coverage": {script: `value v.go ` + sampleKey + `; release`, flag: "-cover", refusal: "Remove -cover"},
 		"lost submodule commit": {refusal: "submodule dep",
 			script: `value dep/v.go old dep; (cd dep; commit); release; cd dep; rm -rf .git; value v.go new dep; commit`},
@@ -66,8 +68,8 @@ func TestRehearseBuildsTheRevision(t *testing.T) {
 				t.Setenv("CGO_ENABLED", "1")
 			}
 			h := &rehearser{server: &member{Server: servertest.New(t)}, keys: keyring{}}
-			h.Revision, h.BuildFlags = "v1", strings.Fields(c.flag)
-			dir := filepath.Join(servertest.New(t).Root, "app")
+			dir := servertest.New(t).Dir
+			h.Revision, h.BuildFlags = "v1", strings.Fields(strings.ReplaceAll(c.flag, "$PWD", dir))
 			t.Chdir(dir)
 			t.Setenv("GIT_CONFIG_GLOBAL", os.DevNull)
 			t.Setenv("GOWORK", "")
