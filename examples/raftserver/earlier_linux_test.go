@@ -184,7 +184,8 @@ func TestEarlierBake(t *testing.T) {
 		must(first.serves(ctx))
 		must(d.healthy(ctx))
 		for _, line := range []string{"stage " + d.archive, "plan --bake-time 1h", "start --bake-time 1h --watch"} {
-			out, err := d.order(t, now, first, strings.Fields(line)...)
+			// With more endpoints, an older member would answer whenever this one is slow.
+			out, err := d.order(t, now, first, append(strings.Fields(line), "--endpoint", first.url)...)
 			_, bake, _ := strings.Cut(string(out), "\nBake ")
 			warns := strings.Contains(bake, "earlier version of the library")
 			if err != nil || strings.HasPrefix(line, "plan") && warns != committest.Before(commit, committest.Third) {
