@@ -130,7 +130,7 @@ func Rehearse(t testing.TB, r Rehearsal) {
 	if err := h.nextRelease(); err != nil {
 		t.Fatalf("upgradetest: step \"next release\" failed: the new version could not be replaced, so do not publish it. "+
 			"It must trust a key that the old version trusts, pass \"upgrade check\", and drain and stop its server.\n%v\n%s",
-			err, d.explain(err, ""))
+			err, d.explain("next release", err, ""))
 	}
 	t.Log("next release: accepted")
 }
@@ -153,8 +153,8 @@ type deployment interface {
 	start() error
 	upgrade() error
 	rollBack() error
-	verify(step string) error                // calls Check
-	explain(err error, advice string) string // returns the advice for a failed step, given the step's default
+	verify(step string) error                             // calls Check
+	explain(step string, err error, advice string) string // refines the advice of a failed step
 }
 
 // A rehearser holds the state of one call of Rehearse.
@@ -188,7 +188,7 @@ func (h *rehearser) step(name, advice string, run func() error, verify func(step
 	}
 	s.Logf("%s: %.1f s%s", name, time.Since(begun).Seconds(), h.summary)
 	if err != nil {
-		s.Fatalf("upgradetest: step %q failed: %v\n%s", name, err, h.deployment.explain(err, advice))
+		s.Fatalf("upgradetest: step %q failed: %v\n%s", name, err, h.deployment.explain(name, err, advice))
 	}
 }
 

@@ -8,6 +8,8 @@ import (
 	"time"
 )
 
+const oldLeaderStep, newLeaderStep = "old leader", "new leader"
+
 // The findings of the steps with mixed versions.
 const (
 	failsAsFollower = "The new version fails as a follower. It must start, and apply and serve what the old version writes."
@@ -24,14 +26,14 @@ var errFixedLeader = errors.New("the same member leads after its restart, so the
 func (c *clustered) mix() {
 	c.server.Helper()
 	c.mixed = true
-	c.step("old leader", failsAsFollower, func() error {
+	c.step(oldLeaderStep, failsAsFollower, func() error {
 		paused := func() bool { return c.status.Paused != nil && c.oldMembers(1) == nil && !c.anyInTurn() }
 		return c.serving(func() error {
 			return c.run(paused, []string{"stage", "--yes", c.release},
 				[]string{"start", "--yes", "--pause-after", strconv.Itoa(c.Members - 1)})
 		})
 	}, func(step string) error { return c.verifyUnder(step, false) })
-	c.step("new leader", failsAsLeader, c.settle, func(step string) error { return c.verifyUnder(step, true) })
+	c.step(newLeaderStep, failsAsLeader, c.settle, func(step string) error { return c.verifyUnder(step, true) })
 }
 
 // anyInTurn reports whether a member may still roll back its new binary.
@@ -98,23 +100,23 @@ func (c *clustered) restartLeader(leader *member) error {
 }
 
 // explain names the fault of the release, by the version and the role in which it has shown, and adds the status.
-func (c *clustered) explain(err error, advice string) string {
+func (c *clustered) explain(step string, err error, advice string) string {
 	var failed memberError
 	switch errors.As(err, &failed); {
 	case c.leaderFailed():
 		advice = failsAsLeader
-	case failed.error == errCrashed && advice == failsAsLeader:
+	case failed.error == errCrashed && step == newLeaderStep:
 		advice = "The new version probably fails as the leader, since it has crashed only now. See its output below."
 	case failed.error == errCrashed, failed.error == errExited && !c.mixed && c.oldDigest != "":
 		advice = "Find the cause in that member's output below."
 	case c.oldDigest == "":
 		advice += " The members need distinct IDs and each other's addresses to elect a leader."
 	case failed.member == nil || !c.mixed:
-	case advice == failsAsFollower && c.row(failed.member).Damaged != "":
+	case step == oldLeaderStep && c.row(failed.member).Damaged != "":
 		advice = appliesWrongly
 	case !c.isNew(failed.member) && c.row(failed.member).Turn == nil:
 		advice = unreadable
-	case advice == failsAsFollower && errors.Is(failed.error, errCheck):
+	case step == oldLeaderStep && errors.Is(failed.error, errCheck):
 		advice = appliesWrongly
 	}
 	for _, m := range c.members {

@@ -41,4 +41,4 @@ func (s standalone) watch(args ...string) error {
 
 func (s standalone) verify(step string) error { return s.check(step, s.server, s.server) }
 
-func (standalone) explain(_ error, advice string) string { return advice }
+func (standalone) explain(_ string, _ error, advice string) string { return advice }
