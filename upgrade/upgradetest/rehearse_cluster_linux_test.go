@@ -177,6 +177,7 @@ func TestRehearseCluster(t *testing.T) {
 		members       int
 		lastArg, want string
 	}{
+		"one member":        {1, "-join={join:{addr}}", "next release: accepted"},
 		"five members":      {5, "-join={join:{addr}}", "next release: accepted"},
 		"fixed leader":      {3, "-fixed={peers:{member}={host}}", "NOT TESTED: the same member leads"},
 		"separate clusters": {3, "-join=", "the number of members is 1 instead of 3"},
