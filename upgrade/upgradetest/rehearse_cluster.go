@@ -94,7 +94,7 @@ func (c *clustered) upgrade() error {
 	if err := c.serving(func() error { return c.run(c.finished, commands...) }); err != nil {
 		return err
 	}
-	return cmp.Or(c.oldMembers(0), c.noteUpgrade(c.status))
+	return cmp.Or(c.expectOldMembers(0), c.noteUpgrade(c.status))
 }
 
 func (c *clustered) rollBack() error {
@@ -102,7 +102,7 @@ func (c *clustered) rollBack() error {
 	if err := c.serving(func() error { return c.run(c.finished, []string{"rollback", "--yes"}) }); err != nil {
 		return err
 	}
-	return c.oldMembers(c.Members)
+	return c.expectOldMembers(c.Members)
 }
 
 // run gives commands, and waits until the run is done and the members are healthy.
@@ -126,8 +126,8 @@ func (c *clustered) run(done func() bool, commands ...[]string) error {
 
 func (c *clustered) finished() bool { return c.status.Status == string(tracking.Finished) }
 
-// oldMembers returns an error unless that many members run the old version. A run can finish without some members.
-func (c *clustered) oldMembers(want int) error {
+// expectOldMembers returns an error unless that many members run the old version. A run can skip members.
+func (c *clustered) expectOldMembers(want int) error {
 	if got := len(slices.DeleteFunc(slices.Clone(c.members), c.isNew)); got != want {
 		return fmt.Errorf("%d members run the old version instead of %d", got, want)
 	}

@@ -27,7 +27,7 @@ func (c *clustered) mix() {
 	c.server.Helper()
 	c.mixed = true
 	c.step(oldLeaderStep, failsAsFollower, func() error {
-		paused := func() bool { return c.status.Paused != nil && c.oldMembers(1) == nil && !c.anyInTurn() }
+		paused := func() bool { return c.status.Paused != nil && c.expectOldMembers(1) == nil && !c.anyOnTrial() }
 		return c.serving(func() error {
 			return c.run(paused, []string{"stage", "--yes", c.release},
 				[]string{"start", "--yes", "--pause-after", strconv.Itoa(c.Members - 1)})
@@ -36,8 +36,8 @@ func (c *clustered) mix() {
 	c.step(newLeaderStep, failsAsLeader, c.settle, func(step string) error { return c.verifyUnder(step, true) })
 }
 
-// anyInTurn reports whether a member may still roll back its new binary.
-func (c *clustered) anyInTurn() bool {
+// anyOnTrial reports whether a member may still roll back its new binary.
+func (c *clustered) anyOnTrial() bool {
 	return slices.ContainsFunc(c.members, func(m *member) bool { return c.row(m).PutBackAt != nil })
 }
 
@@ -53,7 +53,7 @@ func (c *clustered) verifyUnder(step string, wantNew bool) error {
 		if c.isNew(leader) == wantNew {
 			err := c.verify(step)
 			now := c.leader()
-			// An election spoils a pass. It also spoils a failure, unless the new version may have caused the election.
+			// Repeat the checks if the other version now leads, unless they failed under a new leader or the cluster failed.
 			if now == nil || c.isNew(now) == wantNew || err != nil && (wantNew || c.failure() != nil) {
 				return err
 			}

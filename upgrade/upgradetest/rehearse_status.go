@@ -84,7 +84,7 @@ func (c *clustered) settle() error {
 			return fmt.Errorf("canary analysis has an alarm: %s", analysis.Alarm)
 		}
 		if c.leader() == nil {
-			return errors.New("the leader is no member of this rehearsal")
+			return errors.New("the leader is not a member of this rehearsal")
 		}
 		return nil
 	})
