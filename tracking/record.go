@@ -160,6 +160,8 @@ type Run struct {
 	Analysis RunAnalysis `json:"analysis,omitzero"` // read it with Analyzed
 	Cut      *CutWork    `json:"cut,omitempty"`     // read it with CutWork
 
+	Restart *Restart `json:"rolling_restart,omitempty"` // the last rolling restart since this run began
+
 	Lines int    `json:"lines"` // transcript lines ever written for this run
 	Log   []Line `json:"log,omitempty"`
 

@@ -12,6 +12,7 @@ type (
 	RetryOptions    = api.RetryOptions    // go with a retry
 	RollbackOptions = api.RollbackOptions // go with a rollback
 	CommitOptions   = api.CommitOptions   // go with a commit
+	RestartOptions  = api.RestartOptions  // go with a rolling restart
 	CheckOptions    = api.CheckOptions    // say what Check and Plan look at
 
 	Staged           = api.Staged           // what is staged now

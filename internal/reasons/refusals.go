@@ -10,6 +10,8 @@ const (
 	AlreadyStaged = "AlreadyStaged" // Install it with `start`, or remove it with `unstage`.
 	// Another run is in progress.
 	RunInProgress = "RunInProgress" // Wait, or stop it with `cancel` or `rollback --now`.
+	// A rolling restart is in progress.
+	RestartInProgress = "RestartInProgress" // Wait, or stop it with `cancel`.
 	// The run is being cancelled.
 	Cancelling = "Cancelling" // Wait for the cancellation to finish.
 	// The run has failed, so it cannot be started.

@@ -86,6 +86,9 @@ type UnstageOptions struct {
 	// changed nothing. Older members then serve again. An upgrade to that version is cancelled; any other run stays.
 	SchemaUnchanged string
 
+	// Restart is the ID of a rolling restart. If it is set, only that restart is cancelled, and nothing is removed.
+	Restart string
+
 	Note tracking.Note // of By
 }
 
@@ -120,4 +123,16 @@ type RollbackOptions struct {
 // CommitOptions go with a commit.
 type CommitOptions struct {
 	By string
+}
+
+// RestartOptions are the options of a rolling restart.
+type RestartOptions struct {
+	By      string
+	Members []string // to restart, at most 200; all if empty
+	Skip    []string // IDs of checks to skip, such as busy or next-start
+
+	// AllowOutage restarts members even if the cluster has no quorum without them, as with two voters.
+	AllowOutage bool
+
+	Note tracking.Note // of By
 }

@@ -64,6 +64,14 @@ type Status struct {
 
 	// Analysis is nil until a member of an upgrade has compared its new binary with the previous one.
 	Analysis *StatusAnalysis `json:"analysis,omitempty"`
+
+	// RollingRestart is the one in progress, or else the last one since the last run; nil if there is none.
+	RollingRestart *tracking.Restart `json:"rolling_restart,omitempty"`
+
+	// Startable is set if the member asked has a Startable hook, and HandOver if its old process takes over again when
+	// a new one fails.
+	Startable bool `json:"startable_hook,omitempty"`
+	HandOver  bool `json:"hand_over,omitempty"`
 }
 
 // StatusAnalysis is the canary analysis of a run.
