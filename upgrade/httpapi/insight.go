@@ -126,6 +126,15 @@ func statusFor(s api.Status) api.Status {
 		run := *s.Run
 		s.Run, run.Cut = &run, cutFor(run.Cut)
 	}
+	if s.RollingRestart != nil {
+		r := *s.RollingRestart
+		t := *cmp.Or(r.Turn, &tracking.Turn{})
+		if t.Addr, t.Text, t.Waiting = "", summary("", t.Reason), waitingFor(t.Waiting); r.Turn != nil {
+			r.Turn = &t
+		}
+		r.Result, r.Do = finalFor(r.Result, "", t.Member, r.Reason), ""
+		s.RollingRestart, r.Note, r.Waiting, r.Cut = &r, tracking.Note{}, waitingFor(r.Waiting), cutFor(r.Cut)
+	}
 	if run := s.Run; run != nil && s.FinalState != nil {
 		final := finalFor(*s.FinalState, text(run.Result), text(run.FailedMember), text(run.Reason))
 		if s.FinalState = &final; run.Message != "" {

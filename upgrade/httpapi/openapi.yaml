@@ -234,6 +234,38 @@ paths:
       responses:
         "204": { $ref: "#/components/responses/Done" }
         default: { $ref: "#/components/responses/Refused" }
+  /system/upgrade/restart:
+    post:
+      summary: Restart the members one at a time, without a new version
+      description: >-
+        Needs the right run. Upgrade-Run has the ID of the restart. The same request returns the same ID while that
+        restart is in progress, and begins another one afterwards. If the reply is lost, check the status.
+      parameters:
+        - $ref: "#/components/parameters/Reason"
+        - $ref: "#/components/parameters/LocalUser"
+      requestBody:
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              properties:
+                members: { type: array, items: { type: string }, description: All if empty }
+                skip: { type: array, items: { type: string }, description: IDs of checks }
+                allow_outage: { type: boolean }
+      responses:
+        "202": { $ref: "#/components/responses/Begun" }
+        default: { $ref: "#/components/responses/Refused" }
+    delete:
+      summary: Cancel a rolling restart
+      description: Needs the right abort. Returns at once, removes nothing, and has no effect if the restart has ended.
+      parameters:
+        - { name: id, in: query, required: true, description: Of the restart, schema: { type: string } }
+        - $ref: "#/components/parameters/Reason"
+        - $ref: "#/components/parameters/LocalUser"
+      responses:
+        "204": { $ref: "#/components/responses/Done" }
+        default: { $ref: "#/components/responses/Refused" }
   /system/upgrade/schema-unchanged:
     post:
       summary: Declare that a failed migration in a fleet has left the schema unchanged
@@ -1274,6 +1306,9 @@ components:
             retired: { type: integer }
         program_path: { type: string }
         stop_timeout_ns: { type: integer, format: int64, description: "StopTimeout of the member asked, if raised" }
+        rolling_restart: { $ref: "#/components/schemas/Restart" }
+        startable_hook: { type: boolean, description: The member asked has a Startable hook }
+        hand_over: { type: boolean, description: Its old process takes over again if a new one fails }
         upgrades_disabled: { type: string, description: "why the member asked refuses upgrades" }
         max_archive: { type: integer, format: int64, description: "most bytes of an archive that the member asked takes" }
         feed: { $ref: "#/components/schemas/Feed" }
@@ -1355,6 +1390,32 @@ components:
         until: { $ref: "#/components/schemas/Time" }
         until_owner: { type: string }
         do: { type: string }
+    Restart:
+      type: object
+      description: The rolling restart in progress, or else the last one since the last run
+      required: [id, status, done, total]
+      properties:
+        id: { type: string }
+        status: { type: string, enum: [working, finished, failed] }
+        wish: { type: string, description: '"cancel" once a cancellation was requested' }
+        by: { type: string }
+        note: { $ref: "#/components/schemas/Note" }
+        started_at: { type: string, format: date-time }
+        ended_at: { type: string, format: date-time }
+        cancelled_by: { type: string }
+        rules: { type: object, additionalProperties: true }
+        overrides: { type: array, items: { type: string }, description: Skipped checks }
+        named: { type: array, items: { type: string }, description: Members in the request }
+        pending: { type: array, items: { type: string } }
+        after: { type: string, description: Members whose IDs sort after this one are pending too }
+        done: { type: integer }
+        total: { type: integer }
+        turn: { type: object, additionalProperties: true, description: "The current or failed member, and its state" }
+        waiting: { $ref: "#/components/schemas/Waiting" }
+        reason: { type: string, description: "Why it has failed, or Cancelled" }
+        result: { type: string }
+        do: { type: string, description: Only for callers with the right run }
+        cut: { $ref: "#/components/schemas/CutWork" }
     CutWork:
       type: object
       description: The transcript lines about requests, connections and jobs that restarts have aborted

@@ -46,6 +46,10 @@ func (h *Handler) table() map[string]resource {
 			http.MethodPost: {rights: []Right{RightRun}, serve: h.retry, takes: retry, changes: true}}),
 		"system/upgrade/rollback": at("system", "upgrade", map[string]endpoint{
 			http.MethodPost: {rights: []Right{RightRun}, serve: h.rollback, takes: rollback, changes: true}}),
+		restartPath: at("system", "upgrade", map[string]endpoint{
+			http.MethodPost: {rights: []Right{RightRun}, serve: h.restart, takes: with(0), changes: true},
+			http.MethodDelete: {rights: []Right{RightAbort}, serve: h.cancelRestart, changes: true,
+				takes: &takes{query: []string{"id"}}}}),
 		"system/upgrade/commit": at("system", "upgrade", map[string]endpoint{
 			http.MethodPost: {rights: []Right{RightRun}, serve: h.commit, takes: bare, changes: true}}),
 		"system/upgrade/schema-unchanged": at("system", "upgrade", map[string]endpoint{

@@ -28,6 +28,10 @@ type WatchOptions struct {
 	// Wait is how long the server may hold one request; 5 seconds if zero. If a server
 	// hangs, that is noticed some seconds later.
 	Wait time.Duration
+
+	// Restart, if set, is a status whose RollingRestart is followed instead of a run. There are no lines then, and
+	// stale or older answers count as none.
+	Restart *api.Status
 }
 
 // An EventType says what an Event reports.
@@ -77,6 +81,9 @@ func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[Event, err
 	return func(yield func(Event, error) bool) {
 		w := &watch{c: c, servers: c.newServers(), yield: yield, run: o.Run, next: o.After + 1,
 			patience: cmp.Or(o.Patience, 61*time.Minute), wait: max(cmp.Or(o.Wait, 5*time.Second), time.Second)}
+		if s := o.Restart; s != nil {
+			w.restart, w.status, w.servers.known = cmp.Or(s.RollingRestart, &tracking.Restart{}), s, s
+		}
 		if err := w.follow(ctx); !errors.Is(err, errStop) {
 			yield(Event{}, err)
 		}
@@ -94,7 +101,8 @@ type watch struct {
 	wait     time.Duration
 
 	run     string
-	next    int // number of the line to come
+	restart *tracking.Restart // that is followed instead
+	next    int               // number of the line to come
 	status  *api.Status
 	etag    string    // of status
 	tag     string    // of the answer that is looked at
@@ -125,6 +133,9 @@ func (w *watch) follow(ctx context.Context) error {
 			err = &api.Refusal{Kind: api.Unavailable, Reason: ReasonRecordBehind,
 				Message: fmt.Sprintf("%s is at revision %d of the record, behind the %d that was seen", server, s.Revision, w.status.Revision),
 				Remedy:  "Ask again: it catches up automatically."}
+		} else if err == nil && s != nil && s.Stale && w.restart != nil {
+			err = &api.Refusal{Kind: api.Unavailable, Reason: ReasonRecordBehind, Message: server + " has lost its cluster",
+				Remedy: "Ask another member."}
 		}
 		switch {
 		case err != nil:
@@ -260,6 +271,16 @@ func (w *watch) answered(ctx context.Context, server string, s *api.Status, took
 
 // tell yields what is new in s, and errStop if that was the end.
 func (w *watch) tell(s *api.Status, newer bool) error {
+	switch r := s.RollingRestart; {
+	case w.restart == nil:
+	case r == nil || r.ID != w.restart.ID:
+		return &api.Refusal{Kind: api.NotFound, Reason: ReasonRunReplaced, Remedy: "Check the status.",
+			Message: "the restart has ended, and a later operation has replaced its result"}
+	case r.InProgress():
+		return w.emit(Event{Type: EventStatus})
+	default:
+		return cmp.Or(w.emit(Event{Type: EventEnd}), errStop)
+	}
 	over := s.Status == "none" || s.Status == string(tracking.Finished) || s.Status == string(tracking.Failed)
 	if s.Run != nil && s.Run.ID != w.run {
 		return &api.Refusal{Kind: api.NotFound, Reason: ReasonRunReplaced,

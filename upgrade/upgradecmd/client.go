@@ -21,6 +21,8 @@ type client interface {
 	Run(ctx context.Context, o api.StartOptions) (string, error)
 	Retry(ctx context.Context, o api.RetryOptions) (string, error)
 	Rollback(ctx context.Context, o api.RollbackOptions) (string, error)
+	Restart(ctx context.Context, o api.RestartOptions) (string, error)
+	CancelRestart(ctx context.Context, id string) error
 	Commit(ctx context.Context) error
 	Pause(ctx context.Context) error
 	Resume(ctx context.Context) error

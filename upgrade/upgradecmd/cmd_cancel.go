@@ -18,6 +18,7 @@ func (t *tree) cancel() *cobra.Command {
 		`Cancel the upgrade or rollback in progress, after confirmation. A member that
 has restarted finishes its trial, and rolls back if it is unhealthy. No other
 member starts. The archive is removed everywhere, even if only staged or failed.
+During a rolling restart, it cancels only that restart, without confirmation.
 
 Upgraded members keep the new version; use "rollback --now" to revert them.
 Cancellation waits for a hung member; run "put-back" on that member's machine.
@@ -48,6 +49,16 @@ func runCancel(ctx context.Context, s *session, args []string) error {
 	s.reporter.Doing("")
 	if s.cmd.Flags().Changed(unchangedFlag) {
 		return s.declareUnchanged(ctx, c, before)
+	}
+	if r := before.RollingRestart; r.InProgress() && s.cmd.Name() != "cancel" {
+		return s.duringRestart()
+	} else if r.InProgress() {
+		if err := c.CancelRestart(ctx, r.ID); err != nil {
+			return err
+		} else if err := s.watchRestart(ctx, c, before); ExitCode(err) != CodeCancelled {
+			return err
+		}
+		return nil
 	}
 	if s.cmd.Name() == "cancel" && before.Status == string(tracking.Finished) && before.Run != nil {
 		return s.tooLateToCancel(before)

@@ -76,6 +76,9 @@ func (s *session) openUpload(ctx context.Context, name string) (file *archiveFil
 		}
 		return checkSize(size, before)
 	})
+	if err == nil && unreached == nil {
+		before, unreached = s.awaitRestart(ctx, c, before)
+	}
 	if err == nil && unreached != nil {
 		file.Close()
 	}

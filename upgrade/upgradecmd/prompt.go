@@ -79,7 +79,10 @@ func (s *session) words() (words []string) {
 		words = append(words, s.cmd.Name())
 	}
 	for _, arg := range s.cmd.Flags().Args() {
-		words = append(words, fileWord(arg))
+		if s.cmd.Name() != "restart" { // that takes members
+			arg = fileWord(arg)
+		}
+		words = append(words, arg)
 	}
 	return words
 }

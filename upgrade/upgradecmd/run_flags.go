@@ -23,7 +23,7 @@ func scopeOf(word string) rollout.Scope {
 	}
 	return map[string]rollout.Scope{"stage": rollout.Stage, "check": rollout.Check, "plan": rollout.Plan,
 		"start": rollout.Start, "latest": rollout.Latest, "retry": rollout.Retry, "rollback": rollout.Rollback,
-		"auto": rollout.Auto, "cancel": rollout.Cancel, "unstage": rollout.Cancel}[word]
+		"auto": rollout.Auto, "cancel": rollout.Cancel, "unstage": rollout.Cancel, "restart": rollout.Restart}[word]
 }
 
 // runFlags returns the run options that cmd accepts, bound to the fields of into.

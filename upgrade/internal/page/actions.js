@@ -128,6 +128,7 @@ const deeds = {
 }
 
 const canUpload = () => may('stage') && !upload && !downloading() && (status.status === 'none' || over()) && status.phase !== 'cancelling'
+  && status.rolling_restart?.status !== 'working'
 
 // slots returns the verb of each of the four places. The first is the one that makes sense now.
 function slots() {

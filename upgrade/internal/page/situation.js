@@ -122,7 +122,7 @@ const failures = () => status.members.filter(m => m.state === 'failed')
 
 // notices returns the findings that are not at the top, and what the status has about data and bake time.
 function notices(top) {
-  const all = sent().findings.slice(top.leads ? 1 : 0).filter(f => f.severity !== 'ok')
+  const all = sent().findings.slice(top.leads ? 1 : 0).filter(f => f.severity !== 'ok' || f.topic === 'restart')
     .filter(f => f.topic !== 'run' || !alarmHolds()).map(present)
     .map(f => ({ tone: f.tone, lines: [f.head, f.detail] }))
   const kept = status.members.find(m => m.data?.outcome === 'kept')

@@ -39,6 +39,7 @@ const (
 	Rollback
 	Auto
 	Cancel
+	Restart
 )
 
 // A Restriction describes how the value of a flag limits a run. The zero value is a flag that restricts nothing.
@@ -90,10 +91,10 @@ func (o *Options) Table() []Option {
 		{Flag: "bake-time", Span: &o.BakeTime, Restricts: Floor, Commands: Plan | upgrades | Auto, Echo: Plan | upgrades,
 			Param: "bake-time", Query: Check | Plan, Key: "bake_time_ns", Body: Start,
 			Usage: "monitor the new version for this long; roll back if it keeps crashing or stays unhealthy"},
-		{Flag: "skip-check", List: &o.Skip, Commands: Stage | checked | Rollback, Echo: checked,
+		{Flag: "skip-check", List: &o.Skip, Commands: Stage | checked | Rollback | Restart, Echo: checked,
 			Param: "skip", Query: Stage | Check | Plan | runs, Key: "skip", Body: runs | Latest,
 			Usage: "skip the check with this `ID` (repeatable, recorded)"},
-		{Flag: "allow-outage", Bool: &o.AllowOutage, Commands: checked | Rollback, Echo: checked,
+		{Flag: "allow-outage", Bool: &o.AllowOutage, Commands: checked | Rollback | Restart, Echo: checked,
 			Param: "allow-outage", Query: Check | Plan | runs, Key: "allow_outage", Body: runs,
 			Usage: "accept a write outage while a member restarts, as with two voters (recorded)"},
 		{Flag: "forget", List: &o.Forget, Commands: Stage | checked | Rollback, Echo: checked,
@@ -103,7 +104,7 @@ func (o *Options) Table() []Option {
 			Key: "pause_after", Body: Start, Usage: "pause after `N` members are upgraded; continue with \"resume\""},
 		{Flag: "plan", Text: &o.Plan, Commands: Start, Param: "plan", Query: Start,
 			Key: "plan", Body: Start, Usage: "start only if the plan with this `ID` is still current"},
-		{Flag: "reason", Text: &o.Note.Reason, Commands: Stage | Latest | runs | Cancel,
+		{Flag: "reason", Text: &o.Note.Reason, Commands: Stage | Latest | runs | Cancel | Restart,
 			Usage: "reason to record in the history (one line, at most 200 bytes)"},
 		limit(Option{Flag: "waves", Text: &o.Rollout.Waves, Restricts: Ceiling,
 			Usage: "wave sizes, such as 1,5%,25%; the first wave is the canary, the last size repeats"}),

@@ -22,6 +22,7 @@ const (
 	TopicData    = "data"
 	TopicCanary  = "canary"
 	TopicCut     = "cut"
+	TopicRestart = "restart"
 )
 
 // maxCacheAge is how long a cache may hold the feed without a warning: the default time between two polls.
@@ -82,6 +83,11 @@ func (m *moment) findings() (all []Finding) {
 	}
 	if d := feed.Download; d != nil && d.Warning != "" && Staged(m.Status) && m.Run != nil && m.Run.ID == d.Run {
 		add(TopicRelease, Warning, "Check the staged release before you start it", d.Warning)
+	}
+	if m.RollingRestart.InProgress() {
+		all = slices.Insert(all, 0, RestartFinding(m.Status))
+	} else if m.RollingRestart != nil && !Working(m.Status) {
+		all = append(all, RestartFinding(m.Status))
 	}
 	return all
 }

@@ -58,7 +58,7 @@ func NotServing(s api.Status, m api.StatusMember) string {
 	switch {
 	case m.NotServing != "":
 		return m.NotServing
-	case Restarting(m):
+	case Restarting(m), !m.Healthy && inRestart(s, m.ID):
 		return reasons.NotBackYet
 	case !m.Healthy:
 		return reasons.MemberUnhealthy

@@ -46,7 +46,7 @@ func (m *moment) unavailable(serving Serving) bool {
 	if m.Fleet == nil && (Working(m.Status) || is(m.Status, tracking.Failed)) { // these states keep their exit codes
 		return false
 	}
-	unplanned := Migration(m.Status) != "" || !Working(m.Status) ||
+	unplanned := Migration(m.Status) != "" || !Working(m.Status) && !m.RollingRestart.InProgress() ||
 		len(m.with(Overdue, Unready, Unresponsive, OutOfService)) > 0
 	return serving.Total > 0 && serving.Count < serving.Needed && unplanned
 }

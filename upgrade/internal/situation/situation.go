@@ -137,6 +137,14 @@ func (m *moment) state() State {
 	switch s := m.Status; {
 	case Halted(s), Working(s) && s.Paused != nil:
 		return StatePaused
+	case s.RollingRestart.InProgress() && s.RollingRestart.Waiting == nil:
+		return StateWorking
+	case s.RollingRestart.InProgress() && len(m.with(Unresponsive)) > 0:
+		return StateStalled
+	case s.RollingRestart.InProgress():
+		return StateWaiting
+	case DownAfterRestart(s):
+		return StateMemberDown
 	case (Idle(s) || Finished(s)) && len(m.with(Drifted, Duplicated)) > 0:
 		return StateDrift
 	case Ended(s) && Result(s) != StateOK:

@@ -64,6 +64,13 @@ func (m *moment) steps() []Step {
 	case Halted(s):
 		p.add(true, "let the fleet continue", "resume")
 	case EngineStalled(s), waitsFor(s, reasons.UnknownState):
+	case s.RollingRestart.InProgress():
+		down := p.with(Unresponsive, OutOfService)
+		p.add(len(down) > 0, "check the log of "+names(down)+"; if it has exited, fix the cause and start it")
+		p.add(true, "watch the progress", "status", "--watch")
+		p.add(s.RollingRestart.Wish != tracking.Cancel, "stop the restart", "cancel")
+	case DownAfterRestart(s):
+		p.add(true, cmp.Or(s.RollingRestart.Do, "check the log of "+s.RollingRestart.Turn.Member))
 	case migrationFailed(s) && !Staged(s) && !(Working(s) && s.Run.To != version):
 		p.add(true, "install a fixed release", p.install()...)
 		p.add(true, "if "+version+" did not change the schema", "cancel", "--schema-unchanged", version)

@@ -24,7 +24,7 @@ func signed(v term.View, severity situation.Severity, text string) []string {
 func FindingLines(v term.View, sit situation.Situation) (lines []string) {
 	for _, f := range sit.Findings {
 		own := f.Topic == situation.TopicRun || f.Topic == situation.TopicFeed || f.Topic == situation.TopicData
-		if own || v.Brief && len(lines) > 0 && f.Topic != situation.TopicCut {
+		if own || v.Brief && len(lines) > 0 && f.Topic != situation.TopicCut && f.Topic != situation.TopicRestart {
 			continue
 		}
 		text, detail := f.Headline+".", strings.TrimSuffix(f.Detail, ".")
@@ -36,7 +36,9 @@ func FindingLines(v term.View, sit situation.Situation) (lines []string) {
 		if !f.Deadline.IsZero() {
 			text += " " + f.Then + " at " + v.Clock(f.Deadline) + "."
 		}
-		if v.Plain {
+		if v.Plain && f.Topic == situation.TopicRestart {
+			text = "restart " + text
+		} else if v.Plain {
 			text = "warning " + text
 		}
 		lines = append(lines, signed(v, f.Severity, ServerText(v, text))...)

@@ -1,0 +1,85 @@
+package httpapi
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"net/url"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+const restartPath = "system/upgrade/restart"
+
+// A restarter is an Upgrader that supports rolling restarts, including api.UnstageOptions.Restart.
+type restarter interface {
+	Restart(context.Context, api.RestartOptions) (string, error)
+}
+
+type restartBody struct {
+	Members     []string `json:"members,omitempty"`
+	Skip        []string `json:"skip,omitempty"`
+	AllowOutage bool     `json:"allow_outage,omitempty"`
+}
+
+func noRestarts() error {
+	return &api.Refusal{Kind: api.Unsupported, Reason: reasons.EarlierVersion,
+		Message: "this server has an earlier version of the library, or an Upgrader without the method Restart",
+		Remedy:  "Upgrade it first, or restart the members manually, one at a time."}
+}
+
+func (h *Handler) restart(c *call) (reply, error) {
+	var b restartBody
+	u, ok := h.c.Upgrader.(restarter)
+	if !ok {
+		return reply{}, noRestarts()
+	} else if err := h.options(c, &b); err != nil {
+		return reply{}, err
+	}
+	id, err := u.Restart(c.r.Context(),
+		api.RestartOptions{By: c.by, Note: c.note, Members: b.Members, Skip: b.Skip, AllowOutage: b.AllowOutage})
+	if err == nil {
+		h.logChange(c, "began a restart", "id", id, "members", b.Members, "skip", b.Skip, "allow_outage", b.AllowOutage)
+	}
+	return runReply(id), err
+}
+
+func (h *Handler) cancelRestart(c *call) (reply, error) {
+	o := api.UnstageOptions{By: c.by, Note: c.note, Restart: c.r.URL.Query().Get("id")}
+	if _, ok := h.c.Upgrader.(restarter); !ok { // its Unstage would remove the archive
+		return reply{}, noRestarts()
+	} else if o.Restart == "" {
+		return reply{}, badRequest("id is missing; it names the restart to cancel")
+	} else if err := h.c.Upgrader.Unstage(c.r.Context(), o); err != nil {
+		return reply{}, err
+	}
+	h.logChange(c, "cancelled a restart", "id", o.Restart)
+	return emptyReply(http.StatusNoContent), nil
+}
+
+// Restart begins a rolling restart, and returns its ID. It ignores o.By and o.Note. The request is never repeated,
+// since that could restart the members twice: after a refusal of kind Unavailable, check the status.
+func (c *Client) Restart(ctx context.Context, o api.RestartOptions) (string, error) {
+	if err := c.find(ctx); err != nil {
+		return "", err
+	}
+	body, _ := json.Marshal(restartBody{o.Members, o.Skip, o.AllowOutage})
+	a, err := c.exchange(ctx, c.server(), question{method: http.MethodPost, path: restartPath, body: body, changes: true})
+	return a.header.Get(headerRun), explainRestart(err)
+}
+
+// CancelRestart cancels the rolling restart with that ID, unless it has ended. It does not wait for the end.
+func (c *Client) CancelRestart(ctx context.Context, id string) error {
+	_, err := c.ask(ctx, question{method: http.MethodDelete, path: restartPath, query: url.Values{"id": {id}}, changes: true})
+	return explainRestart(err)
+}
+
+func explainRestart(err error) error {
+	if no := refusalOf(err); no != nil && no.Reason == ReasonNoSuchPath {
+		return noRestarts()
+	} else if temporary(err) {
+		return unsettled(err)
+	}
+	return err
+}

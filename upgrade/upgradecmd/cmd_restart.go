@@ -1,0 +1,134 @@
+package upgradecmd
+
+import (
+	"cmp"
+	"context"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/httpapi"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
+)
+
+func (t *tree) restart() *cobra.Command {
+	cmd := leaf("restart [MEMBER...]", "Restart the members one at a time, without a new version",
+		`Restart all members, or those named, after confirmation: one at a time, and the
+leader last. Use it to load a changed configuration file or certificate. It
+stops at the first member that fails, or with "cancel". Upgrades wait for it.`+"\n\n"+outageHelp)
+	cmd.Flags().Bool("watch", false, "wait until the restart finishes or fails")
+	cmd.ValidArgsFunction = t.completeMembers(func(m api.StatusMember) bool { return m.Healthy })
+	cmd.RunE = t.verb(true, runRestart)
+	return cmd
+}
+
+func runRestart(ctx context.Context, s *session, members []string) error {
+	c, now, err := s.begin(ctx, nil, "")
+	if err != nil {
+		return err
+	}
+	s.warn("flags and environment stay as they were, unless a supervisor starts the process")
+	if then := map[bool]string{true: "its old process takes over again", false: "that member stays down"}; !now.Startable {
+		s.warn("the application has no Startable hook, so a bad setting shows only when the first member starts; " +
+			"the restart then stops, and " + then[now.HandOver])
+	}
+	who := cmp.Or(term.Clean(strings.Join(members, ", ")), "all members")
+	if err := s.confirm(ctx, consent{unasked: "confirmation is required to restart " + who,
+		to: "To confirm without a terminal", question: "Restart " + who + "? [y/N] "}); err != nil {
+		return err
+	}
+	s.ifLeft("Whether it was started is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
+	id, err := c.Restart(ctx, api.RestartOptions{Members: members, Skip: s.asked.Skip, AllowOutage: s.asked.AllowOutage})
+	if no := asRefusal(err); no != nil && isConnection(no) {
+		return &advised{no, s.tree.hint(s.cmd, "status", "--watch"), false}
+	} else if err != nil {
+		return err
+	}
+	word := "running"
+	if r := now.RollingRestart; r == nil || r.ID != id { // the watch must ignore answers from before the request
+		word, now.Revision, now.RollingRestart = "started", now.Revision+1, &tracking.Restart{ID: id}
+	}
+	if s.done(word, "the restart of "+who, map[string]any{"restart": id}); flagBool(s.cmd, "watch") {
+		return s.watchRestart(ctx, c, now)
+	}
+	s.stay(func(v term.View) []string { return []string{"Watch it:  " + v.Hint("status", "--watch")} })
+	return nil
+}
+
+// watchRestart follows from.RollingRestart to its end. It returns nil only if that has finished.
+func (s *session) watchRestart(ctx context.Context, c client, from api.Status) error {
+	s.ifLeft("The restart continues.", "Watch it:  "+s.tree.hint(s.cmd, "status", "--watch"))
+	id, now, said, lost := from.RollingRestart.ID, from, "", time.Now()
+	say := func(word, text string) {
+		if text != said && text != "" {
+			said = text
+			s.done(word, term.Clean(text), map[string]any{"restart": id})
+		}
+	}
+	for e, err := range c.Watch(ctx, httpapi.WatchOptions{Restart: &from}) {
+		if no := asRefusal(err); no != nil && no.Reason == httpapi.ReasonRunReplaced {
+			return &unknownError{[]string{no.Message, "  Check:  " + s.tree.hint(s.cmd, "status")}, no}
+		} else if err != nil {
+			return err
+		}
+		switch now = *e.Status; {
+		case e.Type == httpapi.EventLost:
+			lost = time.Now()
+		case e.Type == httpapi.EventRetry && time.Since(lost) >= situation.MinStartTime+now.StopTimeout:
+			turn := cmp.Or(now.RollingRestart.Turn, &tracking.Turn{Member: now.ObservedBy})
+			no := &api.Refusal{Kind: api.Unavailable, Reason: reasons.Unreachable, Err: e.Err,
+				Message: turn.Member + " is down or unreachable, and no member reports the result of the restart",
+				Remedy:  "check the log of " + turn.Member + "; if it has exited, fix the setting and start it"}
+			if say("waiting", no.Message+"; "+no.Remedy); time.Since(lost) >= cmp.Or(turn.Confirm, 5*time.Minute) {
+				return &advised{no, s.tree.hint(s.cmd, "status"), false}
+			}
+		case e.Type == httpapi.EventStatus:
+			f := situation.RestartFinding(now)
+			say("restart", strings.TrimSuffix(strings.TrimPrefix(f.Headline, "A rolling restart ")+": "+f.Detail, ": "))
+		}
+	}
+	s.ended(now)
+	r, code := now.RollingRestart, CodeFailed
+	say("result", r.Result)
+	say("cut", situation.CutText(cmp.Or(r.Cut, &tracking.CutWork{})))
+	switch say("next", r.Do); {
+	case r.Status == tracking.Finished:
+		return nil
+	case situation.DownAfterRestart(now):
+		code = CodeNeedsHands
+	case r.Reason == reasons.Cancelled:
+		code = CodeCancelled
+	}
+	return &ExitError{code, &api.Refusal{Kind: api.Conflict, Reason: r.Reason, Message: r.Result, Remedy: r.Do}}
+}
+
+// awaitRestart precedes every upgrade. It waits for a restart in progress to finish, and returns the status then.
+func (s *session) awaitRestart(ctx context.Context, c client, now api.Status) (_ api.Status, err error) {
+	for err == nil && now.RollingRestart.InProgress() {
+		s.done("waiting", "for the rolling restart; this command continues only if that finishes", nil)
+		if err = s.watchRestart(ctx, c, now); err == nil {
+			s.ifLeft("Nothing was changed.")
+			now, err = c.Status(ctx)
+		}
+	}
+	return now, err
+}
+
+func (s *session) beginUpgrade(ctx context.Context, args []string, alone string) (c client, now api.Status, err error) {
+	if c, now, err = s.begin(ctx, args, alone); err == nil {
+		now, err = s.awaitRestart(ctx, c, now)
+	}
+	return c, now, err
+}
+
+// duringRestart refuses a command that does not apply to the restart in progress.
+func (s *session) duringRestart() error {
+	return &api.Refusal{Kind: api.Conflict, Reason: reasons.RestartInProgress,
+		Message: s.cmd.Name() + " is not possible during a rolling restart",
+		Remedy:  "wait for it, or stop it:  " + s.tree.hint(s.cmd, "cancel")}
+}
