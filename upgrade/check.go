@@ -140,6 +140,10 @@ func checkIdle(v decide.View, opt CheckOptions, rel *archive.Release) Check {
 		k.Severity, k.Result, k.Title, k.Fix = Warning, Fail, "The fleet is halted: "+w.Message+".", Fix{Text: w.Do}
 		return k
 	}
+	if v.Run.Restart.InProgress() {
+		k.Result, k.Title, k.Fix = Fail, "A rolling restart is in progress.", Fix{Text: "wait until it has ended, or cancel it"}
+		return k
+	}
 	if rel != nil && string(rel.Sums) == v.Run.Archive.Sums && v.Run.Status == tracking.Staged {
 		k.Title = "it is already staged"
 		return k

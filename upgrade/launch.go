@@ -59,7 +59,12 @@ func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, may func(dec
 			id = v.Run.ID
 			return nil, err
 		}
-		if unsure != nil {
+		if back && v.Run.Restart.InProgress() {
+			err := o.rolling.Preempt(ctx, l.By)
+			patience = time.Now().Add(peer.UnseenFor)
+			return nil, err
+		}
+		if unsure = cmp.Or(v.Restarting(), unsure); unsure != nil {
 			return nil, unsure
 		}
 		unseen := o.probeUnhealthy(ctx, &v, peer.IsNotReady)
@@ -160,7 +165,7 @@ func (o *Orchestrator) begin(ctx context.Context, v decide.View, l *decide.Launc
 	}
 	r.SetNote(tracking.RunNote{Of: r.ID, By: l.By, Note: note})
 	r.Status, r.Started, r.By, r.Overrides = tracking.Working, v.Now, l.By, l.Skip
-	r.Plan, r.Forgotten = plan.ID, plan.Forgotten
+	r.Plan, r.Forgotten, r.Restart = plan.ID, plan.Forgotten, nil
 	if r.Archive.Version == "" || version.Same(r.Archive.Version, checked.Version) {
 		r.Archive.Version = checked.Version
 	}

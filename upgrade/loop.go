@@ -79,6 +79,7 @@ func (o *Orchestrator) Run(ctx context.Context) error {
 	}
 	o.turn.LogInterrupted()
 	o.turn.Undrain()
+	o.rolling.Undrain()
 	return nil
 }
 
@@ -153,9 +154,11 @@ func (o *Orchestrator) loop(ctx context.Context) error {
 			continue
 		}
 		o.turn.Undrain() // clients do not wait for our problems
+		o.rolling.Undrain()
 		o.timers.interrupt()
 		o.noteShortage(err)
 		if errors.As(err, new(readError)) {
+			o.rolling.Interrupt()
 			o.trial.RecordUnreadable(ctx, err, o.snapshot.Load().Run)
 		}
 		repeated := backoff > 0
@@ -179,6 +182,7 @@ func (o *Orchestrator) step(ctx context.Context, reader *record.Reader) (time.Du
 	}
 	o.updateSnapshot(v)
 	o.turn.CollectOutput(ctx, v)
+	unproven := o.rolling.Observe(ctx, &v) // first, since it takes the cuts of a rolling restart
 	o.turn.ReportCuts(ctx)
 	if o.fleet != nil {
 		o.fleet.Follow(ctx, v)
@@ -189,7 +193,9 @@ func (o *Orchestrator) step(ctx context.Context, reader *record.Reader) (time.Du
 	}
 	eventsDue := o.events.Observe(ctx, v)
 	o.staging.CancelObsolete(v.Run)
-	o.trial.RecordRead()
+	if !unproven || v.Local.OnTrial { // this releases the old process of a hand-over
+		o.trial.RecordRead()
+	}
 	o.turn.NoteEnded(v.Run)
 	if err := o.trial.Observe(ctx, &v); err != nil {
 		return 0, o.readFailed(ctx, err)
@@ -198,7 +204,7 @@ func (o *Orchestrator) step(ctx context.Context, reader *record.Reader) (time.Du
 	o.progress.Observe(ctx, v)
 	v.Local.Standing = o.standing()
 	// The time of a trial counts only while the record can be read, and a stalled replica reports no change.
-	if v.Local.Trial != nil || v.Local.Standing.Stalled {
+	if v.Local.Trial != nil || v.Local.Standing.Stalled || v.PollsRestart() {
 		reader.InvalidateRun()
 	}
 
@@ -243,6 +249,10 @@ func (o *Orchestrator) decide(ctx context.Context, v *decide.View) decide.Step {
 		o.progress.Confirm(ctx, v, witnesses, o.successor.Question(*v, transfer))
 		s = decide.Next(*v)
 	}
+	if witnesses := v.RestartWitnesses(s); len(witnesses) > 0 {
+		o.progress.Confirm(ctx, v, witnesses, peer.Question{})
+		s = decide.Next(*v)
+	}
 	// The final result of a run calls no member down that serves.
 	ends := s.Run.Status == tracking.Failed || s.Run.Status == tracking.Finished
 	if s.Do == decide.ActSwap && ends && v.Run.Status == tracking.Working {
@@ -266,6 +276,8 @@ func (o *Orchestrator) do(ctx context.Context, v decide.View, s decide.Step) err
 		return o.fleet.Shut(v)
 	case decide.ActReopen:
 		return o.fleet.Reopen()
+	case decide.ActRestartSwap, decide.ActRestartAsk, decide.ActRestartUndrain, decide.ActRestart:
+		return o.rolling.Do(ctx, v, s)
 	}
 	err := o.turn.Do(ctx, v, s)
 	if err == nil && s.Do == decide.ActSwap && s.Run.ID != v.Run.ID && len(v.Members) > decide.LargeCluster {

@@ -30,6 +30,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/precheck"
 	"github.com/leaderlast/leaderlast/upgrade/internal/progress"
 	"github.com/leaderlast/leaderlast/upgrade/internal/record"
+	"github.com/leaderlast/leaderlast/upgrade/internal/rolling"
 	"github.com/leaderlast/leaderlast/upgrade/internal/staging"
 	"github.com/leaderlast/leaderlast/upgrade/internal/successor"
 	"github.com/leaderlast/leaderlast/upgrade/internal/turn"
@@ -68,6 +69,7 @@ type Orchestrator struct {
 	trial     *turn.Trial
 	shutdown  *turn.Shutdown
 	turn      *turn.Turn
+	rolling   *rolling.Restarter
 
 	// These two use the verbs, as an operator does.
 	bake *bake.Monitor
@@ -192,6 +194,12 @@ func New(c Config) (*Orchestrator, error) {
 	o.turn = turn.New(parts, turn.Config{
 		App: app, Committed: c.Committed, RestartLease: c.RestartLease, GraceTime: c.GraceTime,
 		Checker: o.checker, Trial: o.trial, Shutdown: o.shutdown, Busy: c.Busy, BusyTimeout: c.BusyTimeout,
+	})
+	rules := c.rules()
+	rules.Rollout = tracking.Rollout{MaxDown: c.Rollout.MaxDown}
+	o.rolling = rolling.New(rolling.Config{
+		Parts: parts, App: app, Turn: o.turn, Old: o.old, Retired: asOld.Retired(), Observe: o.observe, Report: o.machineReport,
+		Rules: rules, Skip: c.SkipChecks, BusyTimeout: c.BusyTimeout, GraceTime: c.GraceTime, BeforeStart: c.beforeStart,
 	})
 	o.bake = bake.New(bake.Config{
 		Self: o.self, Started: started, LastRun: func() tracking.Run { return o.snapshot.Load().Run }, Observe: o.observe,

@@ -47,6 +47,9 @@ import (
 // goes on with it, as Retry does. It also takes along a member that runs another version since
 // then, for example one that was given up and is back.
 //
+// If there is a rollback target, a rolling restart is cancelled before the members are checked. Rollback waits up to
+// 40 seconds for a member that is restarting.
+//
 // With Now, a running upgrade is cancelled first. The rollback begins by itself when that
 // has ended, in whatever way, and has the ID that was returned. All of this is on record,
 // so neither the caller nor this process has to stay. Asking again changes nothing.

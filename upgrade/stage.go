@@ -112,6 +112,9 @@ func (o *Orchestrator) stageable(ctx context.Context, v decide.View, upload *sta
 	if v.Run.GoesBack() {
 		return nil, cancelling(v.Run)
 	}
+	if err := v.Restarting(); err != nil {
+		return nil, err
+	}
 	switch v.Run.Status {
 	case tracking.Staging, tracking.Staged, tracking.Working:
 	default:
@@ -189,6 +192,8 @@ func (o *Orchestrator) publish(ctx context.Context, v decide.View, upload *stagi
 	err = o.update(ctx, func(now decide.View) (*tracking.Run, error) {
 		v = now
 		switch s := v.Run.Status; {
+		case v.Run.Restart.InProgress():
+			return nil, v.Restarting()
 		case v.Replaceable() && string(d) != v.Run.Archive.Digest: // it ends first, for the history
 			err := o.record.Swap(ctx, v, v.Abandon(opt.By, "no member is serving, and another release replaces this one"))
 			if err != nil && !errors.Is(err, tracking.ErrConflict) {

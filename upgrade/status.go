@@ -42,6 +42,8 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 
 		ProgramPath: o.started.Program.Path,
 		MaxArchive:  o.MaxArchive(),
+
+		RollingRestart: r.Restart, Startable: o.c.Startable != nil, HandOver: o.c.Restart.ConfirmTimeout > 0,
 	}
 	if r.Status == tracking.None {
 		s.Status = "none"
@@ -125,6 +127,9 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 	s.Actions = decide.Actions(r, commits, moves && !v.ResumesRollback())
 	if x := r.Archive.Expires; !x.IsZero() && !v.Now.Before(x) { // both would be refused
 		s.Actions = slices.DeleteFunc(s.Actions, func(verb string) bool { return verb == "start" || verb == "retry" })
+	}
+	if r.Restart.InProgress() {
+		s.Actions = append(slices.DeleteFunc(s.Actions, func(verb string) bool { return verb != "rollback" }), "cancel")
 	}
 	if o.c.refusal != nil {
 		s.Disabled = o.c.refusal.Error()

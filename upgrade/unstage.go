@@ -14,6 +14,9 @@ import (
 // member. If the turn of this member can no longer be stopped, it returns when the
 // cancellation is on record. Repeating it within a minute succeeds.
 //
+// During a rolling restart it only cancels that, and returns at once. A member that is already restarting completes
+// its turn. Set Restart in opt, so that a late or repeated call removes nothing.
+//
 // With SchemaUnchanged it restores the fleet's limit from before the NoWayBack of that version. That is
 // refused (NotRetractable) after a commit of the version, and while a member serves with it or a newer one.
 func (o *Orchestrator) Unstage(ctx context.Context, opt UnstageOptions) error {
@@ -21,6 +24,9 @@ func (o *Orchestrator) Unstage(ctx context.Context, opt UnstageOptions) error {
 		return o.update(ctx, func(v decide.View) (*tracking.Run, error) {
 			return v.DeclareUnchanged(opt.SchemaUnchanged, opt.By, opt.Note)
 		})
+	}
+	if found, err := o.rolling.Cancel(ctx, opt.Restart, opt.By); found || err != nil || opt.Restart != "" {
+		return err
 	}
 	cancelled, removed := "", false
 	err := o.update(ctx, func(v decide.View) (*tracking.Run, error) {

@@ -112,7 +112,9 @@ func (d *Data) Attach(c *upgrade.Config) {
 	drain, stop, confirm, readable, committed := c.Drain, c.Stop, c.Restart.Confirm, c.Readable, c.Committed
 	if drain != nil && stop != nil {
 		c.Drain = func(ctx context.Context) (func(), error) {
-			files.Reserve()
+			if cutoff.RestartID(ctx) == "" {
+				files.Reserve()
+			}
 			undo, err := drain(ctx)
 			if err != nil {
 				files.Release()
@@ -127,10 +129,14 @@ func (d *Data) Attach(c *upgrade.Config) {
 		}
 	}
 	c.Stop = func(ctx context.Context) error {
-		if err := d.Leave(); err != nil || stop == nil {
+		var err error
+		if cutoff.RestartID(ctx) == "" { // a rolling restart needs no copy, and leaves the existing ones alone
+			err = d.Leave()
+		}
+		if err != nil || stop == nil {
 			return err
 		}
-		err := stop(ctx)
+		err = stop(ctx)
 		if err == nil {
 			files.LeaveCopy(ctx)
 		}

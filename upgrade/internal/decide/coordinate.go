@@ -75,6 +75,9 @@ func (v View) Coordinate() Step {
 	if s := v.admitFetches(); s.Do != ActNothing {
 		return s
 	}
+	if v.Run.Restart.InProgress() { // a released binary has started this run while a member restarts
+		return Step{}
+	}
 	if v.Run.Wish == tracking.Go && v.Run.Fleet.Halted == "" && (len(v.Run.Turns) == 0 || v.room() > 0) {
 		if s := v.grant(); s.Do != ActNothing || len(v.Run.Turns) == 0 {
 			return s

@@ -85,6 +85,8 @@ type Local struct {
 	Busy         tracking.Busy            // as the report has to say it; set only for the loop
 	Analysis     *tracking.Analysis       // the latest result of canary analysis; nil if there is none
 
+	Restart LocalRestart // set only for the loop
+
 	// In a cluster that is no fleet.
 	Standing    tracking.Standing  // as the report has to say it
 	Leading     *tracking.Analysis // the state of this member's trial as the leader; nil if it has none
@@ -136,6 +138,12 @@ const (
 	ActCatchUp  action = "catch-up"  // install the target of the fleet, without a run
 	ActShut     action = "shut"      // note that the previous program cannot read the shared data
 	ActReopen   action = "reopen"    // undo that, after the schema was declared unchanged
+
+	// The steps of a rolling restart, besides ActHandOver.
+	ActRestartSwap    action = "restart-swap"    // write Step.Run
+	ActRestartAsk     action = "restart-ask"     // drain, then request the permission
+	ActRestartUndrain action = "restart-undrain" // undo that
+	ActRestart        action = "restart"         // Stop, then the restart method
 )
 
 // A Step is what decide wants done next.
@@ -152,6 +160,23 @@ func commit(r tracking.Run) Step { return Step{Do: ActSwap, Run: r} }
 // gives the same step. The member's own part comes first, so that nothing that
 // is already permitted waits for a new permission.
 func Next(v View) Step {
+	if v.drainedInVain() {
+		return Step{Do: ActRestartUndrain}
+	}
+	if !v.Run.Restart.InProgress() {
+		return v.nextInRun()
+	}
+	s := v.nextInRestart()
+	if wait := s.Wait; s.Do == ActNothing && v.Local.Restart.Nonce == "" { // drained clients wait for no other work
+		if s = v.nextInRun(); s.Do == ActNothing {
+			s.Wait = Soonest(s.Wait, wait)
+		}
+	}
+	return s
+}
+
+// nextInRun is Next without the steps of a rolling restart.
+func (v View) nextInRun() Step {
 	next := v.next
 	if v.Fleet {
 		next = func() Step { return v.inFleet(v.next) }
@@ -170,7 +195,7 @@ func Next(v View) Step {
 	return s
 }
 
-// next is Next, but for the end of a trial without a turn.
+// next is nextInRun, but for the end of a trial without a turn.
 func (v View) next() Step {
 	_, member := v.MemberOf(v.Self)
 	if member && v.restored() {

@@ -21,6 +21,7 @@ const (
 	FeatureRetry         = "retry"          // it obeys FeedPolicy.RetryRolledBack
 	FeatureFetchByWave   = "fetch-by-wave"  // it obeys Run.Fetch
 	FeatureWatch         = "watch"          // it reports its Standing, answers a peer.Question, and obeys Turn.LeaderTrial
+	FeatureRestart       = "restart"        // it obeys Run.Restart
 )
 
 // WavesMark is in the file of every program that has FeatureWaves, for those who cannot ask it.
@@ -36,7 +37,7 @@ const WatchMark = `json:"leader_trial,`
 func Features() []string {
 	return []string{
 		FeaturePauseAfter, FeatureRollbackCheck, FeatureFeed, FeatureBake, FeatureWaves, FeatureFleetRollback,
-		FeatureRetry, FeatureFetchByWave, FeatureWatch,
+		FeatureRetry, FeatureFetchByWave, FeatureWatch, FeatureRestart,
 	}
 }
 

@@ -82,6 +82,8 @@ func (v View) HeldBack() string {
 	case v.Outdated() != "", v.Local.Presence.Unready && (rollsBack || v.TargetWaivesReadiness()):
 	case v.Local.Presence.Unready:
 		return "it waits until it is ready"
+	case v.Run.Restart.InProgress():
+		return "it waits for the rolling restart"
 	case len(slots) >= MaxCatchingUp && !slices.Contains(slots, v.Self):
 		return "it waits for the members that are catching up"
 	case len(others) < v.MinAvailable:

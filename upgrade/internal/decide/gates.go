@@ -27,11 +27,19 @@ func (v View) gateA(member string) *tracking.Waiting {
 	if len(ill) > 0 {
 		return &tracking.Waiting{
 			Gate: "A", Reason: reasons.MemberUnhealthy, Member: member, Because: ill[:min(len(ill), namedAll)],
-			Message: fmt.Sprintf("%s is not upgraded while %s does not answer", member, who),
+			Message: fmt.Sprintf("%s is not %s while %s does not answer", member, v.gated(), who),
 			Do:      "bring it back; the upgrade then continues automatically",
 		}
 	}
 	return v.limits("A", member)
+}
+
+// gated is what happens to a member that passes the gates.
+func (v View) gated() string {
+	if v.Run.Restart.InProgress() {
+		return "restarted"
+	}
+	return "upgraded"
 }
 
 // ill returns the members beside member that do not answer.

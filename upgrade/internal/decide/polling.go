@@ -49,6 +49,13 @@ func (v View) Polling(s Step) (idleFor, pollInterval, debounce time.Duration) {
 	return idleFor, pollInterval, debounce
 }
 
+// PollsRestart reports whether the local member reads the run at each step of a rolling restart. A fleet's store
+// reports changes only with heartbeats, which is too slow for a member that has drained.
+func (v View) PollsRestart() bool {
+	r := v.Run.Restart
+	return r.InProgress() && r.Turn != nil && (r.Turn.Member == v.Self || v.Fleet && v.Leads())
+}
+
 // UnderWay reports whether r is being staged, is staged or works. Only then do members keep their
 // reports up to date.
 func UnderWay(r tracking.Run) bool {

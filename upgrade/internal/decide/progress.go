@@ -92,7 +92,7 @@ func (v View) withoutProgress(gate, member string) *tracking.Waiting {
 		}
 		return &tracking.Waiting{
 			Gate: gate, Reason: reasons.NoProgress, Member: member, Because: []string{id},
-			Message: member + " is not upgraded while " + id + " " + v.lags(id), Do: restartOrRollBack(id),
+			Message: member + " is not " + v.gated() + " while " + id + " " + v.lags(id), Do: restartOrRollBack(id),
 		}
 	}
 	return nil

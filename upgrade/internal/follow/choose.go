@@ -279,6 +279,8 @@ func (x *facts) step() step {
 		why = waiting(reasons.PolicyTells, "to check now: available", "the policy is off: the feed is not read")
 	case x.run.Status == tracking.Working:
 		why = waiting(reasons.RunInProgress, "", "run %s is in progress", x.run.ID)
+	case latest != nil && x.run.Restart.InProgress():
+		why = waiting(reasons.RestartInProgress, "", "a rolling restart is in progress")
 	case latest != nil && x.staged() && x.run.By != autoBy:
 		why = waiting(reasons.AlreadyStaged, "start it, or unstage it", "%s was staged by an operator, so automatic updates leave it alone", x.run.Archive.Version)
 	case latest != nil && p.Mode == api.AutoNotify:

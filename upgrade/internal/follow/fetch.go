@@ -71,6 +71,8 @@ func (x *facts) offer(version string) (*feed.Release, *tracking.Waiting) {
 // inTheWay returns a refusal if the archive of j may not take the place of what is on record.
 func (s *survey) inTheWay(j job) error {
 	switch r, digest := s.run, j.Digest; {
+	case r.Restart.InProgress():
+		return s.view.Restarting()
 	case j.By != autoBy && s.view.Replaceable():
 	case r.Status == tracking.Working && r.Archive.Digest != digest:
 		return &api.Refusal{Kind: api.Conflict, Reason: reasons.RunInProgress, Message: "run " + r.ID + " is in progress",

@@ -104,10 +104,10 @@ func (f *Follower) work(ctx context.Context, j job) {
 
 // wanted returns release and archive of j by the feed as it is now. The record is not trusted for either.
 func (f *Follower) wanted(ctx context.Context, j job) (s *survey, r *feed.Release, a feed.Archive, err error) {
-	// A change of leader makes the record unreadable for a moment. That must not end a download.
-	for s, err = f.survey(ctx); err != nil; s, err = f.survey(ctx) {
-		if wait.For(ctx, time.Second) != nil {
-			return nil, nil, a, err
+	// A change of leader makes the record unreadable for a moment. That must not end a download, nor must a restart.
+	for s, err = f.survey(ctx); err != nil || s.run.Restart.InProgress(); s, err = f.survey(ctx) {
+		if ended := wait.For(ctx, time.Second); ended != nil {
+			return nil, nil, a, errors.Join(err, ended)
 		}
 	}
 	r, why := s.offer(j.Version)

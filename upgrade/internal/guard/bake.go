@@ -141,8 +141,8 @@ func (s *Started) UndoBakeFailure(cause error) error {
 	return s.putBack(why)
 }
 
-// stopBaking notes that this process ends on request. If that cannot be written, it counts as a crash.
-func (s *Started) stopBaking() {
+// ExpectExit notes that this process ends on request. If that cannot be written, it counts as a crash.
+func (s *Started) ExpectExit() {
 	if b := s.Ledger.Now().Setback; s.Baking() {
 		_ = s.Ledger.Edit(func(j *journal.Journal) { j.Bake.Running = false })
 	} else if b.Monitors(s.Identity.Version, journal.Crashes) && b.Process == s.ProcessID {

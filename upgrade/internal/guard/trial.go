@@ -235,7 +235,7 @@ func (t *trial) Failure() error {
 func (s *Started) AskedToEnd() {
 	s.ending.Store(true)
 	s.Life.Over()
-	s.stopBaking()
+	s.ExpectExit()
 	if s.UpgradedFrom == "" {
 		return
 	}

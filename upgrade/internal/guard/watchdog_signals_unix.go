@@ -85,7 +85,7 @@ func (s *Started) heedStop() (counted func()) {
 			_ = s.Ledger.Reload() // Boot may have begun to write
 		}
 		s.Life.Over()
-		s.stopBaking()
+		s.ExpectExit()
 	}, unix.SIGINT, unix.SIGTERM)
 	if s.unheed = end; !s.Booted {
 		heeded.Store(&end)

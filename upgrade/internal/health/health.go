@@ -115,7 +115,10 @@ func Waives(r tracking.Run) bool {
 }
 
 // Observe notes the run on record, for Waived.
-func (m *Monitor) Observe(r tracking.Run) { m.waived.Store(r.Status == tracking.Working && Waives(r)) }
+func (m *Monitor) Observe(r tracking.Run) {
+	inRestart := r.Restart.InProgress() && slices.Contains(r.Restart.Overrides, precheck.ServerReady)
+	m.waived.Store(r.Status == tracking.Working && Waives(r) || inRestart)
+}
 
 // Waived reports whether other members are to count this one as ready whatever its hook says. If
 // the membership takes its health from the members' own reports, a run that waives readiness would

@@ -24,6 +24,9 @@ type entry struct {
 	Order int    `json:"order"`         // higher than that of all earlier ones
 	Ended bool   `json:"ended"`         // the process was not killed
 	Cut   string `json:"cut,omitempty"` // linger.Hooks.End
+
+	Restart string `json:"restart,omitempty"` // the ID of the rolling restart that replaces it; "" in a run
+
 	alive bool
 }
 

@@ -103,6 +103,7 @@ func (h *handOver) begin(holds func() linger.Work) (unwanted context.Context, er
 	h.entry.OldProcess = api.OldProcess{
 		PID: os.Getpid(), Version: h.Started.Identity.Version, State: api.OldStandby, Since: time.Now().UTC(),
 	}
+	h.entry.Restart = cutoff.RestartID(h.engine)
 	for _, other := range list(p) {
 		h.entry.Order = other.Order + 1
 	}
@@ -189,8 +190,9 @@ func (h *handOver) update(edit func()) {
 
 // watch dismisses this process once its version is outdated or rolled back, or too many old processes are newer.
 func (h *handOver) watch(running archive.Digest) {
+	before := h.Started.Ledger.Now().New // a rolling restart leaves the journal, which may predate a manual installation
 	for crowded := false; wait.For(h.unwanted, watchInterval) == nil; {
-		if j, err := journal.Load(h.Started.Program); err == nil {
+		if j, err := journal.Load(h.Started.Program); err == nil && (h.entry.Restart == "" || j.New != before) {
 			if why := obsolete(j, running, h.Started.Identity.Version); why != nil {
 				h.dismiss(why)
 			}

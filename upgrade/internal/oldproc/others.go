@@ -60,6 +60,13 @@ func (o *Others) Running() (all []api.OldProcess) {
 	return all
 }
 
+// StandsBy reports whether the predecessor of this process in a rolling restart can still take over again.
+func (o *Others) StandsBy() bool {
+	return slices.ContainsFunc(o.entries(), func(e entry) bool {
+		return e.alive && e.PID != os.Getpid() && e.State == api.OldStandby && e.Restart != ""
+	})
+}
+
 // Report tells the transcript and the application what each old process has cut, once it has ended, and removes its
 // file. It returns when none is left, or ctx is done. It pauses while self has a successor, which reports instead.
 func (o *Others) Report(ctx context.Context, member string, self *Self, rec *record.Record, notices *events.Notices) {
@@ -70,7 +77,7 @@ func (o *Others) Report(ctx context.Context, member string, self *Self, rec *rec
 				continue
 			}
 			if text := e.loss(); text != "" {
-				recorded[e.PID] = recorded[e.PID] || addLine(ctx, rec, member, text) == nil
+				recorded[e.PID] = recorded[e.PID] || addLine(ctx, rec, member, e.Restart, text) == nil
 				if !recorded[e.PID] || !notices.Send(ctx, api.Notice{
 					ID: events.NoticeID(member, text, e.Since.String()), Type: decide.LineCut, Version: e.Version,
 					Reason: reasons.OldProcess, Text: member + ": " + text,
@@ -84,8 +91,11 @@ func (o *Others) Report(ctx context.Context, member string, self *Self, rec *rec
 	}
 }
 
-// addLine reports text in the run on record, if there is one.
-func addLine(ctx context.Context, rec *record.Record, member, text string) error {
+// addLine reports text in the rolling restart with that ID, or else in the run on record, if there is one.
+func addLine(ctx context.Context, rec *record.Record, member, restart, text string) error {
+	if restart != "" {
+		return rec.NoteRestartCut(ctx, restart, text)
+	}
 	run, err := rec.Run(ctx)
 	if err == nil && run.ID != "" {
 		_, err = rec.EditRun(ctx, run.ID, func(r *tracking.Run) bool {
@@ -112,10 +122,11 @@ func (o *Others) Await(ctx context.Context, onTrial bool) []api.OldProcess {
 	return o.toStop(onTrial)
 }
 
-// toStop returns none while one stands by for a trial: that one is the server again once this process has ended.
+// toStop returns none while one stands by for a trial or a rolling restart: it takes over once this process has ended.
 func (o *Others) toStop(onTrial bool) []api.OldProcess {
 	all := o.Running()
-	if onTrial && slices.ContainsFunc(all, func(p api.OldProcess) bool { return p.State == api.OldStandby }) {
+	standby := slices.ContainsFunc(all, func(p api.OldProcess) bool { return p.State == api.OldStandby })
+	if onTrial && standby || o.StandsBy() {
 		return nil
 	}
 	return all

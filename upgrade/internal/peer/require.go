@@ -3,6 +3,7 @@ package peer
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"slices"
@@ -63,6 +64,31 @@ func (o *Others) RequireAnswer(ctx context.Context, v decide.View, need int64) e
 				"supports upgrades, or a new record format, must be rolled out manually"}
 	}
 	return requireSpace(answers, need)
+}
+
+// RequireReports returns the reports of the other members, for a rolling restart. A member that does not answer causes
+// a refusal, except in a fleet, or if it is still in the cluster with an expired certificate, which a restart may fix.
+func (o *Others) RequireReports(ctx context.Context, v decide.View) (reports []api.PeerReport, err error) {
+	if !v.Alone() && !v.Fleet && !o.Reachable() {
+		return nil, noClient()
+	}
+	for _, a := range o.reports(ctx, v.Members) {
+		id := string(a.member.ID)
+		var invalid x509.CertificateInvalidError
+		var no *api.Refusal
+		switch {
+		case a.err == nil:
+			reports = append(reports, a.report)
+		case errors.As(a.err, &no) && no.Kind == api.NotFound: // it lacks the library, and so every feature
+			reports = append(reports, api.PeerReport{Member: id, Version: "an earlier version"})
+		case v.Fleet, a.member.Healthy && errors.As(a.err, &invalid) && invalid.Reason == x509.Expired:
+		default:
+			return nil, &api.Refusal{Kind: api.NotReady, Reason: reasons.MemberUnhealthy, Member: id, Err: a.err,
+				Message: id + " does not answer; a restart begins only when all members do",
+				Remedy:  "start or restart it manually, or remove it from the cluster"}
+		}
+	}
+	return reports, nil
 }
 
 // RequireSpace returns a refusal if another member of v reports less than need bytes free. One that

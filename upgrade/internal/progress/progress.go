@@ -107,7 +107,7 @@ func (p *Checker) Observe(ctx context.Context, v decide.View) {
 // Confirm puts q to the witnesses, and sets v.Local.Unconfirmed. A member that does not know the question is only
 // asked whether its report is current.
 func (p *Checker) Confirm(ctx context.Context, v *decide.View, witnesses []cluster.Member, q peer.Question) {
-	v.Local.Unconfirmed = map[string]string{}
+	v.Local.Unconfirmed, v.Local.Restart.Replies = map[string]string{}, map[string]tracking.Report{}
 	for _, r := range p.ask(ctx, witnesses, q) {
 		id := string(r.Member.ID)
 		switch report := v.Reports[id]; {
@@ -116,6 +116,8 @@ func (p *Checker) Confirm(ctx context.Context, v *decide.View, witnesses []clust
 			v.Local.Unconfirmed[id] = "does not confirm that it applies the log"
 		case r.Standing.Stalled:
 			v.Local.Unconfirmed[id] = decide.HasStalled
+		case v.Run.Restart.InProgress(): // members do not keep their reports current
+			v.Local.Restart.Replies[id] = tracking.Report{Boot: r.Boot, Standing: r.Standing}
 		case r.Boot != report.Boot, !r.Unknown && r.Standing != decide.StandingIn(report):
 			v.Local.Unconfirmed[id] = "has yet to update its report"
 		}

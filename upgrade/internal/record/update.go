@@ -58,6 +58,17 @@ func (r *Record) Request(ctx context.Context, observe func(context.Context) (dec
 	})
 }
 
+// NoteRestartCut adds aborted work to the rolling restart with the given ID, if that is still on record. It waits only
+// briefly, because clients may be drained.
+func (r *Record) NoteRestartCut(ctx context.Context, id, text string) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	return r.Update(ctx, r.ReadRun, func(v decide.View) (*tracking.Run, error) {
+		v.Now = time.Now().UTC()
+		return v.NoteRestartCut(id, text), nil
+	})
+}
+
 // Apply writes the run of the step s, which was decided from v. It refuses a step that changes
 // only texts and times: the loop would write it for ever.
 func (r *Record) Apply(ctx context.Context, v decide.View, s decide.Step) error {

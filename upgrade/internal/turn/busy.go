@@ -16,7 +16,7 @@ import (
 
 const (
 	busyCallTimeout = 2 * time.Second // for one call of the Busy hook; the loop waits for some of them
-	busyInterval    = 5 * time.Second // between two calls while the application is busy
+	BusyInterval    = 5 * time.Second // between two calls while the application is busy
 )
 
 // postponement is how long the application may still put off one run. Only the loop uses it.
@@ -43,7 +43,7 @@ func (t *Turn) AskBusy(ctx context.Context, v *decide.View) bool {
 	if t.c.Busy == nil || p.run == "" || slices.Contains(t.c.Checker.skipped(nil), api.CheckBusy) {
 		return false
 	}
-	reason, err := t.callBusy(ctx)
+	reason, err := t.CallBusy(ctx)
 	if reason != "" && p.end.IsZero() {
 		p.end = time.Now().Add(t.c.BusyTimeout)
 	} else if reason != "" && time.Until(p.end) <= 0 {
@@ -65,10 +65,10 @@ func (t *Turn) AskBusy(ctx context.Context, v *decide.View) bool {
 // pollBusy ends b once the application is no longer busy, or at end. It updates the reason only once a minute, since
 // each change is a write to the record.
 func (t *Turn) pollBusy(ctx context.Context, b *tracking.Busy, end time.Time) {
-	for written := time.Now(); wait.For(ctx, min(busyInterval, time.Until(end))) == nil && t.busy.Load() == b; {
+	for written := time.Now(); wait.For(ctx, min(BusyInterval, time.Until(end))) == nil && t.busy.Load() == b; {
 		copied := *b
 		next := &copied
-		if next.Reason, _ = t.callBusy(ctx); next.Reason == "" || time.Until(end) <= 0 {
+		if next.Reason, _ = t.CallBusy(ctx); next.Reason == "" || time.Until(end) <= 0 {
 			next = nil
 		} else if next.Reason == b.Reason || time.Since(written) < time.Minute {
 			continue
@@ -81,8 +81,11 @@ func (t *Turn) pollBusy(ctx context.Context, b *tracking.Busy, end time.Time) {
 	}
 }
 
-// callBusy returns the reason of the Busy hook as one short line. It is "" if the hook hangs or panics.
-func (t *Turn) callBusy(ctx context.Context) (string, error) {
+// CallBusy returns the reason of the Busy hook as one short line. It is "" if the hook hangs or panics.
+func (t *Turn) CallBusy(ctx context.Context) (string, error) {
+	if t.c.Busy == nil {
+		return "", nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, busyCallTimeout)
 	defer cancel()
 	answer, failure := make(chan string, 1), make(chan error, 1)

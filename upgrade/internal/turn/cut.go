@@ -99,17 +99,25 @@ func (a *App) stopCut(began time.Time, limit time.Duration, err error) string {
 // ReportCuts writes to the record what the restart that began this process has cut. The loop calls it before each
 // step, so the lines precede the end of the turn.
 func (t *Turn) ReportCuts(ctx context.Context) {
-	if last := t.c.App.Restart.Last; !t.cutsCounted && last != nil && t.journal().Run != "" {
-		if c := last(); c.Cut+c.Hijacked > 0 {
-			t.Started.Ledger.NoteCut(fmt.Sprintf("the restart closed %s: %d with an HTTP request in flight",
-				humanize.Count(c.Cut+c.Hijacked, "connection", "connections"), c.Cut))
-		}
+	if text := t.TakeCut(); t.journal().Run != "" {
+		t.Started.Ledger.NoteCut(text)
 	}
-	t.cutsCounted = true
 	for _, c := range t.journal().Cuts {
 		if !t.addLine(ctx, decide.View{Run: tracking.Run{ID: c.Run}}, decide.LineCut, c.Text) {
 			return
 		}
 		t.abort(func(j *journal.Journal) { j.Cuts = j.Cuts[min(1, len(j.Cuts)):] })
 	}
+}
+
+// TakeCut describes the connections that the restart into this process has closed. Later calls return "".
+func (t *Turn) TakeCut() (text string) {
+	if last := t.c.App.Restart.Last; !t.cutsCounted && last != nil {
+		if c := last(); c.Cut+c.Hijacked > 0 {
+			text = fmt.Sprintf("the restart closed %s: %d with an HTTP request in flight",
+				humanize.Count(c.Cut+c.Hijacked, "connection", "connections"), c.Cut)
+		}
+	}
+	t.cutsCounted = true
+	return text
 }

@@ -37,7 +37,7 @@ type Turn struct {
 	c Config
 
 	traceRemoved bool // there is no file of package output; only the loop uses this
-	cutsCounted  bool // ReportCuts has read Restart.Last; likewise
+	cutsCounted  bool // TakeCut has read Restart.Last; likewise
 
 	postponed postponement
 	busy      atomic.Pointer[tracking.Busy] // nil unless the application is busy now

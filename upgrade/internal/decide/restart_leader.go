@@ -1,0 +1,195 @@
+package decide
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// coordinateRestart is the leader's part in a rolling restart. Followers only enforce twice its time limits, in case
+// the leader has a released binary.
+func (v View) coordinateRestart() Step {
+	r := v.Run.Restart
+	t, limit := r.Turn, r.Rules.MemberTimeout
+	switch {
+	case Permitted(t) && r.Wish == tracking.Cancel && !v.Healthy(t.Member):
+		limit = r.Rules.RestartLease
+	case Permitted(t):
+		limit = r.Rules.RestartLease + t.Confirm
+	case t != nil:
+		limit += t.Budget
+	}
+	switch elapsed := v.Local.Restart.Elapsed; {
+	case elapsed >= 2*limit, elapsed >= limit && v.Leads():
+		return v.restartTimedOut()
+	case !v.Leads():
+		return Step{}
+	case t == nil:
+		return v.grantRestart()
+	}
+	switch _, member := v.MemberOf(t.Member); {
+	case t.State == tracking.Accepted && v.Healthy(t.Member):
+		return v.EditRestart(func(r *tracking.Restart) {
+			r.Pending = slices.DeleteFunc(r.Pending, func(id string) bool { return id == t.Member })
+			r.Done, r.Turn, r.Waiting = r.Done+1, nil, nil
+		})
+	case Permitted(t):
+	case !member || v.unableToRestart(t.Member), t.State == tracking.Prepared && v.mustTransfer(t.Member):
+		return v.revokeRestart()
+	case t.State == tracking.Prepared && v.restartGates(t.Member).limits("B", t.Member) != nil:
+		return v.revokeRestart() // the admission gate then reports the cause
+	case t.State == tracking.Prepared:
+		return v.moveRestart(tracking.Restarting, func(t *tracking.Turn) { t.Answer = t.Asked })
+	}
+	return v.restartWaits(v.turnWait(*t))
+}
+
+// restartGates returns v as the gates of an upgrade need it to judge the restart of member. That member counts as
+// healthy, since the restart may be what fixes it.
+func (v View) restartGates(member string) View {
+	r := v.Run.Restart
+	v.Run, v.Plan = tracking.Run{Rules: r.Rules, Fleet: v.Run.Fleet, Restart: r}, tracking.Plan{Rules: r.Rules}
+	if !v.Fleet {
+		v.Reports, v.Members = v.Local.Restart.Replies, slices.Clone(v.Members) // reports are current only in a run
+		for i, m := range v.Members {
+			v.Members[i].Healthy = m.Healthy || string(m.ID) == member
+		}
+	}
+	return v
+}
+
+// unableToRestart reports whether a member of a fleet cannot take a turn now. The others do not wait for it.
+func (v View) unableToRestart(id string) bool {
+	return v.Fleet && (!v.Healthy(id) || v.Reports[id].Presence.Hung || !v.Supports(id, FeatureRestart))
+}
+
+// nextToRestart returns the first pending member that passes the admission gate, or else what the first one waits for.
+// The leader goes last, unless the others are waiting for it to become healthy.
+func (v View) nextToRestart() (member string, w *tracking.Waiting) {
+	due := slices.DeleteFunc(slices.Clone(v.Run.Restart.Pending), v.unableToRestart)
+	if i := slices.Index(due, v.Self); i >= 0 {
+		due = append(slices.Delete(due, i, i+1), v.Self)
+	}
+	v.census = &outage{}
+	for _, id := range due {
+		if id == v.Self && w != nil && !slices.Contains(w.Because, id) {
+			break
+		}
+		refusal := v.restartGates(id).gateA(id)
+		if refusal == nil {
+			return id, nil
+		}
+		w = cmp.Or(w, refusal)
+	}
+	return "", w
+}
+
+func (v View) grantRestart() Step {
+	r := v.Run.Restart
+	if s := v.EditRestart(func(r *tracking.Restart) {
+		r.Pending = slices.DeleteFunc(r.Pending, func(id string) bool { _, found := v.MemberOf(id); return !found })
+		if r.After != "" {
+			v.fillPending(r)
+		}
+	}); !slices.Equal(s.Run.Restart.Pending, r.Pending) {
+		return s
+	}
+	switch next, w := v.nextToRestart(); {
+	case len(r.Pending) == 0:
+		return v.endRestart("", "", "")
+	case r.Wish == tracking.Cancel:
+		return v.endRestart(reasons.Cancelled, "", "")
+	case w != nil:
+		w.Do = "fix the members that are down or not ready, and the restart continues; or cancel it"
+		return v.restartWaits(w)
+	case next != "":
+		return v.EditRestart(func(r *tracking.Restart) {
+			r.Waiting, r.Turn = nil, &tracking.Turn{Member: next, State: tracking.Granted, Began: v.Now, Since: v.Now}
+		})
+	}
+	w := &tracking.Waiting{Reason: reasons.MemberUnhealthy, Member: r.Pending[0],
+		Message: "the remaining members are down, hang, or have an earlier version",
+		Do:      "check " + few(r.Pending) + "; a process that is still running there has the old settings"}
+	if v.Local.Restart.Elapsed < v.fleetPatience() {
+		return v.restartWaits(w)
+	}
+	return v.endRestart(w.Reason, w.Message, w.Do)
+}
+
+func (v View) revokeRestart() Step {
+	return v.EditRestart(func(r *tracking.Restart) { r.Turn, r.Waiting = nil, nil })
+}
+
+// moveRestart changes the state of the turn, and applies edit to it.
+func (v View) moveRestart(state tracking.State, edit func(*tracking.Turn)) Step {
+	return v.EditRestart(func(r *tracking.Restart) {
+		r.Turn.State, r.Turn.Since, r.Turn.Waiting, r.Waiting = state, v.Now, nil, nil
+		edit(r.Turn)
+	})
+}
+
+// restartWaits records w, which may be nil, unless the record has it.
+func (v View) restartWaits(w *tracking.Waiting) Step {
+	if sameWait(v.Run.Restart.Waiting, w) {
+		return Step{}
+	}
+	if w != nil && w.Since.IsZero() {
+		w.Since = v.Now
+	}
+	return v.EditRestart(func(r *tracking.Restart) { r.Waiting = w })
+}
+
+// turnWait returns what the turn t waits for, as the leader sees it; nil if it is making progress.
+func (v View) turnWait(t tracking.Turn) *tracking.Waiting {
+	if v.Healthy(t.Member) || v.Local.Restart.Elapsed < notBackAfter {
+		return t.Waiting
+	}
+	w := &tracking.Waiting{Reason: reasons.NotBackYet, Member: t.Member, Message: t.Member + " does not answer",
+		Do: "look at the log of " + t.Member}
+	if t.Waiting != nil {
+		w.Message = t.Member + " is unhealthy; its last report: " + t.Waiting.Message
+	}
+	return w
+}
+
+func (v View) restartTimedOut() Step {
+	r, elapsed := v.Run.Restart, seconds(v.Local.Restart.Elapsed)
+	if !Permitted(r.Turn) {
+		return v.endRestart(reasons.MemberTimeout, "the restart made no progress for "+elapsed+because(r.Waiting),
+			"check the status and the logs of the members, fix the cause, and run restart again")
+	}
+	t, state := *r.Turn, "it answers, but no new process has stayed ready"
+	switch w := v.turnWait(t); {
+	case t.Waiting != nil:
+		state = w.Message
+	case !v.Healthy(t.Member):
+		state = t.Member + " is down"
+	}
+	return v.endRestart(reasons.MemberTimeout,
+		fmt.Sprintf("%s did not recover from its restart within %s: %s", t.Member, elapsed, state), fixSettings(t.Member))
+}
+
+func fixSettings(member string) string {
+	return "look at the log of " + member + ", fix its settings, and start it if it is down; then run restart again"
+}
+
+// RestartWitnesses returns the other voters that have to confirm their progress before the step s of a restart.
+func (v View) RestartWitnesses(s Step) (members []cluster.Member) {
+	if v.Fleet || !v.Leads() || !v.Run.Restart.InProgress() {
+		return nil
+	}
+	was, is := v.Run.Restart.Turn, cmp.Or(s.Run.Restart, v.Run.Restart).Turn
+	if grants, permits := was == nil && is != nil, !Permitted(was) && Permitted(is); !grants && !permits && s.Do != ActHandOver {
+		return nil
+	}
+	for _, m := range v.Members {
+		if id := string(m.ID); m.Voter && m.Healthy && id != v.Self && (was == nil || id != was.Member) {
+			members = append(members, m)
+		}
+	}
+	return members
+}

@@ -1,0 +1,165 @@
+package decide
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// LocalRestart is what only this process knows about a rolling restart.
+type LocalRestart struct {
+	Elapsed time.Duration              // since the last progress
+	Replies map[string]tracking.Report // the standing of the witnesses that were just asked
+
+	Nonce string        // of this process's request to restart; "" unless its clients are drained
+	Asked time.Duration // since that request
+
+	Failure   *tracking.Waiting // why this process was not replaced
+	Obstacle  *tracking.Waiting // the application is busy, or the new process is not ready
+	BusyLimit time.Duration     // how long the application may be busy
+
+	Confirmed   bool // this is the new process, and it has been ready for MinHealthy
+	Standby     bool // the old process of a hand-over can still take over
+	BeforeStart bool // the application has not started, so this process takes no turn
+}
+
+// CancelGrace is the time that a new process has to become ready once the restart is cancelled, and the longest
+// MinHealthy from then on. A rollback may be waiting.
+const CancelGrace = 10 * time.Second
+
+// drainedInVain reports whether the local member has drained for a restart that will not follow soon.
+func (v View) drainedInVain() bool {
+	r, l := v.Run.Restart, v.Local.Restart
+	if l.Nonce == "" {
+		return false
+	}
+	if !r.InProgress() || r.Turn == nil || r.Turn.Asked != l.Nonce || r.Wish == tracking.Cancel {
+		return true
+	}
+	unanswered := r.Turn.State == tracking.Prepared && l.Asked >= answerWithin<<r.Turn.Attempt
+	return unanswered || l.Asked >= r.Rules.RestartLease || v.mustTransfer(v.Self)
+}
+
+// ownRestart decides the local member's step in its turn t. A request that was withdrawn stays on record until the
+// leader answers it, so clients are not drained again while no leader listens.
+func (v View) ownRestart(t tracking.Turn) Step {
+	l, cancelled := v.Local.Restart, v.Run.Restart.Wish == tracking.Cancel
+	switch {
+	case l.Failure != nil:
+		return v.endRestart(l.Failure.Reason, l.Failure.Message, l.Failure.Do)
+	case t.State == tracking.Granted:
+		return v.approachRestart(t)
+	case t.State == tracking.Prepared:
+		return Step{Wait: 100 * time.Millisecond}
+	case t.OldBoot != v.Boot:
+		return v.afterRestart(t)
+	case l.Nonce != "":
+		return Step{Do: ActRestart}
+	case cancelled:
+		return v.revokeRestart()
+	case t.Attempt >= MaxAttempts:
+		return v.endRestart(reasons.RestartFailed, v.Self+" keeps running: its permission to restart lapsed repeatedly",
+			"make sure that the leader is stable and reaches the record; then run restart again")
+	}
+	return v.moveRestart(tracking.Granted, func(t *tracking.Turn) { t.Attempt, t.Asked, t.Answer = t.Attempt+1, "", "" })
+}
+
+// approachRestart decides the steps before the drain.
+func (v View) approachRestart(t tracking.Turn) Step {
+	if v.Leads() {
+		if next, _ := v.nextToRestart(); next != v.Self {
+			return v.revokeRestart()
+		}
+	}
+	switch l := v.Local; {
+	case l.Restart.Obstacle != nil:
+		return v.reportWait(t, l.Restart.Obstacle)
+	case v.leader() == "":
+		return Step{Wait: 50 * time.Millisecond}
+	case !v.mustTransfer(v.Self):
+		return Step{Do: ActRestartAsk}
+	case l.Retry > 0 && l.Refused == "":
+		return Step{Wait: l.Retry}
+	}
+	to := v.restartSuccessors()
+	if len(to) > 0 && v.Local.Retry == 0 {
+		return Step{Do: ActHandOver, To: to[v.Local.Handovers%len(to)]}
+	}
+	return v.reportWait(t, &tracking.Waiting{Reason: reasons.HandOverRefused, Member: v.Self,
+		Message: v.Self + " cannot transfer leadership: " + cmp.Or(v.Local.Refused, "no other voter is fit to lead"),
+		Do:      "check the other voters; it retries automatically"})
+}
+
+// mustTransfer reports whether member is the local one, and has to transfer leadership before it restarts.
+func (v View) mustTransfer(member string) bool {
+	if member != v.Self || !v.Leads() || v.Local.Fixed {
+		return false
+	}
+	return !v.Unvoted() && (!v.Fleet || len(v.restartSuccessors()) > 0)
+}
+
+func (v View) restartSuccessors() []string {
+	return slices.DeleteFunc(v.restartGates(v.Self).successors(v.Self), v.unableToRestart)
+}
+
+// AskRestart returns the run with the request of the local member, which has drained; nil if it has lost its turn in
+// the restart with that ID. limit is the time that it may take from the permission until it is done.
+func (v View) AskRestart(id, nonce string, limit time.Duration) *tracking.Run {
+	r := v.Run.Restart
+	if !r.InProgress() || r.ID != id || r.Turn == nil || r.Turn.Member != v.Self || r.Turn.State != tracking.Granted {
+		return nil
+	}
+	s := v.moveRestart(tracking.Prepared, func(t *tracking.Turn) {
+		t.Asked, t.OldBoot, t.Digest, t.Confirm = nonce, v.Boot, v.Local.Program, limit
+	})
+	return &s.Run
+}
+
+// afterRestart decides the steps of the new process.
+func (v View) afterRestart(t tracking.Turn) Step {
+	switch l := v.Local.Restart; {
+	case t.Digest != v.Local.Program && (!v.Fleet || v.Local.Version != v.Run.Fleet.Target.Version):
+		return v.endRestart(reasons.WrongDigest, v.Self+" started another binary, of version "+v.Local.Version,
+			"find out who has replaced the file on "+v.Self+", and check the status")
+	case t.NewBoot == "":
+		return v.moveRestart(tracking.Rejoining, func(t *tracking.Turn) { t.NewBoot, t.Attempt = v.Boot, 1 })
+	case t.NewBoot != v.Boot && t.Attempt >= MaxAttempts:
+		return v.endRestart(reasons.RestartFailed,
+			fmt.Sprintf("%s exited %d times after its restart", v.Self, t.Attempt), fixSettings(v.Self))
+	case t.NewBoot != v.Boot:
+		return v.moveRestart(tracking.Rejoining, func(t *tracking.Turn) { t.NewBoot, t.Attempt = v.Boot, t.Attempt+1 })
+	case t.State == tracking.Accepted:
+		return Step{}
+	case l.Confirmed && !l.Standby:
+		return v.moveRestart(tracking.Accepted, func(*tracking.Turn) {})
+	case v.GivesUpRestart() && !l.Standby: // otherwise the old process reports, once it has taken over
+		return v.endRestart(reasons.Cancelled, l.Obstacle.Message, fixSettings(v.Self))
+	}
+	s := v.reportWait(t, v.Local.Restart.Obstacle)
+	s.Wait = 250 * time.Millisecond
+	return s
+}
+
+// GivesUpRestart reports whether the restart is cancelled, and the new local process has not become ready.
+func (v View) GivesUpRestart() bool {
+	l := v.Local.Restart
+	return v.Run.Restart.Wish == tracking.Cancel && l.Obstacle != nil && l.Elapsed >= CancelGrace
+}
+
+// reportWait records w, which may be nil, in the local member's turn t. The leader copies it into the restart.
+func (v View) reportWait(t tracking.Turn, w *tracking.Waiting) Step {
+	if sameWait(t.Waiting, w) {
+		return Step{}
+	}
+	return v.EditRestart(func(r *tracking.Restart) {
+		r.Turn.Waiting, r.Turn.Budget = nil, v.Local.Restart.BusyLimit
+		if w != nil {
+			dated := *w
+			dated.Since, r.Turn.Waiting = v.Now, &dated
+		}
+	})
+}

@@ -1,0 +1,100 @@
+package rolling_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
+	"github.com/leaderlast/leaderlast/tracking"
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
+)
+
+// TestHistories mixes restarts, upgrades, rollbacks, commits, cancellations and crashes at random moments. The Cluster
+// fails the test if two members restart at once, or one as the leader.
+func TestHistories(t *testing.T) {
+	seeds := 8
+	if tiertest.Runs(t, tiertest.Proof) {
+		seeds = 400
+	}
+	for seed := range seeds {
+		InBubble(t, fmt.Sprint(seed), func(t *testing.T) { history(t, rand.New(rand.NewPCG(uint64(seed), 61))) })
+	}
+}
+
+func history(t *testing.T, random *rand.Rand) {
+	f, run := three(t, func(c *Config) {
+		c.MinHealthy, c.MemberTimeout = 2*time.Second, 2*time.Minute
+		c.Drain = func(context.Context) (func(), error) { time.Sleep(time.Second); return nil, nil }
+		c.Stop = func(ctx context.Context) error {
+			if members, err := c.Cluster.Members(ctx); err == nil {
+				if err := cluster.SafeToStop(members, c.Cluster.Self()); err != nil {
+					t.Error(err)
+				}
+			}
+			return nil
+		}
+	})
+	anyone := func() *Proc {
+		time.Sleep(time.Duration(random.Int64N(int64(4 * time.Second))))
+		synctest.Wait()
+		return f.At(fmt.Sprint("m", 1+random.IntN(3)))
+	}
+	settle := func() {
+		for limit := time.Now().Add(time.Hour); run().Restart.InProgress() || run().Status == tracking.Working; f.Rest() {
+			if time.Now().After(limit) {
+				t.Fatalf("no end: %+v\n%+v", run(), run().Restart)
+			}
+		}
+		time.Sleep(15 * time.Second)
+	}
+	for step := range 25 {
+		var err error
+		p, action := anyone(), random.IntN(10)
+		switch {
+		case action < 3:
+			_, err = p.Restart(p.Ctx, RestartOptions{})
+		case action < 5:
+			p.Dies()
+		case action == 5:
+			err = p.Unstage(p.Ctx, UnstageOptions{})
+		case action == 6:
+			_, err = p.Rollback(p.Ctx, RollbackOptions{Now: true})
+		case action == 7:
+			err = p.Commit(p.Ctx, CommitOptions{})
+		default:
+			if _, err = p.Stage(p.Ctx, bytes.NewReader(Packed(t, fmt.Sprintf("1.%d.0", step+1))), StageOptions{Size: -1}); err == nil {
+				p = anyone()
+				_, err = p.Start(p.Ctx, StartOptions{})
+			}
+		}
+		t.Log(step, action, err)
+		if r := run(); r.Status == tracking.Working && r.Restart.InProgress() {
+			t.Fatal("a run and a restart are in progress together")
+		} else if err != nil && p.Ctx.Err() == nil && !errors.As(err, new(*Refusal)) {
+			t.Fatal(err)
+		}
+	}
+	// Whatever that has left, a restart with crashes reaches every member, and changes nothing else.
+	settle()
+	before, began := stored(f), time.Now()
+	begin(t, anyone())
+	for range 2 {
+		anyone().Dies()
+	}
+	ends(t, run, "", "3 of 3")
+	settle()
+	for id := range f.Machines {
+		if f.At(id).Guard.At.Before(began) {
+			t.Errorf("%s was not restarted", id)
+		}
+	}
+	wantStored(f, before)
+}

@@ -1,0 +1,57 @@
+package turn
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/upgrade/restart"
+)
+
+// Startable returns a refusal unless the running binary could start again. Disabled upgrades are no obstacle, since a
+// restart is what enables them.
+func (t *Turn) Startable(ctx context.Context, skip []string) error {
+	m := t.c.Checker.machine(skip)
+	m.Disabled = nil
+	return m.Restartable(ctx)
+}
+
+// Relaunch stops the drained application, and starts the running binary again. The restart method gets the context
+// standby, and cut receives what Stop has aborted. The result is nil once ctx is done; after any error but a
+// *FatalError, this process can keep serving.
+func (t *Turn) Relaunch(ctx, standby context.Context, cut func(text string)) error {
+	app := &t.c.App
+	stop := func() {
+		began := time.Now()
+		t.Life.Expect(app.StopTimeout)
+		cut(app.stopCut(began, app.StopTimeout, cutoff.Call(ctx, app.StopTimeout, app.stop)))
+	}
+	stopped, release := app.Stop != nil && !app.Restart.Overlaps, func() {}
+	if stopped {
+		stop()
+	}
+	if ctx.Err() != nil {
+		return nil
+	}
+	if app.Restart.Overlaps {
+		release = t.announceWait()
+	}
+	t.Life.Idle()
+	t.Started.ExpectExit()
+	err := t.exec(standby)
+	if release(); err == nil || ctx.Err() != nil {
+		<-ctx.Done() // a supervisor stops this process
+		return nil
+	}
+	if !stopped && !errors.Is(err, restart.ErrNotReacquired) {
+		return err
+	}
+	t.Log.Error("the restart method failed, restarting by exec", "error", err)
+	if !stopped && app.Stop != nil {
+		stop()
+	}
+	err = errors.Join(err, t.Started.StartOver())
+	return &FatalError{fmt.Errorf("the application was stopped, and its binary could not be started again: %w", err)}
+}
