@@ -43,7 +43,7 @@
 //
 // Replies must not be stored (Cache-Control: no-store).
 //
-// Requests without a body may be repeated. Clients do that when a reply was lost.
+// Requests without a body may be repeated, except POST restart. Clients do that when a reply was lost.
 //
 // # Errors
 //

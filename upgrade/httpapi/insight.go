@@ -132,7 +132,7 @@ func statusFor(s api.Status) api.Status {
 		if t.Addr, t.Text, t.Waiting = "", summary("", t.Reason), waitingFor(t.Waiting); r.Turn != nil {
 			r.Turn = &t
 		}
-		r.Result, r.Do = finalFor(r.Result, "", t.Member, r.Reason), ""
+		r.Result, r.Do = cmp.Or(summary(t.Member, r.Reason), r.Result), "" // a cancellation may quote an error too
 		s.RollingRestart, r.Note, r.Waiting, r.Cut = &r, tracking.Note{}, waitingFor(r.Waiting), cutFor(r.Cut)
 	}
 	if run := s.Run; run != nil && s.FinalState != nil {

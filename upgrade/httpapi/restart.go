@@ -65,21 +65,17 @@ func (c *Client) Restart(ctx context.Context, o api.RestartOptions) (string, err
 		return "", err
 	}
 	body, _ := json.Marshal(restartBody{o.Members, o.Skip, o.AllowOutage})
-	a, err := c.exchange(ctx, c.server(), question{method: http.MethodPost, path: restartPath, body: body, changes: true})
-	return a.header.Get(headerRun), explainRestart(err)
+	a, err := c.exchange(ctx, c.server(), question{method: "POST", path: restartPath, body: body, changes: true})
+	if no := refusalOf(err); no != nil && no.Reason == ReasonNoSuchPath {
+		err = noRestarts()
+	} else if temporary(err) {
+		err = unsettled(err)
+	}
+	return a.header.Get(headerRun), err
 }
 
 // CancelRestart cancels the rolling restart with that ID, unless it has ended. It does not wait for the end.
 func (c *Client) CancelRestart(ctx context.Context, id string) error {
-	_, err := c.ask(ctx, question{method: http.MethodDelete, path: restartPath, query: url.Values{"id": {id}}, changes: true})
-	return explainRestart(err)
-}
-
-func explainRestart(err error) error {
-	if no := refusalOf(err); no != nil && no.Reason == ReasonNoSuchPath {
-		return noRestarts()
-	} else if temporary(err) {
-		return unsettled(err)
-	}
+	_, err := c.ask(ctx, question{method: "DELETE", path: restartPath, query: url.Values{"id": {id}}, changes: true})
 	return err
 }

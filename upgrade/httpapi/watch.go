@@ -29,9 +29,7 @@ type WatchOptions struct {
 	// hangs, that is noticed some seconds later.
 	Wait time.Duration
 
-	// Restart, if set, is a status whose RollingRestart is followed instead of a run. There are no lines then, and
-	// stale or older answers count as none.
-	Restart *api.Status
+	Restart *api.Status // if set, its RollingRestart is followed instead of a run, and stale answers are ignored
 }
 
 // An EventType says what an Event reports.
@@ -134,7 +132,7 @@ func (w *watch) follow(ctx context.Context) error {
 				Message: fmt.Sprintf("%s is at revision %d of the record, behind the %d that was seen", server, s.Revision, w.status.Revision),
 				Remedy:  "Ask again: it catches up automatically."}
 		} else if err == nil && s != nil && s.Stale && w.restart != nil {
-			err = &api.Refusal{Kind: api.Unavailable, Reason: ReasonRecordBehind, Message: server + " has lost its cluster",
+			err = &api.Refusal{Kind: api.Unavailable, Reason: ReasonRecordBehind, Message: server + " is cut off",
 				Remedy: "Ask another member."}
 		}
 		switch {

@@ -92,6 +92,9 @@ func (s *session) begin(ctx context.Context, args []string, alone string) (clien
 		return nil, api.Status{}, err
 	}
 	before, err := c.Status(ctx)
+	if n := s.cmd.Name(); err == nil && (n == "start" || n == "retry" || n == "latest" || n == "unstage") {
+		before, err = s.awaitRestart(ctx, c, before) // an upload waits in openUpload, once its archive is read
+	}
 	return c, before, err
 }
 

@@ -50,9 +50,7 @@ func runCancel(ctx context.Context, s *session, args []string) error {
 	if s.cmd.Flags().Changed(unchangedFlag) {
 		return s.declareUnchanged(ctx, c, before)
 	}
-	if r := before.RollingRestart; r.InProgress() && s.cmd.Name() != "cancel" {
-		return s.duringRestart()
-	} else if r.InProgress() {
+	if r := before.RollingRestart; r.InProgress() {
 		if err := c.CancelRestart(ctx, r.ID); err != nil {
 			return err
 		} else if err := s.watchRestart(ctx, c, before); ExitCode(err) != CodeCancelled {

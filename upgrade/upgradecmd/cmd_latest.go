@@ -52,7 +52,7 @@ was rolled back here requires --version. Exits 0 if nothing is newer.`)
 }
 
 func runLatest(ctx context.Context, s *session, args []string) error {
-	c, _, err := s.beginUpgrade(ctx, args, "latest takes no arguments; to name a release: --version VERSION")
+	c, _, err := s.begin(ctx, args, "latest takes no arguments; to name a release: --version VERSION")
 	if err != nil {
 		return err
 	}

@@ -33,7 +33,7 @@ func runRestart(ctx context.Context, s *session, members []string) error {
 		return err
 	}
 	s.warn("flags and environment stay as they were, unless a supervisor starts the process")
-	if then := map[bool]string{true: "its old process takes over again", false: "that member stays down"}; !now.Startable {
+	if then := map[bool]string{true: "its old process takes over", false: "that member stays down"}; !now.Startable {
 		s.warn("the application has no Startable hook, so a bad setting shows only when the first member starts; " +
 			"the restart then stops, and " + then[now.HandOver])
 	}
@@ -49,11 +49,10 @@ func runRestart(ctx context.Context, s *session, members []string) error {
 	} else if err != nil {
 		return err
 	}
-	word := "running"
 	if r := now.RollingRestart; r == nil || r.ID != id { // the watch must ignore answers from before the request
-		word, now.Revision, now.RollingRestart = "started", now.Revision+1, &tracking.Restart{ID: id}
+		now.Revision, now.RollingRestart = now.Revision+1, &tracking.Restart{ID: id}
 	}
-	if s.done(word, "the restart of "+who, map[string]any{"restart": id}); flagBool(s.cmd, "watch") {
+	if s.done("restart", "of "+who+" has begun", map[string]any{"restart": id}); flagBool(s.cmd, "watch") {
 		return s.watchRestart(ctx, c, now)
 	}
 	s.stay(func(v term.View) []string { return []string{"Watch it:  " + v.Hint("status", "--watch")} })
@@ -62,12 +61,13 @@ func runRestart(ctx context.Context, s *session, members []string) error {
 
 // watchRestart follows from.RollingRestart to its end. It returns nil only if that has finished.
 func (s *session) watchRestart(ctx context.Context, c client, from api.Status) error {
-	s.ifLeft("The restart continues.", "Watch it:  "+s.tree.hint(s.cmd, "status", "--watch"))
-	id, now, said, lost := from.RollingRestart.ID, from, "", time.Now()
+	s.ifLeft("That does not affect the restart.", "Watch it:  "+s.tree.hint(s.cmd, "status", "--watch"))
+	s.reporter.Doing("watching the restart")
+	now, said, lost := from, "", time.Now()
 	say := func(word, text string) {
-		if text != said && text != "" {
+		if text != said {
 			said = text
-			s.done(word, term.Clean(text), map[string]any{"restart": id})
+			s.reporter.Line(tracking.Line{At: time.Now().UTC(), Type: word, Text: text})
 		}
 	}
 	for e, err := range c.Watch(ctx, httpapi.WatchOptions{Restart: &from}) {
@@ -89,19 +89,18 @@ func (s *session) watchRestart(ctx context.Context, c client, from api.Status) e
 			}
 		case e.Type == httpapi.EventStatus:
 			f := situation.RestartFinding(now)
-			say("restart", strings.TrimSuffix(strings.TrimPrefix(f.Headline, "A rolling restart ")+": "+f.Detail, ": "))
+			say("restart", strings.Trim(strings.TrimPrefix(f.Headline, "A rolling restart is ")+": "+f.Detail, ": "))
 		}
 	}
 	s.ended(now)
 	r, code := now.RollingRestart, CodeFailed
-	say("result", r.Result)
-	say("cut", situation.CutText(cmp.Or(r.Cut, &tracking.CutWork{})))
-	switch say("next", r.Do); {
-	case r.Status == tracking.Finished:
+	result := strings.TrimSuffix("Result: "+situation.RestartFinding(now).Detail+". Next: "+r.Do, ". Next: ")
+	s.stay(func(v term.View) []string { return term.Wrap("", "  ", term.Clean(result), v.Width) })
+	if r.Status == tracking.Finished {
 		return nil
-	case situation.DownAfterRestart(now):
+	} else if situation.DownAfterRestart(now) {
 		code = CodeNeedsHands
-	case r.Reason == reasons.Cancelled:
+	} else if r.Reason == reasons.Cancelled {
 		code = CodeCancelled
 	}
 	return &ExitError{code, &api.Refusal{Kind: api.Conflict, Reason: r.Reason, Message: r.Result, Remedy: r.Do}}
@@ -117,18 +116,4 @@ func (s *session) awaitRestart(ctx context.Context, c client, now api.Status) (_
 		}
 	}
 	return now, err
-}
-
-func (s *session) beginUpgrade(ctx context.Context, args []string, alone string) (c client, now api.Status, err error) {
-	if c, now, err = s.begin(ctx, args, alone); err == nil {
-		now, err = s.awaitRestart(ctx, c, now)
-	}
-	return c, now, err
-}
-
-// duringRestart refuses a command that does not apply to the restart in progress.
-func (s *session) duringRestart() error {
-	return &api.Refusal{Kind: api.Conflict, Reason: reasons.RestartInProgress,
-		Message: s.cmd.Name() + " is not possible during a rolling restart",
-		Remedy:  "wait for it, or stop it:  " + s.tree.hint(s.cmd, "cancel")}
 }

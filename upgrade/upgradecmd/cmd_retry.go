@@ -27,7 +27,7 @@ returns immediately unless --watch is set.
 }
 
 func runRetry(ctx context.Context, s *session, args []string) error {
-	c, before, err := s.beginUpgrade(ctx, args, "retry takes no arguments; it uses the staged archive")
+	c, before, err := s.begin(ctx, args, "retry takes no arguments; it uses the staged archive")
 	if err != nil {
 		return err
 	}

@@ -31,7 +31,7 @@ func runStart(ctx context.Context, s *session, args []string) error {
 	if len(args) > 0 {
 		return usagef("start takes no arguments; to stage and start FILE in one:  %s", s.tree.hint(s.cmd, fileWord(args[0])))
 	}
-	c, _, err := s.beginUpgrade(ctx, nil, "")
+	c, _, err := s.begin(ctx, nil, "")
 	if err != nil {
 		return err
 	}

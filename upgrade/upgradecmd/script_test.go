@@ -39,6 +39,7 @@ type script struct {
 	Already bool // what is uploaded was staged before
 
 	Begin  change   `json:"begin"`
+	Before []change // applied after Begin, before the command starts
 	Stage  []change `json:"stage"` // once the upload is there
 	Run    []change `json:"run"`
 	Remove []change `json:"unstage"`
@@ -102,6 +103,9 @@ func newFakeServer(t testing.TB, s script) *fakeServer {
 	f := &fakeServer{t: t, script: s, doc: map[string]any{}, down: map[string]bool{}, hangs: map[string]bool{}, changed: make(chan struct{})}
 	f.ctx, f.stop = context.WithCancel(context.Background())
 	f.apply(s.Begin)
+	for _, c := range s.Before {
+		f.apply(c)
+	}
 	f.play(s.AtOnce)
 	return f
 }

@@ -88,6 +88,10 @@ func (f *fakeServer) RoundTrip(r *http.Request) (*http.Response, error) {
 			return rep, nil
 		}
 		return reply(http.StatusNoContent, nil, ""), nil
+	case "restart":
+		rep := reply(http.StatusAccepted, nil, "")
+		rep.Header.Set("Upgrade-Run", "s1")
+		return rep, nil
 	case "unstage":
 		if err := sleepFor(r.Context(), f.script.Slow); err != nil {
 			return nil, err
@@ -100,7 +104,7 @@ func (f *fakeServer) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func verbOf(r *http.Request) string {
-	if r.Method == http.MethodDelete {
+	if r.Method == http.MethodDelete && strings.HasSuffix(r.URL.Path, "/stage") {
 		return "unstage"
 	}
 	return strings.TrimPrefix(r.URL.Path, "/api/v3/system/upgrade/")

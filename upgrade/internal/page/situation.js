@@ -94,7 +94,8 @@ const noAnswer = who => refusing ? (who || 'The server') + ' cannot report its s
 
 const unreachable = () => ({
   tone: 'bad', head: noAnswer(status.observed_by),
-  detail: sentence(whyLost) + ' What you see is from ' + clock(status.observed_at) + '. This page keeps trying.',
+  detail: (status.rolling_restart?.status === 'working' ? 'A rolling restart was in progress. ' : '')
+    + sentence(whyLost) + ' What you see is from ' + clock(status.observed_at) + '. This page keeps trying.',
   advice: { links: others().filter(o => o.id !== status.observed_by) },
 })
 

@@ -1,7 +1,6 @@
 package situation
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -32,6 +31,8 @@ func RestartFinding(s api.Status) Finding {
 	if r.InProgress() {
 		state := map[bool]string{false: "in progress", true: "being cancelled"}[r.Wish == tracking.Cancel]
 		f.Headline = fmt.Sprintf("A rolling restart is %s, %d of %d done", state, r.Done, r.Total)
+	} else if r.Cut != nil {
+		f.Detail += ". Work was cut: " + CutText(r.Cut)
 	}
 	switch w, t := r.Waiting, r.Turn; {
 	case r.Status == tracking.Finished:
@@ -43,8 +44,7 @@ func RestartFinding(s api.Status) Finding {
 			f.Severity, f.Then, f.Deadline = Warning, "The wait ends", w.Until
 		}
 	case r.InProgress() && t != nil:
-		words := map[tracking.State]string{tracking.Granted: "draining", tracking.Accepted: "ready"}
-		f.Detail = t.Member + " is " + cmp.Or(words[t.State], string(t.State))
+		f.Detail = t.Member + " has its turn (" + string(t.State) + ")"
 	}
 	return f
 }

@@ -64,9 +64,8 @@ func (m *moment) findTroubles() {
 		}
 		if Working(m.Status) && InFlight(member.State) && m.Run != nil {
 			m.judgeTurn(member, add)
-		} else if inRestart(m.Status, member.ID) && m.now.Sub(m.RollingRestart.Turn.Since) < m.startTime+m.StopTimeout {
-			continue
-		} else if !Excluded(m.Status, *member) {
+		} else if !Excluded(m.Status, *member) &&
+			(!inRestart(m.Status, member.ID) || m.now.Sub(m.RollingRestart.Turn.Since) >= m.startTime+m.StopTimeout) {
 			m.judgeService(member, add)
 			m.judgeFiles(member, add)
 		}
