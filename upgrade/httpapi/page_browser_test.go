@@ -19,6 +19,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/hosttest"
 	"github.com/leaderlast/leaderlast/internal/proctest"
 	"github.com/leaderlast/leaderlast/internal/tiertest"
+	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
@@ -294,4 +295,16 @@ func TestPageWithAnOlderServer(t *testing.T) {
 		t.Errorf("the tone is %s with the buttons %q", b.Tone(), b.Buttons())
 	}
 	quiet(t, b)
+}
+
+func TestPageShowsARestart(t *testing.T) {
+	t.Parallel()
+	status := pageStates()["finished"]
+	status.RollingRestart = &tracking.Restart{ID: "s1", Status: tracking.Working, Done: 1, Total: 3}
+	f := newShown(status)
+	b := openPage(t, showing(t, f))
+	b.Says("A rolling restart is in progress, 1 of 3 done")
+	status.RollingRestart = &tracking.Restart{ID: "s1", Status: tracking.Finished, Result: "restarted <b>3</b>"}
+	f.show(status)
+	b.Says("The last rolling restart ended", "Restarted <b>3</b>")
 }
