@@ -63,6 +63,7 @@
 //	nextupgrade                   whether a new binary could be upgraded again
 //	canary                        canary analysis on this member: baseline, verdict, prolonging a trial
 //	canary/rule                   the thresholds of that analysis, and their simulation
+//	rolling                       rolling restarts without a new version
 //	successor                     the trial of this member as the first leader with the new binary
 //	integrity                     judging this member's replica: errors of Apply, checksums, snapshots, damage
 //	progress                      confirming that members still apply the log

@@ -97,6 +97,9 @@ func (o *Orchestrator) setDesired(ctx context.Context, edit func(decide.View, *t
 		r := v.Draft()
 		r.Waiting = v.Run.Waiting
 		switch {
+		case r.Restart.InProgress():
+			return nil, &Refusal{Kind: Conflict, Reason: reasons.RestartInProgress,
+				Message: "a rolling restart is in progress, and cannot be paused or resumed", Remedy: "wait, or cancel it"}
 		case r.Status == tracking.None:
 			return nil, nothingStaged("stage an archive and start it")
 		case r.Status != tracking.Working:

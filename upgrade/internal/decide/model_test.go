@@ -19,7 +19,7 @@ import (
 // put-back in a turn, a record that answers some members only, and members that seem
 // down and are not. Each of these is for the simulation.
 //
-// Numbers of invariants (1 to 24) and of liveness (L1 to L4):
+// Numbers of invariants (1 to 25) and of liveness (L1 to L4):
 //
 //	1   members down by our own hand are at most MaxUnavailable
 //	2   a restart is permitted only if a quorum is healthy without the member
@@ -46,6 +46,7 @@ import (
 //	22  in an upgrade no voter is permitted to restart, and none is accepted, on the word of a stalled member
 //	23  leadership is never transferred to a stalled member
 //	24  a release that can lead is not failed as the leader for a single crash
+//	25  a rolling restart is refused while a run may restart members: see model_restart_test.go
 //	L1  an end can always be reached, by the members alone
 //	L2  without a cancel, and if all are well, "finished" can, and no limit is needed; a stalled
 //	    member does not change that for a rollback
@@ -191,6 +192,9 @@ func explore(m *model, limit int, live bool) verdict {
 			v.broken = bad
 			break
 		}
+	}
+	for i := 0; i < len(m.runs.all) && v.broken == "" && m.variant == ""; i++ {
+		v.broken = restartBeside(&m.runs.all[i])
 	}
 	v.states = r.len()
 	if live && v.broken == "" && !v.full {

@@ -10,6 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
 )
 
 // A rolling restart has one turn at a time, and writes only Run.Restart. This file begins and ends it.
@@ -68,6 +69,9 @@ func (v View) BeginRestart(r tracking.Restart) (*tracking.Run, error) {
 	case len(v.slots()) > 0:
 		return nil, &api.Refusal{Kind: api.Conflict, Reason: reasons.OnTrial, Member: v.slots()[0],
 			Message: v.slots()[0] + " is installing the fleet's version", Remedy: "wait until its trial has ended"}
+	case len(v.Duplicates()) > 0: // one would pass for the new process of the other
+		return nil, &api.Refusal{Kind: api.NotReady, Reason: reasons.MemberUnhealthy, Member: v.Duplicates()[0],
+			Message: "several servers have the ID " + v.Duplicates()[0], Remedy: situation.SeparateDuplicates}
 	case len(r.Named) > maxListed:
 		return nil, &api.Refusal{Kind: api.Invalid, Reason: reasons.TooManyMembers,
 			Message: fmt.Sprintf("%d members are named, and the limit is %d", len(r.Named), maxListed),

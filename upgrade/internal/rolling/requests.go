@@ -37,7 +37,7 @@ func (r *Restarter) Begin(ctx context.Context, id string, opt api.RestartOptions
 		if err != nil {
 			return nil, err
 		}
-		return next, r.checkMembers(cutoff.Restart(ctx, id), v, want)
+		return next, r.checkMembers(cutoff.Restart(ctx, id), v, next.Restart)
 	})
 	if err != nil {
 		return "", err
@@ -53,19 +53,24 @@ func repeats(on *tracking.Restart, want tracking.Restart) bool {
 		on.Rules == want.Rules && slices.Equal(on.Named, want.Named) && slices.Equal(on.Overrides, want.Overrides)
 }
 
-// checkMembers asks all members, since any of them may come to lead, or be about to roll back.
-func (r *Restarter) checkMembers(ctx context.Context, v decide.View, want tracking.Restart) error {
+// checkMembers asks all members, since any of them may come to lead, or be about to roll back. It moves those that are
+// not ready to the front of want.Pending, so that a repeated attempt with a bad setting harms no further member.
+func (r *Restarter) checkMembers(ctx context.Context, v decide.View, want *tracking.Restart) error {
 	others, err := r.c.Peers.RequireReports(ctx, v)
 	if err != nil {
 		return err
 	}
 	restarts := func(id string) bool { return len(want.Named) == 0 || slices.Contains(want.Named, id) }
+	unready := map[string]bool{v.Self: r.c.Health.Failing(ctx)}
 	for _, report := range others {
+		unready[report.Member] = !report.Ready
 		report.OnTrial = report.OnTrial || v.Fleet && v.OnTrial(report.Member)
 		if err := refuse(report, restarts(report.Member)); err != nil {
 			return err
 		}
 	}
+	first := slices.DeleteFunc(slices.Clone(want.Pending), func(id string) bool { return !unready[id] })
+	want.Pending = decide.Union(first, want.Pending)
 	return r.checkSelf(ctx, restarts(v.Self), want.Overrides)
 }
 

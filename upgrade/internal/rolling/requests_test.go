@@ -79,6 +79,7 @@ func TestBesideRuns(t *testing.T) {
 		RefusedFor(t, err, reasons.RestartInProgress)
 		_, err = f.At("m1").Restart(f.Ctx, RestartOptions{}) // m2 would miss a later change of the settings
 		RefusedFor(t, err, reasons.RestartInProgress)
+		RefusedFor(t, f.At("m1").Pause(f.Ctx, PauseOptions{}), reasons.RestartInProgress)
 		f.Must(f.At("m3").Unstage(f.Ctx, UnstageOptions{By: "bob"}))
 		ends(t, run, reasons.Cancelled, "cancelled by bob; restarted 1 of 3 members; not restarted: m1 m3")
 		f.Must(f.At("m3").Unstage(f.Ctx, UnstageOptions{Restart: id}))

@@ -254,6 +254,18 @@ func TestBadSetting(t *testing.T) {
 			t.Errorf("%d notifications", notified.Load())
 		}
 	})
+	InBubble(t, "a second attempt begins with the member that has failed", func(t *testing.T) {
+		f, run := three(t, func(c *Config) {
+			if c.ConfirmTimeout = 20 * time.Second; !strings.HasSuffix(c.Started.BootID, "boot1") {
+				c.Ready = func(context.Context) error { return bad }
+			}
+		})
+		for _, members := range [][]string{{"m3"}, nil} {
+			begin(t, f.At("m1"), members...)
+			ends(t, run, reasons.MemberTimeout, "m3 has a new process that is not ready")
+		}
+		wantOrder(f, "m3 m3")
+	})
 	InBubble(t, "the old process is released only after MinHealthy", func(t *testing.T) {
 		var after atomic.Int64
 		f := NewClusterWith(t, func(c *Config) {
