@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -75,6 +76,12 @@ func TestEndOfAnAlarm(t *testing.T) {
 				f.At(id).Dies()
 				rest(time.Minute)
 			}
+		}, ""},
+		"an operator restarts the members": {func(t *testing.T, _ *clients, f *enginetest.Servers) {
+			if _, err := f.At("a").Restart(t.Context(), upgrade.RestartOptions{}); err != nil {
+				t.Fatal(err)
+			}
+			f.Until(func(r tracking.Run) bool { return r.Restart.Status == tracking.Finished })
 		}, ""},
 		"the machines are replaced": {func(_ *testing.T, _ *clients, f *enginetest.Servers) {
 			replaceMachines(f, "a", "b", "c")

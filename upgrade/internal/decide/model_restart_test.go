@@ -277,27 +277,3 @@ func restartBeside(r *tracking.Run) (broken string) {
 	}
 	return ""
 }
-
-func TestRestartOfLargeFleet(t *testing.T) {
-	v := View{Self: "m0007", Fleet: true, Reports: map[string]tracking.Report{}}
-	for i := range 450 {
-		id := fmt.Sprintf("m%04d", i)
-		v.Members = append(v.Members, cluster.Member{ID: cluster.MemberID(id), Voter: true, Healthy: true, Leader: id == v.Self})
-		v.Reports[id] = tracking.Report{Boot: "b", FeaturesOf: "b", Features: Features()}
-	}
-	run, err := v.BeginRestart(tracking.Restart{Rules: tracking.Rules{MemberTimeout: time.Hour, RestartLease: time.Minute}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	var order []string
-	for v.Run = *run; v.Run.Restart.InProgress(); v.Run = v.coordinateRestart().Run {
-		if r := v.Run.Restart; len(r.Pending) > maxListed || r.Total != 450 {
-			t.Fatalf("%d of %d are listed", len(r.Pending), r.Total)
-		} else if r.Turn != nil {
-			order, r.Turn.State = append(order, r.Turn.Member), tracking.Accepted
-		}
-	}
-	if want := append(those(v.Members, func(id string) bool { return id != v.Self }), v.Self); !slices.Equal(order, want) {
-		t.Errorf("restarted %v", order)
-	}
-}

@@ -130,13 +130,18 @@ func (r *Restarter) restart(ctx context.Context, v decide.View) error {
 	}
 	r.Undrain()
 	r.c.Log.Error("the restart failed", "error", err)
-	r.failure = r.describe(reasons.RestartFailed, "keeps its old process and settings: "+err.Error(),
-		"look at the log of "+v.Self+", and fix the cause before anything else restarts it; then run restart again")
+	cause, report := ": "+err.Error(), ""
 	if run, err := r.c.Record.Run(ctx); err == nil && run.Restart.InProgress() {
 		if w := cmp.Or(run.Restart.Turn, on.Turn).Waiting; w != nil {
-			r.failure.Message += "; last report: " + w.Message
+			report = "; last report: " + w.Message
+		}
+		if run.Restart.Wish == tracking.Cancel && report != "" { // the new process has withdrawn
+			cause = ""
 		}
 	}
+	r.failure = r.describe(reasons.RestartFailed, "keeps its old process and settings"+cause,
+		"look at the log of "+v.Self+", and fix the cause before anything else restarts it; then run restart again")
+	r.failure.Message += report
 	return fmt.Errorf("upgrade: the new process may have written the record: %w", tracking.ErrConflict)
 }
 
