@@ -43,8 +43,13 @@ func (o *Orchestrator) Unstage(ctx context.Context, opt UnstageOptions) error {
 			r.SetNote(tracking.RunNote{Of: r.ID, By: opt.By, Cancel: true, Note: opt.Note})
 			r.Add(v.Now, "", "run.cancelling", "cancelling"+decide.By(opt.By)+"; no further member is started")
 			return &r, nil
+		case r.Restart.InProgress(): // it has begun just now
+			return nil, v.Restarting()
 		case r.Status != tracking.None:
 			r, removed = v.Tombstone(opt.By).Run, true
+			fallthrough
+		case r.Restart != nil:
+			r.Restart = nil
 			return &r, nil
 		case !r.Removed.IsZero() && v.Now.Sub(r.Removed) < removedRepeat:
 			return nil, nil

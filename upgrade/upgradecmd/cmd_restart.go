@@ -3,6 +3,7 @@ package upgradecmd
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -33,10 +34,15 @@ func runRestart(ctx context.Context, s *session, members []string) error {
 		return err
 	}
 	s.warn("flags and environment stay as they were, unless a supervisor starts the process")
-	if then := map[bool]string{true: "its old process takes over", false: "that member stays down"}; !now.Startable {
-		s.warn("the application has no Startable hook, so a bad setting shows only when the first member starts; " +
-			"the restart then stops, and " + then[now.HandOver])
+	then := "that member stays down"
+	if now.HandOver {
+		then = "its old process takes over"
 	}
+	if !now.Startable {
+		s.warn("the application has no Startable hook, so a bad setting shows only when the first member starts; " +
+			"the restart then stops, and " + then)
+	}
+	members = slices.Compact(slices.Sorted(slices.Values(members)))
 	who := cmp.Or(term.Clean(strings.Join(members, ", ")), "all members")
 	if err := s.confirm(ctx, consent{unasked: "confirmation is required to restart " + who,
 		to: "To confirm without a terminal", question: "Restart " + who + "? [y/N] "}); err != nil {
@@ -84,17 +90,27 @@ func (s *session) watchRestart(ctx context.Context, c client, from api.Status) e
 			no := &api.Refusal{Kind: api.Unavailable, Reason: reasons.Unreachable, Err: e.Err,
 				Message: turn.Member + " is down or unreachable, and no member reports the result of the restart",
 				Remedy:  "check the log of " + turn.Member + "; if it has exited, fix the setting and start it"}
-			if say("waiting", no.Message+"; "+no.Remedy); time.Since(lost) >= cmp.Or(turn.Confirm, 5*time.Minute) {
+			if turn.Member != now.ObservedBy {
+				no.Message = now.ObservedBy + " stopped reporting the restart during the turn of " + turn.Member
+				no.Remedy = "check the logs of both, and ask another member for the status"
+			}
+			if say("waiting", no.Message+"; "+no.Remedy); time.Since(lost) >= cmp.Or(turn.Confirm, 2*time.Minute) {
 				return &advised{no, s.tree.hint(s.cmd, "status"), false}
 			}
 		case e.Type == httpapi.EventStatus:
-			f := situation.RestartFinding(now)
-			say("restart", strings.Trim(strings.TrimPrefix(f.Headline, "A rolling restart is ")+": "+f.Detail, ": "))
+			text := situation.RestartProgress(now.RollingRestart)
+			if detail := situation.RestartFinding(now).Detail; detail != "" {
+				text += ": " + detail
+			}
+			say("restart", text)
 		}
 	}
 	s.ended(now)
 	r, code := now.RollingRestart, CodeFailed
-	result := strings.TrimSuffix("Result: "+situation.RestartFinding(now).Detail+". Next: "+r.Do, ". Next: ")
+	result := "Result: " + situation.RestartFinding(now).Detail
+	if r.Do != "" {
+		result += ". Next: " + r.Do
+	}
 	s.stay(func(v term.View) []string { return term.Wrap("", "  ", term.Clean(result), v.Width) })
 	if r.Status == tracking.Finished {
 		return nil

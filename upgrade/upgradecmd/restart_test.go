@@ -57,6 +57,8 @@ func TestRollingRestart(t *testing.T) {
 			refuse: httpapi.Error{Code: 503, Type: "Unavailable", Reason: "Unreachable", Messages: []string{"lost"}}},
 		{name: "dies", script: "alone", args: watch, then: changes{gone}, code: CodeUnknown,
 			says: "m1 is down|fix the setting", sends: "POST restart"},
+		{name: "the observer dies", script: "alone", args: "status --watch", code: CodeUnknown, then: changes{gone},
+			before: changes{record("", object{"turn": object{"member": "m2"}})}, says: "m1 stopped", not: "m2 is down"},
 		{name: "stale", args: "status --watch", before: changes{working}, then: changes{stale, finished},
 			says: "3 of 3"},
 		{name: "stale for ever", args: "status --watch --timeout 2m", before: changes{working}, then: changes{stale},
@@ -84,8 +86,10 @@ func TestRollingRestart(t *testing.T) {
 		{name: "stuck", args: "status --exit-code", before: changes{stuck, ill}, code: CodeStalled, says: "needs m1"},
 		{name: "down", script: "cluster-finished", args: "status --exit-code", before: changes{failed, ill},
 			code: CodeNeedsHands, says: "fix the port", not: "upgrade rollback"},
-		{name: "recovered", args: "status --exit-code", before: changes{failed}, says: "last rolling restart",
-			not: "warning|fix the port"},
+		{name: "not applied", args: "status --exit-code", before: changes{failed}, code: CodeFailed,
+			says: "last rolling restart failed|fix the port|upgrade unstage"},
+		{name: "not applied, watched late", args: "status --watch", before: changes{failed}, code: CodeFailed},
+		{name: "cancelled", args: "status --exit-code", before: changes{cancelled}, says: "restart was cancelled"},
 	} {
 		for _, width := range []int{0, 200} {
 			if width > 0 && strings.Contains(c.args, "json") {

@@ -144,7 +144,7 @@ func (v View) endRestart(reason, cause, remedy string) Step {
 		r.Result = fmt.Sprintf("restarted %d of %s", r.Done, humanize.Count(r.Total, "member", "members"))
 		if reason == "" {
 			if r.Done < r.Total {
-				r.Result += "; the rest have left the cluster"
+				r.Result += "; the rest have left or were evicted, so restart any that return"
 			}
 			return
 		}

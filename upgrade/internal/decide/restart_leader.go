@@ -112,7 +112,7 @@ func (v View) grantRestart() Step {
 		})
 	}
 	w := &tracking.Waiting{Reason: reasons.MemberUnhealthy, Member: r.Pending[0],
-		Message: "the remaining members are down, hang, or have an earlier version",
+		Message: few(r.Pending) + " cannot take a turn (unreachable, hung, or with an earlier version)",
 		Do:      "check " + few(r.Pending) + "; a process that is still running there has the old settings"}
 	if v.Local.Restart.Elapsed < v.fleetPatience() {
 		return v.restartWaits(w)

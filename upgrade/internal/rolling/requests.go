@@ -3,6 +3,7 @@ package rolling
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -71,6 +72,14 @@ func (r *Restarter) checkMembers(ctx context.Context, v decide.View, want *track
 	}
 	first := slices.DeleteFunc(slices.Clone(want.Pending), func(id string) bool { return !unready[id] })
 	want.Pending = decide.Union(first, want.Pending)
+	stopsReady := len(first) < len(want.Pending) && !v.Fleet && !slices.Contains(want.Overrides, precheck.ServerReady)
+	for _, m := range v.Members { // the gates of a cluster may not know of readiness
+		if id := string(m.ID); stopsReady && unready[id] && !restarts(id) {
+			return &api.Refusal{Kind: api.NotReady, Reason: reasons.MemberUnhealthy, Member: id,
+				Message: id + " is not ready, and the restart would take another member out of service",
+				Remedy:  "fix or restart " + id + " first; or use --skip-check " + precheck.ServerReady}
+		}
+	}
 	return r.checkSelf(ctx, restarts(v.Self), want.Overrides)
 }
 
@@ -84,7 +93,11 @@ func (r *Restarter) checkSelf(ctx context.Context, restarts bool, skip []string)
 	if err := refuse(own, restarts); err != nil || !restarts {
 		return err
 	}
-	return r.c.Turn.Startable(ctx, skip)
+	err = r.c.Turn.Startable(ctx, skip)
+	if no := new(api.Refusal); errors.As(err, &no) && no.Checks[0].ID == api.CheckNextStart { // it speaks of upgrades
+		no.Checks, no.Remedy = nil, "fix that on "+r.c.Self+", which keeps running meanwhile; then run restart again"
+	}
+	return err
 }
 
 // refuse returns what rules out a restart according to the report of a member. restarts says whether it gets a turn.
@@ -130,8 +143,15 @@ func (r *Restarter) Preempt(ctx context.Context, by string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, maxLease+decide.CancelGrace)
 	defer cancel()
-	if err := r.c.Record.Until(ctx, ended); err != nil {
-		return &api.Refusal{Kind: api.Conflict, Reason: reasons.RestartInProgress, Err: err,
+	defer context.AfterFunc(r.withdrawn, cancel)() // this request would hold up the drain
+	switch err := r.c.Record.Until(ctx, ended); {
+	case r.withdrawn.Err() != nil:
+		return &api.Refusal{Kind: api.Unavailable, Reason: reasons.ServerEnds, Member: r.c.Self,
+			Message: "the rolling restart was cancelled, and the old process is taking over", Remedy: "repeat the rollback"}
+	case err != nil && ctx.Err() == nil:
+		return record.Unavailable(err)
+	case err != nil:
+		return &api.Refusal{Kind: api.Conflict, Reason: reasons.RestartInProgress,
 			Message: "the rolling restart was cancelled, but a member is still restarting",
 			Remedy:  "repeat the rollback when the status shows that the restart has ended"}
 	}

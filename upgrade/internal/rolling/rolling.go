@@ -8,9 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
-	"syscall"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/cutoff"
@@ -46,6 +44,9 @@ type Config struct {
 type Restarter struct {
 	c Config
 
+	withdrawn context.Context // done once this process exits in favour of its predecessor
+	withdraws context.CancelFunc
+
 	stage      string // changes whenever the restart makes progress
 	stageSince time.Time
 
@@ -55,8 +56,8 @@ type Restarter struct {
 
 	attempt
 
-	readySince                     time.Time // zero while the new process is not ready
-	observed, confirmed, withdrawn bool
+	readySince          time.Time // zero while the new process is not ready
+	observed, confirmed bool
 }
 
 // An attempt is what the old process remembers about its turn in one restart.
@@ -64,11 +65,16 @@ type attempt struct {
 	id                         string
 	checkedAt, busyAt, busyEnd time.Time
 	busy, failure              *tracking.Waiting
-	drains                     int // that have failed
+	overruled                  string // describes the work that has outlasted BusyTimeout
+	drains                     int    // that have failed
 }
 
 // New returns a Restarter that has observed nothing yet.
-func New(c Config) *Restarter { return &Restarter{c: c} }
+func New(c Config) *Restarter {
+	r := &Restarter{c: c}
+	r.withdrawn, r.withdraws = context.WithCancel(context.Background())
+	return r
+}
 
 // Observe sets v.Local.Restart, and calls the application's hooks if this member has the turn. It reports whether this
 // is a new process that must not release its predecessor yet.
@@ -98,8 +104,8 @@ func (r *Restarter) Observe(ctx context.Context, v *decide.View) (unproven bool)
 	}
 	l.Nonce, l.Asked, l.Failure, l.Confirmed = r.nonce, r.sinceAsked(), r.failure, r.confirmed
 	unproven = !r.confirmed && !r.c.BeforeStart && (l.Standby || own && isNew)
-	if unproven && l.Standby && (!own || v.GivesUpRestart()) {
-		r.withdraw()
+	if unproven && l.Standby && (!own || v.GivesUpRestart() || time.Since(r.c.Started.At) >= t.Confirm) {
+		r.withdraw(cutoff.Restart(ctx, on.ID))
 	}
 	return unproven
 }
@@ -132,16 +138,8 @@ func (r *Restarter) judge(ctx context.Context, on *tracking.Restart) *tracking.W
 		least = min(least, decide.CancelGrace)
 	}
 	r.readySince = cmp.Or(r.readySince, time.Now())
-	r.confirmed = time.Since(r.readySince) >= least && !r.withdrawn
+	r.confirmed = time.Since(r.readySince) >= least && r.withdrawn.Err() == nil
 	return nil
-}
-
-// withdraw shuts this process down as its predecessor would, which then takes over again.
-func (r *Restarter) withdraw() {
-	if self, err := os.FindProcess(os.Getpid()); err == nil && !r.withdrawn {
-		r.c.Log.Warn("the rolling restart was given up; exiting, so that the old process takes over")
-		r.withdrawn = self.Signal(syscall.SIGTERM) == nil
-	}
 }
 
 // recheckAfter is how long the result of a check is valid.
@@ -166,7 +164,7 @@ func (r *Restarter) askBusy(ctx context.Context, on *tracking.Restart) *tracking
 	if r.busy != nil && time.Since(r.busyAt) < turn.BusyInterval {
 		return r.busy
 	}
-	r.busy, r.busyAt = nil, time.Now()
+	r.busy, r.busyAt, r.overruled = nil, time.Now(), ""
 	if slices.Contains(on.Overrides, api.CheckBusy) {
 		return nil
 	}
@@ -177,8 +175,10 @@ func (r *Restarter) askBusy(ctx context.Context, on *tracking.Restart) *tracking
 	if reason != "" && time.Until(r.busyEnd) > 0 {
 		r.busy = r.describe(reasons.MemberBusy, "is busy: "+reason, "wait; or cancel, and restart with --skip-check busy")
 		r.busy.Until, r.busy.Owner = r.busyEnd.UTC(), "BusyTimeout"
-	} else if reason != "" || err != nil {
-		r.c.Log.Warn("the restart no longer waits for the Busy hook", "reason", reason, "error", err)
+	} else if reason != "" {
+		r.overruled = fmt.Sprintf("it was still busy after BusyTimeout (%v): %s", r.c.BusyTimeout, reason)
+	} else if err != nil {
+		r.c.Log.Warn("the restart does not wait for the Busy hook", "error", err)
 	}
 	return r.busy
 }

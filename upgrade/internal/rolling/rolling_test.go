@@ -138,7 +138,9 @@ func TestRestart(t *testing.T) {
 		if again := begin(t, f.At("m3"), "m2"); again != id {
 			t.Errorf("the repeated request began %s, beside %s", again, id)
 		}
-		ends(t, run, "", "1 of 1")
+		if c := ends(t, run, "", "1 of 1").Cut; c == nil || !strings.Contains(c.Lines[0].Text, "still busy") {
+			t.Errorf("the result hides the overruled job: %+v", c)
+		}
 		_, err := f.At("m1").Restart(f.Ctx, RestartOptions{Skip: []string{api.CheckBusy}})
 		f.Must(err)
 		if r := ends(t, run, "", "3 of 3"); r.Ended.Sub(r.Started) > time.Minute {
@@ -265,6 +267,11 @@ func TestBadSetting(t *testing.T) {
 			ends(t, run, reasons.MemberTimeout, "m3 has a new process that is not ready")
 		}
 		wantOrder(f, "m3 m3")
+		_, err := f.At("m1").Restart(f.Ctx, RestartOptions{Members: []string{"m2"}})
+		RefusedFor(t, err, reasons.MemberUnhealthy)
+		if f.Unstage(); run().Restart != nil {
+			t.Error("unstage has not removed the failure")
+		}
 	})
 	InBubble(t, "the old process is released only after MinHealthy", func(t *testing.T) {
 		var after atomic.Int64

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"syscall"
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
@@ -113,14 +115,16 @@ func (r *Restarter) restart(ctx context.Context, v decide.View) error {
 		return nil
 	}
 	r.c.Log.Info("restart.member", "restart", on.ID, "member", v.Self, "method", r.c.App.Restart.Name)
-	standby, giveUp := context.WithCancelCause(ctx)
-	defer giveUp(nil)
-	if limit := on.Turn.Confirm; r.c.App.Restart.ConfirmTimeout > 0 { // this process waits for its successor
-		defer time.AfterFunc(limit, func() {
+	r.noteCut(ctx, r.overruled)
+	standby, giveUp := context.WithCancel(ctx)
+	defer giveUp()
+	began, limit := time.Now(), on.Turn.Confirm
+	if r.c.App.Restart.ConfirmTimeout > 0 { // this process stands by, and stops a successor that does not withdraw
+		defer time.AfterFunc(limit+on.Rules.RestartLease/2, func() {
 			select {
 			case <-r.c.Retired:
 			default:
-				giveUp(fmt.Errorf("it did not stay ready within %v", limit))
+				giveUp()
 			}
 		}).Stop()
 	}
@@ -131,6 +135,9 @@ func (r *Restarter) restart(ctx context.Context, v decide.View) error {
 	r.Undrain()
 	r.c.Log.Error("the restart failed", "error", err)
 	cause, report := ": "+err.Error(), ""
+	if r.c.App.Restart.Overlaps && time.Since(began) >= limit {
+		cause = fmt.Sprintf(": the new process did not stay ready within %v", limit)
+	}
 	if run, err := r.c.Record.Run(ctx); err == nil && run.Restart.InProgress() {
 		if w := cmp.Or(run.Restart.Turn, on.Turn).Waiting; w != nil {
 			report = "; last report: " + w.Message
@@ -143,6 +150,20 @@ func (r *Restarter) restart(ctx context.Context, v decide.View) error {
 		"look at the log of "+v.Self+", and fix the cause before anything else restarts it; then run restart again")
 	r.failure.Message += report
 	return fmt.Errorf("upgrade: the new process may have written the record: %w", tracking.ErrConflict)
+}
+
+// withdraw drains this process and shuts it down, so that its predecessor takes over again.
+func (r *Restarter) withdraw(ctx context.Context) {
+	self, err := os.FindProcess(os.Getpid())
+	if err != nil || r.withdrawn.Err() != nil {
+		return
+	}
+	r.withdraws()
+	if drain := r.c.App.Drain; drain != nil {
+		err = cutoff.Call(ctx, decide.CancelGrace, func(ctx context.Context) error { _, err := drain(ctx); return err })
+	}
+	r.c.Log.Warn("this process has not stayed ready; exiting, so that the old one takes over", "drain_error", err)
+	_ = self.Signal(syscall.SIGTERM) // or else the predecessor stops it
 }
 
 // noteCut reports work that the restart has aborted, unless text is empty. Stop may have closed the record.

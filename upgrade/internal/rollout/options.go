@@ -105,7 +105,7 @@ func (o *Options) Table() []Option {
 		{Flag: "plan", Text: &o.Plan, Commands: Start, Param: "plan", Query: Start,
 			Key: "plan", Body: Start, Usage: "start only if the plan with this `ID` is still current"},
 		{Flag: "reason", Text: &o.Note.Reason, Commands: Stage | Latest | runs | Cancel | Restart,
-			Usage: "reason to record in the history (one line, at most 200 bytes)"},
+			Usage: "reason to record with the result (one line, at most 200 bytes)"},
 		limit(Option{Flag: "waves", Text: &o.Rollout.Waves, Restricts: Ceiling,
 			Usage: "wave sizes, such as 1,5%,25%; the first wave is the canary, the last size repeats"}),
 		limit(Option{Flag: "by-zone", Bool: &o.Rollout.ByZone, Restricts: Floor,

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -23,28 +24,52 @@ func DownAfterRestart(s api.Status) bool {
 		})
 }
 
+// RestartFailed reports whether the last rolling restart has stopped at a fault, which may still be in the settings.
+func RestartFailed(s api.Status) bool {
+	r := s.RollingRestart
+	return r != nil && r.Status == tracking.Failed && r.Reason != reasons.Cancelled && !Working(s) && !Staged(s)
+}
+
+// RestartProgress says how far r is, which is in progress.
+func RestartProgress(r *tracking.Restart) string {
+	state := "in progress"
+	if r.Wish == tracking.Cancel {
+		state = "being cancelled"
+	}
+	return fmt.Sprintf("%s, %d of %d done", state, r.Done, r.Total)
+}
+
 // RestartFinding describes s.RollingRestart, which must not be nil.
 func RestartFinding(s api.Status) Finding {
 	r := s.RollingRestart
-	f := Finding{Topic: TopicRestart, Severity: Info, Detail: r.Result,
-		Headline: "The last rolling restart ended at " + r.Ended.UTC().Format("2006-01-02 15:04 UTC")}
+	f, name := Finding{Topic: TopicRestart, Severity: Info, Detail: r.Result}, "rolling restart"
+	if r.Note.Reason != "" {
+		name += " (" + r.Note.Reason + ")"
+	}
 	if r.InProgress() {
-		state := map[bool]string{false: "in progress", true: "being cancelled"}[r.Wish == tracking.Cancel]
-		f.Headline = fmt.Sprintf("A rolling restart is %s, %d of %d done", state, r.Done, r.Total)
-	} else if r.Cut != nil {
+		f.Headline = "A " + name + " is " + RestartProgress(r)
+		if w := r.Waiting; w != nil {
+			f.Detail = w.Message
+			if ReasonOf(w.Reason).Wait != Routine && s.ObservedAt.Sub(w.Since) >= LongWait {
+				f.Severity, f.Then, f.Deadline = Warning, "The wait ends", w.Until
+			}
+		} else if t := r.Turn; t != nil {
+			f.Detail = t.Member + " has its turn (" + string(t.State) + ")"
+		}
+		return f
+	}
+	outcome := string(r.Status)
+	if r.Reason == reasons.Cancelled {
+		outcome = "was cancelled"
+	}
+	f.Headline = "The last " + name + " " + outcome + " at " + r.Ended.UTC().Format("2006-01-02 15:04 UTC")
+	if r.Cut != nil {
 		f.Detail += ". Work was cut: " + CutText(r.Cut)
 	}
-	switch w, t := r.Waiting, r.Turn; {
-	case r.Status == tracking.Finished:
+	if r.Status == tracking.Finished {
 		f.Severity = OK
-	case DownAfterRestart(s):
+	} else if r.Reason != reasons.Cancelled || DownAfterRestart(s) {
 		f.Severity = Warning
-	case r.InProgress() && w != nil:
-		if f.Detail = w.Message; ReasonOf(w.Reason).Wait != Routine && s.ObservedAt.Sub(w.Since) >= LongWait {
-			f.Severity, f.Then, f.Deadline = Warning, "The wait ends", w.Until
-		}
-	case r.InProgress() && t != nil:
-		f.Detail = t.Member + " has its turn (" + string(t.State) + ")"
 	}
 	return f
 }

@@ -153,6 +153,8 @@ func (m *moment) state() State {
 		return StateStaged
 	case !Working(s) && (analysis(s).Alarm != "" || slices.ContainsFunc(s.Members, runsAlarmed)):
 		return StateAlarm
+	case RestartFailed(s):
+		return StateFailed
 	case !Working(s):
 		return StateOK
 	case len(m.with(Overdue))+len(m.awaitedDown()) > 0:

@@ -60,6 +60,10 @@ func (m *moment) steps() []Step {
 	if w := s.Waiting; w != nil && ReasonOf(w.Reason).Wait == Manual {
 		p.add(true, ReasonOf(w.Reason).FixOn(w.Member))
 	}
+	if RestartFailed(s) && !DownAfterRestart(s) {
+		p.add(true, s.RollingRestart.Do)
+		p.add(!is(s, tracking.Failed), "dismiss the failure of the restart", "unstage") // a failed run needs its archive
+	}
 	switch version := Migration(s); {
 	case Halted(s):
 		p.add(true, "let the fleet continue", "resume")

@@ -36,8 +36,10 @@ func FindingLines(v term.View, sit situation.Situation) (lines []string) {
 		if !f.Deadline.IsZero() {
 			text += " " + f.Then + " at " + v.Clock(f.Deadline) + "."
 		}
-		if v.Plain {
-			text = cmp.Or(map[string]string{situation.TopicRestart: "restart "}[f.Topic], "warning ") + text
+		if v.Plain && f.Topic == situation.TopicRestart {
+			text = "restart " + text
+		} else if v.Plain {
+			text = "warning " + text
 		}
 		lines = append(lines, signed(v, f.Severity, ServerText(v, text))...)
 	}
