@@ -107,6 +107,12 @@ func (s *store) open(self *httpserver.Server, id, dir, members, certs string) er
 	up := &self.Upgrade
 	up.Cluster, up.Tracking, up.PeerClient = node.Cluster, node.Tracking, node.PeerClient
 	up.Stop = func(context.Context) error { return errors.Join(s.raft.Shutdown().Error(), logs.Close()) }
+	if certs != "" {
+		up.Startable = func(context.Context) error { // refuses a restart with a half-replaced certificate
+			_, err := tls.LoadX509KeyPair(filepath.Join(certs, "member.pem"), filepath.Join(certs, "member.key"))
+			return err
+		}
+	}
 	return nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"time"
 
 	"github.com/leaderlast/leaderlast/cluster/raftcluster/raftnode"
 	"github.com/leaderlast/leaderlast/examples/internal/web"
@@ -29,7 +30,7 @@ func (s *server) settings() (err error) {
 	if err := s.checkAddresses(self); err != nil {
 		return err
 	}
-	if s.keys, err = web.Keys(s.keyFiles); err != nil {
+	if s.keys, err = web.Keys(s.keyFiles, s.log); err != nil {
 		return err
 	}
 	if s.ended, err = s.monitoring.Ended(); err != nil {
@@ -64,7 +65,11 @@ func (s *server) startable() func(context.Context) error {
 	flags := *s
 	return func(context.Context) error {
 		next := flags
-		return errors.Join(next.settings(), web.CheckUsers(next.dir))
+		err := errors.Join(next.settings(), web.CheckUsers(next.dir))
+		if err == nil && time.Now().After(next.tls.Certificates[0].Leaf.NotAfter) {
+			return fmt.Errorf("--tls-cert %s has expired, so this member could not rejoin: renew it", next.cert)
+		}
+		return err
 	}
 }
 

@@ -153,7 +153,7 @@ func (s *server) settings() (err error) {
 	if s.tls, err = web.Certificate(s.cert, s.key); err != nil {
 		return err
 	}
-	if s.keys, err = web.Keys(s.keyFiles); err != nil {
+	if s.keys, err = web.Keys(s.keyFiles, s.log); err != nil {
 		return err
 	}
 	if s.ended, err = s.monitoring.Ended(); err != nil {

@@ -16,7 +16,7 @@ type Config struct {
 	Variant string // of the build, as in bin/<os>/<arch>/<variant>; "" for the plain one
 
 	// Keys may sign releases. Each is the text of a minisign public key (RW...), or the
-	// name of a file with one.
+	// name of a file with one. A file that does not exist is skipped with a warning, if enough keys remain.
 	Keys []string
 
 	// Feed is the URL or directory in which new releases are published: see upgrade.Config.Feed.

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -104,24 +105,32 @@ func (c *Config) makeDir(dir string) error {
 	return nil
 }
 
-// keys reads those that may sign. If files are unavailable, it returns the other keys with the error.
-func (c *Config) keys() ([]archive.PublicKey, error) {
-	keys := c.Upgrade.Keys
-	var missing error
-	for _, text := range c.Keys {
-		switch key, err := archive.ReadPublicKey(text); {
-		case err == nil:
+// keys returns Upgrade.Keys and the readable keys of sources, which are texts or files. removed reports the files that
+// do not exist, and err any other failure.
+func (c *Config) keys(sources []string) (keys []archive.PublicKey, removed, err error) {
+	keys = slices.Clone(c.Upgrade.Keys)
+	for _, text := range sources {
+		switch key, failure := archive.ReadPublicKey(text); {
+		case failure == nil:
 			keys = append(keys, key)
-		case errors.Is(err, fs.ErrNotExist):
-			missing = c.errorf("the release signing key: %w; restore that file, or if there is no key yet, "+
-				"create one: %s upgrade keygen --out release", err, filepath.Base(os.Args[0]))
-		case unavailable(err):
-			missing = c.errorf("%w", err)
+		case errors.Is(failure, fs.ErrNotExist):
+			removed = errors.Join(removed, failure)
+		case unavailable(failure):
+			err = c.errorf("%w", failure)
 		default:
-			return nil, c.errorf("%w", err)
+			return nil, nil, c.errorf("%w", failure)
 		}
 	}
-	return keys, missing
+	return keys, removed, err
+}
+
+// enough reports whether keys can meet the signature threshold.
+func (c *Config) enough(keys []archive.PublicKey) bool {
+	distinct := map[archive.PublicKey]bool{}
+	for _, key := range keys {
+		distinct[key] = true
+	}
+	return len(distinct) >= max(1, c.Upgrade.Threshold)
 }
 
 // complete gives the engine what a server alone needs, where nothing is set.

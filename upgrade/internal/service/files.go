@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"iter"
+	"os"
 	"path/filepath"
 	"syscall"
 
@@ -18,6 +19,7 @@ import (
 
 // openFiles makes the upgrade directory dir, and gives u its keys and the stores that it lacks. A standalone server
 // goes on without what is unavailable, and with upgrades disabled. Members fail, since the others would count on them.
+// Only a removed key does not stop a member that has started before: that is how an operator revokes one.
 func (c *Config) openFiles(u *upgrade.Config, dir string) error {
 	standalone := u.Cluster == nil && u.Fleet == nil
 	var fatal error
@@ -30,8 +32,17 @@ func (c *Config) openFiles(u *upgrade.Config, dir string) error {
 		return err == nil
 	}
 	hasDir := succeeds(c.makeDir(dir))
-	keys, err := c.keys()
-	u.Keys = keys
+	keys, removed, err := c.keys(c.Keys)
+	if u.Keys = keys; removed != nil && c.enough(keys) {
+		c.Upgrade.Logger.Warn("a release signing key is missing, so only the others are trusted", "error", removed)
+	} else if removed != nil {
+		removed = c.errorf("the release signing key: %w; restore that file, or if there is no key yet, "+
+			"create one: %s upgrade keygen --out release", removed, filepath.Base(os.Args[0]))
+		if !standalone && !startedBefore(dir) {
+			return cmp.Or(fatal, removed)
+		}
+		u.Disabled = cmp.Or(u.Disabled, removed)
+	}
 	if succeeds(err); fatal != nil {
 		return fatal
 	}
@@ -55,6 +66,12 @@ func (c *Config) openFiles(u *upgrade.Config, dir string) error {
 		u.Tracking = noStore{u.Disabled}
 	}
 	return fatal
+}
+
+// startedBefore reports whether dir has an archive store, which a member creates only after it has read its keys.
+func startedBefore(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, archivesName))
+	return err == nil
 }
 
 // unavailable reports whether the operating system has refused a file as missing or not writable. The library's own

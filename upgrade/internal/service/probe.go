@@ -10,7 +10,7 @@ import (
 // directory than the server, so it reports no keys unless it can read all of them.
 func (c *Config) probeSettings() guard.Settings {
 	s := guard.Settings{Companions: c.Upgrade.Companions}
-	if keys, err := c.keys(); err == nil && len(keys) > 0 {
+	if keys, removed, err := c.keys(c.Keys); err == nil && removed == nil && len(keys) > 0 {
 		for _, key := range slices.Concat(keys, c.Upgrade.FeedOptions.Keys) {
 			s.Keys = append(s.Keys, key.String())
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 
@@ -21,14 +22,13 @@ import (
 // the keys and the directory. more has further reads, such as that of the certificate. If the
 // next program failed there, so would this one when it is put back.
 func (c *Config) reread(u *upgrade.Config, dir string, more []func() error) {
-	var reads []func() error
-	for _, text := range c.Keys {
+	standalone, sources := c.Upgrade.Cluster == nil && u.Fleet == nil, slices.Clone(c.Keys)
+	for i, text := range sources {
 		if _, err := archive.ParsePublicKey(text); err != nil {
-			file := Absolute(text)
-			reads = append(reads, func() error { _, err := archive.ReadPublicKey(file); return err })
+			sources[i] = Absolute(text)
 		}
 	}
-	reads = append(reads, func() error { return c.makeDir(dir) })
+	reads := []func() error{func() error { return c.makeDir(dir) }}
 	if c.Upgrade.Archives == nil {
 		reads = append(reads, func() error { _, err := archive.OpenDir(filepath.Join(dir, archivesName)); return err })
 	}
@@ -38,15 +38,24 @@ func (c *Config) reread(u *upgrade.Config, dir string, more []func() error) {
 		return !method.InPlace && !method.Overlaps && start.Rights != nil && start.Rights.UID != startup.CurrentRights().UID
 	}
 	// A rollback target serves without these files, unless it has an earlier version of the library. If upgrades are
-	// disabled, that check names the cause.
+	// disabled, that check names the cause. A rolling restart has no such check.
 	dispensable := func(ctx context.Context, path string, err error) bool {
 		if !cutoff.InRollback(ctx) {
-			return u.Disabled != nil
+			return u.Disabled != nil && (cutoff.RestartID(ctx) == "" || standalone && unavailable(err))
 		}
-		return c.Upgrade.Cluster == nil && u.Fleet == nil && unavailable(err) &&
+		return standalone && unavailable(err) &&
 			scan.File(program.Program{Path: path}.PreviousPath(), precheck.Enabled)
 	}
 	u.Restart.Check = func(ctx context.Context, path string) error {
+		keys, removed, unreadable := c.keys(sources)
+		restarts := cutoff.RestartID(ctx) != ""
+		if removed != nil && (restarts && (standalone || startedBefore(dir)) ||
+			c.enough(keys) && (restarts || skipsRemovedKeys(ctx, program.Program{Path: path}))) {
+			removed = nil
+		} else if removed != nil {
+			removed = fmt.Errorf("%w; put a trusted public key in that file", removed)
+		}
+		reads := append([]func() error{func() error { return unreadable }, func() error { return removed }}, reads...)
 		for i, read := range slices.Concat(reads, more) {
 			err := read()
 			harmless := errors.Is(err, fs.ErrPermission) && regains() || i < len(reads) && dispensable(ctx, path, err)
@@ -59,6 +68,17 @@ func (c *Config) reread(u *upgrade.Config, dir string, more []func() error) {
 		}
 		return method.Check(ctx, path)
 	}
+}
+
+// skipsRemovedKeys reports whether the binary that replaces p starts without one of its key files, as all with rolling
+// restarts do. A release is judged once it is unpacked, which is before the server stops.
+func skipsRemovedKeys(ctx context.Context, p program.Program) bool {
+	const mark = `json:"rolling_restart,`
+	if cutoff.InRollback(ctx) {
+		return scan.File(p.PreviousPath(), mark)
+	}
+	_, err := os.Stat(p.NextPath())
+	return errors.Is(err, fs.ErrNotExist) || scan.File(p.NextPath(), mark)
 }
 
 // Absolute names the file that path names now, wherever the working directory is later.
