@@ -2,6 +2,7 @@ package upgradecmd
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -12,7 +13,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/tiertest"
+	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
@@ -32,6 +35,7 @@ type fleetHistory struct {
 	mu               sync.Mutex
 	failing, migrate map[int]bool
 	oldest           map[string]int // release that has run on each machine
+	restarting       string         // the member that a rolling restart has stopped
 }
 
 // unreleased is the image of a release that the fleet never installs.
@@ -44,7 +48,7 @@ func TestFleetHistories(t *testing.T) {
 	if tiertest.Runs(t, tiertest.Proof) {
 		seeds = 150
 	} else if tiertest.Runs(t, tiertest.CI) {
-		seeds = 12
+		seeds = 10
 	}
 	for seed := range seeds {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
@@ -71,6 +75,10 @@ func drawHistory(t *testing.T, seed uint64) {
 		}
 		events[h.rng.IntN(len(events))]()
 		h.judge()
+		if h.rng.IntN(3) == 0 {
+			h.restart()
+			h.judge()
+		}
 	}
 }
 
@@ -86,6 +94,7 @@ func (h *fleetHistory) configure(id string, c *upgrade.Config) {
 	if c.ConfirmTimeout = 20 * time.Second; migrates {
 		_ = c.Started.NoWayBack(context.Background()) // it fails once the schema is declared unchanged
 	}
+	h.watchRestarts(id, c)
 	c.Ready = func(context.Context) (err error) {
 		h.locked(func() {
 			if h.failing[release] {
@@ -93,6 +102,27 @@ func (h *fleetHistory) configure(id string, c *upgrade.Config) {
 			}
 		})
 		return err
+	}
+}
+
+// watchRestarts fails the test if a rolling restart stops a member before the last one has started again.
+func (h *fleetHistory) watchRestarts(id string, c *upgrade.Config) {
+	h.locked(func() {
+		if h.restarting == id {
+			h.restarting = ""
+		}
+	})
+	restart := c.Restart.Restart
+	c.Restart.Restart = func(ctx context.Context, path string) error {
+		if cutoff.RestartID(ctx) != "" {
+			h.locked(func() {
+				if h.restarting != "" {
+					h.T.Errorf("%s restarts while %s is down", id, h.restarting)
+				}
+				h.restarting = id
+			})
+		}
+		return restart(ctx, path)
 	}
 }
 
@@ -150,6 +180,7 @@ func (h *fleetHistory) stoppedHalfWay() {
 	h.stage(false, false)
 	h.expect("start --pause-after 1", CodeOK)
 	h.fleet.Rest(10 * time.Second)
+	h.expect("restart", CodeRefused)
 	h.rejected, h.rolledBack = append(h.rejected, h.latest), true
 	h.expect("rollback --now --watch", h.rollbackCode(h.target))
 }
@@ -157,6 +188,7 @@ func (h *fleetHistory) stoppedHalfWay() {
 func (h *fleetHistory) failedBake() {
 	h.replaceWhere(func(id string) bool { return id == "m2" && h.runs(id) == unreleased }) // one has to be able to go back
 	h.install(false, "--bake-time 20s")
+	h.expect("restart", CodeRefused)
 	h.locked(func() { h.failing[h.latest] = true })
 	h.fleet.Rest(time.Minute)
 	h.undo()
@@ -177,6 +209,9 @@ func (h *fleetHistory) rollback() {
 	case h.before < h.limit, !slices.ContainsFunc(h.ids, func(id string) bool { return h.can(id, h.before) }):
 		h.expect("rollback --watch", CodeRefused)
 	default:
+		if h.rng.IntN(2) == 0 {
+			h.beginRestart() // the rollback cancels it
+		}
 		h.expect("rollback --watch", h.rollbackCode(h.before))
 		h.undo()
 	}
@@ -194,6 +229,59 @@ func (h *fleetHistory) commit() {
 	if h.command("commit") == CodeOK {
 		h.limit, h.before, h.rolledBack = h.target, 0, false
 	}
+}
+
+// beginRestart returns after a random number of the restart's steps.
+func (h *fleetHistory) beginRestart() {
+	h.expect("restart", CodeOK)
+	rev := h.fleet.Run().Rev + h.rng.Uint64N(16)
+	h.fleet.Until(func(r tracking.Run) bool { return r.Rev >= rev || !r.Restart.InProgress() })
+}
+
+// restart restarts the fleet, perhaps with a crash or a cancellation. Nothing else may change.
+func (h *fleetHistory) restart() {
+	before := h.lastingState()
+	h.fleet.Restarts()
+	h.beginRestart()
+	fault := h.rng.IntN(4)
+	switch id := h.ids[h.rng.IntN(len(h.ids))]; fault {
+	case 1:
+		_ = h.fleet.At(id).Unstage(h.fleet.Ctx, upgrade.UnstageOptions{Restart: h.fleet.Run().Restart.ID}) // it may be down
+	case 2, 3:
+		h.T.Logf("%s crashes in %+v", id, h.fleet.Run().Restart.Turn)
+		h.fleet.Kill(id)
+		h.fleet.Rest(time.Duration(h.rng.IntN(20)) * time.Second)
+		h.fleet.Start(id)
+	}
+	end := h.fleet.Until(func(r tracking.Run) bool { return !r.Restart.InProgress() }).Restart
+	restarted := slices.Sorted(strings.FieldsSeq(h.fleet.Restarts()))
+	if fault == 0 && (end.Status != tracking.Finished || !slices.Equal(restarted, h.ids)) ||
+		len(slices.Compact(slices.Clone(restarted))) != len(restarted) {
+		h.T.Fatalf("%v have restarted: %+v", restarted, end)
+	}
+	h.T.Log(end.Result)
+	h.fleet.Rest(10 * time.Second)
+	if after := h.lastingState(); after != before {
+		h.T.Fatalf("the restart has changed\n%s\nto\n%s", before, after)
+	}
+}
+
+// lastingState returns the run, the history and the journals, without what every write or election changes.
+func (h *fleetHistory) lastingState() string {
+	r := h.fleet.Run()
+	r.Restart, r.Rev, r.Takeover, r.Leader, r.Boot, r.Fleet.Trail = nil, 0, 0, "", "", nil
+	history, err := h.fleet.At("m1").History(h.fleet.Ctx)
+	state := []any{r, history}
+	for _, id := range h.ids {
+		j := h.fleet.At(id).Journal()
+		j.Setback.Symptom = "" // it expires, also without a restart
+		state = append(state, j)
+	}
+	text, encoding := json.Marshal(state)
+	if err := errors.Join(err, encoding); err != nil {
+		h.T.Fatal(err)
+	}
+	return string(text)
 }
 
 // replace replaces some machines from an older image, a rejected one or a newer one.

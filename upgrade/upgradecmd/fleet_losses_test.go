@@ -60,7 +60,7 @@ func drawLossyHistory(t *testing.T, seed uint64) {
 	h.fleet = enginetest.NewServers(t, h.configure, h.ids...)
 	h.locked(func() { h.restores = []func(){h.fleet.Backend.Backup()} })
 	events := []func(){
-		h.upgrade, h.failedRelease, h.reinstall, h.newerImage, h.replace, func() { h.command("commit") },
+		h.upgrade, h.failedRelease, h.reinstall, h.newerImage, h.replace, h.restart, func() { h.command("commit") },
 	}
 	rollbacks := []func(){h.automatic, h.rolledBack, h.rolledBack, h.stoppedHalfWay, h.failedBake}
 	for range 3 {
@@ -71,6 +71,9 @@ func drawLossyHistory(t *testing.T, seed uint64) {
 		for _, event := range round {
 			event()
 			h.rest()
+		}
+		if h.rng.IntN(3) == 0 {
+			h.restart()
 		}
 		h.lose()
 		for range h.rng.IntN(4) {
@@ -154,7 +157,8 @@ func (h *lossyHistory) command(line string) {
 func (h *lossyHistory) rest() {
 	h.fleet.Rest(10 * time.Second)
 	for range 10 {
-		if r := h.fleet.Run(); r.Status == tracking.Working && r.Wish != tracking.Pause && r.Fleet.Halted == "" {
+		if r := h.fleet.Run(); r.Fleet.Halted == "" &&
+			(r.Status == tracking.Working && r.Wish != tracking.Pause || r.Restart.InProgress()) {
 			h.fleet.Rest(10 * time.Second)
 		}
 	}
@@ -179,6 +183,12 @@ func (h *lossyHistory) begin(flags string) {
 }
 
 func (h *lossyHistory) upgrade() { h.begin("") }
+
+// restart begins a rolling restart, and returns at a random moment of it.
+func (h *lossyHistory) restart() {
+	h.command("restart")
+	h.fleet.Rest(time.Duration(h.rng.IntN(6000)) * time.Millisecond)
+}
 
 func (h *lossyHistory) automatic() {
 	h.command("auto install --min-age 0 --bake-time 0")
