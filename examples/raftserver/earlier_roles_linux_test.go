@@ -77,6 +77,10 @@ func testCurrentFollowers(t *testing.T, c *testCluster) {
 	}
 	c.must(c.healthy(t.Context()))
 	c.elect(leader)
+	before := c.infos()
+	c.restartSays(upgradecmd.CodeRefused, c.followers(leader)[0], reasons.EarlierVersion, leader.id)
+	c.restartSays(upgradecmd.CodeRefused, leader)
+	c.restartedOnly(before)
 	c.stage(1, spoil.Good)
 	c.elect(leader) // the load of staging may have caused an election
 	plan := strings.Join(strings.Fields(c.run(upgradecmd.CodeOK, c.followers(leader)[0], "plan")), " ")
@@ -92,7 +96,7 @@ func testCurrentFollowers(t *testing.T, c *testCluster) {
 	if hasMarker() {
 		t.Fatal("the log has a marker before any comparison")
 	}
-	before := c.infos()
+	before = c.infos()
 	c.run(upgradecmd.CodeOK, c.nodes[0], "start", "--pause-after", "2")
 	c.await("both followers are upgraded", func() bool { s := c.status(); return s.Paused != nil && s.Progress.Done == 2 })
 	if !hasMarker() {

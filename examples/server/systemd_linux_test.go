@@ -146,6 +146,30 @@ func TestSystemd(t *testing.T) {
 	}
 }
 
+// TestSystemdRollingRestart: systemd follows the server through restarts by each method, and an upgrade after them.
+func TestSystemdRollingRestart(t *testing.T) {
+	tiertest.Need(t, tiertest.Proof)
+	t.Parallel()
+	for method, unit := range map[string]string{
+		"exec": "kvd.service", "exit": "kvd.service", "hand-over": "kvd-handover.service",
+	} {
+		t.Run(method, func(t *testing.T) {
+			t.Parallel()
+			u := startUnit(t, unit, "--min-healthy 200ms --restart "+method)
+			for range 2 {
+				before := u.property("MainPID")
+				u.m.Must("KVD_DATA=/var/lib/kvd /opt/kvd/kvd upgrade restart --yes --watch")
+				u.ownsMain()
+				if now := u.property("MainPID"); (now == before) != (method == "exec") {
+					t.Errorf("the main process was %s, and is %s", before, now)
+				}
+			}
+			u.installs("1.1.0", 2)
+			u.stopsGracefully()
+		})
+	}
+}
+
 // TestSystemdEarlier: a server of an earlier commit hands over to the present program,
 // and that to the earlier one. Programs that come to nothing, before they serve or after
 // it, leave the one before serving; and whatever is left is systemd's own child.

@@ -48,7 +48,7 @@ func TestHistories(t *testing.T) {
 			h.install(h.Tool)
 			h.hold()
 			steps := []func(){h.upgrade, h.upgrade, h.upgrade, h.fail, h.fail, h.rollback, h.rollback, h.die,
-				h.unstage, h.commit, h.restore, h.Kill}
+				h.unstage, h.commit, h.restore, h.Kill, h.restart, h.killedRestart}
 			for range 12 {
 				if _, err := os.Stat(h.Path("../backup")); err != nil && h.IntN(2) == 0 {
 					h.backUp()
@@ -173,6 +173,16 @@ func (h *history) die() {
 	}
 	h.describe(h.runs, h.schemas[h.runs], "")
 	h.kept = ""
+}
+
+func (h *history) restart() { h.ok("restart", "--yes", "--watch") }
+
+// killedRestart kills the server at whichever step of a restart it has reached.
+func (h *history) killedRestart() {
+	h.ok("restart", "--yes")
+	h.Kill()
+	h.start()
+	h.Await("the restart has ended", func() bool { return h.answers() && !h.status().RollingRestart.InProgress() })
 }
 
 func (h *history) unstage() { h.run("unstage", "--yes") }

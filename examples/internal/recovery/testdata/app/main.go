@@ -56,11 +56,18 @@ func main() {
 		stage("initializes")
 	}
 	self := daemon.New(daemon.Config{Product: "app", Version: version, Keys: []string{"release.pub"}})
+	if names, err := os.ReadFile("keys.conf"); err == nil {
+		self.Keys = strings.Fields(string(names))
+	}
+	if _, err := os.Stat("unready.conf"); err == nil {
+		self.Upgrade.Ready = func(context.Context) error { return errors.New("a bad setting") }
+	}
 	self.Upgrade.MinHealthy, _ = time.ParseDuration(os.Getenv("MIN_HEALTHY"))
 	self.Upgrade.ConfirmTimeout, _ = time.ParseDuration(os.Getenv("CONFIRM"))
 	self.Restart = restart.Config{LameDuck: -1, DrainBound: 2 * time.Second}
 	if has("HAND_OVER") {
 		self.HandOver = &restart.HandOverConfig{}
+		self.HandOver.Linger, _ = time.ParseDuration(os.Getenv("LINGER"))
 	}
 	if has("UNWATCHED") {
 		self.Upgrade.Watch = upgrade.WatchNever

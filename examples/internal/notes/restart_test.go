@@ -1,0 +1,70 @@
+//go:build linux
+
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/tiertest"
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// lastingState returns the run, the history, the journal, the previous binary and the copies of the data.
+func (s *operator) lastingState() string {
+	s.Helper()
+	read := func(name string) []byte {
+		text, err := os.ReadFile(s.Path(name))
+		s.Must(err)
+		return text
+	}
+	record := filepath.Join(s.TempDir(), "record.json") // the server has locked the original
+	s.WriteFile(record, read("notes-upgrades/record.json"), 0o600)
+	store, err := tracking.NewFile(record)
+	s.Must(err)
+	defer store.Close()
+	text, _, err := store.Load(s.Context(), tracking.KeyRun)
+	s.Must(err)
+	run, err := tracking.DecodeRun(text)
+	s.Must(err)
+	run.Restart, run.Rev, run.Takeover, run.Boot = nil, 0, 0, ""
+	text, err = json.Marshal(run)
+	s.Must(err)
+	state := fmt.Sprintf("%s\n%s%s", text, s.ok("history", "-o", "json"), read(".notes.upgrade.json"))
+	copies, _ := filepath.Glob(s.Path("notes.db.*"))
+	for _, name := range append(copies, ".notes.previous") {
+		state += fmt.Sprintln(name, archive.DigestOf(read(name)))
+	}
+	return state
+}
+
+func TestRestartKeepsTheRollback(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
+	t.Parallel()
+	s := newOperator(t, "notes.db", "check format")
+	s.install(s.Tool)
+	s.add()
+	s.describe("1.1.0", 2, "")
+	s.ok("--yes", s.archive(s.Tool, 1))
+	s.add()
+	var before string
+	s.Await("the journal has the end of the run", func() bool {
+		before = s.lastingState()
+		return strings.Contains(before, `"ended":`)
+	})
+	s.ok("restart", "--yes", "--watch")
+	if starts := strings.Count(s.ServerLog(), "opened by 1.1.0"); starts != 2 {
+		t.Errorf("1.1.0 has started %d times", starts)
+	}
+	if after := s.lastingState(); after != before {
+		t.Errorf("the restart has changed\n%s\nto\n%s", before, after)
+	}
+	s.serves("1.1.0 1 2")
+	s.ok("rollback", "--restore-data", "--yes", "--watch")
+	s.serves("1.0.0 1")
+}
