@@ -14,6 +14,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
@@ -161,6 +162,31 @@ func TestRestart(t *testing.T) {
 		f.Sim.SetHealthy("m3", true)
 		ends(t, run, "", "1 of 1")
 	})
+	for unready, order := range map[string]string{"": "m2 m3 m1", "m1": "m1 m2 m3", "m3": "m3 m2 m1", "m2 m3": "m2 m3 m1"} {
+		InBubble(t, "a static cluster in which these are not ready: "+unready, func(t *testing.T) {
+			f, run := three(t, func(c *Config) {
+				self, static := c.Cluster.Self(), &cluster.Static{Probe: PeerProbe(c.PeerClient, "")}
+				for _, id := range []cluster.MemberID{"m1", "m2", "m3"} {
+					if m := (cluster.Member{ID: id, Addr: "http://" + string(id), Voter: true}); id == self {
+						static.Local = m
+					} else {
+						static.Peers = append(static.Peers, m)
+					}
+				}
+				if c.Cluster = static; strings.Contains(unready, string(self)) && strings.HasSuffix(c.Started.BootID, "boot1") {
+					c.Ready = func(context.Context) error { return errors.New("the password has expired") }
+				}
+			})
+			var opt RestartOptions
+			if f.Fixed = true; strings.Contains(unready, " ") {
+				opt.Skip = []string{"server-ready"}
+			}
+			_, err := f.At("m2").Restart(f.Ctx, opt)
+			f.Must(err)
+			ends(t, run, "", "3 of 3")
+			wantOrder(f, order)
+		})
+	}
 	InBubble(t, "a stalled replica goes first", func(t *testing.T) {
 		c := NewReplicated(t, App{}, "m1", "m2", "m3")
 		c.With("m3", func(r *Replica) { r.Stalled = true })
