@@ -160,6 +160,11 @@ func TestRestartReportsItsOwnCuts(t *testing.T) {
 	if after := s.prints("history -o json", 0); after != history {
 		t.Errorf("the history has changed from\n%s\nto\n%s", history, after)
 	}
+	// The rollback is requested at a new process that has to withdraw for it.
+	s.WriteFile("unready.conf", nil, 0o644)
+	s.prints("restart --yes", 0)
+	s.awaitRestart("the new process is unready", func(r *tracking.Restart) bool { return r.Waiting != nil })
+	s.Must(os.Remove(s.Path("unready.conf")))
 	s.prints("rollback --yes --watch", 0)
 	s.serves(previous)
 }

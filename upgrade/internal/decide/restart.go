@@ -73,7 +73,7 @@ func (v View) BeginRestart(r tracking.Restart) (*tracking.Run, error) {
 		return nil, &api.Refusal{Kind: api.NotReady, Reason: reasons.MemberUnhealthy, Member: v.Duplicates()[0],
 			Message: "several servers have the ID " + v.Duplicates()[0], Remedy: situation.SeparateDuplicates}
 	case len(r.Named) > maxListed:
-		return nil, &api.Refusal{Kind: api.Invalid, Reason: reasons.TooManyMembers,
+		return nil, &api.Refusal{Kind: api.Invalid, Reason: reasons.BadRequest,
 			Message: fmt.Sprintf("%d members are named, and the limit is %d", len(r.Named), maxListed),
 			Remedy:  "name fewer, or none to restart all"}
 	}

@@ -73,7 +73,7 @@ func certificateCheck(member string, c Certificate, run time.Duration, now time.
 	}
 	k.Result, k.Title = api.Fail, "The certificate of "+member+" expires soon."
 	k.Seen = "valid until " + end
-	k.Fix = api.Fix{Text: "renew it, and restart the server if it reads its certificate only at its start", Where: member}
+	k.Fix = api.Fix{Text: "renew it, and run restart if the server reads its certificate only at its start", Where: member}
 	switch {
 	case left <= 0:
 		k.Severity, k.Title = api.Blocker, "The certificate of "+member+" has expired."
