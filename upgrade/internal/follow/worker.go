@@ -111,6 +111,9 @@ func (f *Follower) wanted(ctx context.Context, j job) (s *survey, r *feed.Releas
 		}
 	}
 	r, why := s.offer(j.Version)
+	if barred := s.barred(j.Version); barred != "" && j.By == autoBy { // a restored record may revive an old download
+		why = waiting(reasons.TriedBefore, "to try it again: "+tryAgain(j.Version), "%s %s", j.Version, barred)
+	}
 	if why != nil {
 		return s, nil, a, api.RefuseFeed(why)
 	}
