@@ -141,7 +141,8 @@ func checkIdle(v decide.View, opt CheckOptions, rel *archive.Release) Check {
 		return k
 	}
 	if v.Run.Restart.InProgress() {
-		k.Result, k.Title, k.Fix = Fail, "A rolling restart is in progress.", Fix{Text: "wait until it has ended, or cancel it"}
+		k.Result, k.Title = Fail, "A rolling restart is in progress."
+		k.Fix = Fix{Text: "wait until it has ended, or cancel it"}
 		return k
 	}
 	if rel != nil && string(rel.Sums) == v.Run.Archive.Sums && v.Run.Status == tracking.Staged {

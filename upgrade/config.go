@@ -153,7 +153,8 @@ type Config struct {
 	// Startable reports whether the server could start again now: whether its settings
 	// would load, and the files that it reads at a start are still there. What stops the new
 	// program at its start stops the previous one too when that is put back. So an error
-	// refuses the upgrade, unless the operator skips the check next-start.
+	// refuses the upgrade, unless the operator skips the check next-start. It stops a rolling
+	// restart in the same way: see Orchestrator.Restart.
 	//
 	// It is called for check and plan, when a run starts, and in the turn of this member
 	// before Drain, and again before Stop if that is seconds later. It has ten seconds, and

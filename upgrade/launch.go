@@ -64,8 +64,8 @@ func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, may func(dec
 			patience = time.Now().Add(peer.UnseenFor)
 			return nil, err
 		}
-		if unsure = cmp.Or(v.Restarting(), unsure); unsure != nil {
-			return nil, unsure
+		if err := cmp.Or(v.Restarting(), unsure); err != nil {
+			return nil, err
 		}
 		unseen := o.probeUnhealthy(ctx, &v, peer.IsNotReady)
 		if back && len(unseen) > 0 {

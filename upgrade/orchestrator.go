@@ -198,8 +198,9 @@ func New(c Config) (*Orchestrator, error) {
 	rules := c.rules()
 	rules.Rollout = tracking.Rollout{MaxDown: c.Rollout.MaxDown}
 	o.rolling = rolling.New(rolling.Config{
-		Parts: parts, App: app, Turn: o.turn, Old: o.old, Retired: asOld.Retired(), Observe: o.observe, Report: o.machineReport,
-		Rules: rules, Skip: c.SkipChecks, BusyTimeout: c.BusyTimeout, GraceTime: c.GraceTime, BeforeStart: c.beforeStart,
+		Parts: parts, App: app, Turn: o.turn, Old: o.old, Retired: asOld.Retired(),
+		Observe: o.observe, Report: o.machineReport, Rules: rules, Skip: c.SkipChecks,
+		BusyTimeout: c.BusyTimeout, GraceTime: c.GraceTime, BeforeStart: c.beforeStart,
 	})
 	o.bake = bake.New(bake.Config{
 		Self: o.self, Started: started, LastRun: func() tracking.Run { return o.snapshot.Load().Run }, Observe: o.observe,

@@ -15,7 +15,8 @@ import (
 // cancellation is on record. Repeating it within a minute succeeds.
 //
 // During a rolling restart it only cancels that, and returns at once. A member that is already restarting completes
-// its turn. Set Restart in opt, so that a late or repeated call removes nothing.
+// its turn. Set Restart in opt, so that a late or repeated call removes nothing. Without it, the result of a restart
+// that has ended is removed too.
 //
 // With SchemaUnchanged it restores the fleet's limit from before the NoWayBack of that version. That is
 // refused (NotRetractable) after a commit of the version, and while a member serves with it or a newer one.

@@ -206,6 +206,7 @@
 //	busy.go         members that put off their turns
 //	waiting.go      where a wait is written
 //	fleet*.go       skipping members; the target; rollback; NoWayBack and its retraction; catching up; fetching
+//	restart*.go     rolling restarts without a new version
 //	gates.go        the three gates
 //	timers.go       how long things have lasted
 //	features.go     what a member's program can do, and how to declare a new feature

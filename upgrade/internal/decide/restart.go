@@ -149,7 +149,9 @@ func (v View) endRestart(reason, cause, remedy string) Step {
 			return
 		}
 		r.Status = tracking.Failed
-		untouched := slices.DeleteFunc(slices.Clone(r.Pending), func(id string) bool { return r.Turn != nil && r.Turn.Member == id })
+		untouched := slices.DeleteFunc(slices.Clone(r.Pending), func(id string) bool {
+			return r.Turn != nil && r.Turn.Member == id
+		})
 		if r.After != "" {
 			untouched = append(untouched, those(v.Members, func(id string) bool { return id > r.After })...)
 		}

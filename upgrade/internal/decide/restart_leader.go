@@ -183,7 +183,8 @@ func (v View) RestartWitnesses(s Step) (members []cluster.Member) {
 		return nil
 	}
 	was, is := v.Run.Restart.Turn, cmp.Or(s.Run.Restart, v.Run.Restart).Turn
-	if grants, permits := was == nil && is != nil, !Permitted(was) && Permitted(is); !grants && !permits && s.Do != ActHandOver {
+	grants, permits := was == nil && is != nil, !Permitted(was) && Permitted(is)
+	if !grants && !permits && s.Do != ActHandOver {
 		return nil
 	}
 	for _, m := range v.Members {

@@ -64,7 +64,8 @@ func (r *Restarter) ask(ctx context.Context, v decide.View) error {
 	}
 	if err := r.drain(ctx); err != nil {
 		if r.drains++; r.drains >= decide.MaxAttempts {
-			r.failure = r.describe(reasons.DrainFailed, "keeps running, because it could not drain its clients: "+err.Error(),
+			r.failure = r.describe(reasons.DrainFailed,
+				"keeps running, because it could not drain its clients: "+err.Error(),
 				"let the long requests finish, or raise DrainTimeout; then run restart again")
 		}
 		return fmt.Errorf("upgrade: drain for the restart: %w", err)
@@ -91,7 +92,8 @@ func (r *Restarter) drain(ctx context.Context) error {
 	} else if app.Drain == nil {
 		return wait.For(ctx, r.c.GraceTime)
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, app.DrainTimeout, fmt.Errorf("requests did not finish within %v", app.DrainTimeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, app.DrainTimeout,
+		fmt.Errorf("requests did not finish within %v", app.DrainTimeout))
 	defer cancel()
 	go func() {
 		if r.c.Record.Until(ctx, ended) == nil {

@@ -9,6 +9,7 @@
 //	          restart.go     stop, install, restart, in the order that a crash depends on
 //	          cut.go         the limits of these steps in a rollback, and reporting what was cut
 //	          overlap.go     resuming after a failed restart by hand-over
+//	          relaunch.go    starting the same binary again, for package rolling
 //	          report.go      what this member's report says
 //	          cleanup.go     after a turn, and after a commit
 //	Trial     trial*.go      whether the new binary is healthy, its limits, and the end of its trial
