@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -184,6 +185,7 @@ func TestRestart(t *testing.T) {
 			_, err := f.At("m2").Restart(f.Ctx, opt)
 			f.Must(err)
 			ends(t, run, "", "3 of 3")
+			slices.Sort(f.Out[:len(strings.Fields(unready))]) // any of these may go first
 			wantOrder(f, order)
 		})
 	}
