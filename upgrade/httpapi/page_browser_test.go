@@ -306,5 +306,5 @@ func TestPageShowsARestart(t *testing.T) {
 	b.Says("A rolling restart is in progress, 1 of 3 done")
 	status.RollingRestart = &tracking.Restart{ID: "s1", Status: tracking.Finished, Result: "restarted <b>3</b>"}
 	f.show(status)
-	b.Says("The last rolling restart ended", "Restarted <b>3</b>")
+	b.Says("The last rolling restart finished", "Restarted <b>3</b>")
 }
