@@ -142,6 +142,10 @@ func (h *fleetHistory) expect(line string, codes ...int) {
 }
 
 func (h *fleetHistory) stage(failing, migrates bool) {
+	// A version that runs on all members becomes the rollback target, which this model does not follow.
+	if !slices.ContainsFunc(h.ids, func(id string) bool { return h.runs(id) != unreleased }) {
+		h.replaceBy("m2", h.target)
+	}
 	h.latest, h.rolledBack = h.latest+1, false
 	h.T.Logf("release %d: failing %v, migrates %v", h.latest, failing, migrates)
 	h.locked(func() { h.failing[h.latest], h.migrate[h.latest] = failing, migrates })
