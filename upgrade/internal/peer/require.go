@@ -81,7 +81,7 @@ func (o *Others) RequireReports(ctx context.Context, v decide.View) (reports []a
 			reports = append(reports, a.report)
 		case errors.As(a.err, &no) && no.Kind == api.NotFound: // it lacks the library, and so every feature
 			reports = append(reports, api.PeerReport{Member: id, Version: "an earlier version"})
-		case v.Fleet, a.member.Healthy && errors.As(a.err, &invalid) && invalid.Reason == x509.Expired:
+		case a.member.Healthy && errors.As(a.err, &invalid) && invalid.Reason == x509.Expired:
 		default:
 			return nil, &api.Refusal{Kind: api.NotReady, Reason: reasons.MemberUnhealthy, Member: id, Err: a.err,
 				Message: id + " does not answer; a restart begins only when all members do",

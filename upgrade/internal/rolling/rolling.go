@@ -56,8 +56,8 @@ type Restarter struct {
 
 	attempt
 
-	readySince          time.Time // zero while the new process is not ready
-	observed, confirmed bool
+	readySince time.Time // zero while the new process is not ready
+	confirmed  bool
 }
 
 // An attempt is what the old process remembers about its turn in one restart.
@@ -91,10 +91,9 @@ func (r *Restarter) Observe(ctx context.Context, v *decide.View) (unproven bool)
 	l.Elapsed, l.Standby, l.BeforeStart = time.Since(r.stageSince), r.c.Old.StandsBy(), r.c.BeforeStart
 	own := t.Member == v.Self && on.InProgress() && !r.c.BeforeStart
 	isNew := t.Member == v.Self && decide.Permitted(t) && t.OldBoot != v.Boot
-	if !r.observed && isNew {
+	if isNew {
 		r.noteCut(ctx, r.c.Turn.TakeCut())
 	}
-	r.observed = true
 	switch ctx := cutoff.Restart(ctx, on.ID); {
 	case own && isNew:
 		l.Obstacle = r.judge(ctx, on)
