@@ -141,12 +141,9 @@ func (r *Restarter) judge(ctx context.Context, on *tracking.Restart) *tracking.W
 	return nil
 }
 
-// recheckAfter is how long the result of a check is valid.
-const recheckAfter = 2 * time.Second
-
 // check sets r.failure if this member must not be restarted. It is not repeated while the application is busy.
 func (r *Restarter) check(ctx context.Context, on *tracking.Restart) {
-	if r.busy != nil || time.Since(r.checkedAt) < recheckAfter {
+	if r.busy != nil || time.Since(r.checkedAt) < turn.RecheckAfter {
 		return
 	}
 	r.c.Life.Expect(time.Minute) // each of the hooks has ten seconds

@@ -92,15 +92,14 @@ func (r *Restarter) drain(ctx context.Context) error {
 	} else if app.Drain == nil {
 		return wait.For(ctx, r.c.GraceTime)
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, app.DrainTimeout,
-		fmt.Errorf("requests did not finish within %v", app.DrainTimeout))
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
 		if r.c.Record.Until(ctx, ended) == nil {
 			cancel()
 		}
 	}()
-	undo, err := app.Drain(ctx)
+	undo, err := app.DrainInTime(ctx)
 	if err == nil {
 		r.undrain = undo
 	}

@@ -127,9 +127,7 @@ func (t *Turn) drain(ctx context.Context, v decide.View) (ok bool, err error) {
 			return false, context.Cause(ctx)
 		}
 	default:
-		limit, cancel := context.WithTimeoutCause(ctx, app.DrainTimeout, fmt.Errorf("requests did not finish within %v", app.DrainTimeout))
-		undo, err = app.Drain(limit)
-		cancel()
+		undo, err = app.DrainInTime(ctx)
 	}
 	if err == nil {
 		if undo == nil {
@@ -152,6 +150,14 @@ func (t *Turn) drain(ctx context.Context, v decide.View) (ok bool, err error) {
 			own.Asked, own.Answer = "", ""
 		})
 	})
+}
+
+// DrainInTime calls Drain, which must be set, with the limit DrainTimeout.
+func (a *App) DrainInTime(ctx context.Context) (undo func(), err error) {
+	late := fmt.Errorf("requests did not finish within %v", a.DrainTimeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, a.DrainTimeout, late)
+	defer cancel()
+	return a.Drain(ctx)
 }
 
 // Undrain lets clients in again, and withdraws the request for the restart.

@@ -73,9 +73,9 @@ func (t *Turn) Restart(ctx context.Context, v decide.View) error {
 	return err
 }
 
-// recheckAfter is how old the check that the server can start again may be when it is stopped.
+// RecheckAfter is how old the check that the server can start again may be when it is stopped.
 // After a short drain it is not repeated, since clients wait for it.
-const recheckAfter = 2 * time.Second
+const RecheckAfter = 2 * time.Second
 
 // restartWatched is the part of Restart in which the watchdog stands by, until stopWatchdog.
 func (t *Turn) restartWatched(ctx context.Context, v decide.View, next durable.Info, stopWatchdog func()) error {
@@ -92,7 +92,7 @@ func (t *Turn) restartWatched(ctx context.Context, v decide.View, next durable.I
 				return err
 			}
 		}
-		if time.Since(t.currentRequest().checkedAt) > recheckAfter {
+		if time.Since(t.currentRequest().checkedAt) > RecheckAfter {
 			if err := t.c.Checker.restartable(ctx, v.Run); err != nil {
 				t.Undrain()
 				t.abort(aborted(err))
