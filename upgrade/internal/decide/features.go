@@ -33,6 +33,9 @@ const FleetRollbackMark = `json:"from_archive,`
 // WatchMark is the same for FeatureWatch.
 const WatchMark = `json:"leader_trial,`
 
+// RestartMark is the same for FeatureRestart.
+const RestartMark = `json:"rolling_restart,`
+
 // Features returns those of this program.
 func Features() []string {
 	return []string{

@@ -14,6 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/scan"
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/precheck"
 	"github.com/leaderlast/leaderlast/upgrade/internal/program"
 )
@@ -73,12 +74,11 @@ func (c *Config) reread(u *upgrade.Config, dir string, more []func() error) {
 // skipsRemovedKeys reports whether the binary that replaces p starts without one of its key files, as all with rolling
 // restarts do. A release is judged once it is unpacked, which is before the server stops.
 func skipsRemovedKeys(ctx context.Context, p program.Program) bool {
-	const mark = `json:"rolling_restart,`
 	if cutoff.InRollback(ctx) {
-		return scan.File(p.PreviousPath(), mark)
+		return scan.File(p.PreviousPath(), decide.RestartMark)
 	}
 	_, err := os.Stat(p.NextPath())
-	return errors.Is(err, fs.ErrNotExist) || scan.File(p.NextPath(), mark)
+	return errors.Is(err, fs.ErrNotExist) || scan.File(p.NextPath(), decide.RestartMark)
 }
 
 // Absolute names the file that path names now, wherever the working directory is later.
