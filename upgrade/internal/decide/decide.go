@@ -160,7 +160,7 @@ func commit(r tracking.Run) Step { return Step{Do: ActSwap, Run: r} }
 // gives the same step. The member's own part comes first, so that nothing that
 // is already permitted waits for a new permission.
 func Next(v View) Step {
-	if v.drainedInVain() {
+	if v.mustUndrain() {
 		return Step{Do: ActRestartUndrain}
 	}
 	if !v.Run.Restart.InProgress() {

@@ -109,8 +109,8 @@ func (v View) fillPending(r *tracking.Restart) {
 	}
 }
 
-// EditRestart returns the step that writes the restart as edit leaves a copy of it.
-func (v View) EditRestart(edit func(*tracking.Restart)) Step {
+// editRestart applies edit to a copy of the restart, and returns the step that writes that copy.
+func (v View) editRestart(edit func(*tracking.Restart)) Step {
 	r := *v.Run.Restart
 	r.Pending = slices.Clone(r.Pending)
 	if r.Turn != nil {
@@ -124,7 +124,7 @@ func (v View) EditRestart(edit func(*tracking.Restart)) Step {
 
 // CancelRestart ends the restart. If a member has the permission to restart, it only prevents further turns.
 func (v View) CancelRestart(by string) Step {
-	s := v.EditRestart(func(r *tracking.Restart) { r.Wish, r.CancelledBy = tracking.Cancel, by })
+	s := v.editRestart(func(r *tracking.Restart) { r.Wish, r.CancelledBy = tracking.Cancel, by })
 	if v.Run = s.Run; Permitted(v.Run.Restart.Turn) {
 		return s
 	}
@@ -139,7 +139,7 @@ func Permitted(t *tracking.Turn) bool {
 
 // endRestart ends the restart. It has succeeded if reason is "".
 func (v View) endRestart(reason, cause, remedy string) Step {
-	return v.EditRestart(func(r *tracking.Restart) {
+	return v.editRestart(func(r *tracking.Restart) {
 		r.Status, r.Ended, r.Waiting, r.Reason, r.Do = tracking.Finished, v.Now, nil, reason, remedy
 		r.Result = fmt.Sprintf("restarted %d of %s", r.Done, humanize.Count(r.Total, "member", "members"))
 		if reason == "" {
@@ -178,7 +178,7 @@ func (v View) NoteRestartCut(id, text string) *tracking.Run {
 	if v.Run.Restart == nil || v.Run.Restart.ID != id {
 		return nil
 	}
-	s := v.EditRestart(func(r *tracking.Restart) {
+	s := v.editRestart(func(r *tracking.Restart) {
 		lines := tracking.Run{ID: id, Cut: r.Cut}
 		lines.Add(v.Now, v.Self, LineCut, text)
 		r.Cut = lines.Cut

@@ -33,7 +33,7 @@ func (v View) coordinateRestart() Step {
 	}
 	switch _, member := v.MemberOf(t.Member); {
 	case t.State == tracking.Accepted && v.Healthy(t.Member):
-		return v.EditRestart(func(r *tracking.Restart) {
+		return v.editRestart(func(r *tracking.Restart) {
 			r.Pending = slices.DeleteFunc(r.Pending, func(id string) bool { return id == t.Member })
 			r.Done, r.Turn, r.Waiting = r.Done+1, nil, nil
 		})
@@ -90,7 +90,7 @@ func (v View) nextToRestart() (member string, w *tracking.Waiting) {
 
 func (v View) grantRestart() Step {
 	r := v.Run.Restart
-	if s := v.EditRestart(func(r *tracking.Restart) {
+	if s := v.editRestart(func(r *tracking.Restart) {
 		r.Pending = slices.DeleteFunc(r.Pending, func(id string) bool { _, found := v.MemberOf(id); return !found })
 		if r.After != "" {
 			v.fillPending(r)
@@ -107,7 +107,7 @@ func (v View) grantRestart() Step {
 		w.Do = "fix the members that are down or not ready, and the restart continues; or cancel it"
 		return v.restartWaits(w)
 	case next != "":
-		return v.EditRestart(func(r *tracking.Restart) {
+		return v.editRestart(func(r *tracking.Restart) {
 			r.Waiting, r.Turn = nil, &tracking.Turn{Member: next, State: tracking.Granted, Began: v.Now, Since: v.Now}
 		})
 	}
@@ -121,12 +121,12 @@ func (v View) grantRestart() Step {
 }
 
 func (v View) revokeRestart() Step {
-	return v.EditRestart(func(r *tracking.Restart) { r.Turn, r.Waiting = nil, nil })
+	return v.editRestart(func(r *tracking.Restart) { r.Turn, r.Waiting = nil, nil })
 }
 
 // moveRestart changes the state of the turn, and applies edit to it.
 func (v View) moveRestart(state tracking.State, edit func(*tracking.Turn)) Step {
-	return v.EditRestart(func(r *tracking.Restart) {
+	return v.editRestart(func(r *tracking.Restart) {
 		r.Turn.State, r.Turn.Since, r.Turn.Waiting, r.Waiting = state, v.Now, nil, nil
 		edit(r.Turn)
 	})
@@ -140,7 +140,7 @@ func (v View) restartWaits(w *tracking.Waiting) Step {
 	if w != nil && w.Since.IsZero() {
 		w.Since = v.Now
 	}
-	return v.EditRestart(func(r *tracking.Restart) { r.Waiting = w })
+	return v.editRestart(func(r *tracking.Restart) { r.Waiting = w })
 }
 
 // turnWait returns what the turn t waits for, as the leader sees it; nil if it is making progress.

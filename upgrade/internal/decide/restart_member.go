@@ -31,8 +31,8 @@ type LocalRestart struct {
 // MinHealthy from then on. A rollback may be waiting.
 const CancelGrace = 10 * time.Second
 
-// drainedInVain reports whether the local member has drained for a restart that will not follow soon.
-func (v View) drainedInVain() bool {
+// mustUndrain reports whether the local member has drained for a restart that will not follow soon.
+func (v View) mustUndrain() bool {
 	r, l := v.Run.Restart, v.Local.Restart
 	if l.Nonce == "" {
 		return false
@@ -52,7 +52,7 @@ func (v View) ownRestart(t tracking.Turn) Step {
 	case l.Failure != nil:
 		return v.endRestart(l.Failure.Reason, l.Failure.Message, l.Failure.Do)
 	case t.State == tracking.Granted:
-		return v.approachRestart(t)
+		return v.beforeDrain(t)
 	case t.State == tracking.Prepared:
 		return Step{Wait: 100 * time.Millisecond}
 	case t.OldBoot != v.Boot:
@@ -68,8 +68,8 @@ func (v View) ownRestart(t tracking.Turn) Step {
 	return v.moveRestart(tracking.Granted, func(t *tracking.Turn) { t.Attempt, t.Asked, t.Answer = t.Attempt+1, "", "" })
 }
 
-// approachRestart decides the steps before the drain.
-func (v View) approachRestart(t tracking.Turn) Step {
+// beforeDrain decides the steps before the drain.
+func (v View) beforeDrain(t tracking.Turn) Step {
 	if v.Leads() {
 		if next, _ := v.nextToRestart(); next != v.Self {
 			return v.revokeRestart()
@@ -155,7 +155,7 @@ func (v View) reportWait(t tracking.Turn, w *tracking.Waiting) Step {
 	if sameWait(t.Waiting, w) {
 		return Step{}
 	}
-	return v.EditRestart(func(r *tracking.Restart) {
+	return v.editRestart(func(r *tracking.Restart) {
 		r.Turn.Waiting, r.Turn.Budget = nil, v.Local.Restart.BusyLimit
 		if w != nil {
 			dated := *w

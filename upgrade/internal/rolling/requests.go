@@ -83,7 +83,7 @@ func (r *Restarter) checkMembers(ctx context.Context, v decide.View, want *track
 	return r.checkSelf(ctx, restarts(v.Self), want.Overrides)
 }
 
-// checkSelf is refuse for this member. If it gets a turn, it must also be able to start again.
+// checkSelf returns a refusal if this member rules out a restart. If it gets a turn, it must be able to start again.
 func (r *Restarter) checkSelf(ctx context.Context, restarts bool, skip []string) error {
 	own, err := r.c.Report(ctx)
 	if err != nil {

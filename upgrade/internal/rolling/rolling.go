@@ -44,8 +44,8 @@ type Config struct {
 type Restarter struct {
 	c Config
 
-	withdrawn context.Context // done once this process exits in favour of its predecessor
-	withdraws context.CancelFunc
+	withdrawn     context.Context // done once this process exits in favour of its predecessor
+	markWithdrawn context.CancelFunc
 
 	stage      string // changes whenever the restart makes progress
 	stageSince time.Time
@@ -72,7 +72,7 @@ type attempt struct {
 // New returns a Restarter that has observed nothing yet.
 func New(c Config) *Restarter {
 	r := &Restarter{c: c}
-	r.withdrawn, r.withdraws = context.WithCancel(context.Background())
+	r.withdrawn, r.markWithdrawn = context.WithCancel(context.Background())
 	return r
 }
 

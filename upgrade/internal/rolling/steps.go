@@ -159,7 +159,7 @@ func (r *Restarter) withdraw(ctx context.Context) {
 	if err != nil || r.withdrawn.Err() != nil {
 		return
 	}
-	r.withdraws()
+	r.markWithdrawn()
 	if drain := r.c.App.Drain; drain != nil {
 		err = cutoff.Call(ctx, decide.CancelGrace, func(ctx context.Context) error { _, err := drain(ctx); return err })
 	}
