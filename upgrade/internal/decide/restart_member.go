@@ -27,8 +27,8 @@ type LocalRestart struct {
 	BeforeStart bool // the application has not started, so this process takes no turn
 }
 
-// CancelGrace is the time that a new process has to become ready once the restart is cancelled, and the longest
-// MinHealthy from then on. A rollback may be waiting.
+// CancelGrace shortens a cancelled restart, since a rollback may be waiting. It limits MinHealthy, and the time from
+// the permission until the new process is ready.
 const CancelGrace = 10 * time.Second
 
 // mustUndrain reports whether the local member has drained for a restart that will not follow soon.
