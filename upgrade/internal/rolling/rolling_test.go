@@ -117,6 +117,16 @@ func TestRestart(t *testing.T) {
 		ends(t, run, "", "2 of 2")
 		wantOrder(f, "m3 m1")
 	})
+	InBubble(t, "two voters with an allowed outage, and a Stop that hangs", func(t *testing.T) {
+		f := NewClusterWith(t, func(c *Config) {
+			c.Stop = func(context.Context) error { <-t.Context().Done(); return nil }
+		}, "m1", "m2")
+		_, err := f.At("m1").Restart(f.Ctx, RestartOptions{AllowOutage: true})
+		f.Must(err)
+		if c := ends(t, f.Machines["m1"].Run, "", "2 of 2").Cut; c == nil || c.Total != 2 {
+			t.Errorf("the result does not report both stops: %+v", c)
+		}
+	})
 	InBubble(t, "standalone, twice", func(t *testing.T) {
 		f := NewCluster(t, "m1")
 		for range 2 {
