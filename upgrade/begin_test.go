@@ -11,7 +11,7 @@ import (
 
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
-	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 )
 
 // begins is Probe at a start of the server, and nothing else. Where that puts the program from

@@ -7,7 +7,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/tracking"
-	"github.com/leaderlast/leaderlast/upgrade/internal/datafiles"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/datafiles"
 )
 
 // PrepareData is for package datacopy, whose Prepare calls it. Applications do not.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/capabilities"
-	"github.com/leaderlast/leaderlast/upgrade/internal/swap"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
 )
 
 // An Executable is the built-in Replacer. It replaces the program of the local server and

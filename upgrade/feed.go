@@ -13,10 +13,10 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/plaintext"
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/download"
-	"github.com/leaderlast/leaderlast/upgrade/internal/events"
-	"github.com/leaderlast/leaderlast/upgrade/internal/follow"
-	"github.com/leaderlast/leaderlast/upgrade/internal/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/events"
+	"github.com/leaderlast/leaderlast/upgrade/internal/release/download"
+	"github.com/leaderlast/leaderlast/upgrade/internal/run/follow"
 )
 
 // FeedOptions are the settings of Config.Feed that few servers need.

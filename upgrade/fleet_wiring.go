@@ -6,12 +6,12 @@ import (
 	"fmt"
 
 	"github.com/leaderlast/leaderlast/tracking"
-	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
-	"github.com/leaderlast/leaderlast/upgrade/internal/events"
-	"github.com/leaderlast/leaderlast/upgrade/internal/fleet"
-	"github.com/leaderlast/leaderlast/upgrade/internal/oldproc"
-	"github.com/leaderlast/leaderlast/upgrade/internal/program"
-	"github.com/leaderlast/leaderlast/upgrade/internal/record"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/events"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
+	"github.com/leaderlast/leaderlast/upgrade/internal/run/fleet"
+	"github.com/leaderlast/leaderlast/upgrade/internal/run/oldproc"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
 // checkFleet returns what is wrong with the settings of c for a fleet, or with their use without one.

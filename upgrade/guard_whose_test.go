@@ -6,7 +6,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/durable"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
-	"github.com/leaderlast/leaderlast/upgrade/internal/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
 )
 
 // After a restart the journal knows both files, by what they are: no start reads

@@ -15,11 +15,11 @@ import (
 	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
-	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
-	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
-	"github.com/leaderlast/leaderlast/upgrade/internal/precheck"
-	"github.com/leaderlast/leaderlast/upgrade/internal/record"
-	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
 
 // launch begins a run, and returns its ID. may is asked first, with each new view. It returns done if

@@ -13,10 +13,10 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/bake"
-	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
-	"github.com/leaderlast/leaderlast/upgrade/internal/record"
-	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
+	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/bake"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
 
 // Plan says what a run would do. It changes nothing.

@@ -5,7 +5,7 @@ import (
 	"io/fs"
 
 	"github.com/leaderlast/leaderlast/archive"
-	"github.com/leaderlast/leaderlast/upgrade/internal/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
 )
 
 // A Program is the executable file of the running process, as it was when the process

@@ -12,7 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
-	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 )
 
 // A server whose file is called otherwise than in the archive is upgraded, and keeps its

@@ -10,10 +10,10 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
-	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
-	"github.com/leaderlast/leaderlast/upgrade/internal/precheck"
-	"github.com/leaderlast/leaderlast/upgrade/internal/record"
-	"github.com/leaderlast/leaderlast/upgrade/internal/staging"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
+	"github.com/leaderlast/leaderlast/upgrade/internal/run/staging"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
 // Stage takes an archive, verifies it here, and returns once every member has fetched and

@@ -8,7 +8,7 @@ import (
 
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
-	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
 // A program whose starts all last, or are asked to end, and that never gets well

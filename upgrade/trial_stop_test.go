@@ -12,7 +12,7 @@ import (
 
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
-	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
 // An operator who stops a program that should have been well long ago gets the one

@@ -9,8 +9,8 @@ import (
 	"github.com/leaderlast/leaderlast/capabilities"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
-	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
-	"github.com/leaderlast/leaderlast/upgrade/internal/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
 // Some capabilities, by the numbers of Linux.

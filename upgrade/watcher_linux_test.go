@@ -17,7 +17,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/hosttest"
 	"github.com/leaderlast/leaderlast/internal/proctest"
 	"github.com/leaderlast/leaderlast/internal/tiertest"
-	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 )
 
 // A watchedTest is a server in a directory of its own, and all processes that

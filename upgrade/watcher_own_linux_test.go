@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
-	"github.com/leaderlast/leaderlast/upgrade/internal/program"
-	"github.com/leaderlast/leaderlast/upgrade/internal/watchdog"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/watchdog"
 )
 
 // A process that is asked to watch another program than its own does not: it may

@@ -15,7 +15,7 @@ import (
 )
 
 // TestWaitsForTheDisk: between the last answer of the old program and the first of the new
-// one an upgrade waits for the disk three times at most: package upgrade/internal/turn
+// one an upgrade waits for the disk three times at most: package upgrade/internal/run/turn
 // names them. The new program is in place for good, and its start counted, before it opens its data.
 func TestWaitsForTheDisk(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)

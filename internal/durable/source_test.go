@@ -19,10 +19,10 @@ func TestNoWriteFollowsALink(t *testing.T) {
 	exempt := map[string]string{
 		"cluster/raftcluster/raftnode/democerts/democerts.go": "certificates for a demo",
 		"internal/localpg/localpg.go":                         "a log in a new temporary directory",
-		"upgrade/internal/publish/release.go":                 "a file in a new temporary directory",
+		"upgrade/internal/release/publish/release.go":         "a file in a new temporary directory",
 		"upgrade/upgradecmd/internal/release/outfile.go":      "the file that --out names",
-		"upgrade/internal/guard/putback/process_linux.go":     "in /proc",
-		"upgrade/internal/watchdog/watchdog_unix.go":          "in /proc",
+		"upgrade/internal/machine/putback/process_linux.go":   "in /proc",
+		"upgrade/internal/machine/watchdog/watchdog_unix.go":  "in /proc",
 		"upgrade/restart/oom.go":                              "in /proc",
 	}
 	testSupport := regexp.MustCompile(`^examples/|test(/|$)|^internal/faultfs$`)

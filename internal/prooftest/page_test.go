@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-// A named test is a package and a function: `upgrade/internal/swap.TestExecutableCrashes`.
+// A named test is a package and a function: `upgrade/internal/machine/swap.TestExecutableCrashes`.
 var named = regexp.MustCompile("`([a-z0-9/]+)\\.((?:Test|Fuzz)\\w+)`")
 
 func read(t *testing.T, name string) string {

@@ -4,7 +4,7 @@
 //
 // docs/reasons.md is generated from the comments here and from situation.Table:
 //
-//	go test ./upgrade/internal/situation -run ReasonsPage -update
+//	go test ./upgrade/internal/state/situation -run ReasonsPage -update
 //
 // Each const block is a section. The first line of its comment is the heading, and the rest is the introduction.
 // The first line of a constant's comment is the meaning. Further lines and the trailing comment are advice, which

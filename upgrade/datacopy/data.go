@@ -11,7 +11,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/upgrade"
-	"github.com/leaderlast/leaderlast/upgrade/internal/datafiles"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/datafiles"
 )
 
 // ErrUnreadable is wrapped by the error of a Check for data that the program cannot read.

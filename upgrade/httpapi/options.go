@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
 
 // takes is all that a route reads of a request. Anything else is refused, since it may have been meant to hold a run back.

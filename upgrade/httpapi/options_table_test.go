@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
 
 // yamlBlock returns the entry of text whose first line starts with key, including its indented lines.
@@ -56,8 +56,8 @@ func leafKey(o rollout.Option) string {
 }
 
 func TestDialogMatchesOptionTable(t *testing.T) {
-	html, err := os.ReadFile("../internal/page/page.html")
-	script, scriptErr := os.ReadFile("../internal/page/dialog.js")
+	html, err := os.ReadFile("internal/page/page.html")
+	script, scriptErr := os.ReadFile("internal/page/dialog.js")
 	if err := errors.Join(err, scriptErr); err != nil {
 		t.Fatal(err)
 	}

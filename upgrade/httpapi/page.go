@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/leaderlast/leaderlast/upgrade/internal/page"
-	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
+	"github.com/leaderlast/leaderlast/upgrade/httpapi/internal/page"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 const pagePath = "system/upgrade/"

@@ -3,7 +3,7 @@ package httpapi
 import (
 	"net/http"
 
-	"github.com/leaderlast/leaderlast/upgrade/internal/page"
+	"github.com/leaderlast/leaderlast/upgrade/httpapi/internal/page"
 )
 
 // headerLogin has the random ID under which the page keeps a share of its login here: see page.Shares.

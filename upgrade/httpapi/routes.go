@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/leaderlast/leaderlast/tracking"
-	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
 
 // table returns the routes with a fixed path.

@@ -1,6 +1,6 @@
 package httpapi
 
-import "github.com/leaderlast/leaderlast/upgrade/internal/rollout"
+import "github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 
 func (h *Handler) retry(c *call) (reply, error) {
 	o, err := h.runOptions(c, rollout.Retry)

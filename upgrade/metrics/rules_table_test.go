@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
-	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 // The alert rules classify reasons as situation.Table does.

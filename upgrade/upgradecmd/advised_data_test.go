@@ -7,7 +7,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade"
-	"github.com/leaderlast/leaderlast/upgrade/internal/datafiles"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/datafiles"
 )
 
 // withData gives a server a data file, which each version converts to its own format. If hasFormat is false, the

@@ -6,7 +6,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 func stageRelease(d *drill) { d.exits(CodeOK, "stage", d.release("1.1.0")) }

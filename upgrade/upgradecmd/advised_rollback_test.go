@@ -7,7 +7,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
-	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 func installRelease(d *drill) { d.install("1.1.0") }

@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 // Output fits one screen at any size. Above situation.MaxListed members sentences count them, and screens are brief:

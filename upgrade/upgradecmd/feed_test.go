@@ -15,7 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
-	"github.com/leaderlast/leaderlast/upgrade/internal/feed"
+	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
 )
 
 // An operator gives commands to real members that follow a site.

@@ -18,7 +18,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
-	"github.com/leaderlast/leaderlast/upgrade/internal/situation"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 // A lossyHistory is a history of a fleet whose database loses commits, and whose operator follows any advice. It holds

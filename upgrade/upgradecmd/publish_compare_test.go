@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/archive"
-	"github.com/leaderlast/leaderlast/upgrade/internal/publish"
+	"github.com/leaderlast/leaderlast/upgrade/internal/release/publish"
 )
 
 // lay writes a directory for pack, named after the version. Its files are below bin/linux and contain the public keys

@@ -15,7 +15,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/hosttest"
-	"github.com/leaderlast/leaderlast/upgrade/internal/feed"
+	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
 )
 
 // A maintainer has a directory with release.key, and publishes into site. No command has a terminal.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
-	"github.com/leaderlast/leaderlast/upgrade/internal/guard/putback"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/putback"
 )
 
 // acceptedProgram installs 4.12.0 with 4.11.2 kept beside it, and returns its path. more is added to its journal.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/leaderlast/leaderlast/tracking"
-	"github.com/leaderlast/leaderlast/upgrade/internal/guard/putback"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/putback"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )

@@ -17,7 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/rollout"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/release"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"

@@ -6,7 +6,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/leaderlast/leaderlast/upgrade/internal/download"
+	"github.com/leaderlast/leaderlast/upgrade/internal/release/download"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 

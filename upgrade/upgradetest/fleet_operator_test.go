@@ -13,7 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
-	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
 // These are the goals of a rollback, a commit, and a call of NoWayBack by a member that runs the target. Any other

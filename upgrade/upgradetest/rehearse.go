@@ -11,7 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/servertest"
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/nextupgrade"
+	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/nextupgrade"
 )
 
 // A Rehearsal describes the server that [Rehearse] tests. Set Request, Check, and either Revision or Old and New.

@@ -26,7 +26,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
-	"github.com/leaderlast/leaderlast/upgrade/internal/lifecycle"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/lifecycle"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 

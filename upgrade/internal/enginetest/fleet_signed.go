@@ -9,7 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/archive/archivetest"
 	"github.com/leaderlast/leaderlast/upgrade"
-	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 )
 
 // NewSignedServers is NewServers for a fleet that accepts only signed releases. The counter of 1.N.0 is N+1.

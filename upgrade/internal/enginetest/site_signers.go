@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/leaderlast/leaderlast/archive"
-	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
-	"github.com/leaderlast/leaderlast/upgrade/internal/publish"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/release/publish"
 )
 
 // PublishBy adds a release that only signer has signed, for the platform of the test and for others. The feed itself

@@ -21,7 +21,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/internal/proctest"
 	"github.com/leaderlast/leaderlast/upgrade"
-	"github.com/leaderlast/leaderlast/upgrade/internal/peer"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 )
 
 // certified returns a certificate of a new CA.

@@ -3,7 +3,7 @@ package service
 import (
 	"slices"
 
-	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 )
 
 // probeSettings returns the settings as far as the first line of main knows them. A probe may run in another

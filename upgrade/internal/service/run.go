@@ -14,8 +14,8 @@ import (
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
-	"github.com/leaderlast/leaderlast/upgrade/internal/oldproc"
-	"github.com/leaderlast/leaderlast/upgrade/internal/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/run/oldproc"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 

@@ -21,8 +21,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/datacopy"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
-	"github.com/leaderlast/leaderlast/upgrade/internal/decide"
-	"github.com/leaderlast/leaderlast/upgrade/internal/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leaderlast/leaderlast/internal/plaintext"
-	"github.com/leaderlast/leaderlast/upgrade/internal/download"
+	"github.com/leaderlast/leaderlast/upgrade/internal/release/download"
 )
 
 // CompleteArchive completes one argument with archives only.

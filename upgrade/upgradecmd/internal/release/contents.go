@@ -7,7 +7,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/humanize"
-	"github.com/leaderlast/leaderlast/upgrade/internal/layout"
+	"github.com/leaderlast/leaderlast/upgrade/internal/release/layout"
 )
 
 func namesOf(files []archive.PackFile) (names []string) {

@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leaderlast/leaderlast/internal/plaintext"
-	"github.com/leaderlast/leaderlast/upgrade/internal/download"
-	"github.com/leaderlast/leaderlast/upgrade/internal/feed"
-	"github.com/leaderlast/leaderlast/upgrade/internal/publish"
+	"github.com/leaderlast/leaderlast/upgrade/internal/release/download"
+	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
+	"github.com/leaderlast/leaderlast/upgrade/internal/release/publish"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )

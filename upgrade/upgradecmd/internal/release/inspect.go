@@ -15,7 +15,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/plaintext"
-	"github.com/leaderlast/leaderlast/upgrade/internal/layout"
+	"github.com/leaderlast/leaderlast/upgrade/internal/release/layout"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"

@@ -12,9 +12,9 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/version"
-	"github.com/leaderlast/leaderlast/upgrade/internal/download"
-	"github.com/leaderlast/leaderlast/upgrade/internal/layout"
-	"github.com/leaderlast/leaderlast/upgrade/internal/publish"
+	"github.com/leaderlast/leaderlast/upgrade/internal/release/download"
+	"github.com/leaderlast/leaderlast/upgrade/internal/release/layout"
+	"github.com/leaderlast/leaderlast/upgrade/internal/release/publish"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )

@@ -8,7 +8,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/layout"
+	"github.com/leaderlast/leaderlast/upgrade/internal/release/layout"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 

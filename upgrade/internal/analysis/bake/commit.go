@@ -1,0 +1,51 @@
+package bake
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// End ends the bake time of this member, durably: from then on it does not go back by itself.
+func (m *Monitor) End() error {
+	if !m.c.Started.Baking() {
+		return nil
+	}
+	return m.c.Started.Ledger.Edit(func(j *journal.Journal) { j.Bake = journal.Bake{} })
+}
+
+// EndAll ends the bake time on all members of v, whose answers these are, and reports whether one was in it. The
+// error is a refusal if a member may still be.
+func (m *Monitor) EndAll(ctx context.Context, v decide.View, answers map[string]api.PeerReport) (ended bool, err error) {
+	// A member that is down leaves its bake time by its clock, which may differ from this one.
+	clock := m.c.Started.Clock
+	now, lapses := clock.Now(), clock.Correct(v.Run.Ended).Add(v.Run.Rules.BakeTime+2*Grace)
+	var baking []cluster.Member
+	var silent []string
+	for _, member := range v.Members {
+		id := string(member.ID)
+		switch a, answered := answers[id]; {
+		case id == m.c.Self:
+		case answered && a.Bake != nil && !a.Bake.Until.IsZero():
+			baking = append(baking, member)
+		case !answered && v.Run.Rules.BakeTime > 0 && now.Before(lapses) && !slices.Contains(v.Run.Forgotten, id):
+			silent = append(silent, id)
+		}
+	}
+	if len(silent) == 0 {
+		silent = m.c.Peers.EndBake(ctx, baking)
+	}
+	if len(silent) > 0 {
+		return false, &api.Refusal{Kind: api.Conflict, Reason: reasons.Baking, Member: silent[0], Until: lapses,
+			Message: strings.Join(silent, " and ") + " has not confirmed the end of its bake time, and might still roll back automatically",
+			Remedy:  "bring it back, or wait; then commit"}
+	}
+	ended = len(baking) > 0 || m.c.Started.Baking()
+	return ended, m.End()
+}

@@ -1,0 +1,98 @@
+package bake
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+)
+
+const (
+	stableFor  = 10 * time.Second // for so long the previous binary has to be ready, or unready, to count as that
+	maxCompare = time.Hour        // for a previous binary that is neither
+	settleTime = time.Minute      // after a rollback, in which other parts of the engine may still excuse the release
+)
+
+// Setback reports the last automatic rollback of this member.
+func (m *Monitor) Setback() api.PeerSetback {
+	b := m.c.Started.Ledger.Now().Setback
+	pending := b.Monitors(m.c.Started.Identity.Version, journal.Unready) ||
+		b.Symptom == "" && !b.Excused && time.Since(b.At) < settleTime
+	return api.PeerSetback{Version: b.Version, At: b.At, Excused: b.Excused, Pending: pending}
+}
+
+// noteUnready tells the previous binary of a spell for which this one is rolled back, and takes that back when the
+// spell ends. A rollback by a run leaves no other trace in the journal.
+func (m *Monitor) noteUnready(ill spell, patience time.Duration) {
+	s := m.c.Started
+	noted := s.Ledger.Now().Setback.Version == s.Identity.Version
+	fails := ill.recorded >= patience || noted && ill.cause != nil
+	if noted == fails {
+		return
+	}
+	_ = s.Ledger.Note(func(j *journal.Journal) { // or else the release is not excused
+		if j.Setback = (journal.Setback{}); fails {
+			j.NoteSetback(s.Identity.Version, "is not ready: "+ill.cause.Error())
+		}
+	})
+}
+
+// compare monitors the previous binary after a rollback, and excuses the release if that binary fails in the same
+// way. Crashes are counted by the next start, so for those it only ends the monitoring in time.
+func (m *Monitor) compare(ctx context.Context) {
+	s := m.c.Started
+	b, same := s.Ledger.Now().Setback, false
+	switch version := s.Identity.Version; {
+	case b.Monitors(version, journal.Unready):
+		same = m.staysUnready(ctx, b)
+	case b.Monitors(version, journal.Crashes):
+		for time.Since(b.At) < b.Within && s.Ledger.Now().Setback.At.Equal(b.At) && wait.For(ctx, maxTick) == nil {
+		}
+	default:
+		return
+	}
+	if ctx.Err() != nil {
+		return
+	}
+	_ = s.Ledger.Note(func(j *journal.Journal) { // or else the next start compares again
+		if !j.Setback.At.Equal(b.At) {
+			return
+		}
+		if j.Setback.Symptom = ""; same {
+			j.Excuse(b.Version)
+		}
+	})
+	if same {
+		m.c.Log.Warn("this binary is not ready either, so the rolled-back release may be retried", "version", b.Version)
+	}
+}
+
+// staysUnready reports whether this binary is unready for longer than a slow start explains. With the error that the
+// release had, that is three times its last start. With any other, it is all the time that a new binary gets.
+func (m *Monitor) staysUnready(ctx context.Context, b journal.Setback) bool {
+	s := m.c.Started
+	changed, unready := s.At, true // a binary that is starting is not ready
+	if b.At.After(changed) {
+		changed = b.At
+	}
+	for end := time.Now().Add(maxCompare); time.Now().Before(end); wait.For(ctx, time.Second) {
+		err, limit := m.c.Health.Ready(ctx), b.Within
+		if err != nil && b.Took > 0 && strings.Contains(b.Why, "is not ready: "+err.Error()) {
+			limit = min(max(3*b.Took, stableFor), limit)
+		}
+		switch lasted := time.Since(changed); {
+		case ctx.Err() != nil, !unready && err == nil && lasted >= stableFor:
+			return false
+		case unready && s.Progressing(b.Within):
+			changed, unready = time.Now(), err != nil
+		case unready && lasted >= limit:
+			return true
+		case unready != (err != nil):
+			changed, unready = time.Now(), err != nil
+		}
+	}
+	return false
+}

@@ -1,0 +1,43 @@
+package bake
+
+import (
+	"strings"
+	"time"
+
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// A Plan is an upgrade that has not begun, as far as its bake time goes.
+type Plan struct {
+	Length  time.Duration // of the bake time
+	To      string        // the new version
+	Earlier bool          // the new binary has an earlier version of the library
+	Copies  bool          // the library keeps copies of the data
+	Stays   bool          // StartLimit forbids going back
+}
+
+// Describe says what the bake time means for the members of v, a sentence each.
+func (p Plan) Describe(v decide.View) []string {
+	if p.Earlier {
+		return []string{p.To + " has an earlier version of the library, without bake time support: it is not monitored after the run"}
+	}
+	watched := "after the run " + p.To + " is monitored for " + p.Length.String()
+	if p.Stays {
+		return []string{watched + "; a failure only raises the alarm, since the server's start limit turns automatic rollback off"}
+	}
+	text := []string{watched + ", and rolled back once if it keeps crashing or stays unhealthy"}
+	var old []string
+	for _, member := range v.Members {
+		if id := string(member.ID); id != v.Self && v.Reports[id].Version != "" && !v.Supports(id, decide.FeatureBake) {
+			old = append(old, id)
+		}
+	}
+	if len(old) > 0 {
+		text = append(text, "with an earlier version of the library, "+strings.Join(old, " and ")+" cannot continue the "+
+			"bake time in a retry, or request the rollback or raise the alarm after a local rollback: the other members do that")
+		if p.Copies {
+			text = append(text, "that version might overwrite the data with the copy, so a failure there only raises the alarm")
+		}
+	}
+	return text
+}

@@ -1,0 +1,57 @@
+package bake
+
+import (
+	"context"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// readableInterval is the time between two calls of the Readable hook in a trial, and from then until the run ends.
+const readableInterval = 2 * time.Second
+
+// followData keeps in the journal whether the previous binary could read the data, until the run has ended. A start or
+// a watchdog cannot ask the application. A call that hangs changes nothing, since the release may be what hangs.
+func (m *Monitor) followData(ctx context.Context) {
+	s := m.c.Started
+	for ctx.Err() == nil {
+		switch j := s.Ledger.Now(); {
+		case s.Ending(): // the application may have closed its data
+			return
+		case s.OnTrial() && !j.IsRollback():
+			m.noteReadable(ctx)
+		case s.Baking() && j.Idle() && (j.Bake.IsWatch() || decide.Continues(m.c.LastRun(), j.Bake.Run)):
+			if why, known := m.c.NoWayBack(ctx); known {
+				m.edit(j.Bake, func(b *journal.Bake) { b.NoWay = why })
+			}
+		default:
+			select {
+			case <-m.dataWakeup:
+			case <-ctx.Done():
+			}
+			continue
+		}
+		wait.For(ctx, readableInterval)
+	}
+}
+
+func (m *Monitor) noteReadable(ctx context.Context) {
+	ledger := m.c.Started.Ledger
+	why, known := m.c.Unreadable(ctx)
+	if j := ledger.Now(); !known || j.Migrated() || (why == "") == (j.Unreadable == "") {
+		return
+	}
+	if why != "" {
+		m.c.Log.Warn("this binary is no longer rolled back automatically", "because", why)
+	}
+	err := ledger.Note(func(j *journal.Journal) {
+		if !j.Confirmed {
+			j.NoteReadable(why)
+		}
+	})
+	if err != nil {
+		m.c.Log.Warn("cannot record in the journal whether the previous binary can read the data", "error", err)
+	}
+}

@@ -1,0 +1,161 @@
+package bake
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+const judgeTimeout = 2 * time.Minute
+
+// judge brings the alarm up to date, and asks for a rollback if the release has failed. fault is why it has here; ""
+// if it has not. flapping only raises the alarm. With outage, the record was not readable for long enough to blame
+// the release.
+func (m *Monitor) judge(ctx context.Context, fault, flapping string, outage bool) {
+	ctx, cancel := wait.Within(ctx, judgeTimeout)
+	defer cancel()
+	b := m.bake()
+	if b.Failed == "" {
+		noWay, known := m.c.NoWayBack(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		if known || !decide.Continues(m.c.LastRun(), b.Run) { // see followData
+			m.edit(b, func(b *journal.Bake) { b.NoWay = noWay })
+		}
+		b = m.bake()
+	}
+	if fault == "" {
+		fault = m.othersFault(ctx, b)
+	}
+	outcome := ""
+	switch noWay := cmp.Or(b.NoWay, b.Barred); {
+	case fault == "" && flapping != "":
+		fault, outcome = flapping, "it is not rolled back, because it is ready in between"
+	case fault == "" || !b.Active():
+	case noWay != "" && b.Failed == "" && !m.needsArchive(b):
+		outcome = "it is not rolled back: " + noWay
+	case outage && b.Crashing() == "":
+		outcome = "it is not rolled back: the record could not be read meanwhile, so the release may not be at fault"
+	default:
+		outcome = m.rollBack(ctx, b, fault)
+	}
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return
+	}
+	m.edit(b, func(b *journal.Bake) {
+		if b.Alarm = fault; outcome != "" {
+			b.Alarm += "; " + outcome
+		}
+	})
+}
+
+// needsArchive reports whether the rollback of b would use the fleet's archive here. The state of the previous binary
+// is then no obstacle, and the rollback has checks of its own.
+func (m *Monitor) needsArchive(b journal.Bake) bool {
+	fleet, previous := m.c.LastRun().Fleet, m.c.Started.Ledger.Now().Target()
+	to := fleet.Target
+	if to.Version == b.Version {
+		to = fleet.Before
+	}
+	return !m.c.Disabled && to.Digest != "" && (previous == nil || previous.OldVersion != to.Version)
+}
+
+// othersFault finds a member that has gone back to an earlier version of the library, and so cannot say why.
+func (m *Monitor) othersFault(ctx context.Context, b journal.Bake) string {
+	if m.c.Peers.Relayed() { // no such version joins a fleet
+		return ""
+	}
+	members, err := m.c.Cluster.Members(ctx)
+	i := slices.IndexFunc(members, func(member cluster.Member) bool { return string(member.ID) == m.c.Self })
+	// The members take turns, about three at a time, so that the work does not grow with the square of their number.
+	if m.looks++; err != nil || len(members) < 2 || i < 0 || (m.looks+i)%max(1, len(members)/3) != 0 {
+		return ""
+	}
+	if r := m.c.LastRun(); r.Chain() != b.Run || r.Status == tracking.Working {
+		return ""
+	}
+	answers := m.c.Peers.Ask(ctx, members)
+	for _, member := range members {
+		a, answered := answers[string(member.ID)]
+		if !answered || a.Version == b.Version || slices.Contains(a.Features, decide.FeatureBake) {
+			continue
+		}
+		v, err := m.c.Observe(ctx)
+		if last := v.Reports[a.Member].Last; err == nil && last != nil && last.State == tracking.Done && last.Version == b.Version &&
+			(last.Run == v.Run.ID || last.Run == b.Run) {
+			return fmt.Sprintf("%s rolled back from %s to %s in the bake time", a.Member, b.Version, a.Version)
+		}
+	}
+	return ""
+}
+
+// rollBack asks for the rollback of the release of b, and says what came of it; "" if there is nothing to roll back.
+func (m *Monitor) rollBack(ctx context.Context, b journal.Bake, fault string) string {
+	const not = "it is not rolled back: "
+	v, err := m.c.Observe(ctx)
+	var history []tracking.Ending
+	if err == nil {
+		history, err = m.c.Record.History(ctx)
+	}
+	if err != nil {
+		return "no rollback can begin while the record cannot be read"
+	}
+	answers, r := m.c.Peers.Versions(ctx, v), v.Run
+	ours := r.Chain() == b.Run
+	silent := func(o cluster.Member) bool { return string(o.ID) != m.c.Self && answers[string(o.ID)].Member == "" }
+	switch way := v.WayBack(); {
+	case r.Kind == tracking.KindRollback && r.Status == tracking.Working || r.GoesBack():
+		return "it is being rolled back"
+	case !v.AnyRuns(b.Version) && r.Fleet.Target.Version != b.Version: // new machines would install the target
+		return ""
+	case (!ours || r.Status != tracking.Working) && rolledBack(history, b): // a run enters the history when it ends
+		return "its rollback did not complete on all members, and is not retried"
+	case r.Status == tracking.Working && !ours:
+		return not + "another upgrade is in progress"
+	case (way.To == "" || way.To == b.Version) && slices.ContainsFunc(v.Members, silent): // as all are just after a start
+		return "its rollback waits until the members answer"
+	case way.To == "" || way.To == b.Version:
+		return not + "there is no version that all members can roll back to"
+	default:
+		for _, member := range v.Members {
+			a := answers[string(member.ID)]
+			if keys := a.Revoked; len(keys) > 0 && (!v.Fleet || a.Previous == way.To) {
+				return fmt.Sprintf("%s%s no longer trusts %s, which signed %s", not, member.ID, strings.Join(keys, " and "), way.To)
+			}
+		}
+		what, _, _ := strings.Cut(fault, ": ") // an error of the application is not for all who see the status
+		o := api.RollbackOptions{By: decide.ByBakeTime + what + ")", To: way.To, Now: r.Status == tracking.Working}
+		if ours {
+			o.Skip, o.AllowOutage, o.Forget = r.Overrides, r.Rules.AllowOutage, slices.DeleteFunc(slices.Clone(r.Forgotten), v.Healthy)
+			if o.Rollout = r.Rules.Rollout; v.Fleet {
+				o.Forget = nil // they are skipped anyway, and may have been evicted
+			}
+		}
+		if _, err := m.c.Rollback(ctx, o); err != nil {
+			return "it is not rolled back yet: " + err.Error()
+		}
+		return "it is being rolled back"
+	}
+}
+
+// rolledBack reports whether history, the latest first, has a rollback since the run of b.
+func rolledBack(history []tracking.Ending, b journal.Bake) bool {
+	for _, e := range history {
+		if e.Kind == tracking.KindRollback || e.ID == b.Run {
+			return e.Kind == tracking.KindRollback
+		}
+	}
+	return false
+}

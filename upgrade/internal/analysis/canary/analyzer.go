@@ -1,0 +1,182 @@
+package canary
+
+import (
+	"context"
+	"encoding/json"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/traffic"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary/rule"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+)
+
+// A Config has what an Analyzer needs.
+type Config struct {
+	Self    string
+	Started *guard.Started
+	Cluster cluster.Membership // nil in a fleet, where clients get the same service from the leader as from others
+
+	// The Analyzer does nothing if both are nil.
+	Meter *traffic.Meter
+	Usage func() traffic.Usage
+
+	// Sampled gets each second of traffic too. It may be nil, and so may resources.
+	Sampled func(s traffic.Sample, resources *rule.Resources)
+
+	Ready func() bool // reports whether this process has been healthy at least once
+	Wake  func()      // has the loop report a new result
+	Log   interface{ Warn(msg string, args ...any) }
+}
+
+// Facts are what the loop has last seen.
+type Facts struct {
+	Program string // digest of the running binary
+	Run     tracking.Run
+	Leads   bool // this member is the leader, and not the only member
+}
+
+// An Analyzer measures one process. It is safe for concurrent use.
+type Analyzer struct {
+	c           Config
+	hadRequests atomic.Bool  // since followLeader last looked
+	usage       usageSampler // only Run uses it
+
+	mu      sync.Mutex
+	facts   Facts
+	led     time.Time // when the member was last the primary
+	history rule.History
+	recent  Timeline
+	saved   rule.Baseline // the last one that was written for the next binary
+	current *comparison   // nil unless the journal gives this process a role
+}
+
+// New returns an Analyzer that has measured nothing yet.
+func New(c Config) *Analyzer {
+	a := &Analyzer{c: c}
+	base, found := rule.Decode(c.Started.Ledger.Now().Analysis.Baseline)
+	c.Meter.Watch(traffic.PreviousBinary, base.Watched()) // from the first request on, which may be a stream
+	if found && c.Started.PutBackFrom != "" {
+		a.history = rule.Resume(base)
+		c.Meter.Track(base.Watched().Names)
+	}
+	return a
+}
+
+func (a *Analyzer) off() bool { return a.c.Meter == nil && a.c.Usage == nil }
+
+// Run measures until ctx is done.
+func (a *Analyzer) Run(ctx context.Context) {
+	if a.off() {
+		return
+	}
+	if a.c.Cluster != nil {
+		go a.followLeader(ctx)
+	}
+	ticker := time.NewTicker(time.Second)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		}
+		if act := a.tick(); act != nil {
+			act()
+			a.c.Wake()
+		}
+		a.logRoute()
+	}
+}
+
+// tick takes the next second. If the result has changed, it returns what remains to be done without the lock, which
+// may wait for the disk or the logger.
+func (a *Analyzer) tick() (act func()) {
+	s := a.c.Meter.Take()
+	if len(s.Routes) > 0 {
+		a.hadRequests.Store(true)
+	}
+	resources := a.usage.next(a.c.Usage, s)
+	if a.c.Sampled != nil {
+		a.c.Sampled(s, resources)
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	ready := a.c.Ready()
+	total, merged := a.history.Add(s, ready)
+	if a.c.Meter.Merge(merged); ready {
+		a.recent.Add(total)
+	}
+	if ready && resources != nil {
+		a.history.AddResources(*resources)
+	}
+	return a.compare(s.In(traffic.PreviousBinary), resources)
+}
+
+// Observe takes the facts of the loop.
+func (a *Analyzer) Observe(f Facts) {
+	j := a.c.Started.Ledger.Now()
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.setLeads(f.Leads)
+	a.facts = f
+	a.assumeRole(j)
+}
+
+// Result returns the latest result; nil if there is none. The caller must not change it.
+func (a *Analyzer) Result() *tracking.Analysis {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.current == nil {
+		return nil
+	}
+	return a.current.result
+}
+
+// Route returns the worst route of a result that is degraded or failed, unless its text has that. The name may contain
+// secrets.
+func (a *Analyzer) Route() string {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if c := a.current; c != nil && c.isBad() {
+		return c.Route
+	}
+	return ""
+}
+
+// Baseline adds what this binary has measured to next, the analysis of its successor. It returns the zero value if the
+// Analyzer is off.
+func (a *Analyzer) Baseline(next journal.Analysis) journal.Analysis {
+	if a.off() {
+		return journal.Analysis{}
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.saved = a.history.Baseline()
+	base := a.saved
+	if a.primary() { // it will come back as a follower
+		base = rule.Baseline{Entries: base.Entries}
+	}
+	base.Led = a.primary() || time.Since(a.led) < justLed
+	next.Baseline, _ = json.Marshal(base) // without it, the successor is not judged
+	next.Before = a.recent.Summary(pointsBefore, false)
+	return next
+}
+
+// HasTraffic reports whether client requests could judge the next binary of this member.
+func (a *Analyzer) HasTraffic() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return !a.primary() && a.history.Baseline().HasTraffic()
+}
+
+// Failing reports whether requests have begun to fail since the last call of Baseline.
+func (a *Analyzer) Failing() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.history.Baseline().FailsSince(a.saved)
+}

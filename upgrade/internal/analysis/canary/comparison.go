@@ -1,0 +1,291 @@
+package canary
+
+import (
+	"fmt"
+	"runtime"
+	"time"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/humanize"
+	"github.com/leaderlast/leaderlast/internal/traffic"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary/rule"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+)
+
+const (
+	// afterRun is how long the analysis continues once its run has ended, even without a bake time.
+	afterRun = 10 * time.Minute
+
+	// relapseTime is how long a binary stays degraded after a restart. A leak takes time to show again.
+	relapseTime = 10 * time.Minute
+
+	// How often the figures of an unchanged verdict are reported. After the trial, other verdicts are not refreshed.
+	refreshOnTrial, refreshDegraded = 5 * time.Second, time.Minute
+)
+
+// A comparison is the analysis of one upgrade in one process.
+type comparison struct {
+	journal.Analysis
+	restored bool // this is the previous binary
+
+	judge      *rule.Judge // nil once the analysis has ended
+	hasTraffic bool        // in the baseline
+	unjudged   string      // why the verdict may be not-judged
+	began      time.Time   // when the binary was first healthy; zero before
+	lastBusy   time.Time   // when the run was last seen working
+	relapse    time.Time   // until when an earlier verdict of degraded stands
+
+	clients, replica rule.Finding
+	finding          rule.Finding // the worse of them
+	after            Timeline
+	holding          bool   // the trial is prolonged
+	logged           string // the last Route that the log has got
+	result           *tracking.Analysis
+}
+
+// assumeRole begins or ends a comparison, as the journal requires.
+func (a *Analyzer) assumeRole(j journal.Journal) {
+	running := archive.Digest(a.facts.Program)
+	restored := running == j.Analysis.Old && j.PutBack != ""
+	switch c := a.current; {
+	case a.off() || j.Analysis.ID == "" || running != j.Analysis.New && !restored || !a.c.Started.IsServer():
+		if a.current = nil; c != nil {
+			a.c.Meter.Watch(traffic.PreviousBinary, traffic.Routes{})
+		}
+		return
+	case c != nil && c.ID == j.Analysis.ID && c.restored == restored:
+		return
+	}
+	c := &comparison{Analysis: j.Analysis, restored: restored, lastBusy: time.Now(), result: j.Analysis.Result}
+	a.current = c
+	if restored && c.verdict() != tracking.VerdictFailed {
+		c.result = nil // it was rolled back for another reason
+	}
+	base, found := rule.Decode(j.Analysis.Baseline)
+	if !found {
+		return
+	}
+	a.c.Meter.Watch(traffic.PreviousBinary, base.Watched())
+	c.judge, c.hasTraffic, c.unjudged = rule.New(base), base.HasTraffic(), whyNotJudged(base)
+	switch {
+	case restored:
+	case c.verdict() == tracking.VerdictDegraded:
+		c.relapse = time.Now().Add(relapseTime)
+	default:
+		a.publish()
+	}
+}
+
+func whyNotJudged(base rule.Baseline) string {
+	switch {
+	case base.HasTraffic():
+		return "it had too few successful requests on the routes of the previous binary"
+	case base.Led:
+		return "the previous binary led the cluster"
+	case base.Fails():
+		return "the previous binary served too few requests successfully"
+	}
+	return "there was too little traffic"
+}
+
+func (c *comparison) verdict() string {
+	if c.result == nil {
+		return ""
+	}
+	return c.result.Verdict
+}
+
+func (c *comparison) isBad() bool {
+	return c.verdict() == tracking.VerdictDegraded || c.verdict() == tracking.VerdictFailed
+}
+
+// compare judges the next second, and returns what tick does. resources may be nil.
+func (a *Analyzer) compare(s traffic.Sample, resources *rule.Resources) (act func()) {
+	c, started := a.current, a.c.Started
+	if c == nil || c.judge == nil {
+		return nil
+	}
+	if a.rollsBack() {
+		return nil
+	}
+	if a.isOver() {
+		return a.end()
+	}
+	healthy := a.c.Ready()
+	if started.OnTrial() { // the guard deals with a binary that is not ready, and an outage of the record is no evidence
+		healthy = started.Trial.Healthy()
+	}
+	if !healthy {
+		if !c.began.IsZero() {
+			c.judge.Skip()
+		}
+		return nil
+	}
+	if c.began.IsZero() {
+		c.began = time.Now()
+	}
+	starting := started.Trial.Starting()
+	c.judge.Leads = a.facts.Leads
+	if resources != nil && !starting && c.judge.AddResources(*resources) {
+		go runtime.GC()
+	}
+	var total traffic.Counts
+	c.clients, total = c.judge.Add(s, starting)
+	c.after.Add(total)
+	if c.restored {
+		return a.excuse()
+	}
+	return a.conclude()
+}
+
+func (a *Analyzer) rollsBack() bool {
+	return a.current.verdict() == tracking.VerdictFailed && a.c.Started.OnTrial()
+}
+
+// conclude acts on the findings about the new binary.
+func (a *Analyzer) conclude() (act func()) {
+	c, started := a.current, a.c.Started
+	c.finding = c.replica.Worse(c.clients)
+	if c.finding.Verdict == rule.Failed && !started.MayReject() {
+		c.finding.Verdict = rule.Degraded
+	}
+	was, finding := c.verdict(), c.finding
+	if !a.publish() {
+		return nil
+	}
+	result, route := c.result, c.Route
+	if finding.Verdict < rule.Degraded && was != tracking.VerdictDegraded || result.Verdict == was {
+		return func() {}
+	}
+	return func() {
+		if finding.Verdict >= rule.Degraded {
+			a.c.Log.Warn("canary analysis found a regression",
+				"version", c.Version, "verdict", result.Verdict, "text", finding.Text)
+			a.logRoute()
+		}
+		a.store(c, func(j *journal.Journal) { j.Analysis.Result, j.Analysis.Route = result, route })
+		if finding.Verdict == rule.Failed {
+			if finding.Hangs {
+				started.Trial.RequestsHang()
+			}
+			started.Reject(finding.Text)
+		}
+	}
+}
+
+// logRoute logs a new Route. In a fleet it waits until the binary is accepted, because the record gets the log of one
+// that fails. After a rollback, the restored binary logs it.
+func (a *Analyzer) logRoute() {
+	var route string
+	a.mu.Lock()
+	c := a.current
+	if c != nil && c.isBad() && c.Route != c.logged &&
+		(a.c.Cluster != nil || c.restored || a.c.Started.Ledger.Now().Confirmed) {
+		route, c.logged = c.Route, c.Route
+	}
+	a.mu.Unlock()
+	if route != "" {
+		a.c.Log.Warn("worst route in canary analysis", "version", c.Version, "route", route)
+	}
+}
+
+// excuse clears the release if the restored binary fails in the same way.
+func (a *Analyzer) excuse() (act func()) {
+	c := a.current
+	if c.clients.Verdict != rule.Failed || c.verdict() != tracking.VerdictFailed {
+		return nil
+	}
+	end := a.end()
+	return func() {
+		a.c.Log.Warn("the previous binary fails too, so the rolled-back release may not be at fault", "release", c.Version)
+		a.store(c, func(j *journal.Journal) { j.Excuse(c.Version) })
+		end()
+	}
+}
+
+// isOver reports whether the analysis has nothing more to watch.
+func (a *Analyzer) isOver() bool {
+	c, r, started := a.current, a.facts.Run, a.c.Started
+	ours := r.Chain() == c.Run
+	if ours && r.Status == tracking.Working && !c.restored || started.OnTrial() {
+		c.lastBusy = time.Now()
+	}
+	overruled := ours && r.Analyzed().Held && r.PausedBy == ""
+	switch {
+	case !r.Committed.IsZero() && ours:
+		return true
+	case c.verdict() == tracking.VerdictDegraded && !overruled:
+		return false
+	}
+	return time.Since(c.lastBusy) >= afterRun && !started.Baking()
+}
+
+// end stops the analysis, and removes the baseline from the journal. A degraded result is withdrawn, because nothing
+// would ever clear it.
+func (a *Analyzer) end() (act func()) {
+	c := a.current
+	if c.judge = nil; c.verdict() == tracking.VerdictDegraded {
+		c.result = nil
+	}
+	a.c.Meter.Watch(traffic.PreviousBinary, traffic.Routes{})
+	result := c.result
+	return func() {
+		a.store(c, func(j *journal.Journal) {
+			j.Analysis.Baseline, j.Analysis.Before, j.Analysis.Result = nil, tracking.Traffic{}, result
+		})
+	}
+}
+
+// store edits the journal, unless that belongs to a later upgrade by now. During a hand-over, even an unchanged write
+// would replace the journal of the next process.
+func (a *Analyzer) store(c *comparison, edit func(*journal.Journal)) {
+	ledger := a.c.Started.Ledger
+	if ledger.Now().Analysis.ID != c.ID {
+		return
+	}
+	if err := ledger.Note(edit); err != nil {
+		a.c.Log.Warn("cannot record the canary analysis in the journal", "error", err)
+	}
+}
+
+// publish replaces the result if the verdict has changed or its figures are due, and reports whether it did.
+func (a *Analyzer) publish() bool {
+	c, onTrial := a.current, a.c.Started.OnTrial()
+	after := c.after.Summary(PointsAfter, c.clients.Hangs)
+	verdict, text := tracking.VerdictPassed, "was judged by "+humanize.Count(int(after.Requests), "request", "requests")
+	switch {
+	case c.finding.Verdict == rule.Failed:
+		verdict, text = tracking.VerdictFailed, c.finding.Text
+	case c.finding.Verdict == rule.Degraded:
+		verdict, text, c.relapse = tracking.VerdictDegraded, c.finding.Text, time.Time{}
+	case time.Now().Before(c.relapse), c.verdict() == tracking.VerdictDegraded && c.finding.Verdict == rule.Doubt:
+		return false // an alarm clears only when no doubt is left, so that it does not flap
+	case !c.relapse.IsZero() && c.hasTraffic && !c.judge.Served():
+		return false // nothing has shown that the restart has helped
+	case onTrial && c.holding && c.judge.Silent() && after.Requests == 0:
+		wait := min(c.judge.MaxSilence(), rule.MaxTrial, max(c.Limit, c.Wait))
+		verdict = tracking.VerdictPending
+		text = fmt.Sprintf("is waiting for client requests, and is accepted without them after %v", wait)
+	case onTrial && (c.holding || c.finding.Verdict == rule.Doubt),
+		onTrial && c.hasTraffic && after.Failed > 0 && !c.judge.Scored():
+		verdict, text = tracking.VerdictPending, "is being compared with the previous binary"
+	case after.Requests > 0 && c.hasTraffic && c.judge.Served():
+	case c.verdict() == tracking.VerdictPassed: // the traffic has ended since
+		return false
+	default:
+		verdict, text = tracking.VerdictNotJudged, "was not judged: "+c.unjudged
+	}
+	if old := c.result; verdict == c.verdict() {
+		age, moved := time.Since(old.At), after.Requests != old.After.Requests
+		if !(onTrial && age >= refreshOnTrial && moved || verdict == tracking.VerdictDegraded && age >= refreshDegraded) {
+			return false
+		}
+	}
+	c.Route = c.finding.Route
+	c.result = &tracking.Analysis{
+		Run: c.Run, Member: a.c.Self, Version: c.Version, Verdict: verdict, Text: text, At: time.Now().UTC(),
+		Before: c.Before, After: after,
+	}
+	return true
+}

@@ -1,0 +1,166 @@
+package integrity
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary/rule"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
+)
+
+// markerKey is the key of the record whose write marks the log position of a comparison.
+const markerKey = "checksum"
+
+const (
+	compareTries   = 3
+	compareTimeout = time.Minute // of each try
+	comparePause   = 5 * time.Second
+)
+
+// A comparison is how the state of this member relates to those of the witnesses with the same scheme.
+type comparison struct {
+	equal, other []string // the witnesses with the same checksum, and with another one
+	unanimous    bool     // those with another one agree with each other
+}
+
+// differs reports whether this member stands alone against witnesses that agree.
+func (c comparison) differs(least int) bool {
+	return len(c.equal) == 0 && len(c.other) >= least && c.unanimous
+}
+
+// A verification is the last check of a binary on trial.
+type verification struct {
+	done    chan struct{}
+	until   time.Time
+	warning string // for the transcript; set before done is closed
+}
+
+// Verify is called at the end of a trial, and makes the last checks. With checksums it also compares the state with
+// that of the old members. Its findings go to the analysis. It returns until when, at most, the checks go on; zero once
+// they are done. warning is returned once.
+func (m *Monitor) Verify(ctx context.Context, checksums bool) (until time.Time, warning string) {
+	if m.observer == nil || !m.c.Canary.Judging() {
+		return time.Time{}, ""
+	}
+	m.mu.Lock()
+	v := m.verifying
+	begins := v == nil
+	if begins {
+		v = &verification{done: make(chan struct{}), until: time.Now().Add(compareTries * (compareTimeout + comparePause))}
+		m.verifying = v
+	}
+	m.mu.Unlock()
+	if begins {
+		go m.verify(ctx, v, checksums)
+		select {
+		case <-v.done:
+		case <-time.After(time.Second): // usually it ends sooner, and the report need not mention it
+		}
+	}
+	select {
+	case <-v.done:
+		warning, v.warning = v.warning, ""
+		return time.Time{}, warning
+	default:
+		return v.until, ""
+	}
+}
+
+func (m *Monitor) verify(ctx context.Context, v *verification, checksums bool) {
+	defer m.c.Wake()
+	defer close(v.done)
+	m.checking.Lock()
+	m.askWitnesses(ctx)
+	m.checking.Unlock()
+	if checksums && m.sums.Checksums() && m.Damaged() == "" {
+		v.warning = m.judgeState(ctx)
+	}
+	m.report(rule.Finding{})
+}
+
+// judgeState compares this member with those on the old binary, and returns a warning or "".
+func (m *Monitor) judgeState(ctx context.Context) (warning string) {
+	old := func(r peer.Reply) bool { return r.Version != m.c.Started.Identity.Version }
+	c, err := m.compareRepeatedly(ctx, old)
+	switch others := strings.Join(c.other, " and "); {
+	case ctx.Err() != nil:
+	case err != nil:
+		m.c.Log.Warn("cannot compare the checksums of the replicas", "error", err)
+		m.prove(rule.Degraded, "could not compare its state with that of the other members", 0)
+	case len(c.other) == 0:
+	case len(c.equal) > 0:
+		return "the state of " + others + " differs from that of the other members, and needs a repair"
+	case c.differs(2):
+		m.prove(rule.Failed, "has computed another state than "+others, 0)
+	case c.unanimous:
+		m.prove(rule.Degraded, "has another state than "+others+", and no second old member can show which is right", 0)
+	default:
+		m.prove(rule.Degraded, "has another state than "+others+", which also differ from each other", 0)
+	}
+	return ""
+}
+
+// compareRepeatedly is compare, which it repeats after an error.
+func (m *Monitor) compareRepeatedly(ctx context.Context, counts func(peer.Reply) bool) (c comparison, err error) {
+	for try := 1; ; try++ {
+		if c, err = m.compare(ctx, counts); err == nil || try == compareTries || wait.For(ctx, comparePause) != nil {
+			return c, err
+		}
+	}
+}
+
+// compare has this member and the witnesses that count compute their checksums at one log position. The result is zero
+// if none of them has the same scheme.
+func (m *Monitor) compare(ctx context.Context, counts func(peer.Reply) bool) (c comparison, err error) {
+	ctx, cancel := wait.Within(ctx, compareTimeout)
+	defer cancel()
+	marker := guard.NewID(16)
+	var asked []cluster.Member
+	for _, r := range m.witnesses(ctx, peer.Question{Expect: marker}) {
+		if err = errors.Join(err, r.Err); r.Checksums && counts(r) {
+			asked = append(asked, r.Member)
+		}
+	}
+	if len(asked) == 0 {
+		return c, err
+	}
+	m.sums.Expect(marker)
+	_, rev, failure := m.c.Store.Load(ctx, markerKey)
+	if failure == nil {
+		_, failure = m.c.Store.Swap(ctx, markerKey, rev, []byte(marker))
+	}
+	if failure != nil {
+		return c, fmt.Errorf("mark a log position: %w", failure)
+	}
+	own, failure := m.sums.Checksum(ctx, marker)
+	if failure != nil {
+		return c, fmt.Errorf("this member: %w", failure)
+	}
+	var others [][]byte
+	for _, r := range m.c.Peers.Question(ctx, asked, peer.Question{Checksum: marker}) {
+		switch id := string(r.Member.ID); {
+		case r.Err != nil:
+			err = errors.Join(err, r.Err)
+		case r.Checksum.Scheme != own.Scheme:
+			m.c.Log.Info("checksums of different schemes are not compared",
+				"member", id, "scheme", r.Checksum.Scheme, "own", own.Scheme)
+		case bytes.Equal(r.Checksum.Sum, own.Sum):
+			c.equal = append(c.equal, id)
+		default:
+			c.other, others = append(c.other, id), append(others, r.Checksum.Sum)
+		}
+	}
+	c.unanimous = len(slices.CompactFunc(others, bytes.Equal)) == 1
+	if len(c.equal) > 0 || len(c.other) >= 2 { // the missing answers would change nothing
+		err = nil
+	}
+	return c, err
+}

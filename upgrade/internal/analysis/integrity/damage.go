@@ -1,0 +1,141 @@
+package integrity
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"os"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/durable"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
+)
+
+// A damage is the content of the file program.DamagePath.
+type damage struct {
+	Program string `json:"program"` // digest of the binary that has caused it
+	Text    string `json:"text"`    // a sentence that begins with the version of that binary
+
+	Snapshotted bool `json:"snapshotted,omitempty"` // a snapshot may contain it
+	Lasting     bool `json:"lasting,omitempty"`     // another binary has found that it did not heal
+
+	from    uint64 // see noteDamage
+	unsaved bool
+}
+
+// loadDamage returns nil if there is no file. One that cannot be read still counts.
+func loadDamage(p program.Program) *damage {
+	if p.Path == "" {
+		return nil
+	}
+	data, err := os.ReadFile(program.DamagePath(p))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	d := new(damage)
+	if err != nil || json.Unmarshal(data, d) != nil || d.Text == "" {
+		return &damage{Text: "damage was noted earlier, but the note cannot be read", Lasting: true}
+	}
+	return d
+}
+
+// save writes m.damage. m.mu is held.
+func (m *Monitor) save() {
+	data, err := json.Marshal(m.damage)
+	if err == nil {
+		err = durable.WriteFile(program.DamagePath(m.c.Started.Program), append(data, '\n'), 0o600)
+	}
+	if m.damage.unsaved = err != nil; err != nil {
+		m.c.Log.Error("cannot record that this replica may be damaged, so a restart forgets that", "error", err)
+	}
+}
+
+// causedDamage reports whether the running binary has damaged the replica. m.mu is held.
+func (m *Monitor) causedDamage() bool {
+	return m.damage != nil && m.damage.Program == m.program && m.program != ""
+}
+
+// noteDamage records a fault of the running binary. It began with the failed entry number from of this process, or
+// with 0 at any time.
+func (m *Monitor) noteDamage(text string, from uint64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.damage != nil {
+		return
+	}
+	m.damage = &damage{
+		Program: m.program, Text: m.c.Started.Identity.Version + " " + text,
+		from: from, Snapshotted: m.observer.Snapshotted(from),
+	}
+	m.c.Log.Warn("this replica differs from the others", "which", m.damage.Text)
+	m.save()
+	m.c.Wake()
+}
+
+// noteSnapshot records that the binary that has caused the damage has taken a snapshot since.
+func (m *Monitor) noteSnapshot() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if d := m.damage; m.causedDamage() && !d.Snapshotted && m.observer.Snapshotted(d.from) {
+		d.Snapshotted = true
+		m.save()
+	}
+}
+
+// Damaged says why the replica of this member may differ from the others; "" if there is no reason.
+func (m *Monitor) Damaged() string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	d := m.damage
+	if d == nil {
+		return ""
+	}
+	if _, err := os.Lstat(program.DamagePath(m.c.Started.Program)); errors.Is(err, fs.ErrNotExist) && !d.unsaved {
+		m.damage = nil // an operator has removed it
+		return ""
+	}
+	switch {
+	case d.Lasting, d.Snapshotted, m.observer == nil, !m.observer.Rebuilt() && !m.causedDamage():
+		return d.Text
+	case m.causedDamage():
+		return d.Text + "; another binary may still heal it from the log"
+	}
+	return "" // this process rebuilds the state from the log, and heal verifies the result
+}
+
+// heal finds out whether the damage that another binary has caused is gone, once this member has caught up.
+func (m *Monitor) heal(ctx context.Context) {
+	running, err := m.c.Started.Program.Digest(ctx)
+	m.mu.Lock()
+	found := m.damage
+	due := found != nil && err == nil && !found.Lasting && found.Program != string(running)
+	m.mu.Unlock()
+	if !due {
+		return
+	}
+	for m.c.Cluster.Sync(ctx) != nil && wait.For(ctx, time.Second) == nil {
+	}
+	var c comparison
+	if m.sums.Checksums() {
+		c, _ = m.compareRepeatedly(ctx, func(peer.Reply) bool { return true }) // without it, the snapshots decide
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	defer m.c.Wake()
+	switch {
+	case ctx.Err() != nil, m.damage != found:
+	case len(c.equal) > 0, len(c.other) == 0 && m.observer.Rebuilt() && !found.Snapshotted:
+		m.c.Log.Info("this replica was rebuilt from the log, and is no longer damaged", "was", found.Text)
+		if _, err := program.ClearDamage(m.c.Started.Program); err != nil {
+			m.c.Log.Warn("cannot remove the note about the damage", "error", err)
+		}
+		m.damage = nil
+	default:
+		m.c.Log.Error("this replica is damaged, and needs a repair", "which", found.Text)
+		found.Lasting = true
+		m.save()
+	}
+}

@@ -1,0 +1,240 @@
+package integrity
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/replica"
+	"github.com/leaderlast/leaderlast/internal/traffic"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary"
+	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary/rule"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+const (
+	maxPostpone = 10 * time.Minute // of snapshots, without a break
+	askTimeout  = 2 * time.Second  // for the witnesses
+)
+
+// A Config has the parts that a Monitor uses.
+type Config struct {
+	Started *guard.Started
+	Cluster cluster.Membership
+	Store   tracking.Store
+	Peers   *peer.Others
+	Canary  *canary.Analyzer
+	Wake    func() // has the loop observe again
+	Log     record.Logger
+
+	Checksum func(context.Context, tracking.Revision) (string, []byte, error) // of upgrade.Config; may be nil
+}
+
+// A Monitor watches the replica of one process. It is safe for concurrent use.
+type Monitor struct {
+	c        Config
+	observer *replica.Observer // nil if the membership offers none, and there is no Config.Checksum
+	sums     source            // set if observer is
+
+	checking sync.Mutex // held while the results of Apply are judged
+	counted  results    // up to which the analysis has them
+	settled  uint64     // failures up to which the witnesses were asked
+	shared   uint64     // the last index that a witness has rejected too
+	clean    uint64     // failures that are no sign of damage
+
+	mu        sync.Mutex
+	program   string // digest of the running binary; "" before the first Observe
+	working   bool   // an upgrade with canary analysis is in progress
+	awaits    bool   // this member waits for the leader's trial
+	explained uint64 // a copy of settled that can be read without waiting for checking
+	postponed time.Time
+	proven    rule.Finding // by witnesses, or by checksums
+	damage    *damage      // nil if none is known
+	verifying *verification
+}
+
+type results struct{ succeeded, failed uint64 }
+
+// New returns the Monitor of the process c.Started. If its binary is on trial, snapshots are postponed from now on.
+func New(c Config) *Monitor {
+	m := &Monitor{c: c}
+	if p, ok := c.Cluster.(replica.Provider); ok {
+		m.observer = p.Replica()
+	}
+	if m.sums = m.observer; c.Checksum != nil {
+		m.sums = hook{c, make(chan struct{}, 1)}
+		m.observer = cmp.Or(m.observer, replica.New(nil, false)) // sees no entries, and assumes a state on disk
+	}
+	m.damage = loadDamage(c.Started.Program)
+	m.postpone()
+	return m
+}
+
+// Observe takes the facts of the loop, and sets v.Local.Diverged.
+func (m *Monitor) Observe(v *decide.View) {
+	own := v.Run.Turn(v.Self)
+	m.mu.Lock()
+	m.program, m.working, m.awaits = v.Local.Program, decide.Judges(v.Run), own != nil && v.AwaitsLeader(*own)
+	v.Local.Diverged = m.causedDamage()
+	m.mu.Unlock()
+	m.postpone()
+}
+
+// postpone keeps snapshots away while they could make a wrong state permanent.
+func (m *Monitor) postpone() {
+	if m.observer == nil {
+		return
+	}
+	s := m.c.Started
+	onTrial := s.OnTrial() && !s.Ledger.Now().IsRollback()
+	_, failed := m.observer.Counts()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	unexplained := m.working && !m.postponed.IsZero() && failed > m.explained
+	switch wanted := onTrial || m.awaits || unexplained || m.causedDamage() && !m.damage.Snapshotted; {
+	case wanted && m.postponed.IsZero():
+		m.postponed = time.Now().Add(maxPostpone)
+	case !wanted:
+		m.postponed = time.Time{}
+	}
+	m.observer.Postpone(m.postponed)
+}
+
+// Run watches until ctx is done.
+func (m *Monitor) Run(ctx context.Context) {
+	if m.observer == nil {
+		return
+	}
+	var healing sync.WaitGroup
+	defer healing.Wait()
+	healing.Go(func() { m.heal(ctx) })
+	for wait.For(ctx, time.Second) == nil {
+		m.tick(ctx)
+	}
+}
+
+// tick judges the entries of one second.
+func (m *Monitor) tick(ctx context.Context) {
+	m.checking.Lock()
+	defer m.checking.Unlock()
+	var now results
+	now.succeeded, now.failed = m.observer.Counts()
+	all := counts(now.succeeded-m.counted.succeeded, now.failed-m.counted.failed)
+	counted := counts(now.succeeded-m.counted.succeeded, m.askWitnesses(ctx))
+	m.counted = now
+	past := m.c.Canary.AddEntries(all, counted)
+	switch past.Verdict {
+	case rule.Fine:
+		m.clean = m.settled
+	case rule.Failed:
+		m.noteDamage(past.Text, m.clean+1)
+	}
+	m.report(past)
+	m.noteSnapshot()
+	m.postpone()
+}
+
+func counts(succeeded, failed uint64) traffic.Counts {
+	return traffic.Counts{Begun: int64(succeeded + failed), Good: int64(succeeded), Failed: int64(failed)}
+}
+
+// report gives the analysis the worse of past and what is proven.
+func (m *Monitor) report(past rule.Finding) {
+	m.mu.Lock()
+	f := m.proven.Worse(past)
+	m.mu.Unlock()
+	m.c.Canary.NoteReplica(f)
+}
+
+// askWitnesses looks up the entries that were rejected since its last answer. It returns how many of them no witness
+// can speak for. m.checking is held.
+func (m *Monitor) askWitnesses(ctx context.Context) (unwitnessed uint64) {
+	_, failed := m.observer.Counts()
+	if failed == m.settled {
+		return 0
+	}
+	m.mu.Lock()
+	awaits, working, known := m.awaits, m.working, m.program != ""
+	m.mu.Unlock()
+	if !known { // the role of this process is not known yet
+		return 0
+	}
+	own, witnesses, caughtUp := m.observer.Rejections(), []replica.Rejections(nil), false
+	if len(own.Indexes) > 0 && (awaits || m.c.Canary.Judging() && (working || m.c.Started.OnTrial())) {
+		for _, r := range m.witnesses(ctx, peer.Question{}) {
+			if r.Rejections != nil {
+				witnesses = append(witnesses, *r.Rejections)
+				caughtUp = caughtUp || r.Rejections.Last >= own.Indexes[len(own.Indexes)-1]
+			}
+		}
+	}
+	switch diverged, shared := own.Compare(witnesses...); {
+	case diverged > 0:
+		m.prove(rule.Failed, fmt.Sprintf("rejected log entry %d, which other members applied", diverged), m.clean+1)
+	case shared > m.shared:
+		m.shared = shared
+	case len(witnesses) > 0 && !caughtUp:
+		return 0
+	default:
+		unwitnessed = failed - m.settled
+	}
+	m.settled = failed
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.explained = failed
+	return unwitnessed
+}
+
+// witnesses puts q to the other voters, and leaves out those that are damaged themselves.
+func (m *Monitor) witnesses(ctx context.Context, q peer.Question) (replies []peer.Reply) {
+	ctx, cancel := wait.Within(ctx, askTimeout)
+	defer cancel()
+	members, _ := m.c.Cluster.Members(ctx) // without them there are no witnesses
+	for _, r := range m.c.Peers.Question(ctx, peer.Voters(members), q) {
+		if r.Standing.Damaged == "" {
+			replies = append(replies, r)
+		}
+	}
+	return replies
+}
+
+// prove notes a finding that rests on other members. from is as for noteDamage.
+func (m *Monitor) prove(verdict rule.Verdict, text string, from uint64) {
+	if verdict == rule.Failed {
+		m.noteDamage(text, from)
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.proven = m.proven.Worse(rule.Finding{Verdict: verdict, Text: text})
+}
+
+// Rejections returns what this member has done with the recent entries; nil if that is not observed.
+func (m *Monitor) Rejections() *replica.Rejections {
+	if m.observer == nil {
+		return nil
+	}
+	r := m.observer.Rejections()
+	return &r
+}
+
+// Answer completes r, the reply to the question q of another member.
+func (m *Monitor) Answer(ctx context.Context, q peer.Question, r *peer.Reply) (err error) {
+	if r.Rejections = m.Rejections(); m.observer == nil {
+		return nil
+	}
+	if r.Checksums = m.sums.Checksums(); q.Expect != "" {
+		m.sums.Expect(q.Expect)
+	}
+	if q.Checksum != "" {
+		r.Checksum, err = m.sums.Checksum(ctx, q.Checksum)
+	}
+	return err
+}

@@ -1,0 +1,240 @@
+package nextupgrade
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/version"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
+	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
+)
+
+// The names of the aspects are stored in the journal, and never change.
+const (
+	aspectCompanions = "companions"
+	aspectFeed       = "feed"
+	aspectKeys       = "keys"
+	aspectRestart    = "restart"
+)
+
+// LostFeed is the warning for a build that has lost its feed, on a server whose environment hides that.
+const LostFeed = "sets no Feed, unlike its predecessor: servers that rely on that setting would get no more releases"
+
+// A Config has the settings of the running binary: see upgrade.Config.
+type Config struct {
+	Started      *guard.Started
+	Machine      precheck.Machine
+	ProbeTimeout time.Duration
+	BeforeStart  bool // the engine runs without the application, whose settings may be incomplete
+
+	ArchiveKeys, FeedKeys []archive.PublicKey // the latter sign only the feed
+
+	Feed        func() (address string, verified *feed.Signed) // address is "" if there is no usable feed
+	FeedBuiltIn bool                                           // the application sets a feed
+	FeedFromEnv bool                                           // the environment overrides the build
+	FeedDir     string                                         // also if there is no feed
+	ReadCopy    func(dir string) []byte                        // the feed that is stored there; nil if none
+}
+
+// A Check is the check for one process. Only the loop calls Verify; the other methods are safe for concurrent use.
+type Check struct {
+	c Config
+
+	due    []string // the aspects that Verify has yet to judge
+	before journal.Predecessor
+	copy   []byte // of the feed, as the predecessor has left it
+}
+
+// New returns the Check of the process c.Started. Call it before the feed is followed, which may replace the copy.
+func New(c Config) *Check {
+	k, j := &Check{c: c}, c.Started.Ledger.Now()
+	if !c.Started.OnTrial() || j.IsRollback() || c.BeforeStart {
+		return k
+	}
+	k.due, k.before = []string{aspectCompanions, aspectFeed, aspectKeys, aspectRestart}, j.Predecessor
+	if k.before.Passed == nil { // it has an earlier version of the library
+		k.before.FeedDir = c.FeedDir
+	}
+	if slices.Contains(c.Machine.Skip, precheck.NextUpgrade) {
+		k.before.Passed = nil
+	}
+	if k.before.FeedDir != "" {
+		k.copy = c.ReadCopy(k.before.FeedDir)
+	}
+	return k
+}
+
+// Result returns what the binary of next is compared with, in a run that skips these checks.
+func (k *Check) Result(next archive.Release, skip []string) journal.Predecessor {
+	address, _ := k.c.Feed()
+	p := journal.Predecessor{Passed: []string{}, Feed: address, FeedBuiltIn: k.c.FeedBuiltIn}
+	verified := k.currentCopy()
+	if verified != nil {
+		p.FeedDir, p.FeedSum, p.Signers = k.c.FeedDir, archive.DigestOf(verified.File), k.newerSigners(verified, next)
+	}
+	pass := func(aspect string, passed bool) {
+		if passed && !slices.Contains(skip, precheck.NextUpgrade) {
+			p.Passed = append(p.Passed, aspect)
+		}
+	}
+	pass(aspectCompanions, k.companionsFault(k.c.Machine.Companions) == "")
+	pass(aspectFeed, address != "" && !k.c.FeedFromEnv)
+	pass(aspectKeys, verified != nil)
+	pass(aspectRestart, !slices.Contains(skip, precheck.Restarts))
+	return p
+}
+
+// currentCopy returns the copy of the feed that this process has verified; nil if there is none, or if it predates
+// the running release. Such a copy may lack the signature that a key rotation has added since.
+func (k *Check) currentCopy() *feed.Signed {
+	_, verified := k.c.Feed()
+	if verified == nil || !slices.ContainsFunc(verified.Releases, func(r feed.Release) bool {
+		order, known := version.Compare(r.Version, k.c.Started.Identity.Version)
+		return order >= 0 || !known
+	}) {
+		return nil
+	}
+	return verified
+}
+
+// newerSigners returns the keys that have signed next, if a release key has signed the copy before next was published.
+// The maintainer can sign the feed with each of them, and has done so if the release is part of a key rotation.
+func (k *Check) newerSigners(verified *feed.Signed, next archive.Release) (keys []string) {
+	if _, err := feed.Open(verified.File, "", k.c.ArchiveKeys); err != nil || verified.Find(next.Manifest.Version) != nil {
+		return nil
+	}
+	for _, key := range k.c.ArchiveKeys {
+		if slices.Contains(next.SignedBy, key.ID()) {
+			keys = append(keys, key.String())
+		}
+	}
+	return keys
+}
+
+// Probed says why the binary of rel, whose probe reports next, could not be upgraded; "" if the probe cannot tell. The
+// text continues a sentence about that binary.
+func (k *Check) Probed(ctx context.Context, rel archive.Release, next guard.Settings) string {
+	if why := k.companionsFault(next.Companions); why != "" && k.companionsFault(k.c.Machine.Companions) == "" {
+		return why
+	}
+	verified, keys := k.currentCopy(), parseKeys(next.Keys)
+	if verified == nil || len(keys) == 0 {
+		return ""
+	}
+	why := k.keysFault(verified.File, keys, k.newerSigners(verified, rel))
+	if why == "" {
+		return ""
+	}
+	s := k.c.Started
+	own, err := guard.AskAsServer(ctx, s.Start, s.Program.Path, k.c.ProbeTimeout)
+	if err != nil || !slices.Equal(parseKeys(own.Keys), k.keys()) {
+		return ""
+	}
+	return why
+}
+
+// Verify judges the running binary, each aspect once. failure says why it has to be rolled back; "" if nothing does.
+// All texts continue a sentence that begins with its version. The restart method is judged only once the binary is
+// healthy, since its Check may depend on the application.
+func (k *Check) Verify(ctx context.Context, healthy bool) (failure string, warnings []string) {
+	for len(k.due) > 0 && (healthy || k.due[0] != aspectRestart) {
+		aspect := k.due[0]
+		why, byBuild := k.judge(ctx, aspect)
+		if ctx.Err() != nil {
+			break
+		}
+		k.due = k.due[1:]
+		if byBuild && why != "" && slices.Contains(k.before.Passed, aspect) {
+			k.due = nil
+			return fmt.Sprintf("could not be upgraded again: it %s (if that is intended, skip the checks %s and %s)",
+				why, precheck.NextUpgrade, precheck.FailedBefore), warnings
+		} else if why != "" {
+			warnings = append(warnings, fmt.Sprintf("%s (%s)", why, precheck.NextUpgrade))
+		}
+	}
+	return "", warnings
+}
+
+// judge returns what is wrong with one aspect, or worth knowing, and whether the build is known to be the cause.
+func (k *Check) judge(ctx context.Context, aspect string) (why string, byBuild bool) {
+	address, _ := k.c.Feed()
+	switch aspect {
+	case aspectCompanions:
+		return k.companionsFault(k.c.Machine.Companions), true
+	case aspectFeed:
+		switch was := k.before.Feed; {
+		case address == "" && was != "":
+			return "has no usable feed, and its predecessor followed " + was, !k.c.FeedFromEnv
+		case address == "" && k.copy != nil && !k.c.FeedFromEnv:
+			return "has no usable feed, and an earlier version followed one", false
+		case k.before.FeedBuiltIn && !k.c.FeedBuiltIn && !slices.Contains(k.c.Machine.Skip, precheck.NextUpgrade):
+			return LostFeed, false
+		case address != was && was != "":
+			return fmt.Sprintf("follows the feed %s instead of %s", address, was), false
+		}
+	case aspectKeys:
+		if address != "" && k.copy != nil {
+			if why := k.keysFault(k.copy, k.keys(), k.before.Signers); why != "" {
+				return why, archive.DigestOf(k.copy) == k.before.FeedSum
+			}
+		}
+		return k.signersFault(), false
+	case aspectRestart:
+		return k.c.Machine.RestartFault(ctx), true
+	}
+	return "", false
+}
+
+func (k *Check) keys() []archive.PublicKey { return slices.Concat(k.c.ArchiveKeys, k.c.FeedKeys) }
+
+func (k *Check) companionsFault(names []string) string {
+	if err := swap.CheckCompanions(k.c.Started.Program, names); err != nil {
+		return "has invalid Companions: " + err.Error()
+	}
+	return ""
+}
+
+// keysFault accepts keys that verify the feed in file, or include one of newerSigners.
+func (k *Check) keysFault(file []byte, keys []archive.PublicKey, newerSigners []string) string {
+	signs := func(key archive.PublicKey) bool { return slices.Contains(newerSigners, key.String()) }
+	if _, err := feed.Open(file, k.c.Started.Identity.Product, keys); err == nil || slices.ContainsFunc(keys, signs) {
+		return ""
+	}
+	var ids []string
+	for _, key := range keys {
+		ids = append(ids, key.ID())
+	}
+	return fmt.Sprintf("cannot verify the feed that its predecessor verified: a key is missing or mistyped (it has [%s])",
+		strings.Join(ids, " "))
+}
+
+// signersFault is only a warning: a maintainer may sign a last release with the key that it drops.
+func (k *Check) signersFault() string {
+	j := k.c.Started.Ledger.Now()
+	signers := j.SignedBy(j.New)
+	trusted := func(key archive.PublicKey) bool { return slices.Contains(signers, key.ID()) }
+	if len(signers) == 0 || slices.ContainsFunc(k.c.ArchiveKeys, trusted) {
+		return ""
+	}
+	return fmt.Sprintf("does not trust the key that verified its own archive, %s; the next release needs another",
+		strings.Join(signers, " or "))
+}
+
+// parseKeys returns nil unless all texts are keys.
+func parseKeys(texts []string) (keys []archive.PublicKey) {
+	for _, text := range texts {
+		key, err := archive.ParsePublicKey(text)
+		if err != nil {
+			return nil
+		}
+		keys = append(keys, key)
+	}
+	return keys
+}

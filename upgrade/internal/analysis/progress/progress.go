@@ -1,0 +1,147 @@
+// Package progress finds members that answer, but have stopped applying the log.
+//
+// Such a member passes the health probes of a membership, and its last report stays on record. So the coordinator asks
+// before each step that relies on it: see decide.View.Witnesses. Each member also checks itself while a run is under
+// way. A store that reports changes from the local replica reports none any more, so a member that has stalled polls
+// the record instead, and can still take its turn.
+package progress
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+const (
+	syncTimeout = 2 * time.Second // in which a member has to catch up
+	// askTimeout is less than a member waits for its permission to restart, with its clients drained.
+	askTimeout = 4 * time.Second
+
+	// A member checks itself at this interval, and less often in a large cluster.
+	interval, intervalShare = 2 * time.Second, 100 * time.Millisecond
+)
+
+// A Config has the parts that a Checker uses.
+type Config struct {
+	Cluster cluster.Membership
+	Record  *record.Record
+	Peers   *peer.Others
+	Log     interface {
+		Debug(msg string, args ...any)
+		Warn(msg string, args ...any)
+	}
+}
+
+// A Checker knows whether this member applies the log, and asks the others. It is safe for concurrent use.
+type Checker struct {
+	c Config
+
+	mu      sync.Mutex
+	checked time.Time
+	stalled bool
+}
+
+// New returns a Checker that has not checked yet.
+func New(c Config) *Checker { return &Checker{c: c} }
+
+// Stalled returns the result of the last Check.
+func (p *Checker) Stalled() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.stalled
+}
+
+// Check finds out whether this member catches up with the log. It returns an error if the record cannot be read,
+// since the fault may then lie elsewhere.
+func (p *Checker) Check(ctx context.Context) error {
+	syncing, cancel := wait.Within(ctx, syncTimeout)
+	defer cancel()
+	behind := p.c.Cluster.Sync(syncing)
+	reading, cancel := wait.Within(ctx, syncTimeout/2)
+	defer cancel()
+	_, err := p.c.Record.Revision(reading)
+	if behind != nil && err == nil && syncing.Err() != nil {
+		behind = p.c.Cluster.Sync(reading) // an election may have ended just now
+	} else if behind != nil && err == nil {
+		err = behind
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.checked = time.Now(); err != nil || ctx.Err() != nil || p.stalled == (behind != nil) {
+		return err
+	}
+	if p.stalled = behind != nil; p.stalled {
+		p.c.Log.Warn("this member has stopped applying the log", "error", behind)
+	}
+	p.c.Record.Wake()
+	return nil
+}
+
+// Observe checks this member if that is due. Only the loop calls it.
+func (p *Checker) Observe(ctx context.Context, v decide.View) {
+	own := v.Run.Turn(v.Self)
+	// A new binary shows its progress in its trial, and clients must not wait for this check.
+	busy := own != nil && (own.State == tracking.Restarting || v.Local.OnTrial) || v.Local.Drained
+	// A stalled member keeps polling until a pending rollback has begun, since it may get no nudge for that.
+	active := decide.UnderWay(v.Run) || v.Run.GoesBack()
+	p.mu.Lock()
+	if !active || v.Fleet || v.Alone() || v.Leads() {
+		p.stalled, p.checked = false, time.Time{}
+	} else if p.checked.IsZero() {
+		p.checked = time.Now()
+	}
+	due := !p.checked.IsZero() && time.Since(p.checked) >= max(interval, time.Duration(len(v.Members))*intervalShare)
+	p.mu.Unlock()
+	if due && !busy {
+		_ = p.Check(ctx) // the loop notices an outage of the record itself
+	}
+}
+
+// Confirm puts q to the witnesses, and sets v.Local.Unconfirmed. A member that does not know the question is only
+// asked whether its report is current.
+func (p *Checker) Confirm(ctx context.Context, v *decide.View, witnesses []cluster.Member, q peer.Question) {
+	v.Local.Unconfirmed, v.Local.Restart.Replies = map[string]string{}, map[string]tracking.Report{}
+	for _, r := range p.ask(ctx, witnesses, q) {
+		id := string(r.Member.ID)
+		switch report := v.Reports[id]; {
+		case r.Err != nil:
+			p.c.Log.Debug("a member has not confirmed its progress", "member", id, "error", r.Err)
+			v.Local.Unconfirmed[id] = "does not confirm that it applies the log"
+		case r.Standing.Stalled:
+			v.Local.Unconfirmed[id] = decide.HasStalled
+		case v.Run.Restart.InProgress(): // members do not keep their reports current
+			v.Local.Restart.Replies[id] = tracking.Report{Boot: r.Boot, Standing: r.Standing}
+		case r.Boot != report.Boot, !r.Unknown && r.Standing != decide.StandingIn(report):
+			v.Local.Unconfirmed[id] = "has yet to update its report"
+		}
+	}
+}
+
+// CountStalled makes those members healthy in v that the membership calls unhealthy only because they have stalled.
+// They can take part in a rollback, which may fix them.
+func (p *Checker) CountStalled(ctx context.Context, v *decide.View, unhealthy []string) {
+	var members []cluster.Member
+	for _, id := range unhealthy {
+		m, _ := v.MemberOf(id)
+		members = append(members, m)
+	}
+	for _, r := range p.ask(ctx, members, peer.Question{}) {
+		for i, m := range v.Members {
+			v.Members[i].Healthy = m.Healthy || m.ID == r.Member.ID && r.Standing.Stalled
+		}
+	}
+}
+
+func (p *Checker) ask(ctx context.Context, members []cluster.Member, q peer.Question) []peer.Reply {
+	ctx, cancel := wait.Within(ctx, askTimeout)
+	defer cancel()
+	q.Progress = true
+	return p.c.Peers.Question(ctx, members, q)
+}

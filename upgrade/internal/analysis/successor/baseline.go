@@ -1,0 +1,47 @@
+package successor
+
+import (
+	"context"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
+)
+
+// A member that is elected before the old leader has sent it its traffic asks the other voters for that.
+
+// Baseline returns the old leader's traffic in a run, as this member has sent or received it; nil if it has none.
+func (m *Monitor) Baseline(run string) *journal.LeaderBaseline {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, b := range []journal.LeaderBaseline{m.sent, m.received, m.c.Started.Ledger.Now().OldLeader} {
+		if b.Run == run && b.Baseline != nil {
+			return &b
+		}
+	}
+	return nil
+}
+
+// fetchBaseline gives t a baseline if it lacks one, and a voter has one. It asks until all of them have answered.
+func (m *Monitor) fetchBaseline(ctx context.Context, t *trial, members []cluster.Member) {
+	m.mu.Lock()
+	due := t.judge == nil && !t.fetched && t.ended.IsZero()
+	m.mu.Unlock()
+	if !due {
+		return
+	}
+	ctx, cancel := wait.Within(ctx, askTimeout)
+	defer cancel()
+	replies := m.c.Peers.Question(ctx, peer.Voters(members), peer.Question{Baseline: t.run})
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	t.fetched = true
+	for _, r := range replies {
+		t.fetched = t.fetched && r.Err == nil
+		if b := r.Traffic; b != nil && t.judge == nil && m.trial == t && t.ended.IsZero() {
+			t.setBaseline(*b, m.c.Meter)
+			m.note(func(j *journal.Journal) { j.OldLeader = *b })
+		}
+	}
+}

@@ -1,0 +1,231 @@
+package successor
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary/rule"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
+)
+
+const (
+	// Who leads is polled, because the loop may be waiting for the record. That is done less often in a large cluster,
+	// and after the run.
+	pollInterval, pollShare, pollAfterRun = 250 * time.Millisecond, 50 * time.Millisecond, 5 * time.Second
+
+	transferPending = 20 * time.Second // after its announcement; a try to transfer takes 15 s at most
+	hangTimeout     = 15 * time.Second // in which a leader has to apply what it has committed
+	askTimeout      = 2 * time.Second
+	stepDownTimeout = 5 * time.Second
+)
+
+// Run follows who leads, and acts on the verdict, until ctx is done.
+func (m *Monitor) Run(ctx context.Context) {
+	m.guardOwnTrial(ctx)
+	var p poller
+	for ctx.Err() == nil {
+		m.mu.Lock()
+		t := m.trial
+		m.mu.Unlock()
+		if t != nil {
+			wait.For(ctx, m.poll(ctx, t, &p))
+			continue
+		}
+		select {
+		case <-m.wakeup:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// A poller is the state of Run.
+type poller struct {
+	at      time.Time  // of the last poll
+	syncing chan error // the result of the Sync under way; nil if there is none
+	hangs   bool       // the last Sync as the leader has timed out
+	logged  string     // the last route that the log has got
+}
+
+// poll looks once, and returns the time until the next look.
+func (m *Monitor) poll(ctx context.Context, t *trial, p *poller) (next time.Duration) {
+	asking, cancel := wait.Within(ctx, askTimeout)
+	defer cancel()
+	members, err := m.c.Cluster.Members(asking)
+	if err != nil {
+		return time.Second
+	}
+	var leader cluster.Member
+	if i := slices.IndexFunc(members, func(member cluster.Member) bool { return member.Leader }); i >= 0 {
+		leader = members[i]
+	}
+	// Without a quorum every leader fails.
+	leads := string(leader.ID) == m.c.Self && len(peer.Voters(members)) >= cluster.Needed(members)
+	if leads {
+		m.fetchBaseline(ctx, t, members)
+	}
+	applies := p.sync(ctx, m.c.Cluster, leads)
+	passed := min(time.Since(p.at), pollAfterRun) // the process may have been frozen
+	p.at = time.Now()
+
+	m.mu.Lock()
+	if m.trial != t {
+		m.mu.Unlock()
+		return 0
+	}
+	t.setLeads(leads, passed)
+	t.applies = applies
+	running := t.ended.IsZero()
+	if running {
+		pending := string(leader.ID) == m.transferFrom && time.Since(m.transferAt) < transferPending
+		m.setMayLead(string(leader.ID) == m.c.Self || !leader.Healthy || string(leader.ID) != m.coordinator || pending)
+	}
+	why := t.failure
+	switch {
+	case why != "" || t.stays:
+	case p.hangs:
+		why = whyHangs
+	case t.finding.Verdict == rule.Failed:
+		why = t.finding.Text
+	}
+	changed := m.publish()
+	degraded, route := t.result.Verdict == tracking.VerdictDegraded, t.finding.Route
+	alarmed := leads && degraded && !t.overruled
+	if !running && time.Since(t.ended) >= afterRun && !alarmed {
+		m.end()
+		changed = true
+	}
+	m.mu.Unlock()
+
+	if degraded && route != "" && route != p.logged {
+		m.c.Log.Warn("worst route as the leader", "route", route)
+		p.logged = route
+	}
+	if changed {
+		m.c.Wake()
+	}
+	switch {
+	case why != "" && leads:
+		m.fail(ctx, t, why, members, p.hangs)
+		return time.Second
+	case running:
+		return max(pollInterval, time.Duration(len(members))*pollShare)
+	}
+	return pollAfterRun
+}
+
+// sync keeps one call of Sync under way while this member leads, and reports whether the last one has succeeded.
+func (p *poller) sync(ctx context.Context, c cluster.Membership, leads bool) (applies bool) {
+	if !leads {
+		p.syncing, p.hangs = nil, false
+		return false
+	}
+	if p.syncing == nil {
+		result := make(chan error, 1)
+		p.syncing = result
+		go func() {
+			limited, cancel := wait.Within(ctx, hangTimeout)
+			defer cancel()
+			err := c.Sync(limited)
+			if err != nil && limited.Err() != nil && ctx.Err() == nil {
+				err = errHangs
+			}
+			result <- err
+		}()
+	}
+	select {
+	case err := <-p.syncing:
+		p.syncing, p.hangs = nil, errors.Is(err, errHangs)
+		return err == nil
+	case <-time.After(pollInterval):
+		return false
+	}
+}
+
+var (
+	errHangs = errors.New("the leader does not apply the log")
+	whyHangs = "has not applied the log for " + hangTimeout.String()
+)
+
+// setMayLead notes in the journal whether the next crash counts as that of a leader. m.mu is held.
+func (m *Monitor) setMayLead(may bool) {
+	s := m.c.Started
+	if l := s.Ledger.Now().Bake.Leader; l.Leads != may && l.Run == m.trial.run && s.Baking() {
+		m.note(func(j *journal.Journal) { j.Bake.Leader.Leads = may })
+	}
+}
+
+// fail gives up leadership for the reason why, unless the release has to stay.
+func (m *Monitor) fail(ctx context.Context, t *trial, why string, members []cluster.Member, hangs bool) {
+	old, diverged := m.oldVoters(ctx, members)
+	barred, known := m.c.NoWayBack(ctx)
+	if ctx.Err() != nil {
+		return
+	}
+	m.mu.Lock()
+	first := t.failure == "" && !t.stays && m.trial == t
+	switch {
+	case !first:
+	case diverged || known && barred != "":
+		t.stays, t.finding = true, t.finding.Worse(rule.Finding{Verdict: rule.Failed, Text: why})
+	default:
+		t.failure = why
+		m.note(func(j *journal.Journal) { j.Bake.Leader.Failure = why })
+	}
+	failed, route := t.failure != "", t.finding.Route
+	m.mu.Unlock()
+	if first {
+		m.c.Log.Error("this binary has failed as the leader", "which", why, "route", route, "steps_down", failed)
+		defer m.c.Wake()
+	}
+	if !failed || len(old) == 0 {
+		return
+	}
+	err := m.stepDown(ctx, members, old)
+	if err != nil && hangs && cluster.SafeToStop(members, cluster.MemberID(m.c.Self)) == nil {
+		m.c.Log.Error("cannot give up leadership, rolling back to the previous binary", "error", err)
+		err = m.c.Started.Abandon(ctx, why+" as the leader")
+	}
+	if err != nil && ctx.Err() == nil {
+		m.c.Log.Warn("cannot give up leadership, retrying", "error", err)
+	}
+}
+
+// oldVoters returns the voters on another version that are fit to lead. diverged says that one of that version has
+// rejected an entry that this member has applied, so that this binary is the only way forward.
+func (m *Monitor) oldVoters(ctx context.Context, members []cluster.Member) (fit []cluster.MemberID, diverged bool) {
+	ctx, cancel := wait.Within(ctx, askTimeout)
+	defer cancel()
+	own := m.c.Rejections()
+	for _, r := range m.c.Peers.Question(ctx, peer.Voters(members), peer.Question{}) {
+		var index uint64
+		if own != nil && r.Rejections != nil {
+			index, _ = r.Rejections.Compare(*own)
+		}
+		switch {
+		case r.Err != nil, r.Version == m.c.Started.Identity.Version:
+		case index > 0:
+			diverged = true
+		case r.Standing.Damaged == "" && !r.Standing.Stalled:
+			fit = append(fit, r.Member.ID)
+		}
+	}
+	return fit, diverged
+}
+
+// stepDown transfers leadership to one of the members to. The backend may not choose another.
+func (m *Monitor) stepDown(ctx context.Context, members []cluster.Member, to []cluster.MemberID) error {
+	ctx, cancel := wait.Within(ctx, stepDownTimeout)
+	defer cancel()
+	for _, member := range members {
+		if !slices.Contains(to, member.ID) && string(member.ID) != m.c.Self {
+			ctx = cluster.Ignore(ctx, member.ID)
+		}
+	}
+	return m.c.Cluster.TransferLeadership(ctx, to[0])
+}

@@ -1,0 +1,296 @@
+package successor
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/replica"
+	"github.com/leaderlast/leaderlast/internal/traffic"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary"
+	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary/rule"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+const (
+	afterRun       = 10 * time.Minute // for which the comparison goes on
+	resendInterval = 10 * time.Second // of new figures; the receivers write each to their journals
+	refreshAlarm   = time.Minute      // of the figures of a degraded result
+)
+
+// A Config has the parts that a Monitor uses.
+type Config struct {
+	Self    string
+	Started *guard.Started
+	Cluster cluster.Membership
+	Peers   *peer.Others
+	Canary  *canary.Analyzer
+	Meter   *traffic.Meter // may be nil
+
+	Rejections func() *replica.Rejections                     // of this member; may return nil
+	NoWayBack  func(context.Context) (why string, known bool) // turn.Checker.NoWayBack
+
+	InFleet     bool
+	KeepsTiming bool   // the application has set MinHealthy
+	Wake        func() // has the loop observe again
+	Log         record.Logger
+}
+
+// A Monitor is the part of one process in the leader's trial, on either side. It is safe for concurrent use.
+type Monitor struct {
+	c      Config
+	wakeup chan struct{}
+
+	mu          sync.Mutex
+	prospect    prospect
+	upgraded    bool   // this member is done with an upgrade that works
+	coordinator string // as the run has it
+	trial       *trial // nil unless this member is an upgraded voter
+
+	// What the old leader has sent. It may arrive before the trial begins.
+	received     journal.LeaderBaseline
+	transferFrom string // the leader that has announced a transfer
+	transferAt   time.Time
+
+	// As the old leader.
+	sent   journal.LeaderBaseline
+	sentAt time.Time
+	final  bool // sent is from just before the transfer
+}
+
+// New returns a Monitor. It resumes the trial that the journal has, since the record may not be readable.
+func New(c Config) *Monitor {
+	m := &Monitor{c: c, wakeup: make(chan struct{}, 1)}
+	if b := c.Started.Ledger.Now().Bake; b.Leader.Run != "" && c.Started.Baking() {
+		m.begin(b.Leader.Run, b.Run)
+	}
+	return m
+}
+
+// begin starts the trial for a run. m.mu is held.
+func (m *Monitor) begin(run, chain string) {
+	j := m.c.Started.Ledger.Now()
+	m.trial = &trial{run: run, chain: chain, limit: rule.MaxTrial}
+	if j.OldLeader.Run == run {
+		m.trial.setBaseline(j.OldLeader, m.c.Meter)
+	}
+	if j.Bake.Leader.Run == run {
+		m.trial.failure = j.Bake.Leader.Failure
+	} else {
+		m.note(func(j *journal.Journal) { j.Bake.Leader = journal.Leadership{Run: run} })
+	}
+	m.adopt()
+	select {
+	case m.wakeup <- struct{}{}:
+	default:
+	}
+}
+
+// end forgets the trial. m.mu is held.
+func (m *Monitor) end() {
+	m.trial = nil
+	m.c.Meter.Watch(traffic.PreviousLeader, traffic.Routes{})
+}
+
+// note changes the journal, unless the next turn has begun here.
+func (m *Monitor) note(edit func(*journal.Journal)) {
+	ledger := m.c.Started.Ledger
+	if !ledger.Now().Idle() {
+		return
+	}
+	if err := ledger.Note(edit); err != nil {
+		m.c.Log.Warn("cannot record the leader's trial in the journal", "error", err)
+	}
+}
+
+// blame has the check failed-before refuse the running binary from now on. m.mu is held.
+func (m *Monitor) blame() {
+	if m.trial.blamed {
+		return
+	}
+	m.trial.blamed = true
+	m.note(func(j *journal.Journal) {
+		if b := j.Bake; b.Program != "" {
+			j.Blame(journal.FailedProgram{Program: b.Program, Version: b.Version, Why: "did not work as the leader"})
+		}
+	})
+}
+
+// Observe takes the facts of the loop. It sets v.Local.Leading, and replaces v.Local.Analysis if the result as the
+// leader says more.
+func (m *Monitor) Observe(v *decide.View) {
+	r := v.Run
+	self, _ := v.MemberOf(v.Self)
+	// After a local rollback, the report is at first still that of the new binary.
+	finished := v.Finished(v.Self) && v.Reports[v.Self].Program == v.Local.Program
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.upgraded = decide.Judges(r) && !v.Fleet && !v.Alone() && finished && !v.Local.OnTrial
+	m.coordinator = r.Leader
+	if v.Local.OnTrial {
+		m.noteProspect(v)
+	}
+	if m.upgraded && self.Voter && m.c.Started.Baking() && (m.trial == nil || m.trial.run != r.ID) {
+		m.begin(r.ID, r.Chain())
+	}
+	t := m.trial
+	switch {
+	case t == nil:
+		return
+	case r.ID == t.run && r.Status == tracking.Working:
+		t.length = cmp.Or(t.length, r.Rules.MinHealthy)
+		t.limit = min(rule.MaxTrial, r.Rules.MemberTimeout-r.Rules.MemberTimeout/5)
+		t.length = max(min(t.length, t.limit), r.Rules.MinHealthy)
+	case decide.Continues(r, t.chain): // it may still be elected before its rollback
+		if r.ID == decide.LeaderRollback(t.run) {
+			m.blame()
+		}
+	case t.ended.IsZero():
+		if t.failure != "" { // the run has ended otherwise, so only the alarm can report it
+			t.finding = rule.Finding{Verdict: rule.Failed, Text: t.failure}
+			m.blame()
+		}
+		t.ended, t.stays, t.failure = time.Now(), true, ""
+		m.note(func(j *journal.Journal) { j.Bake.Leader, j.OldLeader = journal.Leadership{}, journal.LeaderBaseline{} })
+	}
+	idle := t.judge == nil && t.finding.Verdict != rule.Failed // it has nothing to compare or to report
+	if !t.ended.IsZero() && (idle || r.Chain() != t.chain || !r.Committed.IsZero()) {
+		m.end()
+		return
+	}
+	t.overruled = r.Analyzed().Held && r.PausedBy == ""
+	m.publish()
+	v.Local.Leading = t.result
+	// During an alarm it also wins a tie, because only a pass as the leader ends the alarm of a leader.
+	asLeader, asMember := weight(t.result), weight(v.Local.Analysis)
+	if t.reported = asLeader > asMember || asLeader == asMember && r.Analyzed().Alarm != ""; t.reported {
+		v.Local.Analysis = t.result
+	}
+}
+
+// weight orders results by how much they say.
+func weight(a *tracking.Analysis) int {
+	if a == nil {
+		return 0
+	}
+	return map[string]int{tracking.VerdictPassed: 1, tracking.VerdictDegraded: 2, tracking.VerdictFailed: 3}[a.Verdict]
+}
+
+// publish replaces the result if the verdict has changed or its figures are due, and reports whether it did.
+// m.mu is held.
+func (m *Monitor) publish() bool {
+	t := m.trial
+	after := t.after.Summary(canary.PointsAfter, t.finding.Hangs)
+	verdict, text := t.verdict(after)
+	if old := t.result; old != nil && old.Verdict == verdict &&
+		(verdict != tracking.VerdictDegraded || time.Since(old.At) < refreshAlarm) {
+		return false
+	}
+	t.result = &tracking.Analysis{
+		Run: t.chain, Member: m.c.Self, Version: m.c.Started.Identity.Version, Verdict: verdict, Text: text,
+		At: time.Now().UTC(), Leader: true, Before: t.before, After: after,
+	}
+	return true
+}
+
+// Sample takes a second of this member's traffic. resources may be nil.
+func (m *Monitor) Sample(s traffic.Sample, resources *rule.Resources) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.trial != nil {
+		m.trial.add(s, resources)
+	}
+}
+
+// Route is canary.Analyzer.Route for the result that Observe prefers.
+func (m *Monitor) Route() string {
+	route := m.c.Canary.Route()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if t := m.trial; t != nil && t.reported {
+		return t.finding.Route
+	}
+	return route
+}
+
+// Report sets the fields of s that concern leadership and rollback.
+func (m *Monitor) Report(s *tracking.Standing) {
+	j := m.c.Started.Ledger.Now()
+	if l := j.Bake.Leader; l.Crashes > 0 || l.Failure != "" { // also after its rollback
+		s.Run, s.LeaderCrashes, s.LeaderFailure = l.Run, l.Crashes, l.Failure
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	switch target := j.Target(); {
+	case !m.upgraded, j.Phase == journal.PhaseReturning: // it has no new binary to keep
+	case target == nil || !m.c.Started.Baking():
+		s.NoRollback = "no previous binary is kept"
+	case target.Shut:
+		s.NoRollback = target.OldVersion + " cannot read the data any more"
+	default:
+		s.NoRollback = fmt.Sprintf("%.200s", cmp.Or(j.Bake.NoWay, j.Bake.Barred))
+	}
+}
+
+// Question returns what the coordinator adds to a question about progress. transfer says that it is about to transfer
+// leadership.
+func (m *Monitor) Question(v decide.View, transfer bool) (q peer.Question) {
+	if transfer {
+		q.Transfer = v.Self
+	}
+	if !decide.Judges(v.Run) || v.Finished(v.Self) {
+		return q
+	}
+	baseline, before := m.c.Canary.LeaderTraffic()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	// A leader that lost leadership has discarded its traffic. Keep the baseline of the transfer, and never replace one
+	// with nil.
+	newer := baseline != nil && !m.final && (transfer || time.Since(m.sentAt) >= resendInterval)
+	if newer || m.sent.Run != v.Run.ID {
+		m.sent = journal.LeaderBaseline{Run: v.Run.ID, Length: v.Run.Rules.MinHealthy, Baseline: baseline, Before: before}
+		if m.sentAt, m.final = time.Now(), transfer; baseline != nil && !m.c.KeepsTiming {
+			m.sent.Length = lengthUnderTraffic
+		}
+	}
+	sent := m.sent
+	q.Traffic = &sent
+	return q
+}
+
+// Answer takes what the leader has added to a question.
+func (m *Monitor) Answer(q peer.Question) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if q.Traffic != nil {
+		m.received = *q.Traffic
+	}
+	if q.Transfer != "" {
+		m.transferFrom, m.transferAt = q.Transfer, time.Now()
+	}
+	if t := m.trial; t != nil && t.ended.IsZero() {
+		m.adopt()
+	}
+}
+
+// adopt brings trial and journal up to date with what the old leader has sent. m.mu is held.
+func (m *Monitor) adopt() {
+	t, b, stored := m.trial, m.received, m.c.Started.Ledger.Now().OldLeader
+	news := stored.Run != b.Run || b.Baseline != nil && !bytes.Equal(b.Baseline, stored.Baseline)
+	if b.Run == t.run && news && t.led == 0 {
+		t.setBaseline(b, m.c.Meter)
+		m.note(func(j *journal.Journal) { j.OldLeader = b })
+	}
+	if time.Since(m.transferAt) < askTimeout { // the poll decides from then on
+		m.setMayLead(true)
+	}
+}

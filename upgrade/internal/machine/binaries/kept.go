@@ -1,0 +1,224 @@
+package binaries
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"slices"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/durable"
+	"github.com/leaderlast/leaderlast/internal/version"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// PreviousVersion returns the version of the previous binary by the journal; "" if it knows of none.
+func (s *Set) PreviousVersion() string {
+	if target := s.started.Ledger.Now().Target(); target != nil {
+		return target.OldVersion
+	}
+	return ""
+}
+
+// PreviousDigest reads the previous binary. If there is none, the error wraps fs.ErrNotExist.
+func (s *Set) PreviousDigest(ctx context.Context) (archive.Digest, error) {
+	return s.files.Previous(ctx)
+}
+
+// Kept returns the versions that are kept under names of their own.
+func (s *Set) Kept() (versions []string) {
+	if s.started.Program.Path == "" {
+		return nil
+	}
+	all, err := program.Versions(s.started.Program)
+	if err != nil {
+		s.log.Warn("cannot list the kept binaries", "error", err)
+	}
+	for _, v := range all {
+		versions = append(versions, v.Name)
+	}
+	return versions
+}
+
+// OnDisk returns the versions of the running binary, the previous one and the other kept ones.
+func (s *Set) OnDisk() []string {
+	all := decide.Union([]string{s.started.Identity.Version}, append(s.Kept(), s.PreviousVersion()))
+	return slices.DeleteFunc(all, func(version string) bool { return version == "" })
+}
+
+// KeepBoth gives the running binary, whose digest is running, and the previous one names of their
+// own. Call it before this member's turn. A failure is logged and stops nothing: it only leaves one
+// rollback target less.
+func (s *Set) KeepBoth(ctx context.Context, running archive.Digest) {
+	j, p := s.started.Ledger.Now(), s.started.Program
+	if !j.Idle() || p.Path == "" {
+		return
+	}
+	err := s.whileIdle(func() error {
+		defer s.linking()()
+		var previous, current error
+		// A fleet may still roll back to a version between its limit and the running one. To accept that archive,
+		// the member needs an older binary as the lower bound, even one that cannot read the data.
+		needsBound := j.Fleet.Oldest != "" && j.Fleet.Oldest != s.started.Identity.Version
+		switch target := j.Target(); {
+		case target == nil || target.New != running:
+		case target.Shut && !needsBound: // it cannot read the data, and so nothing older can
+			previous = s.deleteKept()
+		default:
+			previous = swap.KeepVersion(s.files, ctx, program.VersionOf(target.OldVersion, target.Old), true)
+		}
+		if now, err := (durable.OS{}).Lstat(p.Path); err == nil && now.Same(program.Info(p)) {
+			current = swap.KeepVersion(s.files, ctx, program.VersionOf(s.started.Identity.Version, running), false)
+		}
+		return errors.Join(previous, current)
+	})
+	// If a privileged helper installs the binaries, we may not write there, and only the previous one is kept.
+	if err != nil && !(s.builtin == nil && errors.Is(err, fs.ErrPermission)) {
+		s.log.Warn("cannot keep the binaries that a rollback may go to", "error", err)
+	}
+}
+
+// Prune makes the rollback target the previous binary once the run r has ended, and deletes the
+// binaries that no rollback can go to any more.
+func (s *Set) Prune(ctx context.Context, r tracking.Run) error {
+	if r.Status == tracking.Working || !s.started.Ledger.Now().Idle() {
+		return nil
+	}
+	all, err := program.Versions(s.started.Program)
+	if err != nil || len(all) == 0 {
+		return err
+	}
+	running := s.started.Identity.Version
+	good := slices.DeleteFunc(slices.Clone(r.Ran), func(ran string) bool { return slices.Contains(r.Rejected, ran) })
+	if target := cmp.Or(decide.Before(good, running), decide.Before(r.Ran, running)); target != "" {
+		if err := s.recall(ctx, target); err != nil {
+			return err
+		}
+	}
+	last := "" // that ran on all members
+	if n := len(r.Ran); n > 0 {
+		last = r.Ran[n-1]
+	}
+	bounds := []string{s.lowerBound(r.Fleet.Target.Version), s.lowerBound(r.Fleet.Before.Version)}
+	return s.whileIdle(func() error {
+		return swap.DropVersions(s.files, func(v program.Version) bool {
+			return last == "" || last != running && slices.Contains(r.Ran, v.Name) || slices.Contains(bounds, v.Name)
+		})
+	})
+}
+
+// lowerBound returns the newest kept version that is no newer than target. Without it a member of a fleet would
+// refuse the archive of target. It is "" if the running or the previous binary will do.
+func (s *Set) lowerBound(target string) (newest string) {
+	for _, have := range s.OnDisk() {
+		if version.AtMost(have, target) && (newest == "" || version.AtMost(newest, have)) {
+			newest = have
+		}
+	}
+	if newest == s.started.Identity.Version || newest == s.PreviousVersion() {
+		return ""
+	}
+	return newest
+}
+
+// DeleteAll deletes the previous binary and all kept ones.
+func (s *Set) DeleteAll(ctx context.Context) error {
+	defer s.Reserve()() // a check may be starting the previous binary
+	if err := s.replacer.Forget(ctx); err != nil {
+		return err
+	}
+	return s.deleteKept()
+}
+
+func (s *Set) deleteKept() error {
+	return swap.DropVersions(s.files, func(program.Version) bool { return false })
+}
+
+// SelectTarget makes version the rollback target of the running binary, whose digest is running, if
+// this machine keeps it.
+func (s *Set) SelectTarget(ctx context.Context, version string, running archive.Digest) error {
+	return errors.Join(s.recall(ctx, version), s.adopt(version, running))
+}
+
+// recall makes the binary of version the previous one, if it is kept under a name of its own.
+func (s *Set) recall(ctx context.Context, version string) error {
+	running, err := s.started.Program.Digest(ctx)
+	if err != nil {
+		return err
+	}
+	all, err := program.Versions(s.started.Program)
+	i := slices.IndexFunc(all, func(v program.Version) bool { return v.Name == version && !v.Is(running) })
+	if err != nil || i < 0 {
+		return err
+	}
+	kept, was := all[i], s.started.Ledger.Now().Target()
+	if was != nil && was.New != running {
+		was = nil
+	}
+	if was != nil && was.OldVersion == version && !kept.Is(was.Old) {
+		return nil // the previous binary is another build of that version
+	}
+	return s.whileIdle(func() error {
+		if was != nil && kept.Is(was.Old) && s.isPrevious(kept) { // only a name goes; a rollback reads the file
+			return swap.RecallVersion(s.files, ctx, kept)
+		}
+		digest, err := swap.DigestOfVersion(s.files, ctx, kept)
+		if err != nil {
+			return err
+		}
+		if was != nil && was.Old == digest { // it is the target already, or a call was interrupted
+			return swap.RecallVersion(s.files, ctx, kept)
+		}
+		target := journal.RollbackTarget{Old: digest, OldVersion: version, New: running, NewVersion: s.started.Identity.Version}
+		if was != nil {
+			target.Run, target.Shut = was.Run, was.Shut
+			if err := swap.KeepVersion(s.files, ctx, program.VersionOf(was.OldVersion, was.Old), true); err != nil {
+				return err
+			}
+		}
+		// The journal first: after a crash the next call finds the file where it was, and goes on.
+		if err := s.setTarget(target); err != nil {
+			return err
+		}
+		return swap.RecallVersion(s.files, ctx, kept)
+	})
+}
+
+// isPrevious reports whether what is kept as v is the previous binary by another name.
+func (s *Set) isPrevious(v program.Version) bool {
+	kept, keptErr := durable.OS{}.Lstat(program.VersionPath(s.started.Program, v))
+	previous, previousErr := durable.OS{}.Lstat(s.started.Program.PreviousPath())
+	return errors.Join(keptErr, previousErr) == nil && kept.Same(previous)
+}
+
+// adopt makes version the rollback target of a running binary that was installed by hand. Until
+// then the journal names the binary that this one has replaced.
+func (s *Set) adopt(version string, running archive.Digest) error {
+	was := s.started.Ledger.Now().Target()
+	if was == nil || was.OldVersion != version || was.New == running {
+		return nil
+	}
+	target := *was
+	target.New, target.NewVersion = running, s.started.Identity.Version
+	return s.whileIdle(func() error { return s.setTarget(target) })
+}
+
+func (s *Set) setTarget(target journal.RollbackTarget) error {
+	return s.started.Ledger.Edit(func(j *journal.Journal) { *j = j.Keeping(&target) })
+}
+
+// whileIdle calls f while nobody else changes the files, unless a turn has begun meanwhile.
+func (s *Set) whileIdle(f func() error) error {
+	defer s.Reserve()()
+	s.started.Files.Hold(context.Background())
+	defer s.started.Files.Release()
+	if !s.started.Ledger.Now().Idle() {
+		return nil
+	}
+	return f()
+}

@@ -1,0 +1,99 @@
+package binaries_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/durable"
+	"github.com/leaderlast/leaderlast/internal/hosttest"
+	"github.com/leaderlast/leaderlast/tracking"
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binaries"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+)
+
+// passes returns how many times size this process reads and writes during do. No test of this package runs beside it.
+func passes(t *testing.T, size int, do func()) (read, written float64) {
+	count := func(sign float64) {
+		var r, w float64
+		text, err := os.ReadFile("/proc/self/io")
+		hosttest.Needs(t, err == nil, "a kernel that counts what a process reads and writes")
+		if _, err := fmt.Sscanf(string(text), "rchar: %f\nwchar: %f", &r, &w); err != nil {
+			t.Fatal(err)
+		}
+		read, written = read+sign*r/float64(size), written+sign*w/float64(size)
+	}
+	count(-1)
+	do()
+	count(+1)
+	return read, written
+}
+
+// From the start of a run to its end the new program is read for its probe, and read and written to prepare it. The old
+// one is never read.
+func TestPassesOverThePrograms(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := NewMachine(t)
+		store, err := archive.OpenDir(hosttest.FastDir(t))
+		if err := errors.Join(err, os.WriteFile(m.Path, []byte(Ballast()+Script("1.0.0")), 0o755)); err != nil {
+			t.Fatal(err)
+		}
+		m.Edit = func(c *Config) { c.Archives = store }
+		p := m.Boot()
+		next := PackedAs(t, "1.1.0", Ballast()+Script("1.1.0")) // of the same size, and differs late
+		if _, err := p.Stage(t.Context(), bytes.NewReader(next), StageOptions{Size: -1}); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		read, written := passes(t, len(Ballast()), func() {
+			if _, err := p.Start(t.Context(), StartOptions{}); err != nil {
+				t.Fatal(err)
+			}
+			<-p.Ended
+			if r := m.Live(); r.Status != tracking.Finished {
+				t.Fatal(r.FinalState)
+			}
+		})
+		// Machine.Boot and the shell of the probe read it once each, and Commit twice: by a bubble's clock no stamp settles.
+		read -= 4
+		if read > 2.5 || written > 1.5 {
+			t.Errorf("read %.2f and wrote %.2f times the size of the program, want 2 and 1", read, written)
+		}
+	})
+}
+
+// A program is not taken for the running one because it has its inode, size and time of writing.
+func TestOverwrittenInPlace(t *testing.T) {
+	m := NewMachine(t)
+	s, err := m.Start()
+	if err != nil {
+		t.Fatal(err)
+	}
+	started := GuardOf(s)
+	running, err := started.Program.Digest(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	set := binaries.New(binaries.Config{Started: started})
+	for was := program.Info(started.Program); ; { // until the clock of the file system has moved
+		err := errors.Join(os.WriteFile(m.Path, []byte(Script("1.2.0")), 0), os.Chtimes(m.Path, time.Time{}, was.Written))
+		now, statErr := durable.OS{}.Lstat(m.Path)
+		if err := errors.Join(err, statErr); err != nil {
+			t.Fatal(err)
+		}
+		if !now.Changed.Equal(was.Changed) {
+			break
+		}
+	}
+	set.KeepBoth(t.Context(), running)
+	if byHand, err := set.NoteDisplaced(t.Context(), archive.DigestOf(nil)); !byHand || err != nil {
+		t.Errorf("by hand: %v, %v", byHand, err)
+	}
+}

@@ -1,0 +1,207 @@
+package binaries_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leaderlast/leaderlast/tracking"
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+)
+
+// goingBack is a machine that was upgraded to 1.1.0, and whose rollback has just
+// put 1.0.0 in place.
+func goingBack(t *testing.T) *Machine {
+	t.Helper()
+	m := Swapped(t)
+	p := m.Boot()
+	if r, err := p.EndOfRun(); err != nil || r.Status != tracking.Finished {
+		t.Fatalf("%v: %s", err, r.FinalState)
+	}
+	if _, err := p.Rollback(t.Context(), RollbackOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	<-p.Ended
+	if m.Installed() != "1.0.0" {
+		t.Fatalf("installed %s:\n%s", m.Installed(), m.Transcript())
+	}
+	return m
+}
+
+// The target of a rollback that is put back is still there to go back to, however
+// it was put back: it is refused as one that failed, and taken if somebody means it.
+func TestRollbackKeepsItsTarget(t *testing.T) {
+	for name, spoilt := range map[string]func(m *Machine){
+		"dies": (*Machine).DiesAtEachStart,
+		"hangs": func(m *Machine) {
+			s, err := m.Start()
+			if err != nil {
+				m.T.Fatal(err)
+			}
+			defer GuardOf(s).Trial.End()
+			time.Sleep(31 * time.Minute)
+			synctest.Wait()
+		},
+		"killed while it is put back": func(m *Machine) {
+			program, err := ProgramAt(m.Path)
+			if err != nil {
+				m.T.Fatal(err)
+			}
+			j, err := journal.Load(Inner(program))
+			if err != nil {
+				m.T.Fatal(err)
+			}
+			j.Phase, j.Why = journal.PhaseReturning, "had no licence"
+			if err := j.Save(Inner(program)); err != nil {
+				m.T.Fatal(err)
+			}
+			s, err := j.Executable(Inner(program)).Swap("restore")
+			if err == nil {
+				err = errors.Join(s.SetAside(m.T.Context()), s.PutAllBack(m.T.Context(), true))
+			}
+			if err != nil {
+				m.T.Fatal(err)
+			}
+		},
+	} {
+		InBubble(t, name, func(t *testing.T) {
+			m := goingBack(t)
+			spoilt(m)
+			if m.Installed() != "1.1.0" {
+				t.Fatalf("installed %s", m.Installed())
+			}
+			p := m.Boot()
+			if s := p.Guard; s.PutBackFrom != "1.0.0" {
+				t.Errorf("put back from %q: %q", s.PutBackFrom, s.PutBackWhy)
+			}
+			wantTarget(t, m, p)
+			if r := m.Live(); r.Status != tracking.Finished || m.Installed() != "1.0.0" {
+				t.Errorf("installed %s: %s\n%s", m.Installed(), r.FinalState, m.Transcript())
+			}
+		})
+	}
+}
+
+// wantTarget fails unless the rollback has failed on p, and can be done again; then
+// it has begun.
+func wantTarget(t *testing.T, m *Machine, p *Proc) {
+	t.Helper()
+	r, err := p.EndOfRun()
+	if err != nil || r.Status != tracking.Failed || r.Reason != "PutBack" || r.Kind != tracking.KindRollback {
+		t.Fatalf("%v: %s %s %s", err, r.Status, r.Reason, r.FinalState)
+	}
+	synctest.Wait()
+	if left := m.Leftovers(); len(left) > 0 {
+		t.Errorf("left beside the program: %v", left)
+	}
+	if s, err := p.Status(t.Context()); err != nil || s.Members[0].Previous == nil || *s.Members[0].Previous != "1.0.0" {
+		t.Errorf("the status knows of no way back: %+v, %v", s.Members, err)
+	}
+	RefusedFor(t, p.Commit(t.Context(), CommitOptions{}), "NotFinished")
+	for name, again := range map[string]func() (string, error){
+		"rollback": func() (string, error) { return p.Rollback(t.Context(), RollbackOptions{}) },
+		"retry":    func() (string, error) { return p.Retry(t.Context(), RetryOptions{}) },
+	} {
+		if _, err := again(); !strings.Contains(fmt.Sprint(err), "rolled back here before") {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+	if _, err := p.Retry(t.Context(), RetryOptions{Skip: []string{"failed-before"}}); err != nil {
+		t.Fatal(err)
+	}
+	<-p.Ended
+	if m.Installed() != "1.0.0" {
+		t.Errorf("installed %s", m.Installed())
+	}
+}
+
+// It may also fail again, and be given up at last: once the run is gone a commit
+// removes it.
+func TestRollbackTargetGivenUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := goingBack(t)
+		m.DiesAtEachStart()
+		wantTarget(t, m, m.Boot())
+		m.DiesAtEachStart()
+		p := m.Boot()
+		defer p.Dies()
+		if r, err := p.EndOfRun(); err != nil || r.Reason != "PutBack" {
+			t.Fatalf("%v: %s", err, r.FinalState)
+		}
+		synctest.Wait()
+		if err := p.Unstage(t.Context(), UnstageOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		if err := p.Commit(t.Context(), CommitOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		_, err := p.Rollback(t.Context(), RollbackOptions{Skip: []string{"failed-before"}})
+		if no := new(Refusal); !errors.As(err, &no) || no.Reason != "Committed" && no.Reason != "NoPrevious" {
+			t.Errorf("after the commit: %v", err)
+		}
+		if _, err := p.Binaries.PreviousDigest(t.Context()); err == nil || p.Binaries.PreviousVersion() != "" {
+			t.Errorf("%q is kept after the commit: %v", p.Binaries.PreviousVersion(), err)
+		}
+	})
+}
+
+// Where there is no target any more the journal says so: the next start does not
+// promise what is not there.
+func TestRollbackTargetLost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := goingBack(t)
+		m.DiesAtEachStart()
+		m.Spoil(".kvd.previous", "")
+		for _, name := range m.Beside() {
+			if strings.Contains(name, ".kept.") {
+				m.Spoil(name, "")
+			}
+		}
+		p := m.Boot()
+		defer p.Dies()
+		if r, err := p.EndOfRun(); err != nil || r.Reason != "PutBack" {
+			t.Fatalf("%v: %s", err, r.FinalState)
+		}
+		synctest.Wait()
+		if _, err := p.Rollback(t.Context(), RollbackOptions{Skip: []string{"failed-before"}}); err == nil ||
+			p.Binaries.PreviousVersion() != "" {
+			t.Errorf("%q is said to be kept: %v", p.Binaries.PreviousVersion(), err)
+		}
+	})
+}
+
+// The process of the program from before, where that serves on, keeps the target too.
+func TestTakeBackKeepsTheTarget(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := Swapped(t)
+		if r := m.Live(); r.Status != tracking.Finished {
+			t.Fatal(r.FinalState)
+		}
+		bad := true
+		m.Edit = func(c *Config) {
+			if c.Restart.Overlaps = bad; bad {
+				c.Restart.Restart = func(context.Context, string) error { return errors.New("exit status 2") }
+			}
+		}
+		p := m.Boot()
+		defer p.End()
+		if _, err := p.Rollback(t.Context(), RollbackOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		r, err := p.EndOfRun()
+		if err != nil || r.Reason != "PutBack" || m.Installed() != "1.1.0" {
+			t.Fatalf("%v: %s, installed %s", err, r.FinalState, m.Installed())
+		}
+		p.Dies()
+		bad = false
+		wantTarget(t, m, m.Boot())
+	})
+}

@@ -1,0 +1,122 @@
+package datafiles
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/leaderlast/leaderlast/internal/durable"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/host"
+)
+
+// Status says what has become of the data for the program version, and what is kept of them. An
+// operator who removes the file that an outcome names has settled it.
+func (s *Set) Status(version string) api.StatusData {
+	l := s.layout()
+	d := api.StatusData{Path: l.path, Replicated: l.Replicated, Copies: []api.DataFile{}, Aside: []api.DataFile{}}
+	if n, err := l.read(); err == nil && n.Outcome.For == version && (n.Outcome.Path == "" || exists(n.Outcome.Path)) {
+		d.Outcome, d.Text, d.Rest = n.Outcome.State, n.Outcome.Text, n.Outcome.Path
+	}
+	s.mu.Lock()
+	before, seen := s.seen, map[string]measure{}
+	s.mu.Unlock()
+	for _, k := range slices.Backward(l.all()) {
+		m := before[k.path]
+		if now, err := os.Lstat(k.path); err != nil {
+			continue
+		} else if m.of == nil || !os.SameFile(m.of, now) || !m.of.ModTime().Equal(now.ModTime()) {
+			m = l.measure(k.path)
+		}
+		seen[k.path] = m
+		f := api.DataFile{Path: k.path, Version: k.version, Written: m.written, Size: m.size}
+		if k.infix == asideInfix {
+			d.Aside = append(d.Aside, f)
+		} else {
+			d.Copies = append(d.Copies, f)
+		}
+	}
+	s.mu.Lock()
+	s.seen = seen
+	s.mu.Unlock()
+	return d
+}
+
+// Needs says what a copy of the data takes, and what is in its way.
+type Needs struct {
+	Path   string // of the data
+	Dir    string // that the copy is made in
+	Bytes  int64  // on the disk
+	Files  int64
+	Shares func() bool // reports whether a copy would share its blocks with the data
+
+	Links    []string // symbolic links whose targets are outside the data, and are not copied
+	Obstacle error    // why the data cannot be copied, or not be put back
+
+	// What a program of an earlier version can do with them.
+	EarlierCopies, EarlierRestores bool
+}
+
+// Needs looks at the data, which may be open.
+func (s *Set) Needs() Needs {
+	l := s.layout()
+	n := Needs{Path: l.path, Dir: filepath.Dir(l.home), EarlierCopies: l.earlierCanCopy(),
+		EarlierRestores: l.earlierCanRestore() && l.earlierHome() == l.path}
+	if !exists(n.Dir) {
+		n.Dir = filepath.Dir(n.Dir)
+	}
+	if s.NoCopy || !exists(l.path) {
+		n.EarlierCopies, n.EarlierRestores = true, true
+		return n
+	}
+	n.Shares = func() bool { return shares(n.Dir, l.path) }
+	if n.Obstacle = mayWrite(n.Dir); n.Obstacle != nil {
+		return n
+	}
+	n.Obstacle = l.walk(l.path, func(rest string, info fs.FileInfo) error {
+		n.Bytes, n.Files = n.Bytes+host.Allocated(l.path+rest), n.Files+1
+		switch {
+		case info.Mode()&fs.ModeSymlink != 0:
+			if l.leadsOut(l.path, rest) {
+				n.Links = append(n.Links, l.path+rest)
+			}
+			return nil
+		case info.IsDir() && durable.InfoOf(info).UID != os.Geteuid(): // one's own can be opened up
+			return mayWrite(l.path + rest)
+		case !info.IsDir() && !info.Mode().IsRegular():
+			return &fs.PathError{Op: "copy", Path: l.path + rest, Err: errNoFile}
+		}
+		if err := mayRead(l.path + rest); !os.IsNotExist(err) {
+			return err
+		}
+		return nil
+	})
+	return n
+}
+
+var errNoFile = errors.New("neither a file nor a directory")
+
+// shares tries whether files in dir can share blocks with those at path.
+func shares(dir, path string) bool {
+	here, err := os.Stat(dir)
+	there, e := os.Stat(path)
+	if err != nil || e != nil || durable.InfoOf(here).Device != durable.InfoOf(there).Device {
+		return false
+	}
+	from, err := os.CreateTemp(dir, ".share-*")
+	if err != nil {
+		return false
+	}
+	defer os.Remove(from.Name())
+	defer from.Close()
+	to, err := durable.OS{}.Create(from.Name() + "2")
+	if err != nil {
+		return false
+	}
+	defer os.Remove(from.Name() + "2")
+	defer to.Close()
+	_, err = from.Write(make([]byte, 4096))
+	return err == nil && to.Share(from) == nil
+}

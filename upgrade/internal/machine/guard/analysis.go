@@ -1,0 +1,63 @@
+package guard
+
+import (
+	"time"
+
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+)
+
+// startingFor is how long a call of StillStarting counts. The application repeats it at least that often.
+const startingFor = time.Minute
+
+// Healthy reports whether the binary on trial was healthy when it was last checked, and can read the record.
+func (t *trial) Healthy() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return !t.well.IsZero() && !t.outages.failing && time.Since(t.heard) <= stalledAfter
+}
+
+// Starting reports whether the application has recently called StillStarting.
+func (t *trial) Starting() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return !t.works.IsZero() && time.Since(t.works) < startingFor
+}
+
+// Prolong notes that canary analysis keeps a healthy binary on trial. Once that has been healthy for minHealthy, it
+// would otherwise have been accepted, so its time to become healthy begins anew.
+func (t *trial) Prolong(minHealthy time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if now := time.Now(); !t.well.IsZero() && t.healthyFor(now) >= minHealthy {
+		t.prolonged, t.outagesAtProlonged = now, t.outages.total(now)
+	}
+}
+
+// keepCount reports whether this start stays counted although it has lasted, which it does in a prolonged trial.
+// Otherwise a binary that crashes every few minutes would be neither accepted nor rolled back.
+func (s *Started) keepCount() bool {
+	s.Trial.mu.Lock()
+	prolonged := !s.Trial.prolonged.IsZero()
+	s.Trial.mu.Unlock()
+	if prolonged && !s.Ledger.Now().Analysis.Prolonged {
+		_ = s.Ledger.Edit(func(j *journal.Journal) { j.Analysis.Prolonged = true }) // it affects only a message
+	}
+	return prolonged
+}
+
+// MayReject reports whether Reject would roll back.
+func (s *Started) MayReject() bool {
+	j := s.Ledger.Now()
+	return s.OnTrial() && j.Guard != nil && !j.NoWayBack && (s.waitedFor(j) || s.mayReturn() == nil)
+}
+
+// RequestsHang notes that the binary on trial leaves requests unanswered. Call it before Reject.
+func (t *trial) RequestsHang() { t.hangs.Store(true) }
+
+// Reject has the guard roll back the binary on trial. why continues a sentence that begins with its version.
+func (s *Started) Reject(why string) {
+	select {
+	case s.Trial.rejected <- why:
+	default:
+	}
+}

@@ -1,0 +1,151 @@
+package guard
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
+)
+
+// Baking reports whether this process is the server, and its binary is in its bake time.
+func (s *Started) Baking() bool { return !s.beside && s.Ledger.Now().Bake.Watches(s.Identity.Version) }
+
+// IsServer is false for a process that was started beside the server in its bake time.
+func (s *Started) IsServer() bool { return !s.beside }
+
+// Ending reports whether this process was asked to end.
+func (s *Started) Ending() bool { return s.ending.Load() }
+
+// startServing is the start of a binary that is not on trial. In a bake time it counts the crash before this start,
+// if there was one, and rolls back if that was one too many. It reports whether the start was counted.
+func (s *Started) startServing() (bool, error) {
+	j := s.Ledger.Now()
+	if !j.Bake.Watches(s.Identity.Version) || !j.Bakes() {
+		return s.countRelapse(), nil
+	}
+	if s.beside = s.Lock.Besides(); s.beside {
+		return false, nil
+	}
+	counted, err := s.heedStop(), error(nil)
+	if exec := s.continues(j.Bake.Process); !s.begun {
+		if exec {
+			stopWatchdog(j.Bake.Watcher)
+		}
+		err = s.Ledger.Note(func(j *journal.Journal) {
+			if j.Bake.Running && !exec {
+				j.Bake.CountCrash()
+			}
+			if j.Bake.Running, j.Bake.Process = true, s.ProcessID; !s.Life.Watched() {
+				j.Bake.Watcher = 0
+			}
+		})
+	}
+	if counted(); err != nil {
+		return false, fmt.Errorf("upgrade: count this start: %w", err)
+	}
+	why, err := s.FailBake(context.Background())
+	if why != "" {
+		err = s.putBack(why)
+	}
+	return true, err
+}
+
+// FailBake writes into the journal that the previous binary is being put back, if this one has crashed too often and
+// there is a way back. It returns why; "" if the binary stays. The caller puts the files back.
+func (s *Started) FailBake(ctx context.Context) (why string, err error) {
+	return s.failBake(ctx, s.Ledger.Now().Bake.Crashing())
+}
+
+// Abandon rolls back the accepted binary in its bake time or watch, for a process that hangs. It calls neither Drain
+// nor Stop: the next start finds the data as after a crash, and completes the rollback. It returns only if it failed.
+func (s *Started) Abandon(ctx context.Context, why string) error {
+	if why, err := s.failBake(ctx, why); why == "" {
+		return cmp.Or(err, errors.New("the previous binary may not be restored"))
+	}
+	return s.StartOver()
+}
+
+// mayFailBake reports whether the journal permits an automatic rollback in the bake time.
+func mayFailBake(j journal.Journal) bool {
+	way := j.Target()
+	return cmp.Or(j.Bake.NoWay, j.Bake.Barred) == "" && way != nil && !way.Shut
+}
+
+// failBake is FailBake for the reason why. It does nothing if that is "".
+func (s *Started) failBake(ctx context.Context, why string) (string, error) {
+	j := s.Ledger.Now()
+	b, way := j.Bake, j.Target()
+	if why == "" || !mayFailBake(j) {
+		return "", nil
+	}
+	if err := s.holds(ctx, b.Program, way.Old); err != nil {
+		return "", s.Ledger.Edit(func(j *journal.Journal) { j.Bake.Barred = err.Error() })
+	}
+	err := s.Ledger.Edit(func(j *journal.Journal) {
+		*j = j.Revoked(*way, why)
+		j.NewFile = program.StampOf(program.Info(s.Program))
+		j.Bake.Fail(why)
+	})
+	if err != nil {
+		return "", err
+	}
+	// A name that a later run has given it would make it the target of a rollback.
+	_ = swap.DropVersions(j.Executable(s.Program), func(v program.Version) bool { return !v.Is(b.Program) })
+	return why, nil
+}
+
+// holds returns an error unless the running and the previous binary have these digests.
+func (s *Started) holds(ctx context.Context, running, previous archive.Digest) error {
+	if d, err := s.Program.Digest(ctx); err != nil || d != running {
+		return errors.Join(errors.New("the binary was replaced manually"), err)
+	}
+	if d, err := (&swap.Executable{Program: s.Program}).Previous(ctx); err != nil || d != previous {
+		return errors.New("the previous binary is missing or was changed")
+	}
+	return nil
+}
+
+// BackFromBake reports whether this binary was put back in place of one that had failed its bake time.
+func (s *Started) BackFromBake() bool {
+	b := s.Ledger.Now().Bake
+	return b.Failed != "" && !b.Over && b.Version == s.PutBackFrom
+}
+
+// UndoBakeFailure starts the binary that failed its bake time again, since this one cannot read its data. Clients
+// have written those for a long time, so only a person may replace them by their copy. If it returns, this binary is
+// still in place.
+func (s *Started) UndoBakeFailure(cause error) error {
+	ctx, b := context.Background(), s.Ledger.Now().Bake
+	own, err := s.Program.Digest(ctx)
+	if err == nil {
+		err = s.holds(ctx, own, b.Program)
+	}
+	if err != nil {
+		return err
+	}
+	why := "cannot read the data: " + cause.Error()
+	err = s.Ledger.Edit(func(j *journal.Journal) {
+		*j = j.Revoked(journal.RollbackTarget{Old: b.Program, OldVersion: b.Version, New: own, NewVersion: s.Identity.Version}, why)
+		j.Kept = &journal.RollbackTarget{Run: b.Run, Old: own, OldVersion: s.Identity.Version, New: b.Program, NewVersion: b.Version}
+		j.Excused, j.Tell = true, nil
+		j.Bake.Failed, j.Bake.Running, j.Bake.Barred = "", false, s.Identity.Version+" "+why
+	})
+	if err != nil {
+		return err
+	}
+	return s.putBack(why)
+}
+
+// ExpectExit notes that this process ends on request. If that cannot be written, it counts as a crash.
+func (s *Started) ExpectExit() {
+	if b := s.Ledger.Now().Setback; s.Baking() {
+		_ = s.Ledger.Edit(func(j *journal.Journal) { j.Bake.Running = false })
+	} else if b.Monitors(s.Identity.Version, journal.Crashes) && b.Process == s.ProcessID {
+		_ = s.Ledger.Edit(func(j *journal.Journal) { j.Setback.Running = false })
+	}
+}

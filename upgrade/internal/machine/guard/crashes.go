@@ -1,0 +1,64 @@
+package guard
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+)
+
+// processID names this process. It stays the same through an exec. Without /proc it is only the PID.
+func processID() string {
+	boot, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	stat, _ := os.ReadFile("/proc/self/stat")
+	began := ""
+	if fields := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:])); len(fields) > 19 {
+		began = fields[19] // starttime in proc_pid_stat(5): a container has the same PID at each start
+	}
+	return fmt.Sprint(os.Getpid(), " ", began, " ", strings.TrimSpace(string(boot)))
+}
+
+// continues reports whether this start is an exec of the process that the journal names.
+func (s *Started) continues(process string) bool { return process != "" && process == s.ProcessID }
+
+// countRelapse counts the crash before this start of a binary that has replaced a crashing release, and excuses that
+// release once this binary has crashed as often. It reports whether the start is monitored.
+func (s *Started) countRelapse() bool {
+	next := s.Ledger.Now()
+	if next.Phase == journal.PhaseReturning {
+		next.NoteReturn()
+	}
+	b := next.Setback
+	if !b.Monitors(s.Identity.Version, journal.Crashes) || s.Lock.Besides() {
+		return false
+	}
+	defer s.heedStop()()
+	if s.begun {
+		return true
+	}
+	if b.Running && !s.continues(b.Process) {
+		b.CrashesLeft--
+	}
+	b.Running, b.Process = time.Since(b.At) < b.Within, s.ProcessID
+	return nil == s.Ledger.Note(func(j *journal.Journal) {
+		if j.Setback = b; b.CrashesLeft <= 0 {
+			j.Excuse(b.Version)
+		}
+	})
+}
+
+// Progressing reports whether the application has called StillStarting within d.
+func (s *Started) Progressing(d time.Duration) bool {
+	s.Trial.mu.Lock()
+	defer s.Trial.mu.Unlock()
+	return s.Trial.atWork(journal.Guard{Confirm: d}, time.Now())
+}
+
+// LeaveSignals leaves SIGTERM and SIGINT to the application, which reports them through AskedToEnd from now on.
+func (s *Started) LeaveSignals() {
+	if s.unheed != nil {
+		s.unheed()
+	}
+}

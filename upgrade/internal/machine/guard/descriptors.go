@@ -1,0 +1,130 @@
+package guard
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/durable"
+	"github.com/leaderlast/leaderlast/internal/startup"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/host"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+)
+
+// A process without a free file descriptor cannot roll back, and a leak would take any that were held in reserve. But
+// an exec needs none, and closes the leaked ones. So the failed binary starts itself again, and rolls back in Probe.
+
+// failedEnv tells that start why: "<pid>:<reason>".
+const failedEnv = "LEADERLAST_FAILED"
+
+const whyExhausted = "has had no free file descriptor"
+
+// OutOfDescriptors reports whether this process has next to no free descriptor. A leak in a handler leaves one free,
+// since the connection takes that before the handler runs.
+func (s *Started) OutOfDescriptors() bool {
+	const few = 8
+	for range few {
+		f, err := os.Open(os.DevNull)
+		if err != nil {
+			return s.lacksDescriptors(err)
+		}
+		defer f.Close()
+	}
+	return false
+}
+
+// lacksDescriptors reports whether err has to be left to such a start.
+func (s *Started) lacksDescriptors(err error) bool {
+	return s.ProcessID != "" && durable.NoDescriptor(err)
+}
+
+// mayReturn is Returnable for a caller that goes on with rollBack.
+func (s *Started) mayReturn() error {
+	if err := s.Returnable(context.Background()); !s.lacksDescriptors(err) {
+		return err
+	}
+	return nil
+}
+
+// rollBack is putBack, unless the process is out of descriptors.
+func (s *Started) rollBack(why string) error {
+	if !s.waitedFor(s.Ledger.Now()) && s.OutOfDescriptors() {
+		return s.restartToRollBack(why)
+	}
+	return s.putBack(why)
+}
+
+// restartToRollBack leaves the rollback of the binary on trial to its next start. It returns only if that failed.
+func (s *Started) restartToRollBack(why string) error {
+	s.Life.Say(WordReturns)
+	if err := s.Ledger.SealInMemory(func(j *journal.Journal) { j.Why = why }); err != nil {
+		return fmt.Errorf("upgrade: %s, and the rollback failed: %w", s.sentence(why), err)
+	}
+	defer s.passOnFailure(why)()
+	return fmt.Errorf("upgrade: %s, has no file descriptor for its rollback, and could not be restarted: %w; "+
+		"run the command put-back", s.sentence(why), s.reexec(why))
+}
+
+// passOnFailure prepares the exec. It sets failedEnv, unless the next start is that of another binary.
+func (s *Started) passOnFailure(why string) (undo func()) {
+	if s.Trial.become() != nil { // that passes the sockets on again
+		closeAllOnExec()
+	}
+	if installed, err := os.Lstat(s.Program.Path); err == nil && os.SameFile(installed, s.Program.Info) {
+		startup.Setenv(failedEnv, strconv.Itoa(os.Getpid())+":"+why)
+	}
+	return func() { startup.Unsetenv(failedEnv) }
+}
+
+// finishRollback rolls back if failedEnv asks for that. If it returns, this start goes on like any other.
+func finishRollback(id Identity, back Back) {
+	pid, why, _ := strings.Cut(startup.Getenv(failedEnv), ":")
+	if startup.Unsetenv(failedEnv); pid != strconv.Itoa(os.Getpid()) {
+		return
+	}
+	p, err := program.Find()
+	if err != nil {
+		return
+	}
+	defer p.Close()
+	host.AwaitStart(p)
+	s := Complete(&Started{Identity: id, Program: p, Back: back, Start: startup.Get()})
+	j, err := s.Ledger.Open(p)
+	if err != nil {
+		return
+	}
+	if j.Bakes() && j.Bake.Watches(id.Version) {
+		why, _ = s.failBake(context.Background(), why)
+	} else if f, err := s.Look(j, true); err != nil || f.Recovery() != journal.StartPutsBack {
+		return
+	}
+	if why != "" {
+		_ = s.putBack(why) // Boot tries again, and reports the error
+	}
+}
+
+// watchDescriptors rolls back a binary that has no free descriptor for ConfirmTimeout, in its trial or bake time. It
+// may look healthy, but can write no record, so it would be neither accepted nor rolled back.
+func (s *Started) watchDescriptors() {
+	limit := s.Ledger.Now().ConfirmTimeout()
+	why := fmt.Sprintf("%s for %v", whyExhausted, limit)
+	for exhausted := time.Duration(0); limit > 0 && (s.OnTrial() || s.Baking()) && !s.Ending(); time.Sleep(time.Second) {
+		if exhausted += time.Second; !s.OutOfDescriptors() {
+			exhausted = 0
+		}
+		switch j := s.Ledger.Now(); {
+		case exhausted <= limit:
+		case s.MayReject():
+			s.Reject(why)
+		case j.Bakes() && mayFailBake(j):
+			undo := s.passOnFailure(why)
+			_ = s.StartOver() // as after a crash; if the exec fails, it is tried again later
+			undo()
+			exhausted = 0
+		}
+	}
+}

@@ -1,0 +1,61 @@
+package guard
+
+import (
+	"time"
+
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+)
+
+// whyIsolated ends a sentence that begins with the version of an isolated binary.
+const whyIsolated = "could not use the fleet's database at any time of its trial"
+
+// InFleet notes that this process is a member of a fleet.
+func (s *Started) InFleet() { s.joining.Store(true) }
+
+// Isolated reports whether this binary is on trial in the upgrade of a fleet, and has not used the record in any of
+// its starts. No other member can tell it whether that is an outage, so the previous binary has to find out.
+func (s *Started) Isolated() bool {
+	if !s.joining.Load() {
+		return false
+	}
+	j := s.Ledger.Now()
+	return s.OnTrial() && !j.Reached && !j.NoWayBack && !j.IsRollback()
+}
+
+// UsedRecord notes that this process has read and written the record of its fleet.
+func (s *Started) UsedRecord() {
+	isolated := s.Isolated()
+	if s.joining.Store(false); isolated { // after an error the next start finds out again
+		_ = s.Ledger.Note(func(j *journal.Journal) { j.Reached, j.Unreached = true, 0 })
+	}
+}
+
+// isolatedDeadline is when an isolated binary is rolled back. Its earlier starts count, because a platform may
+// restart an unhealthy server sooner than that.
+func (s *Started) isolatedDeadline(g journal.Guard) time.Time {
+	s.Trial.mu.Lock()
+	defer s.Trial.mu.Unlock()
+	if works := s.Trial.works; !works.IsZero() {
+		return works.Add(g.Confirm)
+	}
+	return s.At.Add(s.firstCheck(g))
+}
+
+// firstCheck is the time from this start until the guard first judges it. Each start gets a chance to connect.
+func (s *Started) firstCheck(g journal.Guard) time.Duration {
+	return max(g.Confirm-s.unreached, min(g.Confirm, stalledAfter))
+}
+
+// noteIsolation writes for how long this binary has been isolated in all its starts.
+func (s *Started) noteIsolation() {
+	if s.Isolated() {
+		_ = s.Ledger.Edit(func(j *journal.Journal) { j.Unreached = s.unreached + time.Since(s.At) }) // or it gets more time
+	}
+}
+
+// excuseIsolation leaves it to the previous binary to blame this one. The rollback writes the journal once more.
+func (s *Started) excuseIsolation() {
+	_ = s.Ledger.Note(func(j *journal.Journal) {
+		j.Excused, j.Fleet.Suspect = true, journal.FailedProgram{Program: j.New, Version: j.NewVersion, Why: whyIsolated}
+	})
+}

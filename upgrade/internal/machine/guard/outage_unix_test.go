@@ -1,0 +1,38 @@
+//go:build unix
+
+package guard
+
+import (
+	"io"
+	"os"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+)
+
+// The watcher kills a program that it has not heard of for Confirm and a margin. So it is
+// told at least that often while an outage puts the deadline off.
+func TestWatcherIsToldOfAnOutage(t *testing.T) {
+	heard, says, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer heard.Close()
+	const limits = 10
+	synctest.Test(t, func(t *testing.T) {
+		s := Complete(&Started{At: time.Now()})
+		s.Life.link = &Link{File: says}
+		defer s.Trial.End()
+		s.Trial.Runs()
+		s.Trial.ShutOut(time.Now(), "")
+		go s.watch(journal.Guard{Confirm: time.Minute, Lasts: time.Hour})
+		time.Sleep(limits*time.Minute + time.Second)
+	})
+	says.Close()
+	if words, err := io.ReadAll(heard); err != nil || strings.Count(string(words), string(WordWaits)) < limits {
+		t.Errorf("the watcher has heard %q in %d times its limit: %v", words, limits, err)
+	}
+}

@@ -1,0 +1,79 @@
+package journal
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"reflect"
+
+	"github.com/leaderlast/leaderlast/internal/durable"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+)
+
+// counted is the journal once one more start of New has begun.
+func (j Journal) counted() Journal {
+	j.Starts++
+	j.Placed()
+	j.Trouble = cmp.Or(j.Trouble, ByHand) // an earlier version did not say so
+	return j
+}
+
+// Foresee writes, durably, what Count will write at the first start of New, so that this is
+// one rename then: clients wait for that start. Where it cannot be written Count takes
+// longer, and that is all.
+func (s *Store) Foresee() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	path := foreseenPath(s.program)
+	half := path + "0" // until it is on the disk
+	data, err := s.j.counted().encode()
+	if err != nil || s.j.Broken != nil || s.sealed || program.RemoveOwn(half) != nil {
+		return
+	}
+	f, err := os.OpenFile(half, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return
+	}
+	_, err = f.Write(data)
+	if errors.Join(err, f.Sync(), f.Close()) != nil || os.Rename(half, path) != nil {
+		_ = os.Remove(half)
+	}
+}
+
+// Count counts a start of New, durably. What was renamed in the directory of the journal
+// before is durable then as well: the program, if it lies there.
+func (s *Store) Count() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	j, path := s.j.counted(), program.JournalPath(s.program)
+	defer durable.FreeLater(path)()
+	if s.sealed || s.renamed || s.j.Broken != nil || !foreseen(s.program, j) || os.Rename(foreseenPath(s.program), path) != nil {
+		return s.write(func(n *Journal) { *n = j })
+	}
+	if err := durable.SyncDir(filepath.Dir(path)); err != nil {
+		return fmt.Errorf("upgrade: journal: %w", err)
+	}
+	s.j = j
+	return nil
+}
+
+// foreseenPath has the name of a journal that was not written to its end: every version
+// sweeps it.
+func foreseenPath(p program.Program) string {
+	dir, name := filepath.Split(program.JournalPath(p))
+	return filepath.Join(dir, "."+name+".tmp-0")
+}
+
+// foreseen reports whether j was foreseen for p.
+func foreseen(p program.Program, j Journal) bool {
+	info, err := os.Lstat(foreseenPath(p))
+	if err != nil || !info.Mode().IsRegular() {
+		return false
+	}
+	var there Journal
+	data, err := os.ReadFile(foreseenPath(p))
+	return err == nil && json.Unmarshal(data, &there) == nil && reflect.DeepEqual(there, j)
+}

@@ -1,0 +1,63 @@
+package journal
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
+)
+
+// The recovery is total: every cell is here, and none does what it must not.
+func TestRecoveryTable(t *testing.T) {
+	doc, err := os.ReadFile("doc.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var table []string
+	for line := range strings.Lines(string(doc)) {
+		table = append(table, strings.Join(strings.Fields(strings.TrimPrefix(line, "//")), " "))
+	}
+	rows := map[string][]recovery{}
+	for _, phase := range []phase{PhaseNone, PhaseClaimed, PhaseReplacing, PhaseRunning, PhaseReturning} {
+		for _, runs := range []swap.Origin{swap.OldProgram, swap.NewProgram, swap.Foreign} {
+			for i := range 32 {
+				for _, previous := range []swap.Origin{swap.OldProgram, swap.NewProgram, swap.Foreign, swap.Missing} {
+					f := Found{Runs: runs, Phase: phase, Confirmed: i&1 > 0, Spent: i&2 > 0, NoWayBack: i&4 > 0, Unfit: i&8 > 0, Beside: i&16 > 0, Previous: previous}
+					r := f.Recovery()
+					row := fmt.Sprintf("%s %s", cmp.Or(string(phase), "(none)"), runs)
+					if !slices.Contains(rows[row], r) {
+						rows[row] = append(rows[row], r)
+					}
+					switch {
+					case f.Beside && (r == StartPutsBack || r == StartOnTrial || r == StartStuck):
+						t.Errorf("%+v: judges the program of another process", f)
+					case r == StartBeside && (!f.Beside || f.Runs != swap.NewProgram):
+						t.Errorf("%+v: stays out of nothing", f)
+					case r == StartPutsBack && (f.Previous != swap.OldProgram || f.NoWayBack || f.Runs != swap.NewProgram):
+						t.Errorf("%+v: puts back what is not the program from before, or is over", f)
+					case r == StartPutsBack && f.Phase != PhaseReturning && (f.Confirmed || !f.Spent && !f.Unfit):
+						t.Errorf("%+v: puts a program back that is confirmed, or has starts left and is fit", f)
+					case r == StartOnTrial && (f.Confirmed || f.Unfit || f.Runs != swap.NewProgram):
+						t.Errorf("%+v: counts a start of a program that is not on trial, or is no good", f)
+					case f.Phase == PhaseReturning && f.Runs == swap.OldProgram && r != StartReturned:
+						t.Errorf("%+v: nobody is told", f)
+					}
+				}
+			}
+		}
+	}
+	for row, all := range rows {
+		var words []string
+		for _, r := range all {
+			words = append(words, string(r))
+		}
+		slices.Sort(words)
+		if line := row + " " + strings.Join(words, "; "); !slices.Contains(table, line) {
+			t.Errorf("doc.go has no line %q", line)
+		}
+	}
+}

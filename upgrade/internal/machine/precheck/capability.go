@@ -1,0 +1,126 @@
+package precheck
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"strings"
+
+	"github.com/leaderlast/leaderlast/capabilities"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/host"
+)
+
+// capabilityMethod: what the program has of file capabilities can be given to
+// the file that will take its place. It is tried on a file of that name, because
+// a rule of sudo may permit that one alone.
+func (p Machine) capabilityMethod(ctx context.Context) finding {
+	text, err := capabilities.Text(p.Program.Path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return unjudged("%s is missing, see binary-unchanged", p.Program.Path)
+	case err != nil:
+		return fails("The file capabilities of the binary cannot be read.", err.Error(),
+			"Inspect them as root, and set capabilities on the binary that are valid on this system.",
+			host.ShellLine("sudo", "getcap", "-n", p.Program.Path))
+	case text == "":
+		return passes("%s has no file capabilities", p.Program.Path).titled("The binary has no file capabilities to copy.")
+	}
+	const title = "The file capabilities of the binary cannot be copied to a new one."
+	if p.Copier == nil {
+		return fails(title, p.Program.Path+" has "+text+", and nothing is configured to copy them",
+			"Configure a Copier, or have the service manager grant them (AmbientCapabilities= of systemd) and remove them from the file.",
+			host.ShellLine("sudo", "setcap", "-r", p.Program.Path))
+	}
+	next := p.Program.NextPath()
+	err = p.Copier.Check(ctx, next, p.Program.Path)
+	switch {
+	case err == nil:
+		return passes("%s can be set", text)
+	case errors.Is(err, fs.ErrExist):
+		return fails(title, err.Error(), "Remove what an earlier upgrade left behind.", host.ShellLine("sudo", "rm", next))
+	case errors.Is(err, fs.ErrPermission) && !capabilityWord(err):
+		if mayWrite := tryWrite(p.Program.Dir(), p.tryPrefix()); mayWrite != nil {
+			return unjudged("no test file can be created, see dir-writable")
+		}
+	case errors.Is(err, capabilities.ErrNoNewPrivileges):
+		return fails(title, "it requires sudo, which cannot work under no-new-privileges",
+			"Have the service manager grant "+text+" instead, and remove it from the file.", p.ambient(text))
+	}
+	return fails(title, text+": "+err.Error(),
+		"Allow "+host.WhoRuns()+" to run just that command without a password.", p.sudoersCommand())
+}
+
+// capabilityWord reports whether err comes from giving capabilities, and not
+// from creating the file to try it on.
+func capabilityWord(err error) bool {
+	var path *fs.PathError
+	return !errors.As(err, &path) || path.Op != "open"
+}
+
+// sudoersCommand installs the rule that the Copier of this library needs. Others
+// are not known here.
+func (p Machine) sudoersCommand() string {
+	f, ok := p.Copier.(capabilities.File)
+	if !ok {
+		return ""
+	}
+	rule, err := f.Rule(p.Program.NextPath(), p.Program.Path)
+	if err != nil || rule == "" {
+		return ""
+	}
+	// sudo reads no file with a dot in its name.
+	file := "/etc/sudoers.d/" + strings.ReplaceAll(strings.TrimLeft(p.Program.Base(), "."), ".", "-") + "-upgrade"
+	write := "printf '%s\\n' " + host.ShellLine(rule)
+	return write + " | sudo visudo -cf - && " + write + " | " +
+		host.ShellLine("sudo", "install", "-m", "0440", "/dev/stdin", file)
+}
+
+// noNewPrivileges: nothing keeps file capabilities from taking effect.
+func (p Machine) noNewPrivileges(context.Context) finding {
+	text, err := capabilities.Text(p.Program.Path)
+	if err != nil {
+		return unjudged("the file capabilities of %s cannot be read, see capability-method", p.Program.Path)
+	}
+	if text == "" {
+		return passes("%s has no file capabilities", p.Program.Path).titled("The binary has no file capabilities to lose.")
+	}
+	set, err := host.NoNewPrivs()
+	switch {
+	case err != nil:
+		return unjudged("%v", err)
+	case !set:
+		if ignored, _ := host.IgnoresCapabilities(p.Program.Path); ignored {
+			return passes("%s is on a file system that is mounted nosuid", p.Program.Path).
+				titled("File capabilities have no effect on that file system, before or after an upgrade.")
+		}
+		return passes("no-new-privileges is not set")
+	}
+	return fails("The binary has file capabilities, and the server runs under no-new-privileges.",
+		p.Program.Path+" has "+text,
+		"Have the service manager grant them instead (AmbientCapabilities= of systemd) and remove them from the file, or unset NoNewPrivileges=.",
+		p.ambient(text))
+}
+
+// ambient is the command that moves capabilities from the program to its
+// service.
+func (p Machine) ambient(text string) string {
+	remove := host.ShellLine("sudo", "setcap", "-r", p.Program.Path)
+	unit := host.SystemdUnit(p.root)
+	if unit == "" {
+		return remove
+	}
+	var names []string
+	for clause := range strings.FieldsSeq(text) {
+		list, _, _ := strings.Cut(clause, "=")
+		for name := range strings.SplitSeq(list, ",") {
+			if strings.HasPrefix(name, "cap_") {
+				names = append(names, strings.ToUpper(name))
+			}
+		}
+	}
+	if len(names) == 0 || os.Geteuid() == 0 {
+		return remove
+	}
+	return remove + " && " + host.DropIn(unit, "capabilities", "AmbientCapabilities="+strings.Join(names, " "))
+}

@@ -1,0 +1,81 @@
+package precheck
+
+import (
+	"context"
+	"path/filepath"
+
+	"github.com/leaderlast/leaderlast/internal/humanize"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/datafiles"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/host"
+)
+
+// DataCopy is the id of the check whether the data of the server can be copied. It is made only
+// for servers whose data the library keeps.
+const DataCopy = "data-copy"
+
+func (p Machine) dataCopy(context.Context) finding {
+	if p.Data == nil {
+		return passes("the library keeps no copies of the data")
+	}
+	need := p.Data()
+	f := p.canCopy(need)
+	if len(need.Links) == 0 || f.Result == api.Fail && !f.Warns {
+		return f
+	}
+	seen := "a rollback does not restore " + datafiles.LinkTargets(need.Links)
+	if f.Warns {
+		f.Seen += "; " + seen
+		return f
+	}
+	f = fails("A symbolic link leads out of the data, and its target is not copied.", seen,
+		"Back up the target first, or move it into Data.Path. If it holds no data, add the link to Data.Skip.", "")
+	f.Warns = true
+	return f
+}
+
+// canCopy checks permissions and free space, and that the next binary can handle the copy.
+func (p Machine) canCopy(need datafiles.Needs) finding {
+	if need.Obstacle != nil {
+		return fails("The data cannot be copied, or cannot be restored.", need.Obstacle.Error(),
+			"Give "+host.WhoRuns()+" that permission, or list paths that hold no data in datacopy.Config.Skip.", "")
+	}
+	f := passes("there is nothing to copy")
+	if need.Files > 0 {
+		f = p.roomForData(need)
+	}
+	if f.Result == api.Fail || need.EarlierCopies && need.EarlierRestores || p.Earlier == nil || !p.Earlier() {
+		return f
+	}
+	if !need.EarlierCopies {
+		f = fails("The new binary could not copy the data, and would not start.",
+			"it has an earlier version of the library, which needs to write next to "+need.Path,
+			"Build it with this version of the library, or let the server write to "+filepath.Dir(need.Path)+".", "")
+		f.Hopeless = true
+		return f
+	}
+	f = fails("The new binary could not safely restore a copy of the data.",
+		"it has an earlier version of the library, and "+need.Path+" is a mount point or a link, or holds upgrade files",
+		"Make a backup first, and build the next release with this version of the library.", "")
+	f.Warns = true
+	return f
+}
+
+func (p Machine) roomForData(need datafiles.Needs) finding {
+	var more, files int64
+	if space, err := host.SpaceAt(need.Dir); err == nil {
+		more, files = p.besidesOn(space.Dev)
+	}
+	f := RoomFor(need.Bytes+more, need.Files+files, need.Dir)
+	if f.Result != api.Fail {
+		return f
+	}
+	if need.Shares() {
+		return passes("a copy shares its blocks with the data")
+	}
+	f.Hopeless = false // without the check the trial goes on without a copy
+	f.Title = "There is not enough free space for a copy of the data."
+	f.Seen += " in " + need.Dir + "; the data take " + humanize.Bytes(need.Bytes)
+	f.Fix.Text += " The status command lists older copies, and a commit removes them."
+	return f
+}

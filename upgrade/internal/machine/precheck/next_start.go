@@ -1,0 +1,117 @@
+package precheck
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/leaderlast/leaderlast/internal/startup"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/host"
+)
+
+// Restartable judges once more whether the server can start again, right before it is stopped.
+// It returns nil, or a *api.Refusal.
+func (p Machine) Restartable(ctx context.Context) error {
+	var checks []api.Check
+	for _, id := range []string{Enabled, Restarts, api.CheckNextStart} {
+		if !slices.Contains(p.Skip, id) {
+			checks = append(checks, p.RunOne(ctx, id))
+		}
+	}
+	return Refuse(checks)
+}
+
+// nextStart asks the server whether it could start again. One that cannot say gets a warning
+// if it has dropped rights: its start may need them, though many do not.
+func (p Machine) nextStart(ctx context.Context) finding {
+	if p.Startable != nil {
+		if err := p.askStartable(ctx); err != nil && ctx.Err() != nil && p.rollsBack() {
+			return p.nextStartOverdue(err.Error())
+		} else if err != nil {
+			return fails("The server could not start again.", err.Error(),
+				"Fix this first: neither the new binary nor the old one would start. The server keeps running meanwhile.", "")
+		}
+		return passes("its Startable hook succeeded")
+	}
+	dropped := ""
+	if p.Rights != nil && (p.Method.InPlace || p.Method.Overlaps) { // else the supervisor starts the next program
+		dropped = rightsDropped(p.Rights, startup.CurrentRights())
+	}
+	if dropped == "" {
+		return unjudged("the server has no Startable hook to check whether its settings would load")
+	}
+	then := "The supervisor then has to start the server again, with the privileges of its first start."
+	switch {
+	case p.Method.Overlaps:
+		then = "This process then keeps serving."
+	case p.Method.Alone != nil && p.Method.Alone():
+		then = "Nothing would restart the server then: you would have to start it manually."
+	}
+	f := fails("The server has dropped privileges since its start, and the new binary starts without them.", dropped,
+		"If a start needs those privileges, to read a key for example, the new binary fails, and so would the old one. "+then+
+			" Continue only if a start works without them.", "")
+	f.Warns = true
+	return f
+}
+
+// nextStartOverdue only warns in a rollback: the hook may hang because of the fault that is being rolled back.
+func (p Machine) nextStartOverdue(seen string) finding {
+	f := fails("The server has not reported in time whether it could start again.", seen,
+		"Check what its Startable hook waits for: the next start may wait for the same.", "")
+	f.Warns = p.rollsBack()
+	return f
+}
+
+// askStartable calls the hook, and returns a panic as an error: bad settings must not end the
+// running server.
+func (p Machine) askStartable(ctx context.Context) (err error) {
+	defer func() {
+		if v := recover(); v != nil {
+			err = fmt.Errorf("its Startable hook panics: %v", v)
+		}
+	}()
+	return p.Startable(ctx)
+}
+
+// rightsDropped says how the rights have changed, "" if they have not.
+func rightsDropped(was, now *startup.Rights) string {
+	var changes []string
+	note := func(changed bool, format string, args ...any) {
+		if changed {
+			changes = append(changes, fmt.Sprintf(format, args...))
+		}
+	}
+	if was.UID != now.UID || was.GID != now.GID {
+		changes = append(changes, fmt.Sprintf("started as %s:%s, runs as %s:%s",
+			host.UserName(was.UID), host.GroupName(was.GID), host.UserName(now.UID), host.GroupName(now.GID)))
+	}
+	left := slices.DeleteFunc(slices.Clone(was.Groups), func(gid int) bool { return slices.Contains(now.Groups, gid) })
+	note(len(left) > 0, "has left the groups %v", left)
+	note(was.Bounding != now.Bounding || was.Ambient != now.Ambient, "has dropped capabilities that an exec does not restore")
+	note(was.Seccomp != now.Seccomp, "has installed a seccomp filter")
+	return strings.Join(changes, "; ")
+}
+
+// restartEffects reports the warnings of the restart method.
+func (p Machine) restartEffects(ctx context.Context) finding {
+	if p.Method.Warnings == nil {
+		return unjudged("%s cannot determine this", p.Method.Name)
+	}
+	var seen, todo []string
+	for _, err := range p.Method.Warnings(ctx) {
+		seen = append(seen, err.Error())
+		text := "Check whether that is a problem for this server."
+		var knows interface{ Fix() (text, command string) }
+		if errors.As(err, &knows) {
+			text, _ = knows.Fix()
+		}
+		todo = append(todo, text)
+	}
+	if todo = slices.Compact(todo); len(seen) == 0 {
+		return passes("%s reports none", p.Method.Name)
+	}
+	return fails("The restart may have side effects.", strings.Join(seen, "; "), strings.Join(todo, " "), "")
+}

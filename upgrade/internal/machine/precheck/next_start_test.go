@@ -1,0 +1,58 @@
+package precheck
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/startup"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/restart"
+)
+
+// Dropped rights are a warning that says who would start the server again. The hook of the
+// server makes it a refusal, or settles it.
+func TestDroppedRights(t *testing.T) {
+	exec := func(alone bool) restart.Method {
+		return restart.Method{InPlace: true, Alone: func() bool { return alone }}
+	}
+	says := func(err error) func(context.Context) error { return func(context.Context) error { return err } }
+	user := func(r *startup.Rights) { r.UID++ }
+	for name, c := range map[string]struct {
+		was      func(*startup.Rights)
+		method   restart.Method
+		hook     func(context.Context) error
+		result   api.Result
+		severity api.Severity
+		want     string
+	}{
+		"nothing dropped": {func(*startup.Rights) {}, exec(true), nil, api.NotRun, api.Blocker, "no Startable hook"},
+		"alone":           {user, exec(true), nil, api.Fail, api.Warning, "Nothing would restart the server"},
+		"supervised":      {user, exec(false), nil, api.Fail, api.Warning, "The supervisor"},
+		"hand-over":       {user, restart.Method{Overlaps: true}, nil, api.Fail, api.Warning, "keeps serving"},
+		"exit":            {user, restart.Method{}, nil, api.NotRun, api.Blocker, ""},
+		"settled":         {user, exec(true), says(nil), api.Pass, api.Blocker, ""},
+		"refused":         {user, exec(true), says(errors.New("tls.key: denied")), api.Fail, api.Blocker, "tls.key: denied"},
+		"a panic":         {user, exec(true), func(context.Context) error { panic("line 3") }, api.Fail, api.Blocker, "panics: line 3"},
+		"a hang": {user, exec(true), func(context.Context) error { time.Sleep(time.Minute); return nil },
+			api.Fail, api.Blocker, "what its Startable hook waits for"},
+		"a group": {func(r *startup.Rights) { r.Groups = append(r.Groups, 54321) }, exec(true), nil,
+			api.Fail, api.Warning, "groups [54321]"},
+		"capabilities": {func(r *startup.Rights) { r.Ambient = "400" }, exec(true), nil, api.Fail, api.Warning, "capabilities"},
+	} {
+		p := Machine{Program: program.Program{Path: "/app"}, Method: c.method, Startable: c.hook, Rights: startup.CurrentRights()}
+		c.was(p.Rights)
+		var k api.Check
+		synctest.Test(t, func(t *testing.T) {
+			k = p.RunOne(t.Context(), api.CheckNextStart)
+			time.Sleep(time.Minute) // until the hook has returned
+		})
+		if k.Result != c.result || k.Severity != c.severity || !strings.Contains(k.Seen+k.Fix.Text, c.want) {
+			t.Errorf("%s: %+v", name, k)
+		}
+	}
+}

@@ -1,0 +1,62 @@
+package precheck
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/leaderlast/leaderlast/internal/supervisor"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/host"
+	"github.com/leaderlast/leaderlast/upgrade/restart"
+)
+
+// restartPolicy: the service manager starts the server again, whatever a new program
+// ends with. A program that ran here before is hardly one that dies, and may be the cure.
+func (p Machine) restartPolicy(ctx context.Context) finding {
+	if p.Method.Policy == nil {
+		return unjudged("%s cannot determine this", p.Method.Name)
+	}
+	err := p.Method.Policy(supervisor.WithStarts(ctx, max(0, p.StartLimit+1)))
+	var policy *restart.PolicyError
+	var nobody interface{ Unsupervised() }
+	switch {
+	case err == nil:
+		return passes("no setting that prevents it was detected")
+	case errors.As(err, &nobody):
+		return passes("%v", err).titled(p.withoutSupervisor())
+	case !errors.As(err, &policy):
+		return unjudged("%v", err)
+	}
+	title, todo := "The server is not restarted if it crashes.", "If the new binary crashes, the service stays down."
+	switch {
+	case policy.CleanOnly:
+		title, todo = "The server is not restarted if it exits with status 0.", "A new binary that no longer recognizes its arguments may exit that way, and would stay down."
+	case policy.Doubtful:
+		title = "The server might not be restarted if it crashes."
+	}
+	f := fails(title, policy.Seen, policy.Todo, policy.Command)
+	if policy.Unit != "" {
+		f = fails(title, fmt.Sprintf("%s has Restart=%s", policy.Unit, policy.Restart),
+			todo+" Set Restart=always in the unit; that needs no restart.", setRestart(policy))
+	}
+	f.Warns = policy.CleanOnly || policy.Doubtful || p.rollsBack()
+	return f
+}
+
+// withoutSupervisor says what stands between a new program that dies and the end of the service.
+func (p Machine) withoutSupervisor() string {
+	switch {
+	case p.Method.Overlaps:
+		return "No supervisor was detected; the old process keeps running until the hand-over is complete."
+	case p.Watched != nil && p.Watched():
+		return "No supervisor was detected; a watchdog runs until the new binary is accepted."
+	}
+	return "No supervisor was detected, and no watchdog will restart the server if the new binary crashes."
+}
+
+func setRestart(policy *restart.PolicyError) (command string) {
+	if policy.User {
+		return host.ShellLine("systemctl", "--user", "edit", policy.Unit)
+	}
+	return host.DropInAlone(policy.Unit, "restart", "Restart=always")
+}

@@ -1,0 +1,261 @@
+package precheck
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/host"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+)
+
+// Journal is the id of the check whether the journal beside the program can be read.
+const Journal = "journal"
+
+// journal: one that could not be read is not written over either.
+func (p Machine) journal(context.Context) finding {
+	if p.Journal == nil {
+		path := program.JournalPath(p.Program)
+		f := passes("%s", path)
+		if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
+			return f.titled("There is no journal yet.")
+		}
+		if filepath.Dir(path) != p.Program.Dir() {
+			return f.titled("The journal can be read.")
+		}
+		return f
+	}
+	look := ""
+	if p.Program.Path != "" { // else it is another member's
+		look = host.ShellLine("cat", program.JournalPath(p.Program))
+	}
+	return fails("The journal next to the binary cannot be read.", p.Journal.Error(),
+		"Repair it or move it away, then restart the server. Without the journal the server no longer refuses releases older than the newest one installed here, or unsigned ones where those are allowed.",
+		look)
+}
+
+// binaryPath: there is a file to replace, and it is known which.
+func (p Machine) binaryPath(context.Context) finding {
+	path := p.Program.Path
+	const title = "The server cannot find its own binary."
+	if path == "" || p.Program.Info == nil {
+		seen := "the operating system does not report the executable path of this process"
+		if link, err := os.Readlink("/proc/self/exe"); err == nil {
+			seen = "this process runs from " + link
+		}
+		return fails(title, seen, "Start the server from a binary on disk, by its full path.", "")
+	}
+	if !p.Program.Info.Mode().IsRegular() {
+		return fails(title, fmt.Sprintf("%s is not a regular file (%v)", path, p.Program.Info.Mode()),
+			"Start the server from a binary on disk, by its full path.", "")
+	}
+	if now, err := os.Lstat(path); err == nil && now.Mode()&fs.ModeSymlink != 0 {
+		target, _ := os.Readlink(path)
+		return fails("The path of the binary is a symbolic link.", fmt.Sprintf("%s points to %s", path, target),
+			"Use the path of the file itself: a rename would replace the link.", host.ShellLine("readlink", "-f", path))
+	}
+	return passes("running binary is %s", path)
+}
+
+// binaryUnchanged: the file at the path is still the one that runs.
+func (p Machine) binaryUnchanged(context.Context) finding {
+	path := p.Program.Path
+	now, err := os.Lstat(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return p.binaryGone()
+	case err != nil:
+		return fails("The binary is no longer accessible.", err.Error(),
+			"Make its directory accessible to "+host.WhoRuns()+".", host.ShellLine("namei", "-l", path))
+	case now.Mode()&fs.ModeSymlink != 0:
+		return unjudged("%s is a symbolic link, see binary-path", path)
+	case os.SameFile(now, p.Program.Info):
+		if now.Size() != p.Program.Info.Size() {
+			return fails("The binary was overwritten since the server started.",
+				fmt.Sprintf("%s has %d bytes, had %d", path, now.Size(), p.Program.Info.Size()),
+				"Restart the server, so that it runs the binary on disk.", p.restartCommand())
+		}
+		return passes("%s is the running binary", path)
+	}
+	seen := fmt.Sprintf("%s is a different file, from %s", path, now.ModTime().UTC().Format(time.RFC3339))
+	if kept, err := os.Lstat(p.Program.PreviousPath()); err == nil && os.SameFile(kept, p.Program.Info) {
+		seen = fmt.Sprintf("%s; the running binary is kept as %s: an upgrade was installed, but the server was not restarted",
+			seen, p.Program.PreviousPath())
+	}
+	return fails("The binary was replaced since the server started.", seen,
+		"Restart the server, so that it runs the binary on disk, or restore the original file.", p.restartCommand())
+}
+
+// binaryGone finds out what became of a program that has lost its name.
+func (p Machine) binaryGone() finding {
+	path := p.Program.Path
+	moved := ""
+	if link, same := host.RunningFile(p.Program.Info); same {
+		if at, err := os.Lstat(link); err == nil && os.SameFile(at, p.Program.Info) {
+			moved = link
+		}
+	}
+	if entries, err := os.ReadDir(p.Program.Dir()); moved == "" && err == nil {
+		for _, e := range entries {
+			if at, err := e.Info(); err == nil && os.SameFile(at, p.Program.Info) {
+				moved = filepath.Join(p.Program.Dir(), e.Name())
+				break
+			}
+		}
+	}
+	if moved != "" {
+		return fails("The binary was moved since the server started.", fmt.Sprintf("%s is now %s", path, moved),
+			"Move it back, or restart the server from its new location.", host.ShellLine("sudo", "mv", "-n", moved, path))
+	}
+	command := ""
+	if _, same := host.RunningFile(p.Program.Info); same {
+		// The process keeps the file alive, without a name.
+		exe := fmt.Sprintf("/proc/%d/exe", os.Getpid())
+		command = host.ShellLine("sudo", "cp", "--preserve=all", exe, path)
+		if restart := p.restartCommand(); restart != "" {
+			command += " && " + restart
+		}
+	}
+	return fails("The binary was deleted since the server started.", path+" does not exist any more",
+		"Restore the binary and restart the server.", command)
+}
+
+// restartCommand starts the service over, "" if it is not known how.
+func (p Machine) restartCommand() string {
+	if unit := host.SystemdUnit(p.root); unit != "" {
+		return host.ShellLine("sudo", "systemctl", "restart", unit)
+	}
+	return ""
+}
+
+// dirWritable: files can be made, renamed and removed beside the program. It is
+// tried, since modes say little about what a kernel will permit.
+func (p Machine) dirWritable(context.Context) finding {
+	dir := p.writes()
+	const title = "The server cannot create files next to its own binary."
+	owned := p.describe(dir)
+	if immutable, appendOnly := host.FileFlags(dir); immutable || appendOnly {
+		// Not tried: in an append-only one the attempt could not be removed.
+		return fails(title, owned+"; "+flagNames(immutable, appendOnly),
+			"Remove the attribute from the directory.", unflag(dir, immutable, appendOnly))
+	}
+	err := tryWrite(dir, p.tryPrefix())
+	switch {
+	case err == nil && dir != p.Program.Dir():
+		return passes("%s", owned).titled("The server can create files where it keeps its journal.")
+	case err == nil:
+		return passes("%s", owned)
+	case errors.Is(err, fs.ErrNotExist):
+		return unjudged("%s is missing, see binary-unchanged", dir)
+	case errors.Is(err, syscall.EROFS):
+		if m, merr := host.MountOf(dir); merr == nil && m.ReadOnly {
+			return unjudged("%s is read-only, see file-system", dir)
+		}
+		return fails(title, err.Error(), "Make "+dir+" writable.", host.ShellLine("findmnt", "-T", dir))
+	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
+		return fails(title, err.Error(), "Free up inodes as well as space, or raise the quota.",
+			host.ShellLine("df", "-h", dir)+" && "+host.ShellLine("df", "-i", dir))
+	}
+	seen := fmt.Sprintf("%s; the server runs as %s", owned, host.WhoRuns())
+	if notes := program.NotesDir(p.Program); p.Own && dir != notes {
+		return fails(title, seen, "Create a directory there for the server's upgrade journal, and restart the server: its custom Replacer installs the binaries.",
+			host.ShellLine("sudo", "install", "-d", "-m", "0700", "-o", fmt.Sprint(os.Geteuid()), "-g", fmt.Sprint(os.Getegid()), notes))
+	}
+	if systemDir(dir) {
+		return fails(title, seen, "Move the binary to a dedicated directory that the server's user can write to, and start it from there.",
+			p.moveAway())
+	}
+	return fails(title, seen, "Make the server's user the owner of the directory.",
+		host.ShellLine("sudo", "chown", fmt.Sprintf("%d:%d", os.Geteuid(), os.Getegid()), dir))
+}
+
+// writes is the directory that the server itself has to write to.
+func (p Machine) writes() string {
+	if p.Own {
+		return filepath.Dir(program.JournalPath(p.Program))
+	}
+	return p.Program.Dir()
+}
+
+// tryPrefix begins the names of the files that are made to see whether they can be.
+func (p Machine) tryPrefix() string { return "." + p.Program.Base() + ".check-" }
+
+// tryWrite makes a file in dir, renames it and removes it, and sweeps what an
+// attempt left behind that was killed half-way.
+func tryWrite(dir, prefix string) (err error) {
+	left, _ := filepath.Glob(filepath.Join(dir, globQuote(prefix)+"*"))
+	for _, l := range left {
+		if info, err := os.Lstat(l); err == nil && time.Since(info.ModTime()) > time.Minute {
+			os.Remove(l)
+		}
+	}
+	f, err := os.CreateTemp(dir, prefix+"*")
+	if err != nil {
+		return err
+	}
+	name := f.Name()
+	defer func() {
+		if rerr := os.Remove(name); err == nil {
+			err = rerr
+		}
+	}()
+	if err := f.Close(); err != nil {
+		return err
+	}
+	if err := os.Rename(name, name+"-renamed"); err != nil {
+		return err
+	}
+	name += "-renamed"
+	return nil
+}
+
+// globQuote makes a pattern that matches s alone.
+func globQuote(s string) string {
+	var b []rune
+	for _, r := range s {
+		if slices.Contains([]rune(`*?[\`), r) {
+			b = append(b, '\\')
+		}
+		b = append(b, r)
+	}
+	return string(b)
+}
+
+// systemDir reports whether other programs live in dir, so that its owner is
+// not ours to change.
+func systemDir(dir string) bool {
+	return slices.Contains([]string{"/", "/bin", "/sbin", "/usr/bin", "/usr/sbin", "/usr/local/bin",
+		"/usr/local/sbin", "/usr/libexec", "/usr/lib", "/opt", "/srv", "/etc", "/tmp", "/var/tmp"}, dir)
+}
+
+// moveAway is the command that gives the program a directory of its own.
+func (p Machine) moveAway() string {
+	dir := filepath.Join("/opt", p.Program.Base())
+	if dir == p.Program.Path {
+		dir = filepath.Join("/srv", p.Program.Base())
+	}
+	return host.ShellLine("sudo", "install", "-d", "-o", fmt.Sprint(os.Geteuid()), "-g", fmt.Sprint(os.Getegid()), dir) +
+		" && " + host.ShellLine("sudo", "cp", "--preserve=all", p.Program.Path, dir+"/")
+}
+
+// describe tells owner and mode of path: "/opt/provd is root:root 0755".
+func (p Machine) describe(path string) string {
+	info, err := os.Lstat(path)
+	if err != nil {
+		return err.Error()
+	}
+	mode := uint32(info.Mode().Perm())
+	if info.Mode()&fs.ModeSticky != 0 {
+		mode |= 0o1000
+	}
+	if uid, gid, ok := host.FileOwner(info); ok {
+		return fmt.Sprintf("%s is %s:%s %04o", path, host.UserName(uid), host.GroupName(gid), mode)
+	}
+	return fmt.Sprintf("%s is %04o", path, mode)
+}

@@ -1,0 +1,146 @@
+package precheck
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"github.com/leaderlast/leaderlast/capabilities"
+	"github.com/leaderlast/leaderlast/internal/humanize"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/host"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
+)
+
+// fileWritable: a rename may take the place of the program and its companions.
+// Being able to write into the file, which the reference asks for, is neither
+// needed nor of use: a running program refuses it. A file that belongs to
+// somebody else is no obstacle, only the new one will be ours.
+func (p Machine) fileWritable(context.Context) finding {
+	if err := swap.CheckCompanions(p.Program, p.Companions); err != nil && !p.rollsBack() {
+		return fails("The server's list of companions is invalid.", err.Error(),
+			"Roll back, or manually install a binary whose Companions are file names without a directory.", "")
+	}
+	paths := []string{p.Program.Path}
+	for _, c := range p.Companions {
+		path := filepath.Join(p.Program.Dir(), c)
+		if info, err := os.Lstat(path); err == nil && info.Mode().IsRegular() {
+			paths = append(paths, path)
+		}
+	}
+	seen := p.describe(p.Program.Path)
+	for _, path := range paths {
+		err := host.MayReplace(path)
+		switch {
+		case err == nil:
+		case notHere(err):
+			return unjudged("this cannot be checked in advance on this operating system")
+		case errors.Is(err, fs.ErrNotExist):
+			return unjudged("%s is missing, see binary-unchanged", path)
+		case errors.Is(err, syscall.EROFS):
+			return unjudged("%s is read-only, see file-system", p.Program.Dir())
+		case errors.Is(err, syscall.EACCES):
+			return unjudged("%s is not writable, see dir-writable", p.Program.Dir())
+		default:
+			return p.irreplaceable(path, err)
+		}
+		if m, err := host.MountOf(path); err == nil && m.Point == path {
+			return fails("The binary is mounted as a single file.", path+" is a mount point",
+				"Mount the directory that holds it instead: nothing can be renamed over a mount point.",
+				host.ShellLine("findmnt", path))
+		}
+		seen += p.fallbacks(path)
+	}
+	return passes("%s", seen)
+}
+
+// fallbacks says what becomes of the owner of a file that is not ours, and how
+// it is kept.
+func (p Machine) fallbacks(path string) string {
+	info, err := os.Lstat(path)
+	if err != nil {
+		return ""
+	}
+	uid, _, ok := host.FileOwner(info)
+	if !ok || uid == os.Geteuid() || os.Geteuid() == 0 {
+		return ""
+	}
+	what := fmt.Sprintf("; %s can replace it, because the directory permits that, but cannot preserve its owner: that user will own the new file",
+		host.WhoRuns())
+	if host.LinkForbidden(path, uid) {
+		what += ", and the old one is kept as a copy"
+	}
+	return what
+}
+
+// irreplaceable says why the kernel does not let go of a file in a directory
+// that is writable.
+func (p Machine) irreplaceable(path string, err error) finding {
+	const title = "The server has no permission to replace its binary."
+	dir := filepath.Dir(path)
+	if immutable, appendOnly := host.FileFlags(path); immutable || appendOnly {
+		return fails(title, path+" is "+flagNames(immutable, appendOnly),
+			"Remove the attribute from the file.", unflag(path, immutable, appendOnly))
+	}
+	if immutable, appendOnly := host.FileFlags(dir); immutable || appendOnly {
+		return unjudged("%s is not writable, see dir-writable", dir)
+	}
+	if info, serr := os.Lstat(dir); serr == nil && info.Mode()&fs.ModeSticky != 0 {
+		seen := fmt.Sprintf("%s, sticky; %s; the server runs as %s", p.describe(dir), p.describe(path), host.WhoRuns())
+		command := host.ShellLine("sudo", "chown", fmt.Sprintf("%d:%d", os.Geteuid(), os.Getegid()), path)
+		if text, cerr := capabilities.Text(path); cerr == nil && text != "" {
+			command += " && " + host.ShellLine("sudo", "setcap", text, path) // chown takes them away
+		}
+		return fails(title, seen, "In a sticky directory only the owner can replace a file: "+
+			"make the server's user the owner of the binary, or move it to a dedicated directory.", command)
+	}
+	return fails(title, err.Error(), "Move the binary to a dedicated directory that the server's user can write to, and start it from there.",
+		p.moveAway())
+}
+
+// previousKept: nothing but files of ours lies where files of ours are to go.
+func (p Machine) previousKept(context.Context) finding {
+	paths := []string{program.ProbePath(p.Program), program.JournalPath(p.Program), program.SparePath(p.Program)}
+	if !p.Own {
+		paths = append(paths, p.Program.NextPath(), p.Program.PreviousPath(), program.KeptPath(p.Program),
+			program.ListPath(p.Program), program.RetiredPath(p.Program))
+	}
+	for _, path := range paths {
+		if info, err := os.Lstat(path); err == nil && !info.Mode().IsRegular() {
+			return fails("A path that the upgrade needs is already taken.",
+				fmt.Sprintf("%s is not a regular file (%v)", path, info.Mode()),
+				"Move it out of the way.", host.ShellLine("sudo", "mv", "-n", path, path+".moved"))
+		}
+	}
+	if info, err := os.Lstat(p.Program.PreviousPath()); err == nil {
+		return passes("a previous binary is kept, %s", humanize.Bytes(info.Size()))
+	}
+	return passes("no previous binary is kept yet")
+}
+
+func flagNames(immutable, appendOnly bool) string {
+	var names []string
+	if immutable {
+		names = append(names, "immutable (chattr +i)")
+	}
+	if appendOnly {
+		names = append(names, "append-only (chattr +a)")
+	}
+	return strings.Join(names, " and ")
+}
+
+func unflag(path string, immutable, appendOnly bool) string {
+	flags := "-"
+	if immutable {
+		flags += "i"
+	}
+	if appendOnly {
+		flags += "a"
+	}
+	return host.ShellLine("sudo", "chattr", flags, path)
+}

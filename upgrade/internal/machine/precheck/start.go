@@ -1,0 +1,260 @@
+package precheck
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/internal/durable"
+	"github.com/leaderlast/leaderlast/internal/humanize"
+	"github.com/leaderlast/leaderlast/internal/version"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/host"
+	"github.com/leaderlast/leaderlast/upgrade/restart"
+)
+
+func (p Machine) enabled(context.Context) finding {
+	if p.Disabled == nil || p.rollsBack() {
+		return finding{Result: omitted}
+	}
+	return fails("Upgrades are disabled on this server.", p.Disabled.Error(),
+		"Remove that cause, and restart the server.", "")
+}
+
+// archivePlatform: the release has this program for this machine.
+func (p Machine) archivePlatform(context.Context) finding {
+	if p.Release == nil {
+		return unjudged("there is no archive yet")
+	}
+	if f, ok := p.file(); ok {
+		return passes("%s, %s", f.Name, humanize.Bytes(f.Size))
+	}
+	var has []string
+	for _, f := range p.Release.Files {
+		if slices.Contains(p.names(), path.Base(f.Name)) && f.Platform.OS != "" &&
+			!slices.Contains(has, f.Platform.String()) {
+			has = append(has, f.Platform.String())
+		}
+	}
+	slices.Sort(has)
+	seen := fmt.Sprintf("no %s for %s", strings.Join(p.names(), " or "), p.Platform)
+	if len(has) > 0 {
+		seen += ", only for " + strings.Join(has, ", ")
+	} else {
+		seen += ", nor for any other platform"
+	}
+	return fails("The archive has no binary for this machine.", seen,
+		fmt.Sprintf("Upload an archive that has bin/%s/%s.", p.Platform, p.names()[len(p.names())-1]), "")
+}
+
+// binaryShared: no other server holds the lock. Processes that run the same
+// file without holding one are commands; they are only mentioned.
+func (p Machine) binaryShared(context.Context) finding {
+	if p.Lock == nil {
+		return unjudged("the binary is not locked: the server is not running, or its file system does not support locks")
+	}
+	shared, err := p.Lock.Shared()
+	if err != nil {
+		return unjudged("%v", err)
+	}
+	servers, others, _ := host.OthersRunning(p.Program.Info)
+	if !shared {
+		if n := len(others); n > 0 {
+			return passes("no other server; %d other process(es) of the same binary: %s", n, pids(others))
+		}
+		return passes("no other process runs it")
+	}
+	seen, command := p.Program.Path+" is locked by another server", host.ShellLine("sudo", "fuser", "-v", p.Program.Path)
+	if len(servers) > 0 {
+		seen += ": process " + pids(servers)
+		command = host.ShellLine("ps", "-o", "pid,user,lstart,args", "-p", strings.ReplaceAll(pids(servers), " ", ""))
+	}
+	return fails("Another server runs from the same file.", seen,
+		"Give each server a copy of the binary in a directory of its own, or stop the other one.", command)
+}
+
+func pids(all []int) string {
+	var s []string
+	for _, n := range all {
+		s = append(s, fmt.Sprint(n))
+	}
+	return strings.Join(s, ", ")
+}
+
+// A method may find fault with something that is about to pass, such as a previous program
+// that has not ended yet. Only a fault that lasts is one.
+const (
+	restartTries = 4
+	restartPause = 200 * time.Millisecond
+)
+
+// restartMethod: the method itself expects to work.
+func (p Machine) restartMethod(ctx context.Context) finding {
+	if p.Method.Restart == nil {
+		return fails("The server cannot be restarted.", "no restart method is configured",
+			"Configure one: exec in place, exit for a supervisor, or a command.", "")
+	}
+	if p.Method.Check == nil {
+		return unjudged("%s cannot be checked in advance", p.Method.Name)
+	}
+	err := p.checkMethod(ctx, func(err error) bool { return err == nil })
+	if err == nil {
+		return passes("%s", p.Method.Name)
+	}
+	if _, missing := os.Lstat(p.Program.Path); errors.Is(err, fs.ErrNotExist) && errors.Is(missing, fs.ErrNotExist) {
+		return unjudged("%s is missing, see binary-unchanged", p.Program.Path)
+	}
+	var knows interface{ Fix() (text, command string) }
+	if errors.As(err, &knows) {
+		text, command := knows.Fix()
+		return fails("The server cannot be restarted.", fmt.Sprintf("%s: %v", p.Method.Name, err), text, command)
+	}
+	return fails("The server cannot be restarted.", fmt.Sprintf("%s: %v", p.Method.Name, err),
+		"Fix the reported error, or configure another restart method.", "")
+}
+
+// checkMethod calls the Check of the restart method until its result is acceptable, or has lasted.
+func (p Machine) checkMethod(ctx context.Context, acceptable func(error) bool) error {
+	if p.rollsBack() {
+		ctx = cutoff.Rollback(ctx)
+	}
+	for try := 1; ; try++ {
+		err := p.Method.Check(ctx, p.Program.Path)
+		if acceptable(err) {
+			return nil
+		}
+		if try == restartTries || wait.For(ctx, restartPause) != nil {
+			return err
+		}
+	}
+}
+
+// RestartFault says why the restart method of this build cannot work, as the end of a sentence; "" if nothing shows
+// that. It ignores what passes, and what another build would meet too: a previous process that is still running, a
+// full disk, unreadable settings, and a Check that does not answer.
+func (p Machine) RestartFault(ctx context.Context) string {
+	if p.Method.Check == nil || slices.Contains(p.Skip, Restarts) {
+		return ""
+	}
+	f := p.judge(ctx, prereq{
+		overdue: func(string) finding { return finding{} },
+		judge: func(ctx context.Context) finding {
+			err := p.checkMethod(ctx, func(err error) bool {
+				var anyBuild interface{ Unstartable() }
+				return err == nil || errors.Is(err, restart.ErrDraining) || durable.NoRoom(err) || errors.As(err, &anyBuild)
+			})
+			if err == nil || ctx.Err() != nil {
+				return finding{}
+			}
+			return finding{Result: api.Fail, Seen: err.Error()}
+		},
+	})
+	if f.Result != api.Fail {
+		return ""
+	}
+	return fmt.Sprintf("cannot be restarted (%s): %s", p.Method.Name, f.Seen)
+}
+
+// newProgramStarts: it was started once and answered.
+func (p Machine) newProgramStarts(ctx context.Context) finding {
+	if p.Probe == nil {
+		return unjudged("the new binary is only probed during a run")
+	}
+	err := p.Probe(ctx)
+	var other *OtherProgram
+	switch {
+	case errors.As(err, &other):
+		return fails("The binary in the archive does not match what the archive declares.", err.Error(), other.fix(), "")
+	case err != nil && p.Back != "":
+		return fails("The previous binary does not start on this machine any more.", err.Error(),
+			"Fix the error shown above, or install a release that starts.", "")
+	case err != nil:
+		return fails("The new binary does not start on this machine.", err.Error(),
+			fmt.Sprintf("Fix the error shown above: its main has to begin with httpserver.New, "+
+				"daemon.New or upgrade.Probe, and it has to be built for %s to match this machine (C library, "+
+				"processor level). Then upgrade with the new archive.", p.Platform), "")
+	}
+	return passes("it started as a probe and answered")
+}
+
+// nextUpgrade refuses a binary whose probe already shows that it could not be replaced.
+func (p Machine) nextUpgrade(ctx context.Context) finding {
+	if p.DeadEnd != nil {
+		if why := p.DeadEnd(ctx); why != "" {
+			return fails("The new binary could not be upgraded again.", "it "+why,
+				"Have the maintainer publish a corrected release. If the change is intended, skip this check.", "")
+		}
+	}
+	return finding{Result: omitted}
+}
+
+func (p Machine) withdrawn(context.Context) finding {
+	if p.Release == nil {
+		return unjudged("there is no archive yet")
+	}
+	if why := p.Withdrawn(p.Release.Manifest.Version); why != "" {
+		return fails("The maintainer has withdrawn this release.", why, "Install another release. To install this one anyway, skip this check.", "")
+	}
+	return passes("as of the last poll of the feed")
+}
+
+// failedBefore: the program of the release is not one that was put back here.
+func (p Machine) failedBefore(context.Context) finding {
+	todo := "Build another release. If the binary did not cause the failure, skip this check."
+	next := p.Back
+	switch {
+	case next != "":
+		todo = "Install a release that works. If the binary did not cause the failure, skip this check."
+	case p.Release == nil:
+		return unjudged("there is no archive yet")
+	default:
+		f, ok := p.file()
+		if !ok {
+			return unjudged("the archive has no binary for this machine")
+		}
+		next = f.Digest
+	}
+	if len(p.Failed) == 0 {
+		return passes("no binary was rolled back here")
+	}
+	for _, was := range slices.Backward(p.Failed) {
+		if was.Program == next {
+			return fails("The new binary was rolled back here before.", fmt.Sprintf("%s %s", was.Version, was.Why),
+				todo, "")
+		}
+	}
+	return passes("%s", next)
+}
+
+// OtherProgram is why a new program that starts and answers is not installed: it says
+// something else of itself than the archive that it came in.
+type OtherProgram struct {
+	Err              error
+	Says             api.Answer
+	Product, Version string // by the manifest
+}
+
+func (e *OtherProgram) Error() string { return e.Err.Error() }
+func (e *OtherProgram) Unwrap() error { return e.Err }
+
+func (e *OtherProgram) fix() string {
+	const again = " Then upgrade with the new archive."
+	switch {
+	case e.Says.Product != e.Product:
+		return fmt.Sprintf("Pack the binary of %s, or set that product in the Identity that it passes to upgrade.Probe.", e.Product) + again
+	case e.Version != "" && !version.Same(e.Says.Version, e.Version):
+		return fmt.Sprintf("Build it as version %s (-ldflags, if its version is a variable), or pack it with its actual version: upgrade pack --version %s.", e.Version, host.ShellLine(e.Says.Version)) + again
+	case e.Says.OS != runtime.GOOS || e.Says.Arch != runtime.GOARCH:
+		return fmt.Sprintf("Put a binary built for that platform under bin/%s/%s.", runtime.GOOS, runtime.GOARCH) + again
+	}
+	return "First install an intermediate release that is compatible with both the running binary and the new one."
+}

@@ -1,0 +1,255 @@
+package precheck
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/host"
+)
+
+// fileSystem: it can be written to, and starts programs.
+func (p Machine) fileSystem(context.Context) finding {
+	dir := p.writes()
+	m, err := host.MountOf(dir)
+	switch {
+	case notHere(err):
+		return unjudged("mounts are not checked on this operating system")
+	case errors.Is(err, fs.ErrNotExist):
+		return unjudged("%s is missing, see binary-unchanged", dir)
+	case err != nil:
+		return fails("The file system of the binary cannot be inspected.", err.Error(),
+			"Check that the disk is responding.", host.ShellLine("findmnt", "-T", dir))
+	}
+	where := fmt.Sprintf("%s (%s)", m.Point, m.Type)
+	if m.Point == "" {
+		where = dir
+	}
+	unit := host.SystemdUnit(p.root)
+	switch {
+	case m.ReadOnly && !m.Whole && unit != "":
+		// Only this service sees it so: ProtectSystem= and the like.
+		return fails("The directory of the binary is read-only for the server.", where+" is mounted read-only for "+unit,
+			"Let the service write to that directory, or move the binary to its state directory.",
+			host.DropIn(unit, "upgrade", "ReadWritePaths="+dir))
+	case m.ReadOnly:
+		return fails("The file system of the binary is read-only.", where+" is mounted read-only",
+			"Mount it read-write, or install the binary on another file system.", remount("rw", m, dir))
+	case m.NoExec:
+		return fails("The file system of the binary does not allow execution.", where+" is mounted noexec",
+			"Mount it without noexec, or install the binary on another file system.", remount("exec", m, dir))
+	}
+	return passes("%s on %s", dir, where)
+}
+
+func remount(option string, m host.HostMount, dir string) string {
+	if m.Point == "" {
+		return host.ShellLine("findmnt", "-T", dir)
+	}
+	if option == "rw" && !m.Whole {
+		option = "bind,rw" // the file system is writable, this mount of it is not
+	}
+	return host.ShellLine("sudo", "mount", "-o", "remount,"+option, m.Point)
+}
+
+// container: the program lies in an image, whose next instance has the old one
+// again. A mark that is found on ordinary machines as well does not speak alone, nor
+// does a file system of layers: live systems and routers have one that lasts. On a
+// volume mounted into the container a new program lasts, too.
+func (p Machine) container(context.Context) finding {
+	m, err := host.MountOf(p.Program.Path)
+	if err != nil {
+		m, err = host.MountOf(p.Program.Dir())
+	}
+	if err != nil && !notHere(err) {
+		return unjudged("%v", err)
+	}
+	strong, weak := p.marks()
+	return judgeContainer(m, p.Program.Path, strong, weak)
+}
+
+func judgeContainer(m host.HostMount, path string, strong, weak []string) finding {
+	layered := m.Type == "overlay" || m.Type == "aufs" || m.Type == "fuse.fuse-overlayfs"
+	if layered {
+		weak = append([]string{m.Type + " file system under " + path}, weak...)
+	}
+	all := slices.Concat(strong, weak)
+	seen := strings.Join(all, ", ")
+	if (layered || m.Point == "/" || m.Point == "") && (len(strong) > 0 || len(weak) > 1) {
+		return fails("The binary belongs to a container image.", seen,
+			"Build an image with the new binary and replace the container, or keep the binary on a volume.", "")
+	}
+	switch {
+	case len(all) == 0:
+		return passes("no sign of a container").titled("No container was detected.")
+	case len(strong) > 0 || len(weak) > 1:
+		return passes("in a container (%s), but on a volume mounted at %s", seen, m.Point)
+	}
+	return passes("%s alone is not conclusive", seen).titled("No container image was detected.")
+}
+
+// marks returns what container managers leave to be seen. Managers of whole
+// machines (LXC, nspawn), whose file systems last, are not among them.
+func (p Machine) marks() (strong, weak []string) {
+	at := func(path string) string { return filepath.Join("/", p.root, path) }
+	if _, err := os.Lstat(at("run/.containerenv")); err == nil {
+		strong = append(strong, "/run/.containerenv")
+	}
+	if text, err := os.ReadFile(at("run/systemd/container")); err == nil {
+		switch name := strings.TrimSpace(string(text)); name {
+		case "docker", "podman", "oci", "rkt", "wsl-docker":
+			strong = append(strong, "/run/systemd/container ("+name+")")
+		}
+	}
+	if text, err := os.ReadFile(at("proc/self/mountinfo")); err == nil {
+		if store := layerStore(string(text)); store != "" {
+			strong = append(strong, "layers from "+store)
+		}
+	}
+	for _, file := range []string{"proc/self/cgroup", "proc/1/cgroup"} {
+		text, err := os.ReadFile(at(file))
+		if err != nil {
+			continue
+		}
+		if word := cgroupMark(string(text)); word != "" {
+			strong = append(strong, "/"+file+" ("+word+")")
+			break
+		}
+	}
+	if _, err := os.Lstat(at(".dockerenv")); err == nil {
+		weak = append(weak, "/.dockerenv")
+	}
+	if os.Getenv("KUBERNETES_SERVICE_HOST") != "" {
+		weak = append(weak, "KUBERNETES_SERVICE_HOST")
+	}
+	return strong, weak
+}
+
+// layerStore returns the directory of a container manager that the layers of the root
+// file system lie in, "" if they lie in none. With control groups of its own a
+// container shows no other mark that it could not lack.
+func layerStore(mounts string) string {
+	for line := range strings.Lines(mounts) {
+		f := strings.Fields(line)
+		if len(f) < 10 || f[4] != "/" {
+			continue
+		}
+		for option := range strings.SplitSeq(f[len(f)-1], ",") {
+			name, dirs, _ := strings.Cut(option, "=")
+			if name != "lowerdir" && name != "upperdir" {
+				continue
+			}
+			for dir := range strings.SplitSeq(dirs, ":") {
+				for _, store := range []string{"/docker/", "/containers/storage/", "/io.containerd.", "/containerd/", "/buildkit/"} {
+					if before, _, found := strings.Cut(dir, store); found {
+						return before + strings.TrimRight(store, "/.")
+					}
+				}
+			}
+		}
+	}
+	return ""
+}
+
+// cgroupMark returns the element of a control group's path by which a container
+// manager gives itself away. A manager's own service, docker.service, does not.
+func cgroupMark(text string) string {
+	for line := range strings.Lines(text) {
+		f := strings.SplitN(strings.TrimSpace(line), ":", 3)
+		if len(f) != 3 {
+			continue
+		}
+		for element := range strings.SplitSeq(f[2], "/") {
+			if element == "docker" || element == "kubepods" || element == "kubepods.slice" {
+				return element
+			}
+			for _, prefix := range []string{"docker-", "libpod-", "cri-containerd-", "crio-"} {
+				if strings.HasPrefix(element, prefix) && !strings.HasSuffix(element, ".service") {
+					return element
+				}
+			}
+		}
+	}
+	return ""
+}
+
+// binaryInPackage asks the databases of dpkg and rpm.
+func (p Machine) binaryInPackage(ctx context.Context) finding {
+	path := p.Program.Path
+	const title, todo = "The binary is managed by a package manager.", "Upgrade it as a package, or keep the package manager from touching it."
+	if p.root == "" && temporary(path) {
+		return passes("no package has files in the directory of %s", path)
+	}
+	if name := dpkgOwner(ctx, p.root, path); name != "" {
+		return fails(title, path+" belongs to the Debian package "+name, todo, host.ShellLine("sudo", "apt-mark", "hold", name))
+	}
+	if name := rpmOwner(ctx, p.root, path); name != "" {
+		return fails(title, path+" belongs to the RPM package "+name, todo, host.ShellLine("sudo", "dnf", "versionlock", "add", name))
+	}
+	if ctx.Err() != nil {
+		return unjudged("the package databases did not answer in time")
+	}
+	return passes("no package owns %s", path)
+}
+
+// temporary reports whether path lies where the system itself removes files. What a
+// package installs has to last; to read all its lists for that takes a tenth of a second.
+func temporary(path string) bool {
+	return slices.ContainsFunc([]string{"/tmp/", "/var/tmp/", "/run/", "/dev/shm/"}, func(dir string) bool {
+		return strings.HasPrefix(path, dir)
+	})
+}
+
+// dpkgOwner returns the Debian package that lists path. A package may still
+// name /bin/x where /bin has become a link to /usr/bin.
+func dpkgOwner(ctx context.Context, root, path string) string {
+	names := []string{"\n" + path + "\n"}
+	if short, ok := strings.CutPrefix(path, "/usr"); ok {
+		names = append(names, "\n"+short+"\n")
+	}
+	lists, _ := filepath.Glob(filepath.Join("/", root, "var/lib/dpkg/info/*.list"))
+	for _, list := range lists {
+		if ctx.Err() != nil {
+			return ""
+		}
+		text, err := os.ReadFile(list)
+		if err != nil {
+			continue
+		}
+		for _, n := range names {
+			if bytes.Contains(text, []byte(n)) {
+				return strings.TrimSuffix(filepath.Base(list), ".list")
+			}
+		}
+	}
+	return ""
+}
+
+// rpmOwner asks rpm, whose database has a form of its own, if this machine
+// has one.
+func rpmOwner(ctx context.Context, root, path string) string {
+	found := false
+	for _, db := range []string{"var/lib/rpm", "usr/lib/sysimage/rpm"} {
+		files, _ := filepath.Glob(filepath.Join("/", root, db, "[Prp]*"))
+		found = found || len(files) > 0
+	}
+	tool, err := exec.LookPath("rpm")
+	if !found || err != nil {
+		return ""
+	}
+	cmd := exec.CommandContext(ctx, tool, "-qf", "--queryformat", "%{NAME}", path)
+	cmd.WaitDelay = time.Second
+	out, err := cmd.Output()
+	if err != nil {
+		return "" // no package has it, or nobody knows: this is only a warning
+	}
+	return strings.TrimSpace(string(out))
+}

@@ -1,0 +1,416 @@
+package putback
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/leaderlast/leaderlast/internal/durable"
+	"github.com/leaderlast/leaderlast/internal/supervisor"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/host"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/run/oldproc"
+)
+
+// A process is a server, and what it takes to start another in its place.
+type process struct {
+	pid int
+	fd  int // that stands for the process, and for no other
+
+	args   []string
+	env    []string // as it was started
+	dir    string
+	umask  *int
+	output [2]*os.File // its standard output and error; nil if they cannot be had
+}
+
+// find returns a server that runs the program file, nil if there is none. path is where the program
+// of the server lies, and the processes in known are passed over.
+func find(path string, file program.Stamp, g *journal.Guard, known ...*process) (*process, error) {
+	for _, pid := range serversOf(path, g, func(exe fs.FileInfo) bool { return file.File(durable.InfoOf(exe)) }) {
+		if slices.ContainsFunc(known, func(p *process) bool { return p.pid == pid }) {
+			continue
+		}
+		if p, err := open(pid, g); !errors.Is(err, unix.ESRCH) {
+			return p, err
+		}
+	}
+	return nil, nil
+}
+
+func open(pid int, g *journal.Guard) (*process, error) {
+	fd, err := unix.PidfdOpen(pid, 0)
+	if err != nil {
+		return nil, os.NewSyscallError("pidfd_open", err)
+	}
+	p := &process{pid: pid, fd: fd, args: words(pid, "cmdline"), env: words(pid, "environ")}
+	p.dir, _ = os.Readlink(proc(pid, "cwd"))
+	if g != nil && g.Dir != nil {
+		p.dir, p.umask = string(g.Dir), g.Umask
+	}
+	for i := range p.output {
+		p.output[i], _ = os.OpenFile(proc(pid, "fd", strconv.Itoa(i+1)), os.O_WRONLY|os.O_APPEND|unix.O_NOCTTY|unix.O_NONBLOCK, 0)
+	}
+	return p, nil
+}
+
+// serversOf returns the processes of servers whose file is one that is meant: each holds
+// a lock on that, or has the arguments of the server, as one has that does not come to
+// Boot. Commands of the same program are none, and neither are the old processes of hand-overs.
+func serversOf(path string, g *journal.Guard, meant func(exe fs.FileInfo) bool) (pids []int) {
+	all, _ := os.ReadDir("/proc")
+	for _, e := range all {
+		pid, err := strconv.Atoi(e.Name())
+		if err != nil || pid == os.Getpid() {
+			continue
+		}
+		exe, err := os.Stat(proc(pid, "exe"))
+		if err != nil || !meant(exe) || oldproc.Finishing(program.Program{Path: path}, pid) {
+			continue
+		}
+		if st := exe.Sys().(*syscall.Stat_t); host.HoldsLock(pid, st.Ino) || g.OfServer(words(pid, "cmdline")) {
+			pids = append(pids, pid)
+		}
+	}
+	return pids
+}
+
+// serves returns the process of a server that runs what lies at path; 0 if there is
+// none. The one that watched or waited may be it: it runs the file from before.
+func serves(path string, g *journal.Guard, by int) int {
+	now, err := os.Stat(path)
+	if err != nil {
+		return 0
+	}
+	if pids := serversOf(path, g, func(exe fs.FileInfo) bool { return os.SameFile(now, exe) }); len(pids) > 0 {
+		return pids[0]
+	}
+	if by != 0 {
+		if old, err := os.Stat(proc(by, "exe")); err == nil && host.HoldsLock(by, old.Sys().(*syscall.Stat_t).Ino) {
+			return by
+		}
+	}
+	return 0
+}
+
+// starter says who starts the program from before once this process is dead.
+func (p *process) starter(j journal.Journal) (who Starter, name string, by int) {
+	parent := p.parent()
+	waits, boot, _ := strings.Cut(p.variable(guard.WaitsEnv), ":")
+	if j.Waits != "" && !j.Confirmed && boot == j.Waits && waits == strconv.Itoa(parent) {
+		if before := p.before(parent); before != 0 {
+			return Parent, "", before
+		}
+	}
+	if life := strings.Split(p.variable(guard.LifeEnv), ":"); len(life) == 3 && life[2] == strconv.Itoa(p.pid) {
+		if watcher, err := strconv.Atoi(life[1]); err == nil && (&process{pid: watcher}).parent() == p.pid {
+			return Watcher, "", watcher
+		}
+	}
+	if watcher := j.Bake.Watcher; j.Bake.Active() && watcher != 0 && (&process{pid: watcher}).parent() == p.pid {
+		return Watcher, "", watcher
+	}
+	if name := p.supervisor(); name != "" {
+		return Supervisor, name, 0
+	}
+	return Command, "", 0
+}
+
+// before is the program that has started this one, and waits: the parent unless that is
+// the systemd of both. 0 if it has ended.
+func (p *process) before(parent int) int {
+	var passed struct {
+		Elder int `json:"elder"`
+	}
+	if json.Unmarshal([]byte(p.variable(socketsEnv)), &passed) != nil || passed.Elder == 0 {
+		return parent
+	}
+	if _, err := os.Stat(proc(passed.Elder)); err != nil {
+		return 0
+	}
+	return passed.Elder
+}
+
+// supervisor names who starts the server again, "" if nobody is seen.
+func (p *process) supervisor() string {
+	if name, _, _ := supervisor.Of(p.pid); supervisor.Restarts(name) {
+		return name
+	}
+	return p.supervisorByEnv(supervisor.Detached(p.pid))
+}
+
+// supervisorByEnv names the supervisor that the variables of p point to. A process that was typed
+// at a prompt has only inherited them. So has an orphan, except that systemd follows orphans.
+func (p *process) supervisorByEnv(typed, orphan bool) string {
+	if typed {
+		return ""
+	}
+	if p.variable("INVOCATION_ID") != "" || p.variable("NOTIFY_SOCKET") != "" {
+		groups, _ := os.ReadFile(proc(p.pid, "cgroup"))
+		for line := range strings.Lines(string(groups)) {
+			for _, part := range slices.Backward(strings.Split(strings.TrimSpace(line), "/")) {
+				if strings.HasPrefix(part, "user@") {
+					break
+				}
+				if strings.HasSuffix(part, ".service") {
+					return "systemd (" + part + ")"
+				}
+			}
+		}
+	}
+	for variable, name := range map[string]string{"KUBERNETES_SERVICE_HOST": "Kubernetes", "SUPERVISOR_ENABLED": "supervisord"} {
+		if p.variable(variable) != "" && !orphan {
+			return name
+		}
+	}
+	return ""
+}
+
+func (p *process) close() {
+	unix.Close(p.fd)
+	for _, f := range p.output {
+		if f != nil {
+			f.Close()
+		}
+	}
+}
+
+// become gives this process the user of the server, if it is root and the server is
+// not: what it writes is the server's, and so is what it starts. Where no server runs
+// its user is the owner of the journal.
+func become(p *process, journal string) error {
+	if os.Geteuid() != 0 {
+		return nil
+	}
+	var uid, gid int
+	var groups []int
+	if p != nil {
+		u, g := p.ids("Uid"), p.ids("Gid")
+		if len(u) < 2 || len(g) < 2 {
+			return fmt.Errorf("the user of process %d is not known: %w", p.pid, fs.ErrInvalid)
+		}
+		uid, gid, groups = u[1], g[1], p.ids("Groups")
+	} else {
+		info, err := os.Stat(journal)
+		if err != nil {
+			return err
+		}
+		uid, gid, _ = host.FileOwner(info)
+		groups = []int{gid}
+	}
+	if uid == 0 {
+		return nil
+	}
+	if err := syscall.Setgroups(groups); err != nil {
+		return os.NewSyscallError("setgroups", err)
+	}
+	if err := syscall.Setgid(gid); err != nil {
+		return os.NewSyscallError("setgid", err)
+	}
+	return os.NewSyscallError("setuid", syscall.Setuid(uid))
+}
+
+// ids are the numbers of a line of proc_pid_status(5).
+func (p *process) ids(field string) (all []int) {
+	status, _ := os.ReadFile(proc(p.pid, "status"))
+	_, rest, _ := strings.Cut(string(status), "\n"+field+":")
+	line, _, _ := strings.Cut(rest, "\n")
+	for _, text := range strings.Fields(line) {
+		if id, err := strconv.Atoi(text); err == nil {
+			all = append(all, id)
+		}
+	}
+	return all
+}
+
+// stop returns once no thread of the process runs any more.
+func (p *process) stop() error {
+	if err := unix.PidfdSendSignal(p.fd, unix.SIGSTOP, nil, 0); err != nil && !errors.Is(err, unix.ESRCH) {
+		return fmt.Errorf("stop process %d: %w", p.pid, err)
+	}
+	for end := time.Now().Add(stopTime); ; time.Sleep(5 * time.Millisecond) {
+		if p.still() {
+			return nil
+		}
+		if time.Now().After(end) {
+			p.goOn()
+			return fmt.Errorf("process %d ignores signals from here (as PID 1 of a container does), or is blocked on disk I/O; "+
+				"stop it from outside, for example by restarting its container: %w", p.pid, os.ErrDeadlineExceeded)
+		}
+	}
+}
+
+// still reports whether all threads are stopped, or the process is dead.
+func (p *process) still() bool {
+	threads, _ := filepath.Glob(proc(p.pid, "task", "*", "stat"))
+	for _, t := range threads {
+		text, err := os.ReadFile(t)
+		if err != nil {
+			continue // it has ended
+		}
+		state := bytes.TrimSpace(text[bytes.LastIndexByte(text, ')')+1:])
+		if len(state) > 0 && !bytes.ContainsAny(state[:1], "TtZX") {
+			return false
+		}
+	}
+	return true
+}
+
+// ended reports whether the process is dead.
+func (p *process) ended() bool {
+	n, _ := unix.Poll([]unix.PollFd{{Fd: int32(p.fd), Events: unix.POLLIN}}, 0)
+	return n > 0
+}
+
+// listens reports whether the process has a listening socket, or may have one.
+func (p *process) listens() bool {
+	fds, err := os.ReadDir(proc(p.pid, "fd"))
+	if err != nil {
+		return true
+	}
+	own := map[string]bool{}
+	for _, fd := range fds {
+		link, _ := os.Readlink(proc(p.pid, "fd", fd.Name()))
+		own[link] = true
+	}
+	// The columns of proc_net(5): the state is TCP_LISTEN, or the flags are __SO_ACCEPTCON.
+	for _, table := range []struct {
+		name, listening string
+		inode           int
+	}{{"tcp", "0A", 9}, {"tcp6", "0A", 9}, {"unix", "00010000", 6}} {
+		text, _ := os.ReadFile(proc(p.pid, "net", table.name))
+		for line := range strings.Lines(string(text)) {
+			if f := strings.Fields(line); len(f) > table.inode && f[3] == table.listening && own["socket:["+f[table.inode]+"]"] {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func (p *process) goOn() { _ = unix.PidfdSendSignal(p.fd, unix.SIGCONT, nil, 0) }
+
+// thaw lets the watchdog or the old process pid go on, if a signal has stopped it. 0 is none.
+func thaw(pid int) {
+	if pid > 0 {
+		_ = unix.Kill(pid, unix.SIGCONT) // if it stays frozen, the server does not answer
+	}
+}
+
+// kill returns once the process is dead.
+func (p *process) kill() error {
+	if err := unix.PidfdSendSignal(p.fd, unix.SIGKILL, nil, 0); err != nil && !errors.Is(err, unix.ESRCH) {
+		return fmt.Errorf("stop process %d: %w", p.pid, err)
+	}
+	fds := []unix.PollFd{{Fd: int32(p.fd), Events: unix.POLLIN}}
+	for end := time.Now().Add(killTime); ; {
+		n, err := unix.Poll(fds, int(max(time.Until(end), 0)/time.Millisecond))
+		switch {
+		case n > 0:
+			return nil
+		case err != nil && !errors.Is(err, unix.EINTR):
+			return os.NewSyscallError("poll", err)
+		case n == 0 && err == nil:
+			return fmt.Errorf("process %d survived SIGKILL: it may be blocked on disk I/O: %w", p.pid, os.ErrDeadlineExceeded)
+		}
+	}
+}
+
+// socketsEnv is restart.Variable.
+const socketsEnv = "LEADERLAST_SOCKETS"
+
+// own are the variables by which one process of a server tells the next of what it
+// has inherited: a new one has inherited nothing.
+var own = []string{
+	guard.LifeEnv, guard.WaitsEnv, guard.BegunEnv, socketsEnv,
+	"LISTEN_PID", "LISTEN_PIDFDID", "LISTEN_FDS", "LISTEN_FDNAMES",
+}
+
+// startAgain starts the program at path as the server was started, in a session of its
+// own, and returns its process.
+func (p *process) startAgain(path string, args []string) (pid int, err error) {
+	if len(args) == 0 {
+		return 0, fmt.Errorf("its arguments are not known: %w", fs.ErrInvalid)
+	}
+	cmd := exec.Command(path)
+	cmd.Args, cmd.Dir = args, p.dir
+	cmd.Env = slices.DeleteFunc(slices.Clone(p.env), func(kv string) bool {
+		name, _, _ := strings.Cut(kv, "=")
+		return slices.Contains(own, name)
+	})
+	if out := p.output[0]; out != nil {
+		cmd.Stdout = out
+	}
+	if out := p.output[1]; out != nil {
+		cmd.Stderr = out
+	}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	if p.umask != nil {
+		defer unix.Umask(unix.Umask(*p.umask))
+	}
+	if err := cmd.Start(); err != nil {
+		return 0, err
+	}
+	ended := make(chan error, 1)
+	go func() { ended <- cmd.Wait() }()
+	for {
+		if serves(path, nil, 0) == cmd.Process.Pid {
+			return cmd.Process.Pid, nil
+		}
+		select {
+		case err := <-ended:
+			return 0, fmt.Errorf("it exited immediately: %v", err)
+		case <-time.After(20 * time.Millisecond):
+		}
+	}
+}
+
+func (p *process) variable(name string) string {
+	for _, kv := range p.env {
+		if value, is := strings.CutPrefix(kv, name+"="); is {
+			return value
+		}
+	}
+	return ""
+}
+
+// parent is the process that has started this one; 0 if that is not known.
+func (p *process) parent() int {
+	text, err := os.ReadFile(proc(p.pid, "stat"))
+	if err != nil {
+		return 0
+	}
+	f := strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:]))
+	if len(f) < 2 || f[0] == "Z" {
+		return 0
+	}
+	pid, _ := strconv.Atoi(f[1])
+	return pid
+}
+
+func proc(pid int, name ...string) string {
+	return filepath.Join(append([]string{"/proc", strconv.Itoa(pid)}, name...)...)
+}
+
+// words are those of a file in which each ends with a zero byte.
+func words(pid int, name string) []string {
+	text, err := os.ReadFile(proc(pid, name))
+	if err != nil || len(text) == 0 {
+		return nil
+	}
+	return strings.Split(strings.TrimSuffix(string(text), "\x00"), "\x00")
+}

@@ -1,0 +1,38 @@
+//go:build !linux
+
+package putback
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+)
+
+// A process is not to be found here by the program that it runs.
+type process struct {
+	pid  int
+	args []string
+}
+
+func find(path string, _ program.Stamp, _ *journal.Guard, _ ...*process) (*process, error) {
+	p := program.Program{Path: path}
+	return nil, fmt.Errorf("the server cannot be found on this system: stop it, move %s to %s, and start it: %w", p.PreviousPath(), path, errors.ErrUnsupported)
+}
+
+func (p *process) starter(journal.Journal) (Starter, string, int) { return Operator, "", 0 }
+func (p *process) close()                                         {}
+func (p *process) stop() error                                    { return errors.ErrUnsupported }
+func (p *process) ended() bool                                    { return true }
+func (p *process) listens() bool                                  { return false }
+func (p *process) goOn()                                          {}
+func (p *process) kill() error                                    { return errors.ErrUnsupported }
+
+func (p *process) startAgain(string, []string) (int, error) { return 0, errors.ErrUnsupported }
+
+func become(*process, string) error { return nil }
+
+func serves(string, *journal.Guard, int) int { return 0 }
+
+func thaw(int) {}

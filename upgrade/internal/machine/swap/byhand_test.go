@@ -1,0 +1,59 @@
+package swap
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/leaderlast/leaderlast/internal/faultfs"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap/swaptest"
+)
+
+// A program that somebody puts in place while Commit is at work stays, until the very
+// rename, and its companions are those from before.
+func TestExecutableCommitFindsWhatIsPutThere(t *testing.T) { eachAge(t, commitFindsWhatIsPutThere) }
+
+func commitFindsWhatIsPutThere(t *testing.T, disk quick) {
+	v1, v2 := swaptest.Release{"server": "v1", "tool": "v1"}, swaptest.Release{"server": "v2", "tool": "v2"}
+	prepared := func(fsys *faultfs.FS) *installation {
+		in := install(t, v1)
+		if _, err := in.open(t, disk).PrepareFiles(t.Context(), v2.Files(), v2.Open); err != nil {
+			t.Fatal(err)
+		}
+		in.open(t, fsys)
+		return in
+	}
+	last := 0 // rename, of the server
+	count := &faultfs.FS{Under: disk, Before: func(o faultfs.Op) error {
+		if o.Name == "rename" {
+			last = o.N
+		}
+		return nil
+	}}
+	if err := prepared(count).exe.Commit(t.Context()); err != nil || last == 0 {
+		t.Fatal(last, err)
+	}
+	for n := 1; n < last; n++ {
+		var in *installation
+		when := ""
+		in = prepared(&faultfs.FS{Under: disk, Before: func(o faultfs.Op) error {
+			if o.N != n {
+				return nil
+			}
+			when = o.String()
+			mended := filepath.Join(in.dir, "mended")
+			return errors.Join(os.WriteFile(mended, []byte("mended"), 0o755), os.Rename(mended, filepath.Join(in.dir, "server")))
+		}})
+		err := in.exe.Commit(t.Context())
+		if got := in.read(t, "server"); got != "mended" || !errors.Is(err, ErrChanged) {
+			t.Errorf("put there before %s: %s lies there (%v)", when, got, err)
+		}
+		if err := in.exe.Discard(t.Context()); err != nil {
+			t.Error(err)
+		}
+		if got := in.read(t, "server") + "/" + in.read(t, "tool"); got != "mended/v1" {
+			t.Errorf("put there before %s: %s in the end", when, got)
+		}
+	}
+}

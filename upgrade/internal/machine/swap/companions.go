@@ -1,0 +1,32 @@
+package swap
+
+import (
+	"fmt"
+	"io/fs"
+	"slices"
+
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+)
+
+// CheckCompanions returns an error unless every name is valid for a companion of p.
+func CheckCompanions(p program.Program, names []string) error {
+	for i, name := range names {
+		switch {
+		case !plainName(name):
+			return fmt.Errorf("companion %q is not the plain name of a file: %w", name, fs.ErrInvalid)
+		case name == p.Base() || slices.Contains(names[:i], name):
+			return fmt.Errorf("companion %q is named twice: %w", name, fs.ErrInvalid)
+		}
+	}
+	return nil
+}
+
+// ValidCompanions returns the names that CheckCompanions accepts, each once.
+func ValidCompanions(p program.Program, names []string) (valid []string) {
+	for _, name := range names {
+		if more := append(valid, name); CheckCompanions(p, more) == nil {
+			valid = more
+		}
+	}
+	return valid
+}

@@ -1,0 +1,146 @@
+package swap
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+)
+
+// KeepVersion gives the program that is installed, or the previous one, a name under
+// which later swaps leave it alone. Its companions come first: once the server has its
+// name, all have.
+func KeepVersion(e *Executable, ctx context.Context, v program.Version, previous bool) error {
+	s, err := e.Swap("keep " + v.Name + " next to")
+	if err != nil {
+		return err
+	}
+	return s.wrap(s.keepVersion(ctx, v, previous))
+}
+
+// keepVersion keeps all or nothing: a companion without the program is no version, and
+// nobody would look for it.
+func (s *swap) keepVersion(ctx context.Context, v program.Version, previous bool) (err error) {
+	var made []string
+	defer func() {
+		if err != nil {
+			for _, path := range made {
+				_ = s.remove(path) // the next call of DropVersions tries again
+			}
+		}
+	}()
+	if _, there, err := s.lstat(program.VersionPath(s.program, v)); err != nil || there {
+		return err
+	}
+	for _, p := range slices.Concat(s.companions, []program.Program{s.program}) {
+		from, to := p.Path, program.VersionPath(p, v)
+		if previous {
+			from = p.PreviousPath()
+		}
+		info, there, err := s.lstat(from)
+		switch {
+		case err != nil:
+			return err
+		case (!there || !info.Mode.IsRegular()) && p.Path != s.program.Path:
+			continue
+		}
+		if err := s.remove(to); err != nil { // of a call that was interrupted
+			return err
+		}
+		made = append(made, to)
+		err = s.fs.Link(from, to)
+		if linkRefused(err) {
+			err = s.clone(ctx, p, from, to)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return s.fs.SyncDir(s.program.Dir())
+}
+
+// DigestOfVersion reads what is kept as v. If that is another program the error wraps
+// ErrChanged.
+func DigestOfVersion(e *Executable, ctx context.Context, v program.Version) (archive.Digest, error) {
+	s, err := e.Swap("read " + v.Name + " next to")
+	if err != nil {
+		return "", err
+	}
+	path := program.VersionPath(s.program, v)
+	d, _, err := s.digest(ctx, path)
+	if err == nil && !v.Is(d) {
+		err = fmt.Errorf("%s has %s: %w", path, d, ErrChanged)
+	}
+	return d, s.wrap(err)
+}
+
+// RecallVersion makes what is kept as v the previous program. The server comes last, so
+// that the call can be repeated after a crash. Nothing may be in flight.
+func RecallVersion(e *Executable, ctx context.Context, v program.Version) error {
+	s, err := e.Swap("recall " + v.Name + " next to")
+	if err != nil {
+		return err
+	}
+	return s.wrap(s.recallVersion(ctx, v))
+}
+
+func (s *swap) recallVersion(ctx context.Context, v program.Version) error {
+	if _, err := s.fs.Lstat(program.VersionPath(s.program, v)); err != nil {
+		return err
+	}
+	if err := s.discard(ctx); err != nil {
+		return err
+	}
+	for _, p := range slices.Concat(s.companions, []program.Program{s.program}) {
+		kept, there, err := s.lstat(program.VersionPath(p, v))
+		if err != nil {
+			return err
+		}
+		if !there {
+			continue // it did not belong to that version
+		}
+		previous, was, err := s.lstat(p.PreviousPath())
+		switch {
+		case err != nil:
+		case was && kept.Same(previous): // rename would do nothing, and say that it had
+			err = s.fs.Remove(program.VersionPath(p, v))
+		default:
+			err = s.fs.Rename(program.VersionPath(p, v), p.PreviousPath())
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return s.fs.SyncDir(s.program.Dir())
+}
+
+// DropVersions removes what is kept by version, except for some.
+func DropVersions(e *Executable, except func(program.Version) bool) error {
+	s, err := e.Swap("remove versions next to")
+	if err != nil {
+		return err
+	}
+	var errs []error
+	gone := false
+	for _, p := range slices.Concat([]program.Program{s.program}, s.companions) {
+		all, err := program.Versions(p)
+		errs = append(errs, err)
+		for _, v := range all {
+			if except(v) {
+				continue
+			}
+			gone = true
+			if err := s.fs.Remove(program.VersionPath(p, v)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+				errs = append(errs, err)
+			}
+		}
+	}
+	if gone {
+		errs = append(errs, s.fs.SyncDir(s.program.Dir()))
+	}
+	return s.wrap(errors.Join(errs...))
+}

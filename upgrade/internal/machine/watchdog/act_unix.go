@@ -1,0 +1,107 @@
+//go:build unix
+
+package watchdog
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
+)
+
+// end ends a server whose time is up, unless there is nothing to put back.
+func (w *watchdog) end() int {
+	if w.signals.stopAge(time.Now()) < shutdownTime {
+		return 0
+	}
+	_, f, err := w.look()
+	if err != nil {
+		return w.complain(fmt.Errorf("it timed out, and is left running: %w", err))
+	}
+	if f.Recovery() != journal.StartPutsBack {
+		return 0
+	}
+	why, advice := fmt.Sprintf("did not become ready within %v", w.Confirm), guard.MoreTime
+	if w.booted {
+		why, advice = fmt.Sprintf("was not confirmed within %v of its start, and hung", w.Confirm), ""
+	}
+	if err := w.kill(why); err != nil {
+		return w.complain(err)
+	}
+	return w.act(why+advice, true)
+}
+
+// kill returns when the server is dead. why continues a sentence about it.
+func (w *watchdog) kill(why string) error {
+	if !w.server.kill() {
+		return fmt.Errorf("it %s, and could not be stopped within %v; stop it manually, and start the server again",
+			why, killBound)
+	}
+	w.noteDeath()
+	w.fate = unix.WaitStatus(unix.SIGKILL) // the kernel may no longer tell
+	return nil
+}
+
+// look finds out what becomes of a start for which none is left.
+func (w *watchdog) look() (*guard.Started, journal.Found, error) {
+	s := guard.NewStarted(w.id)
+	s.Back = w.back
+	s.Start = w.start
+	p, err := program.At(w.program)
+	if err != nil {
+		return s, journal.Found{}, err
+	}
+	s.Program = p
+	j, err := s.Ledger.Open(p)
+	if err != nil {
+		return s, journal.Found{}, err
+	}
+	if j.Guard != nil { // nobody else starts the server again
+		j.Starts = max(j.Starts, j.Guard.Limit)
+	}
+	f, err := s.Look(j, false) // this is no process of the new program
+	return s, f, err
+}
+
+// act is what follows on the death of the server: by the table of what a start
+// does, with no start left. The program from before is put back, if there is one
+// to put back; then this process becomes what lies at the path. A server that was
+// confirmed died of something else, and nobody is to start it again; unless its
+// end was this process's doing.
+func (w *watchdog) act(why string, killed bool) int {
+	outliveTerminal()
+	s, f, err := w.look()
+	if err != nil {
+		return w.complain(fmt.Errorf("it %s, and the rollback failed: %w; start the server again", why, err))
+	}
+	r := f.Recovery()
+	halfWay := f.Phase == journal.PhaseReplacing && f.Runs == swap.OldProgram // it died before the rename
+	if r == journal.StartServes && !killed && !halfWay {
+		return 0
+	}
+	if w.stoppedOnRequest() { // a terminal's signal may come a moment later than the death
+		return 0
+	}
+	what := "the watchdog starts the installed binary"
+	if r == journal.StartPutsBack {
+		what = "the watchdog rolls back to the previous binary and starts it"
+	}
+	w.say(fmt.Sprintf("it %s; %s", why, what))
+	if r == journal.StartPutsBack {
+		if err := s.PutFilesBack(context.Background(), why); err != nil {
+			// The journal has it, if it can be had: what is started next tries again.
+			w.complain(fmt.Errorf("it %s, and the rollback failed: %w", why, err))
+		}
+	}
+	err = s.ExecAgain(append(w.env, w.lent.pass()...))
+	return w.complain(fmt.Errorf("it %s, and %s could not be started again: %w; start it", why, w.program, err))
+}
+
+// killBound is ample for a process to die that was killed.
+const killBound = 30 * time.Second

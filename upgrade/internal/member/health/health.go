@@ -1,0 +1,126 @@
+package health
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/lifecycle"
+)
+
+const (
+	Timeout = 5 * time.Second        // of one call of the Ready hook
+	MaxAge  = 500 * time.Millisecond // for so long its answer is used again
+)
+
+// Unanswered begins the error of a hook that has not answered in time. Other members match this
+// text, those of released versions too.
+const Unanswered = "its readiness check has not answered within "
+
+// A Config says whom a Monitor asks.
+type Config struct {
+	Ready   func(context.Context) error // of the application; nil if that is ready as soon as it runs
+	Cluster cluster.Membership
+	Life    *lifecycle.State
+}
+
+// A Monitor calls the Ready hook, once at a time, even if the hook ignores its context. It is safe
+// for concurrent use.
+type Monitor struct {
+	c         Config
+	startTook atomic.Int64 // a time.Duration
+	waived    atomic.Bool  // by the run that works
+
+	mu       sync.Mutex
+	current  *call // under way, or else the last one; nil before the first
+	returned *call // the last one that has returned; nil before that
+}
+
+type call struct {
+	done chan struct{} // closed once err and at are set
+	err  error
+	at   time.Time
+}
+
+// New returns a Monitor that has not asked yet.
+func New(c Config) *Monitor { return &Monitor{c: c} }
+
+// Ready returns why the application is not ready; nil if it is.
+func (m *Monitor) Ready(ctx context.Context) error { return m.ReadyWithin(ctx, Timeout) }
+
+// ReadyWithin is Ready for a caller that waits at most patience. If the hook takes longer, its last
+// answer counts, unless that is older than Timeout.
+func (m *Monitor) ReadyWithin(ctx context.Context, patience time.Duration) error {
+	if err := m.c.Life.Running(); err != nil || m.c.Ready == nil {
+		return err
+	}
+	timeout := time.NewTimer(patience)
+	defer timeout.Stop()
+	call := m.join(ctx)
+	select {
+	case <-call.done:
+		return call.err
+	case <-timeout.C:
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if last := m.returned; last != nil && time.Since(last.at) < Timeout {
+		return last.err
+	}
+	return fmt.Errorf("%s%v", Unanswered, patience)
+}
+
+// Failing reports whether the hook returns an error. It waits only briefly, and a slow hook does not count.
+func (m *Monitor) Failing(ctx context.Context) bool {
+	err := m.ReadyWithin(ctx, MaxAge/2)
+	return err != nil && m.c.Life.Running() == nil && !strings.HasPrefix(err.Error(), Unanswered)
+}
+
+// join returns the call whose answer counts now, and starts one if there is none. The call outlives
+// ctx: others use its answer too.
+func (m *Monitor) join(ctx context.Context) *call {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.current != nil && (m.current != m.returned || time.Since(m.returned.at) < MaxAge) {
+		return m.current
+	}
+	c := &call{done: make(chan struct{})}
+	m.current = c
+	ctx, cancel := wait.Within(context.WithoutCancel(ctx), Timeout)
+	go func() {
+		defer cancel()
+		err := m.c.Ready(ctx)
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		c.err, c.at, m.returned = err, time.Now(), c
+		close(c.done)
+	}()
+	return c
+}
+
+// Waives reports whether the run r goes on with servers that are not ready: the operator has
+// skipped that check, or it is a rollback, which may be the cure.
+func Waives(r tracking.Run) bool {
+	return r.Kind == tracking.KindRollback || slices.Contains(r.Overrides, precheck.ServerReady)
+}
+
+// Observe notes the run on record, for Waived.
+func (m *Monitor) Observe(r tracking.Run) {
+	inRestart := r.Restart.InProgress() && slices.Contains(r.Restart.Overrides, precheck.ServerReady)
+	m.waived.Store(r.Status == tracking.Working && Waives(r) || inRestart)
+}
+
+// Waived reports whether other members are to count this one as ready whatever its hook says. If
+// the membership takes its health from the members' own reports, a run that waives readiness would
+// otherwise wait for this one.
+func (m *Monitor) Waived() bool { return m.c.Life.Running() == nil && m.waived.Load() }

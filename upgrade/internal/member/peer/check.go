@@ -1,0 +1,120 @@
+package peer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/health"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+const (
+	// checkTimeout is the time for another member to check its machine. It is less than the
+	// time for the check of the whole cluster.
+	checkTimeout = 45 * time.Second
+
+	busyRetry = time.Second // until a member that is busy with other checks is asked again
+)
+
+// Check has the other members of v check their own machines. It also asks those that are unseen.
+// unchecked says by ID why a member has not.
+func (o *Others) Check(ctx context.Context, v decide.View, opt api.CheckOptions,
+	unseen []string) (checks []api.Check, unchecked map[string]string) {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	found, why := make([][]api.Check, len(v.Members)), make([]string, len(v.Members))
+	check := o.checker(ctx, v.Members, opt)
+	o.each(v.Members, func(i int, m cluster.Member) {
+		switch {
+		case !o.Reachable() && !o.Relayed():
+			why[i] = "cannot be asked: Config.PeerClient of " + o.self + " is not set"
+			return
+		case !m.Healthy && !slices.Contains(unseen, string(m.ID)):
+			why[i] = "does not answer"
+			return
+		}
+		report, err := check(m)
+		if found[i] = report.Checks; err == nil {
+			return
+		}
+		found[i] = o.CheckReady(ctx, []cluster.Member{m}, opt.Skip) // every version can say that
+		switch why[i] = "has not reported its check results: " + err.Error(); {
+		case errors.Is(err, errEarlier):
+			why[i] = err.Error()
+		case errors.Is(err, context.DeadlineExceeded):
+			why[i] = fmt.Sprintf("has not reported its check results within %v", checkTimeout)
+		}
+	})
+	unchecked = map[string]string{}
+	for i, m := range v.Members {
+		if why[i] != "" {
+			unchecked[string(m.ID)] = why[i]
+		}
+	}
+	return slices.Concat(found...), unchecked
+}
+
+// checkOne asks m, and again while it is busy with other checks.
+func (o *Others) checkOne(ctx context.Context, m cluster.Member, opt api.CheckOptions) (api.CheckReport, error) {
+	for {
+		report, err := o.client.Check(ctx, m, opt)
+		var no *api.Refusal
+		if !errors.As(err, &no) || no.Kind != api.Busy || wait.For(ctx, busyRetry) != nil {
+			return report, err
+		}
+	}
+}
+
+// CheckReady checks by their reports whether the other members are ready, and can read their
+// journals. That a member does not answer is left to another check.
+func (o *Others) CheckReady(ctx context.Context, members []cluster.Member, skip []string) []api.Check {
+	if !o.Reachable() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, health.Timeout+time.Second)
+	defer cancel()
+	checks := make([]api.Check, 2*len(members))
+	o.each(members, func(i int, m cluster.Member) {
+		machine := precheck.Machine{Member: string(m.ID), Skip: skip}
+		r, err := o.awaitReadiness(ctx, m)
+		if err == nil {
+			machine.Ready = func(context.Context) error { return NotReady(r) }
+		}
+		checks[2*i] = machine.RunOne(ctx, precheck.ServerReady)
+		if r.Journal != "" {
+			machine.Journal = errors.New(r.Journal)
+			checks[2*i+1] = machine.RunOne(ctx, precheck.Journal)
+		}
+	})
+	return slices.DeleteFunc(checks, func(k api.Check) bool { return k.ID == "" })
+}
+
+// awaitReadiness asks m for its report until its Ready hook has answered, which may take longer
+// than one report waits.
+func (o *Others) awaitReadiness(ctx context.Context, m cluster.Member) (api.PeerReport, error) {
+	for {
+		ask, cancel := context.WithTimeout(ctx, time.Second)
+		r, err := o.client.Report(ask, m)
+		cancel()
+		if err != nil || r.Ready || !strings.HasPrefix(r.Trouble, health.Unanswered) || wait.For(ctx, health.MaxAge/2) != nil {
+			return r, err
+		}
+	}
+}
+
+// NotReady returns why the member of r is not ready; nil if it is.
+func NotReady(r api.PeerReport) error {
+	if r.Ready {
+		return nil
+	}
+	return errors.New(cmp.Or(r.Trouble, "it reports no reason"))
+}

@@ -1,0 +1,96 @@
+package peer
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// Ask returns the reports of those other members that answer within a second, by ID.
+func (o *Others) Ask(ctx context.Context, members []cluster.Member) map[string]api.PeerReport {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	answers := map[string]api.PeerReport{}
+	for _, a := range o.reports(ctx, members) {
+		if a.err == nil {
+			answers[a.report.Member] = a.report
+		}
+	}
+	return answers
+}
+
+// Feed asks m for the feed as it has it. With fresh, m asks the source first.
+func (o *Others) Feed(ctx context.Context, m cluster.Member, fresh bool) (f api.SignedFeed, err error) {
+	method := http.MethodGet
+	if fresh {
+		method = http.MethodPost
+	}
+	resp, err := o.client.ask(ctx, method, m, "feed", nil, nil)
+	if err != nil {
+		return f, err
+	}
+	defer resp.Body.Close()
+	if err := json.NewDecoder(io.LimitReader(resp.Body, maxCheckReply)).Decode(&f); err != nil {
+		return f, fmt.Errorf("upgrade: %s: its feed: %w", at(m), err)
+	}
+	return f, nil
+}
+
+// RequireFeed is RequireAnswer, and also refuses if a member would ignore the policy p once it leads.
+func (o *Others) RequireFeed(ctx context.Context, v decide.View, p api.FeedPolicy) error {
+	if err := o.RequireAnswer(ctx, v, 0); err != nil {
+		if no := new(api.Refusal); errors.As(err, &no) && no.Reason == reasons.MemberUnhealthy {
+			no.Remedy = "bring it back, or remove it from the cluster" // a policy cannot leave a member out
+		}
+		return err
+	}
+	feature, ignored := decide.FeatureFeed, "the policy"
+	if p.RetryRolledBack {
+		feature, ignored = decide.FeatureRetry, "--retry-rolled-back"
+	}
+	for _, a := range o.reports(ctx, v.Members) {
+		if id := string(a.member.ID); !slices.Contains(a.report.Features, feature) {
+			return &api.Refusal{Kind: api.Unsupported, Reason: reasons.EarlierVersion, Member: id,
+				Message: id + " has an earlier version of the library, which would ignore " + ignored + " as the leader",
+				Remedy:  "upgrade all members first, with latest or an archive"}
+		}
+	}
+	return nil
+}
+
+// EndBake has the members end their bake time, and returns those that have not confirmed it.
+func (o *Others) EndBake(ctx context.Context, members []cluster.Member) (unconfirmed []string) {
+	var relayed map[string]Answer
+	if o.Relayed() {
+		relayed = o.relay.EndBake(ctx, members)
+	}
+	ctx, cancel := context.WithTimeout(ctx, 5*askTimeout)
+	defer cancel()
+	failed := make([]bool, len(members))
+	o.each(members, func(i int, m cluster.Member) {
+		if a, answered := relayed[string(m.ID)]; o.Relayed() {
+			failed[i] = !answered || a.Error != ""
+			return
+		}
+		resp, err := o.client.ask(ctx, http.MethodDelete, m, "bake", nil, nil)
+		if failed[i] = err != nil; err == nil {
+			resp.Body.Close()
+		}
+	})
+	for i, m := range members {
+		if failed[i] {
+			unconfirmed = append(unconfirmed, string(m.ID))
+		}
+	}
+	return unconfirmed
+}

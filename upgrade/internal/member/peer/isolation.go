@@ -1,0 +1,82 @@
+package peer
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// rereadTime is how long a member gets to read the record after a nudge.
+const rereadTime = 250 * time.Millisecond
+
+// An Isolation is what the other members show of why this one cannot read the record. If it is
+// zero, the cluster has an outage: too few members answer, or none of them leads.
+type Isolation struct {
+	Removed bool   // the cluster no longer lists this member
+	ShutOut string // why the fault lies with this process: the cluster works without it
+}
+
+// Diagnose asks the other members why this one cannot read the record, which has failed with cause.
+// admittedBefore says that this process has read it earlier. If the others refuse such a process,
+// its member was removed. If they refuse a new one, its credentials may as well be wrong.
+func (o *Others) Diagnose(ctx context.Context, members []cluster.Member, cause error, admittedBefore func() bool) Isolation {
+	self, listed := decide.View{Members: members}.MemberOf(o.self)
+	if !listed || !o.Reachable() {
+		return Isolation{Removed: !listed}
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Second+rereadTime)
+	defer cancel()
+	answers := make([]answer, len(members))
+	o.each(members, func(i int, m cluster.Member) {
+		// A member reports the leader only if it has just read the record, and between runs it
+		// has no reason to.
+		if o.client.Nudge(ctx, m) == nil {
+			wait.For(ctx, rereadTime)
+		}
+		answers[i].report, answers[i].err = o.client.Report(ctx, m)
+	})
+	var answering, refusing []string
+	voters, ownVote, answeringVoters, leader, removed := 0, 0, 0, "", false
+	if self.Voter {
+		ownVote = 1
+	}
+	for i, m := range members {
+		r := answers[i].report
+		if m.Voter {
+			voters++
+			if turnedAway(answers[i].err) {
+				refusing = append(refusing, string(m.ID))
+			}
+		}
+		if r.Member == "" {
+			continue
+		}
+		answering = append(answering, r.Member)
+		if m.Voter {
+			answeringVoters++
+		}
+		if r.Leader != "" && r.Leader != o.self {
+			leader = r.Leader
+		}
+		removed = removed || len(r.Members) > 0 && !slices.Contains(r.Members, o.self)
+	}
+	slices.Sort(answering)
+	quorum := cluster.Quorum(voters)
+	refused := len(answering) == 0 && len(refusing) > 0 && ownVote+len(refusing) >= quorum
+	switch {
+	case removed, refused && admittedBefore():
+		return Isolation{Removed: true}
+	case refused:
+		return Isolation{ShutOut: fmt.Sprintf("is rejected by %s: %v", strings.Join(refusing, " "), cause)}
+	case leader == "" || ownVote+answeringVoters < quorum:
+		return Isolation{}
+	}
+	return Isolation{ShutOut: fmt.Sprintf("cannot rejoin the cluster, although %s answer and %s is the leader: %v",
+		strings.Join(answering, " "), leader, cause)}
+}

@@ -1,0 +1,52 @@
+package peer
+
+import (
+	"context"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// nudgeTimeout is the time for a nudge of all other members.
+const nudgeTimeout = time.Second
+
+// Nudge makes the other members read the record now, in the background. A nudge permits nothing,
+// and may be lost.
+func (o *Others) Nudge(ctx context.Context, members []cluster.Member) {
+	if o.Relayed() {
+		o.relay.NudgeAll()
+	}
+	if len(members) <= 1 || !o.Reachable() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), nudgeTimeout)
+	go func() {
+		defer cancel()
+		o.each(members, func(_ int, m cluster.Member) { _ = o.client.Nudge(ctx, m) })
+	}()
+}
+
+// NudgeGranted nudges the members that have been granted a turn, if this one leads a cluster so
+// large that members poll seldom. It returns how soon to call it again; 0 if there is no need.
+func (o *Others) NudgeGranted(ctx context.Context, v decide.View) (again time.Duration) {
+	if len(v.Members) <= decide.LargeCluster || !v.Leads() || !o.Reachable() {
+		return 0
+	}
+	for _, t := range v.Run.Turns {
+		m, found := v.MemberOf(t.Member)
+		if t.State != tracking.Granted || t.Member == o.self || !found {
+			continue
+		}
+		again = decide.NotifyTime
+		go func() {
+			ctx, cancel := context.WithTimeout(ctx, decide.NotifyTime)
+			defer cancel()
+			if err := o.client.Nudge(ctx, m); err != nil {
+				o.log.Debug("cannot notify a member", "member", m.ID, "error", err)
+			}
+		}()
+	}
+	return again
+}

@@ -1,0 +1,46 @@
+package peer
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/output"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// Outputs returns by ID what the programs wrote that have failed on those members in the run of v. said has the reports that
+// are at hand; a healthy member without one gets a second to answer. In a fleet the lines are in the reports on record.
+func (o *Others) Outputs(ctx context.Context, v decide.View, failed []cluster.Member, said map[string]api.PeerReport) map[string][]string {
+	found := map[string][]string{}
+	take := func(id, run string, lines []string) {
+		if run == v.Run.ID {
+			found[id] = output.Bounded(lines)
+		}
+	}
+	var ask []cluster.Member
+	for _, m := range failed {
+		id := string(m.ID)
+		switch r, answered := said[id]; {
+		case o.Relayed():
+			p := v.Reports[id].Presence
+			take(id, p.OutputOf, strings.Split(p.Output, "\n"))
+		case answered:
+			take(id, r.OutputOf, r.Output)
+		case m.Healthy && o.Reachable():
+			ask = append(ask, m)
+		}
+	}
+	if len(ask) > 0 {
+		ctx, cancel := context.WithTimeout(ctx, time.Second)
+		defer cancel()
+		for _, a := range o.reports(ctx, ask) {
+			if a.err == nil {
+				take(a.report.Member, a.report.OutputOf, a.report.Output)
+			}
+		}
+	}
+	return found
+}

@@ -1,0 +1,141 @@
+package peer
+
+import (
+	"cmp"
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/leaderlast/leaderlast/internal/humanize"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// RequireAnswer returns a refusal unless every other member of v answers, reads the format of the
+// record, and has need bytes free for an archive. Nothing is put on record before that is so.
+func (o *Others) RequireAnswer(ctx context.Context, v decide.View, need int64) error {
+	if v.Alone() || v.Fleet { // a fleet goes on without those that are silent
+		return nil
+	}
+	if !o.Reachable() {
+		return noClient()
+	}
+	answers := o.reports(ctx, v.Members)
+	var down, tooOld, forbidding []string
+	var why error
+	for _, a := range answers {
+		var no *api.Refusal
+		switch id := string(a.member.ID); {
+		case errors.As(a.err, &no) && no.Kind == api.NotFound:
+			tooOld, why = append(tooOld, id), fmt.Errorf("%w below %s", a.err, o.client.Path)
+		case errors.As(a.err, &no) && no.Kind == api.Forbidden:
+			forbidding, why = append(forbidding, id), a.err
+		case a.err != nil:
+			down, why = append(down, id), a.err
+			if plain := o.client.Silent(a.member); plain != "" {
+				why = errors.New(plain)
+			}
+		case !slices.Contains(a.report.Reads, tracking.Format):
+			tooOld = append(tooOld, id)
+		}
+	}
+	for _, ids := range [][]string{down, tooOld, forbidding} {
+		slices.Sort(ids)
+	}
+	switch {
+	case len(down) > 0:
+		return &api.Refusal{Kind: api.NotReady, Reason: reasons.MemberUnhealthy, Member: down[0], Err: why,
+			Message: strings.Join(down, " ") + " does not answer; a run begins only when all members do",
+			Remedy:  "bring it back, or remove it from the cluster" + decide.OrWithout("try again with", down...)}
+	case len(forbidding) > 0:
+		return &api.Refusal{Kind: api.NotReady, Reason: reasons.PeerForbidden, Member: forbidding[0], Err: why,
+			Message: strings.Join(forbidding, " ") + " rejects the credentials of " + o.self,
+			Remedy:  "make sure that the credentials of Config.PeerClient have the permission \"peer\" on all members"}
+	case len(tooOld) > 0:
+		return &api.Refusal{Kind: api.NotReady, Reason: reasons.RecordFormat, Member: tooOld[0], Err: why,
+			Message: fmt.Sprintf("%s does not read records of format %d, which are written here",
+				strings.Join(tooOld, " "), tracking.Format),
+			Remedy: "upgrade it to this release manually first: the first release that " +
+				"supports upgrades, or a new record format, must be rolled out manually"}
+	}
+	return requireSpace(answers, need)
+}
+
+// RequireReports returns the reports of the other members, for a rolling restart. A member that does not answer causes
+// a refusal, except in a fleet, or if it is still in the cluster with an expired certificate, which a restart may fix.
+func (o *Others) RequireReports(ctx context.Context, v decide.View) (reports []api.PeerReport, err error) {
+	if !v.Alone() && !v.Fleet && !o.Reachable() {
+		return nil, noClient()
+	}
+	for _, a := range o.reports(ctx, v.Members) {
+		id := string(a.member.ID)
+		var invalid x509.CertificateInvalidError
+		var no *api.Refusal
+		switch {
+		case a.err == nil:
+			reports = append(reports, a.report)
+		case errors.As(a.err, &no) && no.Kind == api.NotFound: // it lacks the library, and so every feature
+			reports = append(reports, api.PeerReport{Member: id, Version: "an earlier version"})
+		case a.member.Healthy && errors.As(a.err, &invalid) && invalid.Reason == x509.Expired:
+		default:
+			return nil, &api.Refusal{Kind: api.NotReady, Reason: reasons.MemberUnhealthy, Member: id, Err: a.err,
+				Message: id + " does not answer; a restart begins only when all members do",
+				Remedy:  "start or restart it manually, or remove it from the cluster"}
+		}
+	}
+	return reports, nil
+}
+
+// RequireSpace returns a refusal if another member of v reports less than need bytes free. One that
+// reports nothing checks for itself.
+func (o *Others) RequireSpace(ctx context.Context, v decide.View, need int64) error {
+	if v.Alone() || !o.Reachable() {
+		return nil
+	}
+	return requireSpace(o.reports(ctx, v.Members), need)
+}
+
+func requireSpace(answers []answer, need int64) error {
+	var lacking []string
+	first := ""
+	for _, a := range answers {
+		space := a.report.Room
+		if a.err != nil || space == nil || space.Most >= need {
+			continue
+		}
+		first = cmp.Or(first, string(a.member.ID))
+		lacking = append(lacking, fmt.Sprintf("%s can store %s (%s free there, less a reserve for the server)",
+			a.member.ID, humanize.Bytes(space.Most), humanize.Bytes(space.Free)))
+	}
+	if len(lacking) == 0 {
+		return nil
+	}
+	return &api.Refusal{Kind: api.NoSpace, Reason: reasons.StoreFull, Member: first,
+		Message: fmt.Sprintf("the archive needs %s on every member, and %s; nothing was kept",
+			humanize.Bytes(need), strings.Join(lacking, ", ")),
+		Remedy: "free space there, or remove unneeded files from the archive; then send it again"}
+}
+
+// RequirePauseAfter returns a refusal if another member of v would ignore StartOptions.PauseAfter
+// once it leads.
+func (o *Others) RequirePauseAfter(ctx context.Context, v decide.View) error {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	for _, m := range v.Members {
+		if string(m.ID) == o.self || !o.Reachable() || v.Supports(string(m.ID), decide.FeaturePauseAfter) {
+			continue
+		}
+		if o.client.hasCheckRoute(ctx, m) { // the route came with that option, and before the features
+			continue
+		}
+		return &api.Refusal{Kind: api.Unsupported, Reason: reasons.EarlierVersion, Member: string(m.ID),
+			Message: string(m.ID) + " runs an earlier version, which would not pause automatically",
+			Remedy:  "start the upgrade without that option, and pause it manually"}
+	}
+	return nil
+}

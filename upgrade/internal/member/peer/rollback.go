@@ -1,0 +1,99 @@
+package peer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/datafiles"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// CheckRollback has the healthy other members check whether they can go to the version to, before
+// that rollback is on record. cannot has a refusal for each that cannot. stuck is a refusal if the
+// rollback would then find no leader to finish it.
+func (o *Others) CheckRollback(ctx context.Context, v decide.View, to string,
+	l decide.Launch) (cannot []*api.Refusal, stuck error) {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	opt := api.CheckOptions{Here: true, Skip: l.Skip, Rollback: to, RestoreData: l.RestoreData}
+	cannot, onlyVoter := make([]*api.Refusal, len(v.Members)), v.OnlyVoter(l.Forget)
+	check := o.checker(ctx, v.Members, opt)
+	o.each(v.Members, func(i int, m cluster.Member) {
+		if !m.Healthy {
+			return
+		}
+		id := string(m.ID)
+		report, err := check(m)
+		if err == nil && report.Rollback != nil {
+			cannot[i] = refusalIn(report, id)
+			return
+		}
+		// It checks itself once the run has begun. Until then its report has to do.
+		moves := v.Reports[id].Version != to
+		cannot[i] = v.KnownObstacle(id, to, slices.Contains(l.Forget, id))
+		if cannot[i] == nil && l.RestoreData && moves { // it would go back without its copy
+			cannot[i] = datafiles.Restorable(id, nil, to)
+		}
+		if id == onlyVoter && moves && lacksRollbackCheck(report, err) {
+			stuck = cannotHandOver(id, to)
+		}
+	})
+	return slices.DeleteFunc(cannot, func(no *api.Refusal) bool { return no == nil }), stuck
+}
+
+// CheckRollbackNow is CheckRollback for the rollback b, which follows an upgrade that still works.
+// Files are changing, so it goes by the reports on record. The members excluded may be left out.
+func (o *Others) CheckRollbackNow(ctx context.Context, v decide.View, b tracking.Back, excluded []string) error {
+	var cannot []*api.Refusal
+	for _, id := range v.PossibleRollback().Cannot {
+		if no := v.KnownObstacle(id, b.To, false); no != nil {
+			cannot = append(cannot, no)
+		}
+	}
+	if err := v.Leavable(cannot, excluded); err != nil {
+		return err
+	}
+	only, found := v.MemberOf(v.OnlyVoter(b.Forgotten))
+	id := string(only.ID)
+	if !found || id == o.self || len(cannot) == 0 || v.Reports[id].Version == b.To ||
+		v.Supports(id, decide.FeatureRollbackCheck) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	// A check for the version that it runs touches no file, and shows whether it knows the question.
+	if lacksRollbackCheck(o.checkOne(ctx, only, api.CheckOptions{Here: true, Rollback: v.Reports[id].Version})) {
+		return cannotHandOver(id, b.To)
+	}
+	return nil
+}
+
+// lacksRollbackCheck reports whether an answer is from a member that does not know CheckOptions.Rollback.
+func lacksRollbackCheck(report api.CheckReport, err error) bool {
+	return err == nil && report.Rollback == nil || errors.Is(err, errEarlier)
+}
+
+// cannotHandOver refuses a rollback in which id is the only voter, and runs a version that hands
+// leadership to no excluded member.
+func cannotHandOver(id, to string) error {
+	return &api.Refusal{Kind: api.Unsupported, Reason: reasons.EarlierVersion, Member: id,
+		Message: id + " is the only voter that would roll back, " +
+			"and runs an earlier version, which cannot transfer leadership to an excluded member",
+		Remedy: fmt.Sprintf("install %s manually on another voter and start it, then try again", to)}
+}
+
+// refusalIn returns why the member id cannot roll back, by its answer; nil if it can.
+func refusalIn(report api.CheckReport, id string) *api.Refusal {
+	answer := report.Rollback
+	if answer.Reason == "" {
+		return nil
+	}
+	return &api.Refusal{Kind: api.NotReady, Reason: answer.Reason, Member: id,
+		Message: answer.Message, Remedy: answer.Remedy, Checks: report.Checks}
+}

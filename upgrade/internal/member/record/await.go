@@ -1,0 +1,166 @@
+package record
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// Subscribe finds the position in the store from which Await waits, unless that is known. Call it
+// before Read, so that no change between the two is missed.
+func (c *Reader) Subscribe(ctx context.Context) error {
+	c.record.c.Life.Expect(0) // also after a step that has failed
+	if c.position != "" {
+		return nil
+	}
+	_, now, err := c.record.c.Store.Wait(ctx, "")
+	if err != nil {
+		return err
+	}
+	c.position, c.allStale = now, true
+	return nil
+}
+
+// Cold reports whether the Reader is not subscribed, and has never read a run.
+func (c *Reader) Cold() bool { return c.position == "" && c.run.Format == 0 }
+
+// SetPolling says how Await waits in a large cluster: see decide.View.Polling.
+func (c *Reader) SetPolling(idleFor, pollInterval, debounce time.Duration) {
+	c.idleFor, c.pollInterval, c.debounce = idleFor, pollInterval, debounce
+}
+
+// Await waits for a change of the record that concerns this member, for Wake, or for timeout; 0
+// is none. With a negative timeout it returns at once: this member has just done a step, and may
+// have written the run or its report.
+func (c *Reader) Await(ctx context.Context, timeout time.Duration) {
+	c.record.c.Life.Idle()
+	defer c.record.c.Life.Expect(0)
+	if timeout < 0 {
+		c.InvalidateOwn()
+		return
+	}
+	if c.idleFor > 0 {
+		c.idle(ctx)
+		return
+	}
+	if turns := len(c.run.Turns); turns > 1 && !c.leads { // or each of them would read every swap of every other
+		wait.For(ctx, time.Duration(turns)*readShare)
+	}
+	waiting, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if timeout > 0 {
+		var stop context.CancelFunc
+		waiting, stop = context.WithTimeout(waiting, timeout)
+		defer stop()
+	}
+	type change struct {
+		keys []string
+		now  tracking.Revision
+		err  error
+	}
+	for {
+		changes := make(chan change, 1)
+		go func() {
+			keys, now, err := c.record.c.Store.Wait(waiting, c.position)
+			changes <- change{keys, now, err}
+		}()
+		var got change
+		woken := false
+		select {
+		case got = <-changes:
+		case <-c.record.wakeup:
+			woken = true
+			c.InvalidateRun()
+			cancel()
+			got = <-changes
+		}
+		switch {
+		case got.err == nil:
+			c.position = got.now
+			c.markStale(got.keys)
+		case waiting.Err() == nil: // the store has failed
+			c.Invalidate()
+		}
+		if woken || waiting.Err() != nil || c.concerned() || !c.awaitDebounce(waiting) {
+			return
+		}
+	}
+}
+
+// concerned reports whether a stale key matters to this member. The reports of others matter only
+// to the leader.
+func (c *Reader) concerned() bool {
+	if c.allStale || c.leads {
+		return true
+	}
+	own := tracking.MemberKey(c.record.c.Self)
+	for k := range c.stale {
+		if !strings.HasPrefix(k, tracking.KeyMember) || k == own {
+			return true
+		}
+	}
+	return false
+}
+
+// awaitDebounce pauses after a change that does not concern this member, so that a thousand
+// reports at once do not wake it a thousand times. It returns false if it was interrupted.
+func (c *Reader) awaitDebounce(ctx context.Context) bool {
+	if c.debounce == 0 {
+		return true
+	}
+	t := time.NewTimer(c.debounce)
+	defer t.Stop()
+	select {
+	case <-t.C:
+		return true
+	case <-c.record.wakeup:
+		c.InvalidateRun()
+	case <-ctx.Done():
+	}
+	return false
+}
+
+// idle waits without following the record: until Wake, until this member leads, or until a poll
+// finds that the run concerns it.
+func (c *Reader) idle(ctx context.Context) {
+	defer c.Invalidate() // cheaper than to go through all changes since
+	pollRun := time.NewTicker(c.idleFor)
+	defer pollRun.Stop()
+	var pollLeader <-chan time.Time
+	if c.pollInterval > 0 {
+		t := time.NewTicker(c.pollInterval)
+		defer t.Stop()
+		pollLeader = t.C
+	}
+	for {
+		select {
+		case <-pollRun.C:
+			if !c.staysIdle(ctx) {
+				return
+			}
+		case <-c.record.wakeup:
+			return
+		case <-pollLeader:
+			members, err := c.record.c.Cluster.Members(ctx)
+			if err == nil && (decide.View{Self: c.record.c.Self, Members: members}).Leads() {
+				return
+			}
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// staysIdle reports whether the cached run still works, and has nothing for this member.
+func (c *Reader) staysIdle(ctx context.Context) bool {
+	data, _, err := c.record.c.Store.Load(ctx, tracking.KeyRun)
+	if err != nil {
+		return false
+	}
+	g, err := tracking.DecodeGist(data)
+	return err == nil && g.ID == c.run.ID && g.Status == tracking.Working && !g.Names(c.record.c.Self)
+}

@@ -1,0 +1,133 @@
+package record
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// History returns the results of the last runs, the latest first. The error is a refusal.
+func (r *Record) History(ctx context.Context) ([]tracking.Ending, error) {
+	// The run first: one that is replaced meanwhile is in the history by then.
+	run, err := r.Run(ctx)
+	if err != nil {
+		return nil, err
+	}
+	h, _, err := r.readHistory(ctx)
+	if err != nil {
+		return nil, Unavailable(err)
+	}
+	if e, ended := run.Ending(); ended {
+		h, _ = merge(h, e)
+	}
+	all := append([]tracking.Ending{}, h.Runs...)
+	slices.Reverse(all)
+	return all, nil
+}
+
+// AddToHistory adds the result of run, if that has ended and is not there yet or has changed. No upgrade waits
+// for the history: a failure is logged, and the next call tries again.
+func (r *Record) AddToHistory(ctx context.Context, run tracking.Run) {
+	e, ended := run.Ending()
+	key := fmt.Sprint(run.ID, " ", cutLines(e))
+	r.mu.Lock()
+	done := r.inHistory == key
+	r.mu.Unlock()
+	if !ended || done {
+		return
+	}
+	err := r.editHistory(ctx, func(h tracking.History) (tracking.History, bool) { return merge(h, e) })
+	if err != nil && ctx.Err() == nil {
+		r.c.Log.Warn("cannot add a run to the history", "run", run.ID, "error", err)
+	}
+	// A history in a newer format, or a damaged one, is left alone.
+	if err == nil || errors.Is(err, tracking.ErrFormat) || errors.Is(err, tracking.ErrDamaged) {
+		r.mu.Lock()
+		r.inHistory = key
+		r.mu.Unlock()
+	}
+}
+
+// merge returns h with e. If an earlier version has written that entry, it gets the fields which that version does not know.
+func merge(h tracking.History, e tracking.Ending) (_ tracking.History, changed bool) {
+	i := slices.IndexFunc(h.Runs, func(old tracking.Ending) bool { return old.ID == e.ID })
+	if i < 0 {
+		return h.With(e), true
+	}
+	old := h.Runs[i]
+	h.Runs = slices.Clone(h.Runs)
+	now := &h.Runs[i]
+	now.Note, now.CancelNote = cmp.Or(old.Note, e.Note), cmp.Or(old.CancelNote, e.CancelNote)
+	now.CancelledBy = cmp.Or(old.CancelledBy, e.CancelledBy)
+	if cutLines(e) > cutLines(old) {
+		now.Cut = e.Cut
+	}
+	return h, *now != old
+}
+
+func cutLines(e tracking.Ending) int { return cmp.Or(e.Cut, &tracking.CutWork{}).Total }
+
+// EditRun applies edit to the run with that ID, until the swap succeeds or edit returns false. If another run has
+// replaced it, only the work that edit adds as cut is kept, in the history. found is false if neither has the run.
+func (r *Record) EditRun(ctx context.Context, id string, edit func(*tracking.Run) bool) (found bool, err error) {
+	err = r.Update(ctx, r.ReadRun, func(v decide.View) (*tracking.Run, error) {
+		if v.Rewound {
+			return nil, errors.New("upgrade: the record has lost commits")
+		}
+		run := v.Draft()
+		if run.Waiting, found = v.Run.Waiting, run.ID == id; !found || !edit(&run) {
+			return nil, nil
+		}
+		return &run, nil
+	})
+	if err == nil && !found {
+		err = r.editHistory(ctx, func(h tracking.History) (tracking.History, bool) {
+			i := slices.IndexFunc(h.Runs, func(e tracking.Ending) bool { return e.ID == id })
+			if found = i >= 0; !found {
+				return h, false
+			}
+			past := tracking.Run{ID: id, Cut: h.Runs[i].Cut}
+			edit(&past)
+			return merge(h, tracking.Ending{ID: id, Cut: past.Cut})
+		})
+	}
+	if errors.Is(err, tracking.ErrDamaged) { // to try again would not help
+		return false, nil
+	}
+	return found, err
+}
+
+func (r *Record) readHistory(ctx context.Context) (tracking.History, tracking.Revision, error) {
+	data, rev, err := r.c.Store.Load(ctx, tracking.KeyHistory)
+	if err != nil {
+		return tracking.History{}, "", fmt.Errorf("upgrade: read the history: %w", err)
+	}
+	h, err := tracking.DecodeHistory(data)
+	return h, rev, err
+}
+
+func (r *Record) editHistory(ctx context.Context, edit func(tracking.History) (tracking.History, bool)) error {
+	h, rev, err := r.readHistory(ctx)
+	if err != nil {
+		return err
+	}
+	h, changed := edit(h)
+	if !changed {
+		return nil
+	}
+	data, err := h.Encode()
+	if err != nil {
+		return err
+	}
+	if _, err := r.c.Store.Swap(ctx, tracking.KeyHistory, rev, data); errors.Is(err, tracking.ErrConflict) {
+		return r.editHistory(ctx, edit)
+	} else if err != nil {
+		return fmt.Errorf("upgrade: write the history: %w", err)
+	}
+	return nil
+}

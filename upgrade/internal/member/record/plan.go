@@ -1,0 +1,71 @@
+package record
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// FreezePlan writes the plan of the run of v: the rules of its start, and today's members.
+func (r *Record) FreezePlan(ctx context.Context, v decide.View) error {
+	p := tracking.Plan{Run: v.Run.ID, ID: v.Run.Plan, Rules: v.Run.Rules, Forgotten: v.Run.Forgotten, Members: v.PlanMembers()}
+	data, rev, err := r.c.Store.Load(ctx, tracking.KeyPlan)
+	if err != nil {
+		return fmt.Errorf("upgrade: read the plan: %w", err)
+	}
+	// Another leader may have begun another run since v. If the run is still ours after the
+	// plan was read, a swap from rev cannot overwrite a later plan.
+	now, err := r.Run(ctx)
+	if err != nil {
+		return err
+	}
+	if old, err := tracking.DecodePlan(data); err != nil || old.Run == v.Run.ID || now.ID != v.Run.ID {
+		return err
+	}
+	if data, err = p.Encode(); err != nil {
+		return err
+	}
+	if _, err := r.c.Store.Swap(ctx, tracking.KeyPlan, rev, data); err != nil {
+		return fmt.Errorf("upgrade: write the plan: %w", err)
+	}
+	return nil
+}
+
+// ExcludeInPlan adds ids to the members that the plan of run excludes, and allows an outage if
+// asked to. It is for the edit of an Update: the error is ErrRetry, or a refusal.
+func (r *Record) ExcludeInPlan(ctx context.Context, run string, ids []string, allowOutage bool) error {
+	data, rev, err := r.c.Store.Load(ctx, tracking.KeyPlan)
+	if err != nil {
+		return Unavailable(err)
+	}
+	p, err := tracking.DecodePlan(data)
+	if err != nil {
+		return Unavailable(err)
+	}
+	if p.Run != run {
+		return &api.Refusal{Kind: api.Unavailable, Reason: reasons.NotPlanned,
+			Message: "run " + run + " has only just begun, and has no plan yet", Remedy: "try again in a moment"}
+	}
+	for _, id := range ids {
+		if !slices.Contains(p.Forgotten, id) {
+			p.Forgotten = append(p.Forgotten, id)
+		}
+	}
+	p.Rules.AllowOutage = p.Rules.AllowOutage || allowOutage
+	if data, err = p.Encode(); err == nil {
+		_, err = r.c.Store.Swap(ctx, tracking.KeyPlan, rev, data)
+	}
+	switch {
+	case errors.Is(err, tracking.ErrConflict):
+		return ErrRetry
+	case err != nil:
+		return Unavailable(err)
+	}
+	return nil
+}

@@ -1,0 +1,228 @@
+package record
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// A Reader caches the record for one goroutine. It reads a key again only after the store has
+// reported a change of it. In a large cluster most changes are reports of other members, and only
+// the leader needs those.
+type Reader struct {
+	record *Record
+
+	position tracking.Revision // every change up to here is cached or marked stale; "" if unknown
+	allStale bool
+	stale    map[string]bool // keys that have changed since they were read
+
+	codec   tracking.RunCodec
+	run     tracking.Run
+	runRev  tracking.Revision
+	rewound bool // run lacks a swap that this process has seen
+	plan    tracking.Plan
+	reports map[string]tracking.Report
+	members []cluster.Member // whose reports are all cached or marked stale
+
+	matchingPlan string // ID of the plan that is known to list exactly those members
+	size         int    // the most members that Read has seen
+	leads        bool   // this member led at the last read
+
+	idleFor, pollInterval, debounce time.Duration // see decide.View.Polling
+}
+
+// NewReader returns a Reader with an empty cache.
+func (r *Record) NewReader() *Reader {
+	return &Reader{record: r, allStale: true, stale: map[string]bool{}, reports: map[string]tracking.Report{}}
+}
+
+// ReadAll reads the run, the members, the plan and all reports. Now and Local of the view are zero.
+func (r *Record) ReadAll(ctx context.Context) (decide.View, error) {
+	if r.c.Fleet != nil {
+		return r.readShared(ctx)
+	}
+	return r.NewReader().read(ctx, true)
+}
+
+// ReadRun returns a view of the run alone, which is enough for an Update of it.
+func (r *Record) ReadRun(ctx context.Context) (decide.View, error) { return r.NewReader().readRun(ctx) }
+
+// Read returns what this member needs for its next decision: the run, the members and its own
+// report; if it leads, also the plan and all reports. Now and Local of the view are zero.
+func (c *Reader) Read(ctx context.Context) (decide.View, error) {
+	select {
+	case <-c.record.wakeup: // this read covers it
+		c.InvalidateRun()
+	default:
+	}
+	c.record.c.Life.Expect(time.Duration(c.size) * reportTime)
+	defer c.record.c.Life.Expect(0)
+	v, err := c.read(ctx, false)
+	c.size = max(c.size, len(v.Members))
+	return v, err
+}
+
+// reportTime is the limit of Read for each member: a new leader reads every report.
+const reportTime = 100 * time.Millisecond
+
+// ReadOwn is Read beside the loop: it leaves a Wake to that.
+func (c *Reader) ReadOwn(ctx context.Context) (decide.View, error) { return c.read(ctx, false) }
+
+// InvalidateOwn makes the next Read ask the store for what this member may just have tried to write.
+func (c *Reader) InvalidateOwn() {
+	c.markStale([]string{tracking.KeyRun, tracking.MemberKey(c.record.c.Self)})
+}
+
+// Invalidate empties the cache.
+func (c *Reader) Invalidate() { c.allStale, c.position = true, "" }
+
+// InvalidateRun makes the next Read ask the store for the run.
+func (c *Reader) InvalidateRun() { c.stale[tracking.KeyRun] = true }
+
+// markStale notes that keys may have changed; all keys if it is nil.
+func (c *Reader) markStale(keys []string) {
+	if keys == nil {
+		c.allStale = true
+	}
+	for _, k := range keys {
+		if k == tracking.KeyRun || k == tracking.KeyPlan || strings.HasPrefix(k, tracking.KeyMember) { // no step depends on others
+			c.stale[k] = true
+		}
+	}
+}
+
+func (c *Reader) read(ctx context.Context, allReports bool) (decide.View, error) {
+	v, err := c.readRun(ctx)
+	if err != nil {
+		return v, err
+	}
+	if v.Members, err = c.record.Members(ctx, v.Run); err != nil {
+		return v, err
+	}
+	if v.Fleet {
+		v.MinAvailable = c.record.c.Fleet.MinAvailable(len(v.Members))
+	}
+	err = c.readPlanAndReports(ctx, &v, allReports)
+	return v, err
+}
+
+func (c *Reader) readRun(ctx context.Context) (decide.View, error) {
+	v := decide.View{Self: c.record.c.Self, Boot: c.record.c.Boot, Fleet: c.record.c.Fleet != nil}
+	if c.allStale {
+		clear(c.stale)
+		clear(c.reports)
+		c.members = nil
+		c.stale[tracking.KeyRun], c.stale[tracking.KeyPlan] = true, true
+		c.allStale = false
+	}
+	if c.stale[tracking.KeyRun] {
+		seen := c.record.lastSeen()
+		data, rev, err := c.record.c.Store.Load(ctx, tracking.KeyRun)
+		if err != nil {
+			return v, fmt.Errorf("upgrade: read the run: %w", err)
+		}
+		switch written, writtenRev := c.record.Written(); {
+		case rev != "" && rev == c.runRev:
+		case rev != "" && rev == writtenRev: // no need to decode our own write
+			c.run = written
+		default:
+			if c.run, err = c.codec.Decode(data); err != nil {
+				c.runRev = ""
+				return v, err
+			}
+		}
+		if c.runRev, c.rewound = rev, v.Fleet && !seen.leadsTo(c.run); v.Fleet && !c.rewound {
+			c.record.see(c.run)
+		}
+		delete(c.stale, tracking.KeyRun)
+	}
+	v.Run, v.Rev, v.Codec, v.Rewound = c.run, c.runRev, &c.codec, c.rewound
+	return v, nil
+}
+
+// readPlanAndReports completes v. A follower drops the plan and the reports of others from the
+// cache: they would be out of date by the time it leads again.
+func (c *Reader) readPlanAndReports(ctx context.Context, v *decide.View, allReports bool) error {
+	c.leads = v.Leads()
+	var changed []string
+	for id := range c.reports {
+		if c.stale[tracking.MemberKey(id)] {
+			changed = append(changed, id)
+			delete(c.reports, id)
+		}
+	}
+	maps.DeleteFunc(c.stale, func(key string, _ bool) bool { return strings.HasPrefix(key, tracking.KeyMember) })
+	v.Reports = c.reports
+	if !c.leads && !allReports {
+		c.plan, c.members = tracking.Plan{}, nil
+		if len(c.reports) > 1 {
+			clear(c.reports)
+		}
+		return c.readReport(ctx, v.Self)
+	}
+	if c.stale[tracking.KeyPlan] || v.Run.Status == tracking.Working && c.plan.Run != v.Run.ID {
+		data, _, err := c.record.c.Store.Load(ctx, tracking.KeyPlan)
+		if err != nil {
+			return fmt.Errorf("upgrade: read the plan: %w", err)
+		}
+		if c.plan, err = tracking.DecodePlan(data); err != nil {
+			return err
+		}
+		delete(c.stale, tracking.KeyPlan)
+	}
+	if c.plan.Run == v.Run.ID && v.Run.Status != tracking.None { // else it is of an earlier run
+		v.Plan = c.plan
+	}
+	slices.Sort(changed) // so that a simulation can be repeated
+	for _, id := range changed {
+		if err := c.readReport(ctx, id); err != nil {
+			return err
+		}
+	}
+	if slices.EqualFunc(c.members, v.Members, func(a, b cluster.Member) bool { return a.ID == b.ID }) {
+		if c.matchingPlan != v.Plan.ID && v.PlannedMembers() {
+			c.matchingPlan = v.Plan.ID
+		}
+		v.AsPlanned = v.Plan.ID != "" && c.matchingPlan == v.Plan.ID
+		return nil
+	}
+	if v.Fleet { // the reports of those who have left are gone, and Wait need not say so
+		maps.DeleteFunc(c.reports, func(id string, _ tracking.Report) bool { _, member := v.MemberOf(id); return !member })
+	}
+	for _, m := range v.Members {
+		if err := c.readReport(ctx, string(m.ID)); err != nil {
+			return err
+		}
+	}
+	c.members, c.matchingPlan = v.Members, ""
+	return nil
+}
+
+// readReport reads the report of the member id, unless it is cached.
+func (c *Reader) readReport(ctx context.Context, id string) error {
+	if _, cached := c.reports[id]; cached {
+		return nil
+	}
+	data, rev, err := c.record.c.Store.Load(ctx, tracking.MemberKey(id))
+	if err != nil {
+		return fmt.Errorf("upgrade: read the report of %s: %w", id, err)
+	}
+	if id == c.record.c.Self && rev != "" {
+		if written, writtenRev := c.record.writtenReport(); rev == writtenRev {
+			c.reports[id] = written
+			return nil
+		}
+	}
+	report, err := tracking.DecodeReport(data)
+	if err == nil {
+		c.reports[id] = report
+	}
+	return err
+}

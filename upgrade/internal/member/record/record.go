@@ -1,0 +1,143 @@
+package record
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/lifecycle"
+)
+
+// A Config says whose view of which record it is. All fields but Fleet and Leaving are required.
+type Config struct {
+	Self    string // ID of this member
+	Boot    string // ID of this process
+	Store   tracking.Store
+	Cluster cluster.Membership
+	Life    *lifecycle.State
+	Log     Logger
+	Fleet   *Fleet // nil in any other cluster
+
+	// Leaving is called with a run that this process is about to replace or remove.
+	Leaving func(context.Context, tracking.Run)
+}
+
+// A Logger takes a message, and keys and values in turn.
+type Logger interface {
+	Info(msg string, args ...any)
+	Warn(msg string, args ...any)
+	Error(msg string, args ...any)
+}
+
+// A Record is one process's access to the shared record. It is safe for concurrent use.
+type Record struct {
+	c      Config
+	wakeup chan struct{} // something local has changed
+	shared chan *Reader  // holds the cache of the requests in a fleet, while none uses it
+
+	mu        sync.Mutex
+	run       tracking.Run // as this process wrote it last
+	runRev    tracking.Revision
+	report    tracking.Report // as this process wrote it last
+	reportRev tracking.Revision
+	inHistory string // ID of the run that the history has, or cannot take
+	seen      mark   // the latest swap of the run that this process knows
+
+	rivals map[string]rival // by boot ID
+
+	excludedAskedAt time.Time // when the excluded members were last asked for their health
+	excludedBack    bool      // they were all healthy then
+}
+
+// New returns a Record that has read nothing yet.
+func New(c Config) *Record {
+	r := &Record{c: c, wakeup: make(chan struct{}, 1), shared: make(chan *Reader, 1), rivals: map[string]rival{}}
+	if c.Fleet != nil {
+		r.seen = mark{c.Fleet.Seen, c.Fleet.SeenMark}
+		r.shared <- r.NewReader()
+	}
+	return r
+}
+
+// Unavailable returns err as a refusal: its own if it has one, or else that the record cannot be
+// reached.
+func Unavailable(err error) error {
+	var no *api.Refusal
+	if errors.As(err, &no) {
+		return no
+	}
+	return &api.Refusal{Kind: api.Unavailable, Reason: reasons.RecordUnavailable, Err: err,
+		Message: "the record of the upgrade cannot be reached or written", Remedy: "look at the log of this member"}
+}
+
+// Run reads the run. The error is a refusal.
+func (r *Record) Run(ctx context.Context) (tracking.Run, error) {
+	data, _, err := r.c.Store.Load(ctx, tracking.KeyRun)
+	if err != nil {
+		return tracking.Run{}, Unavailable(err)
+	}
+	run, err := tracking.DecodeRun(data)
+	if err != nil {
+		return run, Unavailable(err)
+	}
+	return run, nil
+}
+
+// Revision reads the revision of the run, without decoding the run.
+func (r *Record) Revision(ctx context.Context) (tracking.Revision, error) {
+	_, rev, err := r.c.Store.Load(ctx, tracking.KeyRun)
+	if err != nil {
+		return "", fmt.Errorf("upgrade: read the run: %w", err)
+	}
+	return rev, nil
+}
+
+// Wait returns once the record has changed after since, at once if since is "". It returns a
+// refusal when the server shuts down.
+func (r *Record) Wait(ctx context.Context, since tracking.Revision) (tracking.Revision, error) {
+	if since == "" {
+		_, now, err := r.c.Store.Wait(ctx, since)
+		return now, err
+	}
+	waiting, cancel := r.c.Life.Bound(ctx)
+	defer cancel()
+	_, now, err := r.c.Store.Wait(waiting, since)
+	if no := r.c.Life.ShuttingDown(); err != nil && ctx.Err() == nil && no != nil {
+		return "", no
+	}
+	if err != nil && ctx.Err() == nil && r.c.Fleet != nil { // an outage of its database is no fault of the server
+		return "", Unavailable(err)
+	}
+	return now, err
+}
+
+// Until waits until ok reports true for the run.
+func (r *Record) Until(ctx context.Context, ok func(tracking.Run) bool) error {
+	for {
+		position, err := r.Wait(ctx, "")
+		if err != nil {
+			return err
+		}
+		run, err := r.Run(ctx)
+		if err != nil || ok(run) {
+			return err
+		}
+		if _, err := r.Wait(ctx, position); err != nil {
+			return err
+		}
+	}
+}
+
+// Wake ends the loop's Reader.Await, or its next one: something local has changed.
+func (r *Record) Wake() {
+	select {
+	case r.wakeup <- struct{}{}:
+	default:
+	}
+}

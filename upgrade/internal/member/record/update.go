@@ -1,0 +1,151 @@
+package record
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// ErrRetry is returned by the edit of an Update that wants to begin again with a new view.
+var ErrRetry = errors.New("observe again")
+
+// Update changes the run by compare-and-swap. It calls edit with the view that observe returns,
+// and writes the run that edit returns; nothing if that is nil. If somebody else has written
+// first, it begins again, so edit may be called many times.
+//
+// An error of edit is returned as it is. Any other error is a refusal.
+func (r *Record) Update(ctx context.Context, observe func(context.Context) (decide.View, error),
+	edit func(decide.View) (*tracking.Run, error)) error {
+	for {
+		v, err := observe(ctx)
+		if err != nil {
+			return Unavailable(err)
+		}
+		next, err := edit(v)
+		if errors.Is(err, ErrRetry) {
+			continue
+		}
+		if err != nil || next == nil {
+			return err
+		}
+		if err = r.Swap(ctx, v, *next); errors.Is(err, tracking.ErrConflict) && v.InWaves() {
+			err = r.editAgain(ctx, v, edit)
+		}
+		if err == nil {
+			return nil
+		}
+		if !errors.Is(err, tracking.ErrConflict) {
+			return Unavailable(err)
+		}
+	}
+}
+
+// Request is Update for the decision of an operator. In a fleet it sets FleetState.Requested, so that members notice
+// the loss of that decision even after their restart.
+func (r *Record) Request(ctx context.Context, observe func(context.Context) (decide.View, error),
+	edit func(decide.View) (*tracking.Run, error)) error {
+	return r.Update(ctx, observe, func(v decide.View) (*tracking.Run, error) {
+		next, err := edit(v)
+		if next != nil && v.Fleet {
+			next.Fleet.Requested = v.Run.Fleet.Requested + 1
+		}
+		return next, err
+	})
+}
+
+// NoteRestartCut adds aborted work to the rolling restart with the given ID, if that is still on record. It waits only
+// briefly, because clients may be drained.
+func (r *Record) NoteRestartCut(ctx context.Context, id, text string) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	return r.Update(ctx, r.ReadRun, func(v decide.View) (*tracking.Run, error) {
+		v.Now = time.Now().UTC()
+		return v.NoteRestartCut(id, text), nil
+	})
+}
+
+// Apply writes the run of the step s, which was decided from v. It refuses a step that changes
+// only texts and times: the loop would write it for ever.
+func (r *Record) Apply(ctx context.Context, v decide.View, s decide.Step) error {
+	if !v.Changes(s.Run) {
+		return fmt.Errorf("upgrade: the next step of run %s changes nothing in it, "+
+			"and is not written; if it does not continue, cancel it", v.Run.ID)
+	}
+	return r.Swap(ctx, v, s.Run)
+}
+
+// Swap replaces the run of v by next, and logs the new lines of its transcript. The error wraps
+// tracking.ErrConflict if somebody else has written first; in a wave it returns that after a backoff.
+func (r *Record) Swap(ctx context.Context, v decide.View, next tracking.Run) error {
+	old := v.Run
+	if next.ID != old.ID { // the last chance to keep its result
+		r.AddToHistory(ctx, old)
+	}
+	if r.c.Leaving != nil && (next.ID != old.ID || next.Status == tracking.None && old.Status != tracking.None) {
+		r.c.Leaving(ctx, old)
+	}
+	v.PassAlarm(&next)
+	if next.Rev = old.Rev + 1; r.c.Fleet != nil {
+		next.Fleet.Outcomes = decide.NextOutcomes(old, next)
+		extendTrail(v, &next)
+	}
+	if v.Codec == nil {
+		v.Codec = &tracking.RunCodec{}
+	}
+	data, err := v.Codec.Encode(next)
+	if err != nil {
+		return err
+	}
+	began := time.Now()
+	rev, err := r.c.Store.Swap(ctx, tracking.KeyRun, v.Rev, data)
+	if errors.Is(err, tracking.ErrConflict) {
+		yield(ctx, v, time.Since(began))
+	}
+	if err != nil {
+		return fmt.Errorf("upgrade: write the run: %w", err)
+	}
+	next.Format = tracking.Format
+	r.mu.Lock()
+	r.run, r.runRev = next, rev
+	r.mu.Unlock()
+	r.logChange(old, next)
+	if r.c.Fleet != nil {
+		r.see(next)
+		r.c.Fleet.Swapped(old, next)
+	}
+	return nil
+}
+
+// Written returns the run as this process wrote it last, and its revision; zero before that.
+func (r *Record) Written() (tracking.Run, tracking.Revision) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.run, r.runRev
+}
+
+// logChange logs what next adds to old. These messages are stable: see docs/monitoring.md.
+func (r *Record) logChange(old, next tracking.Run) {
+	if w, was := next.WaitsFor(), old.WaitsFor(); w != nil && w.Reason != reasons.Soaking &&
+		(was == nil || was.Reason != w.Reason || was.Message != w.Message) {
+		r.c.Log.Warn("gate.waiting",
+			"run", next.ID, "gate", w.Gate, "reason", w.Reason, "member", w.Member, "text", w.Message)
+	}
+	for _, l := range next.Log {
+		if next.ID == old.ID && l.Seq <= old.Lines {
+			continue
+		}
+		log := r.c.Log.Info
+		switch l.Type {
+		case "run.failed", "fleet.halted", "member.failed", "member.tolerated", decide.LinePutBack:
+			log = r.c.Log.Error
+		case decide.LineWarning, decide.LineCut:
+			log = r.c.Log.Warn
+		}
+		log(l.Type, "run", next.ID, "seq", l.Seq, "member", l.Member, "text", l.Text)
+	}
+}

@@ -1,0 +1,128 @@
+package publish
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
+)
+
+// Compare warns of what r lacks that the releases before it had, and of newer releases whose servers cannot install it.
+// It only warns, since each finding can be intended. It needs only the feed, not the older archives. d is its draft, or
+// zero if r is only promoted.
+func (f *Folder) Compare(r feed.Release, d Draft) {
+	named := platforms(r)
+	for _, name := range d.Unused { // older publishers listed a directory of assets as a variant
+		named = append(named, strings.TrimPrefix(path.Dir(name), "bin/"))
+	}
+	for _, old := range predecessors(f.Feed.Releases, r) {
+		lost := slices.DeleteFunc(platforms(old), func(p string) bool { return slices.Contains(named, p) })
+		if named = append(named, lost...); len(lost) > 0 {
+			f.warn("%s has no build for %s, which %s has: those servers stay behind, or get the plain build in place "+
+				"of their variant. If that is not intended, do not upload this feed",
+				r.Version, strings.Join(lost, ", "), old.Version)
+		}
+	}
+	if r.Keys != nil {
+		f.compareKeys(r, d)
+	}
+	f.compareNewer(r)
+}
+
+// compareKeys reports a key that the binary of r has lost, or else the new signing keys that it lacks. It compares with
+// the last releases whose binaries were examined.
+func (f *Folder) compareKeys(r feed.Release, d Draft) {
+	examined := slices.DeleteFunc(slices.Clone(f.Feed.Releases), func(old feed.Release) bool { return old.Keys == nil })
+	var known []string // the signing keys of the oldest predecessor
+	for _, old := range predecessors(examined, r) {
+		lost := func(ids []string) bool { return overlap(old.Keys, ids) && !overlap(r.Keys, ids) }
+		if len(old.Keys) > 0 && (len(r.Keys) == 0 || lost(d.Signers) || d.Embedded != nil && lost(f.keyIDs())) {
+			f.warn("the binary of %s does not have the key that signs it, although %s has the key %s built in: unless "+
+				"servers now get the key from elsewhere, they will refuse every later release and withdrawal. If that is "+
+				"not intended, do not upload this feed", r.Version, old.Version, strings.Join(old.Keys, ", "))
+			return
+		}
+		if known = old.SigningKeys; known == nil { // an older publisher wrote the feed
+			known = slices.Concat(old.Keys, f.signers)
+		}
+	}
+	for _, id := range r.SigningKeys {
+		switch {
+		case slices.Contains(r.Keys, id), slices.Contains(known, id):
+		case len(r.Keys) > 0, d.HasKey:
+			f.warn("the binary does not have the key %s, which signs this release: servers trust that key only if "+
+				"they get it from elsewhere. If that is not intended, do not upload this feed", id)
+		case d.Embedded != nil:
+			f.note("the binary has no public key built in: servers must get the key %s from their configuration", id)
+		}
+	}
+}
+
+// predecessors returns the releases that servers run when they are offered r: the last one that is still offered in its
+// channel, and any withdrawn or paused ones since.
+func predecessors(releases []feed.Release, r feed.Release) (all []feed.Release) {
+	for _, old := range releases {
+		if old.Counter < r.Counter && old.In(widest(r)) {
+			if all = append(all, old); offered(old) {
+				break
+			}
+		}
+	}
+	return all
+}
+
+// compareNewer reports the servers that r cannot reach because they have installed a higher counter.
+func (f *Folder) compareNewer(r feed.Release) {
+	all, report := f.Feed.Releases, f.note // a newer pre-release is normal
+	var next *feed.Release
+	for i, newer := range slices.Backward(all) {
+		fixes := func(fix feed.Release) bool { return fix.Withdrawn == "" && fix.In(widest(newer)) }
+		switch {
+		case newer.Counter <= r.Counter:
+		case newer.Withdrawn != "" && !slices.ContainsFunc(all[:i], fixes):
+			f.warn("servers that have installed the withdrawn %s never install %s, even after a rollback: publish "+
+				"their fix with a version and counter above %[1]s", newer.Version, r.Version)
+		case newer.Withdrawn != "", next != nil && next.In(widest(r)):
+		case newer.In(widest(r)):
+			next, report = &all[i], f.warn
+		case next == nil:
+			next = &all[i]
+		}
+	}
+	if next != nil {
+		report("%s is a backport. Servers that have installed %s or later never install it. Servers that install it "+
+			"still accept %[2]s, which may lack its fix: publish the fix for the later versions too, and withdraw the "+
+			"affected ones", r.Version, next.Version)
+	}
+}
+
+// recordKeys stores in r the signing keys, and which of them its binary embeds, if that was examined.
+func (f *Folder) recordKeys(r *feed.Release, d Draft) {
+	if d.Embedded != nil {
+		r.SigningKeys = slices.Compact(slices.Sorted(slices.Values(slices.Concat(d.Signers, f.keyIDs()))))
+		r.Keys = slices.DeleteFunc(slices.Clone(d.Embedded), func(id string) bool {
+			return !slices.Contains(r.SigningKeys, id)
+		})
+	}
+}
+
+// widest returns the channel of r that most servers follow.
+func widest(r feed.Release) string {
+	if len(r.Channels) == 0 || r.In(feed.Stable) {
+		return feed.Stable
+	}
+	return r.Channels[len(r.Channels)-1]
+}
+
+func platforms(r feed.Release) (all []string) {
+	for _, a := range r.Archives {
+		all = append(all, a.Platforms...)
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+func overlap(a, b []string) bool {
+	return slices.ContainsFunc(a, func(s string) bool { return slices.Contains(b, s) })
+}

@@ -1,0 +1,178 @@
+package publish
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/durable"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/release/download"
+	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
+)
+
+// defaultLifetime is long, since nobody should need a scheduled job to keep a feed alive.
+const defaultLifetime = 180 * 24 * time.Hour
+
+// A Config says which folder is changed, and by whom.
+type Config struct {
+	Dir, Product string
+	Keys         []archive.PrivateKey // sign
+	Trusted      []archive.PublicKey  // may have signed the feed that is there, besides Keys
+	Expires      time.Time            // if zero, the feed lasts as long as it did the last time
+
+	New         bool    // there is no feed yet
+	CounterBase *uint64 // of a new feed
+	First       string  // with New: an existing feed is accepted if it has this version, so that the job can be repeated
+}
+
+// A Folder is locked until Close.
+type Folder struct {
+	Feed     feed.Feed
+	Warnings []string
+	Notes    []string // remarks that need no action
+	Fetched  []string // the archives that Mirror has copied
+
+	c       Config
+	lock    *os.File
+	signers []string // of the feed that was there
+	added   string   // the version that Add has inserted
+}
+
+// Open reads and verifies the feed in c.Dir, or begins one. The error is a refusal if it is about the feed.
+func Open(ctx context.Context, c Config) (_ *Folder, err error) {
+	f := &Folder{c: c}
+	if _, err := os.Stat(f.Path()); errors.Is(err, fs.ErrNotExist) && !c.New {
+		return nil, &api.Refusal{Kind: api.NotFound, Reason: reasons.FeedMissing, Message: "there is no " + f.Path(),
+			Remedy: "if the feed is published, fetch it into that folder first. For the first release, publish with --new; " +
+				"that would replace a published feed, and lose its releases, withdrawals and required releases"}
+	}
+	if f.lock, err = lock(c.Dir); err != nil {
+		return nil, err
+	}
+	defer func() {
+		if err != nil {
+			f.Close()
+		}
+	}()
+	if _, err := os.Lstat(f.Path()); err != nil && c.New {
+		f.Feed = feed.Feed{Product: c.Product, CounterBase: c.CounterBase}
+		return f, nil
+	}
+	signed, err := read(ctx, f.Path(), c.Product, slices.Concat(c.Trusted, f.publicKeys()))
+	if c.New && (err != nil || signed.Find(c.First) == nil || !reflect.DeepEqual(signed.CounterBase, c.CounterBase)) {
+		return nil, &api.Refusal{Kind: api.Conflict, Reason: reasons.FeedExists, Message: f.Path() + " already exists",
+			Remedy: "omit --new"}
+	}
+	if no := new(api.Refusal); errors.As(err, &no) && no.Reason == reasons.FeedUntrusted {
+		no.Remedy = "if another key of yours has signed it, pass that key with --pub; otherwise restore the file as it was published"
+	}
+	if err != nil {
+		return nil, err
+	}
+	f.Feed, f.signers = signed.Feed, signed.Signers
+	return f, nil
+}
+
+func read(ctx context.Context, path, product string, keys []archive.PublicKey) (*feed.Signed, error) {
+	source, err := download.Open(path, product, download.Options{})
+	if err != nil {
+		return nil, err
+	}
+	file, _, err := source.Feed(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	return feed.Open(file, product, keys)
+}
+
+// lock makes dir, and keeps other commands out of it until the result is closed.
+func lock(dir string) (*os.File, error) {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return nil, err
+	}
+	d, err := os.Open(dir)
+	if err == nil && errors.Is(durable.Flock(d), durable.ErrLocked) { // some file systems have no locks
+		d.Close()
+		return nil, &api.Refusal{Kind: api.Busy, Reason: reasons.FeedBusy, Message: "another command is changing the feed in " + dir,
+			Remedy: "try again when it has finished"}
+	}
+	return d, err
+}
+
+// Close unlocks the folder.
+func (f *Folder) Close() { f.lock.Close() }
+
+// Path is that of the feed.
+func (f *Folder) Path() string { return filepath.Join(f.c.Dir, f.c.Product+feed.Suffix) }
+
+func (f *Folder) publicKeys() (keys []archive.PublicKey) {
+	for _, k := range f.c.Keys {
+		keys = append(keys, k.Public())
+	}
+	return keys
+}
+
+func (f *Folder) keyIDs() (ids []string) {
+	for _, k := range f.c.Keys {
+		ids = append(ids, k.ID())
+	}
+	return ids
+}
+
+func (f *Folder) warn(format string, args ...any) {
+	f.Warnings = append(f.Warnings, fmt.Sprintf(format, args...))
+}
+
+func (f *Folder) note(format string, args ...any) {
+	f.Notes = append(f.Notes, fmt.Sprintf(format, args...))
+}
+
+// Release returns the release of that version, to be changed before Save.
+func (f *Folder) Release(version string) (*feed.Release, error) {
+	if r := f.Feed.Find(version); r != nil {
+		return r, nil
+	}
+	var newest []string
+	for _, r := range f.Feed.Releases[:min(10, len(f.Feed.Releases))] {
+		newest = append(newest, r.Version)
+	}
+	return nil, &api.Refusal{Kind: api.NotFound, Reason: reasons.NoSuchRelease, Message: "the feed has no release " + version,
+		Remedy: "its newest releases are: " + strings.Join(newest, ", ")}
+}
+
+// Save signs the feed with the next serial, and writes it.
+func (f *Folder) Save() error {
+	now, lifetime := time.Now().UTC().Truncate(time.Second), defaultLifetime
+	if !f.Feed.Issued.IsZero() {
+		lifetime = f.Feed.Expires.Sub(f.Feed.Issued)
+	}
+	if f.Feed.Issued, f.Feed.Expires = now, f.c.Expires; f.c.Expires.IsZero() {
+		if f.Feed.Expires = now.Add(lifetime); lifetime < 7*24*time.Hour {
+			f.warn("the feed keeps its previous validity period, which is less than a week: extend it with --expires")
+		}
+	}
+	f.Feed.Serial = max(f.Feed.Serial+1, uint64(now.Unix()))
+	file, err := f.signPruned()
+	if err == nil {
+		_, err = feed.Open(file, f.c.Product, f.publicKeys())
+	}
+	if err != nil {
+		return err
+	}
+	for _, id := range f.signers {
+		if !slices.Contains(f.keyIDs(), id) {
+			f.warn("the key %s does not sign the feed any more: servers that trust no other key stop following it", id)
+		}
+	}
+	return durable.WriteFile(f.Path(), file, 0o644)
+}

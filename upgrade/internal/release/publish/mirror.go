@@ -1,0 +1,100 @@
+package publish
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/durable"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/release/download"
+	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
+)
+
+// Mirror copies the feed of source and its archives, except withdrawn ones, into c.Dir. It signs nothing. fetching is
+// called with the path of each archive that is not there yet. The result is not locked.
+//
+// An archive that the source lacks is a warning, unless it belongs to the newest release of the feed or of the stable
+// channel: then the upload is incomplete, or the token is wrong.
+func Mirror(ctx context.Context, source *download.Source, c Config, fetching func(path string)) (*Folder, error) {
+	file, _, err := source.Feed(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	signed, err := feed.Open(file, c.Product, c.Trusted)
+	if no := new(api.Refusal); errors.As(err, &no) && no.Reason == reasons.FeedUntrusted {
+		no.Remedy = "pass the maintainer's published key with --pub"
+	}
+	if err != nil {
+		return nil, err
+	}
+	f := &Folder{Feed: signed.Feed, c: c}
+	if f.lock, err = lock(c.Dir); err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	if there, err := read(ctx, f.Path(), c.Product, c.Trusted); err == nil {
+		if err := signed.Follows(there, f.Path()); err != nil {
+			return nil, err
+		}
+	}
+	for i, r := range signed.Releases {
+		stable := func(r feed.Release) bool { return r.In(feed.Stable) && offered(r) }
+		old := i > 0 && i != slices.IndexFunc(signed.Releases, stable)
+		for _, a := range r.Archives {
+			if r.Withdrawn != "" || f.has(a) {
+				continue
+			}
+			fetching(a.Path)
+			switch err := f.fetch(ctx, source, a); {
+			case err == nil:
+				f.Fetched = append(f.Fetched, a.Path)
+			case !old || !lacks(source, a, err):
+				return nil, err
+			case r.Required:
+				f.warn("%s is missing at the source, and %s is required: older servers cannot update from this "+
+					"mirror until the maintainer restores it", a.Path, r.Version)
+			default:
+				f.warn("%s is missing at the source, so it cannot be installed from this mirror", a.Path)
+			}
+		}
+	}
+	if no := signed.Expired(time.Now()); no != nil {
+		f.warn("%s", no.Message)
+	}
+	return f, durable.WriteFile(f.Path(), signed.File, 0o644)
+}
+
+// lacks reports whether err, from fetching a, means that source does not have it.
+func lacks(source *download.Source, a feed.Archive, err error) bool {
+	if where := source.String(); !download.IsURL(where) {
+		_, err = os.Stat(filepath.Join(filepath.Dir(where), filepath.FromSlash(a.Path)))
+	}
+	var no *api.Refusal
+	return errors.Is(err, os.ErrNotExist) || errors.As(err, &no) && no.Reason == reasons.WebPage
+}
+
+func (f *Folder) has(a feed.Archive) bool {
+	return nil == withFile(filepath.Join(f.c.Dir, filepath.FromSlash(a.Path)), func(file *os.File, _ int64) error {
+		_, err := io.Copy(io.Discard, archive.Verify(file, a.Digest()))
+		return err
+	})
+}
+
+// fetch keeps what it has of a after an error, for the next call.
+func (f *Folder) fetch(ctx context.Context, source *download.Source, a feed.Archive) error {
+	part := filepath.Join(f.c.Dir, "."+a.SHA256+".part")
+	if err := source.Archive(ctx, a, part, func(int64) {}); err != nil {
+		if info, e := os.Stat(part); e == nil && info.Size() == 0 {
+			os.Remove(part)
+		}
+		return err
+	}
+	return f.place(part, a)
+}

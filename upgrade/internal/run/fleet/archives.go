@@ -1,0 +1,169 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// Open returns the archive d: from the feed if that has it, or else from the backend.
+func (m *Member) Open(ctx context.Context, d archive.Digest) (io.ReadCloser, error) {
+	body, err := m.FromFeed(ctx, d)
+	if err == nil {
+		m.log.Info("fetched the archive from the feed", "digest", d)
+		return body, nil
+	}
+	if !errors.Is(err, fs.ErrNotExist) && ctx.Err() == nil {
+		m.log.Warn("cannot get the archive from the feed, asking the fleet", "digest", d, "error", err)
+	}
+	shared, _, err := m.backend.Archives().Open(ctx, d)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, errors.New("the fleet does not have it, or not yet")
+	}
+	return shared, err
+}
+
+// archivesRetry is the time until the shared archives are looked at again, after a failure or while an
+// archive is being staged.
+const archivesRetry = 5 * time.Second
+
+// keepArchives sees to it that the backend has the archives that members may need, and no others.
+func (m *Member) keepArchives(ctx context.Context) {
+	var done string // the state for which that is so
+	var retry time.Time
+	tick := time.NewTicker(presenceInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-m.viewChanged:
+		case <-tick.C:
+		case <-ctx.Done():
+			return
+		}
+		v := m.lastView()
+		var err error
+		if v.Members, err = m.Members(ctx); err != nil || v.Self == "" {
+			continue
+		}
+		staging := v.Run.Status == tracking.Staging
+		uploads := staging && v.Uploader() == m.id
+		state := fmt.Sprint(v.Run.ID, v.Run.Status, decide.Needed(v.Run), v.Run.Fleet.Halted, v.Leads())
+		if !uploads && !v.Leads() || state == done && (retry.IsZero() || time.Now().Before(retry)) {
+			continue
+		}
+		// The leader holds the archive too by the time it is staged, and need not share it a second time.
+		found, err := m.tendArchives(ctx, uploads || !staging, v.Leads())
+		if err != nil && ctx.Err() == nil {
+			m.log.Warn("cannot bring the archives of the fleet up to date, retrying", "error", err)
+		}
+		if staging && (err == nil && uploads || slices.Contains(found, v.Run.Archive.Digest)) {
+			m.mu.Lock()
+			m.shared = v.Run.ID
+			m.mu.Unlock()
+			m.Record.Wake()
+		}
+		if done, retry = state, (time.Time{}); err != nil || staging {
+			retry = time.Now().Add(archivesRetry)
+		}
+	}
+}
+
+// tendArchives shares what is needed and missing, as far as this machine has it, and removes the rest.
+// It returns the digests that were there before.
+func (m *Member) tendArchives(ctx context.Context, share, remove bool) (there []string, err error) {
+	shared := m.backend.Archives()
+	for info, err := range shared.List(ctx) {
+		if err != nil {
+			return nil, err
+		}
+		there = append(there, string(info.Digest))
+	}
+	r, err := m.Record.Run(ctx)
+	if err != nil {
+		return nil, err
+	}
+	needed := slices.Compact(decide.Needed(r))
+	for _, d := range needed {
+		if share && !slices.Contains(there, d) {
+			err = errors.Join(err, m.share(ctx, archive.Digest(d)))
+		}
+	}
+	for _, d := range there {
+		if remove && !slices.Contains(needed, d) && r.Fleet.Halted == "" { // what was lost may be repeated
+			err = errors.Join(err, shared.Delete(ctx, archive.Digest(d)))
+		}
+	}
+	return there, err
+}
+
+func (m *Member) share(ctx context.Context, d archive.Digest) error {
+	own, size, err := m.Archives.Open(ctx, d)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer own.Close()
+	if _, err := m.backend.Archives().Put(ctx, d, own); err != nil {
+		return err
+	}
+	m.log.Info("shared the archive with the fleet", "digest", d, "bytes", size)
+	return nil
+}
+
+// Supply adds a, which is verified and in the store of this machine, to the archives of the fleet, as that of the
+// target or of the version before it. It starts no run. The error is a refusal.
+func (m *Member) Supply(ctx context.Context, a tracking.Archive, by string) error {
+	// Until the new archive is complete, the run keeps naming the one that it replaces.
+	if err := m.share(ctx, archive.Digest(a.Digest)); err != nil {
+		return record.Unavailable(err)
+	}
+	err := m.Record.Request(ctx, m.ObserveAll, func(v decide.View) (*tracking.Run, error) {
+		r := v.WithStored(a)
+		if r == nil || decide.UnderWay(v.Run) {
+			return nil, &api.Refusal{Kind: api.Conflict, Reason: reasons.RunInProgress, Remedy: "look at the status",
+				Message: "another run has begun during the upload, so the archive was not stored"}
+		}
+		r.Add(v.Now, m.id, "member.note", "has stored the archive of "+decide.Title(a)+", received"+decide.By(by))
+		return r, nil
+	})
+	if err != nil {
+		return err
+	}
+	m.NudgeAll()
+	if _, err := m.tendArchives(ctx, true, false); err != nil { // the leader may have removed it before the run named it
+		return record.Unavailable(err)
+	}
+	return nil
+}
+
+// noteStored ends the staging of r, whose members fetch by wave, if the backend has the archive. After a failure
+// attend calls it again.
+func (m *Member) noteStored(ctx context.Context, r tracking.Run) {
+	stored := false
+	for info, err := range m.backend.Archives().List(ctx) {
+		stored = stored || err == nil && string(info.Digest) == r.Archive.Digest
+	}
+	if !stored {
+		return
+	}
+	defer m.Record.Wake()
+	_ = m.Record.Update(ctx, m.Parts.Observe, func(v decide.View) (*tracking.Run, error) {
+		if v.Run.ID != r.ID {
+			return nil, nil
+		}
+		return v.StagedInStore(), nil
+	})
+}

@@ -1,0 +1,133 @@
+package fleet
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// startLimit is how long BeforeStart waits if its context has no deadline. systemd allows a start 90 seconds.
+const startLimit = time.Minute
+
+// BeforeStart is upgrade.CatchUp. It calls run, the engine, only if this member has to catch up, and then reports
+// that it has joined. The error is nil if the application may use the data with this binary.
+func (m *Member) BeforeStart(ctx context.Context, run func(context.Context) error) (joined bool, err error) {
+	if _, bounded := ctx.Deadline(); !bounded {
+		var cancel context.CancelFunc
+		ctx, cancel = wait.Within(ctx, startLimit)
+		defer cancel()
+	}
+	defer m.started.Gate.Closed.Store(nil)
+	if must, err := m.mustWait(ctx); !must {
+		return false, err
+	}
+	m.log.Info("catching up with the fleet before the application starts")
+	m.beforeStart.Store(true)
+	running, stop := context.WithCancel(context.WithoutCancel(ctx))
+	verdict := make(chan error, 1)
+	go func() {
+		verdict <- m.awaitVerdict(ctx, running)
+		stop()
+	}()
+	err = run(running)
+	stop()
+	return true, cmp.Or(err, <-verdict)
+}
+
+// mustWait reads the record, and reports whether the application has to wait for the engine.
+func (m *Member) mustWait(ctx context.Context) (bool, error) {
+	v, err := m.hear(ctx)
+	if err != nil || v.Self == "" {
+		return false, err
+	}
+	m.remember(v)
+	j, outdated := m.started.Ledger.Now(), v.Outdated() != ""
+	v.Local.Withheld = true
+	wants, _ := m.wants(v)
+	try := !outdated && !j.Fleet.Waited && j.Idle() && wants && v.MayCatchUp()
+	if try != j.Fleet.Waited { // without this note, a failure would end in the same attempt for ever
+		try = m.started.Ledger.Edit(func(j *journal.Journal) { j.Fleet.Waited = try }) == nil && try
+	}
+	return outdated || try, nil
+}
+
+// hear returns the run, as soon as it can be read. The view is zero if the application starts without it.
+func (m *Member) hear(ctx context.Context) (decide.View, error) {
+	judged := (m.started.OnTrial() || m.started.Baking()) && !m.Withheld()
+	limit, cancel := ctx, context.CancelFunc(func() {})
+	if judged {
+		limit, cancel = wait.Within(ctx, firstLook)
+	}
+	defer cancel()
+	for first := true; ; first = false {
+		err := claim(limit, m.backend.Record(), m.started.Identity.Product)
+		if err == nil {
+			var v decide.View
+			if v, err = m.ObserveRun(limit); err == nil {
+				return v, nil
+			}
+		}
+		if m.Unreachable(); first {
+			m.log.Warn("the application waits for the fleet's database", "error", err)
+		}
+		switch {
+		case !errors.As(err, new(*api.Refusal)) && wait.For(limit, retryPause) == nil:
+		case errors.Is(ctx.Err(), context.Canceled):
+			m.started.AskedToEnd()
+			return decide.View{}, ctx.Err()
+		case judged:
+			m.log.Warn("starting without an answer from the fleet", "error", err)
+			return decide.View{}, nil
+		default:
+			return decide.View{}, fmt.Errorf("cannot tell whether this binary is outdated: %w", err)
+		}
+	}
+}
+
+// awaitVerdict returns once the engine is of no more use: nil if the binary may use the data, or why it may not. If
+// the member catches up, the process is replaced before that.
+func (m *Member) awaitVerdict(ctx, running context.Context) error {
+	for wait.For(running, presenceInterval/10) == nil {
+		v, j := m.lastView(), m.started.Ledger.Now()
+		m.mu.Lock()
+		why := m.late.why
+		m.mu.Unlock()
+		trying := v.MayCatchUp() && why == ""
+		v.Local.Withheld = m.isDetour()
+		asked, outdated := errors.Is(ctx.Err(), context.Canceled), v.Outdated()
+		switch {
+		case asked:
+			m.started.AskedToEnd()
+			return ctx.Err()
+		case !j.Idle() && !v.Local.OnTrial: // it is being replaced
+		case ctx.Err() == nil && (v.Self == "" || outdated != "" || trying):
+		case outdated == "" && v.Self != "":
+			m.log.Warn("restarting to start the application with this binary", "not_caught_up", cmp.Or(why, pending(v)))
+			return nil
+		default:
+			m.started.AskedToEnd()
+			return fmt.Errorf("%s; it has not caught up in time: %s",
+				cmp.Or(outdated, m.id+" could not join"), cmp.Or(why, pending(v)))
+		}
+	}
+	return errors.New("the server is being replaced, and must exit")
+}
+
+// pending says what a member waits for, if it has not failed to catch up.
+func pending(v decide.View) string {
+	switch r := v.Run; {
+	case v.MayCatchUp() || v.Local.OnTrial:
+		return "its download or installation is still under way; if that repeats, give CatchUp a later deadline"
+	case r.Status == tracking.Working:
+		return "run " + r.ID + " to " + r.Archive.Version + " has to finish first; resume it if it is paused"
+	}
+	return "the fleet has no version that it can install; look at the status of the fleet"
+}

@@ -1,0 +1,262 @@
+package fleet
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
+	"github.com/leaderlast/leaderlast/upgrade/internal/run/turn"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// The pause after a try to catch up doubles from the first of these to the second.
+const firstPause, maxPause = 2 * time.Second, 10 * time.Minute
+
+// late is how far this member is with catching up to one target.
+type late struct {
+	target   string // see targetOf
+	why      string // it has not caught up; "" if nothing is in the way
+	failures int
+
+	stop  func() // ends the fetch that is under way, and waits for it; nil if none was begun
+	ready bool   // it has what it needs
+	step  step
+}
+
+// targetOf identifies the target of v, and its archive, which an operator may replace.
+func targetOf(v decide.View) string { return v.Run.Fleet.SetBy + v.Run.Fleet.Target.Digest }
+
+// Withheld reports whether this member serves no clients while it is late.
+func (m *Member) Withheld() bool { return m.beforeStart.Load() || m.isDetour() }
+
+// observeLate sets the fields of v.Local that are about catching up. mu is held.
+func (m *Member) observeLate(v *decide.View) {
+	l, current := &v.Local, m.late.target == targetOf(*v)
+	l.CanCatchUp, l.CatchingUp = current && m.late.ready, current && m.late.stop != nil && m.late.failures == 0
+	l.BelowFloor = m.belowFloor(*v)
+	l.Presence.Unready = l.Presence.Unready || m.beforeStart.Load() || l.Withheld && v.Outdated() != ""
+	if l.Presence.Behind = m.late.why; l.CanCatchUp && v.MayCatchUp() {
+		l.Presence.Behind = cmp.Or(v.HeldBack(), m.late.why)
+		if v.HeldBack() != "" && m.notReady != nil {
+			l.Presence.Behind += fmt.Sprintf(": %.300s", m.notReady)
+		}
+	}
+	if slices.Contains(v.Run.Fleet.CatchingUp, m.id) {
+		l.Presence.Confirm = m.Turn.ConfirmTimeout()
+	}
+}
+
+// Follow is called by the loop with each view. It brings the journal up to date, and gets the release
+// in the background if this member is late.
+func (m *Member) Follow(ctx context.Context, v decide.View) {
+	if v.Reports[m.id].Boot == v.Boot { // it has read what it wrote
+		m.started.UsedRecord()
+	}
+	m.judgeSuspect(true)
+	m.remember(v)
+	arrived := v.Local.Version == v.Run.Fleet.Target.Version && !v.Local.OnTrial
+	if arrived && m.started.Ledger.Now().Fleet.Via != "" {
+		_ = m.started.Ledger.Note(func(j *journal.Journal) { j.Fleet.Via = "" }) // the next change writes it too
+	}
+	wants, why := m.wants(v)
+	m.mu.Lock()
+	m.view, m.view.Reports, m.fitter = v, nil, v.FitterLeader()
+	other, begun := m.late.target != targetOf(v), m.late.stop != nil
+	m.mu.Unlock()
+	select {
+	case m.viewChanged <- struct{}{}:
+	default:
+	}
+	if other || !wants {
+		m.stopFetching()
+		m.mu.Lock()
+		m.late, begun = late{target: targetOf(v), why: why}, false
+		m.mu.Unlock()
+	}
+	if wants && !begun {
+		m.beginFetch(ctx, v, 0)
+	}
+}
+
+// keeps reports whether the previous binary has that version.
+func (m *Member) keeps(version string) bool {
+	target := m.started.Ledger.Now().Target()
+	return target != nil && target.OldVersion == version
+}
+
+// wants reports whether this member is to catch up. If it is late and is not, why says what it is kept by.
+func (m *Member) wants(v decide.View) (ok bool, why string) {
+	j, state, kind := m.started.Ledger.Now(), v.Run.Fleet, v.Late()
+	to, b := state.Target.Version, j.Setback
+	retries := b.Version == to && b.Excused && b.Repeats+1 < decide.MaxTries
+	failed := slices.IndexFunc(j.Failed, func(f journal.FailedProgram) bool { return f.Version == to })
+	switch {
+	case v.TargetRolledBack() && v.Drift(m.id) != "":
+		return false, "the database has lost the rollback of " + to + ": repeat it, or install a fixed release"
+	case kind == "" || v.Local.OnTrial:
+		return false, ""
+	case kind == tracking.KindUpgrade && m.Disabled != nil:
+		return false, "its upgrades are disabled: " + m.Disabled.Error()
+	case failed >= 0 && !retries:
+		return false, fmt.Sprintf("%s was rolled back here, and is not tried again "+
+			"without an upgrade with --skip-check %s: it %s", to, precheck.FailedBefore, j.Failed[failed].Why)
+	case failed >= 0 && m.started.Clock.Since(b.At) < decide.RetryGap:
+		return false, fmt.Sprintf("%s was rolled back here, but the previous binary failed too: it is retried at %s",
+			to, m.started.Clock.Correct(b.At).Add(decide.RetryGap).Format(time.RFC3339))
+	case v.Run.Status == tracking.Working && !v.MayCatchUp():
+		return false, ""
+	case j.Fleet.Pinned == state.SetBy:
+		return false, "its binary was installed manually or by a rollback, and is left in place"
+	case kind == tracking.KindUpgrade && state.Target.Digest == "":
+		return false, "the fleet has no archive of " + to + "; upload it"
+	case state.Target.Digest == "" && !m.keeps(to):
+		return false, "it does not keep " + to + ", and the fleet has no archive of it; upload one"
+	}
+	return true, ""
+}
+
+// beginFetch gets ready to catch up to the target of v, after pause.
+func (m *Member) beginFetch(ctx context.Context, v decide.View, pause time.Duration) {
+	ctx, cancel := context.WithCancel(ctx)
+	done := make(chan struct{})
+	m.mu.Lock()
+	m.late.stop = func() { cancel(); <-done }
+	m.mu.Unlock()
+	go func() {
+		defer close(done)
+		for state := v.Run.Fleet; pause == 0 || wait.For(ctx, pause) == nil; {
+			next := step{archive: state.Target}
+			var err error
+			kept := m.soloRun(v, state.Target).Kind == tracking.KindRollback && m.keeps(state.Target.Version)
+			if !kept || pause > 0 && state.Target.Digest != "" { // after a failure the kept binary may be damaged
+				if next, err = m.obtain(ctx, v); kept && err != nil {
+					next, err = step{archive: state.Target}, nil
+				}
+			}
+			if ctx.Err() != nil {
+				return
+			}
+			if err != nil {
+				pause = m.failed(state.Target.Version, err)
+				continue
+			}
+			m.mu.Lock()
+			m.late.ready, m.late.step = true, next
+			m.mu.Unlock()
+			m.Record.Wake()
+			return
+		}
+	}()
+}
+
+func (m *Member) stopFetching() {
+	m.mu.Lock()
+	stop := m.late.stop
+	m.late.stop = nil
+	m.mu.Unlock()
+	if stop != nil {
+		stop()
+		m.Staging.Unpin()
+	}
+}
+
+// failed notes why a try to catch up to version has failed, and returns the pause until the next.
+func (m *Member) failed(version string, err error) time.Duration {
+	defer m.Record.Wake()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	pause := min(firstPause<<min(m.late.failures, 10), maxPause)
+	m.late.failures++
+	m.late.ready, m.late.why = false, fmt.Sprintf("%.400s", err)
+	m.log.Warn("cannot catch up with the fleet, retrying", "to", version, "after", pause, "error", err)
+	return pause
+}
+
+// soloRun returns the run that installs a on this member, on its way to the target of v.
+func (m *Member) soloRun(v decide.View, a tracking.Archive) tracking.Run {
+	state := v.Run.Fleet
+	r := tracking.Run{
+		ID: "late-" + guard.NewID(4), Kind: v.Late(), Status: tracking.Working, Started: v.Now, Rules: m.Rules,
+		Archive: a, From: v.Local.Version, By: "the fleet",
+		Overrides: slices.DeleteFunc(slices.Clone(state.Skip), func(id string) bool { return id == precheck.FailedBefore }),
+	}
+	// The fleet has accepted the target, and this member's copy of the feed may be as old as its image.
+	r.Overrides = decide.Union(r.Overrides, []string{precheck.NextUpgrade})
+	if v.Outdated() != "" { // it may never get ready with these data, and has nothing else to serve with
+		r.Overrides = decide.Union(r.Overrides, []string{precheck.ServerReady, precheck.Withdrawn})
+	}
+	if m.belowFloor(v) {
+		r.Kind = tracking.KindRollback
+	}
+	return r
+}
+
+// belowFloor reports whether the target is a rollback for this machine, even if it runs an older binary: it may have
+// rolled back locally.
+func (m *Member) belowFloor(v decide.View) bool {
+	return v.Run.Fleet.Target.Counter < m.started.Ledger.Now().Floor
+}
+
+// permit returns why this member may not restart now, to catch up to the target that the run setBy has set.
+func (m *Member) permit(ctx context.Context, setBy string, exact bool) error {
+	observe := m.Parts.Observe // many members may be outdated at once, and none of them depends on the others
+	if exact {
+		observe = m.ObserveAll
+	}
+	now, err := observe(ctx)
+	if err != nil {
+		return err
+	}
+	if m.Observe(&now); now.Run.Fleet.SetBy != setBy {
+		return errors.New("the fleet has another target now")
+	}
+	return now.Permit()
+}
+
+// CatchUp installs the target of v, or a release on the way to it, and restarts. Only a *turn.FatalError
+// is returned: after any other failure it serves on, and tries again later.
+func (m *Member) CatchUp(ctx context.Context, v decide.View) error {
+	state := v.Run.Fleet
+	permit := func(ctx context.Context) error {
+		return m.permit(ctx, state.SetBy, slices.Contains(state.CatchingUp, m.id))
+	}
+	held := permit(ctx)
+	m.mu.Lock()
+	next := m.late.step
+	if held != nil {
+		m.late.why = fmt.Sprintf("%.400s", held)
+	}
+	m.mu.Unlock()
+	if held != nil { // it keeps its slot, and so its place in the queue
+		wait.For(ctx, retryPause)
+		return nil
+	}
+	r := m.soloRun(v, next.archive)
+	if !next.release.IsZero() { // a rollback looks for its archive there
+		r.Archive.Sums = string(next.release.Release().Sums)
+		r.Fleet.Target = r.Archive
+	}
+	var err error
+	if r.Archive.Version != state.Target.Version {
+		err = m.started.Ledger.Edit(func(j *journal.Journal) { j.Fleet.Via = r.Archive.Version })
+	}
+	if err == nil {
+		m.log.Info("catching up with the fleet", "from", v.Local.Version, "to", r.Archive.Version,
+			"target", state.Target.Version)
+		err = m.Turn.Solo(ctx, v, turn.Solo{Run: r, Release: next.release, Permitted: permit})
+	}
+	if err == nil || errors.As(err, new(*turn.FatalError)) {
+		return err
+	}
+	m.stopFetching()
+	m.beginFetch(ctx, v, m.failed(state.Target.Version, err))
+	return nil
+}

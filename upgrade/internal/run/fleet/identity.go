@@ -1,0 +1,121 @@
+package fleet
+
+import (
+	"cmp"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/version"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// Identify returns the ID of this member: configured, or else its host name and a random part, which the journal keeps.
+// If the journal is a copy of another member's, it first forgets what belongs to that member. After an error the result
+// holds for this process only.
+func Identify(started *guard.Started, backend Backend, configured string) (id string, err error) {
+	j := started.Ledger.Now()
+	was, here := j.Fleet, journal.Fleet{Name: j.Fleet.Name, Place: program.Place(started.Program, configured)}
+	if named, ok := backend.(interface{ Name() string }); ok {
+		here.Name = cmp.Or(named.Name(), here.Name)
+	}
+	if here.Host, _ = os.Hostname(); configured == "" {
+		name, _, _ := strings.Cut(here.Host, ".")
+		if cluster.MemberID(name).Check() != nil {
+			name = ""
+		}
+		here.Member = cmp.Or(name, "member") + "-" + strings.ToLower(rand.Text()[:5])
+	}
+	// An ordinary restart writes nothing, and neither does a server that cannot take a turn.
+	if j.Adopt(here); !reflect.DeepEqual(j.Fleet, was) && started.Program.Path != "" {
+		err = started.Ledger.Note(func(j *journal.Journal) { j.Adopt(here) })
+	}
+	return cmp.Or(configured, j.Fleet.Member), err
+}
+
+// contested is the journal.Fleet.Place of a member that shares its ID with a running clone. It matches no machine, so
+// the next start takes a new ID.
+const contested = "contested"
+
+// maxRan is of how many programs the journal knows that they were members: more than a kept one can be behind.
+const maxRan = 32
+
+// remember notes in the journal which binary runs here, how far the record has come, and what became of releases.
+func (m *Member) remember(v decide.View) {
+	j, state := m.started.Ledger.Now(), v.Run.Fleet
+	next, running := j.Fleet, archive.Digest(v.Local.Program)
+	upgraded := j.New == running && !j.Back && j.Phase != journal.PhaseNone || m.started.PutBackFrom != ""
+	if next.Program != "" && next.Program != running && !upgraded {
+		next.Pinned = state.SetBy
+	}
+	if next.Program = running; !slices.Contains(next.Ran, running) {
+		next.Ran = append(slices.Clone(next.Ran[max(0, len(next.Ran)-maxRan+1):]), running)
+	}
+	seen := fmt.Sprint(state.SetBy, " ", state.Oldest, " ", state.HaltedAt.Unix(), " ", state.Requested, " ", v.Run.ID)
+	if seen != next.Seen && !v.Rewound {
+		next.Rev, next.Seen, next.Mark = v.Run.Rev, seen, record.LastMark(v.Run)
+	}
+	next.Outcomes = decide.MergeOutcomes(next.Outcomes, decide.Outcomes(v.Run))
+	if own := v.Local.Version; j.Idle() { // the NoWayBack of a binary on trial may still be retracted
+		next.Oldest = raised(raised(next.Oldest, state.Oldest, own), next.Migrated, own)
+	}
+	if next.Member == m.id && m.Record.Contested() {
+		next.Place = contested
+	}
+	if reflect.DeepEqual(next, j.Fleet) || j.Broken != nil || m.started.Program.Path == "" {
+		return
+	}
+	note := func(j *journal.Journal) {
+		next.Migrated, next.Suspect = j.Fleet.Migrated, j.Fleet.Suspect // other goroutines write these
+		j.Fleet = next
+	}
+	if err := m.started.Ledger.Note(note); err != nil && !errors.Is(err, journal.ErrReturning) {
+		m.log.Warn("cannot record the state of the fleet in the journal", "error", err)
+	}
+}
+
+// raised returns limit in place of noted, if it is higher and the running version meets it.
+func raised(noted, limit, running string) string {
+	if !version.AtMost(limit, running) {
+		return noted
+	}
+	if order, ok := version.Compare(noted, limit); noted == "" || ok && order < 0 || !ok && limit == running {
+		return limit
+	}
+	return noted
+}
+
+// MinAvailable returns how many others have to serve while one of so many members restarts, by setting:
+// a number, a share such as "75%", which is rounded up, or "" for half of them, rounded down. Only a number
+// keeps a member that is alone from restarting.
+func MinAvailable(setting string) (func(members int) int, error) {
+	digits, share := strings.CutSuffix(strings.TrimSpace(setting), "%")
+	n, err := strconv.Atoi(strings.TrimSpace(digits))
+	switch {
+	case digits == "" && !share:
+		return func(members int) int { return members / 2 }, nil
+	case err != nil || n < 0 || share && n > 99:
+		return nil, fmt.Errorf("%.40q is neither a number of servers, such as 3, nor a whole percentage below 100%%, such as 75%%: %w",
+			setting, fs.ErrInvalid)
+	case !share:
+		return func(int) int { return n }, nil
+	}
+	return func(members int) int {
+		if members <= 1 {
+			return 0
+		}
+		return (members*n + 99) / 100
+	}, nil
+}

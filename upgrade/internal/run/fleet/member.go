@@ -1,0 +1,250 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"io"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/output"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/events"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/health"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/lifecycle"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
+	"github.com/leaderlast/leaderlast/upgrade/internal/run/staging"
+	"github.com/leaderlast/leaderlast/upgrade/internal/run/turn"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// A Backend is upgrade.Fleet, which has the contract.
+type Backend interface {
+	Record() tracking.Store
+	Archives() archive.Store
+	Join(ctx context.Context, id cluster.MemberID, keys []string) cluster.Membership
+	Leave(ctx context.Context, id cluster.MemberID) error
+}
+
+// Parts are those of the engine that a Member uses. They are built on it, and so are attached later.
+type Parts struct {
+	Life     *lifecycle.State
+	Record   *record.Record
+	Health   *health.Monitor
+	Staging  *staging.Stager
+	Archives archive.Store // of this machine
+	Turn     *turn.Turn
+	Notices  *events.Notices
+	Output   *output.Last
+	Rules    tracking.Rules // of a run that begins here
+
+	Observe    func(context.Context) (decide.View, error) // the run, the members and this machine
+	ObserveAll func(context.Context) (decide.View, error) // with the reports
+	ObserveRun func(context.Context) (decide.View, error) // without the members: it works before Join
+	Report     func(context.Context) api.PeerReport       // of this member, without its readiness
+	Check      func(context.Context, api.CheckOptions) (api.CheckReport, error)
+	EndBake    func() error
+	Look       func() // makes the engine read the record again
+
+	FromFeed func(context.Context, archive.Digest) (io.ReadCloser, error)
+	Detours  func(ctx context.Context, from, to, platform string) ([]tracking.Archive, error) // of follow.Follower
+
+	Disabled error // why this member refuses upgrades; nil if it does not
+}
+
+// A Member is this process in its fleet, and the cluster.Membership of its engine. It is safe for
+// concurrent use.
+type Member struct {
+	Parts
+	backend Backend
+	id      string
+	started *guard.Started
+	log     record.Logger
+
+	attempted       chan struct{} // closed once entry is set
+	entry           atomic.Pointer[entry]
+	nudges          nudges
+	viewChanged     chan struct{} // the loop has observed
+	poolErrors      chan error    // from notePool to alarmOnPool
+	sharedNoWayBack bool          // the fleet has heard what this process has said; only the loop uses it
+	answering       sync.Mutex    // held while the answers are written
+
+	mu       sync.Mutex
+	view     decide.View // as the loop has seen it last, without the reports
+	presence tracking.Presence
+	peer     api.PeerReport // as in presence
+	late     late
+	fitter   string // see decide.View.FitterLeader
+	shared   string // the latest run whose archive was seen in the backend during staging
+	notReady error  // the first error of the Ready hook since it last succeeded
+
+	joiningUntil time.Time   // see firstLook
+	hung         atomic.Bool // as watchLoop has reported
+	beforeStart  atomic.Bool // the engine runs without the application
+}
+
+// New returns the Member id of backend, which has not joined yet. Set its Parts before it is used.
+func New(backend Backend, id string, started *guard.Started, log record.Logger) *Member {
+	started.InFleet()
+	m := &Member{
+		backend: backend, id: id, started: started, log: log, attempted: make(chan struct{}), viewChanged: make(chan struct{}, 1),
+		nudges: nudges{added: make(chan struct{}, 1)}, presence: tracking.Presence{Unready: true},
+		joiningUntil: time.Now().Add(firstLook), poolErrors: make(chan error, 1),
+	}
+	closed := func() bool { return m.InService() != nil }
+	started.Gate.Closed.Store(&closed)
+	return m
+}
+
+// Join makes this a member until end, which the engine calls once its loop has returned. The member
+// then leaves if ctx is done, unless it is only restarting.
+func (m *Member) Join(ctx context.Context) (end func()) {
+	beating, silence := context.WithCancel(context.WithoutCancel(ctx))
+	m.refresh(ctx)
+	running, cancel := context.WithCancel(ctx)
+	var all sync.WaitGroup
+	all.Go(func() { m.keepPresence(running) })
+	go m.alarmOnPool(running) // not awaited: the Notify hook may itself wait for the pool
+	all.Go(func() {
+		if m.enter(running, beating) {
+			all.Go(func() { m.sendNudges(running) })
+			all.Go(func() { m.attend(running) })
+			all.Go(func() { m.keepArchives(running) })
+			all.Go(func() { m.watchLoop(running) })
+			all.Go(func() { m.yieldLead(running) })
+			m.listen(running)
+		}
+	})
+	return func() {
+		cancel()
+		all.Wait()
+		m.stopFetching()
+		defer silence()
+		if m.entry.Load().membership == nil || ctx.Err() == nil || m.Turn.Restarting() || !m.askedToEnd() {
+			return
+		}
+		last, cancel := wait.Within(context.WithoutCancel(ctx), leaveTimeout)
+		defer cancel()
+		err := m.sayGoodbye(last)
+		if silence(); err == nil {
+			err = m.backend.Leave(last, cluster.MemberID(m.id))
+		}
+		if err != nil {
+			m.log.Warn("cannot leave the fleet, the others will evict this member", "member", m.id, "error", err)
+			return
+		}
+		m.log.Info("left the fleet", "member", m.id)
+	}
+}
+
+// An entry is the result of the last attempt to join.
+type entry struct {
+	membership cluster.Membership
+	err        error
+}
+
+// enter joins as soon as the fleet is known to be that of this product, and reports whether that was before the end
+// of ctx. The heartbeats go on until the end of beating.
+func (m *Member) enter(ctx, beating context.Context) bool {
+	for first := true; ; first = false {
+		e := &entry{err: claim(ctx, m.backend.Record(), m.started.Identity.Product)}
+		if e.err == nil {
+			e.membership = m.backend.Join(beating, cluster.MemberID(m.id), []string{tracking.MemberKey(m.id), answerKey(m.id)})
+			m.log.Info("joining the fleet", "member", m.id)
+		}
+		if m.entry.Store(e); first {
+			close(m.attempted)
+		}
+		m.notePool(e.err)
+		pause := retryPause
+		if errors.As(e.err, new(*api.Refusal)) {
+			pause = time.Minute
+		}
+		if e.err == nil || wait.For(ctx, pause) != nil {
+			return e.err == nil
+		}
+	}
+}
+
+// leaveTimeout is how long the end of the server waits for the backend.
+const leaveTimeout = 3 * time.Second
+
+// askedToEnd reports whether this end is a goodbye. A program on trial that ends by itself has failed,
+// and must not be taken for one that was scaled in.
+func (m *Member) askedToEnd() bool {
+	for range 20 { // the application says so in another goroutine
+		if !m.started.OnTrial() || m.started.Ending() {
+			return true
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+	return false
+}
+
+// sayGoodbye gives up what this member holds in the run.
+func (m *Member) sayGoodbye(ctx context.Context) error {
+	err := m.Record.Update(ctx, m.Parts.Observe, func(v decide.View) (*tracking.Run, error) {
+		if s := v.Goodbye(); s.Do == decide.ActSwap {
+			return &s.Run, nil
+		}
+		return nil, nil
+	})
+	return errors.Join(err, m.nudges.flush(ctx, m.backend.Record()))
+}
+
+// Self implements cluster.Membership.
+func (m *Member) Self() cluster.MemberID { return cluster.MemberID(m.id) }
+
+// Members implements cluster.Membership.
+func (m *Member) Members(ctx context.Context) ([]cluster.Member, error) {
+	membership, err := m.joined(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return membership.Members(ctx)
+}
+
+// Sync implements cluster.Membership. Members hold no replica, so there is nothing to wait for.
+func (m *Member) Sync(ctx context.Context) error { return context.Cause(ctx) }
+
+// TransferLeadership implements cluster.Membership.
+func (m *Member) TransferLeadership(ctx context.Context, to cluster.MemberID) error {
+	membership, err := m.joined(ctx)
+	if err != nil {
+		return err
+	}
+	return membership.TransferLeadership(ctx, to)
+}
+
+// joined returns the membership, or why there is none. It waits a moment for the first attempt.
+func (m *Member) joined(ctx context.Context) (cluster.Membership, error) {
+	if m.entry.Load() == nil {
+		select {
+		case <-m.attempted:
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		case <-time.After(firstLook):
+			return nil, errors.New("this server has not joined its fleet yet")
+		}
+	}
+	e := m.entry.Load()
+	return e.membership, e.err
+}
+
+// lastView returns what the loop has seen last; its Self is "" before the first look.
+func (m *Member) lastView() decide.View {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.view
+}
+
+func answerKey(id string) string {
+	return keyAnswer + strings.TrimPrefix(tracking.MemberKey(id), tracking.KeyMember)
+}

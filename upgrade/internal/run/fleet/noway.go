@@ -1,0 +1,83 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// NoWayBack puts on record that no program older than that of started can use the shared data. It needs no
+// engine: applications migrate their data before they start one.
+func NoWayBack(ctx context.Context, backend Backend, started *guard.Started, log record.Logger) error {
+	product, version := started.Identity.Product, started.Identity.Version
+	if err := claim(ctx, backend.Record(), product); err != nil {
+		return fmt.Errorf("upgrade: notify the fleet that rollback is no longer possible: %w", err)
+	}
+	look := nudges{added: make(chan struct{}, 1)}
+	rec := record.New(record.Config{Store: backend.Record(), Log: log, Fleet: &record.Fleet{
+		Swapped: func(old, next tracking.Run) { look.add(concerned(old, next)...) },
+	}})
+	err := rec.Update(ctx, rec.ReadRun, func(v decide.View) (*tracking.Run, error) {
+		v.Now, v.Local.Version = time.Now().UTC(), version
+		if no := v.MayMigrate(); no != nil {
+			// The application may exit before it runs the engine, and its next start is to roll back.
+			if previous := started.Ledger.Now().Barred(); previous != "" && v.Unshared(previous) {
+				no = errors.Join(no, started.Ledger.Edit((*journal.Journal).Reopen))
+			}
+			return nil, no
+		}
+		if s := v.ShareNoWayBack(); s.Do == decide.ActSwap {
+			return &s.Run, nil
+		}
+		return nil, nil
+	})
+	if err == nil {
+		err = look.flush(ctx, backend.Record())
+	}
+	if err != nil {
+		return fmt.Errorf("upgrade: notify the fleet that rollback is no longer possible: %w", err)
+	}
+	if started.Program.Path != "" && started.Ledger.Now().Fleet.Migrated != version {
+		_ = started.Ledger.Note(func(j *journal.Journal) { j.Fleet.Migrated = version }) // the guard writes it again
+	}
+	return nil
+}
+
+// Shut notes in the journal that the previous program cannot read the shared data, as another member has said.
+func (m *Member) Shut(v decide.View) error {
+	return m.started.Ledger.Edit(func(j *journal.Journal) {
+		j.Shut()
+		j.Fleet.Shared = archive.Digest(v.Local.Program) // it must not be taken for a NoWayBack of this binary
+	})
+}
+
+// Reopen notes in the journal that the previous binary can read the shared data after all.
+func (m *Member) Reopen() error { return m.started.Ledger.Edit((*journal.Journal).Reopen) }
+
+// owesNoWayBack reports whether the fleet has yet to hear of this program's NoWayBack. It hears it once: an
+// operator may open the way again, and versions without an order would overwrite each other for ever.
+// Only the loop calls it.
+func (m *Member) owesNoWayBack(v decide.View) bool {
+	j, running := m.started.Ledger.Now(), archive.Digest(v.Local.Program)
+	known := v.ShareNoWayBack().Do == decide.ActNothing
+	said := m.started.SaidNoWayBack() && !m.sharedNoWayBack
+	m.sharedNoWayBack = m.sharedNoWayBack || said && known
+	// An earlier process may have said so, and have ended before it ran the engine.
+	target := j.Target()
+	if target == nil || !target.Shut || target.New != running || j.Fleet.Shared == running {
+		return said
+	}
+	if !known && v.Unshared(target.OldVersion) {
+		return true
+	}
+	_ = m.started.Ledger.Note(func(j *journal.Journal) { j.Fleet.Shared = running }) // or else the next process says it again
+	return said
+}

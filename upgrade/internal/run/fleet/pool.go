@@ -1,0 +1,54 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/events"
+)
+
+// episodeGap is the time without a poolError that ends an episode. A pool at its limit fails only some calls.
+const episodeGap = time.Minute
+
+// A poolError is the error of a backend that got no connection, because the application holds them all.
+type poolError interface {
+	error
+	PoolExhausted()
+}
+
+// notePool passes err, an error of the backend, to alarmOnPool if it is a poolError. It does not block.
+func (m *Member) notePool(err error) {
+	var exhausted poolError
+	if errors.As(err, &exhausted) {
+		select {
+		case m.poolErrors <- exhausted:
+		default:
+		}
+	}
+}
+
+// alarmOnPool sends one notice for each episode in which the connection pool is exhausted, until ctx is done.
+func (m *Member) alarmOnPool(ctx context.Context) {
+	for last := (time.Time{}); ; last = time.Now() {
+		select {
+		case <-ctx.Done():
+			return
+		case err := <-m.poolErrors:
+			if time.Since(last) < episodeGap {
+				continue
+			}
+			n := api.Notice{
+				ID: events.NoticeID(m.id, reasons.PoolExhausted, time.Now().String()), Type: "fleet.pool_exhausted",
+				Version: m.started.Identity.Version, Reason: reasons.PoolExhausted,
+				Text: m.id + " cannot take part in upgrades or rollbacks: " + err.Error(),
+			}
+			for ctx.Err() == nil && !m.Notices.Send(ctx, n) {
+				wait.For(ctx, time.Second) // Send has its own backoff
+			}
+		}
+	}
+}

@@ -1,0 +1,229 @@
+package fleet
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/events"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/health"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+const presenceInterval = time.Second
+
+// readinessInterval is the time between two calls of the Ready hook, which may cost a statement. A run takes longer
+// with each member, and so does this: it costs a member the same in a fleet of any size.
+func readinessInterval(v decide.View) time.Duration {
+	busy := time.Duration(len(v.Members)) * 100 * time.Millisecond
+	if v.Run.Status == tracking.Working || len(v.Run.Fleet.CatchingUp) > 0 {
+		return busy
+	}
+	return max(time.Minute, 2*busy)
+}
+
+// Observe sets the fields of v.Local that are about the fleet.
+func (m *Member) Observe(v *decide.View) {
+	l, j := &v.Local, m.started.Ledger.Now()
+	switch target := j.Target(); {
+	case l.OnTrial && !j.NoWayBack:
+		l.Fallback = j.OldVersion
+	case target != nil && !target.Shut && j.Idle():
+		l.Fallback = target.OldVersion
+	}
+	l.NoWayBack, l.Barred, l.Outcomes = m.owesNoWayBack(*v), j.Barred(), j.Fleet.Outcomes
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	l.Presence, l.Unshared = m.presence, m.shared != v.Run.ID
+	run, lines := m.Output.Get()
+	l.Presence.OutputOf, l.Presence.Output = run, strings.Join(lines, "\n")
+	m.observeLate(v)
+}
+
+// keepPresence brings the presence up to date until ctx is done. The loop writes it.
+func (m *Member) keepPresence(ctx context.Context) {
+	var asked time.Time
+	told, due := "", false
+	for began := time.Now(); ctx.Err() == nil; {
+		v, pause := m.lastView(), presenceInterval
+		m.mu.Lock()
+		unready := m.presence.Unready
+		m.mu.Unlock()
+		if unready || time.Since(asked) >= readinessInterval(v) {
+			err := m.Health.Ready(ctx)
+			unready, asked = err != nil, time.Now()
+			m.setPresence(func(p *tracking.Presence) {
+				if p.Unready = unready; err == nil || m.notReady == nil {
+					m.notReady = err
+				}
+			})
+		}
+		if unready { // a server that starts is ready soon
+			pause = min(pause, max(time.Since(began)/4, health.MaxAge/5))
+		}
+		m.refresh(ctx)
+		duplicate := m.Record.Contested()
+		m.setPresence(func(p *tracking.Presence) { p.Duplicate = duplicate })
+		if b := m.started.Ledger.Now().Setback; due != (b.Excused && m.started.Clock.Since(b.At) >= decide.RetryGap) {
+			due = !due
+			m.Record.Wake() // an idle loop would not notice that it may catch up again
+		}
+		if why := v.Outdated(); why != "" && why != told && m.Notices.Send(ctx, outdated(v)) {
+			told = why
+		}
+		wait.For(ctx, pause)
+	}
+}
+
+// firstLook is how long a member that starts stays out of service while it does not know whether it is
+// outdated. It serves after that, and at once if the backend refuses: an outage blocks no start.
+const firstLook = 3 * time.Second
+
+// InService returns why this member should get no clients; nil if the fleet has nothing against that.
+func (m *Member) InService() error {
+	if m.started.Isolated() {
+		return errors.New(m.id + " runs a new binary that has not been able to use the fleet's database")
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if why := m.view.Outdated(); why != "" {
+		return &api.Refusal{Kind: api.NotReady, Reason: reasons.Outdated, Member: m.id, Message: why,
+			Remedy: "wait until it has caught up; the status shows if it cannot"}
+	}
+	if m.view.Self == "" && time.Now().Before(m.joiningUntil) {
+		return errors.New(m.id + " is joining its fleet")
+	}
+	return nil
+}
+
+// CheckGate warns if nothing would stop this member from working once it is outdated.
+func (m *Member) CheckGate() []api.Check {
+	if m.started.Gate.Used.Load() || m.beforeStart.Load() {
+		return nil
+	}
+	return []api.Check{{
+		ID: api.CheckGate, Member: m.id, Severity: api.Warning, Skippable: true, Result: api.Fail, At: time.Now().UTC(),
+		Title: "This server would go on working if it became outdated.",
+		Seen:  "it has no Health route, and has not called Started.Outdated",
+		Why:   "after a commit or NoWayBack, an older binary may damage the shared data",
+		Fix: api.Fix{Text: "set Health for a load balancer, or call Started.Outdated before each job; " +
+			"and call CatchUp before the application opens the data"},
+	}}
+}
+
+// NotServing returns the reason why this member serves no clients, "" if it does, and how many members must serve.
+// It does not call the application.
+func (m *Member) NotServing() (reason string, needed int) {
+	err := m.InService()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.view.Outdated() != "" {
+		reason = reasons.Outdated
+	} else if m.hung.Load() {
+		reason = reasons.NotRunning
+	} else if err != nil || m.presence.Unready {
+		reason = reasons.ServerNotReady
+	}
+	return reason, max(1, m.view.MinAvailable)
+}
+
+// Unreachable notes that the loop could not read the record.
+func (m *Member) Unreachable() {
+	m.judgeSuspect(false)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.joiningUntil = time.Time{}
+}
+
+// judgeSuspect blames a binary that was rolled back because it never read the record, if the first attempt of this
+// one has succeeded. Otherwise that was an outage.
+func (m *Member) judgeSuspect(reached bool) {
+	if j := m.started.Ledger.Now(); j.Fleet.Suspect.Program == "" || !j.Idle() {
+		return
+	}
+	_ = m.started.Ledger.Note(func(j *journal.Journal) { // the next change writes it too
+		if reached && j.New != j.Fleet.Suspect.Program { // or else a crash has prevented the rollback
+			j.Blame(j.Fleet.Suspect)
+		} else if !reached {
+			j.Excuse(j.Fleet.Suspect.Version)
+		}
+		j.Fleet.Suspect = journal.FailedProgram{}
+	})
+	if !reached {
+		m.log.Warn("the database is unreachable for this binary too, so the rolled-back release is not marked as failed")
+	}
+}
+
+func outdated(v decide.View) api.Notice {
+	return api.Notice{
+		ID: events.NoticeID(v.Self, v.Local.Version, v.Run.Fleet.Oldest), Type: "fleet.outdated", Version: v.Local.Version,
+		Reason: reasons.Outdated, Text: v.Outdated() + "; it should get no clients until it has caught up",
+	}
+}
+
+// refresh brings the report for other members up to date.
+func (m *Member) refresh(ctx context.Context) {
+	r := m.Report(ctx)
+	m.mu.Lock()
+	// The end of the bake time moves all the time: by moments, and by minutes while its run works.
+	if was := m.peer.Bake; was != nil && r.Bake != nil && !was.Until.IsZero() && !r.Bake.Until.IsZero() &&
+		(m.view.Run.Status == tracking.Working || r.Bake.Until.Sub(was.Until).Abs() < time.Minute) {
+		r.Bake.Until = was.Until
+	}
+	m.peer = r
+	m.mu.Unlock()
+	if text, err := json.Marshal(r); err == nil {
+		m.setPresence(func(p *tracking.Presence) { p.Peer = string(text) })
+	}
+}
+
+func (m *Member) setPresence(edit func(*tracking.Presence)) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	was := m.presence
+	if edit(&m.presence); m.presence != was {
+		m.Record.Wake()
+	}
+}
+
+// Reports implements peer.Relay.
+func (m *Member) Reports(ctx context.Context, members []cluster.Member) map[string]api.PeerReport {
+	ids, found := m.others(members), map[string]api.PeerReport{}
+	var all decide.View
+	if len(ids) > 2 { // a follower that asks only the leader is not to read all reports
+		var err error
+		if all, err = m.Record.ReadAll(ctx); err != nil {
+			return found
+		}
+	}
+	for _, id := range ids {
+		r, cached := all.Reports[id]
+		if !cached {
+			r, _ = m.Record.Report(ctx, id) // without it the member has not answered
+		}
+		var peer api.PeerReport
+		if json.Unmarshal([]byte(r.Presence.Peer), &peer) == nil && peer.Member == id {
+			peer.Ready, peer.At = !r.Presence.Unready || r.Presence.Hung, r.At
+			found[id] = peer
+		}
+	}
+	return found
+}
+
+// others returns the IDs of the healthy ones among members, but for this one.
+func (m *Member) others(members []cluster.Member) (ids []string) {
+	for _, other := range members {
+		if other.Healthy && string(other.ID) != m.id {
+			ids = append(ids, string(other.ID))
+		}
+	}
+	return ids
+}

@@ -1,0 +1,108 @@
+package oldproc
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/leaderlast/leaderlast/internal/durable"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+)
+
+// An entry is the content of an old process's file.
+type entry struct {
+	api.OldProcess
+	Order int    `json:"order"`         // higher than that of all earlier ones
+	Ended bool   `json:"ended"`         // the process was not killed
+	Cut   string `json:"cut,omitempty"` // linger.Hooks.End
+
+	Restart string `json:"restart,omitempty"` // the ID of the rolling restart that replaces it; "" in a run
+
+	alive bool
+}
+
+// The file keeps its size, so that a full disk cannot prevent an update. maxCut fits even if every byte is escaped.
+const fileSize, maxCut = 4096, 500
+
+func path(p program.Program, pid int) string { return program.OldPath(p) + strconv.Itoa(pid) }
+
+// create writes and locks the file of this process.
+func create(p program.Program, e entry) (*os.File, error) {
+	_ = os.Remove(path(p, e.PID)) // a link, or the file of an earlier process with this PID; if it stays, O_EXCL fails
+	f, err := os.OpenFile(path(p, e.PID), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	if err := errors.Join(durable.Flock(f), e.write(f)); err != nil {
+		return nil, errors.Join(err, f.Close(), os.Remove(f.Name()))
+	}
+	return f, nil
+}
+
+func (e entry) write(f *os.File) error {
+	e.Cut = e.Cut[:min(len(e.Cut), maxCut)]
+	text, err := json.Marshal(e)
+	if err == nil {
+		_, err = f.WriteAt(append(text, bytes.Repeat([]byte{' '}, max(0, fileSize-len(text)))...), 0)
+	}
+	return err
+}
+
+// read returns the entry in the file name. One that is being written has only its PID, and whether it is alive.
+func read(name string, pid int) (e entry, err error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return e, err
+	}
+	defer f.Close()
+	alive := durable.Flocked(f) // first: the last update comes before the exit
+	_ = json.NewDecoder(io.LimitReader(f, 2*fileSize)).Decode(&e)
+	e.PID, e.alive = pid, alive
+	return e, nil
+}
+
+// list returns the entries of other processes, the oldest first.
+func list(p program.Program) (all []entry) {
+	if p.Path == "" {
+		return nil
+	}
+	dir, prefix := filepath.Split(program.OldPath(p))
+	files, _ := os.ReadDir(dir) // without the directory there is no journal either, and no hand-over
+	for _, file := range files {
+		suffix, ours := strings.CutPrefix(file.Name(), prefix)
+		if pid, err := strconv.Atoi(suffix); ours && err == nil && pid > 0 && file.Type().IsRegular() {
+			if e, err := read(dir+file.Name(), pid); err == nil && (pid != os.Getpid() || !e.alive) {
+				all = append(all, e)
+			}
+		}
+	}
+	slices.SortFunc(all, func(a, b entry) int { return cmp.Compare(a.Order, b.Order) })
+	return all
+}
+
+// Finishing reports whether the process pid only finishes its work after a hand-over, and so is not the server.
+func Finishing(p program.Program, pid int) bool {
+	e, err := read(path(p, pid), pid)
+	return err == nil && e.alive && e.State != api.OldStandby
+}
+
+// loss describes the work that the process, which has ended, did not finish; "" if there was none.
+func (e entry) loss() string {
+	what := e.Cut
+	if !e.Ended && (e.Connections+e.Jobs > 0 || e.InStop) {
+		what = "was killed before it had finished its work"
+	}
+	if what == "" {
+		return ""
+	}
+	return fmt.Sprintf("the old process %d (%s) %s", e.PID, e.Version, what)
+}

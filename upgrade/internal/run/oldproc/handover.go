@@ -1,0 +1,248 @@
+package oldproc
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/internal/linger"
+	"github.com/leaderlast/leaderlast/internal/version"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
+	"github.com/leaderlast/leaderlast/upgrade/restart"
+)
+
+const (
+	watchInterval = 250 * time.Millisecond
+	fleetInterval = 2 * time.Second // each look costs a statement
+	countInterval = 2 * time.Second // in a fleet, each new count costs a write to the record
+)
+
+// A Self is this process, for the time after it has started a successor. Set the exported fields before its first use.
+type Self struct {
+	Started     *guard.Started
+	StopTimeout time.Duration
+	Data        string         // linger.Hooks.Data
+	File        *tracking.File // the record, if it is a file that only one process can open
+	Fleet       *record.Record // nil outside fleets
+
+	lent    atomic.Bool // a successor writes record and journal
+	last    atomic.Pointer[snapshot]
+	retired chan struct{}
+}
+
+// NewSelf returns the Self of a process that serves.
+func NewSelf(started *guard.Started) *Self {
+	return &Self{Started: started, retired: make(chan struct{})}
+}
+
+// Retired is closed once this process will never serve again. The engine then ends its background work.
+func (s *Self) Retired() <-chan struct{} { return s.retired }
+
+// Attach returns m with the hooks of package linger. Only restart.Sockets.HandOver calls them.
+func (s *Self) Attach(m restart.Method) restart.Method {
+	check, warnings, start := m.Check, m.Warnings, m.Restart
+	settings := func(h *linger.Hooks) {
+		if h.StopTimeout, h.Data = s.StopTimeout, s.Data; s.File != nil {
+			h.OwnLock = filepath.Base(s.File.Path()) + ".lock"
+		}
+	}
+	if warnings != nil {
+		m.Warnings = func(ctx context.Context) []error { return warnings(linger.With(ctx, settings)) }
+	}
+	if check != nil {
+		m.Check = func(ctx context.Context, path string) error { return check(linger.With(ctx, settings), path) }
+	}
+	m.Restart = func(ctx context.Context, path string) error {
+		h := &handOver{Self: s, engine: ctx}
+		err := start(linger.With(ctx, func(hooks *linger.Hooks) {
+			settings(hooks)
+			hooks.Begin, hooks.LetGo, hooks.End = h.begin, h.letGo, h.end
+		}), path)
+		if failed := h.resume(); failed != nil {
+			return errors.Join(err, fmt.Errorf("%w: %w", restart.ErrNotReacquired, failed))
+		}
+		return err
+	}
+	return m
+}
+
+// A handOver is one attempt.
+type handOver struct {
+	*Self
+	engine   context.Context // done when the server is asked to end
+	unwanted context.Context // nil before begin
+	dismiss  context.CancelCauseFunc
+	watching sync.WaitGroup
+	standby  func() linger.Work // until letGo
+	resumed  chan struct{}
+
+	mu    sync.Mutex
+	file  *os.File // nil in a rollback that could not create it
+	entry entry
+	terms linger.Terms // zero before letGo
+}
+
+func (h *handOver) begin(holds func() linger.Work) (unwanted context.Context, err error) {
+	p := h.Started.Program
+	running, err := p.Digest(h.engine)
+	if err != nil {
+		return nil, err
+	}
+	h.entry.OldProcess = api.OldProcess{
+		PID: os.Getpid(), Version: h.Started.Identity.Version, State: api.OldStandby, Since: time.Now().UTC(),
+	}
+	h.entry.Restart = cutoff.RestartID(h.engine)
+	for _, other := range list(p) {
+		h.entry.Order = other.Order + 1
+	}
+	if h.file, err = create(p, h.entry); err != nil && !cutoff.InRollback(h.engine) {
+		return nil, fmt.Errorf("register this process as an old one: %w", err)
+	}
+	h.unwanted, h.dismiss = context.WithCancelCause(context.Background())
+	h.lent.Store(true)
+	h.Started.Ledger.Lend()
+	h.standby, h.resumed = holds, make(chan struct{})
+	h.update(func() {})
+	h.watching.Go(h.count)
+	h.watching.Go(func() { h.watch(running) })
+	if h.Fleet != nil {
+		h.watching.Go(h.watchFleet)
+	}
+	return h.unwanted, h.closeFile(h.engine)
+}
+
+// resume takes record and journal back after the successor has failed.
+func (h *handOver) resume() (err error) {
+	if h.unwanted == nil {
+		return nil
+	}
+	h.dismiss(nil)
+	close(h.resumed)
+	h.watching.Wait()
+	if h.file != nil {
+		if !h.entry.Ended { // or else this process restarts, and the next one reports what was cut
+			_ = os.Remove(h.file.Name()) // the next process would remove it too
+		}
+		h.file.Close()
+	}
+	_ = h.Started.Ledger.Reload() // the turn repeats this, and reports the error
+	if h.File != nil {
+		err = h.File.Reopen()
+	}
+	h.lent.Store(false)
+	return err
+}
+
+func (h *handOver) letGo(t linger.Terms) {
+	h.Started.Lock.Close() // or else a rollback to this binary would take itself for a second server
+	close(h.retired)
+	context.AfterFunc(h.engine, func() { h.dismiss(errors.New("it was asked to stop")) })
+	h.update(func() { h.terms = t })
+}
+
+// count keeps the work of this process in its file, so that a successor can report the loss if it is killed.
+func (h *handOver) count() {
+	for {
+		select {
+		case <-h.resumed:
+			return
+		case <-time.After(countInterval):
+			h.update(func() {})
+		}
+	}
+}
+
+func (h *handOver) end(cut string) { h.update(func() { h.entry.Ended, h.entry.Cut = true, cut }) }
+
+// update calls edit, and rewrites the file.
+func (h *handOver) update(edit func()) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	was := h.entry
+	edit()
+	e := &h.entry
+	if h.terms.Holds == nil {
+		work := h.standby()
+		e.Connections, e.Jobs = work.Connections, work.Jobs
+	} else {
+		work := h.terms.Holds()
+		e.Connections, e.Jobs, e.InStop = work.Connections, work.Jobs, work.InStop
+		if e.State, e.Until = api.OldFinishing, work.Until.UTC(); work.Hurried {
+			e.State, e.Until = api.OldStopping, time.Time{}
+		}
+	}
+	if h.file != nil && *e != was {
+		_ = e.write(h.file) // the lock still shows that the process lives
+	}
+}
+
+// watch dismisses this process once its version is outdated or rolled back, or too many old processes are newer.
+func (h *handOver) watch(running archive.Digest) {
+	before := h.Started.Ledger.Now().New // a rolling restart leaves the journal, which may predate a manual installation
+	for crowded := false; wait.For(h.unwanted, watchInterval) == nil; {
+		if j, err := journal.Load(h.Started.Program); err == nil && (h.entry.Restart == "" || j.New != before) {
+			if why := obsolete(j, running, h.Started.Identity.Version); why != nil {
+				h.dismiss(why)
+			}
+		}
+		// Twice in a row, since a process without work is an old one for a moment.
+		was, limit := crowded, h.limit()
+		if crowded = limit > 0 && h.newer() >= limit; crowded && was {
+			h.dismiss(fmt.Errorf("there were more old processes than HandOverConfig.MaxOld (%d)", limit))
+		}
+	}
+}
+
+func (h *handOver) limit() int {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.terms.Limit
+}
+
+// newer counts the later old processes that are finishing their work.
+func (h *handOver) newer() (n int) {
+	for _, e := range list(h.Started.Program) {
+		if e.alive && e.State == api.OldFinishing && e.Order > h.entry.Order {
+			n++
+		}
+	}
+	return n
+}
+
+// obsolete says why an old process of the given binary and version must stop, by the journal of its successors.
+func obsolete(j journal.Journal, running archive.Digest, own string) error {
+	if t := j.Target(); j.Migrated() && j.New != running || t != nil && t.Shut && t.New != running {
+		return errors.New("its version cannot use the data any more")
+	}
+	if j.Phase != journal.PhaseRunning || !j.Confirmed || j.New == running {
+		return nil
+	}
+	if order, ordered := version.Compare(own, j.NewVersion); ordered && order > 0 || !ordered && j.IsRollback() {
+		return errors.New("its version was rolled back")
+	}
+	return nil
+}
+
+// watchFleet dismisses this process once it is too old for the shared data.
+func (h *handOver) watchFleet() {
+	for wait.For(h.unwanted, fleetInterval) == nil {
+		v, err := h.Fleet.ReadRun(h.unwanted)
+		if v.Local.Version = h.Started.Identity.Version; err == nil && v.Outdated() != "" {
+			closed := func() bool { return true }
+			h.Started.Gate.Closed.Store(&closed)
+			h.dismiss(errors.New("its version cannot use the shared data any more"))
+		}
+	}
+}

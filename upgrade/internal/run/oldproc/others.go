@@ -1,0 +1,163 @@
+package oldproc
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/events"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// Others are the old processes that were there when this one started. No others can appear while it serves.
+type Others struct {
+	program program.Program
+
+	mu   sync.Mutex
+	pids []int // of those whose end has not been reported
+}
+
+// Find returns the old processes of p.
+func Find(p program.Program) *Others {
+	o := &Others{program: p}
+	for _, e := range list(p) {
+		o.pids = append(o.pids, e.PID)
+	}
+	return o
+}
+
+func (o *Others) entries() (all []entry) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.pids = slices.DeleteFunc(o.pids, func(pid int) bool {
+		e, err := read(path(o.program, pid), pid)
+		if err == nil {
+			all = append(all, e)
+		}
+		return os.IsNotExist(err)
+	})
+	return all
+}
+
+// Running returns those that still run, the oldest first.
+func (o *Others) Running() (all []api.OldProcess) {
+	for _, e := range o.entries() {
+		if e.alive && e.PID != os.Getpid() {
+			all = append(all, e.OldProcess)
+		}
+	}
+	return all
+}
+
+// StandsBy reports whether the predecessor of this process in a rolling restart can still take over again.
+func (o *Others) StandsBy() bool {
+	return slices.ContainsFunc(o.entries(), func(e entry) bool {
+		return e.alive && e.PID != os.Getpid() && e.State == api.OldStandby && e.Restart != ""
+	})
+}
+
+// Report tells the transcript and the application what each old process has cut, once it has ended, and removes its
+// file. It returns when none is left, or ctx is done. It pauses while self has a successor, which reports instead.
+func (o *Others) Report(ctx context.Context, member string, self *Self, rec *record.Record, notices *events.Notices) {
+	recorded := map[int]bool{}
+	for len(o.entries()) > 0 && wait.For(ctx, watchInterval) == nil {
+		for _, e := range o.entries() {
+			if e.alive || self.lent.Load() {
+				continue
+			}
+			if text := e.loss(); text != "" {
+				recorded[e.PID] = recorded[e.PID] || addLine(ctx, rec, member, e.Restart, text) == nil
+				if !recorded[e.PID] || !notices.Send(ctx, api.Notice{
+					ID: events.NoticeID(member, text, e.Since.String()), Type: decide.LineCut, Version: e.Version,
+					Reason: reasons.OldProcess, Text: member + ": " + text,
+				}) {
+					continue
+				}
+			}
+			_ = os.Remove(path(o.program, e.PID)) // or else it is reported again
+			rec.Wake()                            // a commit may have waited
+		}
+	}
+}
+
+// addLine reports text in the rolling restart with that ID, or else in the run on record, if there is one.
+func addLine(ctx context.Context, rec *record.Record, member, restart, text string) error {
+	if restart != "" {
+		return rec.NoteRestartCut(ctx, restart, text)
+	}
+	run, err := rec.Run(ctx)
+	if err == nil && run.ID != "" {
+		_, err = rec.EditRun(ctx, run.ID, func(r *tracking.Run) bool {
+			r.Add(time.Now().UTC(), member, decide.LineCut, text)
+			return true
+		})
+	}
+	return err
+}
+
+// Stop asks the old processes to stop, because the server ends. onTrial says that its binary is not accepted yet.
+func (o *Others) Stop(onTrial bool) {
+	for _, old := range o.toStop(onTrial) {
+		if p, err := os.FindProcess(old.PID); err == nil {
+			_ = p.Signal(syscall.SIGTERM) // it has ended meanwhile
+		}
+	}
+}
+
+// Await waits for the end of the processes that Stop has signalled, and returns those that outlast ctx.
+func (o *Others) Await(ctx context.Context, onTrial bool) []api.OldProcess {
+	for len(o.toStop(onTrial)) > 0 && wait.For(ctx, 20*time.Millisecond) == nil {
+	}
+	return o.toStop(onTrial)
+}
+
+// toStop returns none while one stands by for a trial or a rolling restart: it takes over once this process has ended.
+func (o *Others) toStop(onTrial bool) []api.OldProcess {
+	all := o.Running()
+	standby := slices.ContainsFunc(all, func(p api.OldProcess) bool { return p.State == api.OldStandby })
+	if onTrial && standby || o.StandsBy() {
+		return nil
+	}
+	return all
+}
+
+// On returns the old processes of the member id. Those of a fleet member that does not answer may still run, so its
+// last report counts until it is evicted.
+func (o *Others) On(id string, v decide.View, answers map[string]api.PeerReport) []api.OldProcess {
+	if id == v.Self {
+		return o.Running()
+	}
+	answer, answered := answers[id]
+	if !answered {
+		_ = json.Unmarshal([]byte(v.Reports[id].Presence.Peer), &answer) // it is empty outside fleets
+	}
+	return answer.Old
+}
+
+// RefuseCommit returns a refusal if an old process runs on any member.
+func (o *Others) RefuseCommit(v decide.View, answers map[string]api.PeerReport) error {
+	for _, m := range v.Members {
+		if running := o.On(string(m.ID), v, answers); len(running) > 0 {
+			p := running[0]
+			no := &api.Refusal{Kind: api.Conflict, Reason: reasons.OldProcess, Member: string(m.ID), Until: p.Until,
+				Message: fmt.Sprintf("%s still runs on %s as process %d, and may use the data", p.Version, m.ID, p.PID),
+				Remedy:  fmt.Sprintf("wait until it has finished its work, or stop it on that machine: kill %d", p.PID)}
+			if !m.Healthy {
+				no.Remedy = "that member is down, so this is its last report; start it again, or wait for its eviction"
+			}
+			return no
+		}
+	}
+	return nil
+}

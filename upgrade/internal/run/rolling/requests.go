@@ -1,0 +1,159 @@
+package rolling
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// maxLease limits RestartLease, which grows with StopTimeout. In a restart the lease only has to last until Stop begins.
+const maxLease = 30 * time.Second
+
+// Begin puts a restart with the given ID on record, and returns the ID of the restart that is then in progress.
+func (r *Restarter) Begin(ctx context.Context, id string, opt api.RestartOptions) (string, error) {
+	if err := cmp.Or(precheck.ValidateSkip(opt.Skip), r.c.Life.AwaitRunning()); err != nil {
+		return "", err
+	}
+	clean := tracking.Run{}
+	clean.SetNote(tracking.RunNote{Note: opt.Note})
+	want := tracking.Restart{ID: id, By: opt.By, Note: clean.Note(), Rules: r.c.Rules,
+		Overrides: decide.Union(r.c.Skip, opt.Skip), Named: slices.Compact(slices.Sorted(slices.Values(opt.Members)))}
+	want.Rules.AllowOutage, want.Rules.RestartLease = opt.AllowOutage, min(want.Rules.RestartLease, maxLease)
+	err := r.c.Record.Update(ctx, r.c.Observe, func(v decide.View) (*tracking.Run, error) {
+		if repeats(v.Run.Restart, want) {
+			id = v.Run.Restart.ID
+			return nil, nil
+		}
+		next, err := v.BeginRestart(want)
+		if err != nil {
+			return nil, err
+		}
+		return next, r.checkMembers(cutoff.Restart(ctx, id), v, next.Restart)
+	})
+	if err != nil {
+		return "", err
+	}
+	r.c.Record.Wake()
+	return id, nil
+}
+
+// repeats reports whether the restart on record fulfils the request want. It does not once a member has restarted,
+// because the settings may have changed again since.
+func repeats(on *tracking.Restart, want tracking.Restart) bool {
+	return on.InProgress() && on.Wish == tracking.Go && on.Done == 0 && !decide.Permitted(on.Turn) &&
+		on.Rules == want.Rules && slices.Equal(on.Named, want.Named) && slices.Equal(on.Overrides, want.Overrides)
+}
+
+// checkMembers asks all members, since any of them may come to lead, or be about to roll back. It moves those that are
+// not ready to the front of want.Pending, so that a repeated attempt with a bad setting harms no further member.
+func (r *Restarter) checkMembers(ctx context.Context, v decide.View, want *tracking.Restart) error {
+	others, err := r.c.Peers.RequireReports(ctx, v)
+	if err != nil {
+		return err
+	}
+	restarts := func(id string) bool { return len(want.Named) == 0 || slices.Contains(want.Named, id) }
+	unready := map[string]bool{v.Self: r.c.Health.Failing(ctx)}
+	for _, report := range others {
+		unready[report.Member] = !report.Ready
+		report.OnTrial = report.OnTrial || v.Fleet && v.OnTrial(report.Member)
+		if err := refuse(report, restarts(report.Member)); err != nil {
+			return err
+		}
+	}
+	first := slices.DeleteFunc(slices.Clone(want.Pending), func(id string) bool { return !unready[id] })
+	want.Pending = decide.Union(first, want.Pending)
+	stopsReady := len(first) < len(want.Pending) && !v.Fleet && !slices.Contains(want.Overrides, precheck.ServerReady)
+	for _, m := range v.Members { // the gates of a cluster may not know of readiness
+		if id := string(m.ID); stopsReady && unready[id] && !restarts(id) {
+			return &api.Refusal{Kind: api.NotReady, Reason: reasons.MemberUnhealthy, Member: id,
+				Message: id + " is not ready, and the restart would take another member out of service",
+				Remedy:  "fix or restart " + id + " first; or use --skip-check " + precheck.ServerReady}
+		}
+	}
+	return r.checkSelf(ctx, restarts(v.Self), want.Overrides)
+}
+
+// checkSelf returns a refusal if this member rules out a restart. If it gets a turn, it must be able to start again.
+func (r *Restarter) checkSelf(ctx context.Context, restarts bool, skip []string) error {
+	own, err := r.c.Report(ctx)
+	if err != nil {
+		return record.Unavailable(err)
+	}
+	own.OnTrial = r.c.Started.OnTrial()
+	if err := refuse(own, restarts); err != nil || !restarts {
+		return err
+	}
+	err = r.c.Turn.Startable(ctx, skip)
+	if no := new(api.Refusal); errors.As(err, &no) && no.Checks[0].ID == api.CheckNextStart { // it speaks of upgrades
+		no.Checks, no.Remedy = nil, "fix that on "+r.c.Self+", which keeps running meanwhile; then run restart again"
+	}
+	return err
+}
+
+// refuse returns what rules out a restart according to the report of a member. restarts says whether it gets a turn.
+func refuse(r api.PeerReport, restarts bool) error {
+	no := func(kind api.Kind, reason, text, remedy string) error {
+		return &api.Refusal{Kind: kind, Reason: reason, Member: r.Member, Message: r.Member + " " + text, Remedy: remedy}
+	}
+	switch {
+	case !slices.Contains(r.Features, decide.FeatureRestart):
+		return no(api.Unsupported, reasons.EarlierVersion, "runs "+r.Version+", which does not support rolling restarts",
+			"upgrade it first, or restart the members manually, one at a time")
+	case r.OnTrial:
+		return no(api.Conflict, reasons.OnTrial, "has a binary on trial, and may still roll back",
+			"wait until the trial has ended")
+	case r.Bake != nil && !r.Bake.Until.IsZero():
+		return no(api.Conflict, reasons.Baking,
+			"is in the bake time of "+r.Bake.Version+", in which a bad setting would count against that release",
+			"wait until "+r.Bake.Until.Format(time.RFC3339)+", or end the bake time with commit")
+	case restarts && (r.AtPath != "" || r.ProgramPath == ""):
+		return no(api.NotReady, reasons.WrongDigest, "runs a binary that is no longer the file "+r.ProgramPath,
+			"restore "+r.Version+" at that path; a restart must not change the version")
+	}
+	return nil
+}
+
+// Cancel cancels the restart with the given ID, or any if that is "". It reports whether that was in progress.
+func (r *Restarter) Cancel(ctx context.Context, id, by string) (found bool, err error) {
+	err = r.c.Record.Update(ctx, r.c.Observe, func(v decide.View) (*tracking.Run, error) {
+		on := v.Run.Restart
+		if found = on.InProgress() && (id == "" || id == on.ID); !found || on.Wish == tracking.Cancel {
+			return nil, nil
+		}
+		s := v.CancelRestart(by)
+		return &s.Run, nil
+	})
+	return found, err
+}
+
+// Preempt cancels the restart for a rollback, and waits until no member is restarting. It then returns record.ErrRetry.
+func (r *Restarter) Preempt(ctx context.Context, by string) error {
+	if _, err := r.Cancel(ctx, "", by); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, maxLease+decide.CancelGrace)
+	defer cancel()
+	defer context.AfterFunc(r.withdrawn, cancel)() // this request would hold up the drain
+	switch err := r.c.Record.Until(ctx, ended); {
+	case r.withdrawn.Err() != nil:
+		return &api.Refusal{Kind: api.Unavailable, Reason: reasons.ServerEnds, Member: r.c.Self,
+			Message: "the rolling restart was cancelled, and the old process is taking over", Remedy: "repeat the rollback"}
+	case err != nil && ctx.Err() == nil:
+		return record.Unavailable(err)
+	case err != nil:
+		return &api.Refusal{Kind: api.Conflict, Reason: reasons.RestartInProgress,
+			Message: "the rolling restart was cancelled, but a member is still restarting",
+			Remedy:  "repeat the rollback when the status shows that the restart has ended"}
+	}
+	return record.ErrRetry
+}

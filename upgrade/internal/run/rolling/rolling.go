@@ -1,0 +1,187 @@
+// Package rolling does one member's part in a rolling restart, in which no binary changes. Package decide chooses the
+// steps. All shared state is in tracking.Run.Restart, and nothing is in the journal: a new process learns from the
+// record that it has a turn, and from the files of package oldproc that its predecessor stands by.
+package rolling
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/health"
+	"github.com/leaderlast/leaderlast/upgrade/internal/run/oldproc"
+	"github.com/leaderlast/leaderlast/upgrade/internal/run/turn"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// A Config has the parts and settings that a Restarter uses. upgrade.Config explains the settings.
+type Config struct {
+	turn.Parts
+	App     turn.App
+	Turn    *turn.Turn
+	Old     *oldproc.Others
+	Retired <-chan struct{} // closed once this process has handed over for good
+
+	Observe func(context.Context) (decide.View, error)
+	Report  func(context.Context) (api.PeerReport, error) // of this member
+
+	Rules                  tracking.Rules
+	Skip                   []string
+	BusyTimeout, GraceTime time.Duration
+	BeforeStart            bool
+}
+
+// A Restarter has the state of this process in a rolling restart. Begin, Cancel and Preempt are safe for concurrent
+// use; only the loop calls the other methods.
+type Restarter struct {
+	c Config
+
+	withdrawn     context.Context // done once this process exits in favour of its predecessor
+	markWithdrawn context.CancelFunc
+
+	stage      string // changes whenever the restart makes progress
+	stageSince time.Time
+
+	nonce   string
+	askedAt time.Time
+	undrain func() // nil unless clients are drained
+
+	attempt
+
+	readySince time.Time // zero while the new process is not ready
+	confirmed  bool
+}
+
+// An attempt is what the old process remembers about its turn in one restart.
+type attempt struct {
+	id                         string
+	checkedAt, busyAt, busyEnd time.Time
+	busy, failure              *tracking.Waiting
+	overruled                  string // describes the work that has outlasted BusyTimeout
+	drains                     int    // that have failed
+}
+
+// New returns a Restarter that has observed nothing yet.
+func New(c Config) *Restarter {
+	r := &Restarter{c: c}
+	r.withdrawn, r.markWithdrawn = context.WithCancel(context.Background())
+	return r
+}
+
+// Observe sets v.Local.Restart, and calls the application's hooks if this member has the turn. It reports whether this
+// is a new process that must not release its predecessor yet.
+func (r *Restarter) Observe(ctx context.Context, v *decide.View) (unproven bool) {
+	on, l := cmp.Or(v.Run.Restart, &tracking.Restart{}), &v.Local.Restart
+	t := cmp.Or(on.Turn, &tracking.Turn{})
+	if on.ID != r.id {
+		r.attempt = attempt{id: on.ID}
+	}
+	busy := t.Waiting != nil && t.Waiting.Reason == reasons.MemberBusy
+	if stage := fmt.Sprint(on.ID, on.Done, decide.Permitted(t), busy); stage != r.stage {
+		r.stage, r.stageSince = stage, time.Now()
+	}
+	l.Elapsed, l.Standby, l.BeforeStart = time.Since(r.stageSince), r.c.Old.StandsBy(), r.c.BeforeStart
+	own := t.Member == v.Self && on.InProgress() && !r.c.BeforeStart
+	isNew := t.Member == v.Self && decide.Permitted(t) && t.OldBoot != v.Boot
+	if isNew {
+		r.noteCut(ctx, r.c.Turn.TakeCut())
+	}
+	switch ctx := cutoff.Restart(ctx, on.ID); {
+	case own && isNew:
+		l.Obstacle = r.judge(ctx, on)
+	case own && t.State == tracking.Granted && r.failure == nil:
+		r.check(ctx, on)
+		l.Obstacle, l.BusyLimit = r.askBusy(ctx, on), r.c.BusyTimeout
+	}
+	l.Nonce, l.Asked, l.Failure, l.Confirmed = r.nonce, r.sinceAsked(), r.failure, r.confirmed
+	unproven = !r.confirmed && !r.c.BeforeStart && (l.Standby || own && isNew)
+	if unproven && l.Standby && (!own || v.GivesUpRestart() || time.Since(r.c.Started.At) >= t.Confirm) {
+		r.withdraw(cutoff.Restart(ctx, on.ID))
+	}
+	return unproven
+}
+
+// Interrupt notes that the record could not be read. Time limits then begin again, since no member could make a step.
+func (r *Restarter) Interrupt() { r.stage, r.readySince = "", time.Time{} }
+
+// sinceAsked uses both clocks, because the monotonic one stops while the machine sleeps.
+func (r *Restarter) sinceAsked() time.Duration {
+	return max(time.Since(r.askedAt), time.Since(r.askedAt.Round(0)))
+}
+
+// judge returns why the new process is not ready; nil if it is. It confirms the process after MinHealthy.
+func (r *Restarter) judge(ctx context.Context, on *tracking.Restart) *tracking.Waiting {
+	if r.confirmed {
+		return nil
+	}
+	ctx, cancel := wait.Within(ctx, health.Timeout)
+	defer cancel()
+	reason, state, err := reasons.CatchingUp, "is catching up", r.c.Cluster.Sync(ctx)
+	if err == nil {
+		reason, state, err = reasons.ReadyHookNotReady, "is not ready", r.c.Health.Ready(ctx)
+	}
+	if err != nil {
+		r.readySince = time.Time{}
+		return r.describe(reason, "has a new process that "+state+": "+err.Error(), "look at the log of "+r.c.Self)
+	}
+	least := on.Rules.MinHealthy
+	if on.Wish == tracking.Cancel {
+		least = min(least, decide.CancelGrace)
+	}
+	r.readySince = cmp.Or(r.readySince, time.Now())
+	r.confirmed = time.Since(r.readySince) >= least && r.withdrawn.Err() == nil
+	return nil
+}
+
+// check sets r.failure if this member must not be restarted. It is not repeated while the application is busy.
+func (r *Restarter) check(ctx context.Context, on *tracking.Restart) {
+	if r.busy != nil || time.Since(r.checkedAt) < turn.RecheckAfter {
+		return
+	}
+	r.c.Life.Expect(time.Minute) // each of the hooks has ten seconds
+	var no *api.Refusal
+	if errors.As(r.checkSelf(ctx, true, on.Overrides), &no) && ctx.Err() == nil {
+		r.failure = r.describe(no.Reason, "was not restarted, and keeps running: "+no.Message,
+			"fix that on "+r.c.Self+"; then run restart again")
+	}
+	r.checkedAt = time.Now()
+}
+
+// askBusy returns the wait for a busy application; nil if it is not busy, or has used up BusyTimeout.
+func (r *Restarter) askBusy(ctx context.Context, on *tracking.Restart) *tracking.Waiting {
+	if r.busy != nil && time.Since(r.busyAt) < turn.BusyInterval {
+		return r.busy
+	}
+	r.busy, r.busyAt, r.overruled = nil, time.Now(), ""
+	if slices.Contains(on.Overrides, api.CheckBusy) {
+		return nil
+	}
+	reason, err := r.c.Turn.CallBusy(ctx)
+	if reason != "" {
+		r.busyEnd = cmp.Or(r.busyEnd, time.Now().Add(r.c.BusyTimeout))
+	}
+	if reason != "" && time.Until(r.busyEnd) > 0 {
+		r.busy = r.describe(reasons.MemberBusy, "is busy: "+reason, "wait; or cancel, and restart with --skip-check busy")
+		r.busy.Until, r.busy.Owner = r.busyEnd.UTC(), "BusyTimeout"
+	} else if reason != "" {
+		r.overruled = fmt.Sprintf("it was still busy after BusyTimeout (%v): %s", r.c.BusyTimeout, reason)
+	} else if err != nil {
+		r.c.Log.Warn("the restart does not wait for the Busy hook", "error", err)
+	}
+	return r.busy
+}
+
+// describe returns a sentence about this member for the record. text may come from a hook, and is made printable.
+func (r *Restarter) describe(reason, text, remedy string) *tracking.Waiting {
+	var clean tracking.Run
+	clean.Add(time.Time{}, "", "", text)
+	return &tracking.Waiting{Reason: reason, Member: r.c.Self, Message: r.c.Self + " " + clean.Log[0].Text, Do: remedy}
+}

@@ -1,0 +1,176 @@
+package rolling
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"syscall"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/events"
+	"github.com/leaderlast/leaderlast/upgrade/internal/run/turn"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// Do performs the step s of a restart, which was decided from v.
+func (r *Restarter) Do(ctx context.Context, v decide.View, s decide.Step) error {
+	switch s.Do {
+	case decide.ActRestartAsk:
+		return r.ask(cutoff.Restart(ctx, r.id), v)
+	case decide.ActRestart:
+		return r.restart(cutoff.Restart(ctx, r.id), v)
+	case decide.ActRestartUndrain:
+		r.Undrain()
+		return nil
+	}
+	if err := r.c.Record.Apply(ctx, v, s); err != nil {
+		return err
+	}
+	switch on := s.Run.Restart; {
+	case on.Status == tracking.Failed && on.Do != "":
+		go r.c.Notices.Deliver(ctx, api.Notice{ID: events.NoticeID(on.ID), Type: "restart.failed", Version: v.Local.Version,
+			Reason: on.Reason, Text: "the rolling restart has stopped: " + on.Result + ". Next: " + on.Do})
+	case !on.InProgress():
+		r.c.Log.Info("restart.ended", "restart", on.ID, "text", on.Result)
+	case on.Turn != nil && v.Run.Restart.Turn == nil && !v.Fleet: // a stalled replica notices no change
+		self, _ := v.MemberOf(v.Self)
+		granted, _ := v.MemberOf(on.Turn.Member)
+		r.c.Peers.Nudge(ctx, []cluster.Member{self, granted})
+	}
+	return nil
+}
+
+// Undrain lets clients in again, and withdraws the request to restart.
+func (r *Restarter) Undrain() {
+	if r.undrain != nil {
+		r.undrain()
+	}
+	r.nonce, r.undrain = "", nil
+}
+
+// ask drains this member, and requests the permission to restart.
+func (r *Restarter) ask(ctx context.Context, v decide.View) error {
+	if r.check(ctx, v.Run.Restart); r.failure != nil {
+		return nil
+	}
+	if err := r.drain(ctx); err != nil {
+		if r.drains++; r.drains >= decide.MaxAttempts {
+			r.failure = r.describe(reasons.DrainFailed,
+				"keeps running, because it could not drain its clients: "+err.Error(),
+				"let the long requests finish, or raise DrainTimeout; then run restart again")
+		}
+		return fmt.Errorf("upgrade: drain for the restart: %w", err)
+	}
+	limit := r.c.Turn.ConfirmTimeout()
+	if r.c.App.Stop != nil && !r.c.App.Restart.Overlaps {
+		limit += r.c.App.StopTimeout
+	}
+	r.nonce, r.askedAt = guard.NewID(8), time.Now()
+	ctx, cancel := wait.Within(ctx, v.Run.Restart.Rules.RestartLease) // clients are waiting
+	defer cancel()
+	return r.c.Record.Update(ctx, r.c.Record.ReadRun, func(now decide.View) (*tracking.Run, error) {
+		now.Now, now.Local = time.Now().UTC(), v.Local
+		return now.AskRestart(r.id, r.nonce, limit), nil
+	})
+}
+
+// drain calls the Drain hook, and interrupts it if the restart is cancelled.
+func (r *Restarter) drain(ctx context.Context) error {
+	app := &r.c.App
+	r.c.Life.Expect(app.DrainTimeout + r.c.GraceTime + r.c.Rules.RestartLease)
+	if app.Restart.Overlaps {
+		return nil
+	} else if app.Drain == nil {
+		return wait.For(ctx, r.c.GraceTime)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		if r.c.Record.Until(ctx, ended) == nil {
+			cancel()
+		}
+	}()
+	undo, err := app.DrainInTime(ctx)
+	if err == nil {
+		r.undrain = undo
+	}
+	return err
+}
+
+func ended(run tracking.Run) bool { return !run.Restart.InProgress() }
+
+// restart uses the permission. It returns if this process keeps running, or is to exit.
+func (r *Restarter) restart(ctx context.Context, v decide.View) error {
+	on := v.Run.Restart
+	if r.check(ctx, on); r.failure != nil || r.sinceAsked() >= on.Rules.RestartLease {
+		r.Undrain()
+		return nil
+	}
+	r.c.Log.Info("restart.member", "restart", on.ID, "member", v.Self, "method", r.c.App.Restart.Name)
+	r.noteCut(ctx, r.overruled)
+	standby, giveUp := context.WithCancel(ctx)
+	defer giveUp()
+	began, limit := time.Now(), on.Turn.Confirm
+	if r.c.App.Restart.ConfirmTimeout > 0 { // this process stands by, and stops a successor that does not withdraw
+		defer time.AfterFunc(limit+on.Rules.RestartLease/2, func() {
+			select {
+			case <-r.c.Retired:
+			default:
+				giveUp()
+			}
+		}).Stop()
+	}
+	err := r.c.Turn.Relaunch(ctx, standby, func(text string) { r.noteCut(ctx, text) })
+	if err == nil || errors.As(err, new(*turn.FatalError)) {
+		return err
+	}
+	r.Undrain()
+	r.c.Log.Error("the restart failed", "error", err)
+	cause, report := ": "+err.Error(), ""
+	if r.c.App.Restart.Overlaps && time.Since(began) >= limit {
+		cause = fmt.Sprintf(": the new process did not stay ready within %v", limit)
+	}
+	if run, err := r.c.Record.Run(ctx); err == nil && run.Restart.InProgress() {
+		if w := cmp.Or(run.Restart.Turn, on.Turn).Waiting; w != nil {
+			report = "; last report: " + w.Message
+		}
+		if run.Restart.Wish == tracking.Cancel && report != "" { // the new process has withdrawn
+			cause = ""
+		}
+	}
+	r.failure = r.describe(reasons.RestartFailed, "keeps its old process and settings"+cause,
+		"look at the log of "+v.Self+", and fix the cause before anything else restarts it; then run restart again")
+	r.failure.Message += report
+	return fmt.Errorf("upgrade: the new process may have written the record: %w", tracking.ErrConflict)
+}
+
+// withdraw drains this process and shuts it down, so that its predecessor takes over again.
+func (r *Restarter) withdraw(ctx context.Context) {
+	self, err := os.FindProcess(os.Getpid())
+	if err != nil || r.withdrawn.Err() != nil {
+		return
+	}
+	r.markWithdrawn()
+	if drain := r.c.App.Drain; drain != nil {
+		err = cutoff.Call(ctx, decide.CancelGrace, func(ctx context.Context) error { _, err := drain(ctx); return err })
+	}
+	r.c.Log.Warn("this process has not stayed ready; exiting, so that the old one takes over", "drain_error", err)
+	_ = self.Signal(syscall.SIGTERM) // or else the predecessor stops it
+}
+
+// noteCut reports work that the restart has aborted, unless text is empty. Stop may have closed the record.
+func (r *Restarter) noteCut(ctx context.Context, text string) {
+	if text != "" {
+		r.c.Log.Warn(decide.LineCut, "restart", r.id, "member", r.c.Self, "text", text)
+		_ = r.c.Record.NoteRestartCut(ctx, r.id, text)
+	}
+}

@@ -1,0 +1,136 @@
+package staging
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
+)
+
+// AwaitStaged waits until every member holds the archive of run. The error is a refusal. If a
+// member lacks the free space, no waiting helps: that refusal is returned as full, and the caller
+// removes the run.
+func (s *Stager) AwaitStaged(ctx context.Context, run string) (full *api.Refusal, err error) {
+	waiting, stop := context.WithTimeout(ctx, s.c.Timeout)
+	defer stop()
+	waiting, cancel := context.WithCancelCause(waiting)
+	defer cancel(nil)
+	go func() {
+		if s.c.Shared != nil { // a fleet goes on without such a member
+			return
+		}
+		if no := s.awaitFullMember(waiting, run); no != nil {
+			cancel(no)
+		}
+	}()
+	var last tracking.Run
+	err = s.c.Record.Until(waiting, func(r tracking.Run) bool {
+		last = r
+		return r.ID != run || r.Status != tracking.Staging
+	})
+	switch {
+	case err != nil && errors.As(context.Cause(waiting), &full):
+		return full, nil
+	case err != nil && waiting.Err() == nil:
+		return nil, record.Unavailable(err)
+	case err != nil:
+		return nil, s.incomplete(ctx, err)
+	case last.ID != run || last.Status == tracking.None:
+		return nil, &api.Refusal{Kind: api.Conflict, Reason: reasons.Unstaged,
+			Message: "the archive was removed while members were fetching it", Remedy: "stage it again"}
+	case last.Status == tracking.Failed && last.Staged.IsZero():
+		no := api.RefuseArchive(&archive.Error{Reason: last.Reason})
+		no.Member, no.Message = last.FailedMember, last.FinalState
+		no.Remedy = cmp.Or(no.Remedy, "fix the cause on "+last.FailedMember+", then stage it again")
+		return nil, no
+	}
+	return nil, nil
+}
+
+// awaitFullMember returns a refusal once a member reports that the archive of run does not fit;
+// nil when ctx is done.
+func (s *Stager) awaitFullMember(ctx context.Context, run string) *api.Refusal {
+	var position tracking.Revision
+	for first := true; ; first = false {
+		keys, now, err := s.c.Tracking.Wait(ctx, position)
+		if err != nil {
+			return nil // AwaitStaged meets the same error
+		}
+		position = now
+		no := s.fullMember(ctx, keys, run)
+		if first && no != nil {
+			// That report is from before this request. Space may have been freed since, and
+			// the member polls its disk soon.
+			wait.For(ctx, spaceInterval+time.Second)
+			no = s.fullMember(ctx, nil, run)
+		}
+		if no != nil || ctx.Err() != nil {
+			return no
+		}
+	}
+}
+
+// fullMember looks for such a report among keys; among all if keys is nil.
+func (s *Stager) fullMember(ctx context.Context, keys []string, run string) *api.Refusal {
+	members, err := s.c.Cluster.Members(ctx)
+	if err != nil {
+		return nil
+	}
+	for _, m := range members {
+		id := string(m.ID)
+		key := tracking.MemberKey(id)
+		if keys != nil && !slices.Contains(keys, key) {
+			continue
+		}
+		data, _, err := s.c.Tracking.Load(ctx, key)
+		if err != nil {
+			return nil
+		}
+		r, err := tracking.DecodeReport(data)
+		if l := r.Lacks; err == nil && l != nil && l.Run == run && (l.Reason == reasons.NoSpace || l.Reason == reasons.StoreFull) {
+			return &api.Refusal{Kind: api.NoSpace, Reason: reasons.StoreFull, Member: id,
+				Message: id + " " + l.Text + "; nothing was kept", Remedy: "free space there, then send it again"}
+		}
+	}
+	return nil
+}
+
+// incomplete is the refusal once the time for the other members is up. It names them if it can.
+func (s *Stager) incomplete(ctx context.Context, cause error) error {
+	no := &api.Refusal{Kind: api.Unavailable, Reason: reasons.ReplicationIncomplete, Err: cause,
+		Message: fmt.Sprintf("not every member holds the archive yet, after %v", s.c.Timeout),
+		Remedy:  "staging continues; send the same archive again to wait for it"}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Second)
+	defer cancel()
+	v, err := s.c.Record.ReadAll(ctx)
+	if err != nil {
+		return no
+	}
+	var lacking []string
+	for _, m := range v.Participants() {
+		id := string(m.ID)
+		r := v.Reports[id]
+		if v.Holds(r) {
+			continue
+		}
+		no.Member = cmp.Or(no.Member, id)
+		if l := r.Lacks; l != nil && l.Run == v.Run.ID {
+			id += " (" + l.Text + ")"
+		}
+		lacking = append(lacking, id)
+	}
+	if len(lacking) > 0 {
+		no.Message = fmt.Sprintf("the archive has not reached %s after %v", strings.Join(lacking, ", "), s.c.Timeout)
+	}
+	return no
+}

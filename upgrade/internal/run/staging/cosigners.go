@@ -1,0 +1,71 @@
+package staging
+
+import (
+	"context"
+	"slices"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+)
+
+// noteCosigners completes what the journal has about the signatures of installed binaries, from the archives in the
+// store. The binary that installed a release has noted only the keys that it trusted itself.
+//
+// It does its work once in each process, before anything is deleted. The caller holds s.exclusive.
+func (s *Stager) noteCosigners(ctx context.Context) {
+	if s.cosignersNoted {
+		return
+	}
+	if len(s.c.Trust.Journal.Now().Signers) > 0 {
+		for info, err := range s.c.Archives.List(ctx) {
+			if err != nil {
+				return // the caller meets the same error
+			}
+			head, err := s.head(ctx, info.Digest)
+			if err != nil {
+				continue // most blobs are unpacked files
+			}
+			if err := s.c.Trust.noteSignatures(head); err != nil {
+				s.c.Log.Warn("cannot record the signatures of the installed release in the journal", "error", err)
+			}
+		}
+	}
+	s.cosignersNoted = ctx.Err() == nil
+}
+
+// noteSignatures notes the additional signatures of head, if it is the release of an installed binary.
+func (t Trust) noteSignatures(head archive.Head) error {
+	program, claimed := t.listedProgram(head), head.Signers()
+	j := t.Journal.Now()
+	known, verified := j.SignedBy(program), t.signersOf(program, &head)
+	if len(known) == 0 || !containsAll(claimed, known) || containsAll(known, claimed) {
+		return nil
+	}
+	if containsAll(known, verified) && j.SignedHead(program) != nil {
+		return nil
+	}
+	all, pending := slices.Compact(slices.Sorted(slices.Values(slices.Concat(known, verified)))), &head
+	if containsAll(all, claimed) {
+		pending = nil
+	}
+	return t.Journal.Note(func(j *journal.Journal) { j.Cosign(program, all, pending) })
+}
+
+// signersOf returns the trusted keys that have signed head. It returns none unless they meet the threshold and head
+// lists program. head may be nil.
+func (t Trust) signersOf(program archive.Digest, head *archive.Head) []string {
+	if head == nil {
+		return nil
+	}
+	p := t.Configured
+	p.AllowUnsigned, p.Floor, p.AnyTime = false, 0, true
+	rel, err := p.CheckHead(*head)
+	if err != nil || t.ProgramIn(rel).Digest != program {
+		return nil
+	}
+	return rel.SignedBy
+}
+
+func containsAll(set, ids []string) bool {
+	return !slices.ContainsFunc(ids, func(id string) bool { return !slices.Contains(set, id) })
+}

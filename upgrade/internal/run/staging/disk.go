@@ -1,0 +1,171 @@
+package staging
+
+import (
+	"context"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
+)
+
+// A disk writes one archive into the store, and takes care that it fits.
+type disk struct {
+	stager    *Stager
+	unchecked bool // the operator has skipped the check of the free space
+	anyTime   bool // the archive is staged: its expiry is checked when a run begins
+	older     bool // Trust.AdmitOlder replaces the floor
+	noFloor   bool // the archive is not installed
+
+	// clear deletes all but keep from the store, and reports whether that was anything. It is
+	// nil if nothing may be deleted.
+	clear func(ctx context.Context, keep ...archive.Digest) bool
+
+	// others returns an error if another member lacks need bytes. It may be nil.
+	others func(ctx context.Context, need int64) error
+}
+
+// diskFor is the disk for the archive of r, which is on record.
+func (s *Stager) diskFor(r tracking.Run) disk {
+	return disk{stager: s, unchecked: skipsSpace(r.Overrides), anyTime: r.Status != tracking.Staging, clear: s.clearIfIdle,
+		older: s.c.Trust.liftsFloor(r)}
+}
+
+func skipsSpace(skip []string) bool { return slices.Contains(skip, "store-space") }
+
+// fits returns a refusal unless so many bytes and files fit, if necessary after all but keep was
+// deleted. They belong to rel, which is nil if it is not known yet.
+func (d disk) fits(ctx context.Context, rel *archive.Release, bytes, files int64, keep ...archive.Digest) error {
+	if d.unchecked {
+		return nil
+	}
+	err := d.stager.checkSpace(rel, bytes, files)
+	if err != nil && d.clear != nil && d.clear(ctx, keep...) {
+		err = d.stager.checkSpace(rel, bytes, files)
+	}
+	return err
+}
+
+func (d disk) fitsUnpacked(ctx context.Context, u archive.Unpacking) error {
+	return d.fits(ctx, &u.Release, u.Bytes, int64(u.Files), u.Release.Blobs()...)
+}
+
+func (s *Stager) checkSpace(rel *archive.Release, bytes, files int64) error {
+	machine := s.c.Machine
+	if machine.Store == "" {
+		return nil
+	}
+	machine.Release = rel
+	f := machine.RoomInStore(bytes, files)
+	if f.Result != api.Fail {
+		return nil
+	}
+	s.c.Log.Debug("no free space for an archive", "bytes", bytes, "files", files, "seen", f.Seen)
+	return &api.Refusal{Kind: api.NoSpace, Reason: reasons.StoreFull, Member: s.c.Self,
+		Message: f.Title + " " + f.Seen, Remedy: f.Fix.Text}
+}
+
+// verify checks an archive in the store, and unpacks the files that the store lacks if they fit. It
+// also returns what there was to unpack; zero if it did not get that far.
+func (d disk) verify(ctx context.Context, digest archive.Digest) (archive.Verified, archive.Unpacking, error) {
+	var need archive.Unpacking
+	p := d.stager.c.Trust.Policy()
+	if p.AnyTime = d.anyTime; d.older || d.noFloor {
+		p.Floor = 0
+	}
+	p.Room = func(ctx context.Context, u archive.Unpacking) error {
+		need = u
+		err := d.fitsUnpacked(ctx, u)
+		if err == nil && d.others != nil && !d.unchecked {
+			err = d.others(ctx, u.Release.Size+u.Release.Unpacked)
+		}
+		return err
+	}
+	rel, err := archive.Check(ctx, d.store(), digest, p)
+	if err == nil && d.older {
+		if err := d.stager.c.Trust.AdmitOlder(rel.Release()); err != nil {
+			return archive.Verified{}, need, err
+		}
+	}
+	return rel, need, nameSetting(err)
+}
+
+// verifyForRequest is verify with a refusal for an error. It stops when the server shuts down: a
+// large archive takes seconds, and the server waits for its requests.
+func (d disk) verifyForRequest(ctx context.Context, digest archive.Digest) (archive.Verified, error) {
+	life := d.stager.c.Life
+	ctx, cancel := life.Bound(ctx)
+	defer cancel()
+	rel, _, err := d.verify(ctx, digest)
+	if err == nil {
+		return rel, nil
+	}
+	if no := life.ShuttingDown(); no != nil {
+		return rel, no
+	}
+	return rel, RefuseArchive(err)
+}
+
+// spaceInterval is the time between two polls of a disk that lacks free space.
+const spaceInterval = time.Second
+
+// awaitSpace returns once need fits. It writes nothing. If need seems to fit already, the last
+// write failed for another cause, a quota or other writers perhaps: then it only backs off.
+func (d disk) awaitSpace(ctx context.Context, need archive.Unpacking) {
+	if s := d.stager; d.fitsUnpacked(ctx, need) == nil {
+		s.mu.Lock()
+		times := s.progress.full
+		s.progress.full++
+		s.mu.Unlock()
+		wait.For(ctx, peer.FullPause(times))
+	}
+	for ctx.Err() == nil && d.fitsUnpacked(ctx, need) != nil {
+		wait.For(ctx, spaceInterval)
+	}
+}
+
+// store is the archive store for writers.
+func (d disk) store() archive.Store {
+	c := &d.stager.c
+	if c.Machine.Store == "" || d.unchecked {
+		return c.Archives
+	}
+	return reserving{Store: c.Archives, dir: c.Machine.Store, member: c.Self}
+}
+
+// A reserving store stops writing when only the reserve of its disk is left. The size may not have
+// been announced, and the application writes at the same time.
+type reserving struct {
+	archive.Store
+	dir, member string
+}
+
+func (s reserving) Put(ctx context.Context, want archive.Digest, r io.Reader) (archive.Digest, error) {
+	return s.Store.Put(ctx, want, &reservingReader{r: r, dir: s.dir, member: s.member})
+}
+
+type reservingReader struct {
+	r           io.Reader
+	dir, member string
+	left        int64 // bytes until the free space is measured again
+}
+
+func (s *reservingReader) Read(p []byte) (int, error) {
+	if s.left <= 0 {
+		var err error
+		if s.left, err = precheck.Spare(s.dir); err != nil {
+			return 0, &api.Refusal{Kind: api.NoSpace, Reason: reasons.StoreFull, Member: s.member, Err: err,
+				Message: "the disk of the archive store is nearly full; nothing of the archive was kept",
+				Remedy:  "free space on this member and send it again"}
+		}
+	}
+	n, err := s.r.Read(p[:min(int64(len(p)), s.left)])
+	s.left -= int64(n)
+	return n, err
+}

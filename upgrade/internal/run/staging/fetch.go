@@ -1,0 +1,115 @@
+package staging
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// A task fetches the archive of a run, or waits for free space, while the loop goes on.
+type task struct {
+	run    string
+	cancel context.CancelFunc
+	done   chan struct{}
+}
+
+// begin runs do as the task for r.
+func (s *Stager) begin(ctx context.Context, r tracking.Run, do func(context.Context)) {
+	ctx, cancel := context.WithCancel(ctx)
+	t := &task{run: r.ID, cancel: cancel, done: make(chan struct{})}
+	s.mu.Lock()
+	s.task = t
+	s.mu.Unlock()
+	go func() {
+		defer close(t.done)
+		defer cancel()
+		do(ctx)
+		s.mu.Lock()
+		s.task, s.sweptFor = nil, "" // the record may no longer name what was fetched
+		s.mu.Unlock()
+		s.c.Record.Wake()
+	}()
+}
+
+func (s *Stager) currentTask() *task {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.task
+}
+
+// CancelObsolete cancels the work in the background, unless it is for the run r.
+func (s *Stager) CancelObsolete(r tracking.Run) {
+	over := r.Status == tracking.None || r.Kind == tracking.KindRollback && r.Status != tracking.Working
+	if t := s.currentTask(); t != nil && (t.run != r.ID || over) {
+		t.cancel()
+	}
+}
+
+// Close cancels the work in the background, and waits for its end.
+func (s *Stager) Close() {
+	if t := s.currentTask(); t != nil {
+		t.cancel()
+		<-t.done
+	}
+}
+
+func (s *Stager) beginFetch(ctx context.Context, r tracking.Run) {
+	s.begin(ctx, r, func(ctx context.Context) {
+		if s.fetch(ctx, r) == nil {
+			s.c.Log.Info("fetched the archive", "run", r.ID, "digest", r.Archive.Digest)
+		}
+	})
+}
+
+// fetchForRequest gets the archive of r with one try, if the members fetch it by wave and this one has not yet.
+// The error is a refusal.
+func (s *Stager) fetchForRequest(ctx context.Context, r tracking.Run) error {
+	if !(decide.View{Fleet: s.c.Shared != nil, Run: r}).FetchesByWave() {
+		return nil
+	}
+	d, digest := s.diskFor(r), archive.Digest(r.Archive.Digest)
+	if _, err := s.head(ctx, digest); !errors.Is(err, fs.ErrNotExist) || r.Archive.Size > s.c.Trust.maxArchive() {
+		return nil
+	}
+	err := d.fits(ctx, nil, r.Archive.Size, 1, digest)
+	if err == nil {
+		err = d.copyShared(ctx, r.Archive)
+	}
+	if err == nil || asNoSpace(err) != nil {
+		return err
+	}
+	return &api.Refusal{Kind: api.Unavailable, Reason: reasons.HoldersDoNotAnswer, Member: s.c.Self, Err: err,
+		Message: s.c.Self + " cannot fetch the archive", Remedy: "try again, or ask the member that received it"}
+}
+
+// fetch gets the archive of r from the other members, however long that takes. It returns an error
+// only when ctx is done.
+func (s *Stager) fetch(ctx context.Context, r tracking.Run) error {
+	if s.c.Shared != nil {
+		return s.fetchShared(ctx, r)
+	}
+	d := s.diskFor(r)
+	f := peer.Fetcher{
+		Self: s.c.Self, At: s.c.StartedAt, Peers: s.c.Peers, Record: s.c.Tracking, Cluster: s.c.Cluster,
+		Store: d.store(), Log: s.c.Log, Explain: refuseUpload,
+		Room: func(size int64) error {
+			err := d.fits(ctx, nil, size, 1, archive.Digest(r.Archive.Digest))
+			if no := asNoSpace(err); no != nil {
+				no.Reason = reasons.NoSpace
+			}
+			return err
+		},
+	}
+	return f.Fetch(ctx, r, func(reason, text string) {
+		if ctx.Err() == nil {
+			s.setLack(tracking.Lack{Run: r.ID, Reason: reason, Text: text})
+		}
+	})
+}

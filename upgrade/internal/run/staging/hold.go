@@ -1,0 +1,188 @@
+package staging
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/sched"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// progress is how far this member is with the release of one run.
+type progress struct {
+	run       string
+	lacks     *tracking.Lack // why the release is not held
+	lost      bool           // it was not in the store, or was rejected
+	installed bool           // this member runs it, which counts as holding it
+	corrupt   int            // how often its bytes in the store were wrong
+	full      int            // how often a write failed although there seemed to be space
+}
+
+// progressOf returns the progress of run, and drops that of any other. The caller holds s.mu.
+func (s *Stager) progressOf(run string) *progress {
+	if s.progress.run != run {
+		s.progress = progress{run: run}
+	}
+	return &s.progress
+}
+
+// maxCorrupt is how often a corrupt archive in the store is fetched anew.
+const maxCorrupt = 3
+
+// Hold does the next step towards holding the release of the run of v. It verifies the archive
+// itself, whoever else has done so. If that is missing or does not fit, it starts a task in the
+// background, which wakes the loop when it is done.
+//
+// If this member will never hold the release, Hold says why in rejected. The caller ends the turn
+// or the run for it, or else calls Reject. An error may pass.
+func (s *Stager) Hold(ctx context.Context, v decide.View) (rejected *tracking.Lack, err error) {
+	r := decide.WithArchive(v.Run)
+	digest := archive.Digest(r.Archive.Digest)
+	rel, need, err := s.diskFor(r).verify(ctx, digest)
+	if err == nil && !isOf(r, rel) {
+		err = &archive.Error{Reason: archive.DigestMismatch, Detail: "the archive in the store is not the release of this run"}
+	}
+	missing := errors.Is(err, fs.ErrNotExist)
+	invalid := errors.As(err, new(*archive.Error)) || errors.Is(err, archive.ErrDigest)
+	fetchable := !v.Alone() || v.Fleet
+	refetch := invalid && fetchable && s.corrupt(ctx, digest) // then the disk is at fault, not the archive
+
+	s.mu.Lock()
+	s.sweptFor = "" // the record may have changed, and name nothing of what was unpacked
+	switch p := s.progressOf(r.ID); {
+	case err == nil:
+		s.verified, p.lacks, p.lost = rel, nil, false
+	case missing:
+		p.lost = true
+	case refetch:
+		p.corrupt++
+		refetch = p.corrupt < maxCorrupt
+	}
+	s.mu.Unlock()
+
+	switch {
+	case err == nil:
+		s.warnUnsigned(rel.Release(), digest, r.By)
+		return nil, nil
+	case ctx.Err() != nil:
+		return nil, err
+	case missing && fetchable:
+		if size, most := r.Archive.Size, s.c.Trust.maxArchive(); size > most {
+			return rejection(r, &archive.Error{Reason: archive.TooLarge, Limit: "Config.MaxArchive",
+				Detail: fmt.Sprintf("the record names an archive of %d bytes, more than the %d allowed here", size, most)}), nil
+		}
+		s.beginFetch(ctx, r)
+		return nil, nil
+	case asNoSpace(err) != nil:
+		no := asNoSpace(err)
+		s.setLack(tracking.Lack{Run: r.ID, Reason: no.Reason, Text: "cannot unpack the archive: " + no.Message})
+		s.begin(ctx, r, func(ctx context.Context) { s.diskFor(r).awaitSpace(ctx, need) })
+		return nil, nil
+	case refetch:
+		if err := s.c.Archives.Delete(ctx, digest); err != nil {
+			return nil, fmt.Errorf("upgrade: remove a damaged archive: %w", err)
+		}
+		return nil, nil // the next call fetches it
+	case !invalid && !missing:
+		s.setLack(tracking.Lack{Run: r.ID, Reason: refuseUpload(err).Reason, Text: "cannot unpack the archive: " + err.Error()})
+		return nil, fmt.Errorf("upgrade: get the release: %w", err)
+	}
+	return rejection(r, err), nil
+}
+
+func rejection(r tracking.Run, why error) *tracking.Lack {
+	var bad *archive.Error
+	if errors.As(why, &bad) {
+		return &tracking.Lack{Run: r.ID, Reason: bad.Reason, Text: NotAccepted + why.Error(), Refused: true}
+	}
+	return &tracking.Lack{Run: r.ID, Reason: reasons.ArchiveLost, Text: "does not have the release: " + why.Error(), Refused: true}
+}
+
+// Reject makes this member report why, which Hold has returned. There is one exception, for which it
+// returns false: the member already runs the binary that the archive has for it. Then it installs
+// nothing and counts as holding the release, whoever has signed it: a new binary may trust other
+// keys than those that signed its own release.
+func (s *Stager) Reject(ctx context.Context, v decide.View, why tracking.Lack) bool {
+	if !s.installed(ctx, v) {
+		s.setLack(why)
+		return true
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.progressOf(v.Run.ID).installed = true
+	return false
+}
+
+// setLack notes why the release is not held, for the next report.
+func (s *Stager) setLack(lack tracking.Lack) {
+	s.mu.Lock()
+	p := s.progressOf(lack.Run)
+	changed := p.lacks == nil || p.lacks.Reason != lack.Reason
+	p.lacks, p.lost = &lack, p.lost || lack.Refused
+	s.mu.Unlock()
+	if changed {
+		s.c.Log.Warn("cannot get the release", "run", lack.Run, "reason", lack.Reason, "text", lack.Text)
+		s.c.Record.Wake()
+	}
+}
+
+// corrupt reports whether the bytes in the store no longer have the digest d.
+func (s *Stager) corrupt(ctx context.Context, d archive.Digest) bool {
+	r, _, err := s.c.Archives.Open(ctx, d)
+	if err == nil {
+		defer r.Close()
+		_, err = io.Copy(io.Discard, sched.Yielding(r))
+	}
+	return errors.Is(err, archive.ErrDigest)
+}
+
+// installed reports whether this member runs the binary that the archive has for it, by its digest alone.
+func (s *Stager) installed(ctx context.Context, v decide.View) bool {
+	head, err := s.head(ctx, archive.Digest(v.Run.Archive.Digest))
+	if err != nil || string(archive.DigestOf(head.Sums)) != v.Run.Archive.Sums {
+		return false
+	}
+	program := s.c.Trust.listedProgram(head)
+	return program != "" && string(program) == v.Local.Program
+}
+
+// head reads the head of the archive d in the store.
+func (s *Stager) head(ctx context.Context, d archive.Digest) (archive.Head, error) {
+	r, size, err := s.c.Archives.Open(ctx, d)
+	if err != nil {
+		return archive.Head{}, err
+	}
+	defer r.Close()
+	return archive.ReadHead(seekingAt{r}, size)
+}
+
+// listedProgram returns the binary that head lists for this machine; "" if there is none. It verifies no signature.
+func (t Trust) listedProgram(head archive.Head) archive.Digest {
+	p := t.Policy()
+	p.Keys, p.Threshold, p.AllowUnsigned, p.Floor, p.AnyTime = nil, 0, true, 0, true
+	rel, err := p.CheckHead(head)
+	if err != nil {
+		return ""
+	}
+	return t.ProgramIn(rel).Digest
+}
+
+// seekingAt is an io.ReaderAt for one reader at a time.
+type seekingAt struct{ r io.ReadSeeker }
+
+func (s seekingAt) ReadAt(p []byte, off int64) (int, error) {
+	if _, err := s.r.Seek(off, io.SeekStart); err != nil {
+		return 0, err
+	}
+	n, err := io.ReadFull(s.r, p)
+	if errors.Is(err, io.ErrUnexpectedEOF) {
+		err = io.EOF
+	}
+	return n, err
+}

@@ -1,0 +1,87 @@
+package staging
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"time"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/version"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
+)
+
+// fetchShared is fetch in a fleet. The member that took the upload may still be sharing it.
+func (s *Stager) fetchShared(ctx context.Context, r tracking.Run) error {
+	began, fulls := time.Now(), 0
+	for pause := 100 * time.Millisecond; ; pause = min(2*pause, 10*time.Second) {
+		d, next := s.diskFor(r), pause
+		err := d.fits(ctx, nil, r.Archive.Size, 1, archive.Digest(r.Archive.Digest))
+		fits := err == nil
+		if fits {
+			err = d.copyShared(ctx, r.Archive)
+		}
+		if err == nil || ctx.Err() != nil {
+			return err
+		}
+		switch full := asNoSpace(err) != nil; {
+		case full:
+			s.setLack(tracking.Lack{Run: r.ID, Reason: reasons.NoSpace, Text: "cannot store the archive: " + err.Error()})
+			if fits {
+				next, fulls = peer.FullPause(fulls), fulls+1
+			}
+		case time.Since(began) > 10*time.Second:
+			s.setLack(tracking.Lack{Run: r.ID, Reason: reasons.HoldersDoNotAnswer, Text: "cannot fetch the archive: " + err.Error()})
+		}
+		if err := wait.For(ctx, next); err != nil {
+			return err
+		}
+	}
+}
+
+// copyShared copies a from the source of the fleet into the store.
+func (d disk) copyShared(ctx context.Context, a tracking.Archive) error {
+	body, err := d.stager.c.Shared(ctx, archive.Digest(a.Digest))
+	if err != nil {
+		return err
+	}
+	defer body.Close()
+	_, err = d.store().Put(ctx, archive.Digest(a.Digest), &limited{r: body, left: a.Size, announced: -1})
+	return err
+}
+
+// Obtain gets and verifies the release of r, which need not be on record, with one try. The store is
+// not swept from then until Unpin.
+func (s *Stager) Obtain(ctx context.Context, r tracking.Run) (archive.Verified, error) {
+	a := r.Archive
+	if most := s.c.Trust.maxArchive(); a.Size > most {
+		return archive.Verified{}, fmt.Errorf("its archive has %d bytes, more than the %d of Config.MaxArchive", a.Size, most)
+	}
+	s.pinned.Store(true)
+	d, digest := disk{stager: s, unchecked: skipsSpace(r.Overrides), older: s.c.Trust.liftsFloor(r)}, archive.Digest(a.Digest)
+	rel, _, err := d.verify(ctx, digest)
+	if errors.Is(err, fs.ErrNotExist) || err != nil && s.corrupt(ctx, digest) {
+		if err = d.fits(ctx, nil, a.Size, 1); err == nil {
+			err = d.copyShared(ctx, a)
+		}
+		if err != nil {
+			return rel, fmt.Errorf("get its archive: %w", err)
+		}
+		rel, _, err = d.verify(ctx, digest)
+	}
+	if m := rel.Release().Manifest; err == nil && m.Version != "" && !version.Same(m.Version, a.Version) {
+		return archive.Verified{}, fmt.Errorf("the record lists the archive of %s for this version", m.Version)
+	}
+	return rel, err
+}
+
+// Unpin lets the next sweep delete what Obtain has got.
+func (s *Stager) Unpin() {
+	if s.pinned.Swap(false) {
+		s.setSweptFor("")
+	}
+}

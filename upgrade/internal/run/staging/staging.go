@@ -1,0 +1,137 @@
+package staging
+
+import (
+	"context"
+	"io"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/lifecycle"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// A Config says where archives are kept, which are accepted, and where they come from.
+type Config struct {
+	Self      string    // ID of this member
+	StartedAt time.Time // of this process; it seeds the choice of whom to fetch from
+
+	Archives archive.Store
+	Machine  precheck.Machine // judges the free space; its Store is the directory of Archives, or ""
+	Trust    Trust
+	Slots    int           // members that may fetch from this one at the same time
+	Timeout  time.Duration // until all members hold an archive
+
+	Record   *record.Record
+	Tracking tracking.Store // behind Record, for single reports of other members
+	Cluster  cluster.Membership
+	Peers    peer.Client
+	Life     *lifecycle.State
+	Log      Logger
+
+	// Shared opens an archive in a fleet, whose members do not fetch from each other. It is nil in any other cluster.
+	Shared func(context.Context, archive.Digest) (io.ReadCloser, error)
+
+	// Prune is called at each sweep, to remove what else the run on record makes obsolete.
+	Prune func(context.Context, tracking.Run)
+}
+
+// A Logger takes a message, and keys and values in turn.
+type Logger interface {
+	Debug(msg string, args ...any)
+	Info(msg string, args ...any)
+	Warn(msg string, args ...any)
+}
+
+// A Stager owns the archive store of one member. It is safe for concurrent use.
+type Stager struct {
+	c         Config
+	exclusive chan struct{} // held by an upload, and by whoever deletes from the store
+	slots     chan struct{} // one is held for each member that fetches from this one
+	pinned    atomic.Bool   // the store has what Obtain has got
+
+	cosignersNoted bool // guarded by exclusive
+
+	mu       sync.Mutex
+	verified archive.Verified // the release that this process has verified last
+	sweptFor string           // sweepKey at the last sweep; "" if one is due
+	task     *task            // nil if there is none
+	progress progress
+	space    *measurement // the last one; nil if there was none
+}
+
+// New returns a Stager that has verified nothing yet.
+func New(c Config) *Stager {
+	return &Stager{c: c, exclusive: make(chan struct{}, 1), slots: make(chan struct{}, c.Slots)}
+}
+
+// Observe sets the fields of v.Local that are about the release and the store.
+func (s *Stager) Observe(v *decide.View) {
+	key := s.sweepKey(v.Run)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	l := &v.Local
+	if !s.verified.IsZero() {
+		l.Holds = string(s.verified.Release().Sums)
+	}
+	if p := s.progress; p.run == v.Run.ID {
+		if l.Lost, l.Lacks = p.lost, p.lacks; p.installed {
+			l.Holds = v.Run.Archive.Sums
+		}
+	}
+	l.Pulling = s.task != nil
+	uploading := len(s.exclusive) > 0 // an upload sweeps for itself
+	l.StaleBlobs = s.sweptFor != key && !uploading && !l.Pulling
+}
+
+// Verified returns the release that this process has verified last; zero if there is none.
+func (s *Stager) Verified() archive.Verified {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.verified
+}
+
+func (s *Stager) setVerified(rel archive.Verified) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.verified = rel
+}
+
+// Release returns the release of r, and verifies it first unless this process has done so. It is
+// for requests: the error is a refusal.
+func (s *Stager) Release(ctx context.Context, r tracking.Run) (archive.Verified, error) {
+	if rel := s.Verified(); isOf(r, rel) {
+		return rel, nil
+	}
+	if err := s.fetchForRequest(ctx, r); err != nil {
+		return archive.Verified{}, err
+	}
+	rel, err := s.diskFor(r).verifyForRequest(ctx, archive.Digest(r.Archive.Digest))
+	if err == nil {
+		s.setVerified(rel)
+	}
+	return rel, err
+}
+
+// isOf reports whether rel is the release of r.
+func isOf(r tracking.Run, rel archive.Verified) bool {
+	return !rel.IsZero() && string(rel.Release().Sums) == r.Archive.Sums
+}
+
+// tryExclusive takes the store for itself, unless an upload or a sweep has it.
+func (s *Stager) tryExclusive() bool {
+	select {
+	case s.exclusive <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
+func (s *Stager) endExclusive() { <-s.exclusive }

@@ -1,0 +1,57 @@
+package staging
+
+import (
+	"context"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// Supplies returns the release of head if the fleet of v would only store it: see decide.View.Stores. It returns nil
+// for an ordinary upload. Each member still applies AdmitOlder before it installs the release. The error is a refusal.
+func (t Trust) Supplies(v decide.View, head archive.Head) (*archive.Release, error) {
+	p := t.Policy()
+	floor := p.Floor
+	p.Floor, p.AllowUnsigned, p.AnyTime = 0, false, true
+	rel, err := p.CheckHead(head)
+	if err != nil || !v.Stores(rel.Manifest.Version, rel.Manifest.Counter, floor) {
+		return nil, nil
+	}
+	p.AnyTime = false
+	if err := p.Admit(rel); err != nil {
+		return nil, RefuseArchive(err)
+	}
+	return &rel, nil
+}
+
+// VerifySupply is Verify for an upload that the fleet of v only stores. It returns nil for any other.
+func (u *Upload) VerifySupply(ctx context.Context, v decide.View) (*archive.Release, error) {
+	if !v.Fleet {
+		return nil, nil
+	}
+	head, err := u.stager.head(ctx, u.digest)
+	if err != nil {
+		return nil, nil // Verify reports the cause
+	}
+	if rel, err := u.stager.c.Trust.Supplies(v, head); rel == nil {
+		return nil, err
+	}
+	d := u.disk()
+	d.noFloor = true
+	verified, err := d.verifyForRequest(ctx, u.digest)
+	if err != nil {
+		return nil, u.orUnstage(err)
+	}
+	rel := verified.Release()
+	return &rel, nil
+}
+
+// Describe returns rel, whose archive has the digest d, as the record names it.
+func Describe(d archive.Digest, rel archive.Release) tracking.Archive {
+	return tracking.Archive{
+		Digest: string(d), Sums: string(rel.Sums), Size: rel.Size, SignedBy: rel.SignedBy, Unsigned: rel.Unsigned,
+		Product: rel.Manifest.Product, Version: rel.Manifest.Version, Counter: rel.Manifest.Counter,
+		Expires: rel.Manifest.Expires,
+	}
+}

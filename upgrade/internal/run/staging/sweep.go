@@ -1,0 +1,127 @@
+package staging
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// Sweep deletes from the store what the record does not name. It does nothing during an upload,
+// which sweeps for itself.
+func (s *Stager) Sweep(ctx context.Context) error {
+	if !s.tryExclusive() {
+		return nil
+	}
+	defer s.endExclusive()
+	return s.sweep(ctx)
+}
+
+// AwaitSweep is Sweep for a request: it waits a moment for another sweep or an upload to end.
+func (s *Stager) AwaitSweep(ctx context.Context) error {
+	select {
+	case s.exclusive <- struct{}{}:
+		defer s.endExclusive()
+		return s.sweep(ctx)
+	case <-time.After(uploadPatience):
+		return nil
+	case <-ctx.Done():
+		return record.Unavailable(context.Cause(ctx))
+	}
+}
+
+// sweepKey names the state that a sweep is for: the archive, whether the run has ended, and whether the journal is
+// idle. Prune removes nothing before both are so, and a turn or a trial can outlast its run.
+func (s *Stager) sweepKey(r tracking.Run) string {
+	return fmt.Sprint(r.ID, " ", r.Archive.Digest, " ", !r.Ended.IsZero(), " ", s.c.Trust.Journal.Now().Idle())
+}
+
+func (s *Stager) setSweptFor(key string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.sweptFor = key
+}
+
+// sweep is Sweep for a caller that holds s.exclusive.
+func (s *Stager) sweep(ctx context.Context) error {
+	r, err := s.c.Record.Run(ctx)
+	if err != nil {
+		return err
+	}
+	s.noteCosigners(ctx)
+	key := s.sweepKey(r)
+	s.c.Prune(ctx, r)
+	keep, err := s.referenced(ctx, decide.WithArchive(r))
+	if err != nil {
+		return err
+	}
+	for info, err := range s.c.Archives.List(ctx) {
+		if err == nil && keep != nil && !keep[info.Digest] && !s.pinned.Load() {
+			err = s.c.Archives.Delete(ctx, info.Digest)
+		}
+		if err != nil {
+			return fmt.Errorf("upgrade: sweep the archive store: %w", err)
+		}
+	}
+	s.setSweptFor(key)
+	return nil
+}
+
+// referenced returns the blobs that r needs; nil if that cannot be told now.
+func (s *Stager) referenced(ctx context.Context, r tracking.Run) (map[archive.Digest]bool, error) {
+	keep := map[archive.Digest]bool{}
+	if r.Archive.Digest == "" {
+		s.setVerified(archive.Verified{})
+		return keep, nil
+	}
+	keep[archive.Digest(r.Archive.Digest)] = true
+	rel := s.Verified()
+	if !isOf(r, rel) {
+		s.setVerified(archive.Verified{}) // its blobs are about to go, and it may be staged again
+		var err error
+		rel, _, err = s.diskFor(r).verify(ctx, archive.Digest(r.Archive.Digest))
+		switch ended := r.Status == tracking.Finished || r.Status == tracking.Failed; {
+		case ctx.Err() != nil:
+			return nil, context.Cause(ctx)
+		case err != nil && ended: // nothing will be installed from it any more
+			return keep, nil
+		case err != nil:
+			return nil, nil
+		}
+	}
+	for _, d := range rel.Release().Blobs() {
+		keep[d] = true
+	}
+	return keep, nil
+}
+
+// clear deletes all but keep from the store to free space, and reports whether that was anything.
+// The caller holds s.exclusive.
+func (s *Stager) clear(ctx context.Context, keep ...archive.Digest) (deleted bool) {
+	s.noteCosigners(ctx)
+	for info, err := range s.c.Archives.List(ctx) {
+		if err == nil && !slices.Contains(keep, info.Digest) {
+			err = s.c.Archives.Delete(ctx, info.Digest)
+			deleted = deleted || err == nil
+		}
+		if err != nil {
+			s.c.Log.Warn("cannot delete an earlier archive", "error", err)
+			break
+		}
+	}
+	return deleted
+}
+
+// clearIfIdle is clear, unless an upload is under way, which clears for itself.
+func (s *Stager) clearIfIdle(ctx context.Context, keep ...archive.Digest) bool {
+	if !s.tryExclusive() {
+		return false
+	}
+	defer s.endExclusive()
+	return s.clear(ctx, keep...)
+}

@@ -1,0 +1,164 @@
+package staging
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/sched"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+)
+
+// uploadPatience is how long a request waits for an upload or a sweep to end.
+const uploadPatience = 2 * time.Second
+
+// An Upload is an archive on its way from an operator into the store. A member takes one at a
+// time. The errors of its methods, except for Sweep, are refusals.
+type Upload struct {
+	stager *Stager
+	body   io.Reader
+	opt    api.StageOptions
+	end    func()
+
+	// From Store on:
+	previous tracking.Run // on record before
+	digest   archive.Digest
+}
+
+// BeginUpload takes the store for an upload, until End. When the server shuts down, reading body
+// ends, and its method Abort is called if it has one.
+func (s *Stager) BeginUpload(body io.Reader, opt api.StageOptions) (*Upload, error) {
+	release := func() bool { return false }
+	if b, ok := body.(interface{ Abort() }); ok {
+		release = context.AfterFunc(s.c.Life.Serving(), b.Abort)
+	}
+	select {
+	case s.exclusive <- struct{}{}:
+	case <-time.After(uploadPatience):
+		release()
+		return nil, &api.Refusal{Kind: api.Busy, Reason: reasons.UploadInProgress, Member: s.c.Self,
+			Message: "another archive is being uploaded to " + s.c.Self, Remedy: "try again when it is done"}
+	}
+	return &Upload{stager: s, body: s.c.Life.Reader(body), opt: opt, end: func() { s.endExclusive(); release() }}, nil
+}
+
+// End frees the store for the next upload.
+func (u *Upload) End() { u.end() }
+
+// Hash reads the body in place of Store, and returns its digest; "" if it cannot be read or has
+// more than limit bytes.
+func (u *Upload) Hash(limit int64) archive.Digest {
+	h := program.NewHash()
+	if _, err := io.Copy(h, sched.Yielding(&limited{r: u.body, left: limit, announced: u.opt.Size})); err != nil {
+		return ""
+	}
+	return h.Digest()
+}
+
+// Needs returns the free space that is known to be needed before the body is read: 0 if no size
+// was announced, or that check is skipped. It refuses an archive that is too large.
+func (u *Upload) Needs() (int64, error) {
+	if most := u.stager.c.Trust.maxArchive(); u.opt.Size > most {
+		return 0, &api.Refusal{Kind: api.TooLarge, Reason: reasons.ArchiveTooLarge, Remedy: raiseMaxArchive,
+			Message: fmt.Sprintf("the archive has %d bytes, the limit is %d", u.opt.Size, most)}
+	}
+	if skipsSpace(u.opt.Skip) {
+		return 0, nil
+	}
+	return max(u.opt.Size, 0), nil
+}
+
+// Store reads the body into the store, and returns its digest. The archive of the run previous may
+// be deleted to make space.
+func (u *Upload) Store(ctx context.Context, previous tracking.Run) (archive.Digest, error) {
+	u.previous = previous
+	d := u.disk()
+	if err := d.fits(ctx, nil, max(u.opt.Size, 0), 1); err != nil {
+		return "", u.orUnstage(err)
+	}
+	body := &limited{r: u.body, left: u.stager.c.Trust.maxArchive(), announced: u.opt.Size}
+	var err error
+	if u.digest, err = d.store().Put(ctx, u.opt.Digest, body); err != nil {
+		return "", refuseUpload(err)
+	}
+	return u.digest, nil
+}
+
+// Verify verifies and unpacks what was stored. Before anything is unpacked it calls others, which
+// returns an error unless all other members have need bytes free.
+func (u *Upload) Verify(ctx context.Context, others func(ctx context.Context, need int64) error) (archive.Verified, error) {
+	d := u.disk()
+	d.others = others
+	rel, err := d.verifyForRequest(ctx, u.digest)
+	if err != nil {
+		return rel, u.orUnstage(err)
+	}
+	u.stager.warnUnsigned(rel.Release(), u.digest, u.opt.By)
+	return rel, nil
+}
+
+// Keep makes rel the release that this member holds. Call it right before the run is written.
+func (u *Upload) Keep(rel archive.Verified) { u.stager.setVerified(rel) }
+
+// Sweep deletes from the store what the record does not name: the upload if it was refused, or
+// else the archive that it has replaced.
+func (u *Upload) Sweep(ctx context.Context) error { return u.stager.sweep(ctx) }
+
+// disk may delete the archive of a run that has finished. That of one that failed stays for a retry.
+func (u *Upload) disk() disk {
+	d := disk{stager: u.stager, unchecked: skipsSpace(u.opt.Skip)}
+	if s := u.previous.Status; s == tracking.None || s == tracking.Finished {
+		d.clear = u.stager.clear
+	}
+	return d
+}
+
+// orUnstage adds to a refusal for lack of space here that the archive of a failed run takes some.
+func (u *Upload) orUnstage(err error) error {
+	if no := asNoSpace(err); no != nil && no.Member == u.stager.c.Self && u.previous.Status == tracking.Failed {
+		no.Remedy += " Or abandon run " + u.previous.ID + ", which failed and may be tried again: unstage removes its archive."
+	}
+	return err
+}
+
+// warnUnsigned logs each use of AllowUnsigned.
+func (s *Stager) warnUnsigned(rel archive.Release, d archive.Digest, by string) {
+	if rel.Unsigned {
+		s.c.Log.Warn("accepting an unsigned archive", "digest", d, "by", by)
+	}
+}
+
+// errTooLong ends a limited reader whose body goes on.
+var errTooLong = errors.New("more bytes than allowed")
+
+// limited reads at most left bytes, and notices a body that is shorter than announced.
+type limited struct {
+	r         io.Reader
+	left      int64
+	announced int64 // -1 if no size was
+	read      int64
+}
+
+func (l *limited) Read(p []byte) (int, error) {
+	if l.left < 0 {
+		return 0, errTooLong
+	}
+	if int64(len(p)) > l.left+1 {
+		p = p[:l.left+1]
+	}
+	n, err := l.r.Read(p)
+	l.read += int64(n)
+	if l.left -= int64(n); l.left < 0 {
+		return 0, errTooLong
+	}
+	if err == io.EOF && l.announced > l.read {
+		err = io.ErrUnexpectedEOF
+	}
+	return n, err
+}

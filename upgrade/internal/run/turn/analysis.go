@@ -1,0 +1,77 @@
+package turn
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// beforeTimeout is the part of a timeout that a prolonged trial may use. The rest is for being accepted.
+func beforeTimeout(timeout time.Duration) time.Duration { return timeout - timeout/5 }
+
+// nextAnalysis returns the canary analysis of the binary that this turn installs, with the baseline as it is now.
+func (t *Turn) nextAnalysis(v decide.View) journal.Analysis {
+	r, limits := v.Run, t.c.Trial.c.Limits
+	catchesUp := t.c.permitted != nil
+	if r.Kind == tracking.KindRollback || catchesUp || slices.Contains(r.Overrides, api.CheckCanary) {
+		return journal.Analysis{}
+	}
+	next := journal.Analysis{
+		ID: guard.NewID(4), Run: r.Chain(), Version: v.TargetVersion(t.Self), Automatic: r.By == decide.ByPolicy,
+		Old: archive.Digest(v.Local.Program), New: archive.Digest(r.Turn(t.Self).Digest),
+	}
+	next.Wait = beforeTimeout(min(limits.ConfirmTimeout, r.Rules.MemberTimeout))
+	if handOver := t.c.App.Restart.ConfirmTimeout; handOver > 0 {
+		next.Wait = min(next.Wait, beforeTimeout(handOver))
+	}
+	if next.Automatic || !limits.KeepsTiming {
+		next.Limit = next.Wait
+	}
+	return t.Canary.Baseline(next)
+}
+
+// updateBaseline writes the baseline again if requests have begun to fail during the drain, so that the new binary is
+// not blamed for that. Clients are waiting, so nothing is written otherwise.
+func (t *Turn) updateBaseline(v decide.View) {
+	if t.journal().Analysis.ID == "" || !t.Canary.Failing() {
+		return
+	}
+	next := t.nextAnalysis(v)
+	if err := t.editJournal(func(j *journal.Journal) { j.Analysis = next }); err != nil {
+		t.Log.Warn("cannot update the baseline in the journal", "error", err)
+	}
+}
+
+// prolong returns until when, at most, canary analysis keeps the healthy binary on trial; zero if it does not. own is
+// nil for a trial without a turn. soaked says that the binary has been healthy for MinHealthy.
+func (t *Trial) prolong(ctx context.Context, v decide.View, own *tracking.Turn, soaked bool) time.Time {
+	var limit time.Time
+	switch {
+	case v.Fleet && t.journal().Migrated(): // the other members are out of service until they are upgraded
+		limit = t.Started.At
+	case own != nil:
+		limit = own.Began.Add(beforeTimeout(v.Run.Rules.MemberTimeout))
+	}
+	canary := own != nil && own.Canary
+	until := t.Canary.Hold(canary, limit)
+	if until.IsZero() && soaked {
+		var warning string
+		if until, warning = t.Integrity.Verify(ctx, canary || own == nil); warning != "" {
+			t.addLine(ctx, v, decide.LineWarning, warning)
+		}
+		if until.IsZero() { // the replica may have failed it just now
+			until = t.Canary.Hold(canary, limit)
+		}
+	}
+	if !until.IsZero() {
+		t.Started.Trial.Prolong(t.c.Limits.MinHealthy)
+	}
+	return until
+}

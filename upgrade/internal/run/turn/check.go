@@ -1,0 +1,218 @@
+package turn
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"os"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/internal/version"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
+	"github.com/leaderlast/leaderlast/upgrade/internal/run/staging"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// A CheckConfig has the settings of a Checker: see upgrade.Config.
+type CheckConfig struct {
+	Machine      precheck.Machine // with the fields that never change
+	ProbeTimeout time.Duration
+	InFleet      bool
+	Readable     func(ctx context.Context, version string) error // may be nil
+}
+
+// A Checker runs the checks of package precheck on this machine, and keeps their result for the
+// run. It is safe for concurrent use.
+type Checker struct {
+	Parts
+	c    CheckConfig
+	last atomic.Pointer[tracking.Checked]
+}
+
+// NewChecker returns a Checker that has no result yet.
+func NewChecker(p Parts, c CheckConfig) *Checker { return &Checker{Parts: p, c: c} }
+
+// SetResult keeps result for this member's report, in place of that for any other run.
+func (c *Checker) SetResult(result tracking.Checked) { c.last.Store(&result) }
+
+// result returns what was found for run; nil if this process has not checked for it.
+func (c *Checker) result(run string) *tracking.Checked {
+	if r := c.last.Load(); r != nil && r.Run == run {
+		return r
+	}
+	return nil
+}
+
+// skipped returns skip, and the checks that the application always skips.
+func (c *Checker) skipped(skip []string) []string { return decide.Union(skip, c.c.Machine.Skip) }
+
+// machine returns this machine as it is now.
+func (c *Checker) machine(skip []string) precheck.Machine {
+	m, j := c.c.Machine, c.journal()
+	m.Skip, m.Journal, m.Failed, m.Lock = c.skipped(skip), j.Broken, j.Blamed(), c.Binaries.HeldLock()
+	if c.Data != nil {
+		m.Data = c.Data.files.Needs
+	}
+	return m
+}
+
+func (c *Checker) run(ctx context.Context, m precheck.Machine) []api.Check {
+	defer c.Binaries.Reserve()()
+	return m.Run(ctx)
+}
+
+// restartable returns a refusal unless the server could start again now.
+func (c *Checker) restartable(ctx context.Context, r tracking.Run) error {
+	m := c.machine(r.Overrides)
+	m.Rollback = r.Kind == tracking.KindRollback
+	return m.Restartable(ctx)
+}
+
+// readable calls the hook Readable, which must be set.
+func (c *Checker) readable(ctx context.Context, version string) error {
+	return cutoff.Call(ctx, hookTimeout, func(ctx context.Context) error { return c.c.Readable(ctx, version) })
+}
+
+// machineFor is machine for the release rel, which is in the store; or for none, if rel is zero.
+func (c *Checker) machineFor(ctx context.Context, rel archive.Verified, skip []string) precheck.Machine {
+	m := c.machine(skip)
+	if !rel.IsZero() {
+		r := rel.Release()
+		m.Release, m.Staged = &r, true
+		m.Earlier = func() bool { return hasEarlierLibrary(ctx, rel, c.Trust.ProgramIn(r).Name) }
+	}
+	return m
+}
+
+// ForUpload returns a refusal if this machine could never install an upload. Checks that may be
+// skipped are left to the start. rel is zero before the upload is read.
+func (c *Checker) ForUpload(ctx context.Context, rel archive.Verified, skip []string) error {
+	return precheck.Refuse(c.run(ctx, c.machineFor(ctx, rel, precheck.LeftToStart(skip))))
+}
+
+// ForRun runs all checks for the run with that ID, and probes the binary of rel. The result has no
+// failure in it: that is in the checks.
+func (c *Checker) ForRun(ctx context.Context, v decide.View, run string, rel archive.Verified,
+	skip []string) (tracking.Checked, []api.Check) {
+	m := c.machineFor(ctx, rel, waiveIfOutdated(v, skip))
+	m.Ready = c.Health.Ready
+	return c.checkRelease(ctx, m, run, rel)
+}
+
+// waiveIfOutdated adds the readiness check to skip on a member that may never get ready with the shared data.
+func waiveIfOutdated(v decide.View, skip []string) []string {
+	if v.Outdated() == "" {
+		return skip
+	}
+	return decide.Union(skip, []string{precheck.ServerReady})
+}
+
+// checkRelease is ForRun with the checks of m.
+func (c *Checker) checkRelease(ctx context.Context, m precheck.Machine, run string,
+	rel archive.Verified) (tracking.Checked, []api.Check) {
+	result := tracking.Checked{Run: run, Traffic: c.Canary.HasTraffic()}
+	if !rel.IsZero() {
+		result.Target = string(c.Trust.ProgramIn(rel.Release()).Digest)
+	}
+	var probed atomic.Pointer[guard.Answer]
+	if result.Target != "" {
+		c.addProbe(&m, &probed, func(context.Context) (archive.Verified, error) { return rel, nil })
+	}
+	checks := c.run(ctx, m)
+	if answer := probed.Load(); answer != nil {
+		// The record spells a version as its binary does, since that is what members report.
+		declared := rel.Release().Manifest.Version
+		if declared == "" || declared != answer.Version && version.Same(declared, answer.Version) {
+			result.Version = answer.Version
+		}
+		result.Waves = knowsWaves(answer.Answer)
+	}
+	return result, checks
+}
+
+// addProbe makes the checks of m probe the binary of a release, and store its answer in probed. That is atomic,
+// because a check that is overdue goes on in the background.
+func (c *Checker) addProbe(m *precheck.Machine, probed *atomic.Pointer[guard.Answer],
+	release func(context.Context) (archive.Verified, error)) {
+	m.Probe = func(ctx context.Context) error {
+		rel, err := release(ctx)
+		if err != nil {
+			return err
+		}
+		answer, err := c.probe(ctx, rel)
+		probed.Store(&answer)
+		return err
+	}
+	if rel := m.Release; !m.Rollback && rel != nil {
+		m.DeadEnd = func(ctx context.Context) string {
+			return c.NextUpgrade.Probed(ctx, *rel, cmp.Or(probed.Load(), &guard.Answer{}).Settings)
+		}
+	}
+}
+
+// upgrade checks this machine for the upgrade that works.
+func (c *Checker) upgrade(ctx context.Context, v decide.View) tracking.Checked {
+	rel := c.Release()
+	result, checks := c.ForRun(ctx, v, v.Run.ID, rel, v.Run.Overrides)
+	c.keepProbeOutput(v.Run.ID, checks)
+	var no *api.Refusal
+	if errors.As(precheck.Refuse(checks), &no) {
+		result.Reason, result.Text, result.Check = no.Reason, no.Message, onlyCheck(no)
+	}
+	if errors.As(c.Trust.Admit(v.Run, rel), &no) && result.Target != v.Local.Program {
+		result.Reason, result.Text, result.Check = no.Reason, staging.NotAccepted+no.Message, ""
+	}
+	return result
+}
+
+// onlyCheck returns the ID of the check that has failed; "" if none or several have.
+func onlyCheck(no *api.Refusal) string {
+	if len(no.Checks) != 1 {
+		return ""
+	}
+	return no.Checks[0].ID
+}
+
+// knowsWaves reports whether the program that has given the answer can have its turn beside others.
+func knowsWaves(a api.Answer) bool {
+	return slices.Contains(strings.Fields(a.Features), decide.FeatureWaves)
+}
+
+// StagedLacks reports whether the binary of the run r is known not to have the mark of a feature. It is not started.
+func (c *Checker) StagedLacks(ctx context.Context, r tracking.Run, mark string) bool {
+	rel, err := c.Staging.Release(ctx, r)
+	return err == nil && lacksMark(ctx, rel, c.Trust.ProgramIn(rel.Release()).Name, mark)
+}
+
+// probe starts the binary of rel once, and returns its answer. It starts it
+// beside the running binary, since the store may be on a file system that executes nothing.
+func (c *Checker) probe(ctx context.Context, rel archive.Verified) (a guard.Answer, err error) {
+	r, product := rel.Release(), c.Started.Identity.Product
+	file := c.Trust.ProgramIn(r)
+	src, _, err := rel.Open(ctx, file.Name)
+	if err != nil {
+		return a, err
+	}
+	defer src.Close()
+	path, err := c.Binaries.PlaceProbe(src)
+	if err != nil {
+		return a, err
+	}
+	defer os.Remove(path)
+	a, err = guard.AskAsServer(ctx, c.Started.Start, path, c.c.ProbeTimeout)
+	if err != nil {
+		return a, err
+	}
+	if err := guard.Fits(a.Answer, product, r.Manifest.Version, file.Platform.Variant); err != nil {
+		return a, &precheck.OtherProgram{Err: err, Says: a.Answer, Product: product, Version: r.Manifest.Version}
+	}
+	return a, nil
+}

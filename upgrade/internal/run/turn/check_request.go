@@ -1,0 +1,146 @@
+package turn
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
+	"github.com/leaderlast/leaderlast/upgrade/internal/run/staging"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// Skipped returns the checks that a run of the archive of opt would go on without.
+func (c *Checker) Skipped(v decide.View, opt api.CheckOptions) []string {
+	skip := c.skipped(opt.Skip)
+	if v.Run.Status == tracking.Staged && opt.Head == nil { // what was skipped for the upload stays skipped
+		skip = decide.Union(skip, v.Run.Overrides)
+	}
+	return skip
+}
+
+// ForRequest checks this machine for an operator or another member, and keeps no result. The IDs to
+// skip are not validated: they may be those of another version.
+func (c *Checker) ForRequest(ctx context.Context, v decide.View, opt api.CheckOptions) (api.CheckReport, error) {
+	report := c.emptyReport(v)
+	if opt.Rollback != "" {
+		return c.answerRollback(ctx, v, report, opt), nil
+	}
+	rel, trust, err := c.candidate(ctx, v, opt)
+	if err != nil {
+		return api.CheckReport{}, err
+	}
+	if report.Archive = rel; rel != nil {
+		if f := c.Trust.ProgramIn(*rel); f.Name != "" { // the archive may have another name for it
+			report.Program = path.Base(f.Name)
+		}
+	}
+	skip := waiveIfOutdated(v, c.Skipped(v, opt))
+	m := c.machine(skip)
+	m.Release, m.Staged, m.Ready = rel, rel != nil && opt.Head == nil, c.Health.Ready
+	if opt.Probe && m.Staged && v.Run.Status == tracking.Staged {
+		c.addProbe(&m, new(atomic.Pointer[guard.Answer]), func(ctx context.Context) (archive.Verified, error) {
+			return c.Staging.Release(ctx, v.Run)
+		})
+	}
+	report.Checks = slices.Concat(trust, c.run(ctx, m), portChecks(v))
+	report.Ready = precheck.Conclude(report.Checks, skip)
+	return report, nil
+}
+
+func (c *Checker) emptyReport(v decide.View) api.CheckReport {
+	return api.CheckReport{
+		Product: c.Started.Identity.Product, Version: v.Local.Version, Program: c.Started.Program.Base(),
+		Platform: c.Started.Platform(), Members: []api.MemberBrief{},
+	}
+}
+
+// ForSupply returns the whole result of a check whose archive the fleet would only store. For any other check the
+// result is not Ready.
+func (c *Checker) ForSupply(v decide.View, opt api.CheckOptions) (report api.CheckReport, err error) {
+	if report = c.emptyReport(v); opt.Head != nil {
+		report.Archive, err = c.Trust.Supplies(v, *opt.Head)
+	}
+	if report.Ready = report.Archive != nil; report.Ready {
+		report.Checks = []api.Check{{
+			ID: api.CheckCounter, Member: c.Self, Severity: api.Warning, Result: api.Fail, At: v.Now,
+			Title: report.Archive.Manifest.Version + " is below the counter floor, so its archive is only stored.",
+			Why:   "members need it to catch up or to roll back",
+			Fix:   api.Fix{Text: "nothing; the upload starts no upgrade"},
+		}}
+	}
+	return report, err
+}
+
+// candidate returns the release that opt is about, and a check whether this machine accepts it.
+func (c *Checker) candidate(ctx context.Context, v decide.View, opt api.CheckOptions) (*archive.Release, []api.Check, error) {
+	var rel archive.Release
+	var err error
+	switch {
+	case opt.Head != nil:
+		rel, err = c.Trust.Policy().CheckHead(*opt.Head)
+	case v.Run.Status == tracking.None, v.Run.Status == tracking.Finished, v.Run.Kind == tracking.KindRollback:
+		return nil, nil, nil
+	default:
+		var staged archive.Verified
+		if staged, err = c.Staging.Release(ctx, v.Run); err == nil {
+			rel, err = staged.Release(), c.Trust.Admit(v.Run, staged)
+		}
+	}
+	k := api.Check{ID: api.CheckSignature, Member: c.Self, Severity: api.Blocker, Result: api.Pass, At: v.Now}
+	if err != nil {
+		no := staging.RefuseArchive(err)
+		if no.Kind == api.Unavailable || no.Kind == api.Short {
+			return nil, nil, no
+		}
+		k.ID, k.Reason, k.Result = archiveCheck(no), no.Reason, api.Fail
+		k.Title, k.Seen = "This server rejects the archive.", fmt.Sprintf("%s (%s)", no.Message, no.Reason)
+		k.Fix = api.Fix{Text: cmp.Or(no.Remedy, "recreate the archive with upgrade pack, and sign it"), Where: c.Self}
+		return nil, []api.Check{k}, nil
+	}
+	k.Title = strings.Join(append([]string{"signed by"}, rel.SignedBy...), " ")
+	if rel.Unsigned {
+		k.Severity, k.Result = api.Warning, api.Fail
+		k.Title = "This archive is not signed; this server accepts it anyway."
+		k.Fix = api.Fix{Text: "sign it, and give the server the public key instead of allowing unsigned archives"}
+	}
+	return &rel, []api.Check{k}, nil
+}
+
+// archiveCheck returns the ID of the check that a refused archive has failed.
+func archiveCheck(no *api.Refusal) string {
+	switch {
+	case no.Reason == archive.RolledBack:
+		return api.CheckCounter
+	case no.Reason == archive.Expired, no.Reason == archive.NotYetValid:
+		return api.CheckExpiry
+	case no.Kind == api.Untrusted:
+		return api.CheckSignature
+	}
+	return api.CheckContents
+}
+
+// portChecks warns if the membership knows that this member's port lets strangers in. There is no
+// check that passes: not every membership can tell.
+func portChecks(v decide.View) []api.Check {
+	m, _ := v.MemberOf(v.Self)
+	if m.OpenPort == "" {
+		return nil
+	}
+	return []api.Check{{
+		ID: api.CheckPort, Member: v.Self, Severity: api.Warning, Skippable: true, Result: api.Fail, At: v.Now,
+		Title: "The port for traffic between members does not require a client certificate.",
+		Seen:  "it listens on " + m.OpenPort,
+		Why:   "anyone with access can write the cluster's data, start and stop upgrades, and download the staged archive",
+		Fix: api.Fix{Where: v.Self,
+			Text: "use mutual TLS there (raftcluster.ListenTLS), or restrict it to members with a firewall"},
+	}}
+}

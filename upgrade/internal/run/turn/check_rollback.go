@@ -1,0 +1,178 @@
+package turn
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"sync/atomic"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// ForRollback checks this machine for the rollback r, before that is on record. The rollback may
+// still be refused, so this ends no trial. If one is in the way, the result is zero, and the member
+// checks itself later.
+func (c *Checker) ForRollback(ctx context.Context, v decide.View, r tracking.Run, skip []string) (tracking.Checked, *api.Refusal) {
+	if no, _ := c.Life.Stalled(); no != nil && !c.c.InFleet { // a fleet can go on without this member
+		return tracking.Checked{Run: r.ID, Reason: no.Reason, Text: no.Message}, no
+	}
+	if c.trialBlocks(r) {
+		return tracking.Checked{}, nil
+	}
+	return c.rollback(ctx, v, r, skip)
+}
+
+// answerRollback completes report for another member that is about to begin a rollback.
+func (c *Checker) answerRollback(ctx context.Context, v decide.View, report api.CheckReport, opt api.CheckOptions) api.CheckReport {
+	r := tracking.Run{Kind: tracking.KindRollback, Archive: tracking.Archive{Version: opt.Rollback}}
+	r.Rules.RestoreData = opt.RestoreData
+	result, no := c.ForRollback(ctx, v, r, opt.Skip)
+	report.Ready, report.Checks = no == nil, []api.Check{}
+	report.Rollback = &api.RollbackCheck{Reason: result.Reason, Message: result.Text}
+	if no != nil {
+		report.Checks, report.Rollback.Remedy = append(report.Checks, no.Checks...), no.Remedy
+	}
+	return report
+}
+
+// rollback makes the target of r the previous binary, and checks this machine for it. A refusal is in
+// the result too. The result is zero if a member of a fleet has to fetch the archive first.
+func (c *Checker) rollback(ctx context.Context, v decide.View, r tracking.Run, skip []string) (tracking.Checked, *api.Refusal) {
+	running, to := archive.Digest(v.Local.Program), r.Archive.Version
+	if v.Local.Version != to && c.journal().Idle() {
+		if err := c.Binaries.SelectTarget(ctx, to, running); err != nil {
+			c.Log.Warn("cannot make the rollback target the previous binary", "version", to, "error", err)
+		}
+	}
+	result := tracking.Checked{Run: r.ID, Target: v.Local.Program, Waves: true}
+	var no *api.Refusal
+	switch target, why := rollbackTarget(c.journal(), r, running, v.Local.Version); {
+	case target != nil:
+		result.Target, result.Version = string(target.Old), target.OldVersion
+		if keys := c.Trust.Revoked(); len(keys) > 0 {
+			c.Log.Warn("the rollback target was signed by a key that is no longer trusted",
+				"version", target.OldVersion, "key", keys, "by", r.By)
+		}
+		if no = c.checkTarget(ctx, v, *target, r.Rules.RestoreData); no == nil {
+			result.Waves, no = c.checkMachine(ctx, *target, skip, r.Rules.RestoreData)
+		}
+	case why != "":
+		no = c.refuse(reasons.NoPrevious, why, decide.ByHandOrForward(c.Self, to))
+	}
+	if a := decide.ArchiveOf(v.Run, to); no != nil && decide.LacksTarget(no.Reason) && c.c.InFleet && a.Digest != "" {
+		result, no = c.fromArchive(ctx, v, r, a, skip)
+	}
+	if no != nil {
+		result.Reason, result.Text, result.Check = no.Reason, no.Message, onlyCheck(no)
+		if no.Err != nil { // the record has no field for a cause
+			result.Text += ": " + no.Err.Error()
+		}
+	}
+	return result, no
+}
+
+// rollbackTarget returns where a member goes in the rollback r. It has the journal j, and runs the
+// binary running, of version. If the target is nil, why says why it cannot go; "" if it is there already.
+func rollbackTarget(j journal.Journal, r tracking.Run, running archive.Digest,
+	version string) (target *journal.RollbackTarget, why string) {
+	target, to := j.Target(), r.Archive.Version
+	if target != nil && target.New != running {
+		target = nil
+	}
+	switch {
+	case target != nil && target.OldVersion == to && (version != to || target.Run == r.RollbackOf):
+		return target, "" // two builds may have one version
+	case version == to:
+		return nil, ""
+	case target == nil:
+		return nil, fmt.Sprintf("runs %s, and does not keep %s", version, to)
+	}
+	return nil, fmt.Sprintf("runs %s and keeps %s, not %s", version, target.OldVersion, to)
+}
+
+func (c *Checker) refuse(reason, why, remedy string) *api.Refusal {
+	return &api.Refusal{Kind: api.NotReady, Reason: reason, Member: c.Self, Message: c.Self + " " + why, Remedy: remedy}
+}
+
+// forward is the remedy where no rollback is possible.
+const forward = "build a newer release instead, and install that"
+
+// checkTarget checks that the previous binary is target, and can read the data; with restore, their copy.
+func (c *Checker) checkTarget(ctx context.Context, v decide.View, target journal.RollbackTarget, restore bool) *api.Refusal {
+	to, path := target.OldVersion, c.Started.Program.PreviousPath()
+	switch d, err := c.Binaries.PreviousDigest(ctx); {
+	case errors.Is(err, fs.ErrNotExist):
+		return c.refuse(reasons.NoPrevious, "does not keep "+to+" any more", forward)
+	case err != nil:
+		return c.refuse(reasons.PreviousChanged, "cannot read the previous binary: "+err.Error(), "check the file at "+path)
+	case string(d) == v.Local.Program:
+		return c.refuse(reasons.PreviousIsRunning, "keeps its running version, "+v.Local.Version+", and not "+to, forward)
+	case d != target.Old:
+		return c.refuse(reasons.PreviousChanged, fmt.Sprintf("keeps a binary that is not %s: %s has %s, not %s", to, path, d, target.Old),
+			"find out who changed it; "+forward)
+	case c.c.InFleet && !slices.Contains(c.journal().Fleet.Ran, target.Old):
+		return c.refuse(reasons.NoPrevious, "keeps "+to+", which has never been a member of the fleet", forward)
+	case target.Shut:
+		return c.refuse(reasons.DataNotReadable, fmt.Sprintf("has data that %s cannot read any more, according to %s", to,
+			target.NewVersion), forward)
+	}
+	return c.checkData(ctx, v, to, restore)
+}
+
+// checkData checks that the version to can read the data; with restore, their copy.
+func (c *Checker) checkData(ctx context.Context, v decide.View, to string, restore bool) *api.Refusal {
+	switch {
+	case restore:
+		return c.Data.mayRestore(v, to, c.c.Machine.Method.Overlaps)
+	case c.c.Readable == nil:
+		return nil
+	}
+	err := c.readable(ctx, to)
+	if errors.Is(err, cutoff.ErrAbandoned) || errors.Is(err, context.DeadlineExceeded) {
+		return c.refuse(reasons.DataNotReadable, fmt.Sprintf("cannot check whether %s can read the data: %v", to, err),
+			"its Readable hook hangs: restart that server and repeat the rollback, or stop it and use put-back")
+	}
+	if err == nil {
+		return nil
+	}
+	no := c.refuse(reasons.DataNotReadable, fmt.Sprintf("has data that %s cannot read", to), forward)
+	if no.Err = err; c.Data.mayRestore(v, to, false) == nil {
+		no.Remedy = "roll back with the copy of the data, and move later writes aside: rollback --restore-data; or " + forward
+	}
+	return no
+}
+
+// checkMachine runs the checks of package precheck for a rollback to target, and probes that binary.
+// waves says that it knows them.
+func (c *Checker) checkMachine(ctx context.Context, target journal.RollbackTarget, skip []string,
+	restore bool) (waves bool, no *api.Refusal) {
+	m := c.machine(skip)
+	m.Back = target.Old
+	if c.Data != nil {
+		m.Earlier = c.Data.previousIsEarlier
+	}
+	if restore { // if it has failed here before, that may have been because of the data
+		m.Failed = nil
+	}
+	var knows atomic.Bool // a check that is overdue goes on in the background
+	m.Probe = func(ctx context.Context) error {
+		a, err := guard.AskAsServer(ctx, c.Started.Start, c.Started.Program.PreviousPath(), c.c.ProbeTimeout)
+		if err != nil {
+			return err
+		}
+		knows.Store(knowsWaves(a.Answer))
+		return guard.Returns(a.Answer, c.Started.Identity.Product, target.OldVersion)
+	}
+	errors.As(precheck.Refuse(c.run(ctx, m)), &no)
+	return knows.Load(), no
+}

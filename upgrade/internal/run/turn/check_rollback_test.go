@@ -1,0 +1,52 @@
+package turn
+
+import (
+	"testing"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+)
+
+// Who goes back, and where, is decided by the journal of each member.
+func TestWhoGoesBack(t *testing.T) {
+	by := func(run, old, now string) *journal.RollbackTarget {
+		return &journal.RollbackTarget{Run: run, Old: archive.Digest("d" + old), New: archive.Digest("d" + now),
+			OldVersion: old, NewVersion: now}
+	}
+	rollback := tracking.Run{Kind: tracking.KindRollback, RollbackOf: "R1", From: "2", Archive: tracking.Archive{Version: "1"}}
+	same := rollback // of a release that calls itself as the one before
+	same.Archive.Version = "2"
+	for _, c := range []struct {
+		name string
+		run  tracking.Run
+		runs string // version; its digest is that with a d before
+		way  *journal.RollbackTarget
+		to   string // version it goes to; "" if it stays
+		why  string
+	}{
+		{"brought by that run", rollback, "2", by("R1", "1", "2"), "1", ""},
+		{"brought by that run, from elsewhere", rollback, "2", by("R1", "0", "2"), "", "runs 2 and keeps 0, not 1"},
+		{"brought by another run, by the same step", rollback, "2", by("R0", "1", "2"), "1", ""},
+		{"brought by another run, from elsewhere", rollback, "2", by("R0", "0", "2"), "", "runs 2 and keeps 0, not 1"},
+		{"installed by hand", rollback, "2", nil, "", "runs 2, and does not keep 1"},
+		{"what the journal knows is something else", rollback, "2", by("R1", "1", "3"), "", "runs 2, and does not keep 1"},
+		{"never touched, and keeps an older one", rollback, "1", by("R0", "0", "1"), "", ""},
+		{"put back", rollback, "1", nil, "", ""},
+		{"on a version of its own", rollback, "7", by("R0", "6", "7"), "", "runs 7 and keeps 6, not 1"},
+		{"on a version of its own, from the target", rollback, "7", by("R0", "1", "7"), "1", ""},
+		{"went back already", rollback, "1", by("R2", "2", "1"), "", ""},
+		{"same version, brought by that run", same, "2", &journal.RollbackTarget{Run: "R1", Old: "dother", New: "d2",
+			OldVersion: "2", NewVersion: "2"}, "2", ""},
+		{"same version, not touched", same, "2", by("R0", "1", "2"), "", ""},
+	} {
+		w, why := rollbackTarget(journal.Journal{Kept: c.way}, c.run, archive.Digest("d"+c.runs), c.runs)
+		to := ""
+		if w != nil {
+			to = w.OldVersion
+		}
+		if to != c.to || why != c.why {
+			t.Errorf("%s: goes to %q (%s), want %q (%s)", c.name, to, why, c.to, c.why)
+		}
+	}
+}

@@ -1,0 +1,112 @@
+package turn
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binaries"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// CleanUp lets clients in again and discards what was prepared. This member has no turn in flight.
+func (t *Turn) CleanUp(ctx context.Context) error {
+	t.Undrain()
+	phase := t.journal().Phase
+	unfinished := phase == journal.PhaseClaimed || phase == journal.PhaseReplacing || phase == journal.PhaseReturning
+	unfinished = unfinished && !t.Started.OnTrial() // to close the journal would end the trial
+	t.mu.Lock()
+	t.cleanedUp = true
+	t.mu.Unlock()
+	err := t.Binaries.Discard(ctx)
+	switch {
+	case err != nil && ctx.Err() == nil && !unfinished:
+		// What is in the way is not from a turn of ours. The checks will name it.
+		t.Log.Warn("cannot remove leftover files next to the binary", "error", err)
+		return nil
+	case err != nil:
+		return fmt.Errorf("upgrade: discard the prepared files: %w", err)
+	case !unfinished:
+		return nil
+	}
+	return t.editJournal(func(j *journal.Journal) { *j = j.Closed() })
+}
+
+// hookTimeout is the time for a call of the hooks Committed and Readable.
+const hookTimeout = 10 * time.Second
+
+// Finalize is this member's part in a commit: it deletes the kept binaries, and notifies the
+// application. The journal comes after the files, since it says what may still be on disk.
+func (t *Turn) Finalize(ctx context.Context, v decide.View) error {
+	key := decide.ForgetKey(v.Run)
+	if j := t.journal(); !j.HasEnded(key) { // or else the commit has come back with a backup of the record
+		if !j.Idle() {
+			return fmt.Errorf("upgrade: the previous binary cannot be removed while the journal is in phase %q", j.Phase)
+		}
+		if err := t.finalize(ctx, key); err != nil {
+			return err
+		}
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.finalized = key
+	return nil
+}
+
+func (t *Turn) finalize(ctx context.Context, key string) error {
+	if err := t.Binaries.DeleteAll(ctx); err != nil {
+		return fmt.Errorf("upgrade: remove the rollback target: %w", err)
+	}
+	err := t.editJournal(func(j *journal.Journal) {
+		*j = j.Forgotten()
+		j.Commit, j.Bake = key, journal.Bake{}
+	})
+	if err != nil || t.c.Committed == nil {
+		return err
+	}
+	ctx, cancel := wait.Within(ctx, hookTimeout)
+	defer cancel()
+	if err := t.c.Committed(ctx); err != nil {
+		return fmt.Errorf("upgrade: notify the application of the commit: %w", err)
+	}
+	return nil
+}
+
+// NoteEnded writes into the journal which runs are over, by the run r on record. A restored backup
+// takes the record back in time and not the journal, so a run that comes back is recognised.
+func (t *Turn) NoteEnded(r tracking.Run) {
+	j := t.journal()
+	var ended []string
+	if j.Run != "" && r.ID != "" && j.Run != r.ID && !j.HasEnded(j.Run) { // it was replaced while this member was down
+		ended = append(ended, j.Run)
+	}
+	if !r.Started.IsZero() && !r.Ended.IsZero() && !j.HasEnded(r.ID) {
+		ended = append(ended, r.ID)
+	}
+	if len(ended) == 0 || j.Broken != nil || t.Started.Program.Path == "" {
+		return
+	}
+	if err := t.Started.Ledger.Note(func(j *journal.Journal) {
+		for _, run := range ended {
+			j.NoteEnded(run)
+		}
+	}); err != nil {
+		t.Log.Warn("cannot record the end of a run in the journal", "error", err)
+	}
+}
+
+// Pruner returns the function for staging.Config.Prune. It deletes the binaries and the copies of
+// the data that no rollback can go to any more.
+func Pruner(set *binaries.Set, data *Data, log Logger) func(context.Context, tracking.Run) {
+	return func(ctx context.Context, r tracking.Run) {
+		if err := set.Prune(ctx, r); err != nil && ctx.Err() == nil {
+			log.Warn("cannot prune the kept binaries", "error", err)
+		}
+		if err := data.prune(r); err != nil {
+			log.Warn("cannot prune the copies of the data", "error", err)
+		}
+	}
+}

@@ -1,0 +1,207 @@
+package turn
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/scan"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/datafiles"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// Data is the engine's part in the copies of the application's data. It is nil if the library keeps
+// none, and its methods do nothing then.
+type Data struct {
+	files   *datafiles.Set
+	started *guard.Started
+
+	mu      sync.Mutex
+	scanned archive.Digest // the previous binary that was scanned last
+	earlier bool           // it has an earlier version of the library
+}
+
+// NewData returns the Data of files; nil if that is nil.
+func NewData(files *datafiles.Set, started *guard.Started) *Data {
+	if files == nil {
+		return nil
+	}
+	return &Data{files: files, started: started}
+}
+
+// replicated reports whether the data of the local member are a replica.
+func replicated(v decide.View) bool {
+	return slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return string(m.ID) == v.Self && m.Replicated })
+}
+
+// Status says what has become of the data, and what is kept of them.
+func (d *Data) Status() *api.StatusData {
+	if d == nil {
+		return nil
+	}
+	s := d.files.Status(d.started.Identity.Version)
+	s.PreviousUnchecked = d.previousIsEarlier()
+	return &s
+}
+
+// Copies reports whether the data are copied for a trial.
+func (d *Data) Copies() bool { return d != nil && !d.files.NoCopy }
+
+// previousIsEarlier reports whether there is a previous binary, with an earlier version of the library.
+func (d *Data) previousIsEarlier() bool {
+	target := d.started.Ledger.Now().Target()
+	if target == nil {
+		return false
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.scanned != target.Old {
+		d.scanned, d.earlier = target.Old, !datafiles.KnownTo(d.started.Program.PreviousPath())
+	}
+	return d.earlier
+}
+
+// makeWay is called in the turn of this member, once the binary at next is prepared. It returns
+// notes for the transcript.
+func (d *Data) makeWay(v decide.View, next string) (notes []string, err error) {
+	if d == nil {
+		return nil, nil
+	}
+	earlier, to := !datafiles.KnownTo(next), v.TargetVersion(v.Self)
+	if err := errors.Join(d.files.Announce(replicated(v)), d.files.MakeWay(earlier)); err != nil {
+		return nil, fmt.Errorf("maintain the copies of the data: %w", err)
+	}
+	path, _ := d.files.CopyFor(to)
+	switch {
+	case v.Run.Kind != tracking.KindRollback:
+	case v.Run.Rules.RestoreData:
+		notes = append(notes, "the data will be moved aside, and restored from the copy "+path)
+	case earlier:
+		notes = append(notes, to+" has an earlier version of the library, and does not check the data at its start")
+	}
+	return notes, nil
+}
+
+// beforeInstall checks or restores the data in a rollback, right before the rename. stop is what the
+// application's Stop has returned. If the next process starts beside this one, the data are still
+// open, and that process does the rest.
+func (d *Data) beforeInstall(v decide.View, overlaps bool, stop error) error {
+	to := v.TargetVersion(v.Self)
+	switch {
+	case d == nil || v.Run.Kind != tracking.KindRollback:
+		return nil
+	case !v.Run.Rules.RestoreData && overlaps:
+		return nil
+	case !v.Run.Rules.RestoreData:
+		if err := d.files.StillReadable(to); err != nil {
+			return fmt.Errorf("%s cannot read the data: %w", to, err)
+		}
+		return nil
+	case stop != nil:
+		return fmt.Errorf("the data were not restored, since they may still be open: %w", stop)
+	}
+	err := d.files.PlanRestore(v.Local.Version, to)
+	if err == nil && !overlaps {
+		err = d.files.Restore()
+	}
+	if err != nil {
+		return fmt.Errorf("restore the data: %w", err)
+	}
+	return nil
+}
+
+// note adds to r what has become of the data, if this is the step with which the local member
+// says that it has rolled back.
+func (d *Data) note(v decide.View, r *tracking.Run) {
+	was, is := v.Run.Turn(v.Self), r.Turn(v.Self)
+	if d == nil || was == nil || is == nil || was.State == is.State || r.ID != v.Run.ID {
+		return
+	}
+	if is.State != tracking.TurnFailed && (is.State != tracking.Rejoining || r.Kind != tracking.KindRollback) {
+		return
+	}
+	if s := d.files.Status(v.Local.Version); s.Outcome != "" && was.State != tracking.Granted && was.State != tracking.Claimed {
+		r.NoteData(tracking.DataOutcome{Member: v.Self, Outcome: s.Outcome, Text: s.Text, Rest: s.Rest})
+		r.Add(v.Now, v.Self, "member.data", s.Text)
+	}
+}
+
+// prune deletes the copies for binaries that are no longer kept, once the run r has finished.
+func (d *Data) prune(r tracking.Run) error {
+	if d == nil || r.Status != tracking.Finished {
+		return nil
+	}
+	named, err := program.Versions(d.started.Program)
+	j := d.started.Ledger.Now()
+	if err != nil || !j.Idle() || j.Target() == nil {
+		return err
+	}
+	kept := []string{j.Target().OldVersion}
+	for _, p := range named {
+		kept = append(kept, p.Name)
+	}
+	return d.files.Prune(kept)
+}
+
+// Describe says what the run of p would do with the data. answers are those of the other members.
+func (d *Data) Describe(p api.PlanReport, answers map[string]api.PeerReport) []string {
+	if d == nil {
+		return []string{}
+	}
+	text := []string{fmt.Sprintf("%s is copied before %s opens it; the copy stays as long as %s is kept", d.files.Path, p.To, p.From)}
+	if d.files.NoCopy {
+		text[0] = d.files.Path + " is not copied"
+	}
+	const unchecked = "has an earlier version of the library, and does not check the data when a rollback starts it"
+	if target := d.started.Ledger.Now().Target(); target != nil && d.previousIsEarlier() {
+		text = append(text, target.OldVersion+", which is kept until this upgrade has finished, "+unchecked)
+	}
+	for _, step := range p.Steps {
+		if r, answered := answers[step.Member]; answered && r.Data == nil {
+			text = append(text, r.Version+" on "+step.Member+" "+unchecked)
+		}
+	}
+	return text
+}
+
+// mayRestore returns a refusal unless this member can restore the copy for the version to.
+func (d *Data) mayRestore(v decide.View, to string, overlaps bool) *api.Refusal {
+	s := d.Status()
+	if replicated(v) {
+		s = &api.StatusData{Replicated: true}
+	}
+	if no := datafiles.Restorable(v.Self, s, to); no != nil {
+		return no
+	}
+	if overlaps && s.PreviousUnchecked {
+		return &api.Refusal{Kind: api.NotReady, Reason: reasons.NoCopy, Member: v.Self,
+			Message: v.Self + " hands over with its data open, and " + to + " has an earlier version of the library",
+			Remedy:  "stop the server, and run this command on its machine: put-back --restore-data"}
+	}
+	return nil
+}
+
+// hasEarlierLibrary reports whether the binary name in rel has an earlier version of the library.
+func hasEarlierLibrary(ctx context.Context, rel archive.Verified, name string) bool {
+	return lacksMark(ctx, rel, name, datafiles.Mark)
+}
+
+// lacksMark reports whether the file name of rel is known not to have mark in it.
+func lacksMark(ctx context.Context, rel archive.Verified, name, mark string) bool {
+	f, _, err := rel.Open(ctx, name)
+	if err != nil {
+		return false // another check says so
+	}
+	defer f.Close()
+	known, err := scan.Contains(f, mark)
+	return err == nil && !known
+}

@@ -1,0 +1,104 @@
+package turn
+
+import (
+	"context"
+	"time"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary"
+	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/integrity"
+	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/nextupgrade"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binaries"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/output"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/events"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/health"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/lifecycle"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
+	"github.com/leaderlast/leaderlast/upgrade/internal/run/staging"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/restart"
+)
+
+// Parts are the lower parts of the engine, on which Checker, Trial and Turn are built.
+type Parts struct {
+	Self    string // ID of this member
+	Zone    string // of this member
+	Started *guard.Started
+	Cluster cluster.Membership
+	Log     Logger
+
+	Life     *lifecycle.State
+	Record   *record.Record
+	Peers    *peer.Others
+	Health   *health.Monitor
+	Staging  *staging.Stager
+	Release  func() archive.Verified // that is to be installed; zero if there is none
+	Trust    staging.Trust
+	Binaries *binaries.Set
+	Data     *Data // may be nil
+	Output   *output.Last
+	Canary   *canary.Analyzer
+	Notices  *events.Notices
+
+	Integrity *integrity.Monitor
+
+	NextUpgrade *nextupgrade.Check
+}
+
+// A Logger takes a message, and keys and values in turn.
+type Logger interface {
+	Info(msg string, args ...any)
+	Warn(msg string, args ...any)
+	Error(msg string, args ...any)
+}
+
+func (p *Parts) journal() journal.Journal { return p.Started.Ledger.Now() }
+
+// editJournal changes the journal durably, or not at all.
+func (p *Parts) editJournal(edit func(*journal.Journal)) error { return p.Started.Ledger.Edit(edit) }
+
+// lineTimeout is for a line of the transcript, while clients may wait.
+const lineTimeout = 2 * time.Second
+
+// addLine writes a line to the transcript of v.Run outside a step, and reports whether it could. A failure is only
+// logged. The run may have ended: a decide.LineCut then reaches its entry in the history, even after later runs.
+// If the run is on no record, as that of a Solo, such a line goes to the Notify hook.
+func (p *Parts) addLine(ctx context.Context, v decide.View, kind, text string) bool {
+	limited, cancel := wait.Within(ctx, lineTimeout)
+	defer cancel()
+	found, err := p.Record.EditRun(limited, v.Run.ID, func(r *tracking.Run) bool {
+		r.Add(time.Now().UTC(), p.Self, kind, text)
+		return true
+	})
+	if err != nil {
+		p.Log.Warn("cannot write to the transcript", "text", text, "error", err)
+	} else if !found && kind == decide.LineCut {
+		go p.Notices.Deliver(ctx, api.Notice{ID: events.NoticeID(p.Self, v.Run.ID, text), Type: kind,
+			Version: p.Started.Identity.Version, Text: p.Self + ": " + text})
+	}
+	return err == nil
+}
+
+// An App is how the application is drained, stopped and restarted: see upgrade.Config.
+type App struct {
+	Restart restart.Method
+	Drain   func(context.Context) (undo func(), err error) // may be nil
+	Stop    func(context.Context) error                    // may be nil
+
+	DrainTimeout, StopTimeout time.Duration
+}
+
+// stop calls Stop, which may close sockets that the next program is to get.
+func (a *App) stop(ctx context.Context) error {
+	if a.Restart.KeepSockets != nil {
+		a.Restart.KeepSockets()
+	}
+	return a.Stop(ctx)
+}

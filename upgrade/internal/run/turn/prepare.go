@@ -1,0 +1,204 @@
+package turn
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"syscall"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/health"
+	"github.com/leaderlast/leaderlast/upgrade/internal/run/staging"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// Hold does the next step towards holding the release of the run. If this member never will, that
+// ends its turn, or the run.
+func (t *Turn) Hold(ctx context.Context, v decide.View) error {
+	why, err := t.Staging.Hold(ctx, v)
+	switch {
+	case why == nil:
+		return err
+	case v.Run.Turn(t.Self) != nil:
+		return t.fail(ctx, v, why.Reason, why.Text)
+	case v.Alone():
+		return t.Apply(ctx, v, v.FailRun(v.Draft(), t.Self, why.Reason, t.Self+" "+why.Text))
+	case t.Staging.Reject(ctx, v, *why): // the failed check ends a run that works
+		if v.Run.Kind == tracking.KindRollback { // which goes on without this member
+			why.Reason = reasons.NoPrevious
+		}
+		t.c.Checker.SetResult(tracking.Checked{Run: v.Run.ID, Reason: why.Reason, Text: why.Text})
+	default:
+		t.c.Checker.SetResult(tracking.Checked{Run: v.Run.ID, Target: v.Local.Program, Waves: true})
+	}
+	return nil
+}
+
+// Check checks this machine for the run, unless the request that started it has done so, and
+// reports the result.
+func (t *Turn) Check(ctx context.Context, v decide.View) error {
+	checker := t.c.Checker
+	switch {
+	case checker.result(v.Run.ID) != nil:
+	case v.Run.Kind == tracking.KindRollback:
+		if err := t.c.Trial.yieldTo(ctx, v); err != nil {
+			return err
+		}
+		result, no := checker.rollback(ctx, v, v.Run, v.Run.Overrides)
+		if no != nil {
+			checker.keepProbeOutput(v.Run.ID, no.Checks)
+		}
+		if result.Run == "" {
+			t.mu.Lock()
+			defer t.mu.Unlock()
+			t.fetchFor = v.Run.ID
+			return nil
+		}
+		checker.SetResult(result)
+	default:
+		checker.SetResult(checker.upgrade(ctx, v))
+	}
+	return t.Report(ctx, v)
+}
+
+// Prepare writes the journal, and puts the new binary beside the running one.
+func (t *Turn) Prepare(ctx context.Context, v decide.View) error {
+	own, rel := *v.Run.Turn(t.Self), t.Release()
+	rollback, target := v.Run.Kind == tracking.KindRollback, archive.Digest(own.Digest)
+	kept := rollback && !t.c.Checker.usesArchive(v)
+	if j := t.journal(); !kept && !(j.Run == v.Run.ID && j.Admitted) {
+		var no *api.Refusal
+		if errors.As(t.Trust.Admit(v.Run, rel), &no) {
+			return t.fail(ctx, v, no.Reason, staging.NotAccepted+no.Message)
+		}
+	}
+	var unready error
+	if health.Waives(v.Run) { // in any other run the loop has just asked
+		unready = t.Health.Ready(ctx)
+	}
+	// Not while the journal is locked: this asks the cluster, which may ask this member.
+	rules, skipped := t.c.Trial.nextRules(kept), t.c.Checker.skipped(v.Run.Overrides)
+	var predecessor journal.Predecessor
+	if !rollback {
+		predecessor = t.NextUpgrade.Result(rel.Release(), skipped)
+	}
+	err := t.editJournal(func(j *journal.Journal) {
+		*j = j.Closed()
+		j.EndCommit()
+		if j.Bake.Failed != "" {
+			j.Bake = journal.Bake{}
+		}
+		j.Phase, j.Run, j.Origin, j.Attempt = journal.PhaseClaimed, v.Run.ID, v.Run.Origin, own.Attempt
+		j.Old, j.OldVersion = archive.Digest(v.Local.Program), v.Local.Version
+		j.OldFile = program.StampOf(program.Info(t.Started.Program))
+		j.New, j.NewVersion = target, v.TargetVersion(t.Self)
+		if !kept {
+			j.Counter, j.NewSigned = rel.Release().Manifest.Counter, !rel.Release().Unsigned
+			j.Install(j.New, rel.Release().SignedBy)
+		}
+		j.Admitted, j.FromArchive, j.Companions = !kept, rollback && !kept, t.Binaries.Companions()
+		j.KeepsCopies, j.CopyOptional, j.Predecessor = true, slices.Contains(skipped, precheck.DataCopy), predecessor
+		j.Back, j.Guard, j.Trouble, j.WasReady = kept, rules, journal.ByHand, unready == nil
+	})
+	var notes []string
+	if err == nil {
+		notes, err = t.prepareFiles(ctx, v, rel, rules)
+	}
+	byHand := false
+	changed := errors.Is(err, swap.ErrChanged) // the running binary was replaced meanwhile
+	if err == nil || changed {
+		var unread error
+		if byHand, unread = t.Binaries.NoteDisplaced(ctx, target); unread != nil {
+			err, changed = errors.Join(err, unread), false
+		}
+	}
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return err
+	case byHand:
+		return t.Apply(ctx, v, t.failByHand(v, own))
+	case changed:
+		return t.Apply(ctx, v, v.Again(own, "its binary was replaced manually while the new one was being prepared"))
+	case errors.Is(err, syscall.ENOSPC):
+		return t.fail(ctx, v, reasons.NoSpace, "has too little free space for the new binary: "+err.Error())
+	case err != nil:
+		return t.fail(ctx, v, reasons.PrepareFailed, "could not prepare the new binary: "+err.Error())
+	}
+	if unready != nil {
+		notes = append(notes, fmt.Sprintf("was already not ready: %v; the new binary need not be ready either", unready))
+	}
+	var warning string
+	if unused, warns := t.c.Checker.machineFor(ctx, rel, nil).Unused(); warns && !kept {
+		warning = unused
+	} else if unused != "" && !kept {
+		notes = append(notes, unused)
+	}
+	return t.applyAfterWork(ctx, v, func(v decide.View) decide.Step {
+		s := v.TurnStep(t.Self, tracking.Prepared, fmt.Sprintf("prepared %s -> %s", v.Local.Version, v.TargetVersion(t.Self)), nil)
+		for _, note := range notes {
+			s.Run.Add(v.Now, t.Self, "member.note", note)
+		}
+		if warning != "" {
+			s.Run.Add(v.Now, t.Self, decide.LineWarning, warning)
+		}
+		return s
+	})
+}
+
+// prepareFiles prepares the binary and the copies of the data, and returns notes for the transcript.
+func (t *Turn) prepareFiles(ctx context.Context, v decide.View, rel archive.Verified, rules *journal.Guard) ([]string, error) {
+	var p swap.Prepared
+	var err error
+	if t.journal().Back {
+		p, err = t.Binaries.PrepareRollback(ctx)
+	} else {
+		p, err = t.Binaries.Prepare(ctx, rel)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if want := v.Run.Turn(t.Self).Digest; string(p.Program) != want {
+		return nil, fmt.Errorf("prepared %s, but this run installs %s", p.Program, want)
+	}
+	if rules != nil && !guard.KnowsSum(p.Path) { // an earlier version needs the arguments in the clear
+		withArgs := *rules
+		withArgs.Args = t.Started.Start.Args
+		if err := t.editJournal(func(j *journal.Journal) { j.Guard = &withArgs }); err != nil {
+			return nil, err
+		}
+	}
+	if t.Started.Booted {
+		t.trace().Create(p.Path)
+		t.traceRemoved = false
+	}
+	notes, err := t.Data.makeWay(v, p.Path)
+	return append(p.Notes, notes...), err
+}
+
+// replacedByHand returns the step for a file that somebody has put at the path since Prepare: the
+// turn fails, or begins again if that is the binary of this run. If there is none, the step is zero.
+func (t *Turn) replacedByHand(ctx context.Context, v decide.View) decide.Step {
+	if !t.Binaries.ChangedSincePrepare() {
+		return decide.Step{}
+	}
+	own := *v.Run.Turn(t.Self)
+	if t.Binaries.Installed(ctx, archive.Digest(own.Digest)) {
+		t.Undrain()
+		return v.Again(own, "the binary of this run was installed manually")
+	}
+	return t.failByHand(v, own)
+}
+
+func (t *Turn) failByHand(v decide.View, own tracking.Turn) decide.Step {
+	return v.FailTurn(own, reasons.WrongDigest, fmt.Sprintf("still runs %s, and %s was replaced or removed externally "+
+		"during this run; the file on disk stays, and the next start runs it", v.Local.Version, t.Started.Program.Path))
+}

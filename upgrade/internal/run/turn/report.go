@@ -1,0 +1,89 @@
+package turn
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// Report writes this member's report. If that says that the new binary was accepted, the journal and
+// the trust of this machine are brought up to date first.
+func (t *Turn) Report(ctx context.Context, v decide.View) error {
+	return t.Record.EditReport(ctx, func(r *tracking.Report) error {
+		own := v.Run.Turn(t.Self)
+		if v.AcceptedTurn() != nil {
+			if err := t.c.Trial.advance(ctx, *own, v); err != nil {
+				return err
+			}
+			r.Last = &tracking.LastWord{
+				Run: v.Run.ID, Attempt: own.Attempt, State: tracking.Done, Version: v.Local.Version,
+				Program: v.Local.Program, Took: v.Now.Sub(own.Began), Away: t.downtime(),
+				Began: own.Began, Left: own.Left, Back: own.Back,
+			}
+		}
+		r.Last = cmp.Or(v.LostBinary(), r.Last)
+		t.noteChecked(v, *r)
+		r.Member, r.Addr, r.Boot, r.Version, r.At = t.Self, v.Local.Addr, v.Boot, v.Local.Version, v.Now
+		r.Program, r.Platform, r.Zone = v.Local.Program, t.Started.Platform().String(), t.Zone
+		r.ProgramPath = t.Started.Program.Path
+		r.Formats, r.Writes = []int{tracking.Format}, tracking.Format
+		r.Features, r.FeaturesOf = decide.Features(), v.Boot
+		r.Rejoin, r.Lacks, r.Busy, r.Standing = v.Local.Rejoin, v.Local.Lacks, v.Local.Busy, v.Local.Standing
+		r.Previous, r.Revoked = t.Binaries.PreviousVersion(), t.Trust.Revoked()
+		switch {
+		case v.Local.Holds != "":
+			r.Holds, r.HoldsFor = v.Local.Holds, v.Run.ID
+		case v.Local.Lost:
+			r.Holds, r.HoldsFor = "", ""
+		}
+		r.Checked = cmp.Or(t.c.Checker.result(v.Run.ID), r.Checked)
+		v.Local.OnTrial = t.Started.OnTrial() // it may have been accepted just now
+		v.ReportAnalysis(r)
+		if r.OnTrial = v.TrialBoot(); v.Local.Irreversible {
+			r.NoWayBack = v.Boot
+		}
+		if c := r.Checked; c != nil && c.Text == "" && v.Local.OnTrial && v.Withholds(c.Run) {
+			r.Checked = nil
+		}
+		if c := r.Checked; c != nil && c.Run == v.Run.ID && c.Text == "" && c.Target != r.Program &&
+			v.Run.Status == tracking.Working && own == nil { // its turn is still to come
+			t.Binaries.KeepBoth(ctx, archive.Digest(v.Local.Program))
+		}
+		r.Keeps, r.Presence = t.Binaries.Kept(), v.Local.Presence
+		return nil
+	})
+}
+
+// downtime is how long clients could not reach this member during its restart.
+func (t *Turn) downtime() time.Duration {
+	if last := t.c.App.Restart.Last; last != nil {
+		return last().Paused
+	}
+	return 0
+}
+
+// noteChecked writes into the journal which binary ran when this machine was checked for the run:
+// the turn may replace no other. If the earlier report last has that check already, a process of an
+// earlier version made it, and noted nothing. A failure is only logged, as the turn works without.
+func (t *Turn) noteChecked(v decide.View, last tracking.Report) {
+	if j := t.journal(); v.Run.Status != tracking.Working || j.Run == v.Run.ID || !j.Idle() {
+		return
+	}
+	own, ran := t.c.Checker.result(v.Run.ID), v.Local.Program
+	if c := last.Checked; c != nil && c.Run == v.Run.ID {
+		ran = last.Program
+	} else if own == nil {
+		return
+	}
+	if err := t.editJournal(func(j *journal.Journal) {
+		*j = j.Looked(v.Run.ID, archive.Digest(ran))
+		j.Admitted = own != nil && own.Text == "" && own.Target != v.Local.Program
+	}); err != nil {
+		t.Log.Warn("cannot record the running binary in the journal", "error", err)
+	}
+}

@@ -1,0 +1,121 @@
+package turn
+
+import (
+	"context"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/lifecycle"
+)
+
+// parkTimeout is ample for the loop to end the step that it is at.
+const parkTimeout = 5 * time.Second
+
+// stopFailed is logged if the application's Stop returns an error. The restart goes on.
+const stopFailed = "cannot stop the application before the restart"
+
+// A Shutdown is how the guard ends this server for an automatic rollback. It parks the loop, and
+// then drains and stops the application. It waits for none of them without a limit: the binary on
+// trial may hang anywhere.
+type Shutdown struct {
+	app  App
+	log  Logger
+	life *lifecycle.State
+
+	started *guard.Started // set by Register
+
+	request chan struct{} // closed by the guard
+	parked  chan struct{} // closed by the loop
+	fatal   chan error    // from the guard, if the previous binary cannot be started
+}
+
+// NewShutdown returns the Shutdown of app, and of the loop whose life cycle is life.
+func NewShutdown(app App, life *lifecycle.State, log Logger) *Shutdown {
+	return &Shutdown{
+		app: app, life: life, log: log,
+		request: make(chan struct{}), parked: make(chan struct{}), fatal: make(chan error, 1),
+	}
+}
+
+// Register makes the guard of started use s. back restores the previous binary with the
+// application's own Replacer; it is nil if there is none.
+func (s *Shutdown) Register(started *guard.Started, back guard.Back) {
+	s.started = started
+	become := s.app.Restart.Become
+	if s.app.Restart.InPlace {
+		become = s.app.Restart.Restart
+	}
+	started.Trial.Hosted(&guard.Server{
+		Log: s.log, Back: back, Become: become,
+		Leave: func() { close(s.request) }, Parks: s.awaitParked, Dead: func(why error) { s.fatal <- why },
+		Drain: s.drain, Stop: s.stop, Stops: s.app.Stop != nil,
+	})
+}
+
+// Requested is closed when the loop has to end its step and call Park.
+func (s *Shutdown) Requested() <-chan struct{} { return s.request }
+
+func (s *Shutdown) requested() bool {
+	select {
+	case <-s.request:
+		return true
+	default:
+		return false
+	}
+}
+
+// Park is the last thing that the loop does. If a shutdown was requested, it waits until ctx is done,
+// or returns why the process has to end.
+func (s *Shutdown) Park(ctx context.Context) error {
+	if !s.requested() {
+		return nil
+	}
+	close(s.parked)
+	s.life.Expect(s.app.DrainTimeout + s.app.StopTimeout)
+	select {
+	case err := <-s.fatal:
+		return err
+	case <-ctx.Done():
+		return nil
+	}
+}
+
+// awaitParked reports whether the loop has parked or returned in time.
+func (s *Shutdown) awaitParked() bool {
+	timeout := time.NewTimer(parkTimeout)
+	defer timeout.Stop()
+	select {
+	case <-s.parked:
+	case <-s.life.Ended():
+	case <-timeout.C:
+		return false
+	}
+	return true
+}
+
+// drain makes the clients leave, if the application has said how. undo is never nil.
+func (s *Shutdown) drain(ctx context.Context) (undo func()) {
+	if s.app.Drain == nil {
+		return func() {}
+	}
+	undo, overdue := s.app.forceDrain(ctx, s.log)
+	if overdue != "" {
+		s.log.Warn("cannot drain the clients before the restart", "error", overdue)
+	}
+	s.started.Ledger.NoteCut(overdue)
+	return undo
+}
+
+// stop stops the application, if that has said how.
+func (s *Shutdown) stop(ctx context.Context) {
+	if s.app.Stop == nil {
+		return
+	}
+	began := time.Now()
+	err := cutoff.Call(ctx, s.app.StopTimeout, s.app.stop)
+	if err != nil {
+		s.log.Warn(stopFailed, "error", err)
+	}
+	s.started.Ledger.NoteCut(s.app.stopCut(began, s.app.StopTimeout, err))
+}

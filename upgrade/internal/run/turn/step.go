@@ -1,0 +1,66 @@
+package turn
+
+import (
+	"context"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// stepLimit is how long the step s may take before the loop is overdue.
+func (t *Turn) stepLimit(s decide.Step) time.Duration {
+	switch s.Do {
+	case decide.ActAsk, decide.ActLeave:
+		return t.c.App.DrainTimeout + t.c.App.StopTimeout + t.c.RestartLease
+	case decide.ActHold, decide.ActCheck, decide.ActPrepare:
+		return filesLimit
+	case decide.ActForget:
+		return hookTimeout
+	}
+	return 0
+}
+
+// filesLimit is ample for a step that verifies, probes or copies a large binary.
+const filesLimit = 2 * time.Minute
+
+// Do does the step s, which was decided from v, if it is one of a turn or of the record.
+func (t *Turn) Do(ctx context.Context, v decide.View, s decide.Step) error {
+	if v.Run.Kind == tracking.KindRollback || v.Local.Standing.Stalled { // the application may hang anywhere
+		ctx = cutoff.Rollback(ctx)
+	}
+	t.Life.Expect(t.stepLimit(s))
+	switch s.Do {
+	case decide.ActSwap:
+		return t.Apply(ctx, v, s)
+	case decide.ActFreeze:
+		return t.Record.FreezePlan(ctx, v)
+	case decide.ActReport:
+		return t.Report(ctx, v)
+	case decide.ActHold:
+		return t.Hold(ctx, v)
+	case decide.ActCheck:
+		return t.Check(ctx, v)
+	case decide.ActPrepare:
+		return t.Prepare(ctx, v)
+	case decide.ActAsk:
+		return t.Ask(ctx, v)
+	case decide.ActUndrain:
+		if s.Wait > 0 {
+			t.Postpone(s.Wait)
+		}
+		t.Undrain()
+	case decide.ActHandOver:
+		return t.HandOver(ctx, v, s.To)
+	case decide.ActLeave:
+		return t.Restart(ctx, v)
+	case decide.ActCleanUp:
+		return t.CleanUp(ctx)
+	case decide.ActForget:
+		return t.Finalize(ctx, v)
+	case decide.ActAccept, decide.ActEndTrial:
+		return t.c.Trial.End(ctx, v, s.Do == decide.ActAccept)
+	}
+	return nil
+}

@@ -1,0 +1,145 @@
+package turn_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leaderlast/leaderlast/tracking"
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/restart"
+)
+
+// overlapping starts the upgrade of h to 1.1.0 and returns its old process.
+func overlapping(t *testing.T, h *Handed) *Proc {
+	t.Helper()
+	h.Machine = NewMachine(t)
+	h.Edit = func(c *Config) {
+		c.Restart.Overlaps = true
+		if c.Started.Identity.Version == "1.1.0" {
+			c.Restart.Confirm = func() { h.Heard++ }
+			start := GuardOf(c.Started).Process.Start
+			GuardOf(c.Started).Process.Start = func(path string) error { h.Left = true; return start(path) }
+			if h.Next != nil {
+				h.Next(c)
+			}
+			return
+		}
+		GuardOf(c.Started).Process.Start = func(path string) error { h.Over = path; return ErrKilled }
+		c.Drain = func(context.Context) (func(), error) { h.Hooks++; return func() {}, nil }
+		c.Stop = func(context.Context) error { h.Hooks++; return nil }
+		c.Restart.Restart = func(ctx context.Context, path string) error {
+			if h.After == nil {
+				return errors.New("exit status 2")
+			}
+			q := h.Boot()
+			h.After(q)
+			q.Dies()
+			return errors.Join(errors.New("the successor ended"), h.Fails)
+		}
+	}
+	p := h.Boot()
+	Stage(t, p, "1.1.0")
+	if _, err := p.Start(t.Context(), StartOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	return p
+}
+
+// A successor that comes to nothing leaves the old process serving, without a
+// restart, and the old program at the path; the record and the journal say why.
+func TestTakeBack(t *testing.T) {
+	unready := func(c *Config) { c.Ready = func(context.Context) error { return errors.New("no licence") } }
+	for name, c := range map[string]struct {
+		h   Handed
+		why string
+	}{
+		"does not start": {Handed{}, "exit status 2"},
+		"dies on trial":  {Handed{After: func(*Proc) { time.Sleep(3 * time.Second) }}, "the successor ended"},
+		"is never ready": {Handed{Next: unready, After: func(q *Proc) { <-q.Ended }}, "no licence, 30m0s after its start"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				h := c.h
+				p := overlapping(t, &h)
+				defer p.End()
+				r, err := p.EndOfRun()
+				if err != nil || r.Status != tracking.Failed || r.Reason != "PutBack" || !strings.Contains(r.FinalState, c.why) {
+					t.Fatalf("%v: %s %s %s", err, r.Status, r.Reason, r.FinalState)
+				}
+				synctest.Wait()
+				j := p.Journal()
+				if h.Installed() != "1.0.0" || len(j.Failed) != 1 || j.Phase != journal.PhaseNone || h.Execs != 0 {
+					t.Errorf("installed %s, journal %+v, %d restarts", h.Installed(), j, h.Execs)
+				}
+				if s, err := h.Start(); err != nil || s.PutBackFrom != "" {
+					t.Errorf("%v: a host that served on is told to restore what %q left", err, s.PutBackFrom)
+				}
+				if h.Left {
+					t.Error("the successor put the old program back while somebody waited to do it")
+				}
+				if h.Hooks > 0 {
+					t.Errorf("%d calls of Drain and Stop of a server that serves on", h.Hooks)
+				}
+				if left := h.Leftovers(); len(left) > 0 {
+					t.Errorf("left over: %v", left)
+				}
+				if _, err := p.Retry(t.Context(), RetryOptions{}); err == nil || !strings.Contains(err.Error(), "rolled back") {
+					t.Errorf("the same program is tried again: %v", err)
+				}
+			})
+		})
+	}
+}
+
+// A successor that is accepted tells the process that waits for it.
+func TestTakeBackNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var r tracking.Run
+		h := Handed{After: func(q *Proc) { r, _ = q.EndOfRun(); synctest.Wait() }}
+		p := overlapping(t, &h)
+		<-p.Ended // the successor died after it, and has to be started again
+		if r.Status != tracking.Finished || h.Heard != 1 {
+			t.Errorf("%s, confirmed %d times", r.FinalState, h.Heard)
+		}
+		if h.Installed() != "1.1.0" || h.Over != h.Path || p.Err == nil {
+			t.Errorf("installed %s, started over %q: %v", h.Installed(), h.Over, p.Err)
+		}
+	})
+}
+
+// Where the old process cannot serve on, what lies at the path is started in its
+// place: the new program if that closed the way back, and otherwise the old one,
+// which tells what has happened.
+func TestTakeBackAnew(t *testing.T) {
+	for _, closed := range []bool{true, false} {
+		t.Run(fmt.Sprint("no way back ", closed), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				h := Handed{Fails: restart.ErrNotReacquired, After: func(q *Proc) {
+					if closed {
+						if err := q.Guard.NoWayBack(t.Context()); err != nil {
+							t.Error(err)
+						}
+					}
+				}}
+				p := overlapping(t, &h)
+				<-p.Ended
+				want := map[bool]string{true: "1.1.0", false: "1.0.0"}[closed]
+				if h.Installed() != want || h.Over != h.Path || p.Err == nil || h.Hooks != 1 {
+					t.Fatalf("installed %s, started over %q, %d hooks: %v", h.Installed(), h.Over, h.Hooks, p.Err)
+				}
+				s, err := h.Start()
+				if err != nil || closed == (s.PutBackFrom != "") || closed == (s.UpgradedFrom == "") {
+					t.Errorf("%v: %+v", err, s)
+				}
+				GuardOf(s).Trial.End()
+			})
+		})
+	}
+}

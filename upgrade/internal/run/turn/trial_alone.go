@@ -1,0 +1,111 @@
+package turn
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/health"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// observeAlone judges a binary on trial that has lost its turn, because the run has ended or this
+// member was removed. The member then takes the place of the coordinator. In any other case it
+// returns nil.
+func (t *Trial) observeAlone(ctx context.Context, v decide.View) (*decide.Trial, error) {
+	if !v.Local.OnTrial || !v.LostTurn() {
+		return nil, nil
+	}
+	_, member := v.MemberOf(t.Self)
+	state, err := t.judge(ctx, v, member)
+	state.Checked = t.c.Checker.result(v.Run.ID)
+	return &state, err
+}
+
+// judge asks the application whether the binary is healthy, and the cluster too if this is a member
+// of it. v has the run on record, as far as that is known.
+func (t *Trial) judge(ctx context.Context, v decide.View, member bool) (decide.Trial, error) {
+	j, r := t.journal(), v.Run
+	if j.Phase == journal.PhaseReplacing { // no turn has noted that it runs
+		if err := t.editJournal(func(j *journal.Journal) { j.Phase = journal.PhaseRunning }); err != nil {
+			t.Log.Warn("cannot write the journal", "error", err)
+		}
+	}
+	// As in its turn, the binary need not be ready if the previous one was not. An outdated one may never be.
+	skipped := j.Run == r.ID && health.Waives(r) || j.Run != r.ID && v.TargetWaivesReadiness()
+	waived := !j.WasReady && (j.IsRollback() || skipped) || v.Outdated() != ""
+	_, problem, err := t.problem(ctx, member, !waived)
+	if err != nil {
+		return decide.Trial{}, err
+	}
+	t.Started.Trial.Judged(time.Now(), problem)
+	// Without rules there is no automatic rollback, and the trial still has to end.
+	rules := journal.Guard{Confirm: t.c.Limits.confirmTimeout(time.Nanosecond), MinHealthy: t.c.Limits.MinHealthy}
+	if j.Guard != nil {
+		rules = *j.Guard
+	}
+	state := decide.Trial{PutBackAt: t.deadline()}
+	state.Passed, state.Stays = t.Started.Standing(rules)
+	state.Passed = state.Passed && t.prolong(ctx, v, nil, true).IsZero()
+	return state, nil
+}
+
+// judgeRemoved is one round of the trial on a member that was removed, and cannot read the record.
+func (t *Trial) judgeRemoved(ctx context.Context, last tracking.Run) {
+	t.Started.Trial.Reached(time.Now()) // there is no outage to wait out
+	state, err := t.judge(ctx, decide.View{Run: last}, false)
+	if s := state.Verdict(); err == nil && s.Do != decide.ActNothing {
+		err = t.End(ctx, decide.View{}, s.Do == decide.ActAccept)
+	}
+	if err != nil && ctx.Err() == nil {
+		t.Log.Warn("cannot end the trial", "error", err)
+	}
+}
+
+// End ends a trial without a turn: there is no automatic rollback after it. Floor and latch move
+// only if the binary is accepted. v is zero if the record is not known.
+func (t *Trial) End(ctx context.Context, v decide.View, accepted bool) error {
+	var bake journal.Bake
+	if accepted {
+		bake = t.sharedBake(ctx, v)
+	}
+	err := t.editJournal(func(j *journal.Journal) {
+		j.Phase, j.Confirmed = journal.PhaseRunning, true
+		j.NoteReadable("")
+		if accepted {
+			j.Accept()
+			j.Bake = bake
+		}
+	})
+	if err != nil {
+		return fmt.Errorf("upgrade: end the trial: %w", err)
+	}
+	if version := t.Started.Identity.Version; accepted {
+		t.Log.Info("trial passed outside a run: this binary was healthy, and stays installed", "version", version)
+	} else {
+		t.Log.Warn("trial ended without acceptance: a rollback takes over, or none is possible", "version", version)
+	}
+	t.Started.Life.Over()
+	t.WatchBake(ctx)
+	t.ended(true)
+	return nil
+}
+
+// trialBlocks reports whether a trial keeps this member from checking itself for the rollback r. That
+// is so if r goes further back than to the previous binary: the check would make its target the
+// previous binary, which the trial may still need.
+func (p *Parts) trialBlocks(r tracking.Run) bool {
+	s, to := p.Started, r.Archive.Version
+	return s.OnTrial() && to != s.UpgradedFrom && to != s.Identity.Version && slices.Contains(p.Binaries.Kept(), to)
+}
+
+// yieldTo ends such a trial, once the rollback is on record.
+func (t *Trial) yieldTo(ctx context.Context, v decide.View) error {
+	if !t.trialBlocks(v.Run) {
+		return nil
+	}
+	return t.End(ctx, v, false)
+}

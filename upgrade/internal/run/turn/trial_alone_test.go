@@ -1,0 +1,429 @@
+package turn_test
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/tracking/trackingtest"
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+)
+
+// A sickBay is a cluster of three whose member m2 has 1.1.0 on trial, and is not ready
+// with it until it is cured.
+type sickBay struct {
+	*Cluster
+	began     time.Time    // of the trial
+	cured     atomic.Bool  // 1.1.0 is ready
+	cutOff    atomic.Bool  // 1.1.0 cannot read the record
+	confirms  atomic.Int32 // calls of Method.Confirm by 1.1.0
+	staleView atomic.Bool  // 1.1.0 does not hear that it was removed
+	stranger  atomic.Bool  // the others refuse the certificate of 1.1.0
+
+	leaderless atomic.Pointer[time.Time] // until when its calls on the record block, as with raft
+}
+
+const trialTime = time.Minute
+
+// newSickBay returns when m2 has said that it is not ready. edit changes all its processes.
+func newSickBay(t *testing.T, edit func(*Config)) *sickBay { return newSickBayWith(t, nil, edit) }
+
+// newSickBayWith is newSickBay, whose members are all changed by all.
+func newSickBayWith(t *testing.T, all, edit func(*Config)) *sickBay {
+	b := &sickBay{}
+	b.Cluster = NewClusterWith(t, func(c *Config) {
+		c.ConfirmTimeout = trialTime
+		if all != nil {
+			all(c)
+		}
+		if c.Cluster.Self() != "m2" {
+			return
+		}
+		if c.Started.Identity.Version == "1.1.0" {
+			b.sicken(c)
+		}
+		if edit != nil {
+			edit(c)
+		}
+	}, "m1", "m2", "m3")
+	b.Start("m1", StartOptions{})
+	b.until(func(r tracking.Run) bool { return r.Waiting != nil && r.Waiting.Reason == "ReadyHookNotReady" })
+	b.began = time.Now()
+	return b
+}
+
+func (b *sickBay) sicken(c *Config) {
+	c.Ready = func(context.Context) error {
+		if b.cured.Load() {
+			return nil
+		}
+		return errors.New("answers 500")
+	}
+	c.Restart.Confirm = func() { b.confirms.Add(1) }
+	c.Tracking = trackingtest.Faulty(c.Tracking, func(string, string) (bool, error) {
+		if b.cutOff.Load() {
+			return false, errors.New("no leader")
+		}
+		return true, nil
+	})
+	c.Tracking = flakyStore{c.Tracking, &b.leaderless, true}
+	c.Cluster = staleMembers{c.Cluster, &b.staleView}
+	c.PeerClient = &http.Client{Transport: guardedWire{c.PeerClient.Transport, &b.stranger}}
+}
+
+// guardedWire is a wire on which the others may refuse the certificate of this member.
+type guardedWire struct {
+	http.RoundTripper
+	refuses *atomic.Bool
+}
+
+func (w guardedWire) RoundTrip(r *http.Request) (*http.Response, error) {
+	if w.refuses.Load() {
+		return nil, errors.New("remote error: tls: bad certificate")
+	}
+	return w.RoundTripper.RoundTrip(r)
+}
+
+// staleMembers goes on listing the local member after its removal, as raft may.
+type staleMembers struct {
+	cluster.Membership
+	stale *atomic.Bool
+}
+
+func (s staleMembers) Members(ctx context.Context) ([]cluster.Member, error) {
+	all, err := s.Membership.Members(ctx)
+	if err == nil && s.stale.Load() && len(all) == 2 {
+		all = slices.Insert(all, 1, cluster.Member{ID: s.Self(), Voter: true, Healthy: true})
+	}
+	return all, err
+}
+
+// until waits until the run is as ok says, and returns it.
+func (b *sickBay) until(ok func(tracking.Run) bool) tracking.Run {
+	b.T.Helper()
+	ctx, cancel := context.WithTimeout(b.Ctx, 10*trialTime)
+	defer cancel()
+	for since := tracking.Revision(""); ; {
+		_, now, err := b.Record.Wait(ctx, since)
+		if err != nil {
+			b.T.Fatalf("the run does not come to that state:\n%s", b.Machines["m1"].Transcript())
+		}
+		if r := b.Machines["m1"].Run(); ok(r) {
+			return r
+		}
+		since = now
+	}
+}
+
+func (b *sickBay) cancel() {
+	b.T.Helper()
+	if err := b.At("m1").Unstage(b.Ctx, UnstageOptions{}); err != nil {
+		b.T.Fatal(err)
+	}
+}
+
+// after lets d pass, and everybody come to rest.
+func (b *sickBay) after(d time.Duration) {
+	time.Sleep(d)
+	synctest.Wait()
+}
+
+// want checks what m2 has installed, whether 1.1.0 has moved its floor, and whether it has
+// told the previous program that it may go.
+func (b *sickBay) want(version string, accepted, confirmed bool) {
+	b.T.Helper()
+	m := b.Machines["m2"]
+	p, err := ProgramAt(m.Path)
+	if err != nil {
+		b.T.Fatal(err)
+	}
+	j, err := journal.Load(Inner(p))
+	if err != nil || m.Installed() != version || j.Floor > 0 != accepted || b.confirms.Load() > 0 != confirmed {
+		b.T.Fatalf("m2 has %s and the floor %d, and has confirmed %d times (%v); want %s, accepted %v, confirmed %v\n%s",
+			m.Installed(), j.Floor, b.confirms.Load(), err, version, accepted, confirmed, m.Transcript())
+	}
+}
+
+// However its run ends, a program on trial stays only if it gets healthy.
+func TestTrialOutlivesItsRun(t *testing.T) {
+	for name, end := range map[string]func(*sickBay){
+		"cancelled": (*sickBay).cancel,
+		"removed":   func(b *sickBay) { b.Sim.Remove("m2") },
+		"removed and cut off": func(b *sickBay) {
+			b.cutOff.Store(true)
+			b.Sim.Remove("m2")
+		},
+		"removed unawares": func(b *sickBay) {
+			b.cutOff.Store(true)
+			b.staleView.Store(true)
+			b.Sim.Remove("m2")
+		},
+		"removed and turned away": func(b *sickBay) {
+			never := time.Now().Add(24 * time.Hour)
+			b.leaderless.Store(&never)
+			b.staleView.Store(true)
+			b.stranger.Store(true)
+			b.Sim.Remove("m2")
+		},
+	} {
+		for _, outcome := range []string{"is put back", "gets healthy"} {
+			InBubble(t, name+" "+outcome, func(t *testing.T) {
+				b := newSickBay(t, nil)
+				end(b)
+				if r := b.Ends(); !strings.Contains(r.FinalState, "m2 is still on trial") {
+					t.Error(r.FinalState)
+				}
+				b.after(trialTime / 3)
+				b.want("1.1.0", false, false)
+				if outcome == "is put back" {
+					b.after(trialTime)
+					b.want("1.0.0", false, false)
+					return
+				}
+				b.cured.Store(true)
+				b.after(9 * time.Second)
+				b.want("1.1.0", false, false) // MinHealthy is ten
+				b.after(2 * trialTime)
+				b.want("1.1.0", true, true)
+			})
+		}
+	}
+}
+
+// A program that the others have never let in may be the reason for that: it is put back,
+// however ready it says it is.
+func TestTrialOfAStranger(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := &sickBay{}
+		b.cured.Store(true)
+		b.cutOff.Store(true)
+		b.stranger.Store(true)
+		b.Cluster = NewClusterWith(t, func(c *Config) {
+			if c.ConfirmTimeout = trialTime; c.Started.Identity.Version == "1.1.0" {
+				b.sicken(c)
+			}
+		}, "m1", "m2", "m3")
+		b.Start("m1", StartOptions{})
+		if r := b.Ends(); r.Reason != "PutBack" || !strings.Contains(r.FinalState, "is rejected by m1 m3") {
+			t.Error(r.FinalState)
+		}
+		b.want("1.0.0", false, false)
+	})
+}
+
+// A program that starts for the first time when its run is over is on trial all the same.
+func TestTrialBeginsAfterItsRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := Swapped(t)
+		r := m.Run()
+		r.Status, r.Turns = tracking.Failed, nil
+		setRun(m, r)
+		m.Edit = func(c *Config) { c.Ready = func(context.Context) error { return errors.New("answers 500") } }
+		m.Boot().Dies()
+		for range 2 {
+			p := m.Boot()
+			synctest.Wait() // for what it cleans up
+			p.Dies()
+		}
+		if _, err := m.Start(); !errors.Is(err, ErrKilled) || m.Installed() != "1.0.0" {
+			t.Errorf("%s is installed after three starts that failed: %v", m.Installed(), err)
+		}
+	})
+}
+
+// setRun replaces the run on record.
+func setRun(m *Machine, r tracking.Run) {
+	m.T.Helper()
+	data, err := r.Encode()
+	if err != nil {
+		m.T.Fatal(err)
+	}
+	_, rev, err := m.Record.Load(m.T.Context(), tracking.KeyRun)
+	if err == nil {
+		_, err = m.Record.Swap(m.T.Context(), tracking.KeyRun, rev, data)
+	}
+	if err != nil {
+		m.T.Fatal(err)
+	}
+}
+
+// The next run waits for the end of the trial and says so, whichever member has started it.
+func TestNoTurnDuringATrial(t *testing.T) {
+	for _, c := range []struct {
+		at    string
+		cured bool
+	}{{"m1", false}, {"m2", false}, {"m1", true}} {
+		InBubble(t, "started at "+c.at, func(t *testing.T) {
+			b := newSickBay(t, nil)
+			b.cancel()
+			Stage(t, b.At(c.at), "1.2.0")
+			if _, err := b.At(c.at).Start(b.Ctx, StartOptions{Skip: []string{"server-ready"}}); err != nil {
+				t.Fatal(err)
+			}
+			b.after(trialTime / 2)
+			s, err := b.At("m3").Status(b.Ctx)
+			if w := s.Waiting; err != nil || w == nil || w.Reason != "OnTrial" || w.Member != "m2" || w.Until.Sub(b.began) > trialTime {
+				t.Fatalf("waits for %+v: %v\n%s", w, err, b.Machines["m1"].Transcript())
+			}
+			if r := b.Machines["m1"].Run(); r.LastMember != "" || !s.Members[1].OnTrial {
+				t.Fatalf("%q has had a turn; m2 is %+v", r.LastMember, s.Members[1])
+			}
+			// This is all that a coordinator of an earlier version goes by.
+			data, _, _ := b.Record.Load(b.Ctx, tracking.MemberKey("m2"))
+			if r, err := tracking.DecodeReport(data); err != nil || r.Checked != nil && r.Checked.Run == s.Run.ID {
+				t.Fatalf("m2 has checked itself: %+v, %v", r.Checked, err)
+			}
+			b.cured.Store(c.cured)
+			if r := b.Ends(); r.Status != tracking.Finished || b.Versions() != "m1 1.2.0, m2 1.2.0, m3 1.2.0" {
+				t.Errorf("%s: %s", b.Versions(), r.FinalState)
+			}
+			from := map[bool]string{false: "1.0.0", true: "1.1.0"}[c.cured]
+			b.TranscriptHas("m2 member.prepared", from+" -> 1.2.0")
+		})
+	}
+}
+
+// A run that is paused does not go on saying that it waits for a trial which is over.
+func TestWaitForATrialEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newSickBay(t, nil)
+		b.cancel()
+		b.Start("m1", StartOptions{Skip: []string{"server-ready"}})
+		if err := b.At("m1").Pause(b.Ctx, PauseOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		b.until(func(r tracking.Run) bool { return r.Waiting != nil && r.Waiting.Reason == "OnTrial" })
+		b.cured.Store(true)
+		b.until(func(r tracking.Run) bool { return r.Waiting == nil })
+		b.want("1.1.0", true, true)
+	})
+}
+
+// A rollback does not wait for a trial, and does not accept its program.
+func TestRollbackEndsATrial(t *testing.T) {
+	for name, c := range map[string]struct {
+		at         string
+		now, cured bool
+	}{
+		"after the run": {at: "m1"}, "asked on trial": {at: "m2"},
+		"now": {at: "m1", now: true}, "now, of a healthy program": {at: "m1", now: true, cured: true},
+	} {
+		InBubble(t, name, func(t *testing.T) {
+			b := newSickBay(t, nil)
+			if b.cured.Store(c.cured); c.cured {
+				b.until(func(r tracking.Run) bool { return r.Waiting != nil && r.Waiting.Reason == "Soaking" })
+			}
+			if !c.now {
+				b.cancel()
+			}
+			asked := time.Now()
+			if _, err := b.At(c.at).Rollback(b.Ctx, RollbackOptions{Now: c.now}); err != nil {
+				t.Fatal(err)
+			}
+			b.until(func(r tracking.Run) bool { return r.Kind == tracking.KindRollback && r.LastMember == "m2" })
+			if took := time.Since(asked); took > 2*time.Second {
+				t.Errorf("m2 gets its turn after %v", took)
+			}
+			if r := b.Ends(); r.Status != tracking.Finished {
+				t.Error(r.FinalState)
+			}
+			b.want("1.0.0", false, true)
+		})
+	}
+}
+
+// The trial of a hotfix ends too, whose previous program is not where all go back to.
+func TestRollbackPastATrial(t *testing.T) {
+	for _, at := range []string{"m1", "m2"} {
+		InBubble(t, at, func(t *testing.T) {
+			b := newSickBay(t, func(c *Config) {
+				if c.Started.Identity.Version == "1.2.0" {
+					c.Ready = func(context.Context) error { return errors.New("is worse") }
+				}
+			})
+			b.cancel()
+			b.cured.Store(true)
+			Stage(t, b.At("m1"), "1.2.0")
+			if _, err := b.At("m1").Start(b.Ctx, StartOptions{Skip: []string{"server-ready"}}); err != nil {
+				t.Fatal(err)
+			}
+			b.until(InState("m2", tracking.Rejoining))
+			b.after(time.Second)
+			if err := b.At("m1").Unstage(b.Ctx, UnstageOptions{}); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := b.At(at).Rollback(b.Ctx, RollbackOptions{}); err != nil {
+				t.Fatal(err)
+			}
+			if r := b.Ends(); r.Status != tracking.Finished || b.Versions() != "m1 1.0.0, m2 1.0.0, m3 1.0.0" {
+				t.Errorf("%s: %s", b.Versions(), r.FinalState)
+			}
+		})
+	}
+}
+
+// A rollback that the member on trial refuses leaves its trial alone.
+func TestRefusedRollbackEndsNoTrial(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newSickBay(t, func(c *Config) {
+			c.Readable = func(context.Context, string) error { return errors.New("unknown column") }
+		})
+		b.cancel()
+		refusesBack(b.Cluster, RollbackOptions{}, "DataNotReadable", "m2", "newer release")
+		b.want("1.1.0", false, false)
+	})
+}
+
+// A trial that can put nothing back ends when its time is up, so that a fix can be installed.
+func TestTrialWithoutAWayBack(t *testing.T) {
+	for name, edit := range map[string]func(*Config){
+		"no guard": func(c *Config) { c.StartLimit = -1 },
+		"closed": func(c *Config) {
+			if c.Started.Identity.Version == "1.1.0" {
+				_ = c.Started.NoWayBack(context.Background()) // else it is put back, and the test fails
+			}
+		},
+	} {
+		InBubble(t, name, func(t *testing.T) {
+			b := newSickBay(t, edit)
+			b.cancel()
+			b.after(trialTime / 2)
+			b.want("1.1.0", false, false)
+			b.after(trialTime)
+			b.want("1.1.0", false, true)
+			Stage(t, b.At("m1"), "1.2.0")
+			if _, err := b.At("m1").Start(b.Ctx, StartOptions{Skip: []string{"server-ready"}}); err != nil {
+				t.Fatal(err)
+			}
+			if r := b.Ends(); r.Status != tracking.Finished {
+				t.Error(r.FinalState)
+			}
+		})
+	}
+}
+
+// The way back is not given up while a trial may need it.
+func TestNoCommitDuringATrial(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, p := Unwell(t, new(atomic.Bool))
+		defer p.Dies()
+		if err := p.Unstage(t.Context(), UnstageOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		if no := WantRefusal(t, p.Commit(t.Context(), CommitOptions{}), Conflict,
+			"NotFinished"); !strings.Contains(no.Message, "on trial") {
+			t.Errorf("%s\n%s", no.Message, m.Transcript())
+		}
+	})
+}

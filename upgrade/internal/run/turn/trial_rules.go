@@ -1,0 +1,64 @@
+package turn
+
+import (
+	"context"
+	"time"
+
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+)
+
+// Limits are what the next binary has to keep to in its trial: see upgrade.Config.
+type Limits struct {
+	StartLimit     int // negative: no automatic rollback
+	StartTime      time.Duration
+	MinHealthy     time.Duration
+	ConfirmTimeout time.Duration
+	Adaptive       bool // ConfirmTimeout is only the upper limit
+	KeepsTiming    bool // the application has set MinHealthy, so only silence, doubt or an automatic run prolongs a trial
+}
+
+// confirmTimeout is the ConfirmTimeout of the next binary. took is how long the running one took
+// from its start until it was healthy; 0 if that is not known.
+func (l Limits) confirmTimeout(took time.Duration) time.Duration {
+	if !l.Adaptive || took == 0 {
+		return l.ConfirmTimeout
+	}
+	return min(max(10*took, 2*time.Minute+l.MinHealthy), l.ConfirmTimeout)
+}
+
+// nextRules returns the rules of the next trial, for the journal; nil if there is to be no automatic
+// rollback.
+func (t *Trial) nextRules(rollback bool) *journal.Guard {
+	s, l, took := t.Started, t.c.Limits, t.Health.StartTook()
+	if l.StartLimit < 0 {
+		return nil
+	}
+	// A new binary gets the capabilities of the running file. The previous one has its own.
+	capabilitiesOf := s.Program.Path
+	if rollback {
+		capabilitiesOf = s.Program.PreviousPath()
+	}
+	rules := &journal.Guard{
+		Limit: l.StartLimit, Lasts: l.StartTime, Confirm: l.confirmTimeout(took), MinHealthy: l.MinHealthy, Took: took,
+		Companions: t.Binaries.Companions(), ArgsSum: journal.SumArgs(s.Start.Args),
+		Capabilities: s.Rights.Expected(capabilitiesOf), Others: t.otherVoters(),
+	}
+	if dir, err := s.Start.WorkDir(); err == nil && s.Start.Umask != nil {
+		rules.Dir, rules.Umask = []byte(dir), s.Start.Umask
+	}
+	return rules
+}
+
+// otherVoters returns the addresses of the other voters, as far as they are known.
+func (t *Trial) otherVoters() []string {
+	if !t.Peers.Reachable() { // there are none
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	members, err := t.Cluster.Members(ctx)
+	if err != nil {
+		return nil
+	}
+	return t.Peers.VoterAddrs(members)
+}

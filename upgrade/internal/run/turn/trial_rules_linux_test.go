@@ -1,0 +1,66 @@
+package turn
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/leaderlast/leaderlast/capabilities"
+	"github.com/leaderlast/leaderlast/internal/hosttest"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binaries"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/health"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
+)
+
+// What the next program has to have is what its file will give, as far as the
+// process of this one had it at Boot: not what it was raised to have, nor what it
+// has given up since.
+func TestGuardCapabilities(t *testing.T) {
+	const (
+		lowPorts   = capabilities.Set(1 << 10)
+		rawSockets = capabilities.Set(1 << 13)
+		every      = ^capabilities.Set(0)
+	)
+	rules := func(p program.Program, rights *guard.Rights, startLimit int, rollback bool) *journal.Guard {
+		parts := Parts{Started: &guard.Started{Program: p, Rights: rights}, Health: new(health.Monitor), Peers: new(peer.Others)}
+		parts.Binaries = binaries.New(binaries.Config{Started: guard.Complete(parts.Started)})
+		return NewTrial(parts, TrialConfig{Limits: Limits{StartLimit: startLimit}}).nextRules(rollback)
+	}
+	path := filepath.Join(t.TempDir(), "kvd")
+	p := program.Program{Path: path}
+	for name, caps := range map[string]string{path: "cap_net_bind_service,cap_net_raw=ep",
+		p.PreviousPath(): "cap_net_raw=ep", p.NextPath(): ""} {
+		if err := os.WriteFile(name, nil, 0o755); err != nil {
+			t.Fatal(err)
+		}
+		if caps != "" {
+			hosttest.Setcap(t, caps, name)
+		}
+	}
+	for name, c := range map[string]struct {
+		rights *guard.Rights
+		back   bool
+		want   capabilities.Set
+	}{
+		"of root":                  {&guard.Rights{Permitted: every}, false, lowPorts | rawSockets},
+		"of root, back":            {&guard.Rights{Permitted: every}, true, rawSockets},
+		"of a user":                {&guard.Rights{Permitted: lowPorts | rawSockets}, false, lowPorts | rawSockets},
+		"not all took effect here": {&guard.Rights{Permitted: lowPorts}, false, lowPorts},
+		"not those, back":          {&guard.Rights{Permitted: lowPorts}, true, 0},
+		"not known":                {nil, false, 0},
+	} {
+		if g := rules(p, c.rights, 3, c.back); g.Capabilities != c.want {
+			t.Errorf("%s: it has to have %q, want %q", name, g.Capabilities, c.want)
+		}
+	}
+	p.Path = p.NextPath() // without any
+	if g := rules(p, &guard.Rights{Permitted: every}, 3, false); g.Capabilities != 0 {
+		t.Errorf("of a file without any: %q", g.Capabilities)
+	}
+	if g := rules(p, nil, -1, false); g != nil {
+		t.Errorf("nothing is to be guarded: %+v", g)
+	}
+}

@@ -1,0 +1,114 @@
+package turn_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	. "github.com/leaderlast/leaderlast/upgrade"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
+)
+
+// How long the next program has follows from what this one took, unless an operator
+// has said it.
+func TestConfirmTimeout(t *testing.T) {
+	const never = 24 * time.Hour
+	for name, c := range map[string]struct {
+		takes  time.Duration
+		config Config
+		want   time.Duration
+	}{
+		"at once":            {0, Config{}, 2*time.Minute + 10*time.Second},
+		"seconds":            {20 * time.Second, Config{}, 200 * time.Second},
+		"minutes":            {20 * time.Minute, Config{}, 30 * time.Minute},
+		"not ready yet":      {never, Config{}, 30 * time.Minute},
+		"long to be well":    {0, Config{MinHealthy: 5 * time.Minute}, 7 * time.Minute},
+		"longer than all":    {0, Config{MinHealthy: time.Hour}, time.Hour + 2*time.Minute},
+		"set":                {0, Config{ConfirmTimeout: time.Hour}, time.Hour},
+		"set for the member": {0, Config{MemberTimeout: time.Hour}, 30 * time.Minute},
+	} {
+		InBubble(t, name, func(t *testing.T) {
+			m := NewMachine(t)
+			m.Edit = func(n *Config) {
+				begin := time.Now()
+				n.MinHealthy, n.ConfirmTimeout, n.MemberTimeout = c.config.MinHealthy, c.config.ConfirmTimeout, c.config.MemberTimeout
+				n.Ready = func(context.Context) error {
+					if time.Since(begin) < c.takes {
+						return errors.New("still loads")
+					}
+					return nil
+				}
+			}
+			p := m.Boot()
+			time.Sleep(time.Hour)
+			Stage(t, p, "1.1.0")
+			if _, err := p.Start(t.Context(), StartOptions{Skip: []string{precheck.ServerReady}}); err != nil {
+				t.Fatal(err)
+			}
+			<-p.Ended
+			got := p.Journal().Guard.Confirm
+			// It is asked now and then whether it is ready.
+			if got < c.want || got > c.want+c.want/8 {
+				t.Errorf("has %v, want %v", got, c.want)
+			}
+		})
+	}
+}
+
+// What takes long once has time for as long as the host says that it goes on, and no
+// longer than that.
+func TestStillStarting(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := NewMachine(t)
+		m.Edit = func(c *Config) { c.MemberTimeout = 0 }
+		p := m.Boot()
+		time.Sleep(time.Second)
+		Stage(t, p, "1.1.0")
+		if _, err := p.Start(t.Context(), StartOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		<-p.Ended
+		s, err := m.Start()
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer GuardOf(s).Trial.End()
+		for range 5 * 60 {
+			s.StillStarting()
+			time.Sleep(time.Minute)
+		}
+		synctest.Wait()
+		if m.Installed() != "1.1.0" {
+			t.Fatal("put back while it was said to go on")
+		}
+		time.Sleep(3 * time.Minute)
+		synctest.Wait()
+		if m.Installed() != "1.0.0" {
+			t.Fatal("stays, and nothing goes on")
+		}
+		WantPutBack(t, m, "did not become ready within 2m10s after it last reported that it was still starting"+guard.MoreTime)
+	})
+}
+
+// Whatever is put back for its time says which setting gives it more.
+func TestTimeNamesItsSetting(t *testing.T) {
+	if !strings.Contains(guard.MoreTime, "confirm timeout") {
+		t.Fatal(guard.MoreTime)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		m := Swapped(t)
+		s, err := m.Start()
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer GuardOf(s).Trial.End()
+		time.Sleep(30*time.Minute + time.Second)
+		synctest.Wait()
+		WantPutBack(t, m, "did not become ready within 30m0s"+guard.MoreTime)
+	})
+}

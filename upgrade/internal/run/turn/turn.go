@@ -1,0 +1,136 @@
+package turn
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// A Config has the settings of a Turn: see upgrade.Config.
+type Config struct {
+	App          App
+	Committed    func(context.Context) error  // may be nil
+	Busy         func(context.Context) string // may be nil
+	BusyTimeout  time.Duration
+	RestartLease time.Duration
+	GraceTime    time.Duration
+
+	Checker  *Checker
+	Trial    *Trial
+	Shutdown *Shutdown
+
+	permitted func(context.Context) error // Solo.Permitted; nil in a run on record
+}
+
+// A Turn does the steps that package decide asks of this member. Only the loop calls its methods,
+// except for Observe, which requests call too.
+type Turn struct {
+	Parts
+	c Config
+
+	traceRemoved bool // there is no file of package output; only the loop uses this
+	cutsCounted  bool // TakeCut has read Restart.Last; likewise
+
+	postponed postponement
+	busy      atomic.Pointer[tracking.Busy] // nil unless the application is busy now
+
+	mu         sync.Mutex
+	lastSeen   tracking.Run // by Observe
+	cleanedUp  bool         // what earlier processes have prepared is removed
+	finalized  string       // decide.ForgetKey of the commit that is completed here
+	fetchFor   string       // the rollback whose check has found that it needs the archive
+	restarting bool         // this process is being replaced, so its end is not that of the server
+	request    request
+	handOver   handOver
+}
+
+// New returns a Turn that has done nothing yet.
+func New(p Parts, c Config) *Turn { return &Turn{Parts: p, c: c} }
+
+// Observe sets the fields of v.Local that are about this machine and its turn. v.Local.Program must
+// be set.
+func (t *Turn) Observe(v *decide.View) {
+	l, r, j := &v.Local, v.Run, t.journal()
+	own, running := r.Turn(t.Self), archive.Digest(l.Program)
+	l.Version, l.Addr, l.Zone = t.Started.Identity.Version, v.Addr(t.Self), t.Zone
+	l.OnTrial, l.Stuck = t.Started.OnTrial(), cmp.Or(t.Started.Stuck, t.Started.Trial.Sticks())
+	l.SawEnd, l.Irreversible = j.HasEnded(r.ID), !v.Fleet && j.Irreversible(running)
+	if target := j.Target(); target != nil {
+		l.Previous, l.Rebuilt = target.OldVersion, target.OldVersion == l.Version && target.New == running
+	}
+	if j.Run == r.ID {
+		l.PutBack, l.ByHand = j.PutBack, t.Binaries.RunsByHand(j, running, own)
+		if j.Trouble != journal.ByHand {
+			l.Trouble = j.Trouble
+		}
+	}
+	unfinished := j.Phase == journal.PhaseClaimed ||
+		(j.Phase == journal.PhaseReplacing || j.Phase == journal.PhaseReturning) && running != j.New
+
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.lastSeen = r
+	l.Fetch = t.fetchFor == r.ID || t.c.Checker.usesArchive(*v)
+	l.Forgot = t.finalized == decide.ForgetKey(r)
+	l.NeedsCleanup = !t.cleanedUp || t.request.drained || unfinished
+	t.observeRequest(l, r.ID, own)
+	t.handOver.observe(l)
+}
+
+// Apply writes the step s, which was decided from v.
+func (t *Turn) Apply(ctx context.Context, v decide.View, s decide.Step) error {
+	t.Data.note(v, &s.Run)
+	return t.Record.Apply(ctx, v, s)
+}
+
+// applyAfterWork writes the step of this member's turn that follows on work which began at v. Swaps of others
+// meanwhile do not undo that work: as long as the turn is unchanged, step is applied to the run as it is now.
+func (t *Turn) applyAfterWork(ctx context.Context, v decide.View, step func(decide.View) decide.Step) (err error) {
+	for stale := v.InWaves(); ; stale = true {
+		if stale {
+			if v, err = t.Record.Reread(ctx, v); err != nil {
+				return err
+			}
+		}
+		if err = t.Apply(ctx, v, step(v)); !errors.Is(err, tracking.ErrConflict) {
+			return err
+		}
+	}
+}
+
+// fail ends the turn of this member.
+func (t *Turn) fail(ctx context.Context, v decide.View, reason, text string) error {
+	return t.applyAfterWork(ctx, v, func(v decide.View) decide.Step { return v.FailTurn(*v.Run.Turn(t.Self), reason, text) })
+}
+
+// LogInterrupted logs that the server shuts down in the middle of its turn, if it does. The other
+// members see only that it does not answer, and send the operator to its log.
+func (t *Turn) LogInterrupted() {
+	t.mu.Lock()
+	r, restarting := t.lastSeen, t.restarting
+	t.mu.Unlock()
+	if written, _ := t.Record.Written(); written.Rev > r.Rev {
+		r = written
+	}
+	own := r.Turn(t.Self)
+	if own == nil || own.State == tracking.Granted || r.Status != tracking.Working || restarting {
+		return // with a mere grant it has begun nothing
+	}
+	if t.c.Shutdown.requested() { // the guard logs the automatic rollback
+		return
+	}
+	resumes := "once this server is started again"
+	if limit := r.Rules.MemberTimeout; limit > 0 {
+		resumes += ", until " + own.Began.Add(limit).UTC().Format(time.RFC3339)
+	}
+	t.Log.Warn("upgrade interrupted: this server was asked to stop during its turn", "run", r.ID, "turn", own.State,
+		"runs", t.Started.Identity.Version, "goes_on", resumes)
+}

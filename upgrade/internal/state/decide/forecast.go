@@ -1,0 +1,144 @@
+package decide
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/humanize"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
+)
+
+// StatusWaves is the part of the status that is about the waves of the run; nil if it has no rollout, or has not begun.
+func (v View) StatusWaves() *api.Waves {
+	if v.rollout() == (tracking.Rollout{}) || v.Run.Started.IsZero() || v.Run.Status == tracking.None {
+		return nil
+	}
+	serial, w := "", v.wave()
+	if v.InWaves() && v.Run.Status == tracking.Working && w.Number > 0 { // before that, not all have checked themselves
+		serial = v.oneByOne()
+	}
+	f := v.forecast(v.Run.Rules, w, v.due(), serial)
+	if f.Failed = failedMembers(w); v.Run.Status != tracking.Working {
+		f.Left = 0
+	}
+	return f
+}
+
+// due returns the members whose turn is still to come, or in flight.
+func (v View) due() []string {
+	engaged := v.engaged()
+	return those(v.Participants(), func(id string) bool {
+		if t := v.Run.Turn(id); engaged[id] {
+			return t != nil && t.State != tracking.Accepted && t.State != tracking.TurnFailed
+		}
+		return v.Run.Status != tracking.Finished && !v.Finished(id) && (!v.Fleet || v.Healthy(id))
+	})
+}
+
+// PlanWaves says how a run with rules would go through the members due; nil if they have no rollout. serial says why they
+// would go one at a time, if so.
+func (v View) PlanWaves(rules tracking.Rules, due []string, serial string) *api.Waves {
+	if rules.Rollout == (tracking.Rollout{}) {
+		return nil
+	}
+	due = slices.DeleteFunc(slices.Clone(due), func(id string) bool { return v.Fleet && !v.Healthy(id) })
+	return v.forecast(rules, tracking.Wave{}, due, serial)
+}
+
+// forecast says how a run that has come to w goes on with the members due, which include those in flight.
+func (v View) forecast(rules tracking.Rules, w tracking.Wave, due []string, serial string) *api.Waves {
+	r, all := rules.Rollout, len(v.Participants())
+	f := &api.Waves{Rollout: r, Sizes: []int{}, Current: w.Number}
+	var others, voters, leaders int
+	zones := map[string]int{}
+	for _, id := range due {
+		switch {
+		case v.isLeader(id) && v.Run.Turn(id) == nil:
+			leaders++
+		case v.holdsQuorum(id):
+			voters++
+		default:
+			others++
+			zones[v.zoneOf(id)]++
+		}
+	}
+	width, why := v.width(rules)
+	if serial != "" && r.Waves != "" {
+		width, f.Notes = 1, append(f.Notes, "one member at a time: "+serial)
+	}
+	had := v.upgraded(v.Members) + len(w.Failed) - w.Ended // their turns in the waves before
+	for number := 1; number < w.Number; number++ {
+		size := max(1, min(rollout.Size(r, number, all), had))
+		f.Sizes, had = append(f.Sizes, size), had-size
+	}
+	rounds, largest := voters+leaders, 1
+	for number, left := max(w.Number, 1), others+voters; left > 0 || number == w.Number; number++ {
+		size, ended := rollout.Size(r, number, all), 0
+		if number == w.Number {
+			size, ended = w.Size, w.Ended
+		}
+		size = max(0, min(size-ended, left))
+		together := min(size, max(0, left-voters))
+		rounds, largest = rounds+(together+width-1)/width, max(largest, together)
+		f.Sizes, left = append(f.Sizes, ended+size), left-size
+	}
+	f.Sizes = append(f.Sizes, slices.Repeat([]int{1}, leaders)...)
+	if f.AtOnce = min(width, max(largest, len(v.Run.Turns))); largest > width && serial == "" {
+		f.Notes = append(f.Notes, fmt.Sprintf("at most %d at a time: %s", width, why))
+	}
+	if voters > 0 && r.Waves != "" && serial == "" {
+		f.Notes = append(f.Notes, "voters are upgraded one at a time, after the other members")
+	}
+	if r.ByZone && zones[""] > 0 {
+		f.Notes = append(f.Notes, humanize.Count(zones[""], "member has", "members have")+" no zone; members without a zone count as one zone")
+	}
+	if r.ByZone && f.AtOnce > 1 {
+		rounds += max(0, len(zones)-1)
+	}
+	f.Left = time.Duration(rounds) * v.turnTime(rules)
+	return f
+}
+
+// width is how many turns the limits allow at a time, with the members that answer now; why names the narrowest limit.
+func (v View) width(rules tracking.Rules) (width int, why string) {
+	down := len(those(v.Members, func(id string) bool { return !v.Healthy(id) && v.Run.Turn(id) == nil }))
+	spare, least := math.MaxInt, v.MinAvailable
+	if i := slices.IndexFunc(v.Members, func(m cluster.Member) bool { return m.Voter }); i >= 0 && !v.Fleet {
+		least = v.Members[i].MinAvailable
+	}
+	if voters, _ := v.Voters(); v.alike() && !rules.AllowOutage {
+		spare = voters - down - least
+	}
+	allowed := rollout.MaxDown(rules.Rollout, len(v.Members)) - down
+	switch width = min(rollout.MaxInFlight, spare, allowed); width {
+	case allowed:
+		why = "max-down is " + rules.Rollout.MaxDown
+		if down > 0 {
+			why += ", and " + humanize.Count(down, "member does", "members do") + " not answer"
+		}
+	case spare:
+		why = fmt.Sprintf("%d servers must stay available", least)
+	default:
+		why = "a run cannot upgrade more members at once"
+	}
+	return max(1, width), why
+}
+
+// turnTime is the mean length of the turns of this run, or else of the members' last turns; at least MinHealthy.
+func (v View) turnTime(rules tracking.Rules) time.Duration {
+	var sum, turns [2]time.Duration // of this run, of others
+	for _, m := range v.Members {
+		if w := v.Reports[string(m.ID)].Last; w != nil && w.Run == v.Run.ID {
+			sum[0], turns[0] = sum[0]+w.Took, turns[0]+1
+		} else if w != nil {
+			sum[1], turns[1] = sum[1]+w.Took, turns[1]+1
+		}
+	}
+	return max(cmp.Or(sum[0]/max(1, turns[0]), sum[1]/max(1, turns[1])), rules.MinHealthy)
+}

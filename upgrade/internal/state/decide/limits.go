@@ -1,0 +1,228 @@
+package decide
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
+)
+
+// The limits on who may be out of service together. At the admission gate every turn in flight counts as down:
+// a leader of an earlier version permits each restart that it inherits. At the pre-restart gate those count
+// that have their permission, however healthy they still look.
+
+// An outage is who does not serve, by the members and their reports alone.
+type outage struct {
+	down     map[string]bool
+	order    []string // the same, by ID
+	restless []string // those of them that may restart without a turn: on trial, or catching up
+}
+
+// outage looks at every member, and so is done once for all turns of a step.
+func (v View) outage() outage {
+	if v.census != nil && v.census.down != nil {
+		return *v.census
+	}
+	o := outage{down: map[string]bool{}}
+	for _, m := range v.Members {
+		id := string(m.ID)
+		if v.Fleet && v.serves(m) || !v.Fleet && v.answers(m) && !v.OnTrial(id) {
+			continue
+		}
+		o.down[id], o.order = true, append(o.order, id)
+		if v.OnTrial(id) && v.answers(m) || slices.Contains(v.Run.Fleet.CatchingUp, id) {
+			o.restless = append(o.restless, id)
+		}
+	}
+	if v.census != nil {
+		*v.census = o
+	}
+	return o
+}
+
+// restarts reports whether the member of t has a permission to restart, or has used it and is not accepted yet.
+func restarts(t tracking.Turn) bool {
+	return t.State == tracking.Restarting || t.State == tracking.Rejoining
+}
+
+// inTheWay returns the turns beside that of member that count at a gate. Of two that are about to restart the
+// earlier one goes first: a member that was refused has let its clients in, and lets its next permission lapse. If
+// the other were permitted in that gap, they would take turns at it for ever.
+func (v View) inTheWay(gate, member string) (turns []tracking.Turn) {
+	earlier := true
+	for _, t := range v.Run.Turns {
+		if t.Member == member {
+			earlier = false
+			continue
+		}
+		first := earlier && t.State == tracking.Prepared && (t.Waiting == nil || t.Waiting.Gate == "B") && !v.isLeader(t.Member)
+		if gate != "B" || restarts(t) || first {
+			turns = append(turns, t)
+		}
+	}
+	return turns
+}
+
+// downBeside counts the members beside member that are down at a gate, and names the first of them.
+func (v View) downBeside(gate, member string) (n int, named []string) {
+	o := v.outage()
+	if n = len(o.order); o.down[member] {
+		n--
+	}
+	named = slices.DeleteFunc(slices.Clone(o.order[:min(len(o.order), maxNamed+1)]), func(id string) bool { return id == member })
+	for _, t := range v.inTheWay(gate, member) {
+		if !o.down[t.Member] {
+			n, named = n+1, append(named, t.Member)
+		}
+	}
+	return n, named[:min(len(named), maxNamed)]
+}
+
+// sparedAnyway reports whether a member of a fleet is out of service already, so that its restart costs nothing.
+func (v View) sparedAnyway(member string) bool {
+	return v.Fleet && (v.Reports[member].Presence.Unready || v.tooOld(v.runs(member)))
+}
+
+// limits says which limit keeps member from passing a gate; nil if none does.
+func (v View) limits(gate, member string) *tracking.Waiting {
+	for _, limit := range []func(gate, member string) *tracking.Waiting{
+		v.quorumWithout, v.besideOthers, v.tooManyDown, v.otherZone, v.withoutProgress,
+	} {
+		if w := limit(gate, member); w != nil {
+			return w
+		}
+	}
+	return nil
+}
+
+// tooFewWithout says that fewer than least of so many servers would serve while member restarts; nil if enough would.
+func (v View) tooFewWithout(gate, member string, servers, least int) *tracking.Waiting {
+	if v.Plan.Rules.AllowOutage || v.sparedAnyway(member) {
+		return nil
+	}
+	down, named := v.downBeside(gate, member)
+	left := servers - 1 - down
+	if left >= least {
+		return nil
+	}
+	w := &tracking.Waiting{
+		Gate: gate, Reason: reasons.QuorumAtRisk, Member: member, Because: named,
+		Message: fmt.Sprintf("%d of %d servers would be up while %s restarts; %d are required", left, servers, member, least),
+		Do:      "bring a server back, or add one; the upgrade then continues automatically",
+	}
+	if down > 0 {
+		w.Message += "; not serving: " + listOf(named, down, " ")
+	}
+	return w
+}
+
+// besideOthers is what the quorum of a cluster says of a restart beside other turns. quorumWithout cannot: to it
+// they look healthy, and it caps MinAvailable at a majority.
+func (v View) besideOthers(gate, member string) *tracking.Waiting {
+	m, _ := v.MemberOf(member)
+	if v.Fleet || !m.Voter || len(v.inTheWay(gate, member)) == 0 {
+		return nil
+	}
+	if m.MinAvailable > 0 {
+		voters, _ := v.Voters()
+		return v.tooFewWithout(gate, member, voters, m.MinAvailable)
+	}
+	rival := v.rival(member)
+	if rival == "" {
+		return nil
+	}
+	return &tracking.Waiting{
+		Gate: gate, Reason: reasons.OtherInFlight, Member: member, Because: []string{rival},
+		Message: fmt.Sprintf("%s and %s are both voters now, and restart one after the other", rival, member), Do: "nothing",
+	}
+}
+
+// rival returns a member that restarts first and holds a quorum, if member holds one too; "" otherwise. They were granted
+// their turns without a vote, and have been promoted since. The member looks at this itself, too: a leader of an
+// earlier version would permit both restarts.
+func (v View) rival(member string) string {
+	if !v.holdsQuorum(member) {
+		return ""
+	}
+	for _, t := range v.inTheWay("B", member) {
+		if v.holdsQuorum(t.Member) {
+			return t.Member
+		}
+	}
+	return ""
+}
+
+// tooManyDown enforces Rollout.MaxDown.
+func (v View) tooManyDown(gate, member string) *tracking.Waiting {
+	if v.rollout().MaxDown == "" || v.sparedAnyway(member) {
+		return nil
+	}
+	most := rollout.MaxDown(v.rollout(), len(v.Members))
+	down, named := v.downBeside(gate, member)
+	if down < most || down-v.exemptFromMaxDown() < most {
+		return nil
+	}
+	return &tracking.Waiting{
+		Gate: gate, Reason: reasons.TooManyDown, Member: member, Because: named,
+		Message: fmt.Sprintf("%d of %d servers would be down while %s restarts, and max-down is %d; not serving: %s",
+			down+1, len(v.Members), member, most, listOf(named, down, " ")),
+		Do: "bring a server back, and the upgrade continues; or cancel it, and start again with a larger --max-down",
+	}
+}
+
+// WithinMaxDown refuses a run with r that could grant no turn, since too many members do not answer,
+// and an automatic one that would skip too many.
+// by is the caller that requests the run.
+func (v View) WithinMaxDown(r tracking.Rollout, by string) error {
+	if v.unattended(by) || v.stranded() {
+		return nil
+	}
+	if v.Fleet && by == ByPolicy {
+		if err := v.checkSkipLimit(r); err != nil {
+			return err
+		}
+	}
+	silent := those(v.Members, func(id string) bool { return !v.Healthy(id) })
+	if most := rollout.MaxDown(r, len(v.Members)); len(silent) >= most {
+		return &api.Refusal{Kind: api.NotReady, Reason: reasons.TooManyDown, Member: silent[0],
+			Message: fmt.Sprintf("max-down is %d, so no member could restart; no answer from %s", most, list(silent, " ")),
+			Remedy:  "bring a server back; or upgrade or roll back with a larger --max-down"}
+	}
+	return nil
+}
+
+// otherZone enforces Rollout.ByZone. A member that may restart without a turn touches its zone too.
+func (v View) otherZone(gate, member string) *tracking.Waiting {
+	if !v.rollout().ByZone {
+		return nil
+	}
+	own := v.zoneOf(member)
+	others := slices.Clone(v.outage().restless)
+	for _, t := range v.inTheWay(gate, member) {
+		others = append(others, t.Member)
+	}
+	for _, id := range others {
+		if zone := v.zoneOf(id); zone != own && id != member {
+			return &tracking.Waiting{
+				Gate: gate, Reason: reasons.OtherZone, Member: member, Because: []string{id},
+				Message: fmt.Sprintf("%s waits while %s, which is in another zone, is being upgraded", member, id), Do: "nothing",
+			}
+		}
+	}
+	return nil
+}
+
+// zoneOf is the zone of a member; that of its grant if it says none, as after its eviction.
+func (v View) zoneOf(id string) string {
+	if id == v.Self && v.Local.Zone != "" { // its report may be yet to come
+		return v.Local.Zone
+	}
+	if t := v.Run.Turn(id); t != nil {
+		return cmp.Or(v.Reports[id].Zone, t.Zone)
+	}
+	return v.Reports[id].Zone
+}

@@ -1,0 +1,309 @@
+package decide
+
+import (
+	"fmt"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+)
+
+// This file retells what packages successor, progress and guard do about a release that fails in one role only.
+//
+// Such a release passes the trial of its own turn, and shows its fault once it is accepted. One that cannot lead does
+// so before its trial as the leader is over. Liveness relies neither on the record while it leads, nor on an old member
+// winning an election against it. The results of canary analysis are left out of the reports.
+
+// A release is what is wrong with the new program; "" if nothing is.
+type release string
+
+const (
+	crashesAsLeader   release = "crashes as the leader"
+	hangsAsLeader     release = "hangs as the leader" // the record is unreachable, and a transfer may fail
+	failsAsLeader     release = "fails as the leader" // every request
+	crashesAsFollower release = "crashes as a follower"
+	stallsAsFollower  release = "stalls as a follower"
+)
+
+func (r release) cannotLead() bool {
+	return r == crashesAsLeader || r == hangsAsLeader || r == failsAsLeader
+}
+
+// modelStartLimit is the number of crashes in the watch at which a machine rolls back.
+const modelStartLimit = 2
+
+// Whether a process applies the log. The membership calls it healthy either way.
+const (
+	applies uint8 = iota
+	stalledUnnoticed
+	stalledNoticed
+)
+
+// A watchState is what the journal has about an accepted binary.
+type watchState struct {
+	crashes       uint8
+	leaderCrashes uint8
+	leaderFailed  bool
+	run           uint8 // number of the upgrade that leaderCrashes and leaderFailed belong to
+	rolledBack    uint8 // number of the run that installed a binary which was rolled back locally, plus one
+}
+
+func (s watchState) encode() (a, b uint8) {
+	return s.crashes | s.leaderCrashes<<2 | bit(s.leaderFailed, 4), s.run | s.rolledBack<<4
+}
+
+func decodeWatch(a, b uint8) watchState {
+	return watchState{crashes: a & 3, leaderCrashes: a >> 2 & 3, leaderFailed: a&16 > 0, run: b & 15, rolledBack: b >> 4}
+}
+
+// A standingState is a tracking.Standing.
+type standingState struct {
+	stalled, leaderFailed bool
+	run, leaderCrashes    uint8
+}
+
+func (p *peer) standing() standingState {
+	return standingState{p.stall == stalledNoticed, p.watch.leaderFailed, p.watch.run, p.watch.leaderCrashes}
+}
+
+// of returns the standing as the process boot reports it.
+func (s standingState) of(boot string) tracking.Standing {
+	if s == (standingState{}) {
+		return tracking.Standing{}
+	}
+	standing := tracking.Standing{Boot: boot, Stalled: s.stalled, LeaderCrashes: int(s.leaderCrashes)}
+	if s.leaderFailed {
+		standing.LeaderFailure = "fails every request"
+	}
+	if s.leaderFailed || s.leaderCrashes > 0 {
+		standing.Run = runName(int(s.run))
+	}
+	return standing
+}
+
+func (m *model) runOf(w *world) uint8 { return uint8(runNumber(m.runs.all[w.run].ID)) }
+
+// accepted reports whether member i runs the new program, and is past its trial.
+func (w *world) accepted(i int) bool {
+	return w.healthy(i) && w.m[i].prog == newProgram && !w.m[i].trial
+}
+
+// watched reports whether the binary of member i is under watch.
+func (m *model) watched(w *world, i int) bool {
+	r := &m.runs.all[w.run]
+	return w.accepted(i) && m.n > 1 && (r.Status == tracking.Working || r.GoesBack())
+}
+
+// cannotLead reports whether member i would fail as the leader.
+func (m *model) cannotLead(w *world, i int) bool { return m.release.cannotLead() && w.accepted(i) }
+
+// rolledBack reports whether member i has locally rolled back the binary of the run on record.
+func (m *model) rolledBack(w *world, i int) bool { return w.m[i].watch.rolledBack == m.runOf(w)+1 }
+
+// replaced reports whether member i has lost its binary without a turn. That may have happened just now.
+func (m *model) replaced(w *world, i int) bool { return m.byHand(w, i) || m.rolledBack(w, i) }
+
+// observeRoles completes the view v of member i.
+func (m *model) observeRoles(w *world, i int, c choice, v *View) {
+	v.Local.Standing = w.m[i].standing().of(v.Boot)
+	if m.rolledBack(w, i) && m.variant != "silent rollback" {
+		v.Local.PutBack = "was rolled back"
+	}
+	if !Judges(v.Run) || !v.Finished(v.Self) || v.Local.OnTrial {
+		return
+	}
+	v.Local.Leading = &tracking.Analysis{Verdict: tracking.VerdictPending}
+	switch {
+	case w.m[i].watch.leaderFailed:
+		v.Local.Leading.Verdict = tracking.VerdictFailed
+	case c&heldWell > 0 && !m.release.cannotLead():
+		v.Local.Leading.Verdict = tracking.VerdictNotJudged
+	}
+}
+
+// confirmed is the decision of the loop: it asks the witnesses of a step, and decides again.
+func (m *model) confirmed(w *world, v View) Step {
+	s := m.wraps(v)
+	witnesses, _ := v.Witnesses(s)
+	if len(witnesses) == 0 || m.earlier && v.Local.Program == modelDigest[oldProgram] {
+		return s
+	}
+	v.Local.Unconfirmed = map[string]string{}
+	for _, member := range witnesses {
+		id := string(member.ID)
+		k, report := memberIndex(id), v.Reports[id]
+		switch boot := bootName(k, 0); {
+		case w.m[k].stall != applies:
+			v.Local.Unconfirmed[id] = HasStalled
+		case report.Boot != boot, w.m[k].standing().of(boot) != StandingIn(report):
+			v.Local.Unconfirmed[id] = "has yet to update its report"
+		}
+	}
+	return m.wraps(v)
+}
+
+// mayLead reports whether a crash of member i counts as that of a leader.
+func (m *model) mayLead(w *world, i int) bool {
+	r := &m.runs.all[w.run]
+	if w.leader < 0 || int(w.leader) == i || r.Leader != memberName(int(w.leader)) {
+		return true
+	}
+	t := m.turn(w, int(w.leader))
+	return t != nil && t.To != ""
+}
+
+// crashes ends the process of member i. The watch counts that, and rolls back at its limits.
+func (m *model) crashes(w *world, i int) {
+	s, run := &w.m[i].watch, m.runOf(w)
+	counts := m.watched(w, i) && (run < firstBack || m.release != "")
+	if counts && m.mayLead(w, i) {
+		if run < firstBack && s.run != run {
+			s.run, s.leaderCrashes = run, 0
+		}
+		s.leaderCrashes++
+	}
+	if counts && m.release == crashesAsFollower { // no other search has enough crashes to reach the limit
+		s.crashes++
+	}
+	m.ends(w, i, isDead)
+	if counts && (s.crashes >= modelStartLimit || s.leaderCrashes >= journal.MaxLeaderCrashes) {
+		m.rollBack(w, i)
+	}
+}
+
+// rollBack is the local rollback of an accepted binary. No coordinator permits it.
+func (m *model) rollBack(w *world, i int) {
+	m.ends(w, i, isDead)
+	p := &w.m[i]
+	p.file, p.prog, p.phase, p.back, p.watch.crashes = oldProgram, oldProgram, atNone, false, 0
+	if run := m.runOf(w); run < firstBack {
+		p.watch.rolledBack = run + 1
+	}
+}
+
+// misbehaves is what the release, a stall or an operator's put-back does to member i, which is up.
+func (m *model) misbehaves(w world, i int, emit func(event, *world)) {
+	if w.budget.stall+w.budget.putBack == 0 && m.release == "" && w.m[i].stall == applies {
+		return
+	}
+	happens := func(kind string, by class, change func(*world)) {
+		next := w
+		change(&next)
+		emit(event{kind: kind, who: i, by: by}, &next)
+	}
+	leads, p := int(w.leader) == i, w.m[i]
+	switch {
+	case p.stall == stalledUnnoticed:
+		happens("notices that it has stalled", byProtocol, func(w *world) { w.m[i].stall = stalledNoticed })
+	case p.stall == applies && w.budget.stall > 0 && !leads && (m.release != stallsAsFollower || w.accepted(i)):
+		happens("stops applying the log", byOthers, func(w *world) {
+			w.budget.stall--
+			w.m[i].stall = stalledUnnoticed
+		})
+	}
+	if w.budget.putBack > 0 && m.watched(&w, i) {
+		happens("is rolled back by an operator", byOthers, func(w *world) {
+			w.budget.putBack--
+			m.rollBack(w, i)
+		})
+	}
+	switch {
+	case !m.watched(&w, i):
+	case m.release == crashesAsFollower && !leads && i == crashingFollower:
+		happens("crashes as a follower", byOthers, func(w *world) { m.crashes(w, i) })
+	case !leads || !m.release.cannotLead():
+	case m.release == crashesAsLeader:
+		happens("crashes as the leader", byProtocol, func(w *world) { m.crashes(w, i) })
+	case !p.watch.leaderFailed:
+		if m.variant != "stays in a rollback" || m.runOf(&w) < firstBack {
+			happens("finds that it fails as the leader", byProtocol, func(w *world) {
+				w.m[i].watch.leaderFailed = true
+			})
+		}
+	case m.variant != "keeps leadership":
+		m.stepsDown(w, i, emit)
+	}
+}
+
+// crashingFollower is the member on which crashesAsFollower shows. All members at once are too many states.
+const crashingFollower = 1
+
+// stepsDown is member i giving up leadership for a voter with the old program. If it hangs, it may have to roll back.
+func (m *model) stepsDown(w world, i int, emit func(event, *world)) {
+	found, by := false, byProtocol
+	if m.release == hangsAsLeader {
+		by = byOthers
+	}
+	for k := range m.n {
+		if next := w; w.healthy(k) && w.m[k].prog == oldProgram && w.m[k].stall == applies {
+			found, next.leader = true, int8(k)
+			emit(event{kind: "steps down", who: i, to: memberName(k), by: by}, &next)
+		}
+	}
+	if found && m.release == hangsAsLeader && m.spare(&w, i) {
+		m.rollBack(&w, i)
+		emit(event{kind: "cannot step down, and rolls back", who: i}, &w)
+	}
+}
+
+// electionOf is the class of an election that member i wins: luck, if a rival could win that cannot lead.
+func (m *model) electionOf(w *world, i int) class {
+	for k := range m.n {
+		if m.cannotLead(w, k) && !m.cannotLead(w, i) {
+			return byOthers
+		}
+	}
+	return byProtocol
+}
+
+// judgeRoles judges the decision d of member i by invariants 20 and 22 to 24.
+func (m *model) judgeRoles(w *world, i int, d decision) string {
+	pend := m.pends.all[d.pend]
+	if pend.do == ActHandOver && w.m[memberIndex(pend.to)].stall != applies && m.counts("23") {
+		return "23: leadership is transferred to " + pend.to + ", which has stalled"
+	}
+	if m.runOf(w) >= firstBack {
+		return ""
+	}
+	if d.fails && m.runs.all[pend.run].Reason == reasons.LeaderFailed && m.release == "" && m.budget.crash < 2 {
+		return "24: a good release has failed as the leader"
+	}
+	for k := range m.n {
+		reported := m.rolledBack(w, k) && m.reports.all[m.known(w, i, k)].boot == 0 && w.healthy(k)
+		relied := d.accepts == k+1 || d.permits > 0 && w.m[d.permits-1].stall == applies
+		switch {
+		case reported && (d.permits > 0 || d.ends):
+			return fmt.Sprintf("20: the upgrade goes on after %s has reported its rollback", memberName(k))
+		case relied && w.in(k) && w.m[k].stall != applies:
+			return fmt.Sprintf("22: the upgrade relies on %s, which has stalled", memberName(k))
+		}
+	}
+	return ""
+}
+
+// lastOldVoter judges a world by invariant 21.
+func (m *model) lastOldVoter(w *world) string {
+	if !m.release.cannotLead() {
+		return ""
+	}
+	for i := range m.n {
+		if p := &w.m[i]; p.file == oldProgram && p.watch.rolledBack == 0 {
+			return ""
+		}
+	}
+	return "21: every voter has installed a release that cannot lead"
+}
+
+// roleKind completes k for L3 and L4.
+func (m *model) roleKind(w *world, k *liveKind) {
+	k.led = w.leader >= 0 && !m.cannotLead(w, int(w.leader))
+	k.undone = k.finished && k.led && m.runOf(w) >= firstBack && !m.anyNew(w)
+	if k.mustUndo = m.release.cannotLead(); k.mustUndo {
+		k.mustFinish = false
+	}
+	crashes := uint8(0)
+	for i := range m.n {
+		crashes += w.m[i].watch.leaderCrashes
+	}
+	k.mustFinish = k.mustFinish && (crashes < 2 || m.runOf(w) >= firstBack)
+}

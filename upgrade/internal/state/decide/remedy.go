@@ -1,0 +1,33 @@
+package decide
+
+import (
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
+)
+
+// nextAfter returns the advice that the record keeps for a run that fails at member; "" if it was cancelled.
+func (v View) nextAfter(member, reason string) string {
+	if reason == reasons.Cancelled {
+		return ""
+	}
+	if reason == reasons.MemberTimeout && v.irreversible(member) && v.runs(member) == v.Run.Archive.Version {
+		reason = reasons.NoWayBack // a retry would spread the release
+	}
+	started := &v.Run.Started
+	if v.Run.Status == tracking.Staging {
+		started = nil
+	}
+	return situation.Remedy(&api.StatusRun{Reason: &reason, FailedMember: &member,
+		FailedCheck: Some(v.failedCheck(member)), StartedAt: started})
+}
+
+// failedCheck is the one check that member failed before anybody was touched, by
+// its id; "" if there is none, or several.
+func (v View) failedCheck(member string) string {
+	if c := v.checked(member); c != nil {
+		return c.Check
+	}
+	return ""
+}

@@ -1,0 +1,187 @@
+package decide
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/humanize"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
+)
+
+// A rolling restart has one turn at a time, and writes only Run.Restart. This file begins and ends it.
+//
+//	Granted     by the leader, at the admission gate
+//	Prepared    by the member, once it has drained and is not the leader
+//	Restarting  by the leader, at the pre-restart gate; a refusal revokes the turn
+//	Rejoining   by the new process
+//	Accepted    by that process, after MinHealthy; the leader then counts the member if it is healthy
+
+// nextInRestart is the step of the local member in a restart that is in progress.
+func (v View) nextInRestart() Step {
+	r := v.Run.Restart
+	if _, member := v.MemberOf(v.Self); !member {
+		return Step{Wait: slotPoll}
+	}
+	// A released binary may start a run regardless of the restart.
+	if r.Wish != tracking.Cancel && (v.Run.Status == tracking.Working || v.Run.Fleet.Halted != "" || v.Rewound) {
+		return v.CancelRestart("a run, or a halt of the fleet")
+	}
+	var s Step
+	if r.Turn != nil && r.Turn.Member == v.Self && !v.Local.Restart.BeforeStart {
+		s = v.ownRestart(*r.Turn)
+	}
+	if wait := s.Wait; s.Do == ActNothing {
+		s = v.coordinateRestart()
+		if s.Wait = Soonest(wait, v.healthyPace()); v.Fleet && v.Leads() {
+			s.Wait = min(s.Wait, 200*time.Millisecond) // a drained member may be waiting
+		}
+	}
+	return s
+}
+
+// Restarting returns a refusal while a rolling restart is in progress, and nil otherwise.
+func (v View) Restarting() error {
+	r := v.Run.Restart
+	if !r.InProgress() {
+		return nil
+	}
+	return &api.Refusal{Kind: api.Conflict, Reason: reasons.RestartInProgress,
+		Message: fmt.Sprintf("a rolling restart%s is in progress (%d of %d done)", By(r.By), r.Done, r.Total),
+		Remedy:  "wait until it has ended, or cancel it"}
+}
+
+// BeginRestart returns the run with the restart r in progress, or a refusal if the record or the membership rule it out.
+func (v View) BeginRestart(r tracking.Restart) (*tracking.Run, error) {
+	switch run := v.Run; {
+	case run.Restart.InProgress():
+		return nil, v.Restarting()
+	case run.Status == tracking.Working, run.Status == tracking.Staging, run.GoesBack():
+		return nil, &api.Refusal{Kind: api.Conflict, Reason: reasons.RunInProgress,
+			Message: "run " + run.ID + " is in progress", Remedy: "wait until it has ended, or cancel it"}
+	case run.Fleet.Halted != "" || v.Rewound:
+		return nil, &api.Refusal{Kind: api.Conflict, Reason: reasons.CommitsLost,
+			Message: "the fleet is halted, because its database has lost commits", Remedy: "check the status, and resume"}
+	case len(v.slots()) > 0:
+		return nil, &api.Refusal{Kind: api.Conflict, Reason: reasons.OnTrial, Member: v.slots()[0],
+			Message: v.slots()[0] + " is installing the fleet's version", Remedy: "wait until its trial has ended"}
+	case len(v.Duplicates()) > 0: // one would pass for the new process of the other
+		return nil, &api.Refusal{Kind: api.NotReady, Reason: reasons.MemberUnhealthy, Member: v.Duplicates()[0],
+			Message: "several servers have the ID " + v.Duplicates()[0], Remedy: situation.SeparateDuplicates}
+	case len(r.Named) > maxListed:
+		return nil, &api.Refusal{Kind: api.Invalid, Reason: reasons.BadRequest,
+			Message: fmt.Sprintf("%d members are named, and the limit is %d", len(r.Named), maxListed),
+			Remedy:  "name fewer, or none to restart all"}
+	}
+	for _, id := range r.Named {
+		if _, found := v.MemberOf(id); !found {
+			return nil, &api.Refusal{Kind: api.Invalid, Reason: reasons.NoSuchMember,
+				Message: fmt.Sprintf("there is no member %.300q", id), Remedy: "the members are: " + few(names(v.Members))}
+		}
+	}
+	r.Status, r.Started, r.Pending, r.Total = tracking.Working, v.Now, r.Named, len(r.Named)
+	if len(r.Named) == 0 {
+		v.fillPending(&r)
+	}
+	needed := slices.ContainsFunc(v.unsparable(), func(id string) bool { return slices.Contains(r.Pending, id) })
+	if needed || v.Fleet {
+		if err := v.Startable(Launch{StartOptions: api.StartOptions{AllowOutage: r.Rules.AllowOutage}}); err != nil {
+			return nil, err
+		}
+	}
+	v.Run.Restart = &r
+	return &v.Run, nil
+}
+
+// fillPending adds the members after r.After to r.Pending, as far as they fit.
+func (v View) fillPending(r *tracking.Restart) {
+	rest := those(v.Members, func(id string) bool { return id > r.After })
+	r.Total = max(r.Total, r.Done+len(r.Pending)+len(rest))
+	n := min(len(rest), maxListed-len(r.Pending))
+	if r.Pending = append(r.Pending, rest[:n]...); n == len(rest) {
+		r.After = ""
+	} else if n > 0 {
+		r.After = rest[n-1]
+	}
+}
+
+// editRestart applies edit to a copy of the restart, and returns the step that writes that copy.
+func (v View) editRestart(edit func(*tracking.Restart)) Step {
+	r := *v.Run.Restart
+	r.Pending = slices.Clone(r.Pending)
+	if r.Turn != nil {
+		turn := *r.Turn
+		r.Turn = &turn
+	}
+	edit(&r)
+	v.Run.Restart = &r
+	return Step{Do: ActRestartSwap, Run: v.Run}
+}
+
+// CancelRestart ends the restart. If a member has the permission to restart, it only prevents further turns.
+func (v View) CancelRestart(by string) Step {
+	s := v.editRestart(func(r *tracking.Restart) { r.Wish, r.CancelledBy = tracking.Cancel, by })
+	if v.Run = s.Run; Permitted(v.Run.Restart.Turn) {
+		return s
+	}
+	v.Run.Restart.Turn = nil
+	return v.endRestart(reasons.Cancelled, "", "")
+}
+
+// Permitted reports whether the turn t of a restart has passed the pre-restart gate. t may be nil.
+func Permitted(t *tracking.Turn) bool {
+	return t != nil && (restarts(*t) || t.State == tracking.Accepted)
+}
+
+// endRestart ends the restart. It has succeeded if reason is "".
+func (v View) endRestart(reason, cause, remedy string) Step {
+	return v.editRestart(func(r *tracking.Restart) {
+		r.Status, r.Ended, r.Waiting, r.Reason, r.Do = tracking.Finished, v.Now, nil, reason, remedy
+		r.Result = fmt.Sprintf("restarted %d of %s", r.Done, humanize.Count(r.Total, "member", "members"))
+		if reason == "" {
+			if r.Done < r.Total {
+				r.Result += "; the rest have left or were evicted, so restart any that return"
+			}
+			return
+		}
+		r.Status = tracking.Failed
+		untouched := slices.DeleteFunc(slices.Clone(r.Pending), func(id string) bool {
+			return r.Turn != nil && r.Turn.Member == id
+		})
+		if r.After != "" {
+			untouched = append(untouched, those(v.Members, func(id string) bool { return id > r.After })...)
+		}
+		if len(untouched) > 0 {
+			r.Result += "; not restarted: " + few(untouched)
+		}
+		if cause != "" {
+			r.Result = cause + "; " + r.Result
+		}
+		if r.Wish == tracking.Cancel {
+			r.Reason, r.Result = reasons.Cancelled, "cancelled"+By(r.CancelledBy)+"; "+r.Result
+		}
+	})
+}
+
+// sameWait ignores texts, since those of hooks may differ with every call.
+func sameWait(a, b *tracking.Waiting) bool {
+	a, b = cmp.Or(a, &tracking.Waiting{}), cmp.Or(b, &tracking.Waiting{})
+	return a.Reason == b.Reason && a.Member == b.Member && slices.Equal(a.Because, b.Because)
+}
+
+// NoteRestartCut adds work that the restart with the given ID has aborted. It returns nil if that is not on record.
+func (v View) NoteRestartCut(id, text string) *tracking.Run {
+	if v.Run.Restart == nil || v.Run.Restart.ID != id {
+		return nil
+	}
+	s := v.editRestart(func(r *tracking.Restart) {
+		lines := tracking.Run{ID: id, Cut: r.Cut}
+		lines.Add(v.Now, v.Self, LineCut, text)
+		r.Cut = lines.Cut
+	})
+	return &s.Run
+}

@@ -1,0 +1,154 @@
+package situation
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
+)
+
+// Allows reports whether the server offers a verb now. A rollback to a newer or rejected release does not count.
+func Allows(s api.Status, verb string) bool {
+	return slices.Contains(s.Actions, verb) && (verb != "rollback" || !LeadsForward(s))
+}
+
+// PendingRollback returns the rollback that starts once the run is cancelled; nil if there is none.
+func PendingRollback(s api.Status) *api.StatusBack { return cmp.Or(s.Run, &api.StatusRun{}).GoesBack }
+
+// RollbackCancels reports whether a rollback has to cancel an upgrade first, or is doing so.
+func RollbackCancels(s api.Status) bool {
+	return PendingRollback(s) != nil || s.Run != nil && !IsRollback(s.Run) && Working(s)
+}
+
+// Undoes reports whether a rollback would undo the run of s.
+func Undoes(s api.Status) bool {
+	return s.Run != nil && s.Run.StartedAt != nil && s.Versions[s.Run.To] > 0
+}
+
+// Further reports whether a rollback has finished, and an older version can still be reached.
+func Further(s api.Status) bool { return s.Rollback != nil && s.Rollback.Further }
+
+// TargetTooOld reports whether the rollback target cannot read the shared data of a fleet.
+func TargetTooOld(s api.Status) bool { return tooOld(s, Target(s)) }
+
+// Reversible reports whether a member in its turn can roll back locally, automatically or with put-back.
+func Reversible(s api.Status, m api.StatusMember) bool {
+	return s.Run != nil && !IsRollback(s.Run) && Migration(s) == "" && !tooOld(s, s.Run.From) &&
+		!(m.NoWayBack && m.Version == s.Run.To)
+}
+
+// CanRestoreCopy reports whether m runs on data that was not checked, and has a copy of it.
+func CanRestoreCopy(m api.StatusMember) bool {
+	d := m.Data
+	return d != nil && d.Outcome == tracking.DataUnchecked && !d.Replicated && d.CopyFor(m.Version) != nil
+}
+
+// hasCopy reports whether the member id could roll back to a version together with its copy of the data.
+func hasCopy(s api.Status, id, to string) bool {
+	return slices.ContainsFunc(s.Members, func(m api.StatusMember) bool {
+		return m.ID == id && m.Data.CopyFor(to) != nil && !m.Data.Replicated && !m.NoWayBack
+	})
+}
+
+// RollbackWarnings returns what is known against the target of a rollback, a sentence each. None of it blocks: a
+// rollback may be the only way to restore service.
+func RollbackWarnings(s api.Status) (all []string) {
+	to := Target(s)
+	if why := Withdrawal(s, to); why != "" {
+		all = append(all, to+" was withdrawn by its maintainer: "+strings.TrimSuffix(why, ".")+".")
+	}
+	if leftUnready(s) {
+		all = append(all, to+" may not become ready: the upgrade from it skipped the check "+serverReady+".")
+	}
+	var keys []string
+	who := ids(s, func(m api.StatusMember) bool {
+		revoked := len(m.Revoked) > 0 && m.Previous != nil && cmp.Or(to, *m.Previous) == *m.Previous && !Excluded(s, m)
+		if revoked {
+			to, keys = *m.Previous, append(keys, m.Revoked...)
+		}
+		return revoked
+	})
+	if slices.Sort(keys); len(who) > 0 {
+		all = append(all, to+" was signed by "+names(slices.Compact(keys))+", which is no longer trusted on "+
+			names(who)+". If that key was stolen, roll back only if nothing else restores service.")
+	}
+	return all
+}
+
+// leftUnready reports whether the last upgrade was allowed to start while the rollback target was not ready.
+func leftUnready(s api.Status) bool {
+	return s.Run != nil && !IsRollback(s.Run) && s.Run.From == Target(s) && slices.Contains(s.Run.Overrides, serverReady)
+}
+
+// Irreversible reports whether NoWayBack rules out any rollback.
+func Irreversible(s api.Status) bool {
+	return s.Rollback != nil && Target(s) == "" && len(s.Rollback.Cannot) > 0
+}
+
+// RollbackCommand returns the rollback that the server would accept, with the options of the last run.
+func RollbackCommand(s api.Status) []string {
+	words, without := []string{"rollback"}, []string(nil)
+	if Further(s) {
+		words = append(words, "--to", s.Rollback.To)
+	}
+	if s.Rollback != nil && len(s.Rollback.Members) > 0 && s.Fleet == nil {
+		without = s.Rollback.Cannot
+	}
+	if Working(s) { // it inherits the other options
+		return append(append(words, "--now"), forget(s, without)...)
+	}
+	return slices.Concat(words, options(s, without), strings.Fields(rollout.Flags(Rollout(s))))
+}
+
+// lostRollback returns the release whose rollback an operator has to repeat; "" if there is none.
+func lostRollback(s api.Status) string {
+	if s.Fleet == nil {
+		return ""
+	}
+	return s.Fleet.LostRollback
+}
+
+func restoreCommand(s api.Status) []string { return append(RollbackCommand(s), "--restore-data") }
+
+// AfterRefusal returns the step that leads on from the refusal of a verb; the zero Step if only its remedy does.
+// s is the status before the request.
+func AfterRefusal(s api.Status, verb string, no *api.Refusal) Step {
+	way := cmp.Or(s.Rollback, &api.StatusRollback{})
+	others := no.Member != "" && slices.ContainsFunc(way.Members, func(id string) bool { return id != no.Member })
+	switch no.Reason {
+	case reasons.NoPrevious, reasons.PreviousChanged, reasons.PreviousIsRunning, reasons.Committed:
+		if !others && s.Fleet != nil && way.To != "" && len(way.Members) == 0 && no.Reason == reasons.NoPrevious {
+			return step("upload the archive of "+way.To+", and roll back again", "stage", File)
+		}
+		if !others {
+			return step("to downgrade anyway, pack the old version with a higher --counter and install it",
+				startCommand(s, File)...)
+		}
+		without := slices.Compact(slices.Sorted(slices.Values(append([]string{no.Member}, way.Cannot...))))
+		s.Rollback = &api.StatusRollback{To: way.To, Members: way.Members, Cannot: without, Further: true}
+		return step("roll back without "+names(without), RollbackCommand(s)...)
+	case reasons.DataNotReadable:
+		if Working(s) && Migration(s) == "" {
+			return step(cancelFirst, "cancel")
+		} else if hasCopy(s, no.Member, way.To) {
+			return step(restoreCopy, restoreCommand(s)...)
+		}
+		return step("stay on this version, or install a newer release", startCommand(s, File)...)
+	case reasons.RunInProgress:
+		if verb == "rollback" && !Working(s) { // the run has started since s
+			return step("cancel it and roll back", "rollback", "--now")
+		} else if verb == "rollback" && RollbackCancels(s) && Target(s) != "" {
+			return step("cancel it and roll back", RollbackCommand(s)...)
+		}
+		return step("watch the progress", "status", "--watch")
+	case reasons.AlreadyStaged:
+		return step("remove the staged archive", "unstage")
+	case reasons.NotFinished, reasons.NothingToCommit, reasons.NotFailed:
+		return step("check the status", "status")
+	}
+	return Step{}
+}
