@@ -18,7 +18,7 @@ soak:
 ## fuzz: looks for input that breaks the readers of archives and records, for FUZZTIME (10m) each
 FUZZTIME ?= 10m
 fuzz:
-	@internal/fuzz.sh $(FUZZTIME)
+	@internal/testsupport/fuzz.sh $(FUZZTIME)
 
 ## demo: one server upgrades itself, on real processes
 demo:

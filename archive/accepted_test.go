@@ -14,9 +14,9 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/archive/archivetest"
-	"github.com/leaderlast/leaderlast/internal/archivertest"
-	"github.com/leaderlast/leaderlast/internal/texttest"
-	"github.com/leaderlast/leaderlast/internal/tiertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/archivertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/texttest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // A published release is signed, and somebody unpacks it and packs it again.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/archive"
-	"github.com/leaderlast/leaderlast/internal/archivertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/archivertest"
 )
 
 // FuzzScan looks for archives that crash the reader, and for zip archives that

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
-	"github.com/leaderlast/leaderlast/internal/texttest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/texttest"
 )
 
 // A manifest is the same however it was saved.

@@ -14,8 +14,8 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/archive/archivetest"
-	"github.com/leaderlast/leaderlast/internal/archivertest"
-	"github.com/leaderlast/leaderlast/internal/hosttest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/archivertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
 )
 
 func packConfig(t testing.TB, format archive.Format, stored bool) archive.PackConfig {

@@ -12,7 +12,7 @@ import (
 	"aead.dev/minisign"
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/archive/archivetest"
-	"github.com/leaderlast/leaderlast/internal/texttest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/texttest"
 )
 
 func newKey(t testing.TB) archive.PrivateKey {

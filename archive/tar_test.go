@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/archive"
-	"github.com/leaderlast/leaderlast/internal/archivertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/archivertest"
 )
 
 // releaseTar is a good release with further entries that are listed if regular.

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/internal/schedtest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/schedtest"
 )
 
 func TestPutLetsTheHostAnswer(t *testing.T) {

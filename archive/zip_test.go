@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/archive"
-	"github.com/leaderlast/leaderlast/internal/archivertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/archivertest"
 )
 
 // server is the program that the generated archives hold.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/freeport"
-	"github.com/leaderlast/leaderlast/internal/proctest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 )
 
 func TestPlainStorePartialRecord(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/internal/crashtest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/crashtest"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 

@@ -16,7 +16,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster/raftcluster"
 	"github.com/leaderlast/leaderlast/internal/freeport"
-	"github.com/leaderlast/leaderlast/internal/proctest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 )
 
 // A kv is the state machine of a server as they are written everywhere: it knows nothing

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/examples/internal/showtest"
-	"github.com/leaderlast/leaderlast/internal/deptest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/deptest"
 )
 
 const page = "../../docs/backends.md"

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/examples/internal/showtest"
-	"github.com/leaderlast/leaderlast/internal/tiertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // startDemo starts the demo, with a go command that only hands out the programs that were linked before.

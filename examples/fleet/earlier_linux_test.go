@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/internal/committest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/committest"
 )
 
 // A released binary creates the fleet's tables and coordinates an upgrade in waves to this version.

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/examples/internal/show"
-	"github.com/leaderlast/leaderlast/internal/hosttest"
-	"github.com/leaderlast/leaderlast/internal/proctest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 )
 
 // haproxyConfig sends no request twice, and none to another server. Its listener is file descriptor 3. The limits are so long

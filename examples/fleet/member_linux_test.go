@@ -11,7 +11,7 @@ import (
 	"syscall"
 
 	"github.com/leaderlast/leaderlast/examples/internal/show"
-	"github.com/leaderlast/leaderlast/internal/proctest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 )
 
 // A member is a server of a fleet, with what a test can do to it.

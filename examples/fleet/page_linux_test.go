@@ -3,7 +3,7 @@ package main
 import (
 	"testing"
 
-	"github.com/leaderlast/leaderlast/internal/browsertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/browsertest"
 )
 
 // With only the page, an operator uploads a release and sees its canary fail, with nobody else touched. The next

@@ -13,7 +13,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster/sqlcluster"
 	"github.com/leaderlast/leaderlast/examples/internal/spoil"
-	"github.com/leaderlast/leaderlast/internal/tiertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 )

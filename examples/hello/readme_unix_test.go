@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/freeport"
-	"github.com/leaderlast/leaderlast/internal/proctest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 )
 
 // readmeCommands returns the blocks of commands in a section of the README.

@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/examples/internal/spoil"
-	"github.com/leaderlast/leaderlast/internal/committest"
 	"github.com/leaderlast/leaderlast/internal/reasons"
-	"github.com/leaderlast/leaderlast/internal/tiertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/committest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/internal/tiertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 var seed = flag.Uint64("raftserver.seed", 0, "choose the sample of TestProof and TestNoGood for the ci tier")

@@ -23,7 +23,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive/archivetest"
 	"github.com/leaderlast/leaderlast/cluster/raftcluster/raftnode/democerts"
 	"github.com/leaderlast/leaderlast/examples/internal/web"
-	"github.com/leaderlast/leaderlast/internal/archivertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/archivertest"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 

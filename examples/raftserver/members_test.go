@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leaderlast/leaderlast/cluster/raftcluster/raftnode/democerts"
-	"github.com/leaderlast/leaderlast/internal/texttest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/texttest"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 

@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/cluster/raftcluster/raftnode/democerts"
-	"github.com/leaderlast/leaderlast/internal/browsertest"
-	"github.com/leaderlast/leaderlast/internal/tiertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/browsertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // pins are the keys of the members' certificates, for a browser that does not know their

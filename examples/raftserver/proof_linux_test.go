@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leaderlast/leaderlast/internal/tiertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // clusters is how many run at the same time: they wait for most of it.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/examples/internal/showtest"
-	"github.com/leaderlast/leaderlast/internal/tiertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // startDemo starts the demo. If prebuilt is set the go command is one that only

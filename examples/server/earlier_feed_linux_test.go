@@ -6,8 +6,8 @@ import (
 	"runtime"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/internal/committest"
-	"github.com/leaderlast/leaderlast/internal/tiertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/committest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // A released binary and this version take turns as publisher and as server. Each reads the feed,

@@ -7,8 +7,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/internal/committest"
-	"github.com/leaderlast/leaderlast/internal/tiertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/committest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // A rollback has a program of an earlier commit on trial, which may know nothing of the

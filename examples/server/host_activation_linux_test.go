@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/internal/proctest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 )
 
 // TestActivatedSocket starts the server as a service manager does that listens

@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/examples/internal/spoil"
-	"github.com/leaderlast/leaderlast/internal/machinetest"
-	"github.com/leaderlast/leaderlast/internal/systemdtest"
-	"github.com/leaderlast/leaderlast/internal/tiertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/machinetest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/systemdtest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 

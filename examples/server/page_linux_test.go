@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/examples/internal/spoil"
-	"github.com/leaderlast/leaderlast/internal/browsertest"
-	"github.com/leaderlast/leaderlast/internal/tiertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/browsertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // A release hangs. The page says so although nobody answers it, its command works as pasted, and the page then tells of the

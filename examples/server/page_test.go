@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/internal/browsertest"
-	"github.com/leaderlast/leaderlast/internal/tiertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/browsertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // openPage logs in at the page of k, and returns a function that writes an archive of a build to a file.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/internal/tiertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 var seed = flag.Uint64("server.seed", 0, "choose other cells of the matrices, and other moments for power cuts")

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/examples/internal/spoil"
-	"github.com/leaderlast/leaderlast/internal/tiertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 

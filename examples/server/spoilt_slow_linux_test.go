@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/examples/internal/spoil"
-	"github.com/leaderlast/leaderlast/internal/tiertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // TestSpoiltSlowly: a version each of whose starts lasts, and none is well for long

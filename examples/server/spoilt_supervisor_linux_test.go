@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leaderlast/leaderlast/internal/tiertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // A supervisor starts a server again whenever it ends, after a pause, until the

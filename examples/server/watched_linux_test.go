@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/examples/internal/spoil"
-	"github.com/leaderlast/leaderlast/internal/tiertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // unsupervised is the environment of a server that was started from a shell.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/examples/internal/spoil"
-	"github.com/leaderlast/leaderlast/internal/tiertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // TestWatchedStopped: who stops a server and starts it at once, in whatever state an

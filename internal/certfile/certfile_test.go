@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/certfile"
-	"github.com/leaderlast/leaderlast/internal/texttest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/texttest"
 )
 
 // made returns a certificate and its key in DER.

@@ -10,7 +10,7 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/internal/deptest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/deptest"
 )
 
 // TestNoWriteFollowsALink reads every call with which the library can open a file for writing, so a new file cannot be
@@ -25,7 +25,7 @@ func TestNoWriteFollowsALink(t *testing.T) {
 		"upgrade/internal/machine/watchdog/watchdog_unix.go":  "in /proc",
 		"upgrade/restart/oom.go":                              "in /proc",
 	}
-	testSupport := regexp.MustCompile(`^examples/|test(/|$)|^internal/faultfs$`)
+	testSupport := regexp.MustCompile(`^examples/|test(/|$)|^internal/testsupport/faultfs$`)
 	files, err := deptest.Load(os.DirFS("../.."))
 	if err != nil {
 		t.Fatal(err)

@@ -4,7 +4,7 @@ import (
 	"net"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/internal/proctest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 )
 
 func TestReleaseWhileACopyIsOpen(t *testing.T) {

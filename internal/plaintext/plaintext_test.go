@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/plaintext"
-	"github.com/leaderlast/leaderlast/internal/texttest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/texttest"
 )
 
 func TestDecode(t *testing.T) {

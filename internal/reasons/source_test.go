@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/internal/deptest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/deptest"
 )
 
 const (

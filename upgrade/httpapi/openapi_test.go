@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/internal/apitest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/apitest"
 )
 
 // Every route is described, and everything that is described is there.

@@ -5,8 +5,8 @@ import (
 	"os"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/internal/apitest"
-	"github.com/leaderlast/leaderlast/internal/tooltest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/apitest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tooltest"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/internal/browsertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/browsertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"

@@ -5,7 +5,7 @@ import (
 	"net/http/httptest"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/internal/browsertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/browsertest"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 

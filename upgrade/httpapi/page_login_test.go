@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/internal/browsertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/browsertest"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 

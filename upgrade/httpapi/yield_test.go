@@ -6,7 +6,7 @@ import (
 	"net/http/httptest"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/internal/schedtest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/schedtest"
 )
 
 // A member that fetches as fast as the archive is read never makes the sender wait.

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/lameduck"
-	"github.com/leaderlast/leaderlast/internal/tiertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // local serves h in this process.

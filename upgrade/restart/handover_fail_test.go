@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leaderlast/leaderlast/internal/tiertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // badProgram is one that the kernel cannot execute.

@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/lameduck"
-	"github.com/leaderlast/leaderlast/internal/proctest"
-	"github.com/leaderlast/leaderlast/internal/tiertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // forever is longer than any test: a limit that must not be what ends a wait.

@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/internal/proctest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 )
 
 // boundTo is a listener that was asked for as "network address", and is bound to addr.

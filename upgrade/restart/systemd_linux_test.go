@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leaderlast/leaderlast/internal/committest"
-	"github.com/leaderlast/leaderlast/internal/systemdtest"
-	"github.com/leaderlast/leaderlast/internal/tiertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/committest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/systemdtest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // A unit is serveUnit under a systemd.

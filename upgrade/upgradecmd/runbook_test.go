@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/internal/termtest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/termtest"
 )
 
 // These screens of the runbook come from a scripted server. The tests of examples/raftserver see the others on a real cluster.

@@ -3,7 +3,7 @@ package upgradetest
 import (
 	"testing"
 
-	"github.com/leaderlast/leaderlast/internal/tiertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // Without trouble every run finishes at once.

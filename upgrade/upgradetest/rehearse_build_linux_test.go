@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/internal/hosttest"
-	"github.com/leaderlast/leaderlast/internal/servertest"
-	"github.com/leaderlast/leaderlast/internal/tiertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // repositoryScript creates a repository whose binary prints the constant v, and defines functions for the cases.

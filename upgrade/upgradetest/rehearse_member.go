@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leaderlast/leaderlast/internal/servertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 

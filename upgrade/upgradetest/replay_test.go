@@ -3,7 +3,7 @@ package upgradetest
 import (
 	"testing"
 
-	"github.com/leaderlast/leaderlast/internal/tiertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // The same seed repeats the same calls in the same order, and another does not.

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster/sqlcluster"
-	"github.com/leaderlast/leaderlast/internal/hosttest"
-	"github.com/leaderlast/leaderlast/internal/proctest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 )
 
 // Parts of the statements that carry chunks.

@@ -10,7 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/leaderlast/leaderlast/cluster/sqlcluster"
-	"github.com/leaderlast/leaderlast/internal/proctest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 )
 
 // The first of two hosts accepts connections and never answers. Getting past it takes longer than a heartbeat may.

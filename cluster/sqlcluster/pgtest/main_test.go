@@ -17,9 +17,9 @@ import (
 	_ "github.com/lib/pq"
 
 	"github.com/leaderlast/leaderlast/internal/freeport"
-	"github.com/leaderlast/leaderlast/internal/hosttest"
 	"github.com/leaderlast/leaderlast/internal/localpg"
-	"github.com/leaderlast/leaderlast/internal/proctest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 )
 
 // shared is the server of all tests that do not stop it. It is nil if PostgreSQL is not installed.

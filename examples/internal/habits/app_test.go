@@ -16,9 +16,9 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/examples/internal/linktest"
-	"github.com/leaderlast/leaderlast/internal/proctest"
-	"github.com/leaderlast/leaderlast/internal/servertest"
-	"github.com/leaderlast/leaderlast/internal/tiertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // made is the directory of the programs, their archives and the key.

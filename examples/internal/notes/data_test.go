@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/internal/hosttest"
-	"github.com/leaderlast/leaderlast/internal/tiertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leaderlast/leaderlast/internal/termtest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/termtest"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 

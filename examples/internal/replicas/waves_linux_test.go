@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/examples/internal/linktest"
-	"github.com/leaderlast/leaderlast/internal/committest"
-	"github.com/leaderlast/leaderlast/internal/proctest"
-	"github.com/leaderlast/leaderlast/internal/tiertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/committest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 

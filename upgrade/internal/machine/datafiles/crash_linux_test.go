@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/internal/crashtest"
 	"github.com/leaderlast/leaderlast/internal/durable"
-	"github.com/leaderlast/leaderlast/internal/hosttest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/crashtest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
 )
 
 func in(dir, version string) *Set {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/leaderlast/leaderlast/internal/hosttest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
 )
 
 const mountinfo = `22 27 0:21 / /proc rw,relatime - proc proc rw

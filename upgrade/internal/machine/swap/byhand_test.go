@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/internal/faultfs"
+	"github.com/leaderlast/leaderlast/internal/testsupport/faultfs"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap/swaptest"
 )
 

@@ -12,8 +12,8 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/durable"
-	"github.com/leaderlast/leaderlast/internal/faultfs"
-	"github.com/leaderlast/leaderlast/internal/hosttest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/faultfs"
+	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
 )
 
 // wentBack is an installation that has gone back from v2 to v1, and which programs

@@ -10,7 +10,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/durable"
-	"github.com/leaderlast/leaderlast/internal/faultfs"
+	"github.com/leaderlast/leaderlast/internal/testsupport/faultfs"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
 )
 

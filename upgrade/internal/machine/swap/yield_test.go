@@ -5,7 +5,7 @@ import (
 	"io"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/internal/schedtest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/schedtest"
 )
 
 func TestCopyLetsTheHostAnswer(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/leaderlast/leaderlast/internal/termtest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/termtest"
 )
 
 func TestTexts(t *testing.T) {

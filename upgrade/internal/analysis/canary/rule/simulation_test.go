@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/internal/tiertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // These tests are seeded. The proof tier has the sample sizes of docs/canary.md, and -v prints the figures.

@@ -1,0 +1,47 @@
+package committest
+
+import (
+	"os"
+	"os/exec"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
+)
+
+// Whoever asks for a program gets the same one, which is that of the commit.
+func TestBuild(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
+	if testing.Short() {
+		t.Skip("builds a server")
+	}
+	needs(t, First)
+	dir := t.TempDir()
+	var made [3]os.FileInfo
+	var asking sync.WaitGroup
+	for i := range made {
+		asking.Go(func() {
+			program, err := build(dir, First, "examples/server/kvctl", "", []string{"main.version=0.1.2"})
+			if err == nil {
+				made[i], err = os.Stat(program)
+			}
+			if err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	asking.Wait()
+	if t.Failed() {
+		return
+	}
+	for _, info := range made {
+		if !os.SameFile(info, made[0]) || !info.ModTime().Equal(made[0].ModTime()) {
+			t.Errorf("there are %v and %v", info, made[0])
+		}
+	}
+	out, err := exec.Command(Build(t, dir, First, "examples/server/kvctl", "main.version=0.1.2"), "version").Output()
+	if err != nil || strings.TrimSpace(string(out)) != "0.1.2" {
+		t.Errorf("it says %q, %v", out, err)
+	}
+}

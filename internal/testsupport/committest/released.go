@@ -1,0 +1,52 @@
+package committest
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
+)
+
+// The released commits. Every later commit works with their servers: it upgrades them, rolls back
+// to them, reads what they wrote, and shares a cluster with them.
+const (
+	First  = "22fa19ccf2d72534f53895c068892f56e2e5bb46"
+	Second = "4e0a1bc4f140101593b055dcc1c222481387ce01" // adds data copies
+	Third  = "7fdcf13a5e5055421dbbe4a88816ba292cd36047" // adds feeds, bake time, fleets and waves
+	Fourth = "9f6fcb3c099b82bb584734cf36b838c70002406f" // adds canary analysis, rollback by archive, fetch by wave
+)
+
+func released() []string { return []string{First, Second, Third, Fourth} }
+
+// Before reports whether commit was released before other.
+func Before(commit, other string) bool {
+	return slices.Index(released(), commit) < slices.Index(released(), other)
+}
+
+// Each runs test for the released commits, in parallel subtests that are named by the short hashes.
+// The proof tier uses all commits, and the other tiers only the oldest and the newest.
+func Each(t *testing.T, test func(t *testing.T, commit string)) {
+	t.Helper()
+	Since(t, First, test)
+}
+
+// Since is Each for a feature that was released with the commit first.
+func Since(t *testing.T, first string, test func(t *testing.T, commit string)) {
+	t.Helper()
+	for _, commit := range selected(t, first) {
+		t.Run(commit[:7], func(t *testing.T) {
+			t.Parallel()
+			test(t, commit)
+		})
+	}
+}
+
+// selected returns the commits from first on that the selected tier tests.
+func selected(t testing.TB, first string) []string {
+	t.Helper()
+	commits := released()[slices.Index(released(), first):]
+	if len(commits) <= 2 || tiertest.Runs(t, tiertest.Proof) {
+		return commits
+	}
+	return []string{first, commits[len(commits)-1]}
+}

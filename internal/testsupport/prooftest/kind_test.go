@@ -1,0 +1,78 @@
+package prooftest
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"io/fs"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// A reason is of one kind, whoever gives it: exit status and HTTP status follow from that.
+// Each refusal says what to do.
+func TestEachReasonHasOneKind(t *testing.T) {
+	kinds := map[string]string{}
+	set := token.NewFileSet()
+	name := func(e ast.Expr) string {
+		switch e := e.(type) {
+		case *ast.BasicLit:
+			return strings.Trim(e.Value, `"`)
+		case *ast.Ident:
+			return e.Name
+		case *ast.SelectorExpr:
+			return e.Sel.Name
+		}
+		return ""
+	}
+	// Where the remedy is found after the cause. The reference product says "Not Found", and no more.
+	later := []string{"noreply.go", "cmd_check.go", "told.go", "views.go"}
+	look := func(n ast.Node) bool {
+		c, ok := n.(*ast.CompositeLit)
+		if !ok || c.Type == nil || name(c.Type) != "Refusal" {
+			return true
+		}
+		kind, reason, message, remedy := "", "", false, false
+		for _, e := range c.Elts {
+			if kv, ok := e.(*ast.KeyValueExpr); ok {
+				switch name(kv.Key) {
+				case "Kind":
+					kind = name(kv.Value)
+				case "Reason":
+					reason = strings.TrimPrefix(name(kv.Value), "Reason")
+				case "Message":
+					message = true
+				case "Remedy":
+					remedy = true
+				}
+			}
+		}
+		if where := path.Base(set.Position(c.Pos()).Filename); message && !remedy && !slices.Contains(later, where) {
+			t.Errorf("%s: it does not say what to do", set.Position(c.Pos()))
+		}
+		if kind == "" || reason == "" || !ast.IsExported(reason) || !ast.IsExported(kind) && !strings.HasPrefix(kind, "kind") {
+			return true // told by whoever was asked
+		}
+		if other := kinds[reason]; other != "" && other != kind {
+			t.Errorf("%s: %s is %s here, and %s elsewhere", set.Position(c.Pos()), reason, kind, other)
+		}
+		kinds[reason] = kind
+		return true
+	}
+	err := filepath.WalkDir("../../../upgrade", func(path string, d fs.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
+			return err
+		}
+		f, err := parser.ParseFile(set, path, nil, parser.SkipObjectResolution)
+		if err == nil {
+			ast.Inspect(f, look)
+		}
+		return err
+	})
+	if err != nil || len(kinds) < 40 {
+		t.Errorf("found %d reasons: %v", len(kinds), err)
+	}
+}

@@ -1,0 +1,130 @@
+// Package servertest runs a real server binary for a test: it installs the binary in a temporary directory, starts
+// and stops it, runs its upgrade commands and sends it traffic. No process outlives the test binary, however that
+// exits. Package upgradetest and the tests of the examples share this harness, which needs Linux.
+package servertest
+
+import (
+	"crypto/rand"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/freeport"
+	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
+)
+
+// DefaultTimeout allows for a slow machine, and for a trial that waits a minute or more for clients that have stopped.
+const DefaultTimeout = 4 * time.Minute
+
+// A Server is one installation without a supervisor. Its methods fail the embedded test on an error.
+// The test may change the exported fields before it calls Start.
+type Server struct {
+	testing.TB
+	Label   string        // names the server above its output
+	Root    string        // temporary directory, removed after the test
+	Dir     string        // working directory, which contains the binary; Root/app by default
+	Addr    string        // unused address on a loopback IP of its own
+	Env     []string      // of the server and its commands, which otherwise inherit only PATH
+	Tool    string        // binary that runs the upgrade commands
+	Timeout time.Duration // of each command and each wait
+
+	marker  string // environment entry that identifies the processes of this server
+	reaper  *reaper
+	process *process // the latest one that Start has started
+}
+
+// New creates an empty installation. After the test it kills all its processes, and logs the server's last output if
+// the test has failed.
+func New(t testing.TB) *Server {
+	t.Helper()
+	if runtime.GOOS != "linux" {
+		t.Skip("upgrading a real server in a test requires Linux, where all of its processes can be found and stopped")
+	}
+	free := proctest.Listen(t)
+	freeport.Release(free)
+	s := &Server{TB: t, Label: "the server", Addr: free.Addr().String(), Timeout: DefaultTimeout}
+	s.marker = "LEADERLAST_TEST_SERVER=" + rand.Text()
+	root, err := os.MkdirTemp("", "server-") // t.TempDir can be too long for a Unix socket
+	s.Must(err)
+	s.reaper, err = startReaper(s.marker, root)
+	s.Must(err)
+	t.Cleanup(s.reaper.finish)
+	s.Root, err = filepath.EvalSymlinks(root)
+	s.Must(err)
+	s.Dir = filepath.Join(s.Root, "app")
+	s.Must(os.Mkdir(s.Dir, 0o755))
+	t.Cleanup(func() {
+		t.Helper()
+		if s.Kill(); t.Failed() && s.ServerLog() != "" {
+			lines := strings.SplitAfter(s.ServerLog(), "\n")
+			tail := max(0, len(lines)-40)
+			t.Logf("last output of %s at %s:\n%s", s.Label, s.Addr, strings.Join(lines[tail:], ""))
+			if i := slices.IndexFunc(lines[:tail], func(l string) bool { return strings.HasPrefix(l, "panic: ") }); i >= 0 {
+				t.Logf("its first panic:\n%s", strings.Join(lines[i:i+12], ""))
+			}
+		}
+	})
+	return s
+}
+
+// Must fails the test if err is not nil.
+func (s *Server) Must(err error) {
+	s.Helper()
+	if err != nil {
+		s.Fatal(err)
+	}
+}
+
+// Path resolves a relative name against Dir.
+func (s *Server) Path(name string) string {
+	if filepath.IsAbs(name) {
+		return name
+	}
+	return filepath.Join(s.Dir, name)
+}
+
+// WriteFile creates the file Path(name) and its parent directories. A binary can be executed at once.
+func (s *Server) WriteFile(name string, content []byte, mode os.FileMode) {
+	s.Helper()
+	s.Must(os.MkdirAll(filepath.Dir(s.Path(name)), 0o755))
+	syscall.ForkLock.RLock() // a child forked meanwhile would keep the file open: "text file busy"
+	defer syscall.ForkLock.RUnlock()
+	s.Must(os.WriteFile(s.Path(name), content, mode))
+}
+
+func (s *Server) logPath() string { return filepath.Join(s.Root, "log") }
+
+// ServerLog returns everything that the server has written to stdout and stderr, over all its starts.
+func (s *Server) ServerLog() string {
+	text, _ := os.ReadFile(s.logPath()) // missing before the first start
+	return string(text)
+}
+
+// Await waits until done returns true. what describes that condition.
+func (s *Server) Await(what string, done func() bool) {
+	s.Helper()
+	if !Poll(s.Timeout, done) {
+		s.Fatalf("timed out after %v waiting until %s", s.Timeout, what)
+	}
+}
+
+// AwaitLog waits until ServerLog contains text.
+func (s *Server) AwaitLog(text string) {
+	s.Helper()
+	s.Await("the server logs "+text, func() bool { return strings.Contains(s.ServerLog(), text) })
+}
+
+// Poll reports whether done returns true within the timeout.
+func Poll(timeout time.Duration, done func() bool) bool {
+	for end := time.Now().Add(timeout); !done(); time.Sleep(20 * time.Millisecond) {
+		if time.Now().After(end) {
+			return false
+		}
+	}
+	return true
+}
