@@ -19,8 +19,8 @@ import (
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/plaintext"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/events"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
@@ -415,7 +415,7 @@ func setInEnv(name string) bool {
 
 // disabledByEnv returns an error if the environment turns upgrades off.
 func disabledByEnv(product string) error {
-	name := program.Variable(product, "NO_UPGRADE")
+	name := binfile.Variable(product, "NO_UPGRADE")
 	if !setInEnv(name) {
 		return nil
 	}

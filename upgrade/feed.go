@@ -13,10 +13,10 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/plaintext"
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/events"
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/download"
-	"github.com/leaderlast/leaderlast/upgrade/internal/run/follow"
+	"github.com/leaderlast/leaderlast/upgrade/internal/run/autoupdate"
 )
 
 // FeedOptions are the settings of Config.Feed that few servers need.
@@ -48,13 +48,13 @@ func (o *Orchestrator) Feed() api.Feed { return o.feed }
 
 // withFeed applies the environment and the defaults to Feed and FeedOptions.
 func (c Config) withFeed() Config {
-	variable, o := program.Variable(c.Started.Identity.Product, "FEED"), &c.FeedOptions
+	variable, o := binfile.Variable(c.Started.Identity.Product, "FEED"), &c.FeedOptions
 	switch p := c.Started.Program; {
 	case o.Dir != "":
 	case c.StoreDir != "":
 		o.Dir = filepath.Join(c.StoreDir, "feed")
 	case p.Path != "":
-		o.Dir = filepath.Join(filepath.Dir(program.JournalPath(p.inner())), "."+p.Base()+".feed")
+		o.Dir = filepath.Join(filepath.Dir(binfile.JournalPath(p.inner())), "."+p.Base()+".feed")
 	}
 	o.TokenFile = cmp.Or(plaintext.Value(os.Getenv(variable+"_TOKEN_FILE")), o.TokenFile)
 	for _, path := range []*string{&o.Dir, &o.TokenFile} { // the server may change its directory later
@@ -71,16 +71,16 @@ func (c Config) withFeed() Config {
 }
 
 // newFollower returns the part that follows the feed, once all others are there.
-func (o *Orchestrator) newFollower(notices *events.Notices) *follow.Follower {
+func (o *Orchestrator) newFollower(notices *events.Notices) *autoupdate.Follower {
 	c, product := o.c, o.started.Identity.Product
 	host, _ := os.Hostname()
-	return follow.New(follow.Config{
-		Self: o.self, Product: product, Location: c.Feed, Variable: program.Variable(product, "FEED"),
+	return autoupdate.New(autoupdate.Config{
+		Self: o.self, Product: product, Location: c.Feed, Variable: binfile.Variable(product, "FEED"),
 		Download: download.Options{Client: c.FeedOptions.Client, TokenFile: c.FeedOptions.TokenFile}, Dir: c.FeedOptions.Dir,
 		Keys: slices.Concat(c.Keys, c.FeedOptions.Keys), Interval: c.FeedOptions.Interval, BakeTime: c.BakeTime, Notices: notices,
 		Engine: o, Observe: o.observe, Report: o.localReport, Policy: o.trust.Policy,
 		Record: o.record, Tracking: c.Tracking, Cluster: c.Cluster, Peers: o.peers, Life: o.life, Log: c.Logger,
-		Clock: o.started.Clock, Disabled: c.refusal, Machine: host + " " + program.Place(o.started.Program, ""),
+		Clock: o.started.Clock, Disabled: c.refusal, Machine: host + " " + binfile.Place(o.started.Program, ""),
 	})
 }
 

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/leaderlast/leaderlast/tracking"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/events"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/fleet"
@@ -51,7 +51,7 @@ func (c *Config) enterFleet(asOld *oldproc.Self) (*fleet.Member, *record.Fleet) 
 	}
 	noted := started.Ledger.Now().Fleet
 	if b, ok := backend.(interface{ ExpectRecord() }); ok && noted.Seen != "" {
-		if name := program.Variable(started.Identity.Product, "NEW_DATABASE"); setInEnv(name) {
+		if name := binfile.Variable(started.Identity.Product, "NEW_DATABASE"); setInEnv(name) {
 			c.Logger.Warn("this start creates the fleet's tables if they are missing, which spoils a restore",
 				"because", name+" is set")
 		} else {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/durable"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
 // After a restart the journal knows both files, by what they are: no start reads
@@ -20,7 +20,7 @@ func TestJournalKnowsTheFiles(t *testing.T) {
 		}
 		GuardOf(s).Trial.End()
 		j := GuardOf(s).Ledger.Now()
-		for path, want := range map[string]program.Stamp{m.Path: j.NewFile, s.Program.PreviousPath(): j.OldFile} {
+		for path, want := range map[string]binfile.Stamp{m.Path: j.NewFile, s.Program.PreviousPath(): j.OldFile} {
 			if info, err := (durable.OS{}).Lstat(path); err != nil || !want.File(info) {
 				t.Errorf("%s is %+v, the journal has %+v: %v", path, info, want, err)
 			}

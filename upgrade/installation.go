@@ -6,14 +6,14 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/plaintext"
 	"github.com/leaderlast/leaderlast/tracking"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/events"
 )
 
 // nameSender has the hooks Ended and Notify learn which installation calls them.
 func (c *Config) nameSender(store tracking.Store) {
 	i := &events.Installation{
-		Name:    plaintext.Value(os.Getenv(program.Variable(c.Started.Identity.Product, "INSTALLATION"))),
+		Name:    plaintext.Value(os.Getenv(binfile.Variable(c.Started.Identity.Product, "INSTALLATION"))),
 		Program: c.Started.Program.Path, Cluster: c.Cluster, Store: store,
 	}
 	if c.Fleet != nil {

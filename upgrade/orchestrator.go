@@ -19,8 +19,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/progress"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/successor"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binaries"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/crashlog"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/output"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/events"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/health"
@@ -28,8 +28,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
+	"github.com/leaderlast/leaderlast/upgrade/internal/run/autoupdate"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/fleet"
-	"github.com/leaderlast/leaderlast/upgrade/internal/run/follow"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/oldproc"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/rolling"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/staging"
@@ -58,7 +58,7 @@ type Orchestrator struct {
 	data      *turn.Data
 	trust     staging.Trust
 	staging   *staging.Stager
-	output    output.Last
+	output    crashlog.Last
 	asOld     *oldproc.Self
 	old       *oldproc.Others
 	canary    *canary.Analyzer
@@ -73,7 +73,7 @@ type Orchestrator struct {
 
 	// These two use the verbs, as an operator does.
 	bake *bake.Monitor
-	feed *follow.Follower
+	feed *autoupdate.Follower
 
 	fleet *fleet.Member // nil in any other cluster
 
@@ -175,7 +175,7 @@ func New(c Config) (*Orchestrator, error) {
 			Started: started, Machine: machine, ProbeTimeout: c.ProbeTimeout, BeforeStart: c.beforeStart,
 			ArchiveKeys: c.Keys, FeedKeys: c.FeedOptions.Keys,
 			FeedBuiltIn: c.feedBuiltIn, FeedFromEnv: c.feedFromEnv, FeedDir: c.feedDir,
-			Feed: func() (string, *feed.Signed) { return o.feed.Copy() }, ReadCopy: follow.ReadCopy,
+			Feed: func() (string, *feed.Signed) { return o.feed.Copy() }, ReadCopy: autoupdate.ReadCopy,
 		}),
 	}
 	app := turn.App{Restart: c.Restart, Drain: c.Drain, Stop: c.Stop, DrainTimeout: c.DrainTimeout, StopTimeout: c.StopTimeout}

@@ -13,8 +13,8 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
 )
 
 // A helper is a Replacer of a host's own, which does what it is asked with rights that the
@@ -116,7 +116,7 @@ func TestNotesDirectory(t *testing.T) {
 		own := newHelper()
 		m := NewMachine(t)
 		m.Edit = func(c *Config) { c.Replacer = own(c.Started.Program) }
-		notes := program.NotesDir(program.Program{Path: m.Path})
+		notes := binfile.NotesDir(binfile.Program{Path: m.Path})
 		if err := os.Mkdir(notes, 0o700); err != nil {
 			t.Fatal(err)
 		}
@@ -130,7 +130,7 @@ func TestNotesDirectory(t *testing.T) {
 			t.Fatal(r.FinalState)
 		}
 		_, inside := os.Stat(notes + "/upgrade.json")
-		_, beside := os.Stat(program.FirstJournalPath(program.Program{Path: m.Path}))
+		_, beside := os.Stat(binfile.FirstJournalPath(binfile.Program{Path: m.Path}))
 		if inside != nil || !errors.Is(beside, os.ErrNotExist) {
 			t.Errorf("the journal: %v; beside the program: %v", inside, beside)
 		}

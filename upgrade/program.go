@@ -5,7 +5,7 @@ import (
 	"io/fs"
 
 	"github.com/leaderlast/leaderlast/archive"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
 // A Program is the executable file of the running process, as it was when the process
@@ -21,20 +21,20 @@ type Program struct {
 // FindProgram returns the Program of the running process. The error says why it cannot be
 // found: the file was removed, or its file system does not tell.
 func FindProgram() (Program, error) {
-	p, err := program.Find()
+	p, err := binfile.Find()
 	return programOf(p), err
 }
 
 // ProgramAt returns the Program at path, for tests and for servers that are not
 // their own executable.
 func ProgramAt(path string) (Program, error) {
-	p, err := program.At(path)
+	p, err := binfile.At(path)
 	return programOf(p), err
 }
 
-func programOf(p program.Program) Program { return Program{Path: p.Path, Info: p.Info, sum: p.Sum} }
-func (p Program) inner() program.Program {
-	return program.Program{Path: p.Path, Info: p.Info, Sum: p.sum}
+func programOf(p binfile.Program) Program { return Program{Path: p.Path, Info: p.Info, sum: p.Sum} }
+func (p Program) inner() binfile.Program {
+	return binfile.Program{Path: p.Path, Info: p.Info, Sum: p.sum}
 }
 
 // Digest returns the digest of the bytes that run. It reads them once.

@@ -14,8 +14,8 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/putback"
 )
 
@@ -87,7 +87,7 @@ func isBack(m *Machine, version, from string) {
 			m.T.Errorf("a rollback would go to %s again", got)
 		}
 	})
-	kept, _ := os.ReadFile(program.Program{Path: m.Path}.PreviousPath())
+	kept, _ := os.ReadFile(binfile.Program{Path: m.Path}.PreviousPath())
 	if m.Installed() != version || string(kept) != Script(from) {
 		m.T.Fatalf("%s is installed, want %s; kept is\n%s\n%s", m.Installed(), version, kept, m.Transcript())
 	}
@@ -235,7 +235,7 @@ func TestPutBackAcceptedInCluster(t *testing.T) {
 func TestPutBackAcceptedCompanions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := acceptedAndDead(t)
-		p, dir := program.Program{Path: m.Path}, filepath.Dir(m.Path)
+		p, dir := binfile.Program{Path: m.Path}, filepath.Dir(m.Path)
 		hosttest.WriteFile(t, dir, "kvctl", "new")
 		hosttest.WriteFile(t, dir, ".kvctl.previous", "old")
 		j, err := journal.Load(p)

@@ -13,8 +13,8 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/durable"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
 )
 
 // servedKey makes this binary a server that calls Boot, and says on descriptor 3
@@ -83,7 +83,7 @@ func newServed(b *testing.B) *served {
 func (s *served) place(b *testing.B, v string, spent bool) {
 	b.Helper()
 	p := Program{Path: s.path}
-	for _, name := range []string{s.path, p.PreviousPath(), program.JournalPath(p.inner())} {
+	for _, name := range []string{s.path, p.PreviousPath(), binfile.JournalPath(p.inner())} {
 		os.Remove(name)
 	}
 	err := os.Link(filepath.Join(s.dir, v), s.path)
@@ -104,13 +104,13 @@ func (s *served) place(b *testing.B, v string, spent bool) {
 	}
 }
 
-func (s *served) stamp(b *testing.B, v string) program.Stamp {
+func (s *served) stamp(b *testing.B, v string) binfile.Stamp {
 	b.Helper()
 	info, err := durable.OS{}.Lstat(filepath.Join(s.dir, v))
 	if err != nil {
 		b.Fatal(err)
 	}
-	return program.StampOf(info)
+	return binfile.StampOf(info)
 }
 
 // start is how long the server takes from its start until it serves, and what it says.

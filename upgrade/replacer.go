@@ -5,8 +5,8 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binaries"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
 )
 
@@ -61,7 +61,7 @@ func backBy(own func(Program) Replacer) guard.Back {
 	if own == nil {
 		return nil
 	}
-	return func(ctx context.Context, p program.Program, rollback bool) error {
+	return func(ctx context.Context, p binfile.Program, rollback bool) error {
 		return binaries.RestoreBy(ctx, binaries.Bounded(innerReplacer{own(programOf(p))}), rollback)
 	}
 }

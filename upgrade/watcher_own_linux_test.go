@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/watchdog"
 )
 
@@ -31,7 +31,7 @@ func TestWatcherOwnProgramOnly(t *testing.T) {
 	}
 	for path, want := range map[string]bool{self: true, other: false, link: false, other + ".gone": false} {
 		s := guard.NewStarted(guard.Identity{Product: "kvd", Version: "1.0.0"})
-		s.Program = program.Program{Path: path}
+		s.Program = binfile.Program{Path: path}
 		k, err := watchdog.Start(context.Background(), s, watchdog.Config{Confirm: time.Minute})
 		if (err == nil) != want || !want && !strings.Contains(err.Error(), "exited immediately (exit status 2)") {
 			t.Errorf("%s: %v", path, err)

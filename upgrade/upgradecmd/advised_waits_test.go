@@ -13,8 +13,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
 )
 
 func beginUpgrade(d *drill) { d.begin("1.1.0") }
@@ -138,12 +138,12 @@ func waitScenes() []adviceScene {
 		{reason: reasons.JournalNotWritable, code: CodeWaiting,
 			advice: "manual; status --watch; rollback --now; cancel",
 			config: func(d *drill, id string, c *upgrade.Config) {
-				path := program.JournalPath(enginetest.Inner(c.Started.Program))
+				path := binfile.JournalPath(enginetest.Inner(c.Started.Program))
 				if id == "m2" && c.Started.UpgradedFrom == "1.0.0" {
 					d.must(errors.Join(os.Remove(path), os.MkdirAll(filepath.Join(path, "obstacle"), 0o755)))
 				}
 			}, enter: func(d *drill) {
-				path := program.JournalPath(d.process("m2").Guard.Program)
+				path := binfile.JournalPath(d.process("m2").Guard.Program)
 				d.begin("1.1.0")
 				d.onFix(func() { d.must(os.RemoveAll(path)) })
 			}},

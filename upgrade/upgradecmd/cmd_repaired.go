@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -37,7 +37,7 @@ func runRepaired(_ context.Context, s *session, args []string) error {
 	if info, err := os.Stat(path); err == nil && (!info.Mode().IsRegular() || info.Mode()&0o111 == 0) {
 		return usagef("%s is not an executable file: --program names the server's binary", term.Clean(path))
 	}
-	found, err := program.ClearDamage(program.Program{Path: path})
+	found, err := binfile.ClearDamage(binfile.Program{Path: path})
 	if err != nil {
 		return fmt.Errorf("the mark was not cleared: %w; run this command as the server's user or root", err)
 	}

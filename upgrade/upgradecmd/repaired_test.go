@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
@@ -15,7 +15,7 @@ import (
 
 func TestRepaired(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "provd")
-	mark := program.DamagePath(program.Program{Path: path})
+	mark := binfile.DamagePath(binfile.Program{Path: path})
 	for _, file := range []string{path, mark} {
 		if err := os.WriteFile(file, []byte("{}"), 0o755); err != nil {
 			t.Fatal(err)

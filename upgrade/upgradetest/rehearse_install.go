@@ -12,8 +12,8 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
 )
 
 // install installs the old version with its configuration, and prepares the archive of the new one.
@@ -46,7 +46,7 @@ func (h *rehearser) install() error {
 	for _, m := range h.members {
 		m.Tool = m.Path(name)
 		m.WriteFile(m.Tool, binary, 0o755)
-		m.Env = slices.Concat([]string{"HOME=" + m.Dir}, m.env, []string{program.Variable(old.Product, "FEED") + "=off"})
+		m.Env = slices.Concat([]string{"HOME=" + m.Dir}, m.env, []string{binfile.Variable(old.Product, "FEED") + "=off"})
 	}
 	if h.release != "" {
 		return nil

@@ -7,8 +7,8 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
 )
 
 // Private returns the one field of type T in the struct that owner points to. Package upgrade keeps
@@ -39,6 +39,6 @@ func Hosted(g *guard.Started, err error) (*upgrade.Started, error) {
 }
 
 // Inner returns p as the parts know it.
-func Inner(p upgrade.Program) program.Program {
-	return program.Program{Path: p.Path, Info: p.Info, Sum: p.Digest}
+func Inner(p upgrade.Program) binfile.Program {
+	return binfile.Program{Path: p.Path, Info: p.Info, Sum: p.Digest}
 }

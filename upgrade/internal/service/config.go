@@ -17,7 +17,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/datacopy"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
@@ -76,7 +76,7 @@ func (c *Config) identity() upgrade.Identity {
 }
 
 // variable is the name in the environment that stands for Dir.
-func (c *Config) variable() string { return program.Variable(c.Product, "DIR") }
+func (c *Config) variable() string { return binfile.Variable(c.Product, "DIR") }
 
 func (c *Config) dir() string {
 	return cmp.Or(c.Dir, os.Getenv(c.variable()), c.Product+"-upgrades")

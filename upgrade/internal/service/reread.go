@@ -14,8 +14,8 @@ import (
 	"github.com/leaderlast/leaderlast/internal/scan"
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
@@ -45,13 +45,13 @@ func (c *Config) reread(u *upgrade.Config, dir string, more []func() error) {
 			return u.Disabled != nil && (cutoff.RestartID(ctx) == "" || standalone && unavailable(err))
 		}
 		return standalone && unavailable(err) &&
-			scan.File(program.Program{Path: path}.PreviousPath(), precheck.Enabled)
+			scan.File(binfile.Program{Path: path}.PreviousPath(), precheck.Enabled)
 	}
 	u.Restart.Check = func(ctx context.Context, path string) error {
 		keys, removed, unreadable := c.keys(sources)
 		restarts := cutoff.RestartID(ctx) != ""
 		if removed != nil && (restarts && (standalone || startedBefore(dir)) ||
-			c.enough(keys) && (restarts || skipsRemovedKeys(ctx, program.Program{Path: path}))) {
+			c.enough(keys) && (restarts || skipsRemovedKeys(ctx, binfile.Program{Path: path}))) {
 			removed = nil
 		} else if removed != nil {
 			removed = fmt.Errorf("%w; put a trusted public key in that file", removed)
@@ -73,7 +73,7 @@ func (c *Config) reread(u *upgrade.Config, dir string, more []func() error) {
 
 // skipsRemovedKeys reports whether the binary that replaces p starts without one of its key files, as all with rolling
 // restarts do. A release is judged once it is unpacked, which is before the server stops.
-func skipsRemovedKeys(ctx context.Context, p program.Program) bool {
+func skipsRemovedKeys(ctx context.Context, p binfile.Program) bool {
 	if cutoff.InRollback(ctx) {
 		return scan.File(p.PreviousPath(), decide.RestartMark)
 	}

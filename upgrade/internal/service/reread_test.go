@@ -16,7 +16,7 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
@@ -101,7 +101,7 @@ func TestNewMemberNeedsAKeyAtEveryAttempt(t *testing.T) {
 
 func TestEarlierBinaryNeedsEveryKeyFile(t *testing.T) {
 	c := memberWithKeys(t)
-	check, p := checkAfterStart(t, c), program.Program{Path: c.Started.Program.Path}
+	check, p := checkAfterStart(t, c), binfile.Program{Path: c.Started.Program.Path}
 	noError(t, os.Remove(c.Keys[0]))
 	current, err := os.Executable()
 	noError(t, err)

@@ -14,7 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/oldproc"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
@@ -193,7 +193,7 @@ func (r *running) awaitOldProcesses() {
 	limit := cmp.Or(r.c.Restart.DrainBound, restart.DefaultDrainBound) + stops
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
-	for _, p := range oldproc.Find(program.Program{Path: r.c.Started.Program.Path}).Await(ctx, r.OnTrial(r.c)) {
+	for _, p := range oldproc.Find(binfile.Program{Path: r.c.Started.Program.Path}).Await(ctx, r.OnTrial(r.c)) {
 		r.c.Upgrade.Logger.Warn("an old process has not stopped; kill it", "pid", p.PID, "version", p.Version)
 	}
 }

@@ -20,8 +20,8 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/httpserver"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
 )
 
 // addrEnv makes the test binary an application that listens there. Its version is at the end of its file.
@@ -165,7 +165,7 @@ func (a *app) serves(version, before string) (answer string) {
 }
 
 func (a *app) journal() journal.Journal {
-	j, err := journal.Load(program.Program{Path: a.path("app")})
+	j, err := journal.Load(binfile.Program{Path: a.path("app")})
 	a.must(err)
 	return j
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/internal/wait"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 )
 
@@ -27,11 +27,11 @@ type damage struct {
 }
 
 // loadDamage returns nil if there is no file. One that cannot be read still counts.
-func loadDamage(p program.Program) *damage {
+func loadDamage(p binfile.Program) *damage {
 	if p.Path == "" {
 		return nil
 	}
-	data, err := os.ReadFile(program.DamagePath(p))
+	data, err := os.ReadFile(binfile.DamagePath(p))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -46,7 +46,7 @@ func loadDamage(p program.Program) *damage {
 func (m *Monitor) save() {
 	data, err := json.Marshal(m.damage)
 	if err == nil {
-		err = durable.WriteFile(program.DamagePath(m.c.Started.Program), append(data, '\n'), 0o600)
+		err = durable.WriteFile(binfile.DamagePath(m.c.Started.Program), append(data, '\n'), 0o600)
 	}
 	if m.damage.unsaved = err != nil; err != nil {
 		m.c.Log.Error("cannot record that this replica may be damaged, so a restart forgets that", "error", err)
@@ -93,7 +93,7 @@ func (m *Monitor) Damaged() string {
 	if d == nil {
 		return ""
 	}
-	if _, err := os.Lstat(program.DamagePath(m.c.Started.Program)); errors.Is(err, fs.ErrNotExist) && !d.unsaved {
+	if _, err := os.Lstat(binfile.DamagePath(m.c.Started.Program)); errors.Is(err, fs.ErrNotExist) && !d.unsaved {
 		m.damage = nil // an operator has removed it
 		return ""
 	}
@@ -129,7 +129,7 @@ func (m *Monitor) heal(ctx context.Context) {
 	case ctx.Err() != nil, m.damage != found:
 	case len(c.equal) > 0, len(c.other) == 0 && m.observer.Rebuilt() && !found.Snapshotted:
 		m.c.Log.Info("this replica was rebuilt from the log, and is no longer damaged", "was", found.Text)
-		if _, err := program.ClearDamage(m.c.Started.Program); err != nil {
+		if _, err := binfile.ClearDamage(m.c.Started.Program); err != nil {
 			m.c.Log.Warn("cannot remove the note about the damage", "error", err)
 		}
 		m.damage = nil

@@ -14,7 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
@@ -90,7 +90,7 @@ func TestWrongReplicaIsRolledBackAndHealed(t *testing.T) {
 			if len(c.Out) != 1 || c.Wrong(tc.ids...) != nil || damaged(c) != nil {
 				t.Errorf("restarted: %v; wrong: %v; reported damaged: %v", c.Out, c.Wrong(tc.ids...), damaged(c))
 			}
-			if found, _ := program.ClearDamage(program.Program{Path: c.Machines[c.Out[0]].Path}); found {
+			if found, _ := binfile.ClearDamage(binfile.Program{Path: c.Machines[c.Out[0]].Path}); found {
 				t.Error("the mark is still there")
 			}
 		})
@@ -192,7 +192,7 @@ func TestLastingDamage(t *testing.T) {
 				t.Errorf("the successor is %s", c.Leader())
 			}
 
-			found, err := program.ClearDamage(program.Program{Path: c.Machines["m2"].Path})
+			found, err := binfile.ClearDamage(binfile.Program{Path: c.Machines["m2"].Path})
 			if c.Must(err); !found || damaged(c) != nil {
 				t.Errorf("the mark was there: %v; reported damaged: %v", found, damaged(c))
 			}

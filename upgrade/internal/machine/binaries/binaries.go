@@ -6,10 +6,10 @@ import (
 	"sync"
 
 	"github.com/leaderlast/leaderlast/capabilities"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/host"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
 // A Config says whose binaries they are, and who replaces them.
@@ -45,11 +45,11 @@ type Set struct {
 	oldProbe sync.Once
 
 	mu        sync.Mutex
-	lock      *host.ProgramLock // nil if it is not held
-	running   program.Stamp     // the running file, as it was at the start or after our own links to it
-	displaced program.Stamp     // the file at the path when the new binary was prepared
-	foreign   program.Stamp     // the last file at the path that was not the running one
-	differs   bool              // its content was not that of the running one either
+	lock      *sysinfo.ProgramLock // nil if it is not held
+	running   binfile.Stamp        // the running file, as it was at the start or after our own links to it
+	displaced binfile.Stamp        // the file at the path when the new binary was prepared
+	foreign   binfile.Stamp        // the last file at the path that was not the running one
+	differs   bool                 // its content was not that of the running one either
 }
 
 // New returns the Set of the process c.Started.
@@ -66,7 +66,7 @@ func New(c Config) *Set {
 	return &Set{
 		started: c.Started, log: c.Log, replacer: serial{r: c.Replacer, lock: c.Started.Files}, builtin: c.Builtin,
 		files:   &swap.Executable{Program: p, Companions: all, Copier: c.Copier},
-		scratch: make(chan struct{}, 1), running: program.StampOf(program.Info(p)),
+		scratch: make(chan struct{}, 1), running: binfile.StampOf(binfile.Info(p)),
 	}
 }
 
@@ -85,7 +85,7 @@ func (s *Set) Lock() (unlock func()) {
 		s.setLock(lock)
 		return func() {}
 	}
-	lock, err := host.Hold(s.started.Program)
+	lock, err := sysinfo.Hold(s.started.Program)
 	if err != nil {
 		if !errors.Is(err, errors.ErrUnsupported) {
 			s.log.Warn("cannot tell whether other servers run from the same file", "error", err)
@@ -99,14 +99,14 @@ func (s *Set) Lock() (unlock func()) {
 	}
 }
 
-func (s *Set) setLock(lock *host.ProgramLock) {
+func (s *Set) setLock(lock *sysinfo.ProgramLock) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.lock = lock
 }
 
 // HeldLock returns what Lock has taken; nil if nothing.
-func (s *Set) HeldLock() *host.ProgramLock {
+func (s *Set) HeldLock() *sysinfo.ProgramLock {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.lock
@@ -124,7 +124,7 @@ func (s *Set) RemoveLeftovers() {
 		return
 	}
 	err := s.started.Ledger.Sweep()
-	s.oldProbe.Do(func() { err = errors.Join(err, program.RemoveOwn(program.ProbePath(s.started.Program))) })
+	s.oldProbe.Do(func() { err = errors.Join(err, binfile.RemoveOwn(binfile.ProbePath(s.started.Program))) })
 	if err != nil {
 		s.log.Warn("cannot remove leftover files next to the binary", "error", err)
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
 )
 
 // RunsByHand reports whether the running binary, whose digest is running, was installed by hand
@@ -30,12 +30,12 @@ func (s *Set) RunsByHand(j journal.Journal, running archive.Digest, t *tracking.
 // neither the running binary nor the target of the turn. Call it after Prepare, which notices a
 // change while it works.
 func (s *Set) NoteDisplaced(ctx context.Context, target archive.Digest) (byHand bool, err error) {
-	now, err := program.At(s.started.Program.Path)
+	now, err := binfile.At(s.started.Program.Path)
 	if err != nil {
 		return false, err
 	}
 	defer now.Close()
-	file := program.StampOf(program.Info(now))
+	file := binfile.StampOf(binfile.Info(now))
 	s.mu.Lock()
 	s.displaced = file
 	untouched := file == s.running
@@ -64,7 +64,7 @@ func (s *Set) linking() (done func()) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if s.running.Untouched(before) && s.running.File(after) {
-			s.running = program.StampOf(after)
+			s.running = binfile.StampOf(after)
 		}
 	}
 }
@@ -81,7 +81,7 @@ func (s *Set) ChangedSincePrepare() bool {
 
 // Installed reports whether the file at the path has that digest.
 func (s *Set) Installed(ctx context.Context, digest archive.Digest) bool {
-	now, err := program.At(s.started.Program.Path)
+	now, err := binfile.At(s.started.Program.Path)
 	if err != nil {
 		return false
 	}
@@ -101,7 +101,7 @@ func (s *Set) AtPath(ctx context.Context) string {
 	if errors.Is(err, fs.ErrNotExist) {
 		return api.AtPathNone
 	}
-	if err != nil || program.StampOf(info).File(program.Info(p)) {
+	if err != nil || binfile.StampOf(info).File(binfile.Info(p)) {
 		return ""
 	}
 	s.mu.Lock()
@@ -114,7 +114,7 @@ func (s *Set) AtPath(ctx context.Context) string {
 		}
 		differs = !s.Installed(ctx, running)
 		s.mu.Lock()
-		s.foreign, s.differs = program.StampOf(info), differs
+		s.foreign, s.differs = binfile.StampOf(info), differs
 		s.mu.Unlock()
 	}
 	if differs {

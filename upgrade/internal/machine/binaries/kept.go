@@ -11,8 +11,8 @@ import (
 	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
@@ -35,7 +35,7 @@ func (s *Set) Kept() (versions []string) {
 	if s.started.Program.Path == "" {
 		return nil
 	}
-	all, err := program.Versions(s.started.Program)
+	all, err := binfile.Versions(s.started.Program)
 	if err != nil {
 		s.log.Warn("cannot list the kept binaries", "error", err)
 	}
@@ -70,10 +70,10 @@ func (s *Set) KeepBoth(ctx context.Context, running archive.Digest) {
 		case target.Shut && !needsBound: // it cannot read the data, and so nothing older can
 			previous = s.deleteKept()
 		default:
-			previous = swap.KeepVersion(s.files, ctx, program.VersionOf(target.OldVersion, target.Old), true)
+			previous = swap.KeepVersion(s.files, ctx, binfile.VersionOf(target.OldVersion, target.Old), true)
 		}
-		if now, err := (durable.OS{}).Lstat(p.Path); err == nil && now.Same(program.Info(p)) {
-			current = swap.KeepVersion(s.files, ctx, program.VersionOf(s.started.Identity.Version, running), false)
+		if now, err := (durable.OS{}).Lstat(p.Path); err == nil && now.Same(binfile.Info(p)) {
+			current = swap.KeepVersion(s.files, ctx, binfile.VersionOf(s.started.Identity.Version, running), false)
 		}
 		return errors.Join(previous, current)
 	})
@@ -89,7 +89,7 @@ func (s *Set) Prune(ctx context.Context, r tracking.Run) error {
 	if r.Status == tracking.Working || !s.started.Ledger.Now().Idle() {
 		return nil
 	}
-	all, err := program.Versions(s.started.Program)
+	all, err := binfile.Versions(s.started.Program)
 	if err != nil || len(all) == 0 {
 		return err
 	}
@@ -106,7 +106,7 @@ func (s *Set) Prune(ctx context.Context, r tracking.Run) error {
 	}
 	bounds := []string{s.lowerBound(r.Fleet.Target.Version), s.lowerBound(r.Fleet.Before.Version)}
 	return s.whileIdle(func() error {
-		return swap.DropVersions(s.files, func(v program.Version) bool {
+		return swap.DropVersions(s.files, func(v binfile.Version) bool {
 			return last == "" || last != running && slices.Contains(r.Ran, v.Name) || slices.Contains(bounds, v.Name)
 		})
 	})
@@ -136,7 +136,7 @@ func (s *Set) DeleteAll(ctx context.Context) error {
 }
 
 func (s *Set) deleteKept() error {
-	return swap.DropVersions(s.files, func(program.Version) bool { return false })
+	return swap.DropVersions(s.files, func(binfile.Version) bool { return false })
 }
 
 // SelectTarget makes version the rollback target of the running binary, whose digest is running, if
@@ -151,8 +151,8 @@ func (s *Set) recall(ctx context.Context, version string) error {
 	if err != nil {
 		return err
 	}
-	all, err := program.Versions(s.started.Program)
-	i := slices.IndexFunc(all, func(v program.Version) bool { return v.Name == version && !v.Is(running) })
+	all, err := binfile.Versions(s.started.Program)
+	i := slices.IndexFunc(all, func(v binfile.Version) bool { return v.Name == version && !v.Is(running) })
 	if err != nil || i < 0 {
 		return err
 	}
@@ -177,7 +177,7 @@ func (s *Set) recall(ctx context.Context, version string) error {
 		target := journal.RollbackTarget{Old: digest, OldVersion: version, New: running, NewVersion: s.started.Identity.Version}
 		if was != nil {
 			target.Run, target.Shut = was.Run, was.Shut
-			if err := swap.KeepVersion(s.files, ctx, program.VersionOf(was.OldVersion, was.Old), true); err != nil {
+			if err := swap.KeepVersion(s.files, ctx, binfile.VersionOf(was.OldVersion, was.Old), true); err != nil {
 				return err
 			}
 		}
@@ -190,8 +190,8 @@ func (s *Set) recall(ctx context.Context, version string) error {
 }
 
 // isPrevious reports whether what is kept as v is the previous binary by another name.
-func (s *Set) isPrevious(v program.Version) bool {
-	kept, keptErr := durable.OS{}.Lstat(program.VersionPath(s.started.Program, v))
+func (s *Set) isPrevious(v binfile.Version) bool {
+	kept, keptErr := durable.OS{}.Lstat(binfile.VersionPath(s.started.Program, v))
 	previous, previousErr := durable.OS{}.Lstat(s.started.Program.PreviousPath())
 	return errors.Join(keptErr, previousErr) == nil && kept.Same(previous)
 }

@@ -16,7 +16,7 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binaries"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
 // passes returns how many times size this process reads and writes during do. No test of this package runs beside it.
@@ -82,7 +82,7 @@ func TestOverwrittenInPlace(t *testing.T) {
 		t.Fatal(err)
 	}
 	set := binaries.New(binaries.Config{Started: started})
-	for was := program.Info(started.Program); ; { // until the clock of the file system has moved
+	for was := binfile.Info(started.Program); ; { // until the clock of the file system has moved
 		err := errors.Join(os.WriteFile(m.Path, []byte(Script("1.2.0")), 0), os.Chtimes(m.Path, time.Time{}, was.Written))
 		now, statErr := durable.OS{}.Lstat(m.Path)
 		if err := errors.Join(err, statErr); err != nil {

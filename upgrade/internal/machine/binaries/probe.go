@@ -8,7 +8,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/internal/sched"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
 )
 
@@ -16,8 +16,8 @@ import (
 // compares the digest. The caller removes the file; after an error there is none.
 func (s *Set) PlaceProbe(src io.Reader) (path string, err error) {
 	s.oldProbe.Do(func() {}) // RemoveLeftovers must leave the new probe alone
-	path = program.ProbePath(s.started.Program)
-	if err := program.RemoveOwn(path); err != nil {
+	path = binfile.ProbePath(s.started.Program)
+	if err := binfile.RemoveOwn(path); err != nil {
 		return "", err
 	}
 	if linkBlob(src, path) {

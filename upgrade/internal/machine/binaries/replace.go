@@ -9,8 +9,8 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
 )
 
@@ -49,7 +49,7 @@ func (s *Set) Discard(ctx context.Context) error {
 // single Commit. It is also so if the journal is in another directory: the rest leaves the fsync of
 // the rename to the next start, which syncs the directory of the journal.
 func (s *Set) Advance(ctx context.Context) (rest *swap.HalfCommit, err error) {
-	if p := s.started.Program; s.builtin == nil || filepath.Dir(program.JournalPath(p)) != p.Dir() {
+	if p := s.started.Program; s.builtin == nil || filepath.Dir(binfile.JournalPath(p)) != p.Dir() {
 		return nil, nil
 	}
 	err = s.replacer.locked(ctx, func(ctx context.Context) error {
@@ -83,7 +83,7 @@ func (s *Set) ForGuard() guard.Back {
 	if s.builtin != nil {
 		return nil
 	}
-	return func(ctx context.Context, _ program.Program, rollback bool) error {
+	return func(ctx context.Context, _ binfile.Program, rollback bool) error {
 		return RestoreBy(ctx, s.replacer.r, rollback)
 	}
 }

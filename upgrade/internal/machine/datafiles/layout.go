@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/leaderlast/leaderlast/internal/durable"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/host"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
 // inside is the directory among the data that has their copies, where those cannot lie beside them.
@@ -32,7 +32,7 @@ func (w location) layout() layout {
 	l := layout{location: w, path: resolve(w.Path), atWork: func() {}}
 	within, spare := filepath.Join(l.path, inside, "data"), ""
 	if w.program != "" {
-		spare = filepath.Join(program.DataPath(program.Program{Path: w.program}), filepath.Base(l.path))
+		spare = filepath.Join(binfile.DataPath(binfile.Program{Path: w.program}), filepath.Base(l.path))
 	}
 	switch info, err := os.Stat(l.path); {
 	case exists(filepath.Dir(within)):
@@ -161,7 +161,7 @@ func mountPoint(path string) bool {
 	if err != nil || info.Mode()&fs.ModeSymlink != 0 {
 		return false
 	}
-	if m, err := host.MountOf(path); err == nil && m.Point != "" {
+	if m, err := sysinfo.MountOf(path); err == nil && m.Point != "" {
 		return m.Point == path
 	}
 	parent, err := os.Stat(filepath.Dir(path))

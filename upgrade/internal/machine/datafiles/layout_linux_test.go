@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/host"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
 // overwrite is put for data that stay where they are.
@@ -42,8 +42,8 @@ func (s *site) putBack() {
 	if got := get(s.T, resolve(s.Path)); got != "good" || len(aside) != 1 || get(s.T, aside[0].Path) != "bad" {
 		s.Fatalf("the data are %q; put aside: %v", got, aside)
 	}
-	data, _ := host.MountOf(resolve(s.Path))
-	if kept, _ := host.MountOf(aside[0].Path); s.form == directory && kept.Point != data.Point {
+	data, _ := sysinfo.MountOf(resolve(s.Path))
+	if kept, _ := sysinfo.MountOf(aside[0].Path); s.form == directory && kept.Point != data.Point {
 		s.Errorf("%s is not on the volume of the data, and goes with the container", aside[0].Path)
 	}
 	s.must(d.Forget())

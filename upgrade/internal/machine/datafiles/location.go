@@ -10,7 +10,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/internal/scan"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
 // A location says where the data of a program lie. It is written beside the program, for the
@@ -35,7 +35,7 @@ const Mark = `json:"replicated_data`
 // KnownTo reports whether the program at path has the Mark.
 func KnownTo(path string) bool { return scan.File(path, Mark) }
 
-func (w location) file() string { return program.DataPath(program.Program{Path: w.program}) + ".json" }
+func (w location) file() string { return binfile.DataPath(binfile.Program{Path: w.program}) + ".json" }
 
 // mapPaths returns w with each path replaced.
 func (w location) mapPaths(f func(string) string) location {

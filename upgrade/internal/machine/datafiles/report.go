@@ -9,7 +9,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/host"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
 // Status says what has become of the data for the program version, and what is kept of them. An
@@ -76,7 +76,7 @@ func (s *Set) Needs() Needs {
 		return n
 	}
 	n.Obstacle = l.walk(l.path, func(rest string, info fs.FileInfo) error {
-		n.Bytes, n.Files = n.Bytes+host.Allocated(l.path+rest), n.Files+1
+		n.Bytes, n.Files = n.Bytes+sysinfo.Allocated(l.path+rest), n.Files+1
 		switch {
 		case info.Mode()&fs.ModeSymlink != 0:
 			if l.leadsOut(l.path, rest) {

@@ -7,8 +7,8 @@ import (
 	"fmt"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
 )
 
@@ -88,14 +88,14 @@ func (s *Started) failBake(ctx context.Context, why string) (string, error) {
 	}
 	err := s.Ledger.Edit(func(j *journal.Journal) {
 		*j = j.Revoked(*way, why)
-		j.NewFile = program.StampOf(program.Info(s.Program))
+		j.NewFile = binfile.StampOf(binfile.Info(s.Program))
 		j.Bake.Fail(why)
 	})
 	if err != nil {
 		return "", err
 	}
 	// A name that a later run has given it would make it the target of a rollback.
-	_ = swap.DropVersions(j.Executable(s.Program), func(v program.Version) bool { return !v.Is(b.Program) })
+	_ = swap.DropVersions(j.Executable(s.Program), func(v binfile.Version) bool { return !v.Is(b.Program) })
 	return why, nil
 }
 

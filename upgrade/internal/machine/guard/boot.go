@@ -16,10 +16,10 @@ import (
 	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/internal/steady"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/host"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
 // An Identity is upgrade.Identity.
@@ -29,7 +29,7 @@ type Identity struct{ Product, Version, Variant string }
 // upgrade.Started has the fields that hosts read, and explains them.
 type Started struct {
 	Identity Identity
-	Program  program.Program
+	Program  binfile.Program
 	BootID   string
 	At       time.Time
 	Booted   bool // by Boot: Program is the executable of this process
@@ -60,8 +60,8 @@ type Started struct {
 	joining   atomic.Bool   // it is in a fleet, and has not used the record yet
 	unreached time.Duration // for which the earlier starts of this trial were isolated
 
-	Lock   *host.ProgramLock // while this process lives; nil if it could not be had
-	passed int               // descriptor of the lock that Probe has taken, or -1
+	Lock   *sysinfo.ProgramLock // while this process lives; nil if it could not be had
+	passed int                  // descriptor of the lock that Probe has taken, or -1
 	Life   WatchdogConn
 
 	Back Back // puts the program from before back; nil: this package does
@@ -79,7 +79,7 @@ type Gate struct {
 
 // Back puts the program from before in place of p, by the host's own Replacer; rollback
 // says that p came by a rollback.
-type Back func(ctx context.Context, p program.Program, rollback bool) error
+type Back func(ctx context.Context, p binfile.Program, rollback bool) error
 
 // A Process is upgrade.Process.
 type Process struct {
@@ -91,11 +91,11 @@ type Process struct {
 func Boot(id Identity, back Back) (*Started, error) {
 	s := NewStarted(id)
 	s.Back = back
-	p, err := program.Find()
+	p, err := binfile.Find()
 	if err == nil {
 		s.Rights, s.Booted, s.ProcessID = RightsOf(p), true, processID()
 		s.holdProgram(p)
-		host.AwaitStart(p)
+		sysinfo.AwaitStart(p)
 		untilBoot.end(p)
 		err = s.BootAs(p)
 		go s.watchDescriptors()
@@ -108,7 +108,7 @@ func Boot(id Identity, back Back) (*Started, error) {
 func BootAt(path string, id Identity, process Process) (*Started, error) {
 	s := NewStarted(id)
 	s.Process = process
-	p, err := program.At(path)
+	p, err := binfile.At(path)
 	if err == nil {
 		err = s.BootAs(p)
 	}
@@ -137,7 +137,7 @@ func NewStarted(id Identity) *Started {
 }
 
 // BootAs is the part of Boot that tests call with a program of their own.
-func (s *Started) BootAs(p program.Program) error {
+func (s *Started) BootAs(p binfile.Program) error {
 	s.Program = p
 	j, err := s.Ledger.Open(p)
 	if err != nil {
@@ -205,7 +205,7 @@ func (s *Started) Look(j journal.Journal, unfit bool) (journal.Found, error) {
 	}
 	ctx := context.Background()
 	var err error
-	if f.Runs, err = j.Programs().Origin(program.Info(s.Program), func() (archive.Digest, error) { return s.Program.Digest(ctx) }); err != nil {
+	if f.Runs, err = j.Programs().Origin(binfile.Info(s.Program), func() (archive.Digest, error) { return s.Program.Digest(ctx) }); err != nil {
 		return f, err
 	}
 	f.Unfit, f.Beside = unfit && f.Runs == swap.NewProgram, f.Runs == swap.NewProgram && s.Lock.Besides()
@@ -368,8 +368,8 @@ func (s *Started) keepsTarget(j journal.Journal) bool {
 
 // holdProgram lets starts of the same program know from here on that this process
 // lives: what it is tried out for is not theirs to judge.
-func (s *Started) holdProgram(p program.Program) {
-	if s.Lock = host.Adopt(p, s.passed); s.Lock == nil {
-		s.Lock, _ = host.Hold(p) // Run says what is wrong
+func (s *Started) holdProgram(p binfile.Program) {
+	if s.Lock = sysinfo.Adopt(p, s.passed); s.Lock == nil {
+		s.Lock, _ = sysinfo.Hold(p) // Run says what is wrong
 	}
 }

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
 )
 
 // A bootWait is a start of a program on trial between main and Boot. Nobody can say
@@ -23,7 +23,7 @@ type bootWait struct {
 var untilBoot bootWait // of this process
 
 // begin is called by Probe, whoever else watches this start.
-func (w *bootWait) begin(p program.Program) {
+func (w *bootWait) begin(p binfile.Program) {
 	j, err := journal.Load(p)
 	if err != nil || j.Guard == nil || j.Guard.Took == 0 {
 		return
@@ -47,7 +47,7 @@ func (w *bootWait) begin(p program.Program) {
 }
 
 // end is called by Boot, before it reads the journal: the start was slow, and goes on.
-func (w *bootWait) end(p program.Program) {
+func (w *bootWait) end(p binfile.Program) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.over = true

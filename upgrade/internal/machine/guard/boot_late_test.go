@@ -11,8 +11,8 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
 )
 
 // A program that is stopped long after its start, and has not come to Boot, is put back
@@ -39,7 +39,7 @@ func TestStopBeforeBoot(t *testing.T) {
 						t.Fatal(err)
 					}
 				}
-				p, err := program.At(path)
+				p, err := binfile.At(path)
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -10,9 +10,9 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/internal/startup"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/host"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
 // A process without a free file descriptor cannot roll back, and a leak would take any that were held in reserve. But
@@ -86,12 +86,12 @@ func finishRollback(id Identity, back Back) {
 	if startup.Unsetenv(failedEnv); pid != strconv.Itoa(os.Getpid()) {
 		return
 	}
-	p, err := program.Find()
+	p, err := binfile.Find()
 	if err != nil {
 		return
 	}
 	defer p.Close()
-	host.AwaitStart(p)
+	sysinfo.AwaitStart(p)
 	s := Complete(&Started{Identity: id, Program: p, Back: back, Start: startup.Get()})
 	j, err := s.Ledger.Open(p)
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/internal/testsupport/crashtest"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap/swaptest"
 )
@@ -41,7 +41,7 @@ func TestInPlaceBeforeBootReturns(t *testing.T) {
 				if _, err := os.Lstat(filepath.Join(dir, "data")); err != nil {
 					continue // nothing was opened
 				}
-				p := program.Program{Path: filepath.Join(dir, "kvd")}
+				p := binfile.Program{Path: filepath.Join(dir, "kvd")}
 				is, err := os.ReadFile(p.Path)
 				j, jerr := journal.Load(p)
 				if err != nil || jerr != nil || string(is) != "new" || j.Starts != c.starts {
@@ -60,7 +60,7 @@ func replaceIn(t *testing.T, dir, version string, lost bool) error {
 		return err
 	}
 	boot := func(version string) (*Started, error) {
-		p, err := program.At(path)
+		p, err := binfile.At(path)
 		if err != nil {
 			return nil, err
 		}

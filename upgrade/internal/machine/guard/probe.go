@@ -22,7 +22,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/output"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/crashlog"
 )
 
 const (
@@ -135,7 +135,7 @@ func ask(ctx context.Context, path, dir string, env []string, limit time.Duratio
 	}
 	defer r.Close()
 	nonce := NewID(8)
-	words := &lastWords{subprocess.Tail{Max: output.MaxText}}
+	words := &lastWords{subprocess.Tail{Max: crashlog.MaxText}}
 	cmd, err := startProbe(ctx, path, dir, append(slices.Clip(env), probeEnv+"=3:"+nonce), w, words)
 	if err != nil {
 		w.Close()
@@ -222,4 +222,4 @@ func matches(a api.Answer, it, source, product, want, variant string) error {
 // lastWords is the end of what a program wrote, for the end of an error.
 type lastWords struct{ subprocess.Tail }
 
-func (w *lastWords) String() string { return output.Suffix(output.Lines([]byte(w.Tail.String()))) }
+func (w *lastWords) String() string { return crashlog.Suffix(crashlog.Lines([]byte(w.Tail.String()))) }

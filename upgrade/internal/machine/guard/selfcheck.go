@@ -4,9 +4,9 @@ import (
 	"fmt"
 
 	"github.com/leaderlast/leaderlast/capabilities"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/host"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
 // Rights are what the process of this program had of capabilities at Boot: later
@@ -17,13 +17,13 @@ type Rights struct {
 }
 
 // RightsOf are those of this process; nil where they are not known.
-func RightsOf(p program.Program) *Rights {
+func RightsOf(p binfile.Program) *Rights {
 	now, err := capabilities.OfProcess()
 	if err != nil {
 		return nil
 	}
 	r := &Rights{Permitted: now.Permitted, Attainable: now.Bounding}
-	if ignored, err := host.IgnoresCapabilities(p.Path); err != nil || ignored || now.NoGain {
+	if ignored, err := sysinfo.IgnoresCapabilities(p.Path); err != nil || ignored || now.NoGain {
 		r.Attainable = 0
 	}
 	return r

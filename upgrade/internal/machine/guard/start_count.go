@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/startup"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/host"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/crashlog"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/output"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
 // BegunEnv tells Boot that Probe has counted this start: "<pid>:<descriptor of the
@@ -41,13 +41,13 @@ func Begin(id Identity, back Back) {
 	if !guarded {
 		return
 	}
-	switch trace := (output.Trace{Program: at, Run: j.Run}); {
+	switch trace := (crashlog.Trace{Program: at, Run: j.Run}); {
 	case j.Phase == journal.PhaseReturning:
 		trace.End()
 	case !j.Idle():
 		trace.Start()
 	}
-	p, err := program.Find()
+	p, err := binfile.Find()
 	if err != nil {
 		return
 	}
@@ -57,8 +57,8 @@ func Begin(id Identity, back Back) {
 	}
 	s := NewStarted(id)
 	s.Back, s.ProcessID = back, processID()
-	s.Lock, _ = host.Hold(p)
-	host.AwaitStart(p)
+	s.Lock, _ = sysinfo.Hold(p)
+	sysinfo.AwaitStart(p)
 	s.BeginAs(p)
 }
 
@@ -73,7 +73,7 @@ func SeenFromOutside() bool {
 
 // guards reports whether the journal of the running program guards a start of it
 // with these arguments. Most have no journal, and nothing else is read then.
-func guards(args []string) (p program.Program, j journal.Journal, guarded bool) {
+func guards(args []string) (p binfile.Program, j journal.Journal, guarded bool) {
 	path, err := os.Executable()
 	if err == nil {
 		p.Path, err = filepath.EvalSymlinks(path)
@@ -86,7 +86,7 @@ func guards(args []string) (p program.Program, j journal.Journal, guarded bool) 
 }
 
 // BeginAs is the part of begin that tests call with a program of their own.
-func (s *Started) BeginAs(p program.Program) {
+func (s *Started) BeginAs(p binfile.Program) {
 	s.Program = p
 	if !s.begins() { // Boot opens and locks the program for itself
 		s.Lock.Close()

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
 )
 
@@ -285,14 +285,14 @@ func (t *trial) ShutOut(now time.Time, why string) {
 // lies at the path is better than that.
 func (s *Started) Returnable(ctx context.Context) error {
 	j := s.Ledger.Now()
-	p, err := program.At(s.Program.Path)
+	p, err := binfile.At(s.Program.Path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist): // nothing is lost
 	case err != nil:
 		return err
 	default:
 		defer p.Close()
-		runs, err := j.Programs().Origin(program.Info(p), func() (archive.Digest, error) { return p.Digest(ctx) })
+		runs, err := j.Programs().Origin(binfile.Info(p), func() (archive.Digest, error) { return p.Digest(ctx) })
 		if err != nil {
 			return err
 		}

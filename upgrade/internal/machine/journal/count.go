@@ -10,7 +10,7 @@ import (
 	"reflect"
 
 	"github.com/leaderlast/leaderlast/internal/durable"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
 // counted is the journal once one more start of New has begun.
@@ -30,7 +30,7 @@ func (s *Store) Foresee() {
 	path := foreseenPath(s.program)
 	half := path + "0" // until it is on the disk
 	data, err := s.j.counted().encode()
-	if err != nil || s.j.Broken != nil || s.sealed || program.RemoveOwn(half) != nil {
+	if err != nil || s.j.Broken != nil || s.sealed || binfile.RemoveOwn(half) != nil {
 		return
 	}
 	f, err := os.OpenFile(half, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
@@ -48,7 +48,7 @@ func (s *Store) Foresee() {
 func (s *Store) Count() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	j, path := s.j.counted(), program.JournalPath(s.program)
+	j, path := s.j.counted(), binfile.JournalPath(s.program)
 	defer durable.FreeLater(path)()
 	if s.sealed || s.renamed || s.j.Broken != nil || !foreseen(s.program, j) || os.Rename(foreseenPath(s.program), path) != nil {
 		return s.write(func(n *Journal) { *n = j })
@@ -62,13 +62,13 @@ func (s *Store) Count() error {
 
 // foreseenPath has the name of a journal that was not written to its end: every version
 // sweeps it.
-func foreseenPath(p program.Program) string {
-	dir, name := filepath.Split(program.JournalPath(p))
+func foreseenPath(p binfile.Program) string {
+	dir, name := filepath.Split(binfile.JournalPath(p))
 	return filepath.Join(dir, "."+name+".tmp-0")
 }
 
 // foreseen reports whether j was foreseen for p.
-func foreseen(p program.Program, j Journal) bool {
+func foreseen(p binfile.Program, j Journal) bool {
 	info, err := os.Lstat(foreseenPath(p))
 	if err != nil || !info.Mode().IsRegular() {
 		return false

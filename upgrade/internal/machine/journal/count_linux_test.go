@@ -7,13 +7,13 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/crashtest"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
 // A start that was foreseen is counted as any other: whenever the power fails the journal
 // is whole, each start is in the count once Count has returned, and a sweep leaves nothing.
 func TestCountForeseen(t *testing.T) {
-	at := func(dir string) program.Program { return program.Program{Path: filepath.Join(dir, "server")} }
+	at := func(dir string) binfile.Program { return binfile.Program{Path: filepath.Join(dir, "server")} }
 	log := crashtest.Trace(t, func(dir string) error {
 		old := NewStore(at(dir))
 		if err := old.Edit(func(j *Journal) { j.Phase, j.New, j.Trouble = PhaseReplacing, "sha256:new", ByHand }); err != nil {

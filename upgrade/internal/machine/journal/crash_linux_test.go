@@ -7,14 +7,14 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/crashtest"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
 // Whenever the power fails, the journal is whole: it says what one of the writes around
 // that moment said, and what the last one said once that had returned. A start sweeps the
 // rest.
 func TestJournalCrashes(t *testing.T) {
-	at := func(dir string) program.Program { return program.Program{Path: filepath.Join(dir, "server")} }
+	at := func(dir string) binfile.Program { return binfile.Program{Path: filepath.Join(dir, "server")} }
 	phases := []phase{PhaseNone, PhaseClaimed, PhaseReplacing, PhaseRunning, PhaseReturning, PhaseNone}
 	log := crashtest.Trace(t, func(dir string) error {
 		s := NewStore(at(dir))

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
 )
 
@@ -37,8 +37,8 @@ type Journal struct {
 	Old     archive.Digest `json:"old,omitempty"`
 	New     archive.Digest `json:"new,omitempty"`
 
-	OldFile program.Stamp `json:"old_file,omitzero"` // that held Old when its digest was taken
-	NewFile program.Stamp `json:"new_file,omitzero"` // that Commit puts in place; zero before
+	OldFile binfile.Stamp `json:"old_file,omitzero"` // that held Old when its digest was taken
+	NewFile binfile.Stamp `json:"new_file,omitzero"` // that Commit puts in place; zero before
 
 	OldVersion string `json:"old_version,omitempty"`
 	NewVersion string `json:"new_version,omitempty"`
@@ -195,7 +195,7 @@ func (j Journal) Looked(run string, planned archive.Digest) Journal {
 // Placed notes that New lies at the path, where no file beside it tells so: another
 // Replacer than ours has other files.
 func (j *Journal) Placed() {
-	if j.Phase == PhaseReplacing && j.NewFile == (program.Stamp{}) {
+	if j.Phase == PhaseReplacing && j.NewFile == (binfile.Stamp{}) {
 		j.Phase = PhaseRunning
 	}
 }
@@ -212,7 +212,7 @@ func (j Journal) ReplacedByHand(runs archive.Digest, waits func() bool) bool {
 	case runs != j.Old:
 		return true
 	case j.Phase == PhaseReplacing:
-		return j.NewFile != (program.Stamp{}) && !waits()
+		return j.NewFile != (binfile.Stamp{}) && !waits()
 	}
 	return j.Phase == PhaseRunning
 }
@@ -301,7 +301,7 @@ func (j Journal) Revoked(w RollbackTarget, why string) Journal {
 
 // Load returns the journal of p; the zero one if there is none, and one
 // that cannot be saved if there is one that cannot be read.
-func Load(p program.Program) (Journal, error) {
+func Load(p binfile.Program) (Journal, error) {
 	var j Journal
 	err := j.load(p)
 	if err != nil {
@@ -310,12 +310,12 @@ func Load(p program.Program) (Journal, error) {
 	return j, nil
 }
 
-func (j *Journal) load(p program.Program) error {
+func (j *Journal) load(p binfile.Program) error {
 	const todo = "move it away and start the server again; older and unsigned releases are then no longer refused"
-	path := program.JournalPath(p)
+	path := binfile.JournalPath(p)
 	info, err := os.Lstat(path)
 	if errors.Is(err, fs.ErrNotExist) { // it may be from before there was a directory for it
-		path = program.FirstJournalPath(p)
+		path = binfile.FirstJournalPath(p)
 		info, err = os.Lstat(path)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
@@ -334,7 +334,7 @@ func (j *Journal) load(p program.Program) error {
 	return nil
 }
 
-func (j Journal) Save(p program.Program) error {
+func (j Journal) Save(p binfile.Program) error {
 	if j.Broken != nil {
 		return j.Broken
 	}
@@ -370,7 +370,7 @@ func (j Journal) KnownCompanions() []string {
 }
 
 // Executable is the Replacer of p with the companions that j knows.
-func (j Journal) Executable(p program.Program) *swap.Executable {
+func (j Journal) Executable(p binfile.Program) *swap.Executable {
 	e := &swap.Executable{Program: p}
 	if j.Guard != nil {
 		e.Companions = j.Guard.Companions

@@ -6,7 +6,7 @@ import (
 	"os"
 
 	"github.com/leaderlast/leaderlast/internal/durable"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
 // journalRoom is what the journal takes up while a program may have to be put
@@ -22,14 +22,14 @@ func (j Journal) InFlight() bool {
 // starts of the new program, and to say that the old one is put back, even if the disk
 // fills up after the swap. So there is a second file of the same size from before the
 // swap on: the journal is written into that, and the two change places.
-func (j Journal) write(p program.Program, data []byte) (err error) {
-	path, spare := program.JournalPath(p), program.SparePath(p)
+func (j Journal) write(p binfile.Program, data []byte) (err error) {
+	path, spare := binfile.JournalPath(p), binfile.SparePath(p)
 	if j.InFlight() {
 		info, serr := os.Lstat(spare)
 		if errors.Is(serr, fs.ErrNotExist) || serr == nil && info.Mode().IsRegular() && info.Size() < int64(len(data)) {
 			defer func() {
 				if err != nil { // the journal is as it was, and so is what lies beside it
-					_ = program.RemoveOwn(spare)
+					_ = binfile.RemoveOwn(spare)
 				}
 			}()
 			serr = durable.MakeSpare(spare, len(data), 0o600)
@@ -48,7 +48,7 @@ func (j Journal) write(p program.Program, data []byte) (err error) {
 		}
 	}
 	if err == nil && !j.InFlight() {
-		_ = program.RemoveOwn(spare) // the next start sweeps it
+		_ = binfile.RemoveOwn(spare) // the next start sweeps it
 	}
 	return err
 }

@@ -7,14 +7,14 @@ import (
 	"sync"
 
 	"github.com/leaderlast/leaderlast/internal/durable"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
 // A Store is the journal of the local program in one process: what Boot, the
 // Orchestrator and the guard know of it, and the one way to change it.
 type Store struct {
 	mu      sync.Mutex // held while the file is written, never while waiting for anything else
-	program program.Program
+	program binfile.Program
 	j       Journal
 	sealed  bool // the program is being put back: nothing else may be written
 	lent    bool // another process writes the journal
@@ -22,10 +22,10 @@ type Store struct {
 }
 
 // NewStore returns an empty journal of p, which was not read.
-func NewStore(p program.Program) *Store { return &Store{program: p} }
+func NewStore(p binfile.Program) *Store { return &Store{program: p} }
 
 // Open reads the journal of p. After an error it is one that cannot be changed.
-func (s *Store) Open(p program.Program) (Journal, error) {
+func (s *Store) Open(p binfile.Program) (Journal, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var err error
@@ -104,7 +104,7 @@ func (s *Store) save(j Journal) error {
 	if err := j.Save(s.program); err != nil {
 		return err
 	}
-	_ = program.RemoveOwn(foreseenPath(s.program)) // it follows on another one
+	_ = binfile.RemoveOwn(foreseenPath(s.program)) // it follows on another one
 	return nil
 }
 
@@ -182,9 +182,9 @@ func (s *Store) Refuse(err error) {
 func (s *Store) Sweep() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	err := errors.Join(durable.SweepTemps(program.JournalPath(s.program)), durable.SweepTemps(program.SparePath(s.program)))
+	err := errors.Join(durable.SweepTemps(binfile.JournalPath(s.program)), durable.SweepTemps(binfile.SparePath(s.program)))
 	if !s.j.InFlight() {
-		err = errors.Join(err, program.RemoveOwn(program.SparePath(s.program)))
+		err = errors.Join(err, binfile.RemoveOwn(binfile.SparePath(s.program)))
 	}
 	return err
 }

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/leaderlast/leaderlast/internal/humanize"
-	"github.com/leaderlast/leaderlast/upgrade/internal/release/layout"
+	"github.com/leaderlast/leaderlast/upgrade/internal/release/filekind"
 )
 
 // archiveFiles names the files of the release that this machine does not install. It warns only of those under bin/:
@@ -53,7 +53,7 @@ func (p Machine) unusedFiles() (names []string) {
 	for _, f := range p.Release.Files {
 		all = append(all, f.Name)
 	}
-	own, nowhere := p.Release.For(p.Platform), layout.Of(all, p.names()).Unused
+	own, nowhere := p.Release.For(p.Platform), filekind.Of(all, p.names()).Unused
 	for _, f := range p.Release.Files {
 		base := path.Base(f.Name)
 		switch {

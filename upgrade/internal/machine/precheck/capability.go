@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/leaderlast/leaderlast/capabilities"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/host"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
 // capabilityMethod: what the program has of file capabilities can be given to
@@ -22,7 +22,7 @@ func (p Machine) capabilityMethod(ctx context.Context) finding {
 	case err != nil:
 		return fails("The file capabilities of the binary cannot be read.", err.Error(),
 			"Inspect them as root, and set capabilities on the binary that are valid on this system.",
-			host.ShellLine("sudo", "getcap", "-n", p.Program.Path))
+			sysinfo.ShellLine("sudo", "getcap", "-n", p.Program.Path))
 	case text == "":
 		return passes("%s has no file capabilities", p.Program.Path).titled("The binary has no file capabilities to copy.")
 	}
@@ -30,7 +30,7 @@ func (p Machine) capabilityMethod(ctx context.Context) finding {
 	if p.Copier == nil {
 		return fails(title, p.Program.Path+" has "+text+", and nothing is configured to copy them",
 			"Configure a Copier, or have the service manager grant them (AmbientCapabilities= of systemd) and remove them from the file.",
-			host.ShellLine("sudo", "setcap", "-r", p.Program.Path))
+			sysinfo.ShellLine("sudo", "setcap", "-r", p.Program.Path))
 	}
 	next := p.Program.NextPath()
 	err = p.Copier.Check(ctx, next, p.Program.Path)
@@ -38,7 +38,7 @@ func (p Machine) capabilityMethod(ctx context.Context) finding {
 	case err == nil:
 		return passes("%s can be set", text)
 	case errors.Is(err, fs.ErrExist):
-		return fails(title, err.Error(), "Remove what an earlier upgrade left behind.", host.ShellLine("sudo", "rm", next))
+		return fails(title, err.Error(), "Remove what an earlier upgrade left behind.", sysinfo.ShellLine("sudo", "rm", next))
 	case errors.Is(err, fs.ErrPermission) && !capabilityWord(err):
 		if mayWrite := tryWrite(p.Program.Dir(), p.tryPrefix()); mayWrite != nil {
 			return unjudged("no test file can be created, see dir-writable")
@@ -48,7 +48,7 @@ func (p Machine) capabilityMethod(ctx context.Context) finding {
 			"Have the service manager grant "+text+" instead, and remove it from the file.", p.ambient(text))
 	}
 	return fails(title, text+": "+err.Error(),
-		"Allow "+host.WhoRuns()+" to run just that command without a password.", p.sudoersCommand())
+		"Allow "+sysinfo.WhoRuns()+" to run just that command without a password.", p.sudoersCommand())
 }
 
 // capabilityWord reports whether err comes from giving capabilities, and not
@@ -71,9 +71,9 @@ func (p Machine) sudoersCommand() string {
 	}
 	// sudo reads no file with a dot in its name.
 	file := "/etc/sudoers.d/" + strings.ReplaceAll(strings.TrimLeft(p.Program.Base(), "."), ".", "-") + "-upgrade"
-	write := "printf '%s\\n' " + host.ShellLine(rule)
+	write := "printf '%s\\n' " + sysinfo.ShellLine(rule)
 	return write + " | sudo visudo -cf - && " + write + " | " +
-		host.ShellLine("sudo", "install", "-m", "0440", "/dev/stdin", file)
+		sysinfo.ShellLine("sudo", "install", "-m", "0440", "/dev/stdin", file)
 }
 
 // noNewPrivileges: nothing keeps file capabilities from taking effect.
@@ -85,12 +85,12 @@ func (p Machine) noNewPrivileges(context.Context) finding {
 	if text == "" {
 		return passes("%s has no file capabilities", p.Program.Path).titled("The binary has no file capabilities to lose.")
 	}
-	set, err := host.NoNewPrivs()
+	set, err := sysinfo.NoNewPrivs()
 	switch {
 	case err != nil:
 		return unjudged("%v", err)
 	case !set:
-		if ignored, _ := host.IgnoresCapabilities(p.Program.Path); ignored {
+		if ignored, _ := sysinfo.IgnoresCapabilities(p.Program.Path); ignored {
 			return passes("%s is on a file system that is mounted nosuid", p.Program.Path).
 				titled("File capabilities have no effect on that file system, before or after an upgrade.")
 		}
@@ -105,8 +105,8 @@ func (p Machine) noNewPrivileges(context.Context) finding {
 // ambient is the command that moves capabilities from the program to its
 // service.
 func (p Machine) ambient(text string) string {
-	remove := host.ShellLine("sudo", "setcap", "-r", p.Program.Path)
-	unit := host.SystemdUnit(p.root)
+	remove := sysinfo.ShellLine("sudo", "setcap", "-r", p.Program.Path)
+	unit := sysinfo.SystemdUnit(p.root)
 	if unit == "" {
 		return remove
 	}
@@ -122,5 +122,5 @@ func (p Machine) ambient(text string) string {
 	if len(names) == 0 || os.Geteuid() == 0 {
 		return remove
 	}
-	return remove + " && " + host.DropIn(unit, "capabilities", "AmbientCapabilities="+strings.Join(names, " "))
+	return remove + " && " + sysinfo.DropIn(unit, "capabilities", "AmbientCapabilities="+strings.Join(names, " "))
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/datafiles"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/host"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
 // DataCopy is the id of the check whether the data of the server can be copied. It is made only
@@ -38,7 +38,7 @@ func (p Machine) dataCopy(context.Context) finding {
 func (p Machine) canCopy(need datafiles.Needs) finding {
 	if need.Obstacle != nil {
 		return fails("The data cannot be copied, or cannot be restored.", need.Obstacle.Error(),
-			"Give "+host.WhoRuns()+" that permission, or list paths that hold no data in datacopy.Config.Skip.", "")
+			"Give "+sysinfo.WhoRuns()+" that permission, or list paths that hold no data in datacopy.Config.Skip.", "")
 	}
 	f := passes("there is nothing to copy")
 	if need.Files > 0 {
@@ -63,7 +63,7 @@ func (p Machine) canCopy(need datafiles.Needs) finding {
 
 func (p Machine) roomForData(need datafiles.Needs) finding {
 	var more, files int64
-	if space, err := host.SpaceAt(need.Dir); err == nil {
+	if space, err := sysinfo.SpaceAt(need.Dir); err == nil {
 		more, files = p.besidesOn(space.Dev)
 	}
 	f := RoomFor(need.Bytes+more, need.Files+files, need.Dir)

@@ -13,24 +13,24 @@ import (
 	"github.com/leaderlast/leaderlast/capabilities"
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
 func TestBinaryUnchangedSaysWhatHappened(t *testing.T) {
 	for name, test := range map[string]struct {
-		change func(program.Program) error
+		change func(binfile.Program) error
 		says   string
 	}{
-		"deleted":  {func(p program.Program) error { return os.Remove(p.Path) }, "deleted"},
-		"moved":    {func(p program.Program) error { return os.Rename(p.Path, filepath.Join(p.Dir(), "x")) }, "moved"},
-		"replaced": {func(p program.Program) error { os.Remove(p.Path); return os.WriteFile(p.Path, []byte("x"), 0o755) }, "a different file"},
-		"by an upgrade": {func(p program.Program) error {
+		"deleted":  {func(p binfile.Program) error { return os.Remove(p.Path) }, "deleted"},
+		"moved":    {func(p binfile.Program) error { return os.Rename(p.Path, filepath.Join(p.Dir(), "x")) }, "moved"},
+		"replaced": {func(p binfile.Program) error { os.Remove(p.Path); return os.WriteFile(p.Path, []byte("x"), 0o755) }, "a different file"},
+		"by an upgrade": {func(p binfile.Program) error {
 			if err := os.Rename(p.Path, p.PreviousPath()); err != nil {
 				return err
 			}
 			return os.WriteFile(p.Path, []byte("x"), 0o755)
 		}, "not restarted"},
-		"overwritten": {func(p program.Program) error { return os.WriteFile(p.Path, []byte("x"), 0o755) }, "overwritten"},
+		"overwritten": {func(p binfile.Program) error { return os.WriteFile(p.Path, []byte("x"), 0o755) }, "overwritten"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := soundPrereqs(t)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/host"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
 // Restartable judges once more whether the server can start again, right before it is stopped.
@@ -86,7 +86,7 @@ func rightsDropped(was, now *startup.Rights) string {
 	}
 	if was.UID != now.UID || was.GID != now.GID {
 		changes = append(changes, fmt.Sprintf("started as %s:%s, runs as %s:%s",
-			host.UserName(was.UID), host.GroupName(was.GID), host.UserName(now.UID), host.GroupName(now.GID)))
+			sysinfo.UserName(was.UID), sysinfo.GroupName(was.GID), sysinfo.UserName(now.UID), sysinfo.GroupName(now.GID)))
 	}
 	left := slices.DeleteFunc(slices.Clone(was.Groups), func(gid int) bool { return slices.Contains(now.Groups, gid) })
 	note(len(left) > 0, "has left the groups %v", left)

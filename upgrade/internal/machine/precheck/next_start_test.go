@@ -10,7 +10,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
@@ -44,7 +44,7 @@ func TestDroppedRights(t *testing.T) {
 			api.Fail, api.Warning, "groups [54321]"},
 		"capabilities": {func(r *startup.Rights) { r.Ambient = "400" }, exec(true), nil, api.Fail, api.Warning, "capabilities"},
 	} {
-		p := Machine{Program: program.Program{Path: "/app"}, Method: c.method, Startable: c.hook, Rights: startup.CurrentRights()}
+		p := Machine{Program: binfile.Program{Path: "/app"}, Method: c.method, Startable: c.hook, Rights: startup.CurrentRights()}
 		c.was(p.Rights)
 		var k api.Check
 		synctest.Test(t, func(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
 // What the built-in Replacer needs is not asked of another one: names beside the program,
@@ -18,7 +18,7 @@ func TestOwnReplacer(t *testing.T) {
 	if err := os.WriteFile(path, []byte("#!/bin/sh\n"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	p, err := program.At(path)
+	p, err := binfile.At(path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,7 +45,7 @@ func TestOwnReplacer(t *testing.T) {
 			t.Errorf("asked of another one: %+v", c)
 		}
 	}
-	notes := program.NotesDir(p)
+	notes := binfile.NotesDir(p)
 	if err := os.Mkdir(notes, 0o700); err != nil {
 		t.Fatal(err)
 	}

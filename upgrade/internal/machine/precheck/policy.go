@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/leaderlast/leaderlast/internal/supervisor"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/host"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
@@ -56,7 +56,7 @@ func (p Machine) withoutSupervisor() string {
 
 func setRestart(policy *restart.PolicyError) (command string) {
 	if policy.User {
-		return host.ShellLine("systemctl", "--user", "edit", policy.Unit)
+		return sysinfo.ShellLine("systemctl", "--user", "edit", policy.Unit)
 	}
-	return host.DropInAlone(policy.Unit, "restart", "Restart=always")
+	return sysinfo.DropInAlone(policy.Unit, "restart", "Restart=always")
 }

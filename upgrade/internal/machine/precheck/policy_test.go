@@ -8,7 +8,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
@@ -36,7 +36,7 @@ func TestRestartPolicy(t *testing.T) {
 		{"unknown", errors.New("no bus"), "", nil, api.NotRun, api.Blocker, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			p := Machine{Program: program.Program{Path: "/opt/app/app"}, Back: tt.back, Skip: tt.skip}
+			p := Machine{Program: binfile.Program{Path: "/opt/app/app"}, Back: tt.back, Skip: tt.skip}
 			p.Method.Policy = func(context.Context) error { return tt.said }
 			c := p.RunOne(t.Context(), "restart-policy")
 			if c.Result != tt.result || c.Severity != tt.severity || !strings.Contains(c.Fix.Command, tt.fix) || tt.fix == "" && c.Fix.Command != "" {

@@ -14,11 +14,11 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/crashlog"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/datafiles"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/host"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/output"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
@@ -49,7 +49,7 @@ const (
 // at any time, also while another does.
 type Machine struct {
 	Member     string
-	Program    program.Program // zero if it was not found
+	Program    binfile.Program // zero if it was not found
 	Names      []string        // that the program may have in an archive besides the name of its file
 	Platform   archive.Platform
 	Companions []string // base names of files beside the program that are replaced with it
@@ -60,7 +60,7 @@ type Machine struct {
 	Staged     bool                    // Release lies in the store already
 	Release    *archive.Release        // to be installed; nil if there is none yet
 	Skip       []string                // ids to go on without, accepted by ValidateSkip
-	Lock       *host.ProgramLock       // from host.Hold; nil if it could not be had
+	Lock       *sysinfo.ProgramLock    // from sysinfo.Hold; nil if it could not be had
 	Journal    error                   // why the journal could not be read when the server was started
 	Disabled   error                   // why the server refuses upgrades; nil if it does not
 	Rollback   bool                    // set for a rollback; Back implies it
@@ -297,7 +297,7 @@ func (p Machine) judge(ctx context.Context, q prereq) finding {
 	}
 	return fails("This check did not finish in time.", seen,
 		"Check this machine for unresponsive disks and high load, then run the check again.",
-		host.ShellLine("timeout", "5", "stat", "-f", p.Program.Dir()))
+		sysinfo.ShellLine("timeout", "5", "stat", "-f", p.Program.Dir()))
 }
 
 // Refuse returns nil, or the *Refusal that the failed blockers among checks
@@ -314,7 +314,7 @@ func Refuse(checks []api.Check) error {
 	}
 	first := failed[0]
 	what := fmt.Sprintf("%s on %s: %s", first.ID, first.Member, strings.TrimSuffix(first.Title, "."))
-	if seen, _ := output.Cut(first.Seen); seen != "" { // the message goes on record, and into logs and notices
+	if seen, _ := crashlog.Cut(first.Seen); seen != "" { // the message goes on record, and into logs and notices
 		what += " (" + seen + ")"
 	}
 	if more := len(failed) - 1; more == 1 {

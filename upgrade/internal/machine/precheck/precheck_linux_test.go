@@ -14,10 +14,10 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/datafiles"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/host"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
@@ -79,7 +79,7 @@ func failingPrereqs() map[string]failing {
 		}},
 		"journal": {seen: "damaged", fix: "cat", make: func(t *testing.T) Machine {
 			p := soundPrereqs(t)
-			if err := os.WriteFile(program.JournalPath(p.Program), []byte("{"), 0o600); err != nil {
+			if err := os.WriteFile(binfile.JournalPath(p.Program), []byte("{"), 0o600); err != nil {
 				t.Fatal(err)
 			}
 			j, _ := journal.Load(p.Program)
@@ -170,7 +170,7 @@ func failingPrereqs() map[string]failing {
 		}},
 		"binary-shared": {seen: "locked by another server", fix: "fuser", make: func(t *testing.T) Machine {
 			p := soundPrereqs(t)
-			second, err := host.Hold(p.Program)
+			second, err := sysinfo.Hold(p.Program)
 			if err != nil {
 				t.Fatal(err)
 			}

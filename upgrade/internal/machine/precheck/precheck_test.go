@@ -16,14 +16,14 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/capabilities"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/datafiles"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/host"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
 // prereqProgram makes a program in a directory of its own.
-func prereqProgram(t *testing.T, dir string) program.Program {
+func prereqProgram(t *testing.T, dir string) binfile.Program {
 	t.Helper()
 	path := filepath.Join(dir, "provd")
 	if err := os.WriteFile(path, []byte("#!/bin/sh\nexit 0\n"), 0o755); err != nil {
@@ -32,9 +32,9 @@ func prereqProgram(t *testing.T, dir string) program.Program {
 	return prereqProgramAt(t, path)
 }
 
-func prereqProgramAt(t *testing.T, path string) program.Program {
+func prereqProgramAt(t *testing.T, path string) binfile.Program {
 	t.Helper()
-	p, err := program.At(path)
+	p, err := binfile.At(path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,7 +61,7 @@ func soundPrereqs(t *testing.T) Machine {
 
 		Withdrawn: func(string) string { return "" },
 	}
-	lock, err := host.Hold(p.Program)
+	lock, err := sysinfo.Hold(p.Program)
 	switch {
 	case notHere(err):
 	case err != nil:
@@ -147,7 +147,7 @@ func TestPrereqsGoOnAfterAFailure(t *testing.T) {
 
 func TestPrereqsWithoutAProgram(t *testing.T) {
 	p := soundPrereqs(t)
-	p.Program = program.Program{}
+	p.Program = binfile.Program{}
 	for _, c := range p.Run(t.Context()) {
 		want := api.NotRun
 		if c.ID == "binary-path" {
@@ -188,7 +188,7 @@ func TestPrereqSkip(t *testing.T) {
 func TestRestartMethodIsAskedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		asked, good := 0, 3
-		p := Machine{Program: program.Program{Path: "/opt/provd"}, Method: restart.Method{
+		p := Machine{Program: binfile.Program{Path: "/opt/provd"}, Method: restart.Method{
 			Name:    "exec",
 			Restart: func(context.Context, string) error { return nil },
 			Check: func(context.Context, string) error {
@@ -264,7 +264,7 @@ func TestRefuse(t *testing.T) {
 
 func TestPrereqLimits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := Machine{Program: program.Program{Path: "/opt/provd"}}
+		p := Machine{Program: binfile.Program{Path: "/opt/provd"}}
 		release := make(chan struct{})
 		defer close(release)
 		hang := func(context.Context) finding { <-release; return passes("late") }

@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/host"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
 // Journal is the id of the check whether the journal beside the program can be read.
@@ -21,7 +21,7 @@ const Journal = "journal"
 // journal: one that could not be read is not written over either.
 func (p Machine) journal(context.Context) finding {
 	if p.Journal == nil {
-		path := program.JournalPath(p.Program)
+		path := binfile.JournalPath(p.Program)
 		f := passes("%s", path)
 		if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
 			return f.titled("There is no journal yet.")
@@ -33,7 +33,7 @@ func (p Machine) journal(context.Context) finding {
 	}
 	look := ""
 	if p.Program.Path != "" { // else it is another member's
-		look = host.ShellLine("cat", program.JournalPath(p.Program))
+		look = sysinfo.ShellLine("cat", binfile.JournalPath(p.Program))
 	}
 	return fails("The journal next to the binary cannot be read.", p.Journal.Error(),
 		"Repair it or move it away, then restart the server. Without the journal the server no longer refuses releases older than the newest one installed here, or unsigned ones where those are allowed.",
@@ -58,7 +58,7 @@ func (p Machine) binaryPath(context.Context) finding {
 	if now, err := os.Lstat(path); err == nil && now.Mode()&fs.ModeSymlink != 0 {
 		target, _ := os.Readlink(path)
 		return fails("The path of the binary is a symbolic link.", fmt.Sprintf("%s points to %s", path, target),
-			"Use the path of the file itself: a rename would replace the link.", host.ShellLine("readlink", "-f", path))
+			"Use the path of the file itself: a rename would replace the link.", sysinfo.ShellLine("readlink", "-f", path))
 	}
 	return passes("running binary is %s", path)
 }
@@ -72,7 +72,7 @@ func (p Machine) binaryUnchanged(context.Context) finding {
 		return p.binaryGone()
 	case err != nil:
 		return fails("The binary is no longer accessible.", err.Error(),
-			"Make its directory accessible to "+host.WhoRuns()+".", host.ShellLine("namei", "-l", path))
+			"Make its directory accessible to "+sysinfo.WhoRuns()+".", sysinfo.ShellLine("namei", "-l", path))
 	case now.Mode()&fs.ModeSymlink != 0:
 		return unjudged("%s is a symbolic link, see binary-path", path)
 	case os.SameFile(now, p.Program.Info):
@@ -96,7 +96,7 @@ func (p Machine) binaryUnchanged(context.Context) finding {
 func (p Machine) binaryGone() finding {
 	path := p.Program.Path
 	moved := ""
-	if link, same := host.RunningFile(p.Program.Info); same {
+	if link, same := sysinfo.RunningFile(p.Program.Info); same {
 		if at, err := os.Lstat(link); err == nil && os.SameFile(at, p.Program.Info) {
 			moved = link
 		}
@@ -111,13 +111,13 @@ func (p Machine) binaryGone() finding {
 	}
 	if moved != "" {
 		return fails("The binary was moved since the server started.", fmt.Sprintf("%s is now %s", path, moved),
-			"Move it back, or restart the server from its new location.", host.ShellLine("sudo", "mv", "-n", moved, path))
+			"Move it back, or restart the server from its new location.", sysinfo.ShellLine("sudo", "mv", "-n", moved, path))
 	}
 	command := ""
-	if _, same := host.RunningFile(p.Program.Info); same {
+	if _, same := sysinfo.RunningFile(p.Program.Info); same {
 		// The process keeps the file alive, without a name.
 		exe := fmt.Sprintf("/proc/%d/exe", os.Getpid())
-		command = host.ShellLine("sudo", "cp", "--preserve=all", exe, path)
+		command = sysinfo.ShellLine("sudo", "cp", "--preserve=all", exe, path)
 		if restart := p.restartCommand(); restart != "" {
 			command += " && " + restart
 		}
@@ -128,8 +128,8 @@ func (p Machine) binaryGone() finding {
 
 // restartCommand starts the service over, "" if it is not known how.
 func (p Machine) restartCommand() string {
-	if unit := host.SystemdUnit(p.root); unit != "" {
-		return host.ShellLine("sudo", "systemctl", "restart", unit)
+	if unit := sysinfo.SystemdUnit(p.root); unit != "" {
+		return sysinfo.ShellLine("sudo", "systemctl", "restart", unit)
 	}
 	return ""
 }
@@ -140,7 +140,7 @@ func (p Machine) dirWritable(context.Context) finding {
 	dir := p.writes()
 	const title = "The server cannot create files next to its own binary."
 	owned := p.describe(dir)
-	if immutable, appendOnly := host.FileFlags(dir); immutable || appendOnly {
+	if immutable, appendOnly := sysinfo.FileFlags(dir); immutable || appendOnly {
 		// Not tried: in an append-only one the attempt could not be removed.
 		return fails(title, owned+"; "+flagNames(immutable, appendOnly),
 			"Remove the attribute from the directory.", unflag(dir, immutable, appendOnly))
@@ -154,31 +154,31 @@ func (p Machine) dirWritable(context.Context) finding {
 	case errors.Is(err, fs.ErrNotExist):
 		return unjudged("%s is missing, see binary-unchanged", dir)
 	case errors.Is(err, syscall.EROFS):
-		if m, merr := host.MountOf(dir); merr == nil && m.ReadOnly {
+		if m, merr := sysinfo.MountOf(dir); merr == nil && m.ReadOnly {
 			return unjudged("%s is read-only, see file-system", dir)
 		}
-		return fails(title, err.Error(), "Make "+dir+" writable.", host.ShellLine("findmnt", "-T", dir))
+		return fails(title, err.Error(), "Make "+dir+" writable.", sysinfo.ShellLine("findmnt", "-T", dir))
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
 		return fails(title, err.Error(), "Free up inodes as well as space, or raise the quota.",
-			host.ShellLine("df", "-h", dir)+" && "+host.ShellLine("df", "-i", dir))
+			sysinfo.ShellLine("df", "-h", dir)+" && "+sysinfo.ShellLine("df", "-i", dir))
 	}
-	seen := fmt.Sprintf("%s; the server runs as %s", owned, host.WhoRuns())
-	if notes := program.NotesDir(p.Program); p.Own && dir != notes {
+	seen := fmt.Sprintf("%s; the server runs as %s", owned, sysinfo.WhoRuns())
+	if notes := binfile.NotesDir(p.Program); p.Own && dir != notes {
 		return fails(title, seen, "Create a directory there for the server's upgrade journal, and restart the server: its custom Replacer installs the binaries.",
-			host.ShellLine("sudo", "install", "-d", "-m", "0700", "-o", fmt.Sprint(os.Geteuid()), "-g", fmt.Sprint(os.Getegid()), notes))
+			sysinfo.ShellLine("sudo", "install", "-d", "-m", "0700", "-o", fmt.Sprint(os.Geteuid()), "-g", fmt.Sprint(os.Getegid()), notes))
 	}
 	if systemDir(dir) {
 		return fails(title, seen, "Move the binary to a dedicated directory that the server's user can write to, and start it from there.",
 			p.moveAway())
 	}
 	return fails(title, seen, "Make the server's user the owner of the directory.",
-		host.ShellLine("sudo", "chown", fmt.Sprintf("%d:%d", os.Geteuid(), os.Getegid()), dir))
+		sysinfo.ShellLine("sudo", "chown", fmt.Sprintf("%d:%d", os.Geteuid(), os.Getegid()), dir))
 }
 
 // writes is the directory that the server itself has to write to.
 func (p Machine) writes() string {
 	if p.Own {
-		return filepath.Dir(program.JournalPath(p.Program))
+		return filepath.Dir(binfile.JournalPath(p.Program))
 	}
 	return p.Program.Dir()
 }
@@ -240,8 +240,8 @@ func (p Machine) moveAway() string {
 	if dir == p.Program.Path {
 		dir = filepath.Join("/srv", p.Program.Base())
 	}
-	return host.ShellLine("sudo", "install", "-d", "-o", fmt.Sprint(os.Geteuid()), "-g", fmt.Sprint(os.Getegid()), dir) +
-		" && " + host.ShellLine("sudo", "cp", "--preserve=all", p.Program.Path, dir+"/")
+	return sysinfo.ShellLine("sudo", "install", "-d", "-o", fmt.Sprint(os.Geteuid()), "-g", fmt.Sprint(os.Getegid()), dir) +
+		" && " + sysinfo.ShellLine("sudo", "cp", "--preserve=all", p.Program.Path, dir+"/")
 }
 
 // describe tells owner and mode of path: "/opt/provd is root:root 0755".
@@ -254,8 +254,8 @@ func (p Machine) describe(path string) string {
 	if info.Mode()&fs.ModeSticky != 0 {
 		mode |= 0o1000
 	}
-	if uid, gid, ok := host.FileOwner(info); ok {
-		return fmt.Sprintf("%s is %s:%s %04o", path, host.UserName(uid), host.GroupName(gid), mode)
+	if uid, gid, ok := sysinfo.FileOwner(info); ok {
+		return fmt.Sprintf("%s is %s:%s %04o", path, sysinfo.UserName(uid), sysinfo.GroupName(gid), mode)
 	}
 	return fmt.Sprintf("%s is %04o", path, mode)
 }

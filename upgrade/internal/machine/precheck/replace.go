@@ -12,9 +12,9 @@ import (
 
 	"github.com/leaderlast/leaderlast/capabilities"
 	"github.com/leaderlast/leaderlast/internal/humanize"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/host"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
 // fileWritable: a rename may take the place of the program and its companions.
@@ -35,7 +35,7 @@ func (p Machine) fileWritable(context.Context) finding {
 	}
 	seen := p.describe(p.Program.Path)
 	for _, path := range paths {
-		err := host.MayReplace(path)
+		err := sysinfo.MayReplace(path)
 		switch {
 		case err == nil:
 		case notHere(err):
@@ -49,10 +49,10 @@ func (p Machine) fileWritable(context.Context) finding {
 		default:
 			return p.irreplaceable(path, err)
 		}
-		if m, err := host.MountOf(path); err == nil && m.Point == path {
+		if m, err := sysinfo.MountOf(path); err == nil && m.Point == path {
 			return fails("The binary is mounted as a single file.", path+" is a mount point",
 				"Mount the directory that holds it instead: nothing can be renamed over a mount point.",
-				host.ShellLine("findmnt", path))
+				sysinfo.ShellLine("findmnt", path))
 		}
 		seen += p.fallbacks(path)
 	}
@@ -66,13 +66,13 @@ func (p Machine) fallbacks(path string) string {
 	if err != nil {
 		return ""
 	}
-	uid, _, ok := host.FileOwner(info)
+	uid, _, ok := sysinfo.FileOwner(info)
 	if !ok || uid == os.Geteuid() || os.Geteuid() == 0 {
 		return ""
 	}
 	what := fmt.Sprintf("; %s can replace it, because the directory permits that, but cannot preserve its owner: that user will own the new file",
-		host.WhoRuns())
-	if host.LinkForbidden(path, uid) {
+		sysinfo.WhoRuns())
+	if sysinfo.LinkForbidden(path, uid) {
 		what += ", and the old one is kept as a copy"
 	}
 	return what
@@ -83,18 +83,18 @@ func (p Machine) fallbacks(path string) string {
 func (p Machine) irreplaceable(path string, err error) finding {
 	const title = "The server has no permission to replace its binary."
 	dir := filepath.Dir(path)
-	if immutable, appendOnly := host.FileFlags(path); immutable || appendOnly {
+	if immutable, appendOnly := sysinfo.FileFlags(path); immutable || appendOnly {
 		return fails(title, path+" is "+flagNames(immutable, appendOnly),
 			"Remove the attribute from the file.", unflag(path, immutable, appendOnly))
 	}
-	if immutable, appendOnly := host.FileFlags(dir); immutable || appendOnly {
+	if immutable, appendOnly := sysinfo.FileFlags(dir); immutable || appendOnly {
 		return unjudged("%s is not writable, see dir-writable", dir)
 	}
 	if info, serr := os.Lstat(dir); serr == nil && info.Mode()&fs.ModeSticky != 0 {
-		seen := fmt.Sprintf("%s, sticky; %s; the server runs as %s", p.describe(dir), p.describe(path), host.WhoRuns())
-		command := host.ShellLine("sudo", "chown", fmt.Sprintf("%d:%d", os.Geteuid(), os.Getegid()), path)
+		seen := fmt.Sprintf("%s, sticky; %s; the server runs as %s", p.describe(dir), p.describe(path), sysinfo.WhoRuns())
+		command := sysinfo.ShellLine("sudo", "chown", fmt.Sprintf("%d:%d", os.Geteuid(), os.Getegid()), path)
 		if text, cerr := capabilities.Text(path); cerr == nil && text != "" {
-			command += " && " + host.ShellLine("sudo", "setcap", text, path) // chown takes them away
+			command += " && " + sysinfo.ShellLine("sudo", "setcap", text, path) // chown takes them away
 		}
 		return fails(title, seen, "In a sticky directory only the owner can replace a file: "+
 			"make the server's user the owner of the binary, or move it to a dedicated directory.", command)
@@ -105,16 +105,16 @@ func (p Machine) irreplaceable(path string, err error) finding {
 
 // previousKept: nothing but files of ours lies where files of ours are to go.
 func (p Machine) previousKept(context.Context) finding {
-	paths := []string{program.ProbePath(p.Program), program.JournalPath(p.Program), program.SparePath(p.Program)}
+	paths := []string{binfile.ProbePath(p.Program), binfile.JournalPath(p.Program), binfile.SparePath(p.Program)}
 	if !p.Own {
-		paths = append(paths, p.Program.NextPath(), p.Program.PreviousPath(), program.KeptPath(p.Program),
-			program.ListPath(p.Program), program.RetiredPath(p.Program))
+		paths = append(paths, p.Program.NextPath(), p.Program.PreviousPath(), binfile.KeptPath(p.Program),
+			binfile.ListPath(p.Program), binfile.RetiredPath(p.Program))
 	}
 	for _, path := range paths {
 		if info, err := os.Lstat(path); err == nil && !info.Mode().IsRegular() {
 			return fails("A path that the upgrade needs is already taken.",
 				fmt.Sprintf("%s is not a regular file (%v)", path, info.Mode()),
-				"Move it out of the way.", host.ShellLine("sudo", "mv", "-n", path, path+".moved"))
+				"Move it out of the way.", sysinfo.ShellLine("sudo", "mv", "-n", path, path+".moved"))
 		}
 	}
 	if info, err := os.Lstat(p.Program.PreviousPath()); err == nil {
@@ -142,5 +142,5 @@ func unflag(path string, immutable, appendOnly bool) string {
 	if appendOnly {
 		flags += "a"
 	}
-	return host.ShellLine("sudo", "chattr", flags, path)
+	return sysinfo.ShellLine("sudo", "chattr", flags, path)
 }

@@ -14,8 +14,8 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/host"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
 // Servers that hold the same program know of each other, in both directions,
@@ -28,7 +28,7 @@ func TestServersOfOneFile(t *testing.T) {
 	p := soundPrereqs(t)
 	p.Program = prereqProgramAt(t, path)
 	var err error
-	if p.Lock, err = host.Hold(p.Program); err != nil {
+	if p.Lock, err = sysinfo.Hold(p.Program); err != nil {
 		t.Fatal(err)
 	}
 	defer p.Lock.Close()
@@ -94,21 +94,21 @@ func TestServersOfOneFile(t *testing.T) {
 }
 
 func TestOwnProcessIsNoOther(t *testing.T) {
-	p, err := program.Find()
+	p, err := binfile.Find()
 	if err != nil {
 		t.Fatal(err)
 	}
-	lock, err := host.Hold(p)
+	lock, err := sysinfo.Hold(p)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer lock.Close()
-	servers, others, err := host.OthersRunning(p.Info)
+	servers, others, err := sysinfo.OthersRunning(p.Info)
 	if err != nil || slices.Contains(servers, os.Getpid()) || slices.Contains(others, os.Getpid()) {
 		t.Errorf("%v, %v, %v", servers, others, err)
 	}
 	// Its lock is seen where it is looked for.
-	if !host.HoldsLock(os.Getpid(), p.Info.Sys().(*syscall.Stat_t).Ino) || host.HoldsLock(os.Getpid(), 1) {
+	if !sysinfo.HoldsLock(os.Getpid(), p.Info.Sys().(*syscall.Stat_t).Ino) || sysinfo.HoldsLock(os.Getpid(), 1) {
 		t.Error("the own lock is not seen, or another is")
 	}
 }
@@ -119,7 +119,7 @@ func TestHoldOfAReplacedProgram(t *testing.T) {
 		t.Fatal(err)
 	}
 	prereqWrite(t, p.Program.Path, "another")
-	if _, err := host.Hold(p.Program); err == nil {
+	if _, err := sysinfo.Hold(p.Program); err == nil {
 		t.Error("locked a file that does not run")
 	}
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/host"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
 // Room that is left to everybody else who writes to the file system meanwhile:
@@ -62,7 +62,7 @@ func (p Machine) besides() (need int64, files int) {
 		need, files = need+old.Size()+size, files+1
 	}
 	// What was prepared before makes way, or is already what is wanted.
-	return max(0, need-host.Allocated(p.Program.NextPath())), files
+	return max(0, need-sysinfo.Allocated(p.Program.NextPath())), files
 }
 
 func (p Machine) dirSpace(context.Context) finding {
@@ -85,7 +85,7 @@ func (p Machine) storeSpace(context.Context) finding {
 // RoomInStore judges whether that many bytes and files more fit into the archive
 // store, and leave room for the program itself where that lies on the same disk.
 func (p Machine) RoomInStore(need, files int64) finding {
-	store, err := host.SpaceAt(p.Store)
+	store, err := sysinfo.SpaceAt(p.Store)
 	if err != nil {
 		return roomUnknown(p.Store, err)
 	}
@@ -103,7 +103,7 @@ func (p Machine) besidesOn(dev uint64) (need, files int64) {
 	if p.Program.Path == "" {
 		return 0, 0
 	}
-	if dir, err := host.SpaceAt(p.Program.Dir()); err != nil || dir.Dev != dev {
+	if dir, err := sysinfo.SpaceAt(p.Program.Dir()); err != nil || dir.Dev != dev {
 		return 0, 0
 	}
 	need, n := p.besides()
@@ -113,7 +113,7 @@ func (p Machine) besidesOn(dev uint64) (need, files int64) {
 // StoreRoom returns how many bytes are free on the disk of the archive store, and the
 // most that fit by RoomInStore once given bytes of what lies there have made way.
 func (p Machine) StoreRoom(given int64) (free, most int64, err error) {
-	have, err := host.SpaceAt(p.Store)
+	have, err := sysinfo.SpaceAt(p.Store)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -127,7 +127,7 @@ func (p Machine) StoreRoom(given int64) (free, most int64, err error) {
 // an error that says what is free once that is the reserve of the others who write there.
 // What is written has up to 256 KiB in buffers.
 func Spare(dir string) (next int64, err error) {
-	have, err := host.SpaceAt(dir)
+	have, err := sysinfo.SpaceAt(dir)
 	if err != nil {
 		return spareMost, nil // whoever writes will be told
 	}
@@ -143,12 +143,12 @@ const spareMost = 256 << 10
 
 // RoomFor judges whether that many bytes and files fit into dir.
 func RoomFor(need, files int64, dir string) finding {
-	have, err := host.SpaceAt(dir)
+	have, err := sysinfo.SpaceAt(dir)
 	if err != nil {
 		return roomUnknown(dir, err)
 	}
 	want := need + margin(need, have.Total)
-	look := host.ShellLine("df", "-h", dir) + " && " + host.ShellLine("sudo", "du", "-xh", "--max-depth=1", mountPoint(dir)) + " | sort -h"
+	look := sysinfo.ShellLine("df", "-h", dir) + " && " + sysinfo.ShellLine("sudo", "du", "-xh", "--max-depth=1", mountPoint(dir)) + " | sort -h"
 	if have.Free < want {
 		f := fails("There is not enough free space on the disk.",
 			dir+": "+fmt.Sprintf("%s free, %s needed (%s of that as a reserve)", humanize.Bytes(have.Free), humanize.Bytes(want), humanize.Bytes(want-need)),
@@ -160,7 +160,7 @@ func RoomFor(need, files int64, dir string) finding {
 		return fails("There are not enough free inodes on the disk.",
 			dir+": "+fmt.Sprintf("%d inodes free, %d needed", have.Inodes, files),
 			"Remove files there; each file uses one inode, whatever its size.",
-			host.ShellLine("df", "-i", dir)+" && "+host.ShellLine("sudo", "du", "--inodes", "-x", "--max-depth=1", mountPoint(dir))+" | sort -n")
+			sysinfo.ShellLine("df", "-i", dir)+" && "+sysinfo.ShellLine("sudo", "du", "--inodes", "-x", "--max-depth=1", mountPoint(dir))+" | sort -n")
 	}
 	return passes("%s free, %s needed", humanize.Bytes(have.Free), humanize.Bytes(want))
 }
@@ -170,12 +170,12 @@ func roomUnknown(dir string, err error) finding {
 		return unjudged("free space is not checked on this operating system")
 	}
 	return fails("The free disk space cannot be determined.", dir+": "+err.Error(),
-		"Check that the disk is mounted and responding.", host.ShellLine("df", "-h", dir))
+		"Check that the disk is mounted and responding.", sysinfo.ShellLine("df", "-h", dir))
 }
 
 // mountPoint is where the file system of dir begins, or dir.
 func mountPoint(dir string) string {
-	if m, err := host.MountOf(dir); err == nil && m.Point != "" {
+	if m, err := sysinfo.MountOf(dir); err == nil && m.Point != "" {
 		return m.Point
 	}
 	return dir

@@ -8,7 +8,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/host"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
 func TestMargin(t *testing.T) {
@@ -89,7 +89,7 @@ func TestStoreSpaceIsNotAskedForTwice(t *testing.T) {
 		{func(p *Machine) { p.Store = filepath.Join(p.Store, "not", "there", "yet"); p.Release.Size = 1 }, api.Pass},
 	} {
 		p := soundPrereqs(t)
-		if _, err := host.SpaceAt(p.Store); notHere(err) {
+		if _, err := sysinfo.SpaceAt(p.Store); notHere(err) {
 			return
 		}
 		p.Release.Size = 1 << 60
@@ -102,12 +102,12 @@ func TestStoreSpaceIsNotAskedForTwice(t *testing.T) {
 
 // Every sentence of a fix that names a path survives a shell.
 func TestShellLine(t *testing.T) {
-	if got, want := host.ShellLine("sudo", "mv", "/opt/my server/x", "/y"), "sudo mv '/opt/my server/x' /y"; got != want {
+	if got, want := sysinfo.ShellLine("sudo", "mv", "/opt/my server/x", "/y"), "sudo mv '/opt/my server/x' /y"; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
 	want := "sudo mkdir -p /etc/systemd/system/provd.service.d && printf '[Service]\\n%s\\n' ReadWritePaths=/opt/provd" +
 		" | sudo tee /etc/systemd/system/provd.service.d/upgrade.conf && sudo systemctl daemon-reload && sudo systemctl restart provd.service"
-	if got := host.DropIn("provd.service", "upgrade", "ReadWritePaths=/opt/provd"); got != want {
+	if got := sysinfo.DropIn("provd.service", "upgrade", "ReadWritePaths=/opt/provd"); got != want {
 		t.Errorf("%s\nwant\n%s", got, want)
 	}
 }

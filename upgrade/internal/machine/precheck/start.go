@@ -18,7 +18,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/host"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
@@ -66,17 +66,17 @@ func (p Machine) binaryShared(context.Context) finding {
 	if err != nil {
 		return unjudged("%v", err)
 	}
-	servers, others, _ := host.OthersRunning(p.Program.Info)
+	servers, others, _ := sysinfo.OthersRunning(p.Program.Info)
 	if !shared {
 		if n := len(others); n > 0 {
 			return passes("no other server; %d other process(es) of the same binary: %s", n, pids(others))
 		}
 		return passes("no other process runs it")
 	}
-	seen, command := p.Program.Path+" is locked by another server", host.ShellLine("sudo", "fuser", "-v", p.Program.Path)
+	seen, command := p.Program.Path+" is locked by another server", sysinfo.ShellLine("sudo", "fuser", "-v", p.Program.Path)
 	if len(servers) > 0 {
 		seen += ": process " + pids(servers)
-		command = host.ShellLine("ps", "-o", "pid,user,lstart,args", "-p", strings.ReplaceAll(pids(servers), " ", ""))
+		command = sysinfo.ShellLine("ps", "-o", "pid,user,lstart,args", "-p", strings.ReplaceAll(pids(servers), " ", ""))
 	}
 	return fails("Another server runs from the same file.", seen,
 		"Give each server a copy of the binary in a directory of its own, or stop the other one.", command)
@@ -252,7 +252,7 @@ func (e *OtherProgram) fix() string {
 	case e.Says.Product != e.Product:
 		return fmt.Sprintf("Pack the binary of %s, or set that product in the Identity that it passes to upgrade.Probe.", e.Product) + again
 	case e.Version != "" && !version.Same(e.Says.Version, e.Version):
-		return fmt.Sprintf("Build it as version %s (-ldflags, if its version is a variable), or pack it with its actual version: upgrade pack --version %s.", e.Version, host.ShellLine(e.Says.Version)) + again
+		return fmt.Sprintf("Build it as version %s (-ldflags, if its version is a variable), or pack it with its actual version: upgrade pack --version %s.", e.Version, sysinfo.ShellLine(e.Says.Version)) + again
 	case e.Says.OS != runtime.GOOS || e.Says.Arch != runtime.GOARCH:
 		return fmt.Sprintf("Put a binary built for that platform under bin/%s/%s.", runtime.GOOS, runtime.GOARCH) + again
 	}

@@ -13,13 +13,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/host"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
 // fileSystem: it can be written to, and starts programs.
 func (p Machine) fileSystem(context.Context) finding {
 	dir := p.writes()
-	m, err := host.MountOf(dir)
+	m, err := sysinfo.MountOf(dir)
 	switch {
 	case notHere(err):
 		return unjudged("mounts are not checked on this operating system")
@@ -27,19 +27,19 @@ func (p Machine) fileSystem(context.Context) finding {
 		return unjudged("%s is missing, see binary-unchanged", dir)
 	case err != nil:
 		return fails("The file system of the binary cannot be inspected.", err.Error(),
-			"Check that the disk is responding.", host.ShellLine("findmnt", "-T", dir))
+			"Check that the disk is responding.", sysinfo.ShellLine("findmnt", "-T", dir))
 	}
 	where := fmt.Sprintf("%s (%s)", m.Point, m.Type)
 	if m.Point == "" {
 		where = dir
 	}
-	unit := host.SystemdUnit(p.root)
+	unit := sysinfo.SystemdUnit(p.root)
 	switch {
 	case m.ReadOnly && !m.Whole && unit != "":
 		// Only this service sees it so: ProtectSystem= and the like.
 		return fails("The directory of the binary is read-only for the server.", where+" is mounted read-only for "+unit,
 			"Let the service write to that directory, or move the binary to its state directory.",
-			host.DropIn(unit, "upgrade", "ReadWritePaths="+dir))
+			sysinfo.DropIn(unit, "upgrade", "ReadWritePaths="+dir))
 	case m.ReadOnly:
 		return fails("The file system of the binary is read-only.", where+" is mounted read-only",
 			"Mount it read-write, or install the binary on another file system.", remount("rw", m, dir))
@@ -50,14 +50,14 @@ func (p Machine) fileSystem(context.Context) finding {
 	return passes("%s on %s", dir, where)
 }
 
-func remount(option string, m host.HostMount, dir string) string {
+func remount(option string, m sysinfo.HostMount, dir string) string {
 	if m.Point == "" {
-		return host.ShellLine("findmnt", "-T", dir)
+		return sysinfo.ShellLine("findmnt", "-T", dir)
 	}
 	if option == "rw" && !m.Whole {
 		option = "bind,rw" // the file system is writable, this mount of it is not
 	}
-	return host.ShellLine("sudo", "mount", "-o", "remount,"+option, m.Point)
+	return sysinfo.ShellLine("sudo", "mount", "-o", "remount,"+option, m.Point)
 }
 
 // container: the program lies in an image, whose next instance has the old one
@@ -65,9 +65,9 @@ func remount(option string, m host.HostMount, dir string) string {
 // does a file system of layers: live systems and routers have one that lasts. On a
 // volume mounted into the container a new program lasts, too.
 func (p Machine) container(context.Context) finding {
-	m, err := host.MountOf(p.Program.Path)
+	m, err := sysinfo.MountOf(p.Program.Path)
 	if err != nil {
-		m, err = host.MountOf(p.Program.Dir())
+		m, err = sysinfo.MountOf(p.Program.Dir())
 	}
 	if err != nil && !notHere(err) {
 		return unjudged("%v", err)
@@ -76,7 +76,7 @@ func (p Machine) container(context.Context) finding {
 	return judgeContainer(m, p.Program.Path, strong, weak)
 }
 
-func judgeContainer(m host.HostMount, path string, strong, weak []string) finding {
+func judgeContainer(m sysinfo.HostMount, path string, strong, weak []string) finding {
 	layered := m.Type == "overlay" || m.Type == "aufs" || m.Type == "fuse.fuse-overlayfs"
 	if layered {
 		weak = append([]string{m.Type + " file system under " + path}, weak...)
@@ -189,10 +189,10 @@ func (p Machine) binaryInPackage(ctx context.Context) finding {
 		return passes("no package has files in the directory of %s", path)
 	}
 	if name := dpkgOwner(ctx, p.root, path); name != "" {
-		return fails(title, path+" belongs to the Debian package "+name, todo, host.ShellLine("sudo", "apt-mark", "hold", name))
+		return fails(title, path+" belongs to the Debian package "+name, todo, sysinfo.ShellLine("sudo", "apt-mark", "hold", name))
 	}
 	if name := rpmOwner(ctx, p.root, path); name != "" {
-		return fails(title, path+" belongs to the RPM package "+name, todo, host.ShellLine("sudo", "dnf", "versionlock", "add", name))
+		return fails(title, path+" belongs to the RPM package "+name, todo, sysinfo.ShellLine("sudo", "dnf", "versionlock", "add", name))
 	}
 	if ctx.Err() != nil {
 		return unjudged("the package databases did not answer in time")

@@ -6,29 +6,29 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/host"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
 func TestContainer(t *testing.T) {
-	root := host.HostMount{Point: "/", Type: "ext4"}
-	volume := host.HostMount{Point: "/opt/provd", Type: "xfs"}
+	root := sysinfo.HostMount{Point: "/", Type: "ext4"}
+	volume := sysinfo.HostMount{Point: "/opt/provd", Type: "xfs"}
 	for name, test := range map[string]struct {
 		files map[string]string
 		kube  string
-		mount host.HostMount
+		mount sysinfo.HostMount
 		want  api.Result
 		says  []string
 	}{
 		"a machine":                         {nil, "", root, api.Pass, []string{"no sign"}},
 		"a machine with a stray mark":       {map[string]string{".dockerenv": ""}, "", root, api.Pass, []string{"/.dockerenv alone"}},
 		"the manager itself":                {map[string]string{"proc/self/cgroup": "0::/system.slice/docker.service\n1:x:/docker-registry.service\n"}, "", root, api.Pass, []string{"no sign"}},
-		"overlay alone":                     {nil, "", host.HostMount{Point: "/", Type: "overlay"}, api.Pass, []string{"overlay file system under /opt/provd/provd alone"}},
-		"a live system":                     {map[string]string{"proc/self/mountinfo": "22 1 0:20 / / rw,noatime - overlay overlayroot rw,lowerdir=/media/root-ro,upperdir=/media/rw/overlay,workdir=/media/rw/work\n"}, "", host.HostMount{Point: "/", Type: "overlay"}, api.Pass, []string{"alone"}},
-		"docker by its layers":              {map[string]string{"proc/self/mountinfo": "22 1 0:20 / / rw - overlay overlay rw,lowerdir=/var/lib/docker/overlay2/l/AB:/var/lib/docker/overlay2/l/CD,upperdir=/var/lib/docker/overlay2/9/diff\n"}, "", host.HostMount{Point: "/", Type: "overlay"}, api.Fail, []string{"layers from /var/lib/docker,"}},
+		"overlay alone":                     {nil, "", sysinfo.HostMount{Point: "/", Type: "overlay"}, api.Pass, []string{"overlay file system under /opt/provd/provd alone"}},
+		"a live system":                     {map[string]string{"proc/self/mountinfo": "22 1 0:20 / / rw,noatime - overlay overlayroot rw,lowerdir=/media/root-ro,upperdir=/media/rw/overlay,workdir=/media/rw/work\n"}, "", sysinfo.HostMount{Point: "/", Type: "overlay"}, api.Pass, []string{"alone"}},
+		"docker by its layers":              {map[string]string{"proc/self/mountinfo": "22 1 0:20 / / rw - overlay overlay rw,lowerdir=/var/lib/docker/overlay2/l/AB:/var/lib/docker/overlay2/l/CD,upperdir=/var/lib/docker/overlay2/9/diff\n"}, "", sysinfo.HostMount{Point: "/", Type: "overlay"}, api.Fail, []string{"layers from /var/lib/docker,"}},
 		"a volume in it":                    {map[string]string{"proc/self/mountinfo": "22 1 0:20 / / rw - overlay overlay rw,lowerdir=/var/lib/docker/overlay2/l/AB\n"}, "", volume, api.Pass, []string{"mounted at /opt/provd"}},
 		"a manager's disk on the machine":   {map[string]string{"proc/self/mountinfo": "22 1 8:1 / / rw - ext4 /dev/sda1 rw\n90 22 0:50 / /var/lib/docker/overlay2/9/merged rw - overlay overlay rw,lowerdir=/var/lib/docker/overlay2/l/AB\n"}, "", root, api.Pass, []string{"no sign"}},
-		"aufs and its mark":                 {map[string]string{".dockerenv": ""}, "", host.HostMount{Point: "/", Type: "aufs"}, api.Fail, []string{"aufs", "/.dockerenv"}},
+		"aufs and its mark":                 {map[string]string{".dockerenv": ""}, "", sysinfo.HostMount{Point: "/", Type: "aufs"}, api.Fail, []string{"aufs", "/.dockerenv"}},
 		"podman on an ordinary file system": {map[string]string{"run/.containerenv": ""}, "", root, api.Fail, []string{"/run/.containerenv"}},
 		"docker by control group":           {map[string]string{"proc/self/cgroup": "4:pids:/docker/0123\n"}, "", root, api.Fail, []string{"/proc/self/cgroup (docker)"}},
 		"pod by control group":              {map[string]string{"proc/1/cgroup": "0::/kubepods.slice/x/cri-containerd-9.scope\n"}, "", root, api.Fail, []string{"/proc/1/cgroup (kubepods.slice)"}},
@@ -86,7 +86,7 @@ func TestPackageOwners(t *testing.T) {
 			t.Errorf("%s is taken for a place that a package may use: %v", path, want)
 		}
 	}
-	p := Machine{Program: program.Program{Path: "/usr/bin/provd"}, root: t.TempDir()}
+	p := Machine{Program: binfile.Program{Path: "/usr/bin/provd"}, root: t.TempDir()}
 	hosttest.WriteFile(t, p.root, "usr/lib/sysimage/rpm/Packages.db", "")
 	if f := p.binaryInPackage(t.Context()); f.Result != api.Fail || !strings.Contains(f.Fix.Command, "versionlock add provd") {
 		t.Errorf("%+v", f)

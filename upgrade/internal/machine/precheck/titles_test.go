@@ -8,7 +8,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/supervisor"
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/host"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
@@ -46,7 +46,7 @@ func TestTitles(t *testing.T) {
 		}
 	}
 	for _, weak := range [][]string{nil, {"/.dockerenv"}} {
-		if f := judgeContainer(host.HostMount{Point: "/"}, "/app", nil, weak); f.Result != api.Pass || f.Title == "" {
+		if f := judgeContainer(sysinfo.HostMount{Point: "/"}, "/app", nil, weak); f.Result != api.Pass || f.Title == "" {
 			t.Errorf("%v is taken for proof that there is no container: %+v", weak, f)
 		}
 	}

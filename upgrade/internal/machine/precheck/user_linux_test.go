@@ -17,8 +17,8 @@ import (
 
 	"github.com/leaderlast/leaderlast/capabilities"
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/host"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
 // prereqsElsewhere says what another process is to check.
@@ -125,7 +125,7 @@ func TestPrereqsElsewhere(t *testing.T) {
 	if err := json.Unmarshal([]byte(text), &job); err != nil {
 		t.Fatal(err)
 	}
-	if set, err := host.NoNewPrivs(); err != nil {
+	if set, err := sysinfo.NoNewPrivs(); err != nil {
 		t.Fatal(err)
 	} else if job.NoNewPrivs && !set {
 		// It belongs to a thread; an exec makes it that of the process.
@@ -166,8 +166,8 @@ func TestPrereqsElsewhere(t *testing.T) {
 	fmt.Printf("CHECKS %s\n", doc)
 }
 
-func holdUntilTold(t *testing.T, program program.Program, replace bool) {
-	lock, err := host.Hold(program)
+func holdUntilTold(t *testing.T, program binfile.Program, replace bool) {
+	lock, err := sysinfo.Hold(program)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -270,7 +270,7 @@ func TestMovedProgramIsFound(t *testing.T) {
 	path, to := filepath.Join(prereqOpenDir(t), "provd"), filepath.Join(prereqOpenDir(t), "moved")
 	prereqCopySelf(t, path)
 	c := checkIn(t, runPrereqsElsewhere(t, prereqsElsewhere{Path: path, Self: true, MoveTo: to}), "binary-unchanged")
-	if c.Result != api.Fail || c.Fix.Command != host.ShellLine("sudo", "mv", "-n", to, path) {
+	if c.Result != api.Fail || c.Fix.Command != sysinfo.ShellLine("sudo", "mv", "-n", to, path) {
 		t.Errorf("%+v", c)
 	}
 }

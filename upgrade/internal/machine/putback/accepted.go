@@ -10,9 +10,9 @@ import (
 	"slices"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
 )
 
@@ -78,7 +78,7 @@ func readStock(ctx context.Context, s *guard.Started, f journal.Found) (*stock, 
 			st.add(kept{version: failed.Version, digest: previous})
 		}
 	}
-	named, err := program.Versions(s.Program)
+	named, err := binfile.Versions(s.Program)
 	for _, v := range named {
 		if v.Is(st.runs) {
 			st.version = v.Name
@@ -187,7 +187,7 @@ func (p *Plan) replaceAccepted(ctx context.Context, by string) (keptAt string, e
 		}
 	}
 	// Only this name tells a later put-back the version of what runs then. Serving comes first.
-	_ = swap.KeepVersion(st.files, ctx, program.VersionOf(k.version, k.digest), true)
+	_ = swap.KeepVersion(st.files, ctx, binfile.VersionOf(k.version, k.digest), true)
 	j := st.journal.Revoked(way, "failed after it was accepted, and "+EndedBy+by)
 	j.NewFile = p.file
 	if err := j.Save(s.Program); err != nil {
@@ -202,7 +202,7 @@ func (p *Plan) replaceAccepted(ctx context.Context, by string) (keptAt string, e
 	if kept, _ := swap.KeepTarget(st.files, ctx, j.Programs()); kept {
 		keptAt = s.Program.PreviousPath()
 		// A name that a later run gave it would make it the target of a rollback.
-		_ = swap.DropVersions(st.files, func(v program.Version) bool { return !v.Is(st.runs) })
+		_ = swap.DropVersions(st.files, func(v binfile.Version) bool { return !v.Is(st.runs) })
 	}
 	return keptAt, nil
 }
@@ -211,7 +211,7 @@ func (p *Plan) replaceAccepted(ctx context.Context, by string) (keptAt string, e
 // until now gets a name of its own.
 func (st *stock) recall(ctx context.Context, way journal.RollbackTarget) error {
 	if first := st.kept[0]; !first.named {
-		if err := swap.KeepVersion(st.files, ctx, program.VersionOf(first.version, first.digest), true); err != nil {
+		if err := swap.KeepVersion(st.files, ctx, binfile.VersionOf(first.version, first.digest), true); err != nil {
 			return err
 		}
 	}
@@ -220,5 +220,5 @@ func (st *stock) recall(ctx context.Context, way journal.RollbackTarget) error {
 	if err := st.journal.Save(st.files.Program); err != nil {
 		return err
 	}
-	return swap.RecallVersion(st.files, ctx, program.VersionOf(way.OldVersion, way.Old))
+	return swap.RecallVersion(st.files, ctx, binfile.VersionOf(way.OldVersion, way.Old))
 }

@@ -19,10 +19,10 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/internal/supervisor"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/host"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/oldproc"
 )
 
@@ -40,7 +40,7 @@ type process struct {
 
 // find returns a server that runs the program file, nil if there is none. path is where the program
 // of the server lies, and the processes in known are passed over.
-func find(path string, file program.Stamp, g *journal.Guard, known ...*process) (*process, error) {
+func find(path string, file binfile.Stamp, g *journal.Guard, known ...*process) (*process, error) {
 	for _, pid := range serversOf(path, g, func(exe fs.FileInfo) bool { return file.File(durable.InfoOf(exe)) }) {
 		if slices.ContainsFunc(known, func(p *process) bool { return p.pid == pid }) {
 			continue
@@ -79,10 +79,10 @@ func serversOf(path string, g *journal.Guard, meant func(exe fs.FileInfo) bool) 
 			continue
 		}
 		exe, err := os.Stat(proc(pid, "exe"))
-		if err != nil || !meant(exe) || oldproc.Finishing(program.Program{Path: path}, pid) {
+		if err != nil || !meant(exe) || oldproc.Finishing(binfile.Program{Path: path}, pid) {
 			continue
 		}
-		if st := exe.Sys().(*syscall.Stat_t); host.HoldsLock(pid, st.Ino) || g.OfServer(words(pid, "cmdline")) {
+		if st := exe.Sys().(*syscall.Stat_t); sysinfo.HoldsLock(pid, st.Ino) || g.OfServer(words(pid, "cmdline")) {
 			pids = append(pids, pid)
 		}
 	}
@@ -100,7 +100,7 @@ func serves(path string, g *journal.Guard, by int) int {
 		return pids[0]
 	}
 	if by != 0 {
-		if old, err := os.Stat(proc(by, "exe")); err == nil && host.HoldsLock(by, old.Sys().(*syscall.Stat_t).Ino) {
+		if old, err := os.Stat(proc(by, "exe")); err == nil && sysinfo.HoldsLock(by, old.Sys().(*syscall.Stat_t).Ino) {
 			return by
 		}
 	}
@@ -209,7 +209,7 @@ func become(p *process, journal string) error {
 		if err != nil {
 			return err
 		}
-		uid, gid, _ = host.FileOwner(info)
+		uid, gid, _ = sysinfo.FileOwner(info)
 		groups = []int{gid}
 	}
 	if uid == 0 {

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
 )
 
 // A process is not to be found here by the program that it runs.
@@ -16,8 +16,8 @@ type process struct {
 	args []string
 }
 
-func find(path string, _ program.Stamp, _ *journal.Guard, _ ...*process) (*process, error) {
-	p := program.Program{Path: path}
+func find(path string, _ binfile.Stamp, _ *journal.Guard, _ ...*process) (*process, error) {
+	p := binfile.Program{Path: path}
 	return nil, fmt.Errorf("the server cannot be found on this system: stop it, move %s to %s, and start it: %w", p.PreviousPath(), path, errors.ErrUnsupported)
 }
 

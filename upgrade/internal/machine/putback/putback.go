@@ -12,11 +12,11 @@ import (
 	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/datafiles"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/host"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
 // A Starter is who starts the program from before.
@@ -47,7 +47,7 @@ type Plan struct {
 	data           *datafiles.Set // nil if the library keeps no copies of them
 	restore, moved bool           // the data are to be replaced; that has begun
 
-	file   program.Stamp // of From
+	file   binfile.Stamp // of From
 	server *process      // nil if none runs
 	frozen []*process    // server, and those that were started since
 	guard  *journal.Guard
@@ -115,7 +115,7 @@ func Server(path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return program.Original(path), nil
+	return binfile.Original(path), nil
 }
 
 // Look finds out what is to be done for the server whose program lies at path. to names the
@@ -128,7 +128,7 @@ func Look(ctx context.Context, path, to string, restore bool) (*Plan, error) {
 	}
 	defer s.Program.Close()
 	j := s.Ledger.Now()
-	p := &Plan{Program: path, Starter: Operator, guard: cmp.Or(j.Guard, j.LastGuard), file: program.StampOf(program.Info(s.Program))}
+	p := &Plan{Program: path, Starter: Operator, guard: cmp.Or(j.Guard, j.LastGuard), file: binfile.StampOf(binfile.Info(s.Program))}
 	if err = p.openData(restore); err == nil && restore {
 		err = p.planDataOnly(ctx, s, f, to)
 	}
@@ -167,7 +167,7 @@ func (p *Plan) planProgram(ctx context.Context, s *guard.Started, f journal.Foun
 func look(path string) (*guard.Started, journal.Found, error) {
 	s := guard.Complete(&guard.Started{})
 	var err error
-	if s.Program, err = program.At(path); err != nil {
+	if s.Program, err = binfile.At(path); err != nil {
 		return nil, journal.Found{}, err
 	}
 	var f journal.Found
@@ -189,7 +189,7 @@ func (p *Plan) findServer() (*process, error) {
 	// In a crash loop the holder of the lock may have come or gone during the search.
 	for range 5 {
 		server, err := find(p.Program, p.file, p.guard)
-		if server != nil || err != nil || !p.inPlace() || !host.Locked(p.Program) {
+		if server != nil || err != nil || !p.inPlace() || !sysinfo.Locked(p.Program) {
 			return server, err
 		}
 	}
@@ -230,7 +230,7 @@ func (p *Plan) Do(ctx context.Context, by string) (Outcome, error) {
 		}
 	}
 	out := Outcome{Starter: p.Starter}
-	if err := become(p.server, program.JournalPath(program.Program{Path: p.Program})); err != nil {
+	if err := become(p.server, binfile.JournalPath(binfile.Program{Path: p.Program})); err != nil {
 		return out, err
 	}
 	err := p.whileFrozen(func() (err error) {
@@ -268,7 +268,7 @@ func (p *Plan) StartLimit() time.Duration {
 // Acknowledged reports whether the engine of the restored binary has noted the rollback in the journal. Every version
 // does that once it accepts clients. It is false if only the data were restored.
 func (p *Plan) Acknowledged() bool {
-	j, err := journal.Load(program.Program{Path: p.Program})
+	j, err := journal.Load(binfile.Program{Path: p.Program})
 	noted := err == nil && j.Phase != journal.PhaseReturning && j.Waits == "" && j.Tell == nil
 	return noted && !p.DataOnly && serves(p.Program, p.guard, p.By) != 0
 }
@@ -280,7 +280,7 @@ func (p *Plan) Acknowledged() bool {
 // since whoever starts it again would not do so after an end that was asked for, and a program that
 // hangs does not heed that. Whoever starts it again finds what change has left.
 func (p *Plan) whileFrozen(change func() error) error {
-	unlock, err := host.LockStarts(program.Program{Path: p.Program})
+	unlock, err := sysinfo.LockStarts(binfile.Program{Path: p.Program})
 	switch {
 	case err == nil:
 		defer unlock()

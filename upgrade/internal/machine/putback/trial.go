@@ -6,9 +6,9 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
 )
 
 // What is put back in place of a program on trial, and whether, is decided as at a start: by
@@ -30,7 +30,7 @@ func (p *Plan) planTrial(ctx context.Context, s *guard.Started, f journal.Found,
 		if st, err := readStock(ctx, s, f); err == nil {
 			p.Others = st.versions()
 		}
-	} else if j.NewFile != (program.Stamp{}) {
+	} else if j.NewFile != (binfile.Stamp{}) {
 		p.file = j.NewFile
 	}
 	return nil

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/archive"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
 // BenchmarkPrepareCommit100MB swaps two programs of 100 MB, durably, on the disk
@@ -42,7 +42,7 @@ func BenchmarkPrepareCommit100MB(b *testing.B) {
 	if err := os.WriteFile(filepath.Join(dir, "server"), []byte("old"), 0o755); err != nil {
 		b.Fatal(err)
 	}
-	p, err := program.At(filepath.Join(dir, "server"))
+	p, err := binfile.At(filepath.Join(dir, "server"))
 	if err != nil {
 		b.Fatal(err)
 	}

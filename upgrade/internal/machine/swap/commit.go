@@ -8,7 +8,7 @@ import (
 	"io/fs"
 
 	"github.com/leaderlast/leaderlast/internal/durable"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
 // commit may follow one that was interrupted anywhere, in another process.
@@ -90,7 +90,7 @@ func (s *swap) settle(l *List) error {
 			return err
 		}
 	}
-	return s.remove(program.ListPath(s.program))
+	return s.remove(binfile.ListPath(s.program))
 }
 
 // putInPlace looks once more at what it displaces: the disk was waited for since, and
@@ -136,7 +136,7 @@ func (s *swap) inspect(ctx context.Context, f listFile) (done bool, err error) {
 
 // displaces returns an error unless now, which lies at the path of p, is what Prepare has
 // seen there.
-func displaces(p program.Program, f listFile, now durable.Info) error {
+func displaces(p binfile.Program, f listFile, now durable.Info) error {
 	if !f.Old.File(now) {
 		return fmt.Errorf("%s was replaced externally: %w", p.Path, ErrChanged)
 	}
@@ -146,7 +146,7 @@ func displaces(p program.Program, f listFile, now durable.Info) error {
 // recheck reads a prepared file whose stamp proves nothing, because it was made
 // a moment ago, something touched it, or the machine was started since and
 // numbers its files otherwise.
-func (s *swap) recheck(ctx context.Context, p program.Program, f listFile, old durable.Info) error {
+func (s *swap) recheck(ctx context.Context, p binfile.Program, f listFile, old durable.Info) error {
 	h, err := s.fs.Open(p.NextPath())
 	if err != nil {
 		return err
@@ -206,7 +206,7 @@ func (s *swap) rotate(l *List) error {
 	changed := false
 	for _, f := range l.Files {
 		p := s.beside(f.Name)
-		kept, there, err := s.lstat(program.KeptPath(p))
+		kept, there, err := s.lstat(binfile.KeptPath(p))
 		if err != nil {
 			return err
 		}
@@ -218,11 +218,11 @@ func (s *swap) rotate(l *List) error {
 		case !f.Keep || !there && was:
 			continue
 		case !there:
-			return fmt.Errorf("%s, which holds the rollback target, is missing: %w", program.KeptPath(p), ErrChanged)
+			return fmt.Errorf("%s, which holds the rollback target, is missing: %w", binfile.KeptPath(p), ErrChanged)
 		case was && kept.Same(previous): // rename would do nothing, and say that it had
-			err = s.fs.Remove(program.KeptPath(p))
+			err = s.fs.Remove(binfile.KeptPath(p))
 		default:
-			err = s.fs.Rename(program.KeptPath(p), p.PreviousPath())
+			err = s.fs.Rename(binfile.KeptPath(p), p.PreviousPath())
 		}
 		if err != nil {
 			return err
@@ -274,7 +274,7 @@ func (s *swap) discard(ctx context.Context) error {
 		// From here on it is no preparation any more, for no process: one that
 		// goes on after a crash must not take half of it for a Commit. A rename
 		// needs no room on a full disk.
-		if err := s.fs.Rename(program.ListPath(s.program), program.RetiredPath(s.program)); err != nil {
+		if err := s.fs.Rename(binfile.ListPath(s.program), binfile.RetiredPath(s.program)); err != nil {
 			return err
 		}
 		if err := s.fs.SyncDir(s.program.Dir()); err != nil {
@@ -297,7 +297,7 @@ func (s *swap) finishRotation(l *List) error {
 	}
 	begun := false
 	for _, f := range l.Files {
-		_, there, err := s.lstat(program.KeptPath(s.beside(f.Name)))
+		_, there, err := s.lstat(binfile.KeptPath(s.beside(f.Name)))
 		if err != nil {
 			return err
 		}
@@ -341,7 +341,7 @@ func (s *swap) undo(ctx context.Context, l *List) error {
 		}
 		from := p.PreviousPath()
 		if l.Back && f.Keep {
-			from = program.KeptPath(p)
+			from = binfile.KeptPath(p)
 		}
 		back, err := s.putBack(ctx, p, from)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -5,11 +5,11 @@ import (
 	"io/fs"
 	"slices"
 
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
 // CheckCompanions returns an error unless every name is valid for a companion of p.
-func CheckCompanions(p program.Program, names []string) error {
+func CheckCompanions(p binfile.Program, names []string) error {
 	for i, name := range names {
 		switch {
 		case !plainName(name):
@@ -22,7 +22,7 @@ func CheckCompanions(p program.Program, names []string) error {
 }
 
 // ValidCompanions returns the names that CheckCompanions accepts, each once.
-func ValidCompanions(p program.Program, names []string) (valid []string) {
+func ValidCompanions(p binfile.Program, names []string) (valid []string) {
 	for _, name := range names {
 		if more := append(valid, name); CheckCompanions(p, more) == nil {
 			valid = more

@@ -12,12 +12,12 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/capabilities"
 	"github.com/leaderlast/leaderlast/internal/durable"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
 // An Executable replaces the program of the local server, as upgrade.Executable says.
 type Executable struct {
-	Program    program.Program     // that is replaced
+	Program    binfile.Program     // that is replaced
 	Names      []string            // that it may have in an archive besides the name of its file
 	Platform   archive.Platform    // whose files are taken from an archive; that of this build if zero
 	Companions []string            // base names of files beside the program, replaced with it where present
@@ -117,8 +117,8 @@ func (e *Executable) platform() archive.Platform {
 type swap struct {
 	fs         durable.FS
 	copier     capabilities.Copier
-	program    program.Program
-	companions []program.Program
+	program    binfile.Program
+	companions []binfile.Program
 	former     []string
 	op         string
 	notes      []string
@@ -148,8 +148,8 @@ func (e *Executable) Swap(op string) (*swap, error) {
 }
 
 // beside returns the file called name in the directory of the program.
-func (s *swap) beside(name string) program.Program {
-	return program.Program{Path: filepath.Join(s.program.Dir(), name)}
+func (s *swap) beside(name string) binfile.Program {
+	return binfile.Program{Path: filepath.Join(s.program.Dir(), name)}
 }
 
 func (s *swap) wrap(err error) error {

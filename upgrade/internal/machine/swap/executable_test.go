@@ -10,7 +10,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap/swaptest"
 )
 
@@ -224,11 +224,11 @@ func TestExecutableForeignFiles(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(in.dir, ".tool.upgrade"), []byte("stale and much longer"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Link(victim, program.KeptPath(in.exe.Program)); err != nil { // a second name of what is not ours
+	if err := os.Link(victim, binfile.KeptPath(in.exe.Program)); err != nil { // a second name of what is not ours
 		hosttest.Needs(t, false, "hard links: "+err.Error())
 	}
 	p := in.exe.Program
-	for _, path := range []string{p.NextPath(), program.RetiredPath(p), program.ListPath(p), filepath.Join(in.dir, ".tool.previous.next")} {
+	for _, path := range []string{p.NextPath(), binfile.RetiredPath(p), binfile.ListPath(p), filepath.Join(in.dir, ".tool.previous.next")} {
 		for kind, make := range map[string]func() error{
 			"link":      func() error { return os.Symlink(victim, path) },
 			"directory": func() error { return os.Mkdir(path, 0o700) },

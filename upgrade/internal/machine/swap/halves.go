@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/wait"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
 // A HalfCommit is a Commit that is made in two halves, so that a server need not be
@@ -30,7 +30,7 @@ func Advance(e *Executable, ctx context.Context) (*HalfCommit, error) {
 	}
 	p, err := s.advance(ctx)
 	if err == nil && p.server != nil {
-		err = s.stamp(ctx, p.server, program.StampOf(before))
+		err = s.stamp(ctx, p.server, binfile.StampOf(before))
 	}
 	if err != nil {
 		return nil, s.wrap(err)
@@ -40,7 +40,7 @@ func Advance(e *Executable, ctx context.Context) (*HalfCommit, error) {
 
 // stamp notes what is to be put in place as it is now, so that the other half need not
 // read it. It was read since it was as before.
-func (s *swap) stamp(ctx context.Context, f *listFile, before program.Stamp) error {
+func (s *swap) stamp(ctx context.Context, f *listFile, before binfile.Stamp) error {
 	path := s.beside(f.Name).NextPath()
 	for try := 0; ; try++ {
 		next, err := s.fs.Lstat(path)
@@ -51,11 +51,11 @@ func (s *swap) stamp(ctx context.Context, f *listFile, before program.Stamp) err
 			return err
 		}
 		now := time.Now()
-		f.Next = program.StampOf(next).Settled(now)
+		f.Next = binfile.StampOf(next).Settled(now)
 		if !f.Next.Changed.IsZero() || try > 0 || now.Before(next.Changed) { // by a clock that is off nothing is proven
 			return nil
 		}
-		if err := wait.For(ctx, program.Settle); err != nil {
+		if err := wait.For(ctx, binfile.Settle); err != nil {
 			return err
 		}
 	}

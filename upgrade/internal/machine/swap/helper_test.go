@@ -11,7 +11,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap/swaptest"
 )
 
@@ -76,7 +76,7 @@ func (in *installation) open(t testing.TB, fs durable.FS) *Executable {
 	if fs == nil {
 		fs = durable.OS{}
 	}
-	p, err := program.At(filepath.Join(in.dir, "server"))
+	p, err := binfile.At(filepath.Join(in.dir, "server"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/host"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
 // While another server runs from the previous program, the way back is a copy: the server
@@ -18,13 +18,13 @@ func TestExecutableBackWhileInUse(t *testing.T) {
 		in.upgrade(t, v2)
 		in.open(t, nil) // the server that runs now
 		previous := filepath.Join(in.dir, ".server.previous")
-		before, err := program.At(previous)
+		before, err := binfile.At(previous)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer before.Close()
 		if used {
-			lock, err := host.Hold(before)
+			lock, err := sysinfo.Hold(before)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/durable"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
 // A List says what is prepared. It is durable before the first of its files is
@@ -35,8 +35,8 @@ type listFile struct {
 	Digest archive.Digest `json:"digest"`
 	Size   int64          `json:"size"`
 	Keep   bool           `json:"keep"` // what it displaces becomes the previous one
-	Next   program.Stamp  `json:"next"` // the file prepared
-	Old    program.Stamp  `json:"old"`  // the file it displaces
+	Next   binfile.Stamp  `json:"next"` // the file prepared
+	Old    binfile.Stamp  `json:"old"`  // the file it displaces
 
 	Mode fs.FileMode `json:"mode,omitempty"` // of the file prepared, if it is not to be that of the one it displaces
 }
@@ -50,9 +50,9 @@ const (
 // torn, is no file, or a newer program wrote it. What such a list was about is swept. A list
 // that is retired is never Complete.
 func (s *swap) loadList() (*List, error) {
-	l, err := s.readList(program.ListPath(s.program))
+	l, err := s.readList(binfile.ListPath(s.program))
 	if l == nil && err == nil {
-		if l, err = s.readList(program.RetiredPath(s.program)); l != nil {
+		if l, err = s.readList(binfile.RetiredPath(s.program)); l != nil {
 			l.Complete = false
 		}
 	}
@@ -113,8 +113,8 @@ func (s *swap) storeList(l *List) error {
 	if err != nil {
 		return err
 	}
-	path := program.ListPath(s.program)
-	temp := program.RetiredPath(s.program)
+	path := binfile.ListPath(s.program)
+	temp := binfile.RetiredPath(s.program)
 	if err := s.remove(temp); err != nil {
 		return err
 	}
@@ -145,7 +145,7 @@ func (s *swap) remove(paths ...string) error {
 	for _, path := range paths {
 		info, err := s.fs.Lstat(path)
 		if err == nil && !info.Mode.IsRegular() {
-			err = program.NotOurs(path, info.Mode)
+			err = binfile.NotOurs(path, info.Mode)
 		}
 		if err == nil {
 			err = s.fs.Remove(path)

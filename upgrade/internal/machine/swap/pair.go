@@ -3,13 +3,13 @@ package swap
 import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/durable"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
 // A Pair is the two programs of one replacement, and the files that held them.
 type Pair struct {
 	Old, New         archive.Digest
-	OldFile, NewFile program.Stamp
+	OldFile, NewFile binfile.Stamp
 }
 
 // Origin says whose bytes a file holds, as a pair knows them.

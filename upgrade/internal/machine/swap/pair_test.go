@@ -8,7 +8,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/durable"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
 // A file that the journal knows is not read; one that anybody wrote to, or that
@@ -16,7 +16,7 @@ import (
 func TestWhose(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "kvd")
-	write := func(name, content string) program.Stamp {
+	write := func(name, content string) binfile.Stamp {
 		t.Helper()
 		if err := os.WriteFile(name, []byte(content), 0o755); err != nil {
 			t.Fatal(err)
@@ -25,7 +25,7 @@ func TestWhose(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return program.StampOf(info)
+		return binfile.StampOf(info)
 	}
 	j := Pair{Old: archive.DigestOf([]byte("old")), New: archive.DigestOf([]byte("new"))}
 	j.OldFile = write(path+".old", "old")

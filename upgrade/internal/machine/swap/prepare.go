@@ -14,12 +14,12 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/internal/wait"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
 // A target is one file to be replaced.
 type target struct {
-	program.Program
+	binfile.Program
 	file archive.File
 	old  durable.Info // of what it displaces
 	keep bool         // which becomes the previous one
@@ -105,7 +105,7 @@ func (s *swap) sameAs(ctx context.Context, path string, info durable.Info, file 
 	if info.Size != file.Size {
 		return false, nil
 	}
-	if program.StampOf(program.Info(s.program)).File(info) { // the running file, whose digest is taken once
+	if binfile.StampOf(binfile.Info(s.program)).File(info) { // the running file, whose digest is taken once
 		if running, err := s.program.Digest(ctx); err == nil && running != file.Digest {
 			return false, nil
 		}
@@ -159,12 +159,12 @@ func (s *swap) prepareEach(ctx context.Context, targets []target, l *List, make 
 	for i, t := range targets {
 		next, err := make(t)
 		if err == nil && next.Size >= slowToRead {
-			err = wait.For(ctx, program.Settle-max(0, time.Since(next.Changed)))
+			err = wait.For(ctx, binfile.Settle-max(0, time.Since(next.Changed)))
 		}
 		if err != nil {
 			return fmt.Errorf("copy %s: %w", t.file.Name, err)
 		}
-		l.Files[i].Next = program.StampOf(next).Settled(time.Now())
+		l.Files[i].Next = binfile.StampOf(next).Settled(time.Now())
 		old, err := s.fs.Lstat(t.Path)
 		if err != nil {
 			return err
@@ -172,7 +172,7 @@ func (s *swap) prepareEach(ctx context.Context, targets []target, l *List, make 
 		if !old.Mode.IsRegular() || old.Inode != t.old.Inode || old.Size != t.old.Size || !old.Written.Equal(t.old.Written) {
 			return fmt.Errorf("%s: %w", t.Path, ErrChanged)
 		}
-		l.Files[i].Old = program.StampOf(old)
+		l.Files[i].Old = binfile.StampOf(old)
 	}
 	if err := s.fs.SyncDir(s.program.Dir()); err != nil {
 		return err
@@ -212,7 +212,7 @@ func unhashed(r io.ReadSeeker) (io.Reader, error) {
 
 // keep gives what lies at p.Path a second name, or makes a copy of it where the
 // kernel refuses that. It reports false if the previous file is that already.
-func (s *swap) keep(ctx context.Context, p program.Program, old durable.Info) (bool, error) {
+func (s *swap) keep(ctx context.Context, p binfile.Program, old durable.Info) (bool, error) {
 	previous, there, err := s.lstat(p.PreviousPath())
 	if err != nil {
 		return false, err
@@ -220,7 +220,7 @@ func (s *swap) keep(ctx context.Context, p program.Program, old durable.Info) (b
 	if there && previous.Same(old) {
 		return false, nil
 	}
-	err = s.fs.Link(p.Path, program.KeptPath(p))
+	err = s.fs.Link(p.Path, binfile.KeptPath(p))
 	if err == nil {
 		return true, nil
 	}
@@ -234,7 +234,7 @@ func (s *swap) keep(ctx context.Context, p program.Program, old durable.Info) (b
 		}
 	}
 	why := err
-	if err := s.clone(ctx, p, p.Path, program.KeptPath(p)); err != nil {
+	if err := s.clone(ctx, p, p.Path, binfile.KeptPath(p)); err != nil {
 		return false, err
 	}
 	s.note("the kernel does not let this process make a hard link to %s (%v); the previous binary is kept as a copy.", p.Base(), ErrnoOf(why))
@@ -243,7 +243,7 @@ func (s *swap) keep(ctx context.Context, p program.Program, old durable.Info) (b
 
 // clone copies from to a new file called to, with everything the file has. It is
 // made under the one name that capabilities may be given to.
-func (s *swap) clone(ctx context.Context, p program.Program, from, to string) error {
+func (s *swap) clone(ctx context.Context, p binfile.Program, from, to string) error {
 	f, err := s.fs.Open(from)
 	if err != nil {
 		return err

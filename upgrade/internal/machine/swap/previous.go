@@ -9,8 +9,8 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/durable"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/host"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
 // Previous returns the digest of the program that Restore would put back. If
@@ -45,10 +45,10 @@ func (s *swap) previousPath() (string, error) {
 		if err != nil {
 			return "", err
 		}
-		if _, there, err := s.lstat(program.KeptPath(s.program)); err != nil {
+		if _, there, err := s.lstat(binfile.KeptPath(s.program)); err != nil {
 			return "", err
 		} else if there && !waiting { // a Commit that ended before its last step, which Restore makes first
-			path = program.KeptPath(s.program)
+			path = binfile.KeptPath(s.program)
 		}
 	}
 	return path, nil
@@ -92,7 +92,7 @@ func (e *Executable) PrepareBack(ctx context.Context) (Prepared, error) {
 		return Prepared{}, s.wrap(err)
 	}
 	var targets []target
-	for _, p := range slices.Concat(s.companions, []program.Program{s.program}) {
+	for _, p := range slices.Concat(s.companions, []binfile.Program{s.program}) {
 		t, err := s.backTarget(ctx, p)
 		switch {
 		case err == nil:
@@ -106,7 +106,7 @@ func (e *Executable) PrepareBack(ctx context.Context) (Prepared, error) {
 }
 
 // backTarget is p with its previous file as the new one.
-func (s *swap) backTarget(ctx context.Context, p program.Program) (target, error) {
+func (s *swap) backTarget(ctx context.Context, p binfile.Program) (target, error) {
 	now, err := s.fs.Lstat(p.Path)
 	if err != nil {
 		return target{}, err
@@ -140,7 +140,7 @@ func (s *swap) secondName(ctx context.Context, t target) (durable.Info, error) {
 	}
 	switch {
 	case previous.Same(t.old): // a rename between two names of one file does nothing
-	case !s.runs(previous) && host.Locked(t.PreviousPath()): // the next process would be one beside that server
+	case !s.runs(previous) && sysinfo.Locked(t.PreviousPath()): // the next process would be one beside that server
 		s.note("another server still runs from the previous %s; a copy of it is put in place.", t.Base())
 	default:
 		err = s.fs.Link(t.PreviousPath(), t.NextPath())
@@ -196,7 +196,7 @@ func (s *swap) forget(ctx context.Context) error {
 	if err := s.discard(ctx); err != nil {
 		return err
 	}
-	for _, ps := range [][]program.Program{{s.program}, s.companions} {
+	for _, ps := range [][]binfile.Program{{s.program}, s.companions} {
 		gone := false
 		for _, p := range ps {
 			_, there, err := s.lstat(p.PreviousPath())

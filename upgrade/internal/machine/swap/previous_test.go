@@ -11,7 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/internal/testsupport/faultfs"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap/swaptest"
 )
 
@@ -85,7 +85,7 @@ func TestExecutablePreviousHalfWayBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	e := in.open(t, &faultfs.FS{Under: quick{}, Before: func(o faultfs.Op) error {
-		if o.Name == "rename" && o.Path == program.KeptPath(in.exe.Program) {
+		if o.Name == "rename" && o.Path == binfile.KeptPath(in.exe.Program) {
 			return syscall.EIO
 		}
 		return nil

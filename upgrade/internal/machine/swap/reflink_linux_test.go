@@ -12,7 +12,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
 // Where the file system can share blocks the next program is no second copy of what lies
@@ -34,7 +34,7 @@ func TestPrepareSharesBlocks(t *testing.T) {
 	if err := os.WriteFile(path, []byte("old"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	p, err := program.At(path)
+	p, err := binfile.At(path)
 	if err != nil {
 		t.Fatal(err)
 	}

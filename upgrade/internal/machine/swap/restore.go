@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/leaderlast/leaderlast/internal/durable"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
 // restore puts the previous files in place. They stay the previous ones, so that
@@ -63,7 +63,7 @@ func (s *swap) PutAllBack(ctx context.Context, lasts bool) error {
 // putBack gives the file at from the name of p, by one rename of a second name or
 // copy of it; of the file itself, where the disk has no room for either. It reports
 // false if it has that name already.
-func (s *swap) putBack(ctx context.Context, p program.Program, from string) (bool, error) {
+func (s *swap) putBack(ctx context.Context, p binfile.Program, from string) (bool, error) {
 	previous, err := s.fs.Lstat(from)
 	if err != nil {
 		return false, err
@@ -121,18 +121,18 @@ func (s *swap) sweep(ctx context.Context) error {
 		}
 		return s.clear(s.named(l))
 	}
-	listed := func(p program.Program) bool {
+	listed := func(p binfile.Program) bool {
 		return slices.ContainsFunc(l.Files, func(f listFile) bool { return f.Name == p.Base() })
 	}
-	if err := s.remove(program.RetiredPath(s.program)); err != nil {
+	if err := s.remove(binfile.RetiredPath(s.program)); err != nil {
 		return err
 	}
 	return s.removeAll(slices.DeleteFunc(s.named(nil), listed))
 }
 
 // named returns the files that the list and the configuration name.
-func (s *swap) named(l *List) []program.Program {
-	ps := slices.Concat(s.companions, []program.Program{s.program})
+func (s *swap) named(l *List) []binfile.Program {
+	ps := slices.Concat(s.companions, []binfile.Program{s.program})
 	if l != nil {
 		for _, f := range l.Files {
 			ps = append(ps, s.beside(f.Name))
@@ -141,7 +141,7 @@ func (s *swap) named(l *List) []program.Program {
 	return ps
 }
 
-func (s *swap) all(targets []target) []program.Program {
+func (s *swap) all(targets []target) []binfile.Program {
 	ps := s.named(nil)
 	for _, t := range targets {
 		ps = append(ps, t.Program)
@@ -151,11 +151,11 @@ func (s *swap) all(targets []target) []program.Program {
 
 // clear removes everything prepared for ps and then, once that is durable, the
 // list, which until then says what has to go.
-func (s *swap) clear(ps []program.Program) error {
+func (s *swap) clear(ps []binfile.Program) error {
 	if err := s.removeAll(ps); err != nil {
 		return err
 	}
-	paths := []string{program.RetiredPath(s.program), program.ListPath(s.program)}
+	paths := []string{binfile.RetiredPath(s.program), binfile.ListPath(s.program)}
 	any := false
 	for _, path := range paths {
 		_, there, err := s.lstat(path)
@@ -176,10 +176,10 @@ func (s *swap) clear(ps []program.Program) error {
 	return s.fs.SyncDir(s.program.Dir())
 }
 
-func (s *swap) removeAll(ps []program.Program) error {
+func (s *swap) removeAll(ps []binfile.Program) error {
 	var errs []error
 	for _, p := range ps {
-		errs = append(errs, s.remove(p.NextPath(), program.KeptPath(p)))
+		errs = append(errs, s.remove(p.NextPath(), binfile.KeptPath(p)))
 	}
 	return errors.Join(errs...)
 }

@@ -3,7 +3,7 @@ package swap
 import (
 	"context"
 
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
 // Exchange is Restore for a rollback between the programs of p: what it displaces was kept
@@ -36,7 +36,7 @@ func (s *swap) exchange(ctx context.Context, p Pair) error {
 	if err != nil {
 		// To serve again comes first. The file that says that all are aside goes
 		// before the others do.
-		if err := s.remove(program.KeptPath(s.program)); err != nil {
+		if err := s.remove(binfile.KeptPath(s.program)); err != nil {
 			return err
 		}
 		return s.restore(ctx, true)
@@ -57,10 +57,10 @@ func (s *swap) SetAside(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if _, there, err := s.lstat(program.KeptPath(s.program)); err != nil {
+	if _, there, err := s.lstat(binfile.KeptPath(s.program)); err != nil {
 		return err
 	} else if there && l == nil {
-		if aside, err := s.same(ctx, s.program.Path, program.KeptPath(s.program)); err != nil || aside {
+		if aside, err := s.same(ctx, s.program.Path, binfile.KeptPath(s.program)); err != nil || aside {
 			return err
 		}
 	}
@@ -99,10 +99,10 @@ func (s *swap) SetAside(ctx context.Context) error {
 // rotateAside makes what is aside the previous files, once what was put in their
 // place is durable; the server last, which says that there is something to do.
 func (s *swap) rotateAside() error {
-	for _, ps := range [][]program.Program{s.companions, {s.program}} {
+	for _, ps := range [][]binfile.Program{s.companions, {s.program}} {
 		var l List
 		for _, p := range ps {
-			if _, there, err := s.lstat(program.KeptPath(p)); err != nil {
+			if _, there, err := s.lstat(binfile.KeptPath(p)); err != nil {
 				return err
 			} else if there {
 				l.Files = append(l.Files, listFile{Name: p.Base(), Keep: true})
@@ -136,7 +136,7 @@ func (s *swap) keepTarget(ctx context.Context, p Pair) (bool, error) {
 			return false, err
 		}
 	}
-	aside, err := s.origin(ctx, program.KeptPath(s.program), p)
+	aside, err := s.origin(ctx, binfile.KeptPath(s.program), p)
 	if err == nil && aside == NewProgram {
 		if err = s.fs.SyncDir(s.program.Dir()); err == nil {
 			err = s.rotateAside()

@@ -8,13 +8,13 @@ import (
 	"slices"
 
 	"github.com/leaderlast/leaderlast/archive"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
 // KeepVersion gives the program that is installed, or the previous one, a name under
 // which later swaps leave it alone. Its companions come first: once the server has its
 // name, all have.
-func KeepVersion(e *Executable, ctx context.Context, v program.Version, previous bool) error {
+func KeepVersion(e *Executable, ctx context.Context, v binfile.Version, previous bool) error {
 	s, err := e.Swap("keep " + v.Name + " next to")
 	if err != nil {
 		return err
@@ -24,7 +24,7 @@ func KeepVersion(e *Executable, ctx context.Context, v program.Version, previous
 
 // keepVersion keeps all or nothing: a companion without the program is no version, and
 // nobody would look for it.
-func (s *swap) keepVersion(ctx context.Context, v program.Version, previous bool) (err error) {
+func (s *swap) keepVersion(ctx context.Context, v binfile.Version, previous bool) (err error) {
 	var made []string
 	defer func() {
 		if err != nil {
@@ -33,11 +33,11 @@ func (s *swap) keepVersion(ctx context.Context, v program.Version, previous bool
 			}
 		}
 	}()
-	if _, there, err := s.lstat(program.VersionPath(s.program, v)); err != nil || there {
+	if _, there, err := s.lstat(binfile.VersionPath(s.program, v)); err != nil || there {
 		return err
 	}
-	for _, p := range slices.Concat(s.companions, []program.Program{s.program}) {
-		from, to := p.Path, program.VersionPath(p, v)
+	for _, p := range slices.Concat(s.companions, []binfile.Program{s.program}) {
+		from, to := p.Path, binfile.VersionPath(p, v)
 		if previous {
 			from = p.PreviousPath()
 		}
@@ -65,12 +65,12 @@ func (s *swap) keepVersion(ctx context.Context, v program.Version, previous bool
 
 // DigestOfVersion reads what is kept as v. If that is another program the error wraps
 // ErrChanged.
-func DigestOfVersion(e *Executable, ctx context.Context, v program.Version) (archive.Digest, error) {
+func DigestOfVersion(e *Executable, ctx context.Context, v binfile.Version) (archive.Digest, error) {
 	s, err := e.Swap("read " + v.Name + " next to")
 	if err != nil {
 		return "", err
 	}
-	path := program.VersionPath(s.program, v)
+	path := binfile.VersionPath(s.program, v)
 	d, _, err := s.digest(ctx, path)
 	if err == nil && !v.Is(d) {
 		err = fmt.Errorf("%s has %s: %w", path, d, ErrChanged)
@@ -80,7 +80,7 @@ func DigestOfVersion(e *Executable, ctx context.Context, v program.Version) (arc
 
 // RecallVersion makes what is kept as v the previous program. The server comes last, so
 // that the call can be repeated after a crash. Nothing may be in flight.
-func RecallVersion(e *Executable, ctx context.Context, v program.Version) error {
+func RecallVersion(e *Executable, ctx context.Context, v binfile.Version) error {
 	s, err := e.Swap("recall " + v.Name + " next to")
 	if err != nil {
 		return err
@@ -88,15 +88,15 @@ func RecallVersion(e *Executable, ctx context.Context, v program.Version) error 
 	return s.wrap(s.recallVersion(ctx, v))
 }
 
-func (s *swap) recallVersion(ctx context.Context, v program.Version) error {
-	if _, err := s.fs.Lstat(program.VersionPath(s.program, v)); err != nil {
+func (s *swap) recallVersion(ctx context.Context, v binfile.Version) error {
+	if _, err := s.fs.Lstat(binfile.VersionPath(s.program, v)); err != nil {
 		return err
 	}
 	if err := s.discard(ctx); err != nil {
 		return err
 	}
-	for _, p := range slices.Concat(s.companions, []program.Program{s.program}) {
-		kept, there, err := s.lstat(program.VersionPath(p, v))
+	for _, p := range slices.Concat(s.companions, []binfile.Program{s.program}) {
+		kept, there, err := s.lstat(binfile.VersionPath(p, v))
 		if err != nil {
 			return err
 		}
@@ -107,9 +107,9 @@ func (s *swap) recallVersion(ctx context.Context, v program.Version) error {
 		switch {
 		case err != nil:
 		case was && kept.Same(previous): // rename would do nothing, and say that it had
-			err = s.fs.Remove(program.VersionPath(p, v))
+			err = s.fs.Remove(binfile.VersionPath(p, v))
 		default:
-			err = s.fs.Rename(program.VersionPath(p, v), p.PreviousPath())
+			err = s.fs.Rename(binfile.VersionPath(p, v), p.PreviousPath())
 		}
 		if err != nil {
 			return err
@@ -119,22 +119,22 @@ func (s *swap) recallVersion(ctx context.Context, v program.Version) error {
 }
 
 // DropVersions removes what is kept by version, except for some.
-func DropVersions(e *Executable, except func(program.Version) bool) error {
+func DropVersions(e *Executable, except func(binfile.Version) bool) error {
 	s, err := e.Swap("remove versions next to")
 	if err != nil {
 		return err
 	}
 	var errs []error
 	gone := false
-	for _, p := range slices.Concat([]program.Program{s.program}, s.companions) {
-		all, err := program.Versions(p)
+	for _, p := range slices.Concat([]binfile.Program{s.program}, s.companions) {
+		all, err := binfile.Versions(p)
 		errs = append(errs, err)
 		for _, v := range all {
 			if except(v) {
 				continue
 			}
 			gone = true
-			if err := s.fs.Remove(program.VersionPath(p, v)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			if err := s.fs.Remove(binfile.VersionPath(p, v)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 				errs = append(errs, err)
 			}
 		}

@@ -11,10 +11,10 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/internal/testsupport/faultfs"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
-var first = program.VersionOf("1.0.0-rc/1", archive.DigestOf([]byte(v1["server"])))
+var first = binfile.VersionOf("1.0.0-rc/1", archive.DigestOf([]byte(v1["server"])))
 
 // keptFirst is an installation that came from v1 to v3 by v2, and keeps v1.
 func keptFirst(t testing.TB, fsys durable.FS) *installation {
@@ -35,7 +35,7 @@ func TestKeepVersion(t *testing.T) {
 	for name, fsys := range map[string]durable.FS{"links": quick{}, "copies": noLinks()} {
 		t.Run(name, func(t *testing.T) {
 			in := keptFirst(t, fsys)
-			if all, err := program.Versions(in.exe.Program); err != nil || len(all) != 1 || all[0] != first {
+			if all, err := binfile.Versions(in.exe.Program); err != nil || len(all) != 1 || all[0] != first {
 				t.Fatalf("%+v, %v", all, err)
 			}
 			if d, err := DigestOfVersion(in.exe, t.Context(), first); err != nil || d != archive.DigestOf([]byte(v1["server"])) {
@@ -101,7 +101,7 @@ func TestRecallVersionFaults(t *testing.T) {
 // Another file under that name is not taken for the program.
 func TestVersionChanged(t *testing.T) {
 	in := keptFirst(t, quick{})
-	path := program.VersionPath(in.exe.Program, first)
+	path := binfile.VersionPath(in.exe.Program, first)
 	if err := errors.Join(os.Remove(path), os.WriteFile(path, []byte("something else"), 0o755)); err != nil {
 		t.Fatal(err)
 	}
@@ -113,7 +113,7 @@ func TestVersionChanged(t *testing.T) {
 // What is not wanted any more goes, with its companions; other files stay.
 func TestDropVersions(t *testing.T) {
 	in := keptFirst(t, quick{})
-	second := program.VersionOf("2", archive.DigestOf([]byte(v2["server"])))
+	second := binfile.VersionOf("2", archive.DigestOf([]byte(v2["server"])))
 	if err := KeepVersion(in.exe, t.Context(), second, true); err != nil {
 		t.Fatal(err)
 	}
@@ -121,10 +121,10 @@ func TestDropVersions(t *testing.T) {
 	if err := os.WriteFile(foreign, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := DropVersions(in.exe, func(v program.Version) bool { return v == second }); err != nil {
+	if err := DropVersions(in.exe, func(v binfile.Version) bool { return v == second }); err != nil {
 		t.Fatal(err)
 	}
-	want := ".server.kept.2@" + filepath.Base(program.VersionPath(in.exe.Program, second))[len(".server.kept.2@"):]
+	want := ".server.kept.2@" + filepath.Base(binfile.VersionPath(in.exe.Program, second))[len(".server.kept.2@"):]
 	if got := in.names(t); got != want+" .server.kept.by-hand .server.previous .tool"+want[len(".server"):]+" .tool.previous server tool" {
 		t.Errorf("left: %s", got)
 	}

@@ -9,9 +9,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
 )
 
@@ -53,7 +53,7 @@ func (w *watchdog) look() (*guard.Started, journal.Found, error) {
 	s := guard.NewStarted(w.id)
 	s.Back = w.back
 	s.Start = w.start
-	p, err := program.At(w.program)
+	p, err := binfile.At(w.program)
 	if err != nil {
 		return s, journal.Found{}, err
 	}

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/startup"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/host"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
 const (
@@ -21,7 +21,7 @@ const (
 
 // bakes reports whether the journal says that the bake time goes on, or cannot be read at this moment.
 func (w *watchdog) bakes() bool {
-	j, err := journal.Load(program.Program{Path: w.program})
+	j, err := journal.Load(binfile.Program{Path: w.program})
 	return err != nil || j.Bake.Active()
 }
 
@@ -31,7 +31,7 @@ func (w *watchdog) frozenLimit() time.Duration { return max(w.Confirm, 5*guard.B
 // awaitPutBack waits for the command put-back, which freezes the server while it works, and reports whether it had to.
 func (w *watchdog) awaitPutBack() bool {
 	began := time.Now()
-	host.AwaitStart(program.Program{Path: w.program})
+	sysinfo.AwaitStart(binfile.Program{Path: w.program})
 	return time.Since(began) > deliveryTime
 }
 

@@ -7,11 +7,11 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/leaderlast/leaderlast/internal/pidfd"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
 // selfPath starts the program that runs, whatever has its name by now.
-func selfPath(program.Program) string { return "/proc/self/exe" }
+func selfPath(binfile.Program) string { return "/proc/self/exe" }
 
 // A parent is the server as its watchdog sees it.
 type parent struct {

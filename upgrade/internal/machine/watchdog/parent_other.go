@@ -8,11 +8,11 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
 // selfPath starts the program at its path: nothing else has the name yet.
-func selfPath(p program.Program) string { return p.Path }
+func selfPath(p binfile.Program) string { return p.Path }
 
 // A parent is the server as its watchdog sees it.
 type parent struct {

@@ -20,8 +20,8 @@ import (
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/sched"
 	"github.com/leaderlast/leaderlast/internal/startup"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
 )
 
 // WatchEnv makes a process of this program a watchdog: "<descriptor>:<pid that is
@@ -213,11 +213,11 @@ func runsFrom(path string) bool {
 	if err != nil {
 		return false
 	}
-	this, err := os.Stat(selfPath(program.Program{Path: self}))
+	this, err := os.Stat(selfPath(binfile.Program{Path: self}))
 	if err != nil {
 		return false
 	}
-	return slices.ContainsFunc([]string{path, program.Program{Path: path}.PreviousPath()}, func(name string) bool {
+	return slices.ContainsFunc([]string{path, binfile.Program{Path: path}.PreviousPath()}, func(name string) bool {
 		that, err := os.Lstat(name)
 		return err == nil && os.SameFile(this, that)
 	})

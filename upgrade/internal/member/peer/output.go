@@ -7,7 +7,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/output"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/crashlog"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
@@ -17,7 +17,7 @@ func (o *Others) Outputs(ctx context.Context, v decide.View, failed []cluster.Me
 	found := map[string][]string{}
 	take := func(id, run string, lines []string) {
 		if run == v.Run.ID {
-			found[id] = output.Bounded(lines)
+			found[id] = crashlog.Bounded(lines)
 		}
 	}
 	var ask []cluster.Member

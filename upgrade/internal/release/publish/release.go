@@ -23,7 +23,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
-	"github.com/leaderlast/leaderlast/upgrade/internal/release/layout"
+	"github.com/leaderlast/leaderlast/upgrade/internal/release/filekind"
 )
 
 const maxNotes = 4 << 10 // bytes
@@ -227,7 +227,7 @@ func (f *Folder) describe(path string, servers []string) (a feed.Archive, err er
 			return &api.Refusal{Kind: api.Untrusted, Reason: reasons.Unsigned, Message: "the archive is not signed",
 				Remedy: "sign it first: a feed has signed archives only"}
 		}
-		a.Platforms = layout.Of(slices.Collect(maps.Keys(head.Sizes)), servers).Platforms
+		a.Platforms = filekind.Of(slices.Collect(maps.Keys(head.Sizes)), servers).Platforms
 		h := sha256.New()
 		_, err = io.Copy(h, io.NewSectionReader(src, 0, size))
 		a.Size, a.SHA256 = size, hex.EncodeToString(h.Sum(nil))

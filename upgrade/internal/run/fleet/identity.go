@@ -15,9 +15,9 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/version"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
@@ -27,7 +27,7 @@ import (
 // holds for this process only.
 func Identify(started *guard.Started, backend Backend, configured string) (id string, err error) {
 	j := started.Ledger.Now()
-	was, here := j.Fleet, journal.Fleet{Name: j.Fleet.Name, Place: program.Place(started.Program, configured)}
+	was, here := j.Fleet, journal.Fleet{Name: j.Fleet.Name, Place: binfile.Place(started.Program, configured)}
 	if named, ok := backend.(interface{ Name() string }); ok {
 		here.Name = cmp.Or(named.Name(), here.Name)
 	}

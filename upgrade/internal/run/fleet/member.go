@@ -14,8 +14,8 @@ import (
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/crashlog"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/output"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/events"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/health"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/lifecycle"
@@ -42,7 +42,7 @@ type Parts struct {
 	Archives archive.Store // of this machine
 	Turn     *turn.Turn
 	Notices  *events.Notices
-	Output   *output.Last
+	Output   *crashlog.Last
 	Rules    tracking.Rules // of a run that begins here
 
 	Observe    func(context.Context) (decide.View, error) // the run, the members and this machine

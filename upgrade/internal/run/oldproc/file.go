@@ -15,7 +15,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
 // An entry is the content of an old process's file.
@@ -33,10 +33,10 @@ type entry struct {
 // The file keeps its size, so that a full disk cannot prevent an update. maxCut fits even if every byte is escaped.
 const fileSize, maxCut = 4096, 500
 
-func path(p program.Program, pid int) string { return program.OldPath(p) + strconv.Itoa(pid) }
+func path(p binfile.Program, pid int) string { return binfile.OldPath(p) + strconv.Itoa(pid) }
 
 // create writes and locks the file of this process.
-func create(p program.Program, e entry) (*os.File, error) {
+func create(p binfile.Program, e entry) (*os.File, error) {
 	_ = os.Remove(path(p, e.PID)) // a link, or the file of an earlier process with this PID; if it stays, O_EXCL fails
 	f, err := os.OpenFile(path(p, e.PID), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
@@ -71,11 +71,11 @@ func read(name string, pid int) (e entry, err error) {
 }
 
 // list returns the entries of other processes, the oldest first.
-func list(p program.Program) (all []entry) {
+func list(p binfile.Program) (all []entry) {
 	if p.Path == "" {
 		return nil
 	}
-	dir, prefix := filepath.Split(program.OldPath(p))
+	dir, prefix := filepath.Split(binfile.OldPath(p))
 	files, _ := os.ReadDir(dir) // without the directory there is no journal either, and no hand-over
 	for _, file := range files {
 		suffix, ours := strings.CutPrefix(file.Name(), prefix)
@@ -90,7 +90,7 @@ func list(p program.Program) (all []entry) {
 }
 
 // Finishing reports whether the process pid only finishes its work after a hand-over, and so is not the server.
-func Finishing(p program.Program, pid int) bool {
+func Finishing(p binfile.Program, pid int) bool {
 	e, err := read(path(p, pid), pid)
 	return err == nil && e.alive && e.State != api.OldStandby
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
@@ -49,7 +49,7 @@ func TestObsolete(t *testing.T) {
 
 // Only the lock says that a process lives. A file that a crash has left, in whatever state, stops nobody.
 func TestOnlyLockedFilesCount(t *testing.T) {
-	p := program.Program{Path: filepath.Join(t.TempDir(), "app")}
+	p := binfile.Program{Path: filepath.Join(t.TempDir(), "app")}
 	for pid, text := range map[int]string{1: "", 2: `{"connections": 1`, 3: `{"state": "finishing", "jobs": 1}`} {
 		if err := os.WriteFile(path(p, pid), []byte(text), 0o600); err != nil {
 			t.Fatal(err)

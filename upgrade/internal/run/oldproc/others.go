@@ -14,7 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/events"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
@@ -22,14 +22,14 @@ import (
 
 // Others are the old processes that were there when this one started. No others can appear while it serves.
 type Others struct {
-	program program.Program
+	program binfile.Program
 
 	mu   sync.Mutex
 	pids []int // of those whose end has not been reported
 }
 
 // Find returns the old processes of p.
-func Find(p program.Program) *Others {
+func Find(p binfile.Program) *Others {
 	o := &Others{program: p}
 	for _, e := range list(p) {
 		o.pids = append(o.pids, e.PID)

@@ -13,8 +13,8 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
 )
 
 // Promises of SECURITY.md that a whole server has to keep. How an archive is judged is
@@ -165,7 +165,7 @@ func TestCounterUsedUp(t *testing.T) {
 		WantRefusal(t, upload(t, p, "1.2.0", 2, key), Untrusted, archive.RolledBack)
 		p = install(t, m, p, "1.2.0", 1<<53, key)
 		p.End()
-		if err := os.Rename(program.FirstJournalPath(program.Program{Path: m.Path}), m.Path+".moved"); err != nil {
+		if err := os.Rename(binfile.FirstJournalPath(binfile.Program{Path: m.Path}), m.Path+".moved"); err != nil {
 			t.Fatal(err)
 		}
 		install(t, m, m.Boot(), "1.3.0", 2, key).End()

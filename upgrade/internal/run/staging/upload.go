@@ -12,7 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/sched"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
 // uploadPatience is how long a request waits for an upload or a sweep to end.
@@ -54,7 +54,7 @@ func (u *Upload) End() { u.end() }
 // Hash reads the body in place of Store, and returns its digest; "" if it cannot be read or has
 // more than limit bytes.
 func (u *Upload) Hash(limit int64) archive.Digest {
-	h := program.NewHash()
+	h := binfile.NewHash()
 	if _, err := io.Copy(h, sched.Yielding(&limited{r: u.body, left: limit, announced: u.opt.Size})); err != nil {
 		return ""
 	}

@@ -13,9 +13,9 @@ import (
 	"github.com/leaderlast/leaderlast/internal/scan"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/datafiles"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
@@ -140,7 +140,7 @@ func (d *Data) prune(r tracking.Run) error {
 	if d == nil || r.Status != tracking.Finished {
 		return nil
 	}
-	named, err := program.Versions(d.started.Program)
+	named, err := binfile.Versions(d.started.Program)
 	j := d.started.Ledger.Now()
 	if err != nil || !j.Idle() || j.Target() == nil {
 		return err

@@ -10,8 +10,8 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
 )
 
 // A journal that cannot be read stops upgrades, not the server, and is not written
@@ -30,12 +30,12 @@ func TestDamagedJournal(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if err := damage(program.JournalPath(Inner(here))); err != nil {
+				if err := damage(binfile.JournalPath(Inner(here))); err != nil {
 					t.Fatal(err)
 				}
-				before, _ := os.Lstat(program.JournalPath(Inner(here)))
+				before, _ := os.Lstat(binfile.JournalPath(Inner(here)))
 				if _, err := BootAt(m.Path, Identity{Product: "kvd"}, Process{}); err == nil ||
-					!strings.Contains(err.Error(), program.JournalPath(Inner(here))) {
+					!strings.Contains(err.Error(), binfile.JournalPath(Inner(here))) {
 					t.Errorf("error %v does not name the file", err)
 				}
 				m.Damaged = true
@@ -43,13 +43,13 @@ func TestDamagedJournal(t *testing.T) {
 				defer p.End()
 				_, err = p.Stage(t.Context(), strings.NewReader(string(Packed(t, "1.1.0"))), StageOptions{Size: -1})
 				no := WantRefusal(t, err, NotReady, "PrerequisiteFailed")
-				if !strings.Contains(no.Message, "journal on m1") || !strings.Contains(no.Message, program.JournalPath(Inner(here))) {
+				if !strings.Contains(no.Message, "journal on m1") || !strings.Contains(no.Message, binfile.JournalPath(Inner(here))) {
 					t.Errorf("the refusal does not name the journal: %s", no.Message)
 				}
 				if err := p.Journalize(func(j *journal.Journal) { j.Floor = 1 }); err == nil {
 					t.Error("it was written over")
 				}
-				if after, err := os.Lstat(program.JournalPath(Inner(here))); err != nil || !os.SameFile(before, after) {
+				if after, err := os.Lstat(binfile.JournalPath(Inner(here))); err != nil || !os.SameFile(before, after) {
 					t.Errorf("it was replaced: %v, %v", after, err)
 				}
 			})
@@ -67,7 +67,7 @@ func TestDamagedJournalInTurn(t *testing.T) {
 				t.Fatal(err)
 			}
 			if err := errors.Join(os.Rename(m.Path, here.NextPath()), os.Link(here.PreviousPath(), m.Path),
-				os.WriteFile(program.JournalPath(Inner(here)), []byte("{"), 0o600)); err != nil {
+				os.WriteFile(binfile.JournalPath(Inner(here)), []byte("{"), 0o600)); err != nil {
 				t.Fatal(err)
 			}
 			m.Damaged = true
@@ -82,7 +82,7 @@ func TestDamagedJournalInTurn(t *testing.T) {
 		if r.Status != tracking.Failed || !strings.Contains(r.FinalState, "journal") || !strings.Contains(r.FinalState, "damaged") {
 			t.Errorf("the run ends %s: %s", r.Status, r.FinalState)
 		}
-		if b, err := os.ReadFile(program.JournalPath(p.Guard.Program)); err != nil || string(b) != "{" {
+		if b, err := os.ReadFile(binfile.JournalPath(p.Guard.Program)); err != nil || string(b) != "{" {
 			t.Errorf("the journal was written over: %q, %v", b, err)
 		}
 		if left := m.Leftovers(); m.Installed() != "1.0.0" || len(left) > 0 {

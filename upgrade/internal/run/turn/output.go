@@ -5,13 +5,13 @@ import (
 
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/output"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/crashlog"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
 // trace is the file that marks the output of the new program in the turn that the journal is about.
-func (p *Parts) trace() output.Trace {
-	return output.Trace{Program: p.Started.Program, Run: p.journal().Run}
+func (p *Parts) trace() crashlog.Trace {
+	return crashlog.Trace{Program: p.Started.Program, Run: p.journal().Run}
 }
 
 // CollectOutput reads what the new program wrote, if it has failed, and removes the trace of a turn that is over.
@@ -39,7 +39,7 @@ func (t *Turn) CollectOutput(ctx context.Context, v decide.View) {
 // keepProbeOutput keeps the last words of a probe that has failed one of the checks for run.
 func (c *Checker) keepProbeOutput(run string, checks []api.Check) {
 	for _, check := range checks {
-		_, lines := output.Cut(check.Seen)
+		_, lines := crashlog.Cut(check.Seen)
 		c.Output.Set(run, lines)
 	}
 }

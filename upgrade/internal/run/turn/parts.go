@@ -13,9 +13,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/integrity"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/nextupgrade"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binaries"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/crashlog"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/output"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/events"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/health"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/lifecycle"
@@ -43,7 +43,7 @@ type Parts struct {
 	Trust    staging.Trust
 	Binaries *binaries.Set
 	Data     *Data // may be nil
-	Output   *output.Last
+	Output   *crashlog.Last
 	Canary   *canary.Analyzer
 	Notices  *events.Notices
 

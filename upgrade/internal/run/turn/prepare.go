@@ -11,10 +11,10 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/health"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/staging"
@@ -99,7 +99,7 @@ func (t *Turn) Prepare(ctx context.Context, v decide.View) error {
 		}
 		j.Phase, j.Run, j.Origin, j.Attempt = journal.PhaseClaimed, v.Run.ID, v.Run.Origin, own.Attempt
 		j.Old, j.OldVersion = archive.Digest(v.Local.Program), v.Local.Version
-		j.OldFile = program.StampOf(program.Info(t.Started.Program))
+		j.OldFile = binfile.StampOf(binfile.Info(t.Started.Program))
 		j.New, j.NewVersion = target, v.TargetVersion(t.Self)
 		if !kept {
 			j.Counter, j.NewSigned = rel.Release().Manifest.Counter, !rel.Release().Unsigned

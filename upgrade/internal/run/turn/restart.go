@@ -14,8 +14,8 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
@@ -47,7 +47,7 @@ func (t *Turn) Restart(ctx context.Context, v decide.View) error {
 	analysis := t.nextAnalysis(v)
 	if err := t.editJournal(func(j *journal.Journal) {
 		j.Analysis = analysis
-		if j.Phase, j.NewFile = journal.PhaseReplacing, program.StampOf(next); t.c.App.Restart.Overlaps {
+		if j.Phase, j.NewFile = journal.PhaseReplacing, binfile.StampOf(next); t.c.App.Restart.Overlaps {
 			j.Waits = t.Started.BootID
 		}
 	}); err != nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
@@ -129,7 +129,7 @@ func TestJournalFails(t *testing.T) {
 		var taken atomic.Bool
 		m, p := Begun(t, func(c *Config) {
 			here := Inner(c.Started.Program)
-			path = program.JournalPath(here)
+			path = binfile.JournalPath(here)
 			c.Tracking = trackingtest.Faulty(c.Tracking, func(op, _ string) (bool, error) {
 				if _, err := os.Lstat(here.NextPath()); err == nil && op == trackingtest.OpSwap && !taken.Swap(true) {
 					// A directory in its place cannot be renamed over, even by root.
@@ -200,7 +200,7 @@ func TestJournalFailsAfterRestart(t *testing.T) {
 			m, p := Begun(t, func(c *Config) { c.MemberTimeout = time.Minute })
 			<-p.Ended
 			m.Edit = func(c *Config) {
-				journal := program.JournalPath(Inner(c.Started.Program))
+				journal := binfile.JournalPath(Inner(c.Started.Program))
 				if err := errors.Join(os.Remove(journal), os.MkdirAll(journal+"/x", 0o755)); err != nil {
 					t.Error(err)
 				}

@@ -18,9 +18,9 @@ import (
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
@@ -202,7 +202,7 @@ func TestStartOverBySockets(t *testing.T) {
 	} {
 		by = ""
 		s := guard.NewStarted(guard.Identity{})
-		s.Program = program.Program{Path: filepath.Join(t.TempDir(), "gone")}
+		s.Program = binfile.Program{Path: filepath.Join(t.TempDir(), "gone")}
 		if m != nil {
 			hosted, _ := Hosted(s, nil)
 			hosted.LeavesBy(*m)

@@ -12,8 +12,8 @@ import (
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/health"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
@@ -128,7 +128,7 @@ func (t *Trial) observeRejoin(ctx context.Context, v decide.View) (*tracking.Rej
 		e.Trouble = fmt.Sprintf("is rolling back to the previous binary: %s %s", v.TargetVersion(t.Self), t.journal().Why)
 	case err != nil:
 		e.Reason = reasons.JournalNotWritable
-		e.Trouble = fmt.Sprintf("cannot write its journal %s: %v", program.JournalPath(t.Started.Program), swap.ErrnoOf(err))
+		e.Trouble = fmt.Sprintf("cannot write its journal %s: %v", binfile.JournalPath(t.Started.Program), swap.ErrnoOf(err))
 	default:
 		// If the run went on with a server that was not ready, the new binary need not be either.
 		// An earlier version has not noted whether it was.

@@ -8,9 +8,9 @@ import (
 	"github.com/leaderlast/leaderlast/capabilities"
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binaries"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/program"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/health"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 )
@@ -24,13 +24,13 @@ func TestGuardCapabilities(t *testing.T) {
 		rawSockets = capabilities.Set(1 << 13)
 		every      = ^capabilities.Set(0)
 	)
-	rules := func(p program.Program, rights *guard.Rights, startLimit int, rollback bool) *journal.Guard {
+	rules := func(p binfile.Program, rights *guard.Rights, startLimit int, rollback bool) *journal.Guard {
 		parts := Parts{Started: &guard.Started{Program: p, Rights: rights}, Health: new(health.Monitor), Peers: new(peer.Others)}
 		parts.Binaries = binaries.New(binaries.Config{Started: guard.Complete(parts.Started)})
 		return NewTrial(parts, TrialConfig{Limits: Limits{StartLimit: startLimit}}).nextRules(rollback)
 	}
 	path := filepath.Join(t.TempDir(), "kvd")
-	p := program.Program{Path: path}
+	p := binfile.Program{Path: path}
 	for name, caps := range map[string]string{path: "cap_net_bind_service,cap_net_raw=ep",
 		p.PreviousPath(): "cap_net_raw=ep", p.NextPath(): ""} {
 		if err := os.WriteFile(name, nil, 0o755); err != nil {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/humanize"
-	"github.com/leaderlast/leaderlast/upgrade/internal/release/layout"
+	"github.com/leaderlast/leaderlast/upgrade/internal/release/filekind"
 )
 
 func namesOf(files []archive.PackFile) (names []string) {
@@ -19,7 +19,7 @@ func namesOf(files []archive.PackFile) (names []string) {
 }
 
 // unusedNotes names the files that are signed and downloaded, but never installed.
-func unusedNotes(l layout.Layout) []string {
+func unusedNotes(l filekind.Layout) []string {
 	if len(l.Unused) == 0 {
 		return nil
 	}
@@ -29,7 +29,7 @@ func unusedNotes(l layout.Layout) []string {
 }
 
 // shipSteps lists the files of each platform and variant.
-func shipSteps(names []string, l layout.Layout) (steps []step) {
+func shipSteps(names []string, l filekind.Layout) (steps []step) {
 	for _, platform := range l.Platforms {
 		var files []string
 		for _, name := range names {

@@ -15,7 +15,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/plaintext"
-	"github.com/leaderlast/leaderlast/upgrade/internal/release/layout"
+	"github.com/leaderlast/leaderlast/upgrade/internal/release/filekind"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
@@ -76,7 +76,7 @@ func runInspect(ctx context.Context, s *Session, args []string) error {
 	if err := file.check(ctx, policy, func(v archive.Verified) error { r.Release = v.Release(); return nil }); err != nil {
 		return err
 	}
-	r.Unused = layout.Of(slices.Collect(maps.Keys(file.Head.Sizes)), []string{r.Program}).Unused
+	r.Unused = filekind.Of(slices.Collect(maps.Keys(file.Head.Sizes)), []string{r.Program}).Unused
 	s.Result(r, func() []string { return inspectText(s, r) })
 	return nil
 }

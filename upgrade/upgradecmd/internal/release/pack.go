@@ -15,7 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/release/layout"
+	"github.com/leaderlast/leaderlast/upgrade/internal/release/filekind"
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/publish"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
@@ -79,7 +79,7 @@ func runPack(ctx context.Context, s *Session, args []string) error {
 		return refusePack(err)
 	}
 	r := packResult{out, len(config.Files), true, release, left, t.notes, t.warnings}
-	platforms := layout.Of(namesOf(config.Files), t.names).Platforms
+	platforms := filekind.Of(namesOf(config.Files), t.names).Platforms
 	s.Result(r, func() []string { return packText(s, r, platforms) })
 	return nil
 }

@@ -21,7 +21,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/lazy"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
-	"github.com/leaderlast/leaderlast/upgrade/internal/release/layout"
+	"github.com/leaderlast/leaderlast/upgrade/internal/release/filekind"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
@@ -42,7 +42,7 @@ func probeBinaries(ctx context.Context, s *Session, m *archive.Manifest, files [
 	t := probe{manifest: m, names: s.serverNames(m.Product)}
 	s.Progress("probing the binary")
 	err := t.programs(ctx, files)
-	t.notes = append(t.notes, unusedNotes(layout.Of(namesOf(files), t.names))...)
+	t.notes = append(t.notes, unusedNotes(filekind.Of(namesOf(files), t.names))...)
 	return t, err
 }
 

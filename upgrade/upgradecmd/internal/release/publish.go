@@ -13,7 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
-	"github.com/leaderlast/leaderlast/upgrade/internal/release/layout"
+	"github.com/leaderlast/leaderlast/upgrade/internal/release/filekind"
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/publish"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
@@ -200,7 +200,7 @@ func runPublish(ctx context.Context, s *Session, args []string) error {
 	if err != nil {
 		return refusePack(err)
 	}
-	steps := shipSteps(r.Files, layout.Of(r.Files, d.Servers))
+	steps := shipSteps(r.Files, filekind.Of(r.Files, d.Servers))
 	for _, a := range release.Archives {
 		steps = append(steps, step{word: "archive", text: a.Path + ", " + term.SizeText(a.Size)})
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/download"
-	"github.com/leaderlast/leaderlast/upgrade/internal/release/layout"
+	"github.com/leaderlast/leaderlast/upgrade/internal/release/filekind"
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/publish"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
@@ -91,10 +91,10 @@ func draftPacked(ctx context.Context, s *Session, d *publish.Draft, r *feedResul
 }
 
 // layOut classifies the files of the release.
-func layOut(s *Session, d *publish.Draft, r *feedResult, names []string) layout.Layout {
+func layOut(s *Session, d *publish.Draft, r *feedResult, names []string) filekind.Layout {
 	d.Servers = s.serverNames(d.Manifest.Product)
 	r.Files = slices.DeleteFunc(names, func(name string) bool { return name == archive.ManifestName })
-	l := layout.Of(r.Files, d.Servers)
+	l := filekind.Of(r.Files, d.Servers)
 	d.Unused = l.Unused
 	return l
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/release/layout"
+	"github.com/leaderlast/leaderlast/upgrade/internal/release/filekind"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -44,7 +44,7 @@ func PlatformsText(r archive.Release) string {
 	for _, f := range r.Files {
 		names = append(names, f.Name)
 	}
-	return term.Clean(strings.Join(layout.Of(names, []string{r.Manifest.Product}).Platforms, " "))
+	return term.Clean(strings.Join(filekind.Of(names, []string{r.Manifest.Product}).Platforms, " "))
 }
 
 func ValidText(m archive.Manifest) string {

@@ -1,0 +1,14 @@
+package binfile
+
+import "strings"
+
+// Variable returns the name of a variable of the environment for product: HELLO_DIR for hello and DIR.
+func Variable(product, name string) string {
+	prefix := strings.Map(func(r rune) rune {
+		if r >= 'a' && r <= 'z' || r >= '0' && r <= '9' {
+			return r
+		}
+		return '_'
+	}, strings.ToLower(product))
+	return strings.ToUpper(prefix) + "_" + name
+}

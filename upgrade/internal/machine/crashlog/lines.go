@@ -1,0 +1,88 @@
+package crashlog
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"github.com/leaderlast/leaderlast/internal/lazy"
+	"github.com/leaderlast/leaderlast/internal/plaintext"
+	"github.com/leaderlast/leaderlast/internal/subprocess"
+)
+
+const (
+	// MaxText is how many bytes at the end of a log are searched for a panic.
+	MaxText = 1 << 20
+
+	maxLines = 20
+	maxLine  = 512     // bytes
+	maxTotal = 4 << 10 // bytes
+)
+
+// crashLine begins what the Go runtime prints when it ends a program.
+var crashLine = lazy.Regexp(`(?m)^(panic: |fatal error: |SIG[A-Z]+: )`)
+
+// watchdogLine is a line of package watchdog, which writes to the same log.
+var watchdogLine = lazy.Regexp(`(?m)^upgrade: the process \d+ that watched .*$`)
+
+// Lines returns the head of the first panic in text, or else its last lines; cleaned and bounded, and nil if there are none.
+func Lines(text []byte) []string {
+	text = watchdogLine().ReplaceAll(text, nil)
+	if at := crashLine().FindIndex(text); at != nil {
+		return head(text[at[0]:])
+	}
+	all := strings.Split(string(text), "\n")
+	slices.Reverse(all)
+	last := Bounded(all)
+	slices.Reverse(last)
+	return last
+}
+
+func head(text []byte) []string { return Bounded(strings.Split(string(text), "\n")) }
+
+// Bounded returns as many of the first lines as the limits allow, cleaned, and without the empty ones.
+func Bounded(all []string) (lines []string) {
+	total := 0
+	for _, line := range all {
+		if line = clean(line); line == "" {
+			continue
+		}
+		if total += len(line); total > maxTotal || len(lines) == maxLines {
+			break
+		}
+		lines = append(lines, line)
+	}
+	return lines
+}
+
+// clean returns line as valid UTF-8 of at most maxLine bytes, all of which shows.
+func clean(line string) string {
+	line = plaintext.StripEscapes(line)
+	line = strings.ReplaceAll(strings.TrimRight(line, " \t\r\x00"), "\t", "    ")
+	line = strings.Map(func(r rune) rune {
+		if !unicode.IsGraphic(r) {
+			return unicode.ReplacementChar
+		}
+		return r
+	}, line)
+	if len(line) > maxLine {
+		line = strings.ToValidUTF8(line[:maxLine-len("...")], "") + "..."
+	}
+	return line
+}
+
+// Suffix returns lines as the end of what a check has seen; "" if there are none.
+func Suffix(lines []string) string {
+	if len(lines) == 0 {
+		return ""
+	}
+	return subprocess.LastWords + strconv.Quote(strings.Join(lines, "\n"))
+}
+
+// Cut takes a Suffix off seen.
+func Cut(seen string) (rest string, lines []string) {
+	rest, quoted, _ := strings.Cut(seen, subprocess.LastWords)
+	text, _ := strconv.Unquote(quoted)
+	return rest, head([]byte(text))
+}

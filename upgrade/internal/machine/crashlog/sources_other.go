@@ -1,0 +1,17 @@
+//go:build !linux
+
+package crashlog
+
+import (
+	"context"
+	"errors"
+	"os"
+)
+
+const supported = false
+
+func now() mark                                   { return mark{} }
+func openOwn(string, int) (*os.File, error)       { return nil, errors.ErrUnsupported }
+func crashOutputFree() bool                       { return false }
+func catchCrash(string)                           {}
+func logged(context.Context, mark, mark) []string { return nil }

@@ -1,0 +1,46 @@
+package sysinfo
+
+import (
+	"errors"
+	"fmt"
+	"os"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
+)
+
+// LockStarts has every start of the server at p wait in AwaitStart, until unlock is called or
+// this process ends. The lock is on a file of its own, which only the user of the server can open.
+func LockStarts(p binfile.Program) (unlock func(), err error) {
+	path := binfile.StartLockPath(p)
+	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|unix.O_NOFOLLOW, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	err = unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_WRLCK})
+	held, _ := f.Stat()
+	named, _ := os.Lstat(path) // the last holder may have removed it meanwhile
+	if errors.Is(err, unix.EAGAIN) || err == nil && !os.SameFile(held, named) {
+		err = errors.New("another put-back is running; wait until it has finished")
+	}
+	if err != nil {
+		f.Close()
+		return nil, fmt.Errorf("lock %s: %w", path, err)
+	}
+	return func() {
+		_ = os.Remove(path) // a file that nobody has locked holds up nobody
+		f.Close()
+	}, nil
+}
+
+// AwaitStart returns once nobody holds the lock of LockStarts.
+func AwaitStart(p binfile.Program) {
+	f, err := os.OpenFile(binfile.StartLockPath(p), os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
+	if err != nil {
+		return
+	}
+	defer f.Close()
+	for errors.Is(unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLKW, &unix.Flock_t{Type: unix.F_RDLCK}), unix.EINTR) {
+	}
+}

@@ -1,0 +1,63 @@
+package autoupdate
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+)
+
+func latestOf(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }
+
+// firstSeen returns since when each release has been offered without a break, by seenKey. stored is an earlier result.
+// Its times are corrected for steps of the clock, but never to before the feed was issued.
+func (x *facts) firstSeen(stored map[string]time.Time) map[string]time.Time {
+	seen := map[string]time.Time{}
+	for _, r := range x.feed.Releases {
+		if r.Paused || r.Withdrawn != "" || !r.In(x.shared.policy.Channel) {
+			continue
+		}
+		at, floor := stored[seenKey(r)], x.feed.Issued
+		if at.IsZero() {
+			at = x.now
+		} else if at.Before(floor) { // an earlier feed offered it
+			floor = at
+		}
+		at = latestOf(x.clock.Correct(at), floor, r.Published)
+		seen[seenKey(r)] = at
+		x.clock.Correct(at) // its age runs from now, even if the clock steps before the next round
+	}
+	return seen
+}
+
+// noteSeen starts, corrects and drops the times from which the minimum age counts. In a fleet only the leader does so,
+// because other members may have an outdated feed or another time.
+func (f *Follower) noteSeen(ctx context.Context, s *survey) {
+	switch known := s.fleet; {
+	case s.feed == nil:
+	case !s.view.Fleet:
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		if f.signed == nil || f.signed.Serial != s.feed.Serial { // the next round has the new feed
+			return
+		}
+		if seen := s.firstSeen(f.memory.Seen); !maps.EqualFunc(seen, f.memory.Seen, time.Time.Equal) {
+			f.memory.Seen = seen
+			f.stored = f.remember() == nil
+		}
+	case s.view.Leads() && known.see(s):
+		f.editFleetMemory(ctx, func(m *fleetMemory) bool { return m.see(s) })
+	}
+}
+
+// correctTimes has the clock learn the age of the timestamps that only some choices use, before a step can falsify it.
+// It also corrects the time of the next download.
+func (s *survey) correctTimes() {
+	for _, r := range s.newer() {
+		s.clock.Correct(r.Published)
+		s.clock.Correct(s.seen[seenKey(r)])
+	}
+	if j := s.shared.Download; j != nil && j.Failed != nil && !j.Failed.Until.IsZero() {
+		j.Failed.Until = j.Failed.Until.Add(s.clock.Correct(j.Failed.Since).Sub(j.Failed.Since))
+	}
+}

@@ -1,0 +1,158 @@
+package autoupdate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// A host has stepTime for each stepSize bytes of an archive that the database has too, or for each quarter of a small
+// one. The first step includes the poll. After a failure, such archives come from the database for hostPause.
+const (
+	stepTime  = 4 * time.Second
+	stepSize  = 8 << 20
+	hostPause = 5 * time.Minute
+)
+
+var (
+	errNotInFeed = fmt.Errorf("the feed does not have it: %w", fs.ErrNotExist)
+	errSlowHost  = errors.New("the host of the feed does not respond, or is too slow")
+)
+
+// Archive downloads the archive d, for a member of a fleet. The error wraps fs.ErrNotExist if the feed
+// does not have it, or is not to be asked. Closing the result removes the download.
+func (f *Follower) Archive(ctx context.Context, d archive.Digest) (io.ReadCloser, error) {
+	if f.source == nil {
+		return nil, errNotInFeed
+	}
+	sh, err := f.load(ctx)
+	if err != nil {
+		return nil, err
+	}
+	r, err := f.c.Record.Run(ctx)
+	if err != nil {
+		return nil, err
+	}
+	fromFeed := r.Kind != tracking.KindRollback && sh.Download != nil && sh.Download.Digest == string(d)
+	switch {
+	case sh.policy.Mode == api.AutoOff:
+		return nil, fmt.Errorf("the update policy is off, so the feed is not read: %w", fs.ErrNotExist)
+	case !slices.Contains(decide.Needed(r), string(d)): // there is no other source
+		return f.download(ctx, d, func(int64, int64) {})
+	case decide.UnderWay(r) && r.Archive.Digest == string(d) && !fromFeed: // an upload or a rollback
+		return nil, errNotInFeed
+	}
+	return f.downloadQuickly(ctx, d)
+}
+
+// downloadQuickly is download, but gives up on a host that is slow or has just failed.
+func (f *Follower) downloadQuickly(ctx context.Context, d archive.Digest) (io.ReadCloser, error) {
+	if at := f.hostFailed.Load(); at != nil && time.Since(*at) < hostPause {
+		return nil, errNotInFeed
+	}
+	limited, cancel := context.WithCancel(ctx) // a deadline would count as a failed poll, and block updates
+	defer cancel()
+	timer := time.AfterFunc(stepTime, cancel)
+	defer timer.Stop()
+	var reached int64
+	body, err := f.download(limited, d, func(have, size int64) {
+		if have-reached >= min(stepSize, size/4) {
+			reached = have
+			timer.Reset(stepTime)
+		}
+	})
+	if err == nil || ctx.Err() != nil {
+		return body, err
+	}
+	if limited.Err() != nil {
+		err = errSlowHost
+	}
+	if now := time.Now(); err != errNotInFeed {
+		f.hostFailed.Store(&now)
+	}
+	return nil, err
+}
+
+// download gets the archive d from the source. It polls first if the known feed does not list d.
+func (f *Follower) download(ctx context.Context, d archive.Digest,
+	progress func(have, size int64)) (io.ReadCloser, error) {
+	a, found := f.find(d)
+	if !found && f.mayPollAgain() {
+		f.pollSoon(ctx)
+		a, found = f.find(d)
+	}
+	if !found {
+		return nil, errNotInFeed
+	}
+	path := filepath.Join(f.c.Dir, "archive.fetching") // one name, so that a crash leaves no more than one
+	select {
+	case f.fetching <- struct{}{}:
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+	end := func() {
+		_ = os.Remove(path)
+		<-f.fetching
+	}
+	_ = os.Remove(path)
+	err := f.makeRoom(path, a, nil)
+	if err == nil {
+		err = f.source.Archive(ctx, a, path, func(have int64) { progress(have, a.Size) })
+	}
+	var file *os.File
+	if err == nil {
+		file, err = os.Open(path)
+	}
+	if err != nil {
+		end()
+		return nil, err
+	}
+	return downloaded{file, end}, nil
+}
+
+// find returns the archive d of the feed that this member knows.
+func (f *Follower) find(d archive.Digest) (feed.Archive, bool) {
+	if known, _ := f.known(); known != nil && f.source != nil {
+		for _, r := range known.Releases {
+			for _, a := range r.Archives {
+				if a.Digest() == d {
+					return a, true
+				}
+			}
+		}
+	}
+	return feed.Archive{}, false
+}
+
+// mayPollAgain reports whether a member of a fleet may ask the source out of turn, which it does in
+// place of asking another member.
+func (f *Follower) mayPollAgain() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.own.Problem != nil {
+		return !time.Now().Before(f.nextPoll)
+	}
+	return time.Since(f.own.CheckedAt) >= time.Second
+}
+
+type downloaded struct {
+	*os.File
+	end func()
+}
+
+func (d downloaded) Close() error {
+	defer d.end()
+	return d.File.Close()
+}

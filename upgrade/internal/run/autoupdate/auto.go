@@ -1,0 +1,181 @@
+package autoupdate
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+const (
+	takeoverAfter = 2 * time.Minute // for which the member that downloads may be away
+	obstaclePause = 5 * time.Minute // before a step is tried again that a check has stopped
+)
+
+// lead does the steps that are the leader's. It writes nothing unless a person has had the key written before.
+func (f *Follower) lead(ctx context.Context, s *survey) error {
+	if s.shared.rev == "" || s.shared.unreadable != nil {
+		return nil
+	}
+	if changed, err := f.stopRun(ctx, s.view, s.shared); changed || err != nil {
+		return err
+	}
+	if changed, err := f.tidy(ctx, s); changed || err != nil {
+		if err == nil {
+			f.wakeAll(ctx, s.view.Members)
+		}
+		return err
+	}
+	step, obstacle := s.step(), s.answers[f.c.Self].Feed.Obstacle
+	var err error
+	switch {
+	case step.why != nil:
+	case step.meets(obstacle) && s.clock.Since(obstacle.Since) < obstacle.Until.Sub(obstacle.Since):
+		return nil
+	case step.start:
+		err = f.start(ctx, s.shared.policy.Rollout, s.skips(step.release.Version))
+	default:
+		// The checks include the archive on record, whose faults are no reason to leave its successor alone.
+		if !s.staged() && (s.run.Status != tracking.Failed || s.run.Archive.Version == step.release.Version) {
+			_, err = f.cleared(ctx, s.shared.policy.Rollout, s.skips(step.release.Version))
+		}
+		if err == nil {
+			_, err = f.request(ctx, s, *step.release, job{FeedDownload: api.FeedDownload{By: autoBy}})
+		}
+	}
+	if obstacle = nil; err != nil && !errors.Is(err, errChanged) && ctx.Err() == nil {
+		obstacle = until(time.Now().Add(min(obstaclePause, f.c.Interval)), asWaiting(err))
+		obstacle.Message = step.release.Version + notInstalled + obstacle.Message
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.own.Obstacle = obstacle
+	return nil
+}
+
+// notInstalled follows the version in the message of an obstacle.
+const notInstalled = " is not installed automatically: "
+
+// meets reports whether obstacle, which may be nil, is about the release of this step rather than an earlier one.
+func (s step) meets(obstacle *tracking.Waiting) bool {
+	return obstacle != nil && s.release != nil && strings.HasPrefix(obstacle.Message, s.release.Version+notInstalled)
+}
+
+// tidy brings the record up to date, and reports whether it has changed that.
+func (f *Follower) tidy(ctx context.Context, s *survey) (changed bool, err error) {
+	j := s.shared.Download
+	if ours := j != nil && j.Run == s.run.ID || s.run.By == autoBy; ours && s.staged() && f.Withdrawn(s.run.Archive.Version) != "" {
+		if err := f.unstage(ctx, s.run.ID); err != nil {
+			return false, err
+		}
+		return true, f.edit(ctx, s, func(sh *shared) { // or else a person would seem to have unstaged it
+			if !sh.Download.running() {
+				sh.Download = nil
+			}
+		})
+	}
+	if !j.running() || s.answers[j.Member].Feed != nil {
+		f.absentSince = time.Time{}
+	} else if f.absentSince.IsZero() {
+		f.absentSince = time.Now()
+	} else if time.Since(f.absentSince) >= takeoverAfter && s.reaches != "" && s.run.Status != tracking.Working {
+		return true, f.edit(ctx, s, func(sh *shared) { sh.Download.Member = s.reaches })
+	}
+	// Only releases that could still be chosen are kept, so the value stays small.
+	tried := map[string]string{}
+	for version, why := range s.tried {
+		if r := s.feed.Find(version); r != nil && s.forward(*r) || s.feed == nil {
+			tried[version] = why
+		}
+	}
+	kept := maps.Clone(s.attempts)
+	maps.DeleteFunc(kept, func(version string, a attempts) bool { // a retry that runs may yet fail in its bake time
+		return tried[version] == "" && (a.Cause == 0 || !slices.Contains(s.versions, version))
+	})
+	same := maps.Equal(tried, s.shared.Tried) && maps.EqualFunc(kept, s.shared.Attempts, attempts.equal)
+	if s.run.Status == tracking.Working || s.unready != nil || same {
+		return false, nil
+	}
+	return true, f.edit(ctx, s, func(sh *shared) { sh.Tried, sh.Attempts = tried, kept })
+}
+
+// edit changes the shared value, unless somebody else has since s.
+func (f *Follower) edit(ctx context.Context, s *survey, change func(*shared)) error {
+	return f.update(ctx, func(sh *shared) (bool, error) {
+		if sh.rev != s.shared.rev {
+			return false, nil
+		}
+		change(sh)
+		return true, nil
+	})
+}
+
+// unstage removes the run with that ID, unless it has begun.
+func (f *Follower) unstage(ctx context.Context, run string) error {
+	defer f.c.Record.Wake()
+	return f.c.Record.Update(ctx, f.c.Observe, func(v decide.View) (*tracking.Run, error) {
+		if v.Run.ID != run || v.Run.Status != tracking.Staged && v.Run.Status != tracking.Staging {
+			return nil, nil
+		}
+		next := v.Tombstone("the feed, which has withdrawn it").Run
+		return &next, nil
+	})
+}
+
+// cleared checks every member, and returns a refusal for anything that a person would have to decide.
+func (f *Follower) cleared(ctx context.Context, waves tracking.Rollout, skip []string) (api.CheckReport, error) {
+	report, err := f.c.Engine.Check(ctx, api.CheckOptions{Probe: true, Rollout: waves, Skip: skip})
+	if err != nil {
+		return report, err
+	}
+	// A fleet skips members that are unfit or do not answer. The start limits how many.
+	skipped := decide.Excused(report.Checks)
+	checks := slices.DeleteFunc(slices.Clone(report.Checks), func(k api.Check) bool {
+		return skipped[k.Member] && k.Severity != api.Blocker || k.ID == api.CheckOwn && f.c.Peers.Relayed()
+	})
+	for i, k := range checks {
+		asks := k.ID == api.CheckNextStart || k.ID == api.CheckOlder || k.ID == api.CheckSignature || k.ID == precheck.DataCopy
+		// Whoever owns the program would put their own version back. To skip that check is not enough for a machine.
+		owned := k.ID == precheck.Container || k.ID == precheck.InPackage
+		if k.Result == api.Fail && (asks || owned) || k.Result == api.Skipped && owned || k.Result == api.NotRun && k.ID == api.CheckOwn {
+			checks[i].Severity, checks[i].Result = api.Blocker, api.Fail
+		}
+		if k.Member == "" {
+			checks[i].Member = "the cluster"
+		}
+	}
+	return report, precheck.Refuse(checks)
+}
+
+// start begins the run of what is staged, if it is still the step to take after all checks and a fresh poll.
+func (f *Follower) start(ctx context.Context, waves tracking.Rollout, skip []string) error {
+	report, err := f.cleared(ctx, waves, skip)
+	if err != nil {
+		return err
+	}
+	plan, err := f.c.Engine.Plan(ctx, api.CheckOptions{Rollout: waves, Skip: skip})
+	if err != nil {
+		return err
+	}
+	f.poll(ctx)
+	s, err := f.survey(ctx)
+	if err != nil {
+		return err
+	}
+	same := func(r *archive.Release) bool { return r != nil && string(r.Archive) == s.run.Archive.Digest }
+	if !s.step().start || !s.view.Leads() || !same(report.Archive) || !same(plan.Archive) || s.shared.policy.Rollout != waves {
+		return errChanged
+	}
+	_, err = f.c.Engine.Start(ctx, api.StartOptions{
+		By: autoBy, Plan: plan.ID, BakeTime: s.shared.policy.BakeTime, Rollout: waves, Skip: skip,
+	})
+	return err
+}

@@ -1,0 +1,147 @@
+package autoupdate
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
+	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
+)
+
+// Fetch implements api.Feed.
+func (f *Follower) Fetch(ctx context.Context, o api.FetchOptions) (api.FeedDownload, error) {
+	if err := cmp.Or(f.usable(), precheck.ValidateSkip(o.Skip)); err != nil {
+		return api.FeedDownload{}, err
+	}
+	s, err := f.refresh(ctx)
+	if err != nil {
+		return api.FeedDownload{}, err
+	}
+	r, why := s.offer(o.Version)
+	if why != nil {
+		return api.FeedDownload{}, api.RefuseFeed(why)
+	}
+	j, err := f.request(ctx, s, *r, job{
+		FeedDownload: api.FeedDownload{By: o.By}, Skip: o.Skip, Forget: o.Forget, Note: o.Note,
+		FetchByWave: o.FetchByWave,
+	})
+	for err == nil && o.Wait && j.running() {
+		var now shared
+		if err = wait.For(ctx, min(f.c.Interval, time.Second)); err == nil {
+			now, err = f.load(ctx)
+		}
+		switch {
+		case err != nil:
+		case now.Download == nil || now.Download.ID != j.ID:
+			j.Failed = waiting(reasons.Downloading, "look at the status", "another download has replaced the download of %s", j.Version)
+		default:
+			j = *now.Download
+		}
+	}
+	if err == nil && j.Failed != nil {
+		err = api.RefuseFeed(j.Failed)
+	}
+	return j.FeedDownload, err
+}
+
+// offer returns the release that a person gets by asking for version, or for the latest.
+func (x *facts) offer(version string) (*feed.Release, *tracking.Waiting) {
+	if version == "" || x.unusable() != nil {
+		return x.latest()
+	}
+	switch r := x.feed.Find(version); {
+	case r == nil:
+		return nil, waiting(reasons.NoSuchRelease, "list its releases: available", "the feed has no release %.130q", version)
+	case !x.forward(*r):
+		return nil, waiting(reasons.UpToDate, "to see where a rollback would go: status", "%s is not newer than the running version", r.Version)
+	default:
+		return r, x.forbidden(*r)
+	}
+}
+
+// inTheWay returns a refusal if the archive of j may not take the place of what is on record.
+func (s *survey) inTheWay(j job) error {
+	switch r, digest := s.run, j.Digest; {
+	case r.Restart.InProgress():
+		return s.view.Restarting()
+	case j.By != autoBy && s.view.Replaceable():
+	case r.Status == tracking.Working && r.Archive.Digest != digest:
+		return &api.Refusal{Kind: api.Conflict, Reason: reasons.RunInProgress, Message: "run " + r.ID + " is in progress",
+			Remedy: "wait until it has ended"}
+	case s.staged() && r.Archive.Digest != digest && (r.By != autoBy || r.Status == tracking.Staging):
+		return &api.Refusal{Kind: api.Conflict, Reason: reasons.AlreadyStaged, Message: r.Archive.Version + " is already staged",
+			Remedy: "start it, or unstage it first"}
+	}
+	return nil
+}
+
+// has reports whether the archive with that digest is staged, or being installed.
+func (x *facts) has(digest string) bool {
+	return x.run.Archive.Digest == digest && (x.run.Status == tracking.Staged || x.run.Status == tracking.Working)
+}
+
+// request puts the download of r on record, with By, Note and the options of j.
+func (f *Follower) request(ctx context.Context, s *survey, r feed.Release, j job) (job, error) {
+	a, _ := r.For(s.platforms)
+	j.ID, j.Version, j.Digest, j.Size, j.Member = rand.Text(), r.Version, string(a.Digest()), a.Size, s.reaches
+	if s.view.Fleet && f.Report().Problem == nil { // the others have not seen the feed that this one has just read
+		j.Member = f.c.Self
+	}
+	if lost := s.lostVariant(r); lost != nil {
+		j.Warning = lost.Message
+	}
+	if s.has(j.Digest) {
+		j.Run, j.Received = s.run.ID, j.Size
+		return j, nil
+	}
+	if err := cmp.Or(s.inTheWay(j), s.view.Forgettable(j.Forget)); err != nil {
+		return j, err
+	}
+	if most := cmp.Or(f.c.Policy().MaxSize, archive.DefaultMaxSize); a.Size > most {
+		return j, &api.Refusal{Kind: api.TooLarge, Reason: reasons.ArchiveTooLarge, Remedy: "raise Config.MaxArchive",
+			Message: fmt.Sprintf("the archive of %s has %d bytes, the limit is %d", r.Version, a.Size, most)}
+	}
+	need := a.Size
+	if skipsSpace(j.Skip) {
+		need = 0
+	}
+	if err := f.c.Peers.RequireAnswer(ctx, s.view.Without(j.Forget), need); err != nil {
+		return j, err
+	}
+	err := f.update(ctx, func(sh *shared) (bool, error) {
+		switch last := sh.Download; {
+		case j.By == autoBy && sh.rev != s.shared.rev:
+			return false, errChanged
+		case last.running() && last.Digest == j.Digest && last.By == j.By:
+			j = *last
+			return false, nil
+		case last.running() && last.Digest == j.Digest: // a person takes it over, with what has arrived
+			if m, ok := s.view.MemberOf(last.Member); ok && m.Healthy {
+				j.Member = last.Member
+			}
+		case last != nil && last.Failed != nil && last.Digest == j.Digest:
+			j.Tries = last.Tries + 1
+		}
+		sh.Download = &j
+		return true, nil
+	})
+	if err == nil && j.By != autoBy && s.view.Fleet {
+		err = f.noteRequest(ctx)
+	}
+	if err == nil {
+		f.wakeAll(ctx, s.view.Members)
+	}
+	return j, err
+}
+
+// errChanged ends a step of the leader whose facts are out of date.
+var errChanged = errors.New("the record has changed meanwhile")

@@ -1,0 +1,79 @@
+package autoupdate
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
+)
+
+// fleetKey is that of fleetMemory in the record. It is separate from recordKey, whose existence means that an operator
+// has made a request.
+const fleetKey = "feed-memory"
+
+// maxUnlisted is how many releases a fleet remembers besides those in the feed. The writer may have an outdated feed,
+// so it cannot drop all that it does not know.
+const maxUnlisted = 64
+
+// fleetMemory replaces the same fields of memory in a fleet, whose machines are short-lived and may be copies from
+// another fleet. Fields of later versions are kept.
+type fleetMemory struct {
+	Seen     map[string]time.Time `json:"seen"`
+	Notified []string             `json:"notified"`
+
+	fields map[string]json.RawMessage
+	rev    tracking.Revision
+}
+
+// loadFleetMemory reads the value. The error is a refusal.
+func (f *Follower) loadFleetMemory(ctx context.Context) (m fleetMemory, err error) {
+	data, rev, err := f.c.Tracking.Load(ctx, fleetKey)
+	if err != nil {
+		return m, record.Unavailable(err)
+	}
+	if json.Unmarshal(data, &m.fields) != nil || json.Unmarshal(data, &m) != nil {
+		m = fleetMemory{} // to start over only delays a release, and repeats a notice
+	}
+	m.rev = rev
+	return m, nil
+}
+
+// editFleetMemory writes what edit makes of the value, if that reports a change. After a failure the next round finds
+// the same change due.
+func (f *Follower) editFleetMemory(ctx context.Context, edit func(*fleetMemory) bool) {
+	m, err := f.loadFleetMemory(ctx)
+	if err == nil && edit(&m) {
+		data, _ := json.Marshal(m)
+		_ = json.Unmarshal(data, &m.fields)
+		data, _ = json.Marshal(m.fields)
+		_, err = f.c.Tracking.Swap(ctx, fleetKey, m.rev, data)
+	}
+	if errors.Is(err, tracking.ErrConflict) {
+		f.editFleetMemory(ctx, edit)
+	} else if err != nil && ctx.Err() == nil {
+		f.c.Log.Warn("cannot record the releases and notifications of the fleet, retrying", "error", err)
+	}
+}
+
+// see brings Seen up to date with the feed of s, and reports whether that has changed it.
+func (m *fleetMemory) see(s *survey) (changed bool) {
+	seen, unlisted := s.firstSeen(m.Seen), maps.Clone(m.Seen)
+	maps.DeleteFunc(unlisted, func(key string, _ time.Time) bool {
+		version, _, _ := strings.Cut(key, " ")
+		return s.feed.Find(version) != nil
+	})
+	latestFirst := func(a, b string) int { return cmp.Or(m.Seen[b].Compare(m.Seen[a]), cmp.Compare(a, b)) }
+	for _, key := range slices.SortedFunc(maps.Keys(unlisted), latestFirst)[:min(len(unlisted), maxUnlisted)] {
+		seen[key] = m.Seen[key]
+	}
+	changed = !maps.EqualFunc(seen, m.Seen, time.Time.Equal)
+	m.Seen = seen
+	return changed
+}

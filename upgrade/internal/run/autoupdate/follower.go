@@ -1,0 +1,238 @@
+package autoupdate
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/steady"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/events"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/lifecycle"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
+	"github.com/leaderlast/leaderlast/upgrade/internal/release/download"
+	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+const (
+	defaultInterval = time.Hour
+	roundPause      = time.Minute // between two rounds of the loop, for each ten members
+	roundTimeout    = 5 * time.Minute
+)
+
+// An Engine is the verbs of the operator that a Follower uses.
+type Engine interface {
+	Check(context.Context, api.CheckOptions) (api.CheckReport, error)
+	Plan(context.Context, api.CheckOptions) (api.PlanReport, error)
+	Stage(context.Context, io.Reader, api.StageOptions) (api.Staged, error)
+	Start(context.Context, api.StartOptions) (string, error)
+}
+
+// A Config says which feed a member follows, and with which parts.
+type Config struct {
+	Self, Product string
+	Machine       string // differs between copies of a disk
+
+	Location string // of the feed; "" if it follows none
+	Variable string // of the environment that names it
+	Disabled error  // why this member refuses upgrades, and so has no Location; nil if it does not
+	Download download.Options
+	Dir      string              // for this machine's file and the download; may be ""
+	Keys     []archive.PublicKey // that may sign the feed
+	Interval time.Duration       // between two polls; an hour if zero
+	BakeTime time.Duration       // as in upgrade.Config
+	Notices  *events.Notices
+
+	Engine   Engine
+	Observe  func(context.Context) (decide.View, error)
+	Report   func() api.PeerReport // of this member, as far as that needs no I/O
+	Policy   func() archive.Policy // which archives this machine accepts
+	Record   *record.Record
+	Tracking tracking.Store
+	Cluster  cluster.Membership
+	Peers    *peer.Others
+	Life     *lifecycle.State
+	Clock    *steady.Clock
+	Log      record.Logger
+}
+
+// A Follower is one member's part in following the feed. It is safe for concurrent use.
+type Follower struct {
+	c        Config
+	source   *download.Source // nil if there is none, or its location is not valid
+	wakeup   chan struct{}
+	polling  chan struct{}                  // held during a poll
+	fetching chan struct{}                  // held while a download of Archive exists
+	last     atomic.Pointer[api.StatusFeed] // as the loop saw it last
+	received atomic.Int64                   // of the download that this member makes
+
+	hostFailed atomic.Pointer[time.Time] // when downloadQuickly last failed; nil if it never has
+	behind     atomic.Bool               // another member of the fleet has a newer feed, so the loop is to poll
+
+	// Only the loop uses these.
+	worker      *worker
+	absentSince time.Time // of the member that should download
+
+	mu       sync.Mutex
+	recalled bool // this machine's file was read
+	stored   bool // and has signed
+	memory   memory
+	signed   *feed.Signed
+	etag     string
+	nextPoll time.Time
+	own      api.PeerFeed
+}
+
+// New returns a Follower that has read nothing yet. What is wrong with c.Location shows in its status.
+func New(c Config) *Follower {
+	if c.Interval <= 0 {
+		c.Interval = defaultInterval
+	}
+	f := &Follower{c: c, wakeup: make(chan struct{}, 1), polling: make(chan struct{}, 1), fetching: make(chan struct{}, 1)}
+	if c.Location == "" {
+		return f
+	}
+	var err error
+	if f.source, err = download.Open(c.Location, c.Product, c.Download); err != nil {
+		f.own.Problem = waiting(reasons.FeedUnreachable, "correct Feed, or "+c.Variable, "the feed cannot be read: %v", err)
+		f.own.Problem.Since, f.own.Failures = time.Now().UTC(), maxFailures
+	}
+	return f
+}
+
+// Follows reports whether this member has a feed.
+func (f *Follower) Follows() bool { return f.c.Location != "" }
+
+func (f *Follower) usable() error {
+	if f.c.Disabled != nil {
+		return &api.Refusal{Kind: api.Unsupported, Reason: reasons.NoFeed, Member: f.c.Self,
+			Message: "this server follows no feed, because its upgrades are disabled: " + f.c.Disabled.Error(),
+			Remedy:  "remove that cause, and restart the server"}
+	}
+	if !f.Follows() {
+		return &api.Refusal{Kind: api.Unsupported, Reason: reasons.NoFeed, Member: f.c.Self,
+			Message: "this server follows no feed: none is configured, or " + f.c.Variable + " is off",
+			Remedy:  "start it with the URL or directory of a feed in " + f.c.Variable + ", or upload an archive"}
+	}
+	return f.c.Life.AwaitRunning()
+}
+
+// Wake begins the next round at once.
+func (f *Follower) Wake() {
+	select {
+	case f.wakeup <- struct{}{}:
+	default:
+	}
+}
+
+func (f *Follower) wakeAll(ctx context.Context, members []cluster.Member) {
+	f.mu.Lock()
+	f.own.Obstacle = nil
+	f.mu.Unlock()
+	f.Wake()
+	f.c.Peers.Nudge(ctx, members)
+}
+
+// Snapshot returns the status as of the last round; nil before the first.
+func (f *Follower) Snapshot() *api.StatusFeed { return f.last.Load() }
+
+// Run follows the feed until ctx is done.
+func (f *Follower) Run(ctx context.Context) {
+	if !f.Follows() {
+		return
+	}
+	defer f.stopWorker()
+	// A server that starts has other work, and one that crashes again and again must not flood the source.
+	pause := min(f.c.Interval, roundPause)
+	f.mu.Lock()
+	f.recall()
+	f.nextPoll = time.Now().Add(jitter(pause))
+	if due := f.own.CheckedAt.Add(f.c.Interval); due.After(f.nextPoll) && time.Until(due) <= f.c.Interval {
+		f.nextPoll = due
+	}
+	f.mu.Unlock()
+	timer := time.NewTimer(min(pause, 5*time.Second))
+	defer timer.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-timer.C:
+		case <-f.wakeup:
+		}
+		next, err := f.round(ctx)
+		if err != nil && ctx.Err() == nil {
+			f.c.Log.Warn("cannot follow the feed, retrying", "error", err)
+		}
+		timer.Reset(cmp.Or(next, pause))
+	}
+}
+
+// jitter returns up to a tenth more than d, so that clusters do not poll at the same moment.
+func jitter(d time.Duration) time.Duration { return d + rand.N(d/10+1) }
+
+// round does what is due, and returns how long it is until the next round.
+func (f *Follower) round(loop context.Context) (time.Duration, error) {
+	ctx, cancel := context.WithTimeout(loop, roundTimeout)
+	defer cancel()
+	s, err := f.glance(ctx)
+	if err != nil {
+		return 0, err
+	}
+	if f.behind.Swap(false) && s.shared.policy.Mode != api.AutoOff && f.mayPollAgain() {
+		limited, cancel := wait.Within(ctx, askTimeout)
+		f.poll(limited)
+		cancel()
+		if s, err = f.glance(ctx); err != nil {
+			return 0, err
+		}
+	}
+	f.tendWorker(loop, s.shared.Download)
+	polls := f.polls(s)
+	if polls && f.pollDue() {
+		f.poll(ctx)
+		if s, err = f.glance(ctx); err != nil {
+			return 0, err
+		}
+	}
+	f.noteSeen(ctx, s)
+	status := f.status(s)
+	f.last.Store(&status)
+	if s.view.Leads() {
+		err = f.lead(ctx, s)
+	}
+	if s.view.Leads() || polls && s.leader() == nil {
+		f.notify(ctx, s, status)
+	}
+	next := min(f.c.Interval, roundPause*time.Duration(max(1, len(s.view.Members)/10)))
+	if w := status.Waiting; w != nil && time.Until(w.Until) > 0 {
+		next = min(next, time.Until(w.Until))
+	}
+	return next, err
+}
+
+// polls reports whether it is this member's job to ask the source.
+func (f *Follower) polls(s *survey) bool {
+	switch leader := s.leader(); {
+	case s.shared.policy.Mode == api.AutoOff:
+		return false
+	case s.view.Leads():
+		return true
+	case leader != nil && leader.Failures < maxFailures, s.run.Status == tracking.Working:
+		return false
+	}
+	others := slices.DeleteFunc(slices.Clone(s.view.Members), func(m cluster.Member) bool { return m.Leader || !m.Healthy })
+	return slices.ContainsFunc(others[:min(len(others), 3)], func(m cluster.Member) bool { return string(m.ID) == f.c.Self })
+}

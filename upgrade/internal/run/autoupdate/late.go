@@ -1,0 +1,47 @@
+package autoupdate
+
+import (
+	"context"
+	"errors"
+
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
+)
+
+// Detours returns the archives for platform that a member of a fleet needs between two versions. The target's archive
+// comes first, then those of the required releases in between, newest first. The feed only says where to look: the
+// member verifies each archive itself. The error says why the feed cannot be used.
+func (f *Follower) Detours(ctx context.Context, from, to, platform string) (archives []tracking.Archive, err error) {
+	switch sh, err := f.load(ctx); {
+	case err != nil:
+		return nil, err
+	case !f.Follows():
+		return nil, errors.New("this server has no feed")
+	case sh.policy.Mode == api.AutoOff:
+		return nil, errors.New("the update policy is off")
+	case f.mayPollAgain():
+		f.pollSoon(ctx)
+	}
+	known, _ := f.known()
+	target, x := known.Find(to), facts{feed: known, versions: []string{from}}
+	if problem := f.Report().Problem; target == nil && problem != nil {
+		return nil, errors.New(problem.Message)
+	} else if target == nil {
+		return nil, errors.New("it does not list " + to)
+	}
+	add := func(r feed.Release, version string) {
+		if a, served := r.For([]string{platform}); served {
+			archives = append(archives, tracking.Archive{
+				Digest: string(a.Digest()), Size: a.Size, Product: f.c.Product, Version: version, Counter: r.Counter,
+			})
+		}
+	}
+	add(*target, to)
+	for _, r := range known.Releases {
+		if r.Required && r.Withdrawn == "" && r.Counter < target.Counter && x.forward(r) {
+			add(r, r.Version)
+		}
+	}
+	return archives, nil
+}

@@ -1,0 +1,80 @@
+package autoupdate
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/events"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
+)
+
+// maxNotified is how many notices a machine or a fleet remembers having sent.
+const maxNotified = 64
+
+// notices returns what there is to tell now.
+func (s *survey) notices(product string, status api.StatusFeed) (all []api.Notice) {
+	add := func(kind, version, reason, when, text string) {
+		all = append(all, api.Notice{ID: events.NoticeID(product, kind, version, reason, when), Type: kind, Version: version, Reason: reason,
+			Text: text})
+	}
+	if status.Policy.Mode == api.AutoOff {
+		return nil
+	}
+	if status.Latest != "" {
+		add("release.available", status.Latest, "", "", status.Latest+" is available")
+	}
+	if r := s.withdrawn(); r != nil {
+		add("release.withdrawn", r.Version, reasons.Withdrawn, "", status.Withdrawn+"; it runs here")
+	}
+	// A source that is down for a moment wakes nobody.
+	if p := s.problem; p != nil && (p.Reason != reasons.FeedUnreachable || s.answers[s.view.Self].Feed.Failures >= maxFailures) {
+		add("feed.failing", "", p.Reason, p.Since.Format(time.DateOnly), p.Message)
+	}
+	for _, a := range s.answers {
+		if a.Setback.Pending { // the release may be about to be excused
+			return all
+		}
+	}
+	w, failed := status.Waiting, s.shared.Download != nil && s.shared.Download.Failed != nil
+	if w != nil && w.Reason == reasons.RequiredFirst && len(s.newer()) > 0 { // also in place of release.available
+		add("auto.stopped", s.newer()[0].Version, w.Reason, "", w.Message+". Next: "+w.Do)
+	} else if w != nil && w.Reason == reasons.TriedBefore {
+		if version := s.heldBack(); version != "" && acts(status.Policy) {
+			add("auto.stopped", version, w.Reason, "", w.Message+". Next: "+w.Do)
+		}
+	} else if w != nil && acts(status.Policy) && (situation.FeedBlocked(status) != nil ||
+		w == s.answers[s.view.Self].Feed.Obstacle || failed && w == s.shared.Download.Failed) {
+		add("auto.stopped", status.Latest, w.Reason, "", w.Message)
+	}
+	return all
+}
+
+// notify tells the application and the log what they have not heard yet. After an error the next round tries again.
+func (f *Follower) notify(ctx context.Context, s *survey, status api.StatusFeed) {
+	for _, n := range s.notices(f.c.Product, status) {
+		f.mu.Lock()
+		told := slices.Contains(f.memory.Notified, n.ID)
+		if f.mu.Unlock(); s.view.Fleet {
+			told = slices.Contains(s.fleet.Notified, n.ID)
+		}
+		if told || !f.c.Notices.Send(ctx, n) {
+			continue
+		}
+		f.mu.Lock()
+		f.memory.Notified = withNotice(f.memory.Notified, n.ID)
+		_ = f.remember()
+		if f.mu.Unlock(); s.view.Fleet {
+			f.editFleetMemory(ctx, func(m *fleetMemory) bool {
+				m.Notified = withNotice(m.Notified, n.ID)
+				return true
+			})
+		}
+	}
+}
+
+func withNotice(ids []string, id string) []string {
+	return append(slices.Clone(ids[max(0, len(ids)-maxNotified+1):]), id)
+}

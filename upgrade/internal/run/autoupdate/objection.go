@@ -1,0 +1,94 @@
+package autoupdate
+
+import (
+	"context"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+const (
+	confirmAge     = 10 * time.Second // of the last poll, from which the leader polls again before a turn
+	confirmTimeout = 10 * time.Second // for that poll
+)
+
+// Confirm reports whether the automatic run of v may take its next step toward a restart. If the policy or the feed no
+// longer permits the run, Confirm cancels or pauses it. The engine's loop calls it, also on a member without a feed.
+//
+// The leader first polls the source, unless other members are waiting for it. A source that fails stops no run.
+func (f *Follower) Confirm(ctx context.Context, v decide.View) bool {
+	sh, err := f.load(ctx)
+	if own := f.Report(); err == nil && v.Leads() && (len(v.Run.Turns) == 0 || v.Alone()) && own != nil &&
+		own.Problem == nil && time.Since(own.CheckedAt) >= confirmAge && sh.policy.Mode != api.AutoOff {
+		limited, cancel := wait.Within(ctx, confirmTimeout)
+		f.poll(limited)
+		cancel()
+	}
+	stopped := false
+	if err == nil {
+		stopped, err = f.stopRun(ctx, v, sh)
+	}
+	if err != nil && ctx.Err() == nil {
+		f.c.Log.Warn("cannot confirm the automatic upgrade, retrying", "error", err)
+	}
+	return err == nil && !stopped
+}
+
+// objection returns why the automatic run of v may no longer restart members; nil if nothing new is against it.
+func (f *Follower) objection(v decide.View, sh shared) *tracking.Waiting {
+	version := v.Run.Archive.Version
+	switch withdrawn := f.Withdrawn(version); {
+	case !v.Automatic():
+	case withdrawn != "" && !v.Overruled(reasons.Withdrawn):
+		return waiting(reasons.Withdrawn, "", "%s was withdrawn: %.300s", version, withdrawn)
+	case sh.rev != "" && sh.policy.Mode != api.AutoInstall && !v.Overruled(reasons.PolicyTells):
+		return waiting(reasons.PolicyTells, "", "the policy was set to %s%s", sh.policy.Mode, decide.By(sh.policy.By))
+	}
+	return nil
+}
+
+// stopRun cancels or pauses the run of v if there is an objection, and reports whether that run has changed.
+func (f *Follower) stopRun(ctx context.Context, v decide.View, sh shared) (changed bool, err error) {
+	why := f.objection(v, sh)
+	if why == nil {
+		return false, nil
+	}
+	err = f.c.Record.Update(ctx, f.c.Observe, func(now decide.View) (next *tracking.Run, _ error) {
+		if now.Run.ID == v.Run.ID {
+			next = now.Object(*why)
+		}
+		changed = next != nil || now.Rev != v.Rev
+		return next, nil
+	})
+	if changed {
+		f.c.Record.Wake()
+	}
+	return changed, err
+}
+
+// noteRequest writes the run after an operator has changed the shared value. That stops an automatic run which the
+// policy no longer permits. In a fleet it also lets the members detect the loss of the change, which was written first.
+func (f *Follower) noteRequest(ctx context.Context) error {
+	sh, err := f.load(ctx)
+	if err != nil {
+		return err
+	}
+	defer f.c.Record.Wake()
+	return f.c.Record.Request(ctx, f.c.Observe, func(v decide.View) (*tracking.Run, error) {
+		if why := f.objection(v, sh); why != nil && v.Object(*why) != nil {
+			return v.Object(*why), nil
+		}
+		r := v.Run
+		if sh.policy.Mode == api.AutoInstall {
+			r.Objections = v.WithoutObjection(reasons.PolicyTells)
+		}
+		if !v.Fleet && len(r.Objections) == len(v.Run.Objections) {
+			return nil, nil
+		}
+		return &r, nil
+	})
+}

@@ -1,0 +1,110 @@
+package autoupdate
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
+	"github.com/leaderlast/leaderlast/upgrade/internal/release/window"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
+)
+
+const (
+	defaultMinAge   = 24 * time.Hour
+	defaultBakeTime = time.Hour
+)
+
+func minAge(p api.FeedPolicy) time.Duration { return max(p.MinAge, 0) }
+
+// acts reports whether the cluster stages releases by itself.
+func acts(p api.FeedPolicy) bool { return p.Mode == api.AutoDownload || p.Mode == api.AutoInstall }
+
+func checkPolicy(p api.FeedPolicy) (err error) {
+	switch {
+	case !slices.Contains([]string{api.AutoOff, api.AutoNotify, api.AutoDownload, api.AutoInstall}, p.Mode):
+		return fmt.Errorf("the mode %.40q is not off, notify, download or install", p.Mode)
+	case !slices.Contains([]string{"", "patch", "minor", "major"}, p.Only):
+		return fmt.Errorf("the largest step %.40q is not patch, minor or major", p.Only)
+	case p.Wariness != nil && !(*p.Wariness >= 0 && *p.Wariness <= 1):
+		return fmt.Errorf("the wariness is %v, but must be from 0 to 1", *p.Wariness)
+	case p.Mode != api.AutoInstall && (p.Window != "" || p.BakeTime != 0):
+		return errors.New("window and bake time apply to automatic runs, which require the mode install")
+	case p.Mode != api.AutoInstall && p.Rollout != tracking.Rollout{}:
+		return errors.New("waves, zones and their limits apply to automatic runs, which require the mode install")
+	case p.Mode != api.AutoInstall && p.RetryRolledBack:
+		return errors.New("retrying rolled-back releases applies to automatic runs, which require the mode install")
+	case !acts(p) && (p.Only != "" || p.MinAge != 0 || p.Wariness != nil):
+		return errors.New("largest step, minimum age and wariness apply only in the modes download and install")
+	case p.Channel != "":
+		return feed.CheckChannel(p.Channel)
+	}
+	return nil
+}
+
+// SetPolicy implements api.Feed.
+func (f *Follower) SetPolicy(ctx context.Context, p api.FeedPolicy) (api.FeedPolicy, error) {
+	if err := f.usable(); err != nil {
+		return p, err
+	}
+	err := checkPolicy(p)
+	if err == nil && p.Window != "" {
+		p.Window = window.Normalize(p.Window)
+		_, err = window.Parse(p.Window)
+	}
+	if err != nil {
+		return p, &api.Refusal{Kind: api.Invalid, Reason: reasons.BadRequest, Message: err.Error(),
+			Remedy: "correct that, and set the policy again"}
+	}
+	if p.Mode == api.AutoInstall {
+		p.MinAge, p.BakeTime = cmp.Or(p.MinAge, defaultMinAge), cmp.Or(p.BakeTime, f.c.BakeTime, defaultBakeTime)
+	}
+	if err := rollout.Validate(p.Rollout); err != nil {
+		return p, err
+	}
+	s, err := f.survey(ctx)
+	if err != nil {
+		return p, err
+	}
+	// To do less must be possible while a member is down. The record has this key by then.
+	if acts(p) || s.shared.rev == "" {
+		if err := f.c.Peers.RequireFeed(ctx, s.view, p); err != nil {
+			return p, err
+		}
+	}
+	err = f.update(ctx, func(sh *shared) (bool, error) {
+		stored := p
+		stored.RetryRolledBack, sh.RetryPolicy = false, nil
+		stored.Rollout.FetchByWave, sh.FetchPolicy = false, nil
+		if sh.Policy, _ = json.Marshal(stored); p.RetryRolledBack {
+			sh.RetryPolicy = sh.Policy
+		}
+		if p.Rollout.FetchByWave {
+			sh.FetchPolicy = sh.Policy
+		}
+		sh.Cluster = cmp.Or(sh.Cluster, rand.Text())
+		if job := sh.Download; job.running() && (p.Mode == api.AutoOff || job.By == autoBy && !acts(p)) {
+			job.Failed = waiting(reasons.DownloadFailed, "request it again: latest", "the download was cancelled by the policy %s", p.Mode)
+		} else if job != nil && job.Failed != nil {
+			job.Failed.Until = time.Time{}
+		}
+		return true, nil
+	})
+	if err == nil {
+		err = f.noteRequest(ctx)
+	}
+	if err != nil {
+		return p, err
+	}
+	f.c.Log.Info("feed.policy", "mode", p.Mode, "window", p.Window, "by", p.By)
+	f.wakeAll(ctx, s.view.Members)
+	return p, nil
+}

@@ -1,0 +1,295 @@
+package autoupdate
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// A survey is the facts, and where they come from.
+type survey struct {
+	facts
+	view     decide.View
+	answers  map[string]api.PeerReport // of the members that were asked, and of this one
+	reaches  string                    // the member that gets through to the source; "" if none does
+	distrust *tracking.Waiting         // why the newer feed of another member is not taken
+	fleet    fleetMemory               // zero in any other cluster
+}
+
+func (s *survey) leaderID() string {
+	if i := slices.IndexFunc(s.view.Members, func(m cluster.Member) bool { return m.Leader }); i >= 0 {
+		return string(s.view.Members[i].ID)
+	}
+	return ""
+}
+
+// leader is what the leader knows of the feed; nil if it follows none, or has not answered.
+func (s *survey) leader() *api.PeerFeed { return s.answers[s.leaderID()].Feed }
+
+// survey asks all members. The error is a refusal.
+func (f *Follower) survey(ctx context.Context) (*survey, error) {
+	v, err := f.c.Observe(ctx)
+	if err != nil {
+		return nil, record.Unavailable(err)
+	}
+	return f.complete(ctx, v, f.c.Peers.Versions(ctx, v))
+}
+
+// glance is survey for the loop. Any member but the leader asks only that one, so that the work of a large cluster
+// does not grow with the square of its size.
+func (f *Follower) glance(ctx context.Context) (*survey, error) {
+	members, err := f.c.Cluster.Members(ctx)
+	if err != nil {
+		return nil, record.Unavailable(err)
+	}
+	v := decide.View{Self: f.c.Self, Members: members, Fleet: f.c.Peers.Relayed()}
+	if v.Leads() {
+		return f.survey(ctx)
+	}
+	if v.Run, err = f.c.Record.Run(ctx); err != nil {
+		return nil, err
+	}
+	return f.complete(ctx, v, nil)
+}
+
+// complete makes a survey of v and of the answers that other members have given.
+func (f *Follower) complete(ctx context.Context, v decide.View, answers map[string]api.PeerReport) (s *survey, err error) {
+	s = &survey{view: v, answers: map[string]api.PeerReport{}}
+	if s.shared, err = f.load(ctx); err != nil {
+		return nil, err
+	}
+	history, err := f.c.Record.History(ctx)
+	if err != nil {
+		return nil, err
+	}
+	maps.Copy(s.answers, answers)
+	maps.Copy(s.answers, f.c.Peers.Ask(ctx, slices.DeleteFunc(slices.Clone(v.Members), func(m cluster.Member) bool {
+		job := s.shared.Download
+		_, answered := answers[string(m.ID)]
+		return answered || !m.Healthy || v.Run.Status == tracking.Working || !m.Leader && (job == nil || job.Member != string(m.ID))
+	})))
+	s.answers[f.c.Self] = f.c.Report()
+	f.adopt(ctx, s)
+	s.now, s.clock, s.run = f.c.Clock.Now(), f.c.Clock, v.Run
+	if s.feed, s.seen = f.known(); v.Fleet {
+		if s.fleet, err = f.loadFleetMemory(ctx); err != nil {
+			return nil, err
+		}
+		s.seen = s.fleet.Seen
+	}
+	if !v.Fleet && v.Alone() {
+		s.machine = f.c.Machine
+	}
+	s.findSource(f.c.Interval)
+	s.countMembers()
+	s.recallRuns(history)
+	s.correctTimes()
+	return s, nil
+}
+
+// adopt takes the feed of the member that has the newest.
+func (f *Follower) adopt(ctx context.Context, s *survey) {
+	newest := f.c.Self
+	for id, a := range s.answers {
+		if a.Feed != nil && a.Feed.Serial > s.answers[newest].Feed.Serial {
+			newest = id
+		}
+	}
+	switch {
+	case newest == f.c.Self:
+	case f.c.Peers.Relayed(): // a feed is too large for the record
+		// The loop polls, so that no request waits for the source.
+		if s.shared.policy.Mode != api.AutoOff && f.mayPollAgain() && !f.behind.Swap(true) {
+			f.Wake()
+		}
+	default:
+		f.take(ctx, s, newest, false)
+	}
+}
+
+// findSource says whether the feed is up to date. The word of the leader counts, unless another member has got
+// through since that began to fail.
+func (s *survey) findSource(interval time.Duration) {
+	first := s.leaderID()
+	if s.leader() == nil {
+		first = s.view.Self
+	}
+	if s.problem = s.answers[first].Feed.Problem; s.problem == nil {
+		s.reaches = first
+	}
+	for _, id := range slices.Sorted(maps.Keys(s.answers)) {
+		a := s.answers[id].Feed
+		if s.problem != nil && a != nil && a.Problem == nil && !a.CheckedAt.Before(s.problem.Since) && s.now.Sub(a.CheckedAt) < 2*interval {
+			s.problem, s.reaches = nil, id
+		}
+	}
+	if !s.view.Leads() { // the leader has the word of the source, and no member may stop it with a forged feed
+		s.problem = cmp.Or(s.problem, s.distrust)
+	}
+	if s.feed == nil || s.problem != nil {
+		return
+	}
+	if no := s.feed.Expired(s.now); no != nil {
+		s.problem = asWaiting(no)
+		s.problem.Since = s.feed.Expires
+	}
+}
+
+// countMembers gathers what the members run, and whether they are at rest.
+func (s *survey) countMembers() {
+	for _, m := range s.view.Members {
+		id := string(m.ID)
+		a, answered := s.answers[id]
+		if r := s.view.Reports[id]; !answered && m.Healthy {
+			a.Version, a.Platform, a.Previous = r.Version, r.Platform, r.Previous
+		}
+		// A member of a fleet that cannot catch up must not keep releases from all others.
+		if late := s.view.Fleet && s.view.Drift(id) != "" && s.view.AnyRuns(s.view.Drift(id)); a.Version != "" && !late {
+			s.versions, s.platforms = append(s.versions, s.listed(a.Version)), append(s.platforms, a.Platform)
+		}
+		s.floor, s.kept = max(s.floor, a.Floor), s.kept || a.Previous != ""
+		switch {
+		case s.view.Fleet && a.Version == "": // it is passed over, or has only just joined
+		case !m.Healthy && !answered || s.view.Reports != nil && a.Version == "":
+			s.unready = waiting(reasons.MemberUnhealthy, "bring it back, or remove it from the cluster", "%s does not answer", id)
+		case m.Leader && answered && a.Feed == nil:
+			s.unready = waiting(reasons.NoFeed, "configure the feed on every member", "the leader %s follows no feed", id)
+		case a.Bake != nil && !a.Bake.Until.IsZero() && (s.unready == nil || s.unready.Reason == reasons.Baking):
+			s.unready = until(a.Bake.Until, waiting(reasons.Baking, "", "%s is in its bake time", a.Bake.Version))
+		}
+	}
+	if s.leaderID() == "" {
+		s.unready = waiting(reasons.MemberUnhealthy, "make sure that enough members are up", "no leader is known")
+	}
+	slices.Sort(s.versions)
+	slices.Sort(s.platforms)
+	s.versions, s.platforms = slices.Compact(s.versions), slices.Compact(s.platforms)
+}
+
+// recallRuns gathers which versions were tried, from the record and from the journals of the members.
+func (s *survey) recallRuns(history []tracking.Ending) {
+	s.tried = map[string]string{}
+	maps.Copy(s.tried, s.shared.Tried)
+	s.attempts = map[string]attempts{}
+	maps.Copy(s.attempts, s.shared.Attempts)
+	// A try has to count even if the history cannot be written.
+	if e, ended := s.run.Ending(); ended && !(tracking.History{Runs: history}).Has(e.ID) {
+		history = append([]tracking.Ending{e}, history...)
+	}
+	for _, e := range slices.Backward(history) {
+		if e.CancelledBy == autoBy { // an objection has ended it before any member was changed
+			continue
+		}
+		if e.From, e.To = s.listed(e.From), s.listed(e.To); !e.Started.IsZero() {
+			s.noteRun(e)
+		}
+		switch {
+		case e.Started.IsZero():
+		case e.Kind == tracking.KindRollback:
+			s.tried[e.From] = "was rolled back" + decide.By(e.By)
+		case e.Result != tracking.EndFinished:
+			s.tried[e.To] = "did not succeed in run " + e.ID
+		case slices.Contains(s.versions, e.To):
+			delete(s.tried, e.To)
+		default:
+			s.tried[e.To] = "has run here before"
+		}
+		if e.By == autoBy && slices.Contains(s.versions, e.To) && !s.clock.Implausible(e.Started) {
+			s.lastAuto = latestOf(s.lastAuto, s.clock.Correct(e.Started))
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(s.answers)) {
+		s.noteMember(s.answers[id])
+		for _, version := range s.answers[id].Failed {
+			s.tried[s.listed(version)] = "was rolled back on " + id
+		}
+	}
+	for _, r := range s.run.Fleet.Retracted {
+		s.tried[s.listed(r.Version)] = "has failed its migration"
+		s.noteAttempt(r.Version, byOperator, time.Time{})
+	}
+	s.recallOutcomes()
+	job, r := s.shared.Download, s.run
+	if r.Status == tracking.None && r.Reason != "" && r.CancelledBy == "" && r.Kind != tracking.KindRollback {
+		s.noteAttempt(r.Archive.Version, byOperator, time.Time{}) // an operator has unstaged the failed run
+	}
+	if job == nil || r.Status != tracking.None || !r.Started.IsZero() || r.Archive.Version != job.Version ||
+		r.CancelledBy == decide.ByMemory {
+		return
+	}
+	if job.Run == r.ID || job.Failed != nil && job.Failed.Reason != reasons.StoreFull { // the latter while the members fetched it
+		s.tried[job.Version] = "was unstaged by an operator"
+		s.noteAttempt(job.Version, byOperator, time.Time{})
+	}
+}
+
+// listed returns a version as the feed spells it. Its binary, and so the record, may differ by a leading v.
+func (x *facts) listed(version string) string {
+	if r := x.feed.Find(version); r != nil {
+		return r.Version
+	}
+	return version
+}
+
+// Status is the part of the feed in the status; nil if this member follows none. answers are those of the other members.
+func (f *Follower) Status(ctx context.Context, v decide.View, answers map[string]api.PeerReport) *api.StatusFeed {
+	if !f.Follows() {
+		return nil
+	}
+	s, err := f.complete(ctx, v, answers)
+	if err != nil {
+		return &api.StatusFeed{Problem: asWaiting(err), Waiting: asWaiting(err)}
+	}
+	status := f.status(s)
+	return &status
+}
+
+func (f *Follower) status(s *survey) api.StatusFeed {
+	step := s.step()
+	status := api.StatusFeed{Policy: s.shared.policy, Problem: s.problem, Waiting: step.why}
+	if f.source != nil {
+		status.Source = f.source.String()
+	}
+	if s.feed != nil {
+		status.Serial, status.Expires = s.feed.Serial, s.feed.Expires
+		status.WithdrawnReleases = map[string]string{}
+		for _, r := range s.feed.Releases {
+			if r.Withdrawn != "" {
+				status.WithdrawnReleases[r.Version] = r.Withdrawn
+			}
+		}
+	}
+	if r, _ := s.latest(); r != nil {
+		status.Latest = r.Version
+	}
+	if r := s.withdrawn(); r != nil {
+		status.Withdrawn = r.Version + " was withdrawn: " + r.Withdrawn
+	}
+	for _, a := range s.answers {
+		if a.Feed != nil && a.Feed.CheckedAt.After(status.CheckedAt) {
+			status.CheckedAt, status.CacheAge = a.Feed.CheckedAt, a.Feed.CacheAge
+		}
+	}
+	if leader := s.leader(); status.Waiting == nil && leader != nil && step.meets(leader.Obstacle) {
+		status.Waiting = leader.Obstacle
+	}
+	if job := s.shared.Download; job != nil {
+		d := job.FeedDownload
+		if a := s.answers[d.Member].Feed; d.Run != "" {
+			d.Received = d.Size
+		} else if a != nil && job.running() {
+			d.Received = a.Received
+		}
+		status.Download = &d
+	}
+	return status
+}

@@ -1,0 +1,216 @@
+package autoupdate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
+	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
+)
+
+// A worker makes one download.
+type worker struct {
+	id     string
+	cancel context.CancelFunc
+	done   chan struct{}
+}
+
+// tendWorker sees to it that this member makes the download j if that is its job, and no other.
+func (f *Follower) tendWorker(ctx context.Context, j *job) {
+	mine := j.running() && j.Member == f.c.Self
+	if w := f.worker; w != nil && mine && w.id == j.ID {
+		select {
+		case <-w.done: // it could not put its result on record
+		default:
+			return
+		}
+	}
+	f.stopWorker()
+	f.sweep(j)
+	if !mine {
+		return
+	}
+	w := &worker{id: j.ID, done: make(chan struct{})}
+	ctx, w.cancel = context.WithCancel(ctx)
+	f.worker = w
+	go func() {
+		defer close(w.done)
+		f.work(ctx, *j)
+	}()
+}
+
+func (f *Follower) stopWorker() {
+	if w := f.worker; w != nil {
+		w.cancel()
+		<-w.done
+		f.worker = nil
+	}
+}
+
+func (f *Follower) partPath(digest string) string {
+	return filepath.Join(f.c.Dir, archive.Digest(digest).Hex()+".part")
+}
+
+// sweep deletes all downloads but that of j, as long as that may go on.
+func (f *Follower) sweep(j *job) {
+	entries, _ := os.ReadDir(f.c.Dir)
+	for _, e := range entries {
+		path := filepath.Join(f.c.Dir, e.Name())
+		if filepath.Ext(path) == ".part" && (j == nil || j.Run != "" || path != f.partPath(j.Digest)) {
+			_ = os.Remove(path)
+		}
+	}
+}
+
+// work downloads and stages, and puts the result on record.
+func (f *Follower) work(ctx context.Context, j job) {
+	f.c.Log.Info("feed.download", "version", j.Version, "bytes", j.Size, "by", j.By)
+	run, err := f.downloadAndStage(ctx, j)
+	if ctx.Err() != nil {
+		return
+	}
+	if j.Run = run; err != nil {
+		j.Failed = asWaiting(err)
+		if again := time.Now().Add(f.c.Interval << min(max(j.Tries, 0), 4)); again.After(j.Failed.Until) {
+			j.Failed.Until = again.UTC()
+		}
+		f.c.Log.Warn("cannot download and stage a release", "version", j.Version, "reason", j.Failed.Reason, "error", j.Failed.Message)
+	}
+	err = f.update(ctx, func(sh *shared) (bool, error) {
+		ours := sh.Download.running() && sh.Download.ID == j.ID && sh.Download.Member == f.c.Self
+		sh.Download = &j
+		return ours, nil
+	})
+	if err != nil {
+		f.c.Log.Warn("cannot record the end of a download, retrying", "error", err)
+		return
+	}
+	f.received.Store(0)
+	if members, err := f.c.Cluster.Members(ctx); err == nil {
+		f.c.Peers.Nudge(ctx, members)
+	}
+	f.Wake()
+}
+
+// wanted returns release and archive of j by the feed as it is now. The record is not trusted for either.
+func (f *Follower) wanted(ctx context.Context, j job) (s *survey, r *feed.Release, a feed.Archive, err error) {
+	// A change of leader makes the record unreadable for a moment. That must not end a download, nor must a restart.
+	for s, err = f.survey(ctx); err != nil || s.run.Restart.InProgress(); s, err = f.survey(ctx) {
+		if ended := wait.For(ctx, time.Second); ended != nil {
+			return nil, nil, a, errors.Join(err, ended)
+		}
+	}
+	r, why := s.offer(j.Version)
+	if barred := s.barred(j.Version); barred != "" && j.By == autoBy { // a restored record may revive an old download
+		why = waiting(reasons.TriedBefore, "to try it again: "+tryAgain(j.Version), "%s %s", j.Version, barred)
+	}
+	if why != nil {
+		return s, nil, a, api.RefuseFeed(why)
+	}
+	for _, a := range r.Archives {
+		if string(a.Digest()) == j.Digest {
+			return s, r, a, s.inTheWay(j)
+		}
+	}
+	return s, nil, a, mismatch("the feed's archives for %s have changed since the download was requested", j.Version)
+}
+
+func (f *Follower) downloadAndStage(ctx context.Context, j job) (run string, err error) {
+	s, _, a, err := f.wanted(ctx, j)
+	if s != nil && s.has(j.Digest) {
+		return s.run.ID, nil
+	}
+	if err != nil {
+		return "", err
+	}
+	path := f.partPath(j.Digest)
+	if err := f.makeRoom(path, a, j.Skip); err != nil {
+		return "", err
+	}
+	if err := f.source.Archive(ctx, a, path, f.received.Store); err != nil {
+		return "", err
+	}
+	f.poll(ctx) // it may have been withdrawn meanwhile
+	for patience := time.Now().Add(time.Minute); ; {
+		run, err = f.stage(ctx, j, path)
+		var no *api.Refusal
+		passing := errors.As(err, &no) && (no.Kind == api.Unavailable || no.Kind == api.Busy || no.Reason == reasons.MemberUnhealthy)
+		if !passing || time.Now().After(patience) || wait.For(ctx, 2*time.Second) != nil {
+			return run, err
+		}
+	}
+}
+
+func skipsSpace(skip []string) bool { return slices.Contains(skip, "store-space") }
+
+// makeRoom returns a refusal unless the rest of a fits at path, and its copy in the archive store beside it.
+func (f *Follower) makeRoom(path string, a feed.Archive, skip []string) error {
+	err := errNoDir
+	if f.c.Dir != "" {
+		err = os.MkdirAll(f.c.Dir, 0o700)
+	}
+	if err != nil || f.source == nil {
+		return &api.Refusal{Kind: api.Unavailable, Reason: reasons.StoreFailed, Member: f.c.Self, Err: err,
+			Message: f.c.Self + " cannot download", Remedy: "see its log"}
+	}
+	need := 2 * a.Size
+	if info, err := os.Stat(path); err == nil {
+		need -= min(info.Size(), a.Size)
+	}
+	if room := precheck.RoomFor(need, 2, f.c.Dir); room.Result == api.Fail && !skipsSpace(skip) {
+		return &api.Refusal{Kind: api.NoSpace, Reason: reasons.StoreFull, Member: f.c.Self,
+			Message: fmt.Sprintf("%s has too little free space for the download in %s: %s", f.c.Self, f.c.Dir, room.Seen), Remedy: room.Fix.Text}
+	}
+	return nil
+}
+
+// stage stages the file at path, if that is signed and is the release of j.
+func (f *Follower) stage(ctx context.Context, j job, path string) (run string, err error) {
+	s, r, a, err := f.wanted(ctx, j)
+	if err != nil {
+		return "", err
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		return "", err
+	}
+	defer file.Close()
+	policy := f.c.Policy()
+	policy.AllowUnsigned = false
+	head, err := archive.ReadHead(file, a.Size)
+	var got archive.Release
+	if err == nil {
+		got, err = policy.CheckHead(head)
+	}
+	if bad := new(archive.Error); errors.As(err, &bad) {
+		return "", api.RefuseArchive(bad)
+	}
+	if err != nil {
+		return "", err
+	}
+	if m := got.Manifest; m.Version != r.Version || m.Counter != r.Counter {
+		return "", mismatch("the feed offers %s with the counter %d, and its archive is %q with %d", r.Version, r.Counter, m.Version, m.Counter)
+	}
+	o := api.StageOptions{By: j.By, Note: j.Note, Size: a.Size, Digest: a.Digest(), Skip: j.Skip, Forget: j.Forget}
+	o.FetchByWave = j.FetchByWave || j.By == autoBy && s.shared.policy.Rollout.FetchByWave
+	if s.staged() && s.run.By == autoBy {
+		o.Replace = s.run.ID
+	}
+	staged, err := f.c.Engine.Stage(ctx, io.NewSectionReader(file, 0, a.Size), o)
+	return staged.Run, err
+}
+
+func mismatch(format string, args ...any) error {
+	return &api.Refusal{Kind: api.Untrusted, Reason: reasons.DownloadMismatch, Message: fmt.Sprintf(format, args...),
+		Remedy: "report this to the maintainer"}
+}
