@@ -382,6 +382,9 @@ type Report struct {
 	Analysis   *Analysis `json:"analysis,omitempty"`
 	AnalysisOf string    `json:"analysis_of,omitempty"`
 
+	// FailedNextUpgrade lists the versions that the member has rolled back because they failed the next-upgrade check.
+	FailedNextUpgrade []string `json:"failed_next_upgrade,omitempty"`
+
 	Extra Extra `json:"-"` // fields of newer releases, kept
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/datafiles"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
 // PrepareData is for package datacopy, whose Prepare calls it. Applications do not.
@@ -27,9 +28,10 @@ func (s *Started) PrepareData(files *datafiles.Set) error {
 		return errors.Join(err, g.UndoBakeFailure(err))
 	case s.UpgradedFrom == "":
 	case errors.Is(err, datafiles.ErrNoCopy):
-		return errors.Join(err, g.Withdraw("was not tried, for a reason unrelated to the release: "+err.Error(), true))
+		return errors.Join(err, g.Withdraw(
+			journal.CauseOther.Failure("was not tried, for a reason unrelated to the release: %v", err), true))
 	case errors.Is(err, datafiles.ErrUnreadable):
-		return errors.Join(err, g.Withdraw("refuses the data: "+err.Error(), false))
+		return errors.Join(err, g.Withdraw(journal.CauseOther.Failure("refuses the data: %v", err), false))
 	}
 	return err
 }

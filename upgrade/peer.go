@@ -3,6 +3,7 @@ package upgrade
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -12,6 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/health"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
@@ -32,7 +34,7 @@ func (o *Orchestrator) PeerReport(ctx context.Context) (PeerReport, error) {
 	case ctx.Err() != nil:
 		return r, record.Unavailable(context.Cause(ctx))
 	case err != nil:
-		r.Trouble, r.Ready = err.Error(), o.health.Waived()
+		r.Trouble, r.Ready, r.ReadyTimedOut = err.Error(), o.health.Waived(), errors.Is(err, health.ErrTimedOut)
 	default:
 		r.Ready = true
 	}

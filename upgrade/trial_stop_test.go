@@ -28,7 +28,10 @@ func TestStopPutsBack(t *testing.T) {
 		}
 	}
 	serves := func(s *Started) { GuardOf(s).Trial.Runs(); GuardOf(s).Trial.Reached(time.Now()) }
-	ill := func(s *Started) { serves(s); GuardOf(s).Trial.Judged(time.Now(), "is not ready: no licence") }
+	ill := func(s *Started) {
+		serves(s)
+		GuardOf(s).Trial.Judged(time.Now(), journal.NotReady(errors.New("no licence")))
+	}
 	for name, c := range map[string]struct {
 		before func(*Machine)   // the start
 		lives  time.Duration    // until the operator stops it
@@ -41,7 +44,7 @@ func TestStopPutsBack(t *testing.T) {
 		"late for one that is slow":  {guarded(func(g *journal.Guard) { g.Took = time.Minute }), 181 * time.Second, nil, "(1.0.0 took 1m0s)"},
 		"nobody knows what it takes": {guarded(func(g *journal.Guard) { g.Took = 0 }), 10 * time.Minute, nil, ""},
 		"is not ready":               {nil, time.Minute, ill, "and was not healthy: is not ready: no licence (1.0.0 took "},
-		"is well":                    {nil, time.Minute, func(s *Started) { serves(s); GuardOf(s).Trial.Judged(time.Now(), "") }, ""},
+		"is well":                    {nil, time.Minute, func(s *Started) { serves(s); GuardOf(s).Trial.Judged(time.Now(), journal.Failure{}) }, ""},
 		"nobody has looked":          {nil, time.Minute, serves, ""},
 		"is at something long":       {nil, time.Minute, func(s *Started) { s.StillStarting() }, ""},
 		"has never read the record":  {nil, time.Minute, func(s *Started) { GuardOf(s).Trial.Runs() }, ""},

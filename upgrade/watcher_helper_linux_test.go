@@ -210,7 +210,7 @@ func (s *watchedServer) next() {
 	case "never well":
 		go func() {
 			for range time.Tick(10 * time.Millisecond) {
-				s.guard.Trial.Judged(time.Now(), "has no licence")
+				s.guard.Trial.Judged(time.Now(), journal.CauseOther.Failure("has no licence"))
 				s.guard.Trial.Reached(time.Now())
 			}
 		}()

@@ -55,6 +55,9 @@ type PeerReport struct {
 	Setback PeerSetback  `json:"setback,omitzero"`
 	Old     []OldProcess `json:"old_processes,omitempty"` // as in StatusMember
 	Damaged string       `json:"damaged,omitempty"`       // as in StatusMember
+
+	// ReadyTimedOut is true if the Ready hook has not returned in time, as opposed to having returned an error.
+	ReadyTimedOut bool `json:"ready_timed_out,omitempty"`
 }
 
 // A PeerSetback is the last automatic rollback of a member.
@@ -75,6 +78,9 @@ type PeerFeed struct {
 	Received  int64             `json:"received,omitempty"`  // bytes of the download that it is making
 
 	CacheAge time.Duration `json:"cache_age_ns,omitempty"` // as in StatusFeed
+
+	// ObstacleVersion is the version of the release that Obstacle blocks.
+	ObstacleVersion string `json:"obstacle_version,omitempty"`
 }
 
 // A SignedFeed is the feed as one member gives it to another, which verifies it for itself.

@@ -166,6 +166,10 @@ type StatusRun struct {
 
 	// GoesBack is the rollback that begins by itself once this run is cancelled.
 	GoesBack *StatusBack `json:"goes_back,omitempty"`
+
+	// FailedNextUpgrade is true if FailedMember has rolled this release back because it failed the next-upgrade check.
+	// A retry has to skip that check.
+	FailedNextUpgrade bool `json:"failed_next_upgrade,omitempty"`
 }
 
 // StatusBack is a rollback that has not begun yet.

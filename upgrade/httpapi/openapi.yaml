@@ -1058,6 +1058,7 @@ components:
         writes: { type: integer }
         ready: { type: boolean }
         trouble: { type: string }
+        ready_timed_out: { type: boolean }
         journal: { type: string }
         leader: { type: string }
         at: { $ref: "#/components/schemas/Time" }
@@ -1088,6 +1089,7 @@ components:
             failures: { type: integer }
             problem: { $ref: "#/components/schemas/Waiting" }
             obstacle: { $ref: "#/components/schemas/Waiting" }
+            obstacle_version: { type: string }
             received: { type: integer }
             cache_age_ns: { type: integer }
     SignedFeed:
@@ -1364,6 +1366,7 @@ components:
         reason: { $ref: "#/components/schemas/Text" }
         failed_member: { $ref: "#/components/schemas/Text" }
         failed_check: { type: string }
+        failed_next_upgrade: { type: boolean, description: The failed member has rolled this release back for the check next-upgrade }
         message: { type: string, description: Why it has failed }
         restore_data: { type: boolean }
         cut: { $ref: "#/components/schemas/CutWork" }

@@ -2,7 +2,6 @@ package bake
 
 import (
 	"context"
-	"strings"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/wait"
@@ -35,7 +34,7 @@ func (m *Monitor) noteUnready(ill spell, patience time.Duration) {
 	}
 	_ = s.Ledger.Note(func(j *journal.Journal) { // or else the release is not excused
 		if j.Setback = (journal.Setback{}); fails {
-			j.NoteSetback(s.Identity.Version, "is not ready: "+ill.cause.Error())
+			j.NoteSetback(s.Identity.Version, journal.NotReady(ill.cause))
 		}
 	})
 }
@@ -80,7 +79,7 @@ func (m *Monitor) staysUnready(ctx context.Context, b journal.Setback) bool {
 	}
 	for end := time.Now().Add(maxCompare); time.Now().Before(end); wait.For(ctx, time.Second) {
 		err, limit := m.c.Health.Ready(ctx), b.Within
-		if err != nil && b.Took > 0 && strings.Contains(b.Why, "is not ready: "+err.Error()) {
+		if err != nil && b.Took > 0 && b.HadReadyError(err) {
 			limit = min(max(3*b.Took, stableFor), limit)
 		}
 		switch lasted := time.Since(changed); {

@@ -268,8 +268,8 @@ func (m *Monitor) fault(b journal.Bake, ill spell, patience time.Duration) strin
 	switch {
 	case b.Failed != "":
 		return m.wentBack(b)
-	case b.Crashing() != "":
-		return fmt.Sprintf("%s %s on %s", b.Version, b.Crashing(), m.c.Self)
+	case b.Crashing().Why != "":
+		return fmt.Sprintf("%s %s on %s", b.Version, b.Crashing().Why, m.c.Self)
 	case ill.all >= patience:
 		return fmt.Sprintf("%s has not been ready on %s for %v: %v", b.Version, m.c.Self, patience, ill.cause)
 	}

@@ -46,7 +46,7 @@ func (m *Monitor) judge(ctx context.Context, fault, flapping string, outage bool
 	case fault == "" || !b.Active():
 	case noWay != "" && b.Failed == "" && !m.needsArchive(b):
 		outcome = "it is not rolled back: " + noWay
-	case outage && b.Crashing() == "":
+	case outage && b.Crashing().Why == "":
 		outcome = "it is not rolled back: the record could not be read meanwhile, so the release may not be at fault"
 	default:
 		outcome = m.rollBack(ctx, b, fault)

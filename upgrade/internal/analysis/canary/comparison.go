@@ -169,7 +169,7 @@ func (a *Analyzer) conclude() (act func()) {
 			if finding.Hangs {
 				started.Trial.RequestsHang()
 			}
-			started.Reject(finding.Text)
+			started.Reject(journal.CauseOther.Failure("%s", finding.Text))
 		}
 	}
 }

@@ -136,9 +136,16 @@ func TestDeadEndIsRolledBack(t *testing.T) {
 		}
 		p := s.Boot()
 		status, err := p.Status(s.T.Context())
-		advice := fmt.Sprint(situation.Of(status, time.Now()).Next)
-		if p.End(); err != nil || !strings.Contains(advice, "retry --skip-check failed-before --skip-check next-upgrade") {
-			s.T.Errorf("the advice is %s, %v", advice, err)
+		if p.End(); err != nil {
+			s.T.Fatal(err)
+		}
+		reworded, older := *status.Run, *status.Run
+		reworded.Message, older.FailedNextUpgrade = "another wording", false
+		for _, status.Run = range []*upgrade.StatusRun{&reworded, &older} {
+			advice := fmt.Sprint(situation.Of(status, time.Now()).Next)
+			if !strings.Contains(advice, "retry --skip-check failed-before --skip-check next-upgrade") {
+				s.T.Errorf("after %q the advice is %s", status.Run.Message, advice)
+			}
 		}
 		s.site.Publish("1.1.1")
 		s.restart()

@@ -94,7 +94,7 @@ func (m *Monitor) pollOnTrial(ctx context.Context, p *poller) (failed bool) {
 	m.c.Log.Warn("this binary gives up leadership in its trial", "which", why)
 	if err := m.stepDown(ctx, members, old); err != nil && ctx.Err() == nil && m.c.Started.MayReject() {
 		m.c.Log.Error("cannot give up leadership, rolling back to the previous binary", "error", err)
-		m.c.Started.Reject(why)
+		m.c.Started.Reject(journal.CauseOther.Failure("%s", why))
 	}
 	return seen.caughtUp
 }

@@ -233,7 +233,7 @@ func TestLocalRollbackDoesNotStopTheOthers(t *testing.T) {
 		c.With("m2", func(r *Replica) { r.Stalled = true })
 		c.After(5 * time.Second)
 	}
-	revoke := func(j *journal.Journal) { *j = j.Revoked(*j.Target(), "was rolled back") }
+	revoke := func(j *journal.Journal) { *j = j.Revoked(*j.Target(), journal.CauseOther.Failure("was rolled back")) }
 	for name, story := range map[string]func(*Replicated){
 		"two crashes as the leader": func(c *Replicated) {
 			crashAsLeader(c)

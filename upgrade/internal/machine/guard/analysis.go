@@ -54,8 +54,8 @@ func (s *Started) MayReject() bool {
 // RequestsHang notes that the binary on trial leaves requests unanswered. Call it before Reject.
 func (t *trial) RequestsHang() { t.hangs.Store(true) }
 
-// Reject has the guard roll back the binary on trial. why continues a sentence that begins with its version.
-func (s *Started) Reject(why string) {
+// Reject has the guard roll back the binary on trial.
+func (s *Started) Reject(why journal.Failure) {
 	select {
 	case s.Trial.rejected <- why:
 	default:

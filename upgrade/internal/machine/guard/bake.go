@@ -49,7 +49,7 @@ func (s *Started) startServing() (bool, error) {
 		return false, fmt.Errorf("upgrade: count this start: %w", err)
 	}
 	why, err := s.FailBake(context.Background())
-	if why != "" {
+	if why.Why != "" {
 		err = s.putBack(why)
 	}
 	return true, err
@@ -57,14 +57,14 @@ func (s *Started) startServing() (bool, error) {
 
 // FailBake writes into the journal that the previous binary is being put back, if this one has crashed too often and
 // there is a way back. It returns why; "" if the binary stays. The caller puts the files back.
-func (s *Started) FailBake(ctx context.Context) (why string, err error) {
+func (s *Started) FailBake(ctx context.Context) (why journal.Failure, err error) {
 	return s.failBake(ctx, s.Ledger.Now().Bake.Crashing())
 }
 
 // Abandon rolls back the accepted binary in its bake time or watch, for a process that hangs. It calls neither Drain
 // nor Stop: the next start finds the data as after a crash, and completes the rollback. It returns only if it failed.
 func (s *Started) Abandon(ctx context.Context, why string) error {
-	if why, err := s.failBake(ctx, why); why == "" {
+	if why, err := s.failBake(ctx, journal.CauseOther.Failure("%s", why)); why.Why == "" {
 		return cmp.Or(err, errors.New("the previous binary may not be restored"))
 	}
 	return s.StartOver()
@@ -77,22 +77,22 @@ func mayFailBake(j journal.Journal) bool {
 }
 
 // failBake is FailBake for the reason why. It does nothing if that is "".
-func (s *Started) failBake(ctx context.Context, why string) (string, error) {
+func (s *Started) failBake(ctx context.Context, why journal.Failure) (journal.Failure, error) {
 	j := s.Ledger.Now()
 	b, way := j.Bake, j.Target()
-	if why == "" || !mayFailBake(j) {
-		return "", nil
+	if why.Why == "" || !mayFailBake(j) {
+		return journal.Failure{}, nil
 	}
 	if err := s.holds(ctx, b.Program, way.Old); err != nil {
-		return "", s.Ledger.Edit(func(j *journal.Journal) { j.Bake.Barred = err.Error() })
+		return journal.Failure{}, s.Ledger.Edit(func(j *journal.Journal) { j.Bake.Barred = err.Error() })
 	}
 	err := s.Ledger.Edit(func(j *journal.Journal) {
 		*j = j.Revoked(*way, why)
 		j.NewFile = binfile.StampOf(binfile.Info(s.Program))
-		j.Bake.Fail(why)
+		j.Bake.Fail(why.Why)
 	})
 	if err != nil {
-		return "", err
+		return journal.Failure{}, err
 	}
 	// A name that a later run has given it would make it the target of a rollback.
 	_ = swap.DropVersions(j.Executable(s.Program), func(v binfile.Version) bool { return !v.Is(b.Program) })
@@ -128,12 +128,12 @@ func (s *Started) UndoBakeFailure(cause error) error {
 	if err != nil {
 		return err
 	}
-	why := "cannot read the data: " + cause.Error()
+	why := journal.CauseOther.Failure("cannot read the data: %v", cause)
 	err = s.Ledger.Edit(func(j *journal.Journal) {
 		*j = j.Revoked(journal.RollbackTarget{Old: b.Program, OldVersion: b.Version, New: own, NewVersion: s.Identity.Version}, why)
 		j.Kept = &journal.RollbackTarget{Run: b.Run, Old: own, OldVersion: s.Identity.Version, New: b.Program, NewVersion: b.Version}
 		j.Excused, j.Tell = true, nil
-		j.Bake.Failed, j.Bake.Running, j.Bake.Barred = "", false, s.Identity.Version+" "+why
+		j.Bake.Failed, j.Bake.Running, j.Bake.Barred = "", false, s.Identity.Version+" "+why.Why
 	})
 	if err != nil {
 		return err

@@ -173,7 +173,7 @@ func (s *Started) BootAs(p binfile.Program) error {
 		s.Ledger.Refuse(err)
 		return err
 	case journal.StartStuck:
-		s.Stuck = why(j, unfit) + ", and " + f.NoWay()
+		s.Stuck = why(j, unfit).Why + ", and " + f.NoWay()
 		_ = durable.SyncDir(p.Dir()) // this start is not counted, which makes the program stay where it is
 	case journal.StartReturned:
 		s.countRelapse()
@@ -218,24 +218,26 @@ func (s *Started) Look(j journal.Journal, unfit bool) (journal.Found, error) {
 
 // why says why the new program is no good, as the end of a sentence that begins
 // with its version.
-func why(j journal.Journal, unfit string) string {
-	if reason := cmp.Or(j.Why, unfit); reason != "" {
-		return reason
+func why(j journal.Journal, unfit string) journal.Failure {
+	switch {
+	case j.Why != "":
+		return j.Failure
+	case unfit != "":
+		return journal.CauseOther.Failure("%s", unfit)
+	case j.Analysis.Prolonged:
+		return journal.CauseStartLimit.Failure("exited %d times in its trial", j.Starts)
 	}
-	if j.Analysis.Prolonged {
-		return fmt.Sprintf("exited %d times in its trial", j.Starts)
-	}
-	return fmt.Sprintf("exited %d times within %v of its start", j.Starts, j.Guard.Lasts)
+	return journal.CauseStartLimit.Failure("exited %d times within %v of its start", j.Starts, j.Guard.Lasts)
 }
 
 // putBack puts the previous program in place and starts it. If it returns, that
 // failed, or the start did.
-func (s *Started) putBack(why string) error {
+func (s *Started) putBack(why journal.Failure) error {
 	if s.waitedFor(s.Ledger.Now()) {
 		return s.giveUp(why)
 	}
 	s.Life.Say(WordReturns)
-	err := s.Ledger.Seal(func(j *journal.Journal) { j.Phase, j.Why = journal.PhaseReturning, why })
+	err := s.Ledger.Seal(func(j *journal.Journal) { j.Phase, j.Failure = journal.PhaseReturning, why })
 	if err == nil {
 		j := s.Ledger.Now()
 		s.Files.Hold(context.Background())
@@ -267,9 +269,9 @@ func (s *Started) back() Back {
 // PutFilesBack puts the previous program in place, durably, for a process that is not
 // the one on trial: nobody else may write the journal meanwhile. It is for who stands
 // outside.
-func (s *Started) PutFilesBack(ctx context.Context, why string) error {
+func (s *Started) PutFilesBack(ctx context.Context, why journal.Failure) error {
 	err := s.Ledger.Seal(func(j *journal.Journal) {
-		j.Phase, j.Why = journal.PhaseReturning, cmp.Or(j.Why, why)
+		j.Phase, j.Failure = journal.PhaseReturning, cmp.Or(j.Failure, why)
 		j.NoteReadable("") // only the command put-back gets here in spite of the hook
 	})
 	if err != nil {
@@ -288,8 +290,8 @@ func (s *Started) PutFilesBack(ctx context.Context, why string) error {
 
 // sentence names this program, as what it was installed as, before what is wrong
 // with it.
-func (s *Started) sentence(why string) string {
-	return fmt.Sprintf("%s %s %s", s.Program.Base(), cmp.Or(s.Ledger.Now().NewVersion, s.Identity.Version), why)
+func (s *Started) sentence(why journal.Failure) string {
+	return fmt.Sprintf("%s %s %s", s.Program.Base(), cmp.Or(s.Ledger.Now().NewVersion, s.Identity.Version), why.Why)
 }
 
 // StartOver starts what lies at the path in place of this process, with the sockets

@@ -2,7 +2,6 @@ package guard
 
 import (
 	"context"
-	"fmt"
 	"sync"
 	"time"
 
@@ -41,7 +40,9 @@ func (w *bootWait) begin(p binfile.Program) {
 			return
 		}
 		w.noted = s.Ledger.Edit(func(j *journal.Journal) {
-			j.Why = fmt.Sprintf("had not become ready when it was stopped, more than %v after its start (%s took %v)", limit, j.OldVersion, j.Guard.Took.Round(time.Millisecond))
+			j.Failure = journal.CauseUnready.Failure(
+				"had not become ready when it was stopped, more than %v after its start (%s took %v)",
+				limit, j.OldVersion, j.Guard.Took.Round(time.Millisecond))
 		}) == nil
 	})
 }
@@ -56,6 +57,6 @@ func (w *bootWait) end(p binfile.Program) {
 	}
 	s := journal.NewStore(p)
 	if _, err := s.Open(p); err == nil {
-		_ = s.Edit(func(j *journal.Journal) { j.Why = "" }) // Boot says what is wrong with it
+		_ = s.Edit(func(j *journal.Journal) { j.Failure = journal.Failure{} }) // Boot says what is wrong with it
 	}
 }

@@ -2,6 +2,7 @@ package guard
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"os"
 	"strconv"
@@ -18,7 +19,7 @@ import (
 // A process without a free file descriptor cannot roll back, and a leak would take any that were held in reserve. But
 // an exec needs none, and closes the leaked ones. So the failed binary starts itself again, and rolls back in Probe.
 
-// failedEnv tells that start why: "<pid>:<reason>".
+// failedEnv tells that start why: "<pid>:<journal.Failure as JSON>". Only the same binary reads it.
 const failedEnv = "LEADERLAST_FAILED"
 
 const whyExhausted = "has had no free file descriptor"
@@ -51,7 +52,7 @@ func (s *Started) mayReturn() error {
 }
 
 // rollBack is putBack, unless the process is out of descriptors.
-func (s *Started) rollBack(why string) error {
+func (s *Started) rollBack(why journal.Failure) error {
 	if !s.waitedFor(s.Ledger.Now()) && s.OutOfDescriptors() {
 		return s.restartToRollBack(why)
 	}
@@ -59,9 +60,9 @@ func (s *Started) rollBack(why string) error {
 }
 
 // restartToRollBack leaves the rollback of the binary on trial to its next start. It returns only if that failed.
-func (s *Started) restartToRollBack(why string) error {
+func (s *Started) restartToRollBack(why journal.Failure) error {
 	s.Life.Say(WordReturns)
-	if err := s.Ledger.SealInMemory(func(j *journal.Journal) { j.Why = why }); err != nil {
+	if err := s.Ledger.SealInMemory(func(j *journal.Journal) { j.Failure = why }); err != nil {
 		return fmt.Errorf("upgrade: %s, and the rollback failed: %w", s.sentence(why), err)
 	}
 	defer s.passOnFailure(why)()
@@ -70,20 +71,22 @@ func (s *Started) restartToRollBack(why string) error {
 }
 
 // passOnFailure prepares the exec. It sets failedEnv, unless the next start is that of another binary.
-func (s *Started) passOnFailure(why string) (undo func()) {
+func (s *Started) passOnFailure(why journal.Failure) (undo func()) {
 	if s.Trial.become() != nil { // that passes the sockets on again
 		closeAllOnExec()
 	}
 	if installed, err := os.Lstat(s.Program.Path); err == nil && os.SameFile(installed, s.Program.Info) {
-		startup.Setenv(failedEnv, strconv.Itoa(os.Getpid())+":"+why)
+		encoded, _ := json.Marshal(why) // cannot fail
+		startup.Setenv(failedEnv, fmt.Sprintf("%d:%s", os.Getpid(), encoded))
 	}
 	return func() { startup.Unsetenv(failedEnv) }
 }
 
 // finishRollback rolls back if failedEnv asks for that. If it returns, this start goes on like any other.
 func finishRollback(id Identity, back Back) {
-	pid, why, _ := strings.Cut(startup.Getenv(failedEnv), ":")
-	if startup.Unsetenv(failedEnv); pid != strconv.Itoa(os.Getpid()) {
+	var why journal.Failure
+	pid, encoded, _ := strings.Cut(startup.Getenv(failedEnv), ":")
+	if startup.Unsetenv(failedEnv); pid != strconv.Itoa(os.Getpid()) || json.Unmarshal([]byte(encoded), &why) != nil {
 		return
 	}
 	p, err := binfile.Find()
@@ -102,7 +105,7 @@ func finishRollback(id Identity, back Back) {
 	} else if f, err := s.Look(j, true); err != nil || f.Recovery() != journal.StartPutsBack {
 		return
 	}
-	if why != "" {
+	if why.Why != "" {
 		_ = s.putBack(why) // Boot tries again, and reports the error
 	}
 }
@@ -111,7 +114,7 @@ func finishRollback(id Identity, back Back) {
 // may look healthy, but can write no record, so it would be neither accepted nor rolled back.
 func (s *Started) watchDescriptors() {
 	limit := s.Ledger.Now().ConfirmTimeout()
-	why := fmt.Sprintf("%s for %v", whyExhausted, limit)
+	why := journal.CauseOther.Failure("%s for %v", whyExhausted, limit)
 	for exhausted := time.Duration(0); limit > 0 && (s.OnTrial() || s.Baking()) && !s.Ending(); time.Sleep(time.Second) {
 		if exhausted += time.Second; !s.OutOfDescriptors() {
 			exhausted = 0

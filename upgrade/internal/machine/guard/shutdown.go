@@ -74,7 +74,7 @@ func (t *trial) become() func(ctx context.Context, path string) error {
 // reexec starts the program that was put back in place of this process. It returns
 // only if that failed. A host that was stopped cannot go on then, and Run returns;
 // any other serves on, and takes no more part in upgrades.
-func (s *Started) reexec(why string) error {
+func (s *Started) reexec(why journal.Failure) error {
 	undo, err := s.shutdownHost(why)
 	if err != nil {
 		s.Life.Over()
@@ -101,12 +101,12 @@ func (s *Started) reexec(why string) error {
 
 // shutdownHost lets the clients finish and stops the host, where that has come to Run.
 // undo lets clients in again. The error is errEnding.
-func (s *Started) shutdownHost(why string) (undo func(), err error) {
+func (s *Started) shutdownHost(why journal.Failure) (undo func(), err error) {
 	h := s.Trial.running()
 	if h == nil {
 		return func() {}, nil
 	}
-	h.Log.Warn("this binary has failed, rolling back to the previous one", "which", why)
+	h.Log.Warn("this binary has failed, rolling back to the previous one", "which", why.Why)
 	ctx, cancel := context.WithCancelCause(context.Background())
 	defer cancel(nil)
 	go s.heartbeat(ctx, cancel)
@@ -173,8 +173,8 @@ func (s *Started) waitedFor(j journal.Journal) bool {
 
 // giveUp leaves it to the program before to put itself back, and ends this
 // process: that one reads why, and sees the end.
-func (s *Started) giveUp(why string) error {
-	fail := func(j *journal.Journal) { j.Why = why }
+func (s *Started) giveUp(why journal.Failure) error {
+	fail := func(j *journal.Journal) { j.Failure = why }
 	err := s.Ledger.Seal(fail)
 	if s.lacksDescriptors(err) { // the exit is enough, and the log has the reason
 		err = s.Ledger.SealInMemory(fail)

@@ -142,7 +142,7 @@ func (s *Started) count() error {
 // startupTimeout puts a program back that has not come to Boot within limit.
 func (s *Started) startupTimeout(limit time.Duration) {
 	if _, ok := begun(); ok && s.mayReturn() == nil {
-		_ = s.rollBack(fmt.Sprintf("did not become ready within %v", limit) + MoreTime)
+		_ = s.rollBack(journal.CauseUnready.Failure("did not become ready within %v%s", limit, MoreTime))
 	}
 }
 
@@ -151,14 +151,14 @@ func (s *Started) startupTimeout(limit time.Duration) {
 // what one start has, over many of them, the next one finds none left: each may
 // have been ended before its own time was up. So it does where the stop says what is
 // wrong with the program (overdue).
-func (s *Started) markSurvived(stopped string) {
+func (s *Started) markSurvived(stopped journal.Failure) {
 	j := s.Ledger.Now()
 	if s.UpgradedFrom == "" || j.Confirmed {
 		return
 	}
 	s.noteIsolation()
 	first, ill := s.Trial.lives(j.Guard, s.At, time.Now())
-	if !first && ill == 0 && stopped == "" {
+	if !first && ill == 0 && stopped.Why == "" {
 		return
 	}
 	// Should that fail, a start counts that lasted: the program may be put back a
@@ -168,10 +168,10 @@ func (s *Started) markSurvived(stopped string) {
 			j.Starts = max(0, j.Starts-1)
 		}
 		j.Ill += ill
-		if g := j.Guard; g != nil && (stopped != "" || j.Ill >= g.Confirm) {
+		if g := j.Guard; g != nil && (stopped.Why != "" || j.Ill >= g.Confirm) {
 			j.Starts = max(j.Starts, g.Limit)
-			j.Why = cmp.Or(j.Why, stopped,
-				fmt.Sprintf("was unhealthy for a total of %v during its trial", j.Ill.Round(time.Second))+MoreTime)
+			j.Failure = cmp.Or(j.Failure, stopped, journal.CauseUnready.Failure(
+				"was unhealthy for a total of %v during its trial%s", j.Ill.Round(time.Second), MoreTime))
 		}
 	})
 }
@@ -179,7 +179,7 @@ func (s *Started) markSurvived(stopped string) {
 // lives returns whether this is the first call, and for how long since the one
 // before, or since the start, the program was one to be put back.
 func (t *trial) lives(g *journal.Guard, start, now time.Time) (first bool, ill time.Duration) {
-	if g != nil && t.verdict(*g, now) != "" {
+	if g != nil && t.verdict(*g, now).Why != "" {
 		ill = g.Lasts // at most: the process may have been frozen
 	}
 	t.mu.Lock()

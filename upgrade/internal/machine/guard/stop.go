@@ -2,7 +2,6 @@ package guard
 
 import (
 	"context"
-	"fmt"
 	"net"
 	"time"
 
@@ -29,36 +28,37 @@ func overdueAfter(g journal.Guard) time.Duration { return max(overdueFactor*g.To
 // overdue says what is wrong with a program on trial that is stopped now, as the end
 // of a sentence that begins with its version; "" if the stop says nothing of it: it
 // is early, the program is well, or there may be another reason.
-func (s *Started) overdue(now time.Time) string {
+func (s *Started) overdue(now time.Time) journal.Failure {
 	j := s.Ledger.Now()
 	g, age := j.Guard, now.Sub(s.At)
 	if g == nil || g.Took == 0 || j.Confirmed || j.NoWayBack || j.Why != "" || age-s.Trial.outageTotal(now) < overdueAfter(*g) {
-		return ""
+		return journal.Failure{}
 	}
 	fault := s.Trial.fault(*g, now)
-	if fault == "" || !s.reach(g.Others) || s.Returnable(context.Background()) != nil {
-		return ""
+	if fault.Why == "" || !s.reach(g.Others) || s.Returnable(context.Background()) != nil {
+		return journal.Failure{}
 	}
-	return fmt.Sprintf("was stopped %v after its start, and %s (%s took %v)", age.Round(time.Second), fault, j.OldVersion, g.Took.Round(time.Millisecond))
+	return fault.Reword("was stopped %v after its start, and %s (%s took %v)",
+		age.Round(time.Second), fault.Why, j.OldVersion, g.Took.Round(time.Millisecond))
 }
 
 // fault says why a program is not well now, by its own fault, as the end of a
 // sentence; "" if it is well, or there may be another reason.
-func (t *trial) fault(g journal.Guard, now time.Time) string {
+func (t *trial) fault(g journal.Guard, now time.Time) journal.Failure {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	patience := patience(g)
 	switch {
 	case t.atWork(g, now):
-		return ""
+		return journal.Failure{}
 	case !t.ran:
-		return "had not become ready"
+		return journal.CauseUnready.Failure("had not become ready")
 	case !t.shut.IsZero() && now.Sub(t.shut) > patience:
-		return t.shutWhy
-	case t.outages.failing || now.Sub(t.heard) > patience || !t.well.IsZero() || t.ill == "":
-		return ""
+		return journal.CauseOther.Failure("%s", t.shutWhy)
+	case t.outages.failing || now.Sub(t.heard) > patience || !t.well.IsZero() || t.ill.Why == "":
+		return journal.Failure{}
 	}
-	return "was not healthy: " + t.ill
+	return t.ill.Reword("was not healthy: %s", t.ill.Why)
 }
 
 // dial reports whether somebody takes a connection at a host and port.

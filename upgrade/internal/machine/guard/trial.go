@@ -19,15 +19,15 @@ import (
 type trial struct {
 	Over     chan struct{}
 	once     sync.Once
-	rejected chan string // by Reject, with the reason
-	hangs    atomic.Bool // by RequestsHang
+	rejected chan journal.Failure // by Reject, with the reason
+	hangs    atomic.Bool          // by RequestsHang
 
 	mu    sync.Mutex
-	host  *Server   // nil before New
-	ran   bool      // Run was called: it does not hang before that
-	heard time.Time // when the record could be read last
-	well  time.Time // since when the program is well; zero while it is not
-	ill   string    // what is wrong with it, as the end of a sentence
+	host  *Server         // nil before New
+	ran   bool            // Run was called: it does not hang before that
+	heard time.Time       // when the record could be read last
+	well  time.Time       // since when the program is well; zero while it is not
+	ill   journal.Failure // what is wrong with it, as the end of a sentence
 
 	outages outages
 	// The total of outages at the times well, works, noted and prolonged.
@@ -48,7 +48,9 @@ type trial struct {
 	stuck  string // why it is no good, and left in place; the end of a sentence
 }
 
-func newTrial() *trial { return &trial{Over: make(chan struct{}), rejected: make(chan string, 1)} }
+func newTrial() *trial {
+	return &trial{Over: make(chan struct{}), rejected: make(chan journal.Failure, 1)}
+}
 
 // End ends the trial: nobody puts this program back any more.
 func (t *trial) End() { t.once.Do(func() { close(t.Over) }) }
@@ -75,11 +77,11 @@ func (t *trial) Reached(now time.Time) {
 }
 
 // Judged notes how the program is; "" is well.
-func (t *trial) Judged(now time.Time, trouble string) {
+func (t *trial) Judged(now time.Time, trouble journal.Failure) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	switch {
-	case trouble != "":
+	case trouble.Why != "":
 		t.well, t.ill = time.Time{}, trouble
 	case t.well.IsZero():
 		t.well, t.outagesAtWell = now, t.outages.total(now)
@@ -124,7 +126,7 @@ func (t *trial) atWork(g journal.Guard, now time.Time) bool {
 // is up; "" if it is left alone: it is well, and waits for others; it is still at
 // something long, by the word of the host; or it has lost contact, which is no reason
 // to put it back. It is one that others answer and it cannot take part.
-func (t *trial) verdict(g journal.Guard, now time.Time) string {
+func (t *trial) verdict(g journal.Guard, now time.Time) journal.Failure {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	patience, since := patience(g), "its start"
@@ -136,21 +138,21 @@ func (t *trial) verdict(g journal.Guard, now time.Time) string {
 	}
 	switch {
 	case t.atWork(g, now), !t.prolonged.IsZero() && now.Sub(t.prolonged) < g.Confirm:
-		return ""
+		return journal.Failure{}
 	case !t.ran && t.works.IsZero():
-		return fmt.Sprintf("did not become ready within %v", g.Confirm)
+		return journal.CauseUnready.Failure("did not become ready within %v", g.Confirm)
 	case !t.ran:
-		return fmt.Sprintf("did not become ready within %v after %s", g.Confirm, since)
+		return journal.CauseUnready.Failure("did not become ready within %v after %s", g.Confirm, since)
 	case now.Sub(t.heard) > patience && !t.shut.IsZero() && now.Sub(t.shut) > patience:
-		return fmt.Sprintf("%s, %v after %s", t.shutWhy, g.Confirm, since)
+		return journal.CauseOther.Failure("%s, %v after %s", t.shutWhy, g.Confirm, since)
 	case now.Sub(t.heard) > patience:
-		return ""
+		return journal.Failure{}
 	case !t.well.IsZero() && t.healthyFor(now) >= g.MinHealthy:
-		return ""
-	case t.ill != "":
-		return fmt.Sprintf("%s, %v after %s", t.ill, g.Confirm, since)
+		return journal.Failure{}
+	case t.ill.Why != "":
+		return t.ill.Reword("%s, %v after %s", t.ill.Why, g.Confirm, since)
 	}
-	return fmt.Sprintf("did not stay healthy for %v within %v after %s", g.MinHealthy, g.Confirm, since)
+	return journal.CauseUnready.Failure("did not stay healthy for %v within %v after %s", g.MinHealthy, g.Confirm, since)
 }
 
 // minRecheck keeps the guard from spinning while an outage puts off a deadline that is near.
@@ -175,7 +177,7 @@ func (s *Started) watch(g journal.Guard) {
 			return
 		case <-lasts.C:
 			if !s.keepCount() {
-				s.markSurvived("")
+				s.markSurvived(journal.Failure{})
 			}
 			lasts.Reset(g.Lasts)
 		case <-confirm.C:
@@ -185,18 +187,18 @@ func (s *Started) watch(g journal.Guard) {
 				continue
 			}
 			why, j := s.Trial.verdict(g, time.Now()), s.Ledger.Now()
-			advice := MoreTime
-			if s.Isolated() && s.Trial.hasRun() {
-				why, advice = whyIsolated, ""
+			advice, isolated := MoreTime, s.Isolated() && s.Trial.hasRun()
+			if isolated {
+				why, advice = journal.CauseOther.Failure(whyIsolated), ""
 			}
-			if why != "" && s.OutOfDescriptors() {
-				why, advice = whyExhausted, ""
+			if why.Why != "" && s.OutOfDescriptors() {
+				why, advice, isolated = journal.CauseOther.Failure(whyExhausted), "", false
 			}
-			leaves := why != "" && !j.NoWayBack
+			leaves := why.Why != "" && !j.NoWayBack
 			if leaves && !s.waitedFor(j) { // else that one looks
 				if err := s.mayReturn(); err != nil {
 					leaves = false
-					s.Trial.stick(fmt.Sprintf("%s, and is left in place: %v", why, err))
+					s.Trial.stick(fmt.Sprintf("%s, and is left in place: %v", why.Why, err))
 				}
 			}
 			if !leaves {
@@ -204,10 +206,10 @@ func (s *Started) watch(g journal.Guard) {
 				confirm.Reset(max(g.Confirm/10, time.Second))
 				continue
 			}
-			if why == whyIsolated {
+			if isolated {
 				s.excuseIsolation()
 			}
-			if err := s.rollBack(why + advice); err != nil {
+			if err := s.rollBack(why.Reword("%s%s", why.Why, advice)); err != nil {
 				s.Trial.fail(err)
 			}
 			return
@@ -242,8 +244,8 @@ func (s *Started) AskedToEnd() {
 	s.Trial.End()
 	why := s.overdue(time.Now())
 	s.markSurvived(why)
-	if why != "" && s.Ledger.Now().Why == why {
-		s.tellStop(why)
+	if why.Why != "" && s.Ledger.Now().Failure == why {
+		s.tellStop(why.Why)
 	}
 }
 

@@ -8,9 +8,9 @@ import (
 )
 
 // Withdraw puts the previous program back at once, for a program on trial that knows that it
-// cannot start. why ends a sentence that begins with its version. An excused program is not
+// cannot start. An excused program is not
 // remembered as one that has failed. If Withdraw returns, this program is still in place.
-func (s *Started) Withdraw(why string, excused bool) error {
+func (s *Started) Withdraw(why journal.Failure, excused bool) error {
 	j := s.Ledger.Now()
 	if s.UpgradedFrom == "" || j.Guard == nil || j.NoWayBack {
 		return nil // nothing is put back by itself

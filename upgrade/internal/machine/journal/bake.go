@@ -1,7 +1,6 @@
 package journal
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
@@ -50,16 +49,15 @@ func (b Bake) Watches(version string) bool {
 	return b.Active() && b.Failed == "" && b.Version == version
 }
 
-// Crashing says that the binary has crashed too often, as the end of a sentence that begins with its version; ""
-// if it has not.
-func (b Bake) Crashing() string {
+// Crashing returns the failure of a binary that has crashed too often, and otherwise the zero Failure.
+func (b Bake) Crashing() Failure {
 	switch {
 	case b.Leader.Crashes >= MaxLeaderCrashes:
-		return fmt.Sprintf("crashed %d times as the leader", b.Leader.Crashes)
+		return CauseCrashes.Failure("crashed %d times as the leader", b.Leader.Crashes)
 	case b.Crashes >= b.Limit:
-		return fmt.Sprintf("crashed %d times %s", b.Crashes, b.Period())
+		return CauseCrashes.Failure("crashed %d times %s", b.Crashes, b.Period())
 	}
-	return ""
+	return Failure{}
 }
 
 // IsWatch reports whether b lasts only until its run has ended.

@@ -59,8 +59,8 @@ type Journal struct {
 	Guard     *Guard `json:"guard,omitempty"`       // what New has to keep to, by the word of Old; nil if it is not guarded
 	Waits     string `json:"waits,omitempty"`       // boot id of the process of Old that can still take over
 	NoWayBack bool   `json:"no_way_back,omitempty"` // by the word of New: Old cannot read its data any more
-	Why       string `json:"why,omitempty"`         // Old is being put back
-	PutBack   string `json:"put_back,omitempty"`    // why Old was, in Run
+	Failure          // why New is being rolled back
+	PutBack   string `json:"put_back,omitempty"` // why Old was, in Run
 
 	// Unreadable is the error of the Readable hook in the trial of New, if that has set NoWayBack. Released watchdogs
 	// know only that field. Unlike a call of NoWayBack, it holds only while the hook fails and the trial lasts.
@@ -129,6 +129,7 @@ type FailedProgram struct {
 	Program archive.Digest `json:"program"`
 	Version string         `json:"version"`
 	Why     string         `json:"why"`
+	Cause   Cause          `json:"cause,omitempty"`
 }
 
 // A returning is what the host of a program hears that was put back.
@@ -272,7 +273,7 @@ func (j Journal) Returned(kept bool) Journal {
 	n.Run, n.Attempt, n.PutBack = j.Run, j.Attempt, j.Why
 	n.Tell = &returning{To: j.OldVersion, From: j.NewVersion, Why: j.Why}
 	if !j.Excused {
-		n.Blame(FailedProgram{Program: j.New, Version: j.NewVersion, Why: j.Why})
+		n.Blame(FailedProgram{Program: j.New, Version: j.NewVersion, Why: j.Why, Cause: j.Cause})
 	}
 	return n
 }
@@ -290,9 +291,9 @@ func (j Journal) IsRollback() bool { return j.Back || j.FromArchive }
 // It reads like a rollback to w.New that is being put back, because every released program can
 // finish that: w.Old tells its host, remembers w.New as failed, and keeps its file. There is no way
 // back to w.New: a rollback of the cluster would go there, and not follow this member to w.Old.
-func (j Journal) Revoked(w RollbackTarget, why string) Journal {
+func (j Journal) Revoked(w RollbackTarget, why Failure) Journal {
 	n := j.Forgotten()
-	n.Phase, n.Back, n.Why, n.Guard = PhaseReturning, true, why, n.LastGuard
+	n.Phase, n.Back, n.Failure, n.Guard = PhaseReturning, true, why, n.LastGuard
 	n.Run, n.Attempt = j.Run, j.Attempt // if that run still works, it fails here rather than replace w.Old
 	n.Old, n.OldVersion, n.New, n.NewVersion = w.Old, w.OldVersion, w.New, w.NewVersion
 	n.Failed = slices.DeleteFunc(slices.Clone(j.Failed), func(f FailedProgram) bool { return f.Program == w.Old })

@@ -3,13 +3,8 @@ package journal
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 )
-
-// EndedBy is in the reason of a rollback by the command put-back, before the operator's name. Released binaries
-// write the same.
-const EndedBy = "was ended at the machine by "
 
 // The symptoms for which the previous binary is monitored after a rollback.
 const (
@@ -23,9 +18,9 @@ type Setback struct {
 	Version string    `json:"version"` // that was rolled back
 	Run     string    `json:"run"`
 	At      time.Time `json:"at"`
-	Why     string    `json:"why"`
-	Repeats int       `json:"repeats,omitempty"` // earlier setbacks of this version in a row
-	Excused bool      `json:"excused,omitempty"`
+	Failure
+	Repeats int  `json:"repeats,omitempty"` // earlier setbacks of this version in a row
+	Excused bool `json:"excused,omitempty"`
 
 	Symptom string        `json:"symptom,omitempty"` // "" if the previous binary is not monitored, or no longer
 	Within  time.Duration `json:"within,omitempty"`  // the limit for becoming ready, or the time in which crashes count
@@ -51,35 +46,31 @@ func (j Journal) Blamed() []FailedProgram {
 	})
 }
 
-// NoteSetback notes that version is being rolled back automatically, unless that is known. The symptom follows from
-// the wording of why, which is all that the failed binary or a watchdog leaves behind.
-func (j *Journal) NoteSetback(version, why string) {
+// NoteSetback notes that version is being rolled back automatically, unless that is known.
+func (j *Journal) NoteSetback(version string, f Failure) {
 	last, g := j.Setback, cmp.Or(j.Guard, j.LastGuard, &Guard{})
 	if last.Version == version && last.Run == j.Run {
 		return
 	}
-	b := Setback{Version: version, Run: j.Run, At: time.Now().UTC(), Why: why, Within: g.Confirm, Took: g.Took}
+	b := Setback{Version: version, Run: j.Run, At: time.Now().UTC(), Failure: f, Within: g.Confirm, Took: g.Took}
 	if last.Version == version {
 		b.Repeats = last.Repeats + 1
 	}
-	says := func(words ...string) bool {
-		return slices.ContainsFunc(words, func(w string) bool { return strings.Contains(why, w) })
-	}
-	switch verb, _, _ := strings.Cut(why, " "); {
-	case verb == "crashed":
+	switch cause := f.cause(); {
+	case cause == CauseCrashes:
 		b.Symptom, b.CrashesLeft, b.Within = Crashes, j.Bake.Limit, j.Bake.Time
-	case verb == "exited":
+	case cause == CauseStartLimit:
 		b.Symptom, b.CrashesLeft, b.Within = Crashes, g.Limit, time.Duration(g.Limit)*g.Confirm
-	case verb == "died": // a watchdog rolls back at the first crash
+	case cause == CauseDied: // a watchdog rolls back at the first crash
 		b.Symptom, b.CrashesLeft = Crashes, 1
-	case g.Confirm > 0 && says("is not ready", "not become ready", "not stay healthy", "was unhealthy"):
+	case cause == CauseUnready && g.Confirm > 0:
 		b.Symptom = Unready
 	}
 	j.Setback = b
 }
 
 // EndedByOperator reports whether the command put-back has begun the rollback.
-func (j Journal) EndedByOperator() bool { return strings.Contains(j.Why, EndedBy) }
+func (j Journal) EndedByOperator() bool { return j.cause() == CauseOperator }
 
 // NoteReturn brings Setback up to date with the rollback that the journal is in the middle of.
 func (j *Journal) NoteReturn() {
@@ -87,7 +78,7 @@ func (j *Journal) NoteReturn() {
 	case j.EndedByOperator():
 		j.Setback = Setback{}
 	case !j.IsRollback() || j.Why == j.Bake.Failed: // a rollback that fails is no setback of a release
-		j.NoteSetback(j.NewVersion, j.Why)
+		j.NoteSetback(j.NewVersion, j.Failure)
 	}
 }
 

@@ -188,7 +188,7 @@ func (p *Plan) replaceAccepted(ctx context.Context, by string) (keptAt string, e
 	}
 	// Only this name tells a later put-back the version of what runs then. Serving comes first.
 	_ = swap.KeepVersion(st.files, ctx, binfile.VersionOf(k.version, k.digest), true)
-	j := st.journal.Revoked(way, "failed after it was accepted, and "+EndedBy+by)
+	j := st.journal.Revoked(way, journal.CauseOperator.Failure("failed after it was accepted, and %s%s", journal.EndedBy, by))
 	j.NewFile = p.file
 	if err := j.Save(s.Program); err != nil {
 		return "", err

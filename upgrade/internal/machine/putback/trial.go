@@ -51,9 +51,6 @@ func trialRefusal(j journal.Journal, f journal.Found) error {
 	return errChanged
 }
 
-// EndedBy is in the reason of a failure that an operator has ended, before the name. Released programs write the same.
-const EndedBy = journal.EndedBy
-
 // errChanged is why a plan is not carried out.
 var errChanged = errors.New("the binary was accepted or replaced a moment ago, and nothing was changed; run the command again")
 
@@ -65,12 +62,12 @@ func (p *Plan) replaceOnTrial(ctx context.Context, by string) error {
 		return err
 	}
 	defer s.Program.Close()
-	j, why := s.Ledger.Now(), EndedBy+by
+	j, why := s.Ledger.Now(), journal.CauseOperator.Failure("%s%s", journal.EndedBy, by)
 	if err := trialRefusal(j, f); err != nil {
 		return err
 	}
 	if p.Starter == Parent {
-		return s.Ledger.Edit(func(j *journal.Journal) { j.Why = cmp.Or(j.Why, why) })
+		return s.Ledger.Edit(func(j *journal.Journal) { j.Failure = cmp.Or(j.Failure, why) })
 	}
 	if f.Recovery() == journal.StartReturned {
 		return nil // it hung after that

@@ -27,14 +27,14 @@ func (w *watchdog) end() int {
 	if f.Recovery() != journal.StartPutsBack {
 		return 0
 	}
-	why, advice := fmt.Sprintf("did not become ready within %v", w.Confirm), guard.MoreTime
+	why, advice := journal.CauseUnready.Failure("did not become ready within %v", w.Confirm), guard.MoreTime
 	if w.booted {
-		why, advice = fmt.Sprintf("was not confirmed within %v of its start, and hung", w.Confirm), ""
+		why, advice = journal.CauseOther.Failure("was not confirmed within %v of its start, and hung", w.Confirm), ""
 	}
-	if err := w.kill(why); err != nil {
+	if err := w.kill(why.Why); err != nil {
 		return w.complain(err)
 	}
-	return w.act(why+advice, true)
+	return w.act(why.Reword("%s%s", why.Why, advice), true)
 }
 
 // kill returns when the server is dead. why continues a sentence about it.
@@ -74,11 +74,11 @@ func (w *watchdog) look() (*guard.Started, journal.Found, error) {
 // to put back; then this process becomes what lies at the path. A server that was
 // confirmed died of something else, and nobody is to start it again; unless its
 // end was this process's doing.
-func (w *watchdog) act(why string, killed bool) int {
+func (w *watchdog) act(why journal.Failure, killed bool) int {
 	outliveTerminal()
 	s, f, err := w.look()
 	if err != nil {
-		return w.complain(fmt.Errorf("it %s, and the rollback failed: %w; start the server again", why, err))
+		return w.complain(fmt.Errorf("it %s, and the rollback failed: %w; start the server again", why.Why, err))
 	}
 	r := f.Recovery()
 	halfWay := f.Phase == journal.PhaseReplacing && f.Runs == swap.OldProgram // it died before the rename
@@ -92,15 +92,15 @@ func (w *watchdog) act(why string, killed bool) int {
 	if r == journal.StartPutsBack {
 		what = "the watchdog rolls back to the previous binary and starts it"
 	}
-	w.say(fmt.Sprintf("it %s; %s", why, what))
+	w.say(fmt.Sprintf("it %s; %s", why.Why, what))
 	if r == journal.StartPutsBack {
 		if err := s.PutFilesBack(context.Background(), why); err != nil {
 			// The journal has it, if it can be had: what is started next tries again.
-			w.complain(fmt.Errorf("it %s, and the rollback failed: %w", why, err))
+			w.complain(fmt.Errorf("it %s, and the rollback failed: %w", why.Why, err))
 		}
 	}
 	err = s.ExecAgain(append(w.env, w.lent.pass()...))
-	return w.complain(fmt.Errorf("it %s, and %s could not be started again: %w; start it", why, w.program, err))
+	return w.complain(fmt.Errorf("it %s, and %s could not be started again: %w; start it", why.Why, w.program, err))
 }
 
 // killBound is ample for a process to die that was killed.

@@ -57,7 +57,7 @@ func (w *watchdog) restart(how string, killed bool) int {
 	if !j.Bake.Active() && !killed || w.stoppedOnRequest() {
 		return 0
 	}
-	why := ""
+	var why journal.Failure
 	if j.Bakes() { // or else a turn or the command put-back has changed the files, and the next start sees to that
 		err = s.Ledger.Note(func(j *journal.Journal) {
 			j.Bake.CountCrash()
@@ -67,8 +67,8 @@ func (w *watchdog) restart(how string, killed bool) int {
 			why, err = s.FailBake(ctx)
 		}
 	}
-	if why != "" {
-		w.say("it " + why + "; the watchdog rolls back to the previous binary and starts it")
+	if why.Why != "" {
+		w.say("it " + why.Why + "; the watchdog rolls back to the previous binary and starts it")
 		err = s.PutFilesBack(ctx, why)
 	} else {
 		w.say(fmt.Sprintf("it died %s (%s); the watchdog restarts the server", j.Bake.Period(), how))
@@ -76,14 +76,14 @@ func (w *watchdog) restart(how string, killed bool) int {
 	if err != nil {
 		w.complain(err)
 	}
-	if b := j.Bake; why == "" && b.Crashes >= b.Limit {
+	if b := j.Bake; why.Why == "" && b.Crashes >= b.Limit {
 		until := time.Now().Add(min(time.Duration(1+b.Crashes-b.Limit)*time.Second, maxBakePause))
 		for time.Now().Before(until) && !w.stoppedOnRequest() {
 			time.Sleep(deliveryTime)
 		}
 	}
 	env := w.env
-	if why == "" && j.Bakes() {
+	if why.Why == "" && j.Bakes() {
 		if next, err := Start(ctx, s, w.Config); err != nil {
 			w.complain(fmt.Errorf("its next start has no watchdog: %w", err))
 		} else {

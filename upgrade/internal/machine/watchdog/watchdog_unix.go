@@ -22,6 +22,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
 // WatchEnv makes a process of this program a watchdog: "<descriptor>:<pid that is
@@ -225,18 +226,18 @@ func runsFrom(path string) bool {
 
 // died says how the server ended, as the end of a sentence that begins with the
 // version that is put back.
-func (w *watchdog) died(fate unix.WaitStatus) string {
+func (w *watchdog) died(fate unix.WaitStatus) journal.Failure {
 	how := ""
 	if text := fateText(fate); text != "" {
 		how = " (" + text + ")"
 	}
 	switch {
 	case w.booted:
-		return "died before it was confirmed" + how
+		return journal.CauseDied.Failure("died before it was confirmed%s", how)
 	case w.went:
-		return "died before it became ready" + how
+		return journal.CauseDied.Failure("died before it became ready%s", how)
 	}
-	return "was installed when the previous process died" + how + ", and was not started"
+	return journal.CauseOther.Failure("was installed when the previous process died%s, and was not started", how)
 }
 
 // fateText says how a process ended, "" if that is not known.

@@ -2,9 +2,9 @@ package health
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,9 +21,9 @@ const (
 	MaxAge  = 500 * time.Millisecond // for so long its answer is used again
 )
 
-// Unanswered begins the error of a hook that has not answered in time. Other members match this
-// text, those of released versions too.
-const Unanswered = "its readiness check has not answered within "
+// ErrTimedOut is wrapped by the error for a Ready hook that has not returned in time. Members with an older library
+// version recognize this text, so it must not change.
+var ErrTimedOut = errors.New("its readiness check has not answered")
 
 // A Config says whom a Monitor asks.
 type Config struct {
@@ -77,13 +77,13 @@ func (m *Monitor) ReadyWithin(ctx context.Context, patience time.Duration) error
 	if last := m.returned; last != nil && time.Since(last.at) < Timeout {
 		return last.err
 	}
-	return fmt.Errorf("%s%v", Unanswered, patience)
+	return fmt.Errorf("%w within %v", ErrTimedOut, patience)
 }
 
 // Failing reports whether the hook returns an error. It waits only briefly, and a slow hook does not count.
 func (m *Monitor) Failing(ctx context.Context) bool {
 	err := m.ReadyWithin(ctx, MaxAge/2)
-	return err != nil && m.c.Life.Running() == nil && !strings.HasPrefix(err.Error(), Unanswered)
+	return err != nil && m.c.Life.Running() == nil && !errors.Is(err, ErrTimedOut)
 }
 
 // join returns the call whose answer counts now, and starts one if there is none. The call outlives

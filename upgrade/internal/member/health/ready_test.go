@@ -16,7 +16,6 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
-	"github.com/leaderlast/leaderlast/upgrade/internal/member/health"
 )
 
 // A server that is not ready is not upgraded: check, plan and the start say so.
@@ -196,7 +195,7 @@ func TestReadyOneAtATime(t *testing.T) {
 			all.Go(func() {
 				for range 5 {
 					r, err := q.PeerReport(t.Context())
-					if err != nil || !r.Ready && !strings.HasPrefix(r.Trouble, health.Unanswered) {
+					if err != nil || !r.Ready && !r.ReadyTimedOut {
 						t.Errorf("%+v, %v", r, err)
 					}
 					if _, err := q.Check(t.Context(), CheckOptions{}); err != nil {

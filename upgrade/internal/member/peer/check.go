@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
@@ -105,7 +104,7 @@ func (o *Others) awaitReadiness(ctx context.Context, m cluster.Member) (api.Peer
 		ask, cancel := context.WithTimeout(ctx, time.Second)
 		r, err := o.client.Report(ask, m)
 		cancel()
-		if err != nil || r.Ready || !strings.HasPrefix(r.Trouble, health.Unanswered) || wait.For(ctx, health.MaxAge/2) != nil {
+		if err != nil || r.Ready || !readyTimedOut(&r) || wait.For(ctx, health.MaxAge/2) != nil {
 			return r, err
 		}
 	}

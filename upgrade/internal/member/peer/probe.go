@@ -149,7 +149,7 @@ func (o *Others) Unready(ctx context.Context, v decide.View, answers map[string]
 		ids = append(ids, o.self)
 	}
 	for id, a := range answers {
-		if a.Trouble != "" && !strings.HasPrefix(a.Trouble, health.Unanswered) {
+		if a.Trouble != "" && !readyTimedOut(&a) {
 			ids = append(ids, id)
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
@@ -34,11 +33,11 @@ func (f *Follower) lead(ctx context.Context, s *survey) error {
 		}
 		return err
 	}
-	step, obstacle := s.step(), s.answers[f.c.Self].Feed.Obstacle
+	step, own := s.step(), s.answers[f.c.Self].Feed
 	var err error
 	switch {
 	case step.why != nil:
-	case step.meets(obstacle) && s.clock.Since(obstacle.Since) < obstacle.Until.Sub(obstacle.Since):
+	case step.blockedOn(own) && s.clock.Since(own.Obstacle.Since) < own.Obstacle.Until.Sub(own.Obstacle.Since):
 		return nil
 	case step.start:
 		err = f.start(ctx, s.shared.policy.Rollout, s.skips(step.release.Version))
@@ -51,22 +50,20 @@ func (f *Follower) lead(ctx context.Context, s *survey) error {
 			_, err = f.request(ctx, s, *step.release, job{FeedDownload: api.FeedDownload{By: autoBy}})
 		}
 	}
-	if obstacle = nil; err != nil && !errors.Is(err, errChanged) && ctx.Err() == nil {
-		obstacle = until(time.Now().Add(min(obstaclePause, f.c.Interval)), asWaiting(err))
-		obstacle.Message = step.release.Version + notInstalled + obstacle.Message
-	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.own.Obstacle = obstacle
+	f.own.Obstacle, f.own.ObstacleVersion = nil, ""
+	if err != nil && !errors.Is(err, errChanged) && ctx.Err() == nil {
+		obstacle := until(time.Now().Add(min(obstaclePause, f.c.Interval)), asWaiting(err))
+		obstacle.Message = step.release.Version + " is not installed automatically: " + obstacle.Message
+		f.own.Obstacle, f.own.ObstacleVersion = obstacle, step.release.Version
+	}
 	return nil
 }
 
-// notInstalled follows the version in the message of an obstacle.
-const notInstalled = " is not installed automatically: "
-
-// meets reports whether obstacle, which may be nil, is about the release of this step rather than an earlier one.
-func (s step) meets(obstacle *tracking.Waiting) bool {
-	return obstacle != nil && s.release != nil && strings.HasPrefix(obstacle.Message, s.release.Version+notInstalled)
+// blockedOn reports whether a member's last attempt to install the release of this step has met an obstacle.
+func (s step) blockedOn(member *api.PeerFeed) bool {
+	return member.Obstacle != nil && s.release != nil && obstacleVersion(member) == s.release.Version
 }
 
 // tidy brings the record up to date, and reports whether it has changed that.

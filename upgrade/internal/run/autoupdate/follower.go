@@ -139,7 +139,7 @@ func (f *Follower) Wake() {
 
 func (f *Follower) wakeAll(ctx context.Context, members []cluster.Member) {
 	f.mu.Lock()
-	f.own.Obstacle = nil
+	f.own.Obstacle, f.own.ObstacleVersion = nil, ""
 	f.mu.Unlock()
 	f.Wake()
 	f.c.Peers.Nudge(ctx, members)

@@ -17,7 +17,6 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/putback"
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
 )
 
@@ -284,7 +283,7 @@ func TestNoRetryAfterAnOperator(t *testing.T) {
 		"put-back": func(s *scene, w *world) {
 			w.outages.Store(1)
 			s.Once(enginetest.InState("m1", tracking.Rejoining), func() {
-				go func() { _ = s.At("m1").Guard.Withdraw(putback.EndedBy+"jane", false) }()
+				go func() { _ = s.At("m1").Guard.Withdraw(journal.CauseOperator.Failure("was stopped by jane"), false) }()
 			})
 			s.begins(retrying)
 		},

@@ -279,7 +279,7 @@ func (f *Follower) status(s *survey) api.StatusFeed {
 			status.CheckedAt, status.CacheAge = a.Feed.CheckedAt, a.Feed.CacheAge
 		}
 	}
-	if leader := s.leader(); status.Waiting == nil && leader != nil && step.meets(leader.Obstacle) {
+	if leader := s.leader(); status.Waiting == nil && leader != nil && step.blockedOn(leader) {
 		status.Waiting = leader.Obstacle
 	}
 	if job := s.shared.Download; job != nil {

@@ -1,6 +1,10 @@
 package turn
 
-import "context"
+import (
+	"context"
+
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+)
 
 // verifyNext runs what is due of the check next-upgrade, and has the guard roll back a binary that fails it. It
 // returns the failure while that rollback is under way; "" otherwise.
@@ -11,7 +15,7 @@ func (t *Trial) verifyNext(ctx context.Context, healthy bool) string {
 	case !t.Started.MayReject() && t.c.Checker.c.InFleet && t.journal().Migrated():
 		warnings = append(warnings, failure) // the other members are out of service until they are upgraded
 	default:
-		t.reject(failure)
+		t.reject(journal.CauseNextUpgrade.Failure("%s", failure))
 	}
 	for _, text := range warnings {
 		t.Log.Warn("the next upgrade may not work", "version", t.Started.Identity.Version, "which", text)
@@ -24,16 +28,16 @@ func (t *Trial) verifyNext(ctx context.Context, healthy bool) string {
 // target stays. It is called before the loop, which may be unable to write the record.
 func (t *Trial) RejectDisabled(cause error) {
 	if cause != nil && t.Started.OnTrial() && !t.journal().IsRollback() {
-		t.reject("could not be upgraded again: " + cause.Error())
+		t.reject(journal.CauseOther.Failure("could not be upgraded again: %v", cause))
 	}
 }
 
-func (t *Trial) reject(failure string) {
+func (t *Trial) reject(failure journal.Failure) {
 	if t.Started.MayReject() {
-		t.rejected = failure
+		t.rejected = failure.Why
 		t.Started.Reject(failure)
 		return
 	}
-	t.deadEnd = failure + "; it cannot be rolled back automatically"
+	t.deadEnd = failure.Why + "; it cannot be rolled back automatically"
 	t.Log.Error("this binary has failed, and is left in place", "which", t.deadEnd)
 }

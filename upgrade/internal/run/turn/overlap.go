@@ -57,7 +57,8 @@ func (t *Turn) resume(ctx context.Context, cause error) error {
 		return giveUp(err)
 	}
 	if err := t.editJournal(func(j *journal.Journal) {
-		j.Phase, j.Why = journal.PhaseReturning, cmp.Or(j.Why, "failed to take over: "+cause.Error())
+		j.Phase = journal.PhaseReturning
+		j.Failure = cmp.Or(j.Failure, journal.CauseOther.Failure("failed to take over: %v", cause))
 	}); err != nil {
 		return giveUp(err)
 	}
@@ -89,7 +90,7 @@ func (t *Turn) retriesByExec() bool {
 // rollBackByExec gives the rollback target, which is still installed, a new trial in place of this process.
 func (t *Turn) rollBackByExec(ctx context.Context, cause error) error {
 	t.Log.Warn("cannot hand over, restarting by exec", "error", cause)
-	t.abort(func(j *journal.Journal) { j.Waits, j.Why, j.Starts, j.Ill = "", "", 0, 0 })
+	t.abort(func(j *journal.Journal) { j.Waits, j.Failure, j.Starts, j.Ill = "", journal.Failure{}, 0, 0 })
 	t.addLine(ctx, decide.View{Run: tracking.Run{ID: t.journal().Run}}, decide.LineWarning,
 		fmt.Sprintf("restarts by exec, because the hand-over failed: %.300s", cause.Error()))
 	if _, err := t.startWatchdog(ctx); err != nil {

@@ -30,7 +30,7 @@ func (t *Turn) Report(ctx context.Context, v decide.View) error {
 		t.noteChecked(v, *r)
 		r.Member, r.Addr, r.Boot, r.Version, r.At = t.Self, v.Local.Addr, v.Boot, v.Local.Version, v.Now
 		r.Program, r.Platform, r.Zone = v.Local.Program, t.Started.Platform().String(), t.Zone
-		r.ProgramPath = t.Started.Program.Path
+		r.ProgramPath, r.FailedNextUpgrade = t.Started.Program.Path, t.journal().FailedWith(journal.CauseNextUpgrade)
 		r.Formats, r.Writes = []int{tracking.Format}, tracking.Format
 		r.Features, r.FeaturesOf = decide.Features(), v.Boot
 		r.Rejoin, r.Lacks, r.Busy, r.Standing = v.Local.Rejoin, v.Local.Lacks, v.Local.Busy, v.Local.Standing

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
@@ -122,19 +121,22 @@ func (t *Trial) observeRejoin(ctx context.Context, v decide.View) (*tracking.Rej
 	e := tracking.Rejoin{Run: r.ID, Attempt: own.Attempt, Boot: boot, Program: v.Local.Program}
 	limit, cancel := wait.Within(ctx, 5*time.Second)
 	defer cancel()
+	var problem journal.Failure
 	switch err := t.advance(limit, *own, v); {
 	case errors.Is(err, journal.ErrReturning):
 		e.Reason = reasons.PuttingBack
-		e.Trouble = fmt.Sprintf("is rolling back to the previous binary: %s %s", v.TargetVersion(t.Self), t.journal().Why)
+		problem = journal.CauseOther.Failure("is rolling back to the previous binary: %s %s",
+			v.TargetVersion(t.Self), t.journal().Why)
 	case err != nil:
 		e.Reason = reasons.JournalNotWritable
-		e.Trouble = fmt.Sprintf("cannot write its journal %s: %v", binfile.JournalPath(t.Started.Program), swap.ErrnoOf(err))
+		problem = journal.CauseOther.Failure("cannot write its journal %s: %v",
+			binfile.JournalPath(t.Started.Program), swap.ErrnoOf(err))
 	default:
 		// If the run went on with a server that was not ready, the new binary need not be either.
 		// An earlier version has not noted whether it was.
 		j := t.journal()
 		mustBeReady := !health.Waives(r) || j.Run == r.ID && j.WasReady
-		if e.Reason, e.Trouble, err = t.problem(ctx, true, mustBeReady); err != nil {
+		if e.Reason, problem, err = t.problem(ctx, true, mustBeReady); err != nil {
 			return nil, err
 		}
 	}
@@ -142,7 +144,8 @@ func (t *Trial) observeRejoin(ctx context.Context, v decide.View) (*tracking.Rej
 		t.addLine(ctx, v, decide.LineWarning, text)
 	}
 	t.warnings = nil
-	t.Started.Trial.Judged(time.Now(), e.Trouble)
+	t.Started.Trial.Judged(time.Now(), problem)
+	e.Trouble = problem.Why
 	if e.Trouble != "" {
 		t.healthyAt = time.Time{}
 	} else if t.healthyAt.IsZero() {
@@ -157,31 +160,31 @@ func (t *Trial) observeRejoin(ctx context.Context, v decide.View) (*tracking.Rej
 	return &e, ctx.Err()
 }
 
-// problem says why the running binary is not healthy; text is "" if it is. It has to have caught up
+// problem says why the running binary is not healthy; f is zero if it is. It has to have caught up
 // if it is a member, and to be ready if mustBeReady. Nothing counts against it while the record
 // cannot be read: that is an error.
-func (t *Trial) problem(ctx context.Context, member, mustBeReady bool) (reason, text string, err error) {
+func (t *Trial) problem(ctx context.Context, member, mustBeReady bool) (reason string, f journal.Failure, err error) {
 	limit, cancel := wait.Within(ctx, health.Timeout)
 	defer cancel()
 	if member {
 		if err := t.Cluster.Sync(limit); err != nil {
-			reason, text = reasons.CatchingUp, "is catching up: "+err.Error()
+			reason, f = reasons.CatchingUp, journal.CauseOther.Failure("is catching up: %v", err)
 		}
 	}
-	if text == "" {
+	if reason == "" {
 		if err := t.Health.Ready(limit); err != nil && mustBeReady {
-			reason, text = reasons.ReadyHookNotReady, "is not ready: "+err.Error()
+			reason, f = reasons.ReadyHookNotReady, journal.NotReady(err)
 		}
 	}
-	if failure := t.verifyNext(ctx, text == ""); failure != "" {
-		return reasons.PuttingBack, failure, ctx.Err()
+	if failure := t.verifyNext(ctx, reason == ""); failure != "" {
+		return reasons.PuttingBack, journal.CauseOther.Failure("%s", failure), ctx.Err()
 	}
-	if text != "" && member { // the cached record may be from before an outage
+	if reason != "" && member { // the cached record may be from before an outage
 		if _, err := t.Record.Revision(ctx); err != nil {
-			return "", "", err
+			return "", journal.Failure{}, err
 		}
 	}
-	return reason, text, ctx.Err()
+	return reason, f, ctx.Err()
 }
 
 // deadlineSlack is by how much the deadline of the trial may move before the report is written

@@ -115,7 +115,7 @@ func TestOutageIsNotAddedUp(t *testing.T) {
 		trial.ShutOut(time.Now(), "")
 		time.Sleep(50 * time.Second)
 		trial.Reached(time.Now())
-		trial.Judged(time.Now(), "is not ready")
+		trial.Judged(time.Now(), journal.CauseUnready.Failure("is not ready"))
 		time.Sleep(5 * time.Second)
 		s.AskedToEnd() // long after its start, and yet early in its trial
 		m.Rewrite(func(j *journal.Journal) {

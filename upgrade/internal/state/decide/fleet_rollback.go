@@ -4,20 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 )
-
-// ByBakeTime begins Run.By of a rollback that the bake time has requested.
-const ByBakeTime = "the bake time ("
-
-// IsAutomatic reports whether by, which has requested a rollback or cancelled a run, is not a person.
-func IsAutomatic(by string) bool {
-	return strings.HasPrefix(by, ByBakeTime) || strings.HasPrefix(by, ByAnalysis) || by == ByMemory
-}
 
 // usable reports whether a target of the fleet is neither rejected nor older than a commit.
 func (v View) usable(version string) bool {
@@ -155,7 +146,7 @@ func (v View) fetches(id string) bool {
 }
 
 // unattended reports whether by is the bake time of a fleet. Nobody is there to relax the limits of its rollback.
-func (v View) unattended(by string) bool { return v.Fleet && strings.HasPrefix(by, ByBakeTime) }
+func (v View) unattended(by string) bool { return v.Fleet && isBakeTime(by) }
 
 // exemptFromMaxDown counts the members that have missed their heartbeats, and do not count toward Rollout.MaxDown: the
 // one that a rollback has lost and, if it is unattended, those that it has not restarted.

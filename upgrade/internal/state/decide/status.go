@@ -57,6 +57,7 @@ func (v View) StatusRun() *api.StatusRun {
 		s.Result = Some("finished")
 	case r.Status == tracking.Failed, r.Reason != "":
 		s.Result, s.FailedCheck, s.Message = Some("failed"), Some(v.failedCheck(r.FailedMember)), r.LastState
+		s.FailedNextUpgrade = slices.Contains(v.Reports[r.FailedMember].FailedNextUpgrade, r.Archive.Version)
 	}
 	return s
 }

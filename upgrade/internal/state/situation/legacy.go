@@ -31,6 +31,11 @@ func Failure(s api.Status) string {
 	return cmp.Or(text, "the "+Kind(s.Run)+" did not finish")
 }
 
+// failedNextUpgrade reports whether the release of a failed run was rolled back by the next-upgrade check.
+func failedNextUpgrade(s api.Status) bool {
+	return s.Run.FailedNextUpgrade || strings.Contains(Failure(s), "skip the checks "+nextUpgrade)
+}
+
 // WithoutFailureCount reduces the transcript line of a tolerated failure to its cause. Other lines are unchanged.
 func WithoutFailureCount(line string) string {
 	_, cause, _ := strings.Cut(line, "the run goes on without it: ")

@@ -3,7 +3,6 @@ package situation
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -191,11 +190,14 @@ func (p *plan) afterFailure() {
 	}
 	if r.Then&RetrySame != 0 {
 		retry = append(retry, "--skip-check", failedBefore)
-		if strings.Contains(Failure(s), "skip the checks "+nextUpgrade) { // or the same binary fails again
+		if failedNextUpgrade(s) { // or the same binary fails again
 			retry = append(retry, "--skip-check", nextUpgrade)
 		}
 	}
-	p.add(!strings.HasPrefix(r.Fix, bringBack) && r.Fix != checkLog || len(p.all) == 0, r.FixOn(id))
+	// The advice for these reasons is generic, and adds nothing to a step that names the members.
+	generic := []string{reasons.MemberUnhealthy, reasons.QuorumAtRisk, reasons.TooManyDown, reasons.NoWayBack,
+		reasons.LeaderFailed, reasons.MemberTimeout}
+	p.add(!slices.Contains(generic, reason) || len(p.all) == 0, r.FixOn(id))
 	p.unblockFeed(reasons.RequiredFirst)
 	p.add(reason == reasons.PrerequisiteFailed && r.Then&Retry != 0 && !IsRollback(run), "repeat the checks",
 		append([]string{"check"}, options(s, nil)...)...)

@@ -1,0 +1,60 @@
+package journal
+
+import (
+	"fmt"
+
+	"github.com/leaderlast/leaderlast/archive"
+)
+
+// A Cause classifies why a binary is rolled back. The values are stored in the journal.
+type Cause string
+
+// The causes of a rollback.
+const (
+	CauseUnready     Cause = "unready"      // the binary did not become ready, or did not stay healthy
+	CauseStartLimit  Cause = "start-limit"  // it exited too often during its trial
+	CauseDied        Cause = "died"         // it exited during its trial under a watchdog, which allows one start
+	CauseCrashes     Cause = "crashes"      // it crashed too often after it was accepted
+	CauseNextUpgrade Cause = "next-upgrade" // it failed the next-upgrade check
+	CauseOperator    Cause = "operator"     // an operator ran the put-back command
+	CauseOther       Cause = "other"
+)
+
+// A Failure is the reason for a rollback. The zero Failure means that nothing has failed.
+type Failure struct {
+	// Why is the message for operators. It continues a sentence that begins with the failed version. Older library
+	// versions classify a failure by this text, so it has to keep the phrases in legacy.go.
+	Why string `json:"why,omitempty"`
+
+	// Cause is the basis for decisions. It is empty if an older library version has written the journal last.
+	Cause Cause `json:"cause,omitempty"`
+
+	// ReadyError identifies the error of the Ready hook, if that caused the failure. It is a digest, because the
+	// journal has limited space on a full disk.
+	ReadyError archive.Digest `json:"ready_error,omitempty"`
+}
+
+// Failure returns a Failure with cause c and a message formatted as by [fmt.Sprintf].
+func (c Cause) Failure(format string, args ...any) Failure {
+	return Failure{Why: fmt.Sprintf(format, args...), Cause: c}
+}
+
+// NotReady returns the Failure of a binary whose Ready hook has returned err.
+func NotReady(err error) Failure {
+	return Failure{"is not ready: " + err.Error(), CauseUnready, archive.DigestOf([]byte(err.Error()))}
+}
+
+// Reword returns f with another message, formatted as by [fmt.Sprintf].
+func (f Failure) Reword(format string, args ...any) Failure {
+	return Failure{fmt.Sprintf(format, args...), f.Cause, f.ReadyError}
+}
+
+// FailedWith returns the versions that were rolled back on this machine for the given cause.
+func (j Journal) FailedWith(cause Cause) (versions []string) {
+	for _, f := range j.Failed {
+		if f.Cause == cause {
+			versions = append(versions, f.Version)
+		}
+	}
+	return versions
+}

@@ -1,0 +1,36 @@
+package journal
+
+import (
+	"slices"
+	"strings"
+)
+
+// Older library versions store only the message of a Failure, and drop its other fields when they rewrite the
+// journal. The methods in this file fall back to that message.
+
+// EndedBy precedes the operator's name in the message of a rollback by the put-back command.
+const EndedBy = "was ended at the machine by "
+
+// cause returns f.Cause or, if that is missing, the cause that the message implies.
+func (f Failure) cause() Cause {
+	contains := func(phrase string) bool { return strings.Contains(f.Why, phrase) }
+	verb, _, _ := strings.Cut(f.Why, " ")
+	crash := map[string]Cause{"crashed": CauseCrashes, "exited": CauseStartLimit, "died": CauseDied}[verb]
+	switch {
+	case f.Cause != "":
+		return f.Cause
+	case contains(EndedBy):
+		return CauseOperator
+	case crash != "":
+		return crash
+	case slices.ContainsFunc([]string{"is not ready", "not become ready", "not stay healthy", "was unhealthy"}, contains):
+		return CauseUnready
+	}
+	return CauseOther
+}
+
+// HadReadyError reports whether the binary failed because its Ready hook returned the same error as err.
+func (f Failure) HadReadyError(err error) bool {
+	return f.ReadyError == NotReady(err).ReadyError ||
+		f.Cause == "" && strings.Contains(f.Why, "is not ready: "+err.Error())
+}
