@@ -29,7 +29,7 @@ type Options struct {
 type Source struct {
 	file string // of the feed, if it is in a directory
 	url  *url.URL
-	web  *web
+	web  *webClient
 	age  atomic.Int64 // see CacheAge
 }
 
@@ -44,14 +44,14 @@ func Open(location, product string, o Options) (*Source, error) {
 	location = plaintext.Value(location)
 	switch scheme, _, hasScheme := strings.Cut(location, "://"); {
 	case IsURL(location):
-		u, err := parse(location)
+		u, err := parseURL(location)
 		if err != nil {
 			return nil, err
 		}
 		if !strings.HasSuffix(u.Path, feed.Suffix) {
 			u = u.JoinPath(product + feed.Suffix)
 		}
-		return &Source{url: u, web: newWeb(u, o)}, nil
+		return &Source{url: u, web: newWebClient(u, o)}, nil
 	case hasScheme && scheme != "file":
 		return nil, fmt.Errorf("%.20q is not a supported feed scheme: give an https or http URL, or a directory", scheme)
 	}
@@ -62,7 +62,7 @@ func Open(location, product string, o Options) (*Source, error) {
 	return &Source{file: file}, err
 }
 
-func parse(address string) (*url.URL, error) {
+func parseURL(address string) (*url.URL, error) {
 	u, err := url.Parse(address)
 	if err != nil || u.Host == "" {
 		return nil, errors.New("the address is not a URL like https://example.com/releases") // it may have a password in it
@@ -75,7 +75,7 @@ func (s *Source) String() string {
 	if s.url == nil {
 		return s.file
 	}
-	return shown(s.url)
+	return redactURL(s.url)
 }
 
 // Feed returns the file of the feed, or as much of it as shows that it is too large, and its entity tag. If that is
@@ -96,7 +96,7 @@ func (s *Source) Feed(ctx context.Context, etag string) (file []byte, tag string
 		file, err = io.ReadAll(io.LimitReader(r, 2*feed.MaxSize))
 	}
 	if err != nil {
-		return nil, "", refusal(reasons.FeedUnreachable, "the feed", s.String(), err)
+		return nil, "", fetchRefusal(reasons.FeedUnreachable, "the feed", s.String(), err)
 	}
 	return file, r.etag, nil
 }
@@ -111,15 +111,15 @@ func (s *Source) Archive(ctx context.Context, a feed.Archive, path string, progr
 	if s.url == nil {
 		t.from = filepath.Join(filepath.Dir(s.file), filepath.FromSlash(a.Path))
 		t.open = func(_ context.Context, offset int64) (*response, error) { return openFile(t.from, offset) }
-		return t.into(ctx, path)
+		return t.saveTo(ctx, path)
 	}
 	beside := s.url.JoinPath("..", a.Path)
-	err := t.over(s.web, beside).into(ctx, path)
+	err := t.fromURL(s.web, beside).saveTo(ctx, path)
 	var no *api.Refusal
 	failed := errors.As(err, &no) && (no.Reason == reasons.WebPage || no.Reason == reasons.DownloadFailed)
 	if failed && a.URL != "" && ctx.Err() == nil {
 		u, _ := url.Parse(a.URL) // as the feed was checked
-		return t.over(s.web, u).into(ctx, path)
+		return t.fromURL(s.web, u).saveTo(ctx, path)
 	}
 	return err
 }
@@ -127,11 +127,11 @@ func (s *Source) Archive(ctx context.Context, a feed.Archive, path string, progr
 // File downloads what is at address into the empty file at path, at most limit bytes. admit, if not nil, may refuse
 // the size that the source announces. The error is a refusal, unless address is no URL.
 func File(ctx context.Context, address, path string, limit int64, admit func(int64) error, progress func(int64)) error {
-	u, err := parse(address)
+	u, err := parseURL(address)
 	if err != nil {
 		return err
 	}
-	return transfer{limit: limit, admit: admit, progress: progress}.over(newWeb(u, Options{}), u).into(ctx, path)
+	return transfer{limit: limit, admit: admit, progress: progress}.fromURL(newWebClient(u, Options{}), u).saveTo(ctx, path)
 }
 
 // A response is a file from offset on.
@@ -156,18 +156,18 @@ func openFile(path string, offset int64) (*response, error) {
 		err = errors.New("it is not a regular file")
 	}
 	if err != nil {
-		return nil, &failure{err: err, remedy: remedy}
+		return nil, &sourceError{err: err, remedy: remedy}
 	}
 	f, err := os.Open(path)
 	if err != nil {
-		return nil, &failure{err: err, remedy: remedy}
+		return nil, &sourceError{err: err, remedy: remedy}
 	}
 	rest := io.NewSectionReader(f, offset, max(0, info.Size()-offset))
 	return &response{ReadCloser: readCloser{rest, f}, offset: offset, size: info.Size()}, nil
 }
 
-// refusal says that what could not be got from where.
-func refusal(reason, what, where string, err error) *api.Refusal {
+// fetchRefusal says that what could not be got from where.
+func fetchRefusal(reason, what, where string, err error) *api.Refusal {
 	text := err.Error()
 	var path *os.PathError
 	if errors.As(err, &path) && path.Path == where {
@@ -176,7 +176,7 @@ func refusal(reason, what, where string, err error) *api.Refusal {
 	no := &api.Refusal{Kind: api.NotReady, Reason: reason,
 		Message: fmt.Sprintf("%s cannot be fetched from %s: %s", what, where, feed.PlainText(text)),
 		Remedy:  "make sure that it exists and is reachable from this machine; to use a proxy, set HTTPS_PROXY"}
-	var f *failure
+	var f *sourceError
 	if errors.As(err, &f) {
 		if no.Until = f.retryAt; f.remedy != "" {
 			no.Remedy = f.remedy

@@ -23,10 +23,10 @@ import (
 )
 
 const (
-	maxFruitless = 6               // tries in a row that get no further
-	firstPause   = time.Second / 2 // before the next try; it doubles with each of those
-	maxPause     = 5 * time.Minute // a longer Retry-After ends the download
-	bufferSize   = 64 << 10
+	maxStalls  = 6               // tries in a row that get no further
+	firstPause = time.Second / 2 // before the next try; it doubles with each of those
+	maxPause   = 5 * time.Minute // a longer Retry-After ends the download
+	bufferSize = 64 << 10
 )
 
 // A transfer is one file on its way.
@@ -42,10 +42,10 @@ type transfer struct {
 	admit  func(size int64) error // may be nil; its error is a refusal
 }
 
-// over returns t as a transfer from u.
-func (t transfer) over(w *web, u *url.URL) transfer {
+// fromURL returns t as a transfer from u.
+func (t transfer) fromURL(w *webClient, u *url.URL) transfer {
 	etag := "" // without a digest, only this keeps parts of two files apart
-	t.from = shown(u)
+	t.from = redactURL(u)
 	t.open = func(ctx context.Context, offset int64) (*response, error) {
 		header := http.Header{"Accept-Encoding": {"identity"}} // or else there would be no offsets
 		if offset > 0 {
@@ -60,30 +60,30 @@ func (t transfer) over(w *web, u *url.URL) transfer {
 	return t
 }
 
-// into completes the file at path.
-func (t transfer) into(ctx context.Context, path string) error {
+// saveTo completes the file at path.
+func (t transfer) saveTo(ctx context.Context, path string) error {
 	if err := durable.RemoveLink(path); err != nil {
-		return unwritable(err)
+		return writeRefusal(err)
 	}
 	f, err := durable.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_APPEND)
 	if err != nil {
-		return unwritable(err)
+		return writeRefusal(err)
 	}
 	defer f.Close()
 	for {
 		info, err := f.Stat()
 		if err != nil {
-			return unwritable(err)
+			return writeRefusal(err)
 		}
-		if err := t.complete(ctx, f, info.Size()); err != nil || t.digest == "" {
+		if err := t.fetchWithRetries(ctx, f, info.Size()); err != nil || t.digest == "" {
 			return err
 		}
 		_, err = io.Copy(io.Discard, sched.Yielding(archive.Verify(io.NewSectionReader(f, 0, t.size+1), t.digest)))
 		if err == nil {
 			return nil
 		}
-		if cut := f.Truncate(0); cut != nil || !errors.Is(err, archive.ErrDigest) {
-			return unwritable(cmp.Or(cut, err))
+		if truncErr := f.Truncate(0); truncErr != nil || !errors.Is(err, archive.ErrDigest) {
+			return writeRefusal(cmp.Or(truncErr, err))
 		}
 		if info.Size() == 0 { // or else a power cut may have spoilt the part from before
 			return t.mismatch("does not match the digest in the feed")
@@ -91,42 +91,42 @@ func (t transfer) into(ctx context.Context, path string) error {
 	}
 }
 
-// complete appends to f, which has so many bytes, until it has all of the file.
-func (t transfer) complete(ctx context.Context, f *os.File, have int64) (err error) {
-	for furthest, fruitless := have, 0; t.size == 0 || have < t.size; {
-		if have, err = t.once(ctx, f, have); err == nil {
+// fetchWithRetries appends to f, which has so many bytes, until it has all of the file.
+func (t transfer) fetchWithRetries(ctx context.Context, f *os.File, have int64) (err error) {
+	for furthest, stalls := have, 0; t.size == 0 || have < t.size; {
+		if have, err = t.fetchOnce(ctx, f, have); err == nil {
 			break
 		}
-		if fruitless++; have > furthest {
-			furthest, fruitless = have, 0
+		if stalls++; have > furthest {
+			furthest, stalls = have, 0
 		}
-		pause := firstPause << fruitless
+		pause := firstPause << stalls
 		var no *api.Refusal
-		var last *failure
+		var last *sourceError
 		switch {
 		case errors.As(err, &no):
 			return no
 		case errors.As(err, &last) && last.missing:
-			return missing{refusal(reasons.DownloadFailed, "the archive", t.from, err)}
+			return missingError{fetchRefusal(reasons.DownloadFailed, "the archive", t.from, err)}
 		case last != nil && !last.retryAt.IsZero():
 			pause = max(pause, time.Until(last.retryAt))
 		case last != nil:
-			fruitless = maxFruitless
+			stalls = maxStalls
 		}
-		if fruitless >= maxFruitless || pause > maxPause || wait.For(ctx, pause) != nil {
-			return refusal(reasons.DownloadFailed, "the archive", t.from, err)
+		if stalls >= maxStalls || pause > maxPause || wait.For(ctx, pause) != nil {
+			return fetchRefusal(reasons.DownloadFailed, "the archive", t.from, err)
 		}
 	}
 	return nil
 }
 
-// A missing is the refusal of an archive that the source does not have.
-type missing struct{ *api.Refusal }
+// A missingError is the refusal of an archive that the source does not have.
+type missingError struct{ *api.Refusal }
 
-func (m missing) Unwrap() []error { return []error{m.Refusal, os.ErrNotExist} }
+func (m missingError) Unwrap() []error { return []error{m.Refusal, os.ErrNotExist} }
 
-// once makes one request for what follows the have bytes of f, and returns how many f has then.
-func (t transfer) once(ctx context.Context, f *os.File, have int64) (int64, error) {
+// fetchOnce makes one request for what follows the have bytes of f, and returns how many f has then.
+func (t transfer) fetchOnce(ctx context.Context, f *os.File, have int64) (int64, error) {
 	r, err := t.open(ctx, have)
 	if err == nil {
 		defer r.Close()
@@ -140,7 +140,7 @@ func (t transfer) once(ctx context.Context, f *os.File, have int64) (int64, erro
 	if err != nil {
 		return have, err
 	}
-	body, most := bufio.NewReaderSize(r, bufferSize), cmp.Or(t.size, t.limit)
+	body, maxBytes := bufio.NewReaderSize(r, bufferSize), cmp.Or(t.size, t.limit)
 	if start, _ := body.Peek(512); r.offset == 0 && feed.IsWebPage(start) {
 		return have, feed.WebPage("the file at " + t.from)
 	}
@@ -154,11 +154,11 @@ func (t transfer) once(ctx context.Context, f *os.File, have int64) (int64, erro
 	}
 	for buf := make([]byte, bufferSize); ; {
 		n, err := body.Read(buf)
-		if have+int64(n) > most {
+		if have+int64(n) > maxBytes {
 			return 0, cmp.Or(startOver(f), t.checkSize(have+int64(n)))
 		}
 		if _, err := f.Write(buf[:n]); err != nil {
-			return have, unwritable(err)
+			return have, writeRefusal(err)
 		}
 		have += int64(n)
 		t.progress(have)
@@ -175,7 +175,7 @@ func (t transfer) once(ctx context.Context, f *os.File, have int64) (int64, erro
 
 func startOver(f *os.File) error {
 	if err := f.Truncate(0); err != nil {
-		return unwritable(err)
+		return writeRefusal(err)
 	}
 	return nil
 }
@@ -203,7 +203,7 @@ func (t transfer) mismatch(text string) error {
 		Remedy: "upload the archive again, exactly as publish wrote it"}
 }
 
-func unwritable(err error) error {
+func writeRefusal(err error) error {
 	no := &api.Refusal{Kind: api.Unavailable, Reason: reasons.StoreFailed, Message: "the download cannot be written: " + err.Error(),
 		Remedy: "check that directory"}
 	if durable.NoRoom(err) {

@@ -21,35 +21,35 @@ import (
 )
 
 const (
-	silence       = time.Minute    // without a byte, after which a request is given up
+	idleTimeout   = time.Minute    // without a byte, after which a request is given up
 	maxRetryAfter = 24 * time.Hour // that is obeyed
 	maxRedirects  = 10
 )
 
-var errSilent = fmt.Errorf("no data received for %v", silence)
+var errIdle = fmt.Errorf("no data received for %v", idleTimeout)
 
-// A failure is an error after which asking again at once does not help.
-type failure struct {
+// A sourceError is an error after which asking again at once does not help.
+type sourceError struct {
 	err     error
 	remedy  string
 	retryAt time.Time // as the source has asked; zero if it has not
 	missing bool      // the source does not have the file, or does not admit that it has
 }
 
-func (f *failure) Error() string { return f.err.Error() }
-func (f *failure) Unwrap() error { return f.err }
+func (f *sourceError) Error() string { return f.err.Error() }
+func (f *sourceError) Unwrap() error { return f.err }
 
-// A web makes the requests of one source.
-type web struct {
+// A webClient makes the requests of one source.
+type webClient struct {
 	client http.Client
 	next   http.RoundTripper
 
 	mu   sync.Mutex
-	busy map[string]*failure // the last response with Retry-After, by origin
+	busy map[string]*sourceError // the last response with Retry-After, by origin
 }
 
-func newWeb(origin *url.URL, o Options) *web {
-	w := &web{busy: map[string]*failure{}}
+func newWebClient(origin *url.URL, o Options) *webClient {
+	w := &webClient{busy: map[string]*sourceError{}}
 	if o.Client != nil {
 		w.client = *o.Client
 	}
@@ -63,27 +63,27 @@ func newWeb(origin *url.URL, o Options) *web {
 }
 
 // RoundTrip sends nothing to an origin that has asked for a delay, even after a redirect.
-func (w *web) RoundTrip(r *http.Request) (*http.Response, error) {
+func (w *webClient) RoundTrip(r *http.Request) (*http.Response, error) {
 	w.mu.Lock()
 	busy := w.busy[originOf(r.URL)]
 	w.mu.Unlock()
 	if busy != nil && time.Now().Before(busy.retryAt) {
 		return nil, busy
 	}
-	a, err := w.next.RoundTrip(r)
+	resp, err := w.next.RoundTrip(r)
 	if err == nil {
-		a.Request = r // a custom transport may not set it
+		resp.Request = r // a custom transport may not set it
 	}
-	return a, err
+	return resp, err
 }
 
 func checkRedirect(r *http.Request, via []*http.Request) error {
 	r.Header.Del("Referer") // it would have the query
 	switch {
 	case len(via) >= maxRedirects:
-		return &failure{err: errors.New("it redirects in a loop")}
+		return &sourceError{err: errors.New("it redirects in a loop")}
 	case via[len(via)-1].URL.Scheme == "https" && r.URL.Scheme != "https":
-		return &failure{err: fmt.Errorf("it redirects from https to %s", shown(r.URL)), remedy: "have it redirect to https"}
+		return &sourceError{err: fmt.Errorf("it redirects from https to %s", redactURL(r.URL)), remedy: "have it redirect to https"}
 	}
 	return nil
 }
@@ -107,7 +107,7 @@ func (a authorizer) RoundTrip(r *http.Request) (*http.Response, error) {
 	if a.tokenFile != "" {
 		token, err := readToken(a.tokenFile)
 		if err != nil {
-			return nil, &failure{err: err, remedy: "put only the token in that file, and make it readable by the server"}
+			return nil, &sourceError{err: err, remedy: "put only the token in that file, and make it readable by the server"}
 		}
 		r.Header.Set("Authorization", "Bearer "+token)
 	}
@@ -132,20 +132,20 @@ func originOf(u *url.URL) string {
 	return u.Scheme + " " + strings.ToLower(u.Hostname()) + " " + cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme])
 }
 
-// shown is u without what may be secret.
-func shown(u *url.URL) string {
+// redactURL is u without what may be secret.
+func redactURL(u *url.URL) string {
 	return (&url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path}).String()
 }
 
 // get asks for u, with the headers that are not empty. The caller closes the response.
-func (w *web) get(ctx context.Context, u *url.URL, header http.Header) (*response, error) {
+func (w *webClient) get(ctx context.Context, u *url.URL, header http.Header) (*response, error) {
 	bare := *u
 	bare.User = nil
-	body := &watched{}
+	body := &idleTimeoutBody{}
 	body.ctx, body.cancel = context.WithCancelCause(ctx)
-	body.timer = time.AfterFunc(silence, func() { body.cancel(errSilent) })
+	body.timer = time.AfterFunc(idleTimeout, func() { body.cancel(errIdle) })
 	r, err := http.NewRequestWithContext(body.ctx, http.MethodGet, bare.String(), nil)
-	var a *http.Response
+	var resp *http.Response
 	if err == nil {
 		r.Header.Set("User-Agent", "leaderlast")
 		for name := range header {
@@ -153,17 +153,17 @@ func (w *web) get(ctx context.Context, u *url.URL, header http.Header) (*respons
 				r.Header.Set(name, value)
 			}
 		}
-		a, err = w.client.Do(r)
+		resp, err = w.client.Do(r)
 	}
 	if err != nil {
 		err = body.explain(err)
 		body.Close()
 		return nil, err
 	}
-	body.body = a.Body
-	got, err := w.accept(r, a)
+	body.body = resp.Body
+	got, err := w.parseResponse(r, resp)
 	if err == nil {
-		if got.ReadCloser = body; strings.EqualFold(a.Header.Get("Content-Encoding"), "gzip") {
+		if got.ReadCloser = body; strings.EqualFold(resp.Header.Get("Content-Encoding"), "gzip") {
 			err = got.decompress()
 		}
 	}
@@ -190,14 +190,14 @@ func (r *response) decompress() (err error) {
 	return err
 }
 
-// accept says which part of the file the answer a to r has.
-func (w *web) accept(r *http.Request, a *http.Response) (*response, error) {
-	got := &response{size: a.ContentLength, etag: a.Header.Get("ETag")}
-	if age, err := strconv.ParseUint(a.Header.Get("Age"), 10, 32); err == nil {
+// parseResponse says which part of the file the answer a to r has.
+func (w *webClient) parseResponse(r *http.Request, resp *http.Response) (*response, error) {
+	got := &response{size: resp.ContentLength, etag: resp.Header.Get("ETag")}
+	if age, err := strconv.ParseUint(resp.Header.Get("Age"), 10, 32); err == nil {
 		got.age = time.Duration(age) * time.Second
 	}
-	f := &failure{err: fmt.Errorf("the response is %d %s", a.StatusCode, http.StatusText(a.StatusCode))}
-	switch code := a.StatusCode; {
+	f := &sourceError{err: fmt.Errorf("the response is %d %s", resp.StatusCode, http.StatusText(resp.StatusCode))}
+	switch code := resp.StatusCode; {
 	case code == http.StatusOK, code == http.StatusNonAuthoritativeInfo:
 		return got, nil
 	case code == http.StatusNotModified && r.Header.Get("If-None-Match") != "":
@@ -205,7 +205,7 @@ func (w *web) accept(r *http.Request, a *http.Response) (*response, error) {
 		return got, nil
 	case code == http.StatusPartialContent:
 		var last int64
-		part := strings.Replace(a.Header.Get("Content-Range"), "/*", "/-1", 1) // the size may be unknown
+		part := strings.Replace(resp.Header.Get("Content-Range"), "/*", "/-1", 1) // the size may be unknown
 		if _, err := fmt.Sscanf(part, "bytes %d-%d/%d", &got.offset, &last, &got.size); err != nil {
 			return nil, errRange
 		}
@@ -217,12 +217,12 @@ func (w *web) accept(r *http.Request, a *http.Response) (*response, error) {
 	case code == http.StatusNotFound, code == http.StatusGone:
 		f.remedy, f.missing = "make sure that the address is right, and that the file was uploaded", true
 	}
-	if f.retryAt = retryAt(a.Header.Get("Retry-After")); !f.retryAt.IsZero() {
+	if f.retryAt = retryAt(resp.Header.Get("Retry-After")); !f.retryAt.IsZero() {
 		f.remedy, f.missing = "wait: the source has requested a delay", false
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		w.busy[originOf(a.Request.URL)] = f
-	} else if a.StatusCode >= 500 || a.StatusCode == http.StatusTooManyRequests || a.StatusCode == http.StatusRequestTimeout {
+		w.busy[originOf(resp.Request.URL)] = f
+	} else if resp.StatusCode >= 500 || resp.StatusCode == http.StatusTooManyRequests || resp.StatusCode == http.StatusRequestTimeout {
 		return nil, f.err
 	}
 	return nil, f
@@ -243,16 +243,16 @@ func retryAt(header string) time.Time {
 	return time.Time{}
 }
 
-// A watched is a body whose request ends after silence.
-type watched struct {
+// A idleTimeoutBody is a body whose request ends after silence.
+type idleTimeoutBody struct {
 	body   io.ReadCloser // nil until there is an answer
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 	timer  *time.Timer
 }
 
-func (b *watched) Read(p []byte) (int, error) {
-	b.timer.Reset(silence)
+func (b *idleTimeoutBody) Read(p []byte) (int, error) {
+	b.timer.Reset(idleTimeout)
 	n, err := b.body.Read(p)
 	if err != nil && err != io.EOF {
 		err = b.explain(err)
@@ -261,7 +261,7 @@ func (b *watched) Read(p []byte) (int, error) {
 }
 
 // explain returns the cause of err, without the URL.
-func (b *watched) explain(err error) error {
+func (b *idleTimeoutBody) explain(err error) error {
 	if b.ctx.Err() != nil {
 		return context.Cause(b.ctx)
 	}
@@ -270,12 +270,12 @@ func (b *watched) explain(err error) error {
 		err = request.Err
 	}
 	if errors.As(err, new(*tls.CertificateVerificationError)) {
-		return &failure{err: err, remedy: "if it uses a private CA, set SSL_CERT_FILE to the CA certificate file"}
+		return &sourceError{err: err, remedy: "if it uses a private CA, set SSL_CERT_FILE to the CA certificate file"}
 	}
 	return err
 }
 
-func (b *watched) Close() error {
+func (b *idleTimeoutBody) Close() error {
 	b.timer.Stop()
 	b.cancel(nil)
 	if b.body == nil {

@@ -73,8 +73,8 @@ type Archive struct {
 // Digest is that of the file.
 func (a Archive) Digest() archive.Digest { return archive.Digest("sha256:" + a.SHA256) }
 
-// serves reports whether a has a program for platform: of its variant, or the plain build.
-func (a Archive) serves(platform string) bool {
+// supports reports whether a has a program for platform: of its variant, or the plain build.
+func (a Archive) supports(platform string) bool {
 	parts := strings.Split(platform, "/")
 	return slices.Contains(a.Platforms, platform) || slices.Contains(a.Platforms, strings.Join(parts[:min(2, len(parts))], "/"))
 }
@@ -82,7 +82,7 @@ func (a Archive) serves(platform string) bool {
 // For returns the smallest archive that serves all platforms.
 func (r Release) For(platforms []string) (best Archive, ok bool) {
 	for _, a := range r.Archives {
-		if !slices.ContainsFunc(platforms, func(p string) bool { return !a.serves(p) }) && (!ok || a.Size < best.Size) {
+		if !slices.ContainsFunc(platforms, func(p string) bool { return !a.supports(p) }) && (!ok || a.Size < best.Size) {
 			best, ok = a, true
 		}
 	}

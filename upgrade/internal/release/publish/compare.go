@@ -63,7 +63,7 @@ func (f *Folder) compareKeys(r feed.Release, d Draft) {
 // channel, and any withdrawn or paused ones since.
 func predecessors(releases []feed.Release, r feed.Release) (all []feed.Release) {
 	for _, old := range releases {
-		if old.Counter < r.Counter && old.In(widest(r)) {
+		if old.Counter < r.Counter && old.In(widestChannel(r)) {
 			if all = append(all, old); offered(old) {
 				break
 			}
@@ -77,14 +77,14 @@ func (f *Folder) compareNewer(r feed.Release) {
 	all, report := f.Feed.Releases, f.note // a newer pre-release is normal
 	var next *feed.Release
 	for i, newer := range slices.Backward(all) {
-		fixes := func(fix feed.Release) bool { return fix.Withdrawn == "" && fix.In(widest(newer)) }
+		fixes := func(fix feed.Release) bool { return fix.Withdrawn == "" && fix.In(widestChannel(newer)) }
 		switch {
 		case newer.Counter <= r.Counter:
 		case newer.Withdrawn != "" && !slices.ContainsFunc(all[:i], fixes):
 			f.warn("servers that have installed the withdrawn %s never install %s, even after a rollback: publish "+
 				"their fix with a version and counter above %[1]s", newer.Version, r.Version)
-		case newer.Withdrawn != "", next != nil && next.In(widest(r)):
-		case newer.In(widest(r)):
+		case newer.Withdrawn != "", next != nil && next.In(widestChannel(r)):
+		case newer.In(widestChannel(r)):
 			next, report = &all[i], f.warn
 		case next == nil:
 			next = &all[i]
@@ -107,8 +107,8 @@ func (f *Folder) recordKeys(r *feed.Release, d Draft) {
 	}
 }
 
-// widest returns the channel of r that most servers follow.
-func widest(r feed.Release) string {
+// widestChannel returns the channel of r that most servers follow.
+func widestChannel(r feed.Release) string {
 	if len(r.Channels) == 0 || r.In(feed.Stable) {
 		return feed.Stable
 	}

@@ -68,7 +68,7 @@ func Open(ctx context.Context, c Config) (_ *Folder, err error) {
 		f.Feed = feed.Feed{Product: c.Product, CounterBase: c.CounterBase}
 		return f, nil
 	}
-	signed, err := read(ctx, f.Path(), c.Product, slices.Concat(c.Trusted, f.publicKeys()))
+	signed, err := readFeed(ctx, f.Path(), c.Product, slices.Concat(c.Trusted, f.publicKeys()))
 	if c.New && (err != nil || signed.Find(c.First) == nil || !reflect.DeepEqual(signed.CounterBase, c.CounterBase)) {
 		return nil, &api.Refusal{Kind: api.Conflict, Reason: reasons.FeedExists, Message: f.Path() + " already exists",
 			Remedy: "omit --new"}
@@ -83,7 +83,7 @@ func Open(ctx context.Context, c Config) (_ *Folder, err error) {
 	return f, nil
 }
 
-func read(ctx context.Context, path, product string, keys []archive.PublicKey) (*feed.Signed, error) {
+func readFeed(ctx context.Context, path, product string, keys []archive.PublicKey) (*feed.Signed, error) {
 	source, err := download.Open(path, product, download.Options{})
 	if err != nil {
 		return nil, err

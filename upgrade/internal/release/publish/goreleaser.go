@@ -55,7 +55,7 @@ func ReadDist(dir string, servers ...string) (d Dist, err error) {
 		return d, err
 	}
 	d.Project, d.Version = metadata.Project, metadata.Version
-	binaries := d.released(artifacts, append(servers, d.Project))
+	binaries := d.releasedBinaries(artifacts, append(servers, d.Project))
 	slices.SortStableFunc(binaries, func(a, b artifact) int { return strings.Compare(a.rank(), b.rank()) })
 	plain, taken := map[string]string{}, map[string]string{} // variants by platform; paths by name in the archive
 	for _, a := range binaries {
@@ -79,7 +79,7 @@ func ReadDist(dir string, servers ...string) (d Dist, err error) {
 			}
 		}
 		if !slices.ContainsFunc(d.Files, func(f archive.PackFile) bool { return f.Path == file }) {
-			d.leave(a, "not needed for any single platform")
+			d.leaveOut(a, "not needed for any single platform")
 		}
 	}
 	if len(d.Files) == 0 {
@@ -88,9 +88,9 @@ func ReadDist(dir string, servers ...string) (d Dist, err error) {
 	return d, nil
 }
 
-// released returns the binaries that GoReleaser puts into an archive or uploads as they are. If it has made no
+// releasedBinaries returns the binaries that GoReleaser puts into an archive or uploads as they are. If it has made no
 // archives, as after "goreleaser build", those are all. A server that it ships only in packages or images is kept too.
-func (d *Dist) released(all []artifact, servers []string) (binaries []artifact) {
+func (d *Dist) releasedBinaries(all []artifact, servers []string) (binaries []artifact) {
 	archives := slices.DeleteFunc(slices.Clone(all), func(a artifact) bool {
 		return len(a.Extra.Binaries) == 0 && a.Extra.Format != "binary"
 	})
@@ -101,18 +101,18 @@ func (d *Dist) released(all []artifact, servers []string) (binaries []artifact) 
 		switch {
 		case a.Type != "Binary":
 		case a.Goos == "" || a.Goarch == "" || a.Goarch == "wasm":
-			d.leave(a, "not built for a single platform")
+			d.leaveOut(a, "not built for a single platform")
 		case len(archives) == 0, slices.ContainsFunc(archives, a.isIn),
 			!serverShips && slices.Contains(servers, a.binary()):
 			binaries = append(binaries, a)
 		default:
-			d.leave(a, "in none of GoReleaser's archives")
+			d.leaveOut(a, "in none of GoReleaser's archives")
 		}
 	}
 	return binaries
 }
 
-func (d *Dist) leave(a artifact, why string) {
+func (d *Dist) leaveOut(a artifact, why string) {
 	if left := (LeftOut{a.Path, why}); !slices.Contains(d.LeftOut, left) {
 		d.LeftOut = append(d.LeftOut, left)
 	}

@@ -39,8 +39,8 @@ func Mirror(ctx context.Context, source *download.Source, c Config, fetching fun
 		return nil, err
 	}
 	defer f.Close()
-	if there, err := read(ctx, f.Path(), c.Product, c.Trusted); err == nil {
-		if err := signed.Follows(there, f.Path()); err != nil {
+	if existing, err := readFeed(ctx, f.Path(), c.Product, c.Trusted); err == nil {
+		if err := signed.Follows(existing, f.Path()); err != nil {
 			return nil, err
 		}
 	}
@@ -48,14 +48,14 @@ func Mirror(ctx context.Context, source *download.Source, c Config, fetching fun
 		stable := func(r feed.Release) bool { return r.In(feed.Stable) && offered(r) }
 		old := i > 0 && i != slices.IndexFunc(signed.Releases, stable)
 		for _, a := range r.Archives {
-			if r.Withdrawn != "" || f.has(a) {
+			if r.Withdrawn != "" || f.hasArchive(a) {
 				continue
 			}
 			fetching(a.Path)
 			switch err := f.fetch(ctx, source, a); {
 			case err == nil:
 				f.Fetched = append(f.Fetched, a.Path)
-			case !old || !lacks(source, a, err):
+			case !old || !missingAtSource(source, a, err):
 				return nil, err
 			case r.Required:
 				f.warn("%s is missing at the source, and %s is required: older servers cannot update from this "+
@@ -71,8 +71,8 @@ func Mirror(ctx context.Context, source *download.Source, c Config, fetching fun
 	return f, durable.WriteFile(f.Path(), signed.File, 0o644)
 }
 
-// lacks reports whether err, from fetching a, means that source does not have it.
-func lacks(source *download.Source, a feed.Archive, err error) bool {
+// missingAtSource reports whether err, from fetching a, means that source does not have it.
+func missingAtSource(source *download.Source, a feed.Archive, err error) bool {
 	if where := source.String(); !download.IsURL(where) {
 		_, err = os.Stat(filepath.Join(filepath.Dir(where), filepath.FromSlash(a.Path)))
 	}
@@ -80,7 +80,7 @@ func lacks(source *download.Source, a feed.Archive, err error) bool {
 	return errors.Is(err, os.ErrNotExist) || errors.As(err, &no) && no.Reason == reasons.WebPage
 }
 
-func (f *Folder) has(a feed.Archive) bool {
+func (f *Folder) hasArchive(a feed.Archive) bool {
 	return nil == withFile(filepath.Join(f.c.Dir, filepath.FromSlash(a.Path)), func(file *os.File, _ int64) error {
 		_, err := io.Copy(io.Discard, archive.Verify(file, a.Digest()))
 		return err

@@ -41,7 +41,7 @@ func (f *Folder) prune() string {
 	for pass := notes; pass <= remainingNotes; pass++ {
 		for i := len(all) - 1; i >= keptReleases; i-- {
 			r, newer := &all[i], all[:i]
-			current := r.Version == f.added || r.Withdrawn == "" && leads(*r, newer)
+			current := r.Version == f.added || r.Withdrawn == "" && newestInChannel(*r, newer)
 			switch {
 			case r.Notes != "" && (!current || pass == remainingNotes):
 				r.Notes = ""
@@ -63,8 +63,8 @@ func (f *Folder) prune() string {
 
 func offered(r feed.Release) bool { return r.Withdrawn == "" && !r.Paused }
 
-// leads reports whether r has a channel in which no newer release is offered.
-func leads(r feed.Release, newer []feed.Release) bool {
+// newestInChannel reports whether r has a channel in which no newer release is offered.
+func newestInChannel(r feed.Release, newer []feed.Release) bool {
 	return slices.ContainsFunc(r.Channels, func(channel string) bool {
 		return !slices.ContainsFunc(newer, func(other feed.Release) bool {
 			return slices.Contains(other.Channels, channel) && offered(other)

@@ -58,7 +58,7 @@ func (f *Folder) Add(ctx context.Context, d Draft) (r feed.Release, changed bool
 		return r, false, err
 	}
 	r = feed.Release{
-		Version: m.Version, Counter: m.Counter, Published: time.Now().UTC().Truncate(time.Second), Notes: f.notes(d.Notes),
+		Version: m.Version, Counter: m.Counter, Published: time.Now().UTC().Truncate(time.Second), Notes: f.cleanNotes(d.Notes),
 		Channels: []string{cmp.Or(d.Channel, feed.Stable)}, RolloutHours: d.Rollout.Hours(),
 	}
 	if d.Channel == "" && version.Prerelease(m.Version) {
@@ -89,7 +89,7 @@ func (f *Folder) Add(ctx context.Context, d Draft) (r feed.Release, changed bool
 			r.RolloutHours != 0 && r.RolloutHours != old.RolloutHours {
 			f.warn("channel and rollout of a published release stay as they are: feed promote changes them")
 		}
-		changed = correct(old, r)
+		changed = updateNotesAndURLs(old, r)
 		return *old, changed, nil
 	}
 	known := func(other feed.Release) bool { return slices.Contains(other.Channels, d.Channel) }
@@ -103,8 +103,8 @@ func (f *Folder) Add(ctx context.Context, d Draft) (r feed.Release, changed bool
 	return r, true, nil
 }
 
-// correct gives old the notes and URLs that r has, and reports whether one differed.
-func correct(old *feed.Release, r feed.Release) (changed bool) {
+// updateNotesAndURLs gives old the notes and URLs that r has, and reports whether one differed.
+func updateNotesAndURLs(old *feed.Release, r feed.Release) (changed bool) {
 	set := func(text *string, to string) {
 		if to != "" && to != *text {
 			*text, changed = to, true
@@ -117,7 +117,7 @@ func correct(old *feed.Release, r feed.Release) (changed bool) {
 	return changed
 }
 
-func (f *Folder) notes(text string) string {
+func (f *Folder) cleanNotes(text string) string {
 	if text = feed.PlainText(plaintext.StripEscapes(text)); len(text) <= maxNotes {
 		return text
 	}

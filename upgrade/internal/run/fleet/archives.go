@@ -38,9 +38,9 @@ func (m *Member) Open(ctx context.Context, d archive.Digest) (io.ReadCloser, err
 // archive is being staged.
 const archivesRetry = 5 * time.Second
 
-// keepArchives sees to it that the backend has the archives that members may need, and no others.
-func (m *Member) keepArchives(ctx context.Context) {
-	var done string // the state for which that is so
+// syncArchivesLoop sees to it that the backend has the archives that members may need, and no others.
+func (m *Member) syncArchivesLoop(ctx context.Context) {
+	var synced string // the state for which that is so
 	var retry time.Time
 	tick := time.NewTicker(presenceInterval)
 	defer tick.Stop()
@@ -59,11 +59,11 @@ func (m *Member) keepArchives(ctx context.Context) {
 		staging := v.Run.Status == tracking.Staging
 		uploads := staging && v.Uploader() == m.id
 		state := fmt.Sprint(v.Run.ID, v.Run.Status, decide.Needed(v.Run), v.Run.Fleet.Halted, v.Leads())
-		if !uploads && !v.Leads() || state == done && (retry.IsZero() || time.Now().Before(retry)) {
+		if !uploads && !v.Leads() || state == synced && (retry.IsZero() || time.Now().Before(retry)) {
 			continue
 		}
 		// The leader holds the archive too by the time it is staged, and need not share it a second time.
-		found, err := m.tendArchives(ctx, uploads || !staging, v.Leads())
+		found, err := m.syncArchives(ctx, uploads || !staging, v.Leads())
 		if err != nil && ctx.Err() == nil {
 			m.log.Warn("cannot bring the archives of the fleet up to date, retrying", "error", err)
 		}
@@ -73,21 +73,21 @@ func (m *Member) keepArchives(ctx context.Context) {
 			m.mu.Unlock()
 			m.Record.Wake()
 		}
-		if done, retry = state, (time.Time{}); err != nil || staging {
+		if synced, retry = state, (time.Time{}); err != nil || staging {
 			retry = time.Now().Add(archivesRetry)
 		}
 	}
 }
 
-// tendArchives shares what is needed and missing, as far as this machine has it, and removes the rest.
+// syncArchives shares what is needed and missing, as far as this machine has it, and removes the rest.
 // It returns the digests that were there before.
-func (m *Member) tendArchives(ctx context.Context, share, remove bool) (there []string, err error) {
+func (m *Member) syncArchives(ctx context.Context, share, remove bool) (existing []string, err error) {
 	shared := m.backend.Archives()
 	for info, err := range shared.List(ctx) {
 		if err != nil {
 			return nil, err
 		}
-		there = append(there, string(info.Digest))
+		existing = append(existing, string(info.Digest))
 	}
 	r, err := m.Record.Run(ctx)
 	if err != nil {
@@ -95,16 +95,16 @@ func (m *Member) tendArchives(ctx context.Context, share, remove bool) (there []
 	}
 	needed := slices.Compact(decide.Needed(r))
 	for _, d := range needed {
-		if share && !slices.Contains(there, d) {
+		if share && !slices.Contains(existing, d) {
 			err = errors.Join(err, m.share(ctx, archive.Digest(d)))
 		}
 	}
-	for _, d := range there {
+	for _, d := range existing {
 		if remove && !slices.Contains(needed, d) && r.Fleet.Halted == "" { // what was lost may be repeated
 			err = errors.Join(err, shared.Delete(ctx, archive.Digest(d)))
 		}
 	}
-	return there, err
+	return existing, err
 }
 
 func (m *Member) share(ctx context.Context, d archive.Digest) error {
@@ -143,15 +143,15 @@ func (m *Member) Supply(ctx context.Context, a tracking.Archive, by string) erro
 		return err
 	}
 	m.NudgeAll()
-	if _, err := m.tendArchives(ctx, true, false); err != nil { // the leader may have removed it before the run named it
+	if _, err := m.syncArchives(ctx, true, false); err != nil { // the leader may have removed it before the run named it
 		return record.Unavailable(err)
 	}
 	return nil
 }
 
-// noteStored ends the staging of r, whose members fetch by wave, if the backend has the archive. After a failure
+// finishStaging ends the staging of r, whose members fetch by wave, if the backend has the archive. After a failure
 // attend calls it again.
-func (m *Member) noteStored(ctx context.Context, r tracking.Run) {
+func (m *Member) finishStaging(ctx context.Context, r tracking.Run) {
 	stored := false
 	for info, err := range m.backend.Archives().List(ctx) {
 		stored = stored || err == nil && string(info.Digest) == r.Archive.Digest

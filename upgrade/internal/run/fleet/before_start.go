@@ -26,7 +26,7 @@ func (m *Member) BeforeStart(ctx context.Context, run func(context.Context) erro
 		defer cancel()
 	}
 	defer m.started.Gate.Closed.Store(nil)
-	if must, err := m.mustWait(ctx); !must {
+	if must, err := m.mustCatchUp(ctx); !must {
 		return false, err
 	}
 	m.log.Info("catching up with the fleet before the application starts")
@@ -34,7 +34,7 @@ func (m *Member) BeforeStart(ctx context.Context, run func(context.Context) erro
 	running, stop := context.WithCancel(context.WithoutCancel(ctx))
 	verdict := make(chan error, 1)
 	go func() {
-		verdict <- m.awaitVerdict(ctx, running)
+		verdict <- m.awaitCatchUp(ctx, running)
 		stop()
 	}()
 	err = run(running)
@@ -42,16 +42,16 @@ func (m *Member) BeforeStart(ctx context.Context, run func(context.Context) erro
 	return true, cmp.Or(err, <-verdict)
 }
 
-// mustWait reads the record, and reports whether the application has to wait for the engine.
-func (m *Member) mustWait(ctx context.Context) (bool, error) {
-	v, err := m.hear(ctx)
+// mustCatchUp reads the record, and reports whether the application has to wait for the engine.
+func (m *Member) mustCatchUp(ctx context.Context) (bool, error) {
+	v, err := m.awaitRecord(ctx)
 	if err != nil || v.Self == "" {
 		return false, err
 	}
-	m.remember(v)
+	m.updateJournal(v)
 	j, outdated := m.started.Ledger.Now(), v.Outdated() != ""
 	v.Local.Withheld = true
-	wants, _ := m.wants(v)
+	wants, _ := m.shouldCatchUp(v)
 	try := !outdated && !j.Fleet.Waited && j.Idle() && wants && v.MayCatchUp()
 	if try != j.Fleet.Waited { // without this note, a failure would end in the same attempt for ever
 		try = m.started.Ledger.Edit(func(j *journal.Journal) { j.Fleet.Waited = try }) == nil && try
@@ -59,16 +59,16 @@ func (m *Member) mustWait(ctx context.Context) (bool, error) {
 	return outdated || try, nil
 }
 
-// hear returns the run, as soon as it can be read. The view is zero if the application starts without it.
-func (m *Member) hear(ctx context.Context) (decide.View, error) {
-	judged := (m.started.OnTrial() || m.started.Baking()) && !m.Withheld()
+// awaitRecord returns the run, as soon as it can be read. The view is zero if the application starts without it.
+func (m *Member) awaitRecord(ctx context.Context) (decide.View, error) {
+	onProbation := (m.started.OnTrial() || m.started.Baking()) && !m.Withheld()
 	limit, cancel := ctx, context.CancelFunc(func() {})
-	if judged {
-		limit, cancel = wait.Within(ctx, firstLook)
+	if onProbation {
+		limit, cancel = wait.Within(ctx, firstReadTimeout)
 	}
 	defer cancel()
 	for first := true; ; first = false {
-		err := claim(limit, m.backend.Record(), m.started.Identity.Product)
+		err := claimForProduct(limit, m.backend.Record(), m.started.Identity.Product)
 		if err == nil {
 			var v decide.View
 			if v, err = m.ObserveRun(limit); err == nil {
@@ -83,7 +83,7 @@ func (m *Member) hear(ctx context.Context) (decide.View, error) {
 		case errors.Is(ctx.Err(), context.Canceled):
 			m.started.AskedToEnd()
 			return decide.View{}, ctx.Err()
-		case judged:
+		case onProbation:
 			m.log.Warn("starting without an answer from the fleet", "error", err)
 			return decide.View{}, nil
 		default:
@@ -92,37 +92,37 @@ func (m *Member) hear(ctx context.Context) (decide.View, error) {
 	}
 }
 
-// awaitVerdict returns once the engine is of no more use: nil if the binary may use the data, or why it may not. If
+// awaitCatchUp returns once the engine is of no more use: nil if the binary may use the data, or why it may not. If
 // the member catches up, the process is replaced before that.
-func (m *Member) awaitVerdict(ctx, running context.Context) error {
+func (m *Member) awaitCatchUp(ctx, running context.Context) error {
 	for wait.For(running, presenceInterval/10) == nil {
 		v, j := m.lastView(), m.started.Ledger.Now()
 		m.mu.Lock()
-		why := m.late.why
+		why := m.catchUp.why
 		m.mu.Unlock()
 		trying := v.MayCatchUp() && why == ""
-		v.Local.Withheld = m.isDetour()
-		asked, outdated := errors.Is(ctx.Err(), context.Canceled), v.Outdated()
+		v.Local.Withheld = m.runsIntermediate()
+		cancelled, outdated := errors.Is(ctx.Err(), context.Canceled), v.Outdated()
 		switch {
-		case asked:
+		case cancelled:
 			m.started.AskedToEnd()
 			return ctx.Err()
 		case !j.Idle() && !v.Local.OnTrial: // it is being replaced
 		case ctx.Err() == nil && (v.Self == "" || outdated != "" || trying):
 		case outdated == "" && v.Self != "":
-			m.log.Warn("restarting to start the application with this binary", "not_caught_up", cmp.Or(why, pending(v)))
+			m.log.Warn("restarting to start the application with this binary", "not_caught_up", cmp.Or(why, pendingReason(v)))
 			return nil
 		default:
 			m.started.AskedToEnd()
 			return fmt.Errorf("%s; it has not caught up in time: %s",
-				cmp.Or(outdated, m.id+" could not join"), cmp.Or(why, pending(v)))
+				cmp.Or(outdated, m.id+" could not join"), cmp.Or(why, pendingReason(v)))
 		}
 	}
 	return errors.New("the server is being replaced, and must exit")
 }
 
-// pending says what a member waits for, if it has not failed to catch up.
-func pending(v decide.View) string {
+// pendingReason says what a member waits for, if it has not failed to catch up.
+func pendingReason(v decide.View) string {
 	switch r := v.Run; {
 	case v.MayCatchUp() || v.Local.OnTrial:
 		return "its download or installation is still under way; if that repeats, give CatchUp a later deadline"

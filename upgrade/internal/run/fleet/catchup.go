@@ -20,31 +20,31 @@ import (
 // The pause after a try to catch up doubles from the first of these to the second.
 const firstPause, maxPause = 2 * time.Second, 10 * time.Minute
 
-// late is how far this member is with catching up to one target.
-type late struct {
+// catchUpState is how far this member is with catching up to one target.
+type catchUpState struct {
 	target   string // see targetOf
 	why      string // it has not caught up; "" if nothing is in the way
 	failures int
 
 	stop  func() // ends the fetch that is under way, and waits for it; nil if none was begun
 	ready bool   // it has what it needs
-	step  step
+	step  catchUpStep
 }
 
-// targetOf identifies the target of v, and its archive, which an operator may replace.
-func targetOf(v decide.View) string { return v.Run.Fleet.SetBy + v.Run.Fleet.Target.Digest }
+// targetKey identifies the target of v, and its archive, which an operator may replace.
+func targetKey(v decide.View) string { return v.Run.Fleet.SetBy + v.Run.Fleet.Target.Digest }
 
 // Withheld reports whether this member serves no clients while it is late.
-func (m *Member) Withheld() bool { return m.beforeStart.Load() || m.isDetour() }
+func (m *Member) Withheld() bool { return m.beforeStart.Load() || m.runsIntermediate() }
 
-// observeLate sets the fields of v.Local that are about catching up. mu is held.
-func (m *Member) observeLate(v *decide.View) {
-	l, current := &v.Local, m.late.target == targetOf(*v)
-	l.CanCatchUp, l.CatchingUp = current && m.late.ready, current && m.late.stop != nil && m.late.failures == 0
+// observeCatchUp sets the fields of v.Local that are about catching up. mu is held.
+func (m *Member) observeCatchUp(v *decide.View) {
+	l, current := &v.Local, m.catchUp.target == targetKey(*v)
+	l.CanCatchUp, l.CatchingUp = current && m.catchUp.ready, current && m.catchUp.stop != nil && m.catchUp.failures == 0
 	l.BelowFloor = m.belowFloor(*v)
 	l.Presence.Unready = l.Presence.Unready || m.beforeStart.Load() || l.Withheld && v.Outdated() != ""
-	if l.Presence.Behind = m.late.why; l.CanCatchUp && v.MayCatchUp() {
-		l.Presence.Behind = cmp.Or(v.HeldBack(), m.late.why)
+	if l.Presence.Behind = m.catchUp.why; l.CanCatchUp && v.MayCatchUp() {
+		l.Presence.Behind = cmp.Or(v.HeldBack(), m.catchUp.why)
 		if v.HeldBack() != "" && m.notReady != nil {
 			l.Presence.Behind += fmt.Sprintf(": %.300s", m.notReady)
 		}
@@ -61,24 +61,24 @@ func (m *Member) Follow(ctx context.Context, v decide.View) {
 		m.started.UsedRecord()
 	}
 	m.judgeSuspect(true)
-	m.remember(v)
+	m.updateJournal(v)
 	arrived := v.Local.Version == v.Run.Fleet.Target.Version && !v.Local.OnTrial
 	if arrived && m.started.Ledger.Now().Fleet.Via != "" {
 		_ = m.started.Ledger.Note(func(j *journal.Journal) { j.Fleet.Via = "" }) // the next change writes it too
 	}
-	wants, why := m.wants(v)
+	wants, why := m.shouldCatchUp(v)
 	m.mu.Lock()
-	m.view, m.view.Reports, m.fitter = v, nil, v.FitterLeader()
-	other, begun := m.late.target != targetOf(v), m.late.stop != nil
+	m.view, m.view.Reports, m.betterLeader = v, nil, v.FitterLeader()
+	newTarget, begun := m.catchUp.target != targetKey(v), m.catchUp.stop != nil
 	m.mu.Unlock()
 	select {
 	case m.viewChanged <- struct{}{}:
 	default:
 	}
-	if other || !wants {
+	if newTarget || !wants {
 		m.stopFetching()
 		m.mu.Lock()
-		m.late, begun = late{target: targetOf(v), why: why}, false
+		m.catchUp, begun = catchUpState{target: targetKey(v), why: why}, false
 		m.mu.Unlock()
 	}
 	if wants && !begun {
@@ -86,14 +86,14 @@ func (m *Member) Follow(ctx context.Context, v decide.View) {
 	}
 }
 
-// keeps reports whether the previous binary has that version.
-func (m *Member) keeps(version string) bool {
+// hasPreviousBinary reports whether the previous binary has that version.
+func (m *Member) hasPreviousBinary(version string) bool {
 	target := m.started.Ledger.Now().Target()
 	return target != nil && target.OldVersion == version
 }
 
-// wants reports whether this member is to catch up. If it is late and is not, why says what it is kept by.
-func (m *Member) wants(v decide.View) (ok bool, why string) {
+// shouldCatchUp reports whether this member is to catch up. If it is late and is not, why says what it is kept by.
+func (m *Member) shouldCatchUp(v decide.View) (ok bool, why string) {
 	j, state, kind := m.started.Ledger.Now(), v.Run.Fleet, v.Late()
 	to, b := state.Target.Version, j.Setback
 	retries := b.Version == to && b.Excused && b.Repeats+1 < decide.MaxTries
@@ -117,7 +117,7 @@ func (m *Member) wants(v decide.View) (ok bool, why string) {
 		return false, "its binary was installed manually or by a rollback, and is left in place"
 	case kind == tracking.KindUpgrade && state.Target.Digest == "":
 		return false, "the fleet has no archive of " + to + "; upload it"
-	case state.Target.Digest == "" && !m.keeps(to):
+	case state.Target.Digest == "" && !m.hasPreviousBinary(to):
 		return false, "it does not keep " + to + ", and the fleet has no archive of it; upload one"
 	}
 	return true, ""
@@ -128,28 +128,28 @@ func (m *Member) beginFetch(ctx context.Context, v decide.View, pause time.Durat
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
 	m.mu.Lock()
-	m.late.stop = func() { cancel(); <-done }
+	m.catchUp.stop = func() { cancel(); <-done }
 	m.mu.Unlock()
 	go func() {
 		defer close(done)
 		for state := v.Run.Fleet; pause == 0 || wait.For(ctx, pause) == nil; {
-			next := step{archive: state.Target}
+			next := catchUpStep{archive: state.Target}
 			var err error
-			kept := m.soloRun(v, state.Target).Kind == tracking.KindRollback && m.keeps(state.Target.Version)
+			kept := m.soloRun(v, state.Target).Kind == tracking.KindRollback && m.hasPreviousBinary(state.Target.Version)
 			if !kept || pause > 0 && state.Target.Digest != "" { // after a failure the kept binary may be damaged
 				if next, err = m.obtain(ctx, v); kept && err != nil {
-					next, err = step{archive: state.Target}, nil
+					next, err = catchUpStep{archive: state.Target}, nil
 				}
 			}
 			if ctx.Err() != nil {
 				return
 			}
 			if err != nil {
-				pause = m.failed(state.Target.Version, err)
+				pause = m.recordFailure(state.Target.Version, err)
 				continue
 			}
 			m.mu.Lock()
-			m.late.ready, m.late.step = true, next
+			m.catchUp.ready, m.catchUp.step = true, next
 			m.mu.Unlock()
 			m.Record.Wake()
 			return
@@ -159,8 +159,8 @@ func (m *Member) beginFetch(ctx context.Context, v decide.View, pause time.Durat
 
 func (m *Member) stopFetching() {
 	m.mu.Lock()
-	stop := m.late.stop
-	m.late.stop = nil
+	stop := m.catchUp.stop
+	m.catchUp.stop = nil
 	m.mu.Unlock()
 	if stop != nil {
 		stop()
@@ -168,14 +168,14 @@ func (m *Member) stopFetching() {
 	}
 }
 
-// failed notes why a try to catch up to version has failed, and returns the pause until the next.
-func (m *Member) failed(version string, err error) time.Duration {
+// recordFailure notes why a try to catch up to version has recordFailure, and returns the pause until the next.
+func (m *Member) recordFailure(version string, err error) time.Duration {
 	defer m.Record.Wake()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	pause := min(firstPause<<min(m.late.failures, 10), maxPause)
-	m.late.failures++
-	m.late.ready, m.late.why = false, fmt.Sprintf("%.400s", err)
+	pause := min(firstPause<<min(m.catchUp.failures, 10), maxPause)
+	m.catchUp.failures++
+	m.catchUp.ready, m.catchUp.why = false, fmt.Sprintf("%.400s", err)
 	m.log.Warn("cannot catch up with the fleet, retrying", "to", version, "after", pause, "error", err)
 	return pause
 }
@@ -205,8 +205,8 @@ func (m *Member) belowFloor(v decide.View) bool {
 	return v.Run.Fleet.Target.Counter < m.started.Ledger.Now().Floor
 }
 
-// permit returns why this member may not restart now, to catch up to the target that the run setBy has set.
-func (m *Member) permit(ctx context.Context, setBy string, exact bool) error {
+// checkRestart returns why this member may not restart now, to catch up to the target that the run setBy has set.
+func (m *Member) checkRestart(ctx context.Context, setBy string, exact bool) error {
 	observe := m.Parts.Observe // many members may be outdated at once, and none of them depends on the others
 	if exact {
 		observe = m.ObserveAll
@@ -226,16 +226,16 @@ func (m *Member) permit(ctx context.Context, setBy string, exact bool) error {
 func (m *Member) CatchUp(ctx context.Context, v decide.View) error {
 	state := v.Run.Fleet
 	permit := func(ctx context.Context) error {
-		return m.permit(ctx, state.SetBy, slices.Contains(state.CatchingUp, m.id))
+		return m.checkRestart(ctx, state.SetBy, slices.Contains(state.CatchingUp, m.id))
 	}
-	held := permit(ctx)
+	blocked := permit(ctx)
 	m.mu.Lock()
-	next := m.late.step
-	if held != nil {
-		m.late.why = fmt.Sprintf("%.400s", held)
+	next := m.catchUp.step
+	if blocked != nil {
+		m.catchUp.why = fmt.Sprintf("%.400s", blocked)
 	}
 	m.mu.Unlock()
-	if held != nil { // it keeps its slot, and so its place in the queue
+	if blocked != nil { // it keeps its slot, and so its place in the queue
 		wait.For(ctx, retryPause)
 		return nil
 	}
@@ -257,6 +257,6 @@ func (m *Member) CatchUp(ctx context.Context, v decide.View) error {
 		return err
 	}
 	m.stopFetching()
-	m.beginFetch(ctx, v, m.failed(state.Target.Version, err))
+	m.beginFetch(ctx, v, m.recordFailure(state.Target.Version, err))
 	return nil
 }

@@ -12,19 +12,19 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// A step is what a late member installs next.
-type step struct {
+// A catchUpStep is what a late member installs next.
+type catchUpStep struct {
 	archive tracking.Archive
 	release archive.Verified // zero for a kept binary
 }
 
 // obtain gets the target of v. If the fleet's archive has no build for this machine, it takes that from the feed. If
 // this binary does not trust the target's keys, it takes the newest required release that it does trust.
-func (m *Member) obtain(ctx context.Context, v decide.View) (step, error) {
+func (m *Member) obtain(ctx context.Context, v decide.View) (catchUpStep, error) {
 	target := v.Run.Fleet.Target
 	rel, err := m.Staging.Obtain(ctx, m.soloRun(v, target))
 	if !untrusted(err) && reasonOf(err) != archive.NoPlatform {
-		return step{target, rel}, err
+		return catchUpStep{target, rel}, err
 	}
 	cause, detour := err, "the feed has no other archive or required release for this member, unless it is withdrawn"
 	archives, err := m.Detours(ctx, v.Local.Version, target.Version, m.started.Platform().String())
@@ -37,7 +37,7 @@ func (m *Member) obtain(ctx context.Context, v decide.View) (step, error) {
 			continue
 		}
 		if rel, err = m.Staging.Obtain(ctx, r); err == nil {
-			return step{a, rel}, nil
+			return catchUpStep{a, rel}, nil
 		}
 		if detour = fmt.Sprintf("%s from the feed: %v", a.Version, err); isTarget && untrusted(err) {
 			cause = err
@@ -46,11 +46,11 @@ func (m *Member) obtain(ctx context.Context, v decide.View) (step, error) {
 	if bad := new(archive.Error); errors.As(cause, &bad) { // its remedy is meant for an upload
 		cause = errors.New(strings.Split(bad.Detail, ";")[0])
 	}
-	return step{}, fmt.Errorf("cannot use the archive of %s: %v; %s", target.Version, cause, detour)
+	return catchUpStep{}, fmt.Errorf("cannot use the archive of %s: %v; %s", target.Version, cause, detour)
 }
 
-// isDetour reports whether the running binary was installed only because it can verify the target.
-func (m *Member) isDetour() bool {
+// runsIntermediate reports whether the running binary was installed only because it can verify the target.
+func (m *Member) runsIntermediate() bool {
 	return version.Same(m.started.Ledger.Now().Fleet.Via, m.started.Identity.Version)
 }
 

@@ -10,9 +10,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// watchLoop takes this member out of the runs while its loop hangs, until ctx is done. Its heartbeats go on, so no
+// detectHang takes this member out of the runs while its loop hangs, until ctx is done. Its heartbeats go on, so no
 // other member could tell. The loop undoes that with its next report.
-func (m *Member) watchLoop(ctx context.Context) {
+func (m *Member) detectHang(ctx context.Context) {
 	var outage time.Time // when the database last failed while the loop was overdue: it may have waited for that
 	for wait.For(ctx, time.Second) == nil {
 		if m.Life.Overdue() < time.Second {
@@ -31,7 +31,7 @@ func (m *Member) watchLoop(ctx context.Context) {
 			m.hung.Store(true)
 			m.log.Error("the upgrade engine hangs, this member is skipped; restart the server", "member", m.id)
 		}
-		m.giveUpLead(ctx, members)
+		m.stepDown(ctx, members)
 	}
 }
 
@@ -45,31 +45,31 @@ func (m *Member) reportHung(ctx context.Context) error {
 	})
 }
 
-// giveUpLead transfers leadership to a member that does not hang, if this one leads. The caller tries again.
-func (m *Member) giveUpLead(ctx context.Context, members []cluster.Member) {
+// stepDown transfers leadership to a member that does not hang, if this one leads. The caller tries again.
+func (m *Member) stepDown(ctx context.Context, members []cluster.Member) {
 	if !(decide.View{Self: m.id, Members: members}).Leads() {
 		return
 	}
-	for _, id := range m.others(members) {
+	for _, id := range m.healthyPeers(members) {
 		if r, err := m.Record.Report(ctx, id); err == nil && !r.Presence.Hung {
 			if m.TransferLeadership(ctx, cluster.MemberID(id)) == nil {
-				m.nudges.add(lookKey(id))
+				m.nudges.add(nudgeKey(id))
 			}
 			return
 		}
 	}
 }
 
-// yieldLead transfers leadership while this member is unfit for it, until ctx is done. It acts on the second
+// stepDownWhileUnfit transfers leadership while this member is unfit for it, until ctx is done. It acts on the second
 // consecutive check, so that a member that has just started has time to get ready and to catch up.
-func (m *Member) yieldLead(ctx context.Context) {
+func (m *Member) stepDownWhileUnfit(ctx context.Context) {
 	for unfit := false; wait.For(ctx, decide.Patience/2) == nil; {
 		m.mu.Lock()
-		to := m.fitter
+		to := m.betterLeader
 		m.mu.Unlock()
 		if to != "" && unfit && m.TransferLeadership(ctx, cluster.MemberID(to)) == nil {
 			m.log.Info("transferred leadership, because this member is not ready or has not caught up", "to", to)
-			m.nudges.add(lookKey(to))
+			m.nudges.add(nudgeKey(to))
 			m.Look()
 		}
 		unfit = to != ""

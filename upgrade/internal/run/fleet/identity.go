@@ -52,8 +52,8 @@ const contested = "contested"
 // maxRan is of how many programs the journal knows that they were members: more than a kept one can be behind.
 const maxRan = 32
 
-// remember notes in the journal which binary runs here, how far the record has come, and what became of releases.
-func (m *Member) remember(v decide.View) {
+// updateJournal notes in the journal which binary runs here, how far the record has come, and what became of releases.
+func (m *Member) updateJournal(v decide.View) {
 	j, state := m.started.Ledger.Now(), v.Run.Fleet
 	next, running := j.Fleet, archive.Digest(v.Local.Program)
 	upgraded := j.New == running && !j.Back && j.Phase != journal.PhaseNone || m.started.PutBackFrom != ""
@@ -69,7 +69,7 @@ func (m *Member) remember(v decide.View) {
 	}
 	next.Outcomes = decide.MergeOutcomes(next.Outcomes, decide.Outcomes(v.Run))
 	if own := v.Local.Version; j.Idle() { // the NoWayBack of a binary on trial may still be retracted
-		next.Oldest = raised(raised(next.Oldest, state.Oldest, own), next.Migrated, own)
+		next.Oldest = raiseVersionLimit(raiseVersionLimit(next.Oldest, state.Oldest, own), next.Migrated, own)
 	}
 	if next.Member == m.id && m.Record.Contested() {
 		next.Place = contested
@@ -86,15 +86,15 @@ func (m *Member) remember(v decide.View) {
 	}
 }
 
-// raised returns limit in place of noted, if it is higher and the running version meets it.
-func raised(noted, limit, running string) string {
+// raiseVersionLimit returns limit in place of noted, if it is higher and the running version meets it.
+func raiseVersionLimit(current, limit, running string) string {
 	if !version.AtMost(limit, running) {
-		return noted
+		return current
 	}
-	if order, ok := version.Compare(noted, limit); noted == "" || ok && order < 0 || !ok && limit == running {
+	if order, ok := version.Compare(current, limit); current == "" || ok && order < 0 || !ok && limit == running {
 		return limit
 	}
-	return noted
+	return current
 }
 
 // MinAvailable returns how many others have to serve while one of so many members restarts, by setting:

@@ -68,22 +68,22 @@ type Member struct {
 	started *guard.Started
 	log     record.Logger
 
-	attempted       chan struct{} // closed once entry is set
-	entry           atomic.Pointer[entry]
-	nudges          nudges
-	viewChanged     chan struct{} // the loop has observed
-	poolErrors      chan error    // from notePool to alarmOnPool
-	sharedNoWayBack bool          // the fleet has heard what this process has said; only the loop uses it
-	answering       sync.Mutex    // held while the answers are written
+	attempted          chan struct{} // closed once entry is set
+	lastJoin           atomic.Pointer[joinResult]
+	nudges             nudges
+	viewChanged        chan struct{} // the loop has observed
+	poolErrors         chan error    // from notePool to alarmOnPool
+	irreversibleShared bool          // the fleet has heard what this process has said; only the loop uses it
+	answering          sync.Mutex    // held while the answers are written
 
-	mu       sync.Mutex
-	view     decide.View // as the loop has seen it last, without the reports
-	presence tracking.Presence
-	peer     api.PeerReport // as in presence
-	late     late
-	fitter   string // see decide.View.FitterLeader
-	shared   string // the latest run whose archive was seen in the backend during staging
-	notReady error  // the first error of the Ready hook since it last succeeded
+	mu           sync.Mutex
+	view         decide.View // as the loop has seen it last, without the reports
+	presence     tracking.Presence
+	peer         api.PeerReport // as in presence
+	catchUp      catchUpState
+	betterLeader string // see decide.View.FitterLeader
+	shared       string // the latest run whose archive was seen in the backend during staging
+	notReady     error  // the first error of the Ready hook since it last succeeded
 
 	joiningUntil time.Time   // see firstLook
 	hung         atomic.Bool // as watchLoop has reported
@@ -96,7 +96,7 @@ func New(backend Backend, id string, started *guard.Started, log record.Logger) 
 	m := &Member{
 		backend: backend, id: id, started: started, log: log, attempted: make(chan struct{}), viewChanged: make(chan struct{}, 1),
 		nudges: nudges{added: make(chan struct{}, 1)}, presence: tracking.Presence{Unready: true},
-		joiningUntil: time.Now().Add(firstLook), poolErrors: make(chan error, 1),
+		joiningUntil: time.Now().Add(firstReadTimeout), poolErrors: make(chan error, 1),
 	}
 	closed := func() bool { return m.InService() != nil }
 	started.Gate.Closed.Store(&closed)
@@ -106,19 +106,19 @@ func New(backend Backend, id string, started *guard.Started, log record.Logger) 
 // Join makes this a member until end, which the engine calls once its loop has returned. The member
 // then leaves if ctx is done, unless it is only restarting.
 func (m *Member) Join(ctx context.Context) (end func()) {
-	beating, silence := context.WithCancel(context.WithoutCancel(ctx))
-	m.refresh(ctx)
+	heartbeatCtx, stopHeartbeats := context.WithCancel(context.WithoutCancel(ctx))
+	m.refreshPeerReport(ctx)
 	running, cancel := context.WithCancel(ctx)
 	var all sync.WaitGroup
-	all.Go(func() { m.keepPresence(running) })
+	all.Go(func() { m.presenceLoop(running) })
 	go m.alarmOnPool(running) // not awaited: the Notify hook may itself wait for the pool
 	all.Go(func() {
-		if m.enter(running, beating) {
+		if m.joinWithRetries(running, heartbeatCtx) {
 			all.Go(func() { m.sendNudges(running) })
-			all.Go(func() { m.attend(running) })
-			all.Go(func() { m.keepArchives(running) })
-			all.Go(func() { m.watchLoop(running) })
-			all.Go(func() { m.yieldLead(running) })
+			all.Go(func() { m.pollDuringWaves(running) })
+			all.Go(func() { m.syncArchivesLoop(running) })
+			all.Go(func() { m.detectHang(running) })
+			all.Go(func() { m.stepDownWhileUnfit(running) })
 			m.listen(running)
 		}
 	})
@@ -126,15 +126,15 @@ func (m *Member) Join(ctx context.Context) (end func()) {
 		cancel()
 		all.Wait()
 		m.stopFetching()
-		defer silence()
-		if m.entry.Load().membership == nil || ctx.Err() == nil || m.Turn.Restarting() || !m.askedToEnd() {
+		defer stopHeartbeats()
+		if m.lastJoin.Load().membership == nil || ctx.Err() == nil || m.Turn.Restarting() || !m.exitIsDeliberate() {
 			return
 		}
-		last, cancel := wait.Within(context.WithoutCancel(ctx), leaveTimeout)
+		leaveCtx, cancel := wait.Within(context.WithoutCancel(ctx), leaveTimeout)
 		defer cancel()
-		err := m.sayGoodbye(last)
-		if silence(); err == nil {
-			err = m.backend.Leave(last, cluster.MemberID(m.id))
+		err := m.leaveRun(leaveCtx)
+		if stopHeartbeats(); err == nil {
+			err = m.backend.Leave(leaveCtx, cluster.MemberID(m.id))
 		}
 		if err != nil {
 			m.log.Warn("cannot leave the fleet, the others will evict this member", "member", m.id, "error", err)
@@ -144,25 +144,25 @@ func (m *Member) Join(ctx context.Context) (end func()) {
 	}
 }
 
-// An entry is the result of the last attempt to join.
-type entry struct {
+// An joinResult is the result of the last attempt to join.
+type joinResult struct {
 	membership cluster.Membership
 	err        error
 }
 
-// enter joins as soon as the fleet is known to be that of this product, and reports whether that was before the end
+// joinWithRetries joins as soon as the fleet is known to be that of this product, and reports whether that was before the end
 // of ctx. The heartbeats go on until the end of beating.
-func (m *Member) enter(ctx, beating context.Context) bool {
+func (m *Member) joinWithRetries(ctx, heartbeatCtx context.Context) bool {
 	for first := true; ; first = false {
-		e := &entry{err: claim(ctx, m.backend.Record(), m.started.Identity.Product)}
+		e := &joinResult{err: claimForProduct(ctx, m.backend.Record(), m.started.Identity.Product)}
 		if e.err == nil {
-			e.membership = m.backend.Join(beating, cluster.MemberID(m.id), []string{tracking.MemberKey(m.id), answerKey(m.id)})
+			e.membership = m.backend.Join(heartbeatCtx, cluster.MemberID(m.id), []string{tracking.MemberKey(m.id), answerKey(m.id)})
 			m.log.Info("joining the fleet", "member", m.id)
 		}
-		if m.entry.Store(e); first {
+		if m.lastJoin.Store(e); first {
 			close(m.attempted)
 		}
-		m.notePool(e.err)
+		m.checkPoolError(e.err)
 		pause := retryPause
 		if errors.As(e.err, new(*api.Refusal)) {
 			pause = time.Minute
@@ -176,9 +176,9 @@ func (m *Member) enter(ctx, beating context.Context) bool {
 // leaveTimeout is how long the end of the server waits for the backend.
 const leaveTimeout = 3 * time.Second
 
-// askedToEnd reports whether this end is a goodbye. A program on trial that ends by itself has failed,
+// exitIsDeliberate reports whether this end is a goodbye. A program on trial that ends by itself has failed,
 // and must not be taken for one that was scaled in.
-func (m *Member) askedToEnd() bool {
+func (m *Member) exitIsDeliberate() bool {
 	for range 20 { // the application says so in another goroutine
 		if !m.started.OnTrial() || m.started.Ending() {
 			return true
@@ -188,8 +188,8 @@ func (m *Member) askedToEnd() bool {
 	return false
 }
 
-// sayGoodbye gives up what this member holds in the run.
-func (m *Member) sayGoodbye(ctx context.Context) error {
+// leaveRun gives up what this member holds in the run.
+func (m *Member) leaveRun(ctx context.Context) error {
 	err := m.Record.Update(ctx, m.Parts.Observe, func(v decide.View) (*tracking.Run, error) {
 		if s := v.Goodbye(); s.Do == decide.ActSwap {
 			return &s.Run, nil
@@ -204,7 +204,7 @@ func (m *Member) Self() cluster.MemberID { return cluster.MemberID(m.id) }
 
 // Members implements cluster.Membership.
 func (m *Member) Members(ctx context.Context) ([]cluster.Member, error) {
-	membership, err := m.joined(ctx)
+	membership, err := m.membership(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -216,25 +216,25 @@ func (m *Member) Sync(ctx context.Context) error { return context.Cause(ctx) }
 
 // TransferLeadership implements cluster.Membership.
 func (m *Member) TransferLeadership(ctx context.Context, to cluster.MemberID) error {
-	membership, err := m.joined(ctx)
+	membership, err := m.membership(ctx)
 	if err != nil {
 		return err
 	}
 	return membership.TransferLeadership(ctx, to)
 }
 
-// joined returns the membership, or why there is none. It waits a moment for the first attempt.
-func (m *Member) joined(ctx context.Context) (cluster.Membership, error) {
-	if m.entry.Load() == nil {
+// membership returns the membership, or why there is none. It waits a moment for the first attempt.
+func (m *Member) membership(ctx context.Context) (cluster.Membership, error) {
+	if m.lastJoin.Load() == nil {
 		select {
 		case <-m.attempted:
 		case <-ctx.Done():
 			return nil, context.Cause(ctx)
-		case <-time.After(firstLook):
+		case <-time.After(firstReadTimeout):
 			return nil, errors.New("this server has not joined its fleet yet")
 		}
 	}
-	e := m.entry.Load()
+	e := m.lastJoin.Load()
 	return e.membership, e.err
 }
 

@@ -18,12 +18,12 @@ import (
 // engine: applications migrate their data before they start one.
 func NoWayBack(ctx context.Context, backend Backend, started *guard.Started, log record.Logger) error {
 	product, version := started.Identity.Product, started.Identity.Version
-	if err := claim(ctx, backend.Record(), product); err != nil {
+	if err := claimForProduct(ctx, backend.Record(), product); err != nil {
 		return fmt.Errorf("upgrade: notify the fleet that rollback is no longer possible: %w", err)
 	}
-	look := nudges{added: make(chan struct{}, 1)}
+	toNudge := nudges{added: make(chan struct{}, 1)}
 	rec := record.New(record.Config{Store: backend.Record(), Log: log, Fleet: &record.Fleet{
-		Swapped: func(old, next tracking.Run) { look.add(concerned(old, next)...) },
+		Swapped: func(old, next tracking.Run) { toNudge.add(keysToNudge(old, next)...) },
 	}})
 	err := rec.Update(ctx, rec.ReadRun, func(v decide.View) (*tracking.Run, error) {
 		v.Now, v.Local.Version = time.Now().UTC(), version
@@ -40,7 +40,7 @@ func NoWayBack(ctx context.Context, backend Backend, started *guard.Started, log
 		return nil, nil
 	})
 	if err == nil {
-		err = look.flush(ctx, backend.Record())
+		err = toNudge.flush(ctx, backend.Record())
 	}
 	if err != nil {
 		return fmt.Errorf("upgrade: notify the fleet that rollback is no longer possible: %w", err)
@@ -62,22 +62,22 @@ func (m *Member) Shut(v decide.View) error {
 // Reopen notes in the journal that the previous binary can read the shared data after all.
 func (m *Member) Reopen() error { return m.started.Ledger.Edit((*journal.Journal).Reopen) }
 
-// owesNoWayBack reports whether the fleet has yet to hear of this program's NoWayBack. It hears it once: an
+// mustShareIrreversible reports whether the fleet has yet to hear of this program's NoWayBack. It hears it once: an
 // operator may open the way again, and versions without an order would overwrite each other for ever.
 // Only the loop calls it.
-func (m *Member) owesNoWayBack(v decide.View) bool {
+func (m *Member) mustShareIrreversible(v decide.View) bool {
 	j, running := m.started.Ledger.Now(), archive.Digest(v.Local.Program)
-	known := v.ShareNoWayBack().Do == decide.ActNothing
-	said := m.started.SaidNoWayBack() && !m.sharedNoWayBack
-	m.sharedNoWayBack = m.sharedNoWayBack || said && known
+	recorded := v.ShareNoWayBack().Do == decide.ActNothing
+	pending := m.started.SaidNoWayBack() && !m.irreversibleShared
+	m.irreversibleShared = m.irreversibleShared || pending && recorded
 	// An earlier process may have said so, and have ended before it ran the engine.
 	target := j.Target()
 	if target == nil || !target.Shut || target.New != running || j.Fleet.Shared == running {
-		return said
+		return pending
 	}
-	if !known && v.Unshared(target.OldVersion) {
+	if !recorded && v.Unshared(target.OldVersion) {
 		return true
 	}
 	_ = m.started.Ledger.Note(func(j *journal.Journal) { j.Fleet.Shared = running }) // or else the next process says it again
-	return said
+	return pending
 }

@@ -17,14 +17,14 @@ import (
 
 // The keys that stand in for requests.
 const (
-	keyLook   = "look"
+	keyNudge  = "look"
 	keyAsk    = "ask"
 	keyAnswer = "answer/"
 )
 
-// lookKey is the key that nudges the member id. Members share these keys, so none is left behind.
-func lookKey(id string) string {
-	return keyLook + "/" + strconv.Itoa(int(crc32.ChecksumIEEE([]byte(id))%1024))
+// nudgeKey is the key that nudges the member id. Members share these keys, so none is left behind.
+func nudgeKey(id string) string {
+	return keyNudge + "/" + strconv.Itoa(int(crc32.ChecksumIEEE([]byte(id))%1024))
 }
 
 // retryPause is the time between two tries while the backend is away.
@@ -72,9 +72,9 @@ func (n *nudges) flush(ctx context.Context, store tracking.Store) error {
 	return nil
 }
 
-// concerned returns the keys of those who have to look, now that next has replaced old. Members follow the run
+// keysToNudge returns the keys of those who have to look, now that next has replaced old. Members follow the run
 // by themselves, except while it works or some catch up.
-func concerned(old, next tracking.Run) (keys []string) {
+func keysToNudge(old, next tracking.Run) (keys []string) {
 	catching := len(old.Fleet.CatchingUp) > 0
 	if old.Status != tracking.Working && !catching {
 		return nil
@@ -82,34 +82,34 @@ func concerned(old, next tracking.Run) (keys []string) {
 	if old.ID != next.ID || old.Status != next.Status || old.Wish != next.Wish || old.Takeover != next.Takeover ||
 		old.Fleet.Oldest != next.Fleet.Oldest || old.Fleet.Halted != next.Fleet.Halted || !old.Committed.Equal(next.Committed) ||
 		catching && len(next.Fleet.CatchingUp) == 0 {
-		return []string{keyLook}
+		return []string{keyNudge}
 	}
 	for _, t := range next.Turns {
 		switch was := old.Turn(t.Member); {
 		case was == nil:
-			keys = append(keys, lookKey(t.Member))
+			keys = append(keys, nudgeKey(t.Member))
 		case t.To != "" && t.To != was.To:
-			keys = append(keys, lookKey(t.To))
+			keys = append(keys, nudgeKey(t.To))
 		}
 	}
 	for _, id := range next.Wave.Next {
 		if !slices.Contains(old.Wave.Next, id) {
-			keys = append(keys, lookKey(id))
+			keys = append(keys, nudgeKey(id))
 		}
 	}
 	for _, id := range next.Fetch.Members {
 		if !slices.Contains(old.Fetch.Members, id) {
-			keys = append(keys, lookKey(id))
+			keys = append(keys, nudgeKey(id))
 		}
 	}
 	return keys
 }
 
 // Swapped is told of each swap of the run by this process.
-func (m *Member) Swapped(old, next tracking.Run) { m.nudges.add(concerned(old, next)...) }
+func (m *Member) Swapped(old, next tracking.Run) { m.nudges.add(keysToNudge(old, next)...) }
 
 // NudgeAll implements peer.Relay.
-func (m *Member) NudgeAll() { m.nudges.add(keyLook) }
+func (m *Member) NudgeAll() { m.nudges.add(keyNudge) }
 
 func (m *Member) sendNudges(ctx context.Context) {
 	for {
@@ -132,14 +132,14 @@ func (m *Member) listen(ctx context.Context) {
 	for ctx.Err() == nil {
 		keys, now, err := m.backend.Record().Wait(ctx, position)
 		changed := func(key string) bool { return keys == nil || slices.Contains(keys, key) }
-		if err == nil && (changed(keyLook) || changed(lookKey(m.id))) && position != "" {
+		if err == nil && (changed(keyNudge) || changed(nudgeKey(m.id))) && position != "" {
 			m.Look()
 		}
 		if err == nil && changed(keyAsk) {
-			err = answers.read(ctx)
+			err = answers.answerNew(ctx)
 		}
 		if err != nil {
-			m.notePool(err)
+			m.checkPoolError(err)
 			wait.For(ctx, retryPause)
 			continue
 		}
@@ -149,25 +149,25 @@ func (m *Member) listen(ctx context.Context) {
 
 // The times between two looks of a member whose turn is announced, and of a leader with turns of a wave in flight.
 const (
-	attendInterval = time.Second
-	leadInterval   = 200 * time.Millisecond
+	nextWaveInterval = time.Second
+	leaderInterval   = 200 * time.Millisecond
 )
 
-// attend looks for news more often than the heartbeats bring them, while a wave would wait for this member, until ctx
+// pollDuringWaves looks for news more often than the heartbeats bring them, while a wave would wait for this member, until ctx
 // is done. In a large fleet the next heartbeat may be most of a minute away.
-func (m *Member) attend(ctx context.Context) {
+func (m *Member) pollDuringWaves(ctx context.Context) {
 	var seen *tracking.Revision // of this member's key for nudges
-	for pause := attendInterval; wait.For(ctx, pause) == nil; {
+	for pause := nextWaveInterval; wait.For(ctx, pause) == nil; {
 		v := m.lastView()
-		switch pause = attendInterval; {
+		switch pause = nextWaveInterval; {
 		case v.StagedInStore() != nil && (v.Uploader() == m.id || v.Leads()):
-			pause = leadInterval
-			m.noteStored(ctx, v.Run)
+			pause = leaderInterval
+			m.finishStaging(ctx, v.Run)
 		case v.Leads() && (v.InWaves() && len(v.Run.Turns) > 0 || awaitsFetches(v)):
-			pause = leadInterval
+			pause = leaderInterval
 			_, _, _ = m.backend.Record().Wait(ctx, "") // the backend finds out what has changed, and tells the loop
 		case v.ComesNext():
-			if _, rev, err := m.backend.Record().Load(ctx, lookKey(m.id)); err == nil && (seen == nil || *seen != rev) {
+			if _, rev, err := m.backend.Record().Load(ctx, nudgeKey(m.id)); err == nil && (seen == nil || *seen != rev) {
 				seen = &rev
 				m.Look()
 			}

@@ -20,8 +20,8 @@ type poolError interface {
 	PoolExhausted()
 }
 
-// notePool passes err, an error of the backend, to alarmOnPool if it is a poolError. It does not block.
-func (m *Member) notePool(err error) {
+// checkPoolError passes err, an error of the backend, to alarmOnPool if it is a poolError. It does not block.
+func (m *Member) checkPoolError(err error) {
 	var exhausted poolError
 	if errors.As(err, &exhausted) {
 		select {

@@ -39,27 +39,27 @@ func (m *Member) Observe(v *decide.View) {
 	case target != nil && !target.Shut && j.Idle():
 		l.Fallback = target.OldVersion
 	}
-	l.NoWayBack, l.Barred, l.Outcomes = m.owesNoWayBack(*v), j.Barred(), j.Fleet.Outcomes
+	l.NoWayBack, l.Barred, l.Outcomes = m.mustShareIrreversible(*v), j.Barred(), j.Fleet.Outcomes
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	l.Presence, l.Unshared = m.presence, m.shared != v.Run.ID
 	run, lines := m.Output.Get()
 	l.Presence.OutputOf, l.Presence.Output = run, strings.Join(lines, "\n")
-	m.observeLate(v)
+	m.observeCatchUp(v)
 }
 
-// keepPresence brings the presence up to date until ctx is done. The loop writes it.
-func (m *Member) keepPresence(ctx context.Context) {
-	var asked time.Time
-	told, due := "", false
+// presenceLoop brings the presence up to date until ctx is done. The loop writes it.
+func (m *Member) presenceLoop(ctx context.Context) {
+	var lastReadyCheck time.Time
+	notified, retryDue := "", false
 	for began := time.Now(); ctx.Err() == nil; {
 		v, pause := m.lastView(), presenceInterval
 		m.mu.Lock()
 		unready := m.presence.Unready
 		m.mu.Unlock()
-		if unready || time.Since(asked) >= readinessInterval(v) {
+		if unready || time.Since(lastReadyCheck) >= readinessInterval(v) {
 			err := m.Health.Ready(ctx)
-			unready, asked = err != nil, time.Now()
+			unready, lastReadyCheck = err != nil, time.Now()
 			m.setPresence(func(p *tracking.Presence) {
 				if p.Unready = unready; err == nil || m.notReady == nil {
 					m.notReady = err
@@ -69,23 +69,23 @@ func (m *Member) keepPresence(ctx context.Context) {
 		if unready { // a server that starts is ready soon
 			pause = min(pause, max(time.Since(began)/4, health.MaxAge/5))
 		}
-		m.refresh(ctx)
+		m.refreshPeerReport(ctx)
 		duplicate := m.Record.Contested()
 		m.setPresence(func(p *tracking.Presence) { p.Duplicate = duplicate })
-		if b := m.started.Ledger.Now().Setback; due != (b.Excused && m.started.Clock.Since(b.At) >= decide.RetryGap) {
-			due = !due
+		if b := m.started.Ledger.Now().Setback; retryDue != (b.Excused && m.started.Clock.Since(b.At) >= decide.RetryGap) {
+			retryDue = !retryDue
 			m.Record.Wake() // an idle loop would not notice that it may catch up again
 		}
-		if why := v.Outdated(); why != "" && why != told && m.Notices.Send(ctx, outdated(v)) {
-			told = why
+		if why := v.Outdated(); why != "" && why != notified && m.Notices.Send(ctx, outdatedNotice(v)) {
+			notified = why
 		}
 		wait.For(ctx, pause)
 	}
 }
 
-// firstLook is how long a member that starts stays out of service while it does not know whether it is
+// firstReadTimeout is how long a member that starts stays out of service while it does not know whether it is
 // outdated. It serves after that, and at once if the backend refuses: an outage blocks no start.
-const firstLook = 3 * time.Second
+const firstReadTimeout = 3 * time.Second
 
 // InService returns why this member should get no clients; nil if the fleet has nothing against that.
 func (m *Member) InService() error {
@@ -162,15 +162,15 @@ func (m *Member) judgeSuspect(reached bool) {
 	}
 }
 
-func outdated(v decide.View) api.Notice {
+func outdatedNotice(v decide.View) api.Notice {
 	return api.Notice{
 		ID: events.NoticeID(v.Self, v.Local.Version, v.Run.Fleet.Oldest), Type: "fleet.outdated", Version: v.Local.Version,
 		Reason: reasons.Outdated, Text: v.Outdated() + "; it should get no clients until it has caught up",
 	}
 }
 
-// refresh brings the report for other members up to date.
-func (m *Member) refresh(ctx context.Context) {
+// refreshPeerReport brings the report for other members up to date.
+func (m *Member) refreshPeerReport(ctx context.Context) {
 	r := m.Report(ctx)
 	m.mu.Lock()
 	// The end of the bake time moves all the time: by moments, and by minutes while its run works.
@@ -196,7 +196,7 @@ func (m *Member) setPresence(edit func(*tracking.Presence)) {
 
 // Reports implements peer.Relay.
 func (m *Member) Reports(ctx context.Context, members []cluster.Member) map[string]api.PeerReport {
-	ids, found := m.others(members), map[string]api.PeerReport{}
+	ids, found := m.healthyPeers(members), map[string]api.PeerReport{}
 	var all decide.View
 	if len(ids) > 2 { // a follower that asks only the leader is not to read all reports
 		var err error
@@ -218,8 +218,8 @@ func (m *Member) Reports(ctx context.Context, members []cluster.Member) map[stri
 	return found
 }
 
-// others returns the IDs of the healthy ones among members, but for this one.
-func (m *Member) others(members []cluster.Member) (ids []string) {
+// healthyPeers returns the IDs of the healthy ones among members, but for this one.
+func (m *Member) healthyPeers(members []cluster.Member) (ids []string) {
 	for _, other := range members {
 		if other.Healthy && string(other.ID) != m.id {
 			ids = append(ids, string(other.ID))

@@ -13,9 +13,9 @@ import (
 // keyProduct has the name of the product whose fleet this is. The first member writes it.
 const keyProduct = "product"
 
-// claim returns nil if the fleet of store is that of product, and a refusal if it is another's. Two products in one
+// claimForProduct returns nil if the fleet of store is that of product, and a refusal if it is another's. Two products in one
 // fleet would roll back, and outdate, each other.
-func claim(ctx context.Context, store tracking.Store, product string) error {
+func claimForProduct(ctx context.Context, store tracking.Store, product string) error {
 	for {
 		owner, rev, err := store.Load(ctx, keyProduct)
 		switch {

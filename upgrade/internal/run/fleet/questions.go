@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	maxOpen     = 4               // questions, and answers of one member
-	maxQuestion = 5 * time.Minute // after that its asker has died; clocks may differ
+	maxOpen        = 4               // questions, and answers of one member
+	maxQuestionAge = 5 * time.Minute // after that its asker has died; clocks may differ
 )
 
 // A question is put to all other members.
@@ -32,7 +32,7 @@ type question struct {
 	EndBake string `json:"end_bake,omitempty"`
 }
 
-func (q question) stale() bool { return time.Since(q.At) > maxQuestion }
+func (q question) stale() bool { return time.Since(q.At) > maxQuestionAge }
 
 type answer struct {
 	ID string `json:"id"` // of the question
@@ -52,7 +52,7 @@ func (m *Member) EndBake(ctx context.Context, members []cluster.Member) map[stri
 // ask puts q on record, and returns the answers of members by ID. It waits for none that falls silent, and
 // for the slow ones no longer than a run would.
 func (m *Member) ask(ctx context.Context, members []cluster.Member, q question) map[string]peer.Answer {
-	open, answers, store := m.others(members), map[string]peer.Answer{}, m.backend.Record()
+	open, answers, store := m.healthyPeers(members), map[string]peer.Answer{}, m.backend.Record()
 	if len(open) == 0 {
 		return answers
 	}
@@ -81,7 +81,7 @@ func (m *Member) ask(ctx context.Context, members []cluster.Member, q question) 
 		cancel()
 		healthy := open
 		if members, err := m.Members(ctx); err == nil {
-			healthy = m.others(members)
+			healthy = m.healthyPeers(members)
 		}
 		open = slices.DeleteFunc(slices.Clone(open), func(id string) bool {
 			if key := answerKey(id); err == nil && (keys == nil || slices.Contains(keys, key)) {
@@ -116,8 +116,8 @@ type answerer struct {
 
 func newAnswerer(m *Member) *answerer { return &answerer{member: m} }
 
-// read begins to answer the new questions on record.
-func (a *answerer) read(ctx context.Context) error {
+// answerNew begins to answer the new questions on record.
+func (a *answerer) answerNew(ctx context.Context) error {
 	all, _, err := loadList[question](ctx, a.member.backend.Record(), keyAsk)
 	if err != nil {
 		return err
@@ -144,7 +144,7 @@ func (m *Member) answer(ctx context.Context, q question) {
 			return
 		}
 		err = m.Parts.EndBake()
-		m.refresh(ctx)
+		m.refreshPeerReport(ctx)
 	}
 	if err != nil {
 		a.Error = err.Error()

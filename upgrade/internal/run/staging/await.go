@@ -29,7 +29,7 @@ func (s *Stager) AwaitStaged(ctx context.Context, run string) (full *api.Refusal
 		if s.c.Shared != nil { // a fleet goes on without such a member
 			return
 		}
-		if no := s.awaitFullMember(waiting, run); no != nil {
+		if no := s.awaitNoSpaceReport(waiting, run); no != nil {
 			cancel(no)
 		}
 	}()
@@ -44,7 +44,7 @@ func (s *Stager) AwaitStaged(ctx context.Context, run string) (full *api.Refusal
 	case err != nil && waiting.Err() == nil:
 		return nil, record.Unavailable(err)
 	case err != nil:
-		return nil, s.incomplete(ctx, err)
+		return nil, s.timeoutRefusal(ctx, err)
 	case last.ID != run || last.Status == tracking.None:
 		return nil, &api.Refusal{Kind: api.Conflict, Reason: reasons.Unstaged,
 			Message: "the archive was removed while members were fetching it", Remedy: "stage it again"}
@@ -57,9 +57,9 @@ func (s *Stager) AwaitStaged(ctx context.Context, run string) (full *api.Refusal
 	return nil, nil
 }
 
-// awaitFullMember returns a refusal once a member reports that the archive of run does not fit;
+// awaitNoSpaceReport returns a refusal once a member reports that the archive of run does not fit;
 // nil when ctx is done.
-func (s *Stager) awaitFullMember(ctx context.Context, run string) *api.Refusal {
+func (s *Stager) awaitNoSpaceReport(ctx context.Context, run string) *api.Refusal {
 	var position tracking.Revision
 	for first := true; ; first = false {
 		keys, now, err := s.c.Tracking.Wait(ctx, position)
@@ -67,12 +67,12 @@ func (s *Stager) awaitFullMember(ctx context.Context, run string) *api.Refusal {
 			return nil // AwaitStaged meets the same error
 		}
 		position = now
-		no := s.fullMember(ctx, keys, run)
+		no := s.findNoSpaceReport(ctx, keys, run)
 		if first && no != nil {
 			// That report is from before this request. Space may have been freed since, and
 			// the member polls its disk soon.
 			wait.For(ctx, spaceInterval+time.Second)
-			no = s.fullMember(ctx, nil, run)
+			no = s.findNoSpaceReport(ctx, nil, run)
 		}
 		if no != nil || ctx.Err() != nil {
 			return no
@@ -80,8 +80,8 @@ func (s *Stager) awaitFullMember(ctx context.Context, run string) *api.Refusal {
 	}
 }
 
-// fullMember looks for such a report among keys; among all if keys is nil.
-func (s *Stager) fullMember(ctx context.Context, keys []string, run string) *api.Refusal {
+// findNoSpaceReport looks for such a report among keys; among all if keys is nil.
+func (s *Stager) findNoSpaceReport(ctx context.Context, keys []string, run string) *api.Refusal {
 	members, err := s.c.Cluster.Members(ctx)
 	if err != nil {
 		return nil
@@ -105,8 +105,8 @@ func (s *Stager) fullMember(ctx context.Context, keys []string, run string) *api
 	return nil
 }
 
-// incomplete is the refusal once the time for the other members is up. It names them if it can.
-func (s *Stager) incomplete(ctx context.Context, cause error) error {
+// timeoutRefusal is the refusal once the time for the other members is up. It names them if it can.
+func (s *Stager) timeoutRefusal(ctx context.Context, cause error) error {
 	no := &api.Refusal{Kind: api.Unavailable, Reason: reasons.ReplicationIncomplete, Err: cause,
 		Message: fmt.Sprintf("not every member holds the archive yet, after %v", s.c.Timeout),
 		Remedy:  "staging continues; send the same archive again to wait for it"}

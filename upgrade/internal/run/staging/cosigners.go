@@ -8,12 +8,12 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// noteCosigners completes what the journal has about the signatures of installed binaries, from the archives in the
+// recordCosigners completes what the journal has about the signatures of installed binaries, from the archives in the
 // store. The binary that installed a release has noted only the keys that it trusted itself.
 //
 // It does its work once in each process, before anything is deleted. The caller holds s.exclusive.
-func (s *Stager) noteCosigners(ctx context.Context) {
-	if s.cosignersNoted {
+func (s *Stager) recordCosigners(ctx context.Context) {
+	if s.cosignersRecorded {
 		return
 	}
 	if len(s.c.Trust.Journal.Now().Signers) > 0 {
@@ -21,46 +21,46 @@ func (s *Stager) noteCosigners(ctx context.Context) {
 			if err != nil {
 				return // the caller meets the same error
 			}
-			head, err := s.head(ctx, info.Digest)
+			head, err := s.readHead(ctx, info.Digest)
 			if err != nil {
 				continue // most blobs are unpacked files
 			}
-			if err := s.c.Trust.noteSignatures(head); err != nil {
+			if err := s.c.Trust.recordSignatures(head); err != nil {
 				s.c.Log.Warn("cannot record the signatures of the installed release in the journal", "error", err)
 			}
 		}
 	}
-	s.cosignersNoted = ctx.Err() == nil
+	s.cosignersRecorded = ctx.Err() == nil
 }
 
-// noteSignatures notes the additional signatures of head, if it is the release of an installed binary.
-func (t Trust) noteSignatures(head archive.Head) error {
-	program, claimed := t.listedProgram(head), head.Signers()
+// recordSignatures notes the additional signatures of head, if it is the release of an installed binary.
+func (t Trust) recordSignatures(head archive.Head) error {
+	binary, claimed := t.listedBinary(head), head.Signers()
 	j := t.Journal.Now()
-	known, verified := j.SignedBy(program), t.signersOf(program, &head)
+	known, verified := j.SignedBy(binary), t.signersOf(binary, &head)
 	if len(known) == 0 || !containsAll(claimed, known) || containsAll(known, claimed) {
 		return nil
 	}
-	if containsAll(known, verified) && j.SignedHead(program) != nil {
+	if containsAll(known, verified) && j.SignedHead(binary) != nil {
 		return nil
 	}
 	all, pending := slices.Compact(slices.Sorted(slices.Values(slices.Concat(known, verified)))), &head
 	if containsAll(all, claimed) {
 		pending = nil
 	}
-	return t.Journal.Note(func(j *journal.Journal) { j.Cosign(program, all, pending) })
+	return t.Journal.Note(func(j *journal.Journal) { j.Cosign(binary, all, pending) })
 }
 
 // signersOf returns the trusted keys that have signed head. It returns none unless they meet the threshold and head
 // lists program. head may be nil.
-func (t Trust) signersOf(program archive.Digest, head *archive.Head) []string {
+func (t Trust) signersOf(binary archive.Digest, head *archive.Head) []string {
 	if head == nil {
 		return nil
 	}
 	p := t.Configured
 	p.AllowUnsigned, p.Floor, p.AnyTime = false, 0, true
 	rel, err := p.CheckHead(*head)
-	if err != nil || t.ProgramIn(rel).Digest != program {
+	if err != nil || t.ProgramIn(rel).Digest != binary {
 		return nil
 	}
 	return rel.SignedBy

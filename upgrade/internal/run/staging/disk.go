@@ -15,45 +15,45 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 )
 
-// A disk writes one archive into the store, and takes care that it fits.
-type disk struct {
-	stager    *Stager
-	unchecked bool // the operator has skipped the check of the free space
-	anyTime   bool // the archive is staged: its expiry is checked when a run begins
-	older     bool // Trust.AdmitOlder replaces the floor
-	noFloor   bool // the archive is not installed
+// A storeWriter writes one archive into the store, and takes care that it fits.
+type storeWriter struct {
+	stager         *Stager
+	skipSpaceCheck bool // the operator has skipped the check of the free space
+	anyTime        bool // the archive is staged: its expiry is checked when a run begins
+	allowOlder     bool // Trust.AdmitOlder replaces the floor
+	noFloor        bool // the archive is not installed
 
 	// clear deletes all but keep from the store, and reports whether that was anything. It is
 	// nil if nothing may be deleted.
 	clear func(ctx context.Context, keep ...archive.Digest) bool
 
-	// others returns an error if another member lacks need bytes. It may be nil.
-	others func(ctx context.Context, need int64) error
+	// checkOthers returns an error if another member lacks need bytes. It may be nil.
+	checkOthers func(ctx context.Context, need int64) error
 }
 
-// diskFor is the disk for the archive of r, which is on record.
-func (s *Stager) diskFor(r tracking.Run) disk {
-	return disk{stager: s, unchecked: skipsSpace(r.Overrides), anyTime: r.Status != tracking.Staging, clear: s.clearIfIdle,
-		older: s.c.Trust.liftsFloor(r)}
+// writerFor is the disk for the archive of r, which is on record.
+func (s *Stager) writerFor(r tracking.Run) storeWriter {
+	return storeWriter{stager: s, skipSpaceCheck: skipsSpace(r.Overrides), anyTime: r.Status != tracking.Staging, clear: s.clearIfIdle,
+		allowOlder: s.c.Trust.liftsFloor(r)}
 }
 
 func skipsSpace(skip []string) bool { return slices.Contains(skip, "store-space") }
 
-// fits returns a refusal unless so many bytes and files fit, if necessary after all but keep was
+// ensureSpace returns a refusal unless so many bytes and files fit, if necessary after all but keep was
 // deleted. They belong to rel, which is nil if it is not known yet.
-func (d disk) fits(ctx context.Context, rel *archive.Release, bytes, files int64, keep ...archive.Digest) error {
-	if d.unchecked {
+func (w storeWriter) ensureSpace(ctx context.Context, rel *archive.Release, bytes, files int64, keep ...archive.Digest) error {
+	if w.skipSpaceCheck {
 		return nil
 	}
-	err := d.stager.checkSpace(rel, bytes, files)
-	if err != nil && d.clear != nil && d.clear(ctx, keep...) {
-		err = d.stager.checkSpace(rel, bytes, files)
+	err := w.stager.checkSpace(rel, bytes, files)
+	if err != nil && w.clear != nil && w.clear(ctx, keep...) {
+		err = w.stager.checkSpace(rel, bytes, files)
 	}
 	return err
 }
 
-func (d disk) fitsUnpacked(ctx context.Context, u archive.Unpacking) error {
-	return d.fits(ctx, &u.Release, u.Bytes, int64(u.Files), u.Release.Blobs()...)
+func (w storeWriter) ensureSpaceToUnpack(ctx context.Context, u archive.Unpacking) error {
+	return w.ensureSpace(ctx, &u.Release, u.Bytes, int64(u.Files), u.Release.Blobs()...)
 }
 
 func (s *Stager) checkSpace(rel *archive.Release, bytes, files int64) error {
@@ -73,36 +73,36 @@ func (s *Stager) checkSpace(rel *archive.Release, bytes, files int64) error {
 
 // verify checks an archive in the store, and unpacks the files that the store lacks if they fit. It
 // also returns what there was to unpack; zero if it did not get that far.
-func (d disk) verify(ctx context.Context, digest archive.Digest) (archive.Verified, archive.Unpacking, error) {
+func (w storeWriter) verify(ctx context.Context, digest archive.Digest) (archive.Verified, archive.Unpacking, error) {
 	var need archive.Unpacking
-	p := d.stager.c.Trust.Policy()
-	if p.AnyTime = d.anyTime; d.older || d.noFloor {
+	p := w.stager.c.Trust.Policy()
+	if p.AnyTime = w.anyTime; w.allowOlder || w.noFloor {
 		p.Floor = 0
 	}
 	p.Room = func(ctx context.Context, u archive.Unpacking) error {
 		need = u
-		err := d.fitsUnpacked(ctx, u)
-		if err == nil && d.others != nil && !d.unchecked {
-			err = d.others(ctx, u.Release.Size+u.Release.Unpacked)
+		err := w.ensureSpaceToUnpack(ctx, u)
+		if err == nil && w.checkOthers != nil && !w.skipSpaceCheck {
+			err = w.checkOthers(ctx, u.Release.Size+u.Release.Unpacked)
 		}
 		return err
 	}
-	rel, err := archive.Check(ctx, d.store(), digest, p)
-	if err == nil && d.older {
-		if err := d.stager.c.Trust.AdmitOlder(rel.Release()); err != nil {
+	rel, err := archive.Check(ctx, w.store(), digest, p)
+	if err == nil && w.allowOlder {
+		if err := w.stager.c.Trust.AdmitOlder(rel.Release()); err != nil {
 			return archive.Verified{}, need, err
 		}
 	}
-	return rel, need, nameSetting(err)
+	return rel, need, nameConfigField(err)
 }
 
 // verifyForRequest is verify with a refusal for an error. It stops when the server shuts down: a
 // large archive takes seconds, and the server waits for its requests.
-func (d disk) verifyForRequest(ctx context.Context, digest archive.Digest) (archive.Verified, error) {
-	life := d.stager.c.Life
+func (w storeWriter) verifyForRequest(ctx context.Context, digest archive.Digest) (archive.Verified, error) {
+	life := w.stager.c.Life
 	ctx, cancel := life.Bound(ctx)
 	defer cancel()
-	rel, _, err := d.verify(ctx, digest)
+	rel, _, err := w.verify(ctx, digest)
 	if err == nil {
 		return rel, nil
 	}
@@ -117,36 +117,36 @@ const spaceInterval = time.Second
 
 // awaitSpace returns once need fits. It writes nothing. If need seems to fit already, the last
 // write failed for another cause, a quota or other writers perhaps: then it only backs off.
-func (d disk) awaitSpace(ctx context.Context, need archive.Unpacking) {
-	if s := d.stager; d.fitsUnpacked(ctx, need) == nil {
+func (w storeWriter) awaitSpace(ctx context.Context, need archive.Unpacking) {
+	if s := w.stager; w.ensureSpaceToUnpack(ctx, need) == nil {
 		s.mu.Lock()
 		times := s.progress.full
 		s.progress.full++
 		s.mu.Unlock()
 		wait.For(ctx, peer.FullPause(times))
 	}
-	for ctx.Err() == nil && d.fitsUnpacked(ctx, need) != nil {
+	for ctx.Err() == nil && w.ensureSpaceToUnpack(ctx, need) != nil {
 		wait.For(ctx, spaceInterval)
 	}
 }
 
 // store is the archive store for writers.
-func (d disk) store() archive.Store {
-	c := &d.stager.c
-	if c.Machine.Store == "" || d.unchecked {
+func (w storeWriter) store() archive.Store {
+	c := &w.stager.c
+	if c.Machine.Store == "" || w.skipSpaceCheck {
 		return c.Archives
 	}
-	return reserving{Store: c.Archives, dir: c.Machine.Store, member: c.Self}
+	return reservingStore{Store: c.Archives, dir: c.Machine.Store, member: c.Self}
 }
 
-// A reserving store stops writing when only the reserve of its disk is left. The size may not have
+// A reservingStore store stops writing when only the reserve of its disk is left. The size may not have
 // been announced, and the application writes at the same time.
-type reserving struct {
+type reservingStore struct {
 	archive.Store
 	dir, member string
 }
 
-func (s reserving) Put(ctx context.Context, want archive.Digest, r io.Reader) (archive.Digest, error) {
+func (s reservingStore) Put(ctx context.Context, want archive.Digest, r io.Reader) (archive.Digest, error) {
 	return s.Store.Put(ctx, want, &reservingReader{r: r, dir: s.dir, member: s.member})
 }
 

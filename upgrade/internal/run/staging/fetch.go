@@ -20,8 +20,8 @@ type task struct {
 	done   chan struct{}
 }
 
-// begin runs do as the task for r.
-func (s *Stager) begin(ctx context.Context, r tracking.Run, do func(context.Context)) {
+// startTask runs do as the task for r.
+func (s *Stager) startTask(ctx context.Context, r tracking.Run, do func(context.Context)) {
 	ctx, cancel := context.WithCancel(ctx)
 	t := &task{run: r.ID, cancel: cancel, done: make(chan struct{})}
 	s.mu.Lock()
@@ -61,7 +61,7 @@ func (s *Stager) Close() {
 }
 
 func (s *Stager) beginFetch(ctx context.Context, r tracking.Run) {
-	s.begin(ctx, r, func(ctx context.Context) {
+	s.startTask(ctx, r, func(ctx context.Context) {
 		if s.fetch(ctx, r) == nil {
 			s.c.Log.Info("fetched the archive", "run", r.ID, "digest", r.Archive.Digest)
 		}
@@ -74,13 +74,13 @@ func (s *Stager) fetchForRequest(ctx context.Context, r tracking.Run) error {
 	if !(decide.View{Fleet: s.c.Shared != nil, Run: r}).FetchesByWave() {
 		return nil
 	}
-	d, digest := s.diskFor(r), archive.Digest(r.Archive.Digest)
-	if _, err := s.head(ctx, digest); !errors.Is(err, fs.ErrNotExist) || r.Archive.Size > s.c.Trust.maxArchive() {
+	w, digest := s.writerFor(r), archive.Digest(r.Archive.Digest)
+	if _, err := s.readHead(ctx, digest); !errors.Is(err, fs.ErrNotExist) || r.Archive.Size > s.c.Trust.maxArchive() {
 		return nil
 	}
-	err := d.fits(ctx, nil, r.Archive.Size, 1, digest)
+	err := w.ensureSpace(ctx, nil, r.Archive.Size, 1, digest)
 	if err == nil {
-		err = d.copyShared(ctx, r.Archive)
+		err = w.copyShared(ctx, r.Archive)
 	}
 	if err == nil || asNoSpace(err) != nil {
 		return err
@@ -95,12 +95,12 @@ func (s *Stager) fetch(ctx context.Context, r tracking.Run) error {
 	if s.c.Shared != nil {
 		return s.fetchShared(ctx, r)
 	}
-	d := s.diskFor(r)
+	w := s.writerFor(r)
 	f := peer.Fetcher{
 		Self: s.c.Self, At: s.c.StartedAt, Peers: s.c.Peers, Record: s.c.Tracking, Cluster: s.c.Cluster,
-		Store: d.store(), Log: s.c.Log, Explain: refuseUpload,
+		Store: w.store(), Log: s.c.Log, Explain: refuseUpload,
 		Room: func(size int64) error {
-			err := d.fits(ctx, nil, size, 1, archive.Digest(r.Archive.Digest))
+			err := w.ensureSpace(ctx, nil, size, 1, archive.Digest(r.Archive.Digest))
 			if no := asNoSpace(err); no != nil {
 				no.Reason = reasons.NoSpace
 			}

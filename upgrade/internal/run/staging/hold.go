@@ -44,14 +44,14 @@ const maxCorrupt = 3
 func (s *Stager) Hold(ctx context.Context, v decide.View) (rejected *tracking.Lack, err error) {
 	r := decide.WithArchive(v.Run)
 	digest := archive.Digest(r.Archive.Digest)
-	rel, need, err := s.diskFor(r).verify(ctx, digest)
-	if err == nil && !isOf(r, rel) {
+	rel, need, err := s.writerFor(r).verify(ctx, digest)
+	if err == nil && !isReleaseOf(r, rel) {
 		err = &archive.Error{Reason: archive.DigestMismatch, Detail: "the archive in the store is not the release of this run"}
 	}
 	missing := errors.Is(err, fs.ErrNotExist)
 	invalid := errors.As(err, new(*archive.Error)) || errors.Is(err, archive.ErrDigest)
 	fetchable := !v.Alone() || v.Fleet
-	refetch := invalid && fetchable && s.corrupt(ctx, digest) // then the disk is at fault, not the archive
+	refetch := invalid && fetchable && s.isCorrupt(ctx, digest) // then the disk is at fault, not the archive
 
 	s.mu.Lock()
 	s.sweptFor = "" // the record may have changed, and name nothing of what was unpacked
@@ -73,16 +73,16 @@ func (s *Stager) Hold(ctx context.Context, v decide.View) (rejected *tracking.La
 	case ctx.Err() != nil:
 		return nil, err
 	case missing && fetchable:
-		if size, most := r.Archive.Size, s.c.Trust.maxArchive(); size > most {
+		if size, limit := r.Archive.Size, s.c.Trust.maxArchive(); size > limit {
 			return rejection(r, &archive.Error{Reason: archive.TooLarge, Limit: "Config.MaxArchive",
-				Detail: fmt.Sprintf("the record names an archive of %d bytes, more than the %d allowed here", size, most)}), nil
+				Detail: fmt.Sprintf("the record names an archive of %d bytes, more than the %d allowed here", size, limit)}), nil
 		}
 		s.beginFetch(ctx, r)
 		return nil, nil
 	case asNoSpace(err) != nil:
 		no := asNoSpace(err)
 		s.setLack(tracking.Lack{Run: r.ID, Reason: no.Reason, Text: "cannot unpack the archive: " + no.Message})
-		s.begin(ctx, r, func(ctx context.Context) { s.diskFor(r).awaitSpace(ctx, need) })
+		s.startTask(ctx, r, func(ctx context.Context) { s.writerFor(r).awaitSpace(ctx, need) })
 		return nil, nil
 	case refetch:
 		if err := s.c.Archives.Delete(ctx, digest); err != nil {
@@ -109,7 +109,7 @@ func rejection(r tracking.Run, why error) *tracking.Lack {
 // nothing and counts as holding the release, whoever has signed it: a new binary may trust other
 // keys than those that signed its own release.
 func (s *Stager) Reject(ctx context.Context, v decide.View, why tracking.Lack) bool {
-	if !s.installed(ctx, v) {
+	if !s.runsRelease(ctx, v) {
 		s.setLack(why)
 		return true
 	}
@@ -132,8 +132,8 @@ func (s *Stager) setLack(lack tracking.Lack) {
 	}
 }
 
-// corrupt reports whether the bytes in the store no longer have the digest d.
-func (s *Stager) corrupt(ctx context.Context, d archive.Digest) bool {
+// isCorrupt reports whether the bytes in the store no longer have the digest d.
+func (s *Stager) isCorrupt(ctx context.Context, d archive.Digest) bool {
 	r, _, err := s.c.Archives.Open(ctx, d)
 	if err == nil {
 		defer r.Close()
@@ -142,18 +142,18 @@ func (s *Stager) corrupt(ctx context.Context, d archive.Digest) bool {
 	return errors.Is(err, archive.ErrDigest)
 }
 
-// installed reports whether this member runs the binary that the archive has for it, by its digest alone.
-func (s *Stager) installed(ctx context.Context, v decide.View) bool {
-	head, err := s.head(ctx, archive.Digest(v.Run.Archive.Digest))
+// runsRelease reports whether this member runs the binary that the archive has for it, by its digest alone.
+func (s *Stager) runsRelease(ctx context.Context, v decide.View) bool {
+	head, err := s.readHead(ctx, archive.Digest(v.Run.Archive.Digest))
 	if err != nil || string(archive.DigestOf(head.Sums)) != v.Run.Archive.Sums {
 		return false
 	}
-	program := s.c.Trust.listedProgram(head)
-	return program != "" && string(program) == v.Local.Program
+	binary := s.c.Trust.listedBinary(head)
+	return binary != "" && string(binary) == v.Local.Program
 }
 
-// head reads the head of the archive d in the store.
-func (s *Stager) head(ctx context.Context, d archive.Digest) (archive.Head, error) {
+// readHead reads the readHead of the archive d in the store.
+func (s *Stager) readHead(ctx context.Context, d archive.Digest) (archive.Head, error) {
 	r, size, err := s.c.Archives.Open(ctx, d)
 	if err != nil {
 		return archive.Head{}, err
@@ -162,8 +162,8 @@ func (s *Stager) head(ctx context.Context, d archive.Digest) (archive.Head, erro
 	return archive.ReadHead(seekingAt{r}, size)
 }
 
-// listedProgram returns the binary that head lists for this machine; "" if there is none. It verifies no signature.
-func (t Trust) listedProgram(head archive.Head) archive.Digest {
+// listedBinary returns the binary that head lists for this machine; "" if there is none. It verifies no signature.
+func (t Trust) listedBinary(head archive.Head) archive.Digest {
 	p := t.Policy()
 	p.Keys, p.Threshold, p.AllowUnsigned, p.Floor, p.AnyTime = nil, 0, true, 0, true
 	rel, err := p.CheckHead(head)

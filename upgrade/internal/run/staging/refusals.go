@@ -70,8 +70,8 @@ func asNoSpace(err error) *api.Refusal {
 	return nil
 }
 
-// nameSetting makes the error of an archive that is too large name the field of upgrade.Config.
-func nameSetting(err error) error {
+// nameConfigField makes the error of an archive that is too large name the field of upgrade.Config.
+func nameConfigField(err error) error {
 	var bad *archive.Error
 	if errors.As(err, &bad) {
 		switch bad.Limit {

@@ -47,7 +47,7 @@ func (s *Stager) Serve(ctx context.Context, d archive.Digest) (io.ReadSeekCloser
 	r, size, err := s.c.Archives.Open(ctx, d)
 	switch {
 	case err == nil:
-		return &served{r, s.c.Life.Reader(r), free}, size, nil
+		return &servedArchive{r, s.c.Life.Reader(r), free}, size, nil
 	case errors.Is(err, fs.ErrNotExist):
 		err = &api.Refusal{Kind: api.NotFound, Reason: reasons.NotHeld, Member: self,
 			Message: self + " does not hold the archive", Remedy: "ask another member"}
@@ -59,16 +59,16 @@ func (s *Stager) Serve(ctx context.Context, d archive.Digest) (io.ReadSeekCloser
 	return nil, 0, err
 }
 
-// served is an archive that another member fetches.
-type served struct {
+// servedArchive is an archive that another member fetches.
+type servedArchive struct {
 	io.ReadSeekCloser
 	bounded  io.Reader // the same, until the server shuts down
 	freeSlot func()
 }
 
-func (s *served) Read(p []byte) (int, error) { return s.bounded.Read(p) }
+func (s *servedArchive) Read(p []byte) (int, error) { return s.bounded.Read(p) }
 
-func (s *served) Close() error {
+func (s *servedArchive) Close() error {
 	defer s.freeSlot()
 	return s.ReadSeekCloser.Close()
 }

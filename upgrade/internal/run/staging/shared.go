@@ -19,11 +19,11 @@ import (
 func (s *Stager) fetchShared(ctx context.Context, r tracking.Run) error {
 	began, fulls := time.Now(), 0
 	for pause := 100 * time.Millisecond; ; pause = min(2*pause, 10*time.Second) {
-		d, next := s.diskFor(r), pause
-		err := d.fits(ctx, nil, r.Archive.Size, 1, archive.Digest(r.Archive.Digest))
+		w, next := s.writerFor(r), pause
+		err := w.ensureSpace(ctx, nil, r.Archive.Size, 1, archive.Digest(r.Archive.Digest))
 		fits := err == nil
 		if fits {
-			err = d.copyShared(ctx, r.Archive)
+			err = w.copyShared(ctx, r.Archive)
 		}
 		if err == nil || ctx.Err() != nil {
 			return err
@@ -44,13 +44,13 @@ func (s *Stager) fetchShared(ctx context.Context, r tracking.Run) error {
 }
 
 // copyShared copies a from the source of the fleet into the store.
-func (d disk) copyShared(ctx context.Context, a tracking.Archive) error {
-	body, err := d.stager.c.Shared(ctx, archive.Digest(a.Digest))
+func (w storeWriter) copyShared(ctx context.Context, a tracking.Archive) error {
+	body, err := w.stager.c.Shared(ctx, archive.Digest(a.Digest))
 	if err != nil {
 		return err
 	}
 	defer body.Close()
-	_, err = d.store().Put(ctx, archive.Digest(a.Digest), &limited{r: body, left: a.Size, announced: -1})
+	_, err = w.store().Put(ctx, archive.Digest(a.Digest), &limitedReader{r: body, left: a.Size, announced: -1})
 	return err
 }
 
@@ -58,20 +58,20 @@ func (d disk) copyShared(ctx context.Context, a tracking.Archive) error {
 // not swept from then until Unpin.
 func (s *Stager) Obtain(ctx context.Context, r tracking.Run) (archive.Verified, error) {
 	a := r.Archive
-	if most := s.c.Trust.maxArchive(); a.Size > most {
-		return archive.Verified{}, fmt.Errorf("its archive has %d bytes, more than the %d of Config.MaxArchive", a.Size, most)
+	if limit := s.c.Trust.maxArchive(); a.Size > limit {
+		return archive.Verified{}, fmt.Errorf("its archive has %d bytes, more than the %d of Config.MaxArchive", a.Size, limit)
 	}
 	s.pinned.Store(true)
-	d, digest := disk{stager: s, unchecked: skipsSpace(r.Overrides), older: s.c.Trust.liftsFloor(r)}, archive.Digest(a.Digest)
-	rel, _, err := d.verify(ctx, digest)
-	if errors.Is(err, fs.ErrNotExist) || err != nil && s.corrupt(ctx, digest) {
-		if err = d.fits(ctx, nil, a.Size, 1); err == nil {
-			err = d.copyShared(ctx, a)
+	w, digest := storeWriter{stager: s, skipSpaceCheck: skipsSpace(r.Overrides), allowOlder: s.c.Trust.liftsFloor(r)}, archive.Digest(a.Digest)
+	rel, _, err := w.verify(ctx, digest)
+	if errors.Is(err, fs.ErrNotExist) || err != nil && s.isCorrupt(ctx, digest) {
+		if err = w.ensureSpace(ctx, nil, a.Size, 1); err == nil {
+			err = w.copyShared(ctx, a)
 		}
 		if err != nil {
 			return rel, fmt.Errorf("get its archive: %w", err)
 		}
-		rel, _, err = d.verify(ctx, digest)
+		rel, _, err = w.verify(ctx, digest)
 	}
 	if m := rel.Release().Manifest; err == nil && m.Version != "" && !version.Same(m.Version, a.Version) {
 		return archive.Verified{}, fmt.Errorf("the record lists the archive of %s for this version", m.Version)

@@ -56,7 +56,7 @@ type Stager struct {
 	slots     chan struct{} // one is held for each member that fetches from this one
 	pinned    atomic.Bool   // the store has what Obtain has got
 
-	cosignersNoted bool // guarded by exclusive
+	cosignersRecorded bool // guarded by exclusive
 
 	mu       sync.Mutex
 	verified archive.Verified // the release that this process has verified last
@@ -106,26 +106,26 @@ func (s *Stager) setVerified(rel archive.Verified) {
 // Release returns the release of r, and verifies it first unless this process has done so. It is
 // for requests: the error is a refusal.
 func (s *Stager) Release(ctx context.Context, r tracking.Run) (archive.Verified, error) {
-	if rel := s.Verified(); isOf(r, rel) {
+	if rel := s.Verified(); isReleaseOf(r, rel) {
 		return rel, nil
 	}
 	if err := s.fetchForRequest(ctx, r); err != nil {
 		return archive.Verified{}, err
 	}
-	rel, err := s.diskFor(r).verifyForRequest(ctx, archive.Digest(r.Archive.Digest))
+	rel, err := s.writerFor(r).verifyForRequest(ctx, archive.Digest(r.Archive.Digest))
 	if err == nil {
 		s.setVerified(rel)
 	}
 	return rel, err
 }
 
-// isOf reports whether rel is the release of r.
-func isOf(r tracking.Run, rel archive.Verified) bool {
+// isReleaseOf reports whether rel is the release of r.
+func isReleaseOf(r tracking.Run, rel archive.Verified) bool {
 	return !rel.IsZero() && string(rel.Release().Sums) == r.Archive.Sums
 }
 
-// tryExclusive takes the store for itself, unless an upload or a sweep has it.
-func (s *Stager) tryExclusive() bool {
+// tryLockStore takes the store for itself, unless an upload or a sweep has it.
+func (s *Stager) tryLockStore() bool {
 	select {
 	case s.exclusive <- struct{}{}:
 		return true
@@ -134,4 +134,4 @@ func (s *Stager) tryExclusive() bool {
 	}
 }
 
-func (s *Stager) endExclusive() { <-s.exclusive }
+func (s *Stager) unlockStore() { <-s.exclusive }

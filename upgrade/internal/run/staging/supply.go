@@ -30,18 +30,18 @@ func (u *Upload) VerifySupply(ctx context.Context, v decide.View) (*archive.Rele
 	if !v.Fleet {
 		return nil, nil
 	}
-	head, err := u.stager.head(ctx, u.digest)
+	head, err := u.stager.readHead(ctx, u.digest)
 	if err != nil {
 		return nil, nil // Verify reports the cause
 	}
 	if rel, err := u.stager.c.Trust.Supplies(v, head); rel == nil {
 		return nil, err
 	}
-	d := u.disk()
-	d.noFloor = true
-	verified, err := d.verifyForRequest(ctx, u.digest)
+	w := u.writer()
+	w.noFloor = true
+	verified, err := w.verifyForRequest(ctx, u.digest)
 	if err != nil {
-		return nil, u.orUnstage(err)
+		return nil, u.suggestUnstage(err)
 	}
 	rel := verified.Release()
 	return &rel, nil

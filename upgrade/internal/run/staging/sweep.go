@@ -15,10 +15,10 @@ import (
 // Sweep deletes from the store what the record does not name. It does nothing during an upload,
 // which sweeps for itself.
 func (s *Stager) Sweep(ctx context.Context) error {
-	if !s.tryExclusive() {
+	if !s.tryLockStore() {
 		return nil
 	}
-	defer s.endExclusive()
+	defer s.unlockStore()
 	return s.sweep(ctx)
 }
 
@@ -26,9 +26,9 @@ func (s *Stager) Sweep(ctx context.Context) error {
 func (s *Stager) AwaitSweep(ctx context.Context) error {
 	select {
 	case s.exclusive <- struct{}{}:
-		defer s.endExclusive()
+		defer s.unlockStore()
 		return s.sweep(ctx)
-	case <-time.After(uploadPatience):
+	case <-time.After(storeLockTimeout):
 		return nil
 	case <-ctx.Done():
 		return record.Unavailable(context.Cause(ctx))
@@ -53,7 +53,7 @@ func (s *Stager) sweep(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.noteCosigners(ctx)
+	s.recordCosigners(ctx)
 	key := s.sweepKey(r)
 	s.c.Prune(ctx, r)
 	keep, err := s.referenced(ctx, decide.WithArchive(r))
@@ -81,10 +81,10 @@ func (s *Stager) referenced(ctx context.Context, r tracking.Run) (map[archive.Di
 	}
 	keep[archive.Digest(r.Archive.Digest)] = true
 	rel := s.Verified()
-	if !isOf(r, rel) {
+	if !isReleaseOf(r, rel) {
 		s.setVerified(archive.Verified{}) // its blobs are about to go, and it may be staged again
 		var err error
-		rel, _, err = s.diskFor(r).verify(ctx, archive.Digest(r.Archive.Digest))
+		rel, _, err = s.writerFor(r).verify(ctx, archive.Digest(r.Archive.Digest))
 		switch ended := r.Status == tracking.Finished || r.Status == tracking.Failed; {
 		case ctx.Err() != nil:
 			return nil, context.Cause(ctx)
@@ -103,7 +103,7 @@ func (s *Stager) referenced(ctx context.Context, r tracking.Run) (map[archive.Di
 // clear deletes all but keep from the store to free space, and reports whether that was anything.
 // The caller holds s.exclusive.
 func (s *Stager) clear(ctx context.Context, keep ...archive.Digest) (deleted bool) {
-	s.noteCosigners(ctx)
+	s.recordCosigners(ctx)
 	for info, err := range s.c.Archives.List(ctx) {
 		if err == nil && !slices.Contains(keep, info.Digest) {
 			err = s.c.Archives.Delete(ctx, info.Digest)
@@ -119,9 +119,9 @@ func (s *Stager) clear(ctx context.Context, keep ...archive.Digest) (deleted boo
 
 // clearIfIdle is clear, unless an upload is under way, which clears for itself.
 func (s *Stager) clearIfIdle(ctx context.Context, keep ...archive.Digest) bool {
-	if !s.tryExclusive() {
+	if !s.tryLockStore() {
 		return false
 	}
-	defer s.endExclusive()
+	defer s.unlockStore()
 	return s.clear(ctx, keep...)
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
-// uploadPatience is how long a request waits for an upload or a sweep to end.
-const uploadPatience = 2 * time.Second
+// storeLockTimeout is how long a request waits for an upload or a sweep to end.
+const storeLockTimeout = 2 * time.Second
 
 // An Upload is an archive on its way from an operator into the store. A member takes one at a
 // time. The errors of its methods, except for Sweep, are refusals.
@@ -40,12 +40,12 @@ func (s *Stager) BeginUpload(body io.Reader, opt api.StageOptions) (*Upload, err
 	}
 	select {
 	case s.exclusive <- struct{}{}:
-	case <-time.After(uploadPatience):
+	case <-time.After(storeLockTimeout):
 		release()
 		return nil, &api.Refusal{Kind: api.Busy, Reason: reasons.UploadInProgress, Member: s.c.Self,
 			Message: "another archive is being uploaded to " + s.c.Self, Remedy: "try again when it is done"}
 	}
-	return &Upload{stager: s, body: s.c.Life.Reader(body), opt: opt, end: func() { s.endExclusive(); release() }}, nil
+	return &Upload{stager: s, body: s.c.Life.Reader(body), opt: opt, end: func() { s.unlockStore(); release() }}, nil
 }
 
 // End frees the store for the next upload.
@@ -55,7 +55,7 @@ func (u *Upload) End() { u.end() }
 // more than limit bytes.
 func (u *Upload) Hash(limit int64) archive.Digest {
 	h := binfile.NewHash()
-	if _, err := io.Copy(h, sched.Yielding(&limited{r: u.body, left: limit, announced: u.opt.Size})); err != nil {
+	if _, err := io.Copy(h, sched.Yielding(&limitedReader{r: u.body, left: limit, announced: u.opt.Size})); err != nil {
 		return ""
 	}
 	return h.Digest()
@@ -64,9 +64,9 @@ func (u *Upload) Hash(limit int64) archive.Digest {
 // Needs returns the free space that is known to be needed before the body is read: 0 if no size
 // was announced, or that check is skipped. It refuses an archive that is too large.
 func (u *Upload) Needs() (int64, error) {
-	if most := u.stager.c.Trust.maxArchive(); u.opt.Size > most {
+	if limit := u.stager.c.Trust.maxArchive(); u.opt.Size > limit {
 		return 0, &api.Refusal{Kind: api.TooLarge, Reason: reasons.ArchiveTooLarge, Remedy: raiseMaxArchive,
-			Message: fmt.Sprintf("the archive has %d bytes, the limit is %d", u.opt.Size, most)}
+			Message: fmt.Sprintf("the archive has %d bytes, the limit is %d", u.opt.Size, limit)}
 	}
 	if skipsSpace(u.opt.Skip) {
 		return 0, nil
@@ -78,13 +78,13 @@ func (u *Upload) Needs() (int64, error) {
 // be deleted to make space.
 func (u *Upload) Store(ctx context.Context, previous tracking.Run) (archive.Digest, error) {
 	u.previous = previous
-	d := u.disk()
-	if err := d.fits(ctx, nil, max(u.opt.Size, 0), 1); err != nil {
-		return "", u.orUnstage(err)
+	w := u.writer()
+	if err := w.ensureSpace(ctx, nil, max(u.opt.Size, 0), 1); err != nil {
+		return "", u.suggestUnstage(err)
 	}
-	body := &limited{r: u.body, left: u.stager.c.Trust.maxArchive(), announced: u.opt.Size}
+	body := &limitedReader{r: u.body, left: u.stager.c.Trust.maxArchive(), announced: u.opt.Size}
 	var err error
-	if u.digest, err = d.store().Put(ctx, u.opt.Digest, body); err != nil {
+	if u.digest, err = w.store().Put(ctx, u.opt.Digest, body); err != nil {
 		return "", refuseUpload(err)
 	}
 	return u.digest, nil
@@ -93,11 +93,11 @@ func (u *Upload) Store(ctx context.Context, previous tracking.Run) (archive.Dige
 // Verify verifies and unpacks what was stored. Before anything is unpacked it calls others, which
 // returns an error unless all other members have need bytes free.
 func (u *Upload) Verify(ctx context.Context, others func(ctx context.Context, need int64) error) (archive.Verified, error) {
-	d := u.disk()
-	d.others = others
-	rel, err := d.verifyForRequest(ctx, u.digest)
+	w := u.writer()
+	w.checkOthers = others
+	rel, err := w.verifyForRequest(ctx, u.digest)
 	if err != nil {
-		return rel, u.orUnstage(err)
+		return rel, u.suggestUnstage(err)
 	}
 	u.stager.warnUnsigned(rel.Release(), u.digest, u.opt.By)
 	return rel, nil
@@ -110,17 +110,17 @@ func (u *Upload) Keep(rel archive.Verified) { u.stager.setVerified(rel) }
 // else the archive that it has replaced.
 func (u *Upload) Sweep(ctx context.Context) error { return u.stager.sweep(ctx) }
 
-// disk may delete the archive of a run that has finished. That of one that failed stays for a retry.
-func (u *Upload) disk() disk {
-	d := disk{stager: u.stager, unchecked: skipsSpace(u.opt.Skip)}
+// writer may delete the archive of a run that has finished. That of one that failed stays for a retry.
+func (u *Upload) writer() storeWriter {
+	w := storeWriter{stager: u.stager, skipSpaceCheck: skipsSpace(u.opt.Skip)}
 	if s := u.previous.Status; s == tracking.None || s == tracking.Finished {
-		d.clear = u.stager.clear
+		w.clear = u.stager.clear
 	}
-	return d
+	return w
 }
 
-// orUnstage adds to a refusal for lack of space here that the archive of a failed run takes some.
-func (u *Upload) orUnstage(err error) error {
+// suggestUnstage adds to a refusal for lack of space here that the archive of a failed run takes some.
+func (u *Upload) suggestUnstage(err error) error {
 	if no := asNoSpace(err); no != nil && no.Member == u.stager.c.Self && u.previous.Status == tracking.Failed {
 		no.Remedy += " Or abandon run " + u.previous.ID + ", which failed and may be tried again: unstage removes its archive."
 	}
@@ -137,15 +137,15 @@ func (s *Stager) warnUnsigned(rel archive.Release, d archive.Digest, by string) 
 // errTooLong ends a limited reader whose body goes on.
 var errTooLong = errors.New("more bytes than allowed")
 
-// limited reads at most left bytes, and notices a body that is shorter than announced.
-type limited struct {
+// limitedReader reads at most left bytes, and notices a body that is shorter than announced.
+type limitedReader struct {
 	r         io.Reader
 	left      int64
 	announced int64 // -1 if no size was
 	read      int64
 }
 
-func (l *limited) Read(p []byte) (int, error) {
+func (l *limitedReader) Read(p []byte) (int, error) {
 	if l.left < 0 {
 		return 0, errTooLong
 	}
