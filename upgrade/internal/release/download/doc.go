@@ -1,12 +1,13 @@
-// Package download gets a feed and its archives from a URL or a directory. It verifies sizes and digests, and no
+// Package download fetches a feed and its archives from a URL or a directory. It verifies sizes and digests, but not
 // signatures.
 //
-//   - There is no limit on the time of a download, only on silence. Nothing but a buffer is held in memory.
-//   - A download goes on where it was cut, also in the next process. Bytes are appended only after a 206 at the right
-//     offset; after a 200 it starts over. Each request goes to the original URL, since signed redirects expire.
-//   - After Retry-After nothing is asked of the source until then, whoever asks.
-//   - Credentials go only to the scheme, host and port of the feed. net/http alone would pass them on to other ports and
-//     to subdomains. A redirect from https to http is refused. No error has a query or a password in it.
-//   - An archive is looked for beside the feed first, so that a copy of the folder is a mirror. A feed in a directory
-//     never leads to a request.
+//   - A download has an idle timeout but no overall time limit. It holds only one buffer in memory.
+//   - An interrupted download resumes, even in a later process. Bytes are appended only after a 206 response at the
+//     right offset; a 200 response restarts the download. Each request goes to the original URL, since signed redirects
+//     expire.
+//   - After a Retry-After header, a [Source] sends no request to that origin until the delay has passed.
+//   - Credentials are sent only to the scheme, host and port of the feed. By default, net/http would forward them to
+//     other ports and to subdomains. A redirect from https to http is refused. Errors contain no query or password.
+//   - An archive is first looked up next to the feed, so any copy of the directory is a mirror. A feed in a local
+//     directory never causes a network request.
 package download

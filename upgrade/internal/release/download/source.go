@@ -19,21 +19,21 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
 )
 
-// Options say how a Source is reached. Both may be zero.
+// Options configure access to a Source. Both fields are optional.
 type Options struct {
 	Client    *http.Client
-	TokenFile string // is read for each request
+	TokenFile string // file with a bearer token, read for each request
 }
 
-// A Source is where a feed is. It is safe for concurrent use.
+// A Source is the location of a feed and its archives. It is safe for concurrent use.
 type Source struct {
-	file string // of the feed, if it is in a directory
+	file string // path of the feed, if it is in a local directory
 	url  *url.URL
 	web  *webClient
 	age  atomic.Int64 // see CacheAge
 }
 
-// IsURL reports whether text is to be taken for an address, and not for a file.
+// IsURL reports whether text is an http or https URL, rather than a file path.
 func IsURL(text string) bool {
 	lower := strings.ToLower(text)
 	return strings.HasPrefix(lower, "https://") || strings.HasPrefix(lower, "http://")
@@ -65,12 +65,13 @@ func Open(location, product string, o Options) (*Source, error) {
 func parseURL(address string) (*url.URL, error) {
 	u, err := url.Parse(address)
 	if err != nil || u.Host == "" {
-		return nil, errors.New("the address is not a URL like https://example.com/releases") // it may have a password in it
+		// don't quote it: it may contain a password.
+		return nil, errors.New("the address is not a URL like https://example.com/releases")
 	}
 	return u, nil
 }
 
-// String is where the feed is, for people.
+// String returns the location of the feed for display, without credentials.
 func (s *Source) String() string {
 	if s.url == nil {
 		return s.file
@@ -78,8 +79,8 @@ func (s *Source) String() string {
 	return redactURL(s.url)
 }
 
-// Feed returns the file of the feed, or as much of it as shows that it is too large, and its entity tag. If that is
-// still etag, file is nil. The error is a refusal.
+// Feed fetches the feed file and returns it with its entity tag. If the tag still equals etag, file is nil. An
+// oversized feed is truncated to a length that feed.Open still rejects as too large. The error is an *api.Refusal.
 func (s *Source) Feed(ctx context.Context, etag string) (file []byte, tag string, err error) {
 	var r *response
 	if s.url == nil {
@@ -101,11 +102,13 @@ func (s *Source) Feed(ctx context.Context, etag string) (file []byte, tag string
 	return file, r.etag, nil
 }
 
-// CacheAge returns for how long a cache had held the last response to Feed; 0 if it did not say.
+// CacheAge returns the Age header of the last response to Feed, which is the time that the response had spent in a
+// cache. It returns 0 if there was no such header.
 func (s *Source) CacheAge() time.Duration { return time.Duration(s.age.Load()) }
 
-// Archive completes the file at path, which may hold a part of a, or may not exist. progress is told how many bytes
-// the file has. The error is a refusal. What has arrived is kept, unless it is wrong.
+// Archive downloads a to path, and resumes if the file already holds a part of it. It calls progress with the current
+// size of the file. After a failure, the bytes received so far are kept unless they are known to be wrong. The error is
+// an *api.Refusal.
 func (s *Source) Archive(ctx context.Context, a feed.Archive, path string, progress func(int64)) error {
 	t := transfer{size: a.Size, digest: a.Digest(), progress: progress}
 	if s.url == nil {
@@ -118,14 +121,14 @@ func (s *Source) Archive(ctx context.Context, a feed.Archive, path string, progr
 	var no *api.Refusal
 	failed := errors.As(err, &no) && (no.Reason == reasons.WebPage || no.Reason == reasons.DownloadFailed)
 	if failed && a.URL != "" && ctx.Err() == nil {
-		u, _ := url.Parse(a.URL) // as the feed was checked
+		u, _ := url.Parse(a.URL) // validated when the feed was parsed
 		return t.fromURL(s.web, u).saveTo(ctx, path)
 	}
 	return err
 }
 
-// File downloads what is at address into the empty file at path, at most limit bytes. admit, if not nil, may refuse
-// the size that the source announces. The error is a refusal, unless address is no URL.
+// File downloads at most limit bytes from address into the empty file at path. If admit is not nil, it is called with
+// the size that the source announces, and may reject it. The error is an *api.Refusal, unless address is not a URL.
 func File(ctx context.Context, address, path string, limit int64, admit func(int64) error, progress func(int64)) error {
 	u, err := parseURL(address)
 	if err != nil {
@@ -134,14 +137,14 @@ func File(ctx context.Context, address, path string, limit int64, admit func(int
 	return transfer{limit: limit, admit: admit, progress: progress}.fromURL(newWebClient(u, Options{}), u).saveTo(ctx, path)
 }
 
-// A response is a file from offset on.
+// A response is the content of a remote or local file, starting at offset.
 type response struct {
 	io.ReadCloser
 	offset    int64
-	size      int64 // of the whole file; -1 if that is not known
+	size      int64 // size of the whole file; -1 if unknown
 	etag      string
 	unchanged bool
-	age       time.Duration // in a cache
+	age       time.Duration // time spent in a cache
 }
 
 type readCloser struct {
@@ -149,10 +152,11 @@ type readCloser struct {
 	io.Closer
 }
 
+// openFile opens the regular file at path for reading from offset.
 func openFile(path string, offset int64) (*response, error) {
 	const remedy = "make sure that the file exists and is readable; the address of a web server begins with https://"
 	info, err := os.Stat(path)
-	if err == nil && !info.Mode().IsRegular() { // to open a pipe would block
+	if err == nil && !info.Mode().IsRegular() { // opening a pipe would block
 		err = errors.New("it is not a regular file")
 	}
 	if err != nil {
@@ -166,7 +170,8 @@ func openFile(path string, offset int64) (*response, error) {
 	return &response{ReadCloser: readCloser{rest, f}, offset: offset, size: info.Size()}, nil
 }
 
-// fetchRefusal says that what could not be got from where.
+// fetchRefusal turns err into the user-facing error "<what> cannot be fetched from <where>". If err carries a remedy or
+// a retry time, the result has them too.
 func fetchRefusal(reason, what, where string, err error) *api.Refusal {
 	text := err.Error()
 	var path *os.PathError

@@ -23,31 +23,31 @@ import (
 )
 
 const (
-	maxStalls  = 6               // tries in a row that get no further
-	firstPause = time.Second / 2 // before the next try; it doubles with each of those
+	maxStalls  = 6               // consecutive attempts without progress
+	firstPause = time.Second / 2 // delay before a retry; doubles with each such attempt
 	maxPause   = 5 * time.Minute // a longer Retry-After ends the download
 	bufferSize = 64 << 10
 )
 
-// A transfer is one file on its way.
+// A transfer describes the download of one file.
 type transfer struct {
-	from     string // for people
+	from     string // the source, for messages
 	open     func(ctx context.Context, offset int64) (*response, error)
 	progress func(int64)
 
-	// Either what the feed says of the file, or else how large it may be.
+	// A file from the feed has a known size and digest. Any other file has only a size limit.
 	size   int64
 	digest archive.Digest
 	limit  int64
 	admit  func(size int64) error // may be nil; its error is a refusal
 }
 
-// fromURL returns t as a transfer from u.
+// fromURL returns a copy of t that reads from u, and resumes with HTTP range requests.
 func (t transfer) fromURL(w *webClient, u *url.URL) transfer {
-	etag := "" // without a digest, only this keeps parts of two files apart
+	etag := "" // without a digest, only the ETag prevents joining parts of two different files
 	t.from = redactURL(u)
 	t.open = func(ctx context.Context, offset int64) (*response, error) {
-		header := http.Header{"Accept-Encoding": {"identity"}} // or else there would be no offsets
+		header := http.Header{"Accept-Encoding": {"identity"}} // compression would invalidate the offsets
 		if offset > 0 {
 			header["Range"], header["If-Range"] = []string{fmt.Sprintf("bytes=%d-", offset)}, []string{etag}
 		}
@@ -60,7 +60,8 @@ func (t transfer) fromURL(w *webClient, u *url.URL) transfer {
 	return t
 }
 
-// saveTo completes the file at path.
+// saveTo downloads the file to path, resuming any partial download there, and verifies the digest if t has one. If a
+// resumed download has the wrong digest, saveTo starts over once.
 func (t transfer) saveTo(ctx context.Context, path string) error {
 	if err := durable.RemoveLink(path); err != nil {
 		return writeRefusal(err)
@@ -85,13 +86,14 @@ func (t transfer) saveTo(ctx context.Context, path string) error {
 		if truncErr := f.Truncate(0); truncErr != nil || !errors.Is(err, archive.ErrDigest) {
 			return writeRefusal(cmp.Or(truncErr, err))
 		}
-		if info.Size() == 0 { // or else a power cut may have spoilt the part from before
+		if info.Size() == 0 { // otherwise start over: a power failure may have corrupted the earlier part
 			return t.mismatch("does not match the digest in the feed")
 		}
 	}
 }
 
-// fetchWithRetries appends to f, which has so many bytes, until it has all of the file.
+// fetchWithRetries appends the rest of the file to f, whose current size is have. It retries temporary errors with
+// backoff, and fails after maxStalls consecutive attempts without progress.
 func (t transfer) fetchWithRetries(ctx context.Context, f *os.File, have int64) (err error) {
 	for furthest, stalls := have, 0; t.size == 0 || have < t.size; {
 		if have, err = t.fetchOnce(ctx, f, have); err == nil {
@@ -120,12 +122,13 @@ func (t transfer) fetchWithRetries(ctx context.Context, f *os.File, have int64) 
 	return nil
 }
 
-// A missingError is the refusal of an archive that the source does not have.
+// A missingError reports that the source does not have an archive. It matches os.ErrNotExist.
 type missingError struct{ *api.Refusal }
 
 func (m missingError) Unwrap() []error { return []error{m.Refusal, os.ErrNotExist} }
 
-// fetchOnce makes one request for what follows the have bytes of f, and returns how many f has then.
+// fetchOnce makes one request for the bytes from offset have, appends them to f, and returns the new size of f. If the
+// source cannot resume at that offset, fetchOnce empties f.
 func (t transfer) fetchOnce(ctx context.Context, f *os.File, have int64) (int64, error) {
 	r, err := t.open(ctx, have)
 	if err == nil {
@@ -163,7 +166,7 @@ func (t transfer) fetchOnce(ctx context.Context, f *os.File, have int64) (int64,
 		have += int64(n)
 		t.progress(have)
 		switch {
-		case err == io.EOF && have < max(t.size, r.size): // the end of a connection looks like that of the file
+		case err == io.EOF && have < max(t.size, r.size): // a dropped connection looks like EOF
 			return have, io.ErrUnexpectedEOF
 		case err == io.EOF:
 			return have, nil
@@ -173,6 +176,7 @@ func (t transfer) fetchOnce(ctx context.Context, f *os.File, have int64) (int64,
 	}
 }
 
+// startOver discards the partial download in f.
 func startOver(f *os.File) error {
 	if err := f.Truncate(0); err != nil {
 		return writeRefusal(err)
@@ -180,7 +184,8 @@ func startOver(f *os.File) error {
 	return nil
 }
 
-// checkSize refuses a file that has size bytes at the source; -1 if that is not known.
+// checkSize returns an error if the size of the file at the source exceeds the limit, differs from the size in the
+// feed, or is rejected by t.admit. A size of -1 means unknown, and passes.
 func (t transfer) checkSize(size int64) error {
 	switch {
 	case t.size == 0 && size > t.limit:
@@ -198,11 +203,13 @@ func (t transfer) checkSize(size int64) error {
 	return nil
 }
 
+// mismatch returns the error for a file that differs from its entry in the feed. text describes the difference.
 func (t transfer) mismatch(text string) error {
 	return &api.Refusal{Kind: api.Untrusted, Reason: reasons.DownloadMismatch, Message: t.from + " " + text,
 		Remedy: "upload the archive again, exactly as publish wrote it"}
 }
 
+// writeRefusal turns a failure to write the local file into a user-facing error.
 func writeRefusal(err error) error {
 	no := &api.Refusal{Kind: api.Unavailable, Reason: reasons.StoreFailed, Message: "the download cannot be written: " + err.Error(),
 		Remedy: "check that directory"}

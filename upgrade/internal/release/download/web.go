@@ -21,25 +21,25 @@ import (
 )
 
 const (
-	idleTimeout   = time.Minute    // without a byte, after which a request is given up
-	maxRetryAfter = 24 * time.Hour // that is obeyed
+	idleTimeout   = time.Minute    // a request fails after this long without data
+	maxRetryAfter = 24 * time.Hour // a longer Retry-After is capped
 	maxRedirects  = 10
 )
 
 var errIdle = fmt.Errorf("no data received for %v", idleTimeout)
 
-// A sourceError is an error after which asking again at once does not help.
+// A sourceError is a failure that an immediate retry would not fix.
 type sourceError struct {
 	err     error
 	remedy  string
-	retryAt time.Time // as the source has asked; zero if it has not
-	missing bool      // the source does not have the file, or does not admit that it has
+	retryAt time.Time // from the Retry-After header; zero if there was none
+	missing bool      // the source does not have the file, or denies access to it
 }
 
 func (f *sourceError) Error() string { return f.err.Error() }
 func (f *sourceError) Unwrap() error { return f.err }
 
-// A webClient makes the requests of one source.
+// A webClient makes the HTTP requests of one Source, and obeys Retry-After.
 type webClient struct {
 	client http.Client
 	next   http.RoundTripper
@@ -77,8 +77,9 @@ func (w *webClient) RoundTrip(r *http.Request) (*http.Response, error) {
 	return resp, err
 }
 
+// checkRedirect refuses redirect loops and redirects from https to another scheme.
 func checkRedirect(r *http.Request, via []*http.Request) error {
-	r.Header.Del("Referer") // it would have the query
+	r.Header.Del("Referer") // it would leak the query
 	switch {
 	case len(via) >= maxRedirects:
 		return &sourceError{err: errors.New("it redirects in a loop")}
@@ -114,6 +115,7 @@ func (a authorizer) RoundTrip(r *http.Request) (*http.Response, error) {
 	return a.next.RoundTrip(r)
 }
 
+// readToken reads a bearer token from the file at path. A leading "Bearer " is ignored.
 func readToken(path string) (string, error) {
 	r, err := openFile(path, 0)
 	if err != nil {
@@ -132,12 +134,13 @@ func originOf(u *url.URL) string {
 	return u.Scheme + " " + strings.ToLower(u.Hostname()) + " " + cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme])
 }
 
-// redactURL is u without what may be secret.
+// redactURL formats u without its user information, query and fragment, which may contain secrets.
 func redactURL(u *url.URL) string {
 	return (&url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path}).String()
 }
 
-// get asks for u, with the headers that are not empty. The caller closes the response.
+// get sends a GET request for u with the non-empty values of header. The request is cancelled if no data arrives for
+// idleTimeout. The caller must close the response.
 func (w *webClient) get(ctx context.Context, u *url.URL, header http.Header) (*response, error) {
 	bare := *u
 	bare.User = nil
@@ -190,7 +193,8 @@ func (r *response) decompress() (err error) {
 	return err
 }
 
-// parseResponse says which part of the file the answer a to r has.
+// parseResponse interprets the status and headers of resp, the response to r. It returns the offset, size and ETag of
+// the content, without the body. For an error status it also remembers any Retry-After delay.
 func (w *webClient) parseResponse(r *http.Request, resp *http.Response) (*response, error) {
 	got := &response{size: resp.ContentLength, etag: resp.Header.Get("ETag")}
 	if age, err := strconv.ParseUint(resp.Header.Get("Age"), 10, 32); err == nil {
@@ -213,7 +217,8 @@ func (w *webClient) parseResponse(r *http.Request, resp *http.Response) (*respon
 	case code == http.StatusRequestedRangeNotSatisfiable:
 		return nil, errRange
 	case code == http.StatusUnauthorized, code == http.StatusForbidden:
-		f.remedy, f.missing = "check that it exists and that the token is right", true // a bucket says 403 of a missing file
+		// A bucket returns 403 for a missing file.
+		f.remedy, f.missing = "check that it exists and that the token is right", true
 	case code == http.StatusNotFound, code == http.StatusGone:
 		f.remedy, f.missing = "make sure that the address is right, and that the file was uploaded", true
 	}
@@ -228,10 +233,11 @@ func (w *webClient) parseResponse(r *http.Request, resp *http.Response) (*respon
 	return nil, f
 }
 
-// errRange says that the source did not give the part that was asked for.
+// errRange means that the source did not return the requested byte range.
 var errRange = errors.New("it returned a different byte range than requested")
 
-// retryAt reads Retry-After, which is in seconds or a date (RFC 9110, 10.2.3); zero if it is neither.
+// retryAt parses a Retry-After header, which holds seconds or a date (RFC 9110, 10.2.3), and caps the delay at
+// maxRetryAfter. It returns the zero time for any other value.
 func retryAt(header string) time.Time {
 	now := time.Now()
 	if seconds, err := strconv.ParseUint(header, 10, 64); err == nil {
@@ -243,9 +249,9 @@ func retryAt(header string) time.Time {
 	return time.Time{}
 }
 
-// A idleTimeoutBody is a body whose request ends after silence.
+// An idleTimeoutBody is a response body that cancels its request if no data arrives for idleTimeout.
 type idleTimeoutBody struct {
-	body   io.ReadCloser // nil until there is an answer
+	body   io.ReadCloser // nil until the response arrives
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 	timer  *time.Timer
@@ -260,7 +266,8 @@ func (b *idleTimeoutBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// explain returns the cause of err, without the URL.
+// explain returns the underlying cause of a request error, without the URL, which may contain secrets. It adds a remedy
+// to certificate errors.
 func (b *idleTimeoutBody) explain(err error) error {
 	if b.ctx.Err() != nil {
 		return context.Cause(b.ctx)

@@ -18,8 +18,8 @@ import (
 
 const (
 	Format  = 1
-	MaxSize = 128 << 10 // bytes of the file
-	Suffix  = ".feed"   // of its name, after the product
+	MaxSize = 128 << 10 // maximum size of the file, in bytes
+	Suffix  = ".feed"   // the file name is the product name with this suffix
 	Stable  = "stable"  // the channel that every server follows
 
 	MaxRollout = 90 * 24 * time.Hour
@@ -34,7 +34,8 @@ type Feed struct {
 	Issued  time.Time `json:"issued"`
 	Expires time.Time `json:"expires"`
 
-	// CounterBase is added to the counter that follows from a version. It is nil if the maintainer gives each counter.
+	// CounterBase is added to the counter that is derived from a version. It is nil if the maintainer sets each counter
+	// explicitly.
 	CounterBase *uint64 `json:"counter_base,omitempty"`
 
 	Releases []Release `json:"releases"` // the highest counter first
@@ -44,14 +45,14 @@ type Feed struct {
 type Release struct {
 	Version      string    `json:"version"`
 	Counter      uint64    `json:"counter"`
-	Published    time.Time `json:"published"` // its roll-out begins then
+	Published    time.Time `json:"published"` // the start of its rollout
 	Channels     []string  `json:"channels"`
 	Notes        string    `json:"notes,omitempty"`
 	RolloutHours float64   `json:"rollout_hours,omitempty"`
 	Required     bool      `json:"required,omitempty"` // no server may skip it
-	Commit       bool      `json:"commit,omitempty"`   // and it has to be committed before a later one
+	Commit       bool      `json:"commit,omitempty"`   // it must also be committed before a later release
 	Paused       bool      `json:"paused,omitempty"`
-	Withdrawn    string    `json:"withdrawn,omitempty"` // why; "" if it is not
+	Withdrawn    string    `json:"withdrawn,omitempty"` // the reason for withdrawal; "" if not withdrawn
 	Archives     []Archive `json:"archives"`
 
 	// Keys are the IDs of the signing keys that the binary embeds, for the next publish to compare. They grant no trust.
@@ -65,21 +66,22 @@ type Release struct {
 type Archive struct {
 	Platforms []string `json:"platforms"`
 	Path      string   `json:"path"`          // relative to the feed
-	URL       string   `json:"url,omitempty"` // where it is if it is not there
+	URL       string   `json:"url,omitempty"` // fallback location if Path fails
 	Size      int64    `json:"size"`
 	SHA256    string   `json:"sha256"`
 }
 
-// Digest is that of the file.
+// Digest returns the SHA-256 digest of the archive file.
 func (a Archive) Digest() archive.Digest { return archive.Digest("sha256:" + a.SHA256) }
 
-// supports reports whether a has a program for platform: of its variant, or the plain build.
+// supports reports whether a has a binary for platform, which is os/arch or os/arch/variant. The plain os/arch build
+// supports every variant.
 func (a Archive) supports(platform string) bool {
 	parts := strings.Split(platform, "/")
 	return slices.Contains(a.Platforms, platform) || slices.Contains(a.Platforms, strings.Join(parts[:min(2, len(parts))], "/"))
 }
 
-// For returns the smallest archive that serves all platforms.
+// For returns the smallest archive that has binaries for all of platforms.
 func (r Release) For(platforms []string) (best Archive, ok bool) {
 	for _, a := range r.Archives {
 		if !slices.ContainsFunc(platforms, func(p string) bool { return !a.supports(p) }) && (!ok || a.Size < best.Size) {
@@ -94,7 +96,7 @@ func (r Release) In(channel string) bool {
 	return slices.Contains(r.Channels, Stable) || slices.Contains(r.Channels, channel)
 }
 
-// Rollout is how long it takes until every cluster is offered r.
+// Rollout returns the duration of the phased rollout, after which every cluster is offered r.
 func (r Release) Rollout() time.Duration { return time.Duration(r.RolloutHours * float64(time.Hour)) }
 
 // Find returns the release of a version, with or without a v in front; nil if there is none. f may be nil.
@@ -116,7 +118,7 @@ var (
 	path    = lazy.Regexp(`^[A-Za-z0-9._+/-]{1,400}$`)
 )
 
-// CheckChannel says how the name of a channel is written, if this is none.
+// CheckChannel returns an error if name is not a valid channel name.
 func CheckChannel(name string) error {
 	if !channel().MatchString(name) {
 		return fmt.Errorf("the channel %.40q must be at most 32 lower-case letters, digits, dots and hyphens", name)
@@ -124,7 +126,8 @@ func CheckChannel(name string) error {
 	return nil
 }
 
-// normalize sorts the releases and cleans their texts. The error says which value no feed may have.
+// normalize sorts the releases by descending counter and sanitizes their texts. It returns an error for the first
+// invalid or duplicate value.
 func (f *Feed) normalize() error {
 	if !word().MatchString(f.Product) || f.Serial == 0 || f.Serial > maxCounter || f.Expires.IsZero() {
 		return errors.New("its product, serial or expiry is missing or not valid")
@@ -145,6 +148,7 @@ func (f *Feed) normalize() error {
 	return nil
 }
 
+// normalize validates r, and removes control characters from its texts.
 func (r *Release) normalize() error {
 	switch {
 	case !word().MatchString(r.Version):
@@ -171,6 +175,7 @@ func (r *Release) normalize() error {
 	return nil
 }
 
+// check validates the path, URL, size and digest of a.
 func (a Archive) check() error {
 	if !path().MatchString(a.Path) || !fs.ValidPath(a.Path) || a.Path == "." {
 		return fmt.Errorf("the path %.80q is not a file in or below the feed's directory", a.Path)
@@ -184,7 +189,8 @@ func (a Archive) check() error {
 	return nil
 }
 
-// PlainText returns s without what could steer a terminal or reorder the text. Line ends stay.
+// PlainText returns s without the non-printing characters that could control a terminal or reorder the text. Inner
+// newlines are kept.
 func PlainText(s string) string {
 	return strings.TrimSpace(strings.Map(func(r rune) rune {
 		switch {

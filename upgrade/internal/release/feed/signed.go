@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	signatureStart = "untrusted comment: " // no line of JSON begins so
+	signatureStart = "untrusted comment: " // no line of JSON has this prefix
 	signatureLines = 4
 	maxSignatures  = 16
 )
@@ -27,12 +27,12 @@ const (
 // A Signed is a feed that a trusted key has signed.
 type Signed struct {
 	Feed
-	File    []byte   // all of it
+	File    []byte   // the whole file, including signatures
 	Payload []byte   // the part that is signed
 	Signers []string // IDs of the keys in its signatures, trusted or not
 }
 
-// Sign returns the file of f, signed by all keys. The error is a refusal if servers would not accept it.
+// Sign encodes f as a feed file, signed by all keys. The error is an *api.Refusal if servers would not accept the feed.
 func Sign(f Feed, keys []archive.PrivateKey) ([]byte, error) {
 	f.Format, f.Releases = Format, append([]Release{}, f.Releases...)
 	if err := f.normalize(); err != nil {
@@ -75,7 +75,7 @@ func Open(file []byte, product string, keys []archive.PublicKey) (*Signed, error
 	if IsWebPage(file) {
 		return nil, WebPage("the feed")
 	}
-	if len(file) > MaxSize+MaxSize/8 { // line ends may have grown
+	if len(file) > MaxSize+MaxSize/8 { // allow for conversion to CRLF
 		return nil, tooLarge()
 	}
 	s := &Signed{File: append(bytes.TrimRight(bytes.Clone(plaintext.Unix(file)), " \t\n"), '\n')}
@@ -109,8 +109,8 @@ func Open(file []byte, product string, keys []archive.PublicKey) (*Signed, error
 	return s, nil
 }
 
-// verify splits the file, and returns nil if one of keys has signed it. A wrong signature in the name of a
-// trusted key is an error, however many others are right.
+// verify splits s.File into payload and signatures, and returns nil if one of keys has signed it. An invalid signature
+// with the ID of a trusted key is an error, even if other signatures are valid.
 func (s *Signed) verify(keys []archive.PublicKey) error {
 	if len(s.File) > 1 && s.File[0] != '{' {
 		return invalid(fmt.Sprintf("is not a feed: it begins with %.20q", s.File))
@@ -152,14 +152,14 @@ func (s *Signed) verify(keys []archive.PublicKey) error {
 	return nil
 }
 
-// IsWebPage reports whether a file that begins so is HTML.
+// IsWebPage reports whether start, the first bytes of a file, looks like HTML.
 func IsWebPage(start []byte) bool {
 	text := plaintext.Decode(start[:min(len(start), 512)])
 	kind := http.DetectContentType(text)
 	return strings.HasPrefix(kind, "text/html") || strings.HasPrefix(kind, "text/xml") && bytes.Contains(text, []byte("html"))
 }
 
-// WebPage is the refusal of a web page in place of what.
+// WebPage returns the error for receiving an HTML page instead of the expected file, which is described by what.
 func WebPage(what string) *api.Refusal {
 	return &api.Refusal{Kind: api.Invalid, Reason: reasons.WebPage, Message: what + " is a web page, perhaps a login page or a proxy error",
 		Remedy: "make sure that the address is correct, and that it needs no login or accepts the token"}
@@ -184,7 +184,8 @@ func tooLarge() *api.Refusal {
 		Remedy: "make sure that it is the file that publish has written"}
 }
 
-// Follows returns a refusal unless s is the feed last, or a later one. last is kept in the file at path.
+// Follows detects replays of old feeds. It returns an error unless s has the same content as last, or a higher serial.
+// path is the file in which last is stored, and is used only in the remedy.
 func (s *Signed) Follows(last *Signed, path string) error {
 	no := &api.Refusal{Kind: api.Untrusted, Reason: reasons.FeedReplayed,
 		Remedy: "update the mirror or cache that serves it; if you have moved to another feed, remove " + path}
@@ -199,7 +200,7 @@ func (s *Signed) Follows(last *Signed, path string) error {
 	return no
 }
 
-// Expired returns a refusal if nothing may be installed from f any more.
+// Expired returns a refusal if f has expired at now, and otherwise nil. Nothing may be installed from an expired feed.
 func (f *Feed) Expired(now time.Time) *api.Refusal {
 	if now.Before(f.Expires) {
 		return nil

@@ -1,4 +1,4 @@
-// Package layout classifies the files of an archive by what servers do with them, for publishers and servers alike.
+// Package filekind classifies the files of an archive by how servers use them. Publishers and servers share it.
 package filekind
 
 import (
@@ -9,7 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 )
 
-// A Layout says what servers do with the files of an archive. Its lists are sorted.
+// A Layout describes how servers use the files of an archive. Its lists are sorted.
 type Layout struct {
 	Platforms []string // os/arch or os/arch/variant; a subdirectory is a variant only if it has the server binary
 	Servers   []string // the files that are, or may be, the server binary
@@ -33,7 +33,8 @@ func Of(names, servers []string) (l Layout) {
 		}
 		inPlain := slices.Contains(names, plain+"/"+path.Base(name))
 		hasPlain := slices.ContainsFunc(names, func(name string) bool { return path.Dir(name) == plain })
-		// Servers also look for their own file name, so without a usual name any file of the plain build may be it.
+		// Servers also look for their own file name. If no file has a usual name, any file of the plain build may
+		// therefore be the server binary.
 		if isServer(name) || !slices.ContainsFunc(names, isServer) && (inPlain || !hasPlain) {
 			l.Servers = append(l.Servers, name)
 		} else if !inPlain { // a file named like one of the plain build replaces it for that variant
@@ -45,7 +46,7 @@ func Of(names, servers []string) (l Layout) {
 	}
 	slices.Sort(l.Platforms)
 	l.Platforms = slices.Compact(l.Platforms)
-	l.Unused = slices.DeleteFunc(l.Unused, func(name string) bool { // the companions of a variant
+	l.Unused = slices.DeleteFunc(l.Unused, func(name string) bool { // a variant's companion files are used
 		dir, inBin := strings.CutPrefix(path.Dir(name), "bin/")
 		return inBin && slices.Contains(l.Platforms, dir)
 	})

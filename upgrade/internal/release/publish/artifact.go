@@ -22,7 +22,7 @@ type artifact struct {
 
 	Extra struct {
 		Binary, Ext, Format string
-		Binaries            []string // of an archive
+		Binaries            []string // the binaries in an archive
 	}
 }
 
@@ -31,6 +31,7 @@ func (a artifact) binary() string {
 	return strings.TrimSuffix(path.Base(cmp.Or(a.Extra.Binary, a.Name)), a.Extra.Ext)
 }
 
+// variant returns the architecture level of the build, such as "v3" for amd64 or "v7" for arm, or "" if it has none.
 func (a artifact) variant() string {
 	if a.Goarm != "" {
 		a.Goarm = "v" + a.Goarm
@@ -38,8 +39,8 @@ func (a artifact) variant() string {
 	return strings.ReplaceAll(cmp.Or(a.Goamd64, a.Go386, a.Goarm, a.Goarm64, a.Gomips, a.Goppc64, a.Goriscv64), ",", "-")
 }
 
-// rank sorts first the build that runs on most machines: the lowest level, with software floating point. A universal
-// binary is last, so that it only fills gaps.
+// rank returns a sort key that puts the most portable build first: the lowest level, with software floating point. A
+// universal binary sorts last, so that it is used only for architectures without their own build.
 func (a artifact) rank() string {
 	variant, soft := strings.CutSuffix(a.variant(), "softfloat")
 	level, _, _ := strings.Cut(variant, "-")
@@ -52,7 +53,7 @@ func (a artifact) isIn(other artifact) bool {
 		a.Goarch == other.Goarch && a.variant() == cmp.Or(other.variant(), a.variant())
 }
 
-// architectures returns those on which a, which is stored in file, runs.
+// architectures returns the GOARCH values on which the binary a runs. For a universal binary, it inspects file.
 func (a artifact) architectures(file string) []string {
 	if a.Goarch != universal {
 		return []string{a.Goarch}

@@ -8,9 +8,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
 )
 
-// Compare warns of what r lacks that the releases before it had, and of newer releases whose servers cannot install it.
-// It only warns, since each finding can be intended. It needs only the feed, not the older archives. d is its draft, or
-// zero if r is only promoted.
+// Compare warns about platforms and signing keys that earlier releases had and r lacks, and about newer releases whose
+// servers cannot install r. It only warns, since each finding can be intended. It needs only the feed, not the older
+// archives. d is the draft of r, or zero if r is only being promoted.
 func (f *Folder) Compare(r feed.Release, d Draft) {
 	named := platforms(r)
 	for _, name := range d.Unused { // older publishers listed a directory of assets as a variant
@@ -72,7 +72,8 @@ func predecessors(releases []feed.Release, r feed.Release) (all []feed.Release) 
 	return all
 }
 
-// compareNewer reports the servers that r cannot reach because they have installed a higher counter.
+// compareNewer adds a warning or note if the feed has releases with a higher counter than r, because servers that have
+// installed one of them never install r.
 func (f *Folder) compareNewer(r feed.Release) {
 	all, report := f.Feed.Releases, f.note // a newer pre-release is normal
 	var next *feed.Release

@@ -8,10 +8,11 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// MaxCounterBase leaves room below 2^53 for every counter that follows from a version.
+// MaxCounterBase is the largest base that keeps every counter derived from a version below 2^53.
 const MaxCounterBase = 1<<53 - 9000e12
 
-// Counter returns that of a release of v. given is the one that the maintainer has chosen; 0 if none.
+// Counter returns the anti-downgrade counter for a release of version v. given is the maintainer's choice, or 0 for
+// none. Counter returns an error if the counters in the feed would not be in the order of the versions.
 func (f *Folder) Counter(v string, given uint64) (uint64, error) {
 	counter := given
 	if base := f.Feed.CounterBase; base != nil {
@@ -28,7 +29,7 @@ func (f *Folder) Counter(v string, given uint64) (uint64, error) {
 	if counter == 0 {
 		return 0, counterRefusal("this feed was created with --counter, so each release needs one", "give --counter")
 	}
-	if f.Feed.Find(v) != nil { // Add compares it with what is published
+	if f.Feed.Find(v) != nil { // already published; Add compares the archives
 		return counter, nil
 	}
 	for _, r := range f.Feed.Releases {

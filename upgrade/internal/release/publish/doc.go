@@ -1,12 +1,13 @@
-// Package publish keeps the folder that a maintainer serves: the archives of each release, and the feed.
+// Package publish maintains the directory that a maintainer serves: the archives of each release, and the feed.
 //
-//   - Archives are written first and the feed last, each by a rename. So the folder is valid at every moment.
-//   - A published archive is never changed. To publish the same release again changes nothing, so a CI job can be repeated.
-//   - The feed is verified before it is changed: whoever can write the folder must not get their changes signed.
+//   - Archives are written first and the feed last, each by a rename, so the directory is always valid.
+//   - A published archive never changes. Publishing the same release again has no effect, so a CI job can be repeated.
+//   - The feed is verified before it is changed, so write access to the directory is not enough to get changes signed.
 //   - Counters are in the order of the versions, so that no release locks a server out of a newer one.
-//   - A release is compared with the one before, using only the feed. A lost key, platform or variant is a warning.
-//     So is a new signing key that a binary with other keys lacks. Only the keys of examined binaries are compared.
-//   - The serial is at least the time in seconds. So servers accept a feed that was begun again, or restored and renewed.
-//   - If the feed gets too large, old notes go first, then old pre-releases, then old releases that no server
-//     needs. The newest release of each channel stays.
+//   - A release is compared with its predecessor, using only the feed. A lost key, platform or variant causes a
+//     warning, as does a new signing key that a binary with other keys lacks. Only the keys of examined binaries are
+//     compared.
+//   - The serial is at least the Unix time, so servers accept a feed that was recreated, or restored and renewed.
+//   - If the feed gets too large, old notes are dropped first, then old pre-releases, then old releases that no server
+//     needs. The newest release of each channel is kept.
 package publish

@@ -20,22 +20,23 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
 )
 
-// defaultLifetime is long, since nobody should need a scheduled job to keep a feed alive.
+// defaultLifetime is how long a new feed is valid. It is long so that maintainers need no scheduled job to renew the
+// feed.
 const defaultLifetime = 180 * 24 * time.Hour
 
-// A Config says which folder is changed, and by whom.
+// A Config names the directory to change and the keys to use.
 type Config struct {
 	Dir, Product string
-	Keys         []archive.PrivateKey // sign
-	Trusted      []archive.PublicKey  // may have signed the feed that is there, besides Keys
-	Expires      time.Time            // if zero, the feed lasts as long as it did the last time
+	Keys         []archive.PrivateKey // sign the feed and the archives
+	Trusted      []archive.PublicKey  // other keys that may have signed the existing feed
+	Expires      time.Time            // if zero, the feed keeps the length of its validity period
 
-	New         bool    // there is no feed yet
-	CounterBase *uint64 // of a new feed
+	New         bool    // create the feed
+	CounterBase *uint64 // with New: see feed.Feed.CounterBase
 	First       string  // with New: an existing feed is accepted if it has this version, so that the job can be repeated
 }
 
-// A Folder is locked until Close.
+// A Folder is a directory with a feed and its archives, opened for changes. It is locked until Close.
 type Folder struct {
 	Feed     feed.Feed
 	Warnings []string
@@ -44,11 +45,12 @@ type Folder struct {
 
 	c       Config
 	lock    *os.File
-	signers []string // of the feed that was there
+	signers []string // IDs of the keys that signed the existing feed
 	added   string   // the version that Add has inserted
 }
 
-// Open reads and verifies the feed in c.Dir, or begins one. The error is a refusal if it is about the feed.
+// Open locks c.Dir, and reads and verifies its feed. With c.New, it starts an empty feed. Errors about the feed are of
+// type *api.Refusal.
 func Open(ctx context.Context, c Config) (_ *Folder, err error) {
 	f := &Folder{c: c}
 	if _, err := os.Stat(f.Path()); errors.Is(err, fs.ErrNotExist) && !c.New {
@@ -83,6 +85,7 @@ func Open(ctx context.Context, c Config) (_ *Folder, err error) {
 	return f, nil
 }
 
+// readFeed reads the feed at path, and verifies it with keys.
 func readFeed(ctx context.Context, path, product string, keys []archive.PublicKey) (*feed.Signed, error) {
 	source, err := download.Open(path, product, download.Options{})
 	if err != nil {
@@ -95,7 +98,7 @@ func readFeed(ctx context.Context, path, product string, keys []archive.PublicKe
 	return feed.Open(file, product, keys)
 }
 
-// lock makes dir, and keeps other commands out of it until the result is closed.
+// lock creates dir if necessary, and locks it against other commands until the returned file is closed.
 func lock(dir string) (*os.File, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
@@ -112,7 +115,7 @@ func lock(dir string) (*os.File, error) {
 // Close unlocks the folder.
 func (f *Folder) Close() { f.lock.Close() }
 
-// Path is that of the feed.
+// Path returns the path of the feed file.
 func (f *Folder) Path() string { return filepath.Join(f.c.Dir, f.c.Product+feed.Suffix) }
 
 func (f *Folder) publicKeys() (keys []archive.PublicKey) {

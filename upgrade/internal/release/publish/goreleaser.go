@@ -14,9 +14,9 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 )
 
-// A Dist is what GoReleaser has left in its directory dist.
+// A Dist describes the contents of GoReleaser's output directory, dist.
 type Dist struct {
-	Project, Version, Notes string // "" where it does not say
+	Project, Version, Notes string // "" if unknown
 	Files                   []archive.PackFile
 	LeftOut                 []LeftOut
 }
@@ -29,7 +29,8 @@ type LeftOut struct {
 
 const artifactsName = "artifacts.json"
 
-// IsDist reports whether dir is GoReleaser's. artifacts.json is missing if that has failed or is still at work.
+// IsDist reports whether dir is an output directory of GoReleaser. artifacts.json is missing if GoReleaser has failed
+// or is still running.
 func IsDist(dir string) bool {
 	has := func(name string) bool { _, err := os.Stat(filepath.Join(dir, name)); return err == nil }
 	return !has("bin") && (has(artifactsName) || has("metadata.json") && has("config.yaml"))
@@ -112,13 +113,15 @@ func (d *Dist) releasedBinaries(all []artifact, servers []string) (binaries []ar
 	return binaries
 }
 
+// leaveOut records why a is not packed.
 func (d *Dist) leaveOut(a artifact, why string) {
 	if left := (LeftOut{a.Path, why}); !slices.Contains(d.LeftOut, left) {
 		d.LeftOut = append(d.LeftOut, left)
 	}
 }
 
-// locate finds in dir a file whose listed path begins at the project, or at the root.
+// locate finds in dir a file that artifacts.json lists. The listed path is absolute or relative to the project, and dir
+// may have been moved, so locate tries ever shorter suffixes of the path.
 func locate(dir, listed string) (string, error) {
 	parts := strings.Split(strings.ReplaceAll(listed, `\`, "/"), "/")
 	for i := range parts {

@@ -80,6 +80,7 @@ func missingAtSource(source *download.Source, a feed.Archive, err error) bool {
 	return errors.Is(err, os.ErrNotExist) || errors.As(err, &no) && no.Reason == reasons.WebPage
 }
 
+// hasArchive reports whether the folder contains a with the right digest.
 func (f *Folder) hasArchive(a feed.Archive) bool {
 	return nil == withFile(filepath.Join(f.c.Dir, filepath.FromSlash(a.Path)), func(file *os.File, _ int64) error {
 		_, err := io.Copy(io.Discard, archive.Verify(file, a.Digest()))
@@ -87,7 +88,8 @@ func (f *Folder) hasArchive(a feed.Archive) bool {
 	})
 }
 
-// fetch keeps what it has of a after an error, for the next call.
+// fetch downloads a from source into the folder. After an error it keeps the partial file, so that the next call
+// resumes.
 func (f *Folder) fetch(ctx context.Context, source *download.Source, a feed.Archive) error {
 	part := filepath.Join(f.c.Dir, "."+a.SHA256+".part")
 	if err := source.Archive(ctx, a, part, func(int64) {}); err != nil {

@@ -72,7 +72,8 @@ func newestInChannel(r feed.Release, newer []feed.Release) bool {
 	})
 }
 
-// superseded reports whether one of newer is a release that every server can take in place of r as a patch.
+// superseded reports whether newer has a stable release that is still offered, with the same major and minor version as
+// r.
 func superseded(r feed.Release, newer []feed.Release) bool {
 	n, _ := version.Numbers(r.Version)
 	return slices.ContainsFunc(newer, func(other feed.Release) bool {

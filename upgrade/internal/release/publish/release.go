@@ -31,8 +31,8 @@ const maxNotes = 4 << 10 // bytes
 // A Draft is a release before it is published.
 type Draft struct {
 	Manifest archive.Manifest
-	Files    []archive.PackFile // to pack and sign; or else
-	Archive  string             // the path of an archive that is signed already
+	Files    []archive.PackFile // the files to pack and sign, unless Archive is set
+	Archive  string             // the path of an archive that is already signed
 	Signers  []string           // IDs of the keys that have signed Archive
 
 	Servers  []string // the usual names of the server binary
@@ -40,14 +40,14 @@ type Draft struct {
 	Embedded []string // IDs of the possible keys that all examined server binaries have; nil if none was examined
 	HasKey   bool     // a server binary has a public key that is not part of a base64 asset
 
-	Channel    string // stable, or beta for a pre-release, if ""
+	Channel    string // defaults to stable, or to beta for a pre-release
 	Notes      string
 	Rollout    time.Duration
-	ArchiveURL string // of a folder that has the archives too; may be ""
+	ArchiveURL string // optional URL of another directory that has the archives
 }
 
-// Add writes the archives of d, and adds it to the feed, which Save writes. If the feed has these very archives already,
-// only their notes and URLs are corrected.
+// Add writes the archives of d, and adds the release to the feed, which Save then writes. If the feed already has the
+// release with identical archives, Add only updates its notes and URLs.
 func (f *Folder) Add(ctx context.Context, d Draft) (r feed.Release, changed bool, err error) {
 	m := &d.Manifest
 	old := f.Feed.Find(m.Version)
@@ -103,7 +103,7 @@ func (f *Folder) Add(ctx context.Context, d Draft) (r feed.Release, changed bool
 	return r, true, nil
 }
 
-// updateNotesAndURLs gives old the notes and URLs that r has, and reports whether one differed.
+// updateNotesAndURLs copies the non-empty notes and archive URLs of r to old, and reports whether old changed.
 func updateNotesAndURLs(old *feed.Release, r feed.Release) (changed bool) {
 	set := func(text *string, to string) {
 		if to != "" && to != *text {
@@ -117,6 +117,7 @@ func updateNotesAndURLs(old *feed.Release, r feed.Release) (changed bool) {
 	return changed
 }
 
+// cleanNotes removes control characters from release notes, and truncates them to maxNotes with a warning.
 func (f *Folder) cleanNotes(text string) string {
 	if text = feed.PlainText(plaintext.StripEscapes(text)); len(text) <= maxNotes {
 		return text
@@ -172,7 +173,8 @@ type build struct {
 	files []archive.PackFile
 }
 
-// byPlatform returns a build for each os and arch. Each has all variants, and the files that are no programs.
+// byPlatform groups files into one build for each OS and architecture. Each build has all variants of its platform, and
+// all platform-independent files.
 func byPlatform(files []archive.PackFile) (builds []build) {
 	platform := func(f archive.PackFile) string {
 		if parts := strings.Split(f.Name, "/"); len(parts) > 3 && parts[0] == "bin" {
@@ -206,17 +208,18 @@ func (f *Folder) pack(to string, c archive.PackConfig) error {
 	return err
 }
 
-// copySigned copies an archive whose contents are as its sums say.
+// copySigned copies a signed archive, after verifying that its files match its checksums.
 func (f *Folder) copySigned(to, from string) error {
 	return withFile(from, func(src *os.File, size int64) error {
-		if err := archive.Sign(io.Discard, src, size, f.c.Keys[0], ""); err != nil { // which compares every file
+		if err := archive.Sign(io.Discard, src, size, f.c.Keys[0], ""); err != nil { // Sign verifies every file
 			return err
 		}
 		return create(to, func(w io.Writer) error { _, err := io.Copy(w, io.NewSectionReader(src, 0, size)); return err })
 	})
 }
 
-// describe reads the archive at path, for the feed.
+// describe returns the platforms, size and digest of the archive at path, for its entry in the feed. It refuses an
+// unsigned archive.
 func (f *Folder) describe(path string, servers []string) (a feed.Archive, err error) {
 	err = withFile(path, func(src *os.File, size int64) error {
 		head, err := archive.ReadHead(src, size)
@@ -239,7 +242,7 @@ func (f *Folder) describe(path string, servers []string) (a feed.Archive, err er
 	return a, err
 }
 
-// place moves the file from to where the feed says that a is.
+// place moves the file from to a.Path in the folder, and syncs the directory.
 func (f *Folder) place(from string, a feed.Archive) error {
 	to := filepath.Join(f.c.Dir, filepath.FromSlash(a.Path))
 	if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil {
@@ -251,6 +254,7 @@ func (f *Folder) place(from string, a feed.Archive) error {
 	return durable.SyncDir(filepath.Dir(to))
 }
 
+// create creates the file at path, fills it by calling write, and syncs it.
 func create(path string, write func(io.Writer) error) error {
 	file, err := os.Create(path)
 	if err != nil {
@@ -262,6 +266,7 @@ func create(path string, write func(io.Writer) error) error {
 	return cmp.Or(err, file.Close())
 }
 
+// withFile opens the file at path, calls use with the file and its size, and closes it.
 func withFile(path string, use func(f *os.File, size int64) error) error {
 	file, err := os.Open(path)
 	if err != nil {

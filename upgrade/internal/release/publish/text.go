@@ -11,7 +11,7 @@ import (
 
 const maxTextFile = 16 << 20 // bytes
 
-// ReadText reads a text file or pipe, however an editor has saved it.
+// ReadText reads a text file or pipe, and normalizes its encoding and line endings.
 func ReadText(path string) (text string, err error) {
 	err = withFile(path, func(f *os.File, _ int64) error {
 		data, err := io.ReadAll(io.LimitReader(f, maxTextFile+1))

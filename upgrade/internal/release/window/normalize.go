@@ -12,13 +12,13 @@ import (
 )
 
 var (
-	gap        = lazy.Regexp(`(?i)(\d) ([ap]m\b)|([\dm]) (-) `) // within a time, or a range of times
+	gap        = lazy.Regexp(`(?i)(\d) ([ap]m\b)|([\dm]) (-) `) // spaces within a time or a range of times
 	twelveHour = lazy.Regexp(`^([1-9]|1[0-2]):\d\d$`)
 	offset     = lazy.Regexp(`(?i)^(?:UTC|GMT)(?:([+-]\d\d?)(?::?00)?)?$`)
 )
 
-// Normalize rewrites common spellings in the syntax of Parse, which every released binary reads: Mon..Fri, 2am,
-// 02:00-04:00, 1d, utc and UTC+2. It leaves the rest for Parse to judge.
+// Normalize rewrites common spellings, such as Mon..Fri, 2am, 02:00-04:00, 1d, utc and UTC+2, into the syntax of Parse,
+// which older library versions also read. It leaves anything else for Parse to validate.
 func Normalize(text string) string {
 	words := strings.Fields(gap().ReplaceAllString(plaintext.Value(text), "$1$2$3$4"))
 	for i, word := range words {
@@ -45,7 +45,8 @@ func Normalize(text string) string {
 	return strings.Join(words, " ")
 }
 
-// ambiguous reports whether clock could be am or pm, because only the other end of its range says which: 9:00-11:00pm.
+// ambiguous reports whether clock could be am or pm, because only the other end of its range has that suffix, as in
+// 9:00-11:00pm.
 func ambiguous(clock, other string) bool {
 	return twelveHour().MatchString(clock) && strings.HasSuffix(strings.ToLower(other), "m")
 }
@@ -59,7 +60,7 @@ func parseClock(text string) (time.Time, bool) {
 	return time.Time{}, false
 }
 
-// lengthText writes 2h in place of 2h0m0s.
+// lengthText formats d without trailing zero units: 2h instead of 2h0m0s.
 func lengthText(d time.Duration) string {
 	return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(d.String())
 }

@@ -1,7 +1,7 @@
-// Package window is a maintenance window: days of the week, a start, a length and a time zone.
+// Package window implements maintenance windows: days of the week, a start, a length and a time zone.
 //
-// The length is real time, so a window never shrinks or vanishes when the clocks change. A start that the clocks skip
-// moves to the first instant after the gap. One that they repeat counts the first time.
+// The length is elapsed time, so a daylight saving change never shrinks or removes a window. If the change skips the
+// start, the window opens right after the gap. If the start occurs twice, the window opens the first time.
 package window
 
 import (
@@ -14,10 +14,10 @@ import (
 	"github.com/leaderlast/leaderlast/internal/plaintext"
 )
 
-// A Window is made by Parse.
+// A Window is a recurring period in which automatic updates may start. Use Parse to create one.
 type Window struct {
 	days   [7]bool       // by time.Weekday
-	start  time.Duration // on the clock, after midnight
+	start  time.Duration // wall-clock time of day
 	length time.Duration
 	zone   *time.Location
 }
@@ -103,7 +103,7 @@ func weekday(name string) int {
 	return -1
 }
 
-// Next returns the first instant from now on at which the window is open: now itself, if it is.
+// Next returns now if the window is open, and otherwise the time at which it next opens.
 func (w Window) Next(now time.Time) time.Time {
 	y, m, d := now.In(w.zone).Date()
 	for date := time.Date(y, m, d, 0, 0, 0, 0, time.UTC).Add(-maxLength - day); ; date = date.Add(day) {
@@ -119,14 +119,14 @@ func (w Window) Next(now time.Time) time.Time {
 	}
 }
 
-// instant returns the first instant at which the clocks of the zone show at least clock, which is written as UTC.
-// time.Date does not say what it makes of a time that is skipped or repeated.
+// instant returns the first instant at which local time in the window's zone is at least clock, a wall-clock reading
+// expressed as UTC. It does not use time.Date, whose result is unspecified for a time that is skipped or repeated.
 func (w Window) instant(clock time.Time) time.Time {
 	for t := clock.Add(-2 * day).In(w.zone); ; {
 		_, offset := t.Zone()
 		_, end := t.ZoneBounds()
 		switch at := clock.Add(-time.Duration(offset) * time.Second); {
-		case at.Before(t): // the clocks have jumped over it at t
+		case at.Before(t): // a clock change at t skipped that time
 			return t.UTC()
 		case end.IsZero() || at.Before(end) || !end.After(t):
 			return at

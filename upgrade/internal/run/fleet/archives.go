@@ -34,13 +34,14 @@ func (m *Member) Open(ctx context.Context, d archive.Digest) (io.ReadCloser, err
 	return shared, err
 }
 
-// archivesRetry is the time until the shared archives are looked at again, after a failure or while an
-// archive is being staged.
+// archivesRetry is the delay before the shared archives are checked again, after a failure or while an archive is being
+// staged.
 const archivesRetry = 5 * time.Second
 
-// syncArchivesLoop sees to it that the backend has the archives that members may need, and no others.
+// syncArchivesLoop keeps exactly the archives that members may need in the backend, until ctx is done. It acts only on
+// the leader and on the member that received the current upload.
 func (m *Member) syncArchivesLoop(ctx context.Context) {
-	var synced string // the state for which that is so
+	var synced string // the state at the last sync
 	var retry time.Time
 	tick := time.NewTicker(presenceInterval)
 	defer tick.Stop()
@@ -79,8 +80,9 @@ func (m *Member) syncArchivesLoop(ctx context.Context) {
 	}
 }
 
-// syncArchives shares what is needed and missing, as far as this machine has it, and removes the rest.
-// It returns the digests that were there before.
+// syncArchives compares the backend's archives with those that the run needs. If share is set, it uploads the missing
+// ones that this machine has. If remove is set, it deletes unneeded ones. It returns the digests that the backend had
+// before.
 func (m *Member) syncArchives(ctx context.Context, share, remove bool) (existing []string, err error) {
 	shared := m.backend.Archives()
 	for info, err := range shared.List(ctx) {
@@ -100,13 +102,14 @@ func (m *Member) syncArchives(ctx context.Context, share, remove bool) (existing
 		}
 	}
 	for _, d := range existing {
-		if remove && !slices.Contains(needed, d) && r.Fleet.Halted == "" { // what was lost may be repeated
+		if remove && !slices.Contains(needed, d) && r.Fleet.Halted == "" { // a lost run may be repeated
 			err = errors.Join(err, shared.Delete(ctx, archive.Digest(d)))
 		}
 	}
 	return existing, err
 }
 
+// share copies the archive d from the local store to the backend. It does nothing if this machine lacks the archive.
 func (m *Member) share(ctx context.Context, d archive.Digest) error {
 	own, size, err := m.Archives.Open(ctx, d)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -123,8 +126,8 @@ func (m *Member) share(ctx context.Context, d archive.Digest) error {
 	return nil
 }
 
-// Supply adds a, which is verified and in the store of this machine, to the archives of the fleet, as that of the
-// target or of the version before it. It starts no run. The error is a refusal.
+// Supply adds a to the fleet's shared archives, as the archive of the target version or of the version before it. a
+// must be verified and in the local store. Supply starts no run. The error is an *api.Refusal.
 func (m *Member) Supply(ctx context.Context, a tracking.Archive, by string) error {
 	// Until the new archive is complete, the run keeps naming the one that it replaces.
 	if err := m.share(ctx, archive.Digest(a.Digest)); err != nil {
@@ -149,8 +152,8 @@ func (m *Member) Supply(ctx context.Context, a tracking.Archive, by string) erro
 	return nil
 }
 
-// finishStaging ends the staging of r, whose members fetch by wave, if the backend has the archive. After a failure
-// attend calls it again.
+// finishStaging marks the run r as staged if the backend has its archive. It is for runs whose members delay fetching
+// until their wave. Errors are ignored, because pollDuringWaves calls it again.
 func (m *Member) finishStaging(ctx context.Context, r tracking.Run) {
 	stored := false
 	for info, err := range m.backend.Archives().List(ctx) {

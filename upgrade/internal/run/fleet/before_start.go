@@ -17,8 +17,9 @@ import (
 // startLimit is how long BeforeStart waits if its context has no deadline. systemd allows a start 90 seconds.
 const startLimit = time.Minute
 
-// BeforeStart is upgrade.CatchUp. It calls run, the engine, only if this member has to catch up, and then reports
-// that it has joined. The error is nil if the application may use the data with this binary.
+// BeforeStart implements upgrade.CatchUp: it updates this member to the fleet's target version before the application
+// starts. It calls run, which runs the upgrade engine, only if the member has to catch up, and joined reports whether
+// it did. The error is nil if the application may use the data with this binary.
 func (m *Member) BeforeStart(ctx context.Context, run func(context.Context) error) (joined bool, err error) {
 	if _, bounded := ctx.Deadline(); !bounded {
 		var cancel context.CancelFunc
@@ -42,7 +43,9 @@ func (m *Member) BeforeStart(ctx context.Context, run func(context.Context) erro
 	return true, cmp.Or(err, <-verdict)
 }
 
-// mustCatchUp reads the record, and reports whether the application has to wait for the engine.
+// mustCatchUp reads the record, and reports whether this member must try to install the fleet's target version before
+// the application starts. An outdated binary always must. One that is merely behind gets a single attempt, which is
+// noted in the journal.
 func (m *Member) mustCatchUp(ctx context.Context) (bool, error) {
 	v, err := m.awaitRecord(ctx)
 	if err != nil || v.Self == "" {
@@ -53,13 +56,15 @@ func (m *Member) mustCatchUp(ctx context.Context) (bool, error) {
 	v.Local.Withheld = true
 	wants, _ := m.shouldCatchUp(v)
 	try := !outdated && !j.Fleet.Waited && j.Idle() && wants && v.MayCatchUp()
-	if try != j.Fleet.Waited { // without this note, a failure would end in the same attempt for ever
+	if try != j.Fleet.Waited { // without this flag, a failed attempt would repeat forever
 		try = m.started.Ledger.Edit(func(j *journal.Journal) { j.Fleet.Waited = try }) == nil && try
 	}
 	return outdated || try, nil
 }
 
-// awaitRecord returns the run, as soon as it can be read. The view is zero if the application starts without it.
+// awaitRecord retries until it can read the run from the fleet's database. A binary that is on trial or in its bake
+// time, and is meant to serve, waits only for firstReadTimeout. It then gets a zero view and no error, so that the
+// application starts anyway.
 func (m *Member) awaitRecord(ctx context.Context) (decide.View, error) {
 	onProbation := (m.started.OnTrial() || m.started.Baking()) && !m.Withheld()
 	limit, cancel := ctx, context.CancelFunc(func() {})
@@ -92,8 +97,9 @@ func (m *Member) awaitRecord(ctx context.Context) (decide.View, error) {
 	}
 }
 
-// awaitCatchUp returns once the engine is of no more use: nil if the binary may use the data, or why it may not. If
-// the member catches up, the process is replaced before that.
+// awaitCatchUp waits while the engine tries to install the fleet's target version. On success, the process is replaced.
+// Otherwise awaitCatchUp returns nil if the application may use the data with the current binary, or the reason why it
+// may not. ctx limits the wait, and running is the engine's context.
 func (m *Member) awaitCatchUp(ctx, running context.Context) error {
 	for wait.For(running, presenceInterval/10) == nil {
 		v, j := m.lastView(), m.started.Ledger.Now()
@@ -107,7 +113,7 @@ func (m *Member) awaitCatchUp(ctx, running context.Context) error {
 		case cancelled:
 			m.started.AskedToEnd()
 			return ctx.Err()
-		case !j.Idle() && !v.Local.OnTrial: // it is being replaced
+		case !j.Idle() && !v.Local.OnTrial: // the binary is being replaced
 		case ctx.Err() == nil && (v.Self == "" || outdated != "" || trying):
 		case outdated == "" && v.Self != "":
 			m.log.Warn("restarting to start the application with this binary", "not_caught_up", cmp.Or(why, pendingReason(v)))
@@ -121,7 +127,7 @@ func (m *Member) awaitCatchUp(ctx, running context.Context) error {
 	return errors.New("the server is being replaced, and must exit")
 }
 
-// pendingReason says what a member waits for, if it has not failed to catch up.
+// pendingReason explains why a member has not installed the fleet's target version yet, although no attempt has failed.
 func pendingReason(v decide.View) string {
 	switch r := v.Run; {
 	case v.MayCatchUp() || v.Local.OnTrial:

@@ -17,24 +17,25 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// The pause after a try to catch up doubles from the first of these to the second.
+// The delay after a failed attempt to catch up doubles from firstPause to maxPause.
 const firstPause, maxPause = 2 * time.Second, 10 * time.Minute
 
-// catchUpState is how far this member is with catching up to one target.
+// catchUpState is this member's progress in catching up to one target version.
 type catchUpState struct {
-	target   string // see targetOf
-	why      string // it has not caught up; "" if nothing is in the way
+	target   string // see targetKey
+	why      string // why the member has not caught up; "" if nothing blocks it
 	failures int
 
-	stop  func() // ends the fetch that is under way, and waits for it; nil if none was begun
-	ready bool   // it has what it needs
+	stop  func() // cancels the current fetch and waits for it; nil if none was started
+	ready bool   // step can be installed
 	step  catchUpStep
 }
 
-// targetKey identifies the target of v, and its archive, which an operator may replace.
+// targetKey returns a string that identifies the fleet's target version and its archive, which an operator may replace.
 func targetKey(v decide.View) string { return v.Run.Fleet.SetBy + v.Run.Fleet.Target.Digest }
 
-// Withheld reports whether this member serves no clients while it is late.
+// Withheld reports whether this member stays out of service until it has caught up: its application has not started
+// yet, or it runs an intermediate release on the way to the target.
 func (m *Member) Withheld() bool { return m.beforeStart.Load() || m.runsIntermediate() }
 
 // observeCatchUp sets the fields of v.Local that are about catching up. mu is held.
@@ -54,17 +55,17 @@ func (m *Member) observeCatchUp(v *decide.View) {
 	}
 }
 
-// Follow is called by the loop with each view. It brings the journal up to date, and gets the release
-// in the background if this member is late.
+// Follow is called by the control loop with each new view. It updates the journal, and starts or stops the background
+// fetch of the target release, depending on whether this member should catch up.
 func (m *Member) Follow(ctx context.Context, v decide.View) {
-	if v.Reports[m.id].Boot == v.Boot { // it has read what it wrote
+	if v.Reports[m.id].Boot == v.Boot { // this process has read back its own report
 		m.started.UsedRecord()
 	}
 	m.judgeSuspect(true)
 	m.updateJournal(v)
 	arrived := v.Local.Version == v.Run.Fleet.Target.Version && !v.Local.OnTrial
 	if arrived && m.started.Ledger.Now().Fleet.Via != "" {
-		_ = m.started.Ledger.Note(func(j *journal.Journal) { j.Fleet.Via = "" }) // the next change writes it too
+		_ = m.started.Ledger.Note(func(j *journal.Journal) { j.Fleet.Via = "" }) // retried with the next write
 	}
 	wants, why := m.shouldCatchUp(v)
 	m.mu.Lock()
@@ -92,7 +93,8 @@ func (m *Member) hasPreviousBinary(version string) bool {
 	return target != nil && target.OldVersion == version
 }
 
-// shouldCatchUp reports whether this member is to catch up. If it is late and is not, why says what it is kept by.
+// shouldCatchUp reports whether this member should install the fleet's target version. If the member is behind but
+// blocked, why gives the reason.
 func (m *Member) shouldCatchUp(v decide.View) (ok bool, why string) {
 	j, state, kind := m.started.Ledger.Now(), v.Run.Fleet, v.Late()
 	to, b := state.Target.Version, j.Setback
@@ -123,7 +125,9 @@ func (m *Member) shouldCatchUp(v decide.View) (ok bool, why string) {
 	return true, ""
 }
 
-// beginFetch gets ready to catch up to the target of v, after pause.
+// beginFetch starts a goroutine that waits for pause, and then fetches the release that this member needs to catch up
+// with the fleet. It retries with backoff, and wakes the control loop on success. A rollback to the previous binary
+// needs no fetch.
 func (m *Member) beginFetch(ctx context.Context, v decide.View, pause time.Duration) {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
@@ -136,7 +140,7 @@ func (m *Member) beginFetch(ctx context.Context, v decide.View, pause time.Durat
 			next := catchUpStep{archive: state.Target}
 			var err error
 			kept := m.soloRun(v, state.Target).Kind == tracking.KindRollback && m.hasPreviousBinary(state.Target.Version)
-			if !kept || pause > 0 && state.Target.Digest != "" { // after a failure the kept binary may be damaged
+			if !kept || pause > 0 && state.Target.Digest != "" { // after a failure, the previous binary may be damaged
 				if next, err = m.obtain(ctx, v); kept && err != nil {
 					next, err = catchUpStep{archive: state.Target}, nil
 				}
@@ -157,6 +161,7 @@ func (m *Member) beginFetch(ctx context.Context, v decide.View, pause time.Durat
 	}()
 }
 
+// stopFetching cancels and waits for the goroutine of beginFetch, if any, and allows the fetched archive to be deleted.
 func (m *Member) stopFetching() {
 	m.mu.Lock()
 	stop := m.catchUp.stop
@@ -168,7 +173,8 @@ func (m *Member) stopFetching() {
 	}
 }
 
-// recordFailure notes why a try to catch up to version has recordFailure, and returns the pause until the next.
+// recordFailure records why an attempt to catch up to version has failed, and returns the delay before the next
+// attempt.
 func (m *Member) recordFailure(version string, err error) time.Duration {
 	defer m.Record.Wake()
 	m.mu.Lock()
@@ -180,7 +186,8 @@ func (m *Member) recordFailure(version string, err error) time.Duration {
 	return pause
 }
 
-// soloRun returns the run that installs a on this member, on its way to the target of v.
+// soloRun returns a private run, not stored in the fleet's record, that installs a on this member to catch up with the
+// target of v.
 func (m *Member) soloRun(v decide.View, a tracking.Archive) tracking.Run {
 	state := v.Run.Fleet
 	r := tracking.Run{
@@ -190,7 +197,7 @@ func (m *Member) soloRun(v decide.View, a tracking.Archive) tracking.Run {
 	}
 	// The fleet has accepted the target, and this member's copy of the feed may be as old as its image.
 	r.Overrides = decide.Union(r.Overrides, []string{precheck.NextUpgrade})
-	if v.Outdated() != "" { // it may never get ready with these data, and has nothing else to serve with
+	if v.Outdated() != "" { // this binary may never become ready with the current data, and cannot serve anyway
 		r.Overrides = decide.Union(r.Overrides, []string{precheck.ServerReady, precheck.Withdrawn})
 	}
 	if m.belowFloor(v) {
@@ -199,13 +206,14 @@ func (m *Member) soloRun(v decide.View, a tracking.Archive) tracking.Run {
 	return r
 }
 
-// belowFloor reports whether the target is a rollback for this machine, even if it runs an older binary: it may have
-// rolled back locally.
+// belowFloor reports whether the target's release counter is lower than the highest that this machine has installed.
+// Installing the target is then a rollback, even if the machine runs a still older binary after a local rollback.
 func (m *Member) belowFloor(v decide.View) bool {
 	return v.Run.Fleet.Target.Counter < m.started.Ledger.Now().Floor
 }
 
-// checkRestart returns why this member may not restart now, to catch up to the target that the run setBy has set.
+// checkRestart rereads the record, and returns an error if this member may not restart now to catch up. setBy is the ID
+// of the run that set the expected target. If exact is set, the reports of all members are read too.
 func (m *Member) checkRestart(ctx context.Context, setBy string, exact bool) error {
 	observe := m.Parts.Observe // many members may be outdated at once, and none of them depends on the others
 	if exact {
@@ -221,8 +229,8 @@ func (m *Member) checkRestart(ctx context.Context, setBy string, exact bool) err
 	return now.Permit()
 }
 
-// CatchUp installs the target of v, or a release on the way to it, and restarts. Only a *turn.FatalError
-// is returned: after any other failure it serves on, and tries again later.
+// CatchUp installs the target of v, or an intermediate release, and restarts the server. The only error that it returns
+// is a *turn.FatalError. After any other failure, the member keeps serving and retries later.
 func (m *Member) CatchUp(ctx context.Context, v decide.View) error {
 	state := v.Run.Fleet
 	permit := func(ctx context.Context) error {
@@ -235,7 +243,7 @@ func (m *Member) CatchUp(ctx context.Context, v decide.View) error {
 		m.catchUp.why = fmt.Sprintf("%.400s", blocked)
 	}
 	m.mu.Unlock()
-	if blocked != nil { // it keeps its slot, and so its place in the queue
+	if blocked != nil { // the member keeps its slot, and so its place in the queue
 		wait.For(ctx, retryPause)
 		return nil
 	}

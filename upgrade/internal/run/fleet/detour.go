@@ -12,14 +12,15 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// A catchUpStep is what a late member installs next.
+// A catchUpStep is the release that a member installs next in order to catch up.
 type catchUpStep struct {
 	archive tracking.Archive
-	release archive.Verified // zero for a kept binary
+	release archive.Verified // zero if the previous binary is used
 }
 
-// obtain gets the target of v. If the fleet's archive has no build for this machine, it takes that from the feed. If
-// this binary does not trust the target's keys, it takes the newest required release that it does trust.
+// obtain fetches and verifies the release to install next, normally the target of v. If the fleet's archive has no
+// build for this machine, obtain fetches one from the feed. If this binary does not trust the target's keys, obtain
+// picks the newest required release that it does trust, as an intermediate step.
 func (m *Member) obtain(ctx context.Context, v decide.View) (catchUpStep, error) {
 	target := v.Run.Fleet.Target
 	rel, err := m.Staging.Obtain(ctx, m.soloRun(v, target))
@@ -49,16 +50,18 @@ func (m *Member) obtain(ctx context.Context, v decide.View) (catchUpStep, error)
 	return catchUpStep{}, fmt.Errorf("cannot use the archive of %s: %v; %s", target.Version, cause, detour)
 }
 
-// runsIntermediate reports whether the running binary was installed only because it can verify the target.
+// runsIntermediate reports whether the running binary was installed only as a step toward the fleet's target, because
+// it has the keys to verify that release.
 func (m *Member) runsIntermediate() bool {
 	return version.Same(m.started.Ledger.Now().Fleet.Via, m.started.Identity.Version)
 }
 
-// untrusted reports whether err says that too few of this binary's keys have signed an archive.
+// untrusted reports whether err means that too few of this binary's keys have signed an archive.
 func untrusted(err error) bool {
 	return reasonOf(err) == archive.UnknownKey || reasonOf(err) == archive.ThresholdUnmet
 }
 
+// reasonOf returns the Reason of the *archive.Error in err, or "" if there is none.
 func reasonOf(err error) string {
 	if bad := new(archive.Error); errors.As(err, &bad) {
 		return bad.Reason

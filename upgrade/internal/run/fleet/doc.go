@@ -1,39 +1,43 @@
-// Package fleet is one member's part in a fleet of servers that come and go, and share only a backend. Package decide
-// has the rules of a run there, and docs/fleet.md those for users.
+// Package fleet implements one member of a fleet: identical replicas that join and leave at any time, and share only a
+// backend. Package decide has the rules for runs in a fleet, and docs/fleet.md is the manual.
 //
-//	member.go     joining and leaving; start here
-//	identity.go   the ID of the member, what its journal remembers, and how many must serve
-//	product.go    keeping two products out of one fleet
-//	presence.go   what it keeps up to date in its report; telling the application that it is outdated
-//	pool.go       the alarm for an exhausted connection pool
-//	nudge.go      making others read the record
-//	questions.go  asking others, and answering them
-//	archives.go   sharing archives, and removing them
-//	catchup.go    installing the target without a run; detour.go, if its archive is of no use here
-//	before_*.go   catching up before the application starts
-//	hang.go       giving up the lead while the loop hangs, or the member is unfit
-//	noway.go      NoWayBack, before there is an engine
+//	member.go        joining and leaving; start here
+//	identity.go      the member's ID, the fleet state in its journal, and MinAvailable
+//	product.go       keeping two products out of one fleet
+//	presence.go      the status in the member's report; notifying the application that it is outdated
+//	pool.go          the alarm for an exhausted connection pool
+//	nudge.go         making other members reread the record
+//	questions.go     requests to other members, and their answers
+//	archives.go      sharing and deleting archives
+//	catchup.go       installing the target without a run
+//	detour.go        using the feed if this member cannot use the target's archive
+//	before_start.go  catching up before the application starts
+//	hang.go          transferring leadership if the loop hangs, or the member is not ready or behind
+//	irreversible.go  publishing NoWayBack, even before the engine runs
 //
-// # In place of requests
+// # Communication through the record
 //
-// Every member waits on the record at all times, which tells it the names of the keys that change. It reads only those
-// that concern it. So a run costs a member the same in a fleet of any size.
+// Members send no requests to each other. Each watches the record for the names of changed keys, and reads only the
+// keys that concern it. The cost of a run for one member therefore does not depend on the size of the fleet.
 //
-//	look         is written when the run changes for everybody, while it works or members catch up
-//	look/N       is written when a member whose ID hashes to N gets a turn; there are at most 1,024
-//	ask          the open questions of operators: a check, or the end of the bake time
-//	answer/<id>  the last answers of that member
+//	look         written when a change concerns all members, while a run is working or members catch up
+//	look/N       written when a member whose ID hashes to N gets a turn; there are at most 1,024
+//	ask          operators' open requests: to run checks, or to end the bake time
+//	answer/<id>  the latest answers of that member
 //
-// A nudge permits nothing, and may be lost: the member then finds the change at its next poll.
+// A write to a look key is called a nudge. It grants no permission, and may be lost: the member then finds the change
+// at its next poll.
 //
 // # Archives
 //
-// An archive is shared only after the run names it, and the leader lists the archives before it reads the run. So it
-// removes none that is on its way. The member that took the upload shares it, and the leader does so again if it is missing.
-// [Member.Supply] is the exception: it shares first, and checks again once the run names the archive.
+// An archive is shared only after the run references it, and the leader lists the archives before it reads the run. The
+// leader therefore never deletes an archive that is being added. The member that received the upload shares it, and the
+// leader does so again if it is missing. [Member.Supply] is the exception: it shares first, and checks again once the
+// run references the archive.
 //
 // # Catching up
 //
-// A late member gets the release in the background, and takes a slot only then, if it serves. It then does what a
-// standalone server does, on a record in memory ([turn.Solo]). The next process finishes the trial, and frees the slot.
+// A member that is behind the target fetches the release in the background. Only then does it take a catch-up slot, and
+// only if it serves clients. It upgrades like a standalone server, with an in-memory record ([turn.Solo]). The next
+// process finishes the trial, and frees the slot.
 package fleet

@@ -10,10 +10,11 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// detectHang takes this member out of the runs while its loop hangs, until ctx is done. Its heartbeats go on, so no
-// other member could tell. The loop undoes that with its next report.
+// detectHang monitors the control loop until ctx is done. If the loop hangs, detectHang marks this member's report, so
+// that runs skip it, and transfers leadership. Other members cannot detect the hang, because heartbeats continue. The
+// loop's next report clears the mark.
 func (m *Member) detectHang(ctx context.Context) {
-	var outage time.Time // when the database last failed while the loop was overdue: it may have waited for that
+	var outage time.Time // the last database failure while the loop was overdue, which may explain the delay
 	for wait.For(ctx, time.Second) == nil {
 		if m.Life.Overdue() < time.Second {
 			m.hung.Store(false)
@@ -35,7 +36,8 @@ func (m *Member) detectHang(ctx context.Context) {
 	}
 }
 
-// reportHung also sets Unready, which a leader with a released binary understands.
+// reportHung marks in this member's report that its control loop hangs. It also sets Unready, which a leader with an
+// older library version understands.
 func (m *Member) reportHung(ctx context.Context) error {
 	defer m.Record.Wake()
 	return m.Record.EditReport(ctx, func(r *tracking.Report) error {
@@ -45,7 +47,8 @@ func (m *Member) reportHung(ctx context.Context) error {
 	})
 }
 
-// stepDown transfers leadership to a member that does not hang, if this one leads. The caller tries again.
+// stepDown transfers leadership to a healthy member whose control loop does not hang, if this member is the leader. It
+// ignores errors, because the caller retries.
 func (m *Member) stepDown(ctx context.Context, members []cluster.Member) {
 	if !(decide.View{Self: m.id, Members: members}).Leads() {
 		return
@@ -60,8 +63,9 @@ func (m *Member) stepDown(ctx context.Context, members []cluster.Member) {
 	}
 }
 
-// stepDownWhileUnfit transfers leadership while this member is unfit for it, until ctx is done. It acts on the second
-// consecutive check, so that a member that has just started has time to get ready and to catch up.
+// stepDownWhileUnfit transfers leadership whenever this member is not ready or is behind, and another would be a better
+// leader. It runs until ctx is done. It acts on the second consecutive check, so that a member that has just started
+// has time to get ready and to catch up.
 func (m *Member) stepDownWhileUnfit(ctx context.Context) {
 	for unfit := false; wait.For(ctx, decide.Patience/2) == nil; {
 		m.mu.Lock()

@@ -22,9 +22,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// Identify returns the ID of this member: configured, or else its host name and a random part, which the journal keeps.
-// If the journal is a copy of another member's, it first forgets what belongs to that member. After an error the result
-// holds for this process only.
+// Identify returns the ID of this member: configured if it is set, or otherwise the host name with a random suffix,
+// which is saved in the journal. If the journal was copied from another member, Identify first clears that member's
+// state. After an error, the ID is valid for this process only.
 func Identify(started *guard.Started, backend Backend, configured string) (id string, err error) {
 	j := started.Ledger.Now()
 	was, here := j.Fleet, journal.Fleet{Name: j.Fleet.Name, Place: binfile.Place(started.Program, configured)}
@@ -49,10 +49,13 @@ func Identify(started *guard.Started, backend Backend, configured string) (id st
 // the next start takes a new ID.
 const contested = "contested"
 
-// maxRan is of how many programs the journal knows that they were members: more than a kept one can be behind.
+// maxRan is how many binaries the journal lists as having been fleet members. The list reaches further back than any
+// previous binary that is still kept.
 const maxRan = 32
 
-// updateJournal notes in the journal which binary runs here, how far the record has come, and what became of releases.
+// updateJournal saves in the local journal the fleet state that must survive a restart or a database restore: the
+// running binary, the revision of the record, the outcomes of releases, and the oldest allowed version. It writes only
+// if something has changed.
 func (m *Member) updateJournal(v decide.View) {
 	j, state := m.started.Ledger.Now(), v.Run.Fleet
 	next, running := j.Fleet, archive.Digest(v.Local.Program)
@@ -86,7 +89,8 @@ func (m *Member) updateJournal(v decide.View) {
 	}
 }
 
-// raiseVersionLimit returns limit in place of noted, if it is higher and the running version meets it.
+// raiseVersionLimit returns the new minimum version: limit if that is higher than current and the running version meets
+// it, and otherwise current.
 func raiseVersionLimit(current, limit, running string) string {
 	if !version.AtMost(limit, running) {
 		return current
@@ -97,9 +101,9 @@ func raiseVersionLimit(current, limit, running string) string {
 	return current
 }
 
-// MinAvailable returns how many others have to serve while one of so many members restarts, by setting:
-// a number, a share such as "75%", which is rounded up, or "" for half of them, rounded down. Only a number
-// keeps a member that is alone from restarting.
+// MinAvailable parses setting, and returns a function that maps the size of the fleet to the number of other members
+// that must serve while one restarts. The setting is a number, a percentage such as "75%" (rounded up), or "" for half
+// (rounded down). Only a number can keep the sole member of a fleet from restarting.
 func MinAvailable(setting string) (func(members int) int, error) {
 	digits, share := strings.CutSuffix(strings.TrimSpace(setting), "%")
 	n, err := strconv.Atoi(strings.TrimSpace(digits))

@@ -25,7 +25,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// A Backend is upgrade.Fleet, which has the contract.
+// A Backend is the storage that a fleet shares. It mirrors upgrade.Fleet, which documents the contract.
 type Backend interface {
 	Record() tracking.Store
 	Archives() archive.Store
@@ -33,28 +33,28 @@ type Backend interface {
 	Leave(ctx context.Context, id cluster.MemberID) error
 }
 
-// Parts are those of the engine that a Member uses. They are built on it, and so are attached later.
+// Parts are the engine components that a Member uses. They depend on the Member, so they are set after New.
 type Parts struct {
 	Life     *lifecycle.State
 	Record   *record.Record
 	Health   *health.Monitor
 	Staging  *staging.Stager
-	Archives archive.Store // of this machine
+	Archives archive.Store // the local store
 	Turn     *turn.Turn
 	Notices  *events.Notices
 	Output   *crashlog.Last
-	Rules    tracking.Rules // of a run that begins here
+	Rules    tracking.Rules // the rules for runs that this member starts
 
-	Observe    func(context.Context) (decide.View, error) // the run, the members and this machine
-	ObserveAll func(context.Context) (decide.View, error) // with the reports
-	ObserveRun func(context.Context) (decide.View, error) // without the members: it works before Join
-	Report     func(context.Context) api.PeerReport       // of this member, without its readiness
+	Observe    func(context.Context) (decide.View, error) // reads the run, the members and this machine's state
+	ObserveAll func(context.Context) (decide.View, error) // also reads the reports
+	ObserveRun func(context.Context) (decide.View, error) // omits the members, so it works before Join
+	Report     func(context.Context) api.PeerReport       // returns this member's report, without readiness
 	Check      func(context.Context, api.CheckOptions) (api.CheckReport, error)
 	EndBake    func() error
 	Look       func() // makes the engine read the record again
 
 	FromFeed func(context.Context, archive.Digest) (io.ReadCloser, error)
-	Detours  func(ctx context.Context, from, to, platform string) ([]tracking.Archive, error) // of follow.Follower
+	Detours  func(ctx context.Context, from, to, platform string) ([]tracking.Archive, error) // see autoupdate.Follower
 
 	Disabled error // why this member refuses upgrades; nil if it does not
 }
@@ -68,25 +68,25 @@ type Member struct {
 	started *guard.Started
 	log     record.Logger
 
-	attempted          chan struct{} // closed once entry is set
+	attempted          chan struct{} // closed once lastJoin is set
 	lastJoin           atomic.Pointer[joinResult]
 	nudges             nudges
-	viewChanged        chan struct{} // the loop has observed
-	poolErrors         chan error    // from notePool to alarmOnPool
-	irreversibleShared bool          // the fleet has heard what this process has said; only the loop uses it
+	viewChanged        chan struct{} // signalled when the loop has a new view
+	poolErrors         chan error    // from checkPoolError to alarmOnPool
+	irreversibleShared bool          // the record has this process's NoWayBack; only the loop uses it
 	answering          sync.Mutex    // held while the answers are written
 
 	mu           sync.Mutex
-	view         decide.View // as the loop has seen it last, without the reports
+	view         decide.View // the loop's latest view, without the reports
 	presence     tracking.Presence
-	peer         api.PeerReport // as in presence
+	peer         api.PeerReport // the decoded form of presence.Peer
 	catchUp      catchUpState
 	betterLeader string // see decide.View.FitterLeader
 	shared       string // the latest run whose archive was seen in the backend during staging
 	notReady     error  // the first error of the Ready hook since it last succeeded
 
-	joiningUntil time.Time   // see firstLook
-	hung         atomic.Bool // as watchLoop has reported
+	joiningUntil time.Time   // see firstReadTimeout
+	hung         atomic.Bool // detectHang has reported a hang
 	beforeStart  atomic.Bool // the engine runs without the application
 }
 
@@ -103,8 +103,8 @@ func New(backend Backend, id string, started *guard.Started, log record.Logger) 
 	return m
 }
 
-// Join makes this a member until end, which the engine calls once its loop has returned. The member
-// then leaves if ctx is done, unless it is only restarting.
+// Join joins the fleet in the background, and starts the member's goroutines. The engine calls end after its loop has
+// returned. end stops the goroutines and, if ctx is done, leaves the fleet, unless the server is only restarting.
 func (m *Member) Join(ctx context.Context) (end func()) {
 	heartbeatCtx, stopHeartbeats := context.WithCancel(context.WithoutCancel(ctx))
 	m.refreshPeerReport(ctx)
@@ -144,14 +144,14 @@ func (m *Member) Join(ctx context.Context) (end func()) {
 	}
 }
 
-// An joinResult is the result of the last attempt to join.
+// A joinResult is the result of an attempt to join.
 type joinResult struct {
 	membership cluster.Membership
 	err        error
 }
 
-// joinWithRetries joins as soon as the fleet is known to be that of this product, and reports whether that was before the end
-// of ctx. The heartbeats go on until the end of beating.
+// joinWithRetries verifies that the fleet belongs to this product, and then joins it. It retries until ctx is done, and
+// reports whether it has joined. Heartbeats continue until heartbeatCtx is done.
 func (m *Member) joinWithRetries(ctx, heartbeatCtx context.Context) bool {
 	for first := true; ; first = false {
 		e := &joinResult{err: claimForProduct(ctx, m.backend.Record(), m.started.Identity.Product)}
@@ -173,13 +173,13 @@ func (m *Member) joinWithRetries(ctx, heartbeatCtx context.Context) bool {
 	}
 }
 
-// leaveTimeout is how long the end of the server waits for the backend.
+// leaveTimeout is how long shutdown waits for the backend.
 const leaveTimeout = 3 * time.Second
 
-// exitIsDeliberate reports whether this end is a goodbye. A program on trial that ends by itself has failed,
-// and must not be taken for one that was scaled in.
+// exitIsDeliberate reports whether this shutdown should count as leaving the fleet. It returns false for a binary on
+// trial that exits without being asked to: that is a failure, and must not be mistaken for scaling in.
 func (m *Member) exitIsDeliberate() bool {
-	for range 20 { // the application says so in another goroutine
+	for range 20 { // the application reports the request in another goroutine
 		if !m.started.OnTrial() || m.started.Ending() {
 			return true
 		}
@@ -188,7 +188,7 @@ func (m *Member) exitIsDeliberate() bool {
 	return false
 }
 
-// leaveRun gives up what this member holds in the run.
+// leaveRun releases what this departing member holds in the run, such as its turn, and notifies the affected members.
 func (m *Member) leaveRun(ctx context.Context) error {
 	err := m.Record.Update(ctx, m.Parts.Observe, func(v decide.View) (*tracking.Run, error) {
 		if s := v.Goodbye(); s.Do == decide.ActSwap {
@@ -223,7 +223,8 @@ func (m *Member) TransferLeadership(ctx context.Context, to cluster.MemberID) er
 	return membership.TransferLeadership(ctx, to)
 }
 
-// membership returns the membership, or why there is none. It waits a moment for the first attempt.
+// membership returns the backend's membership, or the error of the last attempt to join. It waits up to
+// firstReadTimeout for the first attempt.
 func (m *Member) membership(ctx context.Context) (cluster.Membership, error) {
 	if m.lastJoin.Load() == nil {
 		select {
@@ -238,13 +239,14 @@ func (m *Member) membership(ctx context.Context) (cluster.Membership, error) {
 	return e.membership, e.err
 }
 
-// lastView returns what the loop has seen last; its Self is "" before the first look.
+// lastView returns the control loop's latest view. Its Self is "" until the loop has read the record.
 func (m *Member) lastView() decide.View {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.view
 }
 
+// answerKey returns the key in the record under which the member id answers other members' requests.
 func answerKey(id string) string {
 	return keyAnswer + strings.TrimPrefix(tracking.MemberKey(id), tracking.KeyMember)
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// NoWayBack puts on record that no program older than that of started can use the shared data. It needs no
-// engine: applications migrate their data before they start one.
+// NoWayBack makes an upgrade irreversible: it writes to the fleet's record that no binary older than the running one
+// can use the shared data. It works without an engine, because applications migrate their data before they start one.
 func NoWayBack(ctx context.Context, backend Backend, started *guard.Started, log record.Logger) error {
 	product, version := started.Identity.Product, started.Identity.Version
 	if err := claimForProduct(ctx, backend.Record(), product); err != nil {
@@ -28,7 +28,7 @@ func NoWayBack(ctx context.Context, backend Backend, started *guard.Started, log
 	err := rec.Update(ctx, rec.ReadRun, func(v decide.View) (*tracking.Run, error) {
 		v.Now, v.Local.Version = time.Now().UTC(), version
 		if no := v.MayMigrate(); no != nil {
-			// The application may exit before it runs the engine, and its next start is to roll back.
+			// The application may exit before it runs the engine, and its next start must be able to roll back.
 			if previous := started.Ledger.Now().Barred(); previous != "" && v.Unshared(previous) {
 				no = errors.Join(no, started.Ledger.Edit((*journal.Journal).Reopen))
 			}
@@ -51,26 +51,27 @@ func NoWayBack(ctx context.Context, backend Backend, started *guard.Started, log
 	return nil
 }
 
-// Shut notes in the journal that the previous program cannot read the shared data, as another member has said.
+// Shut bars a rollback to the previous binary in the journal, because another member has reported that this version
+// cannot read the shared data.
 func (m *Member) Shut(v decide.View) error {
 	return m.started.Ledger.Edit(func(j *journal.Journal) {
 		j.Shut()
-		j.Fleet.Shared = archive.Digest(v.Local.Program) // it must not be taken for a NoWayBack of this binary
+		j.Fleet.Shared = archive.Digest(v.Local.Program) // don't mistake this for a NoWayBack call by this binary
 	})
 }
 
-// Reopen notes in the journal that the previous binary can read the shared data after all.
+// Reopen allows a rollback to the previous binary again, by recording in the journal that it can read the shared data.
 func (m *Member) Reopen() error { return m.started.Ledger.Edit((*journal.Journal).Reopen) }
 
-// mustShareIrreversible reports whether the fleet has yet to hear of this program's NoWayBack. It hears it once: an
-// operator may open the way again, and versions without an order would overwrite each other for ever.
-// Only the loop calls it.
+// mustShareIrreversible reports whether this binary has forbidden rollback by calling NoWayBack, and that still has to
+// be written to the fleet's record. It is written only once, because an operator may retract it, and versions that
+// cannot be ordered would overwrite each other forever. Only the control loop calls this method.
 func (m *Member) mustShareIrreversible(v decide.View) bool {
 	j, running := m.started.Ledger.Now(), archive.Digest(v.Local.Program)
 	recorded := v.ShareNoWayBack().Do == decide.ActNothing
 	pending := m.started.SaidNoWayBack() && !m.irreversibleShared
 	m.irreversibleShared = m.irreversibleShared || pending && recorded
-	// An earlier process may have said so, and have ended before it ran the engine.
+	// An earlier process may have called NoWayBack, and exited before it ran the engine.
 	target := j.Target()
 	if target == nil || !target.Shut || target.New != running || j.Fleet.Shared == running {
 		return pending
@@ -78,6 +79,7 @@ func (m *Member) mustShareIrreversible(v decide.View) bool {
 	if !recorded && v.Unshared(target.OldVersion) {
 		return true
 	}
-	_ = m.started.Ledger.Note(func(j *journal.Journal) { j.Fleet.Shared = running }) // or else the next process says it again
+	// On error, the next process shares it again.
+	_ = m.started.Ledger.Note(func(j *journal.Journal) { j.Fleet.Shared = running })
 	return pending
 }

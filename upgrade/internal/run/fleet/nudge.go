@@ -15,22 +15,23 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// The keys that stand in for requests.
+// Members write these keys in the record instead of sending requests to each other.
 const (
 	keyNudge  = "look"
 	keyAsk    = "ask"
 	keyAnswer = "answer/"
 )
 
-// nudgeKey is the key that nudges the member id. Members share these keys, so none is left behind.
+// nudgeKey returns the key whose write makes the member id reread the record. IDs are hashed onto a fixed set of keys,
+// so departed members leave no keys behind.
 func nudgeKey(id string) string {
 	return keyNudge + "/" + strconv.Itoa(int(crc32.ChecksumIEEE([]byte(id))%1024))
 }
 
-// retryPause is the time between two tries while the backend is away.
+// retryPause is the delay between attempts while the backend is unreachable.
 const retryPause = time.Second
 
-// nudges are the keys that are still to be written.
+// nudges is the set of keys that still have to be written to make other members reread the record.
 type nudges struct {
 	added chan struct{}
 
@@ -38,6 +39,7 @@ type nudges struct {
 	keys map[string]bool
 }
 
+// add queues keys, and wakes sendNudges.
 func (n *nudges) add(keys ...string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -53,7 +55,8 @@ func (n *nudges) add(keys ...string) {
 	}
 }
 
-// flush writes the keys. Those that it could not write stay.
+// flush writes an empty value to each queued key, which wakes the members that watch it. After an error, the unwritten
+// keys stay queued.
 func (n *nudges) flush(ctx context.Context, store tracking.Store) error {
 	n.mu.Lock()
 	keys := slices.Sorted(maps.Keys(n.keys))
@@ -64,7 +67,7 @@ func (n *nudges) flush(ctx context.Context, store tracking.Store) error {
 		if err == nil {
 			_, err = store.Swap(ctx, key, rev, nil)
 		}
-		if err != nil && !errors.Is(err, tracking.ErrConflict) { // somebody else has just nudged
+		if err != nil && !errors.Is(err, tracking.ErrConflict) { // a conflict means that another member has just nudged
 			n.add(keys[i:]...)
 			return err
 		}
@@ -72,8 +75,8 @@ func (n *nudges) flush(ctx context.Context, store tracking.Store) error {
 	return nil
 }
 
-// keysToNudge returns the keys of those who have to look, now that next has replaced old. Members follow the run
-// by themselves, except while it works or some catch up.
+// keysToNudge returns the keys to write so that the members affected by the change from old to next reread the record.
+// Nudges are needed only while a run is working or members catch up. At other times, every member watches the run.
 func keysToNudge(old, next tracking.Run) (keys []string) {
 	catching := len(old.Fleet.CatchingUp) > 0
 	if old.Status != tracking.Working && !catching {
@@ -105,12 +108,13 @@ func keysToNudge(old, next tracking.Run) (keys []string) {
 	return keys
 }
 
-// Swapped is told of each swap of the run by this process.
+// Swapped is called each time this process replaces the run in the record. It notifies the affected members.
 func (m *Member) Swapped(old, next tracking.Run) { m.nudges.add(keysToNudge(old, next)...) }
 
-// NudgeAll implements peer.Relay.
+// NudgeAll makes all members reread the record. It implements peer.Relay.
 func (m *Member) NudgeAll() { m.nudges.add(keyNudge) }
 
+// sendNudges writes queued nudges to the record, with retries, until ctx is done.
 func (m *Member) sendNudges(ctx context.Context) {
 	for {
 		select {
@@ -124,7 +128,8 @@ func (m *Member) sendNudges(ctx context.Context) {
 	}
 }
 
-// listen follows the names of the keys that change, until ctx is done.
+// listen watches the record for changed keys until ctx is done. It makes the engine reread the record when this member
+// is nudged, and answers other members' questions.
 func (m *Member) listen(ctx context.Context) {
 	var position tracking.Revision
 	answers := newAnswerer(m)
@@ -147,16 +152,16 @@ func (m *Member) listen(ctx context.Context) {
 	}
 }
 
-// The times between two looks of a member whose turn is announced, and of a leader with turns of a wave in flight.
+// The polling intervals of a member in the next wave, and of a leader while a wave is in progress.
 const (
 	nextWaveInterval = time.Second
 	leaderInterval   = 200 * time.Millisecond
 )
 
-// pollDuringWaves looks for news more often than the heartbeats bring them, while a wave would wait for this member, until ctx
-// is done. In a large fleet the next heartbeat may be most of a minute away.
+// pollDuringWaves polls the record frequently whenever a wave would otherwise wait for this member, until ctx is done.
+// Changes normally arrive with heartbeats, which can be most of a minute apart in a large fleet.
 func (m *Member) pollDuringWaves(ctx context.Context) {
-	var seen *tracking.Revision // of this member's key for nudges
+	var seen *tracking.Revision // the last revision of this member's nudge key
 	for pause := nextWaveInterval; wait.For(ctx, pause) == nil; {
 		v := m.lastView()
 		switch pause = nextWaveInterval; {
@@ -165,7 +170,7 @@ func (m *Member) pollDuringWaves(ctx context.Context) {
 			m.finishStaging(ctx, v.Run)
 		case v.Leads() && (v.InWaves() && len(v.Run.Turns) > 0 || awaitsFetches(v)):
 			pause = leaderInterval
-			_, _, _ = m.backend.Record().Wait(ctx, "") // the backend finds out what has changed, and tells the loop
+			_, _, _ = m.backend.Record().Wait(ctx, "") // makes the backend check for changes and wake the loop
 		case v.ComesNext():
 			if _, rev, err := m.backend.Record().Load(ctx, nudgeKey(m.id)); err == nil && (seen == nil || *seen != rev) {
 				seen = &rev
@@ -177,7 +182,7 @@ func (m *Member) pollDuringWaves(ctx context.Context) {
 	}
 }
 
-// awaitsFetches reports whether the leader may be waiting for the checks of members that it has admitted.
+// awaitsFetches reports whether the leader may be waiting for members to fetch the archive and run their checks.
 func awaitsFetches(v decide.View) bool {
 	return v.FetchesByWave() && v.Run.Status == tracking.Working && v.Run.Wish == tracking.Go
 }

@@ -20,8 +20,9 @@ import (
 
 const presenceInterval = time.Second
 
-// readinessInterval is the time between two calls of the Ready hook, which may cost a statement. A run takes longer
-// with each member, and so does this: it costs a member the same in a fleet of any size.
+// readinessInterval returns the time between calls of the Ready hook, which may cost a database query. The interval
+// grows with the fleet, as the duration of a run does, so each member makes about the same number of calls per run in a
+// fleet of any size.
 func readinessInterval(v decide.View) time.Duration {
 	busy := time.Duration(len(v.Members)) * 100 * time.Millisecond
 	if v.Run.Status == tracking.Working || len(v.Run.Fleet.CatchingUp) > 0 {
@@ -48,7 +49,8 @@ func (m *Member) Observe(v *decide.View) {
 	m.observeCatchUp(v)
 }
 
-// presenceLoop brings the presence up to date until ctx is done. The loop writes it.
+// presenceLoop keeps this member's readiness and status up to date until ctx is done. The control loop publishes them
+// in the member's report. presenceLoop also notifies the application when the binary becomes outdated.
 func (m *Member) presenceLoop(ctx context.Context) {
 	var lastReadyCheck time.Time
 	notified, retryDue := "", false
@@ -66,7 +68,7 @@ func (m *Member) presenceLoop(ctx context.Context) {
 				}
 			})
 		}
-		if unready { // a server that starts is ready soon
+		if unready { // poll faster, because a starting server is usually ready soon
 			pause = min(pause, max(time.Since(began)/4, health.MaxAge/5))
 		}
 		m.refreshPeerReport(ctx)
@@ -83,11 +85,11 @@ func (m *Member) presenceLoop(ctx context.Context) {
 	}
 }
 
-// firstReadTimeout is how long a member that starts stays out of service while it does not know whether it is
-// outdated. It serves after that, and at once if the backend refuses: an outage blocks no start.
+// firstReadTimeout is how long a starting member stays out of service while it does not know whether it is outdated. It
+// serves after that time, or as soon as the backend fails, so that an outage blocks no start.
 const firstReadTimeout = 3 * time.Second
 
-// InService returns why this member should get no clients; nil if the fleet has nothing against that.
+// InService returns nil if the fleet allows this member to serve clients, and otherwise the reason why it must not.
 func (m *Member) InService() error {
 	if m.started.Isolated() {
 		return errors.New(m.id + " runs a new binary that has not been able to use the fleet's database")
@@ -135,7 +137,7 @@ func (m *Member) NotServing() (reason string, needed int) {
 	return reason, max(1, m.view.MinAvailable)
 }
 
-// Unreachable notes that the loop could not read the record.
+// Unreachable records that the fleet's record could not be read. A starting member then stops waiting for it.
 func (m *Member) Unreachable() {
 	m.judgeSuspect(false)
 	m.mu.Lock()
@@ -143,14 +145,15 @@ func (m *Member) Unreachable() {
 	m.joiningUntil = time.Time{}
 }
 
-// judgeSuspect blames a binary that was rolled back because it never read the record, if the first attempt of this
-// one has succeeded. Otherwise that was an outage.
+// judgeSuspect decides the case of a release that was rolled back because it never reached the fleet's database.
+// reached is the result of the restored binary's first attempt. On success, the journal marks the release as failed.
+// Otherwise the cause was an outage, and the release is excused.
 func (m *Member) judgeSuspect(reached bool) {
 	if j := m.started.Ledger.Now(); j.Fleet.Suspect.Program == "" || !j.Idle() {
 		return
 	}
-	_ = m.started.Ledger.Note(func(j *journal.Journal) { // the next change writes it too
-		if reached && j.New != j.Fleet.Suspect.Program { // or else a crash has prevented the rollback
+	_ = m.started.Ledger.Note(func(j *journal.Journal) { // retried with the next write
+		if reached && j.New != j.Fleet.Suspect.Program { // if they are equal, a crash prevented the rollback
 			j.Blame(j.Fleet.Suspect)
 		} else if !reached {
 			j.Excuse(j.Fleet.Suspect.Version)
@@ -162,6 +165,7 @@ func (m *Member) judgeSuspect(reached bool) {
 	}
 }
 
+// outdatedNotice returns the notification that this member's binary is too old for the shared data.
 func outdatedNotice(v decide.View) api.Notice {
 	return api.Notice{
 		ID: events.NoticeID(v.Self, v.Local.Version, v.Run.Fleet.Oldest), Type: "fleet.outdated", Version: v.Local.Version,
@@ -173,7 +177,8 @@ func outdatedNotice(v decide.View) api.Notice {
 func (m *Member) refreshPeerReport(ctx context.Context) {
 	r := m.Report(ctx)
 	m.mu.Lock()
-	// The end of the bake time moves all the time: by moments, and by minutes while its run works.
+	// Avoid needless writes: the end of the bake time shifts slightly all the time, and by minutes while its run is
+	// working.
 	if was := m.peer.Bake; was != nil && r.Bake != nil && !was.Until.IsZero() && !r.Bake.Until.IsZero() &&
 		(m.view.Run.Status == tracking.Working || r.Bake.Until.Sub(was.Until).Abs() < time.Minute) {
 		r.Bake.Until = was.Until
@@ -185,6 +190,7 @@ func (m *Member) refreshPeerReport(ctx context.Context) {
 	}
 }
 
+// setPresence applies edit to this member's status. If the status changes, it wakes the control loop to publish it.
 func (m *Member) setPresence(edit func(*tracking.Presence)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -194,11 +200,12 @@ func (m *Member) setPresence(edit func(*tracking.Presence)) {
 	}
 }
 
-// Reports implements peer.Relay.
+// Reports reads the reports of the other healthy members from the record, and returns them by ID. It implements
+// peer.Relay.
 func (m *Member) Reports(ctx context.Context, members []cluster.Member) map[string]api.PeerReport {
 	ids, found := m.healthyPeers(members), map[string]api.PeerReport{}
 	var all decide.View
-	if len(ids) > 2 { // a follower that asks only the leader is not to read all reports
+	if len(ids) > 2 { // a follower that needs only the leader's report must not read them all
 		var err error
 		if all, err = m.Record.ReadAll(ctx); err != nil {
 			return found
@@ -207,7 +214,7 @@ func (m *Member) Reports(ctx context.Context, members []cluster.Member) map[stri
 	for _, id := range ids {
 		r, cached := all.Reports[id]
 		if !cached {
-			r, _ = m.Record.Report(ctx, id) // without it the member has not answered
+			r, _ = m.Record.Report(ctx, id) // an error counts as no answer
 		}
 		var peer api.PeerReport
 		if json.Unmarshal([]byte(r.Presence.Peer), &peer) == nil && peer.Member == id {
@@ -218,7 +225,7 @@ func (m *Member) Reports(ctx context.Context, members []cluster.Member) map[stri
 	return found
 }
 
-// healthyPeers returns the IDs of the healthy ones among members, but for this one.
+// healthyPeers returns the IDs of the healthy members, except this one.
 func (m *Member) healthyPeers(members []cluster.Member) (ids []string) {
 	for _, other := range members {
 		if other.Healthy && string(other.ID) != m.id {

@@ -10,11 +10,12 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// keyProduct has the name of the product whose fleet this is. The first member writes it.
+// keyProduct holds the name of the product that owns the fleet. The first member writes it.
 const keyProduct = "product"
 
-// claimForProduct returns nil if the fleet of store is that of product, and a refusal if it is another's. Two products in one
-// fleet would roll back, and outdate, each other.
+// claimForProduct registers product as the owner of the fleet in store, unless it already has one. It returns a refusal
+// if another product owns the fleet. Two products in one fleet would roll each other back and mark each other as
+// outdated.
 func claimForProduct(ctx context.Context, store tracking.Store, product string) error {
 	for {
 		owner, rev, err := store.Load(ctx, keyProduct)

@@ -18,11 +18,11 @@ import (
 )
 
 const (
-	maxOpen        = 4               // questions, and answers of one member
-	maxQuestionAge = 5 * time.Minute // after that its asker has died; clocks may differ
+	maxOpen        = 4               // how many questions, and answers per member, are kept
+	maxQuestionAge = 5 * time.Minute // after this the sender has died; allows for clock skew
 )
 
-// A question is put to all other members.
+// A question is a request to all other members, sent through the record.
 type question struct {
 	ID    string            `json:"id"`
 	By    string            `json:"by"`
@@ -35,22 +35,22 @@ type question struct {
 func (q question) stale() bool { return time.Since(q.At) > maxQuestionAge }
 
 type answer struct {
-	ID string `json:"id"` // of the question
+	ID string `json:"id"` // the ID of the question
 	peer.Answer
 }
 
-// Check implements peer.Relay.
+// Check asks the other members to run their checks, and returns the answers by ID. It implements peer.Relay.
 func (m *Member) Check(ctx context.Context, members []cluster.Member, opt api.CheckOptions) map[string]peer.Answer {
 	return m.ask(ctx, members, question{Check: &opt})
 }
 
-// EndBake implements peer.Relay.
+// EndBake asks the other members to end their bake time, and returns the answers by ID. It implements peer.Relay.
 func (m *Member) EndBake(ctx context.Context, members []cluster.Member) map[string]peer.Answer {
 	return m.ask(ctx, members, question{EndBake: m.lastView().Run.ID})
 }
 
-// ask puts q on record, and returns the answers of members by ID. It waits for none that falls silent, and
-// for the slow ones no longer than a run would.
+// ask writes q to the record, waits for the other healthy members to answer, and returns the answers by ID. It stops
+// waiting for a member that misses its heartbeats, and waits at most decide.Patience, as a run would.
 func (m *Member) ask(ctx context.Context, members []cluster.Member, q question) map[string]peer.Answer {
 	open, answers, store := m.healthyPeers(members), map[string]peer.Answer{}, m.backend.Record()
 	if len(open) == 0 {
@@ -98,11 +98,11 @@ func (m *Member) ask(ctx context.Context, members []cluster.Member, q question) 
 	return answers
 }
 
-// withdraw takes q off the record, so that members which start later do not answer it.
+// withdraw removes q from the record, so that members that start later do not answer it.
 func (m *Member) withdraw(ctx context.Context, q question) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()
-	_ = editList(ctx, m.backend.Record(), keyAsk, func(all []question) []question { // or else it goes stale
+	_ = editList(ctx, m.backend.Record(), keyAsk, func(all []question) []question { // on error, q expires
 		return slices.DeleteFunc(all, func(other question) bool { return other.ID == q.ID })
 	})
 }
@@ -110,13 +110,13 @@ func (m *Member) withdraw(ctx context.Context, q question) {
 // An answerer answers each question once. One goroutine uses it.
 type answerer struct {
 	member *Member
-	known  []question // at the last read
+	known  []question // the questions seen at the last read
 	all    sync.WaitGroup
 }
 
 func newAnswerer(m *Member) *answerer { return &answerer{member: m} }
 
-// answerNew begins to answer the new questions on record.
+// answerNew reads the questions in the record, and starts a goroutine to answer each new one.
 func (a *answerer) answerNew(ctx context.Context) error {
 	all, _, err := loadList[question](ctx, a.member.backend.Record(), keyAsk)
 	if err != nil {
@@ -131,6 +131,7 @@ func (a *answerer) answerNew(ctx context.Context) error {
 	return nil
 }
 
+// answer carries out another member's request q, and writes the result to the record.
 func (m *Member) answer(ctx context.Context, q question) {
 	a, err := answer{ID: q.ID}, errors.New("it does not support that request")
 	switch {
@@ -157,7 +158,7 @@ func (m *Member) answer(ctx context.Context, q question) {
 	}
 }
 
-// loadList reads the list under key. One that is damaged counts as empty: nothing is decided by it.
+// loadList reads the JSON list under key. A corrupt list counts as empty, because no decision depends on it.
 func loadList[T any](ctx context.Context, store tracking.Store, key string) (all []T, rev tracking.Revision, err error) {
 	data, rev, err := store.Load(ctx, key)
 	if err == nil && json.Unmarshal(data, &all) != nil {
@@ -166,7 +167,8 @@ func loadList[T any](ctx context.Context, store tracking.Store, key string) (all
 	return all, rev, err
 }
 
-// editList changes the list under key, and keeps its last maxOpen items, as far as they fit.
+// editList applies edit to the JSON list under key, and retries on conflicts. It keeps the last maxOpen items, or fewer
+// if they exceed the size limit of a value.
 func editList[T any](ctx context.Context, store tracking.Store, key string, edit func([]T) []T) error {
 	for {
 		all, rev, err := loadList[T](ctx, store, key)

@@ -17,16 +17,15 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 )
 
-// AwaitStaged waits until every member holds the archive of run. The error is a refusal. If a
-// member lacks the free space, no waiting helps: that refusal is returned as full, and the caller
-// removes the run.
+// AwaitStaged waits until every member has the archive of run. If a member lacks free space, waiting would not help, so
+// AwaitStaged returns that refusal as full, and the caller removes the run. Any other refusal is returned as err.
 func (s *Stager) AwaitStaged(ctx context.Context, run string) (full *api.Refusal, err error) {
 	waiting, stop := context.WithTimeout(ctx, s.c.Timeout)
 	defer stop()
 	waiting, cancel := context.WithCancelCause(waiting)
 	defer cancel(nil)
 	go func() {
-		if s.c.Shared != nil { // a fleet goes on without such a member
+		if s.c.Shared != nil { // a fleet continues without a member whose disk is full
 			return
 		}
 		if no := s.awaitNoSpaceReport(waiting, run); no != nil {
@@ -57,14 +56,14 @@ func (s *Stager) AwaitStaged(ctx context.Context, run string) (full *api.Refusal
 	return nil, nil
 }
 
-// awaitNoSpaceReport returns a refusal once a member reports that the archive of run does not fit;
-// nil when ctx is done.
+// awaitNoSpaceReport waits until a member reports that the archive of run does not fit on its disk, and returns that as
+// a refusal. It returns nil when ctx is done or the record fails.
 func (s *Stager) awaitNoSpaceReport(ctx context.Context, run string) *api.Refusal {
 	var position tracking.Revision
 	for first := true; ; first = false {
 		keys, now, err := s.c.Tracking.Wait(ctx, position)
 		if err != nil {
-			return nil // AwaitStaged meets the same error
+			return nil // AwaitStaged gets the same error
 		}
 		position = now
 		no := s.findNoSpaceReport(ctx, keys, run)
@@ -80,7 +79,8 @@ func (s *Stager) awaitNoSpaceReport(ctx context.Context, run string) *api.Refusa
 	}
 }
 
-// findNoSpaceReport looks for such a report among keys; among all if keys is nil.
+// findNoSpaceReport returns a refusal if a member has reported that the archive of run does not fit on its disk. It
+// reads only the reports stored under keys, or all reports if keys is nil.
 func (s *Stager) findNoSpaceReport(ctx context.Context, keys []string, run string) *api.Refusal {
 	members, err := s.c.Cluster.Members(ctx)
 	if err != nil {
@@ -105,7 +105,8 @@ func (s *Stager) findNoSpaceReport(ctx context.Context, keys []string, run strin
 	return nil
 }
 
-// timeoutRefusal is the refusal once the time for the other members is up. It names them if it can.
+// timeoutRefusal returns the error for an archive that has not reached all members in time. It names the members that
+// lack the archive, if their reports can be read.
 func (s *Stager) timeoutRefusal(ctx context.Context, cause error) error {
 	no := &api.Refusal{Kind: api.Unavailable, Reason: reasons.ReplicationIncomplete, Err: cause,
 		Message: fmt.Sprintf("not every member holds the archive yet, after %v", s.c.Timeout),

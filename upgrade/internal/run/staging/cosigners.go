@@ -8,10 +8,10 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// recordCosigners completes what the journal has about the signatures of installed binaries, from the archives in the
-// store. The binary that installed a release has noted only the keys that it trusted itself.
+// recordCosigners reads the archives in the store, and adds missing signers of the installed binaries to the journal.
+// Signers can be missing because the binary that installed a release recorded only the keys that it trusted.
 //
-// It does its work once in each process, before anything is deleted. The caller holds s.exclusive.
+// The work is done once per process, before any archive is deleted. The caller holds s.exclusive.
 func (s *Stager) recordCosigners(ctx context.Context) {
 	if s.cosignersRecorded {
 		return
@@ -19,7 +19,7 @@ func (s *Stager) recordCosigners(ctx context.Context) {
 	if len(s.c.Trust.Journal.Now().Signers) > 0 {
 		for info, err := range s.c.Archives.List(ctx) {
 			if err != nil {
-				return // the caller meets the same error
+				return // the caller gets the same error
 			}
 			head, err := s.readHead(ctx, info.Digest)
 			if err != nil {
@@ -33,7 +33,8 @@ func (s *Stager) recordCosigners(ctx context.Context) {
 	s.cosignersRecorded = ctx.Err() == nil
 }
 
-// recordSignatures notes the additional signatures of head, if it is the release of an installed binary.
+// recordSignatures adds the trusted signers of head to the journal, if head belongs to the release of an installed
+// binary. If some signatures cannot be verified yet, it also saves head for a later binary.
 func (t Trust) recordSignatures(head archive.Head) error {
 	binary, claimed := t.listedBinary(head), head.Signers()
 	j := t.Journal.Now()
@@ -51,8 +52,8 @@ func (t Trust) recordSignatures(head archive.Head) error {
 	return t.Journal.Note(func(j *journal.Journal) { j.Cosign(binary, all, pending) })
 }
 
-// signersOf returns the trusted keys that have signed head. It returns none unless they meet the threshold and head
-// lists program. head may be nil.
+// signersOf returns the trusted keys that have signed head. It returns nil unless they meet the threshold and head
+// lists binary for this machine. head may be nil.
 func (t Trust) signersOf(binary archive.Digest, head *archive.Head) []string {
 	if head == nil {
 		return nil

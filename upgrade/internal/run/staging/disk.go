@@ -15,32 +15,34 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 )
 
-// A storeWriter writes one archive into the store, and takes care that it fits.
+// A storeWriter writes one archive into the store and unpacks it, while checking the free space.
 type storeWriter struct {
 	stager         *Stager
 	skipSpaceCheck bool // the operator has skipped the check of the free space
 	anyTime        bool // the archive is staged: its expiry is checked when a run begins
 	allowOlder     bool // Trust.AdmitOlder replaces the floor
-	noFloor        bool // the archive is not installed
+	noFloor        bool // ignore the floor, because the archive is only stored, not installed
 
-	// clear deletes all but keep from the store, and reports whether that was anything. It is
-	// nil if nothing may be deleted.
+	// clear deletes all blobs except keep from the store, and reports whether it deleted any. It is nil if nothing may
+	// be deleted.
 	clear func(ctx context.Context, keep ...archive.Digest) bool
 
 	// checkOthers returns an error if another member lacks need bytes. It may be nil.
 	checkOthers func(ctx context.Context, need int64) error
 }
 
-// writerFor is the disk for the archive of r, which is on record.
+// writerFor returns a storeWriter for the archive of r, the run in the record.
 func (s *Stager) writerFor(r tracking.Run) storeWriter {
 	return storeWriter{stager: s, skipSpaceCheck: skipsSpace(r.Overrides), anyTime: r.Status != tracking.Staging, clear: s.clearIfIdle,
 		allowOlder: s.c.Trust.liftsFloor(r)}
 }
 
+// skipsSpace reports whether skip, a list of skipped checks, includes the check of the store's free space.
 func skipsSpace(skip []string) bool { return slices.Contains(skip, "store-space") }
 
-// ensureSpace returns a refusal unless so many bytes and files fit, if necessary after all but keep was
-// deleted. They belong to rel, which is nil if it is not known yet.
+// ensureSpace returns a refusal unless the store has space for that many bytes and files. If space is short and
+// deleting is allowed, it first deletes all blobs except keep. rel is the release to be written, or nil if not yet
+// known.
 func (w storeWriter) ensureSpace(ctx context.Context, rel *archive.Release, bytes, files int64, keep ...archive.Digest) error {
 	if w.skipSpaceCheck {
 		return nil
@@ -56,6 +58,8 @@ func (w storeWriter) ensureSpaceToUnpack(ctx context.Context, u archive.Unpackin
 	return w.ensureSpace(ctx, &u.Release, u.Bytes, int64(u.Files), u.Release.Blobs()...)
 }
 
+// checkSpace returns a refusal if the store's disk lacks space for that many bytes and files. It returns nil if the
+// store's directory is unknown.
 func (s *Stager) checkSpace(rel *archive.Release, bytes, files int64) error {
 	machine := s.c.Machine
 	if machine.Store == "" {
@@ -71,8 +75,8 @@ func (s *Stager) checkSpace(rel *archive.Release, bytes, files int64) error {
 		Message: f.Title + " " + f.Seen, Remedy: f.Fix.Text}
 }
 
-// verify checks an archive in the store, and unpacks the files that the store lacks if they fit. It
-// also returns what there was to unpack; zero if it did not get that far.
+// verify verifies an archive in the store against this machine's policy, and unpacks the missing files if they fit. It
+// also returns the space that unpacking needed, which is zero if verification failed earlier.
 func (w storeWriter) verify(ctx context.Context, digest archive.Digest) (archive.Verified, archive.Unpacking, error) {
 	var need archive.Unpacking
 	p := w.stager.c.Trust.Policy()
@@ -96,8 +100,8 @@ func (w storeWriter) verify(ctx context.Context, digest archive.Digest) (archive
 	return rel, need, nameConfigField(err)
 }
 
-// verifyForRequest is verify with a refusal for an error. It stops when the server shuts down: a
-// large archive takes seconds, and the server waits for its requests.
+// verifyForRequest is like verify, but returns errors as an *api.Refusal. It stops when the server shuts down, because
+// a large archive takes seconds, and shutdown waits for open requests.
 func (w storeWriter) verifyForRequest(ctx context.Context, digest archive.Digest) (archive.Verified, error) {
 	life := w.stager.c.Life
 	ctx, cancel := life.Bound(ctx)
@@ -115,8 +119,8 @@ func (w storeWriter) verifyForRequest(ctx context.Context, digest archive.Digest
 // spaceInterval is the time between two polls of a disk that lacks free space.
 const spaceInterval = time.Second
 
-// awaitSpace returns once need fits. It writes nothing. If need seems to fit already, the last
-// write failed for another cause, a quota or other writers perhaps: then it only backs off.
+// awaitSpace waits until the store has space for need, or ctx is done. It writes nothing. If there already seems to be
+// space, the last write failed for another reason, such as a quota or other writers, so awaitSpace backs off first.
 func (w storeWriter) awaitSpace(ctx context.Context, need archive.Unpacking) {
 	if s := w.stager; w.ensureSpaceToUnpack(ctx, need) == nil {
 		s.mu.Lock()
@@ -130,7 +134,8 @@ func (w storeWriter) awaitSpace(ctx context.Context, need archive.Unpacking) {
 	}
 }
 
-// store is the archive store for writers.
+// store returns the archive store to write to. If free space is being checked, its writes fail before they fill the
+// disk.
 func (w storeWriter) store() archive.Store {
 	c := &w.stager.c
 	if c.Machine.Store == "" || w.skipSpaceCheck {
@@ -139,8 +144,8 @@ func (w storeWriter) store() archive.Store {
 	return reservingStore{Store: c.Archives, dir: c.Machine.Store, member: c.Self}
 }
 
-// A reservingStore store stops writing when only the reserve of its disk is left. The size may not have
-// been announced, and the application writes at the same time.
+// A reservingStore stops a write when the disk's free space drops to the reserve. A check in advance is not enough,
+// because the size may be unknown, and the application writes to the same disk.
 type reservingStore struct {
 	archive.Store
 	dir, member string
@@ -150,6 +155,7 @@ func (s reservingStore) Put(ctx context.Context, want archive.Digest, r io.Reade
 	return s.Store.Put(ctx, want, &reservingReader{r: r, dir: s.dir, member: s.member})
 }
 
+// A reservingReader reads from r, but fails once the free space in dir drops to the reserve.
 type reservingReader struct {
 	r           io.Reader
 	dir, member string

@@ -13,14 +13,15 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// A task fetches the archive of a run, or waits for free space, while the loop goes on.
+// A task fetches the archive of a run, or waits for free space, without blocking the control loop.
 type task struct {
 	run    string
 	cancel context.CancelFunc
 	done   chan struct{}
 }
 
-// startTask runs do as the task for r.
+// startTask calls do in a new goroutine, as the background task for the run r. When do returns, it schedules a sweep of
+// the store and wakes the control loop.
 func (s *Stager) startTask(ctx context.Context, r tracking.Run, do func(context.Context)) {
 	ctx, cancel := context.WithCancel(ctx)
 	t := &task{run: r.ID, cancel: cancel, done: make(chan struct{})}
@@ -32,7 +33,7 @@ func (s *Stager) startTask(ctx context.Context, r tracking.Run, do func(context.
 		defer cancel()
 		do(ctx)
 		s.mu.Lock()
-		s.task, s.sweptFor = nil, "" // the record may no longer name what was fetched
+		s.task, s.sweptFor = nil, "" // the record may no longer reference the fetched archive
 		s.mu.Unlock()
 		s.c.Record.Wake()
 	}()
@@ -44,7 +45,7 @@ func (s *Stager) currentTask() *task {
 	return s.task
 }
 
-// CancelObsolete cancels the work in the background, unless it is for the run r.
+// CancelObsolete cancels the background task, unless the current run r still needs it.
 func (s *Stager) CancelObsolete(r tracking.Run) {
 	over := r.Status == tracking.None || r.Kind == tracking.KindRollback && r.Status != tracking.Working
 	if t := s.currentTask(); t != nil && (t.run != r.ID || over) {
@@ -52,7 +53,7 @@ func (s *Stager) CancelObsolete(r tracking.Run) {
 	}
 }
 
-// Close cancels the work in the background, and waits for its end.
+// Close cancels the background task, and waits for it to return.
 func (s *Stager) Close() {
 	if t := s.currentTask(); t != nil {
 		t.cancel()
@@ -60,6 +61,7 @@ func (s *Stager) Close() {
 	}
 }
 
+// beginFetch starts fetching the archive of r in the background.
 func (s *Stager) beginFetch(ctx context.Context, r tracking.Run) {
 	s.startTask(ctx, r, func(ctx context.Context) {
 		if s.fetch(ctx, r) == nil {
@@ -68,8 +70,9 @@ func (s *Stager) beginFetch(ctx context.Context, r tracking.Run) {
 	})
 }
 
-// fetchForRequest gets the archive of r with one try, if the members fetch it by wave and this one has not yet.
-// The error is a refusal.
+// fetchForRequest makes one attempt to fetch the archive of r, for an operator's request that needs it now. It acts
+// only if fleet members delay fetching until their wave, and this member lacks the archive. The error is an
+// *api.Refusal.
 func (s *Stager) fetchForRequest(ctx context.Context, r tracking.Run) error {
 	if !(decide.View{Fleet: s.c.Shared != nil, Run: r}).FetchesByWave() {
 		return nil

@@ -14,17 +14,17 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// progress is how far this member is with the release of one run.
+// progress is this member's progress in getting the release of one run.
 type progress struct {
 	run       string
 	lacks     *tracking.Lack // why the release is not held
-	lost      bool           // it was not in the store, or was rejected
-	installed bool           // this member runs it, which counts as holding it
-	corrupt   int            // how often its bytes in the store were wrong
+	lost      bool           // the archive was missing from the store, or was rejected
+	installed bool           // this member runs the release, which counts as holding it
+	corrupt   int            // how often the stored archive was corrupt
 	full      int            // how often a write failed although there seemed to be space
 }
 
-// progressOf returns the progress of run, and drops that of any other. The caller holds s.mu.
+// progressOf returns the progress for run, and resets it if it belonged to another run. The caller holds s.mu.
 func (s *Stager) progressOf(run string) *progress {
 	if s.progress.run != run {
 		s.progress = progress{run: run}
@@ -32,15 +32,15 @@ func (s *Stager) progressOf(run string) *progress {
 	return &s.progress
 }
 
-// maxCorrupt is how often a corrupt archive in the store is fetched anew.
+// maxCorrupt limits how often an archive is fetched because the stored copy was corrupt.
 const maxCorrupt = 3
 
-// Hold does the next step towards holding the release of the run of v. It verifies the archive
-// itself, whoever else has done so. If that is missing or does not fit, it starts a task in the
-// background, which wakes the loop when it is done.
+// Hold takes the next step toward having a verified, unpacked copy of the release of v.Run. It always verifies the
+// archive, even if other members have. If the archive is missing or does not fit, Hold starts a background task, which
+// wakes the control loop when it is done.
 //
-// If this member will never hold the release, Hold says why in rejected. The caller ends the turn
-// or the run for it, or else calls Reject. An error may pass.
+// If this member can never hold the release, rejected gives the reason. The caller then fails the turn or the run, or
+// calls Reject. An error may be temporary.
 func (s *Stager) Hold(ctx context.Context, v decide.View) (rejected *tracking.Lack, err error) {
 	r := decide.WithArchive(v.Run)
 	digest := archive.Digest(r.Archive.Digest)
@@ -54,7 +54,7 @@ func (s *Stager) Hold(ctx context.Context, v decide.View) (rejected *tracking.La
 	refetch := invalid && fetchable && s.isCorrupt(ctx, digest) // then the disk is at fault, not the archive
 
 	s.mu.Lock()
-	s.sweptFor = "" // the record may have changed, and name nothing of what was unpacked
+	s.sweptFor = "" // the record may have changed, and no longer reference the unpacked files
 	switch p := s.progressOf(r.ID); {
 	case err == nil:
 		s.verified, p.lacks, p.lost = rel, nil, false
@@ -96,6 +96,7 @@ func (s *Stager) Hold(ctx context.Context, v decide.View) (rejected *tracking.La
 	return rejection(r, err), nil
 }
 
+// rejection returns the report that this member has refused or lost the archive of r, because of the error why.
 func rejection(r tracking.Run, why error) *tracking.Lack {
 	var bad *archive.Error
 	if errors.As(why, &bad) {
@@ -104,10 +105,10 @@ func rejection(r tracking.Run, why error) *tracking.Lack {
 	return &tracking.Lack{Run: r.ID, Reason: reasons.ArchiveLost, Text: "does not have the release: " + why.Error(), Refused: true}
 }
 
-// Reject makes this member report why, which Hold has returned. There is one exception, for which it
-// returns false: the member already runs the binary that the archive has for it. Then it installs
-// nothing and counts as holding the release, whoever has signed it: a new binary may trust other
-// keys than those that signed its own release.
+// Reject adds why, a rejection returned by Hold, to this member's report, and returns true. The exception is a member
+// that already runs the binary in the archive: it counts as holding the release, and Reject returns false. Signatures
+// do not matter then, because nothing is installed, and a new binary may trust other keys than those that signed its
+// own release.
 func (s *Stager) Reject(ctx context.Context, v decide.View, why tracking.Lack) bool {
 	if !s.runsRelease(ctx, v) {
 		s.setLack(why)
@@ -119,7 +120,8 @@ func (s *Stager) Reject(ctx context.Context, v decide.View, why tracking.Lack) b
 	return false
 }
 
-// setLack notes why the release is not held, for the next report.
+// setLack records why this member does not have the release, for its next report. If the reason is new, setLack logs it
+// and wakes the control loop.
 func (s *Stager) setLack(lack tracking.Lack) {
 	s.mu.Lock()
 	p := s.progressOf(lack.Run)
@@ -142,7 +144,8 @@ func (s *Stager) isCorrupt(ctx context.Context, d archive.Digest) bool {
 	return errors.Is(err, archive.ErrDigest)
 }
 
-// runsRelease reports whether this member runs the binary that the archive has for it, by its digest alone.
+// runsRelease reports whether this member already runs the binary that the archive of v.Run has for it. It compares
+// digests, and verifies no signature.
 func (s *Stager) runsRelease(ctx context.Context, v decide.View) bool {
 	head, err := s.readHead(ctx, archive.Digest(v.Run.Archive.Digest))
 	if err != nil || string(archive.DigestOf(head.Sums)) != v.Run.Archive.Sums {
@@ -152,7 +155,7 @@ func (s *Stager) runsRelease(ctx context.Context, v decide.View) bool {
 	return binary != "" && string(binary) == v.Local.Program
 }
 
-// readHead reads the readHead of the archive d in the store.
+// readHead reads the manifest, checksums and signatures of the archive d in the store.
 func (s *Stager) readHead(ctx context.Context, d archive.Digest) (archive.Head, error) {
 	r, size, err := s.c.Archives.Open(ctx, d)
 	if err != nil {
@@ -173,7 +176,7 @@ func (t Trust) listedBinary(head archive.Head) archive.Digest {
 	return t.ProgramIn(rel).Digest
 }
 
-// seekingAt is an io.ReaderAt for one reader at a time.
+// seekingAt adapts an io.ReadSeeker to io.ReaderAt. It is not safe for concurrent use.
 type seekingAt struct{ r io.ReadSeeker }
 
 func (s seekingAt) ReadAt(p []byte, off int64) (int, error) {

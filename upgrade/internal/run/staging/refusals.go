@@ -18,7 +18,7 @@ const raiseMaxArchive = "make the archive smaller, or raise Config.MaxArchive of
 // FreeDescriptors is the remedy for a process that can open no more files.
 const FreeDescriptors = "disconnect some clients, or raise the server's limit of open files"
 
-// refuseUpload says what went wrong while an archive was read and stored.
+// refuseUpload converts an error from reading or storing an archive into a user-facing error with a remedy.
 func refuseUpload(err error) *api.Refusal {
 	var no *api.Refusal
 	switch {
@@ -50,7 +50,7 @@ func refuseUpload(err error) *api.Refusal {
 		Message: "the archive could not be stored; nothing of it was kept", Remedy: remedy}
 }
 
-// RefuseArchive says what is wrong with an archive, or with the store. err must not be nil.
+// RefuseArchive converts an error from verifying or storing an archive into a user-facing error. err must not be nil.
 func RefuseArchive(err error) *api.Refusal {
 	var bad *archive.Error
 	if errors.As(err, &bad) {
@@ -70,7 +70,8 @@ func asNoSpace(err error) *api.Refusal {
 	return nil
 }
 
-// nameConfigField makes the error of an archive that is too large name the field of upgrade.Config.
+// nameConfigField edits err, if it is about an archive size limit, to name the field of upgrade.Config that sets the
+// limit. It returns err.
 func nameConfigField(err error) error {
 	var bad *archive.Error
 	if errors.As(err, &bad) {

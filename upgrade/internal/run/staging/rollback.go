@@ -10,13 +10,14 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// liftsFloor reports whether AdmitOlder replaces the floor in the run r: a rollback of a fleet.
+// liftsFloor reports whether r is the rollback of a fleet. Such a run may install a release below the machine's minimum
+// release counter (the floor), if AdmitOlder allows it.
 func (t Trust) liftsFloor(r tracking.Run) bool {
 	return t.OnDisk != nil && r.Kind == tracking.KindRollback
 }
 
-// AdmitOlder returns an error unless a member of a fleet may roll back to rel by its archive. A writer of the record
-// chooses rel, so everything that it is compared with comes from this machine.
+// AdmitOlder is the downgrade protection of fleet members. It returns an error unless this member may roll back by
+// installing the archive of rel. Anyone who can write the record can choose rel, so all limits come from this machine.
 func (t Trust) AdmitOlder(rel archive.Release) error {
 	j, to := t.Journal.Now(), rel.Manifest.Version
 	notNewer := func(limit string) bool { return to != "" && version.AtMost(limit, to) }

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	slotTimeout    = time.Second // for a member that waits for a slot
+	slotTimeout    = time.Second // how long a request waits for a free slot
 	slotRetryAfter = time.Second
 )
 
@@ -59,10 +59,10 @@ func (s *Stager) Serve(ctx context.Context, d archive.Digest) (io.ReadSeekCloser
 	return nil, 0, err
 }
 
-// servedArchive is an archive that another member fetches.
+// A servedArchive is an archive that another member is fetching. Closing it frees the slot.
 type servedArchive struct {
 	io.ReadSeekCloser
-	bounded  io.Reader // the same, until the server shuts down
+	bounded  io.Reader // reads the archive, but fails once the server shuts down
 	freeSlot func()
 }
 

@@ -15,7 +15,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 )
 
-// fetchShared is fetch in a fleet. The member that took the upload may still be sharing it.
+// fetchShared copies the archive of r from the fleet's shared storage into the local store. It retries until ctx is
+// done, because the member that received the upload may still be writing the archive there. Lack of space and lasting
+// failures appear in this member's report.
 func (s *Stager) fetchShared(ctx context.Context, r tracking.Run) error {
 	began, fulls := time.Now(), 0
 	for pause := 100 * time.Millisecond; ; pause = min(2*pause, 10*time.Second) {
@@ -43,7 +45,7 @@ func (s *Stager) fetchShared(ctx context.Context, r tracking.Run) error {
 	}
 }
 
-// copyShared copies a from the source of the fleet into the store.
+// copyShared copies a from the fleet's shared storage into the local store.
 func (w storeWriter) copyShared(ctx context.Context, a tracking.Archive) error {
 	body, err := w.stager.c.Shared(ctx, archive.Digest(a.Digest))
 	if err != nil {
@@ -54,8 +56,8 @@ func (w storeWriter) copyShared(ctx context.Context, a tracking.Archive) error {
 	return err
 }
 
-// Obtain gets and verifies the release of r, which need not be on record, with one try. The store is
-// not swept from then until Unpin.
+// Obtain makes one attempt to fetch and verify the release of r, which need not be the run in the record. Sweeps delete
+// nothing from the store until Unpin is called.
 func (s *Stager) Obtain(ctx context.Context, r tracking.Run) (archive.Verified, error) {
 	a := r.Archive
 	if limit := s.c.Trust.maxArchive(); a.Size > limit {
@@ -79,7 +81,7 @@ func (s *Stager) Obtain(ctx context.Context, r tracking.Run) (archive.Verified, 
 	return rel, err
 }
 
-// Unpin lets the next sweep delete what Obtain has got.
+// Unpin allows the next sweep to delete the files that Obtain stored.
 func (s *Stager) Unpin() {
 	if s.pinned.Swap(false) {
 		s.setSweptFor("")

@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	measureMaxAge  = 50 * time.Millisecond  // short: somebody may just have freed space
-	measureTimeout = 200 * time.Millisecond // for the caller: a disk may hang
+	measureMaxAge  = 50 * time.Millisecond  // short, because an operator may just have freed space
+	measureTimeout = 200 * time.Millisecond // how long a caller waits, because a disk may hang
 )
 
 // A measurement is the free space for a new archive. Concurrent callers share one.
@@ -19,7 +19,8 @@ type measurement struct {
 	at    time.Time
 }
 
-// FreeSpace returns how large a new archive may be here, for other members; nil if that is not known.
+// FreeSpace returns the space available for a new archive, to be reported to other members. It returns nil if the space
+// is unknown or cannot be measured in time.
 func (s *Stager) FreeSpace(ctx context.Context) *api.PeerRoom {
 	if s.c.Machine.Store == "" {
 		return nil
@@ -42,6 +43,7 @@ func (s *Stager) FreeSpace(ctx context.Context) *api.PeerRoom {
 	return nil
 }
 
+// expired reports whether m has completed and is too old to reuse.
 func (m *measurement) expired() bool {
 	select {
 	case <-m.done:
@@ -51,6 +53,7 @@ func (m *measurement) expired() bool {
 	}
 }
 
+// measure stores the space available for a new archive in m, and closes m.done.
 func (s *Stager) measure(m *measurement) {
 	defer close(m.done)
 	reclaimable := int64(0) // a new archive replaces all that is in the store

@@ -17,19 +17,19 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// A Config says where archives are kept, which are accepted, and where they come from.
+// A Config specifies where archives are stored, which are accepted, and where they come from.
 type Config struct {
 	Self      string    // ID of this member
-	StartedAt time.Time // of this process; it seeds the choice of whom to fetch from
+	StartedAt time.Time // start time of this process; seeds the choice of the member to fetch from
 
 	Archives archive.Store
-	Machine  precheck.Machine // judges the free space; its Store is the directory of Archives, or ""
+	Machine  precheck.Machine // checks the free space; its Store is the directory of Archives, or ""
 	Trust    Trust
 	Slots    int           // members that may fetch from this one at the same time
-	Timeout  time.Duration // until all members hold an archive
+	Timeout  time.Duration // how long to wait for all members to hold an archive
 
 	Record   *record.Record
-	Tracking tracking.Store // behind Record, for single reports of other members
+	Tracking tracking.Store // the store behind Record, for reading single reports
 	Cluster  cluster.Membership
 	Peers    peer.Client
 	Life     *lifecycle.State
@@ -38,11 +38,11 @@ type Config struct {
 	// Shared opens an archive in a fleet, whose members do not fetch from each other. It is nil in any other cluster.
 	Shared func(context.Context, archive.Digest) (io.ReadCloser, error)
 
-	// Prune is called at each sweep, to remove what else the run on record makes obsolete.
+	// Prune is called at each sweep, to delete other files that the current run makes obsolete.
 	Prune func(context.Context, tracking.Run)
 }
 
-// A Logger takes a message, and keys and values in turn.
+// A Logger logs a message with alternating keys and values.
 type Logger interface {
 	Debug(msg string, args ...any)
 	Info(msg string, args ...any)
@@ -52,9 +52,9 @@ type Logger interface {
 // A Stager owns the archive store of one member. It is safe for concurrent use.
 type Stager struct {
 	c         Config
-	exclusive chan struct{} // held by an upload, and by whoever deletes from the store
+	exclusive chan struct{} // the store's lock, held during uploads and deletions
 	slots     chan struct{} // one is held for each member that fetches from this one
-	pinned    atomic.Bool   // the store has what Obtain has got
+	pinned    atomic.Bool   // set by Obtain, to keep sweeps from deleting anything
 
 	cosignersRecorded bool // guarded by exclusive
 
@@ -103,8 +103,8 @@ func (s *Stager) setVerified(rel archive.Verified) {
 	s.verified = rel
 }
 
-// Release returns the release of r, and verifies it first unless this process has done so. It is
-// for requests: the error is a refusal.
+// Release returns the release of r, and verifies it first unless this process has already done so. It serves operators'
+// requests, so the error is an *api.Refusal.
 func (s *Stager) Release(ctx context.Context, r tracking.Run) (archive.Verified, error) {
 	if rel := s.Verified(); isReleaseOf(r, rel) {
 		return rel, nil
@@ -124,7 +124,7 @@ func isReleaseOf(r tracking.Run, rel archive.Verified) bool {
 	return !rel.IsZero() && string(rel.Release().Sums) == r.Archive.Sums
 }
 
-// tryLockStore takes the store for itself, unless an upload or a sweep has it.
+// tryLockStore locks the archive store without blocking. It returns false if an upload or a sweep holds the lock.
 func (s *Stager) tryLockStore() bool {
 	select {
 	case s.exclusive <- struct{}{}:

@@ -8,8 +8,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// Supplies returns the release of head if the fleet of v would only store it: see decide.View.Stores. It returns nil
-// for an ordinary upload. Each member still applies AdmitOlder before it installs the release. The error is a refusal.
+// Supplies returns the release of head if the fleet would only store its archive for later, without starting a run (see
+// decide.View.Stores). It returns nil for an ordinary upload. Each member still applies AdmitOlder before it installs
+// the release. The error is an *api.Refusal.
 func (t Trust) Supplies(v decide.View, head archive.Head) (*archive.Release, error) {
 	p := t.Policy()
 	floor := p.Floor
@@ -25,7 +26,8 @@ func (t Trust) Supplies(v decide.View, head archive.Head) (*archive.Release, err
 	return &rel, nil
 }
 
-// VerifySupply is Verify for an upload that the fleet of v only stores. It returns nil for any other.
+// VerifySupply is like Verify, for an archive that the fleet only stores for later, and that may therefore be older
+// than the installed release. For any other upload it returns nil, nil.
 func (u *Upload) VerifySupply(ctx context.Context, v decide.View) (*archive.Release, error) {
 	if !v.Fleet {
 		return nil, nil
@@ -47,7 +49,7 @@ func (u *Upload) VerifySupply(ctx context.Context, v decide.View) (*archive.Rele
 	return &rel, nil
 }
 
-// Describe returns rel, whose archive has the digest d, as the record names it.
+// Describe returns the record's description of rel, whose archive has the digest d.
 func Describe(d archive.Digest, rel archive.Release) tracking.Archive {
 	return tracking.Archive{
 		Digest: string(d), Sums: string(rel.Sums), Size: rel.Size, SignedBy: rel.SignedBy, Unsigned: rel.Unsigned,

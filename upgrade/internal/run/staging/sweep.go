@@ -12,8 +12,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// Sweep deletes from the store what the record does not name. It does nothing during an upload,
-// which sweeps for itself.
+// Sweep deletes the blobs that the record does not reference from the archive store. It does nothing during an upload,
+// which does its own sweep.
 func (s *Stager) Sweep(ctx context.Context) error {
 	if !s.tryLockStore() {
 		return nil
@@ -22,7 +22,7 @@ func (s *Stager) Sweep(ctx context.Context) error {
 	return s.sweep(ctx)
 }
 
-// AwaitSweep is Sweep for a request: it waits a moment for another sweep or an upload to end.
+// AwaitSweep is like Sweep, but waits up to storeLockTimeout for another sweep or an upload to finish.
 func (s *Stager) AwaitSweep(ctx context.Context) error {
 	select {
 	case s.exclusive <- struct{}{}:
@@ -35,8 +35,9 @@ func (s *Stager) AwaitSweep(ctx context.Context) error {
 	}
 }
 
-// sweepKey names the state that a sweep is for: the archive, whether the run has ended, and whether the journal is
-// idle. Prune removes nothing before both are so, and a turn or a trial can outlast its run.
+// sweepKey returns a string that changes whenever the store needs another sweep. It covers the run, its archive,
+// whether the run has ended, and whether the journal is idle. Prune deletes nothing until the last two are true, and a
+// turn or a trial can outlast its run.
 func (s *Stager) sweepKey(r tracking.Run) string {
 	return fmt.Sprint(r.ID, " ", r.Archive.Digest, " ", !r.Ended.IsZero(), " ", s.c.Trust.Journal.Now().Idle())
 }
@@ -47,7 +48,8 @@ func (s *Stager) setSweptFor(key string) {
 	s.sweptFor = key
 }
 
-// sweep is Sweep for a caller that holds s.exclusive.
+// sweep deletes the blobs that the current run does not need from the archive store, and calls Config.Prune. The caller
+// holds s.exclusive.
 func (s *Stager) sweep(ctx context.Context) error {
 	r, err := s.c.Record.Run(ctx)
 	if err != nil {
@@ -72,7 +74,7 @@ func (s *Stager) sweep(ctx context.Context) error {
 	return nil
 }
 
-// referenced returns the blobs that r needs; nil if that cannot be told now.
+// referenced returns the set of blobs that r needs, or nil if that cannot be determined now.
 func (s *Stager) referenced(ctx context.Context, r tracking.Run) (map[archive.Digest]bool, error) {
 	keep := map[archive.Digest]bool{}
 	if r.Archive.Digest == "" {
@@ -82,7 +84,7 @@ func (s *Stager) referenced(ctx context.Context, r tracking.Run) (map[archive.Di
 	keep[archive.Digest(r.Archive.Digest)] = true
 	rel := s.Verified()
 	if !isReleaseOf(r, rel) {
-		s.setVerified(archive.Verified{}) // its blobs are about to go, and it may be staged again
+		s.setVerified(archive.Verified{}) // its blobs are about to be deleted, and it may be staged again
 		var err error
 		rel, _, err = s.writerFor(r).verify(ctx, archive.Digest(r.Archive.Digest))
 		switch ended := r.Status == tracking.Finished || r.Status == tracking.Failed; {
@@ -100,8 +102,8 @@ func (s *Stager) referenced(ctx context.Context, r tracking.Run) (map[archive.Di
 	return keep, nil
 }
 
-// clear deletes all but keep from the store to free space, and reports whether that was anything.
-// The caller holds s.exclusive.
+// clear frees space by deleting all blobs except keep from the store, and reports whether it deleted any. The caller
+// holds s.exclusive.
 func (s *Stager) clear(ctx context.Context, keep ...archive.Digest) (deleted bool) {
 	s.recordCosigners(ctx)
 	for info, err := range s.c.Archives.List(ctx) {
@@ -117,7 +119,8 @@ func (s *Stager) clear(ctx context.Context, keep ...archive.Digest) (deleted boo
 	return deleted
 }
 
-// clearIfIdle is clear, unless an upload is under way, which clears for itself.
+// clearIfIdle locks the store and deletes all blobs except keep, and reports whether it deleted any. It does nothing
+// during an upload, which frees its own space.
 func (s *Stager) clearIfIdle(ctx context.Context, keep ...archive.Digest) bool {
 	if !s.tryLockStore() {
 		return false

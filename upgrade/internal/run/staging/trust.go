@@ -10,15 +10,16 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// Trust says which releases this machine accepts.
+// Trust decides which releases this machine accepts.
 type Trust struct {
-	Configured archive.Policy // by the application, for one platform
-	Journal    *journal.Store // has what the machine has learned: the floor and the latch
+	Configured archive.Policy // the application's policy, for one platform
+	Journal    *journal.Store // holds the floor and the latch
 
-	OnDisk func() []string // the versions of the running and the kept binaries; nil outside a fleet
+	OnDisk func() []string // returns the versions of the running and previous binaries; nil outside a fleet
 }
 
-// Policy returns what this machine accepts now.
+// Policy returns the configured policy, tightened by this machine's history: the minimum release counter, and no
+// unsigned releases after a signed one.
 func (t Trust) Policy() archive.Policy {
 	p, j := t.Configured, t.Journal.Now()
 	p.Floor, p.AllowUnsigned = j.Floor, p.AllowUnsigned && !j.Signed
@@ -32,15 +33,15 @@ func (t Trust) ProgramIn(r archive.Release) archive.File {
 	return f
 }
 
-// NotAccepted begins what a member reports of a release that it refuses.
+// NotAccepted is the prefix of the text that a member reports when it refuses a release.
 const NotAccepted = "rejects the release: "
 
-// maxRunAge is for how long a member that comes late judges a release by the time at which the run
-// began. There has to be a limit: whoever can write the record can say that of any run.
+// maxRunAge is how long after the start of a run a member may still check the release's expiry against that start time.
+// A limit is needed because anyone who can write the record can backdate a run.
 const maxRunAge = 24 * time.Hour
 
-// Admit returns a refusal if this machine does not install rel in the run r. It is asked again when
-// a run begins: the release may have expired since its upload, or the floor may have risen.
+// Admit returns a refusal if this machine must not install rel in the run r. It is called again when a run begins,
+// because the release may have expired since its upload, or the minimum release counter may have risen.
 func (t Trust) Admit(r tracking.Run, rel archive.Verified) error {
 	p := t.Policy()
 	age := time.Since(r.Started)
@@ -59,9 +60,9 @@ func (t Trust) Admit(r tracking.Run, rel archive.Verified) error {
 	return nil
 }
 
-// Revoked returns the keys that signed the previous binary and are no longer trusted, if its release
-// would be refused for that today. A rollback to it stays possible, since it may be the only way to
-// have service, but the operator has to know.
+// Revoked returns the keys that signed the previous binary and are no longer trusted. It returns nil if enough trusted
+// signatures remain. A rollback to that binary stays possible, since it may be the only way to restore service, but the
+// operator must be warned.
 func (t Trust) Revoked() []string {
 	j := t.Journal.Now()
 	target := j.Target()
@@ -79,5 +80,5 @@ func (t Trust) Revoked() []string {
 	return revoked
 }
 
-// maxArchive is how many bytes an archive may have.
+// maxArchive returns the maximum size of an archive, in bytes.
 func (t Trust) maxArchive() int64 { return cmp.Or(t.Configured.MaxSize, archive.DefaultMaxSize) }

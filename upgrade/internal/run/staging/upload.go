@@ -18,21 +18,21 @@ import (
 // storeLockTimeout is how long a request waits for an upload or a sweep to end.
 const storeLockTimeout = 2 * time.Second
 
-// An Upload is an archive on its way from an operator into the store. A member takes one at a
-// time. The errors of its methods, except for Sweep, are refusals.
+// An Upload receives an archive from an operator into the store. A member accepts one upload at a time. All methods
+// except Sweep return errors of type *api.Refusal.
 type Upload struct {
 	stager *Stager
 	body   io.Reader
 	opt    api.StageOptions
 	end    func()
 
-	// From Store on:
-	previous tracking.Run // on record before
+	// Set by Store:
+	previous tracking.Run // the run that was in the record before the upload
 	digest   archive.Digest
 }
 
-// BeginUpload takes the store for an upload, until End. When the server shuts down, reading body
-// ends, and its method Abort is called if it has one.
+// BeginUpload locks the store for an upload, until End is called. When the server shuts down, reads of body fail, and
+// its Abort method is called if it has one.
 func (s *Stager) BeginUpload(body io.Reader, opt api.StageOptions) (*Upload, error) {
 	release := func() bool { return false }
 	if b, ok := body.(interface{ Abort() }); ok {
@@ -51,7 +51,7 @@ func (s *Stager) BeginUpload(body io.Reader, opt api.StageOptions) (*Upload, err
 // End frees the store for the next upload.
 func (u *Upload) End() { u.end() }
 
-// Hash reads the body in place of Store, and returns its digest; "" if it cannot be read or has
+// Hash consumes the body without storing it, and returns its digest. It returns "" if the body cannot be read or has
 // more than limit bytes.
 func (u *Upload) Hash(limit int64) archive.Digest {
 	h := binfile.NewHash()
@@ -90,8 +90,8 @@ func (u *Upload) Store(ctx context.Context, previous tracking.Run) (archive.Dige
 	return u.digest, nil
 }
 
-// Verify verifies and unpacks what was stored. Before anything is unpacked it calls others, which
-// returns an error unless all other members have need bytes free.
+// Verify verifies and unpacks the stored archive. Before unpacking, it calls others, which must return an error unless
+// all other members have need bytes free.
 func (u *Upload) Verify(ctx context.Context, others func(ctx context.Context, need int64) error) (archive.Verified, error) {
 	w := u.writer()
 	w.checkOthers = others
@@ -106,11 +106,12 @@ func (u *Upload) Verify(ctx context.Context, others func(ctx context.Context, ne
 // Keep makes rel the release that this member holds. Call it right before the run is written.
 func (u *Upload) Keep(rel archive.Verified) { u.stager.setVerified(rel) }
 
-// Sweep deletes from the store what the record does not name: the upload if it was refused, or
-// else the archive that it has replaced.
+// Sweep deletes the blobs that the record does not reference: the upload if it was refused, or otherwise the archive
+// that it replaced.
 func (u *Upload) Sweep(ctx context.Context) error { return u.stager.sweep(ctx) }
 
-// writer may delete the archive of a run that has finished. That of one that failed stays for a retry.
+// writer returns the storeWriter for this upload. To free space, it may delete the archive of a finished run, but not
+// that of a failed run, which may be retried.
 func (u *Upload) writer() storeWriter {
 	w := storeWriter{stager: u.stager, skipSpaceCheck: skipsSpace(u.opt.Skip)}
 	if s := u.previous.Status; s == tracking.None || s == tracking.Finished {
@@ -119,7 +120,8 @@ func (u *Upload) writer() storeWriter {
 	return w
 }
 
-// suggestUnstage adds to a refusal for lack of space here that the archive of a failed run takes some.
+// suggestUnstage extends the remedy of err, if this member lacks space while it keeps the archive of a failed run. It
+// returns err.
 func (u *Upload) suggestUnstage(err error) error {
 	if no := asNoSpace(err); no != nil && no.Member == u.stager.c.Self && u.previous.Status == tracking.Failed {
 		no.Remedy += " Or abandon run " + u.previous.ID + ", which failed and may be tried again: unstage removes its archive."
@@ -134,14 +136,14 @@ func (s *Stager) warnUnsigned(rel archive.Release, d archive.Digest, by string) 
 	}
 }
 
-// errTooLong ends a limited reader whose body goes on.
+// errTooLong is returned by a limitedReader whose input exceeds the limit.
 var errTooLong = errors.New("more bytes than allowed")
 
-// limitedReader reads at most left bytes, and notices a body that is shorter than announced.
+// A limitedReader fails if r has more than left bytes, or fewer than were announced.
 type limitedReader struct {
 	r         io.Reader
 	left      int64
-	announced int64 // -1 if no size was
+	announced int64 // -1 if no size was announced
 	read      int64
 }
 
