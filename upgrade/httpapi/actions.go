@@ -40,10 +40,10 @@ func (h *Handler) legacy(c *call) (reply, error) {
 }
 
 func (h *Handler) upload(c *call, done string, receive receive) (reply, error) {
-	if err := acceptable(c.r); err != nil {
+	if err := checkUploadHeaders(c.r); err != nil {
 		return reply{}, err
 	}
-	digest, err := announced(c.r)
+	digest, err := declaredDigest(c.r)
 	if err != nil {
 		return reply{}, err
 	}
@@ -171,7 +171,7 @@ func (h *Handler) schemaUnchanged(c *call) (reply, error) {
 }
 
 func (h *Handler) check(c *call) (reply, error) {
-	report, err := judge(h, c, h.c.Upgrader.Check)
+	report, err := runCheck(h, c, h.c.Upgrader.Check)
 	if err != nil {
 		return reply{}, err
 	}
@@ -180,13 +180,13 @@ func (h *Handler) check(c *call) (reply, error) {
 }
 
 func (h *Handler) plan(c *call) (reply, error) {
-	report, err := judge(h, c, h.c.Upgrader.Plan)
+	report, err := runCheck(h, c, h.c.Upgrader.Plan)
 	if err != nil {
 		return reply{}, err
 	}
 	report.Problems = h.checksFor(c.r, report.Problems)
 	if len(report.Data) > 0 && !h.mayRun(c.r) { // they have the path of the data
-		report.Data = []string{askWhoRuns}
+		report.Data = []string{redactedNotice}
 	}
 	return confirmRollout(c, jsonReply(http.StatusOK, report)), nil
 }
@@ -198,7 +198,7 @@ func (h *Handler) checkOptions(c *call) (api.CheckOptions, error) {
 		return o, err
 	}
 	o.Replace = q.Get("replace")
-	if o.Probe, err = asked(q, "probe"); err != nil {
+	if o.Probe, err = boolParam(q, "probe"); err != nil {
 		return o, err
 	}
 	// Only who could start the new program anyway has it started for a check.

@@ -23,15 +23,15 @@ import (
 // A body reads what a client uploads, within limits of size and time, and turns
 // every way in which it can end too early into a refusal. It keeps nothing.
 type body struct {
-	src   io.Reader
-	rc    *http.ResponseController // nil if the writer takes no deadlines
-	pump  *pump                    // in its place
-	want  int64                    // bytes announced, -1 if unknown
-	limit int64
-	over  *api.Refusal // for more than limit
-	idle  time.Duration
-	ends  time.Time
-	drop  func() // asks net/http to close the connection after the reply
+	src      io.Reader
+	rc       *http.ResponseController // nil if the writer takes no deadlines
+	pump     *pump                    // in its place
+	want     int64                    // bytes announced, -1 if unknown
+	limit    int64
+	tooLarge *api.Refusal // for more than limit
+	idle     time.Duration
+	ends     time.Time
+	drop     func() // asks net/http to close the connection after the reply
 
 	n   int64
 	eof bool
@@ -43,8 +43,8 @@ type body struct {
 }
 
 // newBody reads the body of r. The caller must close it.
-func (h *Handler) newBody(c *call, limit int64, over *api.Refusal, total time.Duration) *body {
-	b := &body{src: c.r.Body, want: c.r.ContentLength, limit: limit, over: over, idle: h.c.UploadIdle, ends: time.Now().Add(total)}
+func (h *Handler) newBody(c *call, limit int64, tooLarge *api.Refusal, total time.Duration) *body {
+	b := &body{src: c.r.Body, want: c.r.ContentLength, limit: limit, tooLarge: tooLarge, idle: h.c.UploadIdle, ends: time.Now().Add(total)}
 	b.aborted, b.abort = context.WithCancel(context.Background())
 	c.body = b
 	b.drop = func() {
@@ -84,8 +84,8 @@ func (b *body) Abort() {
 	}
 }
 
-// prepare sets the deadline of the read that follows.
-func (b *body) prepare() error {
+// setReadDeadline sets the deadline of the read that follows.
+func (b *body) setReadDeadline() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.aborted.Err() != nil {
@@ -95,8 +95,8 @@ func (b *body) prepare() error {
 	return nil
 }
 
-// ended notes that the whole body was read.
-func (b *body) ended() {
+// markEOF notes that the whole body was read.
+func (b *body) markEOF() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.eof = true
@@ -119,13 +119,13 @@ func (b *body) Read(p []byte) (int, error) {
 	}
 	// One byte more than allowed is asked for: an upload of just the limit is
 	// told from a longer one.
-	if room := b.limit + 1 - b.n; int64(len(p)) > room {
-		p = p[:room]
+	if remaining := b.limit + 1 - b.n; int64(len(p)) > remaining {
+		p = p[:remaining]
 	}
 	var n int
 	var err error
 	if b.rc != nil {
-		if err = b.prepare(); err == nil {
+		if err = b.setReadDeadline(); err == nil {
 			n, err = b.src.Read(p)
 		}
 	} else {
@@ -134,20 +134,20 @@ func (b *body) Read(p []byte) (int, error) {
 	b.n += int64(n)
 	switch {
 	case b.n > b.limit:
-		b.err = b.over
+		b.err = b.tooLarge
 		return 0, b.err
 	case err == nil:
 		return n, nil
 	case errors.Is(err, io.EOF) && b.n >= b.want:
-		b.ended()
+		b.markEOF()
 		return n, io.EOF
 	}
-	b.err = b.early(err)
+	b.err = b.truncatedError(err)
 	return n, b.err
 }
 
-// early is the refusal for a body that ended by err, before its end.
-func (b *body) early(err error) *api.Refusal {
+// truncatedError is the refusal for a body that ended by err, before its end.
+func (b *body) truncatedError(err error) *api.Refusal {
 	var netErr net.Error
 	if errors.As(err, &netErr) && netErr.Timeout() {
 		if b.aborted.Err() != nil {
@@ -237,8 +237,8 @@ func (h *Handler) archiveTooLarge() *api.Refusal {
 		Message: fmt.Sprintf("the archive is larger than the %d bytes that this server accepts", limit)}
 }
 
-// acceptable judges the headers of an upload.
-func acceptable(r *http.Request) error {
+// checkUploadHeaders judges the headers of an upload.
+func checkUploadHeaders(r *http.Request) error {
 	if coding := r.Header.Get("Content-Encoding"); coding != "" && !strings.EqualFold(coding, "identity") {
 		return &api.Refusal{Kind: api.Invalid, Reason: ReasonMediaType,
 			Message: fmt.Sprintf("the body is sent with Content-Encoding %q", coding),
@@ -263,8 +263,8 @@ func acceptable(r *http.Request) error {
 	return refusal
 }
 
-// announced returns the digest that the client says its body has, "" if none.
-func announced(r *http.Request) (archive.Digest, error) {
+// declaredDigest returns the digest that the client says its body has, "" if none.
+func declaredDigest(r *http.Request) (archive.Digest, error) {
 	var found archive.Digest
 	add := func(raw []byte, err error, where, value string) error {
 		if err != nil || len(raw) != 32 {

@@ -80,7 +80,7 @@ func (c *Client) Rollback(ctx context.Context, o api.RollbackOptions) (string, e
 // begin requests a run and returns its ID. New options belong in body: older servers reject unknown JSON keys, but
 // ignore unknown query parameters.
 func (c *Client) begin(ctx context.Context, route string, query url.Values, body rollout.Options) (string, error) {
-	q := question{method: http.MethodPost, path: "system/upgrade/" + route, query: query, changes: true}
+	q := request{method: http.MethodPost, path: "system/upgrade/" + route, query: query, changes: true}
 	if data, _ := json.Marshal(body); string(data) != "{}" {
 		q.body = data
 	}
@@ -90,31 +90,31 @@ func (c *Client) begin(ctx context.Context, route string, query url.Values, body
 
 // Commit gives up the way back: the programs that are kept for it are removed.
 func (c *Client) Commit(ctx context.Context) error {
-	_, err := c.ask(ctx, question{method: http.MethodPost, path: "system/upgrade/commit", changes: true})
+	_, err := c.ask(ctx, request{method: http.MethodPost, path: "system/upgrade/commit", changes: true})
 	return err
 }
 
 // Pause lets no further member begin its turn; a turn in flight is completed.
 func (c *Client) Pause(ctx context.Context) error {
-	_, err := c.ask(ctx, question{method: http.MethodPost, path: "system/upgrade/pause", changes: true})
+	_, err := c.ask(ctx, request{method: http.MethodPost, path: "system/upgrade/pause", changes: true})
 	return err
 }
 
 // Resume lets a paused run go on.
 func (c *Client) Resume(ctx context.Context) error {
-	_, err := c.ask(ctx, question{method: http.MethodPost, path: "system/upgrade/resume", changes: true})
+	_, err := c.ask(ctx, request{method: http.MethodPost, path: "system/upgrade/resume", changes: true})
 	return err
 }
 
 // Unstage removes what is staged, and cancels a run that works.
 func (c *Client) Unstage(ctx context.Context) error {
-	_, err := c.ask(ctx, question{method: http.MethodDelete, path: "system/upgrade/stage", changes: true})
+	_, err := c.ask(ctx, request{method: http.MethodDelete, path: "system/upgrade/stage", changes: true})
 	return err
 }
 
 // DeclareSchemaUnchanged retracts the NoWayBack of version in a fleet: see api.UnstageOptions.
 func (c *Client) DeclareSchemaUnchanged(ctx context.Context, version string) error {
-	_, err := c.ask(ctx, question{method: http.MethodPost, path: "system/upgrade/schema-unchanged", changes: true,
+	_, err := c.ask(ctx, request{method: http.MethodPost, path: "system/upgrade/schema-unchanged", changes: true,
 		query: url.Values{"version": {version}}})
 	if no := (*api.Refusal)(nil); errors.As(err, &no) && no.Kind == api.NotFound {
 		return &api.Refusal{Kind: api.Unsupported, Reason: reasons.EarlierVersion,
@@ -137,7 +137,7 @@ func (c *Client) Plan(ctx context.Context, o api.CheckOptions) (api.PlanReport, 
 }
 
 func (c *Client) report(ctx context.Context, path string, o api.CheckOptions, into any) error {
-	q := question{method: http.MethodGet, path: path, query: queryOf(rollout.Check|rollout.Plan, rollout.Options{
+	q := request{method: http.MethodGet, path: path, query: queryOf(rollout.Check|rollout.Plan, rollout.Options{
 		Skip: o.Skip, Forget: o.Forget, AllowOutage: o.AllowOutage, BakeTime: o.BakeTime, Rollout: o.Rollout})}
 	if o.Probe {
 		q.query.Set("probe", "1")
@@ -157,23 +157,23 @@ func (c *Client) report(ctx context.Context, path string, o api.CheckOptions, in
 		return err
 	}
 	if o.Rollout != (tracking.Rollout{}) && a.header.Get(headerRollout) == "" {
-		return knowsNoRollout()
+		return rolloutUnsupported()
 	}
-	return a.into(into)
+	return a.decode(into)
 }
 
 // Status asks how far an upgrade is.
 func (c *Client) Status(ctx context.Context) (api.Status, error) {
 	var s api.Status
-	a, err := c.ask(ctx, question{method: http.MethodGet, path: statusPath, query: statusQuery()})
+	a, err := c.ask(ctx, request{method: http.MethodGet, path: statusPath, query: statusQuery()})
 	if err != nil {
 		return s, err
 	}
 	var has struct{ Status *string } // every server says that, whatever its version
-	if err := a.into(&has); err == nil && has.Status == nil {
+	if err := a.decode(&has); err == nil && has.Status == nil {
 		return s, notTheAPI("what answers is another API: it says %s", excerptOf(a.body))
 	}
-	return s, a.into(&s)
+	return s, a.decode(&s)
 }
 
 const statusPath = "system/upgrade/status"
@@ -184,11 +184,11 @@ func statusQuery() url.Values { return url.Values{"view": {"2"}} }
 // is staged, the refusal is of kind NotFound.
 func (c *Client) Profile(ctx context.Context) (tracking.Profile, error) {
 	var p tracking.Profile
-	a, err := c.ask(ctx, question{method: http.MethodGet, path: statusPath})
+	a, err := c.ask(ctx, request{method: http.MethodGet, path: statusPath})
 	if err != nil {
 		return p, err
 	}
-	return p, a.into(&p)
+	return p, a.decode(&p)
 }
 
 func (c *Client) upload(ctx context.Context, path string, from io.Reader, size int64, o UploadOptions) (api.Staged, error) {
@@ -205,10 +205,10 @@ func (c *Client) upload(ctx context.Context, path string, from io.Reader, size i
 	if o.Replace != "" {
 		query.Set("replace", o.Replace)
 	}
-	if err := c.find(ctx); err != nil {
+	if err := c.findLiveServer(ctx); err != nil {
 		return api.Staged{}, err
 	}
-	source := &source{from: from, tell: o.Progress}
+	source := &uploadReader{from: from, progress: o.Progress}
 	defer source.stop()
 	refreshed := false
 	for round, asked := 0, 1; ; asked++ {
@@ -216,8 +216,8 @@ func (c *Client) upload(ctx context.Context, path string, from io.Reader, size i
 		a, err := c.uploadOnce(ctx, server+path, query, source, size, header)
 		switch {
 		case err == nil:
-			return stagedIn(a)
-		case source.touched():
+			return decodeStaged(a)
+		case source.wasRead():
 			return api.Staged{}, source.explain(err, size)
 		case errors.Is(err, ErrUnauthenticated) && c.refresh != nil && !refreshed:
 			refreshed, asked = true, asked-1
@@ -228,7 +228,7 @@ func (c *Client) upload(ctx context.Context, path string, from io.Reader, size i
 		case !temporary(err) || ctx.Err() != nil:
 			return api.Staged{}, err
 		}
-		c.pass(server)
+		c.moveOnFrom(server)
 		if asked%len(c.servers) != 0 {
 			continue
 		}
@@ -242,9 +242,9 @@ func (c *Client) upload(ctx context.Context, path string, from io.Reader, size i
 	}
 }
 
-func stagedIn(a answer) (api.Staged, error) {
+func decodeStaged(a response) (api.Staged, error) {
 	var info BlobInfo
-	if err := a.into(&info); err != nil {
+	if err := a.decode(&info); err != nil {
 		return api.Staged{}, err
 	}
 	if info.Staged == nil { // another implementation of the contract
@@ -253,10 +253,10 @@ func stagedIn(a answer) (api.Staged, error) {
 	return *info.Staged, nil
 }
 
-func (c *Client) uploadOnce(ctx context.Context, to string, query url.Values, body *source, size int64, header map[string]string) (answer, error) {
+func (c *Client) uploadOnce(ctx context.Context, to string, query url.Values, body *uploadReader, size int64, header map[string]string) (response, error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, to, body)
 	if err != nil {
-		return answer{}, fmt.Errorf("httpapi: %w", err)
+		return response{}, fmt.Errorf("httpapi: %w", err)
 	}
 	addNote(r.Header, c.note)
 	r.ContentLength = size
@@ -266,11 +266,11 @@ func (c *Client) uploadOnce(ctx context.Context, to string, query url.Values, bo
 	return c.send(r, query, header)
 }
 
-// A source hands on the archive that is uploaded. The transport may go on
+// A uploadReader hands on the archive that is uploaded. The transport may go on
 // reading when the reply is there already; after stop it gets nothing more.
-type source struct {
-	from io.Reader
-	tell func(int64)
+type uploadReader struct {
+	from     io.Reader
+	progress func(int64)
 
 	mu      sync.Mutex
 	sent    int64
@@ -280,7 +280,7 @@ type source struct {
 }
 
 // Read implements io.Reader.
-func (s *source) Read(p []byte) (int, error) {
+func (s *uploadReader) Read(p []byte) (int, error) {
 	s.mu.Lock()
 	stopped := s.stopped
 	s.began = true
@@ -298,26 +298,26 @@ func (s *source) Read(p []byte) (int, error) {
 	if err != nil && !errors.Is(err, io.EOF) {
 		s.err = err
 	}
-	if s.tell != nil && n > 0 {
-		s.tell(s.sent)
+	if s.progress != nil && n > 0 {
+		s.progress(s.sent)
 	}
 	return n, err
 }
 
-func (s *source) stop() {
+func (s *uploadReader) stop() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.stopped = true
 }
 
-func (s *source) touched() bool {
+func (s *uploadReader) wasRead() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.began
 }
 
 // explain says what a lost connection means for what was sent.
-func (s *source) explain(err error, size int64) error {
+func (s *uploadReader) explain(err error, size int64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.err != nil {

@@ -80,18 +80,18 @@ type ClientConfig struct {
 // *api.Refusal, as if it had been called directly. If no server has answered, it is one
 // of kind Unavailable. A Client is safe for concurrent use.
 type Client struct {
-	servers []string
-	prefix  string // between slashes
-	only    bool
-	http    *http.Client
-	note    tracking.Note
-	auth    func(*http.Request) error
-	silent  func(server, next string)
-	refresh func(context.Context) error
-	timeout time.Duration
-	retries int
-	current atomic.Int64 // index of the server to ask first
-	heard   atomic.Pointer[contact]
+	servers     []string
+	prefix      string // between slashes
+	onlyServers bool
+	http        *http.Client
+	note        tracking.Note
+	auth        func(*http.Request) error
+	silent      func(server, next string)
+	refresh     func(context.Context) error
+	timeout     time.Duration
+	retries     int
+	current     atomic.Int64 // index of the server to ask first
+	lastContact atomic.Pointer[contact]
 }
 
 // NewClient returns a Client for c. It sends nothing.
@@ -103,7 +103,7 @@ func NewClient(c ClientConfig) (*Client, error) {
 		return nil, fmt.Errorf("httpapi: new client: %w", err)
 	}
 	prefix := strings.TrimRight(cmp.Or(c.Prefix, DefaultPrefix), "/") + "/"
-	client := &Client{prefix: prefix, only: c.OnlyServers, auth: c.Auth, refresh: c.Refresh, silent: c.Silent, note: c.Note,
+	client := &Client{prefix: prefix, onlyServers: c.OnlyServers, auth: c.Auth, refresh: c.Refresh, silent: c.Silent, note: c.Note,
 		timeout: cmp.Or(c.Timeout, time.Minute), retries: max(cmp.Or(c.Retries, 6), 0)}
 	for _, s := range c.Servers {
 		if err := checkServer(s); err != nil {
@@ -123,7 +123,7 @@ func NewClient(c ClientConfig) (*Client, error) {
 		hc = *c.HTTP
 	}
 	if c.CAFile != "" {
-		trusting, err := believe(hc.Transport, c.CAFile)
+		trusting, err := withCAFile(hc.Transport, c.CAFile)
 		if err != nil {
 			return nil, fmt.Errorf("httpapi: new client: %w", err)
 		}
@@ -134,8 +134,8 @@ func NewClient(c ClientConfig) (*Client, error) {
 	return client, nil
 }
 
-// believe has a transport go by the authorities in file.
-func believe(t http.RoundTripper, file string) (http.RoundTripper, error) {
+// withCAFile has a transport go by the authorities in file.
+func withCAFile(t http.RoundTripper, file string) (http.RoundTripper, error) {
 	if _, err := certfile.Pool(file); err != nil {
 		return nil, err
 	}
@@ -160,8 +160,8 @@ func checkServer(text string) error {
 	return fmt.Errorf("%q is not a server address, such as https://127.0.0.1:8092", text)
 }
 
-// A question is a request without upload.
-type question struct {
+// A request is a request without upload.
+type request struct {
 	method, path string
 	query        url.Values
 	header       map[string]string
@@ -170,8 +170,8 @@ type question struct {
 	changes      bool // the server does something for it
 }
 
-// An answer is a reply with a status below 400.
-type answer struct {
+// An response is a reply with a status below 400.
+type response struct {
 	status int
 	header http.Header
 	body   []byte
@@ -182,18 +182,18 @@ var errNoAnswer = errors.New("no answer in time")
 
 // exchange sends q to server, twice if the first answer is a 401 that can be
 // helped.
-func (c *Client) exchange(ctx context.Context, server string, q question) (answer, error) {
+func (c *Client) exchange(ctx context.Context, server string, q request) (response, error) {
 	a, err := c.once(ctx, server, q)
 	if c.refresh == nil || !errors.Is(err, ErrUnauthenticated) {
 		return a, err
 	}
 	if err := c.refresh(ctx); err != nil {
-		return answer{}, fmt.Errorf("httpapi: get fresh credentials for %s: %w", server, err)
+		return response{}, fmt.Errorf("httpapi: get fresh credentials for %s: %w", server, err)
 	}
 	return c.once(ctx, server, q)
 }
 
-func (c *Client) once(ctx context.Context, server string, q question) (answer, error) {
+func (c *Client) once(ctx context.Context, server string, q request) (response, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, cmp.Or(q.timeout, c.timeout), errNoAnswer)
 	defer cancel()
 	var body io.Reader
@@ -202,7 +202,7 @@ func (c *Client) once(ctx context.Context, server string, q question) (answer, e
 	}
 	r, err := http.NewRequestWithContext(ctx, q.method, server+q.path, body)
 	if err != nil {
-		return answer{}, fmt.Errorf("httpapi: %w", err)
+		return response{}, fmt.Errorf("httpapi: %w", err)
 	}
 	if q.body != nil || q.method == http.MethodPost {
 		r.Header.Set("Content-Type", "application/json")
@@ -214,7 +214,7 @@ func (c *Client) once(ctx context.Context, server string, q question) (answer, e
 }
 
 // send sends r and reads the whole reply.
-func (c *Client) send(r *http.Request, query url.Values, header map[string]string) (answer, error) {
+func (c *Client) send(r *http.Request, query url.Values, header map[string]string) (response, error) {
 	r.URL.RawQuery = query.Encode()
 	r.Header.Set("Accept", "application/json")
 	for k, v := range header {
@@ -222,39 +222,39 @@ func (c *Client) send(r *http.Request, query url.Values, header map[string]strin
 	}
 	if c.auth != nil {
 		if err := c.auth(r); err != nil {
-			return answer{}, fmt.Errorf("httpapi: credentials for %s: %w", r.URL.Host, err)
+			return response{}, fmt.Errorf("httpapi: credentials for %s: %w", r.URL.Host, err)
 		}
 	}
 	from := r.URL.Scheme + "://" + r.URL.Host
 	resp, err := c.http.Do(r)
 	if err != nil {
-		return answer{}, failed(r.Context(), from, c.via(r), err)
+		return response{}, transportError(r.Context(), from, c.proxyFor(r), err)
 	}
 	defer resp.Body.Close()
-	a := answer{status: resp.StatusCode, header: resp.Header}
-	if a.body, err = io.ReadAll(io.LimitReader(resp.Body, maxAnswer+1)); err != nil {
-		return answer{}, failed(r.Context(), from, c.via(r), err)
+	a := response{status: resp.StatusCode, header: resp.Header}
+	if a.body, err = io.ReadAll(io.LimitReader(resp.Body, maxResponse+1)); err != nil {
+		return response{}, transportError(r.Context(), from, c.proxyFor(r), err)
 	}
 	kind, _, _ := mime.ParseMediaType(resp.Header.Get("Content-Type"))
 	isJSON := kind == "application/json"
 	switch {
 	case a.status >= 400:
-		return answer{}, unwire(a.status, a.header, a.body, isJSON, from)
+		return response{}, decodeError(a.status, a.header, a.body, isJSON, from)
 	case a.status >= 300 && a.status != http.StatusNotModified:
-		return answer{}, redirected(from, resp.Header.Get("Location"))
-	case isJSON && len(a.body) > maxAnswer:
-		return answer{}, notTheAPI("the answer of "+from+" is longer than the %d MiB that this binary reads", maxAnswer>>20)
+		return response{}, redirectError(from, resp.Header.Get("Location"))
+	case isJSON && len(a.body) > maxResponse:
+		return response{}, notTheAPI("the answer of "+from+" is longer than the %d MiB that this binary reads", maxResponse>>20)
 	case !isJSON && a.status != http.StatusNotModified:
-		return answer{}, notTheAPI("what answers at "+from+" is not the API, but sends %.50q: %s",
+		return response{}, notTheAPI("what answers at "+from+" is not the API, but sends %.50q: %s",
 			resp.Header.Get("Content-Type"), excerptOf(a.body))
 	}
 	return a, nil
 }
 
-func (a answer) into(v any) error {
+func (a response) decode(v any) error {
 	if err := json.Unmarshal(a.body, v); err != nil {
 		return &api.Refusal{Kind: api.Unsupported, Reason: ReasonNotTheAPI,
-			Message: "the reply of the server cannot be read: " + excerptOf(a.body), Remedy: reachIt, Err: err}
+			Message: "the reply of the server cannot be read: " + excerptOf(a.body), Remedy: notTheAPIRemedy, Err: err}
 	}
 	return nil
 }

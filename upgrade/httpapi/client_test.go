@@ -56,11 +56,11 @@ func TestClientCalls(t *testing.T) {
 	if err != nil || put.Run != "r1" || put.Release.Archive != sum || put.Release.Size != 3 || put.Release.Manifest.Version != "4.12.0" {
 		t.Errorf("Stage: %+v, %v", put, err)
 	}
-	if f.put.Size != 3 || f.put.Digest != sum || !slices.Equal(progress, []int64{3}) {
-		t.Errorf("staged with %+v, progress %v", f.put, progress)
+	if f.upload.Size != 3 || f.upload.Digest != sum || !slices.Equal(progress, []int64{3}) {
+		t.Errorf("staged with %+v, progress %v", f.upload, progress)
 	}
-	if _, err := c.Legacy(ctx, strings.NewReader("abc"), -1, httpapi.UploadOptions{}); err != nil || f.put.Size != -1 {
-		t.Errorf("Legacy: size %d, %v", f.put.Size, err)
+	if _, err := c.Legacy(ctx, strings.NewReader("abc"), -1, httpapi.UploadOptions{}); err != nil || f.upload.Size != -1 {
+		t.Errorf("Legacy: size %d, %v", f.upload.Size, err)
 	}
 	if run, err := c.Run(ctx, upgrade.StartOptions{Plan: "5d1e90", Skip: []string{"a", "b"}}); err != nil || run != "r1" || f.start.Plan != "5d1e90" || len(f.start.Skip) != 2 {
 		t.Errorf("Run: %s, %v; %+v", run, err, f.start)

@@ -176,8 +176,8 @@ func TestContractOverHTTP2(t *testing.T) {
 			t.Errorf("%s %s: %s %s %v", c.method, c.path, resp.Proto, resp.Status, resp.Header)
 		}
 	}
-	if f.put.Size != -1 {
-		t.Errorf("the size is given as %d", f.put.Size)
+	if f.upload.Size != -1 {
+		t.Errorf("the size is given as %d", f.upload.Size)
 	}
 }
 

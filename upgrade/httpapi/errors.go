@@ -111,7 +111,7 @@ func statusOf(r *api.Refusal) int {
 	return http.StatusInternalServerError
 }
 
-func known(k api.Kind) bool {
+func knownKind(k api.Kind) bool {
 	return statusOf(&api.Refusal{Kind: k}) != http.StatusInternalServerError
 }
 
@@ -162,10 +162,10 @@ func refusalOf(err error) *api.Refusal {
 	return nil
 }
 
-// wire returns the Error for err, about model and key.
-func wire(model, key string, err error) Error {
+// encodeError returns the Error for err, about model and key.
+func encodeError(model, key string, err error) Error {
 	r := refusalOf(err)
-	if r == nil || !known(r.Kind) {
+	if r == nil || !knownKind(r.Kind) {
 		return Error{Model: model, Key: key, Type: TypeInternal, Reason: TypeInternal,
 			Messages: []string{err.Error()}, Code: http.StatusInternalServerError}
 	}
@@ -195,7 +195,7 @@ func wire(model, key string, err error) Error {
 	return e
 }
 
-func authenticated(status int, r *api.Refusal) error {
+func markUnauthenticated(status int, r *api.Refusal) error {
 	if status == http.StatusUnauthorized {
 		r.Reason, r.Err = ReasonUnauthenticated, ErrUnauthenticated
 	}

@@ -36,13 +36,13 @@ type fake struct {
 	fail      error // of every method but Wait
 	installed bool
 
-	check upgrade.CheckOptions    // of the last Check or Plan
-	start upgrade.StartOptions    // of the last Start
-	again upgrade.RetryOptions    // of the last Retry
-	back  upgrade.RollbackOptions // of the last Rollback
-	give  upgrade.CommitOptions   // of the last Commit
-	pause upgrade.PauseOptions    // of the last Pause or Resume
-	put   upgrade.StageOptions    // of the last Stage or Legacy
+	check    upgrade.CheckOptions    // of the last Check or Plan
+	start    upgrade.StartOptions    // of the last Start
+	retry    upgrade.RetryOptions    // of the last Retry
+	rollback upgrade.RollbackOptions // of the last Rollback
+	commit   upgrade.CommitOptions   // of the last Commit
+	pause    upgrade.PauseOptions    // of the last Pause or Resume
+	upload   upgrade.StageOptions    // of the last Stage or Legacy
 }
 
 var at = time.Date(2026, 11, 22, 12, 2, 41, 0, time.UTC)
@@ -81,7 +81,7 @@ func (f *fake) Stage(ctx context.Context, body io.Reader, o upgrade.StageOptions
 		return upgrade.Staged{}, err
 	}
 	f.mu.Lock()
-	f.put = o
+	f.upload = o
 	f.mu.Unlock()
 	if f.stage != nil {
 		return f.stage(ctx, body, o)
@@ -118,21 +118,21 @@ func (f *fake) Start(_ context.Context, o upgrade.StartOptions) (string, error) 
 
 func (f *fake) Retry(_ context.Context, o upgrade.RetryOptions) (string, error) {
 	f.mu.Lock()
-	f.again = o
+	f.retry = o
 	f.mu.Unlock()
 	return "r2", f.called("retry")
 }
 
 func (f *fake) Rollback(_ context.Context, o upgrade.RollbackOptions) (string, error) {
 	f.mu.Lock()
-	f.back = o
+	f.rollback = o
 	f.mu.Unlock()
 	return "r3", f.called("rollback")
 }
 
 func (f *fake) Commit(_ context.Context, o upgrade.CommitOptions) error {
 	f.mu.Lock()
-	f.give = o
+	f.commit = o
 	f.mu.Unlock()
 	return f.called("commit")
 }
@@ -257,7 +257,7 @@ func handler(t testing.TB, c httpapi.Config) *httpapi.Handler {
 
 func serve(t testing.TB, h http.Handler) *httptest.Server {
 	t.Helper()
-	s := httptest.NewServer(described(t, h))
+	s := httptest.NewServer(checkedAgainstOpenAPI(t, h))
 	t.Cleanup(s.Close)
 	return s
 }

@@ -46,7 +46,7 @@ func (h *Handler) available(c *call, s Subscriber) (reply, error) {
 		return reply{}, err
 	}
 	if !h.mayRun(c.r) {
-		offered = *feedFor(&offered)
+		offered = *redactFeed(&offered)
 	}
 	return jsonReply(http.StatusOK, offered), nil
 }
@@ -105,14 +105,14 @@ func peerEndBake(c *call, s Subscriber) (reply, error) {
 
 // Available says what the feed offers. The server asks its source first, if the caller has the right run.
 func (c *Client) Available(ctx context.Context) (f api.StatusFeed, err error) {
-	err = c.askFeed(ctx, question{method: http.MethodPost, path: "system/upgrade/available"}, nil, &f)
+	err = c.askFeed(ctx, request{method: http.MethodPost, path: "system/upgrade/available"}, nil, &f)
 	return f, err
 }
 
 // Fetch has the cluster download and stage a release of the feed. It returns once that is on record: the status shows
 // how it goes on. The server ignores By, Note and Wait.
 func (c *Client) Fetch(ctx context.Context, o api.FetchOptions) (d api.FeedDownload, err error) {
-	q := question{method: http.MethodPost, path: "system/upgrade/latest", changes: true}
+	q := request{method: http.MethodPost, path: "system/upgrade/latest", changes: true}
 	body := latestBody{Version: o.Version, Skip: o.Skip, Forget: o.Forget}
 	body.Rollout.FetchByWave = o.FetchByWave
 	err = c.askFeed(ctx, q, body, &d)
@@ -121,11 +121,11 @@ func (c *Client) Fetch(ctx context.Context, o api.FetchOptions) (d api.FeedDownl
 
 // SetPolicy says what the cluster does by itself, and returns p with its defaults.
 func (c *Client) SetPolicy(ctx context.Context, p api.FeedPolicy) (set api.FeedPolicy, err error) {
-	err = c.askFeed(ctx, question{method: http.MethodPost, path: "system/upgrade/auto", changes: true}, p, &set)
+	err = c.askFeed(ctx, request{method: http.MethodPost, path: "system/upgrade/auto", changes: true}, p, &set)
 	return set, explainRollout(err)
 }
 
-func (c *Client) askFeed(ctx context.Context, q question, body, into any) (err error) {
+func (c *Client) askFeed(ctx context.Context, q request, body, into any) (err error) {
 	if body != nil {
 		if q.body, err = json.Marshal(body); err != nil {
 			return fmt.Errorf("httpapi: encode the request: %w", err)
@@ -139,5 +139,5 @@ func (c *Client) askFeed(ctx context.Context, q question, body, into any) (err e
 	if err != nil {
 		return err
 	}
-	return a.into(into)
+	return a.decode(into)
 }

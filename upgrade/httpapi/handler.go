@@ -42,35 +42,35 @@ type resource struct {
 // An endpoint answers one method. It does not write: what it returns is written
 // when nothing can go wrong any more.
 type endpoint struct {
-	rights []Right // all of them are needed
-	serve  func(c *call) (reply, error)
-	or     Right // does as well as rights, if not empty
+	rights   []Right // all of them are needed
+	serve    func(c *call) (reply, error)
+	altRight Right // does as well as rights, if not empty
 
-	takes   *takes // nil if what it does not read is ignored
-	changes bool   // it changes something, and takes a note
+	inputs  *inputs // nil if what it does not read is ignored
+	changes bool    // it changes something, and takes a note
 }
 
 func (h *Handler) serve(c *call, e endpoint) (reply, error) {
-	if e.takes != nil {
-		if err := h.vet(c, *e.takes); err != nil {
+	if e.inputs != nil {
+		if err := h.rejectUnknownInputs(c, *e.inputs); err != nil {
 			return reply{}, err
 		}
 	}
 	if e.changes {
-		return noted(c, e.serve)
+		return serveWithNote(c, e.serve)
 	}
 	return e.serve(c)
 }
 
 // A call is one request on its way.
 type call struct {
-	w    http.ResponseWriter
-	r    *http.Request
-	path string // below the prefix
-	by   string // principal
-	note tracking.Note
-	ours bool  // it is for our own Client
-	body *body // that is being read; nil if none is
+	w          http.ResponseWriter
+	r          *http.Request
+	path       string // below the prefix
+	by         string // principal
+	note       tracking.Note
+	statusView bool  // it is for our own Client
+	body       *body // that is being read; nil if none is
 }
 
 // A reply is what is written in the end.
@@ -79,7 +79,7 @@ type reply struct {
 	body   []byte
 	header map[string]string // beyond those that all replies have
 	flush  bool              // the body must be on its way before the caller goes on
-	send   *sending          // in place of body, if not nil
+	send   *streamBody       // in place of body, if not nil
 	read   *body             // of the request, as far as it was read; nil if nothing was
 }
 
@@ -89,12 +89,12 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if h.forBrowser(w, r) {
 		return
 	}
-	rep := h.answer(w, r)
+	rep := h.dispatch(w, r)
 	h.write(w, r, rep)
 	linger(w, r, rep.read)
 }
 
-func (h *Handler) answer(w http.ResponseWriter, r *http.Request) (rep reply) {
+func (h *Handler) dispatch(w http.ResponseWriter, r *http.Request) (rep reply) {
 	path, below := strings.CutPrefix(r.URL.Path, h.prefix)
 	res := h.resource(path)
 	defer func() {
@@ -130,7 +130,7 @@ func (h *Handler) answer(w http.ResponseWriter, r *http.Request) (rep reply) {
 	c := &call{w: w, r: r, path: path, by: h.principal(r)}
 	rep, err := h.serve(c, e)
 	if err != nil {
-		rep = h.refuse(res, h.tell(r, err))
+		rep = h.refuse(res, h.errorFor(r, err))
 		if rep.status >= http.StatusInternalServerError {
 			h.log.Error("upgrade API: failed", "method", r.Method, "path", r.URL.Path, "status", rep.status, "error", err)
 		} else if method != http.MethodGet {
@@ -153,9 +153,9 @@ func (h *Handler) permit(r *http.Request, e endpoint) error {
 	for _, right := range e.rights {
 		err := h.c.Authorize(r, right)
 		remedy := fmt.Sprintf("Ask for the permission %q.", right)
-		if err != nil && e.or != "" && !errors.Is(err, ErrUnauthenticated) {
-			err = h.c.Authorize(r, e.or)
-			remedy = fmt.Sprintf("Ask for the permission %q or %q.", right, e.or)
+		if err != nil && e.altRight != "" && !errors.Is(err, ErrUnauthenticated) {
+			err = h.c.Authorize(r, e.altRight)
+			remedy = fmt.Sprintf("Ask for the permission %q or %q.", right, e.altRight)
 		}
 		var own *api.Refusal
 		switch {
@@ -186,7 +186,7 @@ func (h *Handler) principal(r *http.Request) string {
 
 // refuse returns the reply for an error about res.
 func (h *Handler) refuse(res resource, err error) reply {
-	e := wire(res.model, res.key, err)
+	e := encodeError(res.model, res.key, err)
 	rep := jsonReply(e.Code, e)
 	switch e.Code {
 	case http.StatusUnauthorized:

@@ -27,14 +27,14 @@ func (h *Handler) history(c *call) (reply, error) {
 			runs, err := past.History(ctx)
 			runs = append([]tracking.Ending{}, runs...)
 			if !g.mayRun {
-				runs = edited(runs, endingFor)
+				runs = edited(runs, redactEnding)
 			}
 			return runs, err
 		})
 		if err != nil {
 			return reply{}, "", err
 		}
-		return tagged(runs)
+		return withETag(runs)
 	})
 }
 
@@ -44,11 +44,11 @@ const ReasonNoHistory = reasons.NoHistory
 // History asks how the last runs have ended, the latest first. A server with an earlier
 // version refuses it with the kind NotFound.
 func (c *Client) History(ctx context.Context) ([]tracking.Ending, error) {
-	a, err := c.ask(ctx, question{method: http.MethodGet, path: "system/upgrade/history"})
+	a, err := c.ask(ctx, request{method: http.MethodGet, path: "system/upgrade/history"})
 	if err != nil {
 		return nil, err
 	}
 	var runs []tracking.Ending
-	err = a.into(&runs)
+	err = a.decode(&runs)
 	return runs, err
 }

@@ -11,9 +11,9 @@ import (
 // What keeps the API usable with up to 20,000 members.
 
 const (
-	// maxAnswer is how many bytes of an answer a Client reads. Each of 20,000 members may take 6 kB of that: its status needs
+	// maxResponse is how many bytes of an answer a Client reads. Each of 20,000 members may take 6 kB of that: its status needs
 	// about 0.8 kB, and so does each of its checks that fails.
-	maxAnswer = 128 << 20
+	maxResponse = 128 << 20
 
 	// foldAbove is the number of members above which the checks that pass are not listed. They take 8 kB for each member.
 	foldAbove = 1000
@@ -35,7 +35,7 @@ func foldChecks(r api.CheckReport) []api.Check {
 	}
 	passed := map[string]int{}
 	for _, c := range r.Checks {
-		if c.Result == api.Pass && c.Member != "" && !seenByOthers(c.ID) {
+		if c.Result == api.Pass && c.Member != "" && !checkedRemotely(c.ID) {
 			passed[c.Member]++
 		}
 	}
@@ -54,8 +54,8 @@ func foldChecks(r api.CheckReport) []api.Check {
 	return checks
 }
 
-// seenByOthers reports whether a check of a member may be there although the member has made none itself.
-func seenByOthers(id string) bool {
+// checkedRemotely reports whether a check of a member may be there although the member has made none itself.
+func checkedRemotely(id string) bool {
 	return slices.Contains([]string{"server-ready", "journal", api.CheckCertificate, api.CheckOlder}, id)
 }
 

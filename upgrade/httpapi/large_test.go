@@ -25,7 +25,7 @@ func longID(i int) string { return fmt.Sprintf("%064d", i) }
 
 // A reporting is a shown with a report of checks.
 type reporting struct {
-	*shown
+	*pageFake
 	report api.CheckReport
 }
 
@@ -75,7 +75,7 @@ func TestAnswersOfTheLargestFleetCanBeRead(t *testing.T) {
 		}
 	}
 	f := reporting{newShown(status), report}
-	f.would(plan, nil)
+	f.setPlan(plan, nil)
 	h, size := handler(t, pageConfig(func(c *httpapi.Config) { c.Upgrader = f })), 0
 	c := client(t, httpapi.ClientConfig{Servers: []string{"http://m1"}, Timeout: time.Hour,
 		HTTP: &http.Client{Transport: transport(func(r *http.Request) (*http.Response, error) {

@@ -24,8 +24,8 @@ const (
 	maxLocalUser = 64
 )
 
-// noteIn returns the note in the headers of a request.
-func noteIn(h http.Header) (n tracking.Note, err error) {
+// parseNote returns the note in the headers of a request.
+func parseNote(h http.Header) (n tracking.Note, err error) {
 	if n.Reason, err = noteField(h, headerReason, maxReason); err != nil {
 		return n, err
 	}
@@ -77,9 +77,9 @@ func addNote(h http.Header, n tracking.Note) {
 	}
 }
 
-// noted serves a request that changes something: it reads the note, and confirms it.
-func noted(c *call, serve func(*call) (reply, error)) (rep reply, err error) {
-	if c.note, err = noteIn(c.r.Header); err != nil {
+// serveWithNote serves a request that changes something: it reads the note, and confirms it.
+func serveWithNote(c *call, serve func(*call) (reply, error)) (rep reply, err error) {
+	if c.note, err = parseNote(c.r.Header); err != nil {
 		return rep, err
 	}
 	if rep, err = serve(c); err == nil && c.note != (tracking.Note{}) {

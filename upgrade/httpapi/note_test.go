@@ -20,7 +20,7 @@ func TestNoteTravels(t *testing.T) {
 	_, _ = c.Rollback(t.Context(), upgrade.RollbackOptions{})
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for name, got := range map[string]tracking.Note{"stage": f.put.Note, "run": f.start.Note, "retry": f.again.Note, "back": f.back.Note} {
+	for name, got := range map[string]tracking.Note{"stage": f.upload.Note, "run": f.start.Note, "retry": f.retry.Note, "back": f.rollback.Note} {
 		if got != note {
 			t.Errorf("%s: %+v", name, got)
 		}

@@ -10,8 +10,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// described has t fail if anything that goes through h is not as openapi.yaml has it.
-func described(t testing.TB, h http.Handler) http.Handler {
+// checkedAgainstOpenAPI has t fail if anything that goes through h is not as openapi.yaml has it.
+func checkedAgainstOpenAPI(t testing.TB, h http.Handler) http.Handler {
 	t.Helper()
 	if _, ok := h.(*httpapi.Handler); !ok {
 		return h // a proxy, or another server that a test is about

@@ -12,16 +12,16 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
 
-// takes is all that a route reads of a request. Anything else is refused, since it may have been meant to hold a run back.
+// inputs is all that a route reads of a request. Anything else is refused, since it may have been meant to hold a run back.
 // The routes of members have none: a newer member may say more than this one knows.
-type takes struct {
+type inputs struct {
 	scope rollout.Scope // selects the run options
 	query []string      // other parameters
 	body  bool          // the route reads it, and refuses what it does not know
 }
 
-// vet refuses a request that has more than t.
-func (h *Handler) vet(c *call, t takes) error {
+// rejectUnknownInputs refuses a request that has more than t.
+func (h *Handler) rejectUnknownInputs(c *call, t inputs) error {
 	q, err := url.ParseQuery(c.r.URL.RawQuery) // URL.Query would drop "waves=5%"
 	if err != nil {
 		return badRequest("the query cannot be read: %v; write %% as %%25, and ; as %%3B", err)
@@ -76,7 +76,7 @@ func (h *Handler) runOptions(c *call, route rollout.Scope) (all rollout.Options,
 			*o.List = append(q[o.Param], *o.List...)
 		case o.Bool != nil:
 			var set bool
-			set, err = asked(q, o.Param)
+			set, err = boolParam(q, o.Param)
 			*o.Bool = *o.Bool || set
 		case o.Count != nil:
 			if *o.Count, err = strconv.Atoi(text); err != nil {
@@ -114,9 +114,9 @@ func (h *Handler) options(c *call, into any) error {
 	return h.decode(c, maxOptions, into, true)
 }
 
-// asked reports whether the query asks for name, which may have the value 1,
+// boolParam reports whether the query asks for name, which may have the value 1,
 // true, 0 or false, or none.
-func asked(q url.Values, name string) (bool, error) {
+func boolParam(q url.Values, name string) (bool, error) {
 	switch v := q.Get(name); {
 	case !q.Has(name), v == "0", v == "false":
 		return false, nil

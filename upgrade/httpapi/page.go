@@ -68,16 +68,16 @@ func (h *Handler) forBrowser(w http.ResponseWriter, r *http.Request) (answered b
 	return true
 }
 
-// permitted is an api.Status with what the caller may do, for the page: nobody should
+// statusResponse is an api.Status with what the caller may do, for the page: nobody should
 // see a button that does nothing.
-type permitted struct {
+type statusResponse struct {
 	situation.Document
 	May []string `json:"may,omitzero"` // verbs: those of Actions, and rollback-now
 }
 
-// verbsOf returns what the caller of r may do, who has the right run or not; nil if there
+// permittedVerbs returns what the caller of r may do, who has the right run or not; nil if there
 // is no page to tell.
-func (h *Handler) verbsOf(r *http.Request, run bool) []string {
+func (h *Handler) permittedVerbs(r *http.Request, run bool) []string {
 	if !h.c.Page {
 		return nil
 	}

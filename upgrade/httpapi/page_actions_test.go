@@ -21,7 +21,7 @@ import (
 func TestPageTellsWhyNot(t *testing.T) {
 	t.Parallel()
 	f := newShown(pageStates()["staged"])
-	f.would(upgrade.PlanReport{ID: "p1", To: "1.1.0", Problems: []upgrade.Check{{
+	f.setPlan(upgrade.PlanReport{ID: "p1", To: "1.1.0", Problems: []upgrade.Check{{
 		ID: "restart-policy", Member: "m2", Severity: upgrade.Blocker, Title: "systemd does not start the server again <b>ever</b>",
 		Fix: upgrade.Fix{Text: "Set Restart=always.", Command: "systemctl edit raftkvd", Where: "m2"}}}}, nil)
 	b := openPage(t, showing(t, f))
@@ -29,7 +29,7 @@ func TestPageTellsWhyNot(t *testing.T) {
 	b.Says("The upgrade cannot start yet", "m2: systemd does not start the server again <b>ever</b>", "On m2:", "systemctl edit raftkvd")
 	look(t, b, "not-ready", func(string) {})
 	b.Click("Back")
-	f.would(upgrade.PlanReport{ID: "p2", To: "1.1.0", Ready: true},
+	f.setPlan(upgrade.PlanReport{ID: "p2", To: "1.1.0", Ready: true},
 		&upgrade.Refusal{Kind: upgrade.Conflict, Reason: "PlanChanged", Message: "the plan is another one by now", Remedy: "look at it again"})
 	b.Click("Start")
 	b.Says("What to expect")
@@ -54,7 +54,7 @@ func TestPageRollsBackAsItSays(t *testing.T) {
 	b.Await(`!$('ask').open`)
 	f.fake.mu.Lock()
 	defer f.fake.mu.Unlock()
-	if got := f.back; got.To != "1.0.0" || strings.Join(got.Forget, " ") != "m3" {
+	if got := f.rollback; got.To != "1.0.0" || strings.Join(got.Forget, " ") != "m3" {
 		t.Errorf("asked for %+v", got)
 	}
 }
@@ -65,7 +65,7 @@ func TestPageStartsWithOptions(t *testing.T) {
 	status := fleetState(30, 0, 0)
 	status.Status, status.Actions, status.Waves = "staged", []string{"start"}, nil
 	f := newShown(status)
-	f.would(upgrade.PlanReport{ID: "p", To: "1.1.0", Problems: []upgrade.Check{
+	f.setPlan(upgrade.PlanReport{ID: "p", To: "1.1.0", Problems: []upgrade.Check{
 		{ID: "restart-policy", Member: "m2", Severity: upgrade.Blocker, Title: "nothing starts it again", Skippable: true}}}, nil)
 	b := openPage(t, showing(t, f))
 	b.Click("Start")
@@ -86,7 +86,7 @@ func TestPageStartsWithOptions(t *testing.T) {
 }
 
 // openForRetries opens the page of f. Each retry succeeds, and its query is sent to the channel.
-func openForRetries(t *testing.T, f *shown) (*browsertest.Browser, <-chan string) {
+func openForRetries(t *testing.T, f *pageFake) (*browsertest.Browser, <-chan string) {
 	t.Helper()
 	h, asked := showing(t, f), make(chan string, 1)
 	return openPage(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -210,7 +210,7 @@ func TestPageUploads(t *testing.T) {
 		}
 		return path
 	}
-	f := &uploads{shown: newShown(pageStates()["none"]), got: make(chan string), answer: make(chan error)}
+	f := &uploads{pageFake: newShown(pageStates()["none"]), got: make(chan string), answer: make(chan error)}
 	b := openPage(t, showing(t, f))
 	b.Choose("Upload a release", file("huge.zip", 2<<20))
 	b.Says("huge.zip has 2 MiB, and this server accepts archives of up to 1 MiB")
@@ -234,7 +234,7 @@ func TestPageUploads(t *testing.T) {
 
 // uploads tells of each upload, and answers it as the test says.
 type uploads struct {
-	*shown
+	*pageFake
 	got    chan string
 	answer chan error
 }
@@ -271,7 +271,7 @@ func TestPageOffersARelease(t *testing.T) {
 
 // An offering follows a feed that has 1.1.0.
 type offering struct {
-	*shown
+	*pageFake
 	offer
 }
 

@@ -12,8 +12,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// A shown is an Upgrader with a status as a test has written it.
-type shown struct {
+// A pageFake is an Upgrader with a status as a test has written it.
+type pageFake struct {
 	*fake
 	mu     sync.Mutex
 	status upgrade.Status
@@ -23,14 +23,14 @@ type shown struct {
 	starts chan upgrade.StartOptions
 }
 
-func newShown(s upgrade.Status) *shown {
-	f := &shown{fake: staged(), starts: make(chan upgrade.StartOptions, 8), past: pastRuns()}
+func newShown(s upgrade.Status) *pageFake {
+	f := &pageFake{fake: staged(), starts: make(chan upgrade.StartOptions, 8), past: pastRuns()}
 	f.show(s)
 	return f
 }
 
 // show has the page told of s.
-func (f *shown) show(s upgrade.Status) {
+func (f *pageFake) show(s upgrade.Status) {
 	f.set("", func(r *tracking.Run) {
 		s.Schema, s.ObservedAt, s.Revision = upgrade.StatusSchema, time.Now(), r.Rev+1
 		f.mu.Lock()
@@ -39,7 +39,7 @@ func (f *shown) show(s upgrade.Status) {
 	})
 }
 
-func (f *shown) Status(context.Context) (upgrade.Status, error) {
+func (f *pageFake) Status(context.Context) (upgrade.Status, error) {
 	if err := f.called("status"); err != nil {
 		return upgrade.Status{}, err
 	}
@@ -51,7 +51,7 @@ func (f *shown) Status(context.Context) (upgrade.Status, error) {
 }
 
 // Plan says that a skippable check passes once it is skipped.
-func (f *shown) Plan(_ context.Context, o upgrade.CheckOptions) (upgrade.PlanReport, error) {
+func (f *pageFake) Plan(_ context.Context, o upgrade.CheckOptions) (upgrade.PlanReport, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	p := f.plan
@@ -60,7 +60,7 @@ func (f *shown) Plan(_ context.Context, o upgrade.CheckOptions) (upgrade.PlanRep
 	return p, f.called("plan")
 }
 
-func (f *shown) History(context.Context) ([]tracking.Ending, error) { return f.past, nil }
+func (f *pageFake) History(context.Context) ([]tracking.Ending, error) { return f.past, nil }
 
 func pastRuns() []tracking.Ending {
 	const day = 24 * time.Hour
@@ -72,14 +72,14 @@ func pastRuns() []tracking.Ending {
 	}
 }
 
-// would has a start go so, or be refused.
-func (f *shown) would(plan upgrade.PlanReport, no error) {
+// setPlan has a start go so, or be refused.
+func (f *pageFake) setPlan(plan upgrade.PlanReport, no error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.plan, f.no = plan, no
 }
 
-func (f *shown) Start(_ context.Context, o upgrade.StartOptions) (string, error) {
+func (f *pageFake) Start(_ context.Context, o upgrade.StartOptions) (string, error) {
 	f.starts <- o
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -64,15 +64,15 @@ func TestPageHeaders(t *testing.T) {
 // Every verb that a status may offer has a button.
 func TestPageKnowsAllVerbs(t *testing.T) {
 	file := []byte(text(t, do(handler(t, pageConfig(nil)), "GET", pageAt, "")))
-	for _, verb := range maySee(t, nil) {
+	for _, verb := range permittedVerbs(t, nil) {
 		if !regexp.MustCompile(`(?m)^  '?` + verb + `'?: \{ label: `).Match(file) {
 			t.Errorf("there is no button for %s", verb)
 		}
 	}
 }
 
-// maySee is what the status says that a caller may do who lacks some rights.
-func maySee(t *testing.T, lacks []httpapi.Right) []string {
+// permittedVerbs is what the status says that a caller may do who lacks some rights.
+func permittedVerbs(t *testing.T, lacks []httpapi.Right) []string {
 	t.Helper()
 	c := pageConfig(nil)
 	c.Authorize = func(_ *http.Request, right httpapi.Right) error {
@@ -98,7 +98,7 @@ func TestStatusSaysWhatTheCallerMay(t *testing.T) {
 		{[]httpapi.Right{httpapi.RightRun}, "stage unstage pause"},
 		{[]httpapi.Right{httpapi.RightStage, httpapi.RightRun, httpapi.RightAbort}, ""},
 	} {
-		if got := strings.Join(maySee(t, c.lacks), " "); got != c.want {
+		if got := strings.Join(permittedVerbs(t, c.lacks), " "); got != c.want {
 			t.Errorf("without %q: %q, want %q", c.lacks, got, c.want)
 		}
 	}

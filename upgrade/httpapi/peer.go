@@ -88,13 +88,13 @@ func (h *Handler) peerBlob(c *call) (reply, error) {
 	if err != nil {
 		return reply{}, err
 	}
-	s := &sending{src: src, size: size}
+	s := &streamBody{src: src, size: size}
 	rep := reply{status: http.StatusOK, send: s, header: map[string]string{
 		"Content-Type": "application/octet-stream", "Accept-Ranges": "bytes"}}
 	if c.r.Method != http.MethodGet {
 		return rep, nil
 	}
-	from, n, part := ranged(c.r.Header.Get("Range"), size)
+	from, n, part := parseRange(c.r.Header.Get("Range"), size)
 	if !part {
 		return rep, nil
 	}
@@ -115,10 +115,10 @@ func (h *Handler) peerBlob(c *call) (reply, error) {
 	return rep, nil
 }
 
-// ranged returns the first byte of a Range and how many there are, 0 if the
+// parseRange returns the first byte of a Range and how many there are, 0 if the
 // range has none of them. What is no single range of bytes is passed over, as
 // RFC 9110, 14.2 allows.
-func ranged(header string, size int64) (from, n int64, part bool) {
+func parseRange(header string, size int64) (from, n int64, part bool) {
 	spec, ok := strings.CutPrefix(header, "bytes=")
 	first, last, ok2 := strings.Cut(strings.TrimSpace(spec), "-")
 	if !ok || !ok2 {
@@ -151,20 +151,20 @@ func ranged(header string, size int64) (from, n int64, part bool) {
 	return from, end - from + 1, true
 }
 
-// A sending is a body that is not held in memory.
-type sending struct {
+// A streamBody is a body that is not held in memory.
+type streamBody struct {
 	src  io.ReadSeekCloser
 	size int64 // bytes to send, from where src stands
 }
 
-func (s *sending) close() { s.src.Close() }
+func (s *streamBody) close() { s.src.Close() }
 
 // errDraining ends what is sent when the server is about to stop.
 var errDraining = errors.New("the server is about to stop")
 
 // stream sends the body. If that fails the connection is cut: it is the only way
 // to say so.
-func (h *Handler) stream(w http.ResponseWriter, r *http.Request, s *sending) {
+func (h *Handler) stream(w http.ResponseWriter, r *http.Request, s *streamBody) {
 	rc := http.NewResponseController(w)
 	// Limits of the server, or of a middleware, are for short replies. The one on
 	// reading ends the request's context while it is answered: net/http goes on
@@ -175,7 +175,7 @@ func (h *Handler) stream(w http.ResponseWriter, r *http.Request, s *sending) {
 		draining = h.c.Draining()
 	}
 	src := sched.Yielding(io.LimitReader(s.src, s.size))
-	n, err := io.Copy(w, &paced{src: src, rc: rc, draining: draining})
+	n, err := io.Copy(w, &streamReader{src: src, rc: rc, draining: draining})
 	if err == nil && n < s.size {
 		err = io.ErrUnexpectedEOF
 	}
@@ -186,14 +186,14 @@ func (h *Handler) stream(w http.ResponseWriter, r *http.Request, s *sending) {
 	_ = rc.SetWriteDeadline(time.Time{})
 }
 
-// paced sets the deadline of the write that follows each read.
-type paced struct {
+// streamReader sets the deadline of the write that follows each read.
+type streamReader struct {
 	src      io.Reader
 	rc       *http.ResponseController
 	draining <-chan struct{}
 }
 
-func (p *paced) Read(b []byte) (int, error) {
+func (p *streamReader) Read(b []byte) (int, error) {
 	select {
 	case <-p.draining:
 		return 0, errDraining

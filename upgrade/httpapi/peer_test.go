@@ -30,8 +30,8 @@ type closing struct {
 
 func (c closing) Close() error { c.open.Add(-1); return nil }
 
-// giving is a fake that gives out content.
-func giving(content io.ReadSeeker, size int64) (*fake, *atomic.Int64) {
+// fakeWithBlob is a fake that gives out content.
+func fakeWithBlob(content io.ReadSeeker, size int64) (*fake, *atomic.Int64) {
 	f, open := staged(), new(atomic.Int64)
 	f.blob = func(context.Context) (io.ReadSeekCloser, int64, error) {
 		open.Add(1)
@@ -42,7 +42,7 @@ func giving(content io.ReadSeeker, size int64) (*fake, *atomic.Int64) {
 }
 
 func TestPeerTranscripts(t *testing.T) {
-	f, open := giving(strings.NewReader("PK archive"), 10)
+	f, open := fakeWithBlob(strings.NewReader("PK archive"), 10)
 	s := serve(t, handler(t, config(f)))
 	plain := common + always + "\n"
 	bytesReply := func(status, length, rng, body string) string {
@@ -83,7 +83,7 @@ func TestPeerTranscripts(t *testing.T) {
 // Every route asks for the right of members, before anything else is done; errors
 // are error objects; pages of other sites are refused.
 func TestPeerRights(t *testing.T) {
-	f, _ := giving(strings.NewReader("PK"), 2)
+	f, _ := fakeWithBlob(strings.NewReader("PK"), 2)
 	c := config(f)
 	var asked []httpapi.Right
 	c.Authorize = func(_ *http.Request, right httpapi.Right) error {
@@ -149,10 +149,10 @@ func (e *endless) Seek(offset int64, whence int) (int64, error) {
 func TestPeerBlobOutlivesLimits(t *testing.T) {
 	t.Parallel()
 	const size = 32 << 20
-	f, open := giving(nil, 0)
+	f, open := fakeWithBlob(nil, 0)
 	f.blob = func(ctx context.Context) (io.ReadSeekCloser, int64, error) {
 		open.Add(1)
-		return closing{bound{&endless{size: size}, ctx}, open}, size, nil
+		return closing{contextReader{&endless{size: size}, ctx}, open}, size, nil
 	}
 	s := httptest.NewUnstartedServer(handler(t, config(f)))
 	s.Config.ReadTimeout, s.Config.WriteTimeout = time.Second, time.Second
@@ -189,9 +189,9 @@ func TestPeerBlobOutlivesLimits(t *testing.T) {
 // notice that the client is gone, would end the request's context by it.
 func TestPeerBlobOutlivesMiddleware(t *testing.T) {
 	const size = 32 << 20
-	f, _ := giving(nil, 0)
+	f, _ := fakeWithBlob(nil, 0)
 	f.blob = func(ctx context.Context) (io.ReadSeekCloser, int64, error) {
-		return closing{bound{&endless{size: size}, ctx}, new(atomic.Int64)}, size, nil
+		return closing{contextReader{&endless{size: size}, ctx}, new(atomic.Int64)}, size, nil
 	}
 	h := handler(t, config(f))
 	s := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -211,13 +211,13 @@ func TestPeerBlobOutlivesMiddleware(t *testing.T) {
 	}
 }
 
-// bound can be read until ctx is done.
-type bound struct {
+// contextReader can be read until ctx is done.
+type contextReader struct {
 	io.ReadSeeker
 	ctx context.Context
 }
 
-func (b bound) Read(p []byte) (int, error) {
+func (b contextReader) Read(p []byte) (int, error) {
 	if b.ctx.Err() != nil {
 		return 0, context.Cause(b.ctx)
 	}
@@ -238,7 +238,7 @@ func (f failing) Read(p []byte) (int, error) {
 // What cannot be read to its end, and a server that is about to stop, cut the
 // connection: the receiver must not take it for the end.
 func TestPeerBlobIsCut(t *testing.T) {
-	broken, _ := giving(failing{bytes.NewReader(make([]byte, 1000))}, 2000)
+	broken, _ := fakeWithBlob(failing{bytes.NewReader(make([]byte, 1000))}, 2000)
 	h1 := serve(t, handler(t, config(broken)))
 	h2, client := h2(t, handler(t, config(broken)))
 	for s, client := range map[*httptest.Server]*http.Client{h1: h1.Client(), h2: client} {
@@ -252,7 +252,7 @@ func TestPeerBlobIsCut(t *testing.T) {
 		resp.Body.Close()
 	}
 	draining := make(chan struct{})
-	f, open := giving(&endless{size: 1 << 40}, 1<<40)
+	f, open := fakeWithBlob(&endless{size: 1 << 40}, 1<<40)
 	c := config(f)
 	c.Draining = func() <-chan struct{} { return draining }
 	s := serve(t, handler(t, c))
@@ -276,7 +276,7 @@ func TestPeerBlobIsCut(t *testing.T) {
 
 // Who goes away frees the slot.
 func TestPeerBlobLeft(t *testing.T) {
-	f, open := giving(&endless{size: 1 << 40}, 1<<40)
+	f, open := fakeWithBlob(&endless{size: 1 << 40}, 1<<40)
 	s := serve(t, handler(t, config(f)))
 	conn, err := net.Dial("tcp", s.Listener.Addr().String())
 	if err != nil {

@@ -72,9 +72,9 @@ func tooMany(limit int, what string) error {
 		Remedy:  "Ask again in a second, or ask another member."}
 }
 
-// judge calls check, which is Check or Plan of the Upgrader, with the options of c. Callers
+// runCheck calls check, which is Check or Plan of the Upgrader, with the options of c. Callers
 // who may only look take turns.
-func judge[T any](h *Handler, c *call, check func(context.Context, api.CheckOptions) (T, error)) (report T, err error) {
+func runCheck[T any](h *Handler, c *call, check func(context.Context, api.CheckOptions) (T, error)) (report T, err error) {
 	ctx, limited := c.r.Context(), !h.mayRun(c.r)
 	if limited {
 		if !h.checks.take() { // before the body takes up memory

@@ -240,7 +240,7 @@ func TestWatchAmongTooMany(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			got = append(got, story(e))
+			got = append(got, describeEvent(e))
 		}
 		if all := strings.Join(got, " "); all != "1:staged rev1:staged 2:done rev2:finished end" || refused == 0 || refused > 10 {
 			t.Errorf("refused %d times: %s", refused, all)
@@ -252,7 +252,7 @@ func TestWatchAmongTooMany(t *testing.T) {
 func TestClientAsksAgainWhenBusy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		busy := status(429, "{}")
-		s := &script{steps: []step{busy, status(200, "{}"), busy, says(6, "finished", "r1", 0, 1, 0), busy}}
+		s := &script{steps: []step{busy, status(200, "{}"), busy, statusStep(6, "finished", "r1", 0, 1, 0), busy}}
 		cl := client(t, httpapi.ClientConfig{Servers: []string{"http://a"}, HTTP: &http.Client{Transport: s}})
 		if _, err := cl.Check(t.Context(), upgrade.CheckOptions{}); err != nil {
 			t.Fatal("check:", err)

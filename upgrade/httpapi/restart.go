@@ -23,7 +23,7 @@ type restartBody struct {
 	AllowOutage bool     `json:"allow_outage,omitempty"`
 }
 
-func noRestarts() error {
+func restartUnsupported() error {
 	return &api.Refusal{Kind: api.Unsupported, Reason: reasons.EarlierVersion,
 		Message: "this server has an earlier version of the library, or an Upgrader without the method Restart",
 		Remedy:  "Upgrade it first, or restart the members manually, one at a time."}
@@ -33,7 +33,7 @@ func (h *Handler) restart(c *call) (reply, error) {
 	var b restartBody
 	u, ok := h.c.Upgrader.(restarter)
 	if !ok {
-		return reply{}, noRestarts()
+		return reply{}, restartUnsupported()
 	} else if err := h.options(c, &b); err != nil {
 		return reply{}, err
 	}
@@ -48,7 +48,7 @@ func (h *Handler) restart(c *call) (reply, error) {
 func (h *Handler) cancelRestart(c *call) (reply, error) {
 	o := api.UnstageOptions{By: c.by, Note: c.note, Restart: c.r.URL.Query().Get("id")}
 	if _, ok := h.c.Upgrader.(restarter); !ok { // its Unstage would remove the archive
-		return reply{}, noRestarts()
+		return reply{}, restartUnsupported()
 	} else if o.Restart == "" {
 		return reply{}, badRequest("id is missing; it names the restart to cancel")
 	} else if err := h.c.Upgrader.Unstage(c.r.Context(), o); err != nil {
@@ -61,21 +61,21 @@ func (h *Handler) cancelRestart(c *call) (reply, error) {
 // Restart begins a rolling restart, and returns its ID. It ignores o.By and o.Note. The request is never repeated,
 // since that could restart the members twice: after a refusal of kind Unavailable, check the status.
 func (c *Client) Restart(ctx context.Context, o api.RestartOptions) (string, error) {
-	if err := c.find(ctx); err != nil {
+	if err := c.findLiveServer(ctx); err != nil {
 		return "", err
 	}
 	body, _ := json.Marshal(restartBody{o.Members, o.Skip, o.AllowOutage})
-	a, err := c.exchange(ctx, c.server(), question{method: "POST", path: restartPath, body: body, changes: true})
+	a, err := c.exchange(ctx, c.server(), request{method: "POST", path: restartPath, body: body, changes: true})
 	if no := refusalOf(err); no != nil && no.Reason == ReasonNoSuchPath {
-		err = noRestarts()
+		err = restartUnsupported()
 	} else if temporary(err) {
-		err = unsettled(err)
+		err = outcomeUnknown(err)
 	}
 	return a.header.Get(headerRun), err
 }
 
 // CancelRestart cancels the rolling restart with that ID, unless it has ended. It does not wait for the end.
 func (c *Client) CancelRestart(ctx context.Context, id string) error {
-	_, err := c.ask(ctx, question{method: "DELETE", path: restartPath, query: url.Values{"id": {id}}, changes: true})
+	_, err := c.ask(ctx, request{method: "DELETE", path: restartPath, query: url.Values{"id": {id}}, changes: true})
 	return err
 }

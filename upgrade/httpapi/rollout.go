@@ -27,12 +27,12 @@ func confirmRollout(c *call, rep reply) reply {
 // explainRollout replaces the refusal of an earlier version to read a body with a rollout.
 func explainRollout(err error) error {
 	if no := refusalOf(err); no != nil && situation.KnowsNoRollout(no) {
-		return knowsNoRollout()
+		return rolloutUnsupported()
 	}
 	return err
 }
 
-func knowsNoRollout() *api.Refusal {
+func rolloutUnsupported() *api.Refusal {
 	return &api.Refusal{Kind: api.Unsupported, Reason: reasons.EarlierVersion,
 		Message: "this server has an earlier version of the library, which does not support waves, zones or their limits",
 		Remedy:  "Leave these options out: the members then go one at a time. Or ask a member that was upgraded."}

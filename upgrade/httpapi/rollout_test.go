@@ -28,7 +28,7 @@ func TestRolloutArrives(t *testing.T) {
 	_, err := c.Run(t.Context(), api.StartOptions{Rollout: waves})
 	arrived("run", err, s.start.Rollout)
 	_, err = c.Rollback(t.Context(), api.RollbackOptions{Rollout: waves, Now: true})
-	arrived("rollback", err, s.back.Rollout)
+	arrived("rollback", err, s.rollback.Rollout)
 	_, err = c.Check(t.Context(), api.CheckOptions{Rollout: waves})
 	arrived("check", err, s.check.Rollout)
 	s.check = api.CheckOptions{}

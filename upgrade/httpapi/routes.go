@@ -15,52 +15,52 @@ func (h *Handler) table() map[string]resource {
 	at := func(model, key string, methods map[string]endpoint) resource {
 		return resource{model: model, key: key, methods: methods}
 	}
-	bare := &takes{}
-	with := func(scope rollout.Scope, query ...string) *takes { return &takes{scope, query, true} }
+	bare := &inputs{}
+	with := func(scope rollout.Scope, query ...string) *inputs { return &inputs{scope, query, true} }
 	upload := with(rollout.Stage, "sha256", "replace")
 	run, retry, rollback := with(rollout.Start), with(rollout.Retry), with(rollout.Rollback)
-	judging := func(serve func(*call) (reply, error)) map[string]endpoint {
+	checkMethods := func(serve func(*call) (reply, error)) map[string]endpoint {
 		scope, query := rollout.Check|rollout.Plan, []string{"probe", "replace"}
 		return map[string]endpoint{
-			http.MethodGet:  {rights: read, serve: serve, takes: &takes{scope: scope, query: query}},
-			http.MethodPost: {rights: read, serve: serve, takes: with(scope, query...)}}
+			http.MethodGet:  {rights: read, serve: serve, inputs: &inputs{scope: scope, query: query}},
+			http.MethodPost: {rights: read, serve: serve, inputs: with(scope, query...)}}
 	}
 	latest, auto := h.subscribed(h.latest, RightStage, RightRun), h.subscribed(h.auto, RightStage, RightRun)
-	latest.takes, latest.changes = with(rollout.Latest), true
-	auto.takes, auto.changes = with(rollout.Auto), true
+	latest.inputs, latest.changes = with(rollout.Latest), true
+	auto.inputs, auto.changes = with(rollout.Auto), true
 	return map[string]resource{
 		"system/upgrade": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost: {rights: []Right{RightStage, RightRun}, serve: h.legacy, takes: upload, changes: true}}),
+			http.MethodPost: {rights: []Right{RightStage, RightRun}, serve: h.legacy, inputs: upload, changes: true}}),
 		"system/upgrade/stage": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost:   {rights: []Right{RightStage}, serve: h.stage, takes: upload, changes: true},
-			http.MethodDelete: {rights: []Right{RightAbort}, serve: h.unstage, takes: bare, changes: true}}),
+			http.MethodPost:   {rights: []Right{RightStage}, serve: h.stage, inputs: upload, changes: true},
+			http.MethodDelete: {rights: []Right{RightAbort}, serve: h.unstage, inputs: bare, changes: true}}),
 		"system/upgrade/run": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost: {rights: []Right{RightRun}, serve: h.run, takes: run, changes: true}}),
+			http.MethodPost: {rights: []Right{RightRun}, serve: h.run, inputs: run, changes: true}}),
 		"system/upgrade/exec": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost: {rights: []Right{RightRun}, serve: h.exec, takes: bare, changes: true}}),
+			http.MethodPost: {rights: []Right{RightRun}, serve: h.exec, inputs: bare, changes: true}}),
 		"system/upgrade/pause": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost: {rights: []Right{RightAbort}, serve: h.pause, takes: bare, changes: true, or: RightRun}}),
+			http.MethodPost: {rights: []Right{RightAbort}, serve: h.pause, inputs: bare, changes: true, altRight: RightRun}}),
 		"system/upgrade/resume": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost: {rights: []Right{RightRun}, serve: h.resume, takes: bare, changes: true}}),
+			http.MethodPost: {rights: []Right{RightRun}, serve: h.resume, inputs: bare, changes: true}}),
 		"system/upgrade/retry": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost: {rights: []Right{RightRun}, serve: h.retry, takes: retry, changes: true}}),
+			http.MethodPost: {rights: []Right{RightRun}, serve: h.retry, inputs: retry, changes: true}}),
 		"system/upgrade/rollback": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost: {rights: []Right{RightRun}, serve: h.rollback, takes: rollback, changes: true}}),
+			http.MethodPost: {rights: []Right{RightRun}, serve: h.rollback, inputs: rollback, changes: true}}),
 		restartPath: at("system", "upgrade", map[string]endpoint{
-			http.MethodPost: {rights: []Right{RightRun}, serve: h.restart, takes: with(0), changes: true},
+			http.MethodPost: {rights: []Right{RightRun}, serve: h.restart, inputs: with(0), changes: true},
 			http.MethodDelete: {rights: []Right{RightAbort}, serve: h.cancelRestart, changes: true,
-				takes: &takes{query: []string{"id"}}}}),
+				inputs: &inputs{query: []string{"id"}}}}),
 		"system/upgrade/commit": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost: {rights: []Right{RightRun}, serve: h.commit, takes: bare, changes: true}}),
+			http.MethodPost: {rights: []Right{RightRun}, serve: h.commit, inputs: bare, changes: true}}),
 		"system/upgrade/schema-unchanged": at("system", "upgrade", map[string]endpoint{
 			http.MethodPost: {rights: []Right{RightAbort, RightRun}, serve: h.schemaUnchanged, changes: true,
-				takes: &takes{query: []string{"version"}}}}),
+				inputs: &inputs{query: []string{"version"}}}}),
 		"system/upgrade/status": at("profiles", tracking.ProfileName, map[string]endpoint{
 			http.MethodGet: {rights: read, serve: h.status}}),
 		"system/upgrade/history": at("system", "upgrade", map[string]endpoint{
 			http.MethodGet: {rights: read, serve: h.history}}),
-		"system/upgrade/check": at("system", "upgrade", judging(h.check)),
-		"system/upgrade/plan":  at("system", "upgrade", judging(h.plan)),
+		"system/upgrade/check": at("system", "upgrade", checkMethods(h.check)),
+		"system/upgrade/plan":  at("system", "upgrade", checkMethods(h.plan)),
 		"system/upgrade/available": at("system", "upgrade", map[string]endpoint{
 			http.MethodPost: h.subscribed(h.available, RightStatus)}),
 		"system/upgrade/latest": at("system", "upgrade", map[string]endpoint{

@@ -62,8 +62,8 @@ func TestUploadHeaders(t *testing.T) {
 			if r.StatusCode != c.status || !strings.Contains(body, c.reason) {
 				t.Errorf("%s %s", r.Status, body)
 			}
-			if c.status == 201 && (f.put.Digest != c.digest || f.put.Size != 3) {
-				t.Errorf("staged with %+v", f.put)
+			if c.status == 201 && (f.upload.Digest != c.digest || f.upload.Size != 3) {
+				t.Errorf("staged with %+v", f.upload)
 			}
 			if c.status != 201 && len(f.seen()) > 0 {
 				t.Errorf("reached the upgrader: %v", f.seen())

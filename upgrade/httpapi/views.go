@@ -28,10 +28,10 @@ type view func(ctx context.Context, g *readers) (doc reply, etag string, err err
 
 // status shows the profile, as existing clients know it, or the document.
 func (h *Handler) status(c *call) (reply, error) {
-	show := h.ofProfile(func(p tracking.Profile) (any, error) { return p, nil })
+	show := h.profileView(func(p tracking.Profile) (any, error) { return p, nil })
 	switch asked := c.r.URL.Query().Get("view"); {
 	case asked == "2", asked == "" && accepts(c.r, StatusMediaType):
-		show, c.ours = h.document(c.r), true
+		show, c.statusView = h.statusView(c.r), true
 	case asked != "" && asked != "1":
 		return reply{}, badRequest("there is no view %q; the views are 1, the profile, and 2, the status", asked)
 	}
@@ -42,17 +42,17 @@ func (h *Handler) status(c *call) (reply, error) {
 	return rep, err
 }
 
-// document returns the status. Where things lie is for who may replace the program.
-func (h *Handler) document(r *http.Request) view {
+// statusView returns the status. Where things lie is for who may replace the program.
+func (h *Handler) statusView(r *http.Request) view {
 	var verbs []string
 	return func(ctx context.Context, g *readers) (reply, string, error) {
 		if verbs == nil {
-			verbs = h.verbsOf(r, g.mayRun)
+			verbs = h.permittedVerbs(r, g.mayRun)
 		}
 		s, err := g.status.do(ctx, func(ctx context.Context) (api.Status, error) {
 			s, err := h.c.Upgrader.Status(ctx)
 			if !g.mayRun {
-				s = statusFor(s)
+				s = redactStatus(s)
 			}
 			return s, err
 		})
@@ -71,7 +71,7 @@ func (h *Handler) document(r *http.Request) view {
 			etag = fmt.Sprintf(`W/"status-%d-%s"`, s.Revision, state) // these too come without a new revision
 		}
 		etag = strings.TrimSuffix(etag, `"`) + analysisTag(&s) + `"`
-		return jsonReply(http.StatusOK, permitted{doc, verbs}), etag, nil
+		return jsonReply(http.StatusOK, statusResponse{doc, verbs}), etag, nil
 	}
 }
 
@@ -101,7 +101,7 @@ func (h *Handler) readProfiles(ctx context.Context, g *readers) ([]tracking.Prof
 			return nil, err
 		}
 		if !g.mayRun {
-			run = runFor(run)
+			run = redactRun(run)
 		}
 		p, ok := run.Profile()
 		if !ok {
@@ -117,25 +117,25 @@ func (h *Handler) profiles(c *call) (reply, error) {
 		if err != nil {
 			return reply{}, "", err
 		}
-		return tagged(list)
+		return withETag(list)
 	})
 }
 
 func (h *Handler) profile(c *call) (reply, error) {
-	return h.read(c, h.ofProfile(func(p tracking.Profile) (any, error) {
-		return p, named(c, p)
+	return h.read(c, h.profileView(func(p tracking.Profile) (any, error) {
+		return p, checkProfileName(c, p)
 	}))
 }
 
 func (h *Handler) params(c *call) (reply, error) {
-	return h.read(c, h.ofProfile(func(p tracking.Profile) (any, error) {
-		return p.Params, named(c, p)
+	return h.read(c, h.profileView(func(p tracking.Profile) (any, error) {
+		return p.Params, checkProfileName(c, p)
 	}))
 }
 
 func (h *Handler) param(c *call) (reply, error) {
-	return h.read(c, h.ofProfile(func(p tracking.Profile) (any, error) {
-		if err := named(c, p); err != nil {
+	return h.read(c, h.profileView(func(p tracking.Profile) (any, error) {
+		if err := checkProfileName(c, p); err != nil {
 			return nil, err
 		}
 		_, key, _ := strings.Cut(c.path, "/params/")
@@ -149,8 +149,8 @@ func (h *Handler) param(c *call) (reply, error) {
 	}))
 }
 
-// named refuses profiles other than p; those of the host are the host's to serve.
-func named(c *call, p tracking.Profile) error {
+// checkProfileName refuses profiles other than p; those of the host are the host's to serve.
+func checkProfileName(c *call, p tracking.Profile) error {
 	name, _, _ := strings.Cut(strings.TrimPrefix(c.path, "profiles/"), "/")
 	if name != p.Name {
 		return noProfile()
@@ -163,8 +163,8 @@ func noProfile() *api.Refusal {
 	return &api.Refusal{Kind: api.NotFound, Reason: ReasonNoSuchProfile, Message: "Not Found"}
 }
 
-// ofProfile is the view of what show returns for the profile of the record.
-func (h *Handler) ofProfile(show func(tracking.Profile) (any, error)) view {
+// profileView is the view of what show returns for the profile of the record.
+func (h *Handler) profileView(show func(tracking.Profile) (any, error)) view {
 	return func(ctx context.Context, g *readers) (reply, string, error) {
 		list, err := h.readProfiles(ctx, g)
 		if err != nil {
@@ -177,13 +177,13 @@ func (h *Handler) ofProfile(show func(tracking.Profile) (any, error)) view {
 		if err != nil {
 			return reply{}, "", err
 		}
-		return tagged(v)
+		return withETag(v)
 	}
 }
 
-// tagged returns v with a tag over its bytes: equal records, equal tags, also
+// withETag returns v with a tag over its bytes: equal records, equal tags, also
 // after a restart.
-func tagged(v any) (reply, string, error) {
+func withETag(v any) (reply, string, error) {
 	rep := jsonReply(http.StatusOK, v)
 	sum := sha256.Sum256(rep.body)
 	return rep, `"` + hex.EncodeToString(sum[:12]) + `"`, nil
@@ -195,14 +195,14 @@ func (h *Handler) read(c *call, show view) (reply, error) {
 	ctx, g := c.r.Context(), h.readersOf(c.r)
 	have := c.r.Header.Values("If-None-Match")
 	wait := preferWait(c.r.Header)
-	var place tracking.Revision
+	var revision tracking.Revision
 	waits := wait > 0 && len(have) > 0
 	held := waits && g.waiting.take()
 	if held {
 		defer g.waiting.release()
 		// The place comes before the look: a change in between wakes at once.
 		var err error
-		if place, err = h.c.Upgrader.Wait(ctx, ""); err != nil {
+		if revision, err = h.c.Upgrader.Wait(ctx, ""); err != nil {
 			return reply{}, err
 		}
 		var cancel context.CancelFunc
@@ -218,7 +218,7 @@ func (h *Handler) read(c *call, show view) (reply, error) {
 		if err != nil {
 			return reply{}, err
 		}
-		if !matches(have, etag) {
+		if !etagMatches(have, etag) {
 			rep.header["ETag"] = etag
 			return withWait(rep, wait), nil
 		}
@@ -226,7 +226,7 @@ func (h *Handler) read(c *call, show view) (reply, error) {
 			return reply{}, tooMany(MaxWaiting, "requests that wait for a change")
 		}
 		if held {
-			if place, err = h.c.Upgrader.Wait(ctx, place); err == nil {
+			if revision, err = h.c.Upgrader.Wait(ctx, revision); err == nil {
 				continue
 			}
 			var no *api.Refusal
@@ -235,8 +235,8 @@ func (h *Handler) read(c *call, show view) (reply, error) {
 				return reply{}, err
 			}
 			drains := errors.Is(context.Cause(ctx), errDraining)
-			if !c.ours && (ends || drains) {
-				return askAgain(c.r), nil
+			if !c.statusView && (ends || drains) {
+				return redirectToSelf(c.r), nil
 			}
 			if drains && c.r.ProtoMajor < 2 {
 				c.w.Header().Set("Connection", "close")
@@ -266,11 +266,11 @@ func (h *Handler) untilDraining(ctx context.Context, wait time.Duration) (contex
 	return ctx, cancel
 }
 
-// askAgain is for a client that waits while the server stops or restarts. Most
+// redirectToSelf is for a client that waits while the server stops or restarts. Most
 // take a 304 for the end of their time; this they follow by themselves, on a new
 // connection, which waits for the next program. Our own Client follows no
 // redirects, and asks again after a 304.
-func askAgain(r *http.Request) reply {
+func redirectToSelf(r *http.Request) reply {
 	// The query alone means the same path, whatever a proxy or a mux made of that.
 	return reply{status: http.StatusTemporaryRedirect, header: map[string]string{"Location": "?" + r.URL.RawQuery, "Connection": "close"}}
 }
@@ -300,9 +300,9 @@ func preferWait(header http.Header) time.Duration {
 	return 0
 }
 
-// matches reports whether one of the tags in If-None-Match is etag, in the weak
+// etagMatches reports whether one of the tags in If-None-Match is etag, in the weak
 // comparison (RFC 9110, 13.1.2). Quotes may be missing: people type these.
-func matches(have []string, etag string) bool {
+func etagMatches(have []string, etag string) bool {
 	bare := func(tag string) string {
 		return strings.Trim(strings.TrimPrefix(strings.TrimSpace(tag), "W/"), `"`)
 	}

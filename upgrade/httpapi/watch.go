@@ -119,13 +119,13 @@ func (w *watch) emit(e Event) error {
 
 func (w *watch) follow(ctx context.Context) error {
 	for {
-		server, asked := w.servers.now, time.Now()
+		server, asked := w.servers.current, time.Now()
 		s, err := w.poll(ctx, server)
 		if ctx.Err() != nil {
 			return fmt.Errorf("httpapi: watch: %w", context.Cause(ctx))
 		}
 		if err == nil {
-			err = w.servers.strange(s, w.status)
+			err = w.servers.checkIdentity(s, w.status)
 		}
 		if err == nil && s != nil && w.status != nil && s.Revision < w.status.Revision {
 			err = &api.Refusal{Kind: api.Unavailable, Reason: ReasonRecordBehind,
@@ -137,9 +137,9 @@ func (w *watch) follow(ctx context.Context) error {
 		}
 		switch {
 		case err != nil:
-			err = w.lost(ctx, server, err)
+			err = w.handleFailure(ctx, server, err)
 		default:
-			err = w.answered(ctx, server, s, time.Since(asked))
+			err = w.handleResponse(ctx, server, s, time.Since(asked))
 		}
 		if err != nil {
 			return err
@@ -153,7 +153,7 @@ const statusTime = 8 * time.Second
 // poll asks server for a change. A nil Status says that there was none. Each round of an
 // outage is more patient: a server may be slow, and not hang.
 func (w *watch) poll(ctx context.Context, server string) (*api.Status, error) {
-	q := question{method: http.MethodGet, path: statusPath, query: statusQuery()}
+	q := request{method: http.MethodGet, path: statusPath, query: statusQuery()}
 	q.timeout = min(w.c.timeout, statusTime<<min(w.servers.round, 8))
 	// After an outage the first answer has to come at once, for EventBack, and in
 	// full: the status that was seen last is that of the member that was lost.
@@ -170,15 +170,15 @@ func (w *watch) poll(ctx context.Context, server string) (*api.Status, error) {
 		return nil, err
 	}
 	s := new(api.Status)
-	if err := a.into(s); err != nil {
+	if err := a.decode(s); err != nil {
 		return nil, err
 	}
 	w.tag = a.header.Get("ETag")
 	return s, nil
 }
 
-// lost is for no answer, and for one that is of no use.
-func (w *watch) lost(ctx context.Context, server string, err error) error {
+// handleFailure is for no answer, and for one that is of no use.
+func (w *watch) handleFailure(ctx context.Context, server string, err error) error {
 	seen := w.status != nil
 	// A server that is starting, or a proxy before it, may answer with nearly
 	// anything. That we may not look stays true, though.
@@ -217,12 +217,12 @@ func (w *watch) lost(ctx context.Context, server string, err error) error {
 	if cause := wait.For(ctx, pause); cause != nil {
 		return fmt.Errorf("httpapi: watch: %w", cause)
 	}
-	w.servers.again()
+	w.servers.nextRound()
 	return nil
 }
 
-// answered is for an answer that came after took.
-func (w *watch) answered(ctx context.Context, server string, s *api.Status, took time.Duration) error {
+// handleResponse is for an answer that came after took.
+func (w *watch) handleResponse(ctx context.Context, server string, s *api.Status, took time.Duration) error {
 	newer := s != nil && (w.status == nil || s.Revision > w.status.Revision ||
 		localWait(s) != localWait(w.status) || analysisTag(s) != analysisTag(w.status))
 	if w.run == "" && s != nil && s.Run != nil {
@@ -246,7 +246,7 @@ func (w *watch) answered(ctx context.Context, server string, s *api.Status, took
 		}
 	}
 	if s != nil {
-		if err := w.tell(s, newer); err != nil {
+		if err := w.emitChanges(s, newer); err != nil {
 			return err
 		}
 	}
@@ -267,8 +267,8 @@ func (w *watch) answered(ctx context.Context, server string, s *api.Status, took
 	return nil
 }
 
-// tell yields what is new in s, and errStop if that was the end.
-func (w *watch) tell(s *api.Status, newer bool) error {
+// emitChanges yields what is new in s, and errStop if that was the end.
+func (w *watch) emitChanges(s *api.Status, newer bool) error {
 	switch r := s.RollingRestart; {
 	case w.restart == nil:
 	case r == nil || r.ID != w.restart.ID:
@@ -289,7 +289,7 @@ func (w *watch) tell(s *api.Status, newer bool) error {
 		if line.Seq < w.next {
 			continue
 		}
-		if err := w.gap(line.Seq); err != nil {
+		if err := w.emitGap(line.Seq); err != nil {
 			return err
 		}
 		w.next = line.Seq + 1
@@ -297,7 +297,7 @@ func (w *watch) tell(s *api.Status, newer bool) error {
 			return err
 		}
 	}
-	if err := w.gap(s.Transcript.Total + 1); err != nil {
+	if err := w.emitGap(s.Transcript.Total + 1); err != nil {
 		return err
 	}
 	if newer {
@@ -314,8 +314,8 @@ func (w *watch) tell(s *api.Status, newer bool) error {
 	return errStop
 }
 
-// gap yields the lines before seq that will never come.
-func (w *watch) gap(seq int) error {
+// emitGap yields the lines before seq that will never come.
+func (w *watch) emitGap(seq int) error {
 	if seq <= w.next {
 		return nil
 	}

@@ -38,8 +38,8 @@ func (s *script) RoundTrip(r *http.Request) (*http.Response, error) {
 
 type step = func(*http.Request) (*http.Response, error)
 
-// says is an answer with the lines from first to last, of total.
-func says(rev uint64, status, run string, total, first, last int) step {
+// statusStep is an answer with the lines from first to last, of total.
+func statusStep(rev uint64, status, run string, total, first, last int) step {
 	return func(r *http.Request) (*http.Response, error) {
 		var b strings.Builder
 		fmt.Fprintf(&b, `{"revision":%d,"status":%q,"run":{"id":%q},"transcript":{"total":%d,"lines":[`, rev, status, run, total)
@@ -73,31 +73,31 @@ func TestWatchScripts(t *testing.T) {
 		want  string
 		err   string
 	}{
-		{"over already", httpapi.WatchOptions{}, []step{says(5, "finished", "r1", 2, 1, 2)}, "1:l 2:l rev5:finished end", ""},
-		{"failed", httpapi.WatchOptions{}, []step{says(5, "working", "r1", 0, 1, 0), says(6, "failed", "r1", 1, 1, 1)}, "rev5:working 1:l rev6:failed end", ""},
+		{"over already", httpapi.WatchOptions{}, []step{statusStep(5, "finished", "r1", 2, 1, 2)}, "1:l 2:l rev5:finished end", ""},
+		{"failed", httpapi.WatchOptions{}, []step{statusStep(5, "working", "r1", 0, 1, 0), statusStep(6, "failed", "r1", 1, 1, 1)}, "rev5:working 1:l rev6:failed end", ""},
 		{"nothing there", httpapi.WatchOptions{}, []step{none}, "rev9:none end", ""},
-		{"cancelled", httpapi.WatchOptions{}, []step{says(5, "working", "r1", 1, 1, 1), none}, "1:l rev5:working rev9:none end", ""},
-		{"known lines", httpapi.WatchOptions{Run: "r1", After: 2}, []step{says(5, "finished", "r1", 4, 1, 4)}, "3:l 4:l rev5:finished end", ""},
-		{"overlap", httpapi.WatchOptions{}, []step{says(5, "working", "r1", 3, 1, 3), says(6, "finished", "r1", 5, 2, 5)}, "1:l 2:l 3:l rev5:working 4:l 5:l rev6:finished end", ""},
-		{"gap at the start", httpapi.WatchOptions{}, []step{says(5, "finished", "r1", 9, 8, 9)}, "gap:1-7 8:l 9:l rev5:finished end", ""},
-		{"gap in the middle", httpapi.WatchOptions{}, []step{says(5, "working", "r1", 1, 1, 1), says(6, "finished", "r1", 9, 8, 9)}, "1:l rev5:working gap:2-7 8:l 9:l rev6:finished end", ""},
-		{"gap at the end", httpapi.WatchOptions{}, []step{says(5, "finished", "r1", 3, 1, 0)}, "gap:1-3 rev5:finished end", ""},
-		{"proxy", httpapi.WatchOptions{}, []step{says(5, "working", "r1", 1, 1, 1), status(502, "<h1>"), status(503, "{}"), status(404, "{}"), status(500, "boom"),
-			says(6, "finished", "r1", 2, 1, 2)}, "1:l rev5:working lost retry retry retry retry back:1 2:l rev6:finished end", ""},
-		{"no change", httpapi.WatchOptions{}, []step{says(5, "working", "r1", 0, 1, 0), status(304, ""), status(304, ""), says(6, "finished", "r1", 0, 1, 0)}, "rev5:working rev6:finished end", ""},
-		{"said twice", httpapi.WatchOptions{}, []step{says(5, "working", "r1", 1, 1, 1), says(5, "working", "r1", 1, 1, 1), says(6, "finished", "r1", 1, 1, 1)}, "1:l rev5:working rev6:finished end", ""},
-		{"back in time", httpapi.WatchOptions{}, []step{says(5, "working", "r1", 2, 1, 2), says(3, "staged", "r1", 1, 1, 1), says(6, "finished", "r1", 2, 1, 2)},
+		{"cancelled", httpapi.WatchOptions{}, []step{statusStep(5, "working", "r1", 1, 1, 1), none}, "1:l rev5:working rev9:none end", ""},
+		{"known lines", httpapi.WatchOptions{Run: "r1", After: 2}, []step{statusStep(5, "finished", "r1", 4, 1, 4)}, "3:l 4:l rev5:finished end", ""},
+		{"overlap", httpapi.WatchOptions{}, []step{statusStep(5, "working", "r1", 3, 1, 3), statusStep(6, "finished", "r1", 5, 2, 5)}, "1:l 2:l 3:l rev5:working 4:l 5:l rev6:finished end", ""},
+		{"gap at the start", httpapi.WatchOptions{}, []step{statusStep(5, "finished", "r1", 9, 8, 9)}, "gap:1-7 8:l 9:l rev5:finished end", ""},
+		{"gap in the middle", httpapi.WatchOptions{}, []step{statusStep(5, "working", "r1", 1, 1, 1), statusStep(6, "finished", "r1", 9, 8, 9)}, "1:l rev5:working gap:2-7 8:l 9:l rev6:finished end", ""},
+		{"gap at the end", httpapi.WatchOptions{}, []step{statusStep(5, "finished", "r1", 3, 1, 0)}, "gap:1-3 rev5:finished end", ""},
+		{"proxy", httpapi.WatchOptions{}, []step{statusStep(5, "working", "r1", 1, 1, 1), status(502, "<h1>"), status(503, "{}"), status(404, "{}"), status(500, "boom"),
+			statusStep(6, "finished", "r1", 2, 1, 2)}, "1:l rev5:working lost retry retry retry retry back:1 2:l rev6:finished end", ""},
+		{"no change", httpapi.WatchOptions{}, []step{statusStep(5, "working", "r1", 0, 1, 0), status(304, ""), status(304, ""), statusStep(6, "finished", "r1", 0, 1, 0)}, "rev5:working rev6:finished end", ""},
+		{"said twice", httpapi.WatchOptions{}, []step{statusStep(5, "working", "r1", 1, 1, 1), statusStep(5, "working", "r1", 1, 1, 1), statusStep(6, "finished", "r1", 1, 1, 1)}, "1:l rev5:working rev6:finished end", ""},
+		{"back in time", httpapi.WatchOptions{}, []step{statusStep(5, "working", "r1", 2, 1, 2), statusStep(3, "staged", "r1", 1, 1, 1), statusStep(6, "finished", "r1", 2, 1, 2)},
 			"1:l 2:l rev5:working lost retry back:0 rev6:finished end", ""},
-		{"back in time to another run", httpapi.WatchOptions{}, []step{says(5, "working", "r1", 2, 1, 2), says(3, "finished", "r0", 7, 1, 7), says(6, "finished", "r1", 2, 1, 2)},
+		{"back in time to another run", httpapi.WatchOptions{}, []step{statusStep(5, "working", "r1", 2, 1, 2), statusStep(3, "finished", "r0", 7, 1, 7), statusStep(6, "finished", "r1", 2, 1, 2)},
 			"1:l 2:l rev5:working lost retry back:0 rev6:finished end", ""},
-		{"another run", httpapi.WatchOptions{}, []step{says(5, "working", "r1", 1, 1, 1), says(9, "staged", "r2", 1, 1, 1)}, "1:l rev5:working", "RunReplaced"},
-		{"not the run asked for", httpapi.WatchOptions{Run: "r1"}, []step{says(5, "working", "r2", 1, 1, 1)}, "", "RunReplaced"},
+		{"another run", httpapi.WatchOptions{}, []step{statusStep(5, "working", "r1", 1, 1, 1), statusStep(9, "staged", "r2", 1, 1, 1)}, "1:l rev5:working", "RunReplaced"},
+		{"not the run asked for", httpapi.WatchOptions{Run: "r1"}, []step{statusStep(5, "working", "r2", 1, 1, 1)}, "", "RunReplaced"},
 		{"denied", httpapi.WatchOptions{}, []step{status(403, "{}")}, "", "Forbidden"},
-		{"denied later", httpapi.WatchOptions{}, []step{says(5, "working", "r1", 0, 1, 0), status(401, "{}")}, "rev5:working", "Unauthenticated"},
-		{"not there at first", httpapi.WatchOptions{}, []step{refused, refused, says(6, "finished", "r1", 1, 1, 1)}, "retry retry 1:l rev6:finished end", ""},
+		{"denied later", httpapi.WatchOptions{}, []step{statusStep(5, "working", "r1", 0, 1, 0), status(401, "{}")}, "rev5:working", "Unauthenticated"},
+		{"not there at first", httpapi.WatchOptions{}, []step{refused, refused, statusStep(6, "finished", "r1", 1, 1, 1)}, "retry retry 1:l rev6:finished end", ""},
 		{"not the API", httpapi.WatchOptions{}, []step{status(404, "{}")}, "", "NotFound"},
 		{"never there", httpapi.WatchOptions{}, slices.Repeat([]step{refused}, 7), "retry retry retry retry retry retry", "Unreachable"},
-		{"gone for good", httpapi.WatchOptions{Patience: 2 * time.Second}, append([]step{says(5, "working", "r1", 0, 1, 0)}, slices.Repeat([]step{refused}, 9)...),
+		{"gone for good", httpapi.WatchOptions{Patience: 2 * time.Second}, append([]step{statusStep(5, "working", "r1", 0, 1, 0)}, slices.Repeat([]step{refused}, 9)...),
 			"rev5:working lost retry retry ...", "no usable server for 2s"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -111,7 +111,7 @@ func TestWatchScripts(t *testing.T) {
 						t.Error("something follows the error")
 					}
 					if failed = err; err == nil {
-						got = append(got, story(e))
+						got = append(got, describeEvent(e))
 					}
 				}
 				want, more := strings.CutSuffix(c.want, " ...") // how often it tries again is by chance
@@ -131,7 +131,7 @@ func TestWatchScripts(t *testing.T) {
 
 func TestWatchAsksForChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &script{steps: []step{says(5, "working", "r1", 0, 1, 0), refused, says(5, "working", "r1", 0, 1, 0), says(6, "finished", "r1", 0, 1, 0)}}
+		s := &script{steps: []step{statusStep(5, "working", "r1", 0, 1, 0), refused, statusStep(5, "working", "r1", 0, 1, 0), statusStep(6, "finished", "r1", 0, 1, 0)}}
 		cl := client(t, httpapi.ClientConfig{Servers: []string{"http://a"}, HTTP: &http.Client{Transport: s}})
 		for _, err := range cl.Watch(t.Context(), httpapi.WatchOptions{Wait: 20 * time.Second}) {
 			if err != nil {
@@ -151,7 +151,7 @@ func TestWatchOfAServerThatDrains(t *testing.T) {
 		n := 0
 		s := trips(func(r *http.Request) (*http.Response, error) {
 			if n++; n == 1 {
-				return says(5, "working", "r1", 0, 1, 0)(r)
+				return statusStep(5, "working", "r1", 0, 1, 0)(r)
 			}
 			return status(304, "")(r)
 		})

@@ -14,22 +14,22 @@ import (
 // the members of the cluster by the addresses that the status gives, the leader
 // first, those that are done next: they do not restart any more.
 type servers struct {
-	c      *Client
-	now    string            // that is asked
-	queue  []string          // that come after it in this round
-	round  int               // of this outage
-	at     map[string]string // member that answered, by server
-	member map[string]string // whose address was learned, by server
-	heard  map[string]bool   // learned ones that have answered
-	known  *api.Status       // the last one
+	c       *Client
+	current string            // that is asked
+	queue   []string          // that come after it in this round
+	round   int               // of this outage
+	at      map[string]string // member that answered, by server
+	member  map[string]string // whose address was learned, by server
+	heard   map[string]bool   // learned ones that have answered
+	known   *api.Status       // the last one
 }
 
-// deafRounds is how often a learned address is passed over that has never
+// unprovenRetryRounds is how often a learned address is passed over that has never
 // answered: it may not be meant for where this client is.
-const deafRounds = 4
+const unprovenRetryRounds = 4
 
 func (c *Client) newServers() servers {
-	return servers{c: c, now: c.server(), at: map[string]string{}, member: map[string]string{}, heard: map[string]bool{}}
+	return servers{c: c, current: c.server(), at: map[string]string{}, member: map[string]string{}, heard: map[string]bool{}}
 }
 
 // learned reports whether server is none that the Client was given.
@@ -38,26 +38,26 @@ func (s *servers) learned(server string) bool { return !slices.Contains(s.c.serv
 // answered notes who answers at the present server.
 func (s *servers) answered(status *api.Status) {
 	s.queue, s.round = nil, 0
-	s.heard[s.now] = true
-	s.c.answers(s.now)
+	s.heard[s.current] = true
+	s.c.markLive(s.current)
 	if status == nil {
 		return
 	}
 	s.known = status
 	if status.ObservedBy != "" {
-		s.at[s.now] = status.ObservedBy
+		s.at[s.current] = status.ObservedBy
 	}
 }
 
-// strange says what is wrong with an answer from a learned address: another
+// checkIdentity says what is wrong with an answer from a learned address: another
 // cluster may have got it by now.
-func (s *servers) strange(status, before *api.Status) error {
-	if status == nil || !s.learned(s.now) {
+func (s *servers) checkIdentity(status, before *api.Status) error {
+	if status == nil || !s.learned(s.current) {
 		return nil
 	}
-	if want := s.member[s.now]; status.ObservedBy != want || before != nil && status.Product != before.Product {
+	if want := s.member[s.current]; status.ObservedBy != want || before != nil && status.Product != before.Product {
 		return &api.Refusal{Kind: api.Unavailable, Reason: ReasonUnreachable,
-			Message: fmt.Sprintf("%s is the address of %s, but %s of %s answers there", s.now, want, status.ObservedBy, status.Product),
+			Message: fmt.Sprintf("%s is the address of %s, but %s of %s answers there", s.current, want, status.ObservedBy, status.Product),
 			Remedy:  "Name a member of this cluster (--endpoint)."}
 	}
 	return nil
@@ -66,8 +66,8 @@ func (s *servers) strange(status, before *api.Status) error {
 // lost makes a round of all others, if the present server is the first that was
 // lost.
 func (s *servers) lost(first bool) {
-	lost := s.now
-	s.c.pass(lost)
+	lost := s.current
+	s.c.moveOnFrom(lost)
 	if first {
 		s.round = 0
 		s.queue = slices.DeleteFunc(s.order(), func(server string) bool { return server == lost })
@@ -79,20 +79,20 @@ func (s *servers) next() bool {
 	if len(s.queue) == 0 {
 		return false
 	}
-	s.now, s.queue = s.queue[0], s.queue[1:]
+	s.current, s.queue = s.queue[0], s.queue[1:]
 	return true
 }
 
-// again begins the next round.
-func (s *servers) again() {
+// nextRound begins the next round.
+func (s *servers) nextRound() {
 	s.round++
 	all := s.order()
-	s.now, s.queue = all[0], all[1:]
+	s.current, s.queue = all[0], all[1:]
 }
 
 func (s *servers) order() []string {
-	all := s.c.inTurn()
-	if s.known == nil || s.c.only {
+	all := s.c.serverOrder()
+	if s.known == nil || s.c.onlyServers {
 		return all
 	}
 	members := slices.Clone(s.known.Members)
@@ -102,11 +102,11 @@ func (s *servers) order() []string {
 		members = members[:min(len(members), maxLearned)]
 	}
 	for _, m := range members {
-		server, ok := s.c.beside(m.URL)
+		server, ok := s.c.memberURL(m.URL)
 		switch {
-		case !ok, slices.Contains(all, server), s.given(m.ID):
+		case !ok, slices.Contains(all, server), s.isConfigured(m.ID):
 			continue
-		case !s.heard[server] && s.round%deafRounds != 0:
+		case !s.heard[server] && s.round%unprovenRetryRounds != 0:
 			continue
 		}
 		s.member[server] = m.ID
@@ -115,8 +115,8 @@ func (s *servers) order() []string {
 	return all
 }
 
-// given reports whether a server that the Client was given is that member.
-func (s *servers) given(member string) bool {
+// isConfigured reports whether a server that the Client was isConfigured is that member.
+func (s *servers) isConfigured(member string) bool {
 	return slices.ContainsFunc(s.c.servers, func(server string) bool { return s.at[server] == member })
 }
 
@@ -130,9 +130,9 @@ func preference(m api.StatusMember) int {
 	return 2
 }
 
-// beside returns the base of the API at the address of a member. Credentials are
+// memberURL returns the base of the API at the address of a member. Credentials are
 // not sent in the clear where the servers that were given are not asked so.
-func (c *Client) beside(addr string) (string, bool) {
+func (c *Client) memberURL(addr string) (string, bool) {
 	u, err := url.Parse(addr)
 	if err != nil || u.Host == "" || u.RawQuery != "" || u.Fragment != "" || u.User != nil {
 		return "", false

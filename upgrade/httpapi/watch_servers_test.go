@@ -133,8 +133,8 @@ func TestWatchThroughServersOfTheStatus(t *testing.T) {
 				}
 				var events []string
 				asked, err := f.watch(t, config, func(e httpapi.Event) {
-					events = append(events, story(e))
-					if story(e) == "rev1:working" {
+					events = append(events, describeEvent(e))
+					if describeEvent(e) == "rev1:working" {
 						f.mu.Lock()
 						f.down["10.0.0.11:8092"], f.down["vip:8092"] = true, true
 						f.rev, f.status = 2, "finished"
@@ -206,7 +206,7 @@ func TestWatchThroughAMemberOfTheStatus(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got = append(got, story(e))
+		got = append(got, describeEvent(e))
 		switch e.Type {
 		case httpapi.EventStatus:
 			if e.Status.Revision == 1 {

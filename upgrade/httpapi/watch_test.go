@@ -13,8 +13,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// story writes down events, one word each, with what matters of them.
-func story(e httpapi.Event) string {
+// describeEvent writes down events, one word each, with what matters of them.
+func describeEvent(e httpapi.Event) string {
 	switch e.Type {
 	case httpapi.EventLine:
 		return fmt.Sprintf("%d:%s", e.Line.Seq, e.Line.Text)
@@ -74,12 +74,12 @@ func TestWatchThroughRestarts(t *testing.T) {
 			t.Fatal(err)
 		}
 		if e.Type != httpapi.EventRetry {
-			got = append(got, story(e))
+			got = append(got, describeEvent(e))
 		}
 		if e.Run != "r1" {
-			t.Errorf("%s of run %q", story(e), e.Run)
+			t.Errorf("%s of run %q", describeEvent(e), e.Run)
 		}
-		switch story(e) {
+		switch describeEvent(e) {
 		case "rev1:staged":
 			f.set("started", func(r *tracking.Run) { r.Status = tracking.Working })
 		case "rev2:working":
@@ -118,7 +118,7 @@ func TestWatchThroughAnotherServer(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got = append(got, story(e))
+		got = append(got, describeEvent(e))
 		switch e.Type {
 		case httpapi.EventStatus:
 			if e.Status.Revision == 1 {
@@ -145,7 +145,7 @@ func TestWatchMayBeLeft(t *testing.T) {
 	// And begun again from where it was left.
 	for e, err := range c.Watch(t.Context(), httpapi.WatchOptions{Run: "r1", After: 1}) {
 		if err != nil || e.Type != httpapi.EventStatus {
-			t.Errorf("%s, %v", story(e), err)
+			t.Errorf("%s, %v", describeEvent(e), err)
 		}
 		break
 	}
@@ -188,7 +188,7 @@ func TestWatchMissesNothing(t *testing.T) {
 			next++
 		}
 		if e.Type == httpapi.EventGap {
-			t.Errorf("%s", story(e))
+			t.Errorf("%s", describeEvent(e))
 		}
 	}
 	<-written

@@ -15,6 +15,6 @@ func TestSendingLetsTheHostAnswer(t *testing.T) {
 		io.ReadCloser
 		io.Seeker
 	}{ReadCloser: io.NopCloser(schedtest.NewHost(t))}
-	s := &sending{src: src, size: schedtest.Steps}
+	s := &streamBody{src: src, size: schedtest.Steps}
 	new(Handler).stream(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/", nil), s)
 }

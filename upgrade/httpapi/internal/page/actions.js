@@ -14,12 +14,12 @@ function post(path, query = [], body = {}) {
 }
 
 const previous = () => status.members.find(m => m.previous)?.previous
-const wayBack = () => status.rollback?.to || status.run?.back_to || previous()
+const rollbackTarget = () => status.rollback?.to || status.run?.back_to || previous()
 const staying = () => status.members.filter(m => status.rollback?.cannot?.includes(m.id))
 
 // rollback asks before a rollback. That goes where the question says, and without the members that it names.
 function rollback(title, yes, means, query, waves) {
-  const to = wayBack(), stay = staying(), keys = [...new Set(status.members.flatMap(m => m.previous_revoked || []))]
+  const to = rollbackTarget(), stay = staying(), keys = [...new Set(status.members.flatMap(m => m.previous_revoked || []))]
   const withdrawn = status.feed?.withdrawn_releases?.[to]
   const exactly = [...status.rollback?.to ? [['to', to]] : [], ...stay.map(m => ['forget', m.id])]
   return question({ title, yes, word: to || 'back', reason: true, waves,
@@ -83,8 +83,8 @@ async function cancel() {
   } while (status.phase !== 'cancelling')
 }
 
-// deeds are what buttons do, by verb. Those without a label have their button in the advice.
-const deeds = {
+// buttonActions are what buttons do, by verb. Those without a label have their button in the advice.
+const buttonActions = {
   login: { label: 'Log in', run: () => logIn() },
   stage: { label: 'Upload a release', run: () => $('file').click() },
   stop: { label: 'Stop the upload', run: () => upload.abort() },
@@ -107,10 +107,10 @@ const deeds = {
       command.includes('--allow-outage') && 'Too few members are left, so clients may have to wait during each restart.'],
     send: () => post('retry', command.flatMap((word, i) =>
       word === '--forget' ? [['forget', command[i + 1]]] : word === '--allow-outage' ? [['allow-outage', '1']] : [])) }) },
-  rollback: { label: 'Roll back', run: () => rollback('Roll back to ' + named(wayBack()) + '?', 'Roll back',
+  rollback: { label: 'Roll back', run: () => rollback('Roll back to ' + named(rollbackTarget()) + '?', 'Roll back',
     [single() ? 'The server restarts into that version.' : 'The members that run another version restart into it, the leader last.',
       status.status === 'staged' && 'The staged release is removed.'], [], status.waves?.rollout || {}) },
-  'rollback-now': { label: 'Roll back now', run: () => rollback('Cancel the upgrade and roll back to ' + named(wayBack()) + '?',
+  'rollback-now': { label: 'Roll back now', run: () => rollback('Cancel the upgrade and roll back to ' + named(rollbackTarget()) + '?',
     'Roll back now', ['This waits for a member that is restarting, even if it hangs.',
       'Then the upgraded members roll back, ' + (status.waves ? 'with the same waves and limits.' : 'one at a time.')], [['now', '1']]) },
   commit: { label: 'Commit', run: () => question({ title: 'Commit this version?', yes: 'Commit permanently',
@@ -158,7 +158,7 @@ function drawActions(at) {
   const all = slots().map((verb, slot) => ({ verb, slot })).filter(({ verb }) => verb)
   const focused = $('actions').contains(document.activeElement)
   keep($('actions'), all, b => b.slot + b.verb, ({ verb, slot }) => {
-    const b = make('button', { textContent: deeds[verb].label, onclick: () => b.ariaDisabled === 'true' || act(verb) })
+    const b = make('button', { textContent: buttonActions[verb].label, onclick: () => b.ariaDisabled === 'true' || act(verb) })
     b.style.gridArea = 's' + slot
     return b
   }, (b, { verb, slot }) => {
@@ -170,8 +170,8 @@ function drawActions(at) {
 }
 
 // act does what the button of a verb does. Some send nothing by themselves.
-const act = (verb, argument) => ['stop', 'login', 'stage'].includes(verb) ? deeds[verb].run()
-  : busy || exclusively(() => deeds[verb].run(argument))
+const act = (verb, argument) => ['stop', 'login', 'stage'].includes(verb) ? buttonActions[verb].run()
+  : busy || exclusively(() => buttonActions[verb].run(argument))
 
 // exclusively keeps all buttons from being pressed while work goes on, and shows why that has failed. It lasts longer than a
 // double click, whose second half would meet Resume in the place of Pause.

@@ -27,8 +27,8 @@ type cause struct {
 func (c *cause) Error() string { return c.text }
 func (c *cause) Unwrap() error { return c.err }
 
-// via is the proxy that a request goes through, "" if none.
-func (c *Client) via(r *http.Request) string {
+// proxyFor is the proxy that a request goes through, "" if none.
+func (c *Client) proxyFor(r *http.Request) string {
 	t := certfile.Plain(c.http.Transport)
 	if t == nil || t.Proxy == nil {
 		return ""
@@ -40,8 +40,8 @@ func (c *Client) via(r *http.Request) string {
 	return u.Host
 }
 
-// failed is the error for an exchange that brought no reply.
-func failed(ctx context.Context, from, via string, err error) error {
+// transportError is the error for an exchange that brought no reply.
+func transportError(ctx context.Context, from, via string, err error) error {
 	if ended := context.Cause(ctx); ended != nil {
 		if !errors.Is(ended, errNoAnswer) {
 			return fmt.Errorf("httpapi: ask %s: %w", from, ended)
@@ -49,28 +49,28 @@ func failed(ctx context.Context, from, via string, err error) error {
 		err = ended
 	}
 	if other, ok := otherScheme(from, err); ok {
-		return speaks(from, other, err)
+		return wrongSchemeError(from, other, err)
 	}
-	no := &api.Refusal{Kind: api.Unavailable, Reason: ReasonUnreachable, Message: "no answer from " + from}
+	refusal := &api.Refusal{Kind: api.Unavailable, Reason: ReasonUnreachable, Message: "no answer from " + from}
 	why := &cause{err: err}
 	var bad *tls.CertificateVerificationError
 	if errors.As(err, &bad) {
-		no.Reason = ReasonCertificate // asking again does not help
-		no.Message = "the certificate of " + from + " is not trusted"
-		why.text, no.Remedy = certificateFault(bad.Err)
+		refusal.Reason = ReasonCertificate // asking again does not help
+		refusal.Message = "the certificate of " + from + " is not trusted"
+		why.text, refusal.Remedy = certificateFault(bad.Err)
 	} else {
-		why.text, no.Remedy = silence(err)
+		why.text, refusal.Remedy = explainNetError(err)
 	}
 	if via != "" {
 		why.text = "through the proxy " + via + ", " + why.text
-		no.Remedy = "Check that this proxy runs and leads there, or name the server in NO_PROXY."
+		refusal.Remedy = "Check that this proxy runs and leads there, or name the server in NO_PROXY."
 	}
-	no.Err = why
-	return no
+	refusal.Err = why
+	return refusal
 }
 
-// silence says why nothing came back, and what to do.
-func silence(err error) (why, remedy string) {
+// explainNetError says why nothing came back, and what to do.
+func explainNetError(err error) (why, remedy string) {
 	const runs = "Check the address, and that the server runs."
 	var (
 		name *net.DNSError
@@ -126,8 +126,8 @@ func otherScheme(from string, err error) (scheme string, ok bool) {
 	return "http", other && strings.HasPrefix(from, "https://")
 }
 
-// speaks is the error for an address that begins with the wrong scheme.
-func speaks(from, scheme string, err error) error {
+// wrongSchemeError is the error for an address that begins with the wrong scheme.
+func wrongSchemeError(from, scheme string, err error) error {
 	asked, host, _ := strings.Cut(from, "://")
 	return &api.Refusal{Kind: api.Unsupported, Reason: ReasonScheme, Err: err,
 		Message: host + " speaks " + strings.ToUpper(scheme) + ", not " + strings.ToUpper(asked),

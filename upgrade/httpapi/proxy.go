@@ -16,12 +16,12 @@ import (
 // What does not come from the API comes from something in front of it: a proxy, a balancer,
 // a login. Who sees it has to know that, and what to set there.
 
-// unwire returns the error that a reply of 400 or more is.
-func unwire(status int, header http.Header, body []byte, isJSON bool, from string) error {
+// decodeError returns the error that a reply of 400 or more is.
+func decodeError(status int, header http.Header, body []byte, isJSON bool, from string) error {
 	var e Error
 	if isJSON && json.Unmarshal(body, &e) == nil && len(e.Messages) > 0 {
 		kind := api.Kind(e.Type)
-		if !known(kind) {
+		if !knownKind(kind) {
 			if kind = kindOf(status); kind == "" {
 				e.Code = status
 				return &e
@@ -29,29 +29,29 @@ func unwire(status int, header http.Header, body []byte, isJSON bool, from strin
 		}
 		r := &api.Refusal{Kind: kind, Reason: cmp.Or(e.Reason, string(kind)), Message: e.Messages[0],
 			Remedy: e.Remedy, Member: e.Member, Gate: e.Gate, Until: e.Until, Checks: e.Checks}
-		return authenticated(status, r)
+		return markUnauthenticated(status, r)
 	}
 	if status == http.StatusBadRequest && strings.HasPrefix(from, "http://") && toTLS().Match(body) {
-		return speaks(from, "https", nil)
+		return wrongSchemeError(from, "https", nil)
 	}
-	said := fmt.Sprintf("HTTP %d %s", status, http.StatusText(status))
+	detail := fmt.Sprintf("HTTP %d %s", status, http.StatusText(status))
 	if text := excerptOf(body); text != "" && !strings.Contains(text, http.StatusText(status)) {
-		said += ", " + text
+		detail += ", " + text
 	}
-	message, remedy := inFront(status, front(header, from))
-	message += " (" + said + ")"
+	message, remedy := explainProxyStatus(status, proxyName(header, from))
+	message += " (" + detail + ")"
 	kind := kindOf(status)
 	if kind == "" {
 		return &Error{Type: TypeInternal, Reason: TypeInternal, Messages: []string{message}, Remedy: remedy, Code: status}
 	}
-	return authenticated(status, &api.Refusal{Kind: kind, Reason: string(kind), Message: message, Remedy: remedy})
+	return markUnauthenticated(status, &api.Refusal{Kind: kind, Reason: string(kind), Message: message, Remedy: remedy})
 }
 
 // toTLS is what servers say to who speaks HTTP to a port for HTTPS.
 var toTLS = lazy.Regexp(`(?i)HTTP request (was sent )?to (an )?HTTPS (server|port)|speaking plain HTTP to an SSL`)
 
-// front names what answered in the place of the server.
-func front(header http.Header, from string) string {
+// proxyName names what answered in the place of the server.
+func proxyName(header http.Header, from string) string {
 	name, _, _ := strings.Cut(header.Get("Server"), "/")
 	if name = strings.TrimSpace(name); name == "" || len(name) > 30 {
 		name = "something"
@@ -59,8 +59,8 @@ func front(header http.Header, from string) string {
 	return name + " in front of " + from
 }
 
-// inFront says what such an answer means, and what to set there.
-func inFront(status int, who string) (message, remedy string) {
+// explainProxyStatus says what such an answer means, and what to set there.
+func explainProxyStatus(status int, who string) (message, remedy string) {
 	switch status {
 	case http.StatusRequestEntityTooLarge:
 		return who + " rejects requests of that size",
@@ -83,14 +83,14 @@ func inFront(status int, who string) (message, remedy string) {
 
 var login = lazy.Regexp(`(?i)log-?in|sign-?in|/auth|sso|oauth|saml|openid`)
 
-// redirected is the error for a reply that leads elsewhere.
-func redirected(from, location string) error {
+// redirectError is the error for a reply that leads elsewhere.
+func redirectError(from, location string) error {
 	to, err := url.Parse(location)
 	asked, err2 := url.Parse(from)
 	switch {
 	case err == nil && err2 == nil && to.Scheme == "https" && asked.Scheme == "http" &&
 		to.Hostname() == asked.Hostname():
-		return speaks("http://"+to.Host, "https", nil)
+		return wrongSchemeError("http://"+to.Host, "https", nil)
 	case login().MatchString(location):
 		return notTheAPI("something in front of "+from+" requires a login of its own, at %.200q", location)
 	}
@@ -99,11 +99,11 @@ func redirected(from, location string) error {
 
 func notTheAPI(format string, args ...any) error {
 	return &api.Refusal{Kind: api.Unsupported, Reason: ReasonNotTheAPI, Message: fmt.Sprintf(format, args...),
-		Remedy: reachIt}
+		Remedy: notTheAPIRemedy}
 }
 
-// reachIt is the remedy where something else than the API has answered.
-const reachIt = "Use an address that leads to the server itself, and check the prefix of the API."
+// notTheAPIRemedy is the remedy where something else than the API has answered.
+const notTheAPIRemedy = "Use an address that leads to the server itself, and check the prefix of the API."
 
 var (
 	title = lazy.Regexp(`(?is)<title[^>]*>(.*?)</title>`)

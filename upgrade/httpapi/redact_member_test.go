@@ -15,7 +15,7 @@ import (
 
 func TestWhoLooksSeesNeitherPathNorOutputOfAMember(t *testing.T) {
 	s := api.Status{Members: []api.StatusMember{{ID: "m1", ProgramPath: "/opt/provd/provd", Output: []string{"password=secret"}}}}
-	if m := statusFor(s).Members[0]; m.ProgramPath != "" || m.Output != nil || m.ID != "m1" {
+	if m := redactStatus(s).Members[0]; m.ProgramPath != "" || m.Output != nil || m.ID != "m1" {
 		t.Errorf("who may only look is told %+v", m)
 	}
 	if m := s.Members[0]; m.ProgramPath == "" || m.Output == nil {
@@ -33,21 +33,21 @@ func TestReadOnlyCallersSeeNoErrorText(t *testing.T) {
 		log = append(log, tracking.Line{Type: kind, Text: text})
 	}
 	cut := &tracking.CutWork{Lines: []tracking.Line{{Type: "member.cut", Text: text}}}
-	status := statusFor(api.Status{Status: "failed", FinalState: &text, Waiting: wait, ProgramPath: text,
+	status := redactStatus(api.Status{Status: "failed", FinalState: &text, Waiting: wait, ProgramPath: text,
 		Run: &api.StatusRun{Reason: &reason, Message: text, Cut: cut}, Transcript: api.StatusTranscript{Lines: log},
 		Feed: &api.StatusFeed{Source: text, Problem: wait, Waiting: wait, Download: &api.FeedDownload{Failed: wait}},
 		Members: []api.StatusMember{{ID: "m1", Message: &text, Behind: text, Silent: text, Bake: &api.StatusBake{Alarm: text},
 			Data: &api.StatusData{Path: text, Outcome: "replaced", Text: text, Rest: text, Copies: files, Aside: files}}}})
-	failed, _ := runFor(tracking.Run{Status: "failed", Reason: reason, FinalState: text, LastState: text, Log: log}).Profile()
-	working, _ := runFor(tracking.Run{Status: "working", Turns: []tracking.Turn{{Text: text, Waiting: wait}}}).Profile()
+	failed, _ := redactRun(tracking.Run{Status: "failed", Reason: reason, FinalState: text, LastState: text, Log: log}).Profile()
+	working, _ := redactRun(tracking.Run{Status: "working", Turns: []tracking.Turn{{Text: text, Waiting: wait}}}).Profile()
 	h := &Handler{c: Config{Authorize: func(*http.Request, Right) error { return errors.New("read-only") }}}
-	refused := func(err error) Error { return wire("system", "upgrade", h.tell(nil, err)) }
+	refused := func(err error) Error { return encodeError("system", "upgrade", h.errorFor(nil, err)) }
 	for want, seen := range map[string]any{
 		"the new binary is not ready": situation.Document{Status: status, Situation: situation.Of(status, time.Now())},
 		"was rolled back":             failed,
 		"is not ready":                working,
 		"PutBack": edited([]tracking.Ending{{Reason: reason, Text: text, Cut: cut,
-			Data: tracking.DataOutcome{Text: text, Rest: text}}}, endingFor),
+			Data: tracking.DataOutcome{Text: text, Rest: text}}}, redactEnding),
 		"its log":   refused(errors.New(text)),
 		"no record": refused(&api.Refusal{Kind: api.Unavailable, Message: "no record", Err: errors.New("user=SECRET")}),
 		"Not ready": refused(&api.Refusal{Kind: api.NotReady, Message: text, Remedy: text,

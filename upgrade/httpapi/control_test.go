@@ -31,13 +31,13 @@ func TestOptionsOfRunsThatFollow(t *testing.T) {
 	} {
 		c.want.By = "192.0.2.1"
 		r := do(h, "POST", "/api/v3/system/upgrade/retry"+c.query, c.body)
-		if r.StatusCode != 202 || r.Header.Get("Upgrade-Run") != "r2" || !cmp.Equal(f.again, c.want) {
-			t.Errorf("retry%s %s: %s, run %q\n%s", c.query, c.body, r.Status, r.Header.Get("Upgrade-Run"), cmp.Diff(c.want, f.again))
+		if r.StatusCode != 202 || r.Header.Get("Upgrade-Run") != "r2" || !cmp.Equal(f.retry, c.want) {
+			t.Errorf("retry%s %s: %s, run %q\n%s", c.query, c.body, r.Status, r.Header.Get("Upgrade-Run"), cmp.Diff(c.want, f.retry))
 		}
-		want := backOptions(c.want)
+		want := rollbackOptions(c.want)
 		r = do(h, "POST", "/api/v3/system/upgrade/rollback"+c.query, c.body)
-		if r.StatusCode != 202 || r.Header.Get("Upgrade-Run") != "r3" || !cmp.Equal(f.back, want) {
-			t.Errorf("rollback%s %s: %s, run %q\n%s", c.query, c.body, r.Status, r.Header.Get("Upgrade-Run"), cmp.Diff(want, f.back))
+		if r.StatusCode != 202 || r.Header.Get("Upgrade-Run") != "r3" || !cmp.Equal(f.rollback, want) {
+			t.Errorf("rollback%s %s: %s, run %q\n%s", c.query, c.body, r.Status, r.Header.Get("Upgrade-Run"), cmp.Diff(want, f.rollback))
 		}
 	}
 	before := len(f.seen())
@@ -53,7 +53,7 @@ func TestOptionsOfRunsThatFollow(t *testing.T) {
 	}
 }
 
-func backOptions(o upgrade.RetryOptions) upgrade.RollbackOptions {
+func rollbackOptions(o upgrade.RetryOptions) upgrade.RollbackOptions {
 	return upgrade.RollbackOptions{By: o.By, Skip: o.Skip, Forget: o.Forget, AllowOutage: o.AllowOutage}
 }
 
@@ -65,8 +65,8 @@ func TestRollbackRestoreData(t *testing.T) {
 		query, body string
 		want        bool
 	}{{"", `{"restore_data":true}`, true}, {"", "", false}, {"?restore-data=1", "", true}, {"?restore-data=0", "", false}} {
-		if r := do(h, "POST", "/api/v3/system/upgrade/rollback"+c.query, c.body); r.StatusCode != 202 || f.back.RestoreData != c.want {
-			t.Errorf("rollback%s %s: %s, %+v", c.query, c.body, r.Status, f.back)
+		if r := do(h, "POST", "/api/v3/system/upgrade/rollback"+c.query, c.body); r.StatusCode != 202 || f.rollback.RestoreData != c.want {
+			t.Errorf("rollback%s %s: %s, %+v", c.query, c.body, r.Status, f.rollback)
 		}
 	}
 }
@@ -79,8 +79,8 @@ func TestRollbackNow(t *testing.T) {
 		query, body string
 		want        bool
 	}{{"", "", false}, {"", `{"now":true}`, true}, {"?now=1", "", true}, {"?now", `{"now":false}`, true}, {"?now=0", `{"now":false}`, false}} {
-		if r := do(h, "POST", "/api/v3/system/upgrade/rollback"+c.query, c.body); r.StatusCode != 202 || f.back.Now != c.want {
-			t.Errorf("rollback%s %s: %s, now %v", c.query, c.body, r.Status, f.back.Now)
+		if r := do(h, "POST", "/api/v3/system/upgrade/rollback"+c.query, c.body); r.StatusCode != 202 || f.rollback.Now != c.want {
+			t.Errorf("rollback%s %s: %s, now %v", c.query, c.body, r.Status, f.rollback.Now)
 		}
 	}
 	for _, c := range [][2]string{{"rollback?now=later", ""}, {"rollback", `{"now":"yes"}`}, {"retry", `{"now":true}`}} {
@@ -167,16 +167,16 @@ func TestClientWishes(t *testing.T) {
 		t.Errorf("Resume: %v", err)
 	}
 	want := upgrade.RetryOptions{By: "jane", Skip: []string{"a"}, Forget: []string{"m3", "m4"}, AllowOutage: true}
-	if run, err := c.Retry(t.Context(), want); err != nil || run != "r2" || !cmp.Equal(f.again, want) {
-		t.Errorf("Retry: %s, %v\n%s", run, err, cmp.Diff(want, f.again))
+	if run, err := c.Retry(t.Context(), want); err != nil || run != "r2" || !cmp.Equal(f.retry, want) {
+		t.Errorf("Retry: %s, %v\n%s", run, err, cmp.Diff(want, f.retry))
 	}
-	back := backOptions(want)
+	back := rollbackOptions(want)
 	back.Now, back.To = true, "1.0.0+a b"
-	if run, err := c.Rollback(t.Context(), back); err != nil || run != "r3" || !cmp.Equal(f.back, back) {
-		t.Errorf("Rollback: %s, %v\n%s", run, err, cmp.Diff(back, f.back))
+	if run, err := c.Rollback(t.Context(), back); err != nil || run != "r3" || !cmp.Equal(f.rollback, back) {
+		t.Errorf("Rollback: %s, %v\n%s", run, err, cmp.Diff(back, f.rollback))
 	}
-	if err := c.Commit(t.Context()); err != nil || f.give.By != "jane" {
-		t.Errorf("Commit: %v, %+v", err, f.give)
+	if err := c.Commit(t.Context()); err != nil || f.commit.By != "jane" {
+		t.Errorf("Commit: %v, %+v", err, f.commit)
 	}
 	if _, err := c.Run(t.Context(), upgrade.StartOptions{AllowOutage: true}); err != nil || !f.start.AllowOutage {
 		t.Errorf("Run: %v, %+v", err, f.start)
@@ -213,11 +213,11 @@ func TestClientOptionsArrive(t *testing.T) {
 	for name, call := range map[string]func() (want, got any, err error){
 		"Stage": func() (any, any, error) {
 			_, err := c.Stage(t.Context(), strings.NewReader("zip"), 3, upload)
-			return uploaded, f.put, err
+			return uploaded, f.upload, err
 		},
 		"Legacy": func() (any, any, error) {
 			_, err := c.Legacy(t.Context(), strings.NewReader("zip"), 3, upload)
-			return uploaded, f.put, err
+			return uploaded, f.upload, err
 		},
 		"Run": func() (any, any, error) {
 			_, err := c.Run(t.Context(), start)
@@ -232,7 +232,7 @@ func TestClientOptionsArrive(t *testing.T) {
 			return check, f.check, err
 		},
 	} {
-		f.put, f.start, f.check = upgrade.StageOptions{}, upgrade.StartOptions{}, upgrade.CheckOptions{}
+		f.upload, f.start, f.check = upgrade.StageOptions{}, upgrade.StartOptions{}, upgrade.CheckOptions{}
 		if want, got, err := call(); err != nil || !cmp.Equal(want, got) {
 			t.Errorf("%s: %v\n%s", name, err, cmp.Diff(want, got))
 		}

@@ -14,15 +14,15 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// deaf are servers of which some take a request and say nothing for so long. It notes
+// hangingServers are servers of which some take a request and say nothing for so long. It notes
 // what each was asked.
-type deaf struct {
+type hangingServers struct {
 	mu    sync.Mutex
 	hangs map[string]time.Duration // by host
 	asked []string
 }
 
-func (d *deaf) RoundTrip(r *http.Request) (*http.Response, error) {
+func (d *hangingServers) RoundTrip(r *http.Request) (*http.Response, error) {
 	d.mu.Lock()
 	d.asked = append(d.asked, r.URL.Host+" "+r.Method)
 	hangs := d.hangs[r.URL.Host]
@@ -37,13 +37,13 @@ func (d *deaf) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // client asks a, b and c, and notes whom it calls silent.
-func (d *deaf) client(t *testing.T) (c *httpapi.Client, silent *[]string) {
+func (d *hangingServers) client(t *testing.T) (c *httpapi.Client, silent *[]string) {
 	silent = new([]string)
 	return client(t, httpapi.ClientConfig{Servers: []string{"http://a", "http://b", "http://c"}, HTTP: &http.Client{Transport: d},
 		Silent: func(server, next string) { *silent = append(*silent, server+" "+next) }}), silent
 }
 
-func (d *deaf) story() string {
+func (d *hangingServers) requestLog() string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return strings.Join(d.asked, ", ")
@@ -68,7 +68,7 @@ func TestAsksTheNextOfASilentServer(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				d := &deaf{hangs: c.hangs}
+				d := &hangingServers{hangs: c.hangs}
 				cl, silent := d.client(t)
 				ctx := t.Context()
 				if c.limit > 0 {
@@ -86,8 +86,8 @@ func TestAsksTheNextOfASilentServer(t *testing.T) {
 				}
 				// Who has answered is asked first from then on.
 				d.asked = nil
-				if _, err := cl.Status(t.Context()); err != nil || !strings.HasPrefix(d.story(), c.from) {
-					t.Errorf("asked %s next: %v", d.story(), err)
+				if _, err := cl.Status(t.Context()); err != nil || !strings.HasPrefix(d.requestLog(), c.from) {
+					t.Errorf("asked %s next: %v", d.requestLog(), err)
 				}
 			})
 		})
@@ -122,12 +122,12 @@ func TestChangesAreSentOnce(t *testing.T) {
 		method, _, _ := strings.Cut(name, " ")
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				d := &deaf{hangs: map[string]time.Duration{"a": time.Hour}}
+				d := &hangingServers{hangs: map[string]time.Duration{"a": time.Hour}}
 				c, _ := d.client(t)
 				if err := call(t.Context(), c); err != nil {
 					t.Error(err)
 				}
-				if got, want := d.story(), "a GET, b GET, b "+method; got != want {
+				if got, want := d.requestLog(), "a GET, b GET, b "+method; got != want {
 					t.Errorf("asked %s, want %s", got, want)
 				}
 				if name == "POST stage" { // how long that may take, the caller says
@@ -140,7 +140,7 @@ func TestChangesAreSentOnce(t *testing.T) {
 				if !errors.As(err, &no) || no.Kind != upgrade.Unavailable || !strings.Contains(no.Remedy, "status") {
 					t.Errorf("a change that nobody answered: %v", err)
 				}
-				if got, want := d.story(), "b "+method; got != want {
+				if got, want := d.requestLog(), "b "+method; got != want {
 					t.Errorf("asked %s, want %s", got, want)
 				}
 			})
@@ -151,7 +151,7 @@ func TestChangesAreSentOnce(t *testing.T) {
 // A watch leaves a server that hangs.
 func TestWatchLeavesASilentServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := &deaf{hangs: map[string]time.Duration{}}
+		d := &hangingServers{hangs: map[string]time.Duration{}}
 		c, _ := d.client(t)
 		began := time.Time{}
 		for e, err := range c.Watch(t.Context(), httpapi.WatchOptions{}) {

@@ -18,7 +18,7 @@ import (
 // A caller without the right run learns what is wrong, but no path, address or error text of the server. Any message
 // may quote an error, so such a caller gets the summary of its reason instead. Faults of an archive are no secret.
 
-const askWhoRuns = "The details require the permission to run upgrades."
+const redactedNotice = "The details require the permission to run upgrades."
 
 func (h *Handler) mayRun(r *http.Request) bool { return h.c.Authorize(r, RightRun) == nil }
 
@@ -27,7 +27,7 @@ func (h *Handler) checksFor(r *http.Request, all []api.Check) []api.Check {
 	if len(all) == 0 || h.mayRun(r) {
 		return all
 	}
-	return edited(all, outline)
+	return edited(all, redactCheck)
 }
 
 // edited returns a copy of all in which edit has changed each element.
@@ -39,7 +39,7 @@ func edited[T any](all []T, edit func(*T)) []T {
 	return all
 }
 
-func outline(c *api.Check) {
+func redactCheck(c *api.Check) {
 	c.Title, c.Fix.Command = situation.WithoutPaths(c.Title), ""
 	switch c.ID {
 	case api.CheckSignature, api.CheckCounter, api.CheckExpiry, api.CheckContents, api.CheckOlder, api.CheckServing,
@@ -47,32 +47,32 @@ func outline(c *api.Check) {
 		c.Seen, c.Fix.Text = situation.WithoutPaths(c.Seen), situation.WithoutPaths(c.Fix.Text)
 	default:
 		if c.Seen = ""; c.Result == api.Fail || c.Fix.Text != "" {
-			c.Fix.Text = askWhoRuns
+			c.Fix.Text = redactedNotice
 		}
 	}
 }
 
-// tell returns err as the caller of r may see it.
-func (h *Handler) tell(r *http.Request, err error) error {
-	no := refusalOf(err)
-	internal := no == nil || !known(no.Kind)
-	private := internal || len(no.Checks) > 0 || no.Kind == api.Unavailable || no.Kind == api.NoSpace ||
-		errors.As(no.Err, new(*fs.PathError)) || situation.WithoutPaths(no.Error()+" "+no.Remedy) != no.Error()+" "+no.Remedy
+// errorFor returns err as the caller of r may see it.
+func (h *Handler) errorFor(r *http.Request, err error) error {
+	refusal := refusalOf(err)
+	internal := refusal == nil || !knownKind(refusal.Kind)
+	private := internal || len(refusal.Checks) > 0 || refusal.Kind == api.Unavailable || refusal.Kind == api.NoSpace ||
+		errors.As(refusal.Err, new(*fs.PathError)) || situation.WithoutPaths(refusal.Error()+" "+refusal.Remedy) != refusal.Error()+" "+refusal.Remedy
 	if !private || h.mayRun(r) {
 		return err
 	} else if internal {
 		return errors.New("the server failed; its log has the details")
 	}
-	brief := *no
-	brief.Err, brief.Checks = nil, edited(no.Checks, outline)
-	brief.Message, brief.Remedy = situation.WithoutPaths(no.Message), situation.WithoutPaths(no.Remedy)
-	if errno := syscall.Errno(0); errors.As(no.Err, &errno) {
+	brief := *refusal
+	brief.Err, brief.Checks = nil, edited(refusal.Checks, redactCheck)
+	brief.Message, brief.Remedy = situation.WithoutPaths(refusal.Message), situation.WithoutPaths(refusal.Remedy)
+	if errno := syscall.Errno(0); errors.As(refusal.Err, &errno) {
 		brief.Err = errno
 	}
-	if len(no.Checks) > 0 {
-		brief.Message, brief.Remedy = summary(no.Member, reasons.PrerequisiteFailed), brief.Checks[0].Fix.Text
-	} else if no.Kind == api.NoSpace {
-		brief.Message, brief.Remedy = summary(no.Member, reasons.NoSpace), askWhoRuns
+	if len(refusal.Checks) > 0 {
+		brief.Message, brief.Remedy = summary(refusal.Member, reasons.PrerequisiteFailed), brief.Checks[0].Fix.Text
+	} else if refusal.Kind == api.NoSpace {
+		brief.Message, brief.Remedy = summary(refusal.Member, reasons.NoSpace), redactedNotice
 	}
 	return &brief
 }
@@ -85,25 +85,25 @@ func summary(member, reason string) string {
 	return strings.TrimPrefix(member+": ", ": ") + situation.ReasonOf(reason).Summary
 }
 
-// finalFor returns the last line of a run that has ended for that reason.
-func finalFor(text, result, member, reason string) string {
+// redactFinalState returns the last line of a run that has ended for that reason.
+func redactFinalState(text, result, member, reason string) string {
 	if reason == "" || reason == reasons.Cancelled {
 		return situation.WithoutPaths(text)
 	}
 	return cmp.Or(result, tracking.EndFailed) + ": " + summary(member, reason)
 }
 
-func waitingFor(w *tracking.Waiting) *tracking.Waiting {
+func redactWaiting(w *tracking.Waiting) *tracking.Waiting {
 	if w == nil || situation.QuotesNoError(w.Reason) {
 		return w
 	}
 	brief := *w
-	brief.Message, brief.Do = summary(w.Member, w.Reason), askWhoRuns
+	brief.Message, brief.Do = summary(w.Member, w.Reason), redactedNotice
 	return &brief
 }
 
-// lineFor keeps the text only for those types of lines that never quote an error.
-func lineFor(l *tracking.Line) {
+// redactLine keeps the text only for those types of lines that never quote an error.
+func redactLine(l *tracking.Line) {
 	switch kind, event, _ := strings.Cut(l.Type, "."); {
 	case kind == "run" && event != "failed", kind == "wave", kind == "fleet", kind == "leader", kind == "canary":
 	case slices.Contains([]string{"granted", "restarting", "rejoining", "accepted", "done", "joined", "left", "revoked",
@@ -113,30 +113,30 @@ func lineFor(l *tracking.Line) {
 	}
 }
 
-// statusFor returns s for a caller without the right run.
-func statusFor(s api.Status) api.Status {
+// redactStatus returns s for a caller without the right run.
+func redactStatus(s api.Status) api.Status {
 	text := func(of *string) string { return *cmp.Or(of, new(string)) }
-	s.ProgramPath, s.Feed, s.Waiting = "", feedFor(s.Feed), waitingFor(s.Waiting)
-	s.Transcript.Lines = edited(s.Transcript.Lines, lineFor)
+	s.ProgramPath, s.Feed, s.Waiting = "", redactFeed(s.Feed), redactWaiting(s.Waiting)
+	s.Transcript.Lines = edited(s.Transcript.Lines, redactLine)
 	if s.Analysis != nil {
 		a := *s.Analysis
 		s.Analysis, a.Route = &a, ""
 	}
 	if s.Run != nil {
 		run := *s.Run
-		s.Run, run.Cut = &run, cutFor(run.Cut)
+		s.Run, run.Cut = &run, redactCutWork(run.Cut)
 	}
 	if s.RollingRestart != nil {
 		r := *s.RollingRestart
 		t := *cmp.Or(r.Turn, &tracking.Turn{})
-		if t.Addr, t.Text, t.Waiting = "", summary("", t.Reason), waitingFor(t.Waiting); r.Turn != nil {
+		if t.Addr, t.Text, t.Waiting = "", summary("", t.Reason), redactWaiting(t.Waiting); r.Turn != nil {
 			r.Turn = &t
 		}
 		r.Result, r.Do = cmp.Or(summary(t.Member, r.Reason), r.Result), "" // a cancellation may quote an error too
-		s.RollingRestart, r.Note, r.Waiting, r.Cut = &r, tracking.Note{}, waitingFor(r.Waiting), cutFor(r.Cut)
+		s.RollingRestart, r.Note, r.Waiting, r.Cut = &r, tracking.Note{}, redactWaiting(r.Waiting), redactCutWork(r.Cut)
 	}
 	if run := s.Run; run != nil && s.FinalState != nil {
-		final := finalFor(*s.FinalState, text(run.Result), text(run.FailedMember), text(run.Reason))
+		final := redactFinalState(*s.FinalState, text(run.Result), text(run.FailedMember), text(run.Reason))
 		if s.FinalState = &final; run.Message != "" {
 			run.Message = summary(text(run.FailedMember), text(run.Reason))
 		}
@@ -147,10 +147,10 @@ func statusFor(s api.Status) api.Status {
 			m.Message = &message
 		}
 		if m.Behind != "" {
-			m.Behind = askWhoRuns
+			m.Behind = redactedNotice
 		}
 		if b := m.Bake; b != nil && b.Alarm != "" {
-			m.Bake = &api.StatusBake{Version: b.Version, Until: b.Until, Crashes: b.Crashes, Alarm: askWhoRuns}
+			m.Bake = &api.StatusBake{Version: b.Version, Until: b.Until, Crashes: b.Crashes, Alarm: redactedNotice}
 		}
 		if d, hide := m.Data, func(f *api.DataFile) { f.Path = "" }; d != nil {
 			m.Data = &api.StatusData{Outcome: d.Outcome, Text: d.Outcome, Copies: edited(d.Copies, hide),
@@ -160,41 +160,41 @@ func statusFor(s api.Status) api.Status {
 	return s
 }
 
-// feedFor is statusFor for the feed.
-func feedFor(f *api.StatusFeed) *api.StatusFeed {
+// redactFeed is statusFor for the feed.
+func redactFeed(f *api.StatusFeed) *api.StatusFeed {
 	if f == nil {
 		return nil
 	}
 	shown := *f
-	shown.Source, shown.Problem, shown.Waiting = "", waitingFor(f.Problem), waitingFor(f.Waiting)
+	shown.Source, shown.Problem, shown.Waiting = "", redactWaiting(f.Problem), redactWaiting(f.Waiting)
 	if f.Download != nil {
 		d := *f.Download
-		d.Failed, shown.Download = waitingFor(d.Failed), &d
+		d.Failed, shown.Download = redactWaiting(d.Failed), &d
 	}
 	return &shown
 }
 
-// runFor is statusFor for the parts of a run that its profile shows.
-func runFor(r tracking.Run) tracking.Run {
+// redactRun is statusFor for the parts of a run that its profile shows.
+func redactRun(r tracking.Run) tracking.Run {
 	end, _ := r.Ending()
-	r.FinalState = finalFor(r.FinalState, end.Result, r.FailedMember, r.Reason)
-	r.Waiting, r.Log = waitingFor(r.Waiting), edited(r.Log, lineFor)
+	r.FinalState = redactFinalState(r.FinalState, end.Result, r.FailedMember, r.Reason)
+	r.Waiting, r.Log = redactWaiting(r.Waiting), edited(r.Log, redactLine)
 	if r.LastState != "" && r.Status != tracking.Finished {
 		r.LastState = cmp.Or(summary("", r.Reason), string(r.Status))
 	}
-	r.Turns = edited(r.Turns, func(t *tracking.Turn) { t.Text, t.Waiting = summary("", t.Reason), waitingFor(t.Waiting) })
+	r.Turns = edited(r.Turns, func(t *tracking.Turn) { t.Text, t.Waiting = summary("", t.Reason), redactWaiting(t.Waiting) })
 	return r
 }
 
-// endingFor is statusFor for an entry of the history.
-func endingFor(e *tracking.Ending) {
-	e.Text, e.Cut = finalFor(e.Text, e.Result, e.FailedMember, e.Reason), cutFor(e.Cut)
+// redactEnding is statusFor for an entry of the history.
+func redactEnding(e *tracking.Ending) {
+	e.Text, e.Cut = redactFinalState(e.Text, e.Result, e.FailedMember, e.Reason), redactCutWork(e.Cut)
 	e.Data = tracking.DataOutcome{Run: e.Data.Run, Member: e.Data.Member, Outcome: e.Data.Outcome}
 }
 
-func cutFor(c *tracking.CutWork) *tracking.CutWork {
+func redactCutWork(c *tracking.CutWork) *tracking.CutWork {
 	if c == nil {
 		return nil
 	}
-	return &tracking.CutWork{Run: c.Run, Total: c.Total, Lines: edited(c.Lines, lineFor)}
+	return &tracking.CutWork{Run: c.Run, Total: c.Total, Lines: edited(c.Lines, redactLine)}
 }

@@ -24,56 +24,56 @@ const askNextAfter = 5 * time.Second
 // something is left with the first: it may do that an hour later, once it goes on. That
 // is sent again only where the connection has ended, since nothing can come of it later;
 // each of these calls may be repeated at once.
-func (c *Client) ask(ctx context.Context, q question) (answer, error) {
+func (c *Client) ask(ctx context.Context, q request) (response, error) {
 	if q.changes {
-		if err := c.find(ctx); err != nil {
-			return answer{}, err
+		if err := c.findLiveServer(ctx); err != nil {
+			return response{}, err
 		}
 	}
 	ctx, done := context.WithCancel(ctx)
 	defer done()
-	a := asking{c: c, ctx: ctx, q: q, replies: make(chan outcome, len(c.servers)), open: map[string]bool{}}
-	r := a.settle()
+	a := failover{c: c, ctx: ctx, q: q, replies: make(chan outcome, len(c.servers)), pending: map[string]bool{}}
+	r := a.run()
 	if errors.Is(r.err, errNoAnswer) && q.changes {
-		return answer{}, unsettled(r.err)
+		return response{}, outcomeUnknown(r.err)
 	}
 	return r.answer, r.err
 }
 
-// find makes the server that is asked first one that answers, if there is a choice.
-func (c *Client) find(ctx context.Context) error {
+// findLiveServer makes the server that is asked first one that answers, if there is a choice.
+func (c *Client) findLiveServer(ctx context.Context) error {
 	if len(c.servers) == 1 {
 		return nil
 	}
-	if last := c.heard.Load(); last != nil && last.server == c.server() && time.Since(last.at) < askNextAfter {
+	if last := c.lastContact.Load(); last != nil && last.server == c.server() && time.Since(last.at) < askNextAfter {
 		return nil
 	}
-	_, err := c.ask(ctx, question{method: http.MethodGet, path: statusPath, query: statusQuery()})
+	_, err := c.ask(ctx, request{method: http.MethodGet, path: statusPath, query: statusQuery()})
 	if err != nil && (temporary(err) || ctx.Err() != nil) {
 		return err
 	}
 	return nil // any other "no" is an answer
 }
 
-// unsettled is for a change that a server was asked for, and never said a word of.
-func unsettled(err error) error {
-	var no *api.Refusal
-	if !errors.As(err, &no) {
+// outcomeUnknown is for a change that a server was asked for, and never said a word of.
+func outcomeUnknown(err error) error {
+	var refusal *api.Refusal
+	if !errors.As(err, &refusal) {
 		return err
 	}
-	told := *no
-	told.Remedy = "The request may have succeeded, or may still succeed: " +
+	amended := *refusal
+	amended.Remedy = "The request may have succeeded, or may still succeed: " +
 		"check the status before you ask again."
-	return &told
+	return &amended
 }
 
-// An asking is one question on its way to an answer.
-type asking struct {
+// An failover is one question on its way to an answer.
+type failover struct {
 	c       *Client
 	ctx     context.Context
-	q       question
+	q       request
 	replies chan outcome
-	open    map[string]bool // who has the question, and has not answered
+	pending map[string]bool // who has the question, and has not answered
 	last    error           // the trouble of this round that tells most
 	before  error           // that of the round before
 }
@@ -81,52 +81,52 @@ type asking struct {
 // An outcome is what came of the question to one server.
 type outcome struct {
 	server string
-	answer answer
+	answer response
 	err    error
 }
 
-// settle returns the first reply that is more than trouble for the moment, or the last
+// run returns the first reply that is more than trouble for the moment, or the last
 // trouble.
-func (a *asking) settle() outcome {
+func (a *failover) run() outcome {
 	for round := 0; ; round++ {
-		turn := a.c.inTurn()
+		turn := a.c.serverOrder()
 		for i, server := range turn {
-			if a.open[server] {
+			if a.pending[server] {
 				continue
 			}
 			a.send(server)
-			if r, ok := a.hear(func() bool { return !a.open[server] }, a.patience()); ok {
+			if r, ok := a.await(func() bool { return !a.pending[server] }, a.hedgeDelay()); ok {
 				return r
 			}
-			if a.open[server] {
-				a.silent(server, turn[i+1:])
+			if a.pending[server] {
+				a.skipSlow(server, turn[i+1:])
 			}
 		}
 		if round >= a.c.retries {
-			r, ok := a.hear(func() bool { return len(a.open) == 0 }, 0)
+			r, ok := a.await(func() bool { return len(a.pending) == 0 }, 0)
 			if !ok {
 				r.err = a.last
 			}
 			return r
 		}
-		if r, ok := a.hear(func() bool { return false }, backoff(round)); ok {
+		if r, ok := a.await(func() bool { return false }, backoff(round)); ok {
 			return r
 		}
 		a.before, a.last = cmp.Or(a.last, a.before), nil
 	}
 }
 
-func (a *asking) send(server string) {
-	a.open[server] = true
+func (a *failover) send(server string) {
+	a.pending[server] = true
 	go func() {
 		got, err := a.c.exchange(a.ctx, server, a.q)
 		a.replies <- outcome{server, got, err}
 	}()
 }
 
-// hear waits for a reply that settles the question, from whoever has it. ok is false
+// await waits for a reply that settles the question, from whoever has it. ok is false
 // where none came until enough is true, or within limit, if that is not 0.
-func (a *asking) hear(enough func() bool, limit time.Duration) (r outcome, ok bool) {
+func (a *failover) await(enough func() bool, limit time.Duration) (r outcome, ok bool) {
 	var late <-chan time.Time
 	if limit > 0 {
 		t := time.NewTimer(limit)
@@ -141,18 +141,18 @@ func (a *asking) hear(enough func() bool, limit time.Duration) (r outcome, ok bo
 		case <-a.ctx.Done():
 			r = outcome{err: fmt.Errorf("httpapi: ask %s: %w", a.c.base(a.c.server()), context.Cause(a.ctx))}
 		}
-		delete(a.open, r.server)
-		switch told := cmp.Or(a.last, a.before); {
-		case a.ctx.Err() != nil && r.err != nil && told != nil:
-			r.err = fmt.Errorf("%w; given up: %w", told, r.err)
+		delete(a.pending, r.server)
+		switch earlier := cmp.Or(a.last, a.before); {
+		case a.ctx.Err() != nil && r.err != nil && earlier != nil:
+			r.err = fmt.Errorf("%w; given up: %w", earlier, r.err)
 			return r, true
 		case a.ctx.Err() != nil, errors.Is(r.err, errNoAnswer):
 			return r, true
 		case r.err == nil, !temporary(r.err) && (a.q.changes || !busy(r.err)):
-			a.c.answers(r.server)
+			a.c.markLive(r.server)
 			return r, true
 		}
-		a.c.pass(r.server)
+		a.c.moveOnFrom(r.server)
 		// What a server said of its trouble tells more than silence.
 		if a.last == nil || unreachable(a.last) {
 			a.last = r.err
@@ -161,9 +161,9 @@ func (a *asking) hear(enough func() bool, limit time.Duration) (r outcome, ok bo
 	return outcome{}, false
 }
 
-// patience is how long to wait for a server before the next one is asked too, 0 if that
+// hedgeDelay is how long to wait for a server before the next one is asked too, 0 if that
 // is not to be. All get their turn before the time of the caller is up.
-func (a *asking) patience() time.Duration {
+func (a *failover) hedgeDelay() time.Duration {
 	if a.q.changes {
 		return 0
 	}
@@ -174,14 +174,14 @@ func (a *asking) patience() time.Duration {
 	return max(min(askNextAfter, time.Until(end)/time.Duration(len(a.c.servers)+1)), time.Millisecond)
 }
 
-// silent goes on from a server that says nothing; rest are those of this round.
-func (a *asking) silent(server string, rest []string) {
-	a.c.pass(server)
+// skipSlow goes on from a server that says nothing; rest are those of this round.
+func (a *failover) skipSlow(server string, rest []string) {
+	a.c.moveOnFrom(server)
 	if a.c.silent == nil {
 		return
 	}
 	next := ""
-	if i := slices.IndexFunc(rest, func(s string) bool { return !a.open[s] }); i >= 0 {
+	if i := slices.IndexFunc(rest, func(s string) bool { return !a.pending[s] }); i >= 0 {
 		next = a.c.base(rest[i])
 	}
 	a.c.silent(a.c.base(server), next)
@@ -197,22 +197,22 @@ func (c *Client) server() string {
 	return c.servers[int(c.current.Load())%len(c.servers)]
 }
 
-// inTurn returns the servers in the order in which to ask them.
-func (c *Client) inTurn() []string {
+// serverOrder returns the servers in the order in which to ask them.
+func (c *Client) serverOrder() []string {
 	first := int(c.current.Load()) % len(c.servers)
 	return append(slices.Clone(c.servers[first:]), c.servers[:first]...)
 }
 
-// answers notes that server does: it is asked first from now on.
-func (c *Client) answers(server string) {
+// markLive notes that server does: it is asked first from now on.
+func (c *Client) markLive(server string) {
 	if i := slices.Index(c.servers, server); i >= 0 {
 		c.current.Store(int64(i))
-		c.heard.Store(&contact{server, time.Now()})
+		c.lastContact.Store(&contact{server, time.Now()})
 	}
 }
 
-// pass goes on to the server after this one, unless somebody did already.
-func (c *Client) pass(server string) {
+// moveOnFrom goes on to the server after this one, unless somebody did already.
+func (c *Client) moveOnFrom(server string) {
 	if i := c.current.Load(); c.servers[int(i)%len(c.servers)] == server {
 		c.current.CompareAndSwap(i, (i+1)%int64(len(c.servers)))
 	}

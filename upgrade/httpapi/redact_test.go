@@ -142,7 +142,7 @@ func TestCheckProbes(t *testing.T) {
 
 func TestPlanHidesThePathOfTheData(t *testing.T) {
 	f := newShown(pageStates()["staged"])
-	f.would(upgrade.PlanReport{Data: []string{"/srv/pay roll/db is copied"}}, nil)
+	f.setPlan(upgrade.PlanReport{Data: []string{"/srv/pay roll/db is copied"}}, nil)
 	cfg := config(f.fake)
 	cfg.Upgrader, cfg.Authorize = f, func(_ *http.Request, right httpapi.Right) error {
 		return map[httpapi.Right]error{httpapi.RightRun: errors.New("read-only")}[right]
